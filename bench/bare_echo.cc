@@ -19,23 +19,23 @@ namespace {
 
 net::Socket connect_to(std::uint16_t port) {
   net::Socket socket(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
-  sockaddr_in to{};
-  to.sin_family = AF_INET;
-  to.sin_port = htons(port);
-  to.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  VOW_CHECK(::connect(socket.get(), reinterpret_cast<const sockaddr*>(&to), sizeof to) == 0,
+  sockaddr_in address{};
+  address.sin_family = AF_INET;
+  address.sin_port = htons(port);
+  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  VOW_CHECK(::connect(socket.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0,
             "cannot connect to port {}", port);
   net::set_connection_options(socket);
   return socket;
 }
 
-bufferevent* make_bufferevent(event_base* base, net::Socket socket, bufferevent_data_cb readable,
+bufferevent* make_bufferevent(event_base* base, net::Socket socket, bufferevent_data_cb on_readable,
                               void* self) {
   const int descriptor = ::dup(socket.get());
   evutil_make_socket_nonblocking(descriptor);
   bufferevent* events = bufferevent_socket_new(base, descriptor, BEV_OPT_CLOSE_ON_FREE);
-  const auto ended = [](bufferevent* ending, short, void*) { bufferevent_free(ending); };
-  bufferevent_setcb(events, readable, nullptr, ended, self);
+  const auto on_close = [](bufferevent* closed, short, void*) { bufferevent_free(closed); };
+  bufferevent_setcb(events, on_readable, nullptr, on_close, self);
   bufferevent_enable(events, EV_READ | EV_WRITE);
   return events;
 }
@@ -44,11 +44,11 @@ bufferevent* make_bufferevent(event_base* base, net::Socket socket, bufferevent_
 std::size_t take_frame(evbuffer* input, std::string& frame) {
   std::uint32_t size = 0;
   if (evbuffer_copyout(input, &size, sizeof size) < static_cast<ev_ssize_t>(sizeof size)) return 0;
-  const std::size_t whole = sizeof size + ntohl(size);
-  if (evbuffer_get_length(input) < whole) return 0;
-  frame.resize(whole);
-  evbuffer_remove(input, frame.data(), whole);
-  return whole;
+  const std::size_t frame_size = sizeof size + ntohl(size);
+  if (evbuffer_get_length(input) < frame_size) return 0;
+  frame.resize(frame_size);
+  evbuffer_remove(input, frame.data(), frame_size);
+  return frame_size;
 }
 
 void echo(bufferevent* events, void*) {
@@ -86,12 +86,12 @@ void EchoThread::post(std::function<void(event_base*)> task) {
 }
 
 EchoServer::EchoServer(std::size_t threads) {
-  auto listening = net::listen_at("127.0.0.1", 0);
+  auto listening = net::listen_tcp("127.0.0.1", 0);
   VOW_CHECK(listening.ok(), "{}", listening.error());
   listener_ = std::move(*listening);
   for (std::size_t i = 0; i < threads; ++i) threads_.push_back(std::make_unique<EchoThread>());
   ::fcntl(listener_.get(), F_SETFL, 0);  // the accept thread blocks on it
-  accepting_ = std::thread([this] {
+  accept_thread_ = std::thread([this] {
     for (std::size_t next = 0;; ++next) {
       const auto accepted =
           std::make_shared<net::Socket>(::accept4(listener_.get(), nullptr, nullptr, SOCK_CLOEXEC));
@@ -105,44 +105,44 @@ EchoServer::EchoServer(std::size_t threads) {
 
 EchoServer::~EchoServer() {
   ::shutdown(listener_.get(), SHUT_RDWR);
-  accepting_.join();
+  accept_thread_.join();
 }
 
-std::uint16_t EchoServer::port() const { return net::port_of(listener_); }
+std::uint16_t EchoServer::port() const { return net::local_port(listener_); }
 
 EchoPipeline::EchoPipeline(std::uint16_t port, std::string frame) : frame_(std::move(frame)) {
   const auto socket = std::make_shared<net::Socket>(connect_to(port));
   thread_.post([this, socket](event_base* base) {
-    events_ = make_bufferevent(base, std::move(*socket), readable, this);
+    events_ = make_bufferevent(base, std::move(*socket), on_readable, this);
   });
 }
 
-void EchoPipeline::readable(bufferevent* events, void* pipeline) {
+void EchoPipeline::on_readable(bufferevent* events, void* pipeline) {
   auto* self = static_cast<EchoPipeline*>(pipeline);
   thread_local std::string frame;
   evbuffer* input = bufferevent_get_input(events);
   evbuffer* output = bufferevent_get_output(events);
   while (take_frame(input, frame) > 0) {
-    self->answered_();
+    self->on_response_();
     if (self->stopping_.load(std::memory_order_relaxed))
-      --self->left_;
+      --self->outstanding_;
     else
       evbuffer_add(output, self->frame_.data(), self->frame_.size());
   }
 }
 
-void EchoPipeline::start(std::size_t in_flight, std::function<void()> answered) {
+void EchoPipeline::start(std::size_t in_flight, std::function<void()> on_response) {
   stopping_ = false;
-  left_ = in_flight;
-  thread_.post([this, in_flight, answered = std::move(answered)](event_base*) {
-    answered_ = answered;
+  outstanding_ = in_flight;
+  thread_.post([this, in_flight, on_response = std::move(on_response)](event_base*) {
+    on_response_ = on_response;
     for (std::size_t i = 0; i < in_flight; ++i) bufferevent_write(events_, frame_.data(), frame_.size());
   });
 }
 
 void EchoPipeline::stop() {
   stopping_ = true;
-  while (left_ > 0) std::this_thread::yield();
+  while (outstanding_ > 0) std::this_thread::yield();
 }
 
 EchoClient::EchoClient(std::uint16_t port, std::string frame)
@@ -153,10 +153,10 @@ void EchoClient::call() {
                 static_cast<ssize_t>(frame_.size()),
             "cannot send");
   std::array<char, 4096> buffer{};
-  for (std::size_t got = 0; got < frame_.size();) {
-    const ssize_t more = ::recv(socket_.get(), buffer.data(), buffer.size(), 0);
-    VOW_CHECK(more > 0, "the echo server closed the connection");
-    got += static_cast<std::size_t>(more);
+  for (std::size_t received = 0; received < frame_.size();) {
+    const ssize_t size = ::recv(socket_.get(), buffer.data(), buffer.size(), 0);
+    VOW_CHECK(size > 0, "the echo server closed the connection");
+    received += static_cast<std::size_t>(size);
   }
 }
 

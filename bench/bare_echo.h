@@ -42,24 +42,24 @@ class EchoServer {
  private:
   net::Socket listener_;
   std::vector<std::unique_ptr<EchoThread>> threads_;
-  std::thread accepting_;
+  std::thread accept_thread_;
 };
 
 // A client that keeps a fixed number of frames in flight on one connection.
 class EchoPipeline {
  public:
   EchoPipeline(std::uint16_t port, std::string frame);
-  void start(std::size_t in_flight, std::function<void()> answered);
+  void start(std::size_t in_flight, std::function<void()> on_response);
   // Waits until no frames are in flight.
   void stop();
 
  private:
-  static void readable(bufferevent* events, void* self);
+  static void on_readable(bufferevent* events, void* self);
 
   const std::string frame_;
-  std::function<void()> answered_;
+  std::function<void()> on_response_;
   std::atomic<bool> stopping_{false};
-  std::atomic<std::size_t> left_{0};
+  std::atomic<std::size_t> outstanding_{0};
   bufferevent* events_ = nullptr;
   EchoThread thread_;
 };

@@ -14,8 +14,9 @@ PipelinedCalls::~PipelinedCalls() = default;
 
 PipelinedCalls::StartCall PipelinedCalls::ping() {
   return [](Lane& lane) {
-    lane.client.ping({}, call_timeout,
-                     [&lane](const rpc::CallResult<wire::Done>& answer) { lane.answered(answer.ok()); });
+    lane.client.ping({}, call_timeout, [&lane](const rpc::CallResult<wire::Empty>& response) {
+      lane.on_response(response.ok());
+    });
   };
 }
 
@@ -23,7 +24,7 @@ Load PipelinedCalls::load() {
   return {[this] {
             stopping_ = false;
             for (const auto& lane : lanes_) {
-              lane->left = in_flight_;
+              lane->outstanding = in_flight_;
               lane->reactor.run_and_wait([&] {
                 for (std::size_t i = 0; i < in_flight_; ++i) start_call_(*lane);
               });
@@ -32,28 +33,28 @@ Load PipelinedCalls::load() {
           [this] {
             stopping_ = true;
             for (const auto& lane : lanes_)
-              while (lane->left > 0) std::this_thread::sleep_for(std::chrono::milliseconds(1));
+              while (lane->outstanding > 0) std::this_thread::sleep_for(std::chrono::milliseconds(1));
           },
           [this] { return done_.sum(); }};
 }
 
-void PipelinedCalls::Lane::answered(bool ok) {
-  if (!ok) stop("a call failed");
-  calls.done_.add_one(number);
+void PipelinedCalls::Lane::on_response(bool ok) {
+  if (!ok) fatal("a call failed");
+  calls.done_.increment(number);
   if (calls.stopping_.load(std::memory_order_relaxed))
-    --left;
+    --outstanding;
   else
     calls.start_call_(*this);
 }
 
-Load Synchronous::load() {
+Load SynchronousLoad::load() {
   return {[this] {
             stopping_ = false;
-            for (std::size_t i = 0; i < repeated_.size(); ++i)
+            for (std::size_t i = 0; i < operations_.size(); ++i)
               threads_.emplace_back([this, i] {
                 while (!stopping_.load(std::memory_order_relaxed)) {
-                  repeated_[i]();
-                  done_.add_one(i);
+                  operations_[i]();
+                  done_.increment(i);
                 }
               });
           },

@@ -17,11 +17,11 @@ namespace vow::bench {
 inline constexpr std::chrono::milliseconds call_timeout{30'000};
 
 // A counter with one cache line per thread.
-class Count {
+class ShardedCounter {
  public:
-  explicit Count(std::size_t threads) : counters_(threads) {}
+  explicit ShardedCounter(std::size_t threads) : counters_(threads) {}
   // Must be called only by the thread with this index.
-  void add_one(std::size_t thread) {
+  void increment(std::size_t thread) {
     std::atomic<std::uint64_t>& value = counters_[thread].value;
     value.store(value.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
   }
@@ -53,7 +53,7 @@ class PipelinedCalls {
  private:
   const std::size_t in_flight_;
   const StartCall start_call_;
-  Count done_;
+  ShardedCounter done_;
   std::atomic<bool> stopping_{false};
   std::vector<std::unique_ptr<Lane>> lanes_;
 };
@@ -61,26 +61,26 @@ class PipelinedCalls {
 struct PipelinedCalls::Lane {
   Lane(PipelinedCalls& calls_, std::size_t number_, std::uint16_t port)
       : calls(calls_), number(number_), channel(reactor, {.port = port}), client(channel) {}
-  void answered(bool ok);
+  void on_response(bool ok);
 
   PipelinedCalls& calls;
   const std::size_t number;
   rpc::Reactor reactor;
   rpc::Channel channel;
   rpc::Client client;
-  std::atomic<std::size_t> left{0};
+  std::atomic<std::size_t> outstanding{0};
 };
 
 // Runs each operation in a loop on its own thread.
-class Synchronous {
+class SynchronousLoad {
  public:
-  explicit Synchronous(std::vector<std::function<void()>> repeated)
-      : repeated_(std::move(repeated)), done_(repeated_.size()) {}
+  explicit SynchronousLoad(std::vector<std::function<void()>> operations)
+      : operations_(std::move(operations)), done_(operations_.size()) {}
   [[nodiscard]] Load load();
 
  private:
-  const std::vector<std::function<void()>> repeated_;
-  Count done_;
+  const std::vector<std::function<void()>> operations_;
+  ShardedCounter done_;
   std::atomic<bool> stopping_{false};
   std::vector<std::thread> threads_;
 };

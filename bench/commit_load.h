@@ -40,29 +40,29 @@ class Participant {
 
  private:
   void poll();
-  void report(const wire::Polled& polled);
+  void report(const wire::PollResponse& polled);
 
   rpc::Reactor reactor_;
   rpc::Channel channel_;
   rpc::Client client_;
-  wire::SessionOpened opened_;
+  wire::OpenSessionResponse opened_;
   std::atomic<std::uint64_t> confirmed_{0};
   std::atomic<bool> stopping_{false};
   std::atomic<bool> idle_{false};
 };
 
 // Opens a session that serves no resources.
-[[nodiscard]] wire::SessionOpened open_session(rpc::Client& client);
+[[nodiscard]] wire::OpenSessionResponse open_session(rpc::Client& client);
 
 // Generates xids for one session.
-class Minter {
+class XidGenerator {
  public:
-  explicit Minter(wire::SessionOpened opened);
+  explicit XidGenerator(wire::OpenSessionResponse opened);
   [[nodiscard]] std::string next(std::int32_t timeout_s);
-  [[nodiscard]] const wire::SessionOpened& opened() const { return opened_; }
+  [[nodiscard]] const wire::OpenSessionResponse& opened() const { return opened_; }
 
  private:
-  wire::SessionOpened opened_;
+  wire::OpenSessionResponse opened_;
   std::chrono::steady_clock::time_point opened_at_;
   std::uint32_t sequence_ = 0;
 };
@@ -70,20 +70,22 @@ class Minter {
 // Latency samples, in microseconds.
 class Latencies {
  public:
-  void add(double us) { all_.push_back(static_cast<float>(us)); }
-  void merge(const Latencies& other) { all_.insert(all_.end(), other.all_.begin(), other.all_.end()); }
+  void add(double us) { samples_.push_back(static_cast<float>(us)); }
+  void merge(const Latencies& other) {
+    samples_.insert(samples_.end(), other.samples_.begin(), other.samples_.end());
+  }
   // Returns the quantile `q` (0.99 for p99), or 0 if there are no samples.
-  [[nodiscard]] double quantile(double share);
-  [[nodiscard]] std::size_t size() const { return all_.size(); }
+  [[nodiscard]] double quantile(double q);
+  [[nodiscard]] std::size_t size() const { return samples_.size(); }
 
  private:
-  std::vector<float> all_;
+  std::vector<float> samples_;
 };
 
-struct Ended {
+struct OutcomeCounts {
   std::uint64_t committed = 0;
   std::uint64_t rolled_back = 0;
-  [[nodiscard]] std::uint64_t all() const { return committed + rolled_back; }
+  [[nodiscard]] std::uint64_t total() const { return committed + rolled_back; }
 };
 
 // Keeps many transactions in flight on each of a few connections.
@@ -96,17 +98,17 @@ class PipelinedCommits {
   void start();
   // Waits until no transactions are in flight.
   void stop();
-  [[nodiscard]] Ended ended() const;
+  [[nodiscard]] OutcomeCounts outcomes() const;
   [[nodiscard]] Load load();
   // Runs an open loop at a fixed rate. Latency is measured from each transaction's scheduled start.
   [[nodiscard]] Latencies at_rate(double per_second, std::chrono::milliseconds length);
 
  private:
   struct Lane;
-  struct Flight;
+  struct InFlight;
   void begin(Lane& lane, std::chrono::steady_clock::time_point due);
-  void voted(Lane& lane, const std::shared_ptr<Flight>& flight);
-  void end(Lane& lane, const Flight& flight, const wire::Answer& answer);
+  void on_voted(Lane& lane, const std::shared_ptr<InFlight>& flight);
+  void end(Lane& lane, const InFlight& flight, const wire::TransactionResponse& response);
 
   const Shape shape_;
   const std::size_t in_flight_;
@@ -126,10 +128,10 @@ class SynchronousCommit {
   double commit();
 
  private:
-  struct Parts;
+  struct Impl;
   const Shape shape_;
   const std::int64_t voter_;
-  std::unique_ptr<Parts> parts_;
+  std::unique_ptr<Impl> impl_;
 };
 
 }  // namespace vow::bench

@@ -12,41 +12,41 @@ namespace {
 
 SyncCounts counts;
 
-enum class Since : std::uint8_t { nothing_written, header_written, frames_written };
+enum class LastWrite : std::uint8_t { nothing_written, header_written, frames_written };
 
 // SQLite allocates szOsFile bytes per file. The wrapped file is stored directly after this struct.
 struct CountedFile {
   sqlite3_file base{};
   bool is_wal = false;
-  Since last_sync = Since::nothing_written;
+  LastWrite last_write = LastWrite::nothing_written;
 
   [[nodiscard]] sqlite3_file* inner() { return reinterpret_cast<sqlite3_file*>(this + 1); }
 };
 
-CountedFile& of(sqlite3_file* file) { return *reinterpret_cast<CountedFile*>(file); }
-sqlite3_file* inner(sqlite3_file* file) { return of(file).inner(); }
+CountedFile& wrapper(sqlite3_file* file) { return *reinterpret_cast<CountedFile*>(file); }
+sqlite3_file* inner(sqlite3_file* file) { return wrapper(file).inner(); }
 
 int write(sqlite3_file* file, const void* bytes, int size, sqlite3_int64 offset) {
-  const bool is_header = of(file).is_wal && offset == 0;
-  of(file).last_sync = is_header ? Since::header_written : Since::frames_written;
+  const bool is_header = wrapper(file).is_wal && offset == 0;
+  wrapper(file).last_write = is_header ? LastWrite::header_written : LastWrite::frames_written;
   return inner(file)->pMethods->xWrite(inner(file), bytes, size, offset);
 }
 
 int sync(sqlite3_file* file, int flags) {
-  const Since since = of(file).last_sync;
-  if (!of(file).is_wal || since == Since::nothing_written)
+  const LastWrite last_write = wrapper(file).last_write;
+  if (!wrapper(file).is_wal || last_write == LastWrite::nothing_written)
     ++counts.checkpoints;
-  else if (since == Since::header_written)
+  else if (last_write == LastWrite::header_written)
     ++counts.headers;
   else
     ++counts.commits;
-  of(file).last_sync = Since::nothing_written;
+  wrapper(file).last_write = LastWrite::nothing_written;
   return inner(file)->pMethods->xSync(inner(file), flags);
 }
 
 int close(sqlite3_file* file) {
   const int code = inner(file)->pMethods->xClose(inner(file));
-  of(file).~CountedFile();
+  wrapper(file).~CountedFile();
   return code;
 }
 int read(sqlite3_file* file, void* bytes, int size, sqlite3_int64 offset) {

@@ -10,7 +10,7 @@ struct SyncCounts {
   std::uint64_t headers = 0;      // WAL syncs after the header was rewritten
   std::uint64_t checkpoints = 0;  // database syncs, and WAL syncs before a checkpoint
 
-  [[nodiscard]] std::uint64_t all() const { return commits + headers + checkpoints; }
+  [[nodiscard]] std::uint64_t total() const { return commits + headers + checkpoints; }
   SyncCounts operator-(const SyncCounts& other) const {
     return {commits - other.commits, headers - other.headers, checkpoints - other.checkpoints};
   }

@@ -17,60 +17,60 @@ namespace vow::bench {
 
 using Clock = std::chrono::steady_clock;
 
-struct Seen {
+struct ClientStats {
   std::vector<double> milliseconds;  // latency of each committed transaction
   std::uint64_t runs = 0;            // executions of the transaction function, including retries
 };
 
 struct Summary {
   double per_second = 0;
-  double slowest = 0;  // commits of the slowest client, relative to the median client
+  double fairness = 0;  // commits of the slowest client, relative to the median client
   double median_ms = 0;
   double p99_ms = 0;
   double runs = 0;  // executions per commit
 };
 
-inline Summary summary_of(const std::vector<Seen>& clients, double seconds) {
+inline Summary summarize(const std::vector<ClientStats>& clients, double seconds) {
   std::vector<double> counts;
-  std::vector<double> all;
+  std::vector<double> latencies;
   double runs = 0;
-  for (const Seen& one : clients) {
-    counts.push_back(static_cast<double>(one.milliseconds.size()));
-    all.insert(all.end(), one.milliseconds.begin(), one.milliseconds.end());
-    runs += static_cast<double>(one.runs);
+  for (const ClientStats& stats : clients) {
+    counts.push_back(static_cast<double>(stats.milliseconds.size()));
+    latencies.insert(latencies.end(), stats.milliseconds.begin(), stats.milliseconds.end());
+    runs += static_cast<double>(stats.runs);
   }
-  if (all.empty()) stop("no transaction committed");
-  std::sort(all.begin(), all.end());
-  const auto committed = static_cast<double>(all.size());
+  if (latencies.empty()) fatal("no transaction committed");
+  std::sort(latencies.begin(), latencies.end());
+  const auto committed = static_cast<double>(latencies.size());
   return {committed / seconds,
-          *std::min_element(counts.begin(), counts.end()) / std::max(1.0, median(counts)), median(all),
-          all[all.size() * 99 / 100], runs / committed};
+          *std::min_element(counts.begin(), counts.end()) / std::max(1.0, median(counts)), median(latencies),
+          latencies[latencies.size() * 99 / 100], runs / committed};
 }
 
 // Runs `work` in a loop on `clients` threads. `work` receives the index of its thread.
-inline Summary crowd(client& of, std::size_t clients, double seconds,
-                     const std::function<void(tx&, std::size_t)>& work) {
-  std::vector<Seen> seen(clients);
+inline Summary run_clients(client& sdk_client, std::size_t clients, double seconds,
+                           const std::function<void(tx&, std::size_t)>& work) {
+  std::vector<ClientStats> stats(clients);
   const auto begin = Clock::now();
   const auto end =
       begin + std::chrono::duration_cast<Clock::duration>(std::chrono::duration<double>(seconds));
   {
     std::vector<std::jthread> threads;
-    for (std::size_t nth = 0; nth < clients; ++nth) {
-      threads.emplace_back([&, nth] {
+    for (std::size_t index = 0; index < clients; ++index) {
+      threads.emplace_back([&, index] {
         while (Clock::now() < end) {
-          const auto from = Clock::now();
-          of.run("contend", [&](tx& in) {
-            ++seen[nth].runs;
-            work(in, nth);
+          const auto start = Clock::now();
+          sdk_client.run("contend", [&](tx& txn) {
+            ++stats[index].runs;
+            work(txn, index);
           });
-          seen[nth].milliseconds.push_back(
-              std::chrono::duration<double, std::milli>(Clock::now() - from).count());
+          stats[index].milliseconds.push_back(
+              std::chrono::duration<double, std::milli>(Clock::now() - start).count());
         }
       });
     }
   }
-  return summary_of(seen, std::chrono::duration<double>(Clock::now() - begin).count());
+  return summarize(stats, std::chrono::duration<double>(Clock::now() - begin).count());
 }
 
 }  // namespace vow::bench

@@ -21,7 +21,7 @@
 namespace vow::bench {
 namespace {
 
-using testing::CellInProcess;
+using testing::InProcessCluster;
 
 using Clock = std::chrono::steady_clock;
 
@@ -34,9 +34,9 @@ struct Options {
   std::string json;
 };
 
-Options parse(int count, char** arguments) {
+Options parse(int argc, char** argv) {
   const Flags flags(
-      count, arguments,
+      argc, argv,
       {{"seconds", "60"}, {"connections", "2"}, {"calls-in-flight", "512"}, {"clients", "64"}, {"dir", "."}});
   return {flags.seconds(),        flags.count("connections"), flags.count("calls-in-flight"),
           flags.count("clients"), flags.text("dir"),          flags.text("json")};
@@ -45,10 +45,10 @@ Options parse(int count, char** arguments) {
 double cpu_seconds() {
   rusage usage{};
   getrusage(RUSAGE_SELF, &usage);
-  const auto of = [](const timeval& t) {
+  const auto to_seconds = [](const timeval& t) {
     return static_cast<double>(t.tv_sec) + static_cast<double>(t.tv_usec) / 1e6;
   };
-  return of(usage.ru_utime) + of(usage.ru_stime);
+  return to_seconds(usage.ru_utime) + to_seconds(usage.ru_stime);
 }
 
 // Blocking clients, each with its own connection.
@@ -59,14 +59,14 @@ class SynchronousClients {
       clients_.push_back(std::make_unique<SynchronousCommit>(port, Shape{}, voter));
   }
   [[nodiscard]] std::vector<std::function<void()>> pings() const {
-    std::vector<std::function<void()>> all;
-    for (const auto& client : clients_) all.emplace_back([&client] { client->ping(); });
-    return all;
+    std::vector<std::function<void()>> operations;
+    for (const auto& client : clients_) operations.emplace_back([&client] { client->ping(); });
+    return operations;
   }
   [[nodiscard]] std::vector<std::function<void()>> commits() const {
-    std::vector<std::function<void()>> all;
-    for (const auto& client : clients_) all.emplace_back([&client] { client->commit(); });
-    return all;
+    std::vector<std::function<void()>> operations;
+    for (const auto& client : clients_) operations.emplace_back([&client] { client->commit(); });
+    return operations;
   }
 
  private:
@@ -79,7 +79,7 @@ class SyncedFile {
   explicit SyncedFile(const std::string& dir) {
     const std::string name = fmt::format("{}/vow-bench-sync-{}", dir, ::getpid());
     file_ = ::open(name.c_str(), O_CREAT | O_RDWR, 0600);
-    if (file_ < 0) stop("cannot create a file in " + dir);
+    if (file_ < 0) fatal("cannot create a file in " + dir);
     ::unlink(name.c_str());
     for (int i = 0; i < 20; ++i) (void)sync_us();
   }
@@ -89,9 +89,9 @@ class SyncedFile {
 
   double sync_us() {
     const auto begin = Clock::now();
-    const bool done = ::pwrite(file_, page_.data(), page_.size(), 0) == static_cast<ssize_t>(page_.size()) &&
-                      ::fdatasync(file_) == 0;
-    if (!done) stop("a sync failed");
+    const bool ok = ::pwrite(file_, page_.data(), page_.size(), 0) == static_cast<ssize_t>(page_.size()) &&
+                    ::fdatasync(file_) == 0;
+    if (!ok) fatal("a sync failed");
     return std::chrono::duration<double, std::micro>(Clock::now() - begin).count();
   }
 
@@ -103,18 +103,19 @@ class SyncedFile {
 // Compares the latency of a commit on an idle node with its lower bound: one round trip plus one sync.
 Comparison unloaded(std::uint16_t port, std::int64_t voter, SyncedFile& file) {
   SynchronousCommit client(port, {}, voter);
-  std::vector<double> ours;
-  std::vector<double> least;
+  std::vector<double> commit_us;
+  std::vector<double> baseline_us;
   std::vector<double> ratios;
   for (int i = 0; i < 200; ++i) {
-    ours.push_back(client.commit());
+    commit_us.push_back(client.commit());
     const auto begin = Clock::now();
     client.ping();
-    least.push_back(std::chrono::duration<double, std::micro>(Clock::now() - begin).count() + file.sync_us());
-    ratios.push_back(ours.back() / least.back());
+    baseline_us.push_back(std::chrono::duration<double, std::micro>(Clock::now() - begin).count() +
+                          file.sync_us());
+    ratios.push_back(commit_us.back() / baseline_us.back());
   }
-  return {median(ours),
-          median(least),
+  return {median(commit_us),
+          median(baseline_us),
           median(ratios),
           *std::min_element(ratios.begin(), ratios.end()),
           *std::max_element(ratios.begin(), ratios.end()),
@@ -122,39 +123,39 @@ Comparison unloaded(std::uint16_t port, std::int64_t voter, SyncedFile& file) {
 }
 
 void print(std::string_view name, const Comparison& c) {
-  fmt::print("{:<34}{:>12.0f}{:>14.0f}{:>9.3f}  ({:.3f} to {:.3f}, {} pairs)\n", name, c.one, c.other,
+  fmt::print("{:<34}{:>12.0f}{:>14.0f}{:>9.3f}  ({:.3f} to {:.3f}, {} pairs)\n", name, c.first, c.second,
              c.ratio, c.lowest, c.highest, c.pairs);
   std::fflush(stdout);
 }
 
 void run(const Options& options) {
-  CellInProcess cell(1, options.dir);
-  const std::uint16_t port = cell.leader_port();
+  InProcessCluster cluster(1, options.dir);
+  const std::uint16_t port = cluster.leader_port();
   std::optional<Participant> participant(std::in_place, port, 16);
   const std::size_t in_flight = std::max<std::size_t>(1, options.calls_in_flight / 2);
-  const auto turn = std::chrono::milliseconds(static_cast<std::int64_t>(options.seconds * 1000 / 44));
+  const auto interval = std::chrono::milliseconds(static_cast<std::int64_t>(options.seconds * 1000 / 44));
 
   fmt::print("{:<34}{:>12}{:>14}{:>9}\n", "", "per second", "baseline", "ratio");
   PipelinedCalls pings(port, options.connections, options.calls_in_flight, PipelinedCalls::ping());
   PipelinedCommits commits(port, {}, options.connections, in_flight, participant->session());
-  const CellInProcess::Figures before = cell.figures();
-  const Ended ended_before = commits.ended();
-  const Comparison peak = compare(commits.load(), pings.load(), 9, turn);
-  const CellInProcess::Figures after = cell.figures();
-  const auto transactions = static_cast<double>(commits.ended().all() - ended_before.all());
+  const InProcessCluster::Stats before = cluster.stats();
+  const OutcomeCounts outcomes_before = commits.outcomes();
+  const Comparison peak = compare(commits.load(), pings.load(), 9, interval);
+  const InProcessCluster::Stats after = cluster.stats();
+  const auto transactions = static_cast<double>(commits.outcomes().total() - outcomes_before.total());
   print("2-branch commits vs. no-op calls", peak);
   const double ratio = peak.ratio * 3;
 
   // Measure the cost per transaction with no other load.
-  const CellInProcess::Figures peak_before = cell.figures();
+  const InProcessCluster::Stats peak_before = cluster.stats();
   const double peak_cpu_before = cpu_seconds();
-  const std::uint64_t peak_done_before = commits.ended().all();
+  const std::uint64_t peak_done_before = commits.outcomes().total();
   commits.start();
-  std::this_thread::sleep_for(turn * 3);
-  const CellInProcess::Figures while_running = cell.figures();
+  std::this_thread::sleep_for(interval * 3);
+  const InProcessCluster::Stats while_running = cluster.stats();
   commits.stop();
-  const CellInProcess::Figures peak_after = cell.figures();
-  const auto peak_done = static_cast<double>(commits.ended().all() - peak_done_before);
+  const InProcessCluster::Stats peak_after = cluster.stats();
+  const auto peak_done = static_cast<double>(commits.outcomes().total() - peak_done_before);
   const double cpu_us = (cpu_seconds() - peak_cpu_before) * 1e6 / peak_done;
   const double records = static_cast<double>(peak_after.records - peak_before.records) / peak_done;
   const double syncs = static_cast<double>(peak_after.log_syncs - peak_before.log_syncs) / peak_done;
@@ -170,7 +171,7 @@ void run(const Options& options) {
     PipelinedCommits shaped(port, {.branches = branches, .abort_percent = aborts}, options.connections,
                             std::max<std::size_t>(1, options.calls_in_flight / branches),
                             participant->session());
-    const double per_second = rate(shaped.load(), turn * 2);
+    const double per_second = rate(shaped.load(), interval * 2);
     fmt::print("{:<34}{:>12.0f}\n", fmt::format("{} branches, {} % rolled back", branches, aborts),
                per_second);
     std::fflush(stdout);
@@ -179,18 +180,18 @@ void run(const Options& options) {
   }
 
   PipelinedCommits open_loop(port, {}, options.connections, in_flight, participant->session());
-  Latencies latencies = open_loop.at_rate(peak.one / 2, turn * 5);
+  Latencies latencies = open_loop.at_rate(peak.first / 2, interval * 5);
   fmt::print("latency at half the peak load: p50 {:.0f} us, p99 {:.0f} us, p99.9 {:.0f} us\n",
              latencies.quantile(0.5), latencies.quantile(0.99), latencies.quantile(0.999));
 
   SyncedFile file(options.dir);
-  const Comparison alone = unloaded(port, participant->session(), file);
-  print("idle commit vs. RTT + sync (us)", alone);
+  const Comparison idle = unloaded(port, participant->session(), file);
+  print("idle commit vs. RTT + sync (us)", idle);
 
   const SynchronousClients clients(port, options.clients, participant->session());
-  Synchronous sync_commits(clients.commits());
-  Synchronous sync_pings(clients.pings());
-  const Comparison sync = compare(sync_commits.load(), sync_pings.load(), 7, turn);
+  SynchronousLoad sync_commits(clients.commits());
+  SynchronousLoad sync_pings(clients.pings());
+  const Comparison sync = compare(sync_commits.load(), sync_pings.load(), 7, interval);
   print(fmt::format("{} synchronous clients", options.clients), sync);
 
   const std::string line = fmt::format(
@@ -200,17 +201,17 @@ void run(const Options& options) {
       "\"null_rpc_per_s\":{:.0f},\"fsync_per_s\":{:.0f},\"ratio\":{:.4f},\"sync_ratio\":{:.4f},\"unloaded_"
       "us\":{:.0f},"
       "\"unloaded_ratio\":{:.3f},\"finished_ratio\":{:.4f},\"shapes\":[{}]}}",
-      peak.one, latencies.quantile(0.5), latencies.quantile(0.99), latencies.quantile(0.999), syncs, records,
-      bytes, cpu_us, peak.other, 1e6 / file.sync_us(), ratio, sync.ratio * 3, alone.one, alone.ratio,
-      static_cast<double>(after.finished - before.finished) / transactions, shapes);
+      peak.first, latencies.quantile(0.5), latencies.quantile(0.99), latencies.quantile(0.999), syncs,
+      records, bytes, cpu_us, peak.second, 1e6 / file.sync_us(), ratio, sync.ratio * 3, idle.first,
+      idle.ratio, static_cast<double>(after.finished - before.finished) / transactions, shapes);
   participant.reset();
-  finish(line, options.json);
+  print_result(line, options.json);
 }
 
 }  // namespace
 }  // namespace vow::bench
 
-int main(int count, char** arguments) {
-  vow::bench::run(vow::bench::parse(count, arguments));
+int main(int argc, char** argv) {
+  vow::bench::run(vow::bench::parse(argc, argv));
   return 0;
 }

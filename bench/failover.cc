@@ -26,7 +26,7 @@ using namespace std::chrono_literals;
 using Clock = std::chrono::steady_clock;
 
 constexpr std::size_t nodes = 3;
-constexpr std::chrono::milliseconds answer_timeout = 2s;
+constexpr std::chrono::milliseconds request_timeout = 2s;
 
 struct Options {
   std::size_t kills;
@@ -35,8 +35,8 @@ struct Options {
   std::string json;
 };
 
-Options parse(int count, char** arguments) {
-  const Flags flags(count, arguments, {{"kills", "20"}, {"seconds", "0"}, {"clients", "8"}, {"dir", "."}});
+Options parse(int argc, char** argv) {
+  const Flags flags(argc, argv, {{"kills", "20"}, {"seconds", "0"}, {"clients", "8"}, {"dir", "."}});
   // Each round takes about five seconds.
   const std::size_t kills =
       flags.text("seconds") == "0" ? flags.count("kills") : static_cast<std::size_t>(flags.seconds() / 5) + 1;
@@ -46,56 +46,57 @@ Options parse(int count, char** arguments) {
 // A session with the current leader.
 class Session {
  public:
-  Session(const Processes& processes, wire::OpenSession request)
+  Session(const ProcessCluster& processes, wire::OpenSessionRequest request)
       : processes_(processes), request_(std::move(request)) {}
 
   // Tries each node once. Returns false, after a short delay, if none is the leader.
   bool open() {
-    for (std::size_t tried = 0; tried < nodes; ++tried, at_ = (at_ + 1) % nodes) {
-      channel_.emplace(reactor_, rpc::ChannelOptions{.port = processes_.client_port(at_)});
+    for (std::size_t tried = 0; tried < nodes; ++tried, node_ = (node_ + 1) % nodes) {
+      channel_.emplace(reactor_, rpc::ChannelOptions{.port = processes_.client_port(node_)});
       client_.emplace(*channel_);
-      const auto opened = client_->open_session(request_, answer_timeout);
+      const auto opened = client_->open_session(request_, request_timeout);
       if (!opened) continue;
-      minter_.emplace(*opened);
+      xids_.emplace(*opened);
       return true;
     }
     std::this_thread::sleep_for(10ms);
     return false;
   }
-  void lost() { at_ = (at_ + 1) % nodes; }
+  void try_next_node() { node_ = (node_ + 1) % nodes; }
 
   [[nodiscard]] rpc::Client& client() { return *client_; }
-  [[nodiscard]] std::size_t node() const { return at_; }
-  [[nodiscard]] std::int64_t number() const { return minter_->opened().session; }
-  [[nodiscard]] std::uint64_t term() const { return static_cast<std::uint64_t>(minter_->opened().term); }
-  [[nodiscard]] std::string mint() { return minter_->next(20); }
+  [[nodiscard]] std::size_t node() const { return node_; }
+  [[nodiscard]] std::int64_t number() const { return xids_->opened().session; }
+  [[nodiscard]] std::uint64_t term() const { return static_cast<std::uint64_t>(xids_->opened().term); }
+  [[nodiscard]] std::string next_xid() { return xids_->next(20); }
 
  private:
-  const Processes& processes_;
-  const wire::OpenSession request_;
+  const ProcessCluster& processes_;
+  const wire::OpenSessionRequest request_;
   rpc::Reactor reactor_;
   std::optional<rpc::Channel> channel_;
   std::optional<rpc::Client> client_;
-  std::optional<Minter> minter_;
-  std::size_t at_ = 0;
+  std::optional<XidGenerator> xids_;
+  std::size_t node_ = 0;
 };
 
-wire::OpenSession as(const std::string& process, const std::vector<std::string>& resources) {
-  wire::OpenSession request;
+wire::OpenSessionRequest session_request(const std::string& process,
+                                         const std::vector<std::string>& resources) {
+  wire::OpenSessionRequest request;
   request.process = process;
   for (const std::string& resource : resources) {
-    wire::Served served;
+    wire::ServedResource served;
     served.resource = resource;
-    request.serves.push_back(served);
+    request.resources.push_back(served);
   }
   return request;
 }
 
 wire::Preparation preparation(const char* branch) {
-  wire::Preparation one;
-  one.branch = branch;
-  one.nonce = 7;
-  return one;
+  wire::Preparation result;
+  result.branch = branch;
+  result.nonce = 7;
+  return result;
 }
 
 // State shared by all clients.
@@ -105,12 +106,12 @@ struct Run {
   std::vector<std::string> acknowledged;
   std::uint64_t newest_term = 0;  // latest term with an acknowledged commit
   std::size_t leader = 0;
-  Clock::time_point first_of_term;
+  Clock::time_point first_commit_time;
 };
 
 // Runs one transaction. Returns false if the session must be reopened.
 bool transact(Session& session, Run& run) {
-  const std::string xid = session.mint();
+  const std::string xid = session.next_xid();
   for (const char* branch : {"a", "b"}) {
     wire::Vote vote;
     vote.xid = xid;
@@ -118,64 +119,64 @@ bool transact(Session& session, Run& run) {
     vote.nonce = preparation(branch).nonce;
     vote.resource = branch;
     vote.ballot = wire::Ballot::prepared;
-    const auto answer = session.client().vote(vote, answer_timeout);
-    if (!answer || answer->verdict != wire::Verdict::taken) return false;
+    const auto response = session.client().vote(vote, request_timeout);
+    if (!response || response->verdict != wire::Verdict::accepted) return false;
   }
-  wire::Commit commit;
+  wire::CommitRequest commit;
   commit.xid = xid;
   commit.preparations = {preparation("a"), preparation("b")};
-  const auto answer = session.client().commit(commit, answer_timeout);
-  if (!answer || answer->verdict != wire::Verdict::committed) return false;
+  const auto response = session.client().commit(commit, request_timeout);
+  if (!response || response->verdict != wire::Verdict::committed) return false;
   const std::lock_guard lock(run.mutex);
   run.acknowledged.push_back(xid);
   if (session.term() > run.newest_term) {
     run.newest_term = session.term();
     run.leader = session.node();
-    run.first_of_term = Clock::now();
+    run.first_commit_time = Clock::now();
   }
   return true;
 }
 
-void initiate(const Processes& processes, Run& run) {
-  Session session(processes, as("failover-initiator", {}));
+void initiate(const ProcessCluster& processes, Run& run) {
+  Session session(processes, session_request("failover-initiator", {}));
   while (!run.stopping) {
     while (!run.stopping && !session.open()) {
     }
     while (!run.stopping && transact(session, run)) {
     }
-    session.lost();
+    session.try_next_node();
   }
 }
 
-void participate(const Processes& processes, const std::atomic<bool>& stopping) {
-  Session session(processes, as("failover-participant", {"a", "b"}));
+void participate(const ProcessCluster& processes, const std::atomic<bool>& stopping) {
+  Session session(processes, session_request("failover-participant", {"a", "b"}));
   while (!stopping) {
     while (!stopping && !session.open()) {
     }
     while (!stopping) {
-      wire::Poll poll;
+      wire::PollRequest poll;
       poll.session = session.number();
       poll.wait_ms = 100;
-      const auto polled = session.client().poll(poll, answer_timeout);
+      const auto polled = session.client().poll(poll, request_timeout);
       if (!polled) break;
-      wire::Reports all;
-      all.session = session.number();
+      wire::ReportRequest request;
+      request.session = session.number();
       for (const wire::Command& command : polled->commands) {
         wire::Report report;
         report.xid = command.xid;
         report.preparation = command.preparation;
         report.action = command.action;
-        report.done = true;
-        all.reports.push_back(report);
+        report.completed = true;
+        request.reports.push_back(report);
       }
-      if (!all.reports.empty() && !session.client().report(all, answer_timeout)) break;
+      if (!request.reports.empty() && !session.client().report(request, request_timeout)) break;
     }
-    session.lost();
+    session.try_next_node();
   }
 }
 
 // Kills the leader and returns the milliseconds until the next leader's first commit.
-double kill_leader(Processes& processes, Run& run) {
+double kill_leader(ProcessCluster& processes, Run& run) {
   std::uint64_t term = 0;
   std::size_t leader = 0;
   {
@@ -190,40 +191,41 @@ double kill_leader(Processes& processes, Run& run) {
       const std::lock_guard lock(run.mutex);
       if (run.newest_term > term) {
         processes.start(leader);
-        return std::chrono::duration<double, std::milli>(run.first_of_term - killed).count();
+        return std::chrono::duration<double, std::milli>(run.first_commit_time - killed).count();
       }
     }
     std::this_thread::sleep_for(1ms);
   }
-  stop("no commit within 60 s after the leader was killed");
+  fatal("no commit within 60 s after the leader was killed");
 }
 
-std::size_t count_lost(const Processes& processes, const std::vector<std::string>& acknowledged) {
-  Session session(processes, as("failover-auditor", {}));
+std::size_t count_lost(const ProcessCluster& processes, const std::vector<std::string>& acknowledged) {
+  Session session(processes, session_request("failover-auditor", {}));
   while (!session.open()) {
   }
   std::size_t lost = 0;
   for (std::size_t i = 0; i < acknowledged.size(); i += 1'000) {
-    std::vector<wire::Question> questions;
+    std::vector<wire::OutcomeRequest> queries;
     for (std::size_t j = i; j < std::min(acknowledged.size(), i + 1'000); ++j) {
-      wire::Question question;
-      question.xid = acknowledged[j];
-      questions.push_back(question);
+      wire::OutcomeRequest query;
+      query.xid = acknowledged[j];
+      queries.push_back(query);
     }
-    const auto answers = session.client().outcomes(questions, 10s);
-    if (!answers) stop("cannot query outcomes: " + answers.error().text());
-    for (const wire::Answer& answer : *answers) lost += answer.verdict == wire::Verdict::committed ? 0 : 1;
+    const auto responses = session.client().outcomes(queries, 10s);
+    if (!responses) fatal("cannot query outcomes: " + responses.error().message());
+    for (const wire::TransactionResponse& response : *responses)
+      lost += response.verdict == wire::Verdict::committed ? 0 : 1;
   }
   return lost;
 }
 
 // Waits up to a minute for all decisions to finish. Returns the number left, or -1 if there is no leader.
-double count_unfinished(const Processes& processes) {
+double count_unfinished(const ProcessCluster& processes) {
   const auto end = Clock::now() + 60s;
   double unfinished = -1;
   while (Clock::now() < end) {
     for (std::size_t i = 0; i < nodes; ++i) {
-      if (processes.metric(i, "vow_leading").value_or(0) != 1) continue;
+      if (processes.metric(i, "vow_is_leader").value_or(0) != 1) continue;
       unfinished = processes.metric(i, "vow_decisions_unfinished").value_or(-1);
       if (unfinished == 0) return 0;
     }
@@ -233,19 +235,19 @@ double count_unfinished(const Processes& processes) {
 }
 
 int run(const Options& options) {
-  Processes processes(options.dir, nodes);
+  ProcessCluster processes(options.dir, nodes);
   Run run;
-  std::atomic<bool> participant_stops{false};
-  std::thread participant([&] { participate(processes, participant_stops); });
+  std::atomic<bool> stop_participant{false};
+  std::thread participant([&] { participate(processes, stop_participant); });
   std::vector<std::thread> initiators;
   for (std::size_t i = 0; i < options.clients; ++i)
     initiators.emplace_back([&] { initiate(processes, run); });
 
-  const auto has_begun = [&] {
+  const auto has_committed = [&] {
     const std::lock_guard lock(run.mutex);
     return run.newest_term > 0;
   };
-  while (!has_begun()) std::this_thread::sleep_for(10ms);
+  while (!has_committed()) std::this_thread::sleep_for(10ms);
   std::vector<double> gaps;
   for (std::size_t i = 0; i < options.kills; ++i) {
     std::this_thread::sleep_for(2s);
@@ -255,9 +257,9 @@ int run(const Options& options) {
   }
   std::this_thread::sleep_for(2s);
   run.stopping = true;
-  for (std::thread& each : initiators) each.join();
+  for (std::thread& thread : initiators) thread.join();
   const double unfinished = count_unfinished(processes);
-  participant_stops = true;
+  stop_participant = true;
   participant.join();
   const std::size_t lost = count_lost(processes, run.acknowledged);
 
@@ -267,11 +269,11 @@ int run(const Options& options) {
       "\"lost\":{},"
       "\"unfinished\":{:.0f}}}",
       options.kills, median(gaps), slowest, run.acknowledged.size(), lost, unfinished);
-  finish(line, options.json);
+  print_result(line, options.json);
   return lost == 0 && unfinished == 0 ? 0 : 1;
 }
 
 }  // namespace
 }  // namespace vow::bench
 
-int main(int count, char** arguments) { return vow::bench::run(vow::bench::parse(count, arguments)); }
+int main(int argc, char** argv) { return vow::bench::run(vow::bench::parse(argc, argv)); }

@@ -27,10 +27,10 @@ using Clock = std::chrono::steady_clock;
 using storage::Entry;
 using storage::EntryKind;
 
-constexpr std::uint64_t kept_entries = 100'000;
+constexpr std::uint64_t trailing_entries = 100'000;
 constexpr std::uint64_t compaction_step = 10'000;
 constexpr std::uint64_t plain_file_bytes = 256u << 20;
-constexpr std::chrono::milliseconds turn_length(500);
+constexpr std::chrono::milliseconds interval_length(500);
 
 struct Options {
   double seconds;
@@ -41,17 +41,17 @@ struct Options {
 };
 
 template <class T>
-T must(storage::Result<T> result) {
-  if (!result) stop(result.error().what);
+T value_or_exit(storage::Result<T> result) {
+  if (!result) fatal(result.error().message);
   if constexpr (!std::is_void_v<T>) return std::move(*result);
 }
 
-Options parse(int count, char** arguments) {
-  const Flags flags(count, arguments, {{"seconds", "30"}, {"batch", "64"}, {"bytes", "200"}, {"dir", "."}});
+Options parse(int argc, char** argv) {
+  const Flags flags(argc, argv, {{"seconds", "30"}, {"batch", "64"}, {"bytes", "200"}, {"dir", "."}});
   const Options options{flags.seconds(), flags.count("batch"), flags.count("bytes"), flags.text("dir"),
                         flags.text("json")};
   if (options.batch > 100'000 || options.bytes > 1u << 20)
-    stop("--batch must be at most 100000, and --bytes at most 1048576");
+    fatal("--batch must be at most 100000, and --bytes at most 1048576");
   return options;
 }
 
@@ -77,10 +77,10 @@ class PlainLog {
  public:
   explicit PlainLog(const std::string& path)
       : path_(path), descriptor_(::open(path.c_str(), O_RDWR | O_CREAT, 0600)) {
-    if (descriptor_ < 0) stop("cannot create " + path);
+    if (descriptor_ < 0) fatal("cannot create " + path);
     const std::string zeros(1u << 20, '\0');
-    for (std::uint64_t at = 0; at < plain_file_bytes; at += zeros.size()) write(zeros);
-    if (::fsync(descriptor_) != 0) stop("cannot sync " + path);
+    for (std::uint64_t offset = 0; offset < plain_file_bytes; offset += zeros.size()) write(zeros);
+    if (::fsync(descriptor_) != 0) fatal("cannot sync " + path);
     offset_ = 0;
   }
   ~PlainLog() {
@@ -95,13 +95,13 @@ class PlainLog {
     chain_ = run.chain;
     if (offset_ + run.record.size() > plain_file_bytes) offset_ = 0;
     write(run.record);
-    if (::fdatasync(descriptor_) != 0) stop("cannot sync " + path_);
+    if (::fdatasync(descriptor_) != 0) fatal("cannot sync " + path_);
   }
 
  private:
   void write(const std::string& bytes) {
-    const auto done = ::pwrite(descriptor_, bytes.data(), bytes.size(), static_cast<off_t>(offset_));
-    if (done != static_cast<ssize_t>(bytes.size())) stop("cannot write " + path_);
+    const auto written = ::pwrite(descriptor_, bytes.data(), bytes.size(), static_cast<off_t>(offset_));
+    if (written != static_cast<ssize_t>(bytes.size())) fatal("cannot write " + path_);
     offset_ += bytes.size();
   }
 
@@ -114,33 +114,33 @@ class PlainLog {
 class StoredLog {
  public:
   explicit StoredLog(const std::string& directory)
-      : disk_(must(storage::PosixDisk::open_directory(directory))) {
-    const storage::LogPlace place{*disk_, directory + "/", counting_vfs_name};
-    const storage::Identity identity{CellId(1), NodeId(1)};
-    must(storage::SqliteLogStore::create(place, identity));
-    store_ = must(storage::SqliteLogStore::open(place, identity));
+      : disk_(value_or_exit(storage::PosixDisk::open_directory(directory))) {
+    const storage::LogLocation location{*disk_, directory + "/", counting_vfs_name};
+    const storage::Identity identity{ClusterId(1), NodeId(1)};
+    value_or_exit(storage::SqliteLogStore::create(location, identity));
+    store_ = value_or_exit(storage::SqliteLogStore::open(location, identity));
   }
 
   void append(std::vector<Entry> entries) {
     storage::LogWrite write;
     const Index last = entries.back().index;
     write.entries = std::move(entries);
-    if (last - store_->base().index > kept_entries + compaction_step)
-      write.compact_to = {Index(last.value() - kept_entries), Term(1)};
+    if (last - store_->base().index > trailing_entries + compaction_step)
+      write.compact_to = {Index(last.value() - trailing_entries), Term(1)};
     const auto start = Clock::now();
-    must(store_->write({&write, 1}));
+    value_or_exit(store_->write({&write, 1}));
     latencies_us_.push_back(std::chrono::duration<double, std::micro>(Clock::now() - start).count());
   }
 
   // Returns the quantile over all writes so far.
   [[nodiscard]] double latency_us(double quantile) {
-    const auto nth = static_cast<std::size_t>(quantile * static_cast<double>(latencies_us_.size() - 1));
-    const auto place = latencies_us_.begin() + static_cast<std::ptrdiff_t>(nth);
-    std::nth_element(latencies_us_.begin(), place, latencies_us_.end());
-    return *place;
+    const auto index = static_cast<std::size_t>(quantile * static_cast<double>(latencies_us_.size() - 1));
+    const auto position = latencies_us_.begin() + static_cast<std::ptrdiff_t>(index);
+    std::nth_element(latencies_us_.begin(), position, latencies_us_.end());
+    return *position;
   }
   [[nodiscard]] std::size_t batches() const { return latencies_us_.size(); }
-  [[nodiscard]] const storage::SqliteLogFigures& figures() const { return store_->figures(); }
+  [[nodiscard]] const storage::SqliteLogStats& stats() const { return store_->stats(); }
 
  private:
   std::unique_ptr<storage::PosixDisk> disk_;
@@ -150,7 +150,7 @@ class StoredLog {
 
 // Returns batches per second over one interval.
 template <class Append>
-double turn(Append append) {
+double measure_interval(Append append) {
   const auto start = Clock::now();
   std::uint64_t batches = 0;
   std::chrono::duration<double> elapsed{};
@@ -158,7 +158,7 @@ double turn(Append append) {
     append();
     ++batches;
     elapsed = Clock::now() - start;
-  } while (elapsed < turn_length);
+  } while (elapsed < interval_length);
   return static_cast<double>(batches) / elapsed.count();
 }
 
@@ -178,9 +178,9 @@ void run(const Options& options) {
     const auto start = Clock::now();
     std::chrono::duration<double> elapsed{};
     do {
-      stored_rates.push_back(turn([&] { stored.append(stored_source.next()); }) *
+      stored_rates.push_back(measure_interval([&] { stored.append(stored_source.next()); }) *
                              static_cast<double>(options.batch));
-      plain_rates.push_back(turn([&] { plain.append(plain_source.next()); }) *
+      plain_rates.push_back(measure_interval([&] { plain.append(plain_source.next()); }) *
                             static_cast<double>(options.batch));
       ratios.push_back(stored_rates.back() / plain_rates.back());
       elapsed = Clock::now() - start;
@@ -191,12 +191,11 @@ void run(const Options& options) {
       return static_cast<double>(count) / static_cast<double>(stored.batches());
     };
     fmt::print("{:<28}{:>12}{:>12}\n", "", "log store", "plain file");
-    fmt::print("{:<28}{:>12.0f}{:>12.0f}\n", "entries/s (median)", median(stored_rates),
-               median(plain_rates));
-    fmt::print("{:<28}{:>12.4f}{:>12.4f}\n", "syncs per batch", per_batch(syncs.all()), 1.0);
+    fmt::print("{:<28}{:>12.0f}{:>12.0f}\n", "entries/s (median)", median(stored_rates), median(plain_rates));
+    fmt::print("{:<28}{:>12.4f}{:>12.4f}\n", "syncs per batch", per_batch(syncs.total()), 1.0);
     fmt::print("{:<28}{:>12.4f}\n", "  for commits", per_batch(syncs.commits));
     fmt::print("{:<28}{:>12.4f}\n", "  for checkpoints", per_batch(syncs.checkpoints + syncs.headers));
-    fmt::print("{:<28}{:>12}\n", "checkpoints", stored.figures().checkpoints);
+    fmt::print("{:<28}{:>12}\n", "checkpoints", stored.stats().checkpoints);
     fmt::print("{:<28}{:>12.3f}  ({:.3f} to {:.3f} over {} pairs)\n", "ratio", median(ratios),
                *std::min_element(ratios.begin(), ratios.end()),
                *std::max_element(ratios.begin(), ratios.end()), ratios.size());
@@ -205,9 +204,9 @@ void run(const Options& options) {
         R"("ratio":{:.4f},"fsyncs_per_batch":{:.4f},"commit_fsyncs_per_batch":{:.4f},)"
         R"("checkpoint_fsyncs_per_batch":{:.4f},"p50_us":{:.1f},"p99_us":{:.1f},"p999_us":{:.1f},"seconds":{:.1f}}})",
         options.batch, options.bytes, median(stored_rates), median(plain_rates), median(ratios),
-        per_batch(syncs.all()), per_batch(syncs.commits), per_batch(syncs.checkpoints + syncs.headers),
+        per_batch(syncs.total()), per_batch(syncs.commits), per_batch(syncs.checkpoints + syncs.headers),
         stored.latency_us(0.5), stored.latency_us(0.99), stored.latency_us(0.999), elapsed.count());
-    finish(json, options.json);
+    print_result(json, options.json);
   }
   std::filesystem::remove_all(directory);
 }
@@ -216,4 +215,4 @@ void run(const Options& options) {
 
 }  // namespace vow::bench
 
-int main(int count, char** arguments) { vow::bench::run(vow::bench::parse(count, arguments)); }
+int main(int argc, char** argv) { vow::bench::run(vow::bench::parse(argc, argv)); }

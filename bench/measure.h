@@ -20,43 +20,43 @@ inline double median(std::vector<double> values) {
 struct Load {
   std::function<void()> start;
   std::function<void()> stop;  // waits for the operations in flight
-  std::function<std::uint64_t()> done;
+  std::function<std::uint64_t()> completed;
 };
 
 // Returns operations per second, excluding the first tenth of `length` as warm-up.
 inline double rate(const Load& load, std::chrono::milliseconds length) {
   load.start();
   std::this_thread::sleep_for(length / 10);
-  const std::uint64_t before = load.done();
+  const std::uint64_t before = load.completed();
   const auto begin = std::chrono::steady_clock::now();
   std::this_thread::sleep_for(length - length / 10);
-  const std::uint64_t done = load.done() - before;
+  const std::uint64_t done = load.completed() - before;
   const double seconds = std::chrono::duration<double>(std::chrono::steady_clock::now() - begin).count();
   load.stop();
   return static_cast<double>(done) / seconds;
 }
 
 struct Comparison {
-  double one = 0;
-  double other = 0;
+  double first = 0;
+  double second = 0;
   double ratio = 0;  // median of first / second over all pairs of intervals
   double lowest = 0;
   double highest = 0;
   std::size_t pairs = 0;
 };
 
-inline Comparison compare(const Load& one, const Load& other, std::size_t pairs,
-                          std::chrono::milliseconds turn) {
-  std::vector<double> ones;
-  std::vector<double> others;
+inline Comparison compare(const Load& first, const Load& second, std::size_t pairs,
+                          std::chrono::milliseconds interval) {
+  std::vector<double> first_rates;
+  std::vector<double> second_rates;
   std::vector<double> ratios;
   for (std::size_t i = 0; i < pairs; ++i) {
-    ones.push_back(rate(one, turn));
-    others.push_back(rate(other, turn));
-    ratios.push_back(ones.back() / others.back());
+    first_rates.push_back(rate(first, interval));
+    second_rates.push_back(rate(second, interval));
+    ratios.push_back(first_rates.back() / second_rates.back());
   }
-  return {median(ones),
-          median(others),
+  return {median(first_rates),
+          median(second_rates),
           median(ratios),
           *std::min_element(ratios.begin(), ratios.end()),
           *std::max_element(ratios.begin(), ratios.end()),

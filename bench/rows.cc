@@ -23,50 +23,54 @@ template <class Database>
 std::string measure(const std::string& name, const std::vector<std::string>& coordinators,
                     std::size_t clients, double seconds) {
   const Database prices;
-  for (std::size_t nth = 0; nth < clients; ++nth)
-    (void)prices.outside(fmt::format("insert into price (item, cents) values ('own {}', 0)", nth));
+  for (std::size_t index = 0; index < clients; ++index)
+    (void)prices.outside(fmt::format("insert into price (item, cents) values ('own {}', 0)", index));
   client_options options;
-  options.coordinators = coordinators;
+  options.endpoints = coordinators;
   client client(options);
   const auto resource = prices.serve(client);
-  const auto ask = [&](tx& in, const std::string& sql) { return Database::ask(resource->enlist(in), sql); };
-  const auto read = [&](tx& in, const char* column) {
-    return std::stoll(ask(in, fmt::format("select {} from price where item = 'tea'", column)));
+  const auto query = [&](tx& txn, const std::string& sql) {
+    return Database::query(resource->enlist(txn), sql);
   };
-  const auto raise = [&](tx& in, std::int64_t before) {
-    ask(in, fmt::format("update price set cents = {} where item = 'tea'", before + 1));
+  const auto read = [&](tx& txn, const char* column) {
+    return std::stoll(query(txn, fmt::format("select {} from price where item = 'tea'", column)));
+  };
+  const auto raise = [&](tx& txn, std::int64_t before) {
+    query(txn, fmt::format("update price set cents = {} where item = 'tea'", before + 1));
   };
 
   std::string json;
-  const auto report = [&](const char* way, const Summary& is) {
+  const auto report = [&](const char* method, const Summary& summary) {
     fmt::print(
         "{:<10} {:<8} {:>7.0f} commits/s, p50 {:>5.0f} ms, p99 {:>6.0f} ms, {:.2f} attempts per commit, "
         "fairness {:.2f}\n",
-        name, way, is.per_second, is.median_ms, is.p99_ms, is.runs, is.slowest);
+        name, method, summary.per_second, summary.median_ms, summary.p99_ms, summary.runs, summary.fairness);
     json += fmt::format(
         R"({}"{}":{{"per_second":{:.0f},"p50_ms":{:.1f},"p99_ms":{:.1f},"attempts":{:.2f},"fairness":{:.2f}}})",
-        json.empty() ? "" : ",", way, is.per_second, is.median_ms, is.p99_ms, is.runs, is.slowest);
+        json.empty() ? "" : ",", method, summary.per_second, summary.median_ms, summary.p99_ms, summary.runs,
+        summary.fairness);
   };
-  report("lock", crowd(client, clients, seconds, [&](tx& in, std::size_t) {
-           (void)resource->lock(in, "price", tea);
-           raise(in, read(in, "cents"));
+  report("lock", run_clients(client, clients, seconds, [&](tx& txn, std::size_t) {
+           (void)resource->lock(txn, "price", tea);
+           raise(txn, read(txn, "cents"));
          }));
-  report("advance", crowd(client, clients, seconds, [&](tx& in, std::size_t) {
-           const std::int64_t version = read(in, "version");
-           const std::int64_t before = read(in, "cents");
-           resource->advance(in, "price", tea, version);
-           raise(in, before);
+  report("advance", run_clients(client, clients, seconds, [&](tx& txn, std::size_t) {
+           const std::int64_t version = read(txn, "version");
+           const std::int64_t before = read(txn, "cents");
+           resource->advance_version(txn, "price", tea, version);
+           raise(txn, before);
          }));
   // Each client writes its own row, depending on a price that another thread changes every 100 ms.
-  std::jthread changing([&](const std::stop_token& stopped) {
+  std::jthread updater([&](const std::stop_token& stopped) {
     while (!stopped.stop_requested()) {
-      client.run("change", [&](tx& in) { resource->advance(in, "price", tea, read(in, "version")); });
+      client.run("change",
+                 [&](tx& txn) { resource->advance_version(txn, "price", tea, read(txn, "version")); });
       std::this_thread::sleep_for(std::chrono::milliseconds(100));
     }
   });
-  report("expect", crowd(client, clients, seconds, [&](tx& in, std::size_t nth) {
-           resource->expect(in, "price", tea, read(in, "version"));
-           ask(in, fmt::format("update price set cents = cents + 1 where item = 'own {}'", nth));
+  report("expect", run_clients(client, clients, seconds, [&](tx& txn, std::size_t index) {
+           resource->expect_version(txn, "price", tea, read(txn, "version"));
+           query(txn, fmt::format("update price set cents = cents + 1 where item = 'own {}'", index));
          }));
   return fmt::format(R"("{}":{{{}}})", name, json);
 }
@@ -74,19 +78,19 @@ std::string measure(const std::string& name, const std::vector<std::string>& coo
 }  // namespace
 }  // namespace vow::bench
 
-int main(int count, char** arguments) {
+int main(int argc, char** argv) {
   using namespace vow;
-  const bench::Flags flags(count, arguments, {{"clients", "100"}, {"seconds", "5"}});
-  const testing::TemporaryDirectory directory(testing::TemporaryDirectory::In::memory);
-  testing::CellInProcess cell(1, directory.path());
+  const bench::Flags flags(argc, argv, {{"clients", "100"}, {"seconds", "5"}});
+  const testing::TemporaryDirectory directory(testing::TemporaryDirectory::Location::memory);
+  testing::InProcessCluster cluster(1, directory.path());
   sdk::is_durable = true;
-  const auto of = [&]<class Database>(const char* name, const Database*) {
-    return bench::measure<Database>(name, cell.addresses(), flags.count("clients"), flags.seconds());
+  const auto run = [&]<class Database>(const char* name, const Database*) {
+    return bench::measure<Database>(name, cluster.addresses(), flags.count("clients"), flags.seconds());
   };
-  std::string all = of("postgres", static_cast<sdk::InPostgres*>(nullptr));
-  all += "," + of("mariadb", static_cast<sdk::InMariadb*>(nullptr));
-  all += "," + of("sqlite", static_cast<sdk::InSqlite*>(nullptr));
-  bench::finish(fmt::format(R"({{"bench":"rows","clients":{},{}}})", flags.count("clients"), all),
-                flags.text("json"));
+  std::string results = run("postgres", static_cast<sdk::InPostgres*>(nullptr));
+  results += "," + run("mariadb", static_cast<sdk::InMariadb*>(nullptr));
+  results += "," + run("sqlite", static_cast<sdk::InSqlite*>(nullptr));
+  bench::print_result(fmt::format(R"({{"bench":"rows","clients":{},{}}})", flags.count("clients"), results),
+                      flags.text("json"));
   return 0;
 }

@@ -37,8 +37,8 @@ struct Options {
   std::string json;
 };
 
-Options parse(int count, char** arguments) {
-  const Flags flags(count, arguments,
+Options parse(int argc, char** argv) {
+  const Flags flags(argc, argv,
                     {{"seconds", "45"}, {"connections", "2"}, {"in-flight", "512"}, {"clients", "64"}});
   return {flags.seconds(), flags.count("connections"), flags.count("in-flight"), flags.count("clients"),
           flags.text("json")};
@@ -55,7 +55,7 @@ class PipelinedEcho {
   Load load() {
     return {[this] {
               for (std::size_t i = 0; i < lanes_.size(); ++i)
-                lanes_[i]->start(in_flight_, [this, i] { done_.add_one(i); });
+                lanes_[i]->start(in_flight_, [this, i] { done_.increment(i); });
             },
             [this] {
               for (const auto& lane : lanes_) lane->stop();
@@ -65,33 +65,33 @@ class PipelinedEcho {
 
  private:
   const std::size_t in_flight_;
-  Count done_;
+  ShardedCounter done_;
   std::vector<std::unique_ptr<EchoPipeline>> lanes_;
 };
 
 // Returns one operation per thread, each created by `make`.
-std::vector<std::function<void()>> each(std::size_t threads,
-                                        const std::function<std::function<void()>()>& make) {
-  std::vector<std::function<void()>> all(threads);
-  std::generate(all.begin(), all.end(), make);
-  return all;
+std::vector<std::function<void()>> per_thread(std::size_t threads,
+                                              const std::function<std::function<void()>()>& make) {
+  std::vector<std::function<void()>> operations(threads);
+  std::generate(operations.begin(), operations.end(), make);
+  return operations;
 }
 
-Comparison compare_for(double seconds, const Load& ours, const Load& bare) {
+Comparison compare_for(double seconds, const Load& subject, const Load& bare) {
   const auto pairs = static_cast<std::size_t>(std::max(7.0, seconds / 2));
-  const double turn_ms = seconds * 1000 / static_cast<double>(2 * pairs);
-  return compare(ours, bare, pairs, std::chrono::milliseconds(static_cast<std::int64_t>(turn_ms)));
+  const double interval_ms = seconds * 1000 / static_cast<double>(2 * pairs);
+  return compare(subject, bare, pairs, std::chrono::milliseconds(static_cast<std::int64_t>(interval_ms)));
 }
 
 void print(std::string_view name, const Comparison& c) {
-  fmt::print("{:<14}{:>14.0f}{:>14.0f}{:>10.3f}  ({:.3f} to {:.3f} over {} pairs)\n", name, c.one,
-             c.other, c.ratio, c.lowest, c.highest, c.pairs);
+  fmt::print("{:<14}{:>14.0f}{:>14.0f}{:>10.3f}  ({:.3f} to {:.3f} over {} pairs)\n", name, c.first, c.second,
+             c.ratio, c.lowest, c.highest, c.pairs);
 }
 
 // Returns an encoded ping, which the baseline sends too.
 std::string ping_frame() {
   struct NoArguments {
-    void write(apache::thrift::protocol::TProtocol* to) const { to->writeFieldStop(); }
+    void write(apache::thrift::protocol::TProtocol* protocol) const { protocol->writeFieldStop(); }
   };
   return std::string(rpc::CallFrame::encode("ping", NoArguments()).bytes());
 }
@@ -104,7 +104,7 @@ void run(const Options& options) {
                      std::make_shared<rpc::Handler>(rpc::HandlerOptions{}, loop, server_options.io_threads));
   loop.start();
   const auto port = server.start();
-  if (!port) stop(port.error());
+  if (!port) fatal(port.error());
   EchoServer echo(server_options.io_threads);
   const std::string frame = ping_frame();
 
@@ -113,43 +113,43 @@ void run(const Options& options) {
   const Comparison pipelined = compare_for(options.seconds / 3, pings.load(), echoes.load());
 
   rpc::Reactor reactor("vow-bench-sync");
-  Synchronous sync_pings(each(options.clients, [&] {
+  SynchronousLoad sync_pings(per_thread(options.clients, [&] {
     const auto channel = std::make_shared<rpc::Channel>(reactor, rpc::ChannelOptions{.port = *port});
     return [channel] {
-      if (!rpc::Client(*channel).ping({}, call_timeout).ok()) bench::stop("a call failed");
+      if (!rpc::Client(*channel).ping({}, call_timeout).ok()) bench::fatal("a call failed");
     };
   }));
-  Synchronous sync_echoes(each(options.clients, [&] {
+  SynchronousLoad sync_echoes(per_thread(options.clients, [&] {
     const auto client = std::make_shared<EchoClient>(echo.port(), frame);
     return [client] { client->call(); };
   }));
   const Comparison synchronous = compare_for(options.seconds / 3, sync_pings.load(), sync_echoes.load());
 
-  wire::Question question;
-  question.xid = txn::to_string(txn::Xid{});
-  PipelinedCalls questions(*port, options.connections, options.in_flight, [&](PipelinedCalls::Lane& lane) {
-    lane.client.outcome(question, call_timeout, [&lane](const auto& result) { lane.answered(result.ok()); });
+  wire::OutcomeRequest query;
+  query.xid = txn::to_string(txn::Xid{});
+  PipelinedCalls queries(*port, options.connections, options.in_flight, [&](PipelinedCalls::Lane& lane) {
+    lane.client.outcome(query, call_timeout, [&lane](const auto& result) { lane.on_response(result.ok()); });
   });
-  const Comparison to_loop = compare_for(options.seconds / 3, questions.load(), echoes.load());
+  const Comparison via_loop = compare_for(options.seconds / 3, queries.load(), echoes.load());
   server.stop();
   loop.stop();
 
   fmt::print("{:<14}{:>14}{:>14}{:>10}\n", "calls/s", "Vow", "bare echo", "ratio");
   print("pipelined", pipelined);
   print("synchronous", synchronous);
-  print("via loop", to_loop);
+  print("via loop", via_loop);
   const std::string json = fmt::format(
       R"({{"bench":"trivial_call","throughput_per_s":{:.0f},"bare_per_s":{:.0f},"ratio":{:.4f},"pairs":{},)"
       R"("connections":{},"in_flight":{},"sync_clients":{},"sync_per_s":{:.0f},"sync_bare_per_s":{:.0f},)"
       R"("sync_ratio":{:.4f},"loop_per_s":{:.0f},"loop_ratio":{:.4f}}})",
-      pipelined.one, pipelined.other, pipelined.ratio, pipelined.pairs, options.connections,
-      options.in_flight, options.clients, synchronous.one, synchronous.other, synchronous.ratio, to_loop.one,
-      to_loop.ratio);
-  finish(json, options.json);
+      pipelined.first, pipelined.second, pipelined.ratio, pipelined.pairs, options.connections,
+      options.in_flight, options.clients, synchronous.first, synchronous.second, synchronous.ratio,
+      via_loop.first, via_loop.ratio);
+  print_result(json, options.json);
 }
 
 }  // namespace
 
 }  // namespace vow::bench
 
-int main(int count, char** arguments) { vow::bench::run(vow::bench::parse(count, arguments)); }
+int main(int argc, char** argv) { vow::bench::run(vow::bench::parse(argc, argv)); }

@@ -26,68 +26,74 @@ double seconds_since(Clock::time_point begin) {
   return std::chrono::duration<double>(Clock::now() - begin).count();
 }
 
-class Cell {
+class Cluster {
  public:
-  explicit Cell(const std::string& dir) : nodes_(dir, count) {}
+  explicit Cluster(const std::string& dir) : nodes_(dir, count) {}
   static constexpr std::size_t count = 3;
 
   // Waits until the node has exactly `count` sagas.
-  void wait_for_sagas(std::size_t nth, std::size_t count) {
-    for (const auto until = Clock::now() + 300s; Clock::now() < until; std::this_thread::sleep_for(20ms))
-      if (figure(nth, "vow_sagas") == static_cast<double>(count)) return;
-    stop(fmt::format("timed out after 5 minutes waiting for node {} to have {} sagas", nth, count));
+  void wait_for_sagas(std::size_t index, std::size_t count) {
+    for (const auto deadline = Clock::now() + 300s; Clock::now() < deadline;
+         std::this_thread::sleep_for(20ms))
+      if (metric(index, "vow_sagas") == static_cast<double>(count)) return;
+    fatal(fmt::format("timed out after 5 minutes waiting for node {} to have {} sagas", index, count));
   }
-  double figure(std::size_t nth, const std::string& name) { return nodes_.metric(nth, name).value_or(-1); }
-  Processes& nodes() { return nodes_; }
+  double metric(std::size_t index, const std::string& name) {
+    return nodes_.metric(index, name).value_or(-1);
+  }
+  ProcessCluster& nodes() { return nodes_; }
 
  private:
-  Processes nodes_;
+  ProcessCluster nodes_;
 };
 
-class Beginner {
+class SagaStarter {
  public:
-  explicit Beginner(std::uint16_t port)
-      : channel_(reactor_, {.port = port}), client_(channel_), minter_(open_session(client_)) {}
+  explicit SagaStarter(std::uint16_t port)
+      : channel_(reactor_, {.port = port}), client_(channel_), xids_(open_session(client_)) {}
 
   // Starts one saga, retrying until the new cluster accepts saga records.
-  void wait_until_sagas_may_begin(const std::string& list) {
-    for (const auto until = Clock::now() + 10s; Clock::now() < until; std::this_thread::sleep_for(20ms)) {
-      const auto answer = client_.commit(commit_of(list), call_timeout);
-      if (answer && answer->verdict == wire::Verdict::committed) return;
+  void start_first(const std::string& definition) {
+    for (const auto deadline = Clock::now() + 10s; Clock::now() < deadline;
+         std::this_thread::sleep_for(20ms)) {
+      const auto response = client_.commit(make_commit(definition), call_timeout);
+      if (response && response->verdict == wire::Verdict::committed) return;
     }
-    stop("timed out waiting for the cluster to accept a saga");
+    fatal("timed out waiting for the cluster to accept a saga");
   }
   // Starts `count` sagas and returns the maximum latency in milliseconds.
-  double begin(std::size_t count, const std::string& list) {
+  double begin(std::size_t count, const std::string& definition) {
     slowest_ms_ = 0;
     for (std::size_t n = 0; n < count; ++n) {
-      while (on_their_way_ >= 256) std::this_thread::sleep_for(100us);
-      ++on_their_way_;
-      const auto asked = Clock::now();
-      client_.commit(commit_of(list), call_timeout, [this, asked](rpc::CallResult<wire::Answer> answer) {
-        if (!answer || answer->verdict != wire::Verdict::committed)
-          stop("cannot start a saga: " + (answer ? answer->why : answer.error().text()));
-        slowest_ms_ = std::max(slowest_ms_.load(), seconds_since(asked) * 1000);
-        --on_their_way_;
-      });
+      while (in_flight_ >= 256) std::this_thread::sleep_for(100us);
+      ++in_flight_;
+      const auto sent_at = Clock::now();
+      client_.commit(
+          make_commit(definition), call_timeout,
+          [this, sent_at](rpc::CallResult<wire::TransactionResponse> response) {
+            if (!response || response->verdict != wire::Verdict::committed)
+              fatal("cannot start a saga: " + (response ? response->message : response.error().message()));
+            slowest_ms_ = std::max(slowest_ms_.load(), seconds_since(sent_at) * 1000);
+            --in_flight_;
+          });
     }
-    while (on_their_way_ > 0) std::this_thread::sleep_for(1ms);
+    while (in_flight_ > 0) std::this_thread::sleep_for(1ms);
     return slowest_ms_;
   }
 
  private:
-  wire::Commit commit_of(const std::string& list) {
-    wire::Commit commit;
-    commit.xid = minter_.next(60);
-    commit.sagas.emplace_back().saga = list;
+  wire::CommitRequest make_commit(const std::string& definition) {
+    wire::CommitRequest commit;
+    commit.xid = xids_.next(60);
+    commit.sagas.emplace_back().saga = definition;
     return commit;
   }
 
   rpc::Reactor reactor_{"vow-bench-saga"};
   rpc::Channel channel_;
   rpc::Client client_;
-  Minter minter_;
-  std::atomic<std::size_t> on_their_way_{0};
+  XidGenerator xids_;
+  std::atomic<std::size_t> in_flight_{0};
   std::atomic<double> slowest_ms_{0};
 };
 
@@ -97,16 +103,16 @@ struct Snapshot {
 };
 
 // Polls the node's temporary snapshot file until stopped, and returns the largest snapshot seen.
-Snapshot largest_snapshot(const std::string& data, const std::stop_token& over) {
+Snapshot largest_snapshot(const std::string& data, const std::stop_token& stop_token) {
   const std::string file = data + "/snapshots/" + storage::snapshot_names::written_temporary;
   Snapshot largest;
   std::uintmax_t last = 0;
-  for (auto begun = Clock::now(); !over.stop_requested(); std::this_thread::sleep_for(5ms)) {
-    std::error_code none;
-    const std::uintmax_t bytes = std::filesystem::file_size(file, none);
-    if (none || bytes < last) begun = Clock::now();
-    last = none ? 0 : bytes;
-    if (last >= largest.bytes) largest = {last, seconds_since(begun)};
+  for (auto start_time = Clock::now(); !stop_token.stop_requested(); std::this_thread::sleep_for(5ms)) {
+    std::error_code error;
+    const std::uintmax_t bytes = std::filesystem::file_size(file, error);
+    if (error || bytes < last) start_time = Clock::now();
+    last = error ? 0 : bytes;
+    if (last >= largest.bytes) largest = {last, seconds_since(start_time)};
   }
   return largest;
 }
@@ -114,67 +120,67 @@ Snapshot largest_snapshot(const std::string& data, const std::stop_token& over) 
 void run(const Flags& flags) {
   const std::size_t sagas = flags.count("sagas");
   const std::string input(flags.count("bytes"), 'x');
-  const std::string list =
+  const std::string definition =
       R"({"name":"waits","input":")" + input +
       R"(","steps":[{"name":"a","call":"r0/step"},{"name":"b","call":"r0/step","input":{"all":"$.input"},"pivot":true}]})";
-  Cell cell(flags.text("dir"));
-  const std::size_t leader = cell.nodes().leader();
-  const std::size_t away = (leader + 1) % Cell::count;
-  const std::size_t before = cell.nodes().resident_bytes(leader);
+  Cluster cluster(flags.text("dir"));
+  const std::size_t leader = cluster.nodes().leader();
+  const std::size_t lagging = (leader + 1) % Cluster::count;
+  const std::size_t before = cluster.nodes().resident_bytes(leader);
 
   Snapshot snapshot;
-  std::jthread watcher(
-      [&](const std::stop_token& over) { snapshot = largest_snapshot(cell.nodes().data_of(leader), over); });
-  const auto begun_at = Clock::now();
+  std::jthread watcher([&](const std::stop_token& stop_token) {
+    snapshot = largest_snapshot(cluster.nodes().data_dir(leader), stop_token);
+  });
+  const auto started_at = Clock::now();
   double slowest = 0;
   {
-    Beginner beginner(cell.nodes().client_port(leader));
-    beginner.wait_until_sagas_may_begin(list);
-    slowest = beginner.begin(sagas * 2 / 3, list);
-    cell.nodes().kill(away);
-    slowest = std::max(slowest, beginner.begin(sagas - sagas * 2 / 3 - 1, list));
+    SagaStarter starter(cluster.nodes().client_port(leader));
+    starter.start_first(definition);
+    slowest = starter.begin(sagas * 2 / 3, definition);
+    cluster.nodes().kill(lagging);
+    slowest = std::max(slowest, starter.begin(sagas - sagas * 2 / 3 - 1, definition));
   }
-  const double begin_s = seconds_since(begun_at);
-  const double bytes_each =
-      static_cast<double>(cell.nodes().resident_bytes(leader) - before) / static_cast<double>(sagas);
-  fmt::print(
-      "{} sagas of {} bytes started in {:.1f} s, max latency {:.0f} ms; {:.0f} bytes of memory each\n",
-      sagas, input.size(), begin_s, slowest, bytes_each);
+  const double begin_s = seconds_since(started_at);
+  const double bytes_per_saga =
+      static_cast<double>(cluster.nodes().resident_bytes(leader) - before) / static_cast<double>(sagas);
+  fmt::print("{} sagas of {} bytes started in {:.1f} s, max latency {:.0f} ms; {:.0f} bytes of memory each\n",
+             sagas, input.size(), begin_s, slowest, bytes_per_saga);
 
   const auto back_at = Clock::now();
-  cell.nodes().start(away);
-  cell.wait_for_sagas(away, sagas);
+  cluster.nodes().start(lagging);
+  cluster.wait_for_sagas(lagging, sagas);
   const double catch_up_s = seconds_since(back_at);
   fmt::print("the restarted member caught up in {:.1f} s\n", catch_up_s);
   watcher = {};
   fmt::print("the leader's largest snapshot ({} MB) took {:.1f} s\n", snapshot.bytes / 1'000'000,
              snapshot.seconds);
 
-  for (std::size_t nth = 0; nth < Cell::count; ++nth) cell.nodes().kill(nth);
+  for (std::size_t index = 0; index < Cluster::count; ++index) cluster.nodes().kill(index);
   const auto restarted_at = Clock::now();
-  for (std::size_t nth = 0; nth < Cell::count; ++nth) cell.nodes().start(nth);
-  const std::size_t next = cell.nodes().leader();
+  for (std::size_t index = 0; index < Cluster::count; ++index) cluster.nodes().start(index);
+  const std::size_t next = cluster.nodes().leader();
   const double restart_s = seconds_since(restarted_at);
-  if (cell.figure(next, "vow_sagas") != static_cast<double>(sagas))
-    stop("sagas were lost after kill -9 of all nodes");
+  if (cluster.metric(next, "vow_sagas") != static_cast<double>(sagas))
+    fatal("sagas were lost after kill -9 of all nodes");
   fmt::print("after kill -9 of all nodes, a leader recovered all sagas in {:.1f} s\n", restart_s);
 
   const auto served_at = Clock::now();
-  const Participant participant(cell.nodes().client_port(next), 1, {"r0/step"});
-  cell.wait_for_sagas(next, 0);
+  const Participant participant(cluster.nodes().client_port(next), 1, {"r0/step"});
+  cluster.wait_for_sagas(next, 0);
   const double finish_s = seconds_since(served_at);
   fmt::print("all sagas completed {:.1f} s after the service returned\n", finish_s);
-  finish(
-      fmt::format(R"({{"bench":"waiting_sagas","sagas":{},"bytes":{},"begin_s":{:.1f},"max_latency_ms":{:.0f},)"
-                  R"("memory_per_saga":{:.0f},"catch_up_s":{:.1f},"restart_s":{:.1f},"finish_s":{:.1f}}})",
-                  sagas, input.size(), begin_s, slowest, bytes_each, catch_up_s, restart_s, finish_s),
+  print_result(
+      fmt::format(
+          R"({{"bench":"waiting_sagas","sagas":{},"bytes":{},"begin_s":{:.1f},"max_latency_ms":{:.0f},)"
+          R"("memory_per_saga":{:.0f},"catch_up_s":{:.1f},"restart_s":{:.1f},"finish_s":{:.1f}}})",
+          sagas, input.size(), begin_s, slowest, bytes_per_saga, catch_up_s, restart_s, finish_s),
       flags.text("json"));
 }
 
 }  // namespace
 }  // namespace vow::bench
 
-int main(int count, char** arguments) {
-  vow::bench::run(
-      vow::bench::Flags(count, arguments, {{"sagas", "100000"}, {"bytes", "4096"}, {"dir", "."}}));
+int main(int argc, char** argv) {
+  vow::bench::run(vow::bench::Flags(argc, argv, {{"sagas", "100000"}, {"bytes", "4096"}, {"dir", "."}}));
 }

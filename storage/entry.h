@@ -42,7 +42,7 @@ struct HardState {
 
 // The owner of a store. Recorded at creation and verified on every open.
 struct Identity {
-  CellId cell;
+  ClusterId cluster;
   NodeId node;
   bool operator==(const Identity&) const = default;
 };

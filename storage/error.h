@@ -12,39 +12,39 @@ namespace vow::storage {
 enum class Fault : std::uint8_t {
   no_space,        // disk full or too many open files; nothing changed: step down and retry
   failed,          // an I/O error left the disk in an unknown state: stop without retrying
-  damaged,         // the data differs from what was written: do not start, restore from peers
+  corrupt,         // the data differs from what was written: do not start, restore from peers
   wrong_identity,  // the store belongs to another node or cluster: do not start
   wrong_version,   // written in an unsupported format version: do not start
-  absent,          // the store, file or snapshot does not exist
+  not_found,       // the store, file or snapshot does not exist
 };
 
 // Returns true if the process or the system is out of file descriptors. Like a full disk, this is transient.
-[[nodiscard]] inline bool lacks_files(int error_number) {
+[[nodiscard]] inline bool is_out_of_descriptors(int error_number) {
   return error_number == EMFILE || error_number == ENFILE;
 }
-inline constexpr const char* advice_for_files =
+inline constexpr const char* open_files_remedy =
     "too many files and connections are open: raise the limit (LimitNOFILE, ulimit -n)";
 
-inline constexpr const char* advice_for_damage =
+inline constexpr const char* corruption_remedy =
     ". Keep the directory. If the cluster has other members, replace this node with a new one; never start a "
     "node from a copy of its data: `vow explain VOW-1008`";
 
 struct Error {
   Fault fault = Fault::failed;
-  std::string what;  // the failed operation, its cause and the remedy
+  std::string message;  // the failed operation, its cause and the remedy
 };
 
 template <class T>
 using Result = vow::Result<T, Error>;
 
-[[nodiscard]] inline Failure<Error> failure(Fault fault, std::string what) {
-  return {Error{fault, std::move(what)}};
+[[nodiscard]] inline Failure<Error> failure(Fault fault, std::string message) {
+  return {Error{fault, std::move(message)}};
 }
 
 // Returns a Fault::corrupt error. The remedy covers both cases, because the store cannot know whether other
 // nodes have the data.
-[[nodiscard]] inline Failure<Error> damage(const std::string& what) {
-  return failure(Fault::damaged, what + advice_for_damage);
+[[nodiscard]] inline Failure<Error> corruption(const std::string& message) {
+  return failure(Fault::corrupt, message + corruption_remedy);
 }
 
 }  // namespace vow::storage

@@ -43,7 +43,7 @@ enum Verdict {
   /** The outcome is no longer retained. */
   forgotten = 4,
   /** The vote or enlistment was accepted. */
-  taken = 5,
+  accepted = 5,
   /** The decision is in progress; retry. */
   pending = 6,
   /** No decision has been requested yet. */
@@ -51,9 +51,9 @@ enum Verdict {
   /** The request may or may not have taken effect; retry. */
   unknown = 8,
   /** This node is not the leader. */
-  ask_leader = 9,
+  not_leader = 9,
   /** The xid belongs to another cluster. */
-  not_ours = 10,
+  wrong_cluster = 10,
   /** A limit was reached; retry later. */
   overloaded = 11,
   /** The request is malformed and had no effect. */
@@ -63,28 +63,28 @@ enum Verdict {
 /** Explanation of a verdict. Informational: clients must ignore unknown values. */
 enum Reason {
   none = 0,
-  asked = 1,
-  past_deadline = 2,
+  requested = 1,
+  deadline_exceeded = 2,
   vote_refused = 3,
   vote_missing = 4,
-  vote_not_named = 5,
-  vote_differs = 6,
-  outcome_asked = 7,
-  earlier_term = 8,
-  enlistment_differs = 9,
-  another_preparation = 10,
+  vote_not_listed = 5,
+  vote_mismatch = 6,
+  outcome_queried = 7,
+  leader_changed = 8,
+  enlistment_mismatch = 9,
+  preparation_mismatch = 10,
   voted_after_commit = 11,
-  only_read = 12,
-  only_bit_left = 13,
-  too_many_rolled_back = 14,
-  step_not_wanted = 15,
-  from_the_future = 20,
+  all_read_only = 12,
+  decision_compacted = 13,
+  too_many_tombstones = 14,
+  step_obsolete = 15,
+  begin_time_in_future = 20,
   timeout_too_long = 21,
-  session_unknown = 22,
+  unknown_session = 22,
   too_many_branches = 23,
   not_enlisted = 24,
-  names_differ = 25,
-  name_of_a_step = 26,
+  commit_mismatch = 25,
+  reserved_branch_name = 26,
   too_many_open = 30,
   // 31 was too_many_marks
   too_many_undelivered = 32,
@@ -96,20 +96,20 @@ enum Reason {
 }
 
 /** Response to a vote, enlistment, commit, rollback or outcome query. */
-struct Answer {
+struct TransactionResponse {
   1: Verdict verdict = Verdict.unknown,
   2: Reason reason = Reason.none,
   /** Number of branches that have not yet confirmed the outcome. */
   3: i32 unfinished = 0,
   /** Validation error, if the verdict is `invalid`. */
-  4: optional string why,
+  4: optional string message,
   /** Thrift address of the leader, if the verdict is `not_leader` and the leader is known. */
   5: optional string leader,
 }
 
 /** Class of an error. */
-enum ProblemCode {
-  ask_leader = 1,
+enum ErrorCode {
+  not_leader = 1,
   not_ready = 2,
   overloaded = 3,
   invalid = 4,
@@ -119,10 +119,10 @@ enum ProblemCode {
 }
 
 /** Error response. The request had no effect unless the code is `unknown`. */
-exception Problem {
-  1: ProblemCode code = ProblemCode.not_ready,
+exception Error {
+  1: ErrorCode code = ErrorCode.not_ready,
   /** Human-readable description. */
-  2: string why = "",
+  2: string message = "",
   /** Thrift address of the leader, if it is known and retrying there may help. */
   3: optional string leader,
   /** HTTP address of the leader, under the same conditions. */
@@ -130,7 +130,7 @@ exception Problem {
 }
 
 /** Request or response without fields. */
-struct Done {
+struct Empty {
 }
 
 /** Identifies a single prepare of a branch. */
@@ -144,13 +144,13 @@ struct Preparation {
 // Transactions
 
 /** Request to begin a transaction. */
-struct Begin {
+struct BeginRequest {
   /** Time after which the transaction can no longer commit. */
   1: i32 timeout_s (min = "1", max = "262143"),
 }
 
 /** ID of a new transaction. */
-struct Begun {
+struct BeginResponse {
   1: string xid,
 }
 
@@ -200,19 +200,19 @@ struct NewSaga {
 }
 
 /** Saga step that a transaction executes or compensates in response to a command. */
-struct StepOfSaga {
+struct SagaStepResult {
   /** The xid from the command. */
   1: string xid (check = "xid"),
   /** The branch from the command. */
   2: string branch (check = "branch"),
   /** True if the transaction compensates the step. */
-  3: bool undoes = false,
+  3: bool compensation = false,
   /** Output of the step. */
   4: optional string output (json = "true", max = "65536"),
 }
 
 /** Request to commit a transaction. */
-struct Commit {
+struct CommitRequest {
   1: string xid (check = "xid"),
   /** The exact set of prepared branches to commit. */
   2: list<Preparation> preparations (count = "10000"),
@@ -226,22 +226,22 @@ struct Commit {
    * Saga step that this transaction performs. The transaction commits only if the saga still needs the step,
    * so the step takes effect once however often it is retried.
    */
-  6: optional StepOfSaga step,
+  6: optional SagaStepResult step,
 }
 
 /** Request to roll back a transaction. */
-struct Rollback {
+struct RollbackRequest {
   1: string xid (check = "xid"),
   /** Maximum time to wait for all branches to confirm the rollback. */
   2: i32 wait_finished_ms = 0 (max = "3600000"),
   /** Display name of the transaction, truncated to 64 bytes. */
   3: optional string name,
   /** Human-readable cause, truncated to 500 bytes. */
-  4: optional string why,
+  4: optional string reason,
 }
 
 /** Query for the outcome of a transaction or preparation. */
-struct Question {
+struct OutcomeRequest {
   1: string xid (check = "xid"),
   /** Together with `nonce`, queries one preparation instead of the whole transaction. */
   2: optional string branch (check = "branch"),
@@ -256,18 +256,18 @@ struct Question {
 // Participants
 
 /** Resource that a session serves. */
-struct Served {
+struct ServedResource {
   1: string resource (check = "name", max = "64"),
   /** Relative share of the resource's commands that this session receives. */
   2: i32 weight = 1 (min = "1", max = "1000000"),
 }
 
 /** Request to open a session. */
-struct OpenSession {
+struct OpenSessionRequest {
   /** Display name of the process, such as "payments/7f3a@host". */
   1: string process (min = "1", max = "256"),
   /** Resources whose branches this process can commit and roll back. Empty if it only begins transactions. */
-  2: list<Served> serves = [] (count = "10000"),
+  2: list<ServedResource> resources = [] (count = "10000"),
   /** Saga steps that the process can execute and compensate, such as "hotels/book". */
   3: list<string> steps = [] (count = "1000", check = "name", max = "1000"),
   /** Random ID chosen at process start and shared by all its sessions. Required only for dynamic sagas. */
@@ -275,10 +275,10 @@ struct OpenSession {
 }
 
 /** A new session, with the values that a client needs to generate xids. */
-struct SessionOpened {
+struct OpenSessionResponse {
   /** Session ID. Its low 28 bits are embedded in xids. */
   1: i64 session = 0 (as_string = "true"),
-  2: i64 cell = 0,
+  2: i64 cluster_id = 0,
   3: i32 incarnation = 0,
   /** Raft term of the leader. */
   4: i64 term = 0,
@@ -287,11 +287,11 @@ struct SessionOpened {
   /** Idle time after which the session expires. */
   6: i64 expires_after_ms = 0,
   /** Longest transaction timeout that the leader accepts. */
-  7: i64 timeout_s_max = 0,
+  7: i64 max_timeout_s = 0,
 }
 
 /** Request to close a session. */
-struct CloseSession {
+struct CloseSessionRequest {
   1: i64 session (max = "72057594037927935", as_string = "true"),
 }
 
@@ -301,14 +301,14 @@ enum Action {
   commit = 2,
   rollback = 3,
   /** Sent, like compensate_step, only to sessions that announced the step. */
-  do_step = 4,
-  undo_step = 5,
+  execute_step = 4,
+  compensate_step = 5,
 }
 
 /** Long poll for commands. */
-struct Poll {
+struct PollRequest {
   1: i64 session (max = "72057594037927935", as_string = "true"),
-  2: i32 commands_max = 1000 (min = "1", max = "10000"),
+  2: i32 max_commands = 1000 (min = "1", max = "10000"),
   /** Maximum time to wait for the first command. */
   3: i32 wait_ms = 20000 (max = "3600000"),
 }
@@ -318,7 +318,7 @@ struct Poll {
  * same local transaction as its effect: at most one attempt takes effect, and none does after a refusal or
  * compensation.
  */
-struct StepToDo {
+struct StepTask {
   /** Name of the saga. */
   1: string saga,
   /** Name of the step. */
@@ -328,12 +328,12 @@ struct StepToDo {
   /** True if the participant may report `refused`, which promises that the step never takes effect. */
   4: bool may_refuse = false,
   /** True if a compensate_step command may follow. */
-  5: bool may_be_undone = false,
+  5: bool compensable = false,
   /**
    * For compensate_step: an operator executed the step manually, so compensate it even if there is no record
    * of it.
    */
-  6: bool by_hand = false,
+  6: bool manual = false,
   /**
    * For compensate_step: the output of the step. If absent, the coordinator does not know whether the step
    * took effect.
@@ -352,11 +352,11 @@ struct Command {
   /** Attempt number, starting at 1. */
   5: i32 attempt = 1,
   /** Set for execute_step and compensate_step. */
-  6: optional StepToDo step,
+  6: optional StepTask step,
 }
 
 /** Commands for a session, with the leader's clock and term. */
-struct Polled {
+struct PollResponse {
   1: i64 clock_ms = 0,
   2: i64 term = 0,
   3: list<Command> commands = [],
@@ -368,11 +368,11 @@ struct Report {
   2: Preparation preparation,
   3: Action action,
   /** True if the command completed durably. */
-  4: bool done,
+  4: bool completed,
   /** Cause of the failure, truncated to 1,000 bytes. */
   5: optional string error,
   /** True if this process cannot complete the command and another one should receive it. */
-  6: bool elsewhere = false,
+  6: bool reassign = false,
   /** True if the saga step has not taken effect and never will. */
   7: bool refused = false,
   /** Output of a completed saga step. */
@@ -380,52 +380,52 @@ struct Report {
 }
 
 /** Batch of command results. */
-struct Reports {
+struct ReportRequest {
   1: i64 session (max = "72057594037927935", as_string = "true"),
   2: list<Report> reports (count = "10000"),
 }
 
 /** Transaction that waits for a lock in one resource while it has work in others. */
-struct Wait {
+struct LockWait {
   1: string xid (check = "xid"),
   /** Start of the first attempt, on the session clock. A retried transaction keeps its age. */
-  2: i64 begun_ms (min = "1"),
+  2: i64 start_time_ms (min = "1"),
   /** Resources in which the transaction may hold locks. */
-  3: list<string> works_in (count = "64", check = "name", max = "64"),
+  3: list<string> held_resources (count = "64", check = "name", max = "64"),
   /** Resource in which it is blocked. */
-  4: string waits_in (check = "name", max = "64"),
+  4: string awaited_resource (check = "name", max = "64"),
   /** Human-readable description of the awaited row, if known. */
   5: optional string row (max = "200"),
 }
 
 /** Lock waits of one process. */
-struct Waits {
+struct FindDeadlocksRequest {
   1: i64 session (max = "72057594037927935", as_string = "true"),
   /** All current waits of the process. They replace those of the previous call. */
-  2: list<Wait> waits (count = "1000"),
+  2: list<LockWait> waits (count = "1000"),
 }
 
 /** Transaction that must be rolled back and retried to break a deadlock. */
-struct Victim {
+struct DeadlockVictim {
   1: string xid,
   /** The oldest transaction that the victim blocks. */
-  2: string gives_way_to,
+  2: string conflicts_with,
 }
 
 /** Deadlock victims among the reported waits. */
-struct Deadlocks {
-  1: list<Victim> victims = [],
+struct FindDeadlocksResponse {
+  1: list<DeadlockVictim> victims = [],
 }
 
 /** List of transactions that started sagas. */
-struct Sagas {
+struct SagaXids {
   1: list<string> xids (count = "10000", check = "xid"),
 }
 
 // Operators
 
 /** Filter for listing transactions. */
-struct ListTransactions {
+struct ListTransactionsRequest {
   /** Returns only transactions in this state. */
   1: optional string state (check = "state"),
   /** Returns only transactions with a branch on this resource. */
@@ -438,17 +438,17 @@ struct ListTransactions {
 }
 
 /** Selects a transaction. */
-struct Transaction {
+struct ShowTransactionRequest {
   1: string xid (check = "xid"),
 }
 
 /** Status of a branch. */
-struct BranchShown {
+struct BranchInfo {
   1: string branch,
   2: i64 nonce,
   3: string resource,
   /** State of the branch, such as enlisted, prepared, read_only or refused. */
-  4: string standing,
+  4: string state,
   /** Number of phase-two commands sent for the branch. */
   5: i64 attempts,
   6: string last_error,
@@ -460,43 +460,43 @@ struct BranchShown {
 }
 
 /** Record of a branch that an operator resolved manually. */
-struct Forced {
+struct ForcedBranchInfo {
   1: string branch,
   2: bool committed,
   3: i64 at_ms,
-  4: string who,
-  5: string why,
+  4: string operator_name,
+  5: string reason,
 }
 
 /** Status of a transaction. Times are in milliseconds since the Unix epoch. */
-struct TransactionShown {
+struct TransactionInfo {
   1: string xid,
   2: string state,
   /** Name of the Reason that explains the state. */
   3: string reason,
   /** Human-readable description of what blocks the transaction; empty if it is not blocked. */
-  4: string waiting_for,
-  5: i64 begun_ms,
+  4: string blocked_on,
+  5: i64 start_time_ms,
   6: i64 deadline_ms,
   /** 0 if the transaction is unfinished or this node does not know the time. */
-  7: i64 ended_ms,
-  8: list<BranchShown> branches,
-  9: list<Forced> forced,
+  7: i64 end_time_ms,
+  8: list<BranchInfo> branches,
+  9: list<ForcedBranchInfo> forced,
   /** Display name from the commit or rollback request; empty before that. */
   10: string name,
   /** Cause given in the rollback request. */
-  11: string why,
+  11: string message,
   /** Time of the decision; 0 if there is none or this node does not know the time. */
   12: i64 decided_ms = 0,
 }
 
 /** Selects a saga. */
-struct Saga {
+struct ShowSagaRequest {
   1: string saga (check = "saga"),
 }
 
 /** Filter for listing sagas. */
-struct ListSagas {
+struct ListSagasRequest {
   /** Returns only sagas in this state: running, compensating, completed, compensated or forced. */
   1: optional string state (check = "name", max = "16"),
   /** Returns only sagas with this name. */
@@ -509,7 +509,7 @@ struct ListSagas {
 }
 
 /** Status of a saga step. */
-struct StepShown {
+struct StepInfo {
   1: string name,
   /** Executor of the step: a participant's step name or an HTTP request. */
   2: string call,
@@ -524,7 +524,7 @@ struct StepShown {
   5: string last_error,
   6: i64 next_attempt_in_ms,
   /** Process that is running the step, if any. */
-  7: string at,
+  7: string process,
   8: bool pivot,
   9: string output (json = "true"),
   /** Start of the attempt in flight; 0 if there is none. */
@@ -532,56 +532,56 @@ struct StepShown {
 }
 
 /** Admin action applied to a saga. */
-struct ActShown {
-  1: string act,
+struct AdminActionInfo {
+  1: string action,
   /** Name of the step, for skip. */
   2: string step,
   3: i64 at_ms,
-  4: string who,
-  5: string why,
+  4: string operator_name,
+  5: string reason,
 }
 
 /** Result of one attempt to execute or compensate a step. */
-struct AttemptShown {
+struct AttemptInfo {
   1: string step,
-  2: bool undoes,
+  2: bool compensation,
   /** Attempt number. Each leader counts from 1. */
-  3: i64 nth,
+  3: i64 attempt,
   /** Time at which the attempt ended. */
   4: i64 at_ms,
-  5: i64 took_ms,
+  5: i64 duration_ms,
   /** One of completed, refused, pending, error. */
-  6: string came_to,
+  6: string result,
   /** Cause of the refusal or failure. */
-  7: string text,
+  7: string error,
 }
 
 /** Status of a saga. Times are in milliseconds since the Unix epoch. */
-struct SagaShown {
+struct SagaInfo {
   1: string saga,
   2: string name,
   3: string state,
   /** Cause of the abort, if the saga was aborted. */
   4: string reason,
   /** Human-readable description of what blocks the saga; empty if it is not blocked. */
-  5: string waiting_for,
-  6: i64 begun_ms,
+  5: string blocked_on,
+  6: i64 start_time_ms,
   7: i64 deadline_ms,
   /** 0 if the saga is unfinished. */
-  8: i64 ended_ms,
+  8: i64 end_time_ms,
   9: string input (json = "true"),
-  10: list<StepShown> steps,
+  10: list<StepInfo> steps,
   11: bool paused,
-  12: list<ActShown> acts,
+  12: list<AdminActionInfo> actions,
   /** Filled only by search_history. */
-  13: list<AttemptShown> attempts,
+  13: list<AttemptInfo> attempts,
 }
 
 /** Request to append a step to a dynamic saga. The step runs after the previous one. */
-struct AddStep {
+struct AddStepRequest {
   1: string saga (check = "saga"),
   /** Zero-based position of the step, which makes the call idempotent. */
-  2: i32 place (min = "0", max = "199"),
+  2: i32 index (min = "0", max = "199"),
   3: string name (check = "name", max = "64"),
   /** Executor of the step: a participant's step name or an HTTP request. */
   4: string call (min = "1", max = "2048"),
@@ -595,21 +595,21 @@ struct AddStep {
 }
 
 /** Request to end a dynamic saga. */
-struct EndSaga {
+struct EndSagaRequest {
   1: string saga (check = "saga"),
   /** If set, aborts the saga for this reason. Otherwise the saga completes. */
-  2: optional string undo (max = "500"),
+  2: optional string abort_reason (max = "500"),
 }
 
 /** Long poll for the end of a saga. */
-struct AwaitSaga {
+struct AwaitSagaRequest {
   1: string saga (check = "saga"),
   /** Maximum time to wait until the saga finishes. */
   2: i32 wait_ms = 0 (max = "3600000"),
 }
 
 /** Progress of a saga. */
-struct SagaStands {
+struct SagaStatus {
   /** One of running, compensating, completed, compensated, forced. */
   1: string state,
   /** Cause of the abort, if the saga was aborted. */
@@ -619,53 +619,53 @@ struct SagaStands {
 }
 
 /** Sagas known to one node. */
-struct SagasShown {
+struct ListSagasResponse {
   /** ID of the responding node. */
   1: string node,
   /** Only the leader reports attempts. */
-  2: bool leading,
-  3: list<SagaShown> sagas,
+  2: bool is_leader,
+  3: list<SagaInfo> sagas,
 }
 
 /** Admin action on a saga. */
-enum SagaAct {
+enum SagaAction {
   pause = 1,
   resume = 2,
-  turn_back = 3,
+  abort = 3,
   skip = 4,
   /** Ends the saga without executing or compensating anything further. */
   force = 5,
   /** Retries failing steps immediately. Not replicated. */
-  try_again = 6,
+  retry_now = 6,
 }
 
 /** Request to apply an admin action to a saga. */
-struct ActOnSaga {
+struct ManageSagaRequest {
   1: string saga (check = "saga"),
-  2: SagaAct act,
+  2: SagaAction action,
   /** For skip: name of the step. */
   3: optional string step (check = "name", max = "64"),
   /** For skip: output that later steps receive. */
   4: optional string output (json = "true", max = "65536"),
   /** Name of the operator, for the audit log. */
-  5: string who (min = "1", max = "128"),
+  5: string operator_name (min = "1", max = "128"),
   /** Justification, for the audit log. */
-  6: string why (min = "1", max = "1024"),
+  6: string reason (min = "1", max = "1024"),
   /** For skip: marks the step as compensated instead of completed. Required for an aborted saga. */
-  7: bool undone = false,
+  7: bool compensated = false,
 }
 
 /** Type of a history entry. */
-enum Kind {
+enum HistoryKind {
   transaction = 1,
   saga = 2,
 }
 
 /** Filter for searching the history. An entry must match all given fields. */
-struct SearchHistory {
+struct SearchHistoryRequest {
   /** Transaction or saga ID. */
   1: optional string id (check = "saga"),
-  2: optional Kind kind,
+  2: optional HistoryKind kind,
   /** Name of the transaction or saga. */
   3: optional string name (max = "64"),
   /** Final state: committed, rolled_back, nothing_to_commit, forced, completed or compensated. */
@@ -682,7 +682,7 @@ struct SearchHistory {
 }
 
 /** Time range for which a node's history may be incomplete. */
-struct Gap {
+struct HistoryGap {
   1: i64 from_ms,
   2: i64 to_ms,
   /**
@@ -693,7 +693,7 @@ struct Gap {
 }
 
 /** Finished transactions and sagas from one node's history, newest first. */
-struct History {
+struct SearchHistoryResponse {
   1: string node,
   /** Start of the retained rollbacks and sagas; 0 if there are none. */
   2: i64 since_ms,
@@ -701,33 +701,33 @@ struct History {
    * Time at which the scan stopped because of the limit or its time budget; pass it as until_ms to continue.
    * 0 if the scan is complete.
    */
-  3: i64 looked_back_to_ms,
-  4: list<Gap> gaps,
-  5: list<TransactionShown> transactions,
-  6: list<SagaShown> sagas,
+  3: i64 scanned_to_ms,
+  4: list<HistoryGap> gaps,
+  5: list<TransactionInfo> transactions,
+  6: list<SagaInfo> sagas,
   /** Start of the retained commits, which are more numerous; 0 if there are none. */
   7: i64 commits_since_ms,
 }
 
 /** Transactions known to one node. */
-struct Transactions {
+struct ListTransactionsResponse {
   /** ID of the responding node. */
   1: string node,
   /** Only the leader knows open transactions. */
-  2: bool leading,
-  3: list<TransactionShown> transactions,
+  2: bool is_leader,
+  3: list<TransactionInfo> transactions,
 }
 
 /** Status of a session. */
-struct SessionShown {
+struct SessionInfo {
   1: i64 session (as_string = "true"),
   2: string process,
   /** Time since the session was last active. */
-  3: i64 silent_ms,
+  3: i64 idle_ms,
   4: bool polling,
-  5: list<Served> serves,
+  5: list<ServedResource> resources,
   /** Number of served resources that are not listed. */
-  6: i64 serves_left_out,
+  6: i64 resources_omitted,
   /** Number of commands delivered but not yet reported. */
   7: i64 in_flight,
   /** Number of commands waiting for the next poll. */
@@ -735,14 +735,14 @@ struct SessionShown {
 }
 
 /** Sessions known to one node. Only the leader has sessions. */
-struct Sessions {
+struct ListSessionsResponse {
   1: string node,
-  2: bool leading,
-  3: list<SessionShown> sessions,
+  2: bool is_leader,
+  3: list<SessionInfo> sessions,
 }
 
 /** Command delivery status of a resource. */
-struct ResourceShown {
+struct ResourceInfo {
   1: string resource,
   /** Number of sessions that serve the resource. */
   2: i64 instances,
@@ -753,9 +753,9 @@ struct ResourceShown {
   /** Age of the oldest command in the backlog. */
   5: i64 oldest_ms,
   /** Number of commands confirmed in this term. */
-  6: i64 done,
+  6: i64 completed,
   /** Average time until confirmation of recent commands. */
-  7: i64 confirms_in_ms = 0,
+  7: i64 confirm_latency_ms = 0,
   /** Most recent error, while commands are failing. */
   8: string last_error = "",
   /** Transaction of the oldest command; empty if there is none or it is a saga step. */
@@ -770,14 +770,14 @@ struct ResourceShown {
 }
 
 /** Resources known to one node. Only the leader tracks resources. */
-struct Resources {
+struct ListResourcesResponse {
   1: string node,
-  2: bool leading,
-  3: list<ResourceShown> resources,
+  2: bool is_leader,
+  3: list<ResourceInfo> resources,
 }
 
 /** Cluster member with its peer, Thrift and HTTP addresses. */
-struct Member {
+struct MemberInfo {
   1: string node,
   /** One of leader, voter, learner, leaving (a voter until the membership change completes). */
   2: string role,
@@ -793,10 +793,10 @@ struct Member {
 }
 
 /** One node's view of the cluster. */
-struct Cluster {
+struct ClusterInfo {
   /** ID of the responding node. */
   1: string node,
-  2: bool leading,
+  2: bool is_leader,
   /** ID of the leader; empty if unknown. */
   3: string leader,
   4: i64 term,
@@ -806,7 +806,7 @@ struct Cluster {
   6: i64 applied,
   /** Log index of the latest snapshot. */
   7: i64 snapshot,
-  8: list<Member> members,
+  8: list<MemberInfo> members,
 }
 
 /** Record format support of one member. */
@@ -817,58 +817,58 @@ struct MemberVersion {
 }
 
 /** Record format versions in the cluster. */
-struct Versions {
+struct VersionInfo {
   /** Record version in use, which all members support. */
   1: i64 records,
   2: list<MemberVersion> members,
 }
 
 /** Request to retry the failing branches of a transaction. */
-struct Retry {
+struct RetryRequest {
   1: string xid (check = "xid"),
   /** Name of the operator, for the audit log. */
-  2: string who (min = "1", max = "128"),
+  2: string operator_name (min = "1", max = "128"),
   /** Justification, for the audit log. */
-  3: string why (min = "1", max = "1024"),
+  3: string reason (min = "1", max = "1024"),
 }
 
 /** Request to mark a branch as resolved manually. */
-struct Force {
+struct ForceRequest {
   1: string xid (check = "xid"),
   2: string branch (check = "branch"),
   /** Outcome that the operator found or applied in the branch's database. */
   3: bool committed,
   /** Name of the operator, for the audit log. */
-  4: string who (min = "1", max = "128"),
+  4: string operator_name (min = "1", max = "128"),
   /** Justification, for the audit log. */
-  5: string why (min = "1", max = "1024"),
+  5: string reason (min = "1", max = "1024"),
 }
 
 /** Request to add a node with the given peer, Thrift and HTTP addresses. */
-struct AddMember {
+struct AddMemberRequest {
   1: string node (check = "node"),
   2: string peer (check = "address", max = "300"),
   3: optional string client (check = "address", max = "300"),
   4: optional string http (check = "address", max = "300"),
   /** Name of the operator, for the audit log. */
-  5: string who (min = "1", max = "128"),
+  5: string operator_name (min = "1", max = "128"),
   /** Justification, for the audit log. */
-  6: string why (min = "1", max = "1024"),
+  6: string reason (min = "1", max = "1024"),
 }
 
 /** Request to promote, remove or transfer leadership to a member. */
-struct ChangeMember {
+struct ChangeMemberRequest {
   1: string node (check = "node"),
   /** Name of the operator, for the audit log. */
-  2: string who (min = "1", max = "128"),
+  2: string operator_name (min = "1", max = "128"),
   /** Justification, for the audit log. */
-  3: string why (min = "1", max = "1024"),
+  3: string reason (min = "1", max = "1024"),
 }
 
 // Named locks
 
 /** Request to open a lease. */
-struct OpenLease {
+struct OpenLeaseRequest {
   /** Display name of the process. */
   1: string process (min = "1", max = "256"),
   /** Time without renewal after which the lease expires. */
@@ -876,7 +876,7 @@ struct OpenLease {
 }
 
 /** Selects a lease. */
-struct OfLease {
+struct LeaseRequest {
   1: i64 lease (min = "1"),
 }
 
@@ -893,7 +893,7 @@ struct Lease {
 }
 
 /** Request for a named lock. */
-struct AcquireLock {
+struct AcquireLockRequest {
   1: i64 lease (min = "1"),
   /** Sequence number within the lease, starting at 1. A repeated request finds its lock or queue position. */
   2: i64 number (min = "1"),
@@ -930,7 +930,7 @@ enum LockState {
 }
 
 /** Holder of a lock, or waiter for it. */
-struct LockRequestShown {
+struct LockRequestInfo {
   /** Empty if the lease has ended but the owning transaction has not. */
   1: string process,
   2: string owner,
@@ -938,7 +938,7 @@ struct LockRequestShown {
   4: bool shared,
   /** Fencing token; 0 while waiting. */
   5: i64 token,
-  6: i64 asked_ms,
+  6: i64 request_time_ms,
   /** Owning transaction; empty if there is none. */
   7: string xid,
   /** Operator and reason of the revocation; empty if not revoked. */
@@ -946,12 +946,12 @@ struct LockRequestShown {
 }
 
 /** Result of a lock request. */
-struct LockAnswer {
+struct AcquireLockResponse {
   1: LockState state = LockState.ended,
   /** For held: the fencing token, greater than those of all earlier holders and less than 2^53. */
   2: optional i64 token,
   /** For waiting, busy and deadlock: a current holder of the lock. */
-  3: optional LockRequestShown holder,
+  3: optional LockRequestInfo holder,
   /**
    * For deadlock: the locks in the cycle. A holder of each waits for the next, and the caller holds the
    * last.
@@ -960,43 +960,43 @@ struct LockAnswer {
 }
 
 /** Selects a lock request to release. */
-struct ReleaseLock {
+struct ReleaseLockRequest {
   1: i64 lease (min = "1"),
   2: i64 number (min = "1"),
 }
 
 /** Filter for listing locks. */
-struct ListLocks {
+struct ListLocksRequest {
   /** Returns only locks whose names start with this prefix. */
   1: string prefix = "" (max = "200"),
   2: i32 limit = 100 (min = "1", max = "1000"),
 }
 
 /** Status of a named lock. */
-struct LockShown {
+struct LockInfo {
   1: string name,
   /** Holders, followed by waiters in queue order. */
-  2: list<LockRequestShown> queue,
+  2: list<LockRequestInfo> queue,
   /** Number of requests that are not listed. */
-  3: i64 left_out,
+  3: i64 omitted,
 }
 
 /** Locks known to one node. */
-struct Locks {
+struct ListLocksResponse {
   1: string node,
-  2: bool leading,
-  3: list<LockShown> locks,
+  2: bool is_leader,
+  3: list<LockInfo> locks,
 }
 
 /** Request to revoke a lock. */
-struct RevokeLock {
+struct RevokeLockRequest {
   1: string name (check = "name", max = "200"),
   /** Revokes the lock only if it is still held with this token; 0 matches any holder. */
   2: i64 token = 0,
   /** Name of the operator, for the audit log. */
-  3: string who (min = "1", max = "128"),
+  3: string operator_name (min = "1", max = "128"),
   /** Justification, for the audit log. */
-  4: string why (min = "1", max = "1024"),
+  4: string reason (min = "1", max = "1024"),
 }
 
 // Status
@@ -1008,9 +1008,9 @@ struct Finding {
   /** True if no transaction can commit, or one is stuck while holding locks. */
   2: bool critical,
   /** Human-readable description of the problem. */
-  3: string what,
+  3: string message,
   /** Suggested action. */
-  4: string advice,
+  4: string remedy,
   /** Most recent error, as reported by its source. */
   5: optional string error,
   /** Affected resource. */
@@ -1036,10 +1036,10 @@ struct HotRow {
 }
 
 /** A resolved deadlock. */
-struct DeadlockShown {
+struct DeadlockInfo {
   1: i64 at_ms,
   /** True for a deadlock among named locks, false for one across databases. */
-  2: bool of_locks,
+  2: bool named_locks,
   /** The victim's xid, or the process whose lock request was rejected. */
   3: string victim,
   /** Resource or lock that the victim held. */
@@ -1049,7 +1049,7 @@ struct DeadlockShown {
 }
 
 /** Long poll for the status. */
-struct AwaitStatus {
+struct StatusRequest {
   /** Last version seen by the caller. The call waits up to wait_ms for a different version. */
   1: string after = "" (max = "32"),
   2: i32 wait_ms = 0 (max = "60000"),
@@ -1058,7 +1058,7 @@ struct AwaitStatus {
 /** Cluster status, at most one second old. A follower reports only on itself. */
 struct Status {
   1: string node,
-  2: bool leading,
+  2: bool is_leader,
   /** Opaque value. While it is unchanged, lists fetched from this node are still current. */
   3: string version,
   4: i64 clock_ms,
@@ -1072,11 +1072,11 @@ struct Status {
   8: i64 sagas,
   9: list<HotRow> hot_rows,
   /** Most recent deadlocks resolved by this leader. */
-  10: list<DeadlockShown> deadlocks,
+  10: list<DeadlockInfo> deadlocks,
 }
 
 /** Selects the samples since a given time. */
-struct ListSamples {
+struct ListSamplesRequest {
   1: i64 since_ms = 0,
 }
 
@@ -1085,7 +1085,7 @@ struct Sample {
   1: i64 at_ms,
   2: i64 commits,
   /** Sum over the commits of the time from begin until the decision was proposed. */
-  3: i64 took_ms,
+  3: i64 duration_ms,
   /** Reported, like `backlog`, only by the node that was the leader at the time. */
   5: optional i64 rollbacks,
   /** Number of commands not yet confirmed by participants. */
@@ -1093,180 +1093,180 @@ struct Sample {
 }
 
 /** Per-second statistics of one node. */
-struct Samples {
+struct ListSamplesResponse {
   1: list<Sample> samples,
 }
 
 service Coordinator {
   /** Checks that the connection is alive. Any node responds immediately, without using its event loop. */
-  Done ping(1: Done request),
+  Empty ping(1: Empty request),
 
   // Participants
 
   /** Opens a session. */
-  SessionOpened open_session(1: OpenSession request) throws (1: Problem problem)
+  OpenSessionResponse open_session(1: OpenSessionRequest request) throws (1: Error error)
     (http = "POST /v1/sessions", role = "participant", idempotent = "true", leader_only = "true"),
   /** Closes a session. */
-  Done close_session(1: CloseSession request) throws (1: Problem problem)
+  Empty close_session(1: CloseSessionRequest request) throws (1: Error error)
     (http = "DELETE /v1/sessions/{session}", role = "participant"),
   /**
    * Waits for commands. A second poll on the same session ends the first with an empty response. Commands
    * are resent until they are reported.
    */
-  Polled poll(1: Poll request) throws (1: Problem problem)
+  PollResponse poll(1: PollRequest request) throws (1: Error error)
     (http = "POST /v1/sessions/{session}/poll", role = "participant", idempotent = "true", leader_only = "true"),
   /** Reports the results of commands. */
-  Done report(1: Reports request) throws (1: Problem problem)
+  Empty report(1: ReportRequest request) throws (1: Error error)
     (http = "POST /v1/sessions/{session}/reports", role = "participant"),
 
   /**
    * Reports the lock waits of a process and returns the victims of cross-resource deadlocks. Call it every
    * few milliseconds while a transaction is waiting.
    */
-  Deadlocks find_deadlocks(1: Waits request) throws (1: Problem problem)
+  FindDeadlocksResponse find_deadlocks(1: FindDeadlocksRequest request) throws (1: Error error)
     (http = "POST /v1/sessions/{session}/waits", role = "participant", idempotent = "true", leader_only = "true"),
 
   /**
    * Returns those of the given xids that still have a running saga. Participants must keep the step records
    * of these sagas.
    */
-  Sagas running_sagas(1: Sagas request) throws (1: Problem problem)
+  SagaXids running_sagas(1: SagaXids request) throws (1: Error error)
     (http = "POST /v1/sagas/running", role = "participant", idempotent = "true", leader_only = "true"),
 
   // Dynamic sagas
 
   /** Appends a step to a dynamic saga and runs it. */
-  SagaStands add_step(1: AddStep request) throws (1: Problem problem)
+  SagaStatus add_step(1: AddStepRequest request) throws (1: Error error)
     (http = "POST /v1/sagas/{saga}/steps", role = "initiator", idempotent = "true", leader_only = "true"),
   /** Completes or aborts a dynamic saga. No further steps can be added. */
-  SagaStands end_saga(1: EndSaga request) throws (1: Problem problem)
+  SagaStatus end_saga(1: EndSagaRequest request) throws (1: Error error)
     (http = "POST /v1/sagas/{saga}/end", role = "initiator", idempotent = "true", leader_only = "true"),
   /** Returns the state of any saga, optionally waiting until it finishes. */
-  SagaStands await_saga(1: AwaitSaga request) throws (1: Problem problem)
+  SagaStatus await_saga(1: AwaitSagaRequest request) throws (1: Error error)
     (http = "GET /v1/sagas/{saga}/end", role = "initiator", leader_only = "true"),
 
   // Transactions
 
   /** Begins a transaction. For clients that have no session and therefore cannot generate xids. */
-  Begun begin_transaction(1: Begin request) throws (1: Problem problem)
+  BeginResponse begin_transaction(1: BeginRequest request) throws (1: Error error)
     (http = "POST /v1/transactions", role = "initiator", idempotent = "true", leader_only = "true"),
   /** Enlists a branch that will be prepared at commit. */
-  Answer enlist(1: Enlistment request)
+  TransactionResponse enlist(1: Enlistment request)
     (http = "POST /v1/transactions/{xid}/enlistments", role = "participant"),
   /**
    * Records the vote of a branch. The verdict `accepted` means that the vote counts. A prepared branch may
    * roll back only after the final verdict `rolled_back`.
    */
-  Answer vote(1: Vote request)
+  TransactionResponse vote(1: Vote request)
     (http = "POST /v1/transactions/{xid}/votes", role = "participant"),
   /** Commits exactly the listed preparations. Safe to retry: a final verdict never changes. */
-  Answer commit(1: Commit request)
+  TransactionResponse commit(1: CommitRequest request)
     (http = "POST /v1/transactions/{xid}/commit", role = "initiator"),
   /** Rolls back a transaction unless it is already decided. */
-  Answer rollback(1: Rollback request)
+  TransactionResponse rollback(1: RollbackRequest request)
     (http = "POST /v1/transactions/{xid}/rollback", role = "initiator"),
   /** Returns the outcome of a transaction or of one of its preparations. */
-  Answer outcome(1: Question request)
+  TransactionResponse outcome(1: OutcomeRequest request)
     (http = "GET /v1/transactions/{xid}/outcome", role = "participant"),
 
   // Batch variants of the calls above. Responses are in request order and are sent when the last one is
   // known. A rejected request does not affect the others.
-  list<Answer> enlistments(1: list<Enlistment> request),
-  list<Answer> votes(1: list<Vote> request),
-  list<Answer> commits(1: list<Commit> request),
-  list<Answer> rollbacks(1: list<Rollback> request),
-  list<Answer> outcomes(1: list<Question> request),
+  list<TransactionResponse> enlistments(1: list<Enlistment> request),
+  list<TransactionResponse> votes(1: list<Vote> request),
+  list<TransactionResponse> commits(1: list<CommitRequest> request),
+  list<TransactionResponse> rollbacks(1: list<RollbackRequest> request),
+  list<TransactionResponse> outcomes(1: list<OutcomeRequest> request),
 
   // Named locks
 
   /** Opens a lease under which a process holds locks. The lease survives leader changes. */
-  Lease open_lease(1: OpenLease request) throws (1: Problem problem)
+  Lease open_lease(1: OpenLeaseRequest request) throws (1: Error error)
     (http = "POST /v1/leases", role = "initiator", idempotent = "true", leader_only = "true"),
   /** Renews a lease and all its locks. The error `not_found` means that the locks are lost. */
-  Lease renew_lease(1: OfLease request) throws (1: Problem problem)
+  Lease renew_lease(1: LeaseRequest request) throws (1: Error error)
     (http = "POST /v1/leases/{lease}/renew", role = "initiator", idempotent = "true", leader_only = "true"),
   /** Closes a lease and releases its locks. */
-  Done close_lease(1: OfLease request) throws (1: Problem problem)
+  Empty close_lease(1: LeaseRequest request) throws (1: Error error)
     (http = "DELETE /v1/leases/{lease}", role = "initiator", idempotent = "true", leader_only = "true"),
   /** Requests a lock and waits for it. Requests are granted in FIFO order. */
-  LockAnswer acquire_lock(1: AcquireLock request) throws (1: Problem problem)
+  AcquireLockResponse acquire_lock(1: AcquireLockRequest request) throws (1: Error error)
     (http = "POST /v1/leases/{lease}/locks/{number}", role = "initiator", leader_only = "true"),
   /**
    * Releases a lock or cancels its request, even one that has not arrived yet. A lock owned by a transaction
    * stays held.
    */
-  Done release_lock(1: ReleaseLock request) throws (1: Problem problem)
+  Empty release_lock(1: ReleaseLockRequest request) throws (1: Error error)
     (http = "DELETE /v1/leases/{lease}/locks/{number}", role = "initiator", idempotent = "true", leader_only = "true"),
 
   // Operators
 
   /** Returns current problems and their remedies. Optionally waits for a change. */
-  Status show_status(1: AwaitStatus request) throws (1: Problem problem)
+  Status show_status(1: StatusRequest request) throws (1: Error error)
     (http = "GET /v1/status", role = "operator"),
   /** Returns this node's per-second statistics for the last hour. */
-  Samples list_samples(1: ListSamples request) throws (1: Problem problem)
+  ListSamplesResponse list_samples(1: ListSamplesRequest request) throws (1: Error error)
     (http = "GET /v1/samples", role = "operator"),
   /**
    * Lists the transactions known to this node. Unfinished ones come first, oldest first, followed by
    * recently finished ones.
    */
-  Transactions list_transactions(1: ListTransactions request) throws (1: Problem problem)
+  ListTransactionsResponse list_transactions(1: ListTransactionsRequest request) throws (1: Error error)
     (http = "GET /v1/transactions", role = "operator"),
   /** Returns the state of a transaction and what blocks it. */
-  TransactionShown show_transaction(1: Transaction request) throws (1: Problem problem)
+  TransactionInfo show_transaction(1: ShowTransactionRequest request) throws (1: Error error)
     (http = "GET /v1/transactions/{xid}", role = "operator"),
   /** Lists sagas. Running ones come first, oldest first, followed by recently finished ones, newest first. */
-  SagasShown list_sagas(1: ListSagas request) throws (1: Problem problem)
+  ListSagasResponse list_sagas(1: ListSagasRequest request) throws (1: Error error)
     (http = "GET /v1/sagas", role = "operator"),
   /** Returns the state of a saga and what blocks it. */
-  SagaShown show_saga(1: Saga request) throws (1: Problem problem)
+  SagaInfo show_saga(1: ShowSagaRequest request) throws (1: Error error)
     (http = "GET /v1/sagas/{saga}", role = "operator"),
   /** Pauses, resumes, aborts, forces or retries a saga, or skips a step. */
-  Done act_on_saga(1: ActOnSaga request) throws (1: Problem problem)
+  Empty manage_saga(1: ManageSagaRequest request) throws (1: Error error)
     (http = "POST /v1/sagas/{saga}/actions", role = "operator", leader_only = "true"),
   /** Lists locks in name order, with their holders and waiters. */
-  Locks list_locks(1: ListLocks request) throws (1: Problem problem)
+  ListLocksResponse list_locks(1: ListLocksRequest request) throws (1: Error error)
     (http = "GET /v1/locks", role = "operator"),
   /** Revokes a lock. The next waiter acquires it when the holders release it or their lease TTL has passed. */
-  Done revoke_lock(1: RevokeLock request) throws (1: Problem problem)
+  Empty revoke_lock(1: RevokeLockRequest request) throws (1: Error error)
     (http = "POST /v1/locks/revoke", role = "operator", leader_only = "true"),
   /**
    * Searches this node's history. Every node has commits and finished sagas; rollbacks and attempts are
    * known only to the leader at the time.
    */
-  History search_history(1: SearchHistory request) throws (1: Problem problem)
+  SearchHistoryResponse search_history(1: SearchHistoryRequest request) throws (1: Error error)
     (http = "GET /v1/history", role = "operator"),
   /** Lists the sessions of participants and clients. */
-  Sessions list_sessions(1: Done request) throws (1: Problem problem)
+  ListSessionsResponse list_sessions(1: Empty request) throws (1: Error error)
     (http = "GET /v1/sessions", role = "operator"),
   /** Lists resources and their command backlogs. */
-  Resources list_resources(1: Done request) throws (1: Problem problem)
+  ListResourcesResponse list_resources(1: Empty request) throws (1: Error error)
     (http = "GET /v1/resources", role = "operator"),
   /** Returns this node's view of the cluster. */
-  Cluster show_cluster(1: Done request) throws (1: Problem problem)
+  ClusterInfo show_cluster(1: Empty request) throws (1: Error error)
     (http = "GET /v1/cluster", role = "operator"),
   /** Returns the record version that each member supports. Only the leader can respond. */
-  Versions show_versions(1: Done request) throws (1: Problem problem)
+  VersionInfo show_versions(1: Empty request) throws (1: Error error)
     (http = "GET /v1/cluster/versions", role = "operator"),
   /** Retries the failing branches of a transaction immediately. */
-  Done retry_branches(1: Retry request) throws (1: Problem problem)
+  Empty retry_branches(1: RetryRequest request) throws (1: Error error)
     (http = "POST /v1/transactions/{xid}/retry", role = "operator", leader_only = "true"),
   /**
    * Marks a stuck branch as resolved manually. This never makes or changes a decision; the branch is
    * reported as forced from then on.
    */
-  Done force(1: Force request) throws (1: Problem problem)
+  Empty force(1: ForceRequest request) throws (1: Error error)
     (http = "POST /v1/transactions/{xid}/branches/{branch}/force", role = "operator", leader_only = "true"),
   /** Adds a node as a learner. */
-  Done add_member(1: AddMember request) throws (1: Problem problem)
+  Empty add_member(1: AddMemberRequest request) throws (1: Error error)
     (http = "POST /v1/cluster/members", role = "operator", leader_only = "true"),
   /** Promotes a learner to voter. */
-  Done promote_member(1: ChangeMember request) throws (1: Problem problem)
+  Empty promote_member(1: ChangeMemberRequest request) throws (1: Error error)
     (http = "POST /v1/cluster/members/{node}/promote", role = "operator", leader_only = "true"),
   /** Removes a node from the cluster. */
-  Done remove_member(1: ChangeMember request) throws (1: Problem problem)
+  Empty remove_member(1: ChangeMemberRequest request) throws (1: Error error)
     (http = "DELETE /v1/cluster/members/{node}", role = "operator", leader_only = "true"),
   /** Transfers leadership to another voter. */
-  Done transfer_leadership(1: ChangeMember request) throws (1: Problem problem)
+  Empty transfer_leadership(1: ChangeMemberRequest request) throws (1: Error error)
     (http = "POST /v1/cluster/transfer", role = "operator", leader_only = "true"),
 }

@@ -4,39 +4,39 @@ namespace cpp vow.wire.peer
 
 // The result of delivering a frame. A frame that is not accepted is dropped; Raft retransmits as needed.
 enum Verdict {
-  taken = 1,
+  accepted = 1,
   wrong_receiver = 2,  // the address belongs to a different node
-  wrong_cell = 3,      // the receiver belongs to another cluster
-  damaged = 4,         // the frame is corrupt or truncated
+  wrong_cluster = 3,      // the receiver belongs to another cluster
+  corrupt = 4,         // the frame is corrupt or truncated
   not_ready = 5,       // the receiver is starting, stopping or overloaded, or has not verified the sender yet
   duplicate = 6,       // the receiver accepts another process with the sender's id
 }
 
-struct Delivered {
+struct DeliverResponse {
   1: Verdict verdict,
   2: i64 node,  // the receiver's id
-  3: optional i64 process,  // the receiver's process id, random per start
-  4: optional string other,  // for `duplicate`: the peer address of the accepted process
+  3: optional i64 process_id,  // the receiver's process id, random per start
+  4: optional string other_address,  // for `duplicate`: the peer address of the accepted process
 }
 
 // A cluster's identity and membership.
-struct Cell {
-  1: i32 cell,
+struct Cluster {
+  1: i32 cluster_id,
   2: i32 incarnation,
   3: map<i64, string> members,  // peer addresses by node id
 }
 
 // See coordinator/cluster/discovery/discovery.h for the protocol.
-struct DiscoveryAnswer {
+struct DiscoveryResponse {
   1: i64 node,
-  2: i64 process,            // random per start
+  2: i64 process_id,            // random per start
   3: set<string> initial,    // the node's cluster.initial
-  4: map<string, i64> seen,  // the node id that last responded at each address
-  5: optional Cell formed,   // set if the node belongs to a cluster
+  4: map<string, i64> view,  // the node id that last responded at each address
+  5: optional Cluster formed,   // set if the node belongs to a cluster
 }
 
 service Peer {
   // Delivers a batch of Raft messages, encoded as in coordinator/cluster/peers/codec.h.
-  Delivered deliver(1: binary frame),
-  DiscoveryAnswer discover(),
+  DeliverResponse deliver(1: binary frame),
+  DiscoveryResponse discover(),
 }

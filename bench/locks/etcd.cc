@@ -35,14 +35,14 @@ std::string field(unsigned number, const std::string& text) {
   return varint(number << 3 | 2) + varint(text.size()) + text;
 }
 // Skips the response header, which is always shorter than 128 bytes.
-std::string after_header(const std::string& answer) {
-  return answer.substr(2 + static_cast<std::size_t>(answer.at(1)));
+std::string after_header(const std::string& response) {
+  return response.substr(2 + static_cast<std::size_t>(response.at(1)));
 }
 
 // A minimal gRPC client. Thread-safe.
 class Grpc {
  public:
-  using Answered = std::function<void(const std::string& message)>;
+  using Callback = std::function<void(const std::string& message)>;
 
   explicit Grpc(std::uint16_t port) : socket_(Poco::Net::SocketAddress("127.0.0.1", port)) {
     socket_.setNoDelay(true);
@@ -64,13 +64,13 @@ class Grpc {
   }
 
   // If `shared` is not null, the call uses that long-lived stream, opening it first if the id is 0.
-  void call(std::string_view path, const std::string& message, Answered done,
+  void call(std::string_view path, const std::string& message, Callback done,
             std::int32_t* shared = nullptr) {
     const std::lock_guard lock(mutex_);
     const std::int32_t id = shared != nullptr && *shared != 0 ? *shared : open_stream(path);
     if (shared != nullptr) *shared = id;
     Stream& stream = streams_[id];
-    stream.stays_open = shared != nullptr;
+    stream.keep_open = shared != nullptr;
     stream.out += std::string(4, '\0') + static_cast<char>(message.size()) + message;
     stream.waiting.push_back(std::move(done));
     nghttp2_session_resume_data(session_, id);
@@ -81,8 +81,8 @@ class Grpc {
   struct Stream {
     std::string out;
     std::string in;
-    std::deque<Answered> waiting;
-    bool stays_open = false;
+    std::deque<Callback> waiting;
+    bool keep_open = false;
   };
 
   std::int32_t open_stream(std::string_view path) {
@@ -101,12 +101,12 @@ class Grpc {
     const nghttp2_data_provider body{{}, on_send};
     return nghttp2_submit_request(session_, nullptr, headers, std::size(headers), &body, nullptr);
   }
-  static ssize_t on_send(nghttp2_session*, std::int32_t id, std::uint8_t* to, std::size_t room,
+  static ssize_t on_send(nghttp2_session*, std::int32_t id, std::uint8_t* buffer, std::size_t capacity,
                          std::uint32_t* flags, nghttp2_data_source*, void* self) {
     Stream& stream = static_cast<Grpc*>(self)->streams_.at(id);
-    const std::size_t size = stream.out.copy(reinterpret_cast<char*>(to), room);
+    const std::size_t size = stream.out.copy(reinterpret_cast<char*>(buffer), capacity);
     stream.out.erase(0, size);
-    if (stream.out.empty() && !stream.stays_open) *flags |= NGHTTP2_DATA_FLAG_EOF;
+    if (stream.out.empty() && !stream.keep_open) *flags |= NGHTTP2_DATA_FLAG_EOF;
     return size == 0 ? ssize_t{NGHTTP2_ERR_DEFERRED} : static_cast<ssize_t>(size);
   }
   // Each message has a five-byte prefix, whose last byte is the length of these short messages.
@@ -125,22 +125,22 @@ class Grpc {
   }
   static int on_close(nghttp2_session*, std::int32_t id, std::uint32_t, void* self) {
     if (!static_cast<Grpc*>(self)->streams_.extract(id).mapped().waiting.empty())
-      stop("etcd rejected a call; see its log");
+      fatal("etcd rejected a call; see its log");
     return 0;
   }
   void flush() {
-    std::string all;
+    std::string output;
     const std::uint8_t* data = nullptr;
     for (ssize_t size = 0; (size = nghttp2_session_mem_send(session_, &data)) > 0;)
-      all.append(data, data + size);
-    if (!all.empty()) ::send(socket_.impl()->sockfd(), all.data(), all.size(), MSG_NOSIGNAL);
+      output.append(data, data + size);
+    if (!output.empty()) ::send(socket_.impl()->sockfd(), output.data(), output.size(), MSG_NOSIGNAL);
   }
   void read() {
     std::uint8_t bytes[1 << 16];
     for (ssize_t size = 0; (size = ::recv(socket_.impl()->sockfd(), bytes, sizeof bytes, 0)) > 0;) {
       const std::lock_guard lock(mutex_);
       if (nghttp2_session_mem_recv(session_, bytes, static_cast<std::size_t>(size)) < 0)
-        stop("cannot parse the response from etcd");
+        fatal("cannot parse the response from etcd");
       flush();
     }
   }
@@ -167,7 +167,7 @@ class Etcd final : public LockService {
         grpc_.emplace(port);
       } catch (const Poco::Exception&) {
         if (attempt == 200)
-          stop("cannot connect to etcd; check that etcd-server is installed, and see " + dir_ + "/log");
+          fatal("cannot connect to etcd; check that etcd-server is installed, and see " + dir_ + "/log");
         std::this_thread::sleep_for(std::chrono::milliseconds(100));
       }
     }
@@ -185,17 +185,17 @@ class Etcd final : public LockService {
                 [done](const std::string&) { done(); });
   }
   void renew(Holder& holder, Done done) override {
-    const auto renewed = [done](const std::string& answer) {
-      if (!answer.ends_with(field(3, lease_s))) stop("etcd did not renew a lease");
+    const auto renewed = [done](const std::string& response) {
+      if (!response.ends_with(field(3, lease_s))) fatal("etcd did not renew a lease");
       done();
     };
-    grpc_->call("/etcdserverpb.Lease/LeaseKeepAlive", field(1, holder.lease), renewed, &renewals_);
+    grpc_->call("/etcdserverpb.Lease/LeaseKeepAlive", field(1, holder.lease), renewed, &renewal_stream_);
   }
   void acquire(Holder& holder, Done done) override {
     grpc_->call("/v3lockpb.Lock/Lock", field(1, holder.name) + field(2, holder.lease),
-                [&holder, done](const std::string& answer) {
-                  holder.key = after_header(answer).substr(2);
-                  if (!holder.key.starts_with(holder.name)) stop("etcd granted the wrong lock");
+                [&holder, done](const std::string& response) {
+                  holder.key = after_header(response).substr(2);
+                  if (!holder.key.starts_with(holder.name)) fatal("etcd granted the wrong lock");
                   done();
                 });
   }
@@ -208,7 +208,7 @@ class Etcd final : public LockService {
   pid_t process_ = 0;
   std::optional<Grpc> grpc_;
   std::int64_t leases_ = 0;
-  std::int32_t renewals_ = 0;  // stream id
+  std::int32_t renewal_stream_ = 0;  // stream id
 };
 
 }  // namespace

@@ -16,10 +16,10 @@
 namespace vow::bench {
 
 // Large enough to give each thread its own rows.
-inline constexpr std::size_t accounts_max = 64'000;
+inline constexpr std::size_t max_accounts = 64'000;
 
 // Resources that a database has consumed since it started.
-struct Spent {
+struct DatabaseUsage {
   double cpu_s = 0;  // server CPU time; 0 for an embedded database
   std::uint64_t syncs = 0;
 };
@@ -40,11 +40,11 @@ class Accounts {
   [[nodiscard]] virtual std::unique_ptr<BareBranch> connect() = 0;
   // Registers the database as a resource. Until leave(), work() may be called from as many threads as were
   // passed to the constructor.
-  virtual void serve(client& of, const std::string& name) = 0;
+  virtual void serve(client& sdk_client, const std::string& name) = 0;
   virtual void leave() = 0;
-  virtual void work(tx& in, std::size_t account, int amount) = 0;
+  virtual void work(tx& txn, std::size_t account, int amount) = 0;
 
-  [[nodiscard]] virtual Spent spent() = 0;
+  [[nodiscard]] virtual DatabaseUsage usage() = 0;
   // Returns the sum of all balances, which is initially 0.
   [[nodiscard]] virtual std::int64_t sum() = 0;
   // Returns the number of currently prepared transactions.

@@ -12,21 +12,21 @@
 namespace vow::bench {
 namespace {
 
-std::string move(std::size_t account, int amount) {
+std::string update_sql(std::size_t account, int amount) {
   return fmt::format("UPDATE account SET balance = balance + {} WHERE id = {}", amount, account);
 }
 
 class BareOnMariadb : public BareBranch {
  public:
-  BareOnMariadb(MYSQL* connection, std::size_t nth)
-      : connection_(connection), name_(fmt::format("'bare-{}'", nth)) {}
+  BareOnMariadb(MYSQL* connection, std::size_t index)
+      : connection_(connection), name_(fmt::format("'bare-{}'", index)) {}
   ~BareOnMariadb() override { ::mysql_close(connection_); }
   BareOnMariadb(const BareOnMariadb&) = delete;
   BareOnMariadb& operator=(const BareOnMariadb&) = delete;
 
   void work(std::size_t account, int amount) override {
     mysql::run(connection_, "XA START " + name_);
-    mysql::run(connection_, move(account, amount));
+    mysql::run(connection_, update_sql(account, amount));
   }
   void prepare() override {
     mysql::run(connection_, "XA END " + name_);
@@ -46,53 +46,55 @@ class MariadbAccounts : public Accounts {
         server_({.innodb_flush_log_at_trx_commit = 1,
                  .arguments = {"--innodb-buffer-pool-size=256M", log_size,
                                "--max-connections=" + std::to_string(4 * threads + 50)}}) {
-    where_.socket = server_.socket();
-    where_.user = "root";
-    where_.database = server_.new_database();
-    const mysql::connection on(mysql::connect_to(where_)());
-    mysql::run(on.get(), "CREATE TABLE account (id INT PRIMARY KEY, balance BIGINT NOT NULL)");
-    mysql::run(on.get(), "INSERT INTO account VALUES (0, 0)");
-    for (std::size_t there = 1; there < accounts_max; there *= 2) {
-      const std::string many = std::to_string(there);
-      mysql::run(on.get(), "INSERT INTO account SELECT id + " + many + ", 0 FROM account WHERE id + " + many +
-                               " < " + std::to_string(accounts_max));
+    parameters_.socket = server_.socket();
+    parameters_.user = "root";
+    parameters_.database = server_.new_database();
+    const mysql::connection connection(mysql::connect_to(parameters_)());
+    mysql::run(connection.get(), "CREATE TABLE account (id INT PRIMARY KEY, balance BIGINT NOT NULL)");
+    mysql::run(connection.get(), "INSERT INTO account VALUES (0, 0)");
+    for (std::size_t rows = 1; rows < max_accounts; rows *= 2) {
+      const std::string offset = std::to_string(rows);
+      mysql::run(connection.get(), "INSERT INTO account SELECT id + " + offset +
+                                       ", 0 FROM account WHERE id + " + offset + " < " +
+                                       std::to_string(max_accounts));
     }
   }
 
   std::unique_ptr<BareBranch> connect() override {
-    return std::make_unique<BareOnMariadb>(mysql::connect_to(where_)(), ++connections_);
+    return std::make_unique<BareOnMariadb>(mysql::connect_to(parameters_)(), ++connections_);
   }
-  void serve(client& of, const std::string& name) override {
-    mysql::options how;
-    how.connections_max = static_cast<std::uint32_t>(threads_ + 4);
-    served_.emplace(of, name, mysql::connect_to(where_), how);
+  void serve(client& sdk_client, const std::string& name) override {
+    mysql::options options;
+    options.max_connections = static_cast<std::uint32_t>(threads_ + 4);
+    resource_.emplace(sdk_client, name, mysql::connect_to(parameters_), options);
   }
-  void leave() override { served_.reset(); }
-  void work(tx& in, std::size_t account, int amount) override {
-    mysql::run(served_->enlist(in), move(account, amount));
+  void leave() override { resource_.reset(); }
+  void work(tx& txn, std::size_t account, int amount) override {
+    mysql::run(resource_->enlist(txn), update_sql(account, amount));
   }
 
-  Spent spent() override {
+  DatabaseUsage usage() override {
     // Counts all InnoDB syncs, because MariaDB 10.8 and later have no separate counter for the log.
-    const auto row = ask("SHOW GLOBAL STATUS LIKE 'Innodb_data_fsyncs'");
-    return {cpu_seconds_of_server(server_.process()), std::stoull(row.at(0).at(1))};
+    const auto row = query("SHOW GLOBAL STATUS LIKE 'Innodb_data_fsyncs'");
+    return {server_cpu_seconds(server_.process()), std::stoull(row.at(0).at(1))};
   }
-  std::int64_t sum() override { return std::stoll(ask("SELECT SUM(balance) FROM account").at(0).at(0)); }
-  std::size_t prepared() override { return ask("XA RECOVER").size(); }
+  std::int64_t sum() override { return std::stoll(query("SELECT SUM(balance) FROM account").at(0).at(0)); }
+  std::size_t prepared() override { return query("XA RECOVER").size(); }
 
  private:
-  mysql::rows ask(const std::string& question) {
-    const mysql::connection on(mysql::connect_to(where_)());
-    return mysql::run(on.get(), question);
+  mysql::rows query(const std::string& sql) {
+    const mysql::connection connection(mysql::connect_to(parameters_)());
+    return mysql::run(connection.get(), sql);
   }
 
   static inline const std::string log_size =
       testing::MysqlServer::is_mariadb() ? "--innodb-log-file-size=512M" : "--innodb-redo-log-capacity=512M";
   const std::size_t threads_;
-  testing::MysqlServer server_{{.arguments = {}, .data = testing::TemporaryDirectory::In::temporary_files}};
-  mysql::parameters where_;
+  testing::MysqlServer server_{
+      {.arguments = {}, .data = testing::TemporaryDirectory::Location::temporary_files}};
+  mysql::parameters parameters_;
   std::size_t connections_ = 0;
-  std::optional<mysql::resource> served_;
+  std::optional<mysql::resource> resource_;
 };
 
 }  // namespace

@@ -19,20 +19,20 @@ namespace {
 class BareConnection {
  public:
   BareConnection(const std::string& path, const char* vfs) {
-    must(sqlite3_open_v2(path.c_str(), &connection_, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, vfs));
+    check(sqlite3_open_v2(path.c_str(), &connection_, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, vfs));
     run("PRAGMA journal_mode = WAL");
     run("PRAGMA synchronous = FULL");
     run("CREATE TABLE IF NOT EXISTS account (id INTEGER PRIMARY KEY, balance INTEGER NOT NULL)");
     run(
         fmt::format("WITH RECURSIVE n(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n WHERE i < {}) "
                     "INSERT OR IGNORE INTO account SELECT i, 0 FROM n",
-                    accounts_max - 1));
-    begin_ = planned("BEGIN IMMEDIATE");
-    move_ = planned("UPDATE account SET balance = balance + ?1 WHERE id = ?2");
-    commit_ = planned("COMMIT");
+                    max_accounts - 1));
+    begin_ = compile("BEGIN IMMEDIATE");
+    move_ = compile("UPDATE account SET balance = balance + ?1 WHERE id = ?2");
+    commit_ = compile("COMMIT");
   }
   ~BareConnection() {
-    for (sqlite3_stmt* each : {begin_, move_, commit_}) sqlite3_finalize(each);
+    for (sqlite3_stmt* statement : {begin_, move_, commit_}) sqlite3_finalize(statement);
     sqlite3_close(connection_);
   }
   BareConnection(const BareConnection&) = delete;
@@ -46,29 +46,29 @@ class BareConnection {
     step(move_);
     step(commit_);
   }
-  [[nodiscard]] std::int64_t ask(const std::string& question) {
+  [[nodiscard]] std::int64_t query(const std::string& sql) {
     const std::lock_guard lock(mutex_);
-    sqlite3_stmt* const asked = planned(question);
-    must(sqlite3_step(asked) == SQLITE_ROW ? SQLITE_OK : SQLITE_ERROR);
-    const std::int64_t answer = sqlite3_column_int64(asked, 0);
-    sqlite3_finalize(asked);
-    return answer;
+    sqlite3_stmt* const statement = compile(sql);
+    check(sqlite3_step(statement) == SQLITE_ROW ? SQLITE_OK : SQLITE_ERROR);
+    const std::int64_t value = sqlite3_column_int64(statement, 0);
+    sqlite3_finalize(statement);
+    return value;
   }
 
  private:
-  void must(int result) const {
-    if (result != SQLITE_OK) stop(fmt::format("SQLite: {}", sqlite3_errmsg(connection_)));
+  void check(int result) const {
+    if (result != SQLITE_OK) fatal(fmt::format("SQLite: {}", sqlite3_errmsg(connection_)));
   }
   void run(const std::string& sql) {
-    must(sqlite3_exec(connection_, sql.c_str(), nullptr, nullptr, nullptr));
+    check(sqlite3_exec(connection_, sql.c_str(), nullptr, nullptr, nullptr));
   }
-  [[nodiscard]] sqlite3_stmt* planned(const std::string& sql) {
+  [[nodiscard]] sqlite3_stmt* compile(const std::string& sql) {
     sqlite3_stmt* statement = nullptr;
-    must(sqlite3_prepare_v2(connection_, sql.c_str(), -1, &statement, nullptr));
+    check(sqlite3_prepare_v2(connection_, sql.c_str(), -1, &statement, nullptr));
     return statement;
   }
   void step(sqlite3_stmt* statement) {
-    must(sqlite3_step(statement) == SQLITE_DONE ? SQLITE_OK : SQLITE_ERROR);
+    check(sqlite3_step(statement) == SQLITE_DONE ? SQLITE_OK : SQLITE_ERROR);
     sqlite3_reset(statement);
   }
 
@@ -82,53 +82,54 @@ class BareConnection {
 // Commits in work(), because SQLite cannot prepare.
 class BareOnSqlite : public BareBranch {
  public:
-  explicit BareOnSqlite(BareConnection& on) : on_(on) {}
-  void work(std::size_t account, int amount) override { on_.transfer(account, amount); }
+  explicit BareOnSqlite(BareConnection& connection) : connection_(connection) {}
+  void work(std::size_t account, int amount) override { connection_.transfer(account, amount); }
   void prepare() override {}
   void commit() override {}
 
  private:
-  BareConnection& on_;
+  BareConnection& connection_;
 };
 
 class SqliteAccounts : public Accounts {
  public:
-  SqliteAccounts() { (void)in_vows_file("SELECT 1"); }
+  SqliteAccounts() { (void)query_vow_file("SELECT 1"); }
 
   std::unique_ptr<BareBranch> connect() override { return std::make_unique<BareOnSqlite>(bare_); }
-  void serve(client& of, const std::string& name) override {
-    sqlite::options how;
-    how.vfs = counter_.vfs();
-    how.wait_max = std::chrono::seconds(20);  // may queue behind all other threads
-    served_.emplace(of, name, vows_file_, how);
+  void serve(client& sdk_client, const std::string& name) override {
+    sqlite::options options;
+    options.vfs = counter_.vfs();
+    options.lock_timeout = std::chrono::seconds(20);  // may queue behind all other threads
+    resource_.emplace(sdk_client, name, vow_file_, options);
   }
-  void leave() override { served_.reset(); }
-  void work(tx& in, std::size_t account, int amount) override {
-    sqlite::run(served_->enlist(in),
+  void leave() override { resource_.reset(); }
+  void work(tx& txn, std::size_t account, int amount) override {
+    sqlite::run(resource_->enlist(txn),
                 fmt::format("UPDATE account SET balance = balance + {} WHERE id = {}", amount, account));
   }
 
-  Spent spent() override { return {0, counter_.syncs()}; }
+  DatabaseUsage usage() override { return {0, counter_.syncs()}; }
   std::int64_t sum() override {
     constexpr auto sum = "SELECT sum(balance) FROM account";
-    return bare_.ask(sum) + in_vows_file(sum);
+    return bare_.query(sum) + query_vow_file(sum);
   }
   std::size_t prepared() override {
-    return static_cast<std::size_t>(in_vows_file("SELECT count(*) FROM vow_branch WHERE state = 'prepared'"));
+    return static_cast<std::size_t>(
+        query_vow_file("SELECT count(*) FROM vow_branch WHERE state = 'prepared'"));
   }
 
  private:
   // Call only while this process has no other connection to the file.
-  [[nodiscard]] std::int64_t in_vows_file(const std::string& question) {
-    return BareConnection(vows_file_, counter_.vfs()).ask(question);
+  [[nodiscard]] std::int64_t query_vow_file(const std::string& sql) {
+    return BareConnection(vow_file_, counter_.vfs()).query(sql);
   }
 
-  const testing::TemporaryDirectory folder_;
+  const testing::TemporaryDirectory dir_;
   // Each side has its own file, because two connections from one process to one file are unsafe.
-  const std::string vows_file_ = folder_.path() + "/vow";
+  const std::string vow_file_ = dir_.path() + "/vow";
   SyncCounter counter_;
-  BareConnection bare_{folder_.path() + "/bare", counter_.vfs()};
-  std::optional<sqlite::resource> served_;
+  BareConnection bare_{dir_.path() + "/bare", counter_.vfs()};
+  std::optional<sqlite::resource> resource_;
 };
 
 }  // namespace

@@ -6,7 +6,7 @@
 namespace vow::bench {
 
 // Returns the CPU time of a process and its children.
-[[nodiscard]] double cpu_seconds_of_server(pid_t process);
+[[nodiscard]] double server_cpu_seconds(pid_t process);
 // Returns the CPU time of this process.
 [[nodiscard]] double cpu_seconds();
 

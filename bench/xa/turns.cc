@@ -15,10 +15,10 @@ namespace {
 using Clock = std::chrono::steady_clock;
 using std::chrono::milliseconds;
 
-enum class Phase : std::uint8_t { warming_up, measured, over };
+enum class Phase : std::uint8_t { warming_up, measured, finished };
 
 // State shared by the threads of one interval.
-struct Turn {
+struct Interval {
   const Transactions& transact;
   std::atomic<Phase> phase{Phase::warming_up};
   std::atomic<std::uint64_t> done{0};
@@ -26,21 +26,21 @@ struct Turn {
 
 // Runs transactions until the interval ends. Returns the latencies of those entirely within the measured
 // phase.
-Latencies repeat(Turn& turn, std::size_t thread) {
+Latencies repeat(Interval& interval, std::size_t thread) {
   Latencies latencies;
   try {
-    for (std::uint64_t nth = 0;; ++nth) {
-      const Phase at_first = turn.phase;
-      if (at_first == Phase::over) return latencies;
+    for (std::uint64_t index = 0;; ++index) {
+      const Phase initial_phase = interval.phase;
+      if (initial_phase == Phase::finished) return latencies;
       const auto begin = Clock::now();
-      turn.transact(thread, nth);
-      if (turn.phase != Phase::measured) continue;
-      ++turn.done;
-      if (at_first == Phase::measured)
+      interval.transact(thread, index);
+      if (interval.phase != Phase::measured) continue;
+      ++interval.done;
+      if (initial_phase == Phase::measured)
         latencies.add(std::chrono::duration<double, std::micro>(Clock::now() - begin).count());
     }
-  } catch (const std::exception& why) {
-    stop(std::string("a transaction failed: ") + why.what());
+  } catch (const std::exception& error) {
+    fatal(std::string("a transaction failed: ") + error.what());
   }
 }
 
@@ -48,90 +48,91 @@ struct Measured {
   double per_second = 0;
   std::uint64_t done = 0;
   Latencies latencies;
-  Used before;
-  Used after;
+  Usage before;
+  Usage after;
 };
 
 Measured measure(const Side& side, std::size_t threads, milliseconds warm_up, milliseconds length) {
-  Turn turn{side.transact};
+  Interval interval{side.transact};
   std::vector<Latencies> latencies(threads);
   std::vector<std::thread> running;
   for (std::size_t i = 0; i < threads; ++i)
-    running.emplace_back([&turn, &latencies, i] { latencies[i] = repeat(turn, i); });
+    running.emplace_back([&interval, &latencies, i] { latencies[i] = repeat(interval, i); });
   std::this_thread::sleep_for(warm_up);
   Measured measured;
-  measured.before = side.used();
+  measured.before = side.usage();
   const auto begin = Clock::now();
-  turn.phase = Phase::measured;
+  interval.phase = Phase::measured;
   std::this_thread::sleep_for(length);
-  turn.phase = Phase::over;
+  interval.phase = Phase::finished;
   const std::chrono::duration<double> seconds = Clock::now() - begin;
-  measured.after = side.used();
-  for (std::thread& each : running) each.join();
-  measured.done = turn.done;
+  measured.after = side.usage();
+  for (std::thread& thread : running) thread.join();
+  measured.done = interval.done;
   measured.per_second = static_cast<double>(measured.done) / seconds.count();
-  for (const Latencies& each : latencies) measured.latencies.merge(each);
+  for (const Latencies& samples : latencies) measured.latencies.merge(samples);
   return measured;
 }
 
 // The samples of one side.
-struct Taken {
+struct Samples {
   std::vector<double> per_second;
   std::vector<double> p50;
   Latencies latencies;
 
-  void add(Measured turn) {
-    per_second.push_back(turn.per_second);
-    p50.push_back(turn.latencies.quantile(0.5));
-    latencies.merge(turn.latencies);
+  void add(Measured interval) {
+    per_second.push_back(interval.per_second);
+    p50.push_back(interval.latencies.quantile(0.5));
+    latencies.merge(interval.latencies);
   }
-  [[nodiscard]] Figures figures() {
+  [[nodiscard]] Stats stats() {
     return {median(per_second), median(p50), latencies.quantile(0.99), latencies.quantile(0.999)};
   }
 };
 
-std::vector<double> ratios(const std::vector<double>& ones, const std::vector<double>& others) {
-  std::vector<double> all(ones.size());
-  std::transform(ones.begin(), ones.end(), others.begin(), all.begin(), std::divides<>());
-  return all;
+std::vector<double> ratios(const std::vector<double>& numerators, const std::vector<double>& denominators) {
+  std::vector<double> result(numerators.size());
+  std::transform(numerators.begin(), numerators.end(), denominators.begin(), result.begin(),
+                 std::divides<>());
+  return result;
 }
 
 }  // namespace
 
-Versus compare(const Side& ours, const Side& bare, std::size_t threads, std::size_t rounds,
-               milliseconds turn) {
-  Taken taken_by_us;
-  Taken taken_bare;
-  const auto take = [&](const Side& side, Taken& into) {
-    into.add(measure(side, threads, turn / 10, turn - turn / 10));
+ComparisonResult compare(const Side& vow_side, const Side& bare, std::size_t threads, std::size_t rounds,
+                         milliseconds interval) {
+  Samples vow_samples;
+  Samples bare_samples;
+  const auto take = [&](const Side& side, Samples& samples) {
+    samples.add(measure(side, threads, interval / 10, interval - interval / 10));
   };
   for (std::size_t i = 0; i < rounds; ++i) {
-    const bool we_go_first = i % 2 == 0;
-    if (we_go_first) take(ours, taken_by_us);
-    take(bare, taken_bare);
-    if (!we_go_first) take(ours, taken_by_us);
+    const bool vow_first = i % 2 == 0;
+    if (vow_first) take(vow_side, vow_samples);
+    take(bare, bare_samples);
+    if (!vow_first) take(vow_side, vow_samples);
   }
-  const std::vector<double> all = ratios(taken_by_us.per_second, taken_bare.per_second);
-  return {taken_by_us.figures(),
-          taken_bare.figures(),
-          median(all),
-          median(ratios(taken_by_us.p50, taken_bare.p50)),
-          *std::min_element(all.begin(), all.end()),
-          *std::max_element(all.begin(), all.end())};
+  const std::vector<double> result = ratios(vow_samples.per_second, bare_samples.per_second);
+  return {vow_samples.stats(),
+          bare_samples.stats(),
+          median(result),
+          median(ratios(vow_samples.p50, bare_samples.p50)),
+          *std::min_element(result.begin(), result.end()),
+          *std::max_element(result.begin(), result.end())};
 }
 
 // PostgreSQL reports a session's syncs about a second late. After a long enough warm-up, the syncs carried
 // into the measurement make up for those missed at its end.
-Cost cost_of(const Side& side, std::size_t threads, milliseconds length) {
-  const Measured all = measure(side, threads, std::max(length / 3, milliseconds(1'500)), length);
-  const auto of_one = [&](double whole) { return whole / static_cast<double>(all.done); };
+Cost measure_cost(const Side& side, std::size_t threads, milliseconds length) {
+  const Measured result = measure(side, threads, std::max(length / 3, milliseconds(1'500)), length);
+  const auto per_transaction = [&](double total) { return total / static_cast<double>(result.done); };
   const auto syncs = [&](std::uint64_t after, std::uint64_t before) {
-    return of_one(static_cast<double>(after - before));
+    return per_transaction(static_cast<double>(after - before));
   };
-  return {of_one((all.after.here_s - all.before.here_s) * 1e6),
-          of_one((all.after.servers_s - all.before.servers_s) * 1e6),
-          syncs(all.after.database_syncs, all.before.database_syncs),
-          syncs(all.after.coordinator_syncs, all.before.coordinator_syncs)};
+  return {per_transaction((result.after.local_s - result.before.local_s) * 1e6),
+          per_transaction((result.after.servers_s - result.before.servers_s) * 1e6),
+          syncs(result.after.database_syncs, result.before.database_syncs),
+          syncs(result.after.coordinator_syncs, result.before.coordinator_syncs)};
 }
 
 }  // namespace vow::bench

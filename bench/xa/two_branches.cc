@@ -20,46 +20,46 @@ using std::chrono::milliseconds;
 constexpr std::size_t rounds = 7;
 
 // The coordinator and databases whose resource usage is measured.
-class Machine {
+class Environment {
  public:
-  Machine(Accounts& from, Accounts& to) : from_(from), to_(to) {}
+  Environment(Accounts& from, Accounts& to) : from_(from), to_(to) {}
 
   [[nodiscard]] client_options client() {
     client_options options;
-    options.coordinators = cell_.addresses();
-    options.log = [](log_level level, std::string_view what) {
-      if (level == log_level::warning || level == log_level::error) fmt::print(stderr, "{}\n", what);
+    options.endpoints = cluster_.addresses();
+    options.log = [](log_level level, std::string_view message) {
+      if (level == log_level::warning || level == log_level::error) fmt::print(stderr, "{}\n", message);
     };
     return options;
   }
-  [[nodiscard]] Used used() {
-    const Spent one = from_.spent();
-    const Spent other = to_.spent();
-    return {.here_s = cpu_seconds(),
-            .servers_s = one.cpu_s + other.cpu_s,
-            .database_syncs = one.syncs + other.syncs,
-            .coordinator_syncs = cell_.figures().log_syncs};
+  [[nodiscard]] Usage used() {
+    const DatabaseUsage first = from_.usage();
+    const DatabaseUsage second = to_.usage();
+    return {.local_s = cpu_seconds(),
+            .servers_s = first.cpu_s + second.cpu_s,
+            .database_syncs = first.syncs + second.syncs,
+            .coordinator_syncs = cluster_.stats().log_syncs};
   }
 
  private:
   Accounts& from_;
   Accounts& to_;
-  const testing::TemporaryDirectory folder_;
-  testing::CellInProcess cell_{1, folder_.path()};
+  const testing::TemporaryDirectory dir_;
+  testing::InProcessCluster cluster_{1, dir_.path()};
 };
 
 // Returns one of the thread's own accounts, a different one each time.
-std::size_t account(std::size_t thread, std::size_t threads, std::uint64_t nth) {
-  const std::size_t own = accounts_max / threads;
-  return thread * own + nth * 7'919 % own;
+std::size_t account(std::size_t thread, std::size_t threads, std::uint64_t index) {
+  const std::size_t per_thread = max_accounts / threads;
+  return thread * per_thread + index * 7'919 % per_thread;
 }
 
-Transactions by_vow(client& with, Accounts& from, Accounts& to, std::size_t threads) {
-  return [&with, &from, &to, threads](std::size_t thread, std::uint64_t nth) {
-    const std::size_t which = account(thread, threads, nth);
-    with.run("transfer", [&](tx& in) {
-      from.work(in, which, -1);
-      to.work(in, which, 1);
+Transactions vow_transactions(client& sdk_client, Accounts& from, Accounts& to, std::size_t threads) {
+  return [&sdk_client, &from, &to, threads](std::size_t thread, std::uint64_t index) {
+    const std::size_t id = account(thread, threads, index);
+    sdk_client.run("transfer", [&](tx& txn) {
+      from.work(txn, id, -1);
+      to.work(txn, id, 1);
     });
   };
 }
@@ -70,11 +70,11 @@ class BareThreads {
     for (std::size_t i = 0; i < threads; ++i) branches_.emplace_back(from.connect(), to.connect());
   }
   [[nodiscard]] Transactions transactions() {
-    return [this](std::size_t thread, std::uint64_t nth) {
+    return [this](std::size_t thread, std::uint64_t index) {
       auto& [debit, credit] = branches_[thread];
-      const std::size_t which = account(thread, threads_, nth);
-      debit->work(which, -1);
-      credit->work(which, 1);
+      const std::size_t id = account(thread, threads_, index);
+      debit->work(id, -1);
+      credit->work(id, 1);
       debit->prepare();
       credit->prepare();
       debit->commit();
@@ -87,88 +87,91 @@ class BareThreads {
   std::vector<std::pair<std::unique_ptr<BareBranch>, std::unique_ptr<BareBranch>>> branches_;
 };
 
-void print(const std::string& what, double vow, double bare, double ratio) {
-  fmt::print("{:<44}{:>11.1f}{:>11.1f}{:>9.3f}\n", what, vow, bare, ratio);
+void print(const std::string& label, double vow, double bare, double ratio) {
+  fmt::print("{:<44}{:>11.1f}{:>11.1f}{:>9.3f}\n", label, vow, bare, ratio);
   std::fflush(stdout);
 }
 
-void print(std::size_t threads, const Versus& v) {
-  const std::string who = threads == 1 ? "1 thread" : fmt::format("{} threads", threads);
-  fmt::print("{}: {} rounds, throughput ratio {:.3f} to {:.3f}\n", who, rounds, v.lowest, v.highest);
-  print(who + ", transactions/s", v.ours.per_second, v.bare.per_second, v.ratio);
-  print(who + ", p50 (us)", v.ours.p50, v.bare.p50, v.p50_ratio);
-  print(who + ", p99 (us)", v.ours.p99, v.bare.p99, v.ours.p99 / v.bare.p99);
-  print(who + ", p99.9 (us)", v.ours.p999, v.bare.p999, v.ours.p999 / v.bare.p999);
+void print(std::size_t threads, const ComparisonResult& v) {
+  const std::string label = threads == 1 ? "1 thread" : fmt::format("{} threads", threads);
+  fmt::print("{}: {} rounds, throughput ratio {:.3f} to {:.3f}\n", label, rounds, v.lowest, v.highest);
+  print(label + ", transactions/s", v.with_vow.per_second, v.bare.per_second, v.ratio);
+  print(label + ", p50 (us)", v.with_vow.p50, v.bare.p50, v.p50_ratio);
+  print(label + ", p99 (us)", v.with_vow.p99, v.bare.p99, v.with_vow.p99 / v.bare.p99);
+  print(label + ", p99.9 (us)", v.with_vow.p999, v.bare.p999, v.with_vow.p999 / v.bare.p999);
 }
 
-void print(const Cost& ours, const Cost& bare) {
-  const auto line = [](const std::string& what, double one, double other) {
-    print(what, one, other, other > 0 ? one / other : 0);
+void print(const Cost& vow_cost, const Cost& bare) {
+  const auto line = [](const std::string& label, double first, double second) {
+    print(label, first, second, second > 0 ? first / second : 0);
   };
-  line("CPU, clients and coordinator (us)", ours.here_us, bare.here_us);
-  line("CPU, database servers (us)", ours.servers_us, bare.servers_us);
-  line("database syncs", ours.database_syncs, bare.database_syncs);
-  line("coordinator syncs", ours.coordinator_syncs, bare.coordinator_syncs);
+  line("CPU, clients and coordinator (us)", vow_cost.local_us, bare.local_us);
+  line("CPU, database servers (us)", vow_cost.servers_us, bare.servers_us);
+  line("database syncs", vow_cost.database_syncs, bare.database_syncs);
+  line("coordinator syncs", vow_cost.coordinator_syncs, bare.coordinator_syncs);
 }
 
-std::string json(const Figures& figures, const std::string& prefix) {
+std::string json(const Stats& stats, const std::string& prefix) {
   return fmt::format(
       "\"{0}throughput_per_s\":{1:.0f},\"{0}p50_us\":{2:.0f},\"{0}p99_us\":{3:.0f},\"{0}p999_us\":{4:.0f}",
-      prefix, figures.per_second, figures.p50, figures.p99, figures.p999);
+      prefix, stats.per_second, stats.p50, stats.p99, stats.p999);
 }
-std::string json(const Versus& v) {
-  return fmt::format("{},{},\"ratio\":{:.4f},\"p50_ratio\":{:.4f}", json(v.ours, ""), json(v.bare, "bare_"),
-                     v.ratio, v.p50_ratio);
+std::string json(const ComparisonResult& v) {
+  return fmt::format("{},{},\"ratio\":{:.4f},\"p50_ratio\":{:.4f}", json(v.with_vow, ""),
+                     json(v.bare, "bare_"), v.ratio, v.p50_ratio);
 }
 std::string json(const Cost& cost, const std::string& prefix) {
   return fmt::format("\"{0}cpu_us_per_tx\":{1:.1f},\"{0}fsyncs_per_tx\":{2:.3f}", prefix,
-                     cost.here_us + cost.servers_us, cost.database_syncs + cost.coordinator_syncs);
+                     cost.local_us + cost.servers_us, cost.database_syncs + cost.coordinator_syncs);
 }
 
-void check_nothing_is_left(Accounts& from, Accounts& to) {
+void verify_databases(Accounts& from, Accounts& to) {
   const std::int64_t sum = from.sum() + to.sum();
   const std::size_t prepared = from.prepared() + to.prepared();
-  if (sum != 0 || from.sum() == 0) stop(fmt::format("balances sum to {}, or no transfer committed", sum));
-  if (prepared != 0) stop(fmt::format("{} branches are left prepared", prepared));
+  if (sum != 0 || from.sum() == 0) fatal(fmt::format("balances sum to {}, or no transfer committed", sum));
+  if (prepared != 0) fatal(fmt::format("{} branches are left prepared", prepared));
 }
 
 }  // namespace
 
-TwoBranchesOptions TwoBranchesOptions::parse(int count, char** arguments) {
-  const Flags flags(count, arguments, {{"seconds", "60"}, {"threads", "32"}});
+TwoBranchesOptions TwoBranchesOptions::parse(int argc, char** argv) {
+  const Flags flags(argc, argv, {{"seconds", "60"}, {"threads", "32"}});
   const std::size_t threads = flags.count("threads");
-  if (threads > 500) stop("--threads must be at most 500");
+  if (threads > 500) fatal("--threads must be at most 500");
   return {flags.seconds(), threads, flags.text("json")};
 }
 
 void compare_two_branches(const std::string& name, const TwoBranchesOptions& options, Accounts& from,
                           Accounts& to) {
-  Machine machine(from, to);
-  client with(machine.client());
-  from.serve(with, "from");
-  to.serve(with, "to");
-  const Side ours{by_vow(with, from, to, options.threads), [&] { return machine.used(); }};
+  Environment environment(from, to);
+  client sdk_client(environment.client());
+  from.serve(sdk_client, "from");
+  to.serve(sdk_client, "to");
+  const Side vow_side{vow_transactions(sdk_client, from, to, options.threads),
+                      [&] { return environment.used(); }};
   BareThreads threads(from, to, options.threads);
-  const Side bare{threads.transactions(), [&] { return machine.used(); }};
+  const Side bare{threads.transactions(), [&] { return environment.used(); }};
   const auto part = [&](double share) {
     return milliseconds(static_cast<std::int64_t>(options.seconds * 1'000 * share));
   };
 
   fmt::print("{:<44}{:>11}{:>11}{:>9}\n", "", "Vow", "bare", "ratio");
-  const Versus many = compare(ours, bare, options.threads, rounds, part(0.55) / (2 * rounds));
-  print(options.threads, many);
-  const Versus alone = compare(ours, bare, 1, rounds, part(0.25) / (2 * rounds));
-  print(1, alone);
-  const Cost our_cost = cost_of(ours, options.threads, part(0.1));
-  const Cost bare_cost = cost_of(bare, options.threads, part(0.1));
-  print(our_cost, bare_cost);
+  const ComparisonResult concurrent =
+      compare(vow_side, bare, options.threads, rounds, part(0.55) / (2 * rounds));
+  print(options.threads, concurrent);
+  const ComparisonResult single = compare(vow_side, bare, 1, rounds, part(0.25) / (2 * rounds));
+  print(1, single);
+  const Cost vow_cost = measure_cost(vow_side, options.threads, part(0.1));
+  const Cost bare_cost = measure_cost(bare, options.threads, part(0.1));
+  print(vow_cost, bare_cost);
 
   from.leave();
   to.leave();
-  check_nothing_is_left(from, to);
-  finish(fmt::format("{{\"bench\":\"{}\",\"threads\":{},{},{},{},\"one_thread\":{{{}}}}}", name,
-                     options.threads, json(many), json(our_cost, ""), json(bare_cost, "bare_"), json(alone)),
-         options.json);
+  verify_databases(from, to);
+  print_result(
+      fmt::format("{{\"bench\":\"{}\",\"threads\":{},{},{},{},\"one_thread\":{{{}}}}}", name, options.threads,
+                  json(concurrent), json(vow_cost, ""), json(bare_cost, "bare_"), json(single)),
+      options.json);
 }
 
 }  // namespace vow::bench

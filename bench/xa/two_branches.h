@@ -16,7 +16,7 @@ struct TwoBranchesOptions {
   std::size_t threads;
   std::string json;
 
-  [[nodiscard]] static TwoBranchesOptions parse(int count, char** arguments);
+  [[nodiscard]] static TwoBranchesOptions parse(int argc, char** argv);
 };
 
 // Prints the results, ending with one line of JSON. Exits with an error if the balances do not sum to zero or

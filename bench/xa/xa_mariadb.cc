@@ -2,9 +2,9 @@
 #include "bench/xa/accounts_mariadb.h"
 #include "bench/xa/two_branches.h"
 
-int main(int count, char** arguments) {
+int main(int argc, char** argv) {
   using namespace vow::bench;
-  const auto options = TwoBranchesOptions::parse(count, arguments);
+  const auto options = TwoBranchesOptions::parse(argc, argv);
   const auto from = accounts_in_mariadb(options.threads);
   const auto to = accounts_in_mariadb(options.threads);
   compare_two_branches("xa_mariadb", options, *from, *to);

@@ -12,12 +12,12 @@
 namespace vow::cli {
 namespace {
 
-const char* const about_vow =
+const char* const program_description =
     "Vow is a distributed transaction coordinator.\n"
     "Exit status: 0 ok, 1 error, 2 degraded, 3 outcome unknown.";
 
 // Returns the innermost parsed subcommand and sets `name` to its path, such as "vow tx list".
-const CLI::App* deepest_of(const CLI::App& app, std::string& name) {
+const CLI::App* innermost_subcommand(const CLI::App& app, std::string& name) {
   const CLI::App* deepest = &app;
   name = "vow";
   while (!deepest->get_subcommands().empty()) {
@@ -27,39 +27,39 @@ const CLI::App* deepest_of(const CLI::App& app, std::string& name) {
   return deepest;
 }
 
-std::vector<std::string> names_in(const CLI::App& app, bool flags) {
-  std::vector<std::string> words;
+std::vector<std::string> candidate_names(const CLI::App& app, bool flags) {
+  std::vector<std::string> names;
   if (flags) {
     for (const CLI::App* level = &app; level != nullptr; level = level->get_parent()) {
       for (const CLI::Option* option : level->get_options())
-        for (const std::string& name : option->get_lnames()) words.push_back("--" + name);
+        for (const std::string& name : option->get_lnames()) names.push_back("--" + name);
     }
   } else {
-    for (const CLI::App* verb : app.get_subcommands([](const CLI::App*) { return true; }))
-      words.push_back(verb->get_name());
+    for (const CLI::App* subcommand : app.get_subcommands([](const CLI::App*) { return true; }))
+      names.push_back(subcommand->get_name());
   }
-  return words;
+  return names;
 }
 
-Complaint not_understood(const CLI::App& app, const CLI::ParseError& error) {
+Diagnostic usage_error(const CLI::App& app, const CLI::ParseError& error) {
   std::string name;
-  const CLI::App* deepest = deepest_of(app, name);
-  const auto left = app.remaining(/*recurse=*/true);
+  const CLI::App* deepest = innermost_subcommand(app, name);
+  const auto unparsed = app.remaining(/*recurse=*/true);
   const std::string help = fmt::format("See `{} --help`.", name);
-  if (left.empty()) {
+  if (unparsed.empty()) {
     // CLI11's own message for a missing subcommand does not list the choices.
-    const auto verbs = names_in(*deepest, false);
-    if (!verbs.empty())
-      return {"missing subcommand", name, "", fmt::format("Available subcommands: {}. {}", fmt::join(verbs, ", "), help),
-              "VOW-4005"};
+    const auto subcommands = candidate_names(*deepest, false);
+    if (!subcommands.empty())
+      return {"missing subcommand", name, "",
+              fmt::format("Available subcommands: {}. {}", fmt::join(subcommands, ", "), help), "VOW-4005"};
     return {error.what(), name, "", help, "VOW-4005"};
   }
-  const bool is_flag = left.front().substr(0, 1) == "-";
-  const auto meant =
-      vow::nearest(left.front().substr(0, left.front().find('=')), names_in(*deepest, is_flag));
-  const bool is_safe = meant && (is_flag || !is_admin_action(*deepest->get_subcommand(*meant)));
-  return {fmt::format("unrecognized argument '{}'", left.front()), name, "",
-          is_safe ? fmt::format("Did you mean {}? {}", *meant, help) : help, "VOW-4005"};
+  const bool is_flag = unparsed.front().substr(0, 1) == "-";
+  const auto suggestion = vow::closest_match(unparsed.front().substr(0, unparsed.front().find('=')),
+                                             candidate_names(*deepest, is_flag));
+  const bool is_safe = suggestion && (is_flag || !is_admin_action(*deepest->get_subcommand(*suggestion)));
+  return {fmt::format("unrecognized argument '{}'", unparsed.front()), name, "",
+          is_safe ? fmt::format("Did you mean {}? {}", *suggestion, help) : help, "VOW-4005"};
 }
 
 // Adds the global flags and returns --output. Subcommands pass unknown flags up to `app`, so global flags are
@@ -68,30 +68,29 @@ const CLI::Option* add_global_flags(CLI::App& app, Context& context) {
   app.fallthrough();
   app.set_help_flag("-h,--help", "Show help");
   app.set_version_flag("--version", "", "Show the version");
-  app.add_option(
-         "--endpoints", context.endpoints,
-         "Comma-separated node addresses: HOST, HOST:PORT, http://HOST:PORT or vow://HOST:PORT "
-         "(default: VOW_ENDPOINTS or 127.0.0.1)")
+  app.add_option("--endpoints", context.endpoints,
+                 "Comma-separated node addresses: HOST, HOST:PORT, http://HOST:PORT or vow://HOST:PORT "
+                 "(default: VOW_ENDPOINTS or 127.0.0.1)")
       ->option_text("LIST");
   return app.add_option("-o,--output", "Output format: table or json (default: table)")
       ->option_text("FORMAT")
       ->take_last()
       ->check([](const std::string& format) {
-        return format == "table" || format == "json"
-                   ? ""
-                   : fmt::format("must be table or json, not '{}'", format);
+        return format == "table" || format == "json" ? ""
+                                                     : fmt::format("must be table or json, not '{}'", format);
       });
 }
 
 void add_help(CLI::App& app, Context& context, const ServeFunction& serve) {
   const auto topic = std::make_shared<std::vector<std::string>>();
-  CLI::App* help = add_verb(app, context, "help", "Show help for a subcommand", "vow help tx list",
-                            [&context, &serve, topic] {
-                              topic->emplace_back("--help");
-                              Context nested = context;  // `run` replaces `chosen`, which is this function
-                              return run(*topic, nested, serve);
-                            });
-  help->add_option("subcommand", *topic, "Subcommand to describe; omit to list all")->option_text("SUBCOMMAND...");
+  CLI::App* help = add_subcommand(
+      app, context, "help", "Show help for a subcommand", "vow help tx list", [&context, &serve, topic] {
+        topic->emplace_back("--help");
+        Context nested = context;  // `run` replaces `selected`, which is this function
+        return run(*topic, nested, serve);
+      });
+  help->add_option("subcommand", *topic, "Subcommand to describe; omit to list all")
+      ->option_text("SUBCOMMAND...");
 }
 
 void add_subcommands(CLI::App& app, Context& context, const ServeFunction& serve) {
@@ -127,26 +126,27 @@ void parse_arguments(CLI::App& app, std::vector<std::string> arguments, Context&
   try {
     app.parse(std::move(arguments));
   } catch (const CLI::CallForVersion&) {
-    context.chosen = [&context] { return print_version(context); };
+    context.selected = [&context] { return print_version(context); };
   } catch (const CLI::CallForHelp& help) {
     std::string name;
-    const CLI::App* verb = deepest_of(app, name);
-    const bool is_group = !names_in(*verb, false).empty();
-    if (is_group && app.remaining_size(/*recurse=*/true) > 0) throw CommandFailed(not_understood(app, help));
+    const CLI::App* subcommand = innermost_subcommand(app, name);
+    const bool is_group = !candidate_names(*subcommand, false).empty();
+    if (is_group && app.remaining_size(/*recurse=*/true) > 0) throw CommandFailed(usage_error(app, help));
     const std::size_t last = name.rfind(' ');
-    context.chosen = [&context, text = verb->help(last == std::string::npos ? "" : name.substr(0, last))] {
+    context.selected = [&context,
+                        text = subcommand->help(last == std::string::npos ? "" : name.substr(0, last))] {
       context.out << text;
       return Exit::ok;
     };
   } catch (const CLI::ParseError& error) {
-    throw CommandFailed(not_understood(app, error));
+    throw CommandFailed(usage_error(app, error));
   }
 }
 
 }  // namespace
 
 Exit run(std::vector<std::string> arguments, Context& context, const ServeFunction& serve) {
-  CLI::App app(about_vow, "vow");
+  CLI::App app(program_description, "vow");
   app.require_subcommand(1);
   app.footer("Run `vow help SUBCOMMAND` for flags and examples.");
   app.get_formatter()->column_width(34);
@@ -160,10 +160,10 @@ Exit run(std::vector<std::string> arguments, Context& context, const ServeFuncti
   try {
     parse_arguments(app, std::move(arguments), context);
     choose_format();
-    return context.chosen();
+    return context.selected();
   } catch (const CommandFailed& failed) {
     choose_format();
-    context.report(failed.complaint());
+    context.report(failed.diagnostic());
     return failed.exit();
   }
 }

@@ -8,10 +8,10 @@
 
 namespace {
 
-vow::cli::Environment environment_of_process() {
+vow::cli::Environment process_environment() {
   vow::cli::Environment environment;
-  for (char** each = environ; *each != nullptr; ++each) {
-    const std::string text = *each;
+  for (char** entry = environ; *entry != nullptr; ++entry) {
+    const std::string text = *entry;
     const std::size_t equals = text.find('=');
     if (equals != std::string::npos) environment[text.substr(0, equals)] = text.substr(equals + 1);
   }
@@ -21,9 +21,9 @@ vow::cli::Environment environment_of_process() {
 }  // namespace
 
 int main(int argc, char** argv) {
-  vow::cli::Context context{std::cout, std::cerr, environment_of_process()};
+  vow::cli::Context context{std::cout, std::cerr, process_environment()};
   const auto no_color = context.environment.find("NO_COLOR");
-  context.colour =
+  context.color =
       ::isatty(STDOUT_FILENO) == 1 && (no_color == context.environment.end() || no_color->second.empty());
   return static_cast<int>(vow::cli::run({argv + 1, argv + argc}, context, vow::server::serve));
 }

@@ -9,12 +9,12 @@
 namespace vow::machine {
 
 void map_fields(auto& codec, Is<txn::OpenBranch> auto& v) {
-  schema::RolledBackBranch(codec, v.preparation.branch, v.preparation.nonce, v.resource, v.standing);
+  schema::RolledBackBranch(codec, v.preparation.branch, v.preparation.nonce, v.resource, v.state);
 }
-void map_fields(auto& codec, Is<services::RecentTransactions::Ended> auto& v) {
-  schema::Rollback(codec, v.xid, v.answer.reason, v.name, v.why, v.branches);
+void map_fields(auto& codec, Is<services::RecentTransactions::Entry> auto& v) {
+  schema::Rollback(codec, v.xid, v.response.reason, v.name, v.reason, v.branches);
 }
-void map_fields(auto& codec, Is<wire::Gap> auto& v) { schema::HistoryGap(codec, v.from_ms, v.lost); }
+void map_fields(auto& codec, Is<wire::HistoryGap> auto& v) { schema::HistoryGap(codec, v.from_ms, v.lost); }
 
 }  // namespace vow::machine
 
@@ -27,42 +27,42 @@ using services::RecentTransactions;
 struct AttemptEntry {
   sagas::SagaId saga;
   std::string saga_name;
-  wire::AttemptShown attempt;
+  wire::AttemptInfo attempt;
 };
 
 void map_fields(auto& codec, machine::Is<AttemptEntry> auto& v) {
-  machine::schema::StepAttempt(codec, v.saga, v.saga_name, v.attempt.step, v.attempt.undoes, v.attempt.nth,
-                               v.attempt.took_ms, v.attempt.came_to, v.attempt.text);
+  machine::schema::StepAttempt(codec, v.saga, v.saga_name, v.attempt.step, v.attempt.compensation,
+                               v.attempt.attempt, v.attempt.duration_ms, v.attempt.result, v.attempt.error);
 }
 
-std::optional<Shown> shown_of_command(const Entry& entry) {
+std::optional<EntryInfo> decode_command(const Entry& entry) {
   const auto command = machine::decode(entry.bytes);
   if (!command) return std::nullopt;
   if (const auto* decide = std::get_if<machine::Decide>(&*command))
-    return services::shown(*decide, decide->name);
-  if (const auto* force = std::get_if<txn::Force>(&*command)) return services::shown(*force);
+    return services::to_info(*decide, decide->name);
+  if (const auto* force = std::get_if<txn::ForceBranch>(&*command)) return services::to_info(*force);
   return std::nullopt;
 }
 
-std::optional<Shown> shown_of_rollback(const Entry& entry) {
-  RecentTransactions::Ended ended;
-  if (!machine::decode_struct(entry.bytes, ended)) return std::nullopt;
-  ended.answer.verdict = txn::Verdict::rolled_back;
-  ended.at_ms = entry.at_ms;
-  return services::shown(ended);
+std::optional<EntryInfo> decode_rollback(const Entry& entry) {
+  RecentTransactions::Entry rollback;
+  if (!machine::decode_struct(entry.bytes, rollback)) return std::nullopt;
+  rollback.response.verdict = txn::Verdict::rolled_back;
+  rollback.at_ms = entry.timestamp_ms;
+  return services::to_info(rollback);
 }
 
-std::optional<Shown> shown_of_saga(const Entry& entry) {
+std::optional<EntryInfo> decode_saga(const Entry& entry) {
   machine::DecodedSaga saga;
   if (!machine::decode_struct(entry.bytes, saga)) return std::nullopt;
-  return services::shown(RecentSagas::Ended{*std::move(saga.running), entry.at_ms});
+  return services::to_info(RecentSagas::Finished{*std::move(saga.running), entry.timestamp_ms});
 }
 
-std::optional<Shown> shown_of_attempt(const Entry& entry) {
+std::optional<EntryInfo> decode_attempt(const Entry& entry) {
   AttemptEntry decoded;
   if (!machine::decode_struct(entry.bytes, decoded)) return std::nullopt;
-  decoded.attempt.at_ms = static_cast<std::int64_t>(entry.at_ms);
-  wire::SagaShown saga;
+  decoded.attempt.at_ms = static_cast<std::int64_t>(entry.timestamp_ms);
+  wire::SagaInfo saga;
   saga.saga = to_string(decoded.saga);
   saga.name = std::move(decoded.saga_name);
   saga.attempts.push_back(std::move(decoded.attempt));
@@ -74,56 +74,59 @@ std::optional<Shown> shown_of_attempt(const Entry& entry) {
 void append(std::string& entries, const Entry& entry) {
   ByteWriter out;
   out.u8(static_cast<std::uint8_t>(entry.kind));
-  out.u64(entry.at_ms);
+  out.u64(entry.timestamp_ms);
   out.u32(static_cast<std::uint32_t>(entry.bytes.size()));
   entries += out.view();
   entries += entry.bytes;
 }
 
-std::vector<Entry> entries_in(std::string_view entries) {
-  std::vector<Entry> all;
+std::vector<Entry> parse_entries(std::string_view entries) {
+  std::vector<Entry> result;
   ByteReader in(entries);
-  while (in.left() > 0) {
+  while (in.remaining() > 0) {
     const auto kind = static_cast<Kind>(in.u8());
-    const std::uint64_t at_ms = in.u64();
+    const std::uint64_t timestamp_ms = in.u64();
     const std::string_view bytes = in.bytes();
-    if (in.ok()) all.push_back({kind, at_ms, bytes});
+    if (in.ok()) result.push_back({kind, timestamp_ms, bytes});
   }
-  return all;
+  return result;
 }
 
-std::string bytes_of(const RecentTransactions::Ended& rollback) { return machine::encode_struct(rollback); }
+std::string encode_entry(const RecentTransactions::Entry& rollback) {
+  return machine::encode_struct(rollback);
+}
 
-std::string bytes_of(const RecentSagas::Ended& saga) { return machine::encode_struct(saga); }
+std::string encode_entry(const RecentSagas::Finished& saga) { return machine::encode_struct(saga); }
 
-std::string bytes_of(const sagas::SagaId& saga, const std::string& name, const wire::AttemptShown& attempt) {
+std::string encode_entry(const sagas::SagaId& saga, const std::string& name,
+                         const wire::AttemptInfo& attempt) {
   return machine::encode_struct(AttemptEntry{saga, name, attempt});
 }
 
-std::string gap_bytes(std::uint64_t from_ms, bool is_lost) {
-  wire::Gap gap;
+std::string encode_gap(std::uint64_t from_ms, bool is_lost) {
+  wire::HistoryGap gap;
   gap.from_ms = static_cast<std::int64_t>(from_ms);
   gap.lost = is_lost;
   return machine::encode_struct(gap);
 }
 
-std::optional<wire::Gap> decode_gap(const Entry& entry) {
-  wire::Gap gap;
+std::optional<wire::HistoryGap> decode_gap(const Entry& entry) {
+  wire::HistoryGap gap;
   if (!machine::decode_struct(entry.bytes, gap)) return std::nullopt;
-  gap.to_ms = static_cast<std::int64_t>(entry.at_ms);
+  gap.to_ms = static_cast<std::int64_t>(entry.timestamp_ms);
   return gap;
 }
 
-std::optional<Shown> shown(const Entry& entry) {
+std::optional<EntryInfo> decode_entry(const Entry& entry) {
   switch (entry.kind) {
     case Kind::command:
-      return shown_of_command(entry);
+      return decode_command(entry);
     case Kind::rollback:
-      return shown_of_rollback(entry);
+      return decode_rollback(entry);
     case Kind::saga:
-      return shown_of_saga(entry);
+      return decode_saga(entry);
     case Kind::attempt:
-      return shown_of_attempt(entry);
+      return decode_attempt(entry);
     case Kind::gap:
       break;
   }

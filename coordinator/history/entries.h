@@ -28,25 +28,25 @@ enum class Kind : std::uint8_t {
 
 struct Entry {
   Kind kind = Kind::command;
-  std::uint64_t at_ms = 0;
+  std::uint64_t timestamp_ms = 0;
   std::string_view bytes;
 };
 
 void append(std::string& entries, const Entry& entry);
-[[nodiscard]] std::vector<Entry> entries_in(std::string_view entries);
+[[nodiscard]] std::vector<Entry> parse_entries(std::string_view entries);
 
-[[nodiscard]] std::string bytes_of(const services::RecentTransactions::Ended& rollback);
-[[nodiscard]] std::string bytes_of(const services::RecentSagas::Ended& saga);
-[[nodiscard]] std::string bytes_of(const sagas::SagaId& saga, const std::string& name,
-                                   const wire::AttemptShown& attempt);
-[[nodiscard]] std::string gap_bytes(std::uint64_t from_ms, bool is_lost);
+[[nodiscard]] std::string encode_entry(const services::RecentTransactions::Entry& rollback);
+[[nodiscard]] std::string encode_entry(const services::RecentSagas::Finished& saga);
+[[nodiscard]] std::string encode_entry(const sagas::SagaId& saga, const std::string& name,
+                                       const wire::AttemptInfo& attempt);
+[[nodiscard]] std::string encode_gap(std::uint64_t from_ms, bool is_lost);
 
 // Returns nothing if the entry is malformed.
-[[nodiscard]] std::optional<wire::Gap> decode_gap(const Entry& entry);
+[[nodiscard]] std::optional<wire::HistoryGap> decode_gap(const Entry& entry);
 
 // Decodes an entry for the API. Returns nullopt for a gap, or if the entry is malformed or from a newer
 // version.
-using Shown = std::variant<wire::TransactionShown, wire::SagaShown>;
-[[nodiscard]] std::optional<Shown> shown(const Entry& entry);
+using EntryInfo = std::variant<wire::TransactionInfo, wire::SagaInfo>;
+[[nodiscard]] std::optional<EntryInfo> decode_entry(const Entry& entry);
 
 }  // namespace vow::history

@@ -32,7 +32,7 @@ std::string encode(const Block& block) {
 }
 
 // A decoded block that points into a read buffer.
-struct Found {
+struct BlockView {
   Index applied;
   std::uint64_t first_ms = 0;
   std::uint64_t last_ms = 0;
@@ -40,31 +40,31 @@ struct Found {
 };
 
 // Returns the blocks that precede the first corrupt one.
-std::vector<Found> blocks_of(std::string_view file) {
-  std::vector<Found> all;
+std::vector<BlockView> parse_blocks(std::string_view file) {
+  std::vector<BlockView> result;
   while (file.size() >= header_bytes) {
     ByteReader in(file);
-    const bool is_one = in.u32() == magic;
+    const bool has_magic = in.u32() == magic;
     const std::uint32_t length = in.u32();
-    Found found{.applied = Index(in.u64()), .first_ms = in.u64(), .last_ms = in.u64(), .entries = {}};
+    BlockView block{.applied = Index(in.u64()), .first_ms = in.u64(), .last_ms = in.u64(), .entries = {}};
     const std::uint64_t sum = in.u64();
-    if (!is_one || in.left() < length) break;
-    found.entries = file.substr(header_bytes, length);
-    if (sum != checksum(found.entries, checksum(file.substr(0, header_bytes - sizeof(sum))))) break;
-    all.push_back(found);
+    if (!has_magic || in.remaining() < length) break;
+    block.entries = file.substr(header_bytes, length);
+    if (sum != checksum(block.entries, checksum(file.substr(0, header_bytes - sizeof(sum))))) break;
+    result.push_back(block);
     file.remove_prefix(header_bytes + length);
   }
-  return all;
+  return result;
 }
 
-std::uint64_t bytes_of(const std::vector<Found>& blocks) {
+std::uint64_t encoded_size(const std::vector<BlockView>& blocks) {
   std::uint64_t bytes = 0;
-  for (const Found& each : blocks) bytes += header_bytes + each.entries.size();
+  for (const BlockView& block : blocks) bytes += header_bytes + block.entries.size();
   return bytes;
 }
 
 Result<std::string> read_all(storage::Disk& disk, const std::string& name) {
-  auto file = disk.open(name, storage::Disk::Open::existing);
+  auto file = disk.open(name, storage::Disk::OpenMode::existing);
   if (!file) return Failure{file.error()};
   const auto size = (*file)->size();
   if (!size) return Failure{size.error()};
@@ -73,21 +73,22 @@ Result<std::string> read_all(storage::Disk& disk, const std::string& name) {
 
 }  // namespace
 
-void Files::One::note_block(std::uint64_t bytes, std::uint64_t from_ms, std::uint64_t to_ms) const {
-  constexpr std::uint64_t part_bytes = 64u << 10;
-  if (parts.empty()) parts.push_back({0, 0, from_ms, to_ms});
-  if (parts.back().size >= part_bytes)
-    parts.push_back({parts.back().offset + parts.back().size, 0, from_ms, to_ms});
-  Part& last = parts.back();
+void FileSeries::FileInfo::index_block(std::uint64_t bytes, std::uint64_t from_ms,
+                                       std::uint64_t to_ms) const {
+  constexpr std::uint64_t extent_bytes = 64u << 10;
+  if (extents.empty()) extents.push_back({0, 0, from_ms, to_ms});
+  if (extents.back().size >= extent_bytes)
+    extents.push_back({extents.back().offset + extents.back().size, 0, from_ms, to_ms});
+  Extent& last = extents.back();
   last = {last.offset, last.size + bytes, std::min(last.first_ms, from_ms), std::max(last.last_ms, to_ms)};
 }
 
-std::string Files::name_of(std::uint64_t number) const {
+std::string FileSeries::file_name(std::uint64_t number) const {
   return fmt::format("{}-{:010}", options_.name, number);
 }
 
-Result<Files> Files::open(storage::Disk& disk, Options options) {
-  Files files(disk, std::move(options));
+Result<FileSeries> FileSeries::open(storage::Disk& disk, Options options) {
+  FileSeries files(disk, std::move(options));
   const auto names = disk.list();
   if (!names) return Failure{names.error()};
   const std::string prefix = files.options_.name + "-";
@@ -100,24 +101,24 @@ Result<Files> Files::open(storage::Disk& disk, Options options) {
   }
   if (files.files_.empty()) return files;
   // Resume the last file after its last intact block.
-  One& last = files.files_.back();
-  const auto bytes = read_all(disk, files.name_of(last.number));
+  FileInfo& last = files.files_.back();
+  const auto bytes = read_all(disk, files.file_name(last.number));
   if (!bytes) return Failure{bytes.error()};
-  const std::vector<Found> blocks = blocks_of(*bytes);
+  const std::vector<BlockView> blocks = parse_blocks(*bytes);
   files.applied_ = blocks.back().applied;
   files.last_ms_ = blocks.back().last_ms;
-  files.bytes_ -= std::exchange(last.size, bytes_of(blocks));
+  files.bytes_ -= std::exchange(last.size, encoded_size(blocks));
   files.bytes_ += last.size;
-  auto opened = disk.open(files.name_of(last.number), storage::Disk::Open::existing);
+  auto opened = disk.open(files.file_name(last.number), storage::Disk::OpenMode::existing);
   if (!opened) return Failure{opened.error()};
-  if (const auto cut = (*opened)->truncate(last.size); !cut) return Failure{cut.error()};
-  files.last_ = *std::move(opened);
+  if (const auto truncated = (*opened)->truncate(last.size); !truncated) return Failure{truncated.error()};
+  files.active_file_ = *std::move(opened);
   return files;
 }
 
 // Registers an existing file, or removes it if even its first block is corrupt.
-Result<void> Files::add(std::uint64_t number) {
-  auto file = disk_->open(name_of(number), storage::Disk::Open::existing);
+Result<void> FileSeries::add(std::uint64_t number) {
+  auto file = disk_->open(file_name(number), storage::Disk::OpenMode::existing);
   if (!file) return Failure{file.error()};
   const auto size = (*file)->size();
   if (!size) return Failure{size.error()};
@@ -127,80 +128,81 @@ Result<void> Files::add(std::uint64_t number) {
   in.u32();
   const auto first = (*file)->read(0, std::min<std::uint64_t>(*size, header_bytes + in.u32()));
   if (!first) return Failure{first.error()};
-  const std::vector<Found> blocks = blocks_of(*first);
-  if (blocks.empty()) return disk_->remove(name_of(number));
+  const std::vector<BlockView> blocks = parse_blocks(*first);
+  if (blocks.empty()) return disk_->remove(file_name(number));
   files_.push_back({number, blocks.front().first_ms, *size});
   bytes_ += *size;
   return {};
 }
 
-Result<void> Files::begin_file(std::uint64_t first_ms) {
+Result<void> FileSeries::start_file(std::uint64_t first_ms) {
   const std::uint64_t number = files_.empty() ? 1 : files_.back().number + 1;
-  auto made = disk_->open(name_of(number), storage::Disk::Open::create);
-  if (!made) return Failure{made.error()};
-  last_ = *std::move(made);
+  auto created = disk_->open(file_name(number), storage::Disk::OpenMode::create);
+  if (!created) return Failure{created.error()};
+  active_file_ = *std::move(created);
   files_.push_back({number, first_ms, 0});
   return {};
 }
 
-Result<void> Files::append(const Block& block) {
+Result<void> FileSeries::append(const Block& block) {
   const std::string bytes = encode(block);
-  const bool is_full =
-      last_ != nullptr && files_.back().size > 0 && files_.back().size + bytes.size() > options_.file_bytes;
-  if (last_ == nullptr || is_full) {
-    if (const auto begun = begin_file(block.first_ms); !begun) return begun;
+  const bool is_full = active_file_ != nullptr && files_.back().size > 0 &&
+                       files_.back().size + bytes.size() > options_.file_bytes;
+  if (active_file_ == nullptr || is_full) {
+    if (const auto started = start_file(block.first_ms); !started) return started;
   }
-  One& last = files_.back();
-  if (const auto written = last_->write(last.size, bytes); !written) return written;
-  if (last.size == 0 || !last.parts.empty()) last.note_block(bytes.size(), block.first_ms, block.last_ms);
+  FileInfo& last = files_.back();
+  if (const auto written = active_file_->write(last.size, bytes); !written) return written;
+  if (last.size == 0 || !last.extents.empty()) last.index_block(bytes.size(), block.first_ms, block.last_ms);
   last.size += bytes.size();
   bytes_ += bytes.size();
   applied_ = block.applied;
   last_ms_ = block.last_ms;
-  while (bytes_ > options_.bytes_max && files_.size() > 1) {
-    if (const auto removed = remove_first(); !removed) return removed;
+  while (bytes_ > options_.max_bytes && files_.size() > 1) {
+    if (const auto removed = remove_oldest(); !removed) return removed;
   }
   return {};
 }
 
-Result<void> Files::remove_first() {
+Result<void> FileSeries::remove_oldest() {
   bytes_ -= files_.front().size;
-  const std::string name = name_of(files_.front().number);
+  const std::string name = file_name(files_.front().number);
   files_.pop_front();
   return disk_->remove(name);
 }
 
-Result<void> Files::remove_before(std::uint64_t ms) {
+Result<void> FileSeries::remove_before(std::uint64_t ms) {
   while (files_.size() > 1 && files_[1].first_ms + overlap_ms < ms) {
-    if (const auto removed = remove_first(); !removed) return removed;
+    if (const auto removed = remove_oldest(); !removed) return removed;
   }
   return {};
 }
 
-Result<void> Files::read_back(std::uint64_t since_ms, std::uint64_t until_ms, const Each& each) const {
-  for (std::size_t nth = files_.size(); nth-- > 0;) {
-    const bool is_older = nth + 1 < files_.size() && files_[nth + 1].first_ms + overlap_ms < since_ms;
+Result<void> FileSeries::read_reverse(std::uint64_t since_ms, std::uint64_t until_ms,
+                                      const Visitor& visit) const {
+  for (std::size_t index = files_.size(); index-- > 0;) {
+    const bool is_older = index + 1 < files_.size() && files_[index + 1].first_ms + overlap_ms < since_ms;
     if (is_older) return {};
-    if (files_[nth].first_ms > until_ms + overlap_ms) continue;
-    const One& one = files_[nth];
-    auto file = disk_->open(name_of(one.number), storage::Disk::Open::existing);
+    if (files_[index].first_ms > until_ms + overlap_ms) continue;
+    const FileInfo& info = files_[index];
+    auto file = disk_->open(file_name(info.number), storage::Disk::OpenMode::existing);
     if (!file) return Failure{file.error()};
-    if (one.parts.empty()) {
-      const auto bytes = (*file)->read(0, one.size);
+    if (info.extents.empty()) {
+      const auto bytes = (*file)->read(0, info.size);
       if (!bytes) return Failure{bytes.error()};
-      for (const Found& block : blocks_of(*bytes))
-        one.note_block(header_bytes + block.entries.size(), block.first_ms, block.last_ms);
+      for (const BlockView& block : parse_blocks(*bytes))
+        info.index_block(header_bytes + block.entries.size(), block.first_ms, block.last_ms);
     }
-    const auto is_wanted = [&](const auto& some) {
-      return some.last_ms >= since_ms && some.first_ms <= until_ms;
+    const auto overlaps = [&](const auto& range) {
+      return range.last_ms >= since_ms && range.first_ms <= until_ms;
     };
-    for (auto part = one.parts.rbegin(); part != one.parts.rend(); ++part) {
-      if (!is_wanted(*part)) continue;
-      const auto bytes = (*file)->read(part->offset, part->size);
+    for (auto extent = info.extents.rbegin(); extent != info.extents.rend(); ++extent) {
+      if (!overlaps(*extent)) continue;
+      const auto bytes = (*file)->read(extent->offset, extent->size);
       if (!bytes) return Failure{bytes.error()};
-      const std::vector<Found> blocks = blocks_of(*bytes);
-      for (auto at = blocks.rbegin(); at != blocks.rend(); ++at)
-        if (is_wanted(*at) && !each(at->first_ms, at->entries)) return {};
+      const std::vector<BlockView> blocks = parse_blocks(*bytes);
+      for (auto it = blocks.rbegin(); it != blocks.rend(); ++it)
+        if (overlaps(*it) && !visit(it->first_ms, it->entries)) return {};
     }
   }
   return {};

@@ -26,15 +26,15 @@ struct Block {
   std::string entries;
 };
 
-class Files {
+class FileSeries {
  public:
   struct Options {
     std::string name;
-    std::uint64_t bytes_max = 0;
+    std::uint64_t max_bytes = 0;
     std::uint64_t file_bytes = 16u << 20;
   };
   // Opens the series, and truncates the last file after its last intact block.
-  [[nodiscard]] static storage::Result<Files> open(storage::Disk& disk, Options options);
+  [[nodiscard]] static storage::Result<FileSeries> open(storage::Disk& disk, Options options);
 
   // Returns the log index of the last block.
   [[nodiscard]] Index applied() const { return applied_; }
@@ -48,36 +48,36 @@ class Files {
   [[nodiscard]] storage::Result<void> remove_before(std::uint64_t ms);
   // read_reverse() visits the blocks that overlap the time range, newest first, until the visitor returns
   // false. `first_ms` is a lower bound on the timestamps in the block.
-  using Each = std::function<bool(std::uint64_t first_ms, std::string_view entries)>;
-  [[nodiscard]] storage::Result<void> read_back(std::uint64_t since_ms, std::uint64_t until_ms,
-                                                const Each& each) const;
+  using Visitor = std::function<bool(std::uint64_t first_ms, std::string_view entries)>;
+  [[nodiscard]] storage::Result<void> read_reverse(std::uint64_t since_ms, std::uint64_t until_ms,
+                                                   const Visitor& visit) const;
 
  private:
   // A run of consecutive blocks. A search reads only the extents that overlap its time range.
-  struct Part {
+  struct Extent {
     std::uint64_t offset = 0;
     std::uint64_t size = 0;
     std::uint64_t first_ms = 0;
     std::uint64_t last_ms = 0;
   };
-  struct One {
+  struct FileInfo {
     std::uint64_t number = 0;
     std::uint64_t first_ms = 0;
     std::uint64_t size = 0;
-    mutable std::vector<Part> parts{};  // built on first read for files that predate this process
+    mutable std::vector<Extent> extents{};  // built on first read for files that predate this process
 
-    void note_block(std::uint64_t bytes, std::uint64_t from_ms, std::uint64_t to_ms) const;
+    void index_block(std::uint64_t bytes, std::uint64_t from_ms, std::uint64_t to_ms) const;
   };
-  Files(storage::Disk& disk, Options options) : disk_(&disk), options_(std::move(options)) {}
-  [[nodiscard]] std::string name_of(std::uint64_t number) const;
+  FileSeries(storage::Disk& disk, Options options) : disk_(&disk), options_(std::move(options)) {}
+  [[nodiscard]] std::string file_name(std::uint64_t number) const;
   [[nodiscard]] storage::Result<void> add(std::uint64_t number);
-  [[nodiscard]] storage::Result<void> begin_file(std::uint64_t first_ms);
-  [[nodiscard]] storage::Result<void> remove_first();
+  [[nodiscard]] storage::Result<void> start_file(std::uint64_t first_ms);
+  [[nodiscard]] storage::Result<void> remove_oldest();
 
   storage::Disk* disk_;
   Options options_;
-  std::deque<One> files_;
-  std::unique_ptr<storage::File> last_;  // null if the next block starts a new file
+  std::deque<FileInfo> files_;
+  std::unique_ptr<storage::File> active_file_;  // null if the next block starts a new file
   std::uint64_t bytes_ = 0;
   Index applied_;
   std::uint64_t last_ms_ = 0;

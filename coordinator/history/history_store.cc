@@ -22,54 +22,54 @@ namespace {
 using Clock = std::chrono::steady_clock;
 
 // Buffer sizes at which entries are flushed early, and at which new entries are dropped.
-constexpr std::size_t much_bytes = 256u << 10;
-constexpr std::size_t most_bytes = 64u << 20;
+constexpr std::size_t flush_threshold_bytes = 256u << 10;
+constexpr std::size_t max_buffered_bytes = 64u << 20;
 // An idle node records its applied index at this interval, so that a restart can verify that nothing is
 // missing.
-constexpr std::uint64_t progress_ms = 60'000;
+constexpr std::uint64_t progress_interval_ms = 60'000;
 
 // Buffered entries for one file series.
-struct Series {
+struct Buffer {
   std::string entries;
   std::uint64_t first_ms = 0;
   std::uint64_t last_ms = 0;
 
   void add(const Entry& entry) {
-    first_ms = entries.empty() ? entry.at_ms : std::min(first_ms, entry.at_ms);
-    last_ms = entries.empty() ? entry.at_ms : std::max(last_ms, entry.at_ms);
+    first_ms = entries.empty() ? entry.timestamp_ms : std::min(first_ms, entry.timestamp_ms);
+    last_ms = entries.empty() ? entry.timestamp_ms : std::max(last_ms, entry.timestamp_ms);
     append(entries, entry);
   }
 };
 
-struct Waiting {
-  Series commits;
-  Series others;
+struct Batch {
+  Buffer commits;
+  Buffer others;
   Index applied;
   std::uint64_t applied_ms = 0;
 
   [[nodiscard]] std::size_t bytes() const { return commits.entries.size() + others.entries.size(); }
 };
 
-struct Question {
-  wire::SearchHistory about;
-  services::HistoryDone done;
+struct PendingSearch {
+  wire::SearchHistoryRequest request;
+  services::HistoryCallback done;
 };
 // Searches can be slow, so further ones are rejected.
-constexpr std::size_t questions_max = 8;
+constexpr std::size_t max_pending_searches = 8;
 
 }  // namespace
 
-class Keeper::Worker {
+class HistoryStore::Worker {
  public:
   Worker(Options options, std::unique_ptr<storage::Disk> disk, services::Loop& loop)
       : options_(std::move(options)), disk_(std::move(disk)), loop_(loop) {
-    commits_ = open("commits", options_.bytes_max / 2);
-    others_ = open("others", options_.bytes_max / 2);
-    if (commits_) commits_kept_ = commits_->applied();
-    if (others_) others_kept_ = others_->applied();
-    waiting_.applied = std::max(commits_kept_, others_kept_);
+    commits_ = open("commits", options_.max_bytes / 2);
+    others_ = open("others", options_.max_bytes / 2);
+    if (commits_) commits_stored_ = commits_->applied();
+    if (others_) others_stored_ = others_->applied();
+    batch_.applied = std::max(commits_stored_, others_stored_);
     for (const auto* series : {&commits_, &others_})
-      if (*series) waiting_.applied_ms = std::max(waiting_.applied_ms, (*series)->last_ms());
+      if (*series) batch_.applied_ms = std::max(batch_.applied_ms, (*series)->last_ms());
     thread_ = std::thread([this] { run(); });
     pthread_setname_np(thread_.native_handle(), "vow-history");
   }
@@ -86,80 +86,80 @@ class Keeper::Worker {
 
   void applied(Index entry, std::uint64_t at_ms) {
     const std::lock_guard lock(mutex_);
-    has_come_to(entry, at_ms);
+    advance_to(entry, at_ms);
   }
-  void committed(Index entry, const Entry& about) {
-    if (entry > commits_kept_) tell(entry, about, &Waiting::commits);
+  void add_commit(Index entry, const Entry& record) {
+    if (entry > commits_stored_) add_entry(entry, record, &Batch::commits);
   }
-  void happened(Index entry, const Entry& about) {
-    if (entry > others_kept_) tell(entry, about, &Waiting::others);
+  void add_applied(Index entry, const Entry& record) {
+    if (entry > others_stored_) add_entry(entry, record, &Batch::others);
   }
   // Adds an entry that has no log index.
-  void known(const Entry& about) { tell({}, about, &Waiting::others); }
+  void add_local(const Entry& record) { add_entry({}, record, &Batch::others); }
   void skipped_to(Index entry, std::uint64_t at_ms) {
     const std::lock_guard lock(mutex_);
-    if (entry <= waiting_.applied.next()) return;
-    if (!waiting_.applied.is_zero()) add_gap(waiting_.applied_ms, at_ms, false);
-    has_come_to(entry, at_ms);
+    if (entry <= batch_.applied.next()) return;
+    if (!batch_.applied.is_zero()) add_gap(batch_.applied_ms, at_ms, false);
+    advance_to(entry, at_ms);
   }
   // Called on the loop.
-  void ask(Question question) {
+  void enqueue_search(PendingSearch pending) {
     {
       const std::lock_guard lock(mutex_);
-      if (questions_.size() < questions_max) {
-        questions_.push_back(std::move(question));
+      if (searches_.size() < max_pending_searches) {
+        searches_.push_back(std::move(pending));
         wake_.notify_one();
         return;
       }
     }
-    question.done(Failure{services::Problem{services::Problem::Code::overloaded,
-                                            "too many concurrent history searches on this node; retry later",
-                                            {}}});
+    pending.done(Failure{services::Error{services::Error::Code::overloaded,
+                                         "too many concurrent history searches on this node; retry later",
+                                         {}}});
   }
 
  private:
-  std::optional<Files> open(const char* name, std::uint64_t bytes_max) {
-    auto opened = Files::open(*disk_, {.name = name, .bytes_max = bytes_max});
+  std::optional<FileSeries> open(const char* name, std::uint64_t max_bytes) {
+    auto opened = FileSeries::open(*disk_, {.name = name, .max_bytes = max_bytes});
     if (opened) return *std::move(opened);
     options_.warn(
         fmt::format("history is disabled: {}. Transactions are not affected. To reset the history, "
                     "stop this node and empty the history directory",
-                    opened.error().what));
+                    opened.error().message));
     return std::nullopt;
   }
 
-  void tell(Index entry, const Entry& about, Series Waiting::*series) {
+  void add_entry(Index entry, const Entry& record, Buffer Batch::*series) {
     const std::lock_guard lock(mutex_);
-    if (!entry.is_zero()) has_come_to(entry, about.at_ms);
-    if (!has_room(about.at_ms)) return;
-    (waiting_.*series).add(about);
-    look_at_size();
+    if (!entry.is_zero()) advance_to(entry, record.timestamp_ms);
+    if (!has_capacity(record.timestamp_ms)) return;
+    (batch_.*series).add(record);
+    wake_if_needed();
   }
 
   // The next four functions require mutex_.
 
-  void has_come_to(Index entry, std::uint64_t at_ms) {
-    waiting_.applied = std::max(waiting_.applied, entry);
-    waiting_.applied_ms = at_ms;
-    if (at_ms < progress_from_ms_ + progress_ms) return;
-    progress_from_ms_ = at_ms;
-    look_at_size();
+  void advance_to(Index entry, std::uint64_t at_ms) {
+    batch_.applied = std::max(batch_.applied, entry);
+    batch_.applied_ms = at_ms;
+    if (at_ms < last_progress_ms_ + progress_interval_ms) return;
+    last_progress_ms_ = at_ms;
+    wake_if_needed();
   }
-  [[nodiscard]] bool has_room(std::uint64_t at_ms) {
-    if (waiting_.bytes() < most_bytes) return true;
+  [[nodiscard]] bool has_capacity(std::uint64_t at_ms) {
+    if (batch_.bytes() < max_buffered_bytes) return true;
     if (!dropping_since_ms_) dropping_since_ms_ = at_ms;
     return false;
   }
   // Extends the block's time range to the start of the gap, so that searches find it.
   void add_gap(std::uint64_t from_ms, std::uint64_t to_ms, bool is_lost) {
-    waiting_.others.add({Kind::gap, to_ms, gap_bytes(from_ms, is_lost)});
-    waiting_.others.first_ms = std::min(waiting_.others.first_ms, from_ms);
+    batch_.others.add({Kind::gap, to_ms, encode_gap(from_ms, is_lost)});
+    batch_.others.first_ms = std::min(batch_.others.first_ms, from_ms);
   }
-  void look_at_size() {
+  void wake_if_needed() {
     // The worker sleeps until the first entry arrives, and then until the flush is due.
-    const bool is_first = !std::exchange(has_news_, true);
-    const bool is_much = waiting_.bytes() >= much_bytes && !std::exchange(is_much_, true);
-    if (is_first || is_much) wake_.notify_one();
+    const bool is_first = !std::exchange(dirty_, true);
+    const bool needs_flush = batch_.bytes() >= flush_threshold_bytes && !std::exchange(needs_flush_, true);
+    if (is_first || needs_flush) wake_.notify_one();
   }
 
   // The remaining functions run on the worker thread.
@@ -167,89 +167,89 @@ class Keeper::Worker {
   void run() {
     std::unique_lock lock(mutex_);
     while (true) {
-      const auto is_asked = [this] { return stopping_ || !questions_.empty(); };
-      wake_.wait(lock, [&] { return is_asked() || has_news_; });
-      wake_.wait_for(lock, options_.write_after, [&] { return is_asked() || is_much_; });
-      const bool ends = stopping_;
+      const auto has_request = [this] { return stopping_ || !searches_.empty(); };
+      wake_.wait(lock, [&] { return has_request() || dirty_; });
+      wake_.wait_for(lock, options_.flush_interval, [&] { return has_request() || needs_flush_; });
+      const bool stopping = stopping_;
       if (const auto since = std::exchange(dropping_since_ms_, std::nullopt))
-        add_gap(*since, waiting_.applied_ms, true);
-      Waiting waiting = std::exchange(waiting_, {});
-      waiting_.applied = waiting.applied;
-      waiting_.applied_ms = waiting.applied_ms;
+        add_gap(*since, batch_.applied_ms, true);
+      Batch batch = std::exchange(batch_, {});
+      batch_.applied = batch.applied;
+      batch_.applied_ms = batch.applied_ms;
       // Run one search per iteration, so that searches cannot starve writes.
-      std::optional<Question> question;
-      if (!ends && !questions_.empty()) {
-        question = std::move(questions_.front());
-        questions_.pop_front();
+      std::optional<PendingSearch> pending;
+      if (!stopping && !searches_.empty()) {
+        pending = std::move(searches_.front());
+        searches_.pop_front();
       }
-      has_news_ = is_much_ = false;
+      dirty_ = needs_flush_ = false;
       lock.unlock();
       // The last log entry may have more commands. At worst it is stored again after a restart, which is
       // harmless.
-      if (!ends) waiting.applied = waiting.applied.prev();
-      write(waiting, ends);
-      if (question) answer(*question);
+      if (!stopping) batch.applied = batch.applied.prev();
+      write(batch, stopping);
+      if (pending) run_search(*pending);
       lock.lock();
-      if (ends) return;
+      if (stopping) return;
     }
   }
 
-  void write(Waiting& all, bool ends) {
-    const bool has_commits = !all.commits.entries.empty();
-    if (has_commits && commits_) append_to(*commits_, all.applied, std::move(all.commits));
+  void write(Batch& batch, bool stopping) {
+    const bool has_commits = !batch.commits.entries.empty();
+    if (has_commits && commits_) append_to(*commits_, batch.applied, std::move(batch.commits));
     if (!others_) return;
-    const bool has_others = !all.others.entries.empty();
-    const bool has_come_further =
-        all.applied > others_->applied() && (ends || all.applied_ms >= others_->last_ms() + progress_ms);
-    if (!has_others && !has_come_further) return;
-    if (!has_others) all.others.first_ms = all.others.last_ms = all.applied_ms;
-    append_to(*others_, all.applied, std::move(all.others));
+    const bool has_others = !batch.others.entries.empty();
+    const bool has_progress = batch.applied > others_->applied() &&
+                              (stopping || batch.applied_ms >= others_->last_ms() + progress_interval_ms);
+    if (!has_others && !has_progress) return;
+    if (!has_others) batch.others.first_ms = batch.others.last_ms = batch.applied_ms;
+    append_to(*others_, batch.applied, std::move(batch.others));
   }
 
-  void append_to(Files& files, Index applied, Series series) {
+  void append_to(FileSeries& files, Index applied, Buffer series) {
     const Block block{applied, series.first_ms, series.last_ms, std::move(series.entries)};
-    auto done = files.append(block);
-    if (done) done = files.remove_before(block.last_ms - std::min(block.last_ms, options_.keep_ms));
-    const bool works = done.ok();
-    if (!works && std::exchange(works_, false))
+    auto result = files.append(block);
+    if (result) result = files.remove_before(block.last_ms - std::min(block.last_ms, options_.retention_ms));
+    const bool succeeded = result.ok();
+    if (!succeeded && std::exchange(healthy_, false))
       options_.warn(
-          fmt::format("cannot write the history, so entries will be missing: {}", done.error().what));
-    if (works) works_ = true;
-    if (works) return;
+          fmt::format("cannot write the history, so entries will be missing: {}", result.error().message));
+    if (succeeded) healthy_ = true;
+    if (succeeded) return;
     const std::lock_guard lock(mutex_);
     add_gap(block.first_ms, block.last_ms, true);
   }
 
-  void answer(const Question& question) {
-    Search search(question.about);
-    wire::History found;
-    const auto has_looked_back_to = [&](std::uint64_t ms) {
-      found.looked_back_to_ms = std::max(found.looked_back_to_ms, static_cast<std::int64_t>(ms));
+  void run_search(const PendingSearch& pending) {
+    Search search(pending.request);
+    wire::SearchHistoryResponse result;
+    const auto set_scanned_to = [&](std::uint64_t ms) {
+      result.scanned_to_ms = std::max(result.scanned_to_ms, static_cast<std::int64_t>(ms));
     };
     for (const auto series : {Search::Series::others, Search::Series::commits}) {
-      const std::optional<Files>& files = series == Search::Series::commits ? commits_ : others_;
+      const std::optional<FileSeries>& files = series == Search::Series::commits ? commits_ : others_;
       if (!files) continue;
       const auto since_ms = static_cast<std::int64_t>(files->first_ms());
-      (series == Search::Series::commits ? found.commits_since_ms : found.since_ms) = since_ms;
+      (series == Search::Series::commits ? result.commits_since_ms : result.since_ms) = since_ms;
       const Search::Span span = search.begin(series);
       if (span.since_ms > span.until_ms) continue;
-      const Clock::time_point until = Clock::now() + options_.search_max;
-      const auto look = [&](std::uint64_t first_ms, std::string_view entries) {
-        const bool goes_on = search.look_at(entries);
-        if (goes_on && Clock::now() < until) return true;
-        has_looked_back_to(goes_on ? first_ms : search.reached_ms());
+      const Clock::time_point deadline = Clock::now() + options_.search_timeout;
+      const auto visit = [&](std::uint64_t first_ms, std::string_view entries) {
+        const bool needs_more = search.scan(entries);
+        if (needs_more && Clock::now() < deadline) return true;
+        set_scanned_to(needs_more ? first_ms : search.reached_ms());
         return false;
       };
-      const auto read = files->read_back(span.since_ms, span.until_ms, look);
-      if (!read) options_.warn(fmt::format("cannot read the history: {}", read.error().what));
+      const auto read = files->read_reverse(span.since_ms, span.until_ms, visit);
+      if (!read) options_.warn(fmt::format("cannot read the history: {}", read.error().message));
     }
-    search.move_to(found);
-    tell(question.done, std::move(found));
+    search.move_to(result);
+    post_result(pending.done, std::move(result));
   }
 
-  void tell(const services::HistoryDone& done, wire::History found) {
-    const auto all = std::make_shared<wire::History>(std::move(found));
-    while (!loop_.post([done, all](services::Coordinator&) { done(std::move(*all)); })) {
+  void post_result(const services::HistoryCallback& done, wire::SearchHistoryResponse result) {
+    const auto shared_result = std::make_shared<wire::SearchHistoryResponse>(std::move(result));
+    while (!loop_.post([done, shared_result](services::Coordinator&) { done(std::move(*shared_result)); })) {
       {
         const std::lock_guard lock(mutex_);
         if (stopping_) return;
@@ -262,62 +262,63 @@ class Keeper::Worker {
   const std::unique_ptr<storage::Disk> disk_;
   services::Loop& loop_;
   // The log indexes stored before this process started. Replayed entries up to them are skipped.
-  Index commits_kept_;
-  Index others_kept_;
+  Index commits_stored_;
+  Index others_stored_;
   // Used only by the worker thread.
-  std::optional<Files> commits_;
-  std::optional<Files> others_;
-  bool works_ = true;
+  std::optional<FileSeries> commits_;
+  std::optional<FileSeries> others_;
+  bool healthy_ = true;
 
   std::mutex mutex_;  // guards the members below
   std::condition_variable wake_;
-  Waiting waiting_;
-  std::deque<Question> questions_;
+  Batch batch_;
+  std::deque<PendingSearch> searches_;
   std::optional<std::uint64_t> dropping_since_ms_;
-  std::uint64_t progress_from_ms_ = 0;
-  bool has_news_ = false;
-  bool is_much_ = false;
+  std::uint64_t last_progress_ms_ = 0;
+  bool dirty_ = false;
+  bool needs_flush_ = false;
   bool stopping_ = false;
   std::thread thread_;
 };
 
-Keeper::Keeper(Options options, std::unique_ptr<storage::Disk> disk, services::Loop& loop)
+HistoryStore::HistoryStore(Options options, std::unique_ptr<storage::Disk> disk, services::Loop& loop)
     : worker_(std::make_unique<Worker>(std::move(options), std::move(disk), loop)) {}
-Keeper::~Keeper() = default;
+HistoryStore::~HistoryStore() = default;
 
-void Keeper::applied(Index entry, std::uint64_t at_ms, const machine::Command& command,
-                     std::string_view bytes) {
+void HistoryStore::applied(Index entry, std::uint64_t at_ms, const machine::Command& command,
+                           std::string_view bytes) {
   const auto* const decide = std::get_if<machine::Decide>(&command);
   if (decide != nullptr && (decide->step || !decide->sagas.empty())) {
     // Omit the sagas, which get their own entries when they finish.
     const txn::Decide& core = *decide;
-    worker_->committed(entry, {Kind::command, at_ms, machine::encode(machine::Decide{core, decide->name})});
+    worker_->add_commit(entry, {Kind::command, at_ms, machine::encode(machine::Decide{core, decide->name})});
   } else if (decide != nullptr) {
-    worker_->committed(entry, {Kind::command, at_ms, bytes});
-  } else if (std::holds_alternative<txn::Force>(command)) {
-    worker_->happened(entry, {Kind::command, at_ms, bytes});
+    worker_->add_commit(entry, {Kind::command, at_ms, bytes});
+  } else if (std::holds_alternative<txn::ForceBranch>(command)) {
+    worker_->add_applied(entry, {Kind::command, at_ms, bytes});
   } else {
     worker_->applied(entry, at_ms);
   }
 }
 
-void Keeper::ended(Index entry, const services::RecentSagas::Ended& saga) {
-  worker_->happened(entry, {Kind::saga, saga.at_ms, bytes_of(saga)});
+void HistoryStore::ended(Index entry, const services::RecentSagas::Finished& saga) {
+  worker_->add_applied(entry, {Kind::saga, saga.at_ms, encode_entry(saga)});
 }
 
-void Keeper::skipped_to(Index entry, std::uint64_t at_ms) { worker_->skipped_to(entry, at_ms); }
+void HistoryStore::skipped_to(Index entry, std::uint64_t at_ms) { worker_->skipped_to(entry, at_ms); }
 
-void Keeper::rolled_back(const services::RecentTransactions::Ended& transaction) {
-  worker_->known({Kind::rollback, transaction.at_ms, bytes_of(transaction)});
+void HistoryStore::rolled_back(const services::RecentTransactions::Entry& transaction) {
+  worker_->add_local({Kind::rollback, transaction.at_ms, encode_entry(transaction)});
 }
 
-void Keeper::attempted(const sagas::SagaId& saga, const std::string& name,
-                       const wire::AttemptShown& attempt) {
-  worker_->known({Kind::attempt, static_cast<std::uint64_t>(attempt.at_ms), bytes_of(saga, name, attempt)});
+void HistoryStore::attempted(const sagas::SagaId& saga, const std::string& name,
+                             const wire::AttemptInfo& attempt) {
+  worker_->add_local(
+      {Kind::attempt, static_cast<std::uint64_t>(attempt.at_ms), encode_entry(saga, name, attempt)});
 }
 
-void Keeper::search(const wire::SearchHistory& about, services::HistoryDone done) {
-  worker_->ask({about, std::move(done)});
+void HistoryStore::search(const wire::SearchHistoryRequest& request, services::HistoryCallback done) {
+  worker_->enqueue_search({request, std::move(done)});
 }
 
 }  // namespace vow::history

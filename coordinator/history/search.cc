@@ -13,99 +13,100 @@ namespace {
 // The clocks of leaders differ slightly.
 constexpr std::uint64_t tolerance_ms = 60'000;
 // Limit on the size of the matching entries from one series.
-constexpr std::size_t found_bytes_max = 4u << 20;
+constexpr std::size_t max_result_bytes = 4u << 20;
 
 template <class T>
-void take_if_empty(T& into, T& from) {
+void move_if_empty(T& into, T& from) {
   if (into == T()) into = std::move(from);
 }
 
 template <class T>
-void add_new(std::vector<T>& into, std::vector<T>& from) {
-  for (T& each : from) {
-    if (std::find(into.begin(), into.end(), each) == into.end()) into.push_back(std::move(each));
+void append_unique(std::vector<T>& into, std::vector<T>& from) {
+  for (T& entry : from) {
+    if (std::find(into.begin(), into.end(), entry) == into.end()) into.push_back(std::move(entry));
   }
 }
 
-std::int64_t ended_ms(const wire::TransactionShown& transaction) { return transaction.ended_ms; }
-std::int64_t ended_ms(const wire::SagaShown& saga) {
-  return saga.ended_ms != 0 || saga.attempts.empty() ? saga.ended_ms : saga.attempts.back().at_ms;
+std::int64_t end_time_ms(const wire::TransactionInfo& transaction) { return transaction.end_time_ms; }
+std::int64_t end_time_ms(const wire::SagaInfo& saga) {
+  return saga.end_time_ms != 0 || saga.attempts.empty() ? saga.end_time_ms : saga.attempts.back().at_ms;
 }
 
 template <class T>
 std::vector<T> sorted(std::unordered_map<std::string, T>& from) {
-  std::vector<T> all;
-  all.reserve(from.size());
-  for (auto& [id, each] : from) all.push_back(std::move(each));
-  std::sort(all.begin(), all.end(), [](const T& a, const T& b) { return ended_ms(a) > ended_ms(b); });
-  return all;
+  std::vector<T> result;
+  result.reserve(from.size());
+  for (auto& [id, entry] : from) result.push_back(std::move(entry));
+  std::sort(result.begin(), result.end(),
+            [](const T& a, const T& b) { return end_time_ms(a) > end_time_ms(b); });
+  return result;
 }
 
-bool has(std::string_view bytes, std::string_view part) {
+bool contains_bytes(std::string_view bytes, std::string_view part) {
   return part.empty() || bytes.find(part) != std::string_view::npos;
 }
 
 }  // namespace
 
-void Merged::add(wire::TransactionShown transaction) {
-  const auto [at, is_new] = transactions_.try_emplace(transaction.xid);
-  wire::TransactionShown& known = at->second;
+void ResultMerger::add(wire::TransactionInfo transaction) {
+  const auto [it, is_new] = transactions_.try_emplace(transaction.xid);
+  wire::TransactionInfo& existing = it->second;
   if (is_new) {
-    known = std::move(transaction);
+    existing = std::move(transaction);
     return;
   }
-  if (known.state.empty()) known.ended_ms = transaction.ended_ms;
-  take_if_empty(known.state, transaction.state);
-  take_if_empty(known.reason, transaction.reason);
-  take_if_empty(known.name, transaction.name);
-  take_if_empty(known.why, transaction.why);
-  take_if_empty(known.branches, transaction.branches);
-  add_new(known.forced, transaction.forced);
+  if (existing.state.empty()) existing.end_time_ms = transaction.end_time_ms;
+  move_if_empty(existing.state, transaction.state);
+  move_if_empty(existing.reason, transaction.reason);
+  move_if_empty(existing.name, transaction.name);
+  move_if_empty(existing.message, transaction.message);
+  move_if_empty(existing.branches, transaction.branches);
+  append_unique(existing.forced, transaction.forced);
 }
 
-void Merged::add(wire::SagaShown saga) {
-  const auto [at, is_new] = sagas_.try_emplace(saga.saga);
-  wire::SagaShown& known = at->second;
+void ResultMerger::add(wire::SagaInfo saga) {
+  const auto [it, is_new] = sagas_.try_emplace(saga.saga);
+  wire::SagaInfo& existing = it->second;
   if (is_new) {
-    known = std::move(saga);
+    existing = std::move(saga);
     return;
   }
-  add_new(known.attempts, saga.attempts);
-  std::sort(known.attempts.begin(), known.attempts.end(),
+  append_unique(existing.attempts, saga.attempts);
+  std::sort(existing.attempts.begin(), existing.attempts.end(),
             [](const auto& a, const auto& b) { return a.at_ms < b.at_ms; });
   if (saga.steps.empty()) return;
-  saga.attempts = std::move(known.attempts);
-  known = std::move(saga);
+  saga.attempts = std::move(existing.attempts);
+  existing = std::move(saga);
 }
 
-void Merged::move_to(wire::History& history, std::size_t limit) {
+void ResultMerger::move_to(wire::SearchHistoryResponse& history, std::size_t limit) {
   history.transactions = sorted(transactions_);
   history.sagas = sorted(sagas_);
   while (history.transactions.size() + history.sagas.size() > limit) {
-    const bool saga_is_older =
-        history.transactions.empty() ||
-        (!history.sagas.empty() && ended_ms(history.sagas.back()) < ended_ms(history.transactions.back()));
+    const bool saga_is_older = history.transactions.empty() ||
+                               (!history.sagas.empty() &&
+                                end_time_ms(history.sagas.back()) < end_time_ms(history.transactions.back()));
     saga_is_older ? history.sagas.pop_back() : history.transactions.pop_back();
   }
 }
 
-Search::Search(wire::SearchHistory about) : about_(std::move(about)) {
-  if (!about_.__isset.id) return;
-  xid_ = sagas::parse_saga_id(about_.id).value_or(sagas::SagaId()).xid;
+Search::Search(wire::SearchHistoryRequest request) : request_(std::move(request)) {
+  if (!request_.__isset.id) return;
+  xid_ = sagas::parse_saga_id(request_.id).value_or(sagas::SagaId()).xid;
   xid_bytes_ = machine::xid_bytes(*xid_);
 }
 
 Search::Span Search::begin(Series series) {
-  found_before_ = found_.size();
+  earlier_results_ = results_.size();
   bytes_ = 0;
-  constexpr Span nothing{.since_ms = 1, .until_ms = 0};
-  const bool wants_sagas = about_.__isset.kind && about_.kind == wire::Kind::saga;
-  const bool wants_committed = !about_.__isset.state || about_.state == name(txn::Verdict::committed);
+  constexpr Span empty_span{.since_ms = 1, .until_ms = 0};
+  const bool wants_sagas = request_.__isset.kind && request_.kind == wire::HistoryKind::saga;
+  const bool wants_committed = !request_.__isset.state || request_.state == name(txn::Verdict::committed);
   const bool is_in_commits = wants_committed && !wants_sagas;
-  if (series == Series::commits && !is_in_commits) return span_ = nothing;
-  span_ = {.since_ms = static_cast<std::uint64_t>(about_.since_ms),
-           .until_ms = about_.until_ms == 0 ? std::numeric_limits<std::uint64_t>::max() - tolerance_ms
-                                            : static_cast<std::uint64_t>(about_.until_ms)};
+  if (series == Series::commits && !is_in_commits) return span_ = empty_span;
+  span_ = {.since_ms = static_cast<std::uint64_t>(request_.since_ms),
+           .until_ms = request_.until_ms == 0 ? std::numeric_limits<std::uint64_t>::max() - tolerance_ms
+                                              : static_cast<std::uint64_t>(request_.until_ms)};
   if (xid_) {
     span_.since_ms = std::max(span_.since_ms, xid_->begin_ms - std::min(xid_->begin_ms, tolerance_ms));
     // A transaction cannot commit after its deadline.
@@ -115,62 +116,65 @@ Search::Span Search::begin(Series series) {
   return span_;
 }
 
-bool Search::look_at(std::string_view entries) {
-  const std::vector<Entry> all = entries_in(entries);
-  for (auto entry = all.rbegin(); entry != all.rend(); ++entry) {
+bool Search::scan(std::string_view entries) {
+  const std::vector<Entry> parsed = parse_entries(entries);
+  for (auto entry = parsed.rbegin(); entry != parsed.rend(); ++entry) {
     if (entry->kind == Kind::gap) {
-      const std::optional<wire::Gap> gap = decode_gap(*entry);
-      if (gap && static_cast<std::uint64_t>(gap->from_ms) <= span_.until_ms && entry->at_ms >= span_.since_ms)
+      const std::optional<wire::HistoryGap> gap = decode_gap(*entry);
+      if (gap && static_cast<std::uint64_t>(gap->from_ms) <= span_.until_ms &&
+          entry->timestamp_ms >= span_.since_ms)
         gaps_.push_back(*gap);
       continue;
     }
-    if (entry->at_ms < span_.since_ms || entry->at_ms > span_.until_ms) continue;
-    reached_ms_ = entry->at_ms;
-    if (!may_fit(*entry)) continue;
-    auto one = shown(*entry);
-    if (!one || !std::visit([this](const auto& is) { return fits(is); }, *one)) continue;
-    std::visit([this](auto& is) { found_.add(std::move(is)); }, *one);
+    if (entry->timestamp_ms < span_.since_ms || entry->timestamp_ms > span_.until_ms) continue;
+    reached_ms_ = entry->timestamp_ms;
+    if (!may_match(*entry)) continue;
+    auto info = decode_entry(*entry);
+    if (!info || !std::visit([this](const auto& value) { return matches(value); }, *info)) continue;
+    std::visit([this](auto& value) { results_.add(std::move(value)); }, *info);
     bytes_ += entry->bytes.size();
-    const bool is_enough = !xid_ && found_.size() - found_before_ >= static_cast<std::size_t>(about_.limit);
-    if (is_enough || bytes_ >= found_bytes_max) return false;
+    const bool is_enough =
+        !xid_ && results_.size() - earlier_results_ >= static_cast<std::size_t>(request_.limit);
+    if (is_enough || bytes_ >= max_result_bytes) return false;
   }
   return true;
 }
 
 // A cheap prefilter that avoids decoding each entry: strings and xids appear verbatim in the encoded bytes.
-bool Search::may_fit(const Entry& entry) const {
+bool Search::may_match(const Entry& entry) const {
   const bool is_saga = entry.kind == Kind::saga || entry.kind == Kind::attempt;
-  if (about_.__isset.kind && (about_.kind == wire::Kind::saga) != is_saga) return false;
-  if (xid_ && !has(entry.bytes, xid_bytes_)) return false;
-  return has(entry.bytes, about_.name) && has(entry.bytes, about_.resource) && has(entry.bytes, about_.text);
+  if (request_.__isset.kind && (request_.kind == wire::HistoryKind::saga) != is_saga) return false;
+  if (xid_ && !contains_bytes(entry.bytes, xid_bytes_)) return false;
+  return contains_bytes(entry.bytes, request_.name) && contains_bytes(entry.bytes, request_.resource) &&
+         contains_bytes(entry.bytes, request_.text);
 }
 
-bool Search::fits(const wire::TransactionShown& transaction) const {
-  if (about_.__isset.id && transaction.xid != about_.id) return false;
-  if (about_.__isset.name && transaction.name != about_.name) return false;
-  if (about_.__isset.state && transaction.state != about_.state &&
-      (about_.state != "forced" || transaction.forced.empty()))
+bool Search::matches(const wire::TransactionInfo& transaction) const {
+  if (request_.__isset.id && transaction.xid != request_.id) return false;
+  if (request_.__isset.name && transaction.name != request_.name) return false;
+  if (request_.__isset.state && transaction.state != request_.state &&
+      (request_.state != "forced" || transaction.forced.empty()))
     return false;
-  return !about_.__isset.resource ||
+  return !request_.__isset.resource ||
          std::any_of(transaction.branches.begin(), transaction.branches.end(),
-                     [&](const wire::BranchShown& each) { return each.resource == about_.resource; });
+                     [&](const wire::BranchInfo& entry) { return entry.resource == request_.resource; });
 }
 
 // A step attempt matches by itself only in a search by id or by text.
-bool Search::fits(const wire::SagaShown& saga) const {
-  if (about_.__isset.id && saga.saga != about_.id) return false;
+bool Search::matches(const wire::SagaInfo& saga) const {
+  if (request_.__isset.id && saga.saga != request_.id) return false;
   const bool is_attempt = saga.steps.empty();
-  if (is_attempt && !about_.__isset.id && !about_.__isset.text) return false;
-  if (about_.__isset.name && saga.name != about_.name) return false;
-  if (about_.__isset.state && saga.state != about_.state) return false;
-  return !about_.__isset.resource ||
-         std::any_of(saga.steps.begin(), saga.steps.end(), [&](const wire::StepShown& each) {
-           return each.call.starts_with(about_.resource + "/");
+  if (is_attempt && !request_.__isset.id && !request_.__isset.text) return false;
+  if (request_.__isset.name && saga.name != request_.name) return false;
+  if (request_.__isset.state && saga.state != request_.state) return false;
+  return !request_.__isset.resource ||
+         std::any_of(saga.steps.begin(), saga.steps.end(), [&](const wire::StepInfo& entry) {
+           return entry.call.starts_with(request_.resource + "/");
          });
 }
 
-void Search::move_to(wire::History& history) {
-  found_.move_to(history, static_cast<std::size_t>(about_.limit));
+void Search::move_to(wire::SearchHistoryResponse& history) {
+  results_.move_to(history, static_cast<std::size_t>(request_.limit));
   history.gaps = std::move(gaps_);
 }
 

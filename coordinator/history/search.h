@@ -15,22 +15,22 @@
 namespace vow::history {
 
 // Search results, merged by id.
-class Merged {
+class ResultMerger {
  public:
-  void add(wire::TransactionShown transaction);
-  void add(wire::SagaShown saga);
+  void add(wire::TransactionInfo transaction);
+  void add(wire::SagaInfo saga);
   [[nodiscard]] std::size_t size() const { return transactions_.size() + sagas_.size(); }
   // Moves out the newest `limit` transactions and sagas, newest first.
-  void move_to(wire::History& history, std::size_t limit);
+  void move_to(wire::SearchHistoryResponse& history, std::size_t limit);
 
  private:
-  std::unordered_map<std::string, wire::TransactionShown> transactions_;
-  std::unordered_map<std::string, wire::SagaShown> sagas_;
+  std::unordered_map<std::string, wire::TransactionInfo> transactions_;
+  std::unordered_map<std::string, wire::SagaInfo> sagas_;
 };
 
 class Search {
  public:
-  explicit Search(wire::SearchHistory about);
+  explicit Search(wire::SearchHistoryRequest request);
 
   // Commits are stored separately because they far outnumber all other entries.
   enum class Series : std::uint8_t { commits, others };
@@ -42,24 +42,24 @@ class Search {
   [[nodiscard]] Span begin(Series series);
   // Scans a block, newest entry first. Returns false once this series has yielded enough results;
   // reached_ms() then gives the time at which the scan stopped.
-  [[nodiscard]] bool look_at(std::string_view entries);
+  [[nodiscard]] bool scan(std::string_view entries);
   [[nodiscard]] std::uint64_t reached_ms() const { return reached_ms_; }
-  void move_to(wire::History& history);
+  void move_to(wire::SearchHistoryResponse& history);
 
  private:
-  [[nodiscard]] bool may_fit(const Entry& entry) const;
-  [[nodiscard]] bool fits(const wire::TransactionShown& transaction) const;
-  [[nodiscard]] bool fits(const wire::SagaShown& saga) const;
+  [[nodiscard]] bool may_match(const Entry& entry) const;
+  [[nodiscard]] bool matches(const wire::TransactionInfo& transaction) const;
+  [[nodiscard]] bool matches(const wire::SagaInfo& saga) const;
 
-  const wire::SearchHistory about_;
+  const wire::SearchHistoryRequest request_;
   std::optional<txn::Xid> xid_;
   std::string xid_bytes_;  // the xid as encoded in entries
   Span span_;
-  std::size_t found_before_ = 0;  // results from earlier series
-  std::size_t bytes_ = 0;         // size of the results from this series
+  std::size_t earlier_results_ = 0;  // results from earlier series
+  std::size_t bytes_ = 0;            // size of the results from this series
   std::uint64_t reached_ms_ = 0;
-  Merged found_;
-  std::vector<wire::Gap> gaps_;
+  ResultMerger results_;
+  std::vector<wire::HistoryGap> gaps_;
 };
 
 }  // namespace vow::history

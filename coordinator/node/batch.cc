@@ -14,7 +14,7 @@ Payload pack(std::span<const Payload> commands) {
 std::vector<std::string_view> unpack(std::string_view entry) {
   std::vector<std::string_view> commands;
   ByteReader in(entry);
-  while (in.left() > 0) commands.push_back(in.bytes());
+  while (in.remaining() > 0) commands.push_back(in.bytes());
   VOW_CHECK(in.ok(), "an entry of {} bytes is truncated after {} commands", entry.size(), commands.size());
   return commands;
 }

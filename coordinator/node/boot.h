@@ -18,8 +18,8 @@ namespace vow::node {
 // The node may have crashed between installing a received snapshot and restarting the log after it. A log
 // that does not contain the snapshot's position is therefore restarted there; its later entries were never
 // committed. Returns Fault::corrupt if the log starts after the snapshot, because entries are then missing.
-[[nodiscard]] storage::Result<raft::Restored> recover(storage::LogStore& log,
-                                                      storage::SnapshotStore& snapshots,
-                                                      StateMachine& machine);
+[[nodiscard]] storage::Result<raft::RecoveredState> recover(storage::LogStore& log,
+                                                            storage::SnapshotStore& snapshots,
+                                                            StateMachine& machine);
 
 }  // namespace vow::node

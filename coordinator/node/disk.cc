@@ -16,8 +16,8 @@ bool is_empty(const storage::LogWrite& write) {
 }
 
 DiskEvent run(SaveSnapshot job, storage::SnapshotStore& store) {
-  store.keep(job.sent);
-  auto writer = store.begin(job.at, job.configuration);
+  store.retain(job.in_transfer);
+  auto writer = store.begin(job.position, job.configuration);
   if (!writer) return SnapshotSaved{Failure{writer.error()}};
   while (const auto chunk = job.frozen->next_chunk()) {
     if (auto written = (*writer)->append(*chunk); !written) return SnapshotSaved{Failure{written.error()}};
@@ -26,7 +26,7 @@ DiskEvent run(SaveSnapshot job, storage::SnapshotStore& store) {
 }
 
 DiskEvent run(LoadSnapshot job, storage::SnapshotStore& store) {
-  auto loaded = load_newest(store, *job.loader);
+  auto loaded = load_latest(store, *job.loader);
   if (!loaded && loaded.error().fault != Fault::no_space) return DiskFailed{loaded.error()};
   return SnapshotLoaded{std::move(loaded), std::move(job.loader)};
 }
@@ -42,7 +42,7 @@ DiskEvent run(const ReadSnapshot& job, storage::SnapshotStore& store) {
       return event;
     }
     if (!*latest) {
-      event.bytes = storage::failure(Fault::absent, "there is no snapshot to send");
+      event.bytes = storage::failure(Fault::not_found, "there is no snapshot to send");
       return event;
     }
     event.id = (*latest)->id;
@@ -64,38 +64,38 @@ DiskEvent run(ReceiveSnapshot job, storage::SnapshotStore& store) {
 
 }  // namespace
 
-storage::Result<storage::SnapshotMeta> load_newest(storage::SnapshotStore& store,
+storage::Result<storage::SnapshotMeta> load_latest(storage::SnapshotStore& store,
                                                    StateMachine::Loader& loader) {
   auto latest = store.latest();
   if (!latest) return Failure{latest.error()};
   if (!*latest)
-    return storage::failure(Fault::absent, "no snapshot found: the data directory was never bootstrapped");
+    return storage::failure(Fault::not_found, "no snapshot found: the data directory was never bootstrapped");
   auto reader = store.open((*latest)->id);
   if (!reader) return Failure{reader.error()};
   while (true) {
     auto chunk = (*reader)->next();
     if (!chunk) return Failure{chunk.error()};
     if (!*chunk) return **std::move(latest);
-    if (!loader.take(**chunk)) {
-      return storage::failure(Fault::damaged,
+    if (!loader.add_chunk(**chunk)) {
+      return storage::failure(Fault::corrupt,
                               fmt::format("the snapshot at index {} has valid checksums but cannot be "
                                           "decoded: it was written by another program",
-                                          (*latest)->id.at.index.value()));
+                                          (*latest)->id.position.index.value()));
     }
   }
 }
 
-DiskEvent carry_out(std::vector<LogJob>& jobs, storage::LogStore& store) {
+DiskEvent execute(std::vector<LogJob>& jobs, storage::LogStore& store) {
   VOW_CHECK(!jobs.empty(), "no log jobs to execute");
   std::vector<storage::LogWrite> batch;
   batch.reserve(jobs.size());
-  bool empty = true;
+  bool all_empty = true;
   for (LogJob& job : jobs) {
-    empty = empty && is_empty(job.write);
+    all_empty = all_empty && is_empty(job.write);
     batch.push_back(std::move(job.write));
   }
   // Empty writes are barriers. The writes that they wait for are already durable.
-  const storage::Result<void> written = empty ? storage::Result<void>() : store.write(batch);
+  const storage::Result<void> written = all_empty ? storage::Result<void>() : store.write(batch);
   if (written || (VOW_INJECTED_BUG(failed_write_acknowledged) && written.error().fault == Fault::failed)) {
     const LogWritten event{jobs.back().seq};
     jobs.clear();
@@ -103,11 +103,11 @@ DiskEvent carry_out(std::vector<LogJob>& jobs, storage::LogStore& store) {
   }
   if (written.error().fault != Fault::no_space) return DiskFailed{written.error()};
   for (std::size_t i = 0; i < jobs.size(); ++i) jobs[i].write = std::move(batch[i]);
-  return LogRefused{written.error().what};
+  return LogFull{written.error().message};
 }
 
-DiskEvent carry_out(SnapshotJob job, storage::SnapshotStore& store) {
-  return std::visit([&](auto& each) { return run(std::move(each), store); }, job);
+DiskEvent execute(SnapshotJob job, storage::SnapshotStore& store) {
+  return std::visit([&](auto& item) { return run(std::move(item), store); }, job);
 }
 
 }  // namespace vow::node

@@ -27,12 +27,12 @@ struct LogJob {
 
 // Saves the state machine as the latest snapshot.
 struct SaveSnapshot {
-  storage::LogPosition at;
+  storage::LogPosition position;
   std::string configuration;
   std::unique_ptr<StateMachine::Frozen> frozen;
   // Snapshots that are being sent to followers and must be retained. nullopt means the snapshot that is the
   // latest before this job runs.
-  std::vector<std::optional<storage::SnapshotId>> sent;
+  std::vector<std::optional<storage::SnapshotId>> in_transfer;
 };
 // Rebuilds the state machine from the latest snapshot.
 struct LoadSnapshot {
@@ -55,8 +55,8 @@ struct LogWritten {
   raft::PersistSeq seq;
 };
 // The disk is full. Nothing was written, and the jobs wait for retry_log().
-struct LogRefused {
-  std::string what;
+struct LogFull {
+  std::string message;
 };
 // The state of the disk is unknown, so the node must stop.
 struct DiskFailed {
@@ -71,17 +71,17 @@ struct SnapshotLoaded {
 };
 struct SnapshotRead {
   NodeId follower;
-  std::optional<storage::SnapshotId> wanted;  // the `id` of the ReadSnapshot job
+  std::optional<storage::SnapshotId> requested;  // the `id` of the ReadSnapshot job
   storage::SnapshotId id;
   std::uint64_t offset = 0;
   storage::Result<Payload> bytes;
 };
 struct SnapshotStored {
   SnapshotChunk chunk;  // with `bytes` cleared
-  storage::Result<storage::Received> result;
+  storage::Result<storage::ReceiveProgress> result;
 };
-using DiskEvent = std::variant<LogWritten, LogRefused, DiskFailed, SnapshotSaved, SnapshotLoaded,
-                               SnapshotRead, SnapshotStored>;
+using DiskEvent = std::variant<LogWritten, LogFull, DiskFailed, SnapshotSaved, SnapshotLoaded, SnapshotRead,
+                               SnapshotStored>;
 
 class Disk {
  public:
@@ -93,10 +93,10 @@ class Disk {
 };
 
 // Executes the jobs of a lane synchronously, on a disk thread or in the simulator. Clears `jobs` on success.
-[[nodiscard]] DiskEvent carry_out(std::vector<LogJob>& jobs, storage::LogStore& store);
-[[nodiscard]] DiskEvent carry_out(SnapshotJob job, storage::SnapshotStore& store);
+[[nodiscard]] DiskEvent execute(std::vector<LogJob>& jobs, storage::LogStore& store);
+[[nodiscard]] DiskEvent execute(SnapshotJob job, storage::SnapshotStore& store);
 // Feeds the latest snapshot to `loader`.
-[[nodiscard]] storage::Result<storage::SnapshotMeta> load_newest(storage::SnapshotStore& store,
+[[nodiscard]] storage::Result<storage::SnapshotMeta> load_latest(storage::SnapshotStore& store,
                                                                  StateMachine::Loader& loader);
 
 }  // namespace vow::node

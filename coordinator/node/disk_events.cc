@@ -11,63 +11,63 @@ namespace vow::node {
 namespace {
 
 // Maximum number of snapshot chunks queued for the disk. The sender retransmits dropped chunks.
-constexpr std::size_t chunks_being_stored_max = 4;
+constexpr std::size_t max_pending_chunks = 4;
 
 }  // namespace
 
 void Node::disk_event(DiskEvent event) {
   if (stopped_) return;
-  std::visit([&](auto& each) { on(std::move(each)); }, event);
+  std::visit([&](auto& item) { handle(std::move(item)); }, event);
 }
 
-void Node::on(const LogWritten& event) {
+void Node::handle(const LogWritten& event) {
   while (!held_replies_.empty() && held_replies_.front().seq <= event.seq) {
-    for (raft::Message& message : held_replies_.front().messages) ports_.transport.send(std::move(message));
+    for (raft::Message& message : held_replies_.front().messages) deps_.transport.send(std::move(message));
     held_replies_.pop_front();
   }
   raft_.persisted(event.seq);
-  if (refused_for_ticks_) {
-    refused_for_ticks_.reset();
-    log_refusal_.clear();
+  if (log_full_ticks_) {
+    log_full_ticks_.reset();
+    log_error_.clear();
     raft_.set_writable(true);
   }
 }
 
-void Node::on(const LogRefused& event) {
-  refused_for_ticks_ = 0;
-  log_refusal_ = event.what;
+void Node::handle(const LogFull& event) {
+  log_full_ticks_ = 0;
+  log_error_ = event.message;
   raft_.set_writable(false);
 }
 
-void Node::on(const DiskFailed& event) { stop(event.error); }
+void Node::handle(const DiskFailed& event) { stop(event.error); }
 
 // Starts a snapshot if enough has been applied since the last one. Applying continues while it is written.
-void Node::consider_snapshot() {
+void Node::maybe_snapshot() {
   const bool due = entries_since_snapshot_ >= options_.snapshot_entries ||
                    bytes_since_snapshot_ >= options_.snapshot_bytes;
-  if (!due || saving_ || loads_ > 0 || no_snapshot_for_ticks_ > 0) return;
+  if (!due || saving_ || pending_loads_ > 0 || snapshot_retry_ticks_ > 0) return;
   saving_ = true;
   entries_since_snapshot_ = 0;
   bytes_since_snapshot_ = 0;
-  ports_.disk.submit(SaveSnapshot{applied_, raft::encode(raft_.configuration_at(applied_.index)),
-                                  ports_.machine.freeze(), snapshot_sender_.sent()});
+  deps_.disk.submit(SaveSnapshot{applied_, raft::encode(raft_.configuration_at(applied_.index)),
+                                 deps_.machine.freeze(), snapshot_sender_.in_transfer()});
 }
 
-void Node::on(const SnapshotSaved& event) {
+void Node::handle(const SnapshotSaved& event) {
   saving_ = false;
   if (!event.result) {
-    const bool may_pass = event.result.error().fault == storage::Fault::no_space;
-    if (!may_pass || VOW_INJECTED_BUG(stops_without_room)) return stop(event.result.error());
+    const bool is_transient = event.result.error().fault == storage::Fault::no_space;
+    if (!is_transient || VOW_INJECTED_BUG(stops_when_disk_full)) return stop(event.result.error());
     // Keep the old snapshot and the log after it, and retry later.
-    snapshot_refusal_ = event.result.error().what;
-    no_snapshot_for_ticks_ = options_.disk_retry_ticks;
+    snapshot_error_ = event.result.error().message;
+    snapshot_retry_ticks_ = options_.disk_retry_ticks;
     entries_since_snapshot_ = options_.snapshot_entries;
     return;
   }
-  snapshot_refusal_.clear();
-  const storage::LogPosition at = event.result->id.at;
-  if (at.index <= snapshot_.index) return;
-  snapshot_ = at;
+  snapshot_error_.clear();
+  const storage::LogPosition position = event.result->id.position;
+  if (position.index <= snapshot_.index) return;
+  snapshot_ = position;
   raft_.compact(compaction_point(event.result->id));
 }
 
@@ -77,61 +77,62 @@ void Node::on(const SnapshotSaved& event) {
 // cannot keep up with the cluster anyway.
 Index Node::compaction_point(const storage::SnapshotId& saved) const {
   const raft::Log& log = raft_.log();
-  const Index at = saved.at.index;
-  const Index usual = log.compaction_point(at, options_.log_keep_entries, options_.snapshot_bytes);
+  const Index snapshot_index = saved.position.index;
+  const Index default_point =
+      log.compaction_point(snapshot_index, options_.log_trailing_entries, options_.snapshot_bytes);
   const Index needed = needed_by_followers();
-  if (needed >= usual) return usual;
-  const std::size_t bytes_max = std::max<std::size_t>(options_.snapshot_bytes, saved.size);
-  const Index held = log.compaction_point(at, at - needed, bytes_max);
-  return held <= needed ? held : usual;
+  if (needed >= default_point) return default_point;
+  const std::size_t max_bytes = std::max<std::size_t>(options_.snapshot_bytes, saved.size);
+  const Index retained_point = log.compaction_point(snapshot_index, snapshot_index - needed, max_bytes);
+  return retained_point <= needed ? retained_point : default_point;
 }
 
 // Returns the lowest index after which a responsive follower may still need entries.
 Index Node::needed_by_followers() const {
   Index needed = applied_.index;
-  for (const auto& id : snapshot_sender_.sent()) {
-    if (id) needed = std::min(needed, id->at.index);
+  for (const auto& id : snapshot_sender_.in_transfer()) {
+    if (id) needed = std::min(needed, id->position.index);
   }
-  for (const raft::FollowerStatus& each : raft_.status().followers) {
-    if (!each.active || each.state == raft::Progress::State::snapshot) continue;
-    const bool is_probed = each.state == raft::Progress::State::probe;
-    needed = std::min(needed, is_probed ? each.next.prev() : each.match);
+  for (const raft::FollowerStatus& follower : raft_.status().followers) {
+    if (!follower.active || follower.state == raft::Progress::State::snapshot) continue;
+    const bool is_probing = follower.state == raft::Progress::State::probe;
+    needed = std::min(needed, is_probing ? follower.next.prev() : follower.match);
   }
   return needed;
 }
 
-void Node::on(SnapshotLoaded event) {
-  VOW_CHECK(loads_ > 0, "a snapshot was loaded without a pending request");
-  snapshot_refusal_ = event.result ? std::string() : event.result.error().what;
-  if (!event.result && loads_ == 1) {
-    load_in_ticks_ = options_.disk_retry_ticks;
+void Node::handle(SnapshotLoaded event) {
+  VOW_CHECK(pending_loads_ > 0, "a snapshot was loaded without a pending request");
+  snapshot_error_ = event.result ? std::string() : event.result.error().message;
+  if (!event.result && pending_loads_ == 1) {
+    load_retry_ticks_ = options_.disk_retry_ticks;
     return;
   }
-  --loads_;
+  --pending_loads_;
   if (!event.result) return;  // another load of the same or a newer snapshot is pending
-  const storage::LogPosition at = event.result->id.at;
-  if (at.index > applied_.index) {
-    ports_.machine.adopt(std::move(event.loader));
-    applied_ = at;
-    ports_.machine.applied_to(at);
+  const storage::LogPosition position = event.result->id.position;
+  if (position.index > applied_.index) {
+    deps_.machine.adopt(std::move(event.loader));
+    applied_ = position;
+    deps_.machine.applied_to(position);
     entries_since_snapshot_ = 0;
     bytes_since_snapshot_ = 0;
   }
   apply_committed();
-  answer_reads();
+  serve_reads();
 }
 
-void Node::on(const SnapshotRead& event) {
+void Node::handle(const SnapshotRead& event) {
   if (!event.bytes) {
     const storage::Fault fault = event.bytes.error().fault;
-    if (fault != storage::Fault::absent && fault != storage::Fault::no_space)
+    if (fault != storage::Fault::not_found && fault != storage::Fault::no_space)
       return stop(event.bytes.error());
   }
-  transfer_snapshots(snapshot_sender_.read(event));
+  transfer_snapshots(snapshot_sender_.on_read(event));
 }
 
-void Node::on(const SnapshotStored& event) {
-  --chunks_being_stored_;
+void Node::handle(const SnapshotStored& event) {
+  --pending_chunks_;
   const SnapshotChunk& chunk = event.chunk;
   if (!event.result) {
     // If the disk is full, send no response. The leader's transfer times out and restarts later.
@@ -142,31 +143,32 @@ void Node::on(const SnapshotStored& event) {
   if (const auto& installed = event.result->installed) {
     const auto configuration = raft::decode_configuration(installed->configuration);
     if (!configuration) {
-      return stop(
-          {storage::Fault::damaged, fmt::format("the snapshot at index {} from node {} has an invalid configuration",
-                                                installed->id.at.index.value(), chunk.from.value())});
+      return stop({storage::Fault::corrupt,
+                   fmt::format("the snapshot at index {} from node {} has an invalid configuration",
+                               installed->id.position.index.value(), chunk.from.value())});
     }
-    if (installed->id.at.index > snapshot_.index) snapshot_ = installed->id.at;
-    raft_.snapshot_received(chunk.from, chunk.term, installed->id.at, *configuration);
+    if (installed->id.position.index > snapshot_.index) snapshot_ = installed->id.position;
+    raft_.snapshot_received(chunk.from, chunk.term, installed->id.position, *configuration);
     ack.installed = true;
   }
-  ports_.transport.send(ack);
+  deps_.transport.send(ack);
 }
 
 void Node::receive(const SnapshotChunk& chunk) {
-  const raft::Leadership now = raft_.leadership();
-  if (chunk.term != now.term || chunk.from != now.leader || chunk.id.at.term > now.term) return;
-  if (chunks_being_stored_ >= chunks_being_stored_max) return;
-  ++chunks_being_stored_;
-  ports_.disk.submit(ReceiveSnapshot{chunk});
+  const raft::Leadership current = raft_.leadership();
+  if (chunk.term != current.term || chunk.from != current.leader || chunk.id.position.term > current.term)
+    return;
+  if (pending_chunks_ >= max_pending_chunks) return;
+  ++pending_chunks_;
+  deps_.disk.submit(ReceiveSnapshot{chunk});
 }
 
-void Node::receive(const SnapshotAck& ack) { transfer_snapshots(snapshot_sender_.acknowledged(ack)); }
+void Node::receive(const SnapshotAck& ack) { transfer_snapshots(snapshot_sender_.on_ack(ack)); }
 
-void Node::transfer_snapshots(SnapshotSender::Todo todo) {
-  for (const ReadSnapshot& read : todo.read) ports_.disk.submit(read);
-  for (SnapshotChunk& chunk : todo.send) ports_.transport.send(std::move(chunk));
-  for (const auto& [follower, installed] : todo.ended) {
+void Node::transfer_snapshots(SnapshotSender::Actions actions) {
+  for (const ReadSnapshot& read : actions.on_read) deps_.disk.submit(read);
+  for (SnapshotChunk& chunk : actions.send) deps_.transport.send(std::move(chunk));
+  for (const auto& [follower, installed] : actions.finished) {
     if (installed) {
       raft_.snapshot_sent(follower, installed->index);
     } else {

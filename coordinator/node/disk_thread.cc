@@ -22,8 +22,8 @@ DiskThread::~DiskThread() {
     const std::lock_guard lock(mutex_);
     closing_ = true;
   }
-  work_for_log_.notify_one();
-  work_for_snapshots_.notify_one();
+  log_cv_.notify_one();
+  snapshot_cv_.notify_one();
   log_lane_.join();
   snapshot_lane_.join();
 }
@@ -33,7 +33,7 @@ void DiskThread::submit(LogJob job) {
     const std::lock_guard lock(mutex_);
     log_jobs_.push_back(std::move(job));
   }
-  work_for_log_.notify_one();
+  log_cv_.notify_one();
 }
 
 void DiskThread::submit(SnapshotJob job) {
@@ -41,15 +41,15 @@ void DiskThread::submit(SnapshotJob job) {
     const std::lock_guard lock(mutex_);
     snapshot_jobs_.push_back(std::move(job));
   }
-  work_for_snapshots_.notify_one();
+  snapshot_cv_.notify_one();
 }
 
 void DiskThread::retry_log() {
   {
     const std::lock_guard lock(mutex_);
-    log_refused_ = false;
+    log_full_ = false;
   }
-  work_for_log_.notify_one();
+  log_cv_.notify_one();
 }
 
 void DiskThread::run_log_lane() {
@@ -57,18 +57,17 @@ void DiskThread::run_log_lane() {
   while (true) {
     {
       std::unique_lock lock(mutex_);
-      work_for_log_.wait(
-          lock, [&] { return closing_ || (!log_refused_ && (!jobs.empty() || !log_jobs_.empty())); });
+      log_cv_.wait(lock, [&] { return closing_ || (!log_full_ && (!jobs.empty() || !log_jobs_.empty())); });
       if (closing_) return;
       std::move(log_jobs_.begin(), log_jobs_.end(), std::back_inserter(jobs));
       log_jobs_.clear();
     }
-    DiskEvent event = node::carry_out(jobs, log_);
+    DiskEvent event = node::execute(jobs, log_);
     log_syncs_.fetch_add(1, std::memory_order_relaxed);
     const bool failed = std::holds_alternative<DiskFailed>(event);
-    if (std::holds_alternative<LogRefused>(event)) {
+    if (std::holds_alternative<LogFull>(event)) {
       const std::lock_guard lock(mutex_);
-      log_refused_ = true;
+      log_full_ = true;
     }
     report_(std::move(event));
     if (failed) return;  // the state of the disk is unknown, so stop writing
@@ -80,12 +79,12 @@ void DiskThread::run_snapshot_lane() {
     std::optional<SnapshotJob> job;
     {
       std::unique_lock lock(mutex_);
-      work_for_snapshots_.wait(lock, [&] { return closing_ || !snapshot_jobs_.empty(); });
+      snapshot_cv_.wait(lock, [&] { return closing_ || !snapshot_jobs_.empty(); });
       if (closing_) return;
       job = std::move(snapshot_jobs_.front());
       snapshot_jobs_.pop_front();
     }
-    report_(node::carry_out(*std::move(job), snapshots_));
+    report_(node::execute(*std::move(job), snapshots_));
   }
 }
 

@@ -45,11 +45,11 @@ class DiskThread final : public Disk {
   const Report report_;
 
   std::mutex mutex_;  // guards the fields below
-  std::condition_variable work_for_log_;
-  std::condition_variable work_for_snapshots_;
+  std::condition_variable log_cv_;
+  std::condition_variable snapshot_cv_;
   std::vector<LogJob> log_jobs_;
   std::deque<SnapshotJob> snapshot_jobs_;
-  bool log_refused_ = false;  // set until retry_log() is called
+  bool log_full_ = false;  // set until retry_log() is called
   bool closing_ = false;
 
   std::atomic<std::uint64_t> log_syncs_{0};

@@ -19,35 +19,37 @@ class MemberClocks {
  public:
   // Maximum difference between clocks that agree. Smaller differences do not matter, because transactions are
   // timed by a single leader's clock.
-  static constexpr std::int64_t apart_ms_max = 60'000;
+  static constexpr std::int64_t max_skew_ms = 60'000;
 
   explicit MemberClocks(NodeId self) : self_(self), origins_{{self, 0}} {}
 
   // Records a current reading of the local clocks.
-  void now(const Moment& now);
+  void set_local(const ClockTime& now);
   // Records a recent reading of a member's wall clock.
-  void heard(NodeId member, std::uint64_t wall_ms);
+  void observe(NodeId member, std::uint64_t wall_ms);
 
   // Returns true if the clocks of a majority of voters are known.
-  [[nodiscard]] bool knows_most(const std::set<NodeId>& voters) const;
+  [[nodiscard]] bool knows_majority(const std::set<NodeId>& voters) const;
   // Returns true if a majority of clocks agree. Otherwise the node relies on its own, which may be wrong.
-  [[nodiscard]] bool most_agree(const std::set<NodeId>& voters) const { return agreed(voters).has_value(); }
+  [[nodiscard]] bool majority_agrees(const std::set<NodeId>& voters) const {
+    return majority_origin(voters).has_value();
+  }
   // Returns the cluster time.
   [[nodiscard]] std::uint64_t wall_ms(const std::set<NodeId>& voters) const;
   // Returns how far the member's clock is ahead of the cluster time, or nullopt if it agrees or is unknown.
-  [[nodiscard]] std::optional<std::int64_t> astray_ms(NodeId member, const std::set<NodeId>& voters) const;
-  [[nodiscard]] const Moment& own() const { return now_; }
+  [[nodiscard]] std::optional<std::int64_t> skew_ms(NodeId member, const std::set<NodeId>& voters) const;
+  [[nodiscard]] const ClockTime& local() const { return now_; }
 
  private:
   // A wall clock's value at local monotonic time zero. It changes only when a clock jumps.
   using Origin = std::int64_t;
 
   [[nodiscard]] static bool agree(Origin a, Origin b);
-  [[nodiscard]] std::optional<Origin> agreed(const std::set<NodeId>& voters) const;
-  [[nodiscard]] Origin truth(const std::set<NodeId>& voters) const;
+  [[nodiscard]] std::optional<Origin> majority_origin(const std::set<NodeId>& voters) const;
+  [[nodiscard]] Origin cluster_origin(const std::set<NodeId>& voters) const;
 
   NodeId self_;
-  Moment now_;
+  ClockTime now_;
   std::map<NodeId, Origin> origins_;  // includes this node
 };
 

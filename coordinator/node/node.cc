@@ -12,34 +12,34 @@ namespace vow::node {
 
 using raft::describe;
 
-Node::Node(const Options& options, raft::Restored restored, Ports ports, Random random)
+Node::Node(const Options& options, raft::RecoveredState restored, Dependencies dependencies, Random random)
     : options_(options),
-      ports_(ports),
+      deps_(dependencies),
       applied_(restored.snapshot),
       snapshot_(restored.snapshot),
       raft_(options.raft, std::move(restored), random),
       snapshot_sender_(options.raft.self, options.transfer_retry_ticks),
       clocks_(options.raft.self) {
-  ports_.machine.applied_to(applied_);
+  deps_.machine.applied_to(applied_);
 }
 
-void Node::turn() {
+void Node::process() {
   while (!stopped_) {
     propose_waiting();
     raft::Output output = raft_.take_output();
     if (output.empty()) break;
-    carry_out(std::move(output));
+    process_output(std::move(output));
   }
 }
 
 // The only function that orders I/O. See node.h for the steps.
-void Node::carry_out(raft::Output output) {
-  for (raft::Message& message : output.send) ports_.transport.send(std::move(message));
+void Node::process_output(raft::Output output) {
+  for (raft::Message& message : output.send) deps_.transport.send(std::move(message));
   if (output.persist) persist(*std::move(output.persist));
   if (output.install) {
     to_apply_.clear();
-    ++loads_;
-    ports_.disk.submit(LoadSnapshot{ports_.machine.begin_load()});
+    ++pending_loads_;
+    deps_.disk.submit(LoadSnapshot{deps_.machine.begin_load()});
   }
   std::move(output.committed.begin(), output.committed.end(), std::back_inserter(to_apply_));
   apply_committed();
@@ -49,21 +49,21 @@ void Node::carry_out(raft::Output output) {
     confirmed_reads_.push_back({ready.index, std::move(read.mapped())});
   }
   for (const raft::ReadId id : output.reads_failed)
-    unconfirmed_reads_.extract(id).mapped()(raft::Refusal::not_leader);
-  answer_reads();
-  for (const NodeId follower : output.snapshot_wanted) {
-    transfer_snapshots(snapshot_sender_.wanted(follower, raft_.term()));
+    unconfirmed_reads_.extract(id).mapped()(raft::RejectReason::not_leader);
+  serve_reads();
+  for (const NodeId follower : output.snapshot_needed) {
+    transfer_snapshots(snapshot_sender_.start(follower, raft_.term()));
   }
-  consider_snapshot();
+  maybe_snapshot();
 }
 
 void Node::persist(raft::Persist persist) {
-  if (!persist.then_send.empty()) held_replies_.push_back({persist.seq, std::move(persist.then_send)});
-  ports_.disk.submit(LogJob{persist.seq, std::move(persist.write)});
+  if (!persist.send_after.empty()) held_replies_.push_back({persist.seq, std::move(persist.send_after)});
+  deps_.disk.submit(LogJob{persist.seq, std::move(persist.write)});
 }
 
 void Node::apply_committed() {
-  if (loads_ > 0 && !VOW_INJECTED_BUG(applies_while_loading)) return;
+  if (pending_loads_ > 0 && !VOW_INJECTED_BUG(applies_while_loading)) return;
   while (!to_apply_.empty()) {
     const storage::Entry entry = std::move(to_apply_.front());
     to_apply_.pop_front();
@@ -79,51 +79,55 @@ void Node::apply(const storage::Entry& entry) {
   ++entries_since_snapshot_;
   bytes_since_snapshot_ += entry.payload.size();
 
-  std::vector<CommandDone> waiting;
-  if (!proposed_.empty() && proposed_.front().at.index == entry.index) {
-    Proposed proposed = std::move(proposed_.front());
-    proposed_.pop_front();
-    proposed_commands_ -= proposed.done.size();
-    if (proposed.at == entry.position()) {
-      waiting = std::move(proposed.done);
+  std::vector<CommandCallback> waiting;
+  if (!proposals_.empty() && proposals_.front().position.index == entry.index) {
+    Proposal proposal = std::move(proposals_.front());
+    proposals_.pop_front();
+    proposed_commands_ -= proposal.done.size();
+    if (proposal.position == entry.position()) {
+      waiting = std::move(proposal.done);
     } else {
       // Another leader's entry replaced the local proposal, which therefore can never commit.
-      for (const CommandDone& done : proposed.done)
-        done({Outcome::refused, {}, {}, raft::Refusal::not_leader});
+      for (const CommandCallback& done : proposal.done)
+        done({Outcome::rejected, {}, {}, raft::RejectReason::not_leader});
     }
   }
-  CommandResult result{.outcome = Outcome::done, .answer = {}, .at = applied_, .refusal = {}};
+  CommandResult result{
+      .outcome = Outcome::applied, .response = {}, .position = applied_, .reject_reason = {}};
   if (entry.kind != storage::EntryKind::command) {
-    ports_.machine.applied_to(applied_);
-    for (const CommandDone& done : waiting) done(result);
+    deps_.machine.applied_to(applied_);
+    for (const CommandCallback& done : waiting) done(result);
     return;
   }
-  std::size_t nth = 0;
+  std::size_t position_in_batch = 0;
   for (const std::string_view command : unpack(entry.payload.view())) {
-    result.answer = ports_.machine.apply(applied_, command);
-    if (nth < waiting.size()) waiting[nth](result);
-    ++nth;
+    result.response = deps_.machine.apply(applied_, command);
+    if (position_in_batch < waiting.size()) waiting[position_in_batch](result);
+    ++position_in_batch;
   }
-  ports_.machine.applied_to(applied_);
+  deps_.machine.applied_to(applied_);
 }
 
-void Node::answer_reads() {
-  while (loads_ == 0 && !confirmed_reads_.empty() && confirmed_reads_.front().index <= applied_.index) {
-    const ReadDone done = std::move(confirmed_reads_.front().done);
+void Node::serve_reads() {
+  while (pending_loads_ == 0 && !confirmed_reads_.empty() &&
+         confirmed_reads_.front().index <= applied_.index) {
+    const ReadCallback done = std::move(confirmed_reads_.front().done);
     confirmed_reads_.pop_front();
     done(std::nullopt);
   }
 }
 
-void Node::leadership_changed(const raft::Leadership& now) {
-  if (now.role != raft::Role::leader) snapshot_sender_.drop_all();
-  if (!now.leader.is_zero()) tell_clock();  // a new leader needs a majority's clocks before it serves
+void Node::leadership_changed(const raft::Leadership& current) {
+  if (current.role != raft::Role::leader) snapshot_sender_.drop_all();
+  if (!current.leader.is_zero())
+    broadcast_clock();  // a new leader needs a majority's clocks before it serves
   // Proposals of an earlier term may or may not be committed by another leader, so their outcome is unknown.
-  while (!proposed_.empty() && (now.role != raft::Role::leader || proposed_.front().at.term != now.term)) {
-    const Proposed lost = std::move(proposed_.front());
-    proposed_.pop_front();
+  while (!proposals_.empty() &&
+         (current.role != raft::Role::leader || proposals_.front().position.term != current.term)) {
+    const Proposal lost = std::move(proposals_.front());
+    proposals_.pop_front();
     proposed_commands_ -= lost.done.size();
-    for (const CommandDone& done : lost.done) done({});
+    for (const CommandCallback& done : lost.done) done({});
   }
 }
 
@@ -131,58 +135,59 @@ void Node::tick() {
   if (stopped_) return;
   raft_.tick();
   transfer_snapshots(snapshot_sender_.tick());
-  if (++ticks_since_clock_ >= clock_every_ticks) tell_clock();
-  if (no_snapshot_for_ticks_ > 0) --no_snapshot_for_ticks_;
-  if (load_in_ticks_ > 0 && --load_in_ticks_ == 0)
-    ports_.disk.submit(LoadSnapshot{ports_.machine.begin_load()});
-  if (refused_for_ticks_ && ++*refused_for_ticks_ >= options_.disk_retry_ticks) {
-    refused_for_ticks_ = 0;
-    ports_.disk.retry_log();
+  if (++ticks_since_clock_ >= clock_interval_ticks) broadcast_clock();
+  if (snapshot_retry_ticks_ > 0) --snapshot_retry_ticks_;
+  if (load_retry_ticks_ > 0 && --load_retry_ticks_ == 0)
+    deps_.disk.submit(LoadSnapshot{deps_.machine.begin_load()});
+  if (log_full_ticks_ && ++*log_full_ticks_ >= options_.disk_retry_ticks) {
+    log_full_ticks_ = 0;
+    deps_.disk.retry_log();
   }
 }
 
 void Node::receive(const PeerMessage& message) {
   if (stopped_ || receiver(message) != options_.raft.self) return;
-  std::visit([&](const auto& each) { receive(each); }, message);
+  std::visit([&](const auto& item) { receive(item); }, message);
 }
 
 void Node::receive(const raft::Message& message) {
-  if (const auto why = raft_.step(message)) ports_.transport.refused(message.from, *why);
+  if (const auto error = raft_.step(message)) deps_.transport.on_rejected(message.from, *error);
 }
 
-void Node::tell_clock() {
+void Node::broadcast_clock() {
   ticks_since_clock_ = 0;
-  if (clocks_.own().wall_ms == 0) return;  // the local time has not been set yet
+  if (clocks_.local().wall_ms == 0) return;  // the local time has not been set yet
   for (const NodeId member : raft_.configuration().members()) {
-    if (member != self()) ports_.transport.send(ClockReading{self(), member, clocks_.own().wall_ms});
+    if (member != self()) deps_.transport.send(ClockReading{self(), member, clocks_.local().wall_ms});
   }
 }
 
 void Node::receive(const ClockReading& reading) {
-  if (raft_.configuration().is_member(reading.from)) clocks_.heard(reading.from, reading.wall_ms);
+  if (raft_.configuration().is_member(reading.from)) clocks_.observe(reading.from, reading.wall_ms);
 }
 
 void Node::stop(storage::Error error) {
   if (stopped_) return;
   stopped_ = std::move(error);
   held_replies_.clear();
-  for (const Proposed& lost : std::exchange(proposed_, {})) {
-    for (const CommandDone& done : lost.done) done({});
+  for (const Proposal& lost : std::exchange(proposals_, {})) {
+    for (const CommandCallback& done : lost.done) done({});
   }
   proposed_commands_ = 0;
-  const CommandResult refused{Outcome::refused, {}, {}, raft::Refusal::not_leader};
-  for (const WaitingCommand& lost : std::exchange(waiting_commands_, {})) lost.done(refused);
-  for (const auto& [id, done] : std::exchange(unconfirmed_reads_, {})) done(raft::Refusal::not_leader);
-  for (const ConfirmedRead& read : std::exchange(confirmed_reads_, {})) read.done(raft::Refusal::not_leader);
+  const CommandResult rejection{Outcome::rejected, {}, {}, raft::RejectReason::not_leader};
+  for (const WaitingCommand& lost : std::exchange(waiting_commands_, {})) lost.done(rejection);
+  for (const auto& [id, done] : std::exchange(unconfirmed_reads_, {})) done(raft::RejectReason::not_leader);
+  for (const ConfirmedRead& read : std::exchange(confirmed_reads_, {}))
+    read.done(raft::RejectReason::not_leader);
 }
 
 void Node::check_invariants() const {
   raft_.check_invariants();
-  VOW_CHECK(applied_.index <= raft_.commit() || loads_ > 0, "applied {} of {} committed",
+  VOW_CHECK(applied_.index <= raft_.commit() || pending_loads_ > 0, "applied {} of {} committed",
             applied_.index.value(), raft_.commit().value());
-  for (std::size_t i = 1; i < proposed_.size(); ++i) {
-    VOW_CHECK(proposed_[i - 1].at.index < proposed_[i].at.index, "proposals out of order at {}",
-              describe(proposed_[i].at));
+  for (std::size_t i = 1; i < proposals_.size(); ++i) {
+    VOW_CHECK(proposals_[i - 1].position.index < proposals_[i].position.index, "proposals out of order at {}",
+              describe(proposals_[i].position));
   }
 }
 

@@ -41,7 +41,7 @@ struct Options {
   std::uint64_t snapshot_entries = 100'000;
   std::size_t snapshot_bytes = 64u << 20;
   // Entries retained after a snapshot covers them, so that slow followers can catch up from the log.
-  std::uint64_t log_keep_entries = 10'000;
+  std::uint64_t log_trailing_entries = 10'000;
   // Delay before retrying a write that failed because the disk was full.
   std::uint32_t disk_retry_ticks = 10;
   // Timeout for retransmitting an unacknowledged snapshot chunk. The transfer fails after several attempts.
@@ -49,64 +49,66 @@ struct Options {
 };
 
 enum class Outcome : std::uint8_t {
-  done,     // committed and applied
-  refused,  // had no effect and never will
-  unknown,  // may have taken effect, or may still do so
+  applied,   // committed and applied
+  rejected,  // had no effect and never will
+  unknown,   // may have taken effect, or may still do so
 };
 
 struct CommandResult {
   Outcome outcome = Outcome::unknown;
-  std::string answer;                    // if applied, the state machine's response
-  storage::LogPosition at;               // if applied, the position of the entry
-  std::optional<raft::Refusal> refusal;  // set if rejected
+  std::string response;                             // if applied, the state machine's response
+  storage::LogPosition position;                    // if applied, the position of the entry
+  std::optional<raft::RejectReason> reject_reason;  // set if rejected
 };
-using CommandDone = std::function<void(const CommandResult&)>;
+using CommandCallback = std::function<void(const CommandResult&)>;
 // Called with nullopt when the state may be read, or else with a reason. The read must happen in the
 // callback.
-using ReadDone = std::function<void(std::optional<raft::Refusal>)>;
+using ReadCallback = std::function<void(std::optional<raft::RejectReason>)>;
 
 class Node {
  public:
-  struct Ports {
+  struct Dependencies {
     Transport& transport;
     Disk& disk;
     StateMachine& machine;
   };
 
-  Node(const Options& options, raft::Restored restored, Ports ports, Random random);
+  Node(const Options& options, raft::RecoveredState restored, Dependencies dependencies, Random random);
 
   // Sets the local clock readings. Must be called first in each iteration.
-  void now(const Moment& now) { clocks_.now(now); }
+  void set_time(const ClockTime& now) { clocks_.set_local(now); }
   // Inputs. Each does bounded work and invokes its callback synchronously only to reject the request.
   void tick();
   void receive(const PeerMessage& message);
   void disk_event(DiskEvent event);
-  void submit(Payload command, CommandDone done);
-  void read(ReadDone done);
+  void submit(Payload command, CommandCallback done);
+  void read(ReadCallback done);
   // Completes when the first entry of the change has committed.
-  void change_membership(const raft::Membership& wanted, CommandDone done);
-  [[nodiscard]] Result<void, raft::Refusal> transfer_leadership(NodeId to);
+  void change_membership(const raft::Membership& target, CommandCallback done);
+  [[nodiscard]] Result<void, raft::RejectReason> transfer_leadership(NodeId to);
 
   // Processes all pending work.
-  void turn();
+  void process();
 
   // Returns the error that stopped the node, or nullopt while it runs.
   [[nodiscard]] const std::optional<storage::Error>& stopped() const { return stopped_; }
   // Returns the transient error that currently blocks writes, or an empty string. The node keeps retrying.
-  [[nodiscard]] const std::string& refusal() const {
-    return log_refusal_.empty() ? snapshot_refusal_ : log_refusal_;
+  [[nodiscard]] const std::string& write_error() const {
+    return log_error_.empty() ? snapshot_error_ : log_error_;
   }
   [[nodiscard]] const raft::Raft& raft() const { return raft_; }
   [[nodiscard]] NodeId self() const { return options_.raft.self; }
   // Returns true if the clocks of a majority of voters have been observed since this process started.
-  [[nodiscard]] bool knows_time() const { return clocks_.knows_most(raft_.configuration().voters); }
+  [[nodiscard]] bool knows_time() const { return clocks_.knows_majority(raft_.configuration().voters); }
   // Returns true if a majority of clocks agree, so that wall_ms() is reliable.
-  [[nodiscard]] bool is_sure_of_time() const { return clocks_.most_agree(raft_.configuration().voters); }
+  [[nodiscard]] bool is_time_reliable() const {
+    return clocks_.majority_agrees(raft_.configuration().voters);
+  }
   // Returns the cluster time (member_clocks.h).
   [[nodiscard]] std::uint64_t wall_ms() const { return clocks_.wall_ms(raft_.configuration().voters); }
   // Returns the offset of a member's clock from the cluster time, if that clock is known to be wrong.
-  [[nodiscard]] std::optional<std::int64_t> clock_astray_ms(NodeId member) const {
-    return clocks_.astray_ms(member, raft_.configuration().voters);
+  [[nodiscard]] std::optional<std::int64_t> clock_skew_ms(NodeId member) const {
+    return clocks_.skew_ms(member, raft_.configuration().voters);
   }
   // Returns the position of the last applied entry.
   [[nodiscard]] storage::LogPosition applied() const { return applied_; }
@@ -116,20 +118,20 @@ class Node {
 
  private:
   // Short enough that a node knows the other members' clocks before it can be elected.
-  static constexpr std::uint32_t clock_every_ticks = 5;
+  static constexpr std::uint32_t clock_interval_ticks = 5;
 
   struct WaitingCommand {
     Payload command;
-    CommandDone done;
+    CommandCallback done;
   };
   // A locally proposed entry and the callbacks of its commands.
-  struct Proposed {
-    storage::LogPosition at;
-    std::vector<CommandDone> done;
+  struct Proposal {
+    storage::LogPosition position;
+    std::vector<CommandCallback> done;
   };
   struct ConfirmedRead {
     Index index;
-    ReadDone done;
+    ReadCallback done;
   };
   struct HeldReplies {
     raft::PersistSeq seq;
@@ -137,63 +139,63 @@ class Node {
   };
 
   void propose_waiting();
-  void carry_out(raft::Output output);
+  void process_output(raft::Output output);
   void persist(raft::Persist persist);
   void apply_committed();
   void apply(const storage::Entry& entry);
   void apply_commands(const storage::Entry& entry);
-  void answer_reads();
-  void leadership_changed(const raft::Leadership& now);
-  void consider_snapshot();
+  void serve_reads();
+  void leadership_changed(const raft::Leadership& current);
+  void maybe_snapshot();
   [[nodiscard]] Index compaction_point(const storage::SnapshotId& saved) const;
   [[nodiscard]] Index needed_by_followers() const;
   void stop(storage::Error error);
 
-  void transfer_snapshots(SnapshotSender::Todo todo);
+  void transfer_snapshots(SnapshotSender::Actions actions);
   void receive(const raft::Message& message);
   void receive(const SnapshotChunk& chunk);
   void receive(const SnapshotAck& ack);
   void receive(const ClockReading& reading);
-  void tell_clock();
+  void broadcast_clock();
 
-  void on(const LogWritten& event);
-  void on(const LogRefused& event);
-  void on(const DiskFailed& event);
-  void on(const SnapshotSaved& event);
-  void on(SnapshotLoaded event);
-  void on(const SnapshotRead& event);
-  void on(const SnapshotStored& event);
+  void handle(const LogWritten& event);
+  void handle(const LogFull& event);
+  void handle(const DiskFailed& event);
+  void handle(const SnapshotSaved& event);
+  void handle(SnapshotLoaded event);
+  void handle(const SnapshotRead& event);
+  void handle(const SnapshotStored& event);
 
   const Options options_;
-  Ports ports_;
+  Dependencies deps_;
   storage::LogPosition applied_;
   storage::LogPosition snapshot_;
   raft::Raft raft_;
   SnapshotSender snapshot_sender_;
   MemberClocks clocks_;
-  std::uint32_t ticks_since_clock_ = clock_every_ticks;
+  std::uint32_t ticks_since_clock_ = clock_interval_ticks;
   std::optional<storage::Error> stopped_;
 
   std::vector<WaitingCommand> waiting_commands_;
-  std::deque<Proposed> proposed_;
+  std::deque<Proposal> proposals_;
   std::size_t proposed_commands_ = 0;
-  std::map<raft::ReadId, ReadDone> unconfirmed_reads_;
+  std::map<raft::ReadId, ReadCallback> unconfirmed_reads_;
   std::deque<ConfirmedRead> confirmed_reads_;
   raft::ReadId next_read_ = 1;
   std::deque<HeldReplies> held_replies_;
 
   std::deque<storage::Entry> to_apply_;
-  std::size_t loads_ = 0;            // pending snapshot loads, which suspend applying
-  std::uint32_t load_in_ticks_ = 0;  // delay before retrying a failed load
+  std::size_t pending_loads_ = 0;       // pending snapshot loads, which suspend applying
+  std::uint32_t load_retry_ticks_ = 0;  // delay before retrying a failed load
 
   bool saving_ = false;
   std::uint64_t entries_since_snapshot_ = 0;
   std::size_t bytes_since_snapshot_ = 0;
-  std::uint32_t no_snapshot_for_ticks_ = 0;  // delay before retrying a failed snapshot
-  std::size_t chunks_being_stored_ = 0;
-  std::optional<std::uint32_t> refused_for_ticks_;  // set while the disk is full
-  std::string log_refusal_;
-  std::string snapshot_refusal_;
+  std::uint32_t snapshot_retry_ticks_ = 0;  // delay before retrying a failed snapshot
+  std::size_t pending_chunks_ = 0;
+  std::optional<std::uint32_t> log_full_ticks_;  // set while the disk is full
+  std::string log_error_;
+  std::string snapshot_error_;
 };
 
 }  // namespace vow::node

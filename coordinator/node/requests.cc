@@ -8,15 +8,16 @@
 namespace vow::node {
 namespace {
 
-CommandResult refused(raft::Refusal why) { return {Outcome::refused, {}, {}, why}; }
+CommandResult make_rejection(raft::RejectReason reason) { return {Outcome::rejected, {}, {}, reason}; }
 
 }  // namespace
 
-void Node::submit(Payload command, CommandDone done) {
-  if (stopped_) return done(refused(raft::Refusal::not_leader));
-  const bool full = waiting_commands_.size() + proposed_commands_ >= limits::pending_commands_max;
-  if (full) return done(refused(raft::Refusal::overloaded));
-  if (packed_bytes(command) > limits::entry_bytes_max) return done(refused(raft::Refusal::invalid));
+void Node::submit(Payload command, CommandCallback done) {
+  if (stopped_) return done(make_rejection(raft::RejectReason::not_leader));
+  const bool full = waiting_commands_.size() + proposed_commands_ >= limits::max_pending_commands;
+  if (full) return done(make_rejection(raft::RejectReason::overloaded));
+  if (packed_bytes(command) > limits::max_entry_bytes)
+    return done(make_rejection(raft::RejectReason::invalid));
   waiting_commands_.push_back({std::move(command), std::move(done)});
 }
 
@@ -25,55 +26,55 @@ void Node::propose_waiting() {
   if (waiting_commands_.empty()) return;
   std::vector<WaitingCommand> waiting = std::exchange(waiting_commands_, {});
   std::vector<Payload> entries;
-  std::vector<std::vector<CommandDone>> done;
-  std::vector<Payload> packing;
+  std::vector<std::vector<CommandCallback>> done;
+  std::vector<Payload> batch;
   std::size_t bytes = 0;
   const auto close_entry = [&] {
-    entries.push_back(pack(packing));
-    packing.clear();
+    entries.push_back(pack(batch));
+    batch.clear();
     bytes = 0;
   };
-  for (WaitingCommand& each : waiting) {
-    if (!packing.empty() && bytes + packed_bytes(each.command) > limits::entry_bytes_max) close_entry();
-    if (packing.empty()) done.emplace_back();
-    bytes += packed_bytes(each.command);
-    packing.push_back(std::move(each.command));
-    done.back().push_back(std::move(each.done));
+  for (WaitingCommand& pending : waiting) {
+    if (!batch.empty() && bytes + packed_bytes(pending.command) > limits::max_entry_bytes) close_entry();
+    if (batch.empty()) done.emplace_back();
+    bytes += packed_bytes(pending.command);
+    batch.push_back(std::move(pending.command));
+    done.back().push_back(std::move(pending.done));
   }
   close_entry();
 
   const auto first = raft_.propose(std::move(entries));
   if (!first) {
     for (const auto& entry : done) {
-      for (const CommandDone& each : entry) each(refused(first.error()));
+      for (const CommandCallback& callback : entry) callback(make_rejection(first.error()));
     }
     return;
   }
   for (std::size_t i = 0; i < done.size(); ++i) {
     proposed_commands_ += done[i].size();
-    proposed_.push_back({{first->index + i, first->term}, std::move(done[i])});
+    proposals_.push_back({{first->index + i, first->term}, std::move(done[i])});
   }
 }
 
-void Node::read(ReadDone done) {
-  if (stopped_) return done(raft::Refusal::not_leader);
+void Node::read(ReadCallback done) {
+  if (stopped_) return done(raft::RejectReason::not_leader);
   const raft::ReadId id = next_read_++;
-  if (const auto taken = raft_.read(id); !taken) return done(taken.error());
+  if (const auto accepted = raft_.read(id); !accepted) return done(accepted.error());
   unconfirmed_reads_.emplace(id, std::move(done));
 }
 
-void Node::change_membership(const raft::Membership& wanted, CommandDone done) {
-  if (stopped_) return done(refused(raft::Refusal::not_leader));
-  const auto at = raft_.change_membership(wanted);
-  if (!at) return done(refused(at.error()));
+void Node::change_membership(const raft::Membership& target, CommandCallback done) {
+  if (stopped_) return done(make_rejection(raft::RejectReason::not_leader));
+  const auto position = raft_.change_membership(target);
+  if (!position) return done(make_rejection(position.error()));
   ++proposed_commands_;
-  std::vector<CommandDone> waiting;
+  std::vector<CommandCallback> waiting;
   waiting.push_back(std::move(done));
-  proposed_.push_back({*at, std::move(waiting)});
+  proposals_.push_back({*position, std::move(waiting)});
 }
 
-Result<void, raft::Refusal> Node::transfer_leadership(NodeId to) {
-  if (stopped_) return Failure{raft::Refusal::not_leader};
+Result<void, raft::RejectReason> Node::transfer_leadership(NodeId to) {
+  if (stopped_) return Failure{raft::RejectReason::not_leader};
   return raft_.transfer_leadership(to);
 }
 

@@ -25,7 +25,7 @@ void Runner::stop() {
 bool Runner::post(Task task) {
   {
     const std::lock_guard lock(mutex_);
-    if (closing_ || stopped_ || tasks_.size() >= options_.requests_max) return false;
+    if (closing_ || stopped_ || tasks_.size() >= options_.max_requests) return false;
     tasks_.push_back(std::move(task));
   }
   wake_.notify_one();
@@ -60,17 +60,17 @@ void Runner::run() {
       std::swap(tasks, tasks_);
       std::swap(events, events_);
     }
-    work_.wake(*node_);
+    hooks_.wake(*node_);
     for (DiskEvent& event : events) node_->disk_event(std::move(event));
     for (const Task& task : tasks) task(*node_);
     events.clear();
     tasks.clear();
     if (const auto now = Clock::now(); now >= next_tick) {
-      work_.tick(*node_);
+      hooks_.tick(*node_);
       // Missed ticks are skipped. A stall of this loop must not count as silence from its peers.
       next_tick = now + options_.tick;
     }
-    more = work_.turn(*node_);
+    more = hooks_.process(*node_);
     if (node_->stopped()) {
       const std::lock_guard lock(mutex_);
       stopped_ = node_->stopped();

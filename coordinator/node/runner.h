@@ -23,22 +23,22 @@ class Runner {
   using Task = std::function<void(Node&)>;
   struct Options {
     std::chrono::milliseconds tick{100};
-    std::size_t requests_max = 65'536;
+    std::size_t max_requests = 65'536;
   };
   // The loop's calls into the node. Layers built on top of the node replace them.
-  struct Work {
+  struct Hooks {
     // Called before the node receives its inputs.
     std::function<void(Node&)> wake = [](Node&) {};
     std::function<void(Node&)> tick = [](Node& node) { node.tick(); };
     // Called after the node has received its inputs. Returns true to request another iteration immediately.
-    std::function<bool(Node&)> turn = [](Node& node) {
-      node.turn();
+    std::function<bool(Node&)> process = [](Node& node) {
+      node.process();
       return false;
     };
   };
 
-  explicit Runner(const Options& options) : Runner(options, Work{}) {}
-  Runner(const Options& options, Work work) : options_(options), work_(std::move(work)) {}
+  explicit Runner(const Options& options) : Runner(options, Hooks{}) {}
+  Runner(const Options& options, Hooks hooks) : options_(options), hooks_(std::move(hooks)) {}
   ~Runner() { stop(); }
   Runner(const Runner&) = delete;
   Runner& operator=(const Runner&) = delete;
@@ -60,7 +60,7 @@ class Runner {
   void run();
 
   const Options options_;
-  const Work work_;
+  const Hooks hooks_;
   std::unique_ptr<Node> node_;  // accessed only by the loop
 
   mutable std::mutex mutex_;  // guards the fields below

@@ -2,99 +2,100 @@
 
 namespace vow::node {
 namespace {
-constexpr std::uint32_t tries_max = 10;
+constexpr std::uint32_t max_chunk_attempts = 10;
 // Maximum number of distinct snapshots in transfer.
-constexpr std::size_t sent_max = 2;
+constexpr std::size_t max_snapshots_in_transfer = 2;
 }  // namespace
 
-ReadSnapshot SnapshotSender::read_again(NodeId follower, Transfer& transfer) {
+ReadSnapshot SnapshotSender::start_read(NodeId follower, Transfer& transfer) {
   transfer.reading = true;
   transfer.ticks = 0;
   return {.follower = follower, .id = transfer.id, .offset = transfer.offset};
 }
 
 // Returns nullopt, meaning the latest snapshot, or the newest one in transfer if the limit is reached.
-std::optional<storage::SnapshotId> SnapshotSender::choose() const {
-  std::map<Index, storage::SnapshotId> sent;
+std::optional<storage::SnapshotId> SnapshotSender::choose_snapshot() const {
+  std::map<Index, storage::SnapshotId> snapshots;
   for (const auto& [follower, transfer] : transfers_) {
-    if (transfer.id) sent.emplace(transfer.id->at.index, *transfer.id);
+    if (transfer.id) snapshots.emplace(transfer.id->position.index, *transfer.id);
   }
-  return sent.size() < sent_max ? std::nullopt : std::optional(sent.rbegin()->second);
+  return snapshots.size() < max_snapshots_in_transfer ? std::nullopt
+                                                      : std::optional(snapshots.rbegin()->second);
 }
 
-std::vector<std::optional<storage::SnapshotId>> SnapshotSender::sent() const {
-  std::vector<std::optional<storage::SnapshotId>> sent;
-  for (const auto& [follower, transfer] : transfers_) sent.push_back(transfer.id);
-  return sent;
+std::vector<std::optional<storage::SnapshotId>> SnapshotSender::in_transfer() const {
+  std::vector<std::optional<storage::SnapshotId>> snapshots;
+  for (const auto& [follower, transfer] : transfers_) snapshots.push_back(transfer.id);
+  return snapshots;
 }
 
-SnapshotSender::Todo SnapshotSender::wanted(NodeId follower, Term term) {
-  Todo todo;
-  const auto [at, is_new] = transfers_.try_emplace(follower, Transfer{.term = term, .id = choose()});
-  if (is_new) todo.read.push_back(read_again(follower, at->second));
-  return todo;
+SnapshotSender::Actions SnapshotSender::start(NodeId follower, Term term) {
+  Actions actions;
+  const auto [it, is_new] = transfers_.try_emplace(follower, Transfer{.term = term, .id = choose_snapshot()});
+  if (is_new) actions.on_read.push_back(start_read(follower, it->second));
+  return actions;
 }
 
-SnapshotSender::Todo SnapshotSender::read(const SnapshotRead& event) {
-  Todo todo;
+SnapshotSender::Actions SnapshotSender::on_read(const SnapshotRead& event) {
+  Actions actions;
   const auto found = transfers_.find(event.follower);
-  if (found == transfers_.end()) return todo;
+  if (found == transfers_.end()) return actions;
   Transfer& transfer = found->second;
-  if (!transfer.reading || event.wanted != transfer.id || event.offset != transfer.offset) return todo;
+  if (!transfer.reading || event.requested != transfer.id || event.offset != transfer.offset) return actions;
 
   if (!event.bytes.ok()) {
-    const bool replaced = event.bytes.error().fault == storage::Fault::absent && transfer.id.has_value();
+    const bool replaced = event.bytes.error().fault == storage::Fault::not_found && transfer.id.has_value();
     if (replaced) {
       // A newer snapshot replaced this one. Restart the transfer with it.
       transfer.id.reset();
       transfer.offset = 0;
-      todo.read.push_back(read_again(event.follower, transfer));
+      actions.on_read.push_back(start_read(event.follower, transfer));
     } else {
       transfers_.erase(found);
-      todo.ended.push_back({event.follower, std::nullopt});
+      actions.finished.push_back({event.follower, std::nullopt});
     }
-    return todo;
+    return actions;
   }
   transfer.reading = false;
   transfer.id = event.id;
-  todo.send.push_back({self_, event.follower, transfer.term, event.id, event.offset, *event.bytes});
-  return todo;
+  actions.send.push_back({self_, event.follower, transfer.term, event.id, event.offset, *event.bytes});
+  return actions;
 }
 
-SnapshotSender::Todo SnapshotSender::acknowledged(const SnapshotAck& ack) {
-  Todo todo;
+SnapshotSender::Actions SnapshotSender::on_ack(const SnapshotAck& ack) {
+  Actions actions;
   const auto found = transfers_.find(ack.from);
-  if (found == transfers_.end()) return todo;
+  if (found == transfers_.end()) return actions;
   Transfer& transfer = found->second;
-  if (ack.term != transfer.term || ack.id != transfer.id) return todo;
+  if (ack.term != transfer.term || ack.id != transfer.id) return actions;
   if (ack.installed) {
     transfers_.erase(found);
-    todo.ended.push_back({ack.from, ack.id.at});
-    return todo;
+    actions.finished.push_back({ack.from, ack.id.position});
+    return actions;
   }
   // An unchanged offset means a stale acknowledgement or a chunk that was not stored. Wait for the timeout.
-  if (transfer.reading || ack.offset == transfer.offset) return todo;
+  if (transfer.reading || ack.offset == transfer.offset) return actions;
   transfer.offset = ack.offset;
-  transfer.tries = 0;
-  todo.read.push_back(read_again(ack.from, transfer));
-  return todo;
+  transfer.attempts = 0;
+  actions.on_read.push_back(start_read(ack.from, transfer));
+  return actions;
 }
 
-SnapshotSender::Todo SnapshotSender::tick() {
-  Todo todo;
-  for (auto at = transfers_.begin(); at != transfers_.end();) {
-    auto& [follower, transfer] = *at;
+SnapshotSender::Actions SnapshotSender::tick() {
+  Actions actions;
+  for (auto it = transfers_.begin(); it != transfers_.end();) {
+    auto& [follower, transfer] = *it;
     if (transfer.reading || ++transfer.ticks < retry_ticks_) {
-      ++at;
-    } else if (++transfer.tries < tries_max) {
-      todo.read.push_back(read_again(follower, transfer));
-      ++at;
+      ++it;
+    } else if (++transfer.attempts < max_chunk_attempts) {
+      actions.on_read.push_back(start_read(follower, transfer));
+      ++it;
     } else {
-      todo.ended.push_back({follower, std::nullopt});
-      at = transfers_.erase(at);
+      actions.finished.push_back({follower, std::nullopt});
+      it = transfers_.erase(it);
     }
   }
-  return todo;
+  return actions;
 }
 
 }  // namespace vow::node

@@ -26,23 +26,23 @@ class SnapshotSender {
  public:
   SnapshotSender(NodeId self, std::uint32_t retry_ticks) : self_(self), retry_ticks_(retry_ticks) {}
 
-  struct Ended {
+  struct TransferResult {
     NodeId follower;
     std::optional<storage::LogPosition> installed;  // nullopt if the transfer failed
   };
   // The work that the caller must perform after a call.
-  struct Todo {
-    std::vector<ReadSnapshot> read;
+  struct Actions {
+    std::vector<ReadSnapshot> on_read;
     std::vector<SnapshotChunk> send;
-    std::vector<Ended> ended;
+    std::vector<TransferResult> finished;
   };
 
-  [[nodiscard]] Todo wanted(NodeId follower, Term term);
-  [[nodiscard]] Todo read(const SnapshotRead& event);
-  [[nodiscard]] Todo acknowledged(const SnapshotAck& ack);
-  [[nodiscard]] Todo tick();
+  [[nodiscard]] Actions start(NodeId follower, Term term);
+  [[nodiscard]] Actions on_read(const SnapshotRead& event);
+  [[nodiscard]] Actions on_ack(const SnapshotAck& ack);
+  [[nodiscard]] Actions tick();
   // Returns the snapshots in transfer. nullopt means the latest snapshot, before its first chunk is read.
-  [[nodiscard]] std::vector<std::optional<storage::SnapshotId>> sent() const;
+  [[nodiscard]] std::vector<std::optional<storage::SnapshotId>> in_transfer() const;
   // Abandons all transfers, on loss of leadership.
   void drop_all() { transfers_.clear(); }
 
@@ -53,11 +53,11 @@ class SnapshotSender {
     std::uint64_t offset = 0;
     bool reading = true;
     std::uint32_t ticks = 0;
-    std::uint32_t tries = 0;
+    std::uint32_t attempts = 0;
   };
 
-  [[nodiscard]] static ReadSnapshot read_again(NodeId follower, Transfer& transfer);
-  [[nodiscard]] std::optional<storage::SnapshotId> choose() const;
+  [[nodiscard]] static ReadSnapshot start_read(NodeId follower, Transfer& transfer);
+  [[nodiscard]] std::optional<storage::SnapshotId> choose_snapshot() const;
 
   NodeId self_;
   std::uint32_t retry_ticks_;

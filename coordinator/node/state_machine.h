@@ -26,13 +26,13 @@ class StateMachine {
    public:
     virtual ~Loader() = default;
     // Returns false if the chunk cannot be decoded, which means that another program wrote the snapshot.
-    [[nodiscard]] virtual bool take(std::string_view chunk) = 0;
+    [[nodiscard]] virtual bool add_chunk(std::string_view chunk) = 0;
   };
 
   virtual ~StateMachine() = default;
 
   // Applies one command and returns the response for its proposer.
-  virtual std::string apply(storage::LogPosition at, std::string_view command) = 0;
+  virtual std::string apply(storage::LogPosition position, std::string_view command) = 0;
   // Reports that the state reflects the log up to this position. Called after every entry, including entries
   // without commands, and after a snapshot is loaded.
   virtual void applied_to(storage::LogPosition /*position*/) {}

@@ -40,10 +40,10 @@ struct ClockReading {
 using PeerMessage = std::variant<raft::Message, SnapshotChunk, SnapshotAck, ClockReading>;
 
 [[nodiscard]] inline NodeId sender(const PeerMessage& m) {
-  return std::visit([](const auto& each) { return each.from; }, m);
+  return std::visit([](const auto& message) { return message.from; }, m);
 }
 [[nodiscard]] inline NodeId receiver(const PeerMessage& m) {
-  return std::visit([](const auto& each) { return each.to; }, m);
+  return std::visit([](const auto& message) { return message.to; }, m);
 }
 
 class Transport {
@@ -52,7 +52,7 @@ class Transport {
   // Never blocks. The message may be lost, delayed, reordered or duplicated.
   virtual void send(PeerMessage message) = 0;
   // Reports that a message from this peer was rejected, so that the transport can identify the sender.
-  virtual void refused(NodeId, raft::Objection) {}
+  virtual void on_rejected(NodeId, raft::MessageError) {}
 };
 
 }  // namespace vow::node

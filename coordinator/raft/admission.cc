@@ -21,19 +21,18 @@ bool is_from_leader(const Message& m) {
 }
 
 // Returns the highest term to which the message could advance this node.
-Term term_in(const Message& m) {
-  if (const auto* request = std::get_if<PreVoteRequest>(&m.body))
-    return std::max(m.term, request->term_wanted);
-  if (const auto* reply = std::get_if<PreVoteReply>(&m.body)) return std::max(m.term, reply->term_wanted);
+Term max_term_of(const Message& m) {
+  if (const auto* request = std::get_if<PreVoteRequest>(&m.body)) return std::max(m.term, request->next_term);
+  if (const auto* reply = std::get_if<PreVoteReply>(&m.body)) return std::max(m.term, reply->next_term);
   return m.term;
 }
 
 // Returns true if the terms never decrease or exceed the leader's, and every configuration entry has voters.
-bool is_sound(const Append& append, Term leaders) {
-  Term before = append.prev.term;
+bool has_valid_entries(const Append& append, Term leader_term) {
+  Term previous_term = append.prev.term;
   for (const Entry& entry : append.entries) {
-    if (entry.term < before || entry.term > leaders) return false;
-    before = entry.term;
+    if (entry.term < previous_term || entry.term > leader_term) return false;
+    previous_term = entry.term;
     if (entry.kind != EntryKind::configuration) continue;
     const auto configuration = decode_configuration(entry.payload.view());
     if (!configuration || configuration->voters.empty()) return false;
@@ -43,63 +42,64 @@ bool is_sound(const Append& append, Term leaders) {
 
 }  // namespace
 
-const char* to_string(Objection objection) {
-  switch (objection) {
-    case Objection::stranger:
+const char* to_string(MessageError error) {
+  switch (error) {
+    case MessageError::not_a_member:
       return "the sender is not a member of this cluster";
-    case Objection::term_out_of_reach:
+    case MessageError::term_too_high:
       return "the term is too high to be the result of elections";
-    case Objection::second_leader:
+    case MessageError::duplicate_leader:
       return "the sender claims to lead a term that has another leader: two nodes may have the same ID";
-    case Objection::beyond_the_log:
+    case MessageError::out_of_range:
       return "the message refers to entries or reads that do not exist on this node: one of the two nodes "
              "has lost part of its log or is running on an old copy of its disk";
-    case Objection::unsound:
+    case MessageError::invalid_entries:
       return "the entries do not form a valid log";
   }
   return "?";
 }
 
-std::optional<Objection> Raft::objection_to(const Message& m) const {
+std::optional<MessageError> Raft::validate_message(const Message& m) const {
   const bool knows_members = !configuration().voters.empty();
-  const std::uint64_t reach =
-      knows_members ? hard_state_.term.value() + limits::term_leap_max : limits::term_max;
-  if (term_in(m).value() > std::min(reach, limits::term_max)) return Objection::term_out_of_reach;
-  const bool is_stranger = knows_members && !may_be_member(m.from);
-  if (is_stranger && !is_needed_from_stranger(m)) return Objection::stranger;
+  const std::uint64_t term_limit =
+      knows_members ? hard_state_.term.value() + limits::max_term_jump : limits::max_term;
+  if (max_term_of(m).value() > std::min(term_limit, limits::max_term)) return MessageError::term_too_high;
+  const bool is_non_member = knows_members && !may_be_member(m.from);
+  if (is_non_member && !is_allowed_from_non_member(m)) return MessageError::not_a_member;
   if (m.term < hard_state_.term) return std::nullopt;  // stale, so it has no effect
-  if (is_from_leader(m) && m.term == hard_state_.term && is_led_by_another(m.from))
-    return Objection::second_leader;
-  if (const auto* append = std::get_if<Append>(&m.body); append != nullptr && !is_sound(*append, m.term))
-    return Objection::unsound;
-  return speaks_of_the_unknown(m) ? std::optional(Objection::beyond_the_log) : std::nullopt;
+  if (is_from_leader(m) && m.term == hard_state_.term && has_other_leader(m.from))
+    return MessageError::duplicate_leader;
+  if (const auto* append = std::get_if<Append>(&m.body);
+      append != nullptr && !has_valid_entries(*append, m.term))
+    return MessageError::invalid_entries;
+  return is_out_of_range(m) ? std::optional(MessageError::out_of_range) : std::nullopt;
 }
 
 // Returns true if the node belongs to a configuration that is, or may still become, effective.
 bool Raft::may_be_member(NodeId node) const {
   return std::any_of(configurations_.begin(), configurations_.end(),
-                     [&](const auto& each) { return each.second.is_member(node); });
+                     [&](const auto& entry) { return entry.second.is_member(node); });
 }
 
-bool Raft::is_needed_from_stranger(const Message& m) const {
+bool Raft::is_allowed_from_non_member(const Message& m) const {
   if (std::holds_alternative<PreVoteRequest>(m.body)) return true;  // has no effect on this node
   // A new member can win this node's vote only if its log is at least as up to date.
   if (const auto* request = std::get_if<VoteRequest>(&m.body))
-    return !hears_a_leader() && log_.is_up_to_date(request->last);
-  return is_from_leader(m) && (!hears_a_leader() || leadership().leader == m.from);
+    return !has_active_leader() && log_.is_up_to_date(request->last);
+  return is_from_leader(m) && (!has_active_leader() || leadership().leader == m.from);
 }
 
-bool Raft::is_led_by_another(NodeId than) const {
-  if (leading() != nullptr) return true;
+bool Raft::has_other_leader(NodeId sender) const {
+  if (leader_state() != nullptr) return true;
   const NodeId leader = leadership().leader;
-  return !leader.is_zero() && leader != than && may_be_member(leader);
+  return !leader.is_zero() && leader != sender && may_be_member(leader);
 }
 
-bool Raft::speaks_of_the_unknown(const Message& m) const {
+bool Raft::is_out_of_range(const Message& m) const {
   // A leader never sends a commit index beyond the last index that this node acknowledged to it.
   if (const auto* heartbeat = std::get_if<Heartbeat>(&m.body))
-    return heartbeat->commit > log_.last().index && !VOW_INJECTED_BUG(heartbeat_commits_unseen);
-  const Leader* leader = leading();
+    return heartbeat->commit > log_.last().index && !VOW_INJECTED_BUG(heartbeat_commits_unmatched);
+  const Leader* leader = leader_state();
   if (leader == nullptr || m.term != hard_state_.term) return false;
   if (const auto* reply = std::get_if<AppendReply>(&m.body))
     return reply->accepted && reply->index > log_.last().index;

@@ -40,7 +40,7 @@ struct Configuration {
   // Returns true if the nodes that satisfy `agrees` form a quorum.
   [[nodiscard]] bool is_quorum(const std::function<bool(NodeId)>& agrees) const;
   // Returns the highest value that a quorum has reached.
-  [[nodiscard]] std::uint64_t reached_by_quorum(const std::function<std::uint64_t(NodeId)>& value) const;
+  [[nodiscard]] std::uint64_t quorum_value(const std::function<std::uint64_t(NodeId)>& value) const;
 
   bool operator==(const Configuration&) const = default;
 };

@@ -17,8 +17,8 @@ void Raft::reset_election_timer() {
 void Raft::become_follower(Term term, NodeId leader) {
   VOW_CHECK(term >= hard_state_.term, "term {} after {}", term.value(), hard_state_.term.value());
   if (term > hard_state_.term) hard_state_ = {term, NodeId()};
-  if (Leader* was = leading()) {
-    for (const ReadId id : was->reads.drop_all()) output_.reads_failed.push_back(id);
+  if (Leader* former_leader = leader_state()) {
+    for (const ReadId id : former_leader->reads.drop_all()) output_.reads_failed.push_back(id);
   }
   role_ = Follower{leader};
   reset_election_timer();
@@ -28,18 +28,18 @@ void Raft::become_follower(Term term, NodeId leader) {
 // configuration or in a later one. A single node may hold the entry that ends a joint configuration, and it
 // must be able to win even if that entry removes it (dissertation, section 4.2.2): the other nodes, still in
 // the joint configuration, may need its vote, which it cannot grant because their logs are shorter.
-bool Raft::may_stand() const {
-  if (!writable_ || disk_hangs() || hard_state_.term.value() >= limits::term_max) return false;
+bool Raft::can_campaign() const {
+  if (!writable_ || is_disk_stalled() || hard_state_.term.value() >= limits::max_term) return false;
   for (std::size_t i = configurations_.size(); i-- > 0;) {
-    const auto& [at, each] = configurations_[i];
-    if (each.is_voter(options_.self)) return true;
-    if (at <= commit_) break;
+    const auto& [index, config] = configurations_[i];
+    if (config.is_voter(options_.self)) return true;
+    if (index <= commit_) break;
   }
   return false;
 }
 
 void Raft::campaign() {
-  if (!may_stand()) {
+  if (!can_campaign()) {
     // Forget the unresponsive leader anyway, so that this node can vote for another candidate.
     become_follower(hard_state_.term, NodeId());
     return;
@@ -52,32 +52,32 @@ void Raft::become_pre_candidate() {
   reset_election_timer();
   for (const NodeId node : configuration().members()) {
     if (node == options_.self || !configuration().is_voter(node)) continue;
-    send(node, PreVoteRequest{.term_wanted = hard_state_.term.next(), .last = log_.last()});
+    send(node, PreVoteRequest{.next_term = hard_state_.term.next(), .last = log_.last()});
   }
   count_votes();
 }
 
-void Raft::become_candidate(bool by_transfer) {
+void Raft::become_candidate(bool is_transfer) {
   hard_state_ = {hard_state_.term.next(), options_.self};
-  role_ = Candidate{.votes = {}, .own_vote = next_seq()};
+  role_ = Candidate{.votes = {}, .self_vote_seq = next_seq()};
   reset_election_timer();
   for (const NodeId node : configuration().members()) {
     if (node == options_.self || !configuration().is_voter(node)) continue;
     // The new term must be durable first. A candidate that lost it in a crash could campaign again in the
     // same term with a shorter log and count votes that were granted to its longer log.
-    send_once_durable(node, VoteRequest{.last = log_.last(), .by_transfer = by_transfer});
+    send_when_durable(node, VoteRequest{.last = log_.last(), .is_transfer = is_transfer});
   }
 }
 
 void Raft::count_votes() {
-  const auto tally = [&](const std::map<NodeId, bool>& votes, bool wanted) {
+  const auto tally = [&](const std::map<NodeId, bool>& votes, bool granted) {
     return configuration().is_quorum([&](NodeId node) {
       const auto vote = votes.find(node);
-      return vote != votes.end() && vote->second == wanted;
+      return vote != votes.end() && vote->second == granted;
     });
   };
-  if (const auto* pre = std::get_if<PreCandidate>(&role_)) {
-    if (tally(pre->votes, true)) become_candidate(false);
+  if (const auto* pre_candidate = std::get_if<PreCandidate>(&role_)) {
+    if (tally(pre_candidate->votes, true)) become_candidate(false);
   } else if (const auto* candidate = std::get_if<Candidate>(&role_)) {
     if (tally(candidate->votes, true)) {
       become_leader();
@@ -88,31 +88,31 @@ void Raft::count_votes() {
 }
 
 void Raft::handle(const Message& m, const PreVoteRequest& request) {
-  if (hears_a_leader()) return;
+  if (has_active_leader()) return;
   const bool up_to_date = log_.is_up_to_date(request.last) || VOW_INJECTED_BUG(vote_for_shorter_log);
-  const bool grant = request.term_wanted > hard_state_.term && up_to_date;
-  send(m.from, PreVoteReply{.term_wanted = request.term_wanted, .granted = grant});
+  const bool grant = request.next_term > hard_state_.term && up_to_date;
+  send(m.from, PreVoteReply{.next_term = request.next_term, .granted = grant});
 }
 
 void Raft::handle(const Message& m, const PreVoteReply& reply) {
-  auto* pre = std::get_if<PreCandidate>(&role_);
-  if (pre == nullptr || reply.term_wanted != hard_state_.term.next()) return;
-  pre->votes[m.from] = reply.granted;
+  auto* pre_candidate = std::get_if<PreCandidate>(&role_);
+  if (pre_candidate == nullptr || reply.next_term != hard_state_.term.next()) return;
+  pre_candidate->votes[m.from] = reply.granted;
   count_votes();
 }
 
 void Raft::handle(const Message& m, const VoteRequest& request) {
-  const bool free =
+  const bool can_vote =
       hard_state_.vote.is_zero() || hard_state_.vote == m.from || VOW_INJECTED_BUG(votes_twice_in_a_term);
-  const bool follows_nobody = leadership().leader.is_zero() || VOW_INJECTED_BUG(votes_twice_in_a_term);
+  const bool has_no_leader = leadership().leader.is_zero() || VOW_INJECTED_BUG(votes_twice_in_a_term);
   const bool up_to_date = log_.is_up_to_date(request.last) || VOW_INJECTED_BUG(vote_for_shorter_log);
-  if (!free || !follows_nobody || !up_to_date) {
+  if (!can_vote || !has_no_leader || !up_to_date) {
     send(m.from, VoteReply{.granted = false});
     return;
   }
   hard_state_.vote = m.from;
   reset_election_timer();
-  send_once_durable(m.from, VoteReply{.granted = true});
+  send_when_durable(m.from, VoteReply{.granted = true});
 }
 
 void Raft::handle(const Message& m, const VoteReply& reply) {
@@ -124,7 +124,7 @@ void Raft::handle(const Message& m, const VoteReply& reply) {
 
 void Raft::handle(const Message& m, const TimeoutNow&) {
   (void)m;
-  if (std::holds_alternative<Follower>(role_) && may_stand()) become_candidate(true);
+  if (std::holds_alternative<Follower>(role_) && can_campaign()) become_candidate(true);
 }
 
 }  // namespace vow::raft

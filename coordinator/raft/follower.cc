@@ -9,55 +9,56 @@ namespace vow::raft {
 
 // Accepts the sender as the leader of the current term.
 void Raft::follow(const Message& m) {
-  VOW_CHECK(leading() == nullptr, "nodes {} and {} both lead term {}", options_.self.value(), m.from.value(),
-            hard_state_.term.value());
+  VOW_CHECK(leader_state() == nullptr, "nodes {} and {} both lead term {}", options_.self.value(),
+            m.from.value(), hard_state_.term.value());
   become_follower(hard_state_.term, m.from);
 }
 
 void Raft::handle(const Message& m, const Append& append) {
   follow(m);
   // Drop the append without responding. The leader probes again later, when the disk may have recovered.
-  if (!writable_ || log_.disk_lags()) return;
+  if (!writable_ || log_.is_backlogged()) return;
 
   if (append.prev.index < commit_) {
     // The message is stale or a duplicate. The leader's log also contains every entry committed here.
-    send_once_durable(m.from, AppendReply{.accepted = true, .index = commit_, .hint = {}});
+    send_when_durable(m.from, AppendReply{.accepted = true, .index = commit_, .hint = {}});
     return;
   }
   if (!log_.contains(append.prev) &&
       !(VOW_INJECTED_BUG(previous_entry_not_compared) && append.prev.index <= log_.last().index)) {
     send(m.from,
          AppendReply{
-             .accepted = false, .index = append.prev.index, .hint = log_.possible_agreement(append.prev)});
+             .accepted = false, .index = append.prev.index, .hint = log_.find_possible_match(append.prev)});
     return;
   }
-  take_entries(append);
-  const Index agreed = append.prev.index + append.entries.size();
-  commit_to(std::min(append.commit, agreed));
-  send_once_durable(m.from, AppendReply{.accepted = true, .index = agreed, .hint = {}});
+  append_entries(append);
+  const Index match = append.prev.index + append.entries.size();
+  commit_to(std::min(append.commit, match));
+  send_when_durable(m.from, AppendReply{.accepted = true, .index = match, .hint = {}});
 }
 
-void Raft::take_entries(const Append& append) {
+void Raft::append_entries(const Append& append) {
   if (VOW_INJECTED_BUG(append_always_truncates) && !append.entries.empty() &&
       append.entries.front().index <= log_.last().index && append.entries.front().index > commit_) {
-    leave_configurations_from(append.entries.front().index);
+    truncate_configurations_from(append.entries.front().index);
     log_.truncate_from(append.entries.front().index);
   }
   for (const Entry& entry : append.entries) {
-    if (const auto mine = log_.term_at(entry.index)) {
+    if (const auto local_term = log_.term_at(entry.index)) {
       // An entry that is already present must not truncate the entries after it, which may have arrived in a
       // newer message.
-      if (*mine == entry.term || VOW_INJECTED_BUG(conflict_check_skipped)) continue;
+      if (*local_term == entry.term || VOW_INJECTED_BUG(conflict_check_skipped)) continue;
       VOW_CHECK(entry.index > commit_, "entry {} of node {} conflicts with a committed entry of term {}",
-                describe(entry.position()), options_.self.value(), mine->value());
-      leave_configurations_from(entry.index);
+                describe(entry.position()), options_.self.value(), local_term->value());
+      truncate_configurations_from(entry.index);
       log_.truncate_from(entry.index);
     }
     log_.append(entry);
     if (entry.kind == EntryKind::configuration) {
       const auto configuration = decode_configuration(entry.payload.view());
-      VOW_CHECK(configuration.has_value(), "entry {} has an invalid configuration", describe(entry.position()));
-      enter_configuration(entry.index, *configuration);
+      VOW_CHECK(configuration.has_value(), "entry {} has an invalid configuration",
+                describe(entry.position()));
+      add_configuration(entry.index, *configuration);
     }
   }
 }
@@ -68,23 +69,24 @@ void Raft::handle(const Message& m, const Heartbeat& heartbeat) {
   send(m.from, HeartbeatReply{.round = heartbeat.round, .version = options_.version});
 }
 
-void Raft::snapshot_received(NodeId from, Term term, LogPosition at, const Configuration& configuration) {
-  if (leading() != nullptr) return;  // a leader already has every committed entry
+void Raft::snapshot_received(NodeId from, Term term, LogPosition position,
+                             const Configuration& configuration) {
+  if (leader_state() != nullptr) return;  // a leader already has every committed entry
   // Safe in any term, because the snapshot contains only committed state and is durable on this node.
-  if (at.index > commit_) {
-    if (log_.contains(at)) {
-      commit_to(at.index);
+  if (position.index > commit_) {
+    if (log_.contains(position)) {
+      commit_to(position.index);
     } else {
-      log_.restart_at(at);
-      commit_ = handed_out_ = at.index;
+      log_.restart_at(position);
+      commit_ = delivered_ = position.index;
       configurations_.clear();
       configurations_.emplace_back(
-          at.index, VOW_INJECTED_BUG(snapshot_loses_configuration) ? Configuration{} : configuration);
-      output_.install = at;
+          position.index, VOW_INJECTED_BUG(snapshot_loses_configuration) ? Configuration{} : configuration);
+      output_.install = position;
     }
   }
   if (term == hard_state_.term) {
-    send_once_durable(from, AppendReply{.accepted = true, .index = commit_, .hint = {}});
+    send_when_durable(from, AppendReply{.accepted = true, .index = commit_, .hint = {}});
   }
 }
 

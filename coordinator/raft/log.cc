@@ -27,25 +27,25 @@ const Entry& Log::at(Index index) const {
   return entries_[offset(index)];
 }
 
-std::vector<Entry> Log::slice(Index first, Index last_wanted, std::size_t bytes_max,
-                              std::size_t entries_max) const {
+std::vector<Entry> Log::slice(Index first, Index last_index, std::size_t max_bytes,
+                              std::size_t max_entries) const {
   std::vector<Entry> result;
   std::size_t bytes = 0;
-  for (Index i = first; i <= last_wanted && result.size() < entries_max; i = i.next()) {
+  for (Index i = first; i <= last_index && result.size() < max_entries; i = i.next()) {
     const Entry& entry = at(i);
     bytes += entry.payload.size();
-    if (!result.empty() && bytes > bytes_max) break;
+    if (!result.empty() && bytes > max_bytes) break;
     result.push_back(entry);
   }
   return result;
 }
 
 bool Log::is_up_to_date(LogPosition other) const {
-  const LogPosition mine = last();
-  return other.term > mine.term || (other.term == mine.term && other.index >= mine.index);
+  const LogPosition local_last = last();
+  return other.term > local_last.term || (other.term == local_last.term && other.index >= local_last.index);
 }
 
-LogPosition Log::possible_agreement(LogPosition other) const {
+LogPosition Log::find_possible_match(LogPosition other) const {
   Index index = std::min(other.index, last().index);
   while (index > base_.index && *term_at(index) > other.term) index = index.prev();
   return {index, term_at(index).value_or(Term())};
@@ -88,8 +88,8 @@ void Log::truncate_from(Index index) {
   }
   // In-flight writes may still persist truncated entries, and must not advance `stable_` over them.
   stable_ = std::min(stable_, index.prev());
-  if (VOW_INJECTED_BUG(truncation_forgets_writes)) return;
-  for (auto& write : outstanding_) write.last = std::min(write.last, index.prev());
+  if (VOW_INJECTED_BUG(truncation_ignores_pending_writes)) return;
+  for (auto& write : pending_writes_) write.last = std::min(write.last, index.prev());
 }
 
 void Log::compact(LogPosition to) {
@@ -101,16 +101,16 @@ void Log::compact(LogPosition to) {
   unwritten_compaction_ = to;
 }
 
-void Log::restart_at(LogPosition at) {
+void Log::restart_at(LogPosition position) {
   entries_.clear();
-  base_ = at;
-  stable_ = written_ = at.index;
-  for (auto& write : outstanding_) write.last = Index();
+  base_ = position;
+  stable_ = written_ = position.index;
+  for (auto& write : pending_writes_) write.last = Index();
   unpersisted_bytes_ -= unwritten_bytes_;
   unwritten_bytes_ = 0;
   unwritten_truncation_.reset();
   unwritten_compaction_.reset();
-  unwritten_restart_ = at;
+  unwritten_restart_ = position;
 }
 
 bool Log::has_unwritten() const {
@@ -124,32 +124,32 @@ storage::LogWrite Log::take_unwritten(PersistSeq seq) {
   write.compact_to = std::exchange(unwritten_compaction_, std::nullopt);
   for (Index i = written_.next(); i <= last().index; i = i.next()) write.entries.push_back(at(i));
   written_ = last().index;
-  outstanding_.push_back({seq, written_, std::exchange(unwritten_bytes_, 0)});
+  pending_writes_.push_back({seq, written_, std::exchange(unwritten_bytes_, 0)});
   return write;
 }
 
 void Log::persisted(PersistSeq seq) {
-  while (!outstanding_.empty() && outstanding_.front().seq <= seq) {
-    stable_ = std::max(stable_, outstanding_.front().last);
-    unpersisted_bytes_ -= outstanding_.front().bytes;
-    outstanding_.pop_front();
+  while (!pending_writes_.empty() && pending_writes_.front().seq <= seq) {
+    stable_ = std::max(stable_, pending_writes_.front().last);
+    unpersisted_bytes_ -= pending_writes_.front().bytes;
+    pending_writes_.pop_front();
   }
 }
 
-bool Log::disk_lags() const {
-  return unpersisted_bytes_ > limits::unpersisted_bytes_max ||
-         outstanding_.size() > limits::unpersisted_writes_max;
+bool Log::is_backlogged() const {
+  return unpersisted_bytes_ > limits::max_unpersisted_bytes ||
+         pending_writes_.size() > limits::max_unpersisted_writes;
 }
 
 void Log::check_invariants() const {
   VOW_CHECK(base_.index <= stable_ && stable_ <= written_ && written_ <= last().index,
             "base {} stable {} written {} last {}", base_.index.value(), stable_.value(), written_.value(),
             last().index.value());
-  LogPosition before = base_;
+  LogPosition previous = base_;
   for (const Entry& entry : entries_) {
-    VOW_CHECK(entry.index == before.index.next() && entry.term >= before.term, "entry {} after {}",
-              describe(entry.position()), describe(before));
-    before = entry.position();
+    VOW_CHECK(entry.index == previous.index.next() && entry.term >= previous.term, "entry {} after {}",
+              describe(entry.position()), describe(previous));
+    previous = entry.position();
   }
   VOW_CHECK(unwritten_bytes_ <= unpersisted_bytes_, "{} unwritten of {} unpersisted bytes", unwritten_bytes_,
             unpersisted_bytes_);

@@ -32,13 +32,13 @@ class Log {
   [[nodiscard]] bool contains(LogPosition position) const { return term_at(position.index) == position.term; }
   [[nodiscard]] const Entry& at(Index index) const;
   // Returns the entries in [first, last] that fit the limits. The first entry may exceed `max_bytes`.
-  [[nodiscard]] std::vector<Entry> slice(Index first, Index last, std::size_t bytes_max,
-                                         std::size_t entries_max) const;
+  [[nodiscard]] std::vector<Entry> slice(Index first, Index last, std::size_t max_bytes,
+                                         std::size_t max_entries) const;
   // Returns true if a log that ends at `other` is at least as up to date as this one (section 5.4.1).
   [[nodiscard]] bool is_up_to_date(LogPosition other) const;
   // Returns the last position whose index and term do not exceed those of `other`. A log that contains
   // `other` can match this one up to that position at most.
-  [[nodiscard]] LogPosition possible_agreement(LogPosition other) const;
+  [[nodiscard]] LogPosition find_possible_match(LogPosition other) const;
 
   // Returns the index up to which the log may be compacted, given a snapshot at `snapshot`. At most
   // `keep_entries` entries and `keep_bytes` bytes that the snapshot covers are retained for slow followers.
@@ -51,22 +51,22 @@ class Log {
   // Removes `to` and all earlier entries. `to` must be durable.
   void compact(LogPosition to);
   // Removes all entries because a snapshot replaced them.
-  void restart_at(LogPosition at);
+  void restart_at(LogPosition position);
 
   // Returns the changes since the last call, which the caller must persist as write `seq`.
   [[nodiscard]] storage::LogWrite take_unwritten(PersistSeq seq);
   [[nodiscard]] bool has_unwritten() const;
   // Marks all writes up to `seq` as durable.
   void persisted(PersistSeq seq);
-  [[nodiscard]] bool write_outstanding() const { return !outstanding_.empty(); }
+  [[nodiscard]] bool has_pending_writes() const { return !pending_writes_.empty(); }
   // Returns true if the backlog of unpersisted writes is too large to accept more entries.
-  [[nodiscard]] bool disk_lags() const;
+  [[nodiscard]] bool is_backlogged() const;
   [[nodiscard]] std::size_t unpersisted_bytes() const { return unpersisted_bytes_; }
 
   void check_invariants() const;
 
  private:
-  struct Outstanding {
+  struct PendingWrite {
     PersistSeq seq;
     Index last;  // last index that the write makes durable; lowered by a later truncation
     std::size_t bytes;
@@ -81,7 +81,7 @@ class Log {
   std::optional<LogPosition> unwritten_restart_;
   std::optional<Index> unwritten_truncation_;
   std::optional<LogPosition> unwritten_compaction_;
-  std::deque<Outstanding> outstanding_;
+  std::deque<PendingWrite> pending_writes_;
   std::size_t unwritten_bytes_ = 0;
   std::size_t unpersisted_bytes_ = 0;
 };

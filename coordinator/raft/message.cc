@@ -7,13 +7,13 @@ namespace {
 
 struct Describe {
   std::string operator()(const PreVoteRequest& m) const {
-    return fmt::format("pre_vote request next_term={} last={}", m.term_wanted.value(), describe(m.last));
+    return fmt::format("pre_vote request next_term={} last={}", m.next_term.value(), describe(m.last));
   }
   std::string operator()(const PreVoteReply& m) const {
-    return fmt::format("pre_vote {} next_term={}", m.granted ? "granted" : "refused", m.term_wanted.value());
+    return fmt::format("pre_vote {} next_term={}", m.granted ? "granted" : "refused", m.next_term.value());
   }
   std::string operator()(const VoteRequest& m) const {
-    return fmt::format("vote request last={}{}", describe(m.last), m.by_transfer ? " transfer" : "");
+    return fmt::format("vote request last={}{}", describe(m.last), m.is_transfer ? " transfer" : "");
   }
   std::string operator()(const VoteReply& m) const { return m.granted ? "vote granted" : "vote refused"; }
   std::string operator()(const Append& m) const {

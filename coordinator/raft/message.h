@@ -18,17 +18,17 @@ using storage::LogPosition;
 
 // A query whether the receiver would grant a vote in `next_term`. It changes no state (dissertation, 9.6).
 struct PreVoteRequest {
-  Term term_wanted;
+  Term next_term;
   LogPosition last;
 };
 struct PreVoteReply {
-  Term term_wanted;
+  Term next_term;
   bool granted = false;
 };
 
 struct VoteRequest {
   LogPosition last;
-  bool by_transfer = false;  // the leader requested this election, so leader stickiness does not apply
+  bool is_transfer = false;  // the leader requested this election, so leader stickiness does not apply
 };
 struct VoteReply {
   bool granted = false;
@@ -68,15 +68,15 @@ struct Message {
 };
 
 // The reason for rejecting a message.
-enum class Objection : std::uint8_t {
-  stranger,           // the sender is not a member, and non-members may not send this message
-  term_out_of_reach,  // the term is too high to be the result of elections
+enum class MessageError : std::uint8_t {
+  not_a_member,   // the sender is not a member, and non-members may not send this message
+  term_too_high,  // the term is too high to be the result of elections
   // The remaining errors never occur between correct members.
-  second_leader,
-  beyond_the_log,
-  unsound,
+  duplicate_leader,
+  out_of_range,
+  invalid_entries,
 };
-[[nodiscard]] const char* to_string(Objection objection);
+[[nodiscard]] const char* to_string(MessageError error);
 
 // Formats a message as one line of a trace.
 [[nodiscard]] std::string describe(const Message& message);

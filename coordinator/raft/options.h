@@ -18,18 +18,18 @@ struct Options {
   std::uint32_t heartbeat_ticks = 1;
   // The disk is considered stalled if a write is pending and none completes for this long. The node then
   // transfers leadership and does not campaign.
-  std::uint32_t write_ticks = 40;
+  std::uint32_t write_timeout_ticks = 40;
   // Maximum number of entries by which a learner may lag when it is promoted to voter.
-  std::uint64_t promotion_lag_max = 1024;
+  std::uint64_t max_promotion_lag = 1024;
   // Limits for one append message. An entry above the byte limit is sent alone.
-  std::size_t append_bytes_max = limits::append_bytes_max;
-  std::size_t append_entries_max = limits::append_entries_max;
+  std::size_t max_append_bytes = limits::max_append_bytes;
+  std::size_t max_append_entries = limits::max_append_entries;
   // The highest record version that this binary supports (docs/formats/commands.md).
   std::uint32_t version = 1;
 };
 
 // The state recovered from disk at startup.
-struct Restored {
+struct RecoveredState {
   HardState hard_state;
   // Position of the latest snapshot, which the state machine starts from. All entries up to it are committed.
   LogPosition snapshot;

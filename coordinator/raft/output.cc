@@ -13,12 +13,12 @@ void Raft::send(NodeId to, decltype(Message::body) body) {
 }
 
 // Queues a vote or acknowledgement until the next write, and therefore all earlier writes, are durable.
-void Raft::send_once_durable(NodeId to, decltype(Message::body) body) {
+void Raft::send_when_durable(NodeId to, decltype(Message::body) body) {
   if (VOW_INJECTED_BUG(acknowledged_before_fsync) && std::holds_alternative<AppendReply>(body)) {
     send(to, std::move(body));
     return;
   }
-  then_send_.push_back({options_.self, to, hard_state_.term, std::move(body)});
+  send_after_.push_back({options_.self, to, hard_state_.term, std::move(body)});
 }
 
 void Raft::commit_to(Index index) {
@@ -33,15 +33,16 @@ void Raft::persisted(PersistSeq seq) {
   persisted_ = std::max(persisted_, seq);
   ticks_without_write_ = 0;
   log_.persisted(seq);
-  if (auto* candidate = std::get_if<Candidate>(&role_); candidate != nullptr && candidate->own_vote <= seq) {
+  if (auto* candidate = std::get_if<Candidate>(&role_);
+      candidate != nullptr && candidate->self_vote_seq <= seq) {
     candidate->votes[options_.self] = true;
     count_votes();
   }
-  if (leading() != nullptr) maybe_commit();
+  if (leader_state() != nullptr) maybe_commit();
 }
 
 void Raft::compact(Index upto) {
-  VOW_CHECK(upto <= handed_out_, "cannot compact to entry {}: it has not been delivered", upto.value());
+  VOW_CHECK(upto <= delivered_, "cannot compact to entry {}: it has not been delivered", upto.value());
   const auto term = log_.term_at(upto);
   if (!term || upto == log_.base().index) return;  // already compacted
   log_.compact({upto, *term});
@@ -50,18 +51,18 @@ void Raft::compact(Index upto) {
 }
 
 Output Raft::take_output() {
-  if (Leader* leader = leading()) {
-    if (leader->reads.begin_round()) heartbeat_to_all();
+  if (Leader* leader = leader_state()) {
+    if (leader->reads.begin_round()) broadcast_heartbeat();
     confirm_reads();  // a sole voter needs no responses
     replicate_to_all();
   }
   Output output = std::exchange(output_, {});
 
   const bool state_changed = hard_state_ != written_hard_state_;
-  if (state_changed || log_.has_unwritten() || (!then_send_.empty() && log_.write_outstanding())) {
+  if (state_changed || log_.has_unwritten() || (!send_after_.empty() && log_.has_pending_writes())) {
     Persist persist{.seq = next_seq_,
                     .write = log_.take_unwritten(next_seq_),
-                    .then_send = std::exchange(then_send_, {})};
+                    .send_after = std::exchange(send_after_, {})};
     if (state_changed) {
       persist.write.hard_state = hard_state_;
       if (VOW_INJECTED_BUG(vote_not_persisted)) persist.write.hard_state->vote = NodeId();
@@ -71,17 +72,17 @@ Output Raft::take_output() {
     output.persist = std::move(persist);
   } else {
     // The state that these messages depend on is already durable.
-    std::move(then_send_.begin(), then_send_.end(), std::back_inserter(output.send));
-    then_send_.clear();
+    std::move(send_after_.begin(), send_after_.end(), std::back_inserter(output.send));
+    send_after_.clear();
   }
 
   const Index ready = std::min(commit_, log_.stable());
-  if (handed_out_ < ready) {
+  if (delivered_ < ready) {
     output.committed =
-        log_.slice(handed_out_.next(), ready, limits::apply_bytes_max, limits::append_entries_max);
-    handed_out_ = output.committed.back().index;
+        log_.slice(delivered_.next(), ready, limits::max_apply_bytes, limits::max_append_entries);
+    delivered_ = output.committed.back().index;
   }
-  if (const Leadership now = leadership(); now != reported_) output.leadership = reported_ = now;
+  if (const Leadership current = leadership(); current != reported_) output.leadership = reported_ = current;
   return output;
 }
 

@@ -21,7 +21,7 @@ using ReadId = std::uint64_t;
 struct Persist {
   PersistSeq seq;
   storage::LogWrite write;
-  std::vector<Message> then_send;
+  std::vector<Message> send_after;
 };
 
 enum class Role : std::uint8_t { follower, pre_candidate, candidate, leader };
@@ -51,13 +51,13 @@ struct Output {
   std::vector<ReadId> reads_failed;
   // Followers that need compacted entries. The caller sends each a snapshot, then calls snapshot_sent() or
   // snapshot_failed().
-  std::vector<NodeId> snapshot_wanted;
+  std::vector<NodeId> snapshot_needed;
   // Set if the role, term or leader changed.
   std::optional<Leadership> leadership;
 
   [[nodiscard]] bool empty() const {
     return send.empty() && !persist && !install && committed.empty() && reads.empty() &&
-           reads_failed.empty() && snapshot_wanted.empty() && !leadership;
+           reads_failed.empty() && snapshot_needed.empty() && !leadership;
   }
 };
 

@@ -8,50 +8,50 @@
 
 namespace vow::raft {
 
-bool Progress::may_send() const {
+bool Progress::can_send() const {
   switch (state_) {
     case State::probe:
       return !probe_sent_;
     case State::replicate:
-      return flights_.size() < limits::flight_messages_max && flight_bytes_ < limits::flight_bytes_max;
+      return inflight_.size() < limits::max_inflight_messages && inflight_bytes_ < limits::max_inflight_bytes;
     case State::snapshot:
       return false;
   }
   return false;
 }
 
-void Progress::sent(Index last, std::size_t bytes) {
+void Progress::on_send(Index last, std::size_t bytes) {
   if (state_ == State::probe) {
     probe_sent_ = true;
     return;
   }
   VOW_CHECK(last >= next_, "sent up to {} although next is {}", last.value(), next_.value());
   next_ = last.next();
-  flights_.push_back({last, bytes});
-  flight_bytes_ += bytes;
+  inflight_.push_back({last, bytes});
+  inflight_bytes_ += bytes;
 }
 
-bool Progress::acknowledged(Index index) {
-  const bool news = index > match_;
+bool Progress::on_ack(Index index) {
+  const bool advanced = index > match_;
   match_ = std::max(match_, index);
-  if (news) ticks_unanswered_ = 0;
+  if (advanced) ticks_unacked_ = 0;
   next_ = std::max(next_, match_.next());
-  while (!flights_.empty() && flights_.front().last <= match_) {
-    flight_bytes_ -= flights_.front().bytes;
-    flights_.pop_front();
+  while (!inflight_.empty() && inflight_.front().last <= match_) {
+    inflight_bytes_ -= inflight_.front().bytes;
+    inflight_.pop_front();
   }
   if (state_ == State::probe && index.next() >= next_) {
     state_ = State::replicate;
     next_ = match_.next();
-  } else if (state_ == State::snapshot && news) {
+  } else if (state_ == State::snapshot && advanced) {
     state_ = State::replicate;
     next_ = match_.next();
   }
-  lost_data = lost_data && !news;
-  return news;
+  lost_data = lost_data && !advanced;
+  return advanced;
 }
 
-bool Progress::rejected(Index prev, Index possible_agreement) {
+bool Progress::on_reject(Index prev, Index match_hint) {
   switch (state_) {
     case State::replicate:
       // Stale: a later acknowledgement has already arrived.
@@ -61,10 +61,10 @@ bool Progress::rejected(Index prev, Index possible_agreement) {
     case State::probe:
       if (prev != next_.prev()) return false;
       if (prev <= match_) {
-        lost_data = lost_data || possible_agreement < match_;
+        lost_data = lost_data || match_hint < match_;
         return false;
       }
-      probe_from(std::max(match_.next(), std::min(prev, possible_agreement.next())));
+      probe_from(std::max(match_.next(), std::min(prev, match_hint.next())));
       return true;
     case State::snapshot:
       return false;
@@ -72,24 +72,24 @@ bool Progress::rejected(Index prev, Index possible_agreement) {
   return false;
 }
 
-bool Progress::answered_beat() {
-  if (beat_unanswered_) probe_sent_ = false;
-  return std::exchange(beat_unanswered_, false);
+bool Progress::on_heartbeat_reply() {
+  if (heartbeat_pending_) probe_sent_ = false;
+  return std::exchange(heartbeat_pending_, false);
 }
 
 void Progress::tick() {
-  const bool owes = state_ == State::probe ? probe_sent_ : !flights_.empty();
-  ticks_unanswered_ = owes ? ticks_unanswered_ + 1 : 0;
+  const bool awaiting_ack = state_ == State::probe ? probe_sent_ : !inflight_.empty();
+  ticks_unacked_ = awaiting_ack ? ticks_unacked_ + 1 : 0;
 }
 
 void Progress::begin_snapshot() {
   state_ = State::snapshot;
-  flights_.clear();
-  flight_bytes_ = 0;
+  inflight_.clear();
+  inflight_bytes_ = 0;
 }
 
-void Progress::snapshot_sent(Index at) {
-  if (state_ == State::snapshot) probe_from(std::max(match_.next(), at.next()));
+void Progress::snapshot_sent(Index index) {
+  if (state_ == State::snapshot) probe_from(std::max(match_.next(), index.next()));
 }
 
 void Progress::snapshot_failed() {
@@ -100,15 +100,15 @@ void Progress::probe_from(Index next) {
   state_ = State::probe;
   next_ = next;
   probe_sent_ = false;
-  ticks_unanswered_ = 0;
-  flights_.clear();
-  flight_bytes_ = 0;
+  ticks_unacked_ = 0;
+  inflight_.clear();
+  inflight_bytes_ = 0;
 }
 
 void Progress::check_invariants() const {
   VOW_CHECK(match_ < next_, "match {} next {}", match_.value(), next_.value());
-  VOW_CHECK(state_ == State::replicate || flights_.empty(), "appends in flight outside the replicate state");
-  VOW_CHECK(flights_.size() <= limits::flight_messages_max, "{} appends in flight", flights_.size());
+  VOW_CHECK(state_ == State::replicate || inflight_.empty(), "appends in flight outside the replicate state");
+  VOW_CHECK(inflight_.size() <= limits::max_inflight_messages, "{} appends in flight", inflight_.size());
 }
 
 }  // namespace vow::raft

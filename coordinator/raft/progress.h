@@ -36,26 +36,26 @@ class Progress {
   [[nodiscard]] Index next() const { return next_; }
 
   // Returns true if another append with entries may be sent.
-  [[nodiscard]] bool may_send() const;
-  void sent(Index last, std::size_t bytes);
+  [[nodiscard]] bool can_send() const;
+  void on_send(Index last, std::size_t bytes);
 
   // Records that the follower's log is durable up to `index`. Returns true if `match` advanced.
-  bool acknowledged(Index index);
+  bool on_ack(Index index);
   // Returns true if `next` was decreased, and false if the rejection is stale or the follower lost data.
-  bool rejected(Index prev, Index possible_agreement);
+  bool on_reject(Index prev, Index match_hint);
   // Records a periodic heartbeat. Appends still unacknowledged when its response arrives may have been lost.
-  void begin_beat() { beat_unanswered_ = true; }
+  void on_heartbeat_sent() { heartbeat_pending_ = true; }
   // Returns true for the first response to a periodic heartbeat, and treats an outstanding probe as lost.
-  bool answered_beat();
+  bool on_heartbeat_reply();
 
   void tick();
   // Returns how long an append has been unacknowledged. The follower acknowledges only durable entries, so a
   // high value suggests a stalled disk.
-  [[nodiscard]] std::uint32_t ticks_unanswered() const { return ticks_unanswered_; }
+  [[nodiscard]] std::uint32_t ticks_unacked() const { return ticks_unacked_; }
 
   void begin_snapshot();
   // Records that the snapshot arrived. The follower's own acknowledgement may be lost or late.
-  void snapshot_sent(Index at);
+  void snapshot_sent(Index index);
   void snapshot_failed();
 
   void check_invariants() const;
@@ -63,9 +63,9 @@ class Progress {
   // Whether the follower responded in the current and in the previous quorum-check period. The first flag is
   // cleared at each check, so a follower is inactive only if it was also silent for the whole previous
   // period.
-  bool heard = false;
-  bool heard_before = false;
-  [[nodiscard]] bool is_active() const { return heard || heard_before; }
+  bool recently_active = false;
+  bool previously_active = false;
+  [[nodiscard]] bool is_active() const { return recently_active || previously_active; }
 
   // The latest read round that the follower acknowledged.
   std::uint64_t round = 0;
@@ -75,7 +75,7 @@ class Progress {
   bool lost_data = false;
 
  private:
-  struct Flight {
+  struct Inflight {
     Index last;
     std::size_t bytes;
   };
@@ -86,10 +86,10 @@ class Progress {
   Index match_;
   Index next_;
   bool probe_sent_ = false;
-  bool beat_unanswered_ = false;
-  std::uint32_t ticks_unanswered_ = 0;
-  std::deque<Flight> flights_;
-  std::size_t flight_bytes_ = 0;
+  bool heartbeat_pending_ = false;
+  std::uint32_t ticks_unacked_ = 0;
+  std::deque<Inflight> inflight_;
+  std::size_t inflight_bytes_ = 0;
 };
 
 }  // namespace vow::raft

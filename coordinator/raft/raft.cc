@@ -5,27 +5,27 @@
 
 namespace vow::raft {
 
-const char* to_string(Refusal refusal) {
-  switch (refusal) {
-    case Refusal::not_leader:
+const char* to_string(RejectReason reason) {
+  switch (reason) {
+    case RejectReason::not_leader:
       return "not the leader";
-    case Refusal::transferring:
+    case RejectReason::transferring:
       return "a leadership transfer is in progress";
-    case Refusal::overloaded:
+    case RejectReason::overloaded:
       return "overloaded";
-    case Refusal::not_ready:
+    case RejectReason::not_ready:
       return "the leader is not ready yet";
-    case Refusal::change_in_progress:
+    case RejectReason::change_in_progress:
       return "another membership change is in progress";
-    case Refusal::learner_behind:
+    case RejectReason::learner_behind:
       return "a new voter must first be a learner that has caught up";
-    case Refusal::older_program:
+    case RejectReason::version_too_old:
       return "a new voter must support the record version of this cluster";
-    case Refusal::invalid:
+    case RejectReason::invalid:
       return "invalid membership";
-    case Refusal::unchanged:
+    case RejectReason::unchanged:
       return "the request would change nothing";
-    case Refusal::unknown_node:
+    case RejectReason::unknown_node:
       return "not a voter of this cluster";
   }
   return "?";
@@ -45,13 +45,13 @@ const char* to_string(Role role) {
   return "?";
 }
 
-Raft::Raft(const Options& options, Restored restored, Random random)
+Raft::Raft(const Options& options, RecoveredState restored, Random random)
     : options_(options),
       random_(random),
       hard_state_(restored.hard_state),
       log_(restored.log_base, std::move(restored.entries)),
       commit_(restored.snapshot.index),
-      handed_out_(restored.snapshot.index),
+      delivered_(restored.snapshot.index),
       written_hard_state_(restored.hard_state) {
   VOW_CHECK(!options_.self.is_zero(), "the node ID must not be 0");
   VOW_CHECK(log_.contains(restored.snapshot), "the log {}..{} does not contain the snapshot position {}",
@@ -72,8 +72,8 @@ Raft::Raft(const Options& options, Restored restored, Random random)
 }
 
 void Raft::tick() {
-  ticks_without_write_ = log_.write_outstanding() ? ticks_without_write_ + 1 : 0;
-  if (Leader* leader = leading()) {
+  ticks_without_write_ = log_.has_pending_writes() ? ticks_without_write_ + 1 : 0;
+  if (Leader* leader = leader_state()) {
     tick_leader(*leader);
     return;
   }
@@ -81,31 +81,30 @@ void Raft::tick() {
   if (ticks_ >= election_timeout_) campaign();
 }
 
-std::optional<Objection> Raft::step(const Message& m) {
+std::optional<MessageError> Raft::step(const Message& m) {
   VOW_CHECK(m.to == options_.self, "a message for node {} reached node {}", m.to.value(),
             options_.self.value());
-  if (m.from == options_.self) return Objection::second_leader;  // another node uses this node's ID
-  if (const auto objection = objection_to(m)) {
-    const bool contradicts =
-        *objection == Objection::second_leader || *objection == Objection::beyond_the_log;
-    if (contradicts && leading() != nullptr && may_be_member(m.from))
+  if (m.from == options_.self) return MessageError::duplicate_leader;  // another node uses this node's ID
+  if (const auto error = validate_message(m)) {
+    const bool contradicts = *error == MessageError::duplicate_leader || *error == MessageError::out_of_range;
+    if (contradicts && leader_state() != nullptr && may_be_member(m.from))
       become_follower(hard_state_.term, NodeId());
-    return objection;
+    return error;
   }
-  if (settle_term(m)) std::visit([&](const auto& body) { handle(m, body); }, m.body);
+  if (check_term(m)) std::visit([&](const auto& body) { handle(m, body); }, m.body);
   return std::nullopt;
 }
 
 // Advances to the message's term if it is higher. Returns true if the message should be handled.
-bool Raft::settle_term(const Message& m) {
+bool Raft::check_term(const Message& m) {
   const bool from_leader = std::holds_alternative<Append>(m.body) ||
                            std::holds_alternative<Heartbeat>(m.body) ||
                            std::holds_alternative<TimeoutNow>(m.body);
   // A pre-vote refers to a future term and must not advance the current one.
   if (std::holds_alternative<PreVoteRequest>(m.body)) {
     if (VOW_INJECTED_BUG(term_taken_from_pre_vote)) {
-      const Term wanted = std::get<PreVoteRequest>(m.body).term_wanted;
-      if (wanted > hard_state_.term) become_follower(wanted, NodeId());
+      const Term next_term = std::get<PreVoteRequest>(m.body).next_term;
+      if (next_term > hard_state_.term) become_follower(next_term, NodeId());
     }
     return true;
   }
@@ -114,7 +113,7 @@ bool Raft::settle_term(const Message& m) {
   if (const auto* request = std::get_if<VoteRequest>(&m.body)) {
     // Leader stickiness: a node that was partitioned, or removed without knowing it, must not depose a
     // healthy leader (dissertation, section 4.2.3).
-    if (!request->by_transfer && hears_a_leader()) return false;
+    if (!request->is_transfer && has_active_leader()) return false;
   }
   if (m.term > hard_state_.term) {
     become_follower(m.term, from_leader ? m.from : NodeId());
@@ -130,8 +129,8 @@ bool Raft::settle_term(const Message& m) {
   return VOW_INJECTED_BUG(stale_votes_counted) && std::holds_alternative<VoteReply>(m.body);
 }
 
-bool Raft::hears_a_leader() const {
-  if (leading() != nullptr) return true;  // a leader steps down when it loses contact with a quorum
+bool Raft::has_active_leader() const {
+  if (leader_state() != nullptr) return true;  // a leader steps down when it loses contact with a quorum
   const auto* follower = std::get_if<Follower>(&role_);
   return follower != nullptr && !follower->leader.is_zero() && ticks_ < options_.election_ticks;
 }
@@ -139,7 +138,7 @@ bool Raft::hears_a_leader() const {
 void Raft::set_writable(bool writable) {
   if (writable_ == writable) return;
   writable_ = writable;
-  if (!writable && leading() != nullptr) become_follower(hard_state_.term, NodeId());
+  if (!writable && leader_state() != nullptr) become_follower(hard_state_.term, NodeId());
 }
 
 Leadership Raft::leadership() const {
@@ -147,7 +146,7 @@ Leadership Raft::leadership() const {
   if (const auto* follower = std::get_if<Follower>(&role_)) result.leader = follower->leader;
   if (std::holds_alternative<PreCandidate>(role_)) result.role = Role::pre_candidate;
   if (std::holds_alternative<Candidate>(role_)) result.role = Role::candidate;
-  if (leading() != nullptr) {
+  if (leader_state() != nullptr) {
     result.role = Role::leader;
     result.leader = options_.self;
   }
@@ -161,11 +160,11 @@ Status Raft::status() const {
   status.base = log_.base();
   status.last = log_.last();
   status.stable = log_.stable();
-  status.handed_out = handed_out_;
+  status.delivered = delivered_;
   status.configuration = configuration();
-  status.configuration_at = configurations_.back().first;
-  if (const Leader* leader = leading()) {
-    status.ready = commit_ >= leader->first;
+  status.configuration_index = configurations_.back().first;
+  if (const Leader* leader = leader_state()) {
+    status.ready = commit_ >= leader->term_start;
     for (const auto& [node, progress] : leader->followers) {
       status.followers.push_back({node, progress.state(), progress.match(), progress.next(),
                                   progress.is_active(), progress.lost_data, progress.version});
@@ -176,21 +175,21 @@ Status Raft::status() const {
 
 void Raft::check_invariants() const {
   log_.check_invariants();
-  VOW_CHECK(log_.base().index <= handed_out_ && handed_out_ <= commit_ && commit_ <= log_.last().index,
-            "base {} delivered {} commit {} last {}", log_.base().index.value(), handed_out_.value(),
+  VOW_CHECK(log_.base().index <= delivered_ && delivered_ <= commit_ && commit_ <= log_.last().index,
+            "base {} delivered {} commit {} last {}", log_.base().index.value(), delivered_.value(),
             commit_.value(), log_.last().index.value());
-  VOW_CHECK(handed_out_ <= log_.stable(), "delivered {} but durable only up to {}", handed_out_.value(),
+  VOW_CHECK(delivered_ <= log_.stable(), "delivered {} but durable only up to {}", delivered_.value(),
             log_.stable().value());
   VOW_CHECK(hard_state_.term >= log_.last().term, "current term {} is below the last entry's term {}",
             hard_state_.term.value(), log_.last().term.value());
   VOW_CHECK(!configurations_.empty() && configurations_.front().first <= commit_,
             "no committed configuration");
   for (std::size_t i = 1; i < configurations_.size(); ++i) {
-    const Index at = configurations_[i].first;
-    VOW_CHECK(configurations_[i - 1].first < at && at <= log_.last().index,
-              "configuration at {} out of order", at.value());
+    const Index config_index = configurations_[i].first;
+    VOW_CHECK(configurations_[i - 1].first < config_index && config_index <= log_.last().index,
+              "configuration at {} out of order", config_index.value());
   }
-  const Leader* leader = leading();
+  const Leader* leader = leader_state();
   if (leader == nullptr) return;
   VOW_CHECK(log_.last().term == hard_state_.term, "the leader of term {} has a log that ends in term {}",
             hard_state_.term.value(), log_.last().term.value());

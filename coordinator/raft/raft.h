@@ -35,19 +35,19 @@
 namespace vow::raft {
 
 // The reason for rejecting a request. A rejected request never takes effect.
-enum class Refusal : std::uint8_t {
+enum class RejectReason : std::uint8_t {
   not_leader,          // retry on Leadership::leader
   transferring,        // a leadership transfer is in progress; retry soon
   overloaded,          // too many uncommitted entries or pending reads; retry later
   not_ready,           // the leader has not committed an entry of its term; retry soon
   change_in_progress,  // the previous membership change has not finished
   learner_behind,      // a new voter must first be a learner that has caught up
-  older_program,       // a new voter must support the cluster's record version
+  version_too_old,     // a new voter must support the cluster's record version
   invalid,             // no voters, a node that is both voter and learner, or too many members
   unchanged,           // the request would change nothing
   unknown_node,        // the node is not a voter of this cluster
 };
-[[nodiscard]] const char* to_string(Refusal refusal);
+[[nodiscard]] const char* to_string(RejectReason reason);
 
 [[nodiscard]] const char* to_string(Role role);
 
@@ -68,33 +68,33 @@ struct Status {
   LogPosition base;
   LogPosition last;
   Index stable;
-  Index handed_out;
+  Index delivered;
   Configuration configuration;
-  Index configuration_at;
+  Index configuration_index;
   std::vector<FollowerStatus> followers;
 };
 
 class Raft {
  public:
-  Raft(const Options& options, Restored restored, Random random);
+  Raft(const Options& options, RecoveredState restored, Random random);
 
   // Advances logical time by one tick. All timeouts are counted in ticks, whose length the caller chooses.
   void tick();
   // Processes a message from a peer. Returns an error if the message is rejected. A rejected message has no
   // effect, except that a leader steps down if a member contradicts it, so that an election can determine
   // which node has the complete log.
-  std::optional<Objection> step(const Message& message);
+  std::optional<MessageError> step(const Message& message);
 
   // Appends commands to the log and returns the position of the first. The outcome is unknown until
   // Output::committed contains that index: the command committed if the entry has the returned term, and can
   // never commit otherwise.
-  [[nodiscard]] Result<LogPosition, Refusal> propose(std::vector<Payload> commands);
+  [[nodiscard]] Result<LogPosition, RejectReason> propose(std::vector<Payload> commands);
   // Requests a linearizable read. The result appears in Output::reads or Output::reads_failed.
-  [[nodiscard]] Result<void, Refusal> read(ReadId id);
+  [[nodiscard]] Result<void, RejectReason> read(ReadId id);
   // Proposes a membership change. The change has started once the returned entry commits, and is complete
   // once the configuration is no longer joint.
-  [[nodiscard]] Result<LogPosition, Refusal> change_membership(const Membership& wanted);
-  [[nodiscard]] Result<void, Refusal> transfer_leadership(NodeId to);
+  [[nodiscard]] Result<LogPosition, RejectReason> change_membership(const Membership& target);
+  [[nodiscard]] Result<void, RejectReason> transfer_leadership(NodeId to);
 
   // Reports that all writes up to `seq` are durable.
   void persisted(PersistSeq seq);
@@ -102,15 +102,15 @@ class Raft {
   void set_writable(bool writable);
   [[nodiscard]] bool is_writable() const { return writable_; }
   // Returns true if a write is pending and none has completed within the write timeout.
-  [[nodiscard]] bool disk_hangs() const { return ticks_without_write_ >= options_.write_ticks; }
+  [[nodiscard]] bool is_disk_stalled() const { return ticks_without_write_ >= options_.write_timeout_ticks; }
   // Returns the number of ticks since the last write completed, or 0 if no write is pending.
   [[nodiscard]] std::uint32_t ticks_without_write() const { return ticks_without_write_; }
   // Discards the entries up to `upto`, which must have been delivered and be covered by a durable snapshot.
   void compact(Index upto);
   // Reports that a snapshot from the leader of `term` is durable. Sets Output::install unless the log already
   // contains the snapshot's entries.
-  void snapshot_received(NodeId from, Term term, LogPosition at, const Configuration& configuration);
-  void snapshot_sent(NodeId to, Index at);
+  void snapshot_received(NodeId from, Term term, LogPosition position, const Configuration& configuration);
+  void snapshot_sent(NodeId to, Index index);
   void snapshot_failed(NodeId to);
 
   [[nodiscard]] Output take_output();
@@ -135,60 +135,60 @@ class Raft {
   void handle(const Message& m, const AppendReply& reply);
   void handle(const Message& m, const Heartbeat& heartbeat);
   void handle(const Message& m, const HeartbeatReply& reply);
-  void handle(const Message& m, const TimeoutNow& now);
-  bool settle_term(const Message& m);
-  [[nodiscard]] bool hears_a_leader() const;
+  void handle(const Message& m, const TimeoutNow& timeout);
+  bool check_term(const Message& m);
+  [[nodiscard]] bool has_active_leader() const;
 
   // admission.cc
-  [[nodiscard]] std::optional<Objection> objection_to(const Message& m) const;
+  [[nodiscard]] std::optional<MessageError> validate_message(const Message& m) const;
   [[nodiscard]] bool may_be_member(NodeId node) const;
-  [[nodiscard]] bool is_needed_from_stranger(const Message& m) const;
-  [[nodiscard]] bool is_led_by_another(NodeId than) const;
-  [[nodiscard]] bool speaks_of_the_unknown(const Message& m) const;
+  [[nodiscard]] bool is_allowed_from_non_member(const Message& m) const;
+  [[nodiscard]] bool has_other_leader(NodeId sender) const;
+  [[nodiscard]] bool is_out_of_range(const Message& m) const;
 
   // election.cc
   void become_follower(Term term, NodeId leader);
   void campaign();
   void become_pre_candidate();
-  void become_candidate(bool by_transfer);
+  void become_candidate(bool is_transfer);
   void count_votes();
   void reset_election_timer();
-  [[nodiscard]] bool may_stand() const;
+  [[nodiscard]] bool can_campaign() const;
 
   // follower.cc
   void follow(const Message& m);
-  void take_entries(const Append& append);
+  void append_entries(const Append& append);
 
   // leader.cc
   void become_leader();
   void tick_leader(Leader& leader);
-  void leave_to_working_disk();
-  void append_own(EntryKind kind, Payload payload);
+  void transfer_to_healthy_disk();
+  void append_local(EntryKind kind, Payload payload);
   void replicate_to_all();
   void replicate_to(NodeId to, Progress& progress, bool even_if_empty);
-  void heartbeat_to_all();
+  void broadcast_heartbeat();
   void maybe_commit();
-  void on_commit_advanced(Index before);
+  void on_commit_advanced(Index old_commit);
   void confirm_reads();
 
   // membership.cc
-  void enter_configuration(Index at, const Configuration& configuration);
-  void leave_configurations_from(Index index);
+  void add_configuration(Index config_index, const Configuration& configuration);
+  void truncate_configurations_from(Index index);
   void propose_configuration(const Configuration& configuration);
   void continue_membership_change();
-  void raise_version();
-  [[nodiscard]] std::optional<Refusal> objection(const Membership& wanted) const;
-  void hand_over(NodeId to);
-  void hand_over_to_best();
+  void maybe_raise_version();
+  [[nodiscard]] std::optional<RejectReason> validate_membership(const Membership& target) const;
+  void maybe_send_timeout_now(NodeId to);
+  void step_down_to_best_voter();
 
   // output.cc
   void commit_to(Index index);
   void send(NodeId to, decltype(Message::body) body);
-  void send_once_durable(NodeId to, decltype(Message::body) body);
+  void send_when_durable(NodeId to, decltype(Message::body) body);
   [[nodiscard]] PersistSeq next_seq() const { return next_seq_; }
 
-  Leader* leading() { return std::get_if<Leader>(&role_); }
-  [[nodiscard]] const Leader* leading() const { return std::get_if<Leader>(&role_); }
+  Leader* leader_state() { return std::get_if<Leader>(&role_); }
+  [[nodiscard]] const Leader* leader_state() const { return std::get_if<Leader>(&role_); }
 
   const Options options_;
   Random random_;
@@ -196,7 +196,7 @@ class Raft {
   HardState hard_state_;
   Log log_;
   Index commit_;
-  Index handed_out_;  // last committed index that take_output() has returned
+  Index delivered_;  // last committed index that take_output() has returned
   std::variant<Follower, PreCandidate, Candidate, Leader> role_ = Follower{};
   // Ordered by entry index. The last configuration is in effect, and the first is committed.
   std::deque<std::pair<Index, Configuration>> configurations_;
@@ -211,7 +211,7 @@ class Raft {
   PersistSeq persisted_;
   HardState written_hard_state_;
   Output output_;
-  std::vector<Message> then_send_;  // messages that wait for the next write
+  std::vector<Message> send_after_;  // messages that wait for the next write
   Leadership reported_;
 };
 

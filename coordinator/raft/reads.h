@@ -15,26 +15,26 @@ namespace vow::raft {
 class Reads {
  public:
   // Queues a read that arrived when the commit index was `commit`.
-  void add(ReadId id, Index commit) { waiting_.push_back({id, commit, 0}); }
-  [[nodiscard]] std::size_t size() const { return waiting_.size(); }
+  void add(ReadId id, Index commit) { pending_.push_back({id, commit, 0}); }
+  [[nodiscard]] std::size_t size() const { return pending_.size(); }
 
   // Starts a new round if a read is waiting for one. Returns true if the caller must send heartbeats.
   bool begin_round();
   [[nodiscard]] std::uint64_t round() const { return round_; }
   // Removes and returns the reads of `round` and earlier rounds. A quorum must have acknowledged `round`.
-  [[nodiscard]] std::vector<ReadReady> confirmed(std::uint64_t round);
+  [[nodiscard]] std::vector<ReadReady> take_confirmed(std::uint64_t round);
   [[nodiscard]] std::vector<ReadId> drop_all();
   // Raises every read index to at least `first`, the leader's first entry. Reads that arrived before that
   // entry committed must observe all entries up to it.
   void raise_indices(Index first);
 
  private:
-  struct Waiting {
+  struct PendingRead {
     ReadId id;
     Index index;
     std::uint64_t round;  // 0 until a round is assigned
   };
-  std::deque<Waiting> waiting_;
+  std::deque<PendingRead> pending_;
   std::uint64_t round_ = 0;
 };
 

@@ -36,13 +36,13 @@ struct PreCandidate {
 struct Candidate {
   std::map<NodeId, bool> votes;
   // The candidate's own vote counts once this write is durable.
-  PersistSeq own_vote;
+  PersistSeq self_vote_seq;
 };
 
 struct Transfer {
   NodeId to;
   std::uint32_t ticks = 0;
-  bool told = false;  // whether TimeoutNow was sent to the target
+  bool timeout_now_sent = false;  // whether TimeoutNow was sent to the target
 };
 
 struct Leader {
@@ -51,7 +51,7 @@ struct Leader {
   std::optional<Transfer> transfer;
   // Index of the empty entry that starts this leader's term. Until it commits, the leader does not know which
   // entries of earlier terms are committed.
-  Index first;
+  Index term_start;
   std::size_t uncommitted_bytes = 0;
   std::uint32_t ticks_since_heartbeat = 0;
   std::uint32_t ticks_since_quorum_check = 0;

@@ -7,49 +7,50 @@
 
 namespace vow::server {
 
-void raise_open_files_max() {
+void raise_fd_limit() {
   rlimit limit{};
   if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
   limit.rlim_cur = limit.rlim_max;
   (void)::setrlimit(RLIMIT_NOFILE, &limit);  // on failure, max_open_files() reports the actual limit
 }
 
-int open_files_max() {
-  constexpr int many = std::numeric_limits<int>::max();
+int max_open_files() {
+  constexpr int unlimited = std::numeric_limits<int>::max();
   rlimit limit{};
-  if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return many;
-  return static_cast<int>(std::min<rlim_t>(limit.rlim_cur, many));
+  if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return unlimited;
+  return static_cast<int>(std::min<rlim_t>(limit.rlim_cur, unlimited));
 }
 
-OpenFilesShares share_open_files(int max) {
+FdThresholds fd_thresholds(int max) {
   // Clients get at least half, however low the limit is.
   return {.clients = max - std::min(128, max / 2),
           .http = max - std::min(64, max / 4),
           .peers = max - std::min(32, max / 8)};
 }
 
-std::vector<services::Metric> metrics_of_connections(const net::ServerFigures& clients,
-                                                     const net::ServerFigures& peers) {
+std::vector<services::Metric> connection_metrics(const net::ServerStats& clients,
+                                                 const net::ServerStats& peers) {
   using Kind = services::Metric::Kind;
-  const auto figure = [](std::string name, std::string help, Kind kind, auto value,
-                         std::map<std::string, std::string> labels = {}) {
+  const auto make_metric = [](std::string name, std::string help, Kind kind, auto value,
+                              std::map<std::string, std::string> labels = {}) {
     return services::Metric{.name = std::move(name),
                             .help = std::move(help),
                             .kind = kind,
                             .labels = std::move(labels),
                             .value = static_cast<double>(value)};
   };
-  std::vector<services::Metric> all{figure("vow_open_files_max",
-                                           "Maximum number of open file descriptors, including connections",
-                                           Kind::gauge, open_files_max())};
-  for (const auto& [port, figures] : {std::pair("client", clients), std::pair("peer", peers)}) {
-    all.push_back(figure("vow_connections", "Open connections on the client and peer ports", Kind::gauge,
-                         figures.connections, {{"port", port}}));
-    all.push_back(figure("vow_connections_refused_total",
-                         "Connections rejected because of the connection limit or the open file limit",
-                         Kind::counter, figures.refused, {{"port", port}}));
+  std::vector<services::Metric> metrics{
+      make_metric("vow_max_open_files", "Maximum number of open file descriptors, including connections",
+                  Kind::gauge, max_open_files())};
+  for (const auto& [port, stats] : {std::pair("client", clients), std::pair("peer", peers)}) {
+    metrics.push_back(make_metric("vow_connections", "Open connections on the client and peer ports",
+                                  Kind::gauge, stats.connections, {{"port", port}}));
+    metrics.push_back(
+        make_metric("vow_connections_rejected_total",
+                    "Connections rejected because of the connection limit or the open file limit",
+                    Kind::counter, stats.rejected, {{"port", port}}));
   }
-  return all;
+  return metrics;
 }
 
 }  // namespace vow::server

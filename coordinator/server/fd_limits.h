@@ -13,20 +13,20 @@
 namespace vow::server {
 
 // Raises the soft limit on open files to the hard limit.
-void raise_open_files_max();
+void raise_fd_limit();
 // Returns the current soft limit.
-[[nodiscard]] int open_files_max();
+[[nodiscard]] int max_open_files();
 
 // The number of open files at which each port starts rejecting connections.
-struct OpenFilesShares {
+struct FdThresholds {
   int clients = 0;
   int http = 0;
   int peers = 0;
 };
-[[nodiscard]] OpenFilesShares share_open_files(int max);
+[[nodiscard]] FdThresholds fd_thresholds(int max);
 
 // Returns the connection metrics for /metrics.
-[[nodiscard]] std::vector<services::Metric> metrics_of_connections(const net::ServerFigures& clients,
-                                                                   const net::ServerFigures& peers);
+[[nodiscard]] std::vector<services::Metric> connection_metrics(const net::ServerStats& clients,
+                                                               const net::ServerStats& peers);
 
 }  // namespace vow::server

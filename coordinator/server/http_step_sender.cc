@@ -6,27 +6,28 @@
 
 namespace vow::server {
 
-StepRequests::StepRequests(Options options, services::Loop& loop)
+HttpStepSender::HttpStepSender(Options options, services::Loop& loop)
     : options_(std::move(options)),
-      sender_({.thread = "vow-steps", .refusal = std::bind_front(&StepRequests::refusal, this)}, loop) {}
+      sender_({.thread_name = "vow-steps", .check_host = std::bind_front(&HttpStepSender::check_host, this)},
+              loop) {}
 
-std::string StepRequests::refusal(const std::string& host, const std::string& with_port) const {
+std::string HttpStepSender::check_host(const std::string& host, const std::string& host_and_port) const {
   for (const std::string& allowed : options_.hosts)
-    if (!host.empty() && (allowed == host || allowed == with_port)) return {};
-  return fmt::format("host {} is not allowed for saga steps: add it to sagas.http_hosts", with_port);
+    if (!host.empty() && (allowed == host || allowed == host_and_port)) return {};
+  return fmt::format("host {} is not allowed for saga steps: add it to sagas.allowed_hosts", host_and_port);
 }
 
-void StepRequests::call(services::StepRequest request, std::function<void(sagas::Answer)> done) {
+void HttpStepSender::call(services::StepRequest request, std::function<void(sagas::AttemptResult)> done) {
   const std::size_t space = request.call.find(' ');
   sender_.send({.method = request.call.substr(0, space),
                 .url = request.call.substr(space + 1),
                 .headers = std::move(request.headers),
                 .body = std::move(request.body),
                 .timeout = options_.timeout,
-                .response_bytes_max = sagas::Attempts::output_max},
-               [done = std::move(done)](Result<http::Sender::Received, std::string> received) {
-                 done(received ? services::answer_of(received->status, std::move(received->body))
-                               : sagas::Answer{sagas::Answer::Kind::error, received.error()});
+                .max_response_bytes = sagas::StepScheduler::max_output_bytes},
+               [done = std::move(done)](Result<http::Client::ClientResponse, std::string> received) {
+                 done(received ? services::to_attempt_result(received->status, std::move(received->body))
+                               : sagas::AttemptResult{sagas::AttemptResult::Kind::error, received.error()});
                });
 }
 

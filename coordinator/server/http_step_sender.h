@@ -15,7 +15,7 @@
 
 namespace vow::server {
 
-class StepRequests final : public services::StepCaller {
+class HttpStepSender final : public services::HttpStepClient {
  public:
   struct Options {
     std::vector<std::string> hosts;  // "flights" for any port, or "flights:8080"
@@ -23,14 +23,14 @@ class StepRequests final : public services::StepCaller {
   };
 
   // Callbacks run on `loop`.
-  StepRequests(Options options, services::Loop& loop);
-  void call(services::StepRequest request, std::function<void(sagas::Answer)> done) override;
+  HttpStepSender(Options options, services::Loop& loop);
+  void call(services::StepRequest request, std::function<void(sagas::AttemptResult)> done) override;
 
  private:
-  [[nodiscard]] std::string refusal(const std::string& host, const std::string& with_port) const;
+  [[nodiscard]] std::string check_host(const std::string& host, const std::string& host_and_port) const;
 
   const Options options_;
-  http::Sender sender_;
+  http::Client sender_;
 };
 
 }  // namespace vow::server

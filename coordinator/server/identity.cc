@@ -16,20 +16,20 @@ using storage::Fault;
 
 constexpr const char* file_name = "node";
 constexpr const char* new_file_name = "node.new";
-constexpr std::size_t file_bytes_max = 4096;
+constexpr std::size_t max_file_bytes = 4096;
 
-std::string body_of(const NodeIdentity& identity) {
-  return fmt::format("vow node 1\nnode {}\ncell {} {}\n", identity.node.value(), identity.cell,
+std::string format_body(const NodeIdentity& identity) {
+  return fmt::format("vow node 1\nnode {}\ncell {} {}\n", identity.node.value(), identity.cluster_id,
                      identity.incarnation);
 }
 
-std::string print(const NodeIdentity& identity) {
-  const std::string body = body_of(identity);
+std::string serialize(const NodeIdentity& identity) {
+  const std::string body = format_body(identity);
   return fmt::format("{}check {:016x}\n", body, checksum(body));
 }
 
 // Extracts all decimal numbers from `text`.
-std::vector<std::uint64_t> numbers_in(std::string_view text) {
+std::vector<std::uint64_t> extract_numbers(std::string_view text) {
   std::vector<std::uint64_t> numbers;
   for (std::size_t i = 0; i < text.size();) {
     std::uint64_t number = 0;
@@ -46,11 +46,11 @@ std::vector<std::uint64_t> numbers_in(std::string_view text) {
 
 // Accepts `text` only if serializing the parsed identity reproduces it.
 std::optional<NodeIdentity> parse(const std::string& text) {
-  const auto numbers = numbers_in(text);
+  const auto numbers = extract_numbers(text);
   if (numbers.size() < 4) return std::nullopt;
   const NodeIdentity identity{NodeId(numbers[1]), static_cast<std::uint32_t>(numbers[2]),
                               static_cast<std::uint32_t>(numbers[3])};
-  if (print(identity) != text || identity.node.is_zero()) return std::nullopt;
+  if (serialize(identity) != text || identity.node.is_zero()) return std::nullopt;
   return identity;
 }
 
@@ -60,26 +60,25 @@ storage::Result<std::optional<NodeIdentity>> load_identity(Disk& disk) {
   const auto exists = disk.exists(file_name);
   if (!exists) return Failure{exists.error()};
   if (!*exists) return std::optional<NodeIdentity>();
-  auto file = disk.open(file_name, Disk::Open::existing);
+  auto file = disk.open(file_name, Disk::OpenMode::existing);
   if (!file) return Failure{file.error()};
-  const auto text = (*file)->read(0, file_bytes_max);
+  const auto text = (*file)->read(0, max_file_bytes);
   if (!text) return Failure{text.error()};
   const auto identity = parse(*text);
   if (!identity) {
-    return storage::damage(
-        "the identity file `node` in the data directory is corrupt");
+    return storage::corruption("the identity file `node` in the data directory is corrupt");
   }
   return identity;
 }
 
 storage::Result<void> save_identity(Disk& disk, const NodeIdentity& identity) {
-  auto file = disk.open(new_file_name, Disk::Open::create);
+  auto file = disk.open(new_file_name, Disk::OpenMode::create);
   if (!file) return Failure{file.error()};
-  const std::string text = print(identity);
-  if (auto done = (*file)->truncate(0); !done) return done;
-  if (auto done = (*file)->write(0, text); !done) return done;
-  if (auto done = (*file)->sync(); !done) return done;
-  if (auto done = disk.rename(new_file_name, file_name); !done) return done;
+  const std::string text = serialize(identity);
+  if (auto result = (*file)->truncate(0); !result) return result;
+  if (auto result = (*file)->write(0, text); !result) return result;
+  if (auto result = (*file)->sync(); !result) return result;
+  if (auto result = disk.rename(new_file_name, file_name); !result) return result;
   return disk.sync_directory();
 }
 

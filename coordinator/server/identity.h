@@ -17,7 +17,7 @@ namespace vow::server {
 struct NodeIdentity {
   NodeId node;
   // 0 until the node belongs to a cluster.
-  std::uint32_t cell = 0;
+  std::uint32_t cluster_id = 0;
   std::uint32_t incarnation = 0;
   bool operator==(const NodeIdentity&) const = default;
 };

@@ -20,12 +20,12 @@ google::LogSeverity severity(LogLevel level) {
 
 }  // namespace
 
-void start_log(LogLevel least, const std::string& directory) {
+void init_log(LogLevel min_level, const std::string& directory) {
   // glog aborts if it is initialized twice.
   static bool started = false;
   if (started) return;
   started = true;
-  FLAGS_minloglevel = severity(least);
+  FLAGS_minloglevel = severity(min_level);
   FLAGS_logtostderr = directory.empty();
   FLAGS_log_dir = directory;
   FLAGS_colorlogtostderr = false;
@@ -34,21 +34,21 @@ void start_log(LogLevel least, const std::string& directory) {
 }
 
 void log(LogLevel level, std::string_view message) {
-  google::LogMessage("vow", 0, severity(level)).stream() << on_one_line(message);
+  google::LogMessage("vow", 0, severity(level)).stream() << escape_control_chars(message);
 }
 
-std::string on_one_line(std::string_view text) {
+std::string escape_control_chars(std::string_view text) {
   std::string out;
   out.reserve(text.size());
   for (std::size_t i = 0; i < text.size(); ++i) {
     const auto byte = static_cast<unsigned char>(text[i]);
     // Some terminals also interpret the C1 controls U+0080 to U+009F, which are two bytes in UTF-8.
-    const bool begins_control =
+    const bool is_c1_control =
         byte == 0xc2 && i + 1 < text.size() && static_cast<unsigned char>(text[i + 1]) < 0xa0;
     if (byte == '\n') {
       out += "\\n";
-    } else if (byte < 0x20 || byte == 0x7f || begins_control) {
-      out += fmt::format("\\x{:02x}", begins_control ? static_cast<unsigned char>(text[++i]) : byte);
+    } else if (byte < 0x20 || byte == 0x7f || is_c1_control) {
+      out += fmt::format("\\x{:02x}", is_c1_control ? static_cast<unsigned char>(text[++i]) : byte);
     } else {
       out += text[i];
     }

@@ -7,8 +7,8 @@
 namespace vow::server {
 namespace {
 
-services::Policy policy_of(const std::string& name) {
-  const auto policy = services::policy_named(name);
+services::Policy parse_policy(const std::string& name) {
+  const auto policy = services::parse_policy(name);
   VOW_CHECK(policy.has_value(), "unknown policy {} in a validated configuration", name);
   return *policy;
 }
@@ -16,45 +16,46 @@ services::Policy policy_of(const std::string& name) {
 }  // namespace
 
 txn::DecisionOptions decision_options(const ServeConfig& config) {
-  return {.grace_ms = config.transactions.grace_ms};
+  return {.grace_period_ms = config.transactions.grace_period_ms};
 }
 
-services::CoordinatorOptions coordinator_options(const ServeConfig& config, const MemberAddresses& own) {
+services::CoordinatorOptions coordinator_options(const ServeConfig& config,
+                                                 const MemberAddresses& own_addresses) {
   services::CoordinatorOptions options;
-  options.own_addresses = own;
+  options.own_addresses = own_addresses;
 
-  services::TransactionsOptions& transactions = options.leader.transactions;
-  transactions.timeout_s_default = static_cast<std::uint32_t>(config.transactions.timeout_default_ms / 1000);
+  services::TxnServiceOptions& transactions = options.leader.transactions;
+  transactions.default_timeout_s = static_cast<std::uint32_t>(config.transactions.default_timeout_ms / 1000);
   transactions.committed_bits_bytes = config.memory.committed_bits_bytes;
-  transactions.open.open_max = config.transactions.open_max;
-  transactions.open.marks_max = config.transactions.marks_max;
-  transactions.open.decisions_max = config.transactions.decisions_max;
-  transactions.open.undelivered_max = config.transactions.undelivered_max;
-  transactions.open.branches_max = config.transactions.branches_max;
-  transactions.open.resources_max = config.transactions.resources_max;
-  transactions.open.timeout_s_max = static_cast<std::uint32_t>(config.transactions.timeout_max_ms / 1000);
+  transactions.open.max_open = config.transactions.max_open;
+  transactions.open.max_tombstones = config.transactions.max_tombstones;
+  transactions.open.max_decisions = config.transactions.max_decisions;
+  transactions.open.max_undelivered = config.transactions.max_undelivered;
+  transactions.open.max_branches = config.transactions.max_branches;
+  transactions.open.max_resources = config.transactions.max_resources;
+  transactions.open.max_timeout_s = static_cast<std::uint32_t>(config.transactions.max_timeout_ms / 1000);
 
-  transactions.saga_bytes_max = config.sagas.bytes_max;
+  transactions.max_saga_bytes = config.sagas.max_bytes;
 
-  options.leader.sessions_max = config.sessions.max;
-  options.leader.locks = {.requests_max = config.locks.requests_max, .leases_max = config.locks.leases_max};
-  options.leader.requests_at_once_max = config.sagas.http_at_once_max;
+  options.leader.max_sessions = config.sessions.max;
+  options.leader.locks = {.max_requests = config.locks.max_requests, .max_leases = config.locks.max_leases};
+  options.leader.max_concurrent_requests = config.sagas.max_concurrent_requests;
   services::DeliveryOptions& delivery = options.leader.delivery;
-  delivery.session_expires_ms = config.sessions.expires_after_ms;
+  delivery.session_timeout_ms = config.sessions.timeout_ms;
   delivery.report_timeout_ms = config.delivery.report_timeout_ms;
-  delivery.backoff.cap_ms = config.delivery.backoff_max_ms;
-  delivery.in_flight_max = config.delivery.in_flight_max;
-  delivery.backlog_max = config.delivery.backlog_max;
-  delivery.policy = policy_of(config.delivery.policy);
-  for (const auto& [resource, policy] : config.delivery.policy_of)
-    delivery.policies[resource] = policy_of(policy);
+  delivery.backoff.cap_ms = config.delivery.max_backoff_ms;
+  delivery.max_in_flight = config.delivery.max_in_flight;
+  delivery.max_backlog = config.delivery.max_backlog;
+  delivery.policy = parse_policy(config.delivery.default_policy);
+  for (const auto& [resource, policy] : config.delivery.resource_policies)
+    delivery.policies[resource] = parse_policy(policy);
   return options;
 }
 
-StepRequests::Options step_request_options(const ServeConfig& config) {
-  StepRequests::Options options;
+HttpStepSender::Options step_sender_options(const ServeConfig& config) {
+  HttpStepSender::Options options;
   options.timeout = std::chrono::milliseconds(config.sagas.http_timeout_ms);
-  std::istringstream hosts(config.sagas.http_hosts);
+  std::istringstream hosts(config.sagas.allowed_hosts);
   for (std::string host; std::getline(hosts >> std::ws, host, ',');) options.hosts.push_back(host);
   if (config.dev) options.hosts.insert(options.hosts.end(), {"127.0.0.1", "localhost", "[::1]"});
   return options;
@@ -65,10 +66,10 @@ node::Options node_options(const ServeConfig& config, NodeId self) {
   options.raft.self = self;
   options.raft.election_ticks = static_cast<std::uint32_t>(config.raft.election_ticks);
   options.raft.heartbeat_ticks = static_cast<std::uint32_t>(config.raft.heartbeat_ticks);
-  options.raft.write_ticks = static_cast<std::uint32_t>(config.raft.write_ticks);
+  options.raft.write_timeout_ticks = static_cast<std::uint32_t>(config.raft.write_timeout_ticks);
   options.snapshot_entries = config.log.snapshot_entries;
   options.snapshot_bytes = config.log.snapshot_bytes;
-  options.log_keep_entries = config.log.keep_entries;
+  options.log_trailing_entries = config.log.trailing_entries;
   return options;
 }
 
@@ -77,8 +78,8 @@ net::ServerOptions client_server_options(const ServeConfig& config) {
   options.address = config.client.listen.host;
   options.port = config.client.listen.port;
   options.io_threads = config.client.threads;
-  options.connections_max = config.client.connections_max;
-  options.frame_bytes_max = static_cast<std::uint32_t>(config.client.frame_bytes_max);
+  options.max_connections = config.client.max_connections;
+  options.max_frame_bytes = static_cast<std::uint32_t>(config.client.max_frame_bytes);
   return options;
 }
 
@@ -86,7 +87,7 @@ http::Options http_server_options(const ServeConfig& config) {
   http::Options options;
   options.address = config.http.listen.host;
   options.port = config.http.listen.port;
-  options.connections_max = config.http.connections_max;
+  options.max_connections = config.http.max_connections;
   return options;
 }
 

@@ -14,8 +14,8 @@ using machine::MemberAddresses;
 
 [[nodiscard]] txn::DecisionOptions decision_options(const ServeConfig& config);
 [[nodiscard]] services::CoordinatorOptions coordinator_options(const ServeConfig& config,
-                                                               const MemberAddresses& own);
-[[nodiscard]] StepRequests::Options step_request_options(const ServeConfig& config);
+                                                               const MemberAddresses& own_addresses);
+[[nodiscard]] HttpStepSender::Options step_sender_options(const ServeConfig& config);
 [[nodiscard]] node::Options node_options(const ServeConfig& config, NodeId self);
 [[nodiscard]] net::ServerOptions client_server_options(const ServeConfig& config);
 [[nodiscard]] http::Options http_server_options(const ServeConfig& config);

@@ -24,7 +24,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-std::uint64_t draw() {
+std::uint64_t random_seed() {
   std::random_device device;
   return std::uint64_t{device()} << 32 | device();
 }
@@ -39,58 +39,58 @@ std::string with_port(const Endpoint& advertised, std::uint16_t port) {
 
 // Members are declared in construction order. They are destroyed in reverse, after the destructor has stopped
 // the servers and the loop.
-struct NodeProcess::Parts {
-  using Failed = std::optional<std::string>;
+struct NodeProcess::Impl {
+  using MaybeError = std::optional<std::string>;
 
-  Parts(const ServeConfig& the_config, Log the_log) : config(the_config), log(std::move(the_log)) {}
-  ~Parts();
+  Impl(const ServeConfig& serve_config, Log logger) : config(serve_config), log(std::move(logger)) {}
+  ~Impl();
 
-  [[nodiscard]] Failed open_store();
-  [[nodiscard]] Failed listen_to_peers();
-  [[nodiscard]] Failed have_a_cell(const std::atomic<bool>& stop);
-  [[nodiscard]] Failed begin(const discovery::BeginCell& beginning);
-  [[nodiscard]] Failed run(const std::atomic<bool>& stop);
-  void keep_history();
-  [[nodiscard]] Failed open_doors();
-  [[nodiscard]] Failed leave_old_address(const std::atomic<bool>& stop) const;
-  [[nodiscard]] std::string replaced() const;
-  void members_changed(const raft::Configuration& configuration, const machine::Members& members);
-  void look_at_members();
-  void pass_on_addresses();
+  [[nodiscard]] MaybeError open_store();
+  [[nodiscard]] MaybeError start_peer_server();
+  [[nodiscard]] MaybeError ensure_cluster(const std::atomic<bool>& stop);
+  [[nodiscard]] MaybeError init_cluster(const discovery::InitCluster& init);
+  [[nodiscard]] MaybeError run(const std::atomic<bool>& stop);
+  void start_history();
+  [[nodiscard]] MaybeError start_client_servers();
+  [[nodiscard]] MaybeError await_old_address_vacated(const std::atomic<bool>& stop) const;
+  [[nodiscard]] std::string duplicate_error() const;
+  void apply_membership(const raft::Configuration& configuration, const machine::Members& members);
+  void refresh_membership();
+  void publish_addresses();
 
-  [[nodiscard]] std::function<void(std::string)> say(LogLevel level) const {
-    return [log = log, level](const std::string& what) { log(level, what); };
+  [[nodiscard]] std::function<void(std::string)> log_at(LogLevel level) const {
+    return [log = log, level](const std::string& message) { log(level, message); };
   }
 
   const ServeConfig config;
   const Log log;
-  Random random{draw()};
+  Random random{random_seed()};
   // Distinguishes this process from one that runs on a copy of the disk.
-  const std::uint64_t process = draw() | 1;
+  const std::uint64_t process_id = random_seed() | 1;
   std::unique_ptr<NodeStore> store;
   std::shared_ptr<peers::PeerService> peer_service;
   std::unique_ptr<net::Server> peer_server;
-  MemberAddresses own;
+  MemberAddresses own_addresses;
   std::unique_ptr<services::Replica> replica;
   std::unique_ptr<services::NodeCoordinator> coordinator;
   std::unique_ptr<services::CoordinatorLoop> loop;
-  std::unique_ptr<StepRequests> step_requests;
-  std::unique_ptr<http::Sender> to_members;
-  std::unique_ptr<history::Keeper> history;
+  std::unique_ptr<HttpStepSender> step_sender;
+  std::unique_ptr<http::Client> relay_sender;
+  std::unique_ptr<history::HistoryStore> history;
   std::unique_ptr<node::DiskThread> disk;
   std::unique_ptr<peers::PeerLinks> links;
   std::unique_ptr<net::Server> client_server;
   std::unique_ptr<http::Server> http_server;
   // The membership last passed to the links. Used on the loop.
-  raft::Configuration linked;
+  raft::Configuration linked_configuration;
   machine::Members linked_members;
   // The membership in the log at startup. It applies until the log is applied up to `logged_until`.
   machine::Members logged_members;
   Index logged_until;
-  std::chrono::steady_clock::time_point passed_on_at;
+  std::chrono::steady_clock::time_point last_published_at;
 };
 
-NodeProcess::Parts::~Parts() {
+NodeProcess::Impl::~Impl() {
   if (http_server) http_server->stop();
   if (client_server) client_server->stop();
   if (peer_service) peer_service->stop_delivery();
@@ -98,105 +98,108 @@ NodeProcess::Parts::~Parts() {
   if (loop) loop->stop();
 }
 
-NodeProcess::Parts::Failed NodeProcess::Parts::open_store() {
+NodeProcess::Impl::MaybeError NodeProcess::Impl::open_store() {
   auto opened = NodeStore::open(config.node.data, random.fork());
-  if (!opened) return opened.error().what;
+  if (!opened) return opened.error().message;
   store = *std::move(opened);
   return std::nullopt;
 }
 
-NodeProcess::Parts::Failed NodeProcess::Parts::listen_to_peers() {
+NodeProcess::Impl::MaybeError NodeProcess::Impl::start_peer_server() {
   peer_service =
-      std::make_shared<peers::PeerService>(store->identity().node, say(LogLevel::warning), process);
+      std::make_shared<peers::PeerService>(store->identity().node, log_at(LogLevel::warning), process_id);
   net::ServerOptions options = peers::peer_server_options();
   options.address = config.peer.listen.host;
   options.port = config.peer.listen.port;
-  options.descriptors_max = share_open_files(open_files_max()).peers;
-  options.log = say(LogLevel::warning);
+  options.max_descriptors = fd_thresholds(max_open_files()).peers;
+  options.log = log_at(LogLevel::warning);
   peer_server = std::make_unique<net::Server>(options, peer_service);
   const auto port = peer_server->start();
   if (!port) return port.error();
-  own.peer = with_port(config.peer.advertise, *port);
+  own_addresses.peer = with_port(config.peer.advertise, *port);
   return std::nullopt;
 }
 
-NodeProcess::Parts::Failed NodeProcess::Parts::have_a_cell(const std::atomic<bool>& stop) {
-  if (store->has_cell()) return std::nullopt;
+NodeProcess::Impl::MaybeError NodeProcess::Impl::ensure_cluster(const std::atomic<bool>& stop) {
+  if (store->has_cluster()) return std::nullopt;
   std::vector<std::string> addresses;
   for (const Endpoint& endpoint : config.cluster.initial) addresses.push_back(to_string(endpoint));
-  if (addresses.empty()) addresses.push_back(own.peer);
+  if (addresses.empty()) addresses.push_back(own_addresses.peer);
   auto initial = peers::parse_peer_list(addresses);
   if (!initial) return initial.error();
   const discovery::DiscoveryOptions options{
       .self = store->identity().node,
       .initial = *initial,
-      .process = process,
-      .log = say(config.cluster.join ? LogLevel::warning : LogLevel::info)};
-  auto met = config.cluster.join ? discovery::wait_to_be_added(options, *peer_service, stop)
-                                 : discovery::discover_cell(options, *peer_service, stop);
-  if (!met) return met.error();
-  if (!*met) return "stopped before joining a cluster";
-  return begin(**met);
+      .process_id = process_id,
+      .log = log_at(config.cluster.join ? LogLevel::warning : LogLevel::info)};
+  auto discovered = config.cluster.join ? discovery::wait_to_join(options, *peer_service, stop)
+                                        : discovery::discover_cluster(options, *peer_service, stop);
+  if (!discovered) return discovered.error();
+  if (!*discovered) return "stopped before joining a cluster";
+  return init_cluster(**discovered);
 }
 
-NodeProcess::Parts::Failed NodeProcess::Parts::begin(const discovery::BeginCell& beginning) {
-  const discovery::FormedCell& cell = beginning.cell;
-  services::Replica first(decision_options(config));
+NodeProcess::Impl::MaybeError NodeProcess::Impl::init_cluster(const discovery::InitCluster& init) {
+  const discovery::FormedCluster& cluster = init.cluster;
+  services::Replica initial_replica(decision_options(config));
   raft::Configuration configuration;
-  if (beginning.with_first_members) {
+  if (init.has_initial_members) {
     machine::Members members;
-    for (const auto& [node, address] : cell.members) {
+    for (const auto& [node, address] : cluster.members) {
       members[node].peer = address;
       configuration.voters.insert(node);
     }
-    first.found({cell.identity.cell, cell.identity.incarnation}, members);
+    initial_replica.initialize({cluster.identity.cluster_id, cluster.identity.incarnation}, members);
   }
-  const auto begun = store->begin(cell.identity.cell, cell.identity.incarnation, first, configuration);
-  if (!begun) return begun.error().what;
-  log(LogLevel::info, fmt::format("node {} joined cluster {} with {} initial members",
-                                  store->identity().node.value(), cell.identity.cell, cell.members.size()));
+  const auto initialized = store->init_cluster(cluster.identity.cluster_id, cluster.identity.incarnation,
+                                               initial_replica, configuration);
+  if (!initialized) return initialized.error().message;
+  log(LogLevel::info,
+      fmt::format("node {} joined cluster {} with {} initial members", store->identity().node.value(),
+                  cluster.identity.cluster_id, cluster.members.size()));
   return std::nullopt;
 }
 
-NodeProcess::Parts::Failed NodeProcess::Parts::run(const std::atomic<bool>& stop) {
-  if (const auto opened = store->open_log(); !opened) return opened.error().what;
+NodeProcess::Impl::MaybeError NodeProcess::Impl::run(const std::atomic<bool>& stop) {
+  if (const auto opened = store->open_log(); !opened) return opened.error().message;
   const NodeId self = store->identity().node;
   replica = std::make_unique<services::Replica>(decision_options(config));
   auto restored = node::recover(store->log(), store->snapshots(), *replica);
-  if (!restored) return restored.error().what;
+  if (!restored) return restored.error().message;
 
-  own.name = config.node.name;
-  own.client = to_string(config.client.advertise);
-  own.http = to_string(config.http.advertise);
-  coordinator =
-      std::make_unique<services::NodeCoordinator>(coordinator_options(config, own), *replica, random.fork());
-  coordinator->on_warning(say(LogLevel::warning));
+  own_addresses.name = config.node.name;
+  own_addresses.client = to_string(config.client.advertise);
+  own_addresses.http = to_string(config.http.advertise);
+  coordinator = std::make_unique<services::NodeCoordinator>(coordinator_options(config, own_addresses),
+                                                            *replica, random.fork());
+  coordinator->on_warning(log_at(LogLevel::warning));
   loop = std::make_unique<services::CoordinatorLoop>(
       node::Runner::Options{.tick = std::chrono::milliseconds(config.raft.tick_ms)}, *coordinator);
-  step_requests = std::make_unique<StepRequests>(step_request_options(config), *loop);
-  coordinator->set_step_caller(*step_requests);
-  keep_history();
+  step_sender = std::make_unique<HttpStepSender>(step_sender_options(config), *loop);
+  coordinator->set_http_step_client(*step_sender);
+  start_history();
   disk = std::make_unique<node::DiskThread>(
       store->log(), store->snapshots(), [this](node::DiskEvent event) { loop->report(std::move(event)); });
-  if (auto failed = open_doors()) return failed;
-  links = std::make_unique<peers::PeerLinks>(peers::PeerLinks::Options{.self = self,
-                                                                       .cell = CellId(store->identity().cell),
-                                                                       .address = own.peer,
-                                                                       .client_address = own.client,
-                                                                       .http_address = own.http,
-                                                                       .name = own.name,
-                                                                       .process = process,
-                                                                       .seed = random.next(),
-                                                                       .link = {},
-                                                                       .log = say(LogLevel::info),
-                                                                       .alarm = say(LogLevel::error)});
-  logged_members = replica->members_in(*restored);
+  if (auto error = start_client_servers()) return error;
+  links = std::make_unique<peers::PeerLinks>(
+      peers::PeerLinks::Options{.self = self,
+                                .cluster_id = ClusterId(store->identity().cluster_id),
+                                .address = own_addresses.peer,
+                                .client_address = own_addresses.client,
+                                .http_address = own_addresses.http,
+                                .name = own_addresses.name,
+                                .process_id = process_id,
+                                .seed = random.next(),
+                                .link = {},
+                                .log = log_at(LogLevel::info),
+                                .alarm = log_at(LogLevel::error)});
+  logged_members = replica->latest_members(*restored);
   if (!restored->entries.empty()) logged_until = restored->entries.back().index;
-  members_changed(restored->configuration, logged_members);
-  if (auto failed = leave_old_address(stop)) return failed;
+  apply_membership(restored->configuration, logged_members);
+  if (auto error = await_old_address_vacated(stop)) return error;
   auto node = std::make_unique<node::Node>(node_options(config, self), *std::move(restored),
-                                           node::Node::Ports{*links, *disk, *replica}, random.fork());
-  loop->at_turn_end([this] { look_at_members(); });
+                                           node::Node::Dependencies{*links, *disk, *replica}, random.fork());
+  loop->on_iteration_end([this] { refresh_membership(); });
   coordinator->status().on_disk_changed([log = log](const services::Check& disk) {
     log(disk.ok ? LogLevel::info : LogLevel::warning, disk.detail);
   });
@@ -206,82 +209,84 @@ NodeProcess::Parts::Failed NodeProcess::Parts::run(const std::atomic<bool>& stop
   return std::nullopt;
 }
 
-void NodeProcess::Parts::keep_history() {
-  if (config.history.bytes_max == 0) return;
+void NodeProcess::Impl::start_history() {
+  if (config.history.max_bytes == 0) return;
   auto opened = store->open_history();
-  if (!opened) return log(LogLevel::warning, "history is disabled: " + opened.error().what);
-  const history::Keeper::Options options{.bytes_max = config.history.bytes_max,
-                                         .keep_ms = config.history.keep_ms,
-                                         .warn = say(LogLevel::warning)};
-  history = std::make_unique<history::Keeper>(options, *std::move(opened), *loop);
+  if (!opened) return log(LogLevel::warning, "history is disabled: " + opened.error().message);
+  const history::HistoryStore::Options options{.max_bytes = config.history.max_bytes,
+                                               .retention_ms = config.history.retention_ms,
+                                               .warn = log_at(LogLevel::warning)};
+  history = std::make_unique<history::HistoryStore>(options, *std::move(opened), *loop);
   coordinator->set_history(*history);
 }
 
 // Handles a restart at a new peer address. Normally the other members detect whether the original process is
 // still running and this one has a copied disk. A sole voter must check the old address itself.
-NodeProcess::Parts::Failed NodeProcess::Parts::leave_old_address(const std::atomic<bool>& stop) const {
+NodeProcess::Impl::MaybeError NodeProcess::Impl::await_old_address_vacated(
+    const std::atomic<bool>& stop) const {
   const NodeId self = store->identity().node;
   const auto known = linked_members.find(self);
-  if (known == linked_members.end() || known->second.peer.empty() || known->second.peer == own.peer)
+  if (known == linked_members.end() || known->second.peer.empty() || known->second.peer == own_addresses.peer)
     return std::nullopt;
   log(LogLevel::warning,
       fmt::format(
           "this node's peer address changed from {} to {}. It rejoins once the old address has been "
           "unresponsive for several seconds and a majority of the voters, not counting this node, agrees. If "
           "too many voters are down, start them first, or restart this node at its old address",
-          known->second.peer, own.peer));
-  const bool is_alone = linked.voters == std::set<NodeId>{self} && !linked.joint();
-  while (is_alone && !links->old_address_is_left()) {
+          known->second.peer, own_addresses.peer));
+  const bool is_alone =
+      linked_configuration.voters == std::set<NodeId>{self} && !linked_configuration.joint();
+  while (is_alone && !links->is_old_address_vacated()) {
     if (stop) return "stopped while checking that this node is not also running at its old address";
-    if (std::string why = replaced(); !why.empty()) return why;
+    if (std::string reason = duplicate_error(); !reason.empty()) return reason;
     std::this_thread::sleep_for(20ms);
   }
   return std::nullopt;
 }
 
 // Returns an error message if another process is accepted as this node, or an empty string.
-std::string NodeProcess::Parts::replaced() const {
+std::string NodeProcess::Impl::duplicate_error() const {
   const auto other = links->replaced_by();
   if (!other) return {};
   return fmt::format(
       "VOW-1013: node {} is running twice, here at {} and at {}, because its data directory was copied. The "
       "other process remains the member. Restart this node with an empty directory instead of {} and with "
       "cluster.join = true, then add it as a new member (`vow explain VOW-1013`)",
-      store->identity().node.value(), own.peer, *other, config.node.data);
+      store->identity().node.value(), own_addresses.peer, *other, config.node.data);
 }
 
 // The servers accept calls before the loop starts; such calls are queued.
-NodeProcess::Parts::Failed NodeProcess::Parts::open_doors() {
-  const OpenFilesShares files = share_open_files(open_files_max());
+NodeProcess::Impl::MaybeError NodeProcess::Impl::start_client_servers() {
+  const FdThresholds thresholds = fd_thresholds(max_open_files());
   net::ServerOptions options = client_server_options(config);
-  options.descriptors_max = files.clients;
-  options.log = say(LogLevel::warning);
+  options.max_descriptors = thresholds.clients;
+  options.log = log_at(LogLevel::warning);
   const rpc::HandlerOptions handler_options{
-      .limits = {}, .takes_operator_acts = config.client.operators, .on_operator_act = say(LogLevel::info)};
+      .limits = {}, .allow_admin = config.client.allow_admin, .on_admin_action = log_at(LogLevel::info)};
   client_server = std::make_unique<net::Server>(
       options, std::make_shared<rpc::Handler>(handler_options, *loop, options.io_threads));
   const auto client_port = client_server->start();
   if (!client_port) return client_port.error();
-  own.client = with_port(config.client.advertise, *client_port);
+  own_addresses.client = with_port(config.client.advertise, *client_port);
 
   http::Options http_options = http_server_options(config);
-  http_options.descriptors_max = files.http;
-  http_options.log = say(LogLevel::warning);
+  http_options.max_descriptors = thresholds.http;
+  http_options.log = log_at(LogLevel::warning);
   http_options.process_metrics = [this] {
-    return metrics_of_connections(client_server->figures(), peer_server->figures());
+    return connection_metrics(client_server->stats(), peer_server->stats());
   };
-  http_options.on_operator_act = say(LogLevel::info);
-  to_members = std::make_unique<http::Sender>(http::Sender::Options{.thread = "vow-relay"}, *loop);
-  http_options.to_members = to_members.get();
+  http_options.on_admin_action = log_at(LogLevel::info);
+  relay_sender = std::make_unique<http::Client>(http::Client::Options{.thread_name = "vow-relay"}, *loop);
+  http_options.relay_client = relay_sender.get();
   http_server = std::make_unique<http::Server>(http_options, *loop);
   const auto http_port = http_server->start();
   if (!http_port) return http_port.error();
-  own.http = with_port(config.http.advertise, *http_port);
-  coordinator->set_own_addresses(own);
+  own_addresses.http = with_port(config.http.advertise, *http_port);
+  coordinator->set_own_addresses(own_addresses);
   return std::nullopt;
 }
 
-void NodeProcess::Parts::look_at_members() {
+void NodeProcess::Impl::refresh_membership() {
   const raft::Configuration& configuration = coordinator->node().raft().configuration();
   const Index applied = coordinator->machine().applied().index;
   // The log may have been truncated since startup.
@@ -289,75 +294,76 @@ void NodeProcess::Parts::look_at_members() {
     logged_until = Index();
   const machine::Members& members =
       logged_until == Index() ? coordinator->machine().members() : logged_members;
-  if (configuration != linked || members != linked_members) members_changed(configuration, members);
-  pass_on_addresses();
+  if (configuration != linked_configuration || members != linked_members)
+    apply_membership(configuration, members);
+  publish_addresses();
 }
 
 // Only the leader replicates the addresses that members advertise.
-void NodeProcess::Parts::pass_on_addresses() {
+void NodeProcess::Impl::publish_addresses() {
   const auto now = std::chrono::steady_clock::now();
-  if (!coordinator->is_leading() || now < passed_on_at + 500ms) return;
-  passed_on_at = now;
-  for (const auto& [node, addresses] : links->what_peers_say()) {
-    if (linked.is_member(node)) coordinator->described(node, addresses);
+  if (!coordinator->is_leader() || now < last_published_at + 500ms) return;
+  last_published_at = now;
+  for (const auto& [node, addresses] : links->advertised_addresses()) {
+    if (linked_configuration.is_member(node)) coordinator->on_peer_addresses(node, addresses);
   }
 }
 
-void NodeProcess::Parts::members_changed(const raft::Configuration& configuration,
+void NodeProcess::Impl::apply_membership(const raft::Configuration& configuration,
                                          const machine::Members& members) {
-  linked = configuration;
+  linked_configuration = configuration;
   linked_members = members;
   std::map<NodeId, std::string> peers;
-  discovery::FormedCell cell{{store->identity().cell, store->identity().incarnation}, {}};
+  discovery::FormedCluster cluster{{store->identity().cluster_id, store->identity().incarnation}, {}};
   for (const NodeId node : configuration.members()) {
     const auto known = members.find(node);
     peers[node] = known == members.end() ? std::string() : known->second.peer;
-    cell.members[node] = peers[node];
+    cluster.members[node] = peers[node];
   }
   std::set<NodeId> voters = configuration.voters;
   voters.insert(configuration.voters_outgoing.begin(), configuration.voters_outgoing.end());
   links->set_peers(peers, voters);
-  peer_service->set_discovery_answer(discovery::formed_answer(store->identity().node, cell));
+  peer_service->set_discovery_response(discovery::formed_response(store->identity().node, cluster));
 }
 
 Result<std::unique_ptr<NodeProcess>, std::string> NodeProcess::start(const ServeConfig& config, Log log,
                                                                      const std::atomic<bool>& stop) {
-  auto parts = std::make_unique<Parts>(config, std::move(log));
-  for (const auto& step : {std::function([&] { return parts->open_store(); }),
-                           std::function([&] { return parts->listen_to_peers(); }),
-                           std::function([&] { return parts->have_a_cell(stop); }),
-                           std::function([&] { return parts->run(stop); })}) {
-    if (auto failed = step()) return Failure{*std::move(failed)};
+  auto impl = std::make_unique<Impl>(config, std::move(log));
+  for (const auto& step : {std::function([&] { return impl->open_store(); }),
+                           std::function([&] { return impl->start_peer_server(); }),
+                           std::function([&] { return impl->ensure_cluster(stop); }),
+                           std::function([&] { return impl->run(stop); })}) {
+    if (auto error = step()) return Failure{*std::move(error)};
   }
-  return std::unique_ptr<NodeProcess>(new NodeProcess(std::move(parts)));
+  return std::unique_ptr<NodeProcess>(new NodeProcess(std::move(impl)));
 }
 
-NodeProcess::NodeProcess(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
+NodeProcess::NodeProcess(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 NodeProcess::~NodeProcess() = default;
 
-void NodeProcess::drain(std::chrono::milliseconds at_most) {
-  const auto end = std::chrono::steady_clock::now() + at_most;
-  while (std::chrono::steady_clock::now() < end && stopped().empty()) {
-    const auto asked = std::make_shared<std::promise<bool>>();
-    auto answer = asked->get_future();
-    const bool posted = parts_->loop->post(
-        [this, asked](services::Coordinator&) { asked->set_value(parts_->coordinator->drain()); });
-    if (posted && answer.wait_until(end) == std::future_status::ready && !answer.get()) return;
+void NodeProcess::drain(std::chrono::milliseconds timeout) {
+  const auto deadline = std::chrono::steady_clock::now() + timeout;
+  while (std::chrono::steady_clock::now() < deadline && stop_reason().empty()) {
+    const auto promise = std::make_shared<std::promise<bool>>();
+    auto future = promise->get_future();
+    const bool posted = impl_->loop->post(
+        [this, promise](services::Coordinator&) { promise->set_value(impl_->coordinator->drain()); });
+    if (posted && future.wait_until(deadline) == std::future_status::ready && !future.get()) return;
     std::this_thread::sleep_for(20ms);
   }
 }
 
-NodeId NodeProcess::node() const { return parts_->store->identity().node; }
-std::string NodeProcess::client_address() const { return parts_->own.client; }
-std::string NodeProcess::peer_address() const { return parts_->own.peer; }
-std::string NodeProcess::http_address() const { return parts_->own.http; }
-services::Loop& NodeProcess::loop() { return *parts_->loop; }
+NodeId NodeProcess::node() const { return impl_->store->identity().node; }
+std::string NodeProcess::client_address() const { return impl_->own_addresses.client; }
+std::string NodeProcess::peer_address() const { return impl_->own_addresses.peer; }
+std::string NodeProcess::http_address() const { return impl_->own_addresses.http; }
+services::Loop& NodeProcess::loop() { return *impl_->loop; }
 
-std::uint64_t NodeProcess::log_syncs() const { return parts_->disk->log_syncs(); }
+std::uint64_t NodeProcess::log_syncs() const { return impl_->disk->log_syncs(); }
 
-std::string NodeProcess::stopped() const {
-  const auto why = parts_->loop->stopped();
-  return why ? why->what : parts_->replaced();
+std::string NodeProcess::stop_reason() const {
+  const auto reason = impl_->loop->fatal_error();
+  return reason ? reason->message : impl_->duplicate_error();
 }
 
 }  // namespace vow::server

@@ -40,7 +40,7 @@ class NodeProcess {
   NodeProcess& operator=(const NodeProcess&) = delete;
 
   // Stops accepting new work, transfers leadership, and waits up to `timeout` for pending decisions.
-  void drain(std::chrono::milliseconds at_most);
+  void drain(std::chrono::milliseconds timeout);
 
   [[nodiscard]] NodeId node() const;
   // Return "host:port", with the actual port if port 0 was configured.
@@ -51,12 +51,12 @@ class NodeProcess {
   // Returns the number of log syncs.
   [[nodiscard]] std::uint64_t log_syncs() const;
   // Returns the reason why the node stopped on its own, or an empty string while it is running.
-  [[nodiscard]] std::string stopped() const;
+  [[nodiscard]] std::string stop_reason() const;
 
  private:
-  struct Parts;
-  explicit NodeProcess(std::unique_ptr<Parts> parts);
-  std::unique_ptr<Parts> parts_;
+  struct Impl;
+  explicit NodeProcess(std::unique_ptr<Impl> impl);
+  std::unique_ptr<Impl> impl_;
 };
 
 }  // namespace vow::server

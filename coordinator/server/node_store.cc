@@ -14,7 +14,7 @@ using storage::PosixDisk;
 
 // Large enough to make collisions within a cluster negligible, and small enough to type and to be exact in
 // any JSON parser.
-constexpr std::uint64_t node_id_max = (std::uint64_t{1} << 48) - 1;
+constexpr std::uint64_t max_node_id = (std::uint64_t{1} << 48) - 1;
 
 storage::Result<std::unique_ptr<PosixDisk>> open_directory(const std::string& path) {
   std::error_code error;
@@ -27,7 +27,7 @@ storage::Result<std::unique_ptr<PosixDisk>> open_directory(const std::string& pa
 }
 
 // Removes the leftovers of an interrupted start.
-storage::Result<void> empty(storage::Disk& disk) {
+storage::Result<void> remove_all_files(storage::Disk& disk) {
   const auto names = disk.list();
   if (!names) return Failure{names.error()};
   for (const std::string& name : *names) {
@@ -57,30 +57,32 @@ storage::Result<std::unique_ptr<NodeStore>> NodeStore::open(const std::string& d
   const auto has_log = storage::log_files_exist(*store->log_disk_);
   if (!has_log) return Failure{has_log.error()};
   if (*has_log) {
-    return storage::damage(fmt::format(
-        "{0}/log contains a log, but the identity file {0}/node is missing", directory));
+    return storage::corruption(
+        fmt::format("{0}/log contains a log, but the identity file {0}/node is missing", directory));
   }
-  store->identity_.node = NodeId(random.between(1, node_id_max));
+  store->identity_.node = NodeId(random.between(1, max_node_id));
   if (auto saved = save_identity(*store->disk_, store->identity_); !saved) return Failure{saved.error()};
   return store;
 }
 
-storage::Result<void> NodeStore::begin(std::uint32_t cell, std::uint32_t incarnation,
-                                       node::StateMachine& machine,
-                                       const raft::Configuration& configuration) {
-  VOW_CHECK(!has_cell(), "node {} already belongs to cluster {}", identity_.node.value(), identity_.cell);
+storage::Result<void> NodeStore::init_cluster(std::uint32_t cluster_id, std::uint32_t incarnation,
+                                              node::StateMachine& machine,
+                                              const raft::Configuration& configuration) {
+  VOW_CHECK(!has_cluster(), "node {} already belongs to cluster {}", identity_.node.value(),
+            identity_.cluster_id);
   for (storage::PosixDisk* disk : {log_disk_.get(), snapshot_disk_.get()}) {
-    if (auto emptied = empty(*disk); !emptied) return emptied;
+    if (auto cleared = remove_all_files(*disk); !cleared) return cleared;
   }
   NodeIdentity member = identity_;
-  member.cell = cell;
+  member.cluster_id = cluster_id;
   member.incarnation = incarnation;
 
   auto snapshots = storage::FileSnapshotStore::open_on(*snapshot_disk_);
   if (!snapshots) return Failure{snapshots.error()};
-  if (auto begun = node::bootstrap(**snapshots, machine, configuration); !begun) return begun;
-  const storage::Identity identity{CellId(cell), identity_.node};
-  if (auto created = storage::SqliteLogStore::create(log_place(), identity); !created) return created;
+  if (auto bootstrapped = node::bootstrap(**snapshots, machine, configuration); !bootstrapped)
+    return bootstrapped;
+  const storage::Identity identity{ClusterId(cluster_id), identity_.node};
+  if (auto created = storage::SqliteLogStore::create(log_location(), identity); !created) return created;
   if (auto saved = save_identity(*disk_, member); !saved) return saved;
   identity_ = member;
   return {};
@@ -93,10 +95,10 @@ storage::Result<std::unique_ptr<storage::Disk>> NodeStore::open_history() const 
 }
 
 storage::Result<void> NodeStore::open_log() {
-  VOW_CHECK(has_cell(), "node {} has no cluster yet", identity_.node.value());
+  VOW_CHECK(has_cluster(), "node {} has no cluster yet", identity_.node.value());
   auto snapshots = storage::FileSnapshotStore::open_on(*snapshot_disk_);
   if (!snapshots) return Failure{snapshots.error()};
-  auto log = storage::SqliteLogStore::open(log_place(), log_identity());
+  auto log = storage::SqliteLogStore::open(log_location(), log_identity());
   if (!log) return Failure{log.error()};
   snapshots_ = *std::move(snapshots);
   log_ = *std::move(log);

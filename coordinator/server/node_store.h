@@ -28,12 +28,12 @@ class NodeStore {
                                                                         Random random);
 
   [[nodiscard]] const NodeIdentity& identity() const { return identity_; }
-  [[nodiscard]] bool has_cell() const { return identity_.cell != 0; }
+  [[nodiscard]] bool has_cluster() const { return identity_.cluster_id != 0; }
   // Makes the node a cluster member by durably writing an initial snapshot of `machine` and an empty log. If
   // this is interrupted, the node has no cluster.
-  [[nodiscard]] storage::Result<void> begin(std::uint32_t cell, std::uint32_t incarnation,
-                                            node::StateMachine& machine,
-                                            const raft::Configuration& configuration);
+  [[nodiscard]] storage::Result<void> init_cluster(std::uint32_t cluster_id, std::uint32_t incarnation,
+                                                   node::StateMachine& machine,
+                                                   const raft::Configuration& configuration);
   // Opens the log and snapshots. Requires has_cluster(). Verifies the whole log, which can be slow.
   [[nodiscard]] storage::Result<void> open_log();
 
@@ -45,8 +45,12 @@ class NodeStore {
 
  private:
   NodeStore() = default;
-  [[nodiscard]] storage::LogPlace log_place() const { return {*log_disk_, directory_ + "/log/", nullptr}; }
-  [[nodiscard]] storage::Identity log_identity() const { return {CellId(identity_.cell), identity_.node}; }
+  [[nodiscard]] storage::LogLocation log_location() const {
+    return {*log_disk_, directory_ + "/log/", nullptr};
+  }
+  [[nodiscard]] storage::Identity log_identity() const {
+    return {ClusterId(identity_.cluster_id), identity_.node};
+  }
 
   std::string directory_;
   NodeIdentity identity_;

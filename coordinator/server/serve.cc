@@ -19,13 +19,13 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr auto drain_at_most = 10s;
+constexpr auto drain_timeout = 10s;
 
-std::atomic<bool> asked_to_stop{false};
+std::atomic<bool> stop_requested{false};
 
-void on_signal(int) { asked_to_stop = true; }
+void on_signal(int) { stop_requested = true; }
 
-void catch_signals() {
+void install_signal_handlers() {
   struct sigaction action {};
   action.sa_handler = on_signal;
   sigemptyset(&action.sa_mask);
@@ -33,22 +33,23 @@ void catch_signals() {
   std::signal(SIGPIPE, SIG_IGN);
 }
 
-LogLevel level_of(const std::string& name) {
+LogLevel parse_log_level(const std::string& name) {
   if (name == "error") return LogLevel::error;
   return name == "warning" ? LogLevel::warning : LogLevel::info;
 }
 
-void say_open_files(const ServeConfig& config) {
-  const int max = open_files_max();
-  const int for_clients = share_open_files(max).clients;
-  const bool is_enough = config.client.connections_max <= static_cast<std::uint64_t>(for_clients);
+void log_fd_limit(const ServeConfig& config) {
+  const int max = max_open_files();
+  const int client_limit = fd_thresholds(max).clients;
+  const bool is_enough = config.client.max_connections <= static_cast<std::uint64_t>(client_limit);
   log(is_enough ? LogLevel::info : LogLevel::warning,
-      fmt::format("open file limit is {}, including connections{}", max,
-                  is_enough
-                      ? std::string()
-                      : fmt::format(": this allows about {} client connections, fewer than client.connections_max "
-                                    "({}); raise the hard limit (LimitNOFILE, ulimit -Hn)",
-                                    for_clients, config.client.connections_max)));
+      fmt::format(
+          "open file limit is {}, including connections{}", max,
+          is_enough
+              ? std::string()
+              : fmt::format(": this allows about {} client connections, fewer than client.max_connections "
+                            "({}); raise the hard limit (LimitNOFILE, ulimit -Hn)",
+                            client_limit, config.client.max_connections)));
 }
 
 void print_welcome(const NodeProcess& node) {
@@ -68,12 +69,12 @@ void print_welcome(const NodeProcess& node) {
 }  // namespace
 
 int serve(const ServeConfig& config) {
-  catch_signals();
-  start_log(level_of(config.log.level), config.log.dir);
-  raise_open_files_max();
-  say_open_files(config);
+  install_signal_handlers();
+  init_log(parse_log_level(config.log.level), config.log.dir);
+  raise_fd_limit();
+  log_fd_limit(config);
   auto started = NodeProcess::start(
-      config, [](LogLevel level, const std::string& what) { log(level, what); }, asked_to_stop);
+      config, [](LogLevel level, const std::string& message) { log(level, message); }, stop_requested);
   if (!started) {
     fmt::print(std::cerr, "vow serve cannot start: {}\n", started.error());
     flush_log();
@@ -86,18 +87,18 @@ int serve(const ServeConfig& config) {
                   node.client_address(), node.peer_address(), node.http_address()));
   if (config.dev) print_welcome(node);
 
-  while (!asked_to_stop && node.stopped().empty()) std::this_thread::sleep_for(50ms);
-  const std::string why = node.stopped();
-  if (why.empty()) {
+  while (!stop_requested && node.stop_reason().empty()) std::this_thread::sleep_for(50ms);
+  const std::string reason = node.stop_reason();
+  if (reason.empty()) {
     log(LogLevel::info, "shutting down: transferring leadership and draining requests");
-    node.drain(drain_at_most);
+    node.drain(drain_timeout);
     log(LogLevel::info, "stopped");
   } else {
-    fmt::print(std::cerr, "vow serve stopped: {}\n", on_one_line(why));
-    log(LogLevel::error, why);
+    fmt::print(std::cerr, "vow serve stopped: {}\n", escape_control_chars(reason));
+    log(LogLevel::error, reason);
   }
   flush_log();
-  return why.empty() ? 0 : 1;
+  return reason.empty() ? 0 : 1;
 }
 
 }  // namespace vow::server

@@ -24,9 +24,9 @@ class Coordinator {
   [[nodiscard]] virtual AdminApi& admin() = 0;
 
   // Returns true if the node is the leader and has applied an entry of its own term.
-  [[nodiscard]] virtual bool is_leading() const = 0;
+  [[nodiscard]] virtual bool is_leader() const = 0;
   // Returns the error for a request that needs the leader. It names the leader if one is known.
-  [[nodiscard]] virtual Problem not_leading() const = 0;
+  [[nodiscard]] virtual Error not_leader_error() const = 0;
   // Returns the leader's addresses, which are empty if no leader is known.
   [[nodiscard]] virtual MemberAddresses leader() const = 0;
   [[nodiscard]] virtual std::map<NodeId, MemberAddresses> members() const = 0;
@@ -42,7 +42,7 @@ class Loop {
   [[nodiscard]] virtual bool post(std::function<void(Coordinator&)> task) = 0;
   // Registers a hook that runs at the end of each loop iteration, e.g. to flush responses. Must be called
   // before the loop starts.
-  virtual void at_turn_end(std::function<void()> hook) = 0;
+  virtual void on_iteration_end(std::function<void()> hook) = 0;
 };
 
 }  // namespace vow::services

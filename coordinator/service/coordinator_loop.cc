@@ -14,18 +14,18 @@ std::uint64_t read_ms(clockid_t clock) {
 
 }  // namespace
 
-txn::Moment moment_now() {
+txn::ClockTime read_clocks() {
   return {.monotonic_ms = read_ms(CLOCK_BOOTTIME), .wall_ms = read_ms(CLOCK_REALTIME)};
 }
 
 CoordinatorLoop::CoordinatorLoop(const node::Runner::Options& options, NodeCoordinator& coordinator,
-                                 std::function<txn::Moment()> clock)
-    : coordinator_(coordinator), clock_(std::move(clock)), runner_(options, work()) {}
+                                 std::function<txn::ClockTime()> clock)
+    : coordinator_(coordinator), clock_(std::move(clock)), runner_(options, make_hooks()) {}
 
-node::Runner::Work CoordinatorLoop::work() {
+node::Runner::Hooks CoordinatorLoop::make_hooks() {
   return {.wake = [this](node::Node&) { coordinator_.wake(clock_()); },
           .tick = [this](node::Node&) { coordinator_.tick(); },
-          .turn =
+          .process =
               [this](node::Node&) {
                 const bool more = coordinator_.turn();
                 for (const auto& hook : hooks_) hook();

@@ -12,12 +12,12 @@
 namespace vow::services {
 
 // Reads the system clocks. The monotonic clock includes time spent in suspend.
-[[nodiscard]] txn::Moment moment_now();
+[[nodiscard]] txn::ClockTime read_clocks();
 
 class CoordinatorLoop final : public Loop {
  public:
   CoordinatorLoop(const node::Runner::Options& options, NodeCoordinator& coordinator,
-                  std::function<txn::Moment()> clock = moment_now);
+                  std::function<txn::ClockTime()> clock = read_clocks);
 
   // Starts the thread. Before that, the runner only collects disk reports and posted tasks.
   void start(std::unique_ptr<node::Node> node);
@@ -25,20 +25,20 @@ class CoordinatorLoop final : public Loop {
   void stop() { runner_.stop(); }
 
   [[nodiscard]] bool post(std::function<void(Coordinator&)> task) override;
-  void at_turn_end(std::function<void()> hook) override { hooks_.push_back(std::move(hook)); }
+  void on_iteration_end(std::function<void()> hook) override { hooks_.push_back(std::move(hook)); }
   // Forwards a disk event to the node.
   void report(node::DiskEvent event) { runner_.report(std::move(event)); }
   // Forwards peer messages to the node. Returns false and drops the messages if the queue is full.
   [[nodiscard]] bool deliver(std::vector<node::PeerMessage> messages);
 
   // Returns the fatal error that stopped the node, if any.
-  [[nodiscard]] std::optional<storage::Error> stopped() const { return runner_.stopped(); }
+  [[nodiscard]] std::optional<storage::Error> fatal_error() const { return runner_.stopped(); }
 
  private:
-  [[nodiscard]] node::Runner::Work work();
+  [[nodiscard]] node::Runner::Hooks make_hooks();
 
   NodeCoordinator& coordinator_;
-  const std::function<txn::Moment()> clock_;
+  const std::function<txn::ClockTime()> clock_;
   std::vector<std::function<void()>> hooks_;
   node::Runner runner_;
 };

@@ -23,7 +23,7 @@ namespace vow::services {
 struct CoordinatorOptions {
   LeaderOptions leader;
   MemberAddresses own_addresses;
-  std::size_t history_max = 100'000;
+  std::size_t max_history = 100'000;
 };
 
 class NodeCoordinator final : public Coordinator {
@@ -33,25 +33,25 @@ class NodeCoordinator final : public Coordinator {
   void attach(node::Node& node) { local_.node = &node; }
 
   // These setters must be called before the loop starts.
-  void set_own_addresses(const MemberAddresses& own) { options_.own_addresses = own; }
-  void set_step_caller(StepCaller& caller) { options_.leader.step_caller = &caller; }
-  void set_history(History& history) { local_.history = &history; }
+  void set_own_addresses(const MemberAddresses& addresses) { options_.own_addresses = addresses; }
+  void set_http_step_client(HttpStepClient& client) { options_.leader.http_step_client = &client; }
+  void set_history(HistorySink& history) { local_.history = &history; }
   // Sets the callback for warnings to log. It runs on the loop.
   void on_warning(std::function<void(const std::string&)> warn) { warn_ = std::move(warn); }
 
-  void wake(txn::Moment now);
+  void wake(txn::ClockTime now);
   void tick();
   // Runs the node until it is idle. Returns true if work remains, in which case the caller should call again
   // without waiting for an event.
   bool turn();
   // Handles a peer's announcement of its addresses.
-  void described(NodeId node, const MemberAddresses& addresses);
+  void on_peer_addresses(NodeId node, const MemberAddresses& addresses);
   // Prepares for shutdown: rejects new work and transfers leadership. Returns true while a transfer is
   // pending or a decision is being replicated.
   bool drain();
 
   TxnApi& transactions() override {
-    if (leading_) return leading_->transactions();
+    if (leader_) return leader_->transactions();
     return follower_transactions_;
   }
   StatusService& status() override { return status_; }
@@ -59,37 +59,37 @@ class NodeCoordinator final : public Coordinator {
   SagaApi& sagas() override { return require_leader().sagas(); }
   LockApi& locks() override { return require_leader().locks(); }
   AdminApi& admin() override { return require_leader().admin(); }
-  bool is_leading() const override { return leading_ != nullptr; }
-  Problem not_leading() const override { return local_.not_leading(); }
+  bool is_leader() const override { return leader_ != nullptr; }
+  Error not_leader_error() const override { return local_.not_leader_error(); }
   MemberAddresses leader() const override { return local_.leader(); }
   std::map<NodeId, MemberAddresses> members() const override { return machine().members(); }
   const node::Node& node() const override { return *local_.node; }
 
   [[nodiscard]] const StatusService& status() const { return status_; }
-  [[nodiscard]] const Leader* leading() const { return leading_.get(); }
+  [[nodiscard]] const Leader* leader_state() const { return leader_.get(); }
   [[nodiscard]] const machine::Machine& machine() const { return local_.machine(); }
   void check_invariants() const;
 
  private:
   [[nodiscard]] Leader& require_leader();
-  void follow_leadership();
+  void update_leadership();
   // Returns true once the clock of a new term can start.
-  [[nodiscard]] bool has_true_time(Term term);
-  void give_way();
-  void keep_time();
+  [[nodiscard]] bool prepare_term_clock(Term term);
+  void transfer_if_stuck();
+  void transfer_if_clock_skewed();
   // Transfers leadership to the most up-to-date voter. Returns false if there is no candidate.
-  bool hand_over();
+  bool transfer_leadership();
 
   CoordinatorOptions options_;
   Random random_;
   NodeContext local_;
-  std::unique_ptr<Leader> leading_;
+  std::unique_ptr<Leader> leader_;
   FollowerTxnService follower_transactions_{local_};
-  StatusService status_{local_, leading_};
-  std::uint64_t handed_over_at_ms_ = 0;
-  std::uint64_t followed_at_ms_ = 0;  // last time this node was seen not to be the leader
-  Term time_set_in_;                  // term of the pending ResetTime proposal, if any
-  LimitWatch limit_watch_;
+  StatusService status_{local_, leader_};
+  std::uint64_t last_transfer_ms_ = 0;
+  std::uint64_t last_follower_ms_ = 0;  // last time this node was seen not to be the leader
+  Term time_reset_term_;                // term of the pending ResetTime proposal, if any
+  LimitMonitor limit_monitor_;
   std::function<void(const std::string&)> warn_ = [](const std::string&) {};
 };
 

@@ -4,8 +4,8 @@
 groups:
   - name: vow
     rules:
-      - alert: VowHasNoLeader
-        expr: (sum(vow_leading) or vector(0)) == 0
+      - alert: VowNoLeader
+        expr: (sum(vow_is_leader) or vector(0)) == 0
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -13,7 +13,7 @@ groups:
           description: A majority of nodes must be up and connected. Prepared branches stay prepared until then.
           runbook: docs/operations.md#vownoleader
 
-      - alert: VowDecidesNothing
+      - alert: VowDecisionsStalled
         expr: sum(vow_transactions{state="deciding"}) > 0 and sum(rate(vow_transactions_total{outcome="committed"}[1m])) == 0
         for: 30s
         labels: {severity: critical}
@@ -21,7 +21,7 @@ groups:
           summary: "{{ $value }} transactions are waiting for a decision, and none is being committed"
           runbook: docs/operations.md#vowdecisionsstalled
 
-      - alert: VowNodeIsDown
+      - alert: VowNodeDown
         expr: up{job="vow"} == 0
         for: 1m
         labels: {severity: warning}
@@ -30,7 +30,7 @@ groups:
           description: The cluster stays available while a majority is up. Another failure may cost it the quorum.
           runbook: docs/operations.md#vownodedown
 
-      - alert: VowNodeIsNotReady
+      - alert: VowNodeNotReady
         expr: vow_check_ok == 0
         for: 1m
         labels: {severity: warning}
@@ -39,15 +39,15 @@ groups:
           description: See GET /readyz?verbose on that node.
           runbook: docs/operations.md#vownodenotready
 
-      - alert: VowNodeIsStuck
-        expr: vow_loop_answers == 0
+      - alert: VowNodeUnresponsive
+        expr: vow_loop_responsive == 0
         for: 30s
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is running, but its event loop is unresponsive"
           runbook: docs/operations.md#vownodeunresponsive
 
-      - alert: VowNodeLagsBehind
+      - alert: VowNodeLagging
         expr: scalar(max(vow_committed_index offset 30s)) - vow_applied_index > 10000
         for: 2m
         labels: {severity: warning}
@@ -55,15 +55,15 @@ groups:
           summary: "{{ $labels.instance }} is {{ $value }} entries behind"
           runbook: docs/operations.md#vownodelagging
 
-      - alert: VowLeadersChangeOften
-        expr: sum(increase(vow_leaderships_total[15m])) > 3.5
+      - alert: VowFrequentLeaderChanges
+        expr: sum(increase(vow_terms_led_total[15m])) > 3.5
         labels: {severity: warning}
         annotations:
           summary: The leader changed {{ $value | printf "%.0f" }} times in 15 minutes
           description: Each change rolls back the open transactions and pauses commits for about a second.
           runbook: docs/operations.md#vowfrequentleaderchanges
 
-      - alert: VowResourceIsNotServed
+      - alert: VowResourceUnserved
         expr: max by (resource) (vow_resource_backlog) > 0 and max by (resource) (vow_resource_instances) == 0
         for: 1m
         labels: {severity: critical}
@@ -72,7 +72,7 @@ groups:
           description: Its rows stay locked until a process serves it.
           runbook: docs/operations.md#vowresourceunserved
 
-      - alert: VowBranchesDoNotEnd
+      - alert: VowBranchesStuck
         expr: max by (resource) (vow_resource_oldest_seconds) > 60
         for: 1m
         labels: {severity: critical}
@@ -80,7 +80,7 @@ groups:
           summary: "A branch on {{ $labels.resource }} has been unfinished for {{ $value | printf \"%.0f\" }} s"
           runbook: docs/operations.md#vowbranchesstuck
 
-      - alert: VowResourceFails
+      - alert: VowResourceFailing
         expr: max by (resource) (vow_resource_failing) > 0
         for: 5m
         labels: {severity: warning}
@@ -88,7 +88,7 @@ groups:
           summary: "{{ $value }} commands for {{ $labels.resource }} failed and are being retried"
           runbook: docs/operations.md#vowresourcefailing
 
-      - alert: VowSagaIsNotUndone
+      - alert: VowCompensationFailing
         expr: max(vow_saga_steps_failing{phase="compensate"}) > 0
         for: 5m
         labels: {severity: critical}
@@ -97,7 +97,7 @@ groups:
           description: The effects of these steps remain until compensation succeeds.
           runbook: docs/operations.md#vowcompensationfailing
 
-      - alert: VowIsOverloaded
+      - alert: VowOverloaded
         expr: rate(vow_overloaded_total[5m]) > 0
         for: 1m
         labels: {severity: warning}
@@ -105,7 +105,7 @@ groups:
           summary: "Requests are being rejected: {{ $labels.limit }} was reached"
           runbook: docs/operations.md#vowoverloaded
 
-      - alert: VowDecidesSlowly
+      - alert: VowHighDecisionLatency
         expr: histogram_quantile(0.9, sum by (le) (rate(vow_decision_duration_seconds_bucket[5m]))) > 0.25
         for: 5m
         labels: {severity: warning}
@@ -113,15 +113,15 @@ groups:
           summary: "The p90 decision latency is {{ $value | printf \"%.2f\" }} s"
           runbook: docs/operations.md#vowhighdecisionlatency
 
-      - alert: VowTransactionsStayOpen
+      - alert: VowTooManyOpenTransactions
         expr: sum(vow_transactions{state=~"open|preparing|deciding"}) > 100000
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} transactions are open; new ones are rejected at transactions.open_max (200,000)"
+          summary: "{{ $value }} transactions are open; new ones are rejected at transactions.max_open (200,000)"
           runbook: docs/operations.md#vowtoomanyopentransactions
 
-      - alert: VowHttpIsCrowded
+      - alert: VowHttpConnectionsDropped
         expr: sum by (instance, reason) (increase(vow_http_connections_dropped_total[5m])) > 0
         for: 5m
         labels: {severity: warning}

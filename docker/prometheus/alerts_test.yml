@@ -7,15 +7,15 @@ tests:
     interval: 15s
     input_series:
       - {series: 'up{job="vow",instance="a"}', values: "1x40"}
-      - {series: 'vow_leading{instance="a"}', values: "1x40"}
-      - {series: 'vow_leading{instance="b"}', values: "0x40"}
-      - {series: 'vow_loop_answers{instance="a"}', values: "1x40"}
+      - {series: 'vow_is_leader{instance="a"}', values: "1x40"}
+      - {series: 'vow_is_leader{instance="b"}', values: "0x40"}
+      - {series: 'vow_loop_responsive{instance="a"}', values: "1x40"}
       - {series: 'vow_check_ok{instance="a",check="disk"}', values: "1x40"}
       # 5,000 entries per second; b is scraped 5 s apart from a.
       - {series: 'vow_committed_index{instance="a"}', values: "100000+75000x40"}
       - {series: 'vow_applied_index{instance="a"}', values: "100000+75000x40"}
       - {series: 'vow_applied_index{instance="b"}', values: "75000+75000x40"}
-      - {series: 'vow_leaderships_total{instance="a"}', values: "1x10 2x10 3x10 4x10"}
+      - {series: 'vow_terms_led_total{instance="a"}', values: "1x10 2x10 3x10 4x10"}
       - {series: 'vow_resource_backlog{resource="r"}', values: "7x40"}
       - {series: 'vow_resource_instances{resource="r"}', values: "2x40"}
       - {series: 'vow_resource_oldest_seconds{resource="r"}', values: "0.2x40"}
@@ -35,11 +35,11 @@ tests:
   - name: no leader
     interval: 15s
     input_series:
-      - {series: 'vow_leading{instance="a"}', values: "1 1 0x20"}
-      - {series: 'vow_leading{instance="b"}', values: "0x22"}
+      - {series: 'vow_is_leader{instance="a"}', values: "1 1 0x20"}
+      - {series: 'vow_is_leader{instance="b"}', values: "0x22"}
     alert_rule_test:
-      - {alertname: VowHasNoLeader, eval_time: 45s, exp_alerts: []}
-      - alertname: VowHasNoLeader
+      - {alertname: VowNoLeader, eval_time: 45s, exp_alerts: []}
+      - alertname: VowNoLeader
         eval_time: 75s
         exp_alerts:
           - exp_labels: {severity: critical}
@@ -51,14 +51,14 @@ tests:
   - name: the leader's disk hangs
     interval: 15s
     input_series:
-      - {series: 'vow_leading{instance="a"}', values: "1x40"}
+      - {series: 'vow_is_leader{instance="a"}', values: "1x40"}
       - {series: 'vow_transactions{state="deciding"}', values: "500x40"}
       - {series: 'vow_transactions_total{outcome="committed"}', values: "0+100x4 400x36"}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 2m, exp_samples: []}
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 4m
-        exp_samples: [{labels: '{alertname="VowDecidesNothing"}', value: 1}]
+        exp_samples: [{labels: '{alertname="VowDecisionsStalled"}', value: 1}]
 
   - name: all nodes are down and their metrics are absent
     interval: 15s
@@ -68,20 +68,20 @@ tests:
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 15s, exp_samples: []}
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 45s
-        exp_samples: [{labels: '{alertname="VowHasNoLeader"}', value: 1}]
+        exp_samples: [{labels: '{alertname="VowNoLeader"}', value: 1}]
       - expr: count by (alertname, severity) (ALERTS{alertstate="firing"})
         eval_time: 2m
         exp_samples:
-          - {labels: '{alertname="VowHasNoLeader", severity="critical"}', value: 1}
-          - {labels: '{alertname="VowNodeIsDown", severity="warning"}', value: 1}
+          - {labels: '{alertname="VowNoLeader", severity="critical"}', value: 1}
+          - {labels: '{alertname="VowNodeDown", severity="warning"}', value: 1}
 
   - name: one node is down, unresponsive, lagging or not ready
     interval: 15s
     input_series:
       - {series: 'up{job="vow",instance="a"}', values: "1x40"}
-      - {series: 'vow_leading{instance="a"}', values: "1x40"}
+      - {series: 'vow_is_leader{instance="a"}', values: "1x40"}
       - {series: 'up{job="vow",instance="b"}', values: "0x40"}
-      - {series: 'vow_loop_answers{instance="c"}', values: "0x40"}
+      - {series: 'vow_loop_responsive{instance="c"}', values: "0x40"}
       - {series: 'vow_check_ok{instance="c",check="disk"}', values: "0x40"}
       - {series: 'vow_committed_index{instance="a"}', values: "30000x40"}
       - {series: 'vow_applied_index{instance="a"}', values: "30000x40"}
@@ -90,35 +90,35 @@ tests:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 15s, exp_samples: []}
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 45s
-        exp_samples: [{labels: '{alertname="VowNodeIsStuck"}', value: 1}]
+        exp_samples: [{labels: '{alertname="VowNodeUnresponsive"}', value: 1}]
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 90s
         exp_samples:
-          - {labels: '{alertname="VowNodeIsDown"}', value: 1}
-          - {labels: '{alertname="VowNodeIsStuck"}', value: 1}
-          - {labels: '{alertname="VowNodeIsNotReady"}', value: 1}
+          - {labels: '{alertname="VowNodeDown"}', value: 1}
+          - {labels: '{alertname="VowNodeUnresponsive"}', value: 1}
+          - {labels: '{alertname="VowNodeNotReady"}', value: 1}
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 5m
         exp_samples:
-          - {labels: '{alertname="VowNodeIsDown", instance="b"}', value: 1}
-          - {labels: '{alertname="VowNodeIsStuck", instance="c"}', value: 1}
-          - {labels: '{alertname="VowNodeIsNotReady", instance="c"}', value: 1}
-          - {labels: '{alertname="VowNodeLagsBehind", instance="c"}', value: 1}
+          - {labels: '{alertname="VowNodeDown", instance="b"}', value: 1}
+          - {labels: '{alertname="VowNodeUnresponsive", instance="c"}', value: 1}
+          - {labels: '{alertname="VowNodeNotReady", instance="c"}', value: 1}
+          - {labels: '{alertname="VowNodeLagging", instance="c"}', value: 1}
 
   - name: frequent leader changes
     interval: 1m
     input_series:
-      - {series: 'vow_leading{instance="a"}', values: "1x20"}
-      - {series: 'vow_leaderships_total{instance="a"}', values: "0+1x20"}
+      - {series: 'vow_is_leader{instance="a"}', values: "1x20"}
+      - {series: 'vow_terms_led_total{instance="a"}', values: "0+1x20"}
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 15m
-        exp_samples: [{labels: '{alertname="VowLeadersChangeOften"}', value: 1}]
+        exp_samples: [{labels: '{alertname="VowFrequentLeaderChanges"}', value: 1}]
 
   - name: unserved and failing resources, stuck branches, overload
     interval: 15s
     input_series:
-      - {series: 'vow_leading{instance="a"}', values: "1x60"}
+      - {series: 'vow_is_leader{instance="a"}', values: "1x60"}
       - {series: 'vow_resource_backlog{resource="gone"}', values: "3x60"}
       - {series: 'vow_resource_instances{resource="gone"}', values: "0x60"}
       - {series: 'vow_resource_oldest_seconds{resource="gone"}', values: "0+15x60"}
@@ -131,26 +131,26 @@ tests:
       - expr: count by (alertname, resource) (ALERTS{alertstate="firing"})
         eval_time: 105s
         exp_samples:
-          - {labels: '{alertname="VowResourceIsNotServed", resource="gone"}', value: 1}
-          - {labels: '{alertname="VowIsOverloaded"}', value: 1}
+          - {labels: '{alertname="VowResourceUnserved", resource="gone"}', value: 1}
+          - {labels: '{alertname="VowOverloaded"}', value: 1}
       - expr: count by (alertname, resource) (ALERTS{alertstate="firing"})
         eval_time: 4m
         exp_samples:
-          - {labels: '{alertname="VowResourceIsNotServed", resource="gone"}', value: 1}
-          - {labels: '{alertname="VowBranchesDoNotEnd", resource="gone"}', value: 1}
-          - {labels: '{alertname="VowIsOverloaded"}', value: 1}
+          - {labels: '{alertname="VowResourceUnserved", resource="gone"}', value: 1}
+          - {labels: '{alertname="VowBranchesStuck", resource="gone"}', value: 1}
+          - {labels: '{alertname="VowOverloaded"}', value: 1}
       - expr: count by (alertname, resource) (ALERTS{alertstate="firing"})
         eval_time: 10m
         exp_samples:
-          - {labels: '{alertname="VowResourceIsNotServed", resource="gone"}', value: 1}
-          - {labels: '{alertname="VowBranchesDoNotEnd", resource="gone"}', value: 1}
-          - {labels: '{alertname="VowResourceFails", resource="bad"}', value: 1}
-          - {labels: '{alertname="VowIsOverloaded"}', value: 1}
+          - {labels: '{alertname="VowResourceUnserved", resource="gone"}', value: 1}
+          - {labels: '{alertname="VowBranchesStuck", resource="gone"}', value: 1}
+          - {labels: '{alertname="VowResourceFailing", resource="bad"}', value: 1}
+          - {labels: '{alertname="VowOverloaded"}', value: 1}
 
   - name: failing compensation
     interval: 15s
     input_series:
-      - {series: 'vow_leading{instance="a"}', values: "1x60"}
+      - {series: 'vow_is_leader{instance="a"}', values: "1x60"}
       - {series: 'vow_saga_steps_failing{phase="execute"}', values: "7x60"}
       - {series: 'vow_saga_steps_failing{phase="compensate"}', values: "0x20 2x40"}
     promql_expr_test:
@@ -158,12 +158,12 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 12m
         exp_samples:
-          - {labels: '{alertname="VowSagaIsNotUndone"}', value: 1}
+          - {labels: '{alertname="VowCompensationFailing"}', value: 1}
 
   - name: slow decisions, open transactions, dropped HTTP connections
     interval: 15s
     input_series:
-      - {series: 'vow_leading{instance="a"}', values: "1x60"}
+      - {series: 'vow_is_leader{instance="a"}', values: "1x60"}
       - {series: 'vow_decision_duration_seconds_bucket{le="0.25"}', values: "0+1x60"}
       - {series: 'vow_decision_duration_seconds_bucket{le="0.5"}', values: "0+9x60"}
       - {series: 'vow_decision_duration_seconds_bucket{le="+Inf"}', values: "0+10x60"}
@@ -174,6 +174,6 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 12m
         exp_samples:
-          - {labels: '{alertname="VowDecidesSlowly"}', value: 1}
-          - {labels: '{alertname="VowTransactionsStayOpen"}', value: 1}
-          - {labels: '{alertname="VowHttpIsCrowded"}', value: 1}
+          - {labels: '{alertname="VowHighDecisionLatency"}', value: 1}
+          - {labels: '{alertname="VowTooManyOpenTransactions"}', value: 1}
+          - {labels: '{alertname="VowHttpConnectionsDropped"}', value: 1}

@@ -7,9 +7,9 @@
 namespace shop {
 
 // Returns the value of the variable, or the default if it is unset or empty.
-inline std::string setting(const char* name, const std::string& otherwise) {
-  const char* const is = std::getenv(name);
-  return is == nullptr || *is == 0 ? otherwise : is;
+inline std::string setting(const char* name, const std::string& default_value) {
+  const char* const value = std::getenv(name);
+  return value == nullptr || *value == 0 ? default_value : value;
 }
 
 }  // namespace shop

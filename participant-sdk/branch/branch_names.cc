@@ -24,34 +24,36 @@ std::string preparation::name() const {
   return text;
 }
 
-bool preparation::parse(std::string_view name, preparation& into) {
-  constexpr std::size_t branch_at = prefix.size() + txn::Xid::text_size + 1;
-  constexpr std::size_t least = branch_at + 1 + 1 + nonce_digits;
-  if (name.size() < least || !name.starts_with(prefix)) return false;
+bool preparation::parse(std::string_view name, preparation& out) {
+  constexpr std::size_t branch_offset = prefix.size() + txn::Xid::text_size + 1;
+  constexpr std::size_t min_size = branch_offset + 1 + 1 + nonce_digits;
+  if (name.size() < min_size || !name.starts_with(prefix)) return false;
   const std::string_view xid = name.substr(prefix.size(), txn::Xid::text_size);
-  const std::size_t nonce_at = name.size() - nonce_digits;
-  const std::string_view branch = name.substr(branch_at, nonce_at - 1 - branch_at);
-  const bool is_ours = name[branch_at - 1] == '.' && name[nonce_at - 1] == '.' &&
-                       txn::parse_xid(xid).has_value() && txn::BranchName::from(branch).has_value();
-  if (!is_ours) return false;
+  const std::size_t nonce_offset = name.size() - nonce_digits;
+  const std::string_view branch = name.substr(branch_offset, nonce_offset - 1 - branch_offset);
+  const bool is_valid = name[branch_offset - 1] == '.' && name[nonce_offset - 1] == '.' &&
+                        txn::parse_xid(xid).has_value() && txn::BranchName::parse(branch).has_value();
+  if (!is_valid) return false;
   std::uint64_t nonce = 0;
-  for (const char c : name.substr(nonce_at)) {
+  for (const char c : name.substr(nonce_offset)) {
     const std::size_t digit = digits.find(c);
     if (digit == std::string_view::npos) return false;
     nonce = nonce << 5 | digit;
   }
   if (nonce == 0) return false;
-  into = {std::string(xid), std::string(branch), nonce};
+  out = {std::string(xid), std::string(branch), nonce};
   return true;
 }
 
-std::string_view name(outcome of) {
-  return of == outcome::committed ? "committed" : of == outcome::rolled_back ? "rolled back" : "unknown";
+std::string_view name(outcome value) {
+  return value == outcome::committed     ? "committed"
+         : value == outcome::rolled_back ? "rolled back"
+                                         : "unknown";
 }
 
-std::string_view name(step of) {
+std::string_view name(step value) {
   return std::array{"enlist", "prepare", "vote", "commit", "decide", "finish", "acknowledge"}.at(
-      static_cast<std::size_t>(of));
+      static_cast<std::size_t>(value));
 }
 
 std::string_view name(log_level level) {

@@ -10,25 +10,25 @@ namespace vow::sdk {
 namespace {
 
 // The limit on queued commands. Excess commands are dropped, and the coordinator resends them.
-constexpr std::size_t commands_max = 100'000;
+constexpr std::size_t max_commands = 100'000;
 // The coordinator truncates error messages to this size.
-constexpr std::size_t error_bytes_max = 1'000;
+constexpr std::size_t max_error_bytes = 1'000;
 
-preparation preparation_of(const wire::Command& command) {
+preparation branch_id(const wire::Command& command) {
   return {command.xid, command.preparation.branch, static_cast<std::uint64_t>(command.preparation.nonce)};
 }
 
 // Returns the command's resource. For a saga step such as "hotels/book", it is the part before the '/'.
-std::string resource_of(const wire::Command& command) {
+std::string resource_name(const wire::Command& command) {
   return command.__isset.step ? command.resource.substr(0, command.resource.find('/')) : command.resource;
 }
 
 // Returns a key that is the same for all attempts of a saga step.
-std::string work_of(const wire::Command& command) {
+std::string step_key(const wire::Command& command) {
   return fmt::format("{} {} {}", command.xid, command.preparation.branch, static_cast<int>(command.action));
 }
 
-wire::Report report_on(const wire::Command& command) {
+wire::Report make_report(const wire::Command& command) {
   wire::Report report;
   report.xid = command.xid;
   report.preparation = command.preparation;
@@ -37,52 +37,52 @@ wire::Report report_on(const wire::Command& command) {
 }
 
 // Throws for an action from a newer coordinator, so that it is not mistaken for a known one.
-void must_be_known(wire::Action::type action) {
-  if (action >= wire::Action::prepare && action <= wire::Action::undo_step) return;
-  throw std::runtime_error(fmt::format(
-      "unsupported command (action {}): upgrade the SDK to the coordinator's version",
-      static_cast<int>(action)));
+void check_supported(wire::Action::type action) {
+  if (action >= wire::Action::prepare && action <= wire::Action::compensate_step) return;
+  throw std::runtime_error(
+      fmt::format("unsupported command (action {}): upgrade the SDK to the coordinator's version",
+                  static_cast<int>(action)));
 }
 
 }  // namespace
 
 // Most commands cross in flight with the report of their completion. They need no thread or database query.
 bool CommandDispatcher::accept(std::vector<wire::Command> commands) {
-  std::vector<wire::Report> done;
-  std::vector<wire::Command> left;
+  std::vector<wire::Report> reports;
+  std::vector<wire::Command> pending;
   {
     const auto lock = runtime_.lock();
     for (wire::Command& command : commands) {
-      const std::string name = preparation_of(command).name();
+      const std::string name = branch_id(command).name();
       const bool is_step = command.__isset.step;
       // A new leader may resend a long-running step with a different nonce.
       if (is_step) {
-        const auto [at_work, is_new] = running_steps_.try_emplace(work_of(command));
-        if (!is_new) at_work->second = std::move(command);
+        const auto [running, is_new] = running_steps_.try_emplace(step_key(command));
+        if (!is_new) running->second = std::move(command);
         if (!is_new) continue;
       }
       if (phase_two_.has_finished(lock, name, command.action)) {
-        done.push_back(report_on(command));
-        done.back().done = true;
+        reports.push_back(make_report(command));
+        reports.back().completed = true;
       } else if (phase_two_.defer_if_busy(lock, name, command)) {
         continue;
-      } else if (queued_ + left.size() < commands_max) {
-        left.push_back(std::move(command));
+      } else if (queued_ + pending.size() < max_commands) {
+        pending.push_back(std::move(command));
       } else if (is_step) {
-        running_steps_.erase(work_of(command));
+        running_steps_.erase(step_key(command));
       }
     }
   }
-  for (wire::Report& again : done) link_.report(std::move(again));  // The first report may be lost.
-  const bool is_any_left = !left.empty();
-  for (wire::Command& command : left) dispatch(std::move(command));
-  return is_any_left;
+  for (wire::Report& report : reports) link_.report(std::move(report));  // The first report may be lost.
+  const bool has_pending = !pending.empty();
+  for (wire::Command& command : pending) dispatch(std::move(command));
+  return has_pending;
 }
 
 // If the resource has just been removed, the fallback pool rejects the command.
 void CommandDispatcher::dispatch(wire::Command command) {
-  const preparation which = preparation_of(command);
-  const std::string resource = resource_of(command);
+  const preparation id = branch_id(command);
+  const std::string resource = resource_name(command);
   ++queued_;
   auto task = [this, command = std::move(command)] {
     --queued_;
@@ -95,83 +95,83 @@ void CommandDispatcher::dispatch(wire::Command command) {
   };
   const auto pin = resources_.pin(resource);
   if (!pin) return fallback_.post(std::move(task));
-  Tasks& pool = which.is_saga_step() ? pin->saga_pool : which.is_recorded() ? pin->tcc_pool : pin->xa_pool;
+  ThreadPool& pool = id.is_saga_step() ? pin->saga_pool : id.is_recorded() ? pin->tcc_pool : pin->xa_pool;
   pool.post(std::move(task));
 }
 
 void CommandDispatcher::execute_step(const wire::Command& command) {
-  wire::Report report = report_on(command);
-  const std::string resource = resource_of(command);
-  bool is_elsewhere = false;
+  wire::Report report = make_report(command);
+  const std::string resource = resource_name(command);
+  bool is_running_elsewhere = false;
   try {
     const auto pin = resources_.pin(resource);
-    if (!pin || pin->leaving.stop_requested()) {
-      report.elsewhere = true;
+    if (!pin || pin->removal.stop_requested()) {
+      report.reassign = true;
       throw std::runtime_error("this process no longer serves " + command.resource);
     }
-    const WantedStep what{
-        .as = {command.xid, command.preparation.branch, 1},
+    const StepRequest request{
+        .id = {command.xid, command.preparation.branch, 1},
         .name = command.resource.substr(resource.size() + 1),
         .input = command.step.input,
         .may_refuse = command.step.may_refuse,
-        .may_be_undone = command.step.may_be_undone,
-        .by_hand = command.step.by_hand,
+        .compensable = command.step.compensable,
+        .manual = command.step.manual,
         .output = command.step.__isset.output ? std::optional(command.step.output) : std::nullopt,
         .transact = [&](const SagaStepBody& body) {
-          run_saga_step_(command, pin->leaving.get_token(), body);
+          run_saga_step_(command, pin->removal.get_token(), body);
         }};
-    runtime_.before(step::end, resource);
-    if (command.action == wire::Action::do_step) {
-      report.__set_output(pin->actions.do_step(what));
+    runtime_.before(step::finish, resource);
+    if (command.action == wire::Action::execute_step) {
+      report.__set_output(pin->actions.execute_step(request));
     } else {
-      pin->actions.undo_step(what);
+      pin->actions.compensate_step(request);
     }
-    runtime_.after(step::end, resource);
-    report.done = true;
-  } catch (const refused& why) {
+    runtime_.after(step::finish, resource);
+    report.completed = true;
+  } catch (const refused& cause) {
     report.refused = command.step.may_refuse;
-    report.__set_error(std::string(why.what()).substr(0, error_bytes_max));
-  } catch (const std::exception& problem) {
-    report.__set_error(without_retry_advice(problem).substr(0, error_bytes_max));
-    runtime_.log(
-        log_level::warning,
-        fmt::format("{} {} of saga {}: {}", command.action == wire::Action::do_step ? "step" : "compensation of step",
-                    command.step.name, command.step.saga, without_retry_advice(problem)));
-  } catch (const StepAtWorkElsewhere&) {
-    is_elsewhere = true;  // Not an error. If the other attempt fails, the command is resent.
+    report.__set_error(std::string(cause.what()).substr(0, max_error_bytes));
+  } catch (const std::exception& failure) {
+    report.__set_error(without_retry_advice(failure).substr(0, max_error_bytes));
+    runtime_.log(log_level::warning,
+                 fmt::format("{} {} of saga {}: {}",
+                             command.action == wire::Action::execute_step ? "step" : "compensation of step",
+                             command.step.name, command.step.saga, without_retry_advice(failure)));
+  } catch (const StepAlreadyRunning&) {
+    is_running_elsewhere = true;  // Not an error. If the other attempt fails, the command is resent.
   } catch (...) {
     if (runtime_.is_dead()) throw;  // injected crash
     report.__set_error("unknown exception (not a std::exception)");
   }
-  std::optional<wire::Command> another;
+  std::optional<wire::Command> next;
   {
     const auto lock = runtime_.lock();
-    const auto at_work = running_steps_.find(work_of(command));
-    another = std::exchange(at_work->second, std::nullopt);
-    if (another && another->preparation == command.preparation) another.reset();
-    if (!another) running_steps_.erase(at_work);
+    const auto running = running_steps_.find(step_key(command));
+    next = std::exchange(running->second, std::nullopt);
+    if (next && next->preparation == command.preparation) next.reset();
+    if (!next) running_steps_.erase(running);
   }
-  if (!is_elsewhere) phase_two_.report(std::move(report), resource);
-  if (another) dispatch(*std::move(another));
+  if (!is_running_elsewhere) phase_two_.report(std::move(report), resource);
+  if (next) dispatch(*std::move(next));
 }
 
 void CommandDispatcher::execute(const wire::Command& command) {
-  wire::Report report = report_on(command);
-  const preparation which = preparation_of(command);
+  wire::Report report = make_report(command);
+  const preparation id = branch_id(command);
   try {
-    must_be_known(command.action);
+    check_supported(command.action);
     if (command.action == wire::Action::prepare) {
       prepare_shared(command);
     } else {
       // If another thread has claimed the branch, that thread reports or redispatches the command.
-      if (phase_two_.defer_if_busy(runtime_.lock(), which.name(), command)) return;
-      if (!phase_two_.finish(command.resource, which, command.action)) return;
+      if (phase_two_.defer_if_busy(runtime_.lock(), id.name(), command)) return;
+      if (!phase_two_.finish(command.resource, id, command.action)) return;
     }
-    report.done = true;
-  } catch (const std::exception& problem) {
-    report.__set_error(without_retry_advice(problem).substr(0, error_bytes_max));
+    report.completed = true;
+  } catch (const std::exception& failure) {
+    report.__set_error(without_retry_advice(failure).substr(0, max_error_bytes));
     runtime_.log(log_level::warning,
-                 fmt::format("{} on {}: {}", which.name(), command.resource, without_retry_advice(problem)));
+                 fmt::format("{} on {}: {}", id.name(), command.resource, without_retry_advice(failure)));
   }
   phase_two_.report(std::move(report), command.resource);
 }
@@ -182,7 +182,7 @@ void CommandDispatcher::prepare_shared(const wire::Command& command) {
   vote.xid = command.xid;
   vote.resource = command.resource;
   vote.branch = command.preparation.branch;
-  vote.nonce = static_cast<std::int64_t>(runtime_.draw_nonce());
+  vote.nonce = static_cast<std::int64_t>(runtime_.random_nonce());
   vote.ballot = wire::Ballot::refused;  // Without a matching enlistment, the branch's work is lost.
 
   // The coordinator repeats the command until it has the vote, which must be the same each time.
@@ -192,20 +192,20 @@ void CommandDispatcher::prepare_shared(const wire::Command& command) {
     if (taken.found == SharedBranches::Found::in_use) throw shared_in_use(command.xid, command.resource);
     if (taken.found == SharedBranches::Found::taken) {
       vote.enlistment = static_cast<std::int64_t>(taken.branch->enlistment);
-      vote.nonce = static_cast<std::int64_t>(taken.branch->as.nonce);
+      vote.nonce = static_cast<std::int64_t>(taken.branch->id.nonce);
       try {
         runtime_.before(step::prepare, command.resource);
-        held = phase_two_.prepare(command.resource, taken.branch->as, taken.branch->work,
+        held = phase_two_.prepare(command.resource, taken.branch->id, taken.branch->work,
                                   taken.branch->enlistment);
         if (held) {
           runtime_.after(step::prepare, command.resource);
         } else {
           vote.ballot = wire::Ballot::read_only;
         }
-      } catch (const std::exception& why) {
+      } catch (const std::exception& cause) {
         runtime_.log(log_level::warning, fmt::format("{} on {} cannot be prepared: {}", command.xid,
-                                                     command.resource, without_retry_advice(why)));
-        taken.branch->work->has_ended(false);
+                                                     command.resource, without_retry_advice(cause)));
+        taken.branch->work->notify_completion(false);
       }
       shared_.drop(command.xid, command.preparation.branch);
     }
@@ -213,22 +213,22 @@ void CommandDispatcher::prepare_shared(const wire::Command& command) {
   if (held) {
     vote.ballot = wire::Ballot::prepared;
     vote.enlistment = static_cast<std::int64_t>(held->enlistment);
-    vote.nonce = static_cast<std::int64_t>(held->as.nonce);
+    vote.nonce = static_cast<std::int64_t>(held->id.nonce);
   }
   const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
     vote.session = connection.session();
     connection.client().vote(vote, timeout, done);
   };
   runtime_.before(step::vote, command.resource);
-  const auto answer = link_.ask(call, runtime_.clock().now() + runtime_.options().call_timeout, {});
+  const auto response = link_.request(call, runtime_.clock().now() + runtime_.options().call_timeout, {});
   runtime_.after(step::vote, command.resource);
-  const bool is_rolled_back = answer && answer->verdict == wire::Verdict::rolled_back;
+  const bool is_rolled_back = response && response->verdict == wire::Verdict::rolled_back;
   if (held && is_rolled_back) {
     phase_two_.finish_claimed(*held, wire::Action::rollback);
   } else if (held) {
     phase_two_.release(*held);
   }
-  if (!answer) throw std::runtime_error("no response to the vote: " + link_.problem());
+  if (!response) throw std::runtime_error("no response to the vote: " + link_.last_error());
 }
 
 }  // namespace vow::sdk

@@ -15,8 +15,9 @@ class CommandDispatcher {
   using RunSagaStep = std::function<void(const wire::Command&, std::stop_token, const SagaStepBody&)>;
 
   // `fallback` runs the commands for resources that have been removed.
-  CommandDispatcher(Runtime& runtime, Link& link, ResourceRegistry& resources, PhaseTwo& phase_two,
-                    SharedBranches& shared, Tasks& fallback, RunSagaStep run_saga_step)
+  CommandDispatcher(Runtime& runtime, CoordinatorSession& link, ResourceRegistry& resources,
+                    PhaseTwo& phase_two, SharedBranches& shared, ThreadPool& fallback,
+                    RunSagaStep run_saga_step)
       : runtime_(runtime),
         link_(link),
         resources_(resources),
@@ -37,11 +38,11 @@ class CommandDispatcher {
   void prepare_shared(const wire::Command& command);
 
   Runtime& runtime_;
-  Link& link_;
+  CoordinatorSession& link_;
   ResourceRegistry& resources_;
   PhaseTwo& phase_two_;
   SharedBranches& shared_;
-  Tasks& fallback_;
+  ThreadPool& fallback_;
   const RunSagaStep run_saga_step_;
   std::atomic<std::size_t> queued_{0};
   // Guarded by the client mutex. The value is a later command for the same step, which needs a response too.

@@ -12,7 +12,7 @@ namespace vow::sdk {
 // A prepared branch of this process. Only the thread that has claimed it by setting `busy` may use `work`.
 struct HeldBranch {
   std::string resource;
-  preparation as;
+  preparation id;
   std::unique_ptr<vow::branch> work;
   std::uint64_t enlistment = 0;             // 0 unless the branch was shared
   bool busy = true;                         // guarded by the client mutex
@@ -26,7 +26,7 @@ class PhaseTwo {
   using Action = wire::Action::type;
 
   // `redispatch` receives a deferred command when its branch is released.
-  PhaseTwo(Runtime& runtime, Link& link, ResourceRegistry& resources, SharedBranches& shared,
+  PhaseTwo(Runtime& runtime, CoordinatorSession& link, ResourceRegistry& resources, SharedBranches& shared,
            std::function<void(wire::Command)> redispatch)
       : runtime_(runtime),
         link_(link),
@@ -35,7 +35,7 @@ class PhaseTwo {
         redispatch_(std::move(redispatch)) {}
 
   // Prepares a branch and returns it claimed, or null if it is read-only. After an exception the caller still owns `work`.
-  [[nodiscard]] std::shared_ptr<HeldBranch> prepare(const std::string& resource, const preparation& as,
+  [[nodiscard]] std::shared_ptr<HeldBranch> prepare(const std::string& resource, const preparation& id,
                                                     std::unique_ptr<vow::branch>& work,
                                                     std::uint64_t enlistment = 0);
   // Claims a shared branch that is already prepared. Returns null if there is none or it is busy.
@@ -44,22 +44,22 @@ class PhaseTwo {
   void release(HeldBranch& branch);
 
   // Commits or rolls back any branch, held or not. Returns false if another thread has claimed it. Throws on failure.
-  [[nodiscard]] bool finish(const std::string& resource, const preparation& which, Action action);
+  [[nodiscard]] bool finish(const std::string& resource, const preparation& id, Action action);
   // Commits or rolls back a claimed branch. On failure, releases it and throws.
   void finish_claimed(HeldBranch& branch, Action action);
   // Records that the caller has finished a claimed branch in its database.
   void mark_finished(const HeldBranch& branch, Action action);
   // Reports a finished branch to the coordinator.
-  void acknowledge(const preparation& which, Action action, const std::string& resource);
+  void acknowledge(const preparation& id, Action action, const std::string& resource);
   void report(wire::Report report, const std::string& resource);
 
   [[nodiscard]] bool has_finished(const Lock&, const std::string& name, Action action) const {
-    return finished_.has(name, action);
+    return finished_.contains(name, action);
   }
   // If the branch is claimed, keeps the command until release() and returns true.
   [[nodiscard]] bool defer_if_busy(const Lock&, const std::string& name, const wire::Command& command);
   // Returns whether a thread is preparing the branch or has claimed it.
-  [[nodiscard]] bool is_busy(const preparation& which) const;
+  [[nodiscard]] bool is_busy(const preparation& id) const;
   // Returns at most max_outcome_queries unclaimed branches of the resource.
   [[nodiscard]] std::vector<preparation> unclaimed(const std::string& resource) const;
   [[nodiscard]] std::vector<std::string> names() const;
@@ -68,10 +68,10 @@ class PhaseTwo {
                                                                   const std::optional<std::string>& resource);
 
  private:
-  void finish_by_name(const ResourceRegistry::Entry& resource, const preparation& which, Action action);
+  void finish_by_name(const ResourceRegistry::Entry& resource, const preparation& id, Action action);
 
   Runtime& runtime_;
-  Link& link_;
+  CoordinatorSession& link_;
   ResourceRegistry& resources_;
   SharedBranches& shared_;
   const std::function<void(wire::Command)> redispatch_;
@@ -79,7 +79,7 @@ class PhaseTwo {
   // Guarded by the client mutex.
   std::map<std::string, std::shared_ptr<HeldBranch>> held_;  // by name
   std::multiset<std::string> preparing_;                     // xid and branch
-  EndedBranches finished_;
+  RecentBranches finished_;
 };
 
 }  // namespace vow::sdk

@@ -14,26 +14,26 @@
 namespace vow::sdk {
 
 // Not thread-safe.
-class EndedBranches {
+class RecentBranches {
  public:
   // Far more than can finish while a command is in flight. Evicted branches are checked in the database.
-  static constexpr std::size_t kept_max = 20'000;
+  static constexpr std::size_t capacity = 20'000;
 
   // Records a branch whose commit or rollback is durable.
-  void add(const std::string& name, wire::Action::type by) {
-    if (!ended_.insert_or_assign(name, by).second) return;
+  void add(const std::string& name, wire::Action::type action) {
+    if (!actions_.insert_or_assign(name, action).second) return;
     order_.push_back(name);
-    if (order_.size() <= kept_max) return;
-    ended_.erase(order_.front());
+    if (order_.size() <= capacity) return;
+    actions_.erase(order_.front());
     order_.pop_front();
   }
-  [[nodiscard]] bool has(const std::string& name, wire::Action::type by) const {
-    const auto at = ended_.find(name);
-    return at != ended_.end() && at->second == by;
+  [[nodiscard]] bool contains(const std::string& name, wire::Action::type action) const {
+    const auto it = actions_.find(name);
+    return it != actions_.end() && it->second == action;
   }
 
  private:
-  std::unordered_map<std::string, wire::Action::type> ended_;
+  std::unordered_map<std::string, wire::Action::type> actions_;
   std::deque<std::string> order_;  // oldest first
 };
 

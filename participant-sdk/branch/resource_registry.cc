@@ -10,13 +10,13 @@ namespace vow::sdk {
 void ResourceRegistry::add(const ResourceRef& resource, std::function<void(const Entry&)> recover) {
   {
     const auto lock = runtime_.lock();
-    const auto [at, is_new] = entries_.try_emplace(resource.name, resource, runtime_.options().workers);
+    const auto [it, is_new] = entries_.try_emplace(resource.name, resource, runtime_.options().workers);
     if (!is_new) {
       throw bad_options(fmt::format("resource '{}' is already registered with this client", resource.name),
                         "create one resource per database, each with a unique name");
     }
-    at->second.recovery = std::thread(std::move(recover), std::cref(at->second));
-    pthread_setname_np(at->second.recovery.native_handle(), "vow-sdk-recover");
+    it->second.recovery = std::thread(std::move(recover), std::cref(it->second));
+    pthread_setname_np(it->second.recovery.native_handle(), "vow-sdk-recover");
   }
   announce();
 }
@@ -33,8 +33,8 @@ ResourceRegistry::Entries::node_type ResourceRegistry::remove(
     const std::string& name, const std::function<void(const Runtime::Lock&)>& on_removed) {
   auto lock = runtime_.lock();
   Entry& entry = entries_.at(name);
-  entry.is_leaving = true;
-  entry.leaving.request_stop();
+  entry.is_removing = true;
+  entry.removal.request_stop();
   lock.unlock();
   runtime_.changed().notify_all();
   announce();  // First, or new commands could keep the resource pinned forever.
@@ -47,15 +47,15 @@ ResourceRegistry::Entries::node_type ResourceRegistry::remove(
 
 ResourceRegistry::Pin ResourceRegistry::pin(const std::string& name) {
   const auto lock = runtime_.lock();
-  const auto at = entries_.find(name);
-  if (at == entries_.end()) return {nullptr, {runtime_}};
-  ++at->second.pins;
-  return {&at->second, {runtime_}};
+  const auto it = entries_.find(name);
+  if (it == entries_.end()) return {nullptr, {runtime_}};
+  ++it->second.pins;
+  return {&it->second, {runtime_}};
 }
 
 void ResourceRegistry::Unpin::operator()(Entry* entry) const {
   const auto lock = runtime.lock();
-  if (--entry->pins == 0 && entry->is_leaving) runtime.changed().notify_all();
+  if (--entry->pins == 0 && entry->is_removing) runtime.changed().notify_all();
 }
 
 std::vector<std::string> ResourceRegistry::names() const {
@@ -66,13 +66,13 @@ std::vector<std::string> ResourceRegistry::names() const {
 }
 
 void ResourceRegistry::announce() {
-  const std::lock_guard in_order(announce_mutex_);
+  const std::lock_guard announce_lock(announce_mutex_);
   std::vector<std::string> resources;
   std::vector<std::string> steps;
   {
     const auto lock = runtime_.lock();
     for (const auto& [name, entry] : entries_) {
-      if (entry.is_leaving) continue;
+      if (entry.is_removing) continue;
       resources.push_back(name);
       steps.insert(steps.end(), entry.steps.begin(), entry.steps.end());
     }

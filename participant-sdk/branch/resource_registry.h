@@ -25,16 +25,16 @@ class ResourceRegistry {
  public:
   // Each resource has its own threads, so that a slow or unreachable database delays no other.
   struct Entry : ResourceRef {
-    Entry(const ResourceRef& of, std::uint32_t workers)
-        : ResourceRef(of), xa_pool(workers), tcc_pool(workers), saga_pool(workers) {}
+    Entry(const ResourceRef& resource, std::uint32_t workers)
+        : ResourceRef(resource), xa_pool(workers), tcc_pool(workers), saga_pool(workers) {}
     const Instant added_at = std::chrono::steady_clock::now();
     std::uint32_t pins = 0;          // guarded by the client mutex
-    bool is_leaving = false;         // guarded by the client mutex
+    bool is_removing = false;        // guarded by the client mutex
     std::vector<std::string> steps;  // same guard; saga steps, such as "hotels/book"
-    std::stop_source leaving;        // signaled when is_removing is set
-    Tasks xa_pool;
-    Tasks tcc_pool;   // Recorded branches may wait for XA branches.
-    Tasks saga_pool;  // Saga steps may take long.
+    std::stop_source removal;        // signaled when is_removing is set
+    ThreadPool xa_pool;
+    ThreadPool tcc_pool;   // Recorded branches may wait for XA branches.
+    ThreadPool saga_pool;  // Saga steps may take long.
     std::thread recovery;
   };
   struct Unpin {
@@ -45,7 +45,7 @@ class ResourceRegistry {
   using Pin = std::unique_ptr<Entry, Unpin>;
   using Entries = std::map<std::string, Entry>;
 
-  ResourceRegistry(Runtime& runtime, Link& link) : runtime_(runtime), link_(link) {}
+  ResourceRegistry(Runtime& runtime, CoordinatorSession& link) : runtime_(runtime), link_(link) {}
 
   // Registers a resource and runs `recover` on a new thread. Throws misuse if the name is taken.
   void add(const ResourceRef& resource, std::function<void(const Entry&)> recover);
@@ -64,7 +64,7 @@ class ResourceRegistry {
   void announce();
 
   Runtime& runtime_;
-  Link& link_;
+  CoordinatorSession& link_;
   Entries entries_;            // guarded by the client mutex
   std::mutex announce_mutex_;  // Ensures that the last announcement is the newest.
 };

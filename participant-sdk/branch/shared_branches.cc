@@ -11,25 +11,25 @@ SharedBranches::Taken SharedBranches::take_existing(const std::string& xid, cons
 }
 
 SharedBranches::Taken SharedBranches::take(const std::string& xid, const std::string& branch, Instant until,
-                                           bool keep_place) {
+                                           bool reserve) {
   const Key key{xid, branch};
   std::unique_lock lock(mutex_);
   const bool is_free = changed_.wait_until(lock, until, [&] {
-    const auto at = branches_.find(key);
-    return at == branches_.end() || at->second != nullptr;
+    const auto it = branches_.find(key);
+    return it == branches_.end() || it->second != nullptr;
   });
   if (!is_free) return {Found::in_use};
-  const auto at = branches_.find(key);
-  if (at != branches_.end()) return {Found::taken, std::move(at->second)};
-  if (keep_place) branches_.try_emplace(key);
+  const auto it = branches_.find(key);
+  if (it != branches_.end()) return {Found::taken, std::move(it->second)};
+  if (reserve) branches_.try_emplace(key);
   return {Found::none};
 }
 
 void SharedBranches::put(std::unique_ptr<SharedBranch> branch) {
   {
     const std::lock_guard lock(mutex_);
-    auto& place = branches_[{branch->as.xid, branch->as.branch}];
-    place = std::move(branch);
+    auto& slot = branches_[{branch->id.xid, branch->id.branch}];
+    slot = std::move(branch);
   }
   changed_.notify_all();
 }
@@ -42,30 +42,30 @@ void SharedBranches::drop(const std::string& xid, const std::string& branch) {
   changed_.notify_all();
 }
 
-std::vector<std::pair<SharedBranches::Key, Instant>> SharedBranches::waiting() const {
+std::vector<std::pair<SharedBranches::Key, Instant>> SharedBranches::idle_branches() const {
   const std::lock_guard lock(mutex_);
-  std::vector<std::pair<Key, Instant>> all;
+  std::vector<std::pair<Key, Instant>> result;
   for (const auto& [key, branch] : branches_) {
-    if (branch) all.emplace_back(key, branch->deadline);
+    if (branch) result.emplace_back(key, branch->deadline);
   }
-  return all;
+  return result;
 }
 
 std::vector<std::unique_ptr<SharedBranch>> SharedBranches::take_all(const std::string& resource) {
-  std::vector<std::unique_ptr<SharedBranch>> all;
+  std::vector<std::unique_ptr<SharedBranch>> result;
   {
     const std::lock_guard lock(mutex_);
-    for (auto at = branches_.begin(); at != branches_.end();) {
-      if (at->second && at->second->resource == resource) {
-        all.push_back(std::move(at->second));
-        at = branches_.erase(at);
+    for (auto it = branches_.begin(); it != branches_.end();) {
+      if (it->second && it->second->resource == resource) {
+        result.push_back(std::move(it->second));
+        it = branches_.erase(it);
       } else {
-        ++at;
+        ++it;
       }
     }
   }
   changed_.notify_all();
-  return all;
+  return result;
 }
 
 void SharedBranches::rollback(const std::string& xid, const std::string& branch) {
@@ -74,12 +74,12 @@ void SharedBranches::rollback(const std::string& xid, const std::string& branch)
   if (taken.found == Found::none) return;
   try {
     taken.branch->work->rollback();
-  } catch (const std::exception& problem) {
+  } catch (const std::exception& failure) {
     // Closing the connection rolls back an unprepared branch.
     runtime_.log(log_level::debug,
-                 fmt::format("{} in {}: {}", xid, taken.branch->resource, without_retry_advice(problem)));
+                 fmt::format("{} in {}: {}", xid, taken.branch->resource, without_retry_advice(failure)));
   }
-  taken.branch->work->has_ended(false);
+  taken.branch->work->notify_completion(false);
   taken.branch.reset();
   drop(xid, branch);
 }
@@ -91,7 +91,7 @@ void SharedBranches::run_cleanup() {
        next = clock.now() + runtime_.options().recovery_interval) {
     try {
       // A branch that has not voted may be rolled back at any time, and cannot commit after its deadline.
-      for (const auto& [key, deadline] : waiting()) {
+      for (const auto& [key, deadline] : idle_branches()) {
         if (clock.now() >= deadline) discard(key, "the deadline has passed");
       }
       query_outcomes();
@@ -103,16 +103,17 @@ void SharedBranches::run_cleanup() {
 
 // The coordinator forgets these branches when the leader changes or the session ends, and then sends no rollback.
 void SharedBranches::query_outcomes() {
-  const auto branches = waiting();
+  const auto branches = idle_branches();
   const auto connection = branches.empty() ? nullptr : link_.connection(runtime_.clock().now(), {});
   if (!connection) return;
   // `involved` stays unset, because it would roll back a transaction that is still open.
-  std::vector<wire::Question> questions(std::min(branches.size(), questions_max));
-  for (std::size_t i = 0; i < questions.size(); ++i) questions[i].xid = branches[i].first.first;
-  const auto answers = connection->client().outcomes(questions, runtime_.options().call_timeout);
-  if (!answers) return link_.doubt(connection);
-  for (std::size_t i = 0; i < std::min(questions.size(), answers->size()); ++i) {
-    if ((*answers)[i].verdict == wire::Verdict::rolled_back) discard(branches[i].first, "the transaction is rolled back");
+  std::vector<wire::OutcomeRequest> queries(std::min(branches.size(), max_outcome_queries));
+  for (std::size_t i = 0; i < queries.size(); ++i) queries[i].xid = branches[i].first.first;
+  const auto responses = connection->client().outcomes(queries, runtime_.options().call_timeout);
+  if (!responses) return link_.abandon(connection);
+  for (std::size_t i = 0; i < std::min(queries.size(), responses->size()); ++i) {
+    if ((*responses)[i].verdict == wire::Verdict::rolled_back)
+      discard(branches[i].first, "the transaction is rolled back");
   }
 }
 
@@ -120,11 +121,10 @@ void SharedBranches::discard(const Key& key, const char* reason) {
   const auto& [xid, branch] = key;
   try {
     rollback(xid, branch);
-    runtime_.log(log_level::info,
-                 fmt::format("rolled back a shared branch of {}: {}", xid, reason));
-  } catch (const std::exception& problem) {
+    runtime_.log(log_level::info, fmt::format("rolled back a shared branch of {}: {}", xid, reason));
+  } catch (const std::exception& failure) {
     runtime_.log(log_level::warning, fmt::format("cannot roll back a shared branch of {}: {}", xid,
-                                                 without_retry_advice(problem)));
+                                                 without_retry_advice(failure)));
   }
 }
 

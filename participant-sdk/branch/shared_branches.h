@@ -23,7 +23,7 @@ namespace vow::sdk {
 
 struct SharedBranch {
   std::string resource;
-  preparation as;
+  preparation id;
   std::uint64_t enlistment = 0;  // random; new for each instance of the branch
   Instant deadline;
   std::unique_ptr<vow::branch> work;
@@ -32,7 +32,7 @@ struct SharedBranch {
 // Thread-safe.
 class SharedBranches {
  public:
-  SharedBranches(Runtime& runtime, Link& link) : runtime_(runtime), link_(link) {}
+  SharedBranches(Runtime& runtime, CoordinatorSession& link) : runtime_(runtime), link_(link) {}
 
   enum class Found : std::uint8_t { taken, none, in_use };
   struct Taken {
@@ -42,7 +42,7 @@ class SharedBranches {
   // Takes the branch, waiting until it is not in use. If it does not exist, returns `none` and reserves its
   // slot until put() or drop().
   [[nodiscard]] Taken take(const std::string& xid, const std::string& branch, Instant until,
-                           bool keep_place = true);
+                           bool reserve = true);
   // Same as take(), but waits for at most the call timeout and does not reserve a slot.
   [[nodiscard]] Taken take_existing(const std::string& xid, const std::string& branch);
   void put(std::unique_ptr<SharedBranch> branch);
@@ -58,12 +58,12 @@ class SharedBranches {
  private:
   using Key = std::pair<std::string, std::string>;
   // Returns the branches that are not taken, with their deadlines.
-  [[nodiscard]] std::vector<std::pair<Key, Instant>> waiting() const;
+  [[nodiscard]] std::vector<std::pair<Key, Instant>> idle_branches() const;
   void query_outcomes();
   void discard(const Key& key, const char* reason);
 
   Runtime& runtime_;
-  Link& link_;
+  CoordinatorSession& link_;
   mutable std::mutex mutex_;  // guards the members below
   std::condition_variable changed_;
   std::map<Key, std::unique_ptr<SharedBranch>> branches_;  // null while in use

@@ -10,12 +10,16 @@
 
 namespace vow {
 
-const std::string& tx::xid() const { return transaction_->tell_xid(); }
+const std::string& tx::xid() const { return transaction_->expose_xid(); }
 std::chrono::steady_clock::time_point tx::deadline() const { return transaction_->deadline(); }
 
-void tx::before_prepare(std::function<void()> work) { transaction_->before_prepare(std::move(work)); }
-void tx::after_commit(std::function<void()> work) { transaction_->afterwards(true, std::move(work)); }
-void tx::after_rollback(std::function<void()> work) { transaction_->afterwards(false, std::move(work)); }
+void tx::before_prepare(std::function<void()> callback) { transaction_->before_prepare(std::move(callback)); }
+void tx::after_commit(std::function<void()> callback) {
+  transaction_->add_callback(true, std::move(callback));
+}
+void tx::after_rollback(std::function<void()> callback) {
+  transaction_->add_callback(false, std::move(callback));
+}
 
 std::string tx::then(std::string saga, std::string input) {
   return transaction_->then(std::move(saga), std::move(input));
@@ -26,33 +30,35 @@ std::uint64_t tx::lock(std::string_view name, const lock_options& options) {
 }
 
 vow::call tx::call() {
-  auto [nth, context] = transaction_->next_call();
-  return {transaction_, nth, std::move(context)};
+  auto [index, context] = transaction_->next_call();
+  return {transaction_, index, std::move(context)};
 }
 
-void call::answered(const vow::headers& with) { transaction_->answered(nth_, with); }
+void call::complete(const vow::headers& response_headers) {
+  transaction_->complete_call(index_, response_headers);
+}
 
 client_options client_options::from_env() {
   client_options options;
-  if (const char* const endpoints = std::getenv("VOW_ENDPOINTS")) {
-    const auto addresses = parse_client_addresses(endpoints);
+  if (const char* const value = std::getenv("VOW_ENDPOINTS")) {
+    const auto addresses = parse_client_addresses(value);
     if (!addresses)
       throw sdk::bad_options("VOW_ENDPOINTS: " + addresses.error().message, addresses.error().remedy);
-    options.coordinators = *addresses;
+    options.endpoints = *addresses;
   }
   if (const char* const process = std::getenv("VOW_PROCESS")) options.process = process;
   return options;
 }
 
 client::client(client_options options)
-    : core_(std::make_shared<sdk::client_core>(std::move(options), sdk::run_saga_step)) {}
+    : core_(std::make_shared<sdk::client_impl>(std::move(options), sdk::run_saga_step)) {}
 client::~client() {
   // A forked child has no client threads to join, so it leaks the client.
-  if (core_->is_of_this_process()) {
+  if (core_->is_owner_process()) {
     core_->runs().finish();
     core_->tasks().finish();
   } else {
-    (void)new std::shared_ptr<sdk::client_core>(std::move(core_));
+    (void)new std::shared_ptr<sdk::client_impl>(std::move(core_));
   }
 }
 
@@ -63,17 +69,17 @@ vow::outcome client::wait(const std::string& xid, std::chrono::milliseconds time
 // The thread that drops the last handle must not block on databases, so a background task destroys the
 // transaction.
 tx client::begin(std::string_view name, const run_options& options) {
-  const auto destroy_elsewhere = [core = core_](sdk::transaction* dropped) {
+  const auto destroy_in_background = [core = core_](sdk::transaction* dropped) {
     std::shared_ptr<sdk::transaction> last(dropped);
-    if (core->is_of_this_process()) core->tasks().post([last = std::move(last)] {});
+    if (core->is_owner_process()) core->tasks().post([last = std::move(last)] {});
   };
   return tx(std::shared_ptr<sdk::transaction>(new sdk::transaction(*core_, std::string(name), options),
-                                              destroy_elsewhere));
+                                              destroy_in_background));
 }
 
 namespace {
 
-std::optional<lock> acquire(const std::shared_ptr<sdk::client_core>& core, std::string_view name,
+std::optional<lock> acquire(const std::shared_ptr<sdk::client_impl>& core, std::string_view name,
                             const lock_options& options, bool queue) {
   auto held = sdk::acquire_lock(*core, core->link(), core->leases(), name, options, queue);
   if (!held) return std::nullopt;
@@ -81,11 +87,11 @@ std::optional<lock> acquire(const std::shared_ptr<sdk::client_core>& core, std::
   return lock(std::move(held));
 }
 
-void commit_or_undo(sdk::transaction& of) {
+void commit_or_rollback(sdk::transaction& txn) {
   try {
-    of.commit();
+    txn.commit();
   } catch (...) {
-    std::rethrow_exception(of.undo(std::current_exception()));
+    std::rethrow_exception(txn.rollback_after(std::current_exception()));
   }
 }
 
@@ -99,53 +105,54 @@ std::optional<vow::lock> client::try_lock(std::string_view name, const lock_opti
   return acquire(core_, name, options, false);
 }
 
-void client::commit(tx& of) { commit_or_undo(of.inside()); }
+void client::commit(tx& txn) { commit_or_rollback(txn.impl()); }
 
-void client::rollback(tx& of) { of.inside().rollback(); }
+void client::rollback(tx& txn) { txn.impl().rollback(); }
 
-void client::commit_async(tx of, std::function<void(std::exception_ptr problem)> done) {
+void client::commit_async(tx txn, std::function<void(std::exception_ptr failure)> callback) {
   core_->check_process();
-  core_->tasks().post([of = std::move(of), done = std::move(done)] {
-    done(sdk::exception_of([&] { commit_or_undo(of.inside()); }));
+  core_->tasks().post([txn = std::move(txn), callback = std::move(callback)] {
+    callback(sdk::capture_exception([&] { commit_or_rollback(txn.impl()); }));
   });
 }
 
 void client::run_async(std::string name, std::function<void(tx&)> body,
-                       std::function<void(std::exception_ptr problem)> done, run_options options) {
+                       std::function<void(std::exception_ptr failure)> callback, run_options options) {
   core_->check_process();
   // A callback may start another run, so reject new runs during shutdown.
-  if (core_->runs().has_finished()) return done(std::make_exception_ptr(sdk::stopped(name)));
-  core_->runs().post(
-      [this, name = std::move(name), body = std::move(body), done = std::move(done),
-       options = std::move(options)] { done(sdk::exception_of([&] { run_erased(name, options, body); })); });
+  if (core_->runs().has_finished()) return callback(std::make_exception_ptr(sdk::stopped(name)));
+  core_->runs().post([this, name = std::move(name), body = std::move(body), callback = std::move(callback),
+                      options = std::move(options)] {
+    callback(sdk::capture_exception([&] { run_erased(name, options, body); }));
+  });
 }
 
 reply client::serve_erased(std::string_view name, const headers& request,
                            const std::function<std::string(tx&)>& body, const run_options& options) {
-  const std::optional<sdk::Context> context = sdk::context_of(request);
+  const std::optional<sdk::Context> context = sdk::find_context(request);
   if (!context) throw sdk::bad_context(name);
-  const auto run = [&]() -> sdk::ServedCalls::Answer {
-    const auto part = std::make_shared<sdk::transaction>(*core_, std::string(name), options, *context);
+  const auto run = [&]() -> sdk::DedupCache::Response {
+    const auto participant = std::make_shared<sdk::transaction>(*core_, std::string(name), options, *context);
     try {
-      tx in(part);
-      std::string answer = body(in);
-      return {sdk::encode(part->vote()), std::move(answer)};
-    } catch (const already_prepared& why) {
-      part->rollback();
-      throw sdk::served_elsewhere(context->xid, name, why.about().what);
+      tx txn(participant);
+      std::string output = body(txn);
+      return {sdk::encode(participant->vote()), std::move(output)};
+    } catch (const already_prepared& cause) {
+      participant->rollback();
+      throw sdk::served_elsewhere(context->xid, name, cause.info().message);
     } catch (...) {
-      std::rethrow_exception(part->undo(std::current_exception()));
+      std::rethrow_exception(participant->rollback_after(std::current_exception()));
     }
   };
   // A request is useless after the transaction's timeout.
   const auto until =
       std::chrono::steady_clock::now() + std::chrono::seconds(txn::parse_xid(context->xid)->timeout_s);
-  auto served = core_->served_calls().once(*context, until, run);
+  auto served = core_->served_calls().run_once(*context, until, run);
   if (!served) throw sdk::being_served(context->xid, name);
-  if (!served->body) throw sdk::answer_not_kept(context->xid, name);
+  if (!served->body) throw sdk::response_not_cached(context->xid, name);
   return {.headers = {{std::string(branches_header), std::move(served->branches)}},
           .body = *std::move(served->body),
-          .repeated = served->repeated};
+          .replayed = served->replayed};
 }
 
 void client::run_erased(std::string_view name, const run_options& options,

@@ -16,14 +16,14 @@ class no_database final : public database {
  public:
   explicit no_database(std::string name) : name_(std::move(name)) {}
 
-  [[nodiscard]] std::unique_ptr<branch> begin(const beginning&) override { throw nothing_here(); }
-  void commit_prepared(const preparation&) override { throw nothing_here(); }
+  [[nodiscard]] std::unique_ptr<branch> begin(const begin_request&) override { throw no_database_error(); }
+  void commit_prepared(const preparation&) override { throw no_database_error(); }
   void rollback_prepared(const preparation&) override {}
-  [[nodiscard]] std::vector<found> list_prepared() override { return {}; }
-  bool alone(const std::function<void()>&) override { return false; }
+  [[nodiscard]] std::vector<prepared_branch> list_prepared() override { return {}; }
+  bool try_run_exclusive(const std::function<void()>&) override { return false; }
 
  private:
-  [[nodiscard]] misuse nothing_here() const {
+  [[nodiscard]] misuse no_database_error() const {
     return sdk::bad_options("cannot enlist resource '" + name_ + "': it has no database",
                             "use a vow::postgres, vow::mysql or vow::sqlite resource");
   }
@@ -33,68 +33,72 @@ class no_database final : public database {
 
 }  // namespace
 
-resource::resource(client& of, std::string name, std::unique_ptr<database> in)
-    : core_(of.core()),
+resource::resource(client& owner, std::string name, std::unique_ptr<database> db)
+    : core_(owner.core()),
       name_(std::move(name)),
-      database_(std::move(in)),
+      database_(std::move(db)),
       actions_(std::make_shared<sdk::Actions>(database_->records(), name_)) {
   if (name_.empty() || name_.size() > 64) {
-    throw sdk::bad_options("a resource name must have 1 to 64 characters, not " + std::to_string(name_.size()),
-                           "choose a short name, such as \"orders-db\"");
+    throw sdk::bad_options(
+        "a resource name must have 1 to 64 characters, not " + std::to_string(name_.size()),
+        "choose a short name, such as \"orders-db\"");
   }
   core_->add({name_, *database_, *actions_, has_actions_});
 }
-resource::resource(client& of, const std::string& name)
-    : resource(of, name, std::make_unique<no_database>(name)) {}
+resource::resource(client& owner, const std::string& name)
+    : resource(owner, name, std::make_unique<no_database>(name)) {}
 // A forked child must not close its parent's connections.
 resource::~resource() {
   core_->remove(name_);
-  if (!core_->is_of_this_process()) (void)new std::shared_ptr<database>(std::move(database_));
+  if (!core_->is_owner_process()) (void)new std::shared_ptr<database>(std::move(database_));
 }
 
-std::shared_ptr<const void> resource::what_branches_use() const {
+std::shared_ptr<const void> resource::branch_dependencies() const {
   return std::make_shared<std::pair<std::shared_ptr<database>, std::shared_ptr<sdk::Actions>>>(database_,
                                                                                                actions_);
 }
 
-branch& resource::branch_in(tx& of) { return of.inside().enlist(*this); }
+branch& resource::branch_for(tx& txn) { return txn.impl().enlist(*this); }
 
 sdk::Actions& resource::actions() {
   std::call_once(first_action_, [&] {
-    record::book* const book = database_->records();
-    if (book == nullptr)
+    record::store* const store = database_->records();
+    if (store == nullptr)
       throw sdk::bad_options("resource '" + name_ + "' does not support actions",
                              "register the action on a PostgreSQL, MariaDB, MySQL or SQLite resource");
-    book->make();
+    store->create_table();
     has_actions_ = true;
   });
   return *actions_;
 }
 
-action resource::add(record::kind kind, std::string name, raw_step attempt, raw_step confirm,
-                     raw_step cancel) {
+action resource::add(record::kind kind, std::string name, raw_step on_try, raw_step on_confirm,
+                     raw_step on_cancel) {
   return {*this, actions().add({.name = std::move(name),
                                 .kind = kind,
-                                .attempt = std::move(attempt),
-                                .confirm = std::move(confirm),
-                                .cancel = std::move(cancel)})};
+                                .on_try = std::move(on_try),
+                                .on_confirm = std::move(on_confirm),
+                                .on_cancel = std::move(on_cancel)})};
 }
 
-action resource::tcc_of(std::string name, raw_step attempt, raw_step confirm, raw_step cancel) {
-  return add(record::kind::tcc, std::move(name), std::move(attempt), std::move(confirm), std::move(cancel));
+action resource::add_tcc(std::string name, raw_step on_try, raw_step on_confirm, raw_step on_cancel) {
+  return add(record::kind::tcc, std::move(name), std::move(on_try), std::move(on_confirm),
+             std::move(on_cancel));
 }
 
 namespace {
 
-sdk::known_action::function without_handle(hook of) {
-  if (!of) return {};
-  return [of = std::move(of)](void*, const branch_info& about, std::string& bytes) { of(about, bytes); };
+sdk::ActionDefinition::function without_handle(hook callback) {
+  if (!callback) return {};
+  return [callback = std::move(callback)](void*, const branch_info& info, std::string& payload) {
+    callback(info, payload);
+  };
 }
 
-sdk::known_action::function in_transaction(resource::transaction_step of) {
-  if (!of) return {};
-  return [of = std::move(of)](void* handle, const branch_info& about, std::string& bytes) {
-    of(*static_cast<tx*>(handle), about, bytes);
+sdk::ActionDefinition::function in_transaction(resource::transaction_step callback) {
+  if (!callback) return {};
+  return [callback = std::move(callback)](void* handle, const branch_info& info, std::string& payload) {
+    callback(*static_cast<tx*>(handle), info, payload);
   };
 }
 
@@ -105,39 +109,40 @@ action resource::hooks(std::string name, hook prepare, hook commit, hook rollbac
              without_handle(std::move(commit)), without_handle(std::move(rollback)));
 }
 
-void resource::add_step(sdk::Runs runs, std::string name, raw_step work, raw_step undo) {
+void resource::add_step(sdk::StepMode step_mode, std::string name, raw_step execute, raw_step compensate) {
   if (name_.find('/') != std::string::npos || name.find('/') != std::string::npos)
     throw sdk::bad_options("saga step name '" + name_ + "/" + name + "' contains more than one '/'",
                            "remove '/' from the resource name and the step name");
-  const std::string called = name_ + '/' + name;
-  if (runs == sdk::Runs::in_database) (void)actions();  // creates the table
+  const std::string qualified_name = name_ + '/' + name;
+  if (step_mode == sdk::StepMode::in_database) (void)actions();  // creates the table
   (void)actions_->add({.name = std::move(name),
                        .kind = record::kind::step,
-                       .runs = runs,
-                       .attempt = std::move(work),
-                       .confirm = {},
-                       .cancel = std::move(undo)});
-  core_->resources().add_step(name_, called);
+                       .mode = step_mode,
+                       .on_try = std::move(execute),
+                       .on_confirm = {},
+                       .on_cancel = std::move(compensate)});
+  core_->resources().add_step(name_, qualified_name);
 }
 
-void resource::saga_step_of(std::string name, raw_step work, raw_step undo) {
-  add_step(sdk::Runs::in_database, std::move(name), std::move(work), std::move(undo));
+void resource::add_saga_step(std::string name, raw_step execute, raw_step compensate) {
+  add_step(sdk::StepMode::in_database, std::move(name), std::move(execute), std::move(compensate));
 }
 
-void resource::saga_step(std::string name, hook work, hook undo) {
-  add_step(sdk::Runs::outside, std::move(name), without_handle(std::move(work)),
-           without_handle(std::move(undo)));
+void resource::saga_step(std::string name, hook execute, hook compensate) {
+  add_step(sdk::StepMode::external, std::move(name), without_handle(std::move(execute)),
+           without_handle(std::move(compensate)));
 }
 
-void resource::saga_transaction(std::string name, transaction_step work, transaction_step undo) {
-  add_step(sdk::Runs::as_transaction, std::move(name), in_transaction(std::move(work)),
-           in_transaction(std::move(undo)));
+void resource::saga_transaction(std::string name, transaction_step execute, transaction_step compensate) {
+  add_step(sdk::StepMode::as_transaction, std::move(name), in_transaction(std::move(execute)),
+           in_transaction(std::move(compensate)));
 }
 
-void action::operator()(tx& in, std::string_view bytes) const {
-  sdk::transaction& inside = in.inside();
-  inside.enlist_recorded(
-      *on_, [&](const preparation& as) { return on_->actions().begin(is_, as, bytes, &inside); });
+void action::operator()(tx& txn, std::string_view payload) const {
+  sdk::transaction& state = txn.impl();
+  state.enlist_recorded(*resource_, [&](const preparation& id) {
+    return resource_->actions().begin(definition_, id, payload, &state);
+  });
 }
 
 }  // namespace vow

@@ -7,38 +7,40 @@
 
 namespace vow::service {
 
-std::chrono::milliseconds sendings::time_left() const {
-  const auto left = std::chrono::duration_cast<std::chrono::milliseconds>(in_.deadline() -
-                                                                          std::chrono::steady_clock::now());
-  if (left.count() <= 0) give_up("the transaction's deadline has passed");
-  return left;
+std::chrono::milliseconds request_retrier::time_left() const {
+  const auto remaining = std::chrono::duration_cast<std::chrono::milliseconds>(
+      txn_.deadline() - std::chrono::steady_clock::now());
+  if (remaining.count() <= 0) give_up("the transaction's deadline has passed");
+  return remaining;
 }
 
-void sendings::lost(const std::string& problem) {
-  if (++lost_ >= how_.attempts) give_up(problem);
-  const auto left = in_.deadline() - std::chrono::steady_clock::now();
-  const std::chrono::milliseconds delay(max_backoff_ms(sdk::backoff_options(how_), lost_));
-  if (left <= delay || !in_.inside().pause(delay)) give_up(problem);
+void request_retrier::wait_before_retry(const std::string& cause) {
+  if (++failures_ >= policy_.max_attempts) give_up(cause);
+  const auto remaining = txn_.deadline() - std::chrono::steady_clock::now();
+  const std::chrono::milliseconds delay(max_backoff_ms(sdk::backoff_options(policy_), failures_));
+  if (remaining <= delay || !txn_.impl().sleep_for(delay)) give_up(cause);
 }
 
-void sendings::give_up(const std::string& problem) const {
-  throw sdk::service_silent(in_.xid(), where_, std::max(lost_, 1U), problem);
+void request_retrier::give_up(const std::string& cause) const {
+  throw sdk::service_unreachable(txn_.xid(), target_, std::max(failures_, 1U), cause);
 }
 
 // An unknown outcome is retryable: the service's vote may count, but the caller will not request the commit.
-statement statement_of(const error& why) {
-  return {.code = why.code(),
-          .why = why.about().what,
-          .hint = why.hint(),
-          .retryable = why.retryable() || why.outcome() == outcome::unknown};
+error_response to_error_response(const error& failure) {
+  return {.code = failure.code(),
+          .message = failure.info().message,
+          .remedy = failure.remedy(),
+          .retryable = failure.retryable() || failure.outcome() == outcome::unknown};
 }
 
-error::facts not_done(const tx& in, const std::string& where, const statement& said) {
-  const std::string code = said.code.empty() ? std::string() : said.code + ": ";
-  const std::string usual =
-      said.retryable ? "the transaction is rolled back" : "check the request and the service's log";
-  const auto refused = sdk::service_refused.retryable_if(said.retryable);
-  return refused(in.xid(), where, code, said.why, said.hint.empty() ? usual : said.hint).about();
+error::details call_failure(const tx& txn, const std::string& target, const error_response& response) {
+  const std::string code = response.code.empty() ? std::string() : response.code + ": ";
+  const std::string default_remedy =
+      response.retryable ? "the transaction is rolled back" : "check the request and the service's log";
+  const auto failed = sdk::service_failed.retryable_if(response.retryable);
+  return failed(txn.xid(), target, code, response.message,
+                response.remedy.empty() ? default_remedy : response.remedy)
+      .info();
 }
 
 }  // namespace vow::service

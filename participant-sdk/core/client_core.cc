@@ -6,8 +6,8 @@
 
 namespace vow::sdk {
 
-client_core::client_core(client_options given, RunSagaStep run_saga_step)
-    : Runtime(std::move(given)),
+client_impl::client_impl(client_options config, RunSagaStep run_saga_step)
+    : Runtime(std::move(config)),
       dispatcher_(*this, link_, resources_, phase_two_, shared_, tasks_,
                   std::bind_front(run_saga_step, std::ref(*this))) {
   shared_recovery_ = std::thread([this] { shared_.run_cleanup(); });
@@ -15,7 +15,7 @@ client_core::client_core(client_options given, RunSagaStep run_saga_step)
   if (probe() != nullptr) probe()->begin(*this);
 }
 
-client_core::~client_core() {
+client_impl::~client_impl() {
   tasks_.finish();
   deadlocks_.stop();
   leases_.finish();
@@ -26,31 +26,31 @@ client_core::~client_core() {
   shared_recovery_.join();
 }
 
-void client_core::add(const ResourceRef& resource) {
+void client_impl::add(const ResourceRef& resource) {
   resources_.add(resource, [this](const ResourceRegistry::Entry& entry) { recovery_.run(entry); });
 }
 
-void client_core::remove(const std::string& resource) {
-  if (!is_of_this_process()) return;
+void client_impl::remove(const std::string& resource) {
+  if (!is_owner_process()) return;
   std::vector<std::shared_ptr<HeldBranch>> prepared;
   const auto entry =
       resources_.remove(resource, [&](const Lock& lock) { prepared = phase_two_.take_all(lock, resource); });
   prepared.clear();
   // The work of shared branches is lost. The coordinator learns that when it requests their votes.
-  for (const auto& each : shared_.take_all(resource)) each->work->has_ended(false);
+  for (const auto& item : shared_.take_all(resource)) item->work->notify_completion(false);
 }
 
-void client_core::side_by_side(std::vector<std::function<void()>> all) {
+void client_impl::run_parallel(std::vector<std::function<void()>> functions) {
   // With this many concurrent callers the CPUs are busy, and a hand-off to other threads costs more than it saves.
   static const std::uint32_t saturation = std::max(2u, std::thread::hardware_concurrency());
-  const std::uint32_t others = parallel_calls_++;
-  const AtExit leave([&] { --parallel_calls_; });
-  if (probe() == nullptr && others < saturation) return sdk::side_by_side(helpers_, std::move(all));
-  for (const auto& each : all) each();
+  const std::uint32_t concurrent = parallel_calls_++;
+  const ScopeExit leave([&] { --parallel_calls_; });
+  if (probe() == nullptr && concurrent < saturation) return sdk::run_parallel(helpers_, std::move(functions));
+  for (const auto& item : functions) item();
 }
 
 // Leaves the databases as a killed process would: the branches only lose their connections.
-void client_core::die() {
+void client_impl::die() {
   Lock lock = this->lock();
   set_dead(lock);
   const auto prepared = phase_two_.take_all(lock, std::nullopt);
@@ -60,7 +60,7 @@ void client_core::die() {
   link_.stop();
 }
 
-void client_core::time_jumped() {
+void client_impl::time_jumped() {
   lock().unlock();  // Ensures that no thread is between reading the clock and waiting.
   changed().notify_all();
   link_.time_jumped();

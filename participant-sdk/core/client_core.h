@@ -10,23 +10,23 @@
 
 namespace vow::sdk {
 
-class client_core final : public Runtime, private Probed {
+class client_impl final : public Runtime, private ProbeTarget {
  public:
   // Saga steps may run transactions, which depend on this class, so the owner passes that function in.
-  using RunSagaStep = void (*)(client_core&, const wire::Command&, std::stop_token, const SagaStepBody&);
-  client_core(client_options options, RunSagaStep run_saga_step);
-  ~client_core();
+  using RunSagaStep = void (*)(client_impl&, const wire::Command&, std::stop_token, const SagaStepBody&);
+  client_impl(client_options options, RunSagaStep run_saga_step);
+  ~client_impl();
 
-  [[nodiscard]] Link& link() { return link_; }
+  [[nodiscard]] CoordinatorSession& link() { return link_; }
   [[nodiscard]] LeaseKeeper& leases() { return leases_; }
   [[nodiscard]] ResourceRegistry& resources() { return resources_; }
   [[nodiscard]] PhaseTwo& phase_two() { return phase_two_; }
   [[nodiscard]] SharedBranches& shared() { return shared_; }
   [[nodiscard]] OutcomeResolver& outcomes() { return outcomes_; }
-  [[nodiscard]] ServedCalls& served_calls() { return served_calls_; }
-  [[nodiscard]] Tasks& tasks() { return tasks_; }
+  [[nodiscard]] DedupCache& served_calls() { return served_calls_; }
+  [[nodiscard]] ThreadPool& tasks() { return tasks_; }
   // The pool for run_async(). Its transactions wait for databases, so they must not occupy tasks().
-  [[nodiscard]] Tasks& runs() { return runs_; }
+  [[nodiscard]] ThreadPool& runs() { return runs_; }
   [[nodiscard]] bool is_dead() const override { return Runtime::is_dead(); }
 
   // Registers the resource and starts its recovery thread.
@@ -34,11 +34,11 @@ class client_core final : public Runtime, private Probed {
   // Waits until the resource is unused, then unregisters it. Its prepared branches stay in the database.
   void remove(const std::string& resource);
   // Enables deadlock detection for a transaction, except under a probe, where the test controls the timing.
-  void watch(const std::shared_ptr<WatchedWork>& work) {
+  void watch(const std::shared_ptr<WaitTracker>& work) {
     if (probe() == nullptr) deadlocks_.add(work);
   }
   // Runs the functions in parallel; under a probe sequentially, so that tests are deterministic.
-  void side_by_side(std::vector<std::function<void()>> all);
+  void run_parallel(std::vector<std::function<void()>> functions);
 
  private:
   void die() override;
@@ -46,7 +46,7 @@ class client_core final : public Runtime, private Probed {
   [[nodiscard]] std::vector<std::string> held() const override { return phase_two_.names(); }
   std::size_t recover_all() override { return recovery_.scan_all(); }
 
-  ServedCalls served_calls_;
+  DedupCache served_calls_;
   SharedBranches shared_{*this, link_};
   ResourceRegistry resources_{*this, link_};
   PhaseTwo phase_two_{*this, link_, resources_, shared_,
@@ -55,15 +55,15 @@ class client_core final : public Runtime, private Probed {
   Recovery recovery_{*this, link_, resources_, phase_two_};
   OutcomeResolver outcomes_{*this, link_, resources_};
   // Its thread calls the members above, whose constructors only store a reference to it.
-  Link link_{*this, std::bind_front(&CommandDispatcher::accept, &dispatcher_)};
+  CoordinatorSession link_{*this, std::bind_front(&CommandDispatcher::accept, &dispatcher_)};
   LeaseKeeper leases_{link_, clock(), options()};
-  DeadlockWatch deadlocks_{*this, link_, resources_};
+  DeadlockReporter deadlocks_{*this, link_, resources_};
   std::thread shared_recovery_;
   std::atomic<std::uint32_t> parallel_calls_{0};  // concurrent run_parallel() calls
   // If all threads are busy, the caller of run_parallel() does the work itself.
-  Tasks helpers_{64};
-  Tasks runs_{64};
-  Tasks tasks_{options().workers};  // Last, because its tasks use all other members.
+  ThreadPool helpers_{64};
+  ThreadPool runs_{64};
+  ThreadPool tasks_{options().workers};  // Last, because its tasks use all other members.
 };
 
 }  // namespace vow::sdk

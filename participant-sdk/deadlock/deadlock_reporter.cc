@@ -17,27 +17,27 @@ namespace {
 using namespace std::chrono_literals;
 
 // Most uncontended transactions finish sooner and cause no queries.
-constexpr auto watch_after = 3ms;
+constexpr auto min_wait = 3ms;
 // Polling backs off while nothing changes. The coordinator expires a wait that is not reported for 100 ms.
-constexpr auto watch_pause_longest = 50ms;
+constexpr auto max_poll_interval = 50ms;
 // If a database does not respond in time, its previous result is used while that is valid.
-constexpr auto watch_answer_within = 50ms;
-constexpr auto watch_answer_valid = 500ms;
+constexpr auto query_timeout = 50ms;
+constexpr auto query_result_ttl = 500ms;
 constexpr auto find_timeout = 200ms;
-constexpr auto watch_after_a_failure = 5'000ms;
+constexpr auto query_failure_backoff = 5'000ms;
 // The cluster may be electing a new leader.
-constexpr auto watch_after_no_answer = 500ms;
+constexpr auto report_failure_backoff = 500ms;
 // Limits from thrift/client.thrift.
-constexpr std::size_t told_waits_max = 1'000;
-constexpr std::size_t told_row_max = 200;
+constexpr std::size_t max_reported_waits = 1'000;
+constexpr std::size_t max_reported_row_size = 200;
 
 }  // namespace
 
-void DeadlockWatch::add(const std::shared_ptr<WatchedWork>& work) {
+void DeadlockReporter::add(const std::shared_ptr<WaitTracker>& tracker) {
   {
     const std::lock_guard lock(mutex_);
     if (stopping_) return;
-    works_.push_back(work);
+    trackers_.push_back(tracker);
     if (!thread_.joinable()) {
       try {
         thread_ = std::thread([this] { run(); });
@@ -46,12 +46,12 @@ void DeadlockWatch::add(const std::shared_ptr<WatchedWork>& work) {
         return;  // The next call retries.
       }
     }
-    if (works_.size() > 1) return;  // The thread is already awake.
+    if (trackers_.size() > 1) return;  // The thread is already awake.
   }
   changed_.notify_all();
 }
 
-void DeadlockWatch::stop() {
+void DeadlockReporter::stop() {
   {
     const std::lock_guard lock(mutex_);
     stopping_ = true;
@@ -61,147 +61,149 @@ void DeadlockWatch::stop() {
   tasks_.finish();
 }
 
-void DeadlockWatch::run() {
-  auto pause = std::chrono::milliseconds(watch_after);
-  Waits before;
-  while (const auto works = next(pause, before.empty())) {
+void DeadlockReporter::run() {
+  auto delay = std::chrono::milliseconds(min_wait);
+  Waits previous;
+  while (const auto trackers = next(delay, previous.empty())) {
     Waits waits;
-    bool is_answered = false;
+    bool succeeded = false;
     try {
-      waits = waiting(*works);
+      waits = collect_waits(*trackers);
       // A final, empty report clears the previous waits.
-      is_answered = (waits.empty() && before.empty()) || tell(waits);
-    } catch (const std::system_error& why) {
+      succeeded = (waits.empty() && previous.empty()) || report(waits);
+    } catch (const std::system_error& cause) {
       runtime_.log(log_level::info,
-                   fmt::format("deadlock detection failed: {}", without_retry_advice(why)));
+                   fmt::format("deadlock detection failed: {}", without_retry_advice(cause)));
       const std::lock_guard lock(mutex_);
-      answers_.clear();
+      results_.clear();
     }
     const bool is_new = std::any_of(waits.begin(), waits.end(),
-                                    [&](const auto& each) { return !before.contains(each.first); });
-    pause = !is_answered ? std::chrono::milliseconds(watch_after_no_answer)
-            : is_new     ? std::chrono::milliseconds(watch_after)
-                         : std::min<std::chrono::milliseconds>(pause * 2, watch_pause_longest);
-    before = std::move(waits);
+                                    [&](const auto& item) { return !previous.contains(item.first); });
+    delay = !succeeded ? std::chrono::milliseconds(report_failure_backoff)
+            : is_new   ? std::chrono::milliseconds(min_wait)
+                       : std::min<std::chrono::milliseconds>(delay * 2, max_poll_interval);
+    previous = std::move(waits);
   }
 }
 
-std::optional<DeadlockWatch::Works> DeadlockWatch::next(std::chrono::milliseconds pause, bool may_wait) {
+std::optional<DeadlockReporter::Trackers> DeadlockReporter::next(std::chrono::milliseconds delay,
+                                                                 bool may_wait) {
   std::unique_lock lock(mutex_);
-  changed_.wait_for(lock, pause, [&] { return stopping_; });
+  changed_.wait_for(lock, delay, [&] { return stopping_; });
   while (!stopping_) {
-    Works old;
-    Instant next_old = Instant::max();
-    std::erase_if(works_, [&](const std::weak_ptr<WatchedWork>& each) {
-      auto work = each.lock();
-      if (work == nullptr || work->is_over()) return true;
-      const Instant is_old = work->since() + watch_after;
-      if (is_old <= std::chrono::steady_clock::now())
-        old.push_back(std::move(work));
+    Trackers due;
+    Instant next_due = Instant::max();
+    std::erase_if(trackers_, [&](const std::weak_ptr<WaitTracker>& item) {
+      auto tracker = item.lock();
+      if (tracker == nullptr || tracker->is_finished()) return true;
+      const Instant due_at = tracker->since() + min_wait;
+      if (due_at <= std::chrono::steady_clock::now())
+        due.push_back(std::move(tracker));
       else
-        next_old = std::min(next_old, is_old);
+        next_due = std::min(next_due, due_at);
       return false;
     });
-    if (!old.empty() || !may_wait) return old;
-    if (works_.empty())
-      changed_.wait(lock, [&] { return stopping_ || !works_.empty(); });
+    if (!due.empty() || !may_wait) return due;
+    if (trackers_.empty())
+      changed_.wait(lock, [&] { return stopping_ || !trackers_.empty(); });
     else
-      changed_.wait_until(lock, next_old, [&] { return stopping_; });
+      changed_.wait_until(lock, next_due, [&] { return stopping_; });
   }
   return std::nullopt;
 }
 
-DeadlockWatch::Waits DeadlockWatch::waiting(const Works& among) {
+DeadlockReporter::Waits DeadlockReporter::collect_waits(const Trackers& trackers) {
   Waits waits;
-  std::map<std::string, Sessions> questions;  // by resource
-  for (const auto& work : among) {
-    const std::vector<std::string> works_in = work->works_in();
-    if (const std::string entering = work->entering(watch_after); !entering.empty())
-      waits[{work->xid(), entering}] = {work, works_in};
-    for (const auto& session : work->sessions())
-      questions[session.resource].insert({session.number, work->xid(), works_in.size()});
+  std::map<std::string, Sessions> queries;  // by resource
+  for (const auto& tracker : trackers) {
+    const std::vector<std::string> held_resources = tracker->held_resources();
+    if (const std::string entering = tracker->blocked_enlistment(min_wait); !entering.empty())
+      waits[{tracker->xid(), entering}] = {tracker, held_resources};
+    for (const auto& session : tracker->sessions())
+      queries[session.resource].insert({session.id, tracker->xid(), held_resources.size()});
   }
   std::unique_lock lock(mutex_);
-  std::erase_if(questions, [&](const auto& each) {
-    return std::chrono::steady_clock::now() < answers_[each.first].ask_again_at;
+  std::erase_if(queries, [&](const auto& item) {
+    return std::chrono::steady_clock::now() < results_[item.first].next_query_at;
   });
-  for (const auto& [resource, sessions] : questions) answers_[resource].ask_again_at = Instant::max();
+  for (const auto& [resource, sessions] : queries) results_[resource].next_query_at = Instant::max();
   lock.unlock();
-  for (auto& [resource, sessions] : questions) {
+  for (auto& [resource, sessions] : queries) {
     tasks_.post([this, resource = resource, sessions = std::move(sessions)] {
-      LastAnswer answer = ask(resource, sessions);
-      const std::lock_guard answered(mutex_);
-      answers_[resource] = std::move(answer);
+      QueryResult result = query_blocked(resource, sessions);
+      const std::lock_guard results_lock(mutex_);
+      results_[resource] = std::move(result);
       changed_.notify_all();
     });
   }
   lock.lock();
-  const auto is_answered = [&](const auto& each) {
-    return answers_[each.first].ask_again_at != Instant::max();
+  const auto succeeded = [&](const auto& item) {
+    return results_[item.first].next_query_at != Instant::max();
   };
-  changed_.wait_for(lock, watch_answer_within, [&] { return std::ranges::all_of(questions, is_answered); });
+  changed_.wait_for(lock, query_timeout, [&] { return std::ranges::all_of(queries, succeeded); });
   const Instant now = std::chrono::steady_clock::now();
-  for (const auto& work : among) {
-    const std::vector<std::string> works_in = work->works_in();
-    for (const auto& session : work->sessions()) {
-      const LastAnswer& last = answers_[session.resource];
-      if (now < last.valid_until && last.waiting.contains({session.number, work->xid(), works_in.size()}))
-        waits[{work->xid(), session.resource}] = {work, works_in};
+  for (const auto& tracker : trackers) {
+    const std::vector<std::string> held_resources = tracker->held_resources();
+    for (const auto& session : tracker->sessions()) {
+      const QueryResult& last = results_[session.resource];
+      if (now < last.valid_until &&
+          last.collect_waits.contains({session.id, tracker->xid(), held_resources.size()}))
+        waits[{tracker->xid(), session.resource}] = {tracker, held_resources};
     }
   }
   return waits;
 }
 
-DeadlockWatch::LastAnswer DeadlockWatch::ask(const std::string& resource, Sessions sessions) {
-  std::vector<std::int64_t> numbers, found;
-  for (const AskedSession& each : sessions) numbers.push_back(each.number);
-  Instant again;
+DeadlockReporter::QueryResult DeadlockReporter::query_blocked(const std::string& resource,
+                                                              Sessions sessions) {
+  std::vector<std::int64_t> ids, found;
+  for (const QueriedSession& item : sessions) ids.push_back(item.id);
+  Instant retry_at;
   try {
-    if (const auto pin = resources_.pin(resource)) found = pin->db.waiting(numbers, watch_after);
-  } catch (const std::exception& why) {
-    again = std::chrono::steady_clock::now() + watch_after_a_failure;
-    runtime_.log(log_level::info, fmt::format("cannot query {} for lock waits: {}", resource,
-                                              without_retry_advice(why)));
+    if (const auto pin = resources_.pin(resource)) found = pin->db.blocked_sessions(ids, min_wait);
+  } catch (const std::exception& cause) {
+    retry_at = std::chrono::steady_clock::now() + query_failure_backoff;
+    runtime_.log(log_level::info,
+                 fmt::format("cannot query {} for lock waits: {}", resource, without_retry_advice(cause)));
   }
-  std::erase_if(sessions,
-                [&](const auto& each) { return std::ranges::find(found, each.number) == found.end(); });
-  return {std::move(sessions), std::chrono::steady_clock::now() + watch_answer_valid, again};
+  std::erase_if(sessions, [&](const auto& item) { return std::ranges::find(found, item.id) == found.end(); });
+  return {std::move(sessions), std::chrono::steady_clock::now() + query_result_ttl, retry_at};
 }
 
-bool DeadlockWatch::tell(const Waits& all) {
+bool DeadlockReporter::report(const Waits& waits) {
   const auto connection = link_.connection(std::chrono::steady_clock::now(), {});
   if (connection == nullptr) return true;  // A connection may be available soon.
-  wire::Waits request;
+  wire::FindDeadlocksRequest request;
   request.session = connection->session();
-  for (const auto& [where, wait] : all) {
-    if (request.waits.size() == told_waits_max) break;
-    wire::Wait& one = request.waits.emplace_back();
-    const auto& [work, works_in] = wait;
-    const std::set<std::string> once(works_in.begin(), works_in.end());
-    one.xid = where.first;
-    one.begun_ms = static_cast<std::int64_t>(work->begun_ms());
-    one.works_in.assign(once.begin(), once.end());
-    if (one.works_in.size() > resources_max) one.works_in.resize(resources_max);
-    one.waits_in = where.second;
-    one.__set_row(work->row().substr(0, told_row_max));
+  for (const auto& [key, wait] : waits) {
+    if (request.waits.size() == max_reported_waits) break;
+    wire::LockWait& entry = request.waits.emplace_back();
+    const auto& [tracker, held_resources] = wait;
+    const std::set<std::string> distinct(held_resources.begin(), held_resources.end());
+    entry.xid = key.first;
+    entry.start_time_ms = static_cast<std::int64_t>(tracker->start_time_ms());
+    entry.held_resources.assign(distinct.begin(), distinct.end());
+    if (entry.held_resources.size() > max_resources) entry.held_resources.resize(max_resources);
+    entry.awaited_resource = key.second;
+    entry.__set_row(tracker->row().substr(0, max_reported_row_size));
   }
   const auto found = connection->client().find_deadlocks(request, find_timeout);
   if (!found) {
-    runtime_.log(log_level::info, fmt::format("cannot report lock waits for deadlock detection: {}",
-                                              found.error().text()));
+    runtime_.log(log_level::info,
+                 fmt::format("cannot report lock waits for deadlock detection: {}", found.error().message()));
     return false;
   }
-  for (const wire::Victim& victim : found->victims) {
-    for (const auto& [where, wait] : all) {
-      if (where.first != victim.xid) continue;
-      tasks_.post([this, work = wait.work, to = victim.gives_way_to, resource = where.second] {
+  for (const wire::DeadlockVictim& victim : found->victims) {
+    for (const auto& [key, wait] : waits) {
+      if (key.first != victim.xid) continue;
+      tasks_.post([this, tracker = wait.tracker, winner = victim.conflicts_with, resource = key.second] {
         try {
-          work->give_way(to, resource, [&](const WatchedWork::Session& which) {
-            if (const auto pin = resources_.pin(resource)) pin->db.interrupt(which.number);
+          tracker->abort_as_victim(winner, resource, [&](const WaitTracker::Session& session) {
+            if (const auto pin = resources_.pin(resource)) pin->db.interrupt(session.id);
           });
-        } catch (const std::exception& why) {
-          runtime_.log(log_level::info, fmt::format("cannot interrupt deadlock victim {} in {}: {}", work->xid(),
-                                                    resource, without_retry_advice(why)));
+        } catch (const std::exception& cause) {
+          runtime_.log(log_level::info, fmt::format("cannot interrupt deadlock victim {} in {}: {}",
+                                                    tracker->xid(), resource, without_retry_advice(cause)));
         }
       });
     }

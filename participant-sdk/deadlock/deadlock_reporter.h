@@ -27,61 +27,61 @@
 
 namespace vow::sdk {
 
-class DeadlockWatch {
+class DeadlockReporter {
  public:
-  DeadlockWatch(Runtime& runtime, Link& link, ResourceRegistry& resources)
+  DeadlockReporter(Runtime& runtime, CoordinatorSession& link, ResourceRegistry& resources)
       : runtime_(runtime), link_(link), resources_(resources) {}
-  ~DeadlockWatch() { stop(); }
-  DeadlockWatch(const DeadlockWatch&) = delete;
-  DeadlockWatch& operator=(const DeadlockWatch&) = delete;
+  ~DeadlockReporter() { stop(); }
+  DeadlockReporter(const DeadlockReporter&) = delete;
+  DeadlockReporter& operator=(const DeadlockReporter&) = delete;
 
   // Tracks a transaction until it finishes or is destroyed. The first call starts the thread.
-  void add(const std::shared_ptr<WatchedWork>& work);
+  void add(const std::shared_ptr<WaitTracker>& tracker);
   void stop();
 
  private:
-  using Instant = WatchedWork::Instant;
-  using Works = std::vector<std::shared_ptr<WatchedWork>>;
+  using Instant = WaitTracker::Instant;
+  using Trackers = std::vector<std::shared_ptr<WaitTracker>>;
   struct Wait {
-    std::shared_ptr<WatchedWork> work;
-    std::vector<std::string> works_in;  // at the time of the wait
+    std::shared_ptr<WaitTracker> tracker;
+    std::vector<std::string> held_resources;  // at the time of the wait
   };
   // Keyed by xid and resource.
   using Waits = std::map<std::pair<std::string, std::string>, Wait>;
   // A database session at the time of the query. The extra fields keep a late response from applying to
   // another transaction that reuses the session, or to one that has moved on to another resource.
-  struct AskedSession {
-    std::int64_t number = 0;
+  struct QueriedSession {
+    std::int64_t id = 0;
     std::string xid;
     std::size_t resources = 0;  // the number of enlisted resources
-    auto operator<=>(const AskedSession&) const = default;
+    auto operator<=>(const QueriedSession&) const = default;
   };
-  using Sessions = std::set<AskedSession>;
-  struct LastAnswer {
-    Sessions waiting;
+  using Sessions = std::set<QueriedSession>;
+  struct QueryResult {
+    Sessions collect_waits;
     Instant valid_until;
-    Instant ask_again_at;  // Instant::max() while a query is in flight
+    Instant next_query_at;  // Instant::max() while a query is in flight
   };
 
   void run();
   // Sleeps for `delay` and returns the transactions that are old enough to check. If `may_wait`, blocks until
   // there is one. Returns nullopt on shutdown.
-  [[nodiscard]] std::optional<Works> next(std::chrono::milliseconds pause, bool may_wait);
-  [[nodiscard]] Waits waiting(const Works& among);
-  [[nodiscard]] LastAnswer ask(const std::string& resource, Sessions sessions);
+  [[nodiscard]] std::optional<Trackers> next(std::chrono::milliseconds delay, bool may_wait);
+  [[nodiscard]] Waits collect_waits(const Trackers& trackers);
+  [[nodiscard]] QueryResult query_blocked(const std::string& resource, Sessions sessions);
   // Reports the waits and interrupts the victims. Returns false if the request fails.
-  [[nodiscard]] bool tell(const Waits& all);
+  [[nodiscard]] bool report(const Waits& waits);
 
   Runtime& runtime_;
-  Link& link_;
+  CoordinatorSession& link_;
   ResourceRegistry& resources_;
   std::mutex mutex_;  // guards the members below
   std::condition_variable changed_;
   bool stopping_ = false;
-  std::vector<std::weak_ptr<WatchedWork>> works_;
-  std::map<std::string, LastAnswer> answers_;  // by resource
+  std::vector<std::weak_ptr<WaitTracker>> trackers_;
+  std::map<std::string, QueryResult> results_;  // by resource
   std::thread thread_;
-  Tasks tasks_{16};  // Last, because its tasks use the other members.
+  ThreadPool tasks_{16};  // Last, because its tasks use the other members.
 };
 
 }  // namespace vow::sdk

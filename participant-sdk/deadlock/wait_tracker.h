@@ -17,123 +17,123 @@ namespace vow::sdk {
 
 // Thread-safe. The transaction's thread updates it; the DeadlockReporter reads it and may interrupt that
 // thread.
-class WatchedWork {
+class WaitTracker {
  public:
   using Instant = std::chrono::steady_clock::time_point;
   struct Session {
     std::string resource;
-    std::int64_t number = 0;  // branch::session_id()
+    std::int64_t id = 0;  // branch::session_id()
   };
 
   // `remote_resources` are the resources that the transaction uses in other processes.
-  WatchedWork(std::string xid, std::uint64_t begun_ms, std::vector<std::string> elsewhere)
-      : xid_(std::move(xid)), begun_ms_(begun_ms), works_in_(std::move(elsewhere)) {}
+  WaitTracker(std::string xid, std::uint64_t start_time_ms, std::vector<std::string> remote_resources)
+      : xid_(std::move(xid)), start_time_ms_(start_time_ms), held_resources_(std::move(remote_resources)) {}
 
   [[nodiscard]] const std::string& xid() const { return xid_; }
   // Returns the start time of the first attempt, by the coordinator's clock.
-  [[nodiscard]] std::uint64_t begun_ms() const { return begun_ms_; }
+  [[nodiscard]] std::uint64_t start_time_ms() const { return start_time_ms_; }
   [[nodiscard]] Instant since() const { return since_; }
 
   // Called by the transaction:
 
   // Records the start of an enlistment, which may block on a connection or a database-wide lock.
-  void enters(const std::string& resource) {
+  void begin_enlist(const std::string& resource) {
     const std::lock_guard lock(mutex_);
-    entering_ = resource;
-    entering_since_ = std::chrono::steady_clock::now();
+    enlisting_ = resource;
+    enlisting_since_ = std::chrono::steady_clock::now();
   }
   // Records that the enlistment succeeded.
-  void has_entered(std::int64_t session) {
+  void end_enlist(std::int64_t session) {
     const std::lock_guard lock(mutex_);
-    works_in_.push_back(entering_);
-    if (session != 0) sessions_.push_back({entering_, session});
-    entering_.clear();
+    held_resources_.push_back(enlisting_);
+    if (session != 0) sessions_.push_back({enlisting_, session});
+    enlisting_.clear();
   }
-  void has_not_entered() {
+  void cancel_enlist() {
     const std::lock_guard lock(mutex_);
-    entering_.clear();
+    enlisting_.clear();
   }
   // A scope during which the transaction is locking or checking a row.
-  class Asking {
+  class RowAccess {
    public:
-    Asking(WatchedWork& work, const row_request& row) : work_(work) { set(&row); }
-    Asking(const Asking&) = delete;
-    ~Asking() { set(nullptr); }
+    RowAccess(WaitTracker& tracker, const row_request& row) : tracker_(tracker) { set(&row); }
+    RowAccess(const RowAccess&) = delete;
+    ~RowAccess() { set(nullptr); }
 
    private:
     void set(const row_request* row) {
-      const std::lock_guard lock(work_.mutex_);
-      work_.row_ = row;
+      const std::lock_guard lock(tracker_.mutex_);
+      tracker_.row_ = row;
     }
-    WatchedWork& work_;
+    WaitTracker& tracker_;
   };
   // Returns the token that cancels a blocked enlistment.
-  [[nodiscard]] std::stop_token gives_way() const { return stop_.get_token(); }
+  [[nodiscard]] std::stop_token cancellation() const { return stop_.get_token(); }
   // Disables interruption. Returns the xid of the winner if this transaction is a deadlock victim, or an
   // empty string.
-  [[nodiscard]] std::string ends() {
-    const std::lock_guard interrupting(interrupting_);
+  [[nodiscard]] std::string finish() {
+    const std::lock_guard interrupt_lock(interrupt_mutex_);
     const std::lock_guard lock(mutex_);
-    is_over_ = true;
-    return gives_way_to_;
+    finished_ = true;
+    return conflicts_with_;
   }
 
   // Called by the DeadlockReporter:
 
-  [[nodiscard]] bool is_over() const {
+  [[nodiscard]] bool is_finished() const {
     const std::lock_guard lock(mutex_);
-    return is_over_;
+    return finished_;
   }
   [[nodiscard]] std::vector<Session> sessions() const {
     const std::lock_guard lock(mutex_);
-    return is_over_ ? std::vector<Session>() : sessions_;
+    return finished_ ? std::vector<Session>() : sessions_;
   }
   // Returns the resource whose enlistment has been blocked for at least `min_wait`, or an empty string.
-  [[nodiscard]] std::string entering(std::chrono::milliseconds at_least) const {
+  [[nodiscard]] std::string blocked_enlistment(std::chrono::milliseconds min_wait) const {
     const std::lock_guard lock(mutex_);
-    const bool is_long = std::chrono::steady_clock::now() - entering_since_ >= at_least;
-    return is_long && !is_over_ ? entering_ : std::string();
+    const bool is_long = std::chrono::steady_clock::now() - enlisting_since_ >= min_wait;
+    return is_long && !finished_ ? enlisting_ : std::string();
   }
   // Returns a description of the row being accessed, or an empty string.
   [[nodiscard]] std::string row() const {
     const std::lock_guard lock(mutex_);
-    return row_ == nullptr ? std::string() : row_named(*row_);
+    return row_ == nullptr ? std::string() : describe_row(*row_);
   }
   // Returns the resources that the transaction uses in any process.
-  [[nodiscard]] std::vector<std::string> works_in() const {
+  [[nodiscard]] std::vector<std::string> held_resources() const {
     const std::lock_guard lock(mutex_);
-    return works_in_;
+    return held_resources_;
   }
   // Marks the transaction as a deadlock victim and calls `interrupt` for its sessions in `resource`. Does
   // nothing after finish(), which blocks while an interrupt is in progress.
-  void give_way(const std::string& to, const std::string& resource,
-                const std::function<void(const Session& which)>& interrupt) {
-    const std::unique_lock interrupting(interrupting_, std::try_to_lock);
-    if (!interrupting) return;  // Another interrupt or finish() is in progress.
+  void abort_as_victim(const std::string& winner, const std::string& resource,
+                       const std::function<void(const Session& session)>& interrupt) {
+    const std::unique_lock interrupt_lock(interrupt_mutex_, std::try_to_lock);
+    if (!interrupt_lock) return;  // Another interrupt or finish() is in progress.
     {
       const std::lock_guard lock(mutex_);
-      if (is_over_) return;
-      gives_way_to_ = to;
+      if (finished_) return;
+      conflicts_with_ = winner;
     }
     stop_.request_stop();
-    for (const Session& each : sessions())
-      if (each.resource == resource) interrupt(each);
+    for (const Session& item : sessions())
+      if (item.resource == resource) interrupt(item);
   }
 
  private:
   const std::string xid_;
-  const std::uint64_t begun_ms_;
+  const std::uint64_t start_time_ms_;
   const Instant since_ = std::chrono::steady_clock::now();
   std::stop_source stop_;
-  std::mutex interrupting_;   // held during an interrupt; acquired before mutex_
-  mutable std::mutex mutex_;  // guards the members below
-  std::vector<std::string> works_in_;
+  std::mutex interrupt_mutex_;  // held during an interrupt; acquired before mutex_
+  mutable std::mutex mutex_;    // guards the members below
+  std::vector<std::string> held_resources_;
   std::vector<Session> sessions_;
-  std::string entering_;
+  std::string enlisting_;
   const row_request* row_ = nullptr;
-  Instant entering_since_;
-  std::string gives_way_to_;
-  bool is_over_ = false;
+  Instant enlisting_since_;
+  std::string conflicts_with_;
+  bool finished_ = false;
 };
 
 }  // namespace vow::sdk

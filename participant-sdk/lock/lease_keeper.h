@@ -36,7 +36,7 @@ struct LockRequest {
 // Thread-safe.
 class LeaseKeeper {
  public:
-  LeaseKeeper(Link& link, const Clock& clock, const client_options& options)
+  LeaseKeeper(CoordinatorSession& link, const Clock& clock, const client_options& options)
       : link_(link), clock_(clock), options_(options) {}
   // Joins the threads and closes the lease. Must be called before the coordinator session stops.
   void finish();
@@ -51,38 +51,38 @@ class LeaseKeeper {
   // Stops tracking a request that was rejected or whose lock a transaction now owns.
   void forget(const LockRequest& request);
   // Marks a lease as expired after the leader reported it missing.
-  void has_ended(std::int64_t lease);
+  void mark_expired(std::int64_t lease);
 
   // Limits concurrent long polls for locks. A server stops reading from a connection with 1,024 pending
   // calls, which would block renewals.
-  std::counting_semaphore<> long_calls{768};
+  std::counting_semaphore<> long_polls{768};
 
  private:
-  void keep_renewing();
+  void renew_loop();
   void open();
   void renew(std::int64_t lease);
-  void watch();
+  void expiry_loop();
   // Requires `mutex_`.
-  [[nodiscard]] bool is_open() const { return lease_ != 0 && clock_.since_boot() < until_; }
-  [[nodiscard]] bool try_to_release(const LockRequest& request);
+  [[nodiscard]] bool is_open() const { return lease_ != 0 && clock_.since_boot() < expiry_; }
+  [[nodiscard]] bool try_release(const LockRequest& request);
 
-  Link& link_;
+  CoordinatorSession& link_;
   const Clock& clock_;
   const client_options& options_;
   std::stop_source finishing_;
 
   mutable std::mutex mutex_;  // guards the members below
   std::condition_variable_any changed_;
-  std::int64_t lease_ = 0;             // 0 if there is no lease
-  std::chrono::nanoseconds until_{0};  // expiry, as time since boot
+  std::int64_t lease_ = 0;              // 0 if there is no lease
+  std::chrono::nanoseconds expiry_{0};  // expiry, as time since boot
   std::int64_t last_number_ = 0;
   std::map<std::int64_t, std::stop_source> requests_;  // this lease's requests, by number
-  std::vector<std::stop_source> to_tell_;              // lost requests that have not been signaled yet
-  std::size_t waiting_ = 0;                            // threads waiting for a lease
-  std::string problem_;                                // the last error of open(); if empty, see link_
+  std::vector<std::stop_source> to_notify_;            // lost requests that have not been signaled yet
+  std::size_t waiters_ = 0;                            // threads waiting for a lease
+  std::string last_error_;                             // the last error of open(); if empty, see link_
   std::thread renewer_;
   std::thread watcher_;
-  Tasks releases_{8};
+  ThreadPool releases_{8};
 };
 
 }  // namespace vow::sdk

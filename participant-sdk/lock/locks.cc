@@ -13,111 +13,112 @@ namespace {
 // The long-poll duration. The coordinator responds as soon as the lock is granted; polling again detects a
 // leader change.
 constexpr std::chrono::milliseconds lock_call_wait{5'000};
-constexpr std::chrono::milliseconds lock_ask_again{100};
+constexpr std::chrono::milliseconds lock_retry_delay{100};
 
-std::string holder_named(const wire::LockRequestShown& holder) {
-  std::string who = holder.process.empty() ? "a disconnected process" : holder.process;
-  if (!holder.owner.empty()) who = holder.owner + " in " + who;
-  if (!holder.xid.empty()) who += ", for transaction " + holder.xid;
-  return holder.note.empty() ? who : who + " (" + holder.note + ")";
+std::string describe_holder(const wire::LockRequestInfo& holder) {
+  std::string text = holder.process.empty() ? "a disconnected process" : holder.process;
+  if (!holder.owner.empty()) text = holder.owner + " in " + text;
+  if (!holder.xid.empty()) text += ", for transaction " + holder.xid;
+  return holder.note.empty() ? text : text + " (" + holder.note + ")";
 }
 
 // Polls until the request leaves the queue or times out. Returns early on `stop` or if the lease is lost.
-rpc::CallResult<wire::LockAnswer> wait_in_queue(Link& link, const HeldLock& held, wire::AcquireLock& asked,
-                                                Instant until, Instant give_up, const std::stop_token& stop) {
+rpc::CallResult<wire::AcquireLockResponse> wait_in_queue(CoordinatorSession& link, const HeldLock& held,
+                                                         wire::AcquireLockRequest& request, Instant until,
+                                                         Instant hard_deadline, const std::stop_token& stop) {
   Runtime& runtime = held.runtime;
-  std::stop_source either;
-  const std::stop_callback at_stop(stop, [&] { either.request_stop(); });
-  const std::stop_callback at_loss(held.request.lost.get_token(), [&] { either.request_stop(); });
-  const auto patience = runtime.options().call_timeout;
+  std::stop_source cancel;
+  const std::stop_callback on_stop(stop, [&] { cancel.request_stop(); });
+  const std::stop_callback on_loss(held.request.lost.get_token(), [&] { cancel.request_stop(); });
+  const auto call_timeout = runtime.options().call_timeout;
   while (true) {
-    const bool may_wait = held.leases.long_calls.try_acquire();
-    const auto call = [&](rpc::Client at, auto done) {
-      const auto left = std::chrono::ceil<std::chrono::milliseconds>(until - runtime.clock().now());
-      const auto wait =
-          std::clamp(left, {}, may_wait && asked.queue ? lock_call_wait : std::chrono::milliseconds(0));
-      asked.wait_ms = static_cast<std::int32_t>(wait.count());
-      at.acquire_lock(asked, wait + patience, done);
+    const bool may_wait = held.leases.long_polls.try_acquire();
+    const auto call = [&](rpc::Client rpc_client, auto done) {
+      const auto remaining = std::chrono::ceil<std::chrono::milliseconds>(until - runtime.clock().now());
+      const auto wait = std::clamp(remaining, {},
+                                   may_wait && request.queue ? lock_call_wait : std::chrono::milliseconds(0));
+      request.wait_ms = static_cast<std::int32_t>(wait.count());
+      rpc_client.acquire_lock(request, wait + call_timeout, done);
     };
-    auto answer = link.ask_leader<wire::LockAnswer>(call, give_up, either.get_token());
-    if (may_wait) held.leases.long_calls.release();
-    const wire::Problem* const why = answer ? nullptr : answer.error().problem();
-    const bool has_no_room = why != nullptr && why->code == wire::ProblemCode::overloaded;
-    const bool goes_on = has_no_room || (answer && answer->state == wire::LockState::waiting);
-    if (!goes_on || either.stop_requested() || runtime.clock().now() >= until) return answer;
-    if (!may_wait || has_no_room) runtime.pause(lock_ask_again, either.get_token());
+    auto response =
+        link.request_idempotent<wire::AcquireLockResponse>(call, hard_deadline, cancel.get_token());
+    if (may_wait) held.leases.long_polls.release();
+    const wire::Error* const cause = response ? nullptr : response.error().server_error();
+    const bool is_overloaded = cause != nullptr && cause->code == wire::ErrorCode::overloaded;
+    const bool is_pending = is_overloaded || (response && response->state == wire::LockState::waiting);
+    if (!is_pending || cancel.stop_requested() || runtime.clock().now() >= until) return response;
+    if (!may_wait || is_overloaded) runtime.sleep_for(lock_retry_delay, cancel.get_token());
   }
 }
 
 }  // namespace
 
-std::unique_ptr<HeldLock> acquire_lock(Runtime& runtime, Link& link, LeaseKeeper& leases,
+std::unique_ptr<HeldLock> acquire_lock(Runtime& runtime, CoordinatorSession& link, LeaseKeeper& leases,
                                        std::string_view name, const lock_options& options, bool queue,
                                        const std::string& xid, Instant deadline) {
-  wire::AcquireLock asked;
-  asked.name = name;
-  asked.shared = options.shared;
-  asked.owner = options.owner;
-  asked.note = options.note;
-  asked.queue = queue;
-  if (!xid.empty()) asked.__set_xid(xid);
+  wire::AcquireLockRequest request;
+  request.name = name;
+  request.shared = options.shared;
+  request.owner = options.owner;
+  request.note = options.note;
+  request.queue = queue;
+  if (!xid.empty()) request.__set_xid(xid);
   constexpr std::chrono::milliseconds forever = std::chrono::years(30);
   const Instant until =
       std::min<Instant>(deadline, runtime.clock().now() + std::clamp(options.wait, {}, forever));
   // Even with a short wait, allow enough time to find the leader among unresponsive members.
-  const auto patience = runtime.options().call_timeout;
-  const Instant give_up =
+  const auto call_timeout = runtime.options().call_timeout;
+  const Instant hard_deadline =
       std::max<Instant>(until,
-                        runtime.clock().now() + patience * std::ssize(runtime.options().coordinators)) +
-      patience;
+                        runtime.clock().now() + call_timeout * std::ssize(runtime.options().endpoints)) +
+      call_timeout;
   do {
     runtime.check_process();
-    const auto begun = leases.begin(give_up, options.stop);
-    const bool is_stopped = !begun && options.stop.stop_requested();
-    if (!begun)
-      throw is_stopped ? stopped("lock " + asked.name)
-                       : lock_unavailable(asked.xid, asked.name, begun.error());
-    auto held = std::make_unique<HeldLock>(runtime, leases, asked.name, *begun);
-    asked.lease = begun->lease;
-    asked.number = begun->number;
-    asked.holding.clear();
-    for (const lock* each : options.holding) {
-      if (each->inside().request.lease == asked.lease) asked.holding.push_back(each->inside().request.number);
+    const auto ticket = leases.begin(hard_deadline, options.stop);
+    const bool is_stopped = !ticket && options.stop.stop_requested();
+    if (!ticket)
+      throw is_stopped ? stopped("lock " + request.name)
+                       : lock_unavailable(request.xid, request.name, ticket.error());
+    auto held = std::make_unique<HeldLock>(runtime, leases, request.name, *ticket);
+    request.lease = ticket->lease;
+    request.number = ticket->number;
+    request.holding.clear();
+    for (const lock* item : options.holding) {
+      if (item->impl().request.lease == request.lease) request.holding.push_back(item->impl().request.number);
     }
-    const auto answer = wait_in_queue(link, *held, asked, until, give_up, options.stop);
-    if (options.stop.stop_requested()) throw stopped("lock " + asked.name);
+    const auto response = wait_in_queue(link, *held, request, until, hard_deadline, options.stop);
+    if (options.stop.stop_requested()) throw stopped("lock " + request.name);
     if (leases.time_left(held->request).count() == 0) continue;
-    if (!answer) {
-      const wire::Problem* const why = answer.error().problem();
-      if (why != nullptr && why->code == wire::ProblemCode::invalid)
-        throw bad_options("invalid lock request: " + why->why,
-                          "correct the lock's name or options");
-      if (why == nullptr || why->code != wire::ProblemCode::not_found)
-        throw lock_unavailable(asked.xid, asked.name, answer.error().text());
-      leases.has_ended(asked.lease);
+    if (!response) {
+      const wire::Error* const cause = response.error().server_error();
+      if (cause != nullptr && cause->code == wire::ErrorCode::invalid)
+        throw bad_options("invalid lock request: " + cause->message, "correct the lock's name or options");
+      if (cause == nullptr || cause->code != wire::ErrorCode::not_found)
+        throw lock_unavailable(request.xid, request.name, response.error().message());
+      leases.mark_expired(request.lease);
       continue;
     }
-    switch (answer->state) {
+    switch (response->state) {
       case wire::LockState::held:
-        held->token = static_cast<std::uint64_t>(answer->token);
+        held->token = static_cast<std::uint64_t>(response->token);
         return held;
       case wire::LockState::busy:
         held->forget();
         return nullptr;
       case wire::LockState::waiting:
-        throw lock_held(asked.xid, asked.name, holder_named(answer->holder));
+        throw lock_held(request.xid, request.name, describe_holder(response->holder));
       case wire::LockState::deadlock:
         held->forget();
-        throw lock_cycle(asked.xid, fmt::join(answer->cycle, "', whose holder waits for '"));
+        throw lock_cycle(request.xid, fmt::join(response->cycle, "', whose holder waits for '"));
       case wire::LockState::transaction_not_open:
-        throw lock_without_transaction(asked.xid, asked.name);
+        throw lock_without_transaction(request.xid, request.name);
       default:
         break;  // The request has ended, and the response with the reason was lost.
     }
-  } while (!asked.__isset.xid && runtime.clock().now() < give_up);
+  } while (!request.__isset.xid && runtime.clock().now() < hard_deadline);
   // The first request may have been granted, and a second one would wait behind it.
-  if (asked.__isset.xid) throw lock_without_transaction(asked.xid, asked.name);
-  throw lock_unavailable(asked.xid, asked.name,
+  if (request.__isset.xid) throw lock_without_transaction(request.xid, request.name);
+  throw lock_unavailable(request.xid, request.name,
                          "a response or the lease was lost, and no time remained to retry");
 }
 
@@ -133,7 +134,7 @@ std::uint64_t lock::token() const { return held_->token; }
 std::stop_token lock::lost() const { return held_->request.lost.get_token(); }
 bool lock::is_held() const { return time_left().count() > 0; }
 std::chrono::milliseconds lock::time_left() const {
-  if (!held_->runtime.is_of_this_process()) return {};
+  if (!held_->runtime.is_owner_process()) return {};
   return held_->leases.time_left(held_->request);
 }
 void lock::release() noexcept { held_->release(); }

@@ -8,19 +8,22 @@ namespace vow::sdk {
 
 // A lock request. The destructor releases the lock or cancels the request.
 struct HeldLock {
-  HeldLock(Runtime& of, LeaseKeeper& keeper, std::string lock_name, LockRequest numbered)
-      : runtime(of), leases(keeper), name(std::move(lock_name)), request(std::move(numbered)) {}
+  HeldLock(Runtime& client_runtime, LeaseKeeper& keeper, std::string lock_name, LockRequest lock_request)
+      : runtime(client_runtime),
+        leases(keeper),
+        name(std::move(lock_name)),
+        request(std::move(lock_request)) {}
   HeldLock(const HeldLock&) = delete;
   HeldLock& operator=(const HeldLock&) = delete;
   ~HeldLock() { release(); }
 
   // A forked child does not release its parent's locks.
   void release() {
-    if (!is_over.exchange(true) && runtime.is_of_this_process()) leases.release(request);
+    if (!released.exchange(true) && runtime.is_owner_process()) leases.release(request);
   }
   // Detaches the request without notifying the coordinator.
   void forget() {
-    is_over = true;
+    released = true;
     leases.forget(request);
   }
 
@@ -30,14 +33,15 @@ struct HeldLock {
   const std::string name;
   const LockRequest request;
   std::uint64_t token = 0;
-  std::atomic<bool> is_over{false};
+  std::atomic<bool> released{false};
 };
 
 // Waits for the lock for `options.wait`, but not beyond `deadline`. `xid` is the transaction that will own the lock, or
 // empty. Returns null if the lock is taken and `queue` is false. A request whose lease is lost restarts under the next.
-[[nodiscard]] std::unique_ptr<HeldLock> acquire_lock(Runtime& runtime, Link& link, LeaseKeeper& leases,
-                                                     std::string_view name, const lock_options& options,
-                                                     bool queue, const std::string& xid = {},
+[[nodiscard]] std::unique_ptr<HeldLock> acquire_lock(Runtime& runtime, CoordinatorSession& link,
+                                                     LeaseKeeper& leases, std::string_view name,
+                                                     const lock_options& options, bool queue,
+                                                     const std::string& xid = {},
                                                      Instant deadline = Instant::max());
 
 }  // namespace vow::sdk

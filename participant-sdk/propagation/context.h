@@ -33,28 +33,28 @@ inline constexpr Path root_path = 0;
 // The path of branches that all calls of a transaction share.
 inline constexpr Path shared_path = ~Path{0};
 
-[[nodiscard]] Path call_path(Path caller, std::uint32_t nth_call);
+[[nodiscard]] Path call_path(Path caller, std::uint32_t call_index);
 // Returns the 10-character name of a resource's branch at `path`.
-[[nodiscard]] std::string branch_name(Path made_at, std::string_view resource);
+[[nodiscard]] std::string branch_name(Path path, std::string_view resource);
 // Returns the name of a recorded branch (preparation::is_recorded), of which a path may have several.
-[[nodiscard]] std::string recorded_branch_name(Path made_at, std::string_view resource, std::uint32_t nth);
+[[nodiscard]] std::string recorded_branch_name(Path path, std::string_view resource, std::uint32_t index);
 
 // The maximum number of resources in a context, as in thrift/client.thrift.
-inline constexpr std::size_t resources_max = 64;
+inline constexpr std::size_t max_resources = 64;
 
 struct Context {
   std::string xid;
   Path path = root_path;
-  std::uint64_t begun_ms = 0;
-  std::vector<std::string> works_in{};
+  std::uint64_t start_time_ms = 0;
+  std::vector<std::string> held_resources{};
   bool operator==(const Context&) const = default;
 };
 
 [[nodiscard]] std::string encode(const Context& context);
 [[nodiscard]] std::optional<Context> parse_context(std::string_view text);
 // Returns nullopt if the header is missing or malformed.
-[[nodiscard]] std::optional<Context> context_of(const headers& request);
-[[nodiscard]] bool is_header(std::string_view name, std::string_view wanted);
+[[nodiscard]] std::optional<Context> find_context(const headers& request);
+[[nodiscard]] bool is_header(std::string_view name, std::string_view expected);
 
 [[nodiscard]] std::string encode(const std::vector<preparation>& branches);
 // `xid` is the transaction of all these branches.

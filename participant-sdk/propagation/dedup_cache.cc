@@ -3,30 +3,30 @@
 namespace vow::sdk {
 namespace {
 
-constexpr std::chrono::minutes kept_for{10};
-constexpr std::size_t kept_max = 100'000;
-constexpr std::size_t body_bytes_max = 64 << 20;
+constexpr std::chrono::minutes dedup_ttl{10};
+constexpr std::size_t max_dedup_entries = 100'000;
+constexpr std::size_t max_body_bytes = 64 << 20;
 
 }  // namespace
 
-std::optional<ServedCalls::Served> ServedCalls::once(const Context& call, Instant until,
-                                                     const std::function<Answer()>& run) {
+std::optional<DedupCache::Served> DedupCache::run_once(const Context& call, Instant until,
+                                                       const std::function<Response()>& run) {
   const Key key{call.xid, call.path};
   {
     std::unique_lock lock(mutex_);
-    const bool is_over = changed_.wait_until(lock, until, [&] {
-      const auto at = calls_.find(key);
-      return at == calls_.end() || !at->second.running;
+    const bool is_ready = changed_.wait_until(lock, until, [&] {
+      const auto it = calls_.find(key);
+      return it == calls_.end() || !it->second.running;
     });
-    if (!is_over) return std::nullopt;
-    const auto at = calls_.find(key);
-    if (at != calls_.end()) return Served{at->second.branches, at->second.body, true};
+    if (!is_ready) return std::nullopt;
+    const auto it = calls_.find(key);
+    if (it != calls_.end()) return Served{it->second.branches, it->second.body, true};
     calls_.try_emplace(key);
   }
   try {
-    Answer answer = run();
-    keep(key, answer);
-    return Served{std::move(answer.branches), std::move(answer.body), false};
+    Response response = run();
+    store(key, response);
+    return Served{std::move(response.branches), std::move(response.body), false};
   } catch (...) {
     const std::lock_guard lock(mutex_);
     calls_.erase(key);
@@ -35,26 +35,26 @@ std::optional<ServedCalls::Served> ServedCalls::once(const Context& call, Instan
   }
 }
 
-void ServedCalls::keep(const Key& key, const Answer& answer) {
+void DedupCache::store(const Key& key, const Response& response) {
   const std::lock_guard lock(mutex_);
   Call& call = calls_[key];
-  call = {.running = false, .branches = answer.branches, .body = std::nullopt};
-  if (answer.body.size() <= body_max) {
-    call.body = answer.body;
-    body_bytes_ += answer.body.size();
+  call = {.running = false, .branches = response.branches, .body = std::nullopt};
+  if (response.body.size() <= max_body) {
+    call.body = response.body;
+    body_bytes_ += response.body.size();
   }
   const Instant now = std::chrono::steady_clock::now();
   done_.emplace_back(now, key);
-  forget_old(now);
+  evict(now);
   changed_.notify_all();
 }
 
-void ServedCalls::forget_old(Instant now) {
-  while (!done_.empty() &&
-         (now - done_.front().first > kept_for || done_.size() > kept_max || body_bytes_ > body_bytes_max)) {
-    const auto at = calls_.find(done_.front().second);
-    body_bytes_ -= at->second.body.value_or(std::string()).size();
-    calls_.erase(at);
+void DedupCache::evict(Instant now) {
+  while (!done_.empty() && (now - done_.front().first > dedup_ttl || done_.size() > max_dedup_entries ||
+                            body_bytes_ > max_body_bytes)) {
+    const auto it = calls_.find(done_.front().second);
+    body_bytes_ -= it->second.body.value_or(std::string()).size();
+    calls_.erase(it);
     done_.pop_front();
   }
 }

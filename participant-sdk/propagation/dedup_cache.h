@@ -22,23 +22,24 @@
 
 namespace vow::sdk {
 
-class ServedCalls {
+class DedupCache {
  public:
-  struct Answer {
+  struct Response {
     std::string branches;
     std::string body;
   };
   struct Served {
     std::string branches;
     std::optional<std::string> body;  // nullopt if it exceeded max_body and was not cached
-    bool repeated = false;
+    bool replayed = false;
   };
   // Calls `run` unless the call is a duplicate. Returns nullopt if the first request is still running at
   // `until`.
-  [[nodiscard]] std::optional<Served> once(const Context& call, std::chrono::steady_clock::time_point until,
-                                           const std::function<Answer()>& run);
+  [[nodiscard]] std::optional<Served> run_once(const Context& call,
+                                               std::chrono::steady_clock::time_point until,
+                                               const std::function<Response()>& run);
 
-  static constexpr std::size_t body_max = 64 << 10;
+  static constexpr std::size_t max_body = 64 << 10;
 
  private:
   using Key = std::pair<std::string, Path>;
@@ -48,8 +49,8 @@ class ServedCalls {
     std::string branches;
     std::optional<std::string> body;
   };
-  void keep(const Key& key, const Answer& answer);
-  void forget_old(Instant now);
+  void store(const Key& key, const Response& response);
+  void evict(Instant now);
 
   std::mutex mutex_;  // guards the members below
   std::condition_variable changed_;

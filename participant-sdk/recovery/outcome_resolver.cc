@@ -6,84 +6,84 @@
 
 namespace vow::sdk {
 
-void OutcomeResolver::add_in_doubt(const preparation& as, const std::string& resource) {
+void OutcomeResolver::add_in_doubt(const preparation& id, const std::string& resource) {
   const auto lock = runtime_.lock();
-  in_doubt_.insert_or_assign(as.xid, InDoubt{as, resource});
+  in_doubt_.insert_or_assign(id.xid, InDoubt{id, resource});
 }
 
-outcome OutcomeResolver::settle(const InDoubt& one) {
-  const auto pin = resources_.pin(one.resource);
-  record::book* const book = pin ? pin->db.records() : nullptr;
-  if (book == nullptr) return outcome::unknown;
-  const outcome came_to = record::settle_alone(*book, one.as);
+outcome OutcomeResolver::resolve(const InDoubt& entry) {
+  const auto pin = resources_.pin(entry.resource);
+  record::store* const store = pin ? pin->db.records() : nullptr;
+  if (store == nullptr) return outcome::unknown;
+  const outcome result = record::resolve_one_phase(*store, entry.id);
   const auto lock = runtime_.lock();
-  in_doubt_.erase(one.as.xid);
-  return came_to;
+  in_doubt_.erase(entry.id.xid);
+  return result;
 }
 
 std::optional<outcome> OutcomeResolver::local_outcome(const std::string& xid) {
   try {
-    std::optional<InDoubt> alone;
+    std::optional<InDoubt> one_phase;
     {
       const auto lock = runtime_.lock();
-      const auto at = in_doubt_.find(xid);
-      if (at != in_doubt_.end()) alone = at->second;
+      const auto it = in_doubt_.find(xid);
+      if (it != in_doubt_.end()) one_phase = it->second;
     }
-    if (alone) return settle(*alone);
+    if (one_phase) return resolve(*one_phase);
     for (const std::string& name : resources_.names()) {
       const auto pin = resources_.pin(name);
-      record::book* const book = pin ? pin->db.records() : nullptr;
-      if (book != nullptr && book->says_committed(xid)) return outcome::committed;
+      record::store* const store = pin ? pin->db.records() : nullptr;
+      if (store != nullptr && store->has_committed_branch(xid)) return outcome::committed;
     }
     return std::nullopt;
-  } catch (const std::exception& problem) {
-    runtime_.log(log_level::debug,
-                 fmt::format("cannot determine the outcome of {} yet: {}", xid, without_retry_advice(problem)));
+  } catch (const std::exception& failure) {
+    runtime_.log(log_level::debug, fmt::format("cannot determine the outcome of {} yet: {}", xid,
+                                               without_retry_advice(failure)));
     return outcome::unknown;
   }
 }
 
 void OutcomeResolver::wait_for_winner(const std::string& xid, const std::stop_token& stop) {
-  constexpr std::chrono::milliseconds longest{50};
-  constexpr std::chrono::milliseconds ask_every{3};
-  wire::Question question;
-  question.xid = xid;
-  const Instant until = runtime_.clock().now() + longest;
+  constexpr std::chrono::milliseconds max_wait{50};
+  constexpr std::chrono::milliseconds poll_interval{3};
+  wire::OutcomeRequest query;
+  query.xid = xid;
+  const Instant until = runtime_.clock().now() + max_wait;
   while (runtime_.clock().now() < until && !stop.stop_requested()) {
     const auto connection = link_.connection(runtime_.clock().now(), stop);
     if (connection == nullptr) return;
-    const auto answer = connection->client().outcome(question, longest);
-    const bool is_open =
-        answer && (answer->verdict == wire::Verdict::open || answer->verdict == wire::Verdict::pending ||
-                   answer->verdict == wire::Verdict::unknown);
+    const auto response = connection->client().outcome(query, max_wait);
+    const bool is_open = response && (response->verdict == wire::Verdict::open ||
+                                      response->verdict == wire::Verdict::pending ||
+                                      response->verdict == wire::Verdict::unknown);
     if (!is_open) return;
-    runtime_.pause(ask_every, stop);
+    runtime_.sleep_for(poll_interval, stop);
   }
 }
 
 outcome OutcomeResolver::wait(const std::string& xid, Instant until, const std::stop_token& stop) {
   runtime_.check_process();
-  wire::Question question;
-  question.xid = xid;
+  wire::OutcomeRequest query;
+  query.xid = xid;
   const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
-    connection.client().outcome(question, timeout, done);
+    connection.client().outcome(query, timeout, done);
   };
   while (true) {
-    const std::optional<outcome> on_record = local_outcome(xid);
-    if (on_record && *on_record != outcome::unknown) return *on_record;
-    const auto answer = link_.ask_unless_stopped(call, until, stop);
+    const std::optional<outcome> local = local_outcome(xid);
+    if (local && *local != outcome::unknown) return *local;
+    const auto response = link_.request_unless_stopped(call, until, stop);
     runtime_.check_process();
-    if (!answer) return outcome::unknown;
-    if (answer->verdict == wire::Verdict::committed) return outcome::committed;
-    const bool is_over =
-        answer->verdict == wire::Verdict::rolled_back || answer->verdict == wire::Verdict::nothing_to_commit;
+    if (!response) return outcome::unknown;
+    if (response->verdict == wire::Verdict::committed) return outcome::committed;
+    const bool is_rolled_back = response->verdict == wire::Verdict::rolled_back ||
+                                response->verdict == wire::Verdict::nothing_to_commit;
     // The coordinator also reports a rollback for transactions that it never saw. An unreachable database may
     // have committed this one in one phase.
-    if (is_over && !on_record) return outcome::rolled_back;
-    if (!is_over && answer->verdict != wire::Verdict::open) return outcome::unknown;
+    if (is_rolled_back && !local) return outcome::rolled_back;
+    if (!is_rolled_back && response->verdict != wire::Verdict::open) return outcome::unknown;
     const auto delay =
         std::min<Instant::duration>(until - runtime_.clock().now(), std::chrono::milliseconds(50));
-    if (!runtime_.pause(delay, stop) || runtime_.clock().now() >= until) return outcome::unknown;
+    if (!runtime_.sleep_for(delay, stop) || runtime_.clock().now() >= until) return outcome::unknown;
   }
 }
 

@@ -8,11 +8,11 @@ namespace vow::sdk {
 // Thread-safe.
 class OutcomeResolver {
  public:
-  OutcomeResolver(Runtime& runtime, Link& link, ResourceRegistry& resources)
+  OutcomeResolver(Runtime& runtime, CoordinatorSession& link, ResourceRegistry& resources)
       : runtime_(runtime), link_(link), resources_(resources) {}
 
   // Remembers a one-phase commit to which the database did not respond.
-  void add_in_doubt(const preparation& as, const std::string& resource);
+  void add_in_doubt(const preparation& id, const std::string& resource);
   // Implements client::wait().
   [[nodiscard]] outcome wait(const std::string& xid, Instant until, const std::stop_token& stop);
   // Waits briefly for the winner of a deadlock to finish. A victim that restarted immediately would block it again.
@@ -20,15 +20,15 @@ class OutcomeResolver {
 
  private:
   struct InDoubt {
-    preparation as;
+    preparation id;
     std::string resource;
   };
   // Returns `unknown` if a database cannot be queried now, and nullopt if no database knows the transaction.
   [[nodiscard]] std::optional<outcome> local_outcome(const std::string& xid);
-  [[nodiscard]] outcome settle(const InDoubt& one);
+  [[nodiscard]] outcome resolve(const InDoubt& entry);
 
   Runtime& runtime_;
-  Link& link_;
+  CoordinatorSession& link_;
   ResourceRegistry& resources_;
   std::map<std::string, InDoubt> in_doubt_;  // by xid; guarded by the client mutex
 };

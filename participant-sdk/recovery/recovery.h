@@ -11,7 +11,7 @@ class Recovery {
  public:
   using Resource = ResourceRegistry::Entry;
 
-  Recovery(Runtime& runtime, Link& link, ResourceRegistry& resources, PhaseTwo& phase_two)
+  Recovery(Runtime& runtime, CoordinatorSession& link, ResourceRegistry& resources, PhaseTwo& phase_two)
       : runtime_(runtime), link_(link), resources_(resources), phase_two_(phase_two) {}
 
   // Scans the resource periodically. Returns on shutdown or when the resource is being removed.
@@ -24,18 +24,19 @@ class Recovery {
     // This cluster's prepared branches of any age; 1 if the scan failed or another process is scanning.
     std::size_t found = 1;
     // The time until the next branch is old enough to be recovered.
-    std::chrono::milliseconds young_for = std::chrono::milliseconds::max();
+    std::chrono::milliseconds next_due = std::chrono::milliseconds::max();
   };
   [[nodiscard]] Scan scan_exclusively(const Resource& resource);
   [[nodiscard]] Scan scan(const Resource& resource);
-  [[nodiscard]] std::vector<database::found> list_prepared(const Resource& resource, Connection& connection);
-  void mark_finished_sagas(const std::string& resource, record::book& in, Connection& connection);
+  [[nodiscard]] std::vector<database::prepared_branch> list_prepared(const Resource& resource,
+                                                                     Connection& connection);
+  void mark_finished_sagas(const std::string& resource, record::store& store, Connection& connection);
   void resolve_held(const Resource& resource);
   void resolve(const Resource& resource, const std::shared_ptr<Connection>& connection,
-               const std::vector<preparation>& left);
+               const std::vector<preparation>& branches);
 
   Runtime& runtime_;
-  Link& link_;
+  CoordinatorSession& link_;
   ResourceRegistry& resources_;
   PhaseTwo& phase_two_;
   // The last saga queried for each resource, where the next batch starts. Guarded by the client mutex.

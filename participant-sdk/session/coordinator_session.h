@@ -32,13 +32,13 @@
 namespace vow::sdk {
 
 // The maximum number of outcomes in one query.
-inline constexpr std::size_t questions_max = 1'000;
+inline constexpr std::size_t max_outcome_queries = 1'000;
 
 // Must not be destroyed on the reactor's thread, since callbacks that run there may hold a plain pointer.
 struct Connection {
-  Connection(rpc::Reactor& reactor, const rpc::ChannelOptions& options, std::string at, Probe* probe)
-      : address(std::move(at)),
-        gate(probe == nullptr ? nullptr : probe->before(channel)),
+  Connection(rpc::Reactor& reactor, const rpc::ChannelOptions& options, std::string endpoint, Probe* probe)
+      : address(std::move(endpoint)),
+        gate(probe == nullptr ? nullptr : probe->intercept(channel)),
         channel(reactor, options) {}
   ~Connection() {
     if (gate) gate->close();
@@ -49,24 +49,24 @@ struct Connection {
     return rpc::Client(gate ? *gate : static_cast<rpc::Caller&>(channel));
   }
   [[nodiscard]] std::int64_t session() const {
-    return static_cast<std::int64_t>(minter->session().number.value());
+    return static_cast<std::int64_t>(xids->session().number.value());
   }
 
   const std::string address;
-  std::optional<Minter> minter;      // set once the session is open
-  const std::unique_ptr<Gate> gate;  // null except in tests
-  rpc::Channel channel;              // Last, so that it cancels calls while the other members exist.
+  std::optional<XidGenerator> xids;         // set once the session is open
+  const std::unique_ptr<Interceptor> gate;  // null except in tests
+  rpc::Channel channel;                     // Last, so that it cancels calls while the other members exist.
 };
 
-class Link {
+class CoordinatorSession {
  public:
   // Called on the session thread and must not block. Returns whether any command was new.
   using OnCommands = std::function<bool(std::vector<wire::Command> commands)>;
 
-  Link(Runtime& runtime, OnCommands on_commands);
-  ~Link();
-  Link(const Link&) = delete;
-  Link& operator=(const Link&) = delete;
+  CoordinatorSession(Runtime& runtime, OnCommands on_commands);
+  ~CoordinatorSession();
+  CoordinatorSession(const CoordinatorSession&) = delete;
+  CoordinatorSession& operator=(const CoordinatorSession&) = delete;
 
   // Signals the thread to exit and wakes all callers that wait for a connection.
   void stop();
@@ -84,37 +84,39 @@ class Link {
   [[nodiscard]] std::shared_ptr<Connection> connection(Instant until, const std::stop_token& stop);
   // Returns whether there is a connection. Waits until the outage has lasted one second, which covers a
   // leader election.
-  [[nodiscard]] bool is_up_soon(const std::stop_token& stop);
+  [[nodiscard]] bool await_connection(const std::stop_token& stop);
   // Abandons a failed connection and restarts discovery, unless it was already replaced. `leader` is a
   // redirect address, if any.
-  void doubt(const std::shared_ptr<Connection>& connection, const std::string& leader = {});
+  void abandon(const std::shared_ptr<Connection>& connection, const std::string& leader = {});
   // Returns the last connection error, for messages.
-  [[nodiscard]] std::string problem() const;
+  [[nodiscard]] std::string last_error() const;
 
   // Sends one attempt of a transaction request.
-  using Call =
-      std::function<void(Connection& connection, rpc::CallTimeout timeout, rpc::Done<wire::Answer> done)>;
+  using Call = std::function<void(Connection& connection, rpc::CallTimeout timeout,
+                                  rpc::Done<wire::TransactionResponse> done)>;
   // Retries `call` until the verdict is not not_leader, pending or unknown. Returns nullopt at `until`. After
   // `stop`, retries for one more call timeout, so that the caller usually learns the outcome.
-  [[nodiscard]] std::optional<wire::Answer> ask(const Call& call, Instant until, const std::stop_token& stop);
+  [[nodiscard]] std::optional<wire::TransactionResponse> request(const Call& call, Instant until,
+                                                                 const std::stop_token& stop);
   // Same as request(), but returns immediately on `stop`. For requests whose response is optional.
-  [[nodiscard]] std::optional<wire::Answer> ask_unless_stopped(const Call& call, Instant until,
-                                                               const std::stop_token& stop);
+  [[nodiscard]] std::optional<wire::TransactionResponse> request_unless_stopped(const Call& call,
+                                                                                Instant until,
+                                                                                const std::stop_token& stop);
 
   // Calls `call(client, done)` until a leader responds or rejects it, for idempotent requests. At `until` or `stop`,
   // returns the last error.
-  template <class Answer>
-  [[nodiscard]] rpc::CallResult<Answer> ask_leader(const auto& call, Instant until,
-                                                   const std::stop_token& stop) {
-    const auto send = [&](Connection& connection, rpc::Done<Answer> done) {
+  template <class Response>
+  [[nodiscard]] rpc::CallResult<Response> request_idempotent(const auto& call, Instant until,
+                                                             const std::stop_token& stop) {
+    const auto send = [&](Connection& connection, rpc::Done<Response> done) {
       call(connection.client(), std::move(done));
       return true;
     };
     const auto retry = [](const auto& result) {
       return result.ok() ? std::nullopt : retry_after(result.error());
     };
-    if (auto result = call_leader<Answer>(send, retry, until, stop)) return *std::move(result);
-    return Failure{rpc::CallError{rpc::CallFailure{rpc::CallFailure::Kind::unanswered, problem()}}};
+    if (auto result = call_leader<Response>(send, retry, until, stop)) return *std::move(result);
+    return Failure{rpc::CallError{rpc::CallFailure{rpc::CallFailure::Kind::no_response, last_error()}}};
   }
 
   struct Retry {
@@ -125,17 +127,18 @@ class Link {
   // The retry loop for all requests to the leader. `send(connection, done)` starts an attempt, or returns false to
   // give up. `retry(result)` returns a Retry, or nullopt if the result is final. Returns the last result, which is not
   // final if `until` or `stop` came during the delay; nullopt if there was no connection or no result.
-  template <class Answer>
-  [[nodiscard]] std::optional<rpc::CallResult<Answer>> call_leader(const auto& send, const auto& retry,
-                                                                   Instant until,
-                                                                   const std::stop_token& stop) {
+  template <class Response>
+  [[nodiscard]] std::optional<rpc::CallResult<Response>> call_leader(const auto& send, const auto& retry,
+                                                                     Instant until,
+                                                                     const std::stop_token& stop) {
     while (const auto connection = this->connection(until, stop)) {
-      auto result = call_once<Answer>(send, *connection, stop);
+      auto result = call_once<Response>(send, *connection, stop);
       if (!result) break;
       const std::optional<Retry> next = retry(*result);
       if (!next) return result;
-      if (!result->ok()) runtime_.log(log_level::debug, connection->address + ": " + result->error().text());
-      if (next->reconnect) doubt(connection, next->leader);
+      if (!result->ok())
+        runtime_.log(log_level::debug, connection->address + ": " + result->error().message());
+      if (next->reconnect) abandon(connection, next->leader);
       wait_until(std::min(until, clock_.now() + next->delay), stop);
       if (stop.stop_requested() || clock_.now() >= until) return result;
     }
@@ -153,22 +156,22 @@ class Link {
   void report(wire::Report report);
 
  private:
-  struct Polling;
+  struct PollState;
   // The batching window for reports and commands under load, where per-request overhead dominates.
-  static constexpr std::chrono::milliseconds gathering{3};
+  static constexpr std::chrono::milliseconds batch_window{3};
 
   [[nodiscard]] static std::optional<Retry> retry_after(const rpc::CallError& error);
   // Returns nullopt if `send` gives up or a stop is requested before the result arrives.
-  template <class Answer>
-  static std::optional<rpc::CallResult<Answer>> call_once(const auto& send, Connection& connection,
-                                                          const std::stop_token& stop) {
+  template <class Response>
+  static std::optional<rpc::CallResult<Response>> call_once(const auto& send, Connection& connection,
+                                                            const std::stop_token& stop) {
     struct State {
       std::mutex mutex;
       std::condition_variable_any ready;
-      std::optional<rpc::CallResult<Answer>> result;
+      std::optional<rpc::CallResult<Response>> result;
     };
     const auto state = std::make_shared<State>();  // The callback may run after this function has returned.
-    const auto done = [state](rpc::CallResult<Answer> result) {
+    const auto done = [state](rpc::CallResult<Response> result) {
       const std::lock_guard lock(state->mutex);
       state->result.emplace(std::move(result));
       state->ready.notify_all();
@@ -180,13 +183,13 @@ class Link {
   }
   void run();
   [[nodiscard]] std::shared_ptr<Connection> find_leader();
-  [[nodiscard]] std::shared_ptr<Connection> open_at(const std::string& address, std::string& leads);
+  [[nodiscard]] std::shared_ptr<Connection> open_session(const std::string& address, std::string& redirect);
   // Polls until the connection is abandoned or the served resources change.
   void poll(const std::shared_ptr<Connection>& connection);
   // Waits for the poll's response and sends reports meanwhile. Returns nullopt if the connection is abandoned
   // or the session is outdated.
-  [[nodiscard]] std::optional<rpc::CallResult<wire::Polled>> wait_for(
-      Polling& polling, const std::shared_ptr<Connection>& connection);
+  [[nodiscard]] std::optional<rpc::CallResult<wire::PollResponse>> wait_for(
+      PollState& polling, const std::shared_ptr<Connection>& connection);
   void publish(const std::shared_ptr<Connection>& connection);
   // Does nothing while another batch is in flight.
   void send_reports(Connection& connection);
@@ -196,7 +199,7 @@ class Link {
   Runtime& runtime_;
   const client_options& options_ = runtime_.options();
   const Clock& clock_ = runtime_.clock();
-  const std::uint64_t seed_ = runtime_.draw(~std::uint64_t{0});
+  const std::uint64_t seed_ = runtime_.random_below(~std::uint64_t{0});
   const OnCommands on_commands_;
   rpc::Reactor reactor_;
 
@@ -205,18 +208,18 @@ class Link {
   bool stopping_ = false;
   std::shared_ptr<Connection> connection_;
   Instant down_since_;  // valid while there is no connection
-  std::vector<std::string> serves_;
+  std::vector<std::string> resources_;
   std::vector<std::string> steps_;
-  bool reopen_ = false;  // the served resources changed after the session opened
-  std::string hint_;     // the presumed leader's address
-  std::string problem_ = "no coordinator has responded yet";
+  bool reopen_ = false;      // the served resources changed after the session opened
+  std::string leader_hint_;  // the presumed leader's address
+  std::string last_error_ = "no coordinator has responded yet";
   std::vector<std::weak_ptr<Send>> sends_;
   std::vector<wire::Report> reports_;
-  bool reporting_ = false;     // a batch is in flight
-  Instant report_again_ = {};  // the earliest time for the next batch
+  bool reporting_ = false;       // a batch is in flight
+  Instant next_report_at_ = {};  // the earliest time for the next batch
 
-  Random random_;       // session thread only
-  std::string silent_;  // session thread only; the member that did not respond to close_session
+  Random random_;             // session thread only
+  std::string unresponsive_;  // session thread only; the member that did not respond to close_session
   std::thread thread_;
 };
 

@@ -12,34 +12,34 @@
 namespace vow::sdk {
 
 // Thread-safe.
-class Minter {
+class XidGenerator {
  public:
   using Instant = std::chrono::steady_clock::time_point;
 
   struct Session {
-    std::uint32_t cell = 0;
+    std::uint32_t cluster_id = 0;
     std::uint32_t incarnation = 0;
     Term term;
     txn::SessionNumber number;
-    std::uint32_t timeout_s_max = 0;
+    std::uint32_t max_timeout_s = 0;
   };
   // Returns whether the session's parameters fit in an xid.
-  [[nodiscard]] static bool is_possible(const Session& session, std::uint64_t clock_ms) {
-    return session.incarnation <= txn::Xid::incarnation_max && session.term.value() <= txn::Xid::term_max &&
-           txn::term_of(session.number) == session.term && txn::nth_of(session.number) != 0 &&
-           session.timeout_s_max >= 1 && session.timeout_s_max <= txn::Xid::timeout_s_max &&
-           clock_ms <= txn::Xid::clock_ms_max;
+  [[nodiscard]] static bool is_valid(const Session& session, std::uint64_t clock_ms) {
+    return session.incarnation <= txn::Xid::max_incarnation && session.term.value() <= txn::Xid::max_term &&
+           txn::session_term(session.number) == session.term && txn::session_index(session.number) != 0 &&
+           session.max_timeout_s >= 1 && session.max_timeout_s <= txn::Xid::max_timeout_s &&
+           clock_ms <= txn::Xid::max_clock_ms;
   }
   // `clock_ms` is the leader's clock shortly before `now`.
-  Minter(const Session& session, std::uint64_t clock_ms, Instant now)
+  XidGenerator(const Session& session, std::uint64_t clock_ms, Instant now)
       : session_(session), clock_ms_(clock_ms), read_at_(now) {}
 
   [[nodiscard]] const Session& session() const { return session_; }
   // Applies a new reading of the leader's clock. Ignores readings that would move time backwards or overflow
   // an xid.
-  void clock(std::uint64_t clock_ms, Instant now) {
+  void update_clock(std::uint64_t clock_ms, Instant now) {
     const std::lock_guard lock(mutex_);
-    if (clock_ms <= clock_at(now) || clock_ms > txn::Xid::clock_ms_max) return;
+    if (clock_ms <= clock_at(now) || clock_ms > txn::Xid::max_clock_ms) return;
     clock_ms_ = clock_ms;
     read_at_ = now;
   }
@@ -50,27 +50,27 @@ class Minter {
   // Returns nullopt if the session's sequence numbers are exhausted.
   [[nodiscard]] std::optional<txn::Xid> next(std::chrono::milliseconds timeout, Instant now) {
     const std::lock_guard lock(mutex_);
-    if (sequence_ == txn::Xid::sequence_max) return std::nullopt;
+    if (sequence_ == txn::Xid::max_sequence) return std::nullopt;
     txn::Xid xid;
-    xid.cell = session_.cell;
+    xid.cluster_id = session_.cluster_id;
     xid.incarnation = session_.incarnation;
     xid.term = static_cast<std::uint32_t>(session_.term.value());
     xid.begin_ms = clock_at(now);
-    xid.timeout_s = seconds_of(timeout);
-    xid.session = txn::nth_of(session_.number);
+    xid.timeout_s = timeout_seconds(timeout);
+    xid.session = txn::session_index(session_.number);
     xid.sequence = ++sequence_;
     return xid;
   }
 
  private:
   [[nodiscard]] std::uint64_t clock_at(Instant now) const {
-    const auto since = std::chrono::duration_cast<std::chrono::milliseconds>(now - read_at_);
-    return clock_ms_ + static_cast<std::uint64_t>(std::max<std::int64_t>(since.count(), 0));
+    const auto elapsed = std::chrono::duration_cast<std::chrono::milliseconds>(now - read_at_);
+    return clock_ms_ + static_cast<std::uint64_t>(std::max<std::int64_t>(elapsed.count(), 0));
   }
   // Rounds the timeout up to seconds and clamps it to the leader's limit.
-  [[nodiscard]] std::uint32_t seconds_of(std::chrono::milliseconds timeout) const {
+  [[nodiscard]] std::uint32_t timeout_seconds(std::chrono::milliseconds timeout) const {
     const auto seconds = std::chrono::ceil<std::chrono::seconds>(timeout).count();
-    return static_cast<std::uint32_t>(std::clamp<std::int64_t>(seconds, 1, session_.timeout_s_max));
+    return static_cast<std::uint32_t>(std::clamp<std::int64_t>(seconds, 1, session_.max_timeout_s));
   }
 
   const Session session_;

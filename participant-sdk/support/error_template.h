@@ -25,57 +25,60 @@ struct Consequence {
   vow::outcome outcome = outcome::rolled_back;
 };
 inline constexpr Consequence may_retry{true};
-inline constexpr Consequence is_unknown{false, outcome::unknown};
-inline constexpr Consequence is_unknown_for_now{true, outcome::unknown};
-inline constexpr Consequence is_committed_already{false, outcome::committed};
+inline constexpr Consequence unknown_outcome{false, outcome::unknown};
+inline constexpr Consequence retryable_unknown_outcome{true, outcome::unknown};
+inline constexpr Consequence committed_outcome{false, outcome::committed};
 
-[[nodiscard]] error::facts filled_in(error::facts about, const preparation& of,
-                                     std::initializer_list<std::string> parts);
+[[nodiscard]] error::details format_details(error::details fields, const preparation& id,
+                                            std::initializer_list<std::string> args);
 
 template <class Error, std::size_t count = 0>
-class ErrorText {
+class ErrorTemplate {
  public:
-  consteval ErrorText(const char* code, const char* what, const char* hint, Consequence then = {})
-      : code_(code), what_(what), hint_(hint), then_(then) {
-    if (places_in(what) + places_in(hint) != count) throw "wrong number of {} placeholders";
+  consteval ErrorTemplate(const char* code, const char* message, const char* remedy,
+                          Consequence consequence = {})
+      : code_(code), message_(message), remedy_(remedy), consequence_(consequence) {
+    if (count_placeholders(message) + count_placeholders(remedy) != count)
+      throw "wrong number of {} placeholders";
   }
 
   // Returns a copy with a database-specific code.
-  [[nodiscard]] constexpr ErrorText with_code(const char* code) const {
-    ErrorText other = *this;
+  [[nodiscard]] constexpr ErrorTemplate with_code(const char* code) const {
+    ErrorTemplate other = *this;
     other.code_ = code;
     return other;
   }
-  [[nodiscard]] constexpr ErrorText retryable_if(bool may_succeed) const {
-    ErrorText other = *this;
-    other.then_.retryable = may_succeed;
+  [[nodiscard]] constexpr ErrorTemplate retryable_if(bool is_retryable) const {
+    ErrorTemplate other = *this;
+    other.consequence_.retryable = is_retryable;
     return other;
   }
 
-  [[nodiscard]] Error operator()(const preparation& of, const auto&... parts) const
-      requires(sizeof...(parts) == count) {
-    return Error(filled_in({code_, what_, hint_, of.xid, then_.retryable, then_.outcome}, of,
-                           {fmt::to_string(parts)...}));
+  [[nodiscard]] Error operator()(const preparation& id, const auto&... args) const
+      requires(sizeof...(args) == count) {
+    return Error(
+        format_details({code_, message_, remedy_, id.xid, consequence_.retryable, consequence_.outcome}, id,
+                       {fmt::to_string(args)...}));
   }
-  [[nodiscard]] Error operator()(const std::string& xid, const auto&... parts) const
-      requires(sizeof...(parts) == count) {
-    return (*this)(preparation{xid, {}}, parts...);
+  [[nodiscard]] Error operator()(const std::string& xid, const auto&... args) const
+      requires(sizeof...(args) == count) {
+    return (*this)(preparation{xid, {}}, args...);
   }
-  [[nodiscard]] Error operator()(const auto&... parts) const
-      requires(sizeof...(parts) == count && (fmt::is_formattable<decltype(parts)>::value && ...)) {
-    return (*this)(preparation(), parts...);
+  [[nodiscard]] Error operator()(const auto&... args) const
+      requires(sizeof...(args) == count && (fmt::is_formattable<decltype(args)>::value && ...)) {
+    return (*this)(preparation(), args...);
   }
 
  private:
-  static consteval std::size_t places_in(std::string_view text) {
-    const std::size_t at = text.find("{}");
-    return at == std::string_view::npos ? 0 : 1 + places_in(text.substr(at + 2));
+  static consteval std::size_t count_placeholders(std::string_view text) {
+    const std::size_t position = text.find("{}");
+    return position == std::string_view::npos ? 0 : 1 + count_placeholders(text.substr(position + 2));
   }
 
   const char* code_;
-  const char* what_;
-  const char* hint_;
-  Consequence then_;
+  const char* message_;
+  const char* remedy_;
+  Consequence consequence_;
 };
 
 }  // namespace vow::sdk

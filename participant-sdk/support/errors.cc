@@ -9,18 +9,18 @@ namespace vow {
 
 namespace {
 
-std::string message_of(const error::facts& about, bool advises_retry) {
-  return fmt::format("{}: {}{}{}{}", about.code, about.what, about.xid.empty() ? "" : " [" + about.xid + "]",
-                     advises_retry ? "; run the transaction again" : "",
-                     about.hint.empty() ? "" : "; " + about.hint);
+std::string format_message(const error::details& fields, bool advises_retry) {
+  return fmt::format(
+      "{}: {}{}{}{}", fields.code, fields.message, fields.xid.empty() ? "" : " [" + fields.xid + "]",
+      advises_retry ? "; run the transaction again" : "", fields.remedy.empty() ? "" : "; " + fields.remedy);
 }
 
 }  // namespace
 
-error::error(facts about)
-    : std::runtime_error(
-          message_of(about, about.retryable && about.outcome == outcome::rolled_back && !about.xid.empty())),
-      facts_(std::make_shared<const facts>(std::move(about))) {}
+error::error(details fields)
+    : std::runtime_error(format_message(
+          fields, fields.retryable && fields.outcome == outcome::rolled_back && !fields.xid.empty())),
+      details_(std::make_shared<const details>(std::move(fields))) {}
 
 namespace sdk {
 namespace {
@@ -28,86 +28,94 @@ namespace {
 using txn::Reason;
 
 // Returns whether a new transaction may succeed after a rollback for this reason.
-bool may_end_better(Reason reason) {
+bool is_retryable_reason(Reason reason) {
   switch (reason) {
-    case Reason::past_deadline:
+    case Reason::deadline_exceeded:
     case Reason::vote_missing:
-    case Reason::vote_differs:
-    case Reason::outcome_asked:
-    case Reason::earlier_term:
-    case Reason::enlistment_differs:
+    case Reason::vote_mismatch:
+    case Reason::outcome_queried:
+    case Reason::leader_changed:
+    case Reason::enlistment_mismatch:
     case Reason::vote_refused:
-    case Reason::too_many_rolled_back:
-    case Reason::from_the_future:
-    case Reason::session_unknown:
+    case Reason::too_many_tombstones:
+    case Reason::begin_time_in_future:
+    case Reason::unknown_session:
       return true;
     default:
       return false;
   }
 }
 
-std::string code_of(const wire::Answer& answer) {
-  if (answer.reason != 0) return fmt::format("VOW-{}", 2100 + answer.reason);
-  if (answer.verdict == wire::Verdict::overloaded) return "VOW-3003";
-  if (answer.verdict == wire::Verdict::invalid) return "VOW-3004";
-  return fmt::format("VOW-{}", 2000 + static_cast<int>(answer.verdict));
+std::string error_code(const wire::TransactionResponse& response) {
+  if (response.reason != 0) return fmt::format("VOW-{}", 2100 + response.reason);
+  if (response.verdict == wire::Verdict::overloaded) return "VOW-3003";
+  if (response.verdict == wire::Verdict::invalid) return "VOW-3004";
+  return fmt::format("VOW-{}", 2000 + static_cast<int>(response.verdict));
 }
 
-error::facts facts_of(const wire::Answer& answer, const std::string& xid, const std::string& name) {
-  const auto reason = static_cast<Reason>(answer.reason);
-  const auto verdict = static_cast<txn::Verdict>(answer.verdict);
-  const auto why = reason == Reason::none ? txn::name(verdict) : txn::name(reason);
-  const std::string code = code_of(answer);
-  const auto limit = txn::setting_of(reason);
-  return {.code = code,
-          .what = fmt::format("'{}' was not committed: {}{}{}", name, why,
-                              limit.empty() ? std::string() : fmt::format(" (the coordinator's {})", limit),
-                              answer.__isset.why ? " (" + answer.why + ")" : std::string()),
-          .hint = fmt::format("see `vow explain {}`", code),
-          .xid = xid,
-          .retryable = may_end_better(reason)};
+error::details verdict_details(const wire::TransactionResponse& response, const std::string& xid,
+                               const std::string& name) {
+  const auto reason = static_cast<Reason>(response.reason);
+  const auto verdict = static_cast<txn::Verdict>(response.verdict);
+  const auto cause = reason == Reason::none ? txn::name(verdict) : txn::name(reason);
+  const std::string code = error_code(response);
+  const auto limit = txn::limit_setting(reason);
+  return {
+      .code = code,
+      .message = fmt::format("'{}' was not committed: {}{}{}", name, cause,
+                             limit.empty() ? std::string() : fmt::format(" (the coordinator's {})", limit),
+                             response.__isset.message ? " (" + response.message + ")" : std::string()),
+      .remedy = fmt::format("see `vow explain {}`", code),
+      .xid = xid,
+      .retryable = is_retryable_reason(reason)};
 }
 
 }  // namespace
 
-error::facts filled_in(error::facts about, const preparation& of, std::initializer_list<std::string> parts) {
-  const std::string* next = parts.begin();
-  for (std::string* text : {&about.what, &about.hint}) {
-    for (std::size_t at = text->find('{'); at != std::string::npos; at = text->find('{', at)) {
-      const std::string place = text->substr(at, text->find('}', at) + 1 - at);
-      const std::string part = place == "{}" ? *next++ : place == "{name}" ? of.name() : of.branch;
-      text->replace(at, place.size(), part);
-      at += part.size();
+error::details format_details(error::details fields, const preparation& id,
+                              std::initializer_list<std::string> args) {
+  const std::string* next = args.begin();
+  for (std::string* text : {&fields.message, &fields.remedy}) {
+    for (std::size_t position = text->find('{'); position != std::string::npos;
+         position = text->find('{', position)) {
+      const std::string placeholder = text->substr(position, text->find('}', position) + 1 - position);
+      const std::string replacement = placeholder == "{}"       ? *next++
+                                      : placeholder == "{name}" ? id.name()
+                                                                : id.branch;
+      text->replace(position, placeholder.size(), replacement);
+      position += replacement.size();
     }
   }
-  return about;
+  return fields;
 }
 
 std::string without_retry_advice(const std::exception& cause) {
   const auto* const known = dynamic_cast<const error*>(&cause);
-  return known == nullptr ? cause.what() : message_of(known->about(), false);
+  return known == nullptr ? cause.what() : format_message(known->info(), false);
 }
 
-std::string row_named(const row_request& about) {
+std::string describe_row(const row_request& request) {
   std::string key;
-  for (const auto& [column, held] : about.key)
-    key += fmt::format("{}{} = {}", key.empty() ? "" : ", ", column, held.text());
-  return fmt::format("the row of {} with {}", about.table, key);
+  for (const auto& [column, value] : request.key)
+    key += fmt::format("{}{} = {}", key.empty() ? "" : ", ", column, value.text());
+  return fmt::format("the row of {} with {}", request.table, key);
 }
 
-rolled_back not_accepted(const wire::Answer& answer, const std::string& xid, const std::string& name) {
-  error::facts about = facts_of(answer, xid, name);
-  about.retryable = answer.verdict == wire::Verdict::overloaded || about.retryable;
-  return rolled_back(std::move(about));
+rolled_back not_accepted(const wire::TransactionResponse& response, const std::string& xid,
+                         const std::string& name) {
+  error::details fields = verdict_details(response, xid, name);
+  fields.retryable = response.verdict == wire::Verdict::overloaded || fields.retryable;
+  return rolled_back(std::move(fields));
 }
 
-void throw_verdict(const wire::Answer& answer, const std::string& xid, const std::string& name) {
-  error::facts about = facts_of(answer, xid, name);
-  if (answer.verdict == wire::Verdict::rolled_back) throw rolled_back(std::move(about));
-  about.retryable = false;
-  about.outcome = outcome::unknown;
-  about.hint = "do not retry; call client::wait() to get the outcome; " + about.hint;
-  throw outcome_unknown(std::move(about));
+void throw_verdict(const wire::TransactionResponse& response, const std::string& xid,
+                   const std::string& name) {
+  error::details fields = verdict_details(response, xid, name);
+  if (response.verdict == wire::Verdict::rolled_back) throw rolled_back(std::move(fields));
+  fields.retryable = false;
+  fields.outcome = outcome::unknown;
+  fields.remedy = "do not retry; call client::wait() to get the outcome; " + fields.remedy;
+  throw outcome_unknown(std::move(fields));
 }
 
 }  // namespace sdk

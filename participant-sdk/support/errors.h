@@ -14,7 +14,7 @@
 #include "vow/saga.h"
 
 namespace vow::wire {
-class Answer;
+class TransactionResponse;
 }
 
 namespace vow::sdk {
@@ -23,166 +23,169 @@ namespace vow::sdk {
 // recovery or a saga step, and to quote one error in another.
 [[nodiscard]] std::string without_retry_advice(const std::exception& cause);
 
-inline constexpr ErrorText<unavailable, 2> no_coordinator{
+inline constexpr ErrorTemplate<unavailable, 2> no_coordinator{
     "VOW-5001", "cannot begin '{}': timed out waiting for the cluster's leader ({})",
     "check that the cluster is running (`vow cluster status`) and that client_options::endpoints or "
     "VOW_ENDPOINTS lists its members",
     may_retry};
-inline constexpr ErrorText<unavailable, 1> stopped{
+inline constexpr ErrorTemplate<unavailable, 1> stopped{
     "VOW-5002", "'{}' was cancelled by its stop token before it began", "no work was done"};
-inline constexpr ErrorText<misuse> made_before_fork{
+inline constexpr ErrorTemplate<misuse> used_after_fork{
     "VOW-5003", "cannot use a client that was created before fork(): its threads run in the parent process",
     "create a new client in the child process"};
-inline constexpr ErrorText<misuse, 2> bad_options{"VOW-5004", "{}", "{}"};
-inline constexpr ErrorText<misuse, 1> is_over{
+inline constexpr ErrorTemplate<misuse, 2> bad_options{"VOW-5004", "{}", "{}"};
+inline constexpr ErrorTemplate<misuse, 1> transaction_finished{
     "VOW-5005", "cannot use {}: the transaction is already committing or finished",
     "do all work inside the function passed to run(), and do not keep the tx after it returns"};
-inline constexpr ErrorText<rolled_back, 2> too_late{
+inline constexpr ErrorTemplate<rolled_back, 2> deadline_passed{
     "VOW-5006", "the branch on {} cannot {}: the transaction's deadline has passed",
     "raise run_options::timeout, or shorten the transaction", may_retry};
-inline constexpr ErrorText<outcome_unknown, 2> in_doubt{
+inline constexpr ErrorTemplate<outcome_unknown, 2> in_doubt{
     "VOW-2008", "the outcome of '{}' is unknown: timed out waiting for the coordinator ({})",
-    "do not retry; call client::wait() to get the outcome once a coordinator is reachable", is_unknown};
-inline constexpr ErrorText<rolled_back, 2> transient{"VOW-5023", "'{}' failed with a transient error: {}", "",
-                                                     may_retry};
-inline constexpr ErrorText<rolled_back, 2> gave_way{
+    "do not retry; call client::wait() to get the outcome once a coordinator is reachable", unknown_outcome};
+inline constexpr ErrorTemplate<rolled_back, 2> transient{"VOW-5023", "'{}' failed with a transient error: {}",
+                                                         "", may_retry};
+inline constexpr ErrorTemplate<rolled_back, 2> deadlock_victim{
     "VOW-5029", "'{}' was chosen as the victim of a cross-database deadlock with the older transaction {}",
     "access databases and rows in the same order in all transactions", may_retry};
 
 // Returns the error for a rejected commit request whose transaction is definitely rolled back.
-[[nodiscard]] rolled_back not_accepted(const wire::Answer& answer, const std::string& xid,
+[[nodiscard]] rolled_back not_accepted(const wire::TransactionResponse& response, const std::string& xid,
                                        const std::string& name);
 // Throws for a verdict other than `committed`: rolled_back for a rollback, otherwise outcome_unknown.
-[[noreturn]] void throw_verdict(const wire::Answer& answer, const std::string& xid, const std::string& name);
+[[noreturn]] void throw_verdict(const wire::TransactionResponse& response, const std::string& xid,
+                                const std::string& name);
 
 // Calls between services.
 
-inline constexpr ErrorText<rolled_back, 1> unanswered_call{
+inline constexpr ErrorTemplate<rolled_back, 1> incomplete_call{
     "VOW-5007", "cannot commit '{}': a call to another service was not completed",
     "pass every successful response to call::complete(), and throw if a call fails", may_retry};
-inline constexpr ErrorText<misuse, 1> bad_context{
+inline constexpr ErrorTemplate<misuse, 1> bad_context{
     "VOW-5008", "cannot serve '{}': the request's vow-context header is missing or malformed",
     "send the headers from tx::call() unchanged, and use compatible SDK versions on both sides"};
-inline constexpr ErrorText<rolled_back, 1> bad_answer{
+inline constexpr ErrorTemplate<rolled_back, 1> bad_response{
     "VOW-5009", "a service's response does not list its prepared branches: {}",
     "make the service return the headers from client::serve() unchanged"};
-inline constexpr ErrorText<error, 1> shared_in_use{
+inline constexpr ErrorTemplate<error, 1> shared_in_use{
     "VOW-5018", "the shared branch on {} is in use by another call of the same transaction",
     "make calls that share a branch sequentially", may_retry};
-inline constexpr ErrorText<error, 4> service_refused{"VOW-5020", "{} returned an error: {}{}", "{}"};
-inline constexpr ErrorText<rolled_back, 3> service_silent{
+inline constexpr ErrorTemplate<error, 4> service_failed{"VOW-5020", "{} returned an error: {}{}", "{}"};
+inline constexpr ErrorTemplate<rolled_back, 3> service_unreachable{
     "VOW-5021", "no response from {} after {} attempts: {}",
     "any work that it did is rolled back; check that the service is running and reachable", may_retry};
-inline constexpr ErrorText<rolled_back, 1> answer_not_kept{
+inline constexpr ErrorTemplate<rolled_back, 1> response_not_cached{
     "VOW-5022", "cannot replay the response of '{}' for a duplicate request: it was too large to cache",
     "keep the service's responses within 64 KiB", may_retry};
 // The first request's response may be lost, so the transaction rolls back instead of waiting for it.
-inline constexpr ErrorText<rolled_back, 2> served_elsewhere{
+inline constexpr ErrorTemplate<rolled_back, 2> served_elsewhere{
     "VOW-5024", "'{}' was already served by another process: {}",
     "if this is frequent, route all requests of a transaction to the same process", may_retry};
-inline constexpr ErrorText<rolled_back, 1> being_served{
+inline constexpr ErrorTemplate<rolled_back, 1> being_served{
     "VOW-5025", "'{}' is still being served for an earlier request of the same call",
     "find out what is blocking the first request", may_retry};
 
 // Row operations.
 
 // Describes the row for error messages.
-[[nodiscard]] std::string row_named(const row_request& about);
+[[nodiscard]] std::string describe_row(const row_request& request);
 
-inline constexpr ErrorText<conflict, 3> row_changed{
+inline constexpr ErrorTemplate<conflict, 3> row_changed{
     "VOW-5026", "{} in {} does not have version {}: another transaction has changed it", "read the row again",
     may_retry};
-inline constexpr ErrorText<rolled_back, 3> row_held{
+inline constexpr ErrorTemplate<rolled_back, 3> row_held{
     "VOW-5027", "cannot lock {} in {}: {}", "if this is frequent, find the transaction that holds the row",
     may_retry};
-inline constexpr ErrorText<misuse, 1> no_rows{
+inline constexpr ErrorTemplate<misuse, 1> no_rows{
     "VOW-5028", "cannot lock a row of {}: row operations are not supported here",
     "use row operations only in PostgreSQL, MariaDB, MySQL or SQLite"};
-inline constexpr ErrorText<misuse, 1> row_without_key{"VOW-5028", "cannot lock a row of {}: the key is empty",
-                                                      "pass the primary key's columns and values"};
-inline constexpr ErrorText<misuse, 3> row_refused{
+inline constexpr ErrorTemplate<misuse, 1> row_without_key{
+    "VOW-5028", "cannot lock a row of {}: the key is empty", "pass the primary key's columns and values"};
+inline constexpr ErrorTemplate<misuse, 3> row_access_failed{
     "VOW-5028", "cannot access {} in {}: {}",
     "check that the table has the key columns and, for version checks, options::version_column"};
 
 // Actions.
 
-inline constexpr ErrorText<error, 1> action_unknown{
+inline constexpr ErrorTemplate<error, 1> action_unknown{
     "VOW-5010", "cannot finish {name}: this process has no action{}",
-    "register the action at startup under its original name; Vow retries automatically", is_unknown_for_now};
-inline constexpr ErrorText<error> attempted_before{
+    "register the action at startup under its original name; Vow retries automatically",
+    retryable_unknown_outcome};
+inline constexpr ErrorTemplate<error> already_tried{
     "VOW-5012", "duplicate request: branch {branch} was already tried as {name}",
     "the first request may still succeed", may_retry};
-inline constexpr ErrorText<rolled_back> cancelled_before{
+inline constexpr ErrorTemplate<rolled_back> already_cancelled{
     "VOW-5013", "branch {branch} was cancelled before it completed", "its transaction is rolled back",
     may_retry};
-inline constexpr ErrorText<error> committed_before{
+inline constexpr ErrorTemplate<error> already_committed{
     "VOW-5014", "duplicate request: branch {branch} is already committed",
-    "no action is needed: the first request did the work", is_committed_already};
-inline constexpr ErrorText<rolled_back, 1> too_late_for_database{
+    "no action is needed: the first request did the work", committed_outcome};
+inline constexpr ErrorTemplate<rolled_back, 1> database_deadline_passed{
     "VOW-5015", "{name} cannot {}: the transaction's deadline has passed by the database's clock",
     "raise run_options::timeout, or check for clock skew between the database and the coordinator",
     may_retry};
-inline constexpr ErrorText<error, 1> cannot_commit{
+inline constexpr ErrorTemplate<error, 1> cannot_commit{
     "VOW-5016", "{name} cannot be committed: {}",
     "check whether the database was replaced or restored from a backup, then resolve the branch with "
     "`vow tx resolve`",
-    is_unknown};
-inline constexpr ErrorText<error> cannot_roll_back{
+    unknown_outcome};
+inline constexpr ErrorTemplate<error> cannot_roll_back{
     "VOW-5017", "{name} cannot be rolled back: it is committed",
-    "this should never happen; preserve the database and report a bug", is_unknown};
-inline constexpr ErrorText<rolled_back, 1> attempt_in_doubt{
+    "this should never happen; preserve the database and report a bug", unknown_outcome};
+inline constexpr ErrorTemplate<rolled_back, 1> try_in_doubt{
     "VOW-5019", "branch {branch} was abandoned because the outcome of its local transaction is unknown: {}",
     "any work of the branch is cancelled, at the latest after its deadline", may_retry};
 
-inline constexpr ErrorText<misuse> unsound_name{"VOW-5245", "invalid prepared branch name \"{name}\"",
-                                                "use the preparation from the transaction unchanged"};
+inline constexpr ErrorTemplate<misuse> invalid_branch_name{
+    "VOW-5245", "invalid prepared branch name \"{name}\"",
+    "use the preparation from the transaction unchanged"};
 
 // Errors to which each database adapter assigns its own code.
 
-inline constexpr ErrorText<error, 1> local_commit_in_doubt{
+inline constexpr ErrorTemplate<error, 1> local_commit_in_doubt{
     "", "COMMIT of the local transaction of branch {branch} failed, and its outcome is unknown: {}",
-    "no action is needed: the branch's row records the outcome", is_unknown_for_now};
-inline constexpr ErrorText<outcome_unknown, 1> alone_in_doubt{
+    "no action is needed: the branch's row records the outcome", retryable_unknown_outcome};
+inline constexpr ErrorTemplate<outcome_unknown, 1> one_phase_in_doubt{
     "", "COMMIT of branch {branch} failed, and its outcome could not be determined in time: {}",
     "do not retry; call client::wait() in this process to get the outcome once the database is reachable",
-    is_unknown};
+    unknown_outcome};
 
 // Sagas.
 
-inline constexpr ErrorText<error, 1> step_unknown{
+inline constexpr ErrorTemplate<error, 1> step_unknown{
     "VOW-5030", "this process has no saga step '{}'",
     "register it with saga_step() at startup; Vow retries automatically", may_retry};
-inline constexpr ErrorText<error, 1> step_without_undo{
+inline constexpr ErrorTemplate<error, 1> missing_compensation{
     "VOW-5031", "cannot compensate the completed step '{}': this process has no compensation for it",
     "pass a compensation to saga_step(); Vow retries until then", may_retry};
-inline constexpr ErrorText<error, 2> output_too_long{
+inline constexpr ErrorTemplate<error, 2> output_too_long{
     "VOW-5032", "step '{}' was rolled back: its output of {} bytes exceeds the limit of 65536",
     "store large data in the database and return a key"};
-inline constexpr ErrorText<error> step_in_doubt{
+inline constexpr ErrorTemplate<error> step_in_doubt{
     "VOW-5033", "the saga step ended its own local transaction, so its result is unknown",
     "remove COMMIT, ROLLBACK and DDL from the step; inspect the database, complete or revert the step "
     "manually, then run `vow saga skip`"};
-inline constexpr ErrorText<saga_undone, 3> saga_turned_back{"VOW-5034", "saga '{}' was aborted{}", "{}"};
-inline constexpr ErrorText<outcome_unknown, 1> saga_in_doubt{
+inline constexpr ErrorTemplate<saga_aborted, 3> saga_was_aborted{"VOW-5034", "saga '{}' was aborted{}", "{}"};
+inline constexpr ErrorTemplate<outcome_unknown, 1> saga_in_doubt{
     "VOW-5035", "the saga's state is unknown: {}", "query it with client::wait_for_saga() or `vow saga show`",
-    is_unknown};
-inline constexpr ErrorText<misuse, 1> saga_refused{
+    unknown_outcome};
+inline constexpr ErrorTemplate<misuse, 1> saga_request_rejected{
     "VOW-5036", "the coordinator rejected the saga request: {}", "correct the request in the application"};
 
 // Named locks.
 
-inline constexpr ErrorText<unavailable, 2> lock_unavailable{
+inline constexpr ErrorTemplate<unavailable, 2> lock_unavailable{
     "VOW-5040", "no coordinator accepted the request for the lock '{}': {}",
     "check the cluster with `vow cluster status`, then request the lock again", may_retry};
-inline constexpr ErrorText<lock_timeout, 2> lock_held{
+inline constexpr ErrorTemplate<lock_timeout, 2> lock_held{
     "VOW-5041", "timed out waiting for the lock '{}': it is held by {}",
     "raise lock_options::wait, or inspect the holders and waiters with `vow lock list`"};
-inline constexpr ErrorText<deadlock, 1> lock_cycle{
+inline constexpr ErrorTemplate<deadlock, 1> lock_cycle{
     "VOW-5042", "deadlock: the caller wants the lock '{}', which the caller holds",
     "release the held locks and start over; always acquire locks in the same order", may_retry};
-inline constexpr ErrorText<lock_lost, 2> lock_is_lost{
+inline constexpr ErrorTemplate<lock_lost, 2> lock_is_lost{
     "VOW-5043", "the lock '{}' is lost: {}", "acquire the lock again, and reread the data that it protects"};
-inline constexpr ErrorText<rolled_back, 1> lock_without_transaction{
+inline constexpr ErrorTemplate<rolled_back, 1> lock_without_transaction{
     "VOW-5044", "the transaction ended or lost its lease while waiting for the lock '{}'", "", may_retry};
 
 }  // namespace vow::sdk

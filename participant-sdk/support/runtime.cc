@@ -13,23 +13,24 @@
 namespace vow::sdk {
 namespace {
 
-std::uint64_t seed_of_this_process() {
+std::uint64_t random_seed() {
   std::random_device device;
   return static_cast<std::uint64_t>(device()) << 32 | device();
 }
 
-client_options checked(client_options options) {
-  if (options.coordinators.empty())
+client_options validate_options(client_options options) {
+  if (options.endpoints.empty())
     throw bad_options("no coordinator endpoint is configured",
                       "list the cluster's members in client_options::endpoints");
-  for (const std::string& address : options.coordinators) {
+  for (const std::string& address : options.endpoints) {
     if (!parse_endpoint(address))
       throw bad_options(fmt::format("invalid coordinator endpoint '{}'", address), "use host:port");
   }
   if (options.workers == 0 || options.workers > 1'000)
-    throw bad_options(fmt::format("invalid number of workers: {}", options.workers), "choose 1 to 1000; the default is 4");
-  if (options.lease < std::chrono::milliseconds(100) || options.lease > std::chrono::minutes(10))
-    throw bad_options(fmt::format("a lease of {} ms is not allowed", options.lease.count()),
+    throw bad_options(fmt::format("invalid number of workers: {}", options.workers),
+                      "choose 1 to 1000; the default is 4");
+  if (options.lease_ttl < std::chrono::milliseconds(100) || options.lease_ttl > std::chrono::minutes(10))
+    throw bad_options(fmt::format("a lease of {} ms is not allowed", options.lease_ttl.count()),
                       "choose 100 ms to 10 minutes; the default is 10 s");
   if (options.process.empty()) {
     char host[256] = {};
@@ -43,16 +44,16 @@ client_options checked(client_options options) {
 
 BackoffOptions backoff_options(const retry& policy) {
   const auto ms = [](auto time) { return static_cast<std::uint64_t>(std::max(time, {}).count()); };
-  return {ms(policy.first_wait), ms(policy.longest_wait)};
+  return {ms(policy.initial_backoff), ms(policy.max_backoff)};
 }
 
 Runtime::Runtime(client_options options)
-    : options_(checked(std::move(options))),
+    : options_(validate_options(std::move(options))),
       process_(::getpid()),
       probe_(options_.probe ? options_.probe(options_.process) : nullptr),
-      random_(seed_of_this_process()) {}
+      random_(random_seed()) {}
 
-bool Runtime::pause(Instant::duration time, const std::stop_token& stop) {
+bool Runtime::sleep_for(Instant::duration time, const std::stop_token& stop) {
   Lock lock(mutex_);
   clock_.wait(changed_, lock, stop, clock_.now() + time, [&] { return stopping_; });
   return !stopping_ && !stop.stop_requested();
@@ -73,10 +74,10 @@ bool Runtime::wait_for_reconnect(std::uint64_t& seen, Instant until, const bool&
   return !stopping_ && !cancelled;
 }
 
-bool Runtime::is_of_this_process() const { return ::getpid() == process_; }
+bool Runtime::is_owner_process() const { return ::getpid() == process_; }
 
 void Runtime::check_process() const {
-  if (!is_of_this_process()) throw made_before_fork();
+  if (!is_owner_process()) throw used_after_fork();
   if (probe_) probe_->check_alive();
 }
 
@@ -89,9 +90,9 @@ void Runtime::reached(step at, Edge edge, const std::string& resource) {
   }
 }
 
-std::uint64_t Runtime::draw(std::uint64_t below) {
+std::uint64_t Runtime::random_below(std::uint64_t bound) {
   const std::lock_guard lock(random_mutex_);
-  return random_.below(below);
+  return random_.below(bound);
 }
 
 std::chrono::milliseconds Runtime::backoff(const retry& policy, std::uint32_t failures) {
@@ -99,6 +100,6 @@ std::chrono::milliseconds Runtime::backoff(const retry& policy, std::uint32_t fa
   return std::chrono::milliseconds(backoff_ms(backoff_options(policy), failures, random_));
 }
 
-std::uint64_t Runtime::draw_nonce() { return draw(txn::nonce_max) + 1; }
+std::uint64_t Runtime::random_nonce() { return random_below(txn::max_nonce) + 1; }
 
 }  // namespace vow::sdk

@@ -27,7 +27,7 @@ class Runtime {
   [[nodiscard]] bool is_stopping(const Lock&) const { return stopping_; }
 
   // Sleeps. Returns false, early, on shutdown or if a stop is requested.
-  bool pause(Instant::duration time, const std::stop_token& stop);
+  bool sleep_for(Instant::duration time, const std::stop_token& stop);
   // Counts a new connection, which may lead to another leader.
   void on_connected();
   // Waits until `until`, or until the number of connections made so far differs from `seen`, and updates `seen`.
@@ -40,12 +40,12 @@ class Runtime {
     if (options_.log) options_.log(level, message);
   }
   // Returns false in the child of a fork().
-  [[nodiscard]] bool is_of_this_process() const;
+  [[nodiscard]] bool is_owner_process() const;
   // Throws misuse in the child of a fork().
   void check_process() const;
 
-  [[nodiscard]] std::uint64_t draw(std::uint64_t below);
-  [[nodiscard]] std::uint64_t draw_nonce();
+  [[nodiscard]] std::uint64_t random_below(std::uint64_t bound);
+  [[nodiscard]] std::uint64_t random_nonce();
   [[nodiscard]] std::chrono::milliseconds backoff(const retry& policy, std::uint32_t failures);
 
   // Fault injection points (test_hooks.h). An exception from them kills the client and must reach the application.

@@ -6,11 +6,11 @@
 namespace vow::sdk {
 
 template <class Function>
-class AtExit {
+class ScopeExit {
  public:
-  explicit AtExit(Function function) : function_(std::move(function)) {}
-  AtExit(const AtExit&) = delete;
-  ~AtExit() { function_(); }
+  explicit ScopeExit(Function function) : function_(std::move(function)) {}
+  ScopeExit(const ScopeExit&) = delete;
+  ~ScopeExit() { function_(); }
 
  private:
   Function function_;

@@ -17,7 +17,7 @@ namespace vow::sdk {
 enum class Edge : std::uint8_t { before, after };
 
 // The client operations available to a probe, on any thread, until Probe::end() returns.
-class Probed {
+class ProbeTarget {
  public:
   // Notifies the client that its clock was advanced.
   virtual void time_jumped() = 0;
@@ -30,11 +30,11 @@ class Probed {
   virtual std::size_t recover_all() = 0;
 
  protected:
-  ~Probed() = default;
+  ~ProbeTarget() = default;
 };
 
 // A wrapper around a channel that may drop or delay calls.
-class Gate : public rpc::Caller {
+class Interceptor : public rpc::Caller {
  public:
   // Fails the delayed calls and stops forwarding. Called before the channel is destroyed.
   virtual void close() = 0;
@@ -46,7 +46,7 @@ class Probe {
   virtual ~Probe() = default;
 
   // Called once each, at the start and the end of the client's lifetime.
-  virtual void begin(Probed& client) = 0;
+  virtual void begin(ProbeTarget& client) = 0;
   virtual void end() = 0;
 
   // Called before and after each protocol step. `resource` is empty for a step of the whole transaction. An
@@ -56,12 +56,12 @@ class Probe {
   virtual void check_alive() = 0;
 
   // Returns the offset from the system's monotonic clock. It never decreases.
-  [[nodiscard]] virtual std::chrono::nanoseconds ahead() const = 0;
+  [[nodiscard]] virtual std::chrono::nanoseconds offset() const = 0;
   // Converts an age in real time to an age by the test clock.
-  [[nodiscard]] virtual std::chrono::milliseconds aged(std::chrono::milliseconds age) const = 0;
+  [[nodiscard]] virtual std::chrono::milliseconds adjust_age(std::chrono::milliseconds age) const = 0;
 
   // Creates the interceptor for a channel that is under construction.
-  [[nodiscard]] virtual std::unique_ptr<Gate> before(rpc::Caller& to) = 0;
+  [[nodiscard]] virtual std::unique_ptr<Interceptor> intercept(rpc::Caller& channel) = 0;
 };
 
 }  // namespace vow::sdk

@@ -9,7 +9,7 @@
 
 namespace vow::sdk {
 
-void Tasks::finish() {
+void ThreadPool::finish() {
   std::vector<std::thread> threads;
   {
     const std::lock_guard lock(mutex_);
@@ -20,14 +20,14 @@ void Tasks::finish() {
   for (std::thread& thread : threads) thread.join();
 }
 
-void Tasks::post(std::function<void()> task) {
+void ThreadPool::post(std::function<void()> task) {
   std::unique_lock lock(mutex_);
   if (finished_) {
     lock.unlock();
     return task();
   }
   tasks_.push_back(std::move(task));
-  if (idle_ < tasks_.size() && threads_.size() < threads_max_) {
+  if (idle_ < tasks_.size() && threads_.size() < max_threads_) {
     try {
       threads_.emplace_back([this] { run(); });
       pthread_setname_np(threads_.back().native_handle(), "vow-sdk-task");
@@ -42,7 +42,7 @@ void Tasks::post(std::function<void()> task) {
   changed_.notify_one();
 }
 
-void Tasks::run() {
+void ThreadPool::run() {
   while (true) {
     std::function<void()> task;
     {
@@ -62,46 +62,47 @@ namespace {
 
 // A set of functions that threads claim one at a time, so the caller never waits for a busy pool thread. A
 // helper that starts late finds no work and does not touch the caller's state.
-class Round {
+class ParallelBatch {
  public:
-  explicit Round(std::vector<std::function<void()>> all) : all_(std::move(all)), problems_(all_.size()) {}
+  explicit ParallelBatch(std::vector<std::function<void()>> functions)
+      : functions_(std::move(functions)), errors_(functions_.size()) {}
 
-  void help() {
-    for (std::size_t mine = next_++; mine < all_.size(); mine = next_++) {
-      problems_[mine] = exception_of(all_[mine]);
+  void drain() {
+    for (std::size_t index = next_++; index < functions_.size(); index = next_++) {
+      errors_[index] = capture_exception(functions_[index]);
       const std::lock_guard lock(mutex_);
-      if (++over_ == all_.size()) changed_.notify_one();
+      if (++completed_ == functions_.size()) changed_.notify_one();
     }
   }
   void wait() {
     std::unique_lock lock(mutex_);
-    changed_.wait(lock, [&] { return over_ == all_.size(); });
+    changed_.wait(lock, [&] { return completed_ == functions_.size(); });
     // Move the exceptions out, because the last helper may destroy this object while the caller is handling
     // one.
-    const std::vector<std::exception_ptr> problems = std::move(problems_);
-    for (const std::exception_ptr& problem : problems) {
-      if (problem) std::rethrow_exception(problem);
+    const std::vector<std::exception_ptr> errors = std::move(errors_);
+    for (const std::exception_ptr& failure : errors) {
+      if (failure) std::rethrow_exception(failure);
     }
   }
 
  private:
-  const std::vector<std::function<void()>> all_;
+  const std::vector<std::function<void()>> functions_;
   std::atomic<std::size_t> next_{0};
   std::mutex mutex_;
   std::condition_variable changed_;
-  std::size_t over_ = 0;                      // guarded by mutex_
-  std::vector<std::exception_ptr> problems_;  // each written by the thread that claimed the function
+  std::size_t completed_ = 0;               // guarded by mutex_
+  std::vector<std::exception_ptr> errors_;  // each written by the thread that claimed the function
 };
 
 }  // namespace
 
-void side_by_side(Tasks& with, std::vector<std::function<void()>> all) {
-  if (all.size() == 1) return all.front()();
-  const std::size_t others = all.empty() ? 0 : all.size() - 1;
-  const auto round = std::make_shared<Round>(std::move(all));
-  for (std::size_t i = 0; i < others; ++i) with.post([round] { round->help(); });
-  round->help();
-  round->wait();
+void run_parallel(ThreadPool& pool, std::vector<std::function<void()>> functions) {
+  if (functions.size() == 1) return functions.front()();
+  const std::size_t helpers = functions.empty() ? 0 : functions.size() - 1;
+  const auto batch = std::make_shared<ParallelBatch>(std::move(functions));
+  for (std::size_t i = 0; i < helpers; ++i) pool.post([batch] { batch->drain(); });
+  batch->drain();
+  batch->wait();
 }
 
 }  // namespace vow::sdk

@@ -13,7 +13,7 @@
 namespace vow::sdk {
 
 // Runs `work` and returns the exception that it throws, or null.
-std::exception_ptr exception_of(const auto& work) try {
+std::exception_ptr capture_exception(const auto& work) try {
   work();
   return nullptr;
 } catch (...) {
@@ -21,12 +21,12 @@ std::exception_ptr exception_of(const auto& work) try {
 }
 
 // Thread-safe.
-class Tasks {
+class ThreadPool {
  public:
-  explicit Tasks(std::uint32_t threads_max) : threads_max_(threads_max) {}
-  ~Tasks() { finish(); }
-  Tasks(const Tasks&) = delete;
-  Tasks& operator=(const Tasks&) = delete;
+  explicit ThreadPool(std::uint32_t max_threads) : max_threads_(max_threads) {}
+  ~ThreadPool() { finish(); }
+  ThreadPool(const ThreadPool&) = delete;
+  ThreadPool& operator=(const ThreadPool&) = delete;
 
   // Queues a task, which must not throw. Throws if the pool has no thread and cannot start one.
   void post(std::function<void()> task);
@@ -40,7 +40,7 @@ class Tasks {
  private:
   void run();
 
-  const std::uint32_t threads_max_;
+  const std::uint32_t max_threads_;
   std::mutex mutex_;  // guards the members below
   std::condition_variable changed_;
   bool finished_ = false;
@@ -51,6 +51,6 @@ class Tasks {
 
 // Runs the functions in parallel on the calling thread and the pool, and waits for all of them. Rethrows the
 // exception of the first function in the list that failed.
-void side_by_side(Tasks& with, std::vector<std::function<void()>> all);
+void run_parallel(ThreadPool& pool, std::vector<std::function<void()>> functions);
 
 }  // namespace vow::sdk

@@ -11,181 +11,192 @@ namespace {
 using record::row;
 using record::state;
 
-branch_info info_of(const preparation& as, const std::string& action, const Step* step = nullptr) {
-  return {.xid = as.xid, .action = action, .branch = as.branch, .step = step};
+branch_info make_branch_info(const preparation& id, const std::string& action,
+                             const CallbackContext* step = nullptr) {
+  return {.xid = id.xid, .action = action, .branch = id.branch, .step = step};
 }
 
 // Throws the reason why a try is rejected. `found` is the conflicting row, or nullopt if the deadline has
 // passed.
-[[noreturn]] void refuse(const preparation& as, const std::optional<row>& found) {
-  if (!found) throw too_late_for_database(as, "begin");
-  if (found->state == state::cancelled) throw cancelled_before(as);
-  if (found->state == state::committed) throw committed_before(as);
-  throw already_prepared(attempted_before(found->which).about(), found->which);
+[[noreturn]] void throw_rejected(const preparation& id, const std::optional<row>& found) {
+  if (!found) throw database_deadline_passed(id, "begin");
+  if (found->state == state::cancelled) throw already_cancelled(id);
+  if (found->state == state::committed) throw already_committed(id);
+  throw already_prepared(already_tried(found->id).info(), found->id);
 }
 
 class ActionBranch final : public branch {
  public:
-  ActionBranch(Actions& in, std::shared_ptr<const known_action> what, preparation as, std::string bytes)
-      : in_(in), what_(std::move(what)), as_(std::move(as)), bytes_(std::move(bytes)) {}
+  ActionBranch(Actions& actions, std::shared_ptr<const ActionDefinition> definition, preparation id,
+               std::string payload)
+      : actions_(actions),
+        definition_(std::move(definition)),
+        id_(std::move(id)),
+        payload_(std::move(payload)) {}
 
-  ballot prepare() override {
-    if (what_->kind == record::kind::hooks) {
+  prepare_result prepare() override {
+    if (definition_->kind == record::kind::hooks) {
       was_prepared_ = true;  // set first, because a failed prepare also needs a rollback
-      in_.prepare(*what_, as_, bytes_);
+      actions_.prepare(*definition_, id_, payload_);
     }
-    return ballot::prepared;
+    return prepare_result::prepared;
   }
-  void commit() override { in_.commit(as_); }
+  void commit() override { actions_.commit(id_); }
   void rollback() override {
-    if (what_->kind == record::kind::tcc || was_prepared_) in_.rollback(as_);
+    if (definition_->kind == record::kind::tcc || was_prepared_) actions_.rollback(id_);
   }
 
  private:
-  Actions& in_;
-  const std::shared_ptr<const known_action> what_;
-  const preparation as_;
-  const std::string bytes_;
+  Actions& actions_;
+  const std::shared_ptr<const ActionDefinition> definition_;
+  const preparation id_;
+  const std::string payload_;
   bool was_prepared_ = false;
 };
 
 }  // namespace
 
-std::shared_ptr<const known_action> Actions::add(known_action one) {
-  if (one.name.empty() || one.name.size() > 64)
-    throw bad_options("an action name must have 1 to 64 characters", "choose a short name, such as \"reserve\"");
-  const bool is_step = one.kind == record::kind::step;
-  if (!one.attempt || (!is_step && (!one.confirm || !one.cancel)))
-    throw bad_options("missing callback in action " + one.name,
+std::shared_ptr<const ActionDefinition> Actions::add(ActionDefinition definition) {
+  if (definition.name.empty() || definition.name.size() > 64)
+    throw bad_options("an action name must have 1 to 64 characters",
+                      "choose a short name, such as \"reserve\"");
+  const bool is_step = definition.kind == record::kind::step;
+  if (!definition.on_try || (!is_step && (!definition.on_confirm || !definition.on_cancel)))
+    throw bad_options("missing callback in action " + definition.name,
                       "provide all three callbacks; use a no-op where there is nothing to do");
-  const auto shared = std::make_shared<const known_action>(std::move(one));
+  const auto shared = std::make_shared<const ActionDefinition>(std::move(definition));
   const std::lock_guard lock(mutex_);
-  if (!known_.try_emplace(shared->name, shared).second)
+  if (!definitions_.try_emplace(shared->name, shared).second)
     throw bad_options("action '" + shared->name + "' is already registered on this resource",
                       "register each action once, with a unique name");
   return shared;
 }
 
-std::shared_ptr<const known_action> Actions::known(const std::string& name) const {
+std::shared_ptr<const ActionDefinition> Actions::find(const std::string& name) const {
   const std::lock_guard lock(mutex_);
-  const auto at = known_.find(name);
-  return at == known_.end() ? nullptr : at->second;
+  const auto it = definitions_.find(name);
+  return it == definitions_.end() ? nullptr : it->second;
 }
 
-void Actions::run(End end, void* handle, const row& found, record::rows* table) const {
-  const auto action = known(found.action);
-  if (action == nullptr) throw action_unknown(found.which, " '" + found.action + "'");
-  std::string bytes = found.payload;
-  const std::optional<Step> step =
-      table == nullptr ? std::nullopt : std::optional<Step>({*table, nullptr, resource_});
-  (end == End::confirm ? action->confirm : action->cancel)(
-      handle, info_of(found.which, found.action, step ? &*step : nullptr), bytes);
+void Actions::run(Completion completion, void* handle, const row& found, record::rows* table) const {
+  const auto action = find(found.action);
+  if (action == nullptr) throw action_unknown(found.id, " '" + found.action + "'");
+  std::string payload = found.payload;
+  const std::optional<CallbackContext> step =
+      table == nullptr ? std::nullopt : std::optional<CallbackContext>({*table, nullptr, resource_});
+  (completion == Completion::confirm ? action->on_confirm : action->on_cancel)(
+      handle, make_branch_info(found.id, found.action, step ? &*step : nullptr), payload);
 }
 
-std::unique_ptr<branch> Actions::begin(const std::shared_ptr<const known_action>& what, const preparation& as,
-                                       std::string_view bytes, transaction* of) {
-  if (what->kind == record::kind::tcc) attempt(*what, as, std::string(bytes), of);
-  return std::make_unique<ActionBranch>(*this, what, as, std::string(bytes));
+std::unique_ptr<branch> Actions::begin(const std::shared_ptr<const ActionDefinition>& definition,
+                                       const preparation& id, std::string_view payload, transaction* txn) {
+  if (definition->kind == record::kind::tcc) run_try(*definition, id, std::string(payload), txn);
+  return std::make_unique<ActionBranch>(*this, definition, id, std::string(payload));
 }
 
-void Actions::attempt(const known_action& what, const preparation& as, std::string bytes, transaction* of) {
-  bool was_done = false;
+void Actions::run_try(const ActionDefinition& definition, const preparation& id, std::string payload,
+                      transaction* txn) {
+  bool callback_ran = false;
   try {
-    book_->transact(as, [&](void* handle, record::rows& table) {
-      const row mine{as, what.kind, what.name, state::prepared, bytes};
-      if (!table.add(mine)) refuse(as, table.find(as));
-      const Step step{table, of, resource_};
-      what.attempt(handle, info_of(as, what.name, &step), bytes);
-      if (bytes != mine.payload) table.change(as, state::prepared, bytes);
-      was_done = true;
+    store_->transact(id, [&](void* handle, record::rows& table) {
+      const row inserted{id, definition.kind, definition.name, state::prepared, payload};
+      if (!table.add(inserted)) throw_rejected(id, table.find(id));
+      const CallbackContext step{table, txn, resource_};
+      definition.on_try(handle, make_branch_info(id, definition.name, &step), payload);
+      if (payload != inserted.payload) table.update(id, state::prepared, payload);
+      callback_ran = true;
     });
-  } catch (const error& why) {
-    if (!was_done || why.outcome() != outcome::unknown) throw;
+  } catch (const error& cause) {
+    if (!callback_ran || cause.outcome() != outcome::unknown) throw;
     // No vote will be sent for this branch, so its rollback is certain.
-    undo_now_or_later(as);
-    throw attempt_in_doubt(as, without_retry_advice(why));
+    try_rollback(id);
+    throw try_in_doubt(id, without_retry_advice(cause));
   }
 }
 
 // On failure, recovery rolls the branch back after the deadline.
-void Actions::undo_now_or_later(const preparation& as) noexcept {
+void Actions::try_rollback(const preparation& id) noexcept {
   try {
-    rollback(as);
+    rollback(id);
   } catch (const std::exception&) {
   }
 }
 
-void Actions::prepare(const known_action& what, const preparation& as, std::string bytes) {
-  book_->transact(as, [&](void*, record::rows& table) {
-    if (!table.add({as, what.kind, what.name, state::attempting, bytes})) refuse(as, table.find(as));
+void Actions::prepare(const ActionDefinition& definition, const preparation& id, std::string payload) {
+  store_->transact(id, [&](void*, record::rows& table) {
+    if (!table.add({id, definition.kind, definition.name, state::attempting, payload}))
+      throw_rejected(id, table.find(id));
   });
-  what.attempt(nullptr, info_of(as, what.name), bytes);
-  bool was_overtaken = false;
-  book_->transact(as, [&](void*, record::rows& table) {
-    const auto found = table.find(as);
-    was_overtaken = !found || found->which != as || found->state != state::attempting;
-    if (!found) return what.cancel(nullptr, info_of(as, what.name), bytes);  // tombstone expired
-    if (found && found->which == as) {
+  definition.on_try(nullptr, make_branch_info(id, definition.name), payload);
+  bool was_cancelled = false;
+  store_->transact(id, [&](void*, record::rows& table) {
+    const auto found = table.find(id);
+    was_cancelled = !found || found->id != id || found->state != state::attempting;
+    if (!found)
+      return definition.on_cancel(nullptr, make_branch_info(id, definition.name),
+                                  payload);  // tombstone expired
+    if (found && found->id == id) {
       // A rollback that ran concurrently with the hook may have missed its effects. The state change makes
       // that rollback run again.
-      table.change(as, state::prepared, bytes);
+      table.update(id, state::prepared, payload);
     }
   });
-  if (was_overtaken) throw cancelled_before(as);
+  if (was_cancelled) throw already_cancelled(id);
 }
 
-bool Actions::end_hook(End end, const row& found) {
-  run(end, nullptr, found);
-  bool is_noted = false;
-  book_->transact(found.which, [&](void*, record::rows& table) {
-    const auto now = table.find(found.which);
-    const state noted = end == End::confirm ? state::committed : state::cancelled;
-    is_noted = !now || now->which != found.which || now->state == noted;
-    if (is_noted || now->state != found.state) return;
-    table.change(found.which, noted, {});
-    is_noted = true;
+bool Actions::finish_hook(Completion completion, const row& found) {
+  run(completion, nullptr, found);
+  bool is_recorded = false;
+  store_->transact(found.id, [&](void*, record::rows& table) {
+    const auto current = table.find(found.id);
+    const state final_state = completion == Completion::confirm ? state::committed : state::cancelled;
+    is_recorded = !current || current->id != found.id || current->state == final_state;
+    if (is_recorded || current->state != found.state) return;
+    table.update(found.id, final_state, {});
+    is_recorded = true;
   });
-  return is_noted;
+  return is_recorded;
 }
 
-void Actions::commit(const preparation& as) {
+void Actions::commit(const preparation& id) {
   std::optional<row> hook;
-  book_->transact(as, [&](void* handle, record::rows& table) {
-    const auto found = table.find(as);
-    const bool is_that = found && found->which == as;
-    if (is_that && found->state == state::committed) return;
-    if (!found) throw cannot_commit(as, "it has no record in this database");
-    if (!is_that || found->state != state::prepared)
-      throw cannot_commit(as, fmt::format("the database has {} in state {}", found->which.name(), name(found->state)));
+  store_->transact(id, [&](void* handle, record::rows& table) {
+    const auto found = table.find(id);
+    const bool matches = found && found->id == id;
+    if (matches && found->state == state::committed) return;
+    if (!found) throw cannot_commit(id, "it has no record in this database");
+    if (!matches || found->state != state::prepared)
+      throw cannot_commit(
+          id, fmt::format("the database has {} in state {}", found->id.name(), name(found->state)));
     if (found->kind == record::kind::hooks) {
       hook = found;
       return;
     }
-    run(End::confirm, handle, *found, &table);
-    table.change(as, state::committed, {});
+    run(Completion::confirm, handle, *found, &table);
+    table.update(id, state::committed, {});
   });
-  if (hook) (void)end_hook(End::confirm, *hook);
+  if (hook) (void)finish_hook(Completion::confirm, *hook);
 }
 
-void Actions::rollback(const preparation& as) {
+void Actions::rollback(const preparation& id) {
   std::optional<row> hook;
   do {
     hook.reset();
-    book_->transact(as, [&](void* handle, record::rows& table) {
-      if (table.add({as, record::kind::tcc, {}, state::cancelled, {}})) return;
-      const auto found = table.find(as);
+    store_->transact(id, [&](void* handle, record::rows& table) {
+      if (table.add({id, record::kind::tcc, {}, state::cancelled, {}})) return;
+      const auto found = table.find(id);
       // Without a row, the deadline has passed and no try can start. A row with another nonce means that this
       // branch never existed.
-      if (!found || found->which != as || found->state == state::cancelled) return;
-      if (found->state == state::committed) throw cannot_roll_back(as);
+      if (!found || found->id != id || found->state == state::cancelled) return;
+      if (found->state == state::committed) throw cannot_roll_back(id);
       if (found->kind == record::kind::hooks) {
         hook = found;
         return;
       }
-      run(End::cancel, handle, *found, &table);
-      table.change(as, state::cancelled, {});
+      run(Completion::cancel, handle, *found, &table);
+      table.update(id, state::cancelled, {});
     });
-  } while (hook && !end_hook(End::cancel, *hook));
+  } while (hook && !finish_hook(Completion::cancel, *hook));
 }
 
 }  // namespace vow::sdk

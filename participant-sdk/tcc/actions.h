@@ -43,33 +43,33 @@
 namespace vow::sdk {
 
 // The execution mode of a saga step.
-enum class Runs : std::uint8_t {
+enum class StepMode : std::uint8_t {
   in_database,     // in one local transaction with its barrier row
-  outside,         // without deduplication
+  external,        // without deduplication
   as_transaction,  // deduplicated by the coordinator
 };
 
-struct known_action {
+struct ActionDefinition {
   // `handle` is the adapter's handle, a vow::tx for a transactional step, or null for hooks and external
   // steps.
-  using function = std::function<void(void* handle, const branch_info&, std::string& bytes)>;
+  using function = std::function<void(void* handle, const branch_info&, std::string& payload)>;
   std::string name;
   record::kind kind = record::kind::tcc;
-  Runs runs = Runs::in_database;
-  function attempt;  // or prepare
-  function confirm;  // or commit; empty for a saga step
-  function cancel;   // or rollback; optional for a saga step
+  StepMode mode = StepMode::in_database;
+  function on_try;      // or prepare
+  function on_confirm;  // or commit; empty for a saga step
+  function on_cancel;   // or rollback; optional for a saga step
 };
 
 // The coordinator's request to execute or compensate a saga step.
-struct WantedStep {
-  preparation as;  // has a constant nonce
+struct StepRequest {
+  preparation id;  // has a constant nonce
   std::string name;
   std::string input;
   bool may_refuse = false;
-  bool may_be_undone = false;
+  bool compensable = false;
   // For compensation only:
-  bool by_hand = false;  // an operator completed the step manually
+  bool manual = false;                  // an operator completed the step manually
   std::optional<std::string> output{};  // nullopt if the coordinator does not know whether the step ran
   // Runs a transaction that commits only if the saga still needs this command. `work` returns the step's
   // output.
@@ -77,14 +77,14 @@ struct WantedStep {
 };
 
 // Thrown if another thread or process is running the same step and will report its result.
-struct StepAtWorkElsewhere {};
+struct StepAlreadyRunning {};
 
 class transaction;
 
 // The context of a running callback, for row operations (row_locks.cc).
-struct Step {
+struct CallbackContext {
   record::rows& rows;
-  transaction* of;  // null in confirm and cancel, which may run in another process
+  transaction* txn;  // null in confirm and cancel, which may run in another process
   const std::string& resource;
 };
 
@@ -92,42 +92,45 @@ struct Step {
 class Actions {
  public:
   // `store` is null if the resource has no barrier table.
-  explicit Actions(record::book* in, std::string resource = {}) : book_(in), resource_(std::move(resource)) {}
+  explicit Actions(record::store* store, std::string resource = {})
+      : store_(store), resource_(std::move(resource)) {}
 
   // Registers an action. Throws misuse if its name is invalid or taken, or a callback is missing.
-  [[nodiscard]] std::shared_ptr<const known_action> add(known_action one);
+  [[nodiscard]] std::shared_ptr<const ActionDefinition> add(ActionDefinition definition);
 
   // Returns null if no action has this name.
-  [[nodiscard]] std::shared_ptr<const known_action> known(const std::string& name) const;
+  [[nodiscard]] std::shared_ptr<const ActionDefinition> find(const std::string& name) const;
   // Creates a branch (see branch.h) and, for TCC, runs the try callback. The branch may be destroyed
   // unfinished.
-  [[nodiscard]] std::unique_ptr<branch> begin(const std::shared_ptr<const known_action>& what,
-                                              const preparation& as, std::string_view bytes,
-                                              transaction* of = nullptr);
-  void prepare(const known_action& what, const preparation& as, std::string bytes);
-  void commit(const preparation& as);
-  void rollback(const preparation& as);
+  [[nodiscard]] std::unique_ptr<branch> begin(const std::shared_ptr<const ActionDefinition>& definition,
+                                              const preparation& id, std::string_view payload,
+                                              transaction* txn = nullptr);
+  void prepare(const ActionDefinition& definition, const preparation& id, std::string payload);
+  void commit(const preparation& id);
+  void rollback(const preparation& id);
 
   // Saga steps are implemented in saga_steps.cc.
   // Returns the step's output. Throws StepAlreadyRunning, or vow::refused if and only if the step has had no
   // effect and never will.
-  [[nodiscard]] std::string do_step(const WantedStep& what);
-  void undo_step(const WantedStep& what);
+  [[nodiscard]] std::string execute_step(const StepRequest& request);
+  void compensate_step(const StepRequest& request);
 
  private:
-  [[nodiscard]] std::string do_in_database(const known_action& action, const WantedStep& what);
-  void attempt(const known_action& what, const preparation& as, std::string bytes, transaction* of);
-  void undo_now_or_later(const preparation& as) noexcept;
-  [[nodiscard]] std::shared_ptr<const known_action> step_named(const WantedStep& what) const;
-  enum class End : std::uint8_t { confirm, cancel };
-  void run(End end, void* handle, const record::row& found, record::rows* table = nullptr) const;
+  [[nodiscard]] std::string execute_in_database(const ActionDefinition& action, const StepRequest& request);
+  void run_try(const ActionDefinition& definition, const preparation& id, std::string payload,
+               transaction* txn);
+  void try_rollback(const preparation& id) noexcept;
+  [[nodiscard]] std::shared_ptr<const ActionDefinition> find_step(const StepRequest& request) const;
+  enum class Completion : std::uint8_t { confirm, cancel };
+  void run(Completion completion, void* handle, const record::row& found,
+           record::rows* table = nullptr) const;
   // Runs the commit or rollback hook. Returns false if the row changed meanwhile and the hook must run again.
-  [[nodiscard]] bool end_hook(End end, const record::row& found);
+  [[nodiscard]] bool finish_hook(Completion completion, const record::row& found);
 
-  record::book* const book_;
+  record::store* const store_;
   const std::string resource_;
   mutable std::mutex mutex_;  // guards the members below
-  std::map<std::string, std::shared_ptr<const known_action>> known_;
+  std::map<std::string, std::shared_ptr<const ActionDefinition>> definitions_;
 };
 
 }  // namespace vow::sdk

@@ -16,122 +16,125 @@ namespace {
 using record::state;
 
 // The coordinator's limit on a step's output.
-constexpr std::size_t output_bytes_max = 64 * 1024;
+constexpr std::size_t max_output_bytes = 64 * 1024;
 
-branch_info info_of(const WantedStep& what, const Step* step = nullptr) {
-  return {
-      .xid = what.as.xid, .action = what.name, .branch = what.as.branch, .input = what.input, .step = step};
+branch_info make_branch_info(const StepRequest& request, const CallbackContext* step = nullptr) {
+  return {.xid = request.id.xid,
+          .action = request.name,
+          .branch = request.id.branch,
+          .input = request.input,
+          .step = step};
 }
 
-void check(const known_action& action, const WantedStep& what) {
-  if (what.may_be_undone && !action.cancel)
-    throw refused("the saga may have to compensate " + what.name + ", which has no compensation");
+void check_compensable(const ActionDefinition& action, const StepRequest& request) {
+  if (request.compensable && !action.on_cancel)
+    throw refused("the saga may have to compensate " + request.name + ", which has no compensation");
 }
 
-std::string output_of(const known_action& action, const WantedStep& what, void* handle,
-                      const Step* step = nullptr) {
+std::string run_step(const ActionDefinition& action, const StepRequest& request, void* handle,
+                     const CallbackContext* step = nullptr) {
   std::string output;
-  action.attempt(handle, info_of(what, step), output);
-  if (output.size() > output_bytes_max) throw output_too_long(what.as, what.name, output.size());
+  action.on_try(handle, make_branch_info(request, step), output);
+  if (output.size() > max_output_bytes) throw output_too_long(request.id, request.name, output.size());
   return output;
 }
 
 // Returns the stored output. Throws if the step was refused or compensated, or is in doubt.
-std::string output_on_record(record::rows& table, const preparation& as) {
-  const auto found = table.find(as);
-  if (found && found->state == state::attempting) throw step_in_doubt(as);
+std::string stored_output(record::rows& table, const preparation& id) {
+  const auto found = table.find(id);
+  if (found && found->state == state::attempting) throw step_in_doubt(id);
   if (found && found->state == state::committed) return found->payload;
   throw refused(found && !found->payload.empty() ? found->payload : "the step was already compensated");
 }
 
 }  // namespace
 
-std::shared_ptr<const known_action> Actions::step_named(const WantedStep& what) const {
-  auto found = known(what.name);
-  if (found == nullptr || found->kind != record::kind::step) throw step_unknown(what.as, what.name);
+std::shared_ptr<const ActionDefinition> Actions::find_step(const StepRequest& request) const {
+  auto found = find(request.name);
+  if (found == nullptr || found->kind != record::kind::step) throw step_unknown(request.id, request.name);
   return found;
 }
 
-std::string Actions::do_step(const WantedStep& what) {
-  const auto action = step_named(what);
-  if (action->runs == Runs::in_database) return do_in_database(*action, what);
-  check(*action, what);
-  if (action->runs == Runs::outside) return output_of(*action, what, nullptr);
+std::string Actions::execute_step(const StepRequest& request) {
+  const auto action = find_step(request);
+  if (action->mode == StepMode::in_database) return execute_in_database(*action, request);
+  check_compensable(*action, request);
+  if (action->mode == StepMode::external) return run_step(*action, request, nullptr);
   std::string output;
-  what.transact([&](tx& in) { return output = output_of(*action, what, &in); });
+  request.transact([&](tx& txn) { return output = run_step(*action, request, &txn); });
   return output;
 }
 
-std::string Actions::do_in_database(const known_action& action, const WantedStep& what) {
+std::string Actions::execute_in_database(const ActionDefinition& action, const StepRequest& request) {
   std::string output;
-  bool has_asked = false;  // the insert was attempted
-  bool has_begun = false;
+  bool insert_attempted = false;  // the insert was attempted
+  bool callback_started = false;
   try {
-    check(action, what);
-    book_->transact(what.as, [&](void* handle, record::rows& table) {
-      has_asked = true;
+    check_compensable(action, request);
+    store_->transact(request.id, [&](void* handle, record::rows& table) {
+      insert_attempted = true;
       // The row stays `attempting` during the callback, which exposes a callback that wrongly commits the
       // local transaction.
-      if (!table.add({what.as, record::kind::step, what.name, state::attempting, {}})) {
-        output = output_on_record(table, what.as);
+      if (!table.add({request.id, record::kind::step, request.name, state::attempting, {}})) {
+        output = stored_output(table, request.id);
         return;
       }
-      has_begun = true;
-      const Step step{table, nullptr, resource_};
-      output = output_of(action, what, handle, &step);
-      table.change(what.as, state::committed, output);
+      callback_started = true;
+      const CallbackContext step{table, nullptr, resource_};
+      output = run_step(action, request, handle, &step);
+      table.update(request.id, state::committed, output);
     });
     return output;
-  } catch (const error& why) {
+  } catch (const error& cause) {
     // Another attempt of the same step holds the row.
-    if (has_asked && !has_begun && why.retryable()) throw StepAtWorkElsewhere();
+    if (insert_attempted && !callback_started && cause.retryable()) throw StepAlreadyRunning();
     throw;
-  } catch (const refused& why) {
-    if (!what.may_refuse) throw;
+  } catch (const refused& cause) {
+    if (!request.may_refuse) throw;
     // A refusal must hold for all attempts, so check for an earlier success and block later ones.
-    bool is_done = false;
-    book_->transact(what.as, [&](void*, record::rows& table) {
-      is_done = !table.add({what.as, record::kind::step, what.name, state::cancelled, why.what()});
-      if (is_done) output = output_on_record(table, what.as);
+    bool has_row = false;
+    store_->transact(request.id, [&](void*, record::rows& table) {
+      has_row = !table.add({request.id, record::kind::step, request.name, state::cancelled, cause.what()});
+      if (has_row) output = stored_output(table, request.id);
     });
-    if (!is_done) throw;
+    if (!has_row) throw;
   }
   return output;
 }
 
-void Actions::undo_step(const WantedStep& what) {
-  const auto action = step_named(what);
-  std::string given = what.output.value_or("");
-  if (action->runs == Runs::as_transaction) {
+void Actions::compensate_step(const StepRequest& request) {
+  const auto action = find_step(request);
+  std::string step_output = request.output.value_or("");
+  if (action->mode == StepMode::as_transaction) {
     // Without an output, no transaction has executed the step, and the coordinator will not commit one.
-    if (!what.output) return;
-    if (!action->cancel) throw step_without_undo(what.as, what.name);
-    return what.transact([&](tx& in) {
-      std::string output = given;
-      action->cancel(&in, info_of(what), output);
+    if (!request.output) return;
+    if (!action->on_cancel) throw missing_compensation(request.id, request.name);
+    return request.transact([&](tx& txn) {
+      std::string output = step_output;
+      action->on_cancel(&txn, make_branch_info(request), output);
       return std::string();
     });
   }
-  if (action->runs == Runs::outside) {
-    if (!action->cancel && !what.output) return;  // execute_step() refused the step
-    if (!action->cancel) throw step_without_undo(what.as, what.name);
-    return action->cancel(nullptr, info_of(what), given);
+  if (action->mode == StepMode::external) {
+    if (!action->on_cancel && !request.output) return;  // execute_step() refused the step
+    if (!action->on_cancel) throw missing_compensation(request.id, request.name);
+    return action->on_cancel(nullptr, make_branch_info(request), step_output);
   }
-  book_->transact(what.as, [&](void* handle, record::rows& table) {
-    const bool is_new =
-        table.add({what.as, record::kind::step, what.name, what.by_hand ? state::committed : state::cancelled,
-                   what.by_hand ? given : std::string()});
-    if (is_new && !what.by_hand) return;
-    const auto found = table.find(what.as);
+  store_->transact(request.id, [&](void* handle, record::rows& table) {
+    const bool is_new = table.add({request.id, record::kind::step, request.name,
+                                   request.manual ? state::committed : state::cancelled,
+                                   request.manual ? step_output : std::string()});
+    if (is_new && !request.manual) return;
+    const auto found = table.find(request.id);
     // An operator has resolved the in-doubt step.
-    const bool is_settled = found && found->state == state::attempting && what.by_hand;
-    if (found && found->state == state::attempting && !is_settled) throw step_in_doubt(what.as);
-    if (!is_settled && (!found || found->state != state::committed)) return;
-    if (!action->cancel) throw step_without_undo(what.as, what.name);
-    const Step step{table, nullptr, resource_};
-    std::string output = is_settled ? given : found->payload;
-    action->cancel(handle, info_of(what, &step), output);
-    table.change(what.as, state::cancelled, {});
+    const bool is_resolved = found && found->state == state::attempting && request.manual;
+    if (found && found->state == state::attempting && !is_resolved) throw step_in_doubt(request.id);
+    if (!is_resolved && (!found || found->state != state::committed)) return;
+    if (!action->on_cancel) throw missing_compensation(request.id, request.name);
+    const CallbackContext step{table, nullptr, resource_};
+    std::string output = is_resolved ? step_output : found->payload;
+    action->on_cancel(handle, make_branch_info(request, &step), output);
+    table.update(request.id, state::cancelled, {});
   });
 }
 

@@ -15,36 +15,37 @@ namespace vow::testing {
 namespace {
 
 using namespace std::chrono_literals;
-using Machine = std::chrono::steady_clock;
+using SteadyClock = std::chrono::steady_clock;
 
 // The limit for transactions(), which no test should reach.
-constexpr std::size_t shown_max = 10'000;
+constexpr std::size_t max_listed = 10'000;
 // settle() polls for `settle_grace` without advancing the clock. It then advances by `settle_step`, which is
 // below the session timeout, after each poll.
-constexpr auto rest_by_itself = 20ms;
-constexpr auto time_at_once = 4s;
-constexpr auto look_every = 2ms;
+constexpr auto settle_grace = 20ms;
+constexpr auto settle_step = 4s;
+constexpr auto settle_poll_interval = 2ms;
 // A client's maximum reconnect backoff.
-constexpr auto found_again = 1s;
+constexpr auto reconnect_time = 1s;
 
-vow::outcome outcome_of(const std::string& state) {
+vow::outcome outcome_for_state(const std::string& state) {
   if (state == "committed" || state == "committing") return vow::outcome::committed;
-  const bool is_undone = state == "rolled_back" || state == "nothing_to_commit" || state == "rolling_back";
-  return is_undone ? vow::outcome::rolled_back : vow::outcome::unknown;
+  const bool is_rolled_back =
+      state == "rolled_back" || state == "nothing_to_commit" || state == "rolling_back";
+  return is_rolled_back ? vow::outcome::rolled_back : vow::outcome::unknown;
 }
 
-transaction_seen seen(const services::TransactionShown& shown) {
-  transaction_seen one{
-      .xid = shown.xid, .state = shown.state, .outcome = outcome_of(shown.state), .branches = {}};
-  for (const services::BranchShown& branch : shown.branches)
-    one.branches.push_back({branch.resource, branch.standing});
-  return one;
+transaction_status to_status(const services::TransactionInfo& info) {
+  transaction_status status{
+      .xid = info.xid, .state = info.state, .outcome = outcome_for_state(info.state), .branches = {}};
+  for (const services::BranchInfo& branch : info.branches)
+    status.branches.push_back({branch.resource, branch.state});
+  return status;
 }
 
 }  // namespace
 
-std::string_view name(request of) {
-  switch (of) {
+std::string_view name(request value) {
+  switch (value) {
     case request::vote:
       return "vote";
     case request::commit:
@@ -65,9 +66,9 @@ std::string_view name(request of) {
   return "?";
 }
 
-class cluster::inside {
+class cluster::impl {
  public:
-  [[nodiscard]] const std::shared_ptr<Stage>& stage() const { return stage_; }
+  [[nodiscard]] const std::shared_ptr<ClusterState>& state() const { return state_; }
   [[nodiscard]] std::string address() {
     const std::lock_guard lock(mutex_);
     return coordinator_.address();
@@ -82,64 +83,65 @@ class cluster::inside {
   }
   // Advances the clock and waits until the coordinator has processed the expired deadlines.
   void advance(std::chrono::milliseconds time) {
-    stage_->advance(time);
+    state_->advance(time);
     const std::lock_guard lock(mutex_);
     if (coordinator_.is_running())
       coordinator_.on_loop([](services::NodeCoordinator& coordinator) { coordinator.tick(); });
   }
   template <class Task>
-  auto ask(Task task) {
+  auto query(Task task) {
     const std::lock_guard lock(mutex_);
     if (!coordinator_.is_running())
       throw std::logic_error("cannot query transactions: the cluster is stopped");
-    std::invoke_result_t<Task, services::NodeCoordinator&> answer;
-    coordinator_.on_loop([&](services::NodeCoordinator& coordinator) { answer = task(coordinator); });
-    return answer;
+    std::invoke_result_t<Task, services::NodeCoordinator&> response;
+    coordinator_.on_loop([&](services::NodeCoordinator& coordinator) { response = task(coordinator); });
+    return response;
   }
 
  private:
-  const std::shared_ptr<Stage> stage_ = std::make_shared<Stage>();
+  const std::shared_ptr<ClusterState> state_ = std::make_shared<ClusterState>();
   std::mutex mutex_;  // guards the members below
-  Coordinator coordinator_{stage_->clock()};
+  Coordinator coordinator_{state_->clock()};
 };
 
-cluster::cluster() : inside_(std::make_shared<inside>()) {}
+cluster::cluster() : impl_(std::make_shared<impl>()) {}
 cluster::~cluster() = default;
 
 client_options cluster::options(const std::string& process) const {
   client_options options;
-  options.coordinators = {inside_->address()};
+  options.endpoints = {impl_->address()};
   options.process = process;
-  options.probe = [stage = inside_->stage()](const std::string& name) -> std::shared_ptr<sdk::Probe> {
-    return std::make_shared<Process>(name, stage);
+  options.probe = [state = impl_->state()](const std::string& name) -> std::shared_ptr<sdk::Probe> {
+    return std::make_shared<Process>(name, state);
   };
   return options;
 }
 
-void cluster::advance(std::chrono::milliseconds time) { inside_->advance(time); }
+void cluster::advance(std::chrono::milliseconds time) { impl_->advance(time); }
 
-void cluster::crash_before(step at, const where& which) {
-  inside_->stage()->faults().plan(Crash{at, sdk::Edge::before}, which);
+void cluster::crash_before(step at, const fault_filter& filter) {
+  impl_->state()->faults().add(Crash{at, sdk::Edge::before}, filter);
 }
-void cluster::crash_after(step at, const where& which) {
-  inside_->stage()->faults().plan(Crash{at, sdk::Edge::after}, which);
+void cluster::crash_after(step at, const fault_filter& filter) {
+  impl_->state()->faults().add(Crash{at, sdk::Edge::after}, filter);
 }
-void cluster::drop_request(request what, const where& which) {
-  inside_->stage()->faults().plan(Disturbance{what, {.how = Passage::How::lost}}, which);
+void cluster::drop_request(request type, const fault_filter& filter) {
+  impl_->state()->faults().add(NetworkFault{type, {.kind = NetworkEffect::Kind::drop_request}}, filter);
 }
-void cluster::drop_reply(request what, const where& which) {
-  inside_->stage()->faults().plan(Disturbance{what, {.how = Passage::How::answer_lost}}, which);
+void cluster::drop_response(request type, const fault_filter& filter) {
+  impl_->state()->faults().add(NetworkFault{type, {.kind = NetworkEffect::Kind::drop_response}}, filter);
 }
-void cluster::delay(request what, std::chrono::milliseconds time, const where& which) {
-  inside_->stage()->faults().plan(Disturbance{what, {.how = Passage::How::late, .late_by = time}}, which);
+void cluster::delay(request type, std::chrono::milliseconds time, const fault_filter& filter) {
+  impl_->state()->faults().add(NetworkFault{type, {.kind = NetworkEffect::Kind::delayed, .delay = time}},
+                               filter);
 }
-std::size_t cluster::faults_left() const { return inside_->stage()->faults().left(); }
+std::size_t cluster::pending_faults() const { return impl_->state()->faults().pending(); }
 
-void cluster::stop() { inside_->stop(); }
+void cluster::stop() { impl_->stop(); }
 
 void cluster::start() {
-  inside_->start();
-  inside_->advance(found_again);
+  impl_->start();
+  impl_->advance(reconnect_time);
 }
 
 void cluster::restart() {
@@ -147,41 +149,41 @@ void cluster::restart() {
   start();
 }
 
-void cluster::settle(std::chrono::milliseconds patience) {
-  const auto begun = Machine::now();
+void cluster::settle(std::chrono::milliseconds timeout) {
+  const auto start_time = SteadyClock::now();
   while (true) {
-    std::vector<std::string> left = inside_->ask(unfinished_of);
-    const std::vector<std::string> with_clients = left_with(*inside_->stage());
-    left.insert(left.end(), with_clients.begin(), with_clients.end());
-    if (left.empty()) return;
-    const auto waited = Machine::now() - begun;
-    if (waited >= patience)
-      throw unsettled(
-          fmt::format("the cluster did not settle within {} ms: {}", patience.count(), fmt::join(left, "; ")));
-    if (waited >= rest_by_itself) advance(time_at_once);
-    std::this_thread::sleep_for(look_every);
+    std::vector<std::string> pending = impl_->query(pending_in_coordinator);
+    const std::vector<std::string> client_work = pending_in_clients(*impl_->state());
+    pending.insert(pending.end(), client_work.begin(), client_work.end());
+    if (pending.empty()) return;
+    const auto waited = SteadyClock::now() - start_time;
+    if (waited >= timeout)
+      throw settle_timeout(fmt::format("the cluster did not settle within {} ms: {}", timeout.count(),
+                                       fmt::join(pending, "; ")));
+    if (waited >= settle_grace) advance(settle_step);
+    std::this_thread::sleep_for(settle_poll_interval);
   }
 }
 
-std::vector<transaction_seen> cluster::transactions() const {
-  const auto shown = inside_->ask([](const services::NodeCoordinator& coordinator) {
-    return coordinator.status().list_transactions({.state = {}, .resource = {}, .limit = shown_max});
+std::vector<transaction_status> cluster::transactions() const {
+  const auto info = impl_->query([](const services::NodeCoordinator& coordinator) {
+    return coordinator.status().list_transactions({.state = {}, .resource = {}, .limit = max_listed});
   });
-  std::vector<transaction_seen> all;
-  for (const services::TransactionShown& each : shown) all.push_back(seen(each));
-  return all;
+  std::vector<transaction_status> result;
+  for (const services::TransactionInfo& item : info) result.push_back(to_status(item));
+  return result;
 }
 
 vow::outcome cluster::outcome(const std::string& xid) const {
-  const auto name = txn::parse_xid(xid);
-  if (!name) throw std::invalid_argument("invalid transaction id '" + xid + "'");
-  const txn::Answer answer = inside_->ask([&](services::NodeCoordinator& coordinator) {
-    return coordinator.transactions().outcome(*name, std::nullopt, txn::Asker::watcher);
+  const auto parsed = txn::parse_xid(xid);
+  if (!parsed) throw std::invalid_argument("invalid transaction id '" + xid + "'");
+  const txn::Response response = impl_->query([&](services::NodeCoordinator& coordinator) {
+    return coordinator.transactions().outcome(*parsed, std::nullopt, txn::CallerRole::watcher);
   });
-  if (answer.verdict == txn::Verdict::committed) return vow::outcome::committed;
-  const bool is_undone =
-      answer.verdict == txn::Verdict::rolled_back || answer.verdict == txn::Verdict::nothing_to_commit;
-  return is_undone ? vow::outcome::rolled_back : vow::outcome::unknown;
+  if (response.verdict == txn::Verdict::committed) return vow::outcome::committed;
+  const bool is_rolled_back =
+      response.verdict == txn::Verdict::rolled_back || response.verdict == txn::Verdict::nothing_to_commit;
+  return is_rolled_back ? vow::outcome::rolled_back : vow::outcome::unknown;
 }
 
 }  // namespace vow::testing

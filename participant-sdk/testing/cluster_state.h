@@ -13,18 +13,18 @@
 namespace vow::testing {
 
 // Thread-safe.
-class Stage {
+class ClusterState {
  public:
   [[nodiscard]] VirtualClock& clock() { return clock_; }
   [[nodiscard]] Faults& faults() { return faults_; }
-  [[nodiscard]] Alarms& alarms() { return alarms_; }
+  [[nodiscard]] Timers& timers() { return timers_; }
 
   // Registers a client until remove().
-  void add(sdk::Probed& client) {
+  void add(sdk::ProbeTarget& client) {
     const std::lock_guard lock(mutex_);
     clients_.insert(&client);
   }
-  void remove(sdk::Probed& client) {
+  void remove(sdk::ProbeTarget& client) {
     const std::lock_guard lock(mutex_);
     clients_.erase(&client);
   }
@@ -32,23 +32,23 @@ class Stage {
   template <class Task>
   void for_each_client(Task task) {
     const std::lock_guard lock(mutex_);
-    for (sdk::Probed* const client : clients_) {
+    for (sdk::ProbeTarget* const client : clients_) {
       if (!client->is_dead()) task(*client);
     }
   }
 
   void advance(std::chrono::milliseconds time) {
     clock_.advance(time);
-    alarms_.time_jumped();
-    for_each_client([](sdk::Probed& client) { client.time_jumped(); });
+    timers_.time_jumped();
+    for_each_client([](sdk::ProbeTarget& client) { client.time_jumped(); });
   }
 
  private:
   VirtualClock clock_;
   Faults faults_;
-  Alarms alarms_{clock_};
+  Timers timers_{clock_};
   std::mutex mutex_;  // guards the members below
-  std::set<sdk::Probed*> clients_;
+  std::set<sdk::ProbeTarget*> clients_;
 };
 
 }  // namespace vow::testing

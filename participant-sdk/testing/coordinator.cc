@@ -25,25 +25,25 @@ constexpr std::size_t io_threads = 1;
 // Short, for a fast election and frequent deadline checks.
 constexpr auto tick = 5ms;
 
-std::uint64_t draw() {
+std::uint64_t random_u64() {
   std::random_device device;
   return std::uint64_t{device()} << 32 | device();
 }
 
 template <class T>
 T or_throw(storage::Result<T> result) {
-  if (!result) throw std::runtime_error(result.error().what);
+  if (!result) throw std::runtime_error(result.error().message);
   return *std::move(result);
 }
 
 // The transport of a node without peers.
-struct Nowhere final : node::Transport {
+struct NullTransport final : node::Transport {
   void send(node::PeerMessage) override {}
 };
 
 services::CoordinatorOptions coordinator_options() {
   services::CoordinatorOptions options;
-  options.leader.transactions.finish_after_ms = 0;  // persist completions promptly
+  options.leader.transactions.finish_batch_delay_ms = 0;  // persist completions promptly
   return options;
 }
 
@@ -59,29 +59,30 @@ node::Options node_options() {
 // The state that survives a restart.
 struct Coordinator::Durable {
   // A random cluster id keeps clusters from recovering each other's branches.
-  const std::uint32_t cell = static_cast<std::uint32_t>(draw() | 1);
-  storage::MemoryLogStore log{storage::Identity{CellId(cell), self}};
+  const std::uint32_t cluster_id = static_cast<std::uint32_t>(random_u64() | 1);
+  storage::MemoryLogStore log{storage::Identity{ClusterId(cluster_id), self}};
   storage::MemoryDisk disk;
 
   Durable() {
     const auto snapshots = or_throw(storage::FileSnapshotStore::open_on(disk));
-    services::Replica first;
-    first.found({cell, 1}, {});
-    const auto begun = node::bootstrap(*snapshots, first, {.voters = {self}});
-    VOW_CHECK(begun.ok(), "cannot write a snapshot to the in-memory disk: {}", begun.error().what);
+    services::Replica initial;
+    initial.initialize({cluster_id, 1}, {});
+    const auto bootstrapped = node::bootstrap(*snapshots, initial, {.voters = {self}});
+    VOW_CHECK(bootstrapped.ok(), "cannot write a snapshot to the in-memory disk: {}",
+              bootstrapped.error().message);
   }
 };
 
 // The state of one run of the node. The destructor stops the server and the loop before the members are
 // destroyed.
 struct Coordinator::Running {
-  Running(Durable& durable, const VirtualClock& clock, std::uint16_t at_port)
+  Running(Durable& durable, const VirtualClock& clock, std::uint16_t listen_port)
       : snapshots(or_throw(storage::FileSnapshotStore::open_on(durable.disk))),
         restored(or_throw(node::recover(durable.log, *snapshots, replica))),
-        coordinator(coordinator_options(), replica, Random(draw())),
+        coordinator(coordinator_options(), replica, Random(random_u64())),
         loop({.tick = tick}, coordinator, [&clock] { return clock.moment(); }),
         disk(durable.log, *snapshots, [this](node::DiskEvent event) { loop.report(std::move(event)); }),
-        server({.port = at_port, .io_threads = io_threads},
+        server({.port = listen_port, .io_threads = io_threads},
                std::make_shared<rpc::Handler>(rpc::HandlerOptions{}, loop, io_threads)) {
     const auto listening = server.start();
     if (!listening) throw std::runtime_error(listening.error());
@@ -95,20 +96,21 @@ struct Coordinator::Running {
 
   // Starts the loop and waits until the node is the leader.
   void run() {
-    const auto leads = std::make_shared<std::promise<void>>();
-    loop.at_turn_end([this, leads, told = false]() mutable {
-      if (!told && coordinator.is_leading()) leads->set_value();
-      told = told || coordinator.is_leading();
+    const auto elected = std::make_shared<std::promise<void>>();
+    loop.on_iteration_end([this, elected, notified = false]() mutable {
+      if (!notified && coordinator.is_leader()) elected->set_value();
+      notified = notified || coordinator.is_leader();
     });
     loop.start(std::make_unique<node::Node>(node_options(), std::move(restored),
-                                            node::Node::Ports{nowhere, disk, replica}, Random(draw())));
-    leads->get_future().get();
+                                            node::Node::Dependencies{transport, disk, replica},
+                                            Random(random_u64())));
+    elected->get_future().get();
   }
 
-  Nowhere nowhere;
+  NullTransport transport;
   services::Replica replica;
   std::unique_ptr<storage::FileSnapshotStore> snapshots;
-  raft::Restored restored;
+  raft::RecoveredState restored;
   services::NodeCoordinator coordinator;
   services::CoordinatorLoop loop;
   node::DiskThread disk;

@@ -40,7 +40,7 @@ class Coordinator {
 
   const VirtualClock& clock_;
   const std::unique_ptr<Durable> durable_;
-  const HeldPort port_;
+  const ReservedPort port_;
   std::unique_ptr<Running> running_;
   std::string address_;
 };

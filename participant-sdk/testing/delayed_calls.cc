@@ -7,69 +7,70 @@
 namespace vow::testing {
 namespace {
 
-constexpr const char* was_closed = "the connection closed before the call was sent";
+constexpr const char* closed_message = "the connection closed before the call was sent";
 
 }  // namespace
 
-struct LateCalls::Held {
+struct DelayedCalls::PendingCall {
   rpc::CallFrame frame;
   rpc::CallTimeout timeout;
-  rpc::CallDone done;  // empty once invoked
+  rpc::CallCallback done;  // empty once invoked
 };
 
 // Shared with the timers, which may fire after close().
-struct LateCalls::Shared {
-  std::mutex mutex;           // guards the members below; held while a call is forwarded
-  rpc::Caller* to = nullptr;  // null after close()
-  std::set<std::shared_ptr<Held>> held;
+struct DelayedCalls::Shared {
+  std::mutex mutex;               // guards the members below; held while a call is forwarded
+  rpc::Caller* target = nullptr;  // null after close()
+  std::set<std::shared_ptr<PendingCall>> pending;
 
-  void go_on(const std::shared_ptr<Held>& call) {
+  void forward(const std::shared_ptr<PendingCall>& call) {
     const std::lock_guard lock(mutex);
-    if (held.erase(call) == 0) return;
+    if (pending.erase(call) == 0) return;
     const bool is_awaited = call->done != nullptr;
-    to->call(
+    target->call(
         call->frame, call->timeout,
         is_awaited ? std::exchange(call->done, nullptr) : [](const rpc::CallOutcome&) {});
   }
-  void give_up(const std::shared_ptr<Held>& call, rpc::CallFailure::Kind kind, const char* why) {
-    rpc::CallDone done;
+  void fail_call(const std::shared_ptr<PendingCall>& call, rpc::CallFailure::Kind kind, const char* reason) {
+    rpc::CallCallback done;
     {
       const std::lock_guard lock(mutex);
       done = std::exchange(call->done, nullptr);
     }
-    const rpc::CallFailure failure{kind, why};
+    const rpc::CallFailure failure{kind, reason};
     if (done) done({nullptr, &failure});
   }
 };
 
-LateCalls::LateCalls(Alarms& alarms, rpc::Caller& to) : alarms_(alarms), shared_(std::make_shared<Shared>()) {
-  shared_->to = &to;
+DelayedCalls::DelayedCalls(Timers& timers, rpc::Caller& target)
+    : timers_(timers), shared_(std::make_shared<Shared>()) {
+  shared_->target = &target;
 }
 
-void LateCalls::close() {
-  std::set<std::shared_ptr<Held>> left;
+void DelayedCalls::close() {
+  std::set<std::shared_ptr<PendingCall>> remaining;
   {
     const std::lock_guard lock(shared_->mutex);
-    shared_->to = nullptr;
-    left.swap(shared_->held);
+    shared_->target = nullptr;
+    remaining.swap(shared_->pending);
   }
-  for (const auto& call : left) shared_->give_up(call, rpc::CallFailure::Kind::unsent, was_closed);
+  for (const auto& call : remaining) shared_->fail_call(call, rpc::CallFailure::Kind::unsent, closed_message);
 }
 
-void LateCalls::add(const rpc::CallFrame& frame, rpc::CallTimeout timeout, std::chrono::milliseconds late_by,
-                    rpc::CallDone done) {
-  const auto call = std::make_shared<Held>(Held{frame, timeout, std::move(done)});
+void DelayedCalls::add(const rpc::CallFrame& frame, rpc::CallTimeout timeout, std::chrono::milliseconds delay,
+                       rpc::CallCallback done) {
+  const auto call = std::make_shared<PendingCall>(PendingCall{frame, timeout, std::move(done)});
   bool is_closed = false;
   {
     const std::lock_guard lock(shared_->mutex);
-    is_closed = shared_->to == nullptr;
-    if (!is_closed) shared_->held.insert(call);
+    is_closed = shared_->target == nullptr;
+    if (!is_closed) shared_->pending.insert(call);
   }
-  if (is_closed) return shared_->give_up(call, rpc::CallFailure::Kind::unsent, was_closed);
-  alarms_.in(late_by, [shared = shared_, call] { shared->go_on(call); });
-  if (timeout >= late_by) return;
-  alarms_.in(timeout, [shared = shared_, call] {
-    shared->give_up(call, rpc::CallFailure::Kind::unanswered, "timed out: delayed by an injected fault");
+  if (is_closed) return shared_->fail_call(call, rpc::CallFailure::Kind::unsent, closed_message);
+  timers_.schedule(delay, [shared = shared_, call] { shared->forward(call); });
+  if (timeout >= delay) return;
+  timers_.schedule(timeout, [shared = shared_, call] {
+    shared->fail_call(call, rpc::CallFailure::Kind::no_response, "timed out: delayed by an injected fault");
   });
 }
 

@@ -10,26 +10,26 @@
 namespace vow::testing {
 
 // Thread-safe.
-class LateCalls {
+class DelayedCalls {
  public:
   // `timers` must outlive this object, and `target` must exist until close().
-  LateCalls(Alarms& alarms, rpc::Caller& to);
-  LateCalls(const LateCalls&) = delete;
-  LateCalls& operator=(const LateCalls&) = delete;
+  DelayedCalls(Timers& timers, rpc::Caller& target);
+  DelayedCalls(const DelayedCalls&) = delete;
+  DelayedCalls& operator=(const DelayedCalls&) = delete;
 
   // Fails the pending calls and all later ones without sending them.
   void close();
 
   // Sends the call after `delay`. If `timeout` expires first, the caller sees a failure but the call is still
   // delivered.
-  void add(const rpc::CallFrame& frame, rpc::CallTimeout timeout, std::chrono::milliseconds late_by,
-           rpc::CallDone done);
+  void add(const rpc::CallFrame& frame, rpc::CallTimeout timeout, std::chrono::milliseconds delay,
+           rpc::CallCallback done);
 
  private:
-  struct Held;
+  struct PendingCall;
   struct Shared;
 
-  Alarms& alarms_;
+  Timers& timers_;
   const std::shared_ptr<Shared> shared_;
 };
 

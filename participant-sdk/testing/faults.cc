@@ -4,53 +4,53 @@
 
 namespace vow::testing {
 
-void Faults::plan(std::variant<Crash, Disturbance> what, const where& which) {
+void Faults::add(std::variant<Crash, NetworkFault> fault, const fault_filter& filter) {
   const std::lock_guard lock(mutex_);
-  planned_.push_back({what, which});
+  pending_.push_back({fault, filter});
 }
 
-std::size_t Faults::left() const {
+std::size_t Faults::pending() const {
   const std::lock_guard lock(mutex_);
-  return planned_.size();
+  return pending_.size();
 }
 
-template <class Fits>
-std::optional<Faults::Planned> Faults::take(const std::string& process, const std::string& resource,
-                                            Fits fits) {
+template <class Predicate>
+std::optional<Faults::PendingFault> Faults::take(const std::string& process, const std::string& resource,
+                                                 Predicate matches) {
   const std::lock_guard lock(mutex_);
-  auto due = planned_.end();
-  for (auto at = planned_.begin(); at != planned_.end(); ++at) {
-    const bool is_here = (at->which.process.empty() || at->which.process == process) &&
-                         (at->which.resource.empty() || at->which.resource == resource);
-    if (!is_here || !fits(at->what)) continue;
-    if (at->which.nth > 1) {
-      --at->which.nth;
-    } else if (due == planned_.end()) {
-      due = at;
+  auto due = pending_.end();
+  for (auto it = pending_.begin(); it != pending_.end(); ++it) {
+    const bool matches_filter = (it->filter.process.empty() || it->filter.process == process) &&
+                                (it->filter.resource.empty() || it->filter.resource == resource);
+    if (!matches_filter || !matches(it->fault)) continue;
+    if (it->filter.nth > 1) {
+      --it->filter.nth;
+    } else if (due == pending_.end()) {
+      due = it;
     }
   }
-  if (due == planned_.end()) return std::nullopt;
-  Planned struck = std::move(*due);
-  planned_.erase(due);
-  return struck;
+  if (due == pending_.end()) return std::nullopt;
+  PendingFault triggered = std::move(*due);
+  pending_.erase(due);
+  return triggered;
 }
 
-bool Faults::strikes(const std::string& process, step at, sdk::Edge edge, const std::string& resource) {
+bool Faults::trigger(const std::string& process, step at, sdk::Edge edge, const std::string& resource) {
   return take(process, resource,
-              [&](const auto& what) {
-                const Crash* crash = std::get_if<Crash>(&what);
+              [&](const auto& fault) {
+                const Crash* crash = std::get_if<Crash>(&fault);
                 return crash != nullptr && crash->at == at && crash->edge == edge;
               })
       .has_value();
 }
 
-std::optional<Passage> Faults::strikes(const std::string& process, request what) {
-  const auto due = take(process, {}, [&](const auto& planned) {
-    const Disturbance* disturbance = std::get_if<Disturbance>(&planned);
-    return disturbance != nullptr && disturbance->what == what;
+std::optional<NetworkEffect> Faults::trigger(const std::string& process, request type) {
+  const auto due = take(process, {}, [&](const auto& fault) {
+    const NetworkFault* network_fault = std::get_if<NetworkFault>(&fault);
+    return network_fault != nullptr && network_fault->type == type;
   });
   if (!due) return std::nullopt;
-  return std::get<Disturbance>(due->what).passage;
+  return std::get<NetworkFault>(due->fault).effect;
 }
 
 }  // namespace vow::testing

@@ -21,39 +21,40 @@ struct Crash {
 };
 
 // The effect of a network fault on a request.
-struct Passage {
-  enum class How : std::uint8_t { lost, answer_lost, late };
-  How how = How::lost;
-  std::chrono::milliseconds late_by{0};
+struct NetworkEffect {
+  enum class Kind : std::uint8_t { drop_request, drop_response, delayed };
+  Kind kind = Kind::drop_request;
+  std::chrono::milliseconds delay{0};
 };
-struct Disturbance {
-  request what;
-  Passage passage;
+struct NetworkFault {
+  request type;
+  NetworkEffect effect;
 };
 
 // Thread-safe. Each fault triggers once.
 class Faults {
  public:
-  void plan(std::variant<Crash, Disturbance> what, const where& which);
-  [[nodiscard]] std::size_t left() const;
+  void add(std::variant<Crash, NetworkFault> fault, const fault_filter& filter);
+  [[nodiscard]] std::size_t pending() const;
 
   // Returns whether the process crashes at this point.
-  [[nodiscard]] bool strikes(const std::string& process, step at, sdk::Edge edge,
+  [[nodiscard]] bool trigger(const std::string& process, step at, sdk::Edge edge,
                              const std::string& resource);
   // Returns the fault for this request, or nullopt to deliver it normally.
-  [[nodiscard]] std::optional<Passage> strikes(const std::string& process, request what);
+  [[nodiscard]] std::optional<NetworkEffect> trigger(const std::string& process, request type);
 
  private:
-  struct Planned {
-    std::variant<Crash, Disturbance> what;
-    where which;
+  struct PendingFault {
+    std::variant<Crash, NetworkFault> fault;
+    fault_filter filter;
   };
   // Counts down the faults that satisfy `matches`, and removes and returns the first one that is due.
-  template <class Fits>
-  std::optional<Planned> take(const std::string& process, const std::string& resource, Fits fits);
+  template <class Predicate>
+  std::optional<PendingFault> take(const std::string& process, const std::string& resource,
+                                   Predicate matches);
 
   mutable std::mutex mutex_;  // guards the members below
-  std::vector<Planned> planned_;
+  std::vector<PendingFault> pending_;
 };
 
 }  // namespace vow::testing

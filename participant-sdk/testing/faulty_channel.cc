@@ -8,7 +8,7 @@ namespace vow::testing {
 namespace {
 
 // Returns the request type, or nullopt if faults do not apply to the method.
-std::optional<request> request_of(std::string_view method) {
+std::optional<request> request_type(std::string_view method) {
   if (method == "vote" || method == "votes") return request::vote;
   if (method == "commit" || method == "commits") return request::commit;
   if (method == "rollback" || method == "rollbacks") return request::rollback;
@@ -20,58 +20,61 @@ std::optional<request> request_of(std::string_view method) {
   return std::nullopt;
 }
 
-void fail(const rpc::CallDone& done, rpc::CallFailure::Kind kind, const char* why) {
-  const rpc::CallFailure failure{kind, why};
+void fail(const rpc::CallCallback& done, rpc::CallFailure::Kind kind, const char* reason) {
+  const rpc::CallFailure failure{kind, reason};
   done({nullptr, &failure});
 }
 
 }  // namespace
 
-Wire::Wire(std::shared_ptr<Process> of, rpc::Caller& to)
-    : process_(std::move(of)), to_(to), late_(process_->stage().alarms(), to) {}
+FaultyChannel::FaultyChannel(std::shared_ptr<Process> process, rpc::Caller& target)
+    : process_(std::move(process)), target_(target), delayed_(process_->state().timers(), target) {}
 
-void Wire::call(rpc::CallFrame& frame, rpc::CallTimeout timeout, rpc::CallDone done) {
-  pass(frame, timeout, std::move(done),
-       [&](rpc::CallDone then) { to_.call(frame, timeout, std::move(then)); });
+void FaultyChannel::call(rpc::CallFrame& frame, rpc::CallTimeout timeout, rpc::CallCallback done) {
+  intercept(frame, timeout, std::move(done),
+            [&](rpc::CallCallback callback) { target_.call(frame, timeout, std::move(callback)); });
 }
 
-void Wire::call_and_wait(rpc::CallFrame& frame, rpc::CallTimeout timeout, const rpc::CallDone& done) {
-  const auto ended = std::make_shared<std::promise<void>>();
-  pass(
+void FaultyChannel::call_and_wait(rpc::CallFrame& frame, rpc::CallTimeout timeout,
+                                  const rpc::CallCallback& done) {
+  const auto finished = std::make_shared<std::promise<void>>();
+  intercept(
       frame, timeout,
-      [&done, ended](const rpc::CallOutcome& outcome) {
+      [&done, finished](const rpc::CallOutcome& outcome) {
         done(outcome);
-        ended->set_value();
+        finished->set_value();
       },
-      [&](rpc::CallDone then) { to_.call_and_wait(frame, timeout, then); });
-  ended->get_future().get();
+      [&](rpc::CallCallback callback) { target_.call_and_wait(frame, timeout, callback); });
+  finished->get_future().get();
 }
 
 // The callbacks capture the process instead of `this`, because responses may arrive after the channel is
 // destroyed.
-void Wire::pass(rpc::CallFrame& frame, rpc::CallTimeout timeout, rpc::CallDone done, const Send& send) {
-  const auto what = request_of(frame.method());
+void FaultyChannel::intercept(rpc::CallFrame& frame, rpc::CallTimeout timeout, rpc::CallCallback done,
+                              const Send& send) {
+  const auto type = request_type(frame.method());
   // A crash does not wait for long polls, which may block indefinitely.
-  const bool is_awaited = what != request::poll && what != request::acquire_lock;
-  const bool leaves = is_awaited ? process_->sends() : !process_->is_dead();
-  if (!leaves) return fail(done, rpc::CallFailure::Kind::unsent, "the process was killed by an injected crash");
+  const bool is_awaited = type != request::poll && type != request::acquire_lock;
+  const bool can_send = is_awaited ? process_->begin_call() : !process_->is_dead();
+  if (!can_send)
+    return fail(done, rpc::CallFailure::Kind::unsent, "the process was killed by an injected crash");
   if (is_awaited) {
     done = [process = process_, done = std::move(done)](const rpc::CallOutcome& outcome) {
       done(outcome);
-      process->arrived();
+      process->end_call();
     };
   }
-  const auto passage = what ? process_->stage().faults().strikes(process_->name(), *what) : std::nullopt;
-  if (!passage) return send(std::move(done));
-  switch (passage->how) {
-    case Passage::How::lost:
-      return fail(done, rpc::CallFailure::Kind::unanswered, "the request was dropped by an injected fault");
-    case Passage::How::answer_lost:
+  const auto effect = type ? process_->state().faults().trigger(process_->name(), *type) : std::nullopt;
+  if (!effect) return send(std::move(done));
+  switch (effect->kind) {
+    case NetworkEffect::Kind::drop_request:
+      return fail(done, rpc::CallFailure::Kind::no_response, "the request was dropped by an injected fault");
+    case NetworkEffect::Kind::drop_response:
       return send([done = std::move(done)](const rpc::CallOutcome&) {
-        fail(done, rpc::CallFailure::Kind::unanswered, "the response was dropped by an injected fault");
+        fail(done, rpc::CallFailure::Kind::no_response, "the response was dropped by an injected fault");
       });
-    case Passage::How::late:
-      return late_.add(frame, timeout, passage->late_by, std::move(done));
+    case NetworkEffect::Kind::delayed:
+      return delayed_.add(frame, timeout, effect->delay, std::move(done));
   }
 }
 

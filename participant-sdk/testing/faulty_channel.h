@@ -10,22 +10,22 @@
 
 namespace vow::testing {
 
-class Wire final : public sdk::Gate {
+class FaultyChannel final : public sdk::Interceptor {
  public:
   // `target` must exist until close().
-  Wire(std::shared_ptr<Process> of, rpc::Caller& to);
+  FaultyChannel(std::shared_ptr<Process> process, rpc::Caller& target);
 
-  void call(rpc::CallFrame& frame, rpc::CallTimeout timeout, rpc::CallDone done) override;
-  void call_and_wait(rpc::CallFrame& frame, rpc::CallTimeout timeout, const rpc::CallDone& done) override;
-  void close() override { late_.close(); }
+  void call(rpc::CallFrame& frame, rpc::CallTimeout timeout, rpc::CallCallback done) override;
+  void call_and_wait(rpc::CallFrame& frame, rpc::CallTimeout timeout, const rpc::CallCallback& done) override;
+  void close() override { delayed_.close(); }
 
  private:
-  using Send = std::function<void(rpc::CallDone done)>;
-  void pass(rpc::CallFrame& frame, rpc::CallTimeout timeout, rpc::CallDone done, const Send& send);
+  using Send = std::function<void(rpc::CallCallback done)>;
+  void intercept(rpc::CallFrame& frame, rpc::CallTimeout timeout, rpc::CallCallback done, const Send& send);
 
   const std::shared_ptr<Process> process_;
-  rpc::Caller& to_;
-  LateCalls late_;
+  rpc::Caller& target_;
+  DelayedCalls delayed_;
 };
 
 }  // namespace vow::testing

@@ -6,55 +6,55 @@ namespace vow::testing {
 namespace {
 
 // An upper bound; calls time out sooner.
-constexpr std::chrono::seconds arrival_patience{30};
+constexpr std::chrono::seconds drain_timeout{30};
 
 }  // namespace
 
-void Process::begin(sdk::Probed& client) {
+void Process::begin(sdk::ProbeTarget& client) {
   client_ = &client;
-  stage_->add(client);
+  state_->add(client);
 }
 
-void Process::end() { stage_->remove(*client_); }
+void Process::end() { state_->remove(*client_); }
 
 void Process::check_alive() {
   const std::lock_guard lock(mutex_);
-  if (life_ != Life::alive) throw crashed{name_, died_at_};
+  if (liveness_ != Liveness::alive) throw crashed{name_, died_at_};
 }
 
 void Process::reached(step at, sdk::Edge edge, const std::string& resource) {
   check_alive();
-  if (!stage_->faults().strikes(name_, at, edge, resource)) return;
+  if (!state_->faults().trigger(name_, at, edge, resource)) return;
   std::unique_lock lock(mutex_);
-  if (life_ == Life::alive) {
-    life_ = Life::dying;
+  if (liveness_ == Liveness::alive) {
+    liveness_ = Liveness::dying;
     died_at_ = at;
-    changed_.wait_for(lock, arrival_patience, [&] { return on_their_way_ == 0; });
-    life_ = Life::dead;
+    changed_.wait_for(lock, drain_timeout, [&] { return in_flight_ == 0; });
+    liveness_ = Liveness::dead;
   }
   throw crashed{name_, died_at_};
 }
 
-std::unique_ptr<sdk::Gate> Process::before(rpc::Caller& to) {
-  return std::make_unique<Wire>(shared_from_this(), to);
+std::unique_ptr<sdk::Interceptor> Process::intercept(rpc::Caller& target) {
+  return std::make_unique<FaultyChannel>(shared_from_this(), target);
 }
 
-bool Process::sends() {
+bool Process::begin_call() {
   const std::lock_guard lock(mutex_);
-  if (life_ != Life::alive) return false;  // A dying process starts no new calls.
-  ++on_their_way_;
+  if (liveness_ != Liveness::alive) return false;  // A dying process starts no new calls.
+  ++in_flight_;
   return true;
 }
 
-void Process::arrived() {
+void Process::end_call() {
   const std::lock_guard lock(mutex_);
-  --on_their_way_;
+  --in_flight_;
   changed_.notify_all();
 }
 
 bool Process::is_dead() const {
   const std::lock_guard lock(mutex_);
-  return life_ == Life::dead;
+  return liveness_ == Liveness::dead;
 }
 
 }  // namespace vow::testing

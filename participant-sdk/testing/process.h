@@ -16,39 +16,39 @@ namespace vow::testing {
 
 class Process final : public sdk::Probe, public std::enable_shared_from_this<Process> {
  public:
-  Process(std::string name, std::shared_ptr<Stage> stage)
-      : name_(std::move(name)), stage_(std::move(stage)) {}
+  Process(std::string name, std::shared_ptr<ClusterState> state)
+      : name_(std::move(name)), state_(std::move(state)) {}
 
-  void begin(sdk::Probed& client) override;
+  void begin(sdk::ProbeTarget& client) override;
   void end() override;
   void reached(step at, sdk::Edge edge, const std::string& resource) override;
   void check_alive() override;
-  [[nodiscard]] std::chrono::nanoseconds ahead() const override { return stage_->clock().ahead(); }
-  [[nodiscard]] std::chrono::milliseconds aged(std::chrono::milliseconds age) const override {
-    return stage_->clock().aged(age);
+  [[nodiscard]] std::chrono::nanoseconds offset() const override { return state_->clock().offset(); }
+  [[nodiscard]] std::chrono::milliseconds adjust_age(std::chrono::milliseconds age) const override {
+    return state_->clock().adjust_age(age);
   }
-  [[nodiscard]] std::unique_ptr<sdk::Gate> before(rpc::Caller& to) override;
+  [[nodiscard]] std::unique_ptr<sdk::Interceptor> intercept(rpc::Caller& target) override;
 
   [[nodiscard]] const std::string& name() const { return name_; }
-  [[nodiscard]] Stage& stage() { return *stage_; }
+  [[nodiscard]] ClusterState& state() { return *state_; }
   // Registers an outgoing call, which a crash waits for. Returns false if the process has crashed.
-  [[nodiscard]] bool sends();
+  [[nodiscard]] bool begin_call();
   // Unregisters a completed call.
-  void arrived();
+  void end_call();
   [[nodiscard]] bool is_dead() const;
 
  private:
-  enum class Life : std::uint8_t { alive, dying, dead };
+  enum class Liveness : std::uint8_t { alive, dying, dead };
 
   const std::string name_;
-  const std::shared_ptr<Stage> stage_;
-  sdk::Probed* client_ = nullptr;
+  const std::shared_ptr<ClusterState> state_;
+  sdk::ProbeTarget* client_ = nullptr;
 
   mutable std::mutex mutex_;  // guards the members below
   std::condition_variable changed_;
-  Life life_ = Life::alive;
+  Liveness liveness_ = Liveness::alive;
   step died_at_ = step::enlist;
-  std::size_t on_their_way_ = 0;
+  std::size_t in_flight_ = 0;
 };
 
 }  // namespace vow::testing

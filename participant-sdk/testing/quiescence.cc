@@ -5,37 +5,38 @@
 namespace vow::testing {
 namespace {
 
-constexpr const char* states_at_work[] = {"open", "preparing", "deciding", "committing", "rolling_back"};
+constexpr const char* active_states[] = {"open", "preparing", "deciding", "committing", "rolling_back"};
 
 }  // namespace
 
-std::vector<std::string> unfinished_of(const services::NodeCoordinator& coordinator) {
-  std::vector<std::string> left;
-  for (const char* const state : states_at_work) {
-    for (const services::TransactionShown& each :
+std::vector<std::string> pending_in_coordinator(const services::NodeCoordinator& coordinator) {
+  std::vector<std::string> pending;
+  for (const char* const state : active_states) {
+    for (const services::TransactionInfo& item :
          coordinator.status().list_transactions({.state = state, .resource = {}})) {
-      const std::string waits = each.waiting_for.empty() ? "" : "; blocked on " + each.waiting_for;
-      left.push_back(fmt::format("transaction {} is {}{}", each.xid, each.state, waits));
+      const std::string suffix = item.blocked_on.empty() ? "" : "; blocked on " + item.blocked_on;
+      pending.push_back(fmt::format("transaction {} is {}{}", item.xid, item.state, suffix));
     }
   }
   // A new leader resumes the replicated decisions gradually.
-  const std::size_t on_record = coordinator.machine().decisions().unfinished();
-  if (left.empty() && on_record > 0) left.push_back(fmt::format("{} decisions are unfinished", on_record));
-  return left;
+  const std::size_t replicated = coordinator.machine().decisions().unfinished();
+  if (pending.empty() && replicated > 0)
+    pending.push_back(fmt::format("{} decisions are unfinished", replicated));
+  return pending;
 }
 
-std::vector<std::string> left_with(Stage& clients) {
-  std::vector<std::string> left;
-  clients.for_each_client([&](sdk::Probed& client) {
-    for (const std::string& name : client.held()) left.push_back("a client holds " + name);
+std::vector<std::string> pending_in_clients(ClusterState& clients) {
+  std::vector<std::string> pending;
+  clients.for_each_client([&](sdk::ProbeTarget& client) {
+    for (const std::string& name : client.held()) pending.push_back("a client holds " + name);
     try {
       const std::size_t found = client.recover_all();
-      if (found > 0) left.push_back(fmt::format("{} branches were found prepared in databases", found));
+      if (found > 0) pending.push_back(fmt::format("{} branches were found prepared in databases", found));
     } catch (const crashed& dead) {
-      left.push_back(dead.process + " has just crashed");
+      pending.push_back(dead.process + " has just crashed");
     }
   });
-  return left;
+  return pending;
 }
 
 }  // namespace vow::testing

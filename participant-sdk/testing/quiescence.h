@@ -10,8 +10,8 @@
 namespace vow::testing {
 
 // Returns one line for each piece of unfinished work in the coordinator. Must run on the coordinator's loop.
-[[nodiscard]] std::vector<std::string> unfinished_of(const services::NodeCoordinator& coordinator);
+[[nodiscard]] std::vector<std::string> pending_in_coordinator(const services::NodeCoordinator& coordinator);
 // Runs recovery on all clients and returns one line for each piece of their unfinished work.
-[[nodiscard]] std::vector<std::string> left_with(Stage& clients);
+[[nodiscard]] std::vector<std::string> pending_in_clients(ClusterState& clients);
 
 }  // namespace vow::testing

@@ -13,23 +13,23 @@
 
 namespace vow::testing {
 
-class HeldPort {
+class ReservedPort {
  public:
-  HeldPort() : socket_(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)) {
-    const int yes = 1;
+  ReservedPort() : socket_(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)) {
+    const int enable = 1;
     sockaddr_in address{};
     address.sin_family = AF_INET;
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     socklen_t size = sizeof address;
     auto* const any = reinterpret_cast<sockaddr*>(&address);
-    const bool is_bound = ::setsockopt(socket_, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes) == 0 &&
+    const bool is_bound = ::setsockopt(socket_, SOL_SOCKET, SO_REUSEADDR, &enable, sizeof enable) == 0 &&
                           ::bind(socket_, any, size) == 0 && ::getsockname(socket_, any, &size) == 0;
     if (!is_bound) throw std::runtime_error("cannot reserve a loopback port");
     number_ = ntohs(address.sin_port);
   }
-  ~HeldPort() { ::close(socket_); }
-  HeldPort(const HeldPort&) = delete;
-  HeldPort& operator=(const HeldPort&) = delete;
+  ~ReservedPort() { ::close(socket_); }
+  ReservedPort(const ReservedPort&) = delete;
+  ReservedPort& operator=(const ReservedPort&) = delete;
 
   [[nodiscard]] std::uint16_t number() const { return number_; }
 

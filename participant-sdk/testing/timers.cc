@@ -4,7 +4,7 @@
 
 namespace vow::testing {
 
-Alarms::~Alarms() {
+Timers::~Timers() {
   {
     const std::lock_guard lock(mutex_);
     stopping_ = true;
@@ -13,7 +13,7 @@ Alarms::~Alarms() {
   thread_.join();
 }
 
-void Alarms::in(std::chrono::milliseconds time, Task task) {
+void Timers::schedule(std::chrono::milliseconds time, Task task) {
   {
     const std::lock_guard lock(mutex_);
     tasks_.emplace(now() + time, std::move(task));
@@ -21,18 +21,20 @@ void Alarms::in(std::chrono::milliseconds time, Task task) {
   changed_.notify_all();
 }
 
-void Alarms::time_jumped() {
-  { const std::lock_guard lock(mutex_); }  // Ensures that the thread is not between reading the clock and waiting.
+void Timers::time_jumped() {
+  {
+    const std::lock_guard lock(mutex_);
+  }  // Ensures that the thread is not between reading the clock and waiting.
   changed_.notify_all();
 }
 
-void Alarms::run() {
+void Timers::run() {
   std::unique_lock lock(mutex_);
   while (!stopping_) {
     if (tasks_.empty()) {
       changed_.wait(lock);
     } else if (tasks_.begin()->first > now()) {
-      changed_.wait_until(lock, tasks_.begin()->first - clock_.ahead());
+      changed_.wait_until(lock, tasks_.begin()->first - clock_.offset());
     } else {
       auto due = tasks_.extract(tasks_.begin());
       lock.unlock();

@@ -13,23 +13,23 @@
 namespace vow::testing {
 
 // Thread-safe. Tasks run on a dedicated thread.
-class Alarms {
+class Timers {
  public:
   using Task = std::function<void()>;
 
   // `clock` must outlive this object.
-  explicit Alarms(const VirtualClock& clock) : clock_(clock), thread_([this] { run(); }) {}
+  explicit Timers(const VirtualClock& clock) : clock_(clock), thread_([this] { run(); }) {}
   // Discards the tasks that are not due yet.
-  ~Alarms();
-  Alarms(const Alarms&) = delete;
-  Alarms& operator=(const Alarms&) = delete;
+  ~Timers();
+  Timers(const Timers&) = delete;
+  Timers& operator=(const Timers&) = delete;
 
-  void in(std::chrono::milliseconds time, Task task);
+  void schedule(std::chrono::milliseconds time, Task task);
   void time_jumped();
 
  private:
   using Instant = std::chrono::steady_clock::time_point;
-  [[nodiscard]] Instant now() const { return std::chrono::steady_clock::now() + clock_.ahead(); }
+  [[nodiscard]] Instant now() const { return std::chrono::steady_clock::now() + clock_.offset(); }
   void run();
 
   const VirtualClock& clock_;

@@ -6,24 +6,24 @@ namespace vow::testing {
 
 void VirtualClock::advance(std::chrono::milliseconds time) {
   const std::lock_guard lock(mutex_);
-  jumps_.emplace_back(Machine::now(), time);
-  ahead_ms_ += time.count();
+  jumps_.emplace_back(SteadyClock::now(), time);
+  offset_ms_ += time.count();
 }
 
-std::chrono::milliseconds VirtualClock::aged(std::chrono::milliseconds age) const {
+std::chrono::milliseconds VirtualClock::adjust_age(std::chrono::milliseconds age) const {
   const std::lock_guard lock(mutex_);
-  const Machine::time_point since = Machine::now() - age;
+  const SteadyClock::time_point since = SteadyClock::now() - age;
   for (const auto& [at, time] : jumps_) {
     if (at >= since) age += time;
   }
   return age;
 }
 
-txn::Moment VirtualClock::moment() const {
-  txn::Moment now = services::moment_now();
-  const auto ahead = static_cast<std::uint64_t>(ahead_ms_);
-  now.monotonic_ms += ahead;
-  now.wall_ms += ahead;
+txn::ClockTime VirtualClock::moment() const {
+  txn::ClockTime now = services::read_clocks();
+  const auto offset = static_cast<std::uint64_t>(offset_ms_);
+  now.monotonic_ms += offset;
+  now.wall_ms += offset;
   return now;
 }
 

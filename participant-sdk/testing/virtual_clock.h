@@ -17,18 +17,18 @@ class VirtualClock {
   void advance(std::chrono::milliseconds time);
 
   // Returns the offset from the system clocks.
-  [[nodiscard]] std::chrono::milliseconds ahead() const { return std::chrono::milliseconds(ahead_ms_); }
+  [[nodiscard]] std::chrono::milliseconds offset() const { return std::chrono::milliseconds(offset_ms_); }
   // Converts an age in real time to an age by this clock.
-  [[nodiscard]] std::chrono::milliseconds aged(std::chrono::milliseconds age) const;
+  [[nodiscard]] std::chrono::milliseconds adjust_age(std::chrono::milliseconds age) const;
   // Returns the current time in the coordinator's representation.
-  [[nodiscard]] txn::Moment moment() const;
+  [[nodiscard]] txn::ClockTime moment() const;
 
  private:
-  using Machine = std::chrono::steady_clock;
+  using SteadyClock = std::chrono::steady_clock;
 
-  std::atomic<std::int64_t> ahead_ms_{0};
+  std::atomic<std::int64_t> offset_ms_{0};
   mutable std::mutex mutex_;  // guards the members below
-  std::vector<std::pair<Machine::time_point, std::chrono::milliseconds>> jumps_;
+  std::vector<std::pair<SteadyClock::time_point, std::chrono::milliseconds>> jumps_;
 };
 
 }  // namespace vow::testing

@@ -10,27 +10,27 @@
 namespace vow::sdk {
 namespace {
 
-wire::Preparation on_wire(const preparation& as) {
-  wire::Preparation one;
-  one.branch = as.branch;
-  one.nonce = static_cast<std::int64_t>(as.nonce);
-  return one;
+wire::Preparation to_wire(const preparation& id) {
+  wire::Preparation result;
+  result.branch = id.branch;
+  result.nonce = static_cast<std::int64_t>(id.nonce);
+  return result;
 }
 
-void run_afterwards(const Runtime& runtime, const Afterwards& of, bool is_committed) {
-  for (const auto& work : of.wanted(is_committed)) {
-    std::string problem;
+void run_callbacks(const Runtime& runtime, const CompletionCallbacks& callbacks, bool is_committed) {
+  for (const auto& callback : callbacks.for_outcome(is_committed)) {
+    std::string message;
     try {
-      work();
+      callback();
       continue;
-    } catch (const std::exception& why) {
-      problem = without_retry_advice(why);
+    } catch (const std::exception& cause) {
+      message = without_retry_advice(cause);
     } catch (...) {
       if (runtime.is_dead()) throw;  // injected crash
-      problem = "unknown exception (not a std::exception)";
+      message = "unknown exception (not a std::exception)";
     }
     runtime.log(log_level::warning, fmt::format("an after_{} callback failed: {}",
-                                                is_committed ? "commit" : "rollback", problem));
+                                                is_committed ? "commit" : "rollback", message));
   }
 }
 
@@ -39,127 +39,128 @@ void run_afterwards(const Runtime& runtime, const Afterwards& of, bool is_commit
 // A participant waits for each vote to be accepted before it responds to its caller.
 std::vector<preparation> transaction::vote() {
   core_.check_process();
-  work_before_prepare();
-  stay();
+  run_before_prepare();
+  stop_deadlock_tracking();
   check_calls();
   state_ = State::committing;
   const std::vector<Enlisted*> prepared = prepare();
-  leave_afterwards_to_branches();
-  std::vector<preparation> all = called();
-  const std::vector<preparation> shared = leave_to_others();
-  all.insert(all.end(), shared.begin(), shared.end());
-  for (Enlisted* one : prepared) {
-    all.push_back(one->as);
+  defer_callbacks();
+  std::vector<preparation> result = remote_branches();
+  const std::vector<preparation> shared = hand_over_shared();
+  result.insert(result.end(), shared.begin(), shared.end());
+  for (Enlisted* enlisted : prepared) {
+    result.push_back(enlisted->id);
     const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
-      connection.client().vote(vote_of(*one, connection), timeout, done);
+      connection.client().vote(vote_request(*enlisted, connection), timeout, done);
     };
     // Vote even after the deadline. Only the response tells this process to roll back; otherwise the branch
     // would keep its locks until the next recovery scan.
-    core_.before(step::vote, one->resource);
-    const auto answer = core_.link().ask(call, deadline_ + core_.options().call_timeout, options_.stop);
-    core_.after(step::vote, one->resource);
-    if (answer && answer->verdict == wire::Verdict::taken) continue;
-    state_ = State::ended;
-    if (answer && answer->verdict == wire::Verdict::rolled_back) {
+    core_.before(step::vote, enlisted->resource);
+    const auto response = core_.link().request(call, deadline_ + core_.options().call_timeout, options_.stop);
+    core_.after(step::vote, enlisted->resource);
+    if (response && response->verdict == wire::Verdict::accepted) continue;
+    state_ = State::finished;
+    if (response && response->verdict == wire::Verdict::rolled_back) {
       finish(false);
-      fail(*answer);
+      fail(*response);
     }
     leave_in_doubt(prepared);
-    if (answer) fail(*answer);
-    throw in_doubt(xid_, name_, core_.link().problem());
+    if (response) fail(*response);
+    throw in_doubt(xid_, name_, core_.link().last_error());
   }
-  state_ = State::ended;
+  state_ = State::finished;
   leave_in_doubt(prepared);  // The coordinator will send the outcome.
-  return all;
+  return result;
 }
 
 // If the coordinator rejects the enlistment, the work of this and earlier calls is lost, and the transaction
 // can only roll back.
-std::vector<preparation> transaction::leave_to_others() {
-  std::vector<preparation> all;
-  for (Enlisted& one : branches_) {
-    if (!one.shared) continue;
+std::vector<preparation> transaction::hand_over_shared() {
+  std::vector<preparation> result;
+  for (Enlisted& enlisted : branches_) {
+    if (!enlisted.shared) continue;
     const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
       wire::Enlistment enlistment;
       enlistment.xid = xid_;
-      enlistment.branch = one.as.branch;
-      enlistment.resource = one.resource;
+      enlistment.branch = enlisted.id.branch;
+      enlistment.resource = enlisted.resource;
       enlistment.session = connection.session();
-      enlistment.enlistment = static_cast<std::int64_t>(one.shared->enlistment);
+      enlistment.enlistment = static_cast<std::int64_t>(enlisted.shared->enlistment);
       connection.client().enlist(enlistment, timeout, done);
     };
-    const auto answer = core_.link().ask(call, deadline_, options_.stop);
-    if (!answer) throw in_doubt(xid_, name_, core_.link().problem());
-    if (answer->verdict != wire::Verdict::taken) fail(*answer);
-    all.push_back({xid_, one.as.branch, 0});
+    const auto response = core_.link().request(call, deadline_, options_.stop);
+    if (!response) throw in_doubt(xid_, name_, core_.link().last_error());
+    if (response->verdict != wire::Verdict::accepted) fail(*response);
+    result.push_back({xid_, enlisted.id.branch, 0});
   }
-  for (Enlisted& one : branches_) {
-    if (one.shared) core_.shared().put(std::move(one.shared));
+  for (Enlisted& enlisted : branches_) {
+    if (enlisted.shared) core_.shared().put(std::move(enlisted.shared));
   }
-  return all;
+  return result;
 }
 
 // Commits in one phase, because no other party knows the transaction. The xid's cluster id is cleared, since
 // a coordinator would presume a rollback for one of its own xids that it never saw.
-void transaction::commit_alone() {
+void transaction::commit_one_phase() {
   Enlisted& only = branches_.front();
   txn::Xid xid = *txn::parse_xid(xid_);
-  xid.cell = 0;
-  only.as.xid = xid_ = txn::to_string(xid);
-  core_.before(step::end, only.resource);
-  state_ = State::ended;
+  xid.cluster_id = 0;
+  only.id.xid = xid_ = txn::to_string(xid);
+  core_.before(step::finish, only.resource);
+  state_ = State::finished;
   try {
-    only.work->commit_alone(only.as);
+    only.work->commit_one_phase(only.id);
   } catch (const outcome_unknown&) {
-    afterwards_.reset();
-    core_.outcomes().add_in_doubt(only.as, only.resource);
+    callbacks_.reset();
+    core_.outcomes().add_in_doubt(only.id, only.resource);
     throw;
   }
-  core_.after(step::end, only.resource);
+  core_.after(step::finish, only.resource);
 }
 
 void transaction::commit() {
-  commit_here();
-  has_ended(true);
+  run_commit();
+  run_completion_callbacks(true);
 }
 
-void transaction::commit_here() {
-  if (state_ != State::working) throw is_over(xid_, name_);
+void transaction::run_commit() {
+  if (state_ != State::active) throw transaction_finished(xid_, name_);
   core_.check_process();
-  work_before_prepare();
-  stay();
+  run_before_prepare();
+  stop_deadlock_tracking();
   check_calls();
   state_ = State::committing;
-  const bool is_alone = branches_.size() == 1 && calls_.empty() && !branches_.front().shared;
-  const bool may_be_asked_for = (is_told_ && has_coordinator_) || is_of_saga();
-  if (is_alone && !may_be_asked_for && branches_.front().work->can_commit_alone()) return commit_alone();
-  if (!branches_.empty() || is_of_saga()) need_coordinator();
+  const bool is_single_branch = branches_.size() == 1 && calls_.empty() && !branches_.front().shared;
+  const bool needs_decision = (xid_exposed_ && has_coordinator_) || involves_saga();
+  if (is_single_branch && !needs_decision && branches_.front().work->can_commit_one_phase())
+    return commit_one_phase();
+  if (!branches_.empty() || involves_saga()) require_coordinator();
   const std::vector<Enlisted*> prepared = prepare();
-  const std::vector<preparation> elsewhere = called();
-  if (prepared.empty() && elsewhere.empty() && !is_of_saga() && !has_asked_for_lock_) {
-    state_ = State::ended;
+  const std::vector<preparation> remote = remote_branches();
+  if (prepared.empty() && remote.empty() && !involves_saga() && !lock_requested_) {
+    state_ = State::finished;
     return;
   }
-  const auto answer = decide(prepared);
+  const auto response = decide(prepared);
   core_.after(step::decide);
-  state_ = State::ended;
+  state_ = State::finished;
   // All shared branches turned out to be read-only.
-  if (answer && answer->verdict == wire::Verdict::nothing_to_commit && !is_of_saga()) return;
-  const bool is_final = answer && (answer->verdict == wire::Verdict::committed ||
-                                   answer->verdict == wire::Verdict::rolled_back);
+  if (response && response->verdict == wire::Verdict::nothing_to_commit && !involves_saga()) return;
+  const bool is_final = response && (response->verdict == wire::Verdict::committed ||
+                                     response->verdict == wire::Verdict::rolled_back);
   // This request was rejected, but an earlier one whose response was lost may have been accepted. Only an
   // explicit rollback makes the outcome certain.
-  const bool is_undone = answer && !is_final && undo_at_coordinator();
-  if (!is_final && !is_undone) {
+  const bool is_rolled_back = response && !is_final && request_rollback();
+  if (!is_final && !is_rolled_back) {
     leave_in_doubt(prepared);
-    if (answer) fail(*answer);
-    throw in_doubt(xid_, name_, core_.link().problem());
+    if (response) fail(*response);
+    throw in_doubt(xid_, name_, core_.link().last_error());
   }
-  const bool committed = is_final && answer->verdict == wire::Verdict::committed;
+  const bool committed = is_final && response->verdict == wire::Verdict::committed;
   finish(committed);
-  if (is_undone) throw not_accepted(*answer, xid_, name_);
-  if (!committed) fail(*answer);
-  if (!elsewhere.empty()) wait_for_others(commit_of(prepared));
+  if (is_rolled_back) throw not_accepted(*response, xid_, name_);
+  if (!committed) fail(*response);
+  if (!remote.empty()) wait_for_remote_branches(commit_request(prepared));
 }
 
 // Runs `task` on the XA branches in parallel, then on the recorded branches sequentially. Those come last
@@ -167,47 +168,47 @@ void transaction::commit_here() {
 // is open.
 void transaction::for_each(const std::function<void(Enlisted&)>& task) {
   std::vector<std::function<void()>> tasks;
-  for (Enlisted& one : branches_) {
-    if (!one.as.is_recorded()) tasks.emplace_back([&] { task(one); });
+  for (Enlisted& enlisted : branches_) {
+    if (!enlisted.id.is_recorded()) tasks.emplace_back([&] { task(enlisted); });
   }
-  core_.side_by_side(std::move(tasks));
-  for (Enlisted& one : branches_) {
-    if (one.as.is_recorded()) task(one);
+  core_.run_parallel(std::move(tasks));
+  for (Enlisted& enlisted : branches_) {
+    if (enlisted.id.is_recorded()) task(enlisted);
   }
 }
 
 // Prepares all branches. If one fails, rolls back all of them.
 std::vector<transaction::Enlisted*> transaction::prepare() {
   try {
-    for_each([&](Enlisted& one) {
-      if (one.shared) return;
-      if (core_.clock().now() >= deadline_) throw too_late(xid_, one.resource, "be prepared");
-      core_.before(step::prepare, one.resource);
-      one.held = core_.phase_two().prepare(one.resource, one.as, one.work);
-      if (!one.held) return;
-      one.as = one.held->as;
-      core_.after(step::prepare, one.resource);
+    for_each([&](Enlisted& enlisted) {
+      if (enlisted.shared) return;
+      if (core_.clock().now() >= deadline_) throw deadline_passed(xid_, enlisted.resource, "be prepared");
+      core_.before(step::prepare, enlisted.resource);
+      enlisted.held = core_.phase_two().prepare(enlisted.resource, enlisted.id, enlisted.work);
+      if (!enlisted.held) return;
+      enlisted.id = enlisted.held->id;
+      core_.after(step::prepare, enlisted.resource);
     });
   } catch (...) {
     rollback();
     throw;
   }
   std::vector<Enlisted*> prepared;
-  for (Enlisted& one : branches_) {
-    if (one.held) prepared.push_back(&one);
+  for (Enlisted& enlisted : branches_) {
+    if (enlisted.held) prepared.push_back(&enlisted);
   }
   return prepared;
 }
 
-wire::Commit transaction::commit_of(const std::vector<Enlisted*>& prepared) const {
-  wire::Commit commit;
+wire::CommitRequest transaction::commit_request(const std::vector<Enlisted*>& prepared) const {
+  wire::CommitRequest commit;
   commit.xid = xid_;
-  for (const Enlisted* one : prepared) commit.preparations.push_back(on_wire(one->as));
-  for (const preparation& one : called()) {
-    const wire::Preparation named = on_wire(one);
+  for (const Enlisted* enlisted : prepared) commit.preparations.push_back(to_wire(enlisted->id));
+  for (const preparation& enlisted : remote_branches()) {
+    const wire::Preparation entry = to_wire(enlisted);
     // A shared branch is listed by every call that used it.
-    if (std::find(commit.preparations.begin(), commit.preparations.end(), named) == commit.preparations.end())
-      commit.preparations.push_back(named);
+    if (std::find(commit.preparations.begin(), commit.preparations.end(), entry) == commit.preparations.end())
+      commit.preparations.push_back(entry);
   }
   commit.sagas = sagas_;
   if (step_) commit.__set_step(*step_);
@@ -215,169 +216,175 @@ wire::Commit transaction::commit_of(const std::vector<Enlisted*>& prepared) cons
   return commit;
 }
 
-wire::Rollback transaction::rollback_of_all() const {
-  wire::Rollback rollback;
+wire::RollbackRequest transaction::rollback_request() const {
+  wire::RollbackRequest rollback;
   rollback.xid = xid_;
   rollback.__set_name(name_);
-  if (!why_undone_.empty()) rollback.__set_why(why_undone_);
+  if (!rollback_reason_.empty()) rollback.__set_reason(rollback_reason_);
   return rollback;
 }
 
-wire::Vote transaction::vote_of(const Enlisted& one, const Connection& on) const {
+wire::Vote transaction::vote_request(const Enlisted& enlisted, const Connection& connection) const {
   wire::Vote vote;
   vote.xid = xid_;
-  vote.branch = one.as.branch;
-  vote.nonce = static_cast<std::int64_t>(one.as.nonce);
-  vote.resource = one.resource;
+  vote.branch = enlisted.id.branch;
+  vote.nonce = static_cast<std::int64_t>(enlisted.id.nonce);
+  vote.resource = enlisted.resource;
   vote.ballot = wire::Ballot::prepared;
-  vote.session = on.session();
+  vote.session = connection.session();
   return vote;
 }
 
 // Pipelines the votes and the commit request on one connection, in a single round trip. All are idempotent
 // and are resent if the response is lost.
-std::optional<wire::Answer> transaction::decide(const std::vector<Enlisted*>& prepared) {
-  const wire::Commit commit = commit_of(prepared);
+std::optional<wire::TransactionResponse> transaction::decide(const std::vector<Enlisted*>& prepared) {
+  const wire::CommitRequest commit = commit_request(prepared);
   const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
-    for (const Enlisted* one : prepared) {
-      core_.before(step::vote, one->resource);
-      connection.client().vote(vote_of(*one, connection), timeout,
-                               [](const rpc::CallResult<wire::Answer>&) {});
-      core_.after(step::vote, one->resource);
+    for (const Enlisted* enlisted : prepared) {
+      core_.before(step::vote, enlisted->resource);
+      connection.client().vote(vote_request(*enlisted, connection), timeout,
+                               [](const rpc::CallResult<wire::TransactionResponse>&) {});
+      core_.after(step::vote, enlisted->resource);
     }
     core_.before(step::commit);
     connection.client().commit(commit, timeout, done);
     core_.after(step::commit);
     core_.before(step::decide);
   };
-  return core_.link().ask(call, deadline_ + options_.outcome_timeout, options_.stop);
+  return core_.link().request(call, deadline_ + options_.outcome_timeout, options_.stop);
 }
 
 // Waits for remote branches, so that the caller can read its own writes. A failure here does not affect the
 // commit.
-void transaction::wait_for_others(const wire::Commit& decided) {
+void transaction::wait_for_remote_branches(const wire::CommitRequest& decided) {
   const Instant until = core_.clock().now() + options_.completion_timeout;
   const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
-    const auto left = std::chrono::duration_cast<std::chrono::milliseconds>(until - core_.clock().now());
-    wire::Commit waiting = decided;
-    constexpr std::int64_t an_hour_ms = 3'600'000;  // the coordinator's maximum wait
+    const auto remaining = std::chrono::duration_cast<std::chrono::milliseconds>(until - core_.clock().now());
+    wire::CommitRequest waiting = decided;
+    constexpr std::int64_t max_wait_ms = 3'600'000;  // the coordinator's maximum wait
     waiting.wait_finished_ms =
-        static_cast<std::int32_t>(std::clamp<std::int64_t>(left.count(), 1, an_hour_ms));
-    connection.client().commit(waiting, timeout + std::max(left, std::chrono::milliseconds(0)), done);
+        static_cast<std::int32_t>(std::clamp<std::int64_t>(remaining.count(), 1, max_wait_ms));
+    connection.client().commit(waiting, timeout + std::max(remaining, std::chrono::milliseconds(0)), done);
   };
-  (void)core_.link().ask_unless_stopped(call, until, options_.stop);
+  (void)core_.link().request_unless_stopped(call, until, options_.stop);
 }
 
-bool transaction::undo_at_coordinator() {
-  const wire::Rollback rollback = rollback_of_all();
+bool transaction::request_rollback() {
+  const wire::RollbackRequest rollback = rollback_request();
   const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
     connection.client().rollback(rollback, timeout, done);
   };
-  const auto undone =
-      core_.link().ask(call, core_.clock().now() + core_.options().call_timeout, options_.stop);
-  return undone && undone->verdict == wire::Verdict::rolled_back;
+  const auto response =
+      core_.link().request(call, core_.clock().now() + core_.options().call_timeout, options_.stop);
+  return response && response->verdict == wire::Verdict::rolled_back;
 }
 
-void transaction::end(Enlisted& one, bool committed) {
-  core_.before(step::end, one.resource);
-  committed ? one.held->work->commit() : one.held->work->rollback();
-  core_.after(step::end, one.resource);
+void transaction::finish_branch(Enlisted& enlisted, bool committed) {
+  core_.before(step::finish, enlisted.resource);
+  committed ? enlisted.held->work->commit() : enlisted.held->work->rollback();
+  core_.after(step::finish, enlisted.resource);
   const auto action = committed ? wire::Action::commit : wire::Action::rollback;
-  core_.phase_two().mark_finished(*one.held, action);
-  core_.phase_two().acknowledge(one.held->as, action, one.held->resource);
+  core_.phase_two().mark_finished(*enlisted.held, action);
+  core_.phase_two().acknowledge(enlisted.held->id, action, enlisted.held->resource);
 }
 
 // A branch that fails to finish stays held, and the coordinator keeps resending its command.
 void transaction::finish(bool committed) {
-  for_each([&](Enlisted& one) {
-    if (!one.held) return;
+  for_each([&](Enlisted& enlisted) {
+    if (!enlisted.held) return;
     try {
-      end(one, committed);
-    } catch (const std::exception& problem) {
+      finish_branch(enlisted, committed);
+    } catch (const std::exception& failure) {
       core_.log(log_level::warning, fmt::format("cannot finish branch {} of {}, will retry: {}",
-                                                one.resource, xid_, without_retry_advice(problem)));
-      core_.phase_two().release(*one.held);
+                                                enlisted.resource, xid_, without_retry_advice(failure)));
+      core_.phase_two().release(*enlisted.held);
     }
-    one.held.reset();
+    enlisted.held.reset();
   });
 }
 
 void transaction::leave_in_doubt(const std::vector<Enlisted*>& prepared) {
-  afterwards_.reset();  // The outcome is unknown, and the callbacks' captures may not outlive the caller.
-  for (Enlisted* one : prepared) core_.phase_two().release(*std::exchange(one->held, nullptr));
+  callbacks_.reset();  // The outcome is unknown, and the callbacks' captures may not outlive the caller.
+  for (Enlisted* enlisted : prepared) core_.phase_two().release(*std::exchange(enlisted->held, nullptr));
 }
 
 void transaction::rollback() {
-  const bool was_over = std::exchange(state_, State::ended) == State::ended;
+  const bool was_finished = std::exchange(state_, State::finished) == State::finished;
   // A crashed client only drops its branches, and a forked child must not use its parent's connections.
-  if (core_.is_dead() || !core_.is_of_this_process()) return branches_.clear();
-  if (work_) (void)work_->ends();
+  if (core_.is_dead() || !core_.is_owner_process()) return branches_.clear();
+  if (tracker_) (void)tracker_->finish();
   // Other services may hold branches. Notify the coordinator before blocking on local databases, unless that
   // would release named locks that protect work not yet rolled back.
-  const bool others_hold_it = !was_over && path_ == root_path && (!calls_.empty() || has_asked_for_lock_);
-  std::shared_ptr<Link::Send> telling;
-  if (others_hold_it && !has_asked_for_lock_) {
-    telling = core_.link().on_each_connection(
-        [request = rollback_of_all(), timeout = core_.options().call_timeout](Connection& connection) {
-          connection.client().rollback(request, timeout, [](const rpc::CallResult<wire::Answer>&) {});
+  const bool needs_remote_rollback =
+      !was_finished && path_ == root_path && (!calls_.empty() || lock_requested_);
+  std::shared_ptr<CoordinatorSession::Send> notification;
+  if (needs_remote_rollback && !lock_requested_) {
+    notification = core_.link().on_each_connection(
+        [request = rollback_request(), timeout = core_.options().call_timeout](Connection& connection) {
+          connection.client().rollback(request, timeout,
+                                       [](const rpc::CallResult<wire::TransactionResponse>&) {});
         });
   }
-  for_each([&](Enlisted& one) {
+  for_each([&](Enlisted& enlisted) {
     try {
-      if (one.held) {
-        end(one, false);
-      } else if (one.at_work() != nullptr) {
-        one.at_work()->rollback();
+      if (enlisted.held) {
+        finish_branch(enlisted, false);
+      } else if (enlisted.active_branch() != nullptr) {
+        enlisted.active_branch()->rollback();
       }
-    } catch (const std::exception& problem) {
-      core_.log(log_level::warning, fmt::format("cannot roll back branch {} of {} yet: {}", one.resource,
-                                                xid_, without_retry_advice(problem)));
-      if (one.held) core_.phase_two().release(*one.held);
+    } catch (const std::exception& failure) {
+      core_.log(log_level::warning, fmt::format("cannot roll back branch {} of {} yet: {}", enlisted.resource,
+                                                xid_, without_retry_advice(failure)));
+      if (enlisted.held) core_.phase_two().release(*enlisted.held);
     }
-    if (!one.held && one.at_work() != nullptr) one.at_work()->has_ended(false);
-    one.held.reset();
-    one.work.reset();
-    if (std::exchange(one.shared, nullptr)) core_.shared().drop(xid_, one.as.branch);
+    if (!enlisted.held && enlisted.active_branch() != nullptr)
+      enlisted.active_branch()->notify_completion(false);
+    enlisted.held.reset();
+    enlisted.work.reset();
+    if (std::exchange(enlisted.shared, nullptr)) core_.shared().drop(xid_, enlisted.id.branch);
   });
-  has_ended(false);
-  if (!others_hold_it) return;
-  telling.reset();
+  run_completion_callbacks(false);
+  if (!needs_remote_rollback) return;
+  notification.reset();
   try {
-    (void)undo_at_coordinator();
-  } catch (const std::exception& problem) {
+    (void)request_rollback();
+  } catch (const std::exception& failure) {
     core_.log(log_level::warning,
-              fmt::format("{} will be rolled back at its deadline: {}", xid_, without_retry_advice(problem)));
+              fmt::format("{} will be rolled back at its deadline: {}", xid_, without_retry_advice(failure)));
   }
 }
 
-void transaction::afterwards(bool if_committed, std::function<void()> work) {
-  if (state_ != State::working) throw is_over(xid_, name_);
-  if (!afterwards_) afterwards_ = std::make_shared<Afterwards>();
-  afterwards_->add(if_committed, std::move(work));
+void transaction::add_callback(bool if_committed, std::function<void()> callback) {
+  if (state_ != State::active) throw transaction_finished(xid_, name_);
+  if (!callbacks_) callbacks_ = std::make_shared<CompletionCallbacks>();
+  callbacks_->add(if_committed, std::move(callback));
 }
 
-void transaction::has_ended(bool is_committed) {
-  if (const auto wanted = std::exchange(afterwards_, nullptr)) run_afterwards(core_, *wanted, is_committed);
+void transaction::run_completion_callbacks(bool is_committed) {
+  if (const auto callbacks = std::exchange(callbacks_, nullptr))
+    run_callbacks(core_, *callbacks, is_committed);
 }
 
-void transaction::leave_afterwards_to_branches() {
-  const auto wanted = std::exchange(afterwards_, nullptr);
-  if (!wanted) return;
-  std::vector<branch*> all;
-  for (const Enlisted& one : branches_) {
-    if (one.held) all.push_back(one.held->work.get());
-    if (one.shared) all.push_back(one.shared->work.get());
+void transaction::defer_callbacks() {
+  const auto callbacks = std::exchange(callbacks_, nullptr);
+  if (!callbacks) return;
+  std::vector<branch*> result;
+  for (const Enlisted& enlisted : branches_) {
+    if (enlisted.held) result.push_back(enlisted.held->work.get());
+    if (enlisted.shared) result.push_back(enlisted.shared->work.get());
   }
-  wanted->wait_for(all.size());
-  for (branch* one : all) {
+  callbacks->expect_branches(result.size());
+  for (branch* enlisted : result) {
     // Run the callbacks on the pool, because the notifying thread has more branches to finish.
-    one->when_ended([wanted, &core = core_](std::optional<bool> is_committed) {
-      if (const auto end = wanted->told(is_committed))
-        core.tasks().post([wanted, end, &core] { run_afterwards(core, *wanted, *end); });
+    enlisted->on_completion([callbacks, &core = core_](std::optional<bool> is_committed) {
+      if (const auto outcome = callbacks->on_branch_finished(is_committed))
+        core.tasks().post([callbacks, outcome, &core] { run_callbacks(core, *callbacks, *outcome); });
     });
   }
 }
 
-void transaction::fail(const wire::Answer& answer) const { throw_verdict(answer, xid_, name_); }
+void transaction::fail(const wire::TransactionResponse& response) const {
+  throw_verdict(response, xid_, name_);
+}
 
 }  // namespace vow::sdk

@@ -34,8 +34,8 @@ class File {
 class Disk {
  public:
   virtual ~Disk() = default;
-  enum class Open : std::uint8_t { existing, create };
-  [[nodiscard]] virtual Result<std::unique_ptr<File>> open(const std::string& name, Open how) = 0;
+  enum class OpenMode : std::uint8_t { existing, create };
+  [[nodiscard]] virtual Result<std::unique_ptr<File>> open(const std::string& name, OpenMode mode) = 0;
   [[nodiscard]] virtual Result<bool> exists(const std::string& name) = 0;
   [[nodiscard]] virtual Result<void> rename(const std::string& from, const std::string& to) = 0;
   [[nodiscard]] virtual Result<void> remove(const std::string& name) = 0;

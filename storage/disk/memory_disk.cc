@@ -29,30 +29,30 @@ class MemoryFile final : public File {
   const std::shared_ptr<std::string> bytes_;
 };
 
-Failure<Error> is_absent(const std::string& name) {
-  return failure(Fault::absent, "file " + name + " does not exist on the in-memory disk");
+Failure<Error> file_not_found(const std::string& name) {
+  return failure(Fault::not_found, "file " + name + " does not exist on the in-memory disk");
 }
 
 }  // namespace
 
-Result<std::unique_ptr<File>> MemoryDisk::open(const std::string& name, Open how) {
-  auto at = files_.find(name);
-  if (at == files_.end() && how == Open::existing) return is_absent(name);
-  if (at == files_.end()) at = files_.emplace(name, std::make_shared<std::string>()).first;
-  return std::unique_ptr<File>(std::make_unique<MemoryFile>(at->second));
+Result<std::unique_ptr<File>> MemoryDisk::open(const std::string& name, OpenMode mode) {
+  auto it = files_.find(name);
+  if (it == files_.end() && mode == OpenMode::existing) return file_not_found(name);
+  if (it == files_.end()) it = files_.emplace(name, std::make_shared<std::string>()).first;
+  return std::unique_ptr<File>(std::make_unique<MemoryFile>(it->second));
 }
 
 Result<bool> MemoryDisk::exists(const std::string& name) { return files_.contains(name); }
 
 Result<void> MemoryDisk::rename(const std::string& from, const std::string& to) {
   auto file = files_.extract(from);
-  if (file.empty()) return is_absent(from);
+  if (file.empty()) return file_not_found(from);
   files_[to] = std::move(file.mapped());
   return {};
 }
 
 Result<void> MemoryDisk::remove(const std::string& name) {
-  if (files_.erase(name) == 0) return is_absent(name);
+  if (files_.erase(name) == 0) return file_not_found(name);
   return {};
 }
 

@@ -13,7 +13,7 @@ namespace vow::storage {
 class MemoryDisk final : public Disk {
  public:
   // An open file remains usable after it is renamed or removed.
-  [[nodiscard]] Result<std::unique_ptr<File>> open(const std::string& name, Open how) override;
+  [[nodiscard]] Result<std::unique_ptr<File>> open(const std::string& name, OpenMode mode) override;
   [[nodiscard]] Result<bool> exists(const std::string& name) override;
   [[nodiscard]] Result<void> rename(const std::string& from, const std::string& to) override;
   [[nodiscard]] Result<void> remove(const std::string& name) override;

@@ -15,15 +15,15 @@ namespace vow::storage {
 namespace {
 
 constexpr mode_t file_mode = 0600;  // decisions and membership are private to this user
-constexpr off_t freed_at_once = 1 << 20;
+constexpr off_t truncate_step_bytes = 1 << 20;
 
 // Shrinks an unlinked file in steps. Freeing a large file in one operation occupies the file system's journal
 // for tens of milliseconds and delays every sync.
 void free_gradually(int descriptor) {
   struct stat status {};
-  const bool has_other_names = ::fstat(descriptor, &status) != 0 || status.st_nlink > 0;
-  if (has_other_names) return;
-  for (off_t size = status.st_size - freed_at_once; size > 0; size -= freed_at_once) {
+  const bool has_links = ::fstat(descriptor, &status) != 0 || status.st_nlink > 0;
+  if (has_links) return;
+  for (off_t size = status.st_size - truncate_step_bytes; size > 0; size -= truncate_step_bytes) {
     if (::ftruncate(descriptor, size) != 0) return;
   }
 }
@@ -32,14 +32,14 @@ void free_gradually(int descriptor) {
 
 Result<std::unique_ptr<PosixDisk>> PosixDisk::open_directory(const std::string& path) {
   const int directory =
-      uninterrupted([&] { return ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC); });
+      retry_on_eintr([&] { return ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC); });
   if (directory == -1) return posix_failure("open the data directory", path, errno);
-  const int lock = uninterrupted(
+  const int lock = retry_on_eintr(
       [&] { return ::openat(directory, lock_name, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, file_mode); });
   // From here on, the destructor closes the descriptors.
   std::unique_ptr<PosixDisk> disk(new PosixDisk(path, directory, lock));
   if (lock == -1) return posix_failure("create", disk->path_of(lock_name), errno);
-  if (uninterrupted([&] { return ::flock(lock, LOCK_EX | LOCK_NB); }) == 0) return disk;
+  if (retry_on_eintr([&] { return ::flock(lock, LOCK_EX | LOCK_NB); }) == 0) return disk;
   if (errno != EWOULDBLOCK) return posix_failure("lock", disk->path_of(lock_name), errno);
   return failure(
       Fault::failed,
@@ -53,11 +53,11 @@ PosixDisk::~PosixDisk() {
   ::close(directory_);
 }
 
-Result<std::unique_ptr<File>> PosixDisk::open(const std::string& name, Open how) {
-  const int flags = O_RDWR | O_CLOEXEC | O_NOFOLLOW | (how == Open::create ? O_CREAT : 0);
-  const int descriptor = uninterrupted([&] { return ::openat(directory_, name.c_str(), flags, file_mode); });
+Result<std::unique_ptr<File>> PosixDisk::open(const std::string& name, OpenMode mode) {
+  const int flags = O_RDWR | O_CLOEXEC | O_NOFOLLOW | (mode == OpenMode::create ? O_CREAT : 0);
+  const int descriptor = retry_on_eintr([&] { return ::openat(directory_, name.c_str(), flags, file_mode); });
   if (descriptor == -1) return posix_failure("open", path_of(name), errno);
-  (void)uninterrupted([&] { return ::flock(descriptor, LOCK_SH); });  // see remove()
+  (void)retry_on_eintr([&] { return ::flock(descriptor, LOCK_SH); });  // see remove()
   return std::unique_ptr<File>(std::make_unique<PosixFile>(descriptor, path_of(name)));
 }
 
@@ -75,7 +75,7 @@ Result<void> PosixDisk::rename(const std::string& from, const std::string& to) {
 
 Result<void> PosixDisk::remove(const std::string& name) {
   const int flags = O_RDWR | O_CLOEXEC | O_NOFOLLOW;
-  const int descriptor = uninterrupted([&] { return ::openat(directory_, name.c_str(), flags); });
+  const int descriptor = retry_on_eintr([&] { return ::openat(directory_, name.c_str(), flags); });
   const bool removed = ::unlinkat(directory_, name.c_str(), 0) == 0;
   const int error_number = errno;
   // Do not truncate a file that is still open elsewhere, because it may still be read.
@@ -85,7 +85,7 @@ Result<void> PosixDisk::remove(const std::string& name) {
 }
 
 Result<void> PosixDisk::sync_directory() {
-  if (uninterrupted([&] { return ::fsync(directory_); }) == 0) return {};
+  if (retry_on_eintr([&] { return ::fsync(directory_); }) == 0) return {};
   Error error = posix_failure("sync the directory", path_, errno).error;
   error.fault = Fault::failed;
   return Failure{std::move(error)};
@@ -94,7 +94,7 @@ Result<void> PosixDisk::sync_directory() {
 Result<std::vector<std::string>> PosixDisk::list() {
   // Use a separate descriptor, because reading a directory moves the descriptor's position.
   const int descriptor =
-      uninterrupted([&] { return ::openat(directory_, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC); });
+      retry_on_eintr([&] { return ::openat(directory_, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC); });
   if (descriptor == -1) return posix_failure("open the directory", path_, errno);
   const std::unique_ptr<DIR, int (*)(DIR*)> entries(::fdopendir(descriptor), ::closedir);
   if (entries == nullptr) {

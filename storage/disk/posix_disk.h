@@ -24,7 +24,7 @@ class PosixDisk final : public Disk {
   PosixDisk(const PosixDisk&) = delete;
   PosixDisk& operator=(const PosixDisk&) = delete;
 
-  [[nodiscard]] Result<std::unique_ptr<File>> open(const std::string& name, Open how) override;
+  [[nodiscard]] Result<std::unique_ptr<File>> open(const std::string& name, OpenMode mode) override;
   [[nodiscard]] Result<bool> exists(const std::string& name) override;
   [[nodiscard]] Result<void> rename(const std::string& from, const std::string& to) override;
   [[nodiscard]] Result<void> remove(const std::string& name) override;

@@ -10,15 +10,16 @@ namespace vow::storage {
 namespace {
 
 Fault fault_of(int error_number) {
-  if (error_number == ENOSPC || error_number == EDQUOT || lacks_files(error_number)) return Fault::no_space;
-  return error_number == ENOENT ? Fault::absent : Fault::failed;
+  if (error_number == ENOSPC || error_number == EDQUOT || is_out_of_descriptors(error_number))
+    return Fault::no_space;
+  return error_number == ENOENT ? Fault::not_found : Fault::failed;
 }
 
-const char* advice_for(Fault fault) {
+const char* remedy_for(Fault fault) {
   switch (fault) {
     case Fault::no_space:
       return "free up space on this file system";
-    case Fault::absent:
+    case Fault::not_found:
       return "check the path of the data directory";
     default:
       return "check the disk and the permissions of the data directory";
@@ -27,33 +28,35 @@ const char* advice_for(Fault fault) {
 
 }  // namespace
 
-Failure<Error> posix_failure(std::string_view call, const std::string& path, int error_number) {
+Failure<Error> posix_failure(std::string_view operation, const std::string& path, int error_number) {
   const Fault fault = fault_of(error_number);
   return failure(
-      fault, fmt::format("cannot {} {}: {}; {}", call, path, std::generic_category().message(error_number),
-                         lacks_files(error_number) ? advice_for_files : advice_for(fault)));
+      fault,
+      fmt::format("cannot {} {}: {}; {}", operation, path, std::generic_category().message(error_number),
+                  is_out_of_descriptors(error_number) ? open_files_remedy : remedy_for(fault)));
 }
 
 PosixFile::~PosixFile() { ::close(descriptor_); }
 
 Result<std::string> PosixFile::read(std::uint64_t offset, std::size_t bytes) {
   std::string content(bytes, '\0');
-  std::size_t done = 0;
-  while (done < bytes) {
-    const ssize_t n = uninterrupted([&] {
-      return ::pread(descriptor_, content.data() + done, bytes - done, static_cast<off_t>(offset + done));
+  std::size_t bytes_read = 0;
+  while (bytes_read < bytes) {
+    const ssize_t n = retry_on_eintr([&] {
+      return ::pread(descriptor_, content.data() + bytes_read, bytes - bytes_read,
+                     static_cast<off_t>(offset + bytes_read));
     });
     if (n == -1) return posix_failure("read", path_, errno);
     if (n == 0) break;
-    done += static_cast<std::size_t>(n);
+    bytes_read += static_cast<std::size_t>(n);
   }
-  content.resize(done);
+  content.resize(bytes_read);
   return content;
 }
 
 Result<void> PosixFile::write(std::uint64_t offset, std::string_view bytes) {
   while (!bytes.empty()) {
-    const ssize_t n = uninterrupted(
+    const ssize_t n = retry_on_eintr(
         [&] { return ::pwrite(descriptor_, bytes.data(), bytes.size(), static_cast<off_t>(offset)); });
     if (n == -1) return posix_failure("write", path_, errno);
     if (n == 0) return posix_failure("write", path_, EIO);  // no progress and no errno
@@ -64,7 +67,7 @@ Result<void> PosixFile::write(std::uint64_t offset, std::string_view bytes) {
 }
 
 Result<void> PosixFile::truncate(std::uint64_t size) {
-  if (uninterrupted([&] { return ::ftruncate(descriptor_, static_cast<off_t>(size)); }) == -1)
+  if (retry_on_eintr([&] { return ::ftruncate(descriptor_, static_cast<off_t>(size)); }) == -1)
     return posix_failure("truncate", path_, errno);
   return {};
 }
@@ -76,7 +79,7 @@ Result<std::uint64_t> PosixFile::size() {
 }
 
 Result<void> PosixFile::sync() {
-  if (uninterrupted([&] { return ::fdatasync(descriptor_); }) == 0) return {};
+  if (retry_on_eintr([&] { return ::fdatasync(descriptor_); }) == 0) return {};
   Error error = posix_failure("sync", path_, errno).error;
   error.fault = Fault::failed;
   return Failure{std::move(error)};

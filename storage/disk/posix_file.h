@@ -11,14 +11,15 @@ namespace vow::storage {
 
 // Converts an errno to an error. ENOSPC, EDQUOT, EMFILE and ENFILE map to Fault::no_space, and ENOENT to
 // Fault::not_found.
-[[nodiscard]] Failure<Error> posix_failure(std::string_view call, const std::string& path, int error_number);
+[[nodiscard]] Failure<Error> posix_failure(std::string_view operation, const std::string& path,
+                                           int error_number);
 
 // Retries a system call while it fails with EINTR.
 template <class Call>
-auto uninterrupted(Call call) {
-  auto answer = call();
-  while (answer == -1 && errno == EINTR) answer = call();
-  return answer;
+auto retry_on_eintr(Call call) {
+  auto result = call();
+  while (result == -1 && errno == EINTR) result = call();
+  return result;
 }
 
 class PosixFile final : public File {

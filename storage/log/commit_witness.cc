@@ -15,47 +15,48 @@ constexpr std::size_t checksum_bytes = sizeof(std::uint64_t);
 constexpr std::size_t witness_bytes = 2 * sizeof(std::uint32_t) + 7 * sizeof(std::uint64_t) + checksum_bytes;
 static_assert(witness_bytes <= sector_bytes);
 
-std::string encode(const Witnessed& witnessed) {
+std::string encode(const WitnessRecord& witness) {
   ByteWriter out;
   out.u32(witness_version);
-  out.u32(witnessed.geometry.page_bytes);
+  out.u32(witness.geometry.page_bytes);
   for (const std::uint64_t number :
-       {witnessed.geometry.wal_bytes, witnessed.identity.cell.value(), witnessed.identity.node.value(),
-        witnessed.commits, witnessed.last.index.value(), witnessed.last.term.value(), witnessed.chain})
+       {witness.geometry.wal_bytes, witness.identity.cluster.value(), witness.identity.node.value(),
+        witness.commits, witness.last.index.value(), witness.last.term.value(), witness.chain})
     out.u64(number);
   out.u64(checksum(out.view()));
   VOW_CHECK(out.view().size() == witness_bytes, "unexpected witness size: {} bytes", out.view().size());
   return out.take();
 }
 
-Failure<Error> damaged_witness(const std::string& name) {
-  return damage(
+Failure<Error> corrupt_witness(const std::string& name) {
+  return corruption(
       fmt::format("the commit witness {} is corrupt, so lost commits cannot be detected", name));
 }
 
-Result<Witnessed> decode(std::string_view bytes, const std::string& name) {
-  if (bytes.size() < witness_bytes) return damaged_witness(name);
+Result<WitnessRecord> decode(std::string_view bytes, const std::string& name) {
+  if (bytes.size() < witness_bytes) return corrupt_witness(name);
   const std::string_view body = bytes.substr(0, witness_bytes - checksum_bytes);
-  if (ByteReader(bytes.substr(body.size())).u64() != checksum(body)) return damaged_witness(name);
+  if (ByteReader(bytes.substr(body.size())).u64() != checksum(body)) return corrupt_witness(name);
   ByteReader in(body);
   if (const std::uint32_t version = in.u32(); version != witness_version)
-    return failure(Fault::wrong_version,
-                   fmt::format("the commit witness {} has format version {}, but this version of Vow supports "
-                               "{}; run the version that wrote it",
-                               name, version, witness_version));
-  Witnessed witnessed;
-  witnessed.geometry.page_bytes = in.u32();
-  witnessed.geometry.wal_bytes = in.u64();
-  witnessed.identity.cell = CellId(in.u64());
-  witnessed.identity.node = NodeId(in.u64());
-  witnessed.commits = in.u64();
-  witnessed.last.index = Index(in.u64());
-  witnessed.last.term = Term(in.u64());
-  witnessed.chain = in.u64();
-  return witnessed;
+    return failure(
+        Fault::wrong_version,
+        fmt::format("the commit witness {} has format version {}, but this version of Vow supports "
+                    "{}; run the version that wrote it",
+                    name, version, witness_version));
+  WitnessRecord witness;
+  witness.geometry.page_bytes = in.u32();
+  witness.geometry.wal_bytes = in.u64();
+  witness.identity.cluster = ClusterId(in.u64());
+  witness.identity.node = NodeId(in.u64());
+  witness.commits = in.u64();
+  witness.last.index = Index(in.u64());
+  witness.last.term = Term(in.u64());
+  witness.chain = in.u64();
+  return witness;
 }
 
-Witnessed of(const LogGeometry& geometry, const LogState& state) {
+WitnessRecord make_witness_record(const LogGeometry& geometry, const LogState& state) {
   return {geometry, state.identity, state.commits, state.last, state.chain};
 }
 
@@ -63,53 +64,55 @@ Witnessed of(const LogGeometry& geometry, const LogState& state) {
 
 Result<CommitWitness> CommitWitness::create(Disk& disk, const std::string& name, const LogGeometry& geometry,
                                             const LogState& state) {
-  Result<std::unique_ptr<File>> file = disk.open(name, Disk::Open::create);
+  Result<std::unique_ptr<File>> file = disk.open(name, Disk::OpenMode::create);
   if (!file) return Failure{file.error()};
-  const Witnessed first = of(geometry, state);
-  if (auto done = (*file)->truncate(0); !done) return Failure{done.error()};
+  const WitnessRecord first = make_witness_record(geometry, state);
+  if (auto status = (*file)->truncate(0); !status) return Failure{status.error()};
   for (const unsigned sector : {0u, 1u})
-    if (auto done = (*file)->write(sector * sector_bytes, encode(first)); !done) return Failure{done.error()};
-  if (auto done = (*file)->sync(); !done) return Failure{done.error()};
+    if (auto status = (*file)->write(sector * sector_bytes, encode(first)); !status)
+      return Failure{status.error()};
+  if (auto status = (*file)->sync(); !status) return Failure{status.error()};
   return CommitWitness(std::move(*file), first, 0);
 }
 
 Result<CommitWitness> CommitWitness::open(Disk& disk, const std::string& name) {
-  Result<std::unique_ptr<File>> file = disk.open(name, Disk::Open::existing);
+  Result<std::unique_ptr<File>> file = disk.open(name, Disk::OpenMode::existing);
   if (!file) return Failure{file.error()};
   std::optional<CommitWitness> newest;
-  Error why;
+  Error error;
   for (const unsigned sector : {0u, 1u}) {
     const Result<std::string> bytes = (*file)->read(sector * sector_bytes, witness_bytes);
     if (!bytes) return Failure{bytes.error()};
-    const Result<Witnessed> witnessed = decode(*bytes, name);
-    if (!witnessed)
-      why = witnessed.error();
-    else if (!newest || newest->last_.commits < witnessed->commits)
-      newest.emplace(CommitWitness(nullptr, *witnessed, sector));
+    const Result<WitnessRecord> witness = decode(*bytes, name);
+    if (!witness)
+      error = witness.error();
+    else if (!newest || newest->last_.commits < witness->commits)
+      newest.emplace(CommitWitness(nullptr, *witness, sector));
   }
-  if (!newest) return Failure{why};
+  if (!newest) return Failure{error};
   newest->file_ = std::move(*file);
   return std::move(*newest);
 }
 
-Result<void> CommitWitness::note(const LogState& state) {
+Result<void> CommitWitness::record(const LogState& state) {
   VOW_CHECK(state.commits >= last_.commits, "commit {} after {}", state.commits, last_.commits);
-  last_ = of(last_.geometry, state);
+  last_ = make_witness_record(last_.geometry, state);
   sector_ ^= 1;
   return file_->write(sector_ * sector_bytes, encode(last_));
 }
 
-Result<void> check_witnessed(const Witnessed& witnessed, const LogState& recovered, std::uint64_t wal_bytes) {
-  if (wal_bytes < witnessed.geometry.wal_bytes)
-    return damage(fmt::format("the write-ahead log is truncated: it has {} bytes but was created with {}",
-                              wal_bytes, witnessed.geometry.wal_bytes));
-  if (recovered.commits > witnessed.commits) return {};
-  const Witnessed found = of(witnessed.geometry, recovered);
-  if (found == witnessed) return {};
-  return damage(fmt::format(
+Result<void> check_against_witness(const WitnessRecord& witness, const LogState& recovered,
+                                   std::uint64_t wal_bytes) {
+  if (wal_bytes < witness.geometry.wal_bytes)
+    return corruption(fmt::format("the write-ahead log is truncated: it has {} bytes but was created with {}",
+                                  wal_bytes, witness.geometry.wal_bytes));
+  if (recovered.commits > witness.commits) return {};
+  const WitnessRecord found = make_witness_record(witness.geometry, recovered);
+  if (found == witness) return {};
+  return corruption(fmt::format(
       "the log has lost acknowledged commits: {} commits up to index {} were acknowledged, "
       "but the files contain {} up to index {}",
-      witnessed.commits, witnessed.last.index.value(), recovered.commits, recovered.last.index.value()));
+      witness.commits, witness.last.index.value(), recovered.commits, recovered.last.index.value()));
 }
 
 }  // namespace vow::storage

@@ -31,13 +31,13 @@ struct LogGeometry {
   bool operator==(const LogGeometry&) const = default;
 };
 
-struct Witnessed {
+struct WitnessRecord {
   LogGeometry geometry;
   Identity identity;
   std::uint64_t commits = 0;
   LogPosition last;
   std::uint64_t chain = 0;
-  bool operator==(const Witnessed&) const = default;
+  bool operator==(const WitnessRecord&) const = default;
 };
 
 class CommitWitness {
@@ -48,22 +48,22 @@ class CommitWitness {
   // Returns Fault::not_found if the file is missing and Fault::corrupt if neither sector is valid.
   [[nodiscard]] static Result<CommitWitness> open(Disk& disk, const std::string& name);
 
-  [[nodiscard]] const Witnessed& last() const { return last_; }
+  [[nodiscard]] const WitnessRecord& last() const { return last_; }
   // Records a commit, which must already be durable.
-  [[nodiscard]] Result<void> note(const LogState& state);
+  [[nodiscard]] Result<void> record(const LogState& state);
   [[nodiscard]] Result<void> sync() { return file_->sync(); }
 
  private:
-  CommitWitness(std::unique_ptr<File> file, const Witnessed& last, unsigned sector)
+  CommitWitness(std::unique_ptr<File> file, const WitnessRecord& last, unsigned sector)
       : file_(std::move(file)), last_(last), sector_(sector) {}
 
   std::unique_ptr<File> file_;
-  Witnessed last_;
+  WitnessRecord last_;
   unsigned sector_;  // the sector that holds last_; the next record goes to the other
 };
 
 // Verifies that the recovered state and a WAL of this size contain every acknowledged commit.
-[[nodiscard]] Result<void> check_witnessed(const Witnessed& witnessed, const LogState& recovered,
-                                           std::uint64_t wal_bytes);
+[[nodiscard]] Result<void> check_against_witness(const WitnessRecord& witness, const LogState& recovered,
+                                                 std::uint64_t wal_bytes);
 
 }  // namespace vow::storage

@@ -9,53 +9,54 @@ namespace vow::storage {
 
 namespace {
 
-constexpr const char* unfinished_name = "log.new";
+constexpr const char* temporary_database_name = "log.new";
 constexpr std::uint32_t application_id = 0x566f774c;  // "VowL"
 constexpr std::string_view runs_sql = "CREATE TABLE runs (last INTEGER PRIMARY KEY, record BLOB NOT NULL)";
 constexpr std::string_view state_sql = "CREATE TABLE state (id INTEGER PRIMARY KEY, record BLOB NOT NULL)";
 
-Failure<Error> damaged_database(std::string_view why) {
-  return damage(fmt::format("the log database {} is corrupt: {}", log_database_name, why));
+Failure<Error> corrupt_database(std::string_view reason) {
+  return corruption(fmt::format("the log database {} is corrupt: {}", log_database_name, reason));
 }
 
-Result<void> write_database(const LogPlace& place, const LogGeometry& geometry, const LogState& state) {
-  auto opened = Connection::open(place.sqlite_path_prefix + unfinished_name,
-                                 SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, place.vfs);
+Result<void> write_database(const LogLocation& location, const LogGeometry& geometry, const LogState& state) {
+  auto opened = Connection::open(location.sqlite_path_prefix + temporary_database_name,
+                                 SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, location.vfs);
   if (!opened) return Failure{opened.error()};
   Connection& connection = **opened;
   const std::string settings = fmt::format(
       "PRAGMA page_size={}; PRAGMA auto_vacuum=NONE; PRAGMA encoding='UTF-8'; PRAGMA application_id={};"
       "PRAGMA locking_mode=EXCLUSIVE; PRAGMA journal_mode=WAL; BEGIN; {}; {};",
       geometry.page_bytes, application_id, runs_sql, state_sql);
-  if (auto done = connection.run(settings.c_str()); !done) return done;
+  if (auto status = connection.run(settings.c_str()); !status) return status;
   Result<Statement> insert = connection.prepare("INSERT INTO state (id, record) VALUES (1, ?1)");
   if (!insert) return Failure{insert.error()};
   const std::string record = encode_state(state);
   insert->bind(1, record);
-  if (auto done = insert->run(); !done) return done;
+  if (auto status = insert->run(); !status) return status;
   return connection.run("COMMIT; PRAGMA wal_checkpoint(TRUNCATE)");
 }
 
 // Writes one page at a time. Linux caches a file in folios as large as the writes that created it, and walks
 // the whole folio for each overwritten page. With 1 MiB writes, commits took 20% longer.
 Result<void> write_zeros(Disk& disk, const std::string& name, std::uint64_t bytes) {
-  Result<std::unique_ptr<File>> file = disk.open(name, Disk::Open::create);
+  Result<std::unique_ptr<File>> file = disk.open(name, Disk::OpenMode::create);
   if (!file) return Failure{file.error()};
-  if (auto done = (*file)->truncate(0); !done) return done;
+  if (auto status = (*file)->truncate(0); !status) return status;
   const std::string zeros(4096, '\0');
-  for (std::uint64_t at = 0; at < bytes; at += zeros.size()) {
-    const auto piece = std::string_view(zeros).substr(0, std::min<std::uint64_t>(zeros.size(), bytes - at));
-    if (auto done = (*file)->write(at, piece); !done) return done;
+  for (std::uint64_t offset = 0; offset < bytes; offset += zeros.size()) {
+    const auto chunk =
+        std::string_view(zeros).substr(0, std::min<std::uint64_t>(zeros.size(), bytes - offset));
+    if (auto status = (*file)->write(offset, chunk); !status) return status;
   }
   return (*file)->sync();
 }
 
-Result<void> remove_unfinished(Disk& disk) {
+Result<void> remove_temporary_files(Disk& disk) {
   const Result<std::vector<std::string>> names = disk.list();
   if (!names) return Failure{names.error()};
   for (const std::string& name : *names)
-    if (name.starts_with(unfinished_name))
-      if (auto done = disk.remove(name); !done) return done;
+    if (name.starts_with(temporary_database_name))
+      if (auto status = disk.remove(name); !status) return status;
   return {};
 }
 
@@ -65,16 +66,16 @@ Result<void> check_header(Connection& connection) {
   std::array<char, 100> header{};
   sqlite3_file& file = connection.main_file();
   const int code = file.pMethods->xRead(&file, header.data(), static_cast<int>(header.size()), 0);
-  if (code == SQLITE_IOERR_SHORT_READ) return damaged_database("the file is truncated");
+  if (code == SQLITE_IOERR_SHORT_READ) return corrupt_database("the file is truncated");
   if (code != SQLITE_OK) return sqlite_failure(connection.handle(), code, "read the header");
-  const auto big_endian = [&](std::size_t at) {
+  const auto big_endian = [&](std::size_t offset) {
     std::uint32_t value = 0;
-    for (std::size_t i = 0; i < 4; ++i) value = value << 8 | static_cast<unsigned char>(header[at + i]);
+    for (std::size_t i = 0; i < 4; ++i) value = value << 8 | static_cast<unsigned char>(header[offset + i]);
     return value;
   };
   const std::string_view bytes(header.data(), header.size());
   using namespace std::string_view_literals;
-  const bool is_ours =
+  const bool has_expected_values =
       bytes.substr(0, 16) == "SQLite format 3\0"sv &&
       bytes.substr(18, 6) == "\x02\x02\x00\x40\x20\x20"sv &&  // WAL, no reserved bytes, fractions
       big_endian(44) == 4 && big_endian(56) == 1 &&           // schema format, UTF-8
@@ -82,7 +83,7 @@ Result<void> check_header(Connection& connection) {
   const bool has_zeros = big_endian(48) == 0 && big_endian(52) == 0 && big_endian(60) == 0 &&
                          big_endian(64) == 0 &&
                          bytes.substr(72, 20).find_first_not_of('\0') == std::string_view::npos;
-  if (!is_ours || !has_zeros) return damaged_database("the header is not that of a Vow log");
+  if (!has_expected_values || !has_zeros) return corrupt_database("the header is not that of a Vow log");
   return {};
 }
 
@@ -96,7 +97,7 @@ Result<bool> log_files_exist(Disk& disk) {
       const Result<bool> exists = disk.exists(name);
       if (!exists) return Failure{exists.error()};
       if (!*exists)
-        return damage(
+        return corruption(
             fmt::format("{} is missing although {} exists; the log files must be copied together", name,
                         log_database_name));
     }
@@ -104,49 +105,50 @@ Result<bool> log_files_exist(Disk& disk) {
   }
   const Result<CommitWitness> witness = CommitWitness::open(disk, log_witness_name);
   if (witness && witness->last().commits > 1)
-    return damaged_database(
-        fmt::format("the file is missing, but {} records {} commits", log_witness_name, witness->last().commits));
+    return corrupt_database(fmt::format("the file is missing, but {} records {} commits", log_witness_name,
+                                        witness->last().commits));
   return false;
 }
 
-Result<void> create_log_files(const LogPlace& place, const LogGeometry& geometry, const LogState& state) {
-  Disk& disk = place.disk;
-  if (auto done = remove_unfinished(disk); !done) return done;
-  if (auto done = write_database(place, geometry, state); !done) return done;
-  Result<std::unique_ptr<File>> database = disk.open(unfinished_name, Disk::Open::existing);
+Result<void> create_log_files(const LogLocation& location, const LogGeometry& geometry,
+                              const LogState& state) {
+  Disk& disk = location.disk;
+  if (auto status = remove_temporary_files(disk); !status) return status;
+  if (auto status = write_database(location, geometry, state); !status) return status;
+  Result<std::unique_ptr<File>> database = disk.open(temporary_database_name, Disk::OpenMode::existing);
   if (!database) return Failure{database.error()};
-  if (auto done = (*database)->sync(); !done) return done;
-  if (auto done = write_zeros(disk, log_wal_name, geometry.wal_bytes); !done) return done;
+  if (auto status = (*database)->sync(); !status) return status;
+  if (auto status = write_zeros(disk, log_wal_name, geometry.wal_bytes); !status) return status;
   if (auto witness = CommitWitness::create(disk, log_witness_name, geometry, state); !witness)
     return Failure{witness.error()};
   // The other directory entries must be durable before the rename marks the creation as complete.
-  if (auto done = disk.sync_directory(); !done) return done;
-  if (auto done = disk.rename(unfinished_name, log_database_name); !done) return done;
+  if (auto status = disk.sync_directory(); !status) return status;
+  if (auto status = disk.rename(temporary_database_name, log_database_name); !status) return status;
   return disk.sync_directory();
 }
 
-Result<std::unique_ptr<Connection>> connect_to_log(const LogPlace& place) {
+Result<std::unique_ptr<Connection>> connect_to_log(const LogLocation& location) {
   auto opened =
-      Connection::open(place.sqlite_path_prefix + log_database_name, SQLITE_OPEN_READWRITE, place.vfs);
+      Connection::open(location.sqlite_path_prefix + log_database_name, SQLITE_OPEN_READWRITE, location.vfs);
   if (!opened) return opened;
   Connection& connection = **opened;
-  if (auto done = check_header(connection); !done) return Failure{done.error()};
+  if (auto status = check_header(connection); !status) return Failure{status.error()};
   // Closing must not write, so that every open takes the same path as crash recovery.
   int is_set = 0;
   const int code = sqlite3_db_config(connection.handle(), SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, &is_set);
   VOW_CHECK(code == SQLITE_OK && is_set == 1, "cannot disable SQLite's checkpoint on close: code {}", code);
   // Debian's SQLite enables secure_delete by default, which overwrites deleted rows.
-  if (auto done = connection.run(
+  if (auto status = connection.run(
           "PRAGMA locking_mode=EXCLUSIVE; PRAGMA synchronous=FULL; PRAGMA wal_autocheckpoint=0;"
           "PRAGMA secure_delete=OFF; PRAGMA cache_spill=OFF; PRAGMA mmap_size=0;"
           "PRAGMA temp_store=MEMORY");
-      !done)
-    return Failure{done.error()};
+      !status)
+    return Failure{status.error()};
   // The first read takes the lock and makes SQLite recover the WAL, in memory only.
   if (auto read = connection.text("SELECT count(*) FROM sqlite_schema"); !read) return Failure{read.error()};
   const Result<std::string> mode = connection.text("PRAGMA journal_mode");
   if (!mode) return Failure{mode.error()};
-  if (*mode != "wal") return damaged_database(fmt::format("unexpected journal mode {}", *mode));
+  if (*mode != "wal") return corrupt_database(fmt::format("unexpected journal mode {}", *mode));
   return opened;
 }
 
@@ -158,21 +160,22 @@ Result<void> check_structure(Connection& connection) {
     const Result<bool> row = schema->step();
     if (!row) return Failure{row.error()};
     if (!*row || schema->number(0) != root++ || schema->bytes(1) != expected)
-      return damaged_database("the schema is not that of a Vow log");
+      return corrupt_database("the schema is not that of a Vow log");
   }
   const Result<bool> more = schema->step();
   if (!more) return Failure{more.error()};
-  if (*more) return damaged_database("the schema has unexpected tables");
-  const Result<std::string> verdict = connection.text("PRAGMA quick_check(1)");
-  if (!verdict) return Failure{verdict.error()};
-  if (*verdict != "ok") return damaged_database(*verdict);
+  if (*more) return corrupt_database("the schema has unexpected tables");
+  const Result<std::string> check_result = connection.text("PRAGMA quick_check(1)");
+  if (!check_result) return Failure{check_result.error()};
+  if (*check_result != "ok") return corrupt_database(*check_result);
   return {};
 }
 
-Result<void> check_copied(Connection& connection, File& wal, const WalScan& scan, std::uint32_t page_bytes) {
+Result<void> check_checkpointed(Connection& connection, File& wal, const WalScan& scan,
+                                std::uint32_t page_bytes) {
   sqlite3_file& file = connection.main_file();
   std::string found(page_bytes, '\0');
-  for (const WalPage& page : scan.copied) {
+  for (const WalPage& page : scan.checkpointed_pages) {
     const Result<std::string> expected = wal.read(page.offset, page_bytes);
     if (!expected) return Failure{expected.error()};
     const auto offset = static_cast<sqlite3_int64>(page.number - 1) * page_bytes;
@@ -180,7 +183,7 @@ Result<void> check_copied(Connection& connection, File& wal, const WalScan& scan
     if (code != SQLITE_OK && code != SQLITE_IOERR_SHORT_READ)
       return sqlite_failure(connection.handle(), code, "read a page");
     if (code != SQLITE_OK || found != *expected)
-      return damaged_database(
+      return corrupt_database(
           fmt::format("the header of {} has a checksum mismatch, and page {} was not checkpointed",
                       log_wal_name, page.number));
   }

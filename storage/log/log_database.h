@@ -24,7 +24,7 @@ inline constexpr const char* log_wal_name = "log.db-wal";
 inline constexpr const char* log_witness_name = "log.witness";
 
 // The log's directory, as seen through Disk and by SQLite. Both must refer to the same directory.
-struct LogPlace {
+struct LogLocation {
   Disk& disk;
   std::string sqlite_path_prefix;  // "/var/lib/vow/"
   const char* vfs = nullptr;       // null selects SQLite's default VFS
@@ -35,19 +35,19 @@ struct LogPlace {
 [[nodiscard]] Result<bool> log_files_exist(Disk& disk);
 
 // Creates a log where none exists. On failure, no log exists.
-[[nodiscard]] Result<void> create_log_files(const LogPlace& place, const LogGeometry& geometry,
+[[nodiscard]] Result<void> create_log_files(const LogLocation& location, const LogGeometry& geometry,
                                             const LogState& state);
 
 // Opens the database exclusively without modifying it.
-[[nodiscard]] Result<std::unique_ptr<Connection>> connect_to_log(const LogPlace& place);
+[[nodiscard]] Result<std::unique_ptr<Connection>> connect_to_log(const LogLocation& location);
 
 // Verifies properties that SQLite assumes: the schema is that of create_log_files(), and every page and key
 // appears exactly once in the B-trees.
 [[nodiscard]] Result<void> check_structure(Connection& connection);
 
 // Verifies that the database contains the pages of a WAL whose header is torn.
-[[nodiscard]] Result<void> check_copied(Connection& connection, File& wal, const WalScan& scan,
-                                        std::uint32_t page_bytes);
+[[nodiscard]] Result<void> check_checkpointed(Connection& connection, File& wal, const WalScan& scan,
+                                              std::uint32_t page_bytes);
 
 [[nodiscard]] Result<LogState> load_state(Connection& connection);
 

@@ -18,8 +18,8 @@ bool is_known(std::uint8_t kind) {
          kind <= static_cast<std::uint8_t>(EntryKind::configuration);
 }
 
-Failure<Error> damaged_run(std::uint64_t key, std::string_view why) {
-  return damage(fmt::format("the log entries up to index {} are corrupt: {}", key, why));
+Failure<Error> corrupt_run(std::uint64_t key, std::string_view reason) {
+  return corruption(fmt::format("the log entries up to index {} are corrupt: {}", key, reason));
 }
 
 }  // namespace
@@ -30,7 +30,7 @@ std::size_t run_length(std::span<const Entry> entries) {
   std::size_t count = 0;
   for (const Entry& entry : entries) {
     bytes += entry.payload.size() + entry_overhead_bytes;
-    if (count > 0 && bytes > run_bytes_max) break;
+    if (count > 0 && bytes > max_run_bytes) break;
     ++count;
   }
   return count;
@@ -51,21 +51,22 @@ EncodedRun encode_run(std::span<const Entry> entries, std::uint64_t previous) {
   return {out.take(), chain};
 }
 
-Result<StoredRun> open_run(std::uint64_t key, std::string_view record) {
-  if (record.size() < chain_bytes) return damaged_run(key, "the row is too short");
+Result<StoredRun> parse_run(std::uint64_t key, std::string_view record) {
+  if (record.size() < chain_bytes) return corrupt_run(key, "the row is too short");
   const std::string_view body = record.substr(0, record.size() - chain_bytes);
   StoredRun run;
   run.chain = ByteReader(record.substr(body.size())).u64();
   if (run.chain != checksum(body) && !VOW_INJECTED_BUG(checksum_ignored))
-    return damaged_run(key, "checksum mismatch");
+    return corrupt_run(key, "checksum mismatch");
   ByteReader in(body);
   run.previous = in.u64();
   run.first = Index(in.u64());
   const std::uint32_t count = in.u32();
   if (!in.ok() || count == 0 || run.first.value() + count - 1 != key)
-    return damaged_run(key, fmt::format("the key does not match a row of {} entries from index {}", count, run.first.value()));
+    return corrupt_run(key, fmt::format("the key does not match a row of {} entries from index {}", count,
+                                        run.first.value()));
   run.last = Index(key);
-  run.entries = body.substr(body.size() - in.left());
+  run.entries = body.substr(body.size() - in.remaining());
   return run;
 }
 
@@ -92,7 +93,7 @@ std::string encode_state(const LogState& state) {
   ByteWriter out;
   out.u32(log_format_version);
   for (const std::uint64_t number :
-       {state.identity.cell.value(), state.identity.node.value(), state.hard_state.term.value(),
+       {state.identity.cluster.value(), state.identity.node.value(), state.hard_state.term.value(),
         state.hard_state.vote.value(), state.base.index.value(), state.base.term.value(),
         state.last.index.value(), state.last.term.value(), state.chain, state.commits})
     out.u64(number);
@@ -101,12 +102,12 @@ std::string encode_state(const LogState& state) {
 }
 
 Result<LogState> decode_state(std::string_view record) {
-  const auto damaged = [] { return damage("the log state record is corrupt: checksum mismatch"); };
+  const auto corrupt_state = [] { return corruption("the log state record is corrupt: checksum mismatch"); };
   // Verify the checksum first. Every version stores it at the end of the record, so a flipped bit in the
   // version number is reported as corruption rather than as a newer version.
-  if (record.size() < sizeof(std::uint64_t)) return damaged();
+  if (record.size() < sizeof(std::uint64_t)) return corrupt_state();
   const std::string_view body = record.substr(0, record.size() - sizeof(std::uint64_t));
-  if (ByteReader(record.substr(body.size())).u64() != checksum(body)) return damaged();
+  if (ByteReader(record.substr(body.size())).u64() != checksum(body)) return corrupt_state();
   ByteReader in(body);
   const std::uint32_t version = in.u32();
   if (version != log_format_version)
@@ -115,7 +116,7 @@ Result<LogState> decode_state(std::string_view record) {
                                "version that wrote it",
                                version, log_format_version));
   LogState state;
-  state.identity.cell = CellId(in.u64());
+  state.identity.cluster = ClusterId(in.u64());
   state.identity.node = NodeId(in.u64());
   state.hard_state.term = Term(in.u64());
   state.hard_state.vote = NodeId(in.u64());
@@ -125,7 +126,7 @@ Result<LogState> decode_state(std::string_view record) {
   state.last.term = Term(in.u64());
   state.chain = in.u64();
   state.commits = in.u64();
-  if (!in.at_end()) return damaged();
+  if (!in.at_end()) return corrupt_state();
   VOW_CHECK(state.base.index <= state.last.index, "base {} beyond last {}", state.base.index.value(),
             state.last.index.value());
   return state;

@@ -29,7 +29,7 @@ struct StoredRun {
 };
 
 // Size limit of a run, which bounds the cost of reading a single entry.
-inline constexpr std::size_t run_bytes_max = 64u << 10;
+inline constexpr std::size_t max_run_bytes = 64u << 10;
 
 // Returns how many of `entries` fit into the next run, which is at least one.
 [[nodiscard]] std::size_t run_length(std::span<const Entry> entries);
@@ -39,7 +39,7 @@ struct EncodedRun {
 };
 [[nodiscard]] EncodedRun encode_run(std::span<const Entry> entries, std::uint64_t previous);
 // Parses a run and verifies its checksum and its key.
-[[nodiscard]] Result<StoredRun> open_run(std::uint64_t key, std::string_view record);
+[[nodiscard]] Result<StoredRun> parse_run(std::uint64_t key, std::string_view record);
 // Decodes the entries of a verified run.
 [[nodiscard]] std::vector<Entry> decode_entries(const StoredRun& run);
 

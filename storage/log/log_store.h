@@ -46,7 +46,7 @@ class LogStore {
 
   // Returns verified entries starting at `first`, which must be above base(). Their payloads total at most
   // `max_bytes`, but at least one entry is returned unless `first` is beyond the end of the log.
-  [[nodiscard]] virtual Result<std::vector<Entry>> read(Index first, std::size_t bytes_max) = 0;
+  [[nodiscard]] virtual Result<std::vector<Entry>> read(Index first, std::size_t max_bytes) = 0;
 
   // Returns the position that precedes the first entry: {0, 0}, or the last compaction or restart point.
   [[nodiscard]] virtual LogPosition base() const = 0;

@@ -7,8 +7,9 @@ Failure<Error> broken_failure() {
   return failure(Fault::failed, "the in-memory log is unusable after a failed write; reopen it");
 }
 
-void check_succession(HardState before, HardState after) {
-  VOW_CHECK(after.term >= before.term, "term {} is below the previous term {}", after.term.value(), before.term.value());
+void check_hard_state_transition(HardState before, HardState after) {
+  VOW_CHECK(after.term >= before.term, "term {} is below the previous term {}", after.term.value(),
+            before.term.value());
   VOW_CHECK(after.term > before.term || before.vote.is_zero() || after.vote == before.vote,
             "second vote in term {}: for {} after {}", after.term.value(), after.vote.value(),
             before.vote.value());
@@ -19,15 +20,15 @@ void check_succession(HardState before, HardState after) {
 Result<void> MemoryLogStore::write(std::span<const LogWrite> batch) {
   if (broken_) return broken_failure();
   if (full_) return failure(Fault::no_space, "the in-memory log is full");
-  const std::optional<Fate> fate = failure_due();
-  if (fate != Fate::lost)
-    for (const LogWrite& write : batch) carry_out(write);
-  broken_ = fate.has_value();
+  const std::optional<WriteOutcome> outcome = take_planned_failure();
+  if (outcome != WriteOutcome::lost)
+    for (const LogWrite& write : batch) apply(write);
+  broken_ = outcome.has_value();
   if (broken_) return broken_failure();
   return {};
 }
 
-Result<std::vector<Entry>> MemoryLogStore::read(Index first, std::size_t bytes_max) {
+Result<std::vector<Entry>> MemoryLogStore::read(Index first, std::size_t max_bytes) {
   if (broken_) return broken_failure();
   VOW_CHECK(first > base_.index, "cannot read entry {}: the log starts after {}", first.value(),
             base_.index.value());
@@ -36,7 +37,7 @@ Result<std::vector<Entry>> MemoryLogStore::read(Index first, std::size_t bytes_m
   for (Index i = first; i <= last().index; i = i.next()) {
     const Entry& entry = entries_[i - base_.index - 1];
     bytes += entry.payload.size();
-    if (bytes > bytes_max && !found.empty()) break;
+    if (bytes > max_bytes && !found.empty()) break;
     found.push_back(entry);
   }
   return found;
@@ -49,15 +50,15 @@ void MemoryLogStore::reopen() {
   planned_.reset();
 }
 
-std::optional<MemoryLogStore::Fate> MemoryLogStore::failure_due() {
+std::optional<MemoryLogStore::WriteOutcome> MemoryLogStore::take_planned_failure() {
   if (!planned_) return std::nullopt;
-  if (planned_->spare-- > 0) return std::nullopt;
-  return std::exchange(planned_, std::nullopt)->fate;
+  if (planned_->skip-- > 0) return std::nullopt;
+  return std::exchange(planned_, std::nullopt)->outcome;
 }
 
-void MemoryLogStore::carry_out(const LogWrite& write) {
+void MemoryLogStore::apply(const LogWrite& write) {
   if (write.hard_state) {
-    check_succession(hard_state_, *write.hard_state);
+    check_hard_state_transition(hard_state_, *write.hard_state);
     hard_state_ = *write.hard_state;
   }
   if (write.restart_at) restart_at(*write.restart_at);
@@ -66,11 +67,11 @@ void MemoryLogStore::carry_out(const LogWrite& write) {
   if (write.compact_to) compact_to(*write.compact_to);
 }
 
-void MemoryLogStore::restart_at(LogPosition at) {
-  VOW_CHECK(at.index >= base_.index, "cannot restart at {}: the log starts after {}", at.index.value(),
-            base_.index.value());
+void MemoryLogStore::restart_at(LogPosition position) {
+  VOW_CHECK(position.index >= base_.index, "cannot restart at {}: the log starts after {}",
+            position.index.value(), base_.index.value());
   entries_.clear();
-  base_ = at;
+  base_ = position;
 }
 
 void MemoryLogStore::truncate_from(Index from) {
@@ -87,13 +88,15 @@ void MemoryLogStore::append(const Entry& entry) {
   entries_.push_back(entry);
 }
 
-void MemoryLogStore::compact_to(LogPosition at) {
-  VOW_CHECK(at.index >= base_.index && at.index <= last().index, "cannot compact to {}: the log is ({}, {}]",
-            at.index.value(), base_.index.value(), last().index.value());
-  VOW_CHECK(at.term == term_at(at.index), "cannot compact to term {} at {}, which has term {}", at.term.value(),
-            at.index.value(), term_at(at.index).value());
-  entries_.erase(entries_.begin(), entries_.begin() + static_cast<std::ptrdiff_t>(at.index - base_.index));
-  base_ = at;
+void MemoryLogStore::compact_to(LogPosition position) {
+  VOW_CHECK(position.index >= base_.index && position.index <= last().index,
+            "cannot compact to {}: the log is ({}, {}]", position.index.value(), base_.index.value(),
+            last().index.value());
+  VOW_CHECK(position.term == term_at(position.index), "cannot compact to term {} at {}, which has term {}",
+            position.term.value(), position.index.value(), term_at(position.index).value());
+  entries_.erase(entries_.begin(),
+                 entries_.begin() + static_cast<std::ptrdiff_t>(position.index - base_.index));
+  base_ = position;
 }
 
 Term MemoryLogStore::term_at(Index index) const {

@@ -15,7 +15,7 @@ class MemoryLogStore final : public LogStore {
   explicit MemoryLogStore(Identity identity) : identity_(identity) {}
 
   [[nodiscard]] Result<void> write(std::span<const LogWrite> batch) override;
-  [[nodiscard]] Result<std::vector<Entry>> read(Index first, std::size_t bytes_max) override;
+  [[nodiscard]] Result<std::vector<Entry>> read(Index first, std::size_t max_bytes) override;
   [[nodiscard]] LogPosition base() const override { return base_; }
   [[nodiscard]] LogPosition last() const override;
   [[nodiscard]] HardState hard_state() const override { return hard_state_; }
@@ -25,25 +25,25 @@ class MemoryLogStore final : public LogStore {
   void set_full(bool full) { full_ = full; }
   // Lets `skip` more writes succeed, then fails one with Fault::failed, which breaks the store until
   // reopen(). As with any failure, the batch may or may not have been stored; `outcome` decides.
-  enum class Fate : std::uint8_t { lost, kept };
-  void fail_write(std::uint64_t spare, Fate fate) { planned_ = {spare, fate}; }
+  enum class WriteOutcome : std::uint8_t { lost, stored };
+  void fail_write(std::uint64_t skip, WriteOutcome outcome) { planned_ = {skip, outcome}; }
   [[nodiscard]] bool is_broken() const { return broken_; }
   // Simulates a restart after a crash.
   void reopen();
 
  private:
   struct PlannedFailure {
-    std::uint64_t spare;
-    Fate fate;
+    std::uint64_t skip;
+    WriteOutcome outcome;
   };
 
   // Returns the planned outcome if the current write is the one that must fail.
-  std::optional<Fate> failure_due();
-  void carry_out(const LogWrite& write);
-  void restart_at(LogPosition at);
+  std::optional<WriteOutcome> take_planned_failure();
+  void apply(const LogWrite& write);
+  void restart_at(LogPosition position);
   void truncate_from(Index from);
   void append(const Entry& entry);
-  void compact_to(LogPosition at);
+  void compact_to(LogPosition position);
   [[nodiscard]] Term term_at(Index index) const;
 
   Identity identity_;

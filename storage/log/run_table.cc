@@ -11,8 +11,8 @@ namespace {
 constexpr std::uint64_t reclaim_overhead_bytes = 64;
 }  // namespace
 
-Failure<Error> missing_from_database(Index entry) {
-  return damage(fmt::format("entry {} is missing from the log database", entry.value()));
+Failure<Error> missing_entry(Index entry) {
+  return corruption(fmt::format("entry {} is missing from the log database", entry.value()));
 }
 
 Result<RunTable> RunTable::open(Connection& connection) {
@@ -40,7 +40,8 @@ Result<RunEnd> RunTable::append(std::span<const Entry> entries, std::uint64_t pr
   while (!entries.empty()) {
     const auto run = entries.first(run_length(entries));
     const EncodedRun encoded = encode_run(run, end.chain);
-    if (auto done = insert(run.back().index.value(), encoded.record); !done) return Failure{done.error()};
+    if (auto status = insert(run.back().index.value(), encoded.record); !status)
+      return Failure{status.error()};
     end.chain = encoded.chain;
     entries = entries.subspan(run.size());
   }
@@ -51,7 +52,7 @@ Result<StoredRun> RunTable::find(Index index) {
   seek(index);
   const Result<std::optional<StoredRun>> found = next();
   if (!found) return Failure{found.error()};
-  if (!*found || (*found)->first > index) return missing_from_database(index);
+  if (!*found || (*found)->first > index) return missing_entry(index);
   return **found;
 }
 
@@ -63,22 +64,22 @@ Result<Term> RunTable::term_at(Index index) {
 }
 
 Result<RunEnd> RunTable::truncate_after(Index last) {
-  std::vector<Entry> kept;
+  std::vector<Entry> retained;
   RunEnd end;
   std::uint64_t previous = 0;
-  bool is_cut = false;
+  bool splits_run = false;
   {
     const StatementScope scope(select_);
     const Result<StoredRun> run = find(last);
     if (!run) return Failure{run.error()};
-    kept = decode_entries(*run);
-    kept.resize(last - run->first + 1);
-    end = {kept.back().position(), run->chain};
+    retained = decode_entries(*run);
+    retained.resize(last - run->first + 1);
+    end = {retained.back().position(), run->chain};
     previous = run->previous;
-    is_cut = run->last > last;
+    splits_run = run->last > last;
   }
-  if (auto done = remove_from(last.next()); !done) return Failure{done.error()};
-  return is_cut ? append(kept, previous) : Result<RunEnd>(end);
+  if (auto status = remove_from(last.next()); !status) return Failure{status.error()};
+  return splits_run ? append(retained, previous) : Result<RunEnd>(end);
 }
 
 Result<void> RunTable::remove_from(Index first) {
@@ -86,7 +87,7 @@ Result<void> RunTable::remove_from(Index first) {
   return remove_from_.run();
 }
 
-Result<bool> RunTable::reclaim(Index base, std::uint64_t bytes_max) {
+Result<bool> RunTable::reclaim(Index base, std::uint64_t max_bytes) {
   sizes_.bind(1, base.value());
   std::uint64_t bytes = 0;
   std::uint64_t last = 0;
@@ -97,14 +98,14 @@ Result<bool> RunTable::reclaim(Index base, std::uint64_t bytes_max) {
       const Result<bool> row = sizes_.step();
       if (!row) return Failure{row.error()};
       has_more = *row;
-      if (!has_more || (bytes > 0 && bytes >= bytes_max)) break;
+      if (!has_more || (bytes > 0 && bytes >= max_bytes)) break;
       last = sizes_.number(0);
       bytes += sizes_.number(1) + reclaim_overhead_bytes;
     }
   }
   if (bytes == 0) return false;
   remove_range_.bind(1, last);
-  if (auto done = remove_range_.run(); !done) return Failure{done.error()};
+  if (auto status = remove_range_.run(); !status) return Failure{status.error()};
   return has_more;
 }
 
@@ -114,7 +115,7 @@ Result<std::optional<StoredRun>> RunTable::next() {
   const Result<bool> row = select_.step();
   if (!row) return Failure{row.error()};
   if (!*row) return std::optional<StoredRun>();
-  Result<StoredRun> run = open_run(select_.number(0), select_.bytes(1));
+  Result<StoredRun> run = parse_run(select_.number(0), select_.bytes(1));
   if (!run) return Failure{run.error()};
   return std::optional<StoredRun>(*run);
 }

@@ -17,7 +17,7 @@ struct RunEnd {
 };
 
 // Returns the corruption error for a missing entry.
-[[nodiscard]] Failure<Error> missing_from_database(Index entry);
+[[nodiscard]] Failure<Error> missing_entry(Index entry);
 
 class RunTable {
  public:
@@ -32,7 +32,7 @@ class RunTable {
   [[nodiscard]] Result<void> remove_from(Index first);
   // Removes runs that end at or before `base`, oldest first: at least one and up to about `max_bytes`.
   // Returns true if more such runs remain.
-  [[nodiscard]] Result<bool> reclaim(Index base, std::uint64_t bytes_max);
+  [[nodiscard]] Result<bool> reclaim(Index base, std::uint64_t max_bytes);
 
   // Starts reading at the run that contains `first`.
   void seek(Index first);

@@ -7,7 +7,7 @@
 namespace vow::storage {
 
 Fault fault_of_sqlite(int code, int system_error) {
-  if ((code & 0xff) == SQLITE_CANTOPEN && lacks_files(system_error)) return Fault::no_space;
+  if ((code & 0xff) == SQLITE_CANTOPEN && is_out_of_descriptors(system_error)) return Fault::no_space;
   switch (code & 0xff) {
     case SQLITE_FULL:
       return Fault::no_space;
@@ -18,7 +18,7 @@ Fault fault_of_sqlite(int code, int system_error) {
     case SQLITE_TOOBIG:
     case SQLITE_CONSTRAINT:
     case SQLITE_MISMATCH:
-      return Fault::damaged;
+      return Fault::corrupt;
     default:
       return Fault::failed;
   }
@@ -26,30 +26,33 @@ Fault fault_of_sqlite(int code, int system_error) {
 
 namespace {
 
-std::string_view advice(Fault fault, int code) {
-  if ((code & 0xff) == SQLITE_CANTOPEN && fault == Fault::no_space) return advice_for_files;
+std::string_view sqlite_remedy(Fault fault, int code) {
+  if ((code & 0xff) == SQLITE_CANTOPEN && fault == Fault::no_space) return open_files_remedy;
   if (fault == Fault::no_space) return "free up space on the volume so that the write can be retried";
-  if (fault == Fault::damaged) return "the file is corrupt";
-  if ((code & 0xff) == SQLITE_BUSY) return "the file is locked; check whether another vow process uses this directory";
+  if (fault == Fault::corrupt) return "the file is corrupt";
+  if ((code & 0xff) == SQLITE_BUSY)
+    return "the file is locked; check whether another vow process uses this directory";
   return "look for disk or permission errors in the system log before restarting";
 }
 
 }  // namespace
 
-Failure<Error> sqlite_failure(sqlite3* handle, int code, std::string_view doing) {
+Failure<Error> sqlite_failure(sqlite3* handle, int code, std::string_view operation) {
   const char* path = sqlite3_db_filename(handle, "main");
   const int system_error = sqlite3_system_errno(handle);
   const Fault fault = fault_of_sqlite(code, system_error);
-  const std::string what = fmt::format(
-      "cannot {} in {}: {} (SQLite code {}{}); {}", doing, path ? path : "?", sqlite3_errmsg(handle), code,
-      system_error ? fmt::format(", {}", std::strerror(system_error)) : std::string(), advice(fault, code));
-  return fault == Fault::damaged ? damage(what) : failure(fault, what);
+  const std::string message = fmt::format(
+      "cannot {} in {}: {} (SQLite code {}{}); {}", operation, path ? path : "?", sqlite3_errmsg(handle),
+      code, system_error ? fmt::format(", {}", std::strerror(system_error)) : std::string(),
+      sqlite_remedy(fault, code));
+  return fault == Fault::corrupt ? corruption(message) : failure(fault, message);
 }
 
 void Statement::bind(int parameter, std::string_view bytes) {
   const int code =
       sqlite3_bind_blob64(statement_.get(), parameter, bytes.data(), bytes.size(), SQLITE_STATIC);
-  VOW_CHECK(code == SQLITE_OK, "cannot bind parameter {} of {} bytes: code {}", parameter, bytes.size(), code);
+  VOW_CHECK(code == SQLITE_OK, "cannot bind parameter {} of {} bytes: code {}", parameter, bytes.size(),
+            code);
 }
 
 void Statement::bind(int parameter, std::uint64_t number) {
@@ -64,15 +67,15 @@ Result<bool> Statement::step() {
     reset();
     return false;
   }
-  const auto told = sqlite_failure(sqlite3_db_handle(statement_.get()), code,
-                                   fmt::format("run \"{}\"", sqlite3_sql(statement_.get())));
+  const auto error = sqlite_failure(sqlite3_db_handle(statement_.get()), code,
+                                    fmt::format("run \"{}\"", sqlite3_sql(statement_.get())));
   reset();
-  return told;
+  return error;
 }
 
 Result<void> Statement::run() {
   const Result<bool> row = step();
-  if (!row) return failure(row.error().fault, row.error().what);
+  if (!row) return failure(row.error().fault, row.error().message);
   VOW_CHECK(!row.value(), "unexpected rows from \"{}\"", sqlite3_sql(statement_.get()));
   return {};
 }
@@ -116,16 +119,17 @@ Result<void> Connection::run(const char* sql) {
 
 Result<std::string> Connection::text(std::string_view sql) {
   Result<Statement> statement = prepare(sql);
-  if (!statement) return failure(statement.error().fault, statement.error().what);
+  if (!statement) return failure(statement.error().fault, statement.error().message);
   const Result<bool> row = statement->step();
-  if (!row) return failure(row.error().fault, row.error().what);
+  if (!row) return failure(row.error().fault, row.error().message);
   return row.value() ? std::string(statement->bytes(0)) : std::string();
 }
 
 sqlite3_file& Connection::main_file() {
   sqlite3_file* file = nullptr;
   const int code = sqlite3_file_control(handle_.get(), "main", SQLITE_FCNTL_FILE_POINTER, &file);
-  VOW_CHECK(code == SQLITE_OK && file != nullptr && file->pMethods != nullptr, "cannot get the main database file: code {}", code);
+  VOW_CHECK(code == SQLITE_OK && file != nullptr && file->pMethods != nullptr,
+            "cannot get the main database file: code {}", code);
   return *file;
 }
 

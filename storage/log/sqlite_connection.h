@@ -70,7 +70,7 @@ class Connection {
 };
 
 // Returns the connection's last error. `operation` completes the phrase "cannot ...".
-[[nodiscard]] Failure<Error> sqlite_failure(sqlite3* handle, int code, std::string_view doing);
+[[nodiscard]] Failure<Error> sqlite_failure(sqlite3* handle, int code, std::string_view operation);
 
 // A guard that resets a statement on scope exit.
 class StatementScope {

@@ -13,64 +13,66 @@ Result<void> check_identity(const Identity& found, const Identity& expected) {
   if (found == expected) return {};
   return failure(
       Fault::wrong_identity,
-      fmt::format("the log belongs to node {} of cluster {}, not to node {} of cluster {}; give each node its "
-                  "own data directory",
-                  found.node.value(), found.cell.value(), expected.node.value(), expected.cell.value()));
+      fmt::format(
+          "the log belongs to node {} of cluster {}, not to node {} of cluster {}; give each node its "
+          "own data directory",
+          found.node.value(), found.cluster.value(), expected.node.value(), expected.cluster.value()));
 }
 
 }  // namespace
 
-Result<void> SqliteLogStore::create(const LogPlace& place, const Identity& identity,
+Result<void> SqliteLogStore::create(const LogLocation& location, const Identity& identity,
                                     const LogGeometry& geometry) {
-  const Result<bool> exists = log_files_exist(place.disk);
+  const Result<bool> exists = log_files_exist(location.disk);
   if (!exists) return Failure{exists.error()};
   if (*exists)
     return failure(Fault::failed,
                    fmt::format("a log already exists in {}; open it, or choose an empty directory",
-                               place.sqlite_path_prefix));
+                               location.sqlite_path_prefix));
   LogState state;
   state.identity = identity;
   state.commits = 1;
-  return create_log_files(place, geometry, state);
+  return create_log_files(location, geometry, state);
 }
 
-Result<std::unique_ptr<SqliteLogStore>> SqliteLogStore::open(const LogPlace& place,
+Result<std::unique_ptr<SqliteLogStore>> SqliteLogStore::open(const LogLocation& location,
                                                              const Identity& identity) {
-  const Result<bool> exists = log_files_exist(place.disk);
+  const Result<bool> exists = log_files_exist(location.disk);
   if (!exists) return Failure{exists.error()};
   if (!*exists)
-    return failure(Fault::absent, fmt::format("no log found in {}; create one", place.sqlite_path_prefix));
+    return failure(Fault::not_found,
+                   fmt::format("no log found in {}; create one", location.sqlite_path_prefix));
 
-  auto connection = connect_to_log(place);
+  auto connection = connect_to_log(location);
   if (!connection) return Failure{connection.error()};
-  Result<CommitWitness> witness = CommitWitness::open(place.disk, log_witness_name);
+  Result<CommitWitness> witness = CommitWitness::open(location.disk, log_witness_name);
   if (!witness) return Failure{witness.error()};
   const LogGeometry& geometry = witness->last().geometry;
-  auto wal = place.disk.open(log_wal_name, Disk::Open::existing);
+  auto wal = location.disk.open(log_wal_name, Disk::OpenMode::existing);
   if (!wal) return Failure{wal.error()};
   const Result<WalScan> scan = scan_wal(**wal, geometry.page_bytes);
   if (!scan) return Failure{scan.error()};
-  if (auto done = check_copied(**connection, **wal, *scan, geometry.page_bytes); !done)
-    return Failure{done.error()};
-  if (auto done = check_structure(**connection); !done) return Failure{done.error()};
+  if (auto status = check_checkpointed(**connection, **wal, *scan, geometry.page_bytes); !status)
+    return Failure{status.error()};
+  if (auto status = check_structure(**connection); !status) return Failure{status.error()};
   const Result<LogState> state = load_state(**connection);
   if (!state) return Failure{state.error()};
-  if (auto done = check_identity(state->identity, identity); !done) return Failure{done.error()};
+  if (auto status = check_identity(state->identity, identity); !status) return Failure{status.error()};
 
-  if (auto done = check_witnessed(witness->last(), *state, scan->size);
-      !done && !VOW_INJECTED_BUG(missing_commits_ignored))
-    return Failure{done.error()};
+  if (auto status = check_against_witness(witness->last(), *state, scan->size);
+      !status && !VOW_INJECTED_BUG(missing_commits_ignored))
+    return Failure{status.error()};
   Result<Statements> statements = prepare(**connection);
   if (!statements) return Failure{statements.error()};
-  if (auto done = check_chain(statements->runs, *state); !done) return Failure{done.error()};
+  if (auto status = check_chain(statements->runs, *state); !status) return Failure{status.error()};
 
-  if (auto done = settle_wal(**wal, *scan); !done) return Failure{done.error()};
-  if (auto done = witness->note(*state); !done) return Failure{done.error()};
-  if (auto done = witness->sync(); !done) return Failure{done.error()};
+  if (auto status = repair_wal(**wal, *scan); !status) return Failure{status.error()};
+  if (auto status = witness->record(*state); !status) return Failure{status.error()};
+  if (auto status = witness->sync(); !status) return Failure{status.error()};
   const std::string limit = fmt::format("PRAGMA journal_size_limit={}", geometry.wal_bytes);
-  if (auto done = (*connection)->run(limit.c_str()); !done) return Failure{done.error()};
-  std::unique_ptr<SqliteLogStore> store(
-      new SqliteLogStore(place, std::move(*connection), std::move(*statements), std::move(*witness), *state));
+  if (auto status = (*connection)->run(limit.c_str()); !status) return Failure{status.error()};
+  std::unique_ptr<SqliteLogStore> store(new SqliteLogStore(
+      location, std::move(*connection), std::move(*statements), std::move(*witness), *state));
   store->wal_frames_ = scan->frames;
   return store;
 }
@@ -98,12 +100,12 @@ Result<void> SqliteLogStore::check_chain(RunTable& runs, const LogState& state) 
     // Only the first run may start before `expected`, because compaction removes only whole runs.
     const bool follows =
         previous ? (*run)->first == expected && (*run)->previous == *previous : (*run)->first <= expected;
-    if (!follows || (*run)->last > state.last.index) return missing_from_database(expected);
+    if (!follows || (*run)->last > state.last.index) return missing_entry(expected);
     previous = (*run)->chain;
     expected = (*run)->last.next();
   }
   if (expected != state.last.index.next() || (previous && *previous != state.chain))
-    return missing_from_database(expected);
+    return missing_entry(expected);
   return {};
 }
 

@@ -12,84 +12,85 @@ namespace {
 
 // Garbage is removed in batches of this size. Smaller batches would rewrite the same pages repeatedly, and
 // larger ones would delay writes.
-constexpr std::uint64_t reclaim_portion_bytes = 256u << 10;
+constexpr std::uint64_t reclaim_batch_bytes = 256u << 10;
 constexpr std::uint64_t wal_frame_header_bytes = 24;
 
-std::uint64_t frames_max(const LogGeometry& geometry) {
+std::uint64_t checkpoint_threshold(const LogGeometry& geometry) {
   // Reserve a quarter of the WAL for the transaction that crosses the limit.
   return std::max<std::uint64_t>(1,
                                  geometry.wal_bytes / (geometry.page_bytes + wal_frame_header_bytes) * 3 / 4);
 }
 
-int note_frames(void* frames, sqlite3*, const char*, int count) {
+int record_frame_count(void* frames, sqlite3*, const char*, int count) {
   *static_cast<std::uint64_t*>(frames) = static_cast<std::uint64_t>(count);
   return SQLITE_OK;
 }
 
 }  // namespace
 
-SqliteLogStore::SqliteLogStore(const LogPlace& place, std::unique_ptr<Connection> connection,
+SqliteLogStore::SqliteLogStore(const LogLocation& location, std::unique_ptr<Connection> connection,
                                Statements statements, CommitWitness witness, const LogState& state)
-    : place_(place),
+    : location_(location),
       connection_(std::move(connection)),
       statements_(std::move(statements)),
       witness_(std::move(witness)),
       state_(state),
-      wal_frames_max_(frames_max(witness_.last().geometry)) {
-  sqlite3_wal_hook(connection_->handle(), note_frames, &wal_frames_);
+      max_wal_frames_(checkpoint_threshold(witness_.last().geometry)) {
+  sqlite3_wal_hook(connection_->handle(), record_frame_count, &wal_frames_);
 }
 
 Result<void> SqliteLogStore::write(std::span<const LogWrite> batch) {
   if (broken_) return Failure{*broken_};
-  Result<void> done = try_write(batch);
-  if (!done && done.error().fault != Fault::no_space) broken_ = done.error();
-  return done;
+  Result<void> status = try_write(batch);
+  if (!status && status.error().fault != Fault::no_space) broken_ = status.error();
+  return status;
 }
 
 Result<void> SqliteLogStore::try_write(std::span<const LogWrite> batch) {
-  if (auto done = settle(); !done) return done;
-  if (auto done = checkpoint_if_due(); !done) return done;
+  if (auto status = clear_torn_tail(); !status) return status;
+  if (auto status = maybe_checkpoint(); !status) return status;
   LogState next = state_;
-  if (auto done = transact(batch, next); !done) {
-    if (auto undone = roll_back(); !undone) return undone;
+  if (auto status = run_transaction(batch, next); !status) {
+    if (auto rolled_back = roll_back(); !rolled_back) return rolled_back;
     has_torn_tail_ = true;
     has_garbage_ = true;
-    return done;
+    return status;
   }
   state_ = next;
-  ++figures_.commits;
+  ++stats_.commits;
   // The witness file never grows, so a failure to write it must not be reported as a full disk.
-  if (auto done = witness_.note(state_); !done) return failure(Fault::failed, done.error().what);
+  if (auto status = witness_.record(state_); !status) return failure(Fault::failed, status.error().message);
   return {};
 }
 
-Result<void> SqliteLogStore::transact(std::span<const LogWrite> batch, LogState& next) {
-  if (auto done = statements_.begin.run(); !done) return done;
+Result<void> SqliteLogStore::run_transaction(std::span<const LogWrite> batch, LogState& next) {
+  if (auto status = statements_.begin.run(); !status) return status;
   for (const LogWrite& write : batch)
-    if (auto done = carry_out(write, next); !done) return done;
-  if (auto done = reclaim(next); !done) return done;
+    if (auto status = apply(write, next); !status) return status;
+  if (auto status = reclaim(next); !status) return status;
   ++next.commits;
-  if (auto done = save(next); !done) return done;
+  if (auto status = save(next); !status) return status;
   return statements_.commit.run();
 }
 
-Result<void> SqliteLogStore::carry_out(const LogWrite& write, LogState& next) {
+Result<void> SqliteLogStore::apply(const LogWrite& write, LogState& next) {
   if (write.hard_state) next.hard_state = *write.hard_state;
   if (write.restart_at) {
-    if (auto done = statements_.runs.remove_from(Index(0)); !done) return done;
+    if (auto status = statements_.runs.remove_from(Index(0)); !status) return status;
     next.base = next.last = *write.restart_at;
   }
   if (write.truncate_from)
-    if (auto done = truncate(*write.truncate_from, next); !done) return done;
+    if (auto status = truncate(*write.truncate_from, next); !status) return status;
   if (!write.entries.empty())
-    if (auto done = append(write.entries, next); !done) return done;
+    if (auto status = append(write.entries, next); !status) return status;
   if (write.compact_to) return compact(*write.compact_to, next);
   return {};
 }
 
 Result<void> SqliteLogStore::truncate(Index from, LogState& next) {
-  VOW_CHECK(from > next.base.index && from <= next.last.index.next(), "cannot truncate from {}: the log is ({}, {}]",
-            from.value(), next.base.index.value(), next.last.index.value());
+  VOW_CHECK(from > next.base.index && from <= next.last.index.next(),
+            "cannot truncate from {}: the log is ({}, {}]", from.value(), next.base.index.value(),
+            next.last.index.value());
   if (from > next.last.index) return {};
   if (from == next.base.index.next()) {
     // The chain continues from the removed entries, which helps to distinguish stale rows from new ones.
@@ -106,9 +107,10 @@ Result<void> SqliteLogStore::truncate(Index from, LogState& next) {
 Result<void> SqliteLogStore::append(std::span<const Entry> entries, LogState& next) {
   Index expected = next.last.index.next();
   for (const Entry& entry : entries) {
-    VOW_CHECK(entry.index == expected, "cannot append entry {}: expected {}", entry.index.value(), expected.value());
+    VOW_CHECK(entry.index == expected, "cannot append entry {}: expected {}", entry.index.value(),
+              expected.value());
     expected = expected.next();
-    reclaim_due_bytes_ += 2 * (entry.payload.size() + sizeof(Entry));
+    reclaim_budget_bytes_ += 2 * (entry.payload.size() + sizeof(Entry));
   }
   const Result<RunEnd> end = statements_.runs.append(entries, next.chain);
   if (!end) return Failure{end.error()};
@@ -128,18 +130,18 @@ Result<void> SqliteLogStore::compact(const LogPosition& to, LogState& next) {
             to.index.value(), term->value());
   next.base = to;
   has_garbage_ = true;
-  reclaim_due_bytes_ += reclaim_portion_bytes;
+  reclaim_budget_bytes_ += reclaim_batch_bytes;
   return {};
 }
 
 // Removes two bytes of garbage for each appended byte, so that garbage cannot accumulate and no single write
 // has much to remove.
 Result<void> SqliteLogStore::reclaim(const LogState& next) {
-  if (!has_garbage_ || reclaim_due_bytes_ < reclaim_portion_bytes) return {};
-  const Result<bool> has_more = statements_.runs.reclaim(next.base.index, reclaim_due_bytes_);
+  if (!has_garbage_ || reclaim_budget_bytes_ < reclaim_batch_bytes) return {};
+  const Result<bool> has_more = statements_.runs.reclaim(next.base.index, reclaim_budget_bytes_);
   if (!has_more) return Failure{has_more.error()};
   has_garbage_ = *has_more;
-  reclaim_due_bytes_ = 0;
+  reclaim_budget_bytes_ = 0;
   return {};
 }
 
@@ -155,44 +157,44 @@ Result<void> SqliteLogStore::roll_back() {
   return connection_->run("ROLLBACK");
 }
 
-Result<void> SqliteLogStore::checkpoint_if_due() {
-  if (wal_frames_ < wal_frames_max_) return {};
+Result<void> SqliteLogStore::maybe_checkpoint() {
+  if (wal_frames_ < max_wal_frames_) return {};
   const int code =
       sqlite3_wal_checkpoint_v2(connection_->handle(), "main", SQLITE_CHECKPOINT_PASSIVE, nullptr, nullptr);
   if (code == SQLITE_OK) {
-    ++figures_.checkpoints;
+    ++stats_.checkpoints;
     wal_frames_ = 0;
     return {};
   }
   if (fault_of_sqlite(code) != Fault::no_space)
     return sqlite_failure(connection_->handle(), code, "checkpoint");
-  ++figures_.checkpoints_without_room;
+  ++stats_.skipped_checkpoints;
   return {};
 }
 
 // Clears the frames of a transaction that hit a full disk. See repair_wal() for why they must be removed.
-Result<void> SqliteLogStore::settle() {
+Result<void> SqliteLogStore::clear_torn_tail() {
   if (!has_torn_tail_) return {};
-  auto wal = place_.disk.open(log_wal_name, Disk::Open::existing);
+  auto wal = location_.disk.open(log_wal_name, Disk::OpenMode::existing);
   if (!wal) return Failure{wal.error()};
   const Result<WalScan> scan = scan_wal(**wal, witness_.last().geometry.page_bytes);
   if (!scan) return Failure{scan.error()};
-  if (auto done = settle_wal(**wal, *scan); !done) return done;
+  if (auto status = repair_wal(**wal, *scan); !status) return status;
   has_torn_tail_ = false;
   return {};
 }
 
-Result<std::vector<Entry>> SqliteLogStore::read(Index first, std::size_t bytes_max) {
+Result<std::vector<Entry>> SqliteLogStore::read(Index first, std::size_t max_bytes) {
   if (broken_) return Failure{*broken_};
   VOW_CHECK(first > state_.base.index, "cannot read entry {}: the log starts after {}", first.value(),
             state_.base.index.value());
-  Result<std::vector<Entry>> entries = try_read(first, bytes_max);
+  Result<std::vector<Entry>> entries = try_read(first, max_bytes);
   statements_.runs.stop();
   if (!entries) broken_ = entries.error();
   return entries;
 }
 
-Result<std::vector<Entry>> SqliteLogStore::try_read(Index first, std::size_t bytes_max) {
+Result<std::vector<Entry>> SqliteLogStore::try_read(Index first, std::size_t max_bytes) {
   std::vector<Entry> entries;
   if (first > state_.last.index) return entries;
   std::size_t bytes = 0;
@@ -203,11 +205,11 @@ Result<std::vector<Entry>> SqliteLogStore::try_read(Index first, std::size_t byt
     const Result<std::optional<StoredRun>> run = statements_.runs.next();
     if (!run) return Failure{run.error()};
     if (!*run || (*run)->first > expected || (previous && (*run)->previous != *previous))
-      return missing_from_database(expected);
+      return missing_entry(expected);
     for (Entry& entry : decode_entries(**run)) {
       if (entry.index < first) continue;
       bytes += entry.payload.size();
-      if (bytes > bytes_max && !entries.empty()) return entries;
+      if (bytes > max_bytes && !entries.empty()) return entries;
       entries.push_back(std::move(entry));
     }
     previous = (*run)->chain;

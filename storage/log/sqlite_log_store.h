@@ -27,30 +27,30 @@
 
 namespace vow::storage {
 
-struct SqliteLogFigures {
+struct SqliteLogStats {
   std::uint64_t commits = 0;
   std::uint64_t checkpoints = 0;
-  std::uint64_t checkpoints_without_room = 0;
+  std::uint64_t skipped_checkpoints = 0;
 };
 
 class SqliteLogStore final : public LogStore {
  public:
   // Creates a store without opening it. Fails if one already exists.
-  [[nodiscard]] static Result<void> create(const LogPlace& place, const Identity& identity,
+  [[nodiscard]] static Result<void> create(const LogLocation& location, const Identity& identity,
                                            const LogGeometry& geometry = {});
   // Returns Fault::not_found if no store exists, and Fault::wrong_identity if it belongs to another node.
-  [[nodiscard]] static Result<std::unique_ptr<SqliteLogStore>> open(const LogPlace& place,
+  [[nodiscard]] static Result<std::unique_ptr<SqliteLogStore>> open(const LogLocation& location,
                                                                     const Identity& identity);
 
   [[nodiscard]] Result<void> write(std::span<const LogWrite> batch) override;
-  [[nodiscard]] Result<std::vector<Entry>> read(Index first, std::size_t bytes_max) override;
+  [[nodiscard]] Result<std::vector<Entry>> read(Index first, std::size_t max_bytes) override;
 
   [[nodiscard]] LogPosition base() const override { return state_.base; }
   [[nodiscard]] LogPosition last() const override { return state_.last; }
   [[nodiscard]] HardState hard_state() const override { return state_.hard_state; }
   [[nodiscard]] Identity identity() const override { return state_.identity; }
 
-  [[nodiscard]] const SqliteLogFigures& figures() const { return figures_; }
+  [[nodiscard]] const SqliteLogStats& stats() const { return stats_; }
 
  private:
   // Statements must be destroyed before the connection.
@@ -61,38 +61,38 @@ class SqliteLogStore final : public LogStore {
     Statement save_state;
   };
 
-  SqliteLogStore(const LogPlace& place, std::unique_ptr<Connection> connection, Statements statements,
+  SqliteLogStore(const LogLocation& location, std::unique_ptr<Connection> connection, Statements statements,
                  CommitWitness witness, const LogState& state);
 
   [[nodiscard]] static Result<Statements> prepare(Connection& connection);
   [[nodiscard]] static Result<void> check_chain(RunTable& runs, const LogState& state);
 
   [[nodiscard]] Result<void> try_write(std::span<const LogWrite> batch);
-  [[nodiscard]] Result<void> transact(std::span<const LogWrite> batch, LogState& next);
-  [[nodiscard]] Result<void> carry_out(const LogWrite& write, LogState& next);
+  [[nodiscard]] Result<void> run_transaction(std::span<const LogWrite> batch, LogState& next);
+  [[nodiscard]] Result<void> apply(const LogWrite& write, LogState& next);
   [[nodiscard]] Result<void> truncate(Index from, LogState& next);
   [[nodiscard]] Result<void> compact(const LogPosition& to, LogState& next);
   [[nodiscard]] Result<void> append(std::span<const Entry> entries, LogState& next);
   [[nodiscard]] Result<void> reclaim(const LogState& next);
   [[nodiscard]] Result<void> save(const LogState& next);
   [[nodiscard]] Result<void> roll_back();
-  [[nodiscard]] Result<void> checkpoint_if_due();
-  [[nodiscard]] Result<void> settle();
-  [[nodiscard]] Result<std::vector<Entry>> try_read(Index first, std::size_t bytes_max);
+  [[nodiscard]] Result<void> maybe_checkpoint();
+  [[nodiscard]] Result<void> clear_torn_tail();
+  [[nodiscard]] Result<std::vector<Entry>> try_read(Index first, std::size_t max_bytes);
 
-  LogPlace place_;
+  LogLocation location_;
   std::unique_ptr<Connection> connection_;
   Statements statements_;
   CommitWitness witness_;
   LogState state_;
-  SqliteLogFigures figures_;
+  SqliteLogStats stats_;
   std::optional<Error> broken_;
 
   std::uint64_t wal_frames_ = 0;  // upper bound on the frames that the next checkpoint copies
-  std::uint64_t wal_frames_max_;
+  std::uint64_t max_wal_frames_;
   bool has_torn_tail_ = false;  // a transaction hit a full disk and left frames in the WAL
   bool has_garbage_ = true;     // runs that end at or before the base may exist
-  std::uint64_t reclaim_due_bytes_ = 0;
+  std::uint64_t reclaim_budget_bytes_ = 0;
 };
 
 }  // namespace vow::storage

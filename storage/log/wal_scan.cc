@@ -19,15 +19,15 @@ constexpr std::size_t read_bytes = 1u << 20;
 constexpr std::uint32_t magic_little_endian = 0x377f0682;
 constexpr std::uint32_t magic_big_endian = 0x377f0683;
 
-std::uint32_t big_endian(std::string_view bytes, std::size_t at) {
+std::uint32_t big_endian(std::string_view bytes, std::size_t pos) {
   const auto byte = [&](std::size_t i) {
-    return static_cast<std::uint32_t>(static_cast<unsigned char>(bytes[at + i]));
+    return static_cast<std::uint32_t>(static_cast<unsigned char>(bytes[pos + i]));
   };
   return byte(0) << 24 | byte(1) << 16 | byte(2) << 8 | byte(3);
 }
 
-std::uint32_t little_endian(std::string_view bytes, std::size_t at) {
-  return __builtin_bswap32(big_endian(bytes, at));
+std::uint32_t little_endian(std::string_view bytes, std::size_t pos) {
+  return __builtin_bswap32(big_endian(bytes, pos));
 }
 
 bool is_zero(std::string_view bytes) { return bytes.find_first_not_of('\0') == std::string_view::npos; }
@@ -45,8 +45,8 @@ struct WalSum {
       b += word(bytes, i + 4) + a;
     }
   }
-  [[nodiscard]] bool equals(std::string_view bytes, std::size_t at) const {
-    return a == big_endian(bytes, at) && b == big_endian(bytes, at + 4);
+  [[nodiscard]] bool equals(std::string_view bytes, std::size_t pos) const {
+    return a == big_endian(bytes, pos) && b == big_endian(bytes, pos + 4);
   }
 };
 
@@ -56,8 +56,8 @@ struct WalHeader {
   WalSum sum;  // the running checksum after the header, which the first frame continues
 };
 
-std::uint64_t salts_at(std::string_view bytes, std::size_t at) {
-  return static_cast<std::uint64_t>(big_endian(bytes, at)) << 32 | big_endian(bytes, at + 4);
+std::uint64_t salts_at(std::string_view bytes, std::size_t pos) {
+  return static_cast<std::uint64_t>(big_endian(bytes, pos)) << 32 | big_endian(bytes, pos + 4);
 }
 
 std::optional<WalHeader> decode_header(std::string_view bytes) {
@@ -74,8 +74,9 @@ std::optional<WalHeader> decode_header(std::string_view bytes) {
   return header;
 }
 
-Failure<Error> damaged_wal(std::string_view why) {
-  return damage(fmt::format("the write-ahead log is corrupt: {}; acknowledged entries would be lost", why));
+Failure<Error> corrupt_wal(std::string_view reason) {
+  return corruption(
+      fmt::format("the write-ahead log is corrupt: {}; acknowledged entries would be lost", reason));
 }
 
 // Validates frames in file order.
@@ -89,23 +90,23 @@ class FrameScan {
   [[nodiscard]] std::size_t frame_bytes() const { return frame_header_bytes + header_.page_bytes; }
 
   void add(std::string_view frame) {
-    ++seen_;
+    ++frame_count_;
     if (is_valid_ && !follows(frame)) is_valid_ = false;
     const bool is_commit = big_endian(frame, 4) != 0;
     if (!is_valid_) {
-      if (!is_of_this_generation(salts_at(frame, 8))) return;
+      if (!is_current_generation(salts_at(frame, 8))) return;
       scan_.has_torn_tail = true;
       if (is_commit && !may_be_mixed()) ++commits_beyond_;
     } else if (is_commit) {
       ++scan_.commits;
-      scan_.frames = seen_;
-      scan_.end = header_bytes + seen_ * frame_bytes();
+      scan_.frames = frame_count_;
+      scan_.end = header_bytes + frame_count_ * frame_bytes();
     }
   }
 
   [[nodiscard]] Result<WalScan> finish() {
     if (commits_beyond_ > 1 && !VOW_INJECTED_BUG(missing_commits_ignored))
-      return damaged_wal(
+      return corrupt_wal(
           fmt::format("frame {} is invalid and is followed by {} commits, but a crash can leave at most "
                       "one",
                       scan_.frames + 1, commits_beyond_));
@@ -120,28 +121,29 @@ class FrameScan {
     sum_.add(frame.substr(0, 8));
     sum_.add(frame.substr(frame_header_bytes));
     if (!sum_.equals(frame, 16)) return false;
-    valid_frames_ = seen_;
+    valid_frames_ = frame_count_;
     return true;
   }
 
   // Returns true if a sector boundary lies between the frame's commit mark and its salts. A torn write can
   // then combine an older generation's mark with this generation's salts.
   [[nodiscard]] bool may_be_mixed() const {
-    constexpr std::uint64_t sector_bytes = 512, mark_at = 4, salts_end_at = 16;
-    const std::uint64_t frame_at = header_bytes + (seen_ - 1) * frame_bytes();
-    return (frame_at + mark_at) / sector_bytes != (frame_at + salts_end_at - 1) / sector_bytes;
+    constexpr std::uint64_t sector_bytes = 512, mark_offset = 4, salts_end_offset = 16;
+    const std::uint64_t frame_offset = header_bytes + (frame_count_ - 1) * frame_bytes();
+    return (frame_offset + mark_offset) / sector_bytes !=
+           (frame_offset + salts_end_offset - 1) / sector_bytes;
   }
 
   // Tolerates one flipped bit, which must not hide a commit. Salts of other generations differ in about 16
   // bits.
-  [[nodiscard]] bool is_of_this_generation(std::uint64_t salts) const {
+  [[nodiscard]] bool is_current_generation(std::uint64_t salts) const {
     return std::popcount(salts ^ header_.salts) <= 1;
   }
 
   WalHeader header_;
   WalSum sum_;
   WalScan scan_;
-  std::uint64_t seen_ = 0;
+  std::uint64_t frame_count_ = 0;
   std::uint64_t valid_frames_ = 0;
   std::uint64_t commits_beyond_ = 0;
   bool is_valid_ = true;
@@ -149,19 +151,19 @@ class FrameScan {
 
 // Passes [offset, end) to `visit` in chunks that are multiples of `unit`. A shorter remainder is skipped.
 template <class Visit>
-Result<void> read_in_pieces(File& file, std::uint64_t offset, std::uint64_t end, std::size_t unit,
+Result<void> read_in_chunks(File& file, std::uint64_t offset, std::uint64_t end, std::size_t unit,
                             Visit visit) {
-  const std::size_t piece = std::max(unit, read_bytes - read_bytes % unit);
+  const std::size_t chunk = std::max(unit, read_bytes - read_bytes % unit);
   while (offset + unit <= end) {
-    const std::uint64_t wanted = std::min<std::uint64_t>(piece, (end - offset) / unit * unit);
-    const Result<std::string> bytes = file.read(offset, wanted);
+    const std::uint64_t length = std::min<std::uint64_t>(chunk, (end - offset) / unit * unit);
+    const Result<std::string> bytes = file.read(offset, length);
     if (!bytes) return Failure{bytes.error()};
-    if (bytes->size() != wanted)
+    if (bytes->size() != length)
       return failure(Fault::failed,
                      "short read from the write-ahead log; look for disk errors in the "
                      "system log before restarting");
-    if (auto done = visit(offset, std::string_view(*bytes)); !done) return done;
-    offset += wanted;
+    if (auto status = visit(offset, std::string_view(*bytes)); !status) return status;
+    offset += length;
   }
   return {};
 }
@@ -169,16 +171,16 @@ Result<void> read_in_pieces(File& file, std::uint64_t offset, std::uint64_t end,
 Result<WalScan> scan_without_header(File& wal, std::uint64_t size) {
   const auto must_be_zero = [](std::uint64_t offset, std::string_view bytes) -> Result<void> {
     if (is_zero(bytes)) return {};
-    return damaged_wal(fmt::format("the header is zeroed but there is data near byte {}", offset));
+    return corrupt_wal(fmt::format("the header is zeroed but there is data near byte {}", offset));
   };
-  if (auto done = read_in_pieces(wal, 0, size, 1, must_be_zero); !done) return Failure{done.error()};
+  if (auto status = read_in_chunks(wal, 0, size, 1, must_be_zero); !status) return Failure{status.error()};
   WalScan scan;
   scan.size = size;
   return scan;
 }
 
 // Collects the latest committed version of each page in the file's first generation.
-class PagesOfFirstGeneration {
+class FirstGenerationPages {
  public:
   void add(std::uint64_t offset, std::string_view frame) {
     if (salts_ == 0) salts_ = salts_at(frame, 8);
@@ -186,12 +188,12 @@ class PagesOfFirstGeneration {
     if (has_ended_) return;
     pending_[big_endian(frame, 0)] = offset + frame_header_bytes;
     if (big_endian(frame, 4) == 0) return;
-    for (const auto& [page, at] : pending_) committed_[page] = at;
+    for (const auto& [page, pos] : pending_) committed_[page] = pos;
     pending_.clear();
   }
   [[nodiscard]] std::vector<WalPage> pages() const {
     std::vector<WalPage> all;
-    for (const auto& [page, at] : committed_) all.push_back({page, at});
+    for (const auto& [page, pos] : committed_) all.push_back({page, pos});
     return all;
   }
 
@@ -206,7 +208,7 @@ class PagesOfFirstGeneration {
 template <class Visit>
 Result<void> for_each_frame(File& wal, std::uint64_t size, std::uint32_t page_bytes, Visit visit) {
   const std::size_t frame_bytes = frame_header_bytes + page_bytes;
-  return read_in_pieces(wal, header_bytes, size, frame_bytes,
+  return read_in_chunks(wal, header_bytes, size, frame_bytes,
                         [&](std::uint64_t offset, std::string_view bytes) -> Result<void> {
                           for (; !bytes.empty(); bytes.remove_prefix(frame_bytes), offset += frame_bytes)
                             visit(offset, bytes.substr(0, frame_bytes));
@@ -215,21 +217,21 @@ Result<void> for_each_frame(File& wal, std::uint64_t size, std::uint32_t page_by
 }
 
 Result<WalScan> scan_with_torn_header(File& wal, std::uint64_t size, std::uint32_t page_bytes) {
-  PagesOfFirstGeneration pages;
+  FirstGenerationPages pages;
   const auto add = [&](std::uint64_t offset, std::string_view frame) { pages.add(offset, frame); };
-  if (auto done = for_each_frame(wal, size, page_bytes, add); !done) return Failure{done.error()};
+  if (auto status = for_each_frame(wal, size, page_bytes, add); !status) return Failure{status.error()};
   WalScan scan;
   scan.size = size;
   scan.has_torn_header = true;
-  scan.copied = pages.pages();
+  scan.checkpointed_pages = pages.pages();
   return scan;
 }
 
 Result<void> write_zeros(File& file, std::uint64_t from, std::uint64_t end) {
   const std::string zeros(std::min<std::uint64_t>(read_bytes, end - from), '\0');
-  for (std::uint64_t at = from; at < end; at += zeros.size()) {
-    const auto piece = std::string_view(zeros).substr(0, std::min<std::uint64_t>(zeros.size(), end - at));
-    if (auto done = file.write(at, piece); !done) return done;
+  for (std::uint64_t pos = from; pos < end; pos += zeros.size()) {
+    const auto chunk = std::string_view(zeros).substr(0, std::min<std::uint64_t>(zeros.size(), end - pos));
+    if (auto status = file.write(pos, chunk); !status) return status;
   }
   return {};
 }
@@ -247,27 +249,25 @@ Result<WalScan> scan_wal(File& wal, std::uint32_t page_bytes) {
   if (is_zero(*start)) return scan_without_header(wal, *size);
   const std::optional<WalHeader> header = decode_header(*start);
   if (!header) return scan_with_torn_header(wal, *size, page_bytes);
-  if (header->page_bytes != page_bytes) return damaged_wal("the page size does not match");
+  if (header->page_bytes != page_bytes) return corrupt_wal("the page size does not match");
 
   FrameScan frames(*header, *size);
   const auto add = [&](std::uint64_t, std::string_view frame) { frames.add(frame); };
-  if (auto done = for_each_frame(wal, *size, page_bytes, add); !done) return Failure{done.error()};
+  if (auto status = for_each_frame(wal, *size, page_bytes, add); !status) return Failure{status.error()};
   return frames.finish();
 }
 
-Result<void> settle_wal(File& wal, const WalScan& scan) {
+Result<void> repair_wal(File& wal, const WalScan& scan) {
   if (scan.has_torn_header) {
     // Clear the frames first, because frames after a zeroed header would look like corruption.
-    if (auto done = write_zeros(wal, header_bytes, scan.size); !done) return done;
-    if (auto done = wal.sync(); !done) return done;
-    if (auto done = write_zeros(wal, 0, header_bytes); !done) return done;
+    if (auto status = write_zeros(wal, header_bytes, scan.size); !status) return status;
+    if (auto status = wal.sync(); !status) return status;
+    if (auto status = write_zeros(wal, 0, header_bytes); !status) return status;
   }
-  const auto write_again = [&](std::uint64_t offset, std::string_view bytes) {
-    return wal.write(offset, bytes);
-  };
-  if (auto done = read_in_pieces(wal, 0, scan.end, 1, write_again); !done) return done;
+  const auto rewrite = [&](std::uint64_t offset, std::string_view bytes) { return wal.write(offset, bytes); };
+  if (auto status = read_in_chunks(wal, 0, scan.end, 1, rewrite); !status) return status;
   if (scan.has_torn_tail)
-    if (auto done = write_zeros(wal, scan.end, scan.size); !done) return done;
+    if (auto status = write_zeros(wal, scan.end, scan.size); !status) return status;
   return wal.sync();
 }
 

@@ -41,7 +41,7 @@ struct WalScan {
   bool has_torn_tail = false;  // whether frames of this generation exist beyond `end`
   bool has_torn_header = false;
   // With a torn header, the pages that the database must contain for no acknowledged entry to be lost.
-  std::vector<WalPage> copied;
+  std::vector<WalPage> checkpointed_pages;
 };
 
 // Scans the WAL in one pass. Returns Fault::corrupt if acknowledged commits would be lost.
@@ -52,6 +52,6 @@ struct WalScan {
 // A torn tail must be cleared before the next append. Otherwise the commit frames of two successive torn
 // tails would look like corruption. The recovered frames may exist only in the page cache, if the process
 // died before its sync or the sync failed, so they are rewritten and synced before they are used.
-[[nodiscard]] Result<void> settle_wal(File& wal, const WalScan& scan);
+[[nodiscard]] Result<void> repair_wal(File& wal, const WalScan& scan);
 
 }  // namespace vow::storage

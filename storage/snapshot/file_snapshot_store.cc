@@ -36,12 +36,12 @@ class FileSnapshotReader final : public SnapshotReader {
   bool at_end_ = false;
 };
 
-bool is_newer(const SnapshotId& id, const std::optional<SnapshotId>& than) {
-  return !than || id.at.index > than->at.index;
+bool is_newer(const SnapshotId& id, const std::optional<SnapshotId>& other) {
+  return !other || id.position.index > other->position.index;
 }
 
-Failure<Error> is_absent(const SnapshotId& id) {
-  return failure(Fault::absent,
+Failure<Error> snapshot_not_found(const SnapshotId& id) {
+  return failure(Fault::not_found,
                  fmt::format("snapshot {} is not installed; request the latest one", names::installed(id)));
 }
 
@@ -49,7 +49,7 @@ Failure<Error> is_absent(const SnapshotId& id) {
 
 Result<std::unique_ptr<FileSnapshotStore>> FileSnapshotStore::open_on(Disk& disk) {
   std::unique_ptr<FileSnapshotStore> store(new FileSnapshotStore(disk));
-  if (auto done = store->clean_up(); !done.ok()) return Failure{done.error()};
+  if (auto status = store->clean_up(); !status.ok()) return Failure{status.error()};
   return store;
 }
 
@@ -79,16 +79,16 @@ Result<std::optional<SnapshotMeta>> FileSnapshotStore::latest() {
   if (!newest_) return std::optional<SnapshotMeta>();
   const auto file = open_installed(*newest_);
   if (!file.ok()) return Failure{file.error()};
-  auto meta = verify_ends(**file, *newest_);
+  auto meta = verify_header_and_footer(**file, *newest_);
   if (!meta.ok()) return Failure{meta.error()};
   return std::optional(std::move(meta).value());
 }
 
 Result<std::unique_ptr<SnapshotReader>> FileSnapshotStore::open(const SnapshotId& id) {
-  if (id != newest_) return is_absent(id);
+  if (id != newest_) return snapshot_not_found(id);
   auto file = open_installed(id);
   if (!file.ok()) return Failure{file.error()};
-  auto meta = verify_ends(**file, id);
+  auto meta = verify_header_and_footer(**file, id);
   if (!meta.ok()) return Failure{meta.error()};
   auto scan = SnapshotScan::begin(**file, names::installed(id));
   if (!scan.ok()) return Failure{scan.error()};
@@ -96,70 +96,71 @@ Result<std::unique_ptr<SnapshotReader>> FileSnapshotStore::open(const SnapshotId
       std::move(file).value(), std::move(scan).value(), std::move(meta).value()));
 }
 
-Result<std::unique_ptr<SnapshotWriter>> FileSnapshotStore::begin(LogPosition at,
+Result<std::unique_ptr<SnapshotWriter>> FileSnapshotStore::begin(LogPosition position,
                                                                  std::string_view configuration) {
-  return FileSnapshotWriter::begin(*this, at, configuration);
+  return FileSnapshotWriter::begin(*this, position, configuration);
 }
 
 Result<std::string> FileSnapshotStore::read_raw(const SnapshotId& id, std::uint64_t offset,
-                                                std::size_t bytes_max) {
-  if (!is_needed(id)) return is_absent(id);
+                                                std::size_t max_bytes) {
+  if (!is_needed(id)) return snapshot_not_found(id);
   const auto file = open_installed(id);
   if (!file.ok()) return Failure{file.error()};
-  const std::uint64_t wanted = offset < id.size ? std::min<std::uint64_t>(bytes_max, id.size - offset) : 0;
-  auto bytes = (*file)->read(offset, wanted);
-  if (bytes.ok() && bytes->size() != wanted)
-    return damage(fmt::format("snapshot file {} is shorter than the size in its name", names::installed(id)));
+  const std::uint64_t length = offset < id.size ? std::min<std::uint64_t>(max_bytes, id.size - offset) : 0;
+  auto bytes = (*file)->read(offset, length);
+  if (bytes.ok() && bytes->size() != length)
+    return corruption(
+        fmt::format("snapshot file {} is shorter than the size in its name", names::installed(id)));
   return bytes;
 }
 
 bool FileSnapshotStore::is_needed(const SnapshotId& id) const {
-  return id == newest_ || std::find(kept_.begin(), kept_.end(), id) != kept_.end();
+  return id == newest_ || std::find(retained_.begin(), retained_.end(), id) != retained_.end();
 }
 
-void FileSnapshotStore::keep(const std::vector<std::optional<SnapshotId>>& sent) {
-  std::vector<SnapshotId> kept;
-  for (const auto& each : sent) {
-    const auto& id = each ? each : newest_;
+void FileSnapshotStore::retain(const std::vector<std::optional<SnapshotId>>& in_transfer) {
+  std::vector<SnapshotId> retained;
+  for (const auto& requested : in_transfer) {
+    const auto& id = requested ? requested : newest_;
     // A snapshot that was already removed cannot be retained.
-    if (id && is_needed(*id)) kept.push_back(*id);
+    if (id && is_needed(*id)) retained.push_back(*id);
   }
-  kept_ = std::move(kept);
+  retained_ = std::move(retained);
   remove_outdated();
 }
 
-Result<Received> FileSnapshotStore::receive(const SnapshotId& id, std::uint64_t offset,
-                                            std::string_view bytes) {
-  auto newer = superseding(id);
+Result<ReceiveProgress> FileSnapshotStore::receive(const SnapshotId& id, std::uint64_t offset,
+                                                   std::string_view bytes) {
+  auto newer = find_superseding(id);
   if (!newer.ok()) return Failure{newer.error()};
-  if (newer->has_value()) return Received{id.size, std::move(newer).value()};
-  if (auto ready = take_up_partial(id); !ready.ok()) return Failure{ready.error()};
+  if (newer->has_value()) return ReceiveProgress{id.size, std::move(newer).value()};
+  if (auto ready = resume_partial(id); !ready.ok()) return Failure{ready.error()};
   if (offset == partial_->size() && !partial_->is_complete())
     if (auto written = partial_->append(bytes); !written.ok()) {
       if (written.error().fault != Fault::no_space) partial_.reset();
       return Failure{written.error()};
     }
   if (partial_->is_complete()) return install_partial();
-  return Received{partial_->size(), std::nullopt};
+  return ReceiveProgress{partial_->size(), std::nullopt};
 }
 
 Result<std::unique_ptr<File>> FileSnapshotStore::open_installed(const SnapshotId& id) {
-  auto file = disk_.open(names::installed(id), Disk::Open::existing);
-  if (file.ok() || file.error().fault != Fault::absent) return file;
-  return damage(
+  auto file = disk_.open(names::installed(id), Disk::OpenMode::existing);
+  if (file.ok() || file.error().fault != Fault::not_found) return file;
+  return corruption(
       fmt::format("snapshot file {} is missing: it was removed after installation", names::installed(id)));
 }
 
-Result<std::optional<SnapshotMeta>> FileSnapshotStore::superseding(const SnapshotId& id) {
+Result<std::optional<SnapshotMeta>> FileSnapshotStore::find_superseding(const SnapshotId& id) {
   if (is_newer(id, newest_)) return std::optional<SnapshotMeta>();
   const auto file = open_installed(*newest_);
-  auto meta = file.ok() ? verify_whole(**file, *newest_) : Result<SnapshotMeta>(Failure{file.error()});
+  auto meta = file.ok() ? verify_file(**file, *newest_) : Result<SnapshotMeta>(Failure{file.error()});
   if (meta.ok()) return std::optional(std::move(meta).value());
-  if (meta.error().fault == Fault::damaged && id == newest_) return std::optional<SnapshotMeta>();
+  if (meta.error().fault == Fault::corrupt && id == newest_) return std::optional<SnapshotMeta>();
   return Failure{meta.error()};
 }
 
-Result<void> FileSnapshotStore::take_up_partial(const SnapshotId& id) {
+Result<void> FileSnapshotStore::resume_partial(const SnapshotId& id) {
   if (partial_ && partial_->id() == id) return {};
   partial_.reset();
   const auto all = disk_.list();
@@ -169,30 +170,30 @@ Result<void> FileSnapshotStore::take_up_partial(const SnapshotId& id) {
     if (!other || *other == id) continue;
     if (auto removed = disk_.remove(name); !removed.ok()) return removed;
   }
-  auto partial = PartialSnapshot::take_up(disk_, id);
+  auto partial = PartialSnapshot::resume(disk_, id);
   if (!partial.ok()) return Failure{partial.error()};
   partial_ = std::move(partial).value();
   return {};
 }
 
-Result<Received> FileSnapshotStore::install_partial() {
+Result<ReceiveProgress> FileSnapshotStore::install_partial() {
   const SnapshotId id = partial_->id();
-  auto meta = verify_whole(partial_->file(), id);
+  auto meta = verify_file(partial_->file(), id);
   if (!meta.ok()) {
     drop_partial();
-    if (meta.error().fault == Fault::damaged) return Received{};
+    if (meta.error().fault == Fault::corrupt) return ReceiveProgress{};
     return Failure{meta.error()};
   }
-  PartialSnapshot whole = std::move(*partial_);
+  PartialSnapshot complete = std::move(*partial_);
   partial_.reset();
   if (auto renamed = disk_.rename(names::partial(id), names::received_temporary); !renamed.ok())
     return Failure{renamed.error()};
-  if (auto done = install(whole.file(), names::received_temporary, id); !done.ok()) {
+  if (auto status = install(complete.file(), names::received_temporary, id); !status.ok()) {
     // If this fails, the next open removes the file.
     (void)disk_.remove(names::received_temporary);
-    return Failure{done.error()};
+    return Failure{status.error()};
   }
-  return Received{id.size, std::move(meta).value()};
+  return ReceiveProgress{id.size, std::move(meta).value()};
 }
 
 Result<void> FileSnapshotStore::install(File& file, const std::string& temporary, const SnapshotId& id) {

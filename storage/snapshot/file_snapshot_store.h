@@ -43,13 +43,13 @@ class FileSnapshotStore final : public SnapshotStore {
 
   [[nodiscard]] Result<std::optional<SnapshotMeta>> latest() override;
   [[nodiscard]] Result<std::unique_ptr<SnapshotReader>> open(const SnapshotId& id) override;
-  [[nodiscard]] Result<std::unique_ptr<SnapshotWriter>> begin(LogPosition at,
+  [[nodiscard]] Result<std::unique_ptr<SnapshotWriter>> begin(LogPosition position,
                                                               std::string_view configuration) override;
   [[nodiscard]] Result<std::string> read_raw(const SnapshotId& id, std::uint64_t offset,
-                                             std::size_t bytes_max) override;
-  void keep(const std::vector<std::optional<SnapshotId>>& sent) override;
-  [[nodiscard]] Result<Received> receive(const SnapshotId& id, std::uint64_t offset,
-                                         std::string_view bytes) override;
+                                             std::size_t max_bytes) override;
+  void retain(const std::vector<std::optional<SnapshotId>>& in_transfer) override;
+  [[nodiscard]] Result<ReceiveProgress> receive(const SnapshotId& id, std::uint64_t offset,
+                                                std::string_view bytes) override;
 
  private:
   friend class FileSnapshotWriter;
@@ -61,10 +61,10 @@ class FileSnapshotStore final : public SnapshotStore {
   [[nodiscard]] Result<std::unique_ptr<File>> open_installed(const SnapshotId& id);
   // Returns the installed snapshot, fully verified, if it makes `id` redundant. Returns nullopt if `id` is
   // newer, or is the same snapshot and can replace a corrupt file.
-  [[nodiscard]] Result<std::optional<SnapshotMeta>> superseding(const SnapshotId& id);
+  [[nodiscard]] Result<std::optional<SnapshotMeta>> find_superseding(const SnapshotId& id);
   // Opens or creates the partial file for `id` and removes all other partial files.
-  [[nodiscard]] Result<void> take_up_partial(const SnapshotId& id);
-  [[nodiscard]] Result<Received> install_partial();
+  [[nodiscard]] Result<void> resume_partial(const SnapshotId& id);
+  [[nodiscard]] Result<ReceiveProgress> install_partial();
   // Installs the file named `temporary`.
   [[nodiscard]] Result<void> install(File& file, const std::string& temporary, const SnapshotId& id);
   void remove_outdated();
@@ -72,7 +72,7 @@ class FileSnapshotStore final : public SnapshotStore {
 
   Disk& disk_;
   std::optional<SnapshotId> newest_;  // installed, but its file may be corrupt
-  std::vector<SnapshotId> kept_;      // retained for peers; may include newest_
+  std::vector<SnapshotId> retained_;  // retained for peers; may include newest_
   std::optional<PartialSnapshot> partial_;
   bool writing_ = false;
 };

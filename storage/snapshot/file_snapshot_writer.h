@@ -14,7 +14,8 @@ namespace vow::storage {
 class FileSnapshotWriter final : public SnapshotWriter {
  public:
   // Starts an empty file named snapshot_names::written_temporary.
-  [[nodiscard]] static Result<std::unique_ptr<SnapshotWriter>> begin(FileSnapshotStore& store, LogPosition at,
+  [[nodiscard]] static Result<std::unique_ptr<SnapshotWriter>> begin(FileSnapshotStore& store,
+                                                                     LogPosition position,
                                                                      std::string_view configuration);
   ~FileSnapshotWriter() override;
   FileSnapshotWriter(const FileSnapshotWriter&) = delete;
@@ -25,22 +26,22 @@ class FileSnapshotWriter final : public SnapshotWriter {
   [[nodiscard]] Result<SnapshotMeta> finish() override;
 
  private:
-  FileSnapshotWriter(FileSnapshotStore& store, std::unique_ptr<File> file, LogPosition at,
+  FileSnapshotWriter(FileSnapshotStore& store, std::unique_ptr<File> file, LogPosition position,
                      std::string_view configuration);
   [[nodiscard]] Result<void> write(const std::string& record);
-  [[nodiscard]] Result<void> sync_some();
+  [[nodiscard]] Result<void> maybe_sync();
 
-  static constexpr std::uint64_t sync_every_bytes = 1u << 20;
+  static constexpr std::uint64_t sync_interval_bytes = 1u << 20;
 
   FileSnapshotStore& store_;
   std::unique_ptr<File> file_;
-  LogPosition at_;
+  LogPosition position_;
   std::string configuration_;
   std::uint64_t size_ = 0;
   std::uint64_t synced_ = 0;
   std::uint64_t checksum_ = 0;  // checksum of the last record
   snapshot_format::Totals totals_;
-  bool over_ = false;  // failed or finished
+  bool closed_ = false;  // failed or finished
   bool installed_ = false;
 };
 

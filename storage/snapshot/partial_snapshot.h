@@ -16,7 +16,7 @@ namespace vow::storage {
 class PartialSnapshot {
  public:
   // Opens the existing partial file for `id`, or creates one.
-  [[nodiscard]] static Result<PartialSnapshot> take_up(Disk& disk, const SnapshotId& id);
+  [[nodiscard]] static Result<PartialSnapshot> resume(Disk& disk, const SnapshotId& id);
 
   [[nodiscard]] const SnapshotId& id() const { return id_; }
   // Returns the number of bytes received, which is the offset of the next byte.

@@ -29,19 +29,19 @@ std::string encode_preamble() {
 
 }  // namespace
 
-std::string encode_header(LogPosition at, std::string_view configuration) {
-  VOW_CHECK(configuration.size() <= configuration_bytes_max, "configuration too large: {} bytes",
+std::string encode_header(LogPosition position, std::string_view configuration) {
+  VOW_CHECK(configuration.size() <= max_configuration_bytes, "configuration too large: {} bytes",
             configuration.size());
   const std::string preamble = encode_preamble();
   ByteWriter header;
-  header.u64(at.index.value());
-  header.u64(at.term.value());
+  header.u64(position.index.value());
+  header.u64(position.term.value());
   header.bytes(configuration);
   return preamble + with_checksum(header.take(), preamble_seed(preamble));
 }
 
 std::string encode_chunk(std::string_view content, std::uint64_t seed) {
-  VOW_CHECK(content.size() <= chunk_bytes_max, "snapshot chunk too large: {} bytes", content.size());
+  VOW_CHECK(content.size() <= max_chunk_bytes, "snapshot chunk too large: {} bytes", content.size());
   ByteWriter chunk;
   chunk.u8(static_cast<std::uint8_t>(RecordKind::chunk));
   chunk.bytes(content);

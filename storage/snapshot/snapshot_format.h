@@ -18,8 +18,8 @@ inline constexpr std::size_t frame_bytes = 5;          // kind and length of a c
 inline constexpr std::size_t checksum_bytes = 8;
 inline constexpr std::size_t footer_bytes = 25;
 // Larger lengths indicate corruption and are rejected before memory is allocated.
-inline constexpr std::size_t configuration_bytes_max = 1u << 20;
-inline constexpr std::size_t chunk_bytes_max = 16u << 20;
+inline constexpr std::size_t max_configuration_bytes = 1u << 20;
+inline constexpr std::size_t max_chunk_bytes = 16u << 20;
 
 // These values are persisted and must never be reused.
 enum class RecordKind : std::uint8_t { chunk = 1, footer = 2 };
@@ -31,7 +31,7 @@ struct Totals {
 };
 
 // Each record ends with a checksum that is seeded with the previous record's checksum.
-[[nodiscard]] std::string encode_header(LogPosition at, std::string_view configuration);
+[[nodiscard]] std::string encode_header(LogPosition position, std::string_view configuration);
 [[nodiscard]] std::string encode_chunk(std::string_view content, std::uint64_t seed);
 [[nodiscard]] std::string encode_footer(const Totals& totals, std::uint64_t seed);
 

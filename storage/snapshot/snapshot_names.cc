@@ -16,8 +16,8 @@ constexpr std::size_t digits = 16;
 }  // namespace
 
 std::string installed(const SnapshotId& id) {
-  return fmt::format("{}{:016x}-{:016x}-{:016x}-{:016x}", prefix, id.at.index.value(), id.at.term.value(),
-                     id.size, id.digest);
+  return fmt::format("{}{:016x}-{:016x}-{:016x}-{:016x}", prefix, id.position.index.value(),
+                     id.position.term.value(), id.size, id.digest);
 }
 
 std::string partial(const SnapshotId& id) { return installed(id) + std::string(partial_suffix); }

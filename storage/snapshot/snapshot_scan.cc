@@ -11,12 +11,13 @@ namespace format = snapshot_format;
 
 namespace {
 
-Failure<Error> damaged(std::string_view name, std::uint64_t position, std::string_view what) {
-  return damage(fmt::format("snapshot file {} is corrupt at byte {}: {}", name, position, what));
+Failure<Error> corrupt_snapshot(std::string_view name, std::uint64_t offset, std::string_view reason) {
+  return corruption(fmt::format("snapshot file {} is corrupt at byte {}: {}", name, offset, reason));
 }
 
-Failure<Error> is_another(const SnapshotId& id) {
-  return damaged(snapshot_names::installed(id), 0, "the size, position or digest does not match the file name");
+Failure<Error> id_mismatch(const SnapshotId& id) {
+  return corrupt_snapshot(snapshot_names::installed(id), 0,
+                          "the size, position or digest does not match the file name");
 }
 
 }  // namespace
@@ -35,7 +36,7 @@ Result<void> SnapshotScan::read_header() {
   if (!fixed.ok()) return Failure{fixed.error()};
   const std::string preamble = fixed->substr(0, format::preamble_bytes);
   const auto version = format::decode_preamble(preamble);
-  if (!version) return damage("invalid preamble");
+  if (!version) return corruption_here("invalid preamble");
   if (*version != format::version)
     return failure(
         Fault::wrong_version,
@@ -43,18 +44,19 @@ Result<void> SnapshotScan::read_header() {
                     "version that wrote it, or a later one",
                     name_, *version, format::version));
   ByteReader numbers(std::string_view(*fixed).substr(format::preamble_bytes));
-  const LogPosition at{Index(numbers.u64()), Term(numbers.u64())};
+  const LogPosition log_position{Index(numbers.u64()), Term(numbers.u64())};
   const std::uint32_t configuration_bytes = numbers.u32();
-  if (configuration_bytes > format::configuration_bytes_max) return damage("the configuration is too long");
+  if (configuration_bytes > format::max_configuration_bytes)
+    return corruption_here("the configuration is too long");
 
-  const auto whole = peek(fixed->size() + configuration_bytes + format::checksum_bytes);
-  if (!whole.ok()) return Failure{whole.error()};
-  if (!format::is_intact(std::string_view(*whole).substr(format::preamble_bytes),
+  const auto header = peek(fixed->size() + configuration_bytes + format::checksum_bytes);
+  if (!header.ok()) return Failure{header.error()};
+  if (!format::is_intact(std::string_view(*header).substr(format::preamble_bytes),
                          format::preamble_seed(preamble)))
-    return damage("header checksum mismatch");
-  accept(*whole);
-  at_ = at;
-  configuration_ = whole->substr(fixed->size(), configuration_bytes);
+    return corruption_here("header checksum mismatch");
+  accept(*header);
+  log_position_ = log_position;
+  configuration_ = header->substr(fixed->size(), configuration_bytes);
   return {};
 }
 
@@ -71,15 +73,15 @@ Result<std::optional<std::string>> SnapshotScan::next() {
       if (auto footer = read_footer(); !footer.ok()) return Failure{footer.error()};
       return std::optional<std::string>();
   }
-  return damage("unknown record kind");
+  return corruption_here("unknown record kind");
 }
 
 Result<std::string> SnapshotScan::read_chunk(const std::string& frame) {
   const std::uint32_t length = ByteReader(std::string_view(frame).substr(1)).u32();
-  if (length > format::chunk_bytes_max) return damage("a chunk is too long");
+  if (length > format::max_chunk_bytes) return corruption_here("a chunk is too long");
   const auto record = peek(format::frame_bytes + length + format::checksum_bytes);
   if (!record.ok()) return Failure{record.error()};
-  if (!format::is_intact(*record, checksum_)) return damage("chunk checksum mismatch");
+  if (!format::is_intact(*record, checksum_)) return corruption_here("chunk checksum mismatch");
   accept(*record);
   ++totals_.chunks;
   totals_.bytes += length;
@@ -89,33 +91,36 @@ Result<std::string> SnapshotScan::read_chunk(const std::string& frame) {
 Result<void> SnapshotScan::read_footer() {
   const auto record = peek(format::footer_bytes);
   if (!record.ok()) return Failure{record.error()};
-  if (!format::is_intact(*record, checksum_)) return damage("footer checksum mismatch");
-  if (format::decode_footer(*record) != totals_) return damage("the footer totals do not match the chunks");
-  if (position_ + record->size() != size_) return damage("trailing bytes after the footer");
+  if (!format::is_intact(*record, checksum_)) return corruption_here("footer checksum mismatch");
+  if (format::decode_footer(*record) != totals_)
+    return corruption_here("the footer totals do not match the chunks");
+  if (offset_ + record->size() != size_) return corruption_here("trailing bytes after the footer");
   accept(*record);
   return {};
 }
 
 SnapshotMeta SnapshotScan::meta() const {
-  VOW_CHECK(position_ == size_, "byte {} of {} is not the end of {}", position_, size_, name_);
-  return {{at_, size_, checksum_}, configuration_};
+  VOW_CHECK(offset_ == size_, "byte {} of {} is not the end of {}", offset_, size_, name_);
+  return {{log_position_, size_, checksum_}, configuration_};
 }
 
 Result<std::string> SnapshotScan::peek(std::size_t bytes) {
-  if (bytes > size_ - position_) return damage("unexpected end of file");
-  auto found = file_->read(position_, bytes);
-  if (found.ok() && found->size() != bytes) return damage("the file shrank while it was being read");
+  if (bytes > size_ - offset_) return corruption_here("unexpected end of file");
+  auto found = file_->read(offset_, bytes);
+  if (found.ok() && found->size() != bytes) return corruption_here("the file shrank while it was being read");
   return found;
 }
 
 void SnapshotScan::accept(std::string_view record) {
-  position_ += record.size();
+  offset_ += record.size();
   checksum_ = format::stored_checksum(record);
 }
 
-Failure<Error> SnapshotScan::damage(std::string_view what) const { return damaged(name_, position_, what); }
+Failure<Error> SnapshotScan::corruption_here(std::string_view reason) const {
+  return corrupt_snapshot(name_, offset_, reason);
+}
 
-Result<SnapshotMeta> verify_whole(File& file, const SnapshotId& id) {
+Result<SnapshotMeta> verify_file(File& file, const SnapshotId& id) {
   auto scan = SnapshotScan::begin(file, snapshot_names::installed(id));
   if (!scan.ok()) return Failure{scan.error()};
   for (;;) {
@@ -124,11 +129,11 @@ Result<SnapshotMeta> verify_whole(File& file, const SnapshotId& id) {
     if (!chunk->has_value()) break;
   }
   SnapshotMeta meta = scan->meta();
-  if (meta.id != id) return is_another(id);
+  if (meta.id != id) return id_mismatch(id);
   return meta;
 }
 
-Result<SnapshotMeta> verify_ends(File& file, const SnapshotId& id) {
+Result<SnapshotMeta> verify_header_and_footer(File& file, const SnapshotId& id) {
   const std::string name = snapshot_names::installed(id);
   auto scan = SnapshotScan::begin(file, name);
   if (!scan.ok()) return Failure{scan.error()};
@@ -136,18 +141,19 @@ Result<SnapshotMeta> verify_ends(File& file, const SnapshotId& id) {
   const std::uint64_t tail_bytes = format::checksum_bytes + format::footer_bytes;
   const auto size = file.size();
   if (!size.ok()) return Failure{size.error()};
-  if (*size != id.size || id.size < scan->position() + format::footer_bytes || scan->at() != id.at)
-    return is_another(id);
+  if (*size != id.size || id.size < scan->offset() + format::footer_bytes ||
+      scan->log_position() != id.position)
+    return id_mismatch(id);
   const auto tail = file.read(id.size - tail_bytes, tail_bytes);
   if (!tail.ok()) return Failure{tail.error()};
   if (tail->size() != tail_bytes)
-    return damaged(name, id.size - tail_bytes, "the file shrank while it was being read");
+    return corrupt_snapshot(name, id.size - tail_bytes, "the file shrank while it was being read");
   const std::string_view footer = std::string_view(*tail).substr(format::checksum_bytes);
   const std::uint64_t seed =
       format::stored_checksum(std::string_view(*tail).substr(0, format::checksum_bytes));
   if (!format::is_intact(footer, seed) || !format::decode_footer(footer))
-    return damaged(name, id.size - footer.size(), "footer checksum mismatch");
-  if (format::stored_checksum(footer) != id.digest) return is_another(id);
+    return corrupt_snapshot(name, id.size - footer.size(), "footer checksum mismatch");
+  if (format::stored_checksum(footer) != id.digest) return id_mismatch(id);
   return SnapshotMeta{id, scan->configuration()};
 }
 

@@ -21,10 +21,10 @@ class SnapshotScan {
   [[nodiscard]] Result<std::optional<std::string>> next();
 
   // Returns the number of bytes verified so far.
-  [[nodiscard]] std::uint64_t position() const { return position_; }
+  [[nodiscard]] std::uint64_t offset() const { return offset_; }
   // Returns the snapshot's metadata. Requires that next() has reached the end.
   [[nodiscard]] SnapshotMeta meta() const;
-  [[nodiscard]] LogPosition at() const { return at_; }
+  [[nodiscard]] LogPosition log_position() const { return log_position_; }
   [[nodiscard]] const std::string& configuration() const { return configuration_; }
 
  private:
@@ -35,22 +35,22 @@ class SnapshotScan {
   // Reads exactly `bytes` bytes after the verified prefix.
   [[nodiscard]] Result<std::string> peek(std::size_t bytes);
   void accept(std::string_view record);
-  [[nodiscard]] Failure<Error> damage(std::string_view what) const;
+  [[nodiscard]] Failure<Error> corruption_here(std::string_view reason) const;
 
   File* file_;
   std::string name_;
   std::uint64_t size_ = 0;
-  std::uint64_t position_ = 0;
+  std::uint64_t offset_ = 0;
   std::uint64_t checksum_ = 0;  // the last verified checksum
   snapshot_format::Totals totals_;
-  LogPosition at_;
+  LogPosition log_position_;
   std::string configuration_;
 };
 
 // Reads the whole file. Returns Fault::corrupt unless it is exactly the snapshot `id`.
-[[nodiscard]] Result<SnapshotMeta> verify_whole(File& file, const SnapshotId& id);
+[[nodiscard]] Result<SnapshotMeta> verify_file(File& file, const SnapshotId& id);
 // Verifies the header and the footer, and that the size, position and digest match `id`. Corruption of the
 // chunks is left for next() to detect.
-[[nodiscard]] Result<SnapshotMeta> verify_ends(File& file, const SnapshotId& id);
+[[nodiscard]] Result<SnapshotMeta> verify_header_and_footer(File& file, const SnapshotId& id);
 
 }  // namespace vow::storage

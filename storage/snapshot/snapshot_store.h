@@ -25,7 +25,7 @@ namespace vow::storage {
 
 // Identifies a snapshot file. Files with the same ID are identical.
 struct SnapshotId {
-  LogPosition at;            // the last entry that the snapshot covers
+  LogPosition position;      // the last entry that the snapshot covers
   std::uint64_t size = 0;    // file size
   std::uint64_t digest = 0;  // checksum of the file
   bool operator==(const SnapshotId&) const = default;
@@ -56,7 +56,7 @@ class SnapshotReader {
 };
 
 // The progress of receiving a peer's snapshot.
-struct Received {
+struct ReceiveProgress {
   std::uint64_t offset = 0;  // the offset that the peer should send next
   // Set once the whole file has been received, verified and installed.
   std::optional<SnapshotMeta> installed;
@@ -70,22 +70,22 @@ class SnapshotStore {
   [[nodiscard]] virtual Result<std::optional<SnapshotMeta>> latest() = 0;
   [[nodiscard]] virtual Result<std::unique_ptr<SnapshotReader>> open(const SnapshotId& id) = 0;
 
-  [[nodiscard]] virtual Result<std::unique_ptr<SnapshotWriter>> begin(LogPosition at,
+  [[nodiscard]] virtual Result<std::unique_ptr<SnapshotWriter>> begin(LogPosition position,
                                                                       std::string_view configuration) = 0;
 
   // Returns raw bytes of an installed snapshot's file, for a peer. Returns Fault::not_found if the snapshot
   // has been replaced and is not retained.
   [[nodiscard]] virtual Result<std::string> read_raw(const SnapshotId& id, std::uint64_t offset,
-                                                     std::size_t bytes_max) = 0;
+                                                     std::size_t max_bytes) = 0;
   // Retains the snapshots that are being sent to peers, even if newer ones are installed, until a later call
   // omits them or the process restarts. nullopt means the current latest snapshot.
-  virtual void keep(const std::vector<std::optional<SnapshotId>>& sent) = 0;
+  virtual void retain(const std::vector<std::optional<SnapshotId>>& in_transfer) = 0;
   // Stores bytes of a peer's file and returns the next expected offset. Bytes at any other offset are
   // ignored. A new `id` discards the previous partial file. A complete file that fails verification is
   // discarded, and the offset returns to 0. If the snapshot is not newer than latest(), reports latest() as
   // installed.
-  [[nodiscard]] virtual Result<Received> receive(const SnapshotId& id, std::uint64_t offset,
-                                                 std::string_view bytes) = 0;
+  [[nodiscard]] virtual Result<ReceiveProgress> receive(const SnapshotId& id, std::uint64_t offset,
+                                                        std::string_view bytes) = 0;
 };
 
 }  // namespace vow::storage

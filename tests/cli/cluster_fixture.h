@@ -17,76 +17,79 @@
 
 namespace vow::cli {
 
-class CellOfTests {
+class TestCluster {
  public:
-  [[nodiscard]] std::string address() const { return cell_.addresses().at(0); }
-  [[nodiscard]] std::uint32_t number() { return txn::parse_xid(begin())->cell; }
+  [[nodiscard]] std::string address() const { return cluster_.addresses().at(0); }
+  [[nodiscard]] std::uint32_t id() { return txn::parse_xid(begin())->cluster_id; }
 
   [[nodiscard]] std::string begin(std::int32_t timeout_s = 60) {
-    wire::Begin request;
+    wire::BeginRequest request;
     request.timeout_s = timeout_s;
-    const auto begun = client_.begin_transaction(request, call_max);
-    EXPECT_TRUE(begun.ok());
-    return begun->xid;
+    const auto response = client_.begin_transaction(request, call_timeout);
+    EXPECT_TRUE(response.ok());
+    return response->xid;
   }
   // Returns a preparation in a new transaction.
-  [[nodiscard]] preparation preparing(const std::string& branch = "a") { return {begin(), branch, ++nonce_}; }
-  [[nodiscard]] preparation beside(const preparation& other, const std::string& branch) {
+  [[nodiscard]] preparation new_preparation(const std::string& branch = "a") {
+    return {begin(), branch, ++nonce_};
+  }
+  [[nodiscard]] preparation sibling(const preparation& other, const std::string& branch) {
     return {other.xid, branch, ++nonce_};
   }
 
   // Votes and commits. No process serves the resource, so no command is delivered.
-  void commit(const std::vector<preparation>& all) {
-    wire::Commit commit;
-    commit.xid = all.at(0).xid;
-    for (const preparation& each : all) {
+  void commit(const std::vector<preparation>& preparations) {
+    wire::CommitRequest commit;
+    commit.xid = preparations.at(0).xid;
+    for (const preparation& prepared : preparations) {
       wire::Vote vote;
-      vote.xid = each.xid;
-      vote.branch = each.branch;
-      vote.nonce = static_cast<std::int64_t>(each.nonce);
+      vote.xid = prepared.xid;
+      vote.branch = prepared.branch;
+      vote.nonce = static_cast<std::int64_t>(prepared.nonce);
       vote.resource = "unserved";
       vote.ballot = wire::Ballot::prepared;
-      EXPECT_EQ(client_.vote(vote, call_max)->verdict, wire::Verdict::taken);
-      wire::Preparation& named = commit.preparations.emplace_back();
-      named.branch = vote.branch;
-      named.nonce = vote.nonce;
+      EXPECT_EQ(client_.vote(vote, call_timeout)->verdict, wire::Verdict::accepted);
+      wire::Preparation& listed = commit.preparations.emplace_back();
+      listed.branch = vote.branch;
+      listed.nonce = vote.nonce;
     }
-    EXPECT_EQ(client_.commit(commit, call_max)->verdict, wire::Verdict::committed);
+    EXPECT_EQ(client_.commit(commit, call_timeout)->verdict, wire::Verdict::committed);
   }
-  void roll_back(const preparation& one) {
-    wire::Rollback rollback;
-    rollback.xid = one.xid;
-    EXPECT_EQ(client_.rollback(rollback, call_max)->verdict, wire::Verdict::rolled_back);
+  void roll_back(const preparation& prepared) {
+    wire::RollbackRequest rollback;
+    rollback.xid = prepared.xid;
+    EXPECT_EQ(client_.rollback(rollback, call_timeout)->verdict, wire::Verdict::rolled_back);
   }
   // Returns a preparation whose transaction another cluster began `age_ms` ago.
-  [[nodiscard]] static preparation of_cell(std::uint32_t cell, std::uint64_t begun_ago_ms = 600'000) {
+  [[nodiscard]] static preparation foreign_preparation(std::uint32_t cluster_id,
+                                                       std::uint64_t age_ms = 600'000) {
     static std::uint32_t sequence = 0;
     txn::Xid xid;
-    xid.cell = cell;
+    xid.cluster_id = cluster_id;
     xid.incarnation = xid.term = xid.session = 1;
     xid.timeout_s = 60;
     xid.sequence = ++sequence;
     const auto now = std::chrono::system_clock::now().time_since_epoch();
     xid.begin_ms =
         static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(now).count()) -
-        begun_ago_ms;
+        age_ms;
     return {to_string(xid), "a", sequence + std::uint64_t{5'000}};
   }
 
  private:
-  static constexpr rpc::CallTimeout call_max{10'000};
-  const vow::testing::TemporaryDirectory directory_{vow::testing::TemporaryDirectory::In::memory};
-  vow::testing::CellInProcess cell_{1, directory_.path()};
+  static constexpr rpc::CallTimeout call_timeout{10'000};
+  const vow::testing::TemporaryDirectory directory_{vow::testing::TemporaryDirectory::Location::memory};
+  vow::testing::InProcessCluster cluster_{1, directory_.path()};
   rpc::Reactor reactor_;
-  rpc::Channel channel_{reactor_, {.port = cell_.leader_port()}};
+  rpc::Channel channel_{reactor_, {.port = cluster_.leader_port()}};
   rpc::Client client_{channel_};
   std::uint64_t nonce_ = 100;
 };
 
 // Returns the cluster shared by all tests in the binary.
-inline CellOfTests& shared_cell() {
-  static CellOfTests cell;
-  return cell;
+inline TestCluster& shared_cluster() {
+  static TestCluster cluster;
+  return cluster;
 }
 
 }  // namespace vow::cli

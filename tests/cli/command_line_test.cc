@@ -20,50 +20,50 @@ using ::testing::StartsWith;
 using vow::testing::TemporaryDirectory;
 
 TEST(CommandLine, EverySubcommandHasHelpWithExample) {
-  const std::vector<std::vector<std::string>> verbs{{"serve"},
-                                                    {"tx", "list"},
-                                                    {"tx", "show"},
-                                                    {"tx", "watch"},
-                                                    {"tx", "retry"},
-                                                    {"tx", "rollback"},
-                                                    {"tx", "resolve"},
-                                                    {"saga", "abort"},
-                                                    {"lock", "revoke"},
-                                                    {"cluster", "members"},
-                                                    {"help"},
-                                                    {"cluster", "status"},
-                                                    {"cluster", "add"},
-                                                    {"cluster", "remove"},
-                                                    {"cluster", "promote"},
-                                                    {"cluster", "transfer-leadership"},
-                                                    {"participants"},
-                                                    {"check", "perf"},
-                                                    {"config", "print"},
-                                                    {"config", "validate"},
-                                                    {"explain"},
-                                                    {"version"},
-                                                    {"completion"}};
-  for (std::vector<std::string> verb : verbs) {
+  const std::vector<std::vector<std::string>> subcommands{{"serve"},
+                                                          {"tx", "list"},
+                                                          {"tx", "show"},
+                                                          {"tx", "watch"},
+                                                          {"tx", "retry"},
+                                                          {"tx", "rollback"},
+                                                          {"tx", "resolve"},
+                                                          {"saga", "abort"},
+                                                          {"lock", "revoke"},
+                                                          {"cluster", "members"},
+                                                          {"help"},
+                                                          {"cluster", "status"},
+                                                          {"cluster", "add"},
+                                                          {"cluster", "remove"},
+                                                          {"cluster", "promote"},
+                                                          {"cluster", "transfer-leadership"},
+                                                          {"participants"},
+                                                          {"check", "perf"},
+                                                          {"config", "print"},
+                                                          {"config", "validate"},
+                                                          {"explain"},
+                                                          {"version"},
+                                                          {"completion"}};
+  for (std::vector<std::string> subcommand : subcommands) {
     std::string name = "vow";
-    for (const std::string& word : verb) name += " " + word;
-    verb.emplace_back("--help");
-    const Said said = vow_says(verb);
-    EXPECT_EQ(said.exit, Exit::ok) << name;
-    EXPECT_THAT(said.out, AllOf(HasSubstr("Usage: " + name), HasSubstr("Example:\n  "))) << name;
+    for (const std::string& word : subcommand) name += " " + word;
+    subcommand.emplace_back("--help");
+    const CliResult result = run_vow(subcommand);
+    EXPECT_EQ(result.exit, Exit::ok) << name;
+    EXPECT_THAT(result.out, AllOf(HasSubstr("Usage: " + name), HasSubstr("Example:\n  "))) << name;
   }
 }
 
 TEST(CommandLine, HelpListsSubcommands) {
-  EXPECT_THAT(vow_says({"--help"}).out, AllOf(HasSubstr("participants"), HasSubstr("Exit status: 0 ok")));
-  EXPECT_THAT(vow_says({"tx", "--help"}).out, HasSubstr("resolve"));
+  EXPECT_THAT(run_vow({"--help"}).out, AllOf(HasSubstr("participants"), HasSubstr("Exit status: 0 ok")));
+  EXPECT_THAT(run_vow({"tx", "--help"}).out, HasSubstr("resolve"));
 }
 
 TEST(CommandLine, SuggestsCorrectionForTypo) {
-  EXPECT_THAT(vow_says({"clutser"}).err, AllOf(HasSubstr("'clutser'"), HasSubstr("Did you mean cluster?")));
-  EXPECT_THAT(vow_says({"tx", "lst"}).err, HasSubstr("Did you mean list?"));
-  EXPECT_THAT(vow_says({"tx", "list", "--stat=x"}).err, HasSubstr("Did you mean --state?"));
-  EXPECT_THAT(vow_says({"serve", "--client.threds", "2"}).err, HasSubstr("Did you mean --client.threads?"));
-  EXPECT_EQ(vow_says({"clutser"}).exit, Exit::error);
+  EXPECT_THAT(run_vow({"clutser"}).err, AllOf(HasSubstr("'clutser'"), HasSubstr("Did you mean cluster?")));
+  EXPECT_THAT(run_vow({"tx", "lst"}).err, HasSubstr("Did you mean list?"));
+  EXPECT_THAT(run_vow({"tx", "list", "--stat=x"}).err, HasSubstr("Did you mean --state?"));
+  EXPECT_THAT(run_vow({"serve", "--client.threds", "2"}).err, HasSubstr("Did you mean --client.threads?"));
+  EXPECT_EQ(run_vow({"clutser"}).exit, Exit::error);
 }
 
 TEST(CommandLine, TypoNeverSuggestsAnAdminAction) {
@@ -71,15 +71,15 @@ TEST(CommandLine, TypoNeverSuggestsAnAdminAction) {
                                                     {"tx", "rolback"},    {"saga", "abrt"},
                                                     {"saga", "forse"},    {"lock", "revok"}};
   for (const auto& typo : typos)
-    EXPECT_THAT(vow_says(typo).err, AllOf(HasSubstr(typo[1]), Not(HasSubstr("Did you mean"))));
-  EXPECT_THAT(vow_says({"cluster", "member"}).err, HasSubstr("Did you mean members?"));
+    EXPECT_THAT(run_vow(typo).err, AllOf(HasSubstr(typo[1]), Not(HasSubstr("Did you mean"))));
+  EXPECT_THAT(run_vow({"cluster", "member"}).err, HasSubstr("Did you mean members?"));
 }
 
 TEST(CommandLine, HelpAndVersionHaveBothSpellings) {
-  EXPECT_THAT(vow_says({"--version"}).out, AllOf(StartsWith("vow "), vow_says({"version"}).out));
-  EXPECT_THAT(vow_says({"help"}).out, AllOf(HasSubstr("--endpoints"), vow_says({"--help"}).out));
-  EXPECT_THAT(vow_says({"help", "tx", "show"}).out, HasSubstr("Usage: vow tx show"));
-  EXPECT_THAT(vow_says({"help", "clutser"}).err, HasSubstr("Did you mean cluster?"));
+  EXPECT_THAT(run_vow({"--version"}).out, AllOf(StartsWith("vow "), run_vow({"version"}).out));
+  EXPECT_THAT(run_vow({"help"}).out, AllOf(HasSubstr("--endpoints"), run_vow({"--help"}).out));
+  EXPECT_THAT(run_vow({"help", "tx", "show"}).out, HasSubstr("Usage: vow tx show"));
+  EXPECT_THAT(run_vow({"help", "clutser"}).err, HasSubstr("Did you mean cluster?"));
 }
 
 TEST(CommandLine, AcceptsGlobalFlagsAnywhere) {
@@ -89,7 +89,7 @@ TEST(CommandLine, AcceptsGlobalFlagsAnywhere) {
       {"tx", "list", "-o=json", "--endpoints", "a:b"},
       {"-ojson", "--endpoints", "a:b", "lock", "run", "x", "--", "ls", "-l"}};
   for (const auto& line : lines)
-    EXPECT_THAT(Json::parse(vow_says(line).err).text("message"), HasSubstr("'a:b'"));
+    EXPECT_THAT(Json::parse(run_vow(line).err).text("message"), HasSubstr("'a:b'"));
 }
 
 TEST(CommandLine, UsageErrorsAreJsonOnRequest) {
@@ -98,9 +98,9 @@ TEST(CommandLine, UsageErrorsAreJsonOnRequest) {
                                                     {"tx", "show", "-o", "json"},
                                                     {"tx", "list", "--limit", "x", "-ojson"}};
   for (const auto& line : lines) {
-    const Said said = vow_says(line);
-    const Json error = Json::parse(said.err);
-    EXPECT_EQ(said.exit, Exit::error);
+    const CliResult result = run_vow(line);
+    const Json error = Json::parse(result.err);
+    EXPECT_EQ(result.exit, Exit::error);
     EXPECT_EQ(error.text("code"), "VOW-4005");
     EXPECT_THAT(error.text("message"), Not(IsEmpty()));
     EXPECT_THAT(error.text("remedy"), HasSubstr("--help"));
@@ -108,36 +108,36 @@ TEST(CommandLine, UsageErrorsAreJsonOnRequest) {
 }
 
 TEST(CommandLine, ReportsMissingAndInvalidArguments) {
-  EXPECT_THAT(vow_says({}).err, HasSubstr("Available subcommands: serve, tx"));
-  EXPECT_THAT(vow_says({"tx", "show"}).err, HasSubstr("xid is required"));
-  EXPECT_THAT(vow_says({"version", "-o", "xml"}).err, HasSubstr("table or json, not 'xml'"));
-  EXPECT_THAT(vow_says({"tx", "list", "--endpoints", "no where"}).err,
+  EXPECT_THAT(run_vow({}).err, HasSubstr("Available subcommands: serve, tx"));
+  EXPECT_THAT(run_vow({"tx", "show"}).err, HasSubstr("xid is required"));
+  EXPECT_THAT(run_vow({"version", "-o", "xml"}).err, HasSubstr("table or json, not 'xml'"));
+  EXPECT_THAT(run_vow({"tx", "list", "--endpoints", "no where"}).err,
               AllOf(HasSubstr("'no where'"), HasSubstr("(--endpoints)")));
-  EXPECT_THAT(vow_says({"tx", "list"}, {{"VOW_ENDPOINTS", "a:b"}}).err,
+  EXPECT_THAT(run_vow({"tx", "list"}, {{"VOW_ENDPOINTS", "a:b"}}).err,
               AllOf(HasSubstr("'a:b'"), HasSubstr("(VOW_ENDPOINTS)")));
 }
 
 TEST(CommandLine, WritesErrorsOnlyToStderr) {
-  const Said said = vow_says({"explain", "VOW-9999"});
-  EXPECT_THAT(said.out, IsEmpty());
-  EXPECT_THAT(said.err, StartsWith("vow: unknown error code 'VOW-9999'"));
-  EXPECT_EQ(said.exit, Exit::error);
+  const CliResult result = run_vow({"explain", "VOW-9999"});
+  EXPECT_THAT(result.out, IsEmpty());
+  EXPECT_THAT(result.err, StartsWith("vow: unknown error code 'VOW-9999'"));
+  EXPECT_EQ(result.exit, Exit::error);
 }
 
 TEST(Explain, PrintsTextOrJson) {
-  EXPECT_THAT(vow_says({"explain", "VOW-2103"}).out,
+  EXPECT_THAT(run_vow({"explain", "VOW-2103"}).out,
               AllOf(StartsWith("VOW-2103 vote_refused\n"), HasSubstr("Cause: "), HasSubstr("Remedy: ")));
-  EXPECT_THAT(vow_says({"explain", "2103", "-o", "json"}).out, HasSubstr("\"code\": \"VOW-2103\""));
-  EXPECT_THAT(vow_says({"explain"}).out, AllOf(HasSubstr("VOW-1001"), HasSubstr("VOW-4001")));
+  EXPECT_THAT(run_vow({"explain", "2103", "-o", "json"}).out, HasSubstr("\"code\": \"VOW-2103\""));
+  EXPECT_THAT(run_vow({"explain"}).out, AllOf(HasSubstr("VOW-1001"), HasSubstr("VOW-4001")));
 }
 
 TEST(Version, PrintsProjectVersion) {
-  EXPECT_THAT(vow_says({"version"}).out, ::testing::MatchesRegex("vow [0-9.]+, record version [0-9]+\n"));
+  EXPECT_THAT(run_vow({"version"}).out, ::testing::MatchesRegex("vow [0-9.]+, record version [0-9]+\n"));
 }
 
 TEST(Color, IsUsedOnlyWhenEnabled) {
-  EXPECT_THAT(vow_says({"explain"}, {}, true).out, HasSubstr("\x1b["));
-  EXPECT_THAT(vow_says({"explain"}, {}, false).out, Not(HasSubstr("\x1b[")));
+  EXPECT_THAT(run_vow({"explain"}, {}, true).out, HasSubstr("\x1b["));
+  EXPECT_THAT(run_vow({"explain"}, {}, false).out, Not(HasSubstr("\x1b[")));
 }
 
 class Serve : public ::testing::Test {
@@ -153,69 +153,70 @@ class Serve : public ::testing::Test {
 
 TEST_F(Serve, FlagOverridesVariableOverridesFile) {
   const std::string path =
-      file("node.data = '/data'\nclient.threads = 3\nhttp.connections_max = 50\nraft.tick = '20ms'\n");
-  const Said said = vow_says({"serve", "--config", path, "--client.threads", "7"},
-                             {{"VOW_CLIENT_THREADS", "6"}, {"VOW_HTTP_MAX_CONNECTIONS", "60"}});
-  ASSERT_THAT(said.served, SizeIs(1)) << said.err;
-  EXPECT_EQ(said.served[0].client.threads, 7u);
-  EXPECT_EQ(said.served[0].http.connections_max, 60u);
-  EXPECT_EQ(said.served[0].raft.tick_ms, 20u);
-  EXPECT_FALSE(said.served[0].dev);
+      file("node.data = '/data'\nclient.threads = 3\nhttp.max_connections = 50\nraft.tick = '20ms'\n");
+  const CliResult result = run_vow({"serve", "--config", path, "--client.threads", "7"},
+                                   {{"VOW_CLIENT_THREADS", "6"}, {"VOW_HTTP_MAX_CONNECTIONS", "60"}});
+  ASSERT_THAT(result.served, SizeIs(1)) << result.err;
+  EXPECT_EQ(result.served[0].client.threads, 7u);
+  EXPECT_EQ(result.served[0].http.max_connections, 60u);
+  EXPECT_EQ(result.served[0].raft.tick_ms, 20u);
+  EXPECT_FALSE(result.served[0].dev);
 }
 
 TEST_F(Serve, ReadsConfigPathFromEnvironment) {
-  const Said said = vow_says({"serve"}, {{"VOW_CONFIG", file("node.data = '/data'\n")}});
-  ASSERT_THAT(said.served, SizeIs(1)) << said.err;
-  EXPECT_EQ(said.served[0].node.data, "/data");
+  const CliResult result = run_vow({"serve"}, {{"VOW_CONFIG", file("node.data = '/data'\n")}});
+  ASSERT_THAT(result.served, SizeIs(1)) << result.err;
+  EXPECT_EQ(result.served[0].node.data, "/data");
 }
 
 TEST_F(Serve, DoesNotStartWithoutADataDirectory) {
-  const Said said = vow_says({"serve"});
-  EXPECT_THAT(said.served, IsEmpty());
-  EXPECT_THAT(said.err, AllOf(HasSubstr("node.data is not set"), HasSubstr("VOW-1005")));
+  const CliResult result = run_vow({"serve"});
+  EXPECT_THAT(result.served, IsEmpty());
+  EXPECT_THAT(result.err, AllOf(HasSubstr("node.data is not set"), HasSubstr("VOW-1005")));
 }
 
 TEST_F(Serve, DevModeUsesLocalDataDirectory) {
-  ASSERT_THAT(vow_says({"serve", "--dev"}).served, SizeIs(1));
-  EXPECT_EQ(vow_says({"serve", "--dev"}).served[0].node.data, ".vow-dev");
-  EXPECT_TRUE(vow_says({"serve", "--dev"}).served[0].dev);
-  EXPECT_EQ(vow_says({"serve", "--dev", "--node.data", "/data"}).served[0].node.data, "/data");
+  ASSERT_THAT(run_vow({"serve", "--dev"}).served, SizeIs(1));
+  EXPECT_EQ(run_vow({"serve", "--dev"}).served[0].node.data, ".vow-dev");
+  EXPECT_TRUE(run_vow({"serve", "--dev"}).served[0].dev);
+  EXPECT_EQ(run_vow({"serve", "--dev", "--node.data", "/data"}).served[0].node.data, "/data");
 }
 
 TEST_F(Serve, SetsDeliveryPolicies) {
-  const Said said =
-      vow_says({"serve", "--dev", "--delivery.default_policy", "random", "--delivery.policy", "a-db=weighted"});
-  ASSERT_THAT(said.served, SizeIs(1)) << said.err;
-  EXPECT_EQ(said.served[0].delivery.policy, "random");
-  EXPECT_EQ(said.served[0].delivery.policy_of.at("a-db"), "weighted");
-  EXPECT_THAT(vow_says({"serve", "--dev", "--delivery.policy", "random"}).err,
+  const CliResult result = run_vow(
+      {"serve", "--dev", "--delivery.default_policy", "random", "--delivery.policy", "a-db=weighted"});
+  ASSERT_THAT(result.served, SizeIs(1)) << result.err;
+  EXPECT_EQ(result.served[0].delivery.default_policy, "random");
+  EXPECT_EQ(result.served[0].delivery.resource_policies.at("a-db"), "weighted");
+  EXPECT_THAT(run_vow({"serve", "--dev", "--delivery.policy", "random"}).err,
               HasSubstr("expected RESOURCE=POLICY"));
 }
 
 TEST_F(Serve, ReportsAllConfigurationErrors) {
   const std::string path = file("node.data = '/data'\nclient.thread = 3\nnonsense = 1.5\n");
-  const Said said = vow_says({"serve", "--config", path, "--raft.tick", "50"}, {{"VOW_LOG_LEVEL", "loud"}});
-  EXPECT_THAT(said.served, IsEmpty());
-  EXPECT_EQ(said.exit, Exit::error);
-  EXPECT_THAT(said.err,
+  const CliResult result =
+      run_vow({"serve", "--config", path, "--raft.tick", "50"}, {{"VOW_LOG_LEVEL", "loud"}});
+  EXPECT_THAT(result.served, IsEmpty());
+  EXPECT_EQ(result.exit, Exit::error);
+  EXPECT_THAT(result.err,
               AllOf(HasSubstr(path + ":2"), HasSubstr("Did you mean client.threads?"), HasSubstr(path + ":3"),
                     HasSubstr("(VOW_LOG_LEVEL)"), HasSubstr("(--raft.tick)")));
 }
 
 TEST_F(Serve, ReportsMissingConfigFile) {
-  EXPECT_THAT(vow_says({"serve", "--config", "/no/such.toml"}).err, HasSubstr("/no/such.toml"));
+  EXPECT_THAT(run_vow({"serve", "--config", "/no/such.toml"}).err, HasSubstr("/no/such.toml"));
 }
 
 TEST_F(Serve, ConfigPrintShowsEffectiveValues) {
   const std::string path = file("client.threads = 3\n");
-  const Said said =
-      vow_says({"config", "print", "--origin", "--config", path, "--http.connections_max", "90"});
-  EXPECT_THAT(said.out,
+  const CliResult result =
+      run_vow({"config", "print", "--origin", "--config", path, "--http.max_connections", "90"});
+  EXPECT_THAT(result.out,
               AllOf(::testing::ContainsRegex("client.threads = 3 +# " + path + ":1\n"),
-                    ::testing::ContainsRegex("http.connections_max = 90 +# --http.connections_max\n"),
+                    ::testing::ContainsRegex("http.max_connections = 90 +# --http.max_connections\n"),
                     ::testing::ContainsRegex("raft.tick = \"50ms\" +# default\n")));
-  EXPECT_THAT(vow_says({"config", "print"}).out, Not(HasSubstr("#")));
-  EXPECT_THAT(vow_says({"config", "print", "-o", "json"}).out, HasSubstr("\"origin\": \"default\""));
+  EXPECT_THAT(run_vow({"config", "print"}).out, Not(HasSubstr("#")));
+  EXPECT_THAT(run_vow({"config", "print", "-o", "json"}).out, HasSubstr("\"origin\": \"default\""));
 }
 
 TEST_F(Serve, ConfigPrintRoundTrips) {
@@ -225,38 +226,38 @@ TEST_F(Serve, ConfigPrintRoundTrips) {
                                      "/a \"b\"\\\n#ä",
                                      "--cluster.initial",
                                      "127.0.0.1:7401,[::1]:1",
-                                     "--client.operators",
+                                     "--client.allow_admin",
                                      "true",
                                      "--delivery.policy",
                                      "a.b=weighted"};
-  const std::string printed = vow_says(arguments).out;
+  const std::string printed = run_vow(arguments).out;
   EXPECT_THAT(printed,
               AllOf(HasSubstr(R"(cluster.initial = ["127.0.0.1:7401", "[::1]:1"])"), HasSubstr("weighted")));
   arguments.emplace_back("--origin");
-  const Said again = vow_says({"config", "print", "--config", file(vow_says(arguments).out)});
-  EXPECT_EQ(again.out, printed) << again.err;
+  const CliResult reloaded = run_vow({"config", "print", "--config", file(run_vow(arguments).out)});
+  EXPECT_EQ(reloaded.out, printed) << reloaded.err;
 }
 
 TEST_F(Serve, IgnoresTheEndpointsVariable) {
-  EXPECT_THAT(vow_says({"serve", "--dev"}, {{"VOW_ENDPOINTS", "a,b"}}).served, SizeIs(1));
+  EXPECT_THAT(run_vow({"serve", "--dev"}, {{"VOW_ENDPOINTS", "a,b"}}).served, SizeIs(1));
 }
 
 TEST_F(Serve, ConfigValidateStartsNothing) {
-  const Said good = vow_says({"config", "validate", file("client.threads = 3\n")});
+  const CliResult good = run_vow({"config", "validate", file("client.threads = 3\n")});
   EXPECT_EQ(good.exit, Exit::ok);
   EXPECT_THAT(good.out, HasSubstr("is valid (settings: 1)"));
-  const Said bad = vow_says({"config", "validate", file("client.threads = 300\n")});
+  const CliResult bad = run_vow({"config", "validate", file("client.threads = 300\n")});
   EXPECT_EQ(bad.exit, Exit::error);
   EXPECT_THAT(bad.err, HasSubstr("1 to 64"));
 }
 
 TEST(Completion, ListsSubcommandsAndFlags) {
-  const std::string script = vow_says({"completion", "bash"}).out;
+  const std::string script = run_vow({"completion", "bash"}).out;
   EXPECT_THAT(script,
               AllOf(HasSubstr("'tx') words='list show watch retry rollback resolve"),
                     HasSubstr("'cluster add') words='"), HasSubstr("complete -o default -F _vow vow")));
-  EXPECT_THAT(vow_says({"completion", "zsh"}).out, StartsWith("#compdef vow\n"));
-  EXPECT_THAT(vow_says({"completion", "fish"}).err, HasSubstr("bash or zsh"));
+  EXPECT_THAT(run_vow({"completion", "zsh"}).out, StartsWith("#compdef vow\n"));
+  EXPECT_THAT(run_vow({"completion", "fish"}).err, HasSubstr("bash or zsh"));
 }
 
 }  // namespace

@@ -23,10 +23,10 @@
 
 namespace vow::cli {
 
-class OnServers : public ::testing::Test {
+class DatabaseServersTest : public ::testing::Test {
  protected:
   static vow::testing::PostgresServer& postgres_server() {
-    static vow::testing::PostgresServer server({.prepared_max = 100});
+    static vow::testing::PostgresServer server({.max_prepared = 100});
     return server;
   }
   static vow::testing::MysqlServer& mysql_server() {
@@ -35,77 +35,81 @@ class OnServers : public ::testing::Test {
   }
 
   [[nodiscard]] std::string postgres_url(const std::string& user = vow::testing::PostgresServer::user) const {
-    pqxx::connection on(orders_dsn_);
-    return "postgresql://" + user + "@" + on.hostname() + ":" + on.port() + "/" + on.dbname();
+    pqxx::connection connection(postgres_dsn_);
+    return "postgresql://" + user + "@" + connection.hostname() + ":" + connection.port() + "/" +
+           connection.dbname();
   }
   [[nodiscard]] std::string mysql_url(const std::string& user = "root") const {
-    return "mysql://" + user + "@localhost/" + money_database_ + "?socket=" + money_.socket();
+    return "mysql://" + user + "@localhost/" + mysql_database_ + "?socket=" + mysql_.socket();
   }
   // Runs `sql` and returns the first value of the result.
-  std::string in_orders(const std::string& sql) const {
-    pqxx::connection on(orders_dsn_);
-    const pqxx::result result = pqxx::nontransaction(on).exec(sql);
+  std::string query_postgres(const std::string& sql) const {
+    pqxx::connection connection(postgres_dsn_);
+    const pqxx::result result = pqxx::nontransaction(connection).exec(sql);
     return result.empty() || result[0][0].is_null() ? "" : result[0][0].as<std::string>();
   }
-  std::string in_money(const std::string& sql) const {
-    const auto rows = mysql::session(to_money()()).run(sql).rows;
+  std::string query_mysql(const std::string& sql) const {
+    const auto rows = mysql::session(mysql_connector()()).run(sql).rows;
     return rows.empty() ? "" : rows[0].at(0).value_or("");
   }
 
-  [[nodiscard]] sql::connect_function to_orders() const {
-    return postgres::connections([dsn = orders_dsn_] { return std::make_unique<pqxx::connection>(dsn); });
+  [[nodiscard]] sql::connect_function postgres_connector() const {
+    return postgres::adapt([dsn = postgres_dsn_] { return std::make_unique<pqxx::connection>(dsn); });
   }
-  [[nodiscard]] sql::connect_function to_money() const {
-    mysql::parameters where;
-    where.socket = money_.socket();
-    where.user = "root";
-    where.database = money_database_;
-    return mysql::connections(mysql::connect_to(where));
+  [[nodiscard]] sql::connect_function mysql_connector() const {
+    mysql::parameters params;
+    params.socket = mysql_.socket();
+    params.user = "root";
+    params.database = mysql_database_;
+    return mysql::adapt(mysql::connect_to(params));
   }
-  static beginning soon(const preparation& as) {
-    return {.as = as, .deadline = std::chrono::steady_clock::now() + std::chrono::seconds(10)};
+  static begin_request begin_options(const preparation& id) {
+    return {.id = id, .deadline = std::chrono::steady_clock::now() + std::chrono::seconds(10)};
   }
 
   // Prepares a branch and disconnects. Updates `id`, because PostgreSQL chooses the nonce.
-  void prepare_in_orders(preparation& as) {
-    postgres::server in(to_orders(), {});
-    const auto branch = in.begin(soon(as));
+  void prepare_in_postgres(preparation& id) {
+    postgres::server server(postgres_connector(), {});
+    const auto branch = server.begin(begin_options(id));
     static_cast<pqxx::dbtransaction*>(branch->handle())->exec("insert into purchase values (1)");
-    EXPECT_EQ(branch->prepare(), ballot::prepared);
-    as = branch->prepared_as(as);
+    EXPECT_EQ(branch->prepare(), prepare_result::prepared);
+    id = branch->prepared_id(id);
   }
-  void prepare_in_money(const preparation& as) {
-    mysql::server in(to_money(), {});
-    const auto branch = in.begin(soon(as));
+  void prepare_in_mysql(const preparation& id) {
+    mysql::server server(mysql_connector(), {});
+    const auto branch = server.begin(begin_options(id));
     mysql::run(static_cast<MYSQL*>(branch->handle()), "INSERT INTO account VALUES (1)");
-    EXPECT_EQ(branch->prepare(), ballot::prepared);
+    EXPECT_EQ(branch->prepare(), prepare_result::prepared);
   }
 
-  OnServers() {
-    in_orders("create table purchase (amount int)");
-    in_money("CREATE TABLE account (balance INT) ENGINE=InnoDB");
+  DatabaseServersTest() {
+    query_postgres("create table purchase (amount int)");
+    query_mysql("CREATE TABLE account (balance INT) ENGINE=InnoDB");
   }
-  ~OnServers() override {
-    for (const std::string& each : names_in_orders()) in_orders("rollback prepared '" + each + "'");
-    mysql::session on(to_money()());
-    for (const preparation& each : mysql::prepared_in(on)) on.run("XA ROLLBACK " + mysql::xa_name(each));
+  ~DatabaseServersTest() override {
+    for (const std::string& branch : postgres_prepared_names())
+      query_postgres("rollback prepared '" + branch + "'");
+    mysql::session connection(mysql_connector()());
+    for (const preparation& branch : mysql::list_prepared_branches(connection))
+      connection.run("XA ROLLBACK " + mysql::xa_name(branch));
   }
-  [[nodiscard]] std::vector<std::string> names_in_orders() const {
+  [[nodiscard]] std::vector<std::string> postgres_prepared_names() const {
     std::vector<std::string> names;
-    pqxx::connection on(orders_dsn_);
-    for (const auto& row : pqxx::nontransaction(on).exec(
-             "select gid from pg_prepared_xacts where database = current_database() order by prepared"))
+    pqxx::connection connection(postgres_dsn_);
+    for (const auto& row :
+         pqxx::nontransaction(connection)
+             .exec("select gid from pg_prepared_xacts where database = current_database() order by prepared"))
       names.push_back(row[0].as<std::string>());
     return names;
   }
-  [[nodiscard]] std::size_t prepared_in_money() const {
-    return mysql::session(to_money()()).run("XA RECOVER").rows.size();
+  [[nodiscard]] std::size_t mysql_prepared_count() const {
+    return mysql::session(mysql_connector()()).run("XA RECOVER").rows.size();
   }
 
-  vow::testing::PostgresServer& orders_ = postgres_server();
-  vow::testing::MysqlServer& money_ = mysql_server();
-  const std::string orders_dsn_ = orders_.dsn(orders_.new_database());
-  const std::string money_database_ = money_.new_database();
+  vow::testing::PostgresServer& postgres_ = postgres_server();
+  vow::testing::MysqlServer& mysql_ = mysql_server();
+  const std::string postgres_dsn_ = postgres_.dsn(postgres_.new_database());
+  const std::string mysql_database_ = mysql_.new_database();
 };
 
 }  // namespace vow::cli

@@ -13,34 +13,35 @@ namespace vow::cli {
 namespace {
 
 // Returns the first line of `text` that differs from `other`, or an empty string.
-std::string first_line_that_differs(const std::string& text, const std::string& other) {
+std::string first_difference(const std::string& text, const std::string& other) {
   std::istringstream lines(text);
   std::istringstream others(other);
   std::string line;
-  std::string another;
+  std::string other_line;
   while (std::getline(lines, line)) {
-    if (!std::getline(others, another) || line != another) return line;
+    if (!std::getline(others, other_line) || line != other_line) return line;
   }
   return {};
 }
 
-void expect_page_holds(const std::string& path, const std::string& made) {
+void expect_generated_section(const std::string& path, const std::string& generated) {
   std::stringstream content;
   content << std::ifstream(path).rdbuf();
   const std::string page = content.str();
   const std::size_t begin = page.find('\n', page.find("<!-- begin: "));
   const std::size_t end = page.find("<!-- end -->");
-  ASSERT_TRUE(begin < end && end != std::string::npos) << path << " lacks the markers of its generated section";
-  const std::string wanted = page.substr(0, begin + 1) + made + page.substr(end);
+  ASSERT_TRUE(begin < end && end != std::string::npos)
+      << path << " lacks the markers of its generated section";
+  const std::string expected = page.substr(0, begin + 1) + generated + page.substr(end);
   if (std::getenv("VOW_REWRITE_DOCS") != nullptr)
-    std::ofstream(path) << wanted;
-  else if (page != wanted)
-    ADD_FAILURE() << path << " is out of date: expected\n  " << first_line_that_differs(wanted, page)
-                  << "\nbut found\n  " << first_line_that_differs(page, wanted);
+    std::ofstream(path) << expected;
+  else if (page != expected)
+    ADD_FAILURE() << path << " is out of date: expected\n  " << first_difference(expected, page)
+                  << "\nbut found\n  " << first_difference(page, expected);
 }
 
 TEST(Docs, ConfigurationReferenceIsCurrent) {
-  expect_page_holds("docs/configuration.md", configuration_reference());
+  expect_generated_section("docs/configuration.md", configuration_reference());
 }
 
 TEST(Docs, ExampleConfigurationIsValid) {
@@ -48,15 +49,15 @@ TEST(Docs, ExampleConfigurationIsValid) {
   content << std::ifstream("docs/configuration.md").rdbuf();
   const std::string page = content.str();
   const std::size_t begin = page.find('\n', page.find("```toml"));
-  const ParsedFile example =
+  const ParsedSettings example =
       parse_config_file(page.substr(begin, page.find("```", begin) - begin), "example");
-  EXPECT_TRUE(example.complaints.empty());
-  const auto effective = resolve(example.given);
+  EXPECT_TRUE(example.errors.empty());
+  const auto effective = resolve(example.settings);
   ASSERT_TRUE(effective.ok()) << to_string(effective.error().front());
-  EXPECT_EQ(effective->config.delivery.policy_of.at("payments-db"), "weighted");
+  EXPECT_EQ(effective->config.delivery.resource_policies.at("payments-db"), "weighted");
 }
 
-TEST(Docs, ErrorReferenceIsCurrent) { expect_page_holds("docs/errors.md", errors_reference()); }
+TEST(Docs, ErrorReferenceIsCurrent) { expect_generated_section("docs/errors.md", errors_reference()); }
 
 }  // namespace
 }  // namespace vow::cli

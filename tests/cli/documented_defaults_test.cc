@@ -37,31 +37,31 @@ DefaultValues sdk_defaults() {
       {"client_options::call_timeout", ms(vow::client_options().call_timeout)},
       {"client_options::recovery_interval", ms(vow::client_options().recovery_interval)},
       {"client_options::recovery_age", ms(vow::client_options().recovery_age)},
-      {"client_options::lease_ttl", ms(vow::client_options().lease)},
+      {"client_options::lease_ttl", ms(vow::client_options().lease_ttl)},
       {"run_options::timeout", ms(vow::run_options().timeout)},
       {"run_options::outcome_timeout", ms(vow::run_options().outcome_timeout)},
       {"run_options::completion_timeout", ms(vow::run_options().completion_timeout)},
-      {"retry::max_attempts", vow::run_options().retry.attempts},
-      {"retry::initial_backoff", ms(vow::run_options().retry.first_wait)},
-      {"retry::max_backoff", ms(vow::run_options().retry.longest_wait)},
+      {"retry::max_attempts", vow::run_options().retry.max_attempts},
+      {"retry::initial_backoff", ms(vow::run_options().retry.initial_backoff)},
+      {"retry::max_backoff", ms(vow::run_options().retry.max_backoff)},
       {"lock_options::wait", ms(vow::lock_options().wait)},
       {"saga_options::timeout", ms(vow::saga_options().timeout)},
-      {"service::default_retry.max_attempts", vow::service::sent_thrice.attempts},
-      {"service::default_retry.initial_backoff", ms(vow::service::sent_thrice.first_wait)},
-      {"service::default_retry.max_backoff", ms(vow::service::sent_thrice.longest_wait)},
+      {"service::default_retry.max_attempts", vow::service::default_retry.max_attempts},
+      {"service::default_retry.initial_backoff", ms(vow::service::default_retry.initial_backoff)},
+      {"service::default_retry.max_backoff", ms(vow::service::default_retry.max_backoff)},
       {"postgres::options::lock_timeout", ms(vow::postgres::options().lock_timeout)},
       {"postgres::options::connection_timeout", ms(vow::postgres::options().connection_timeout)},
-      {"postgres::options::in_doubt_timeout", ms(vow::postgres::options().doubt_timeout)},
+      {"postgres::options::in_doubt_timeout", ms(vow::postgres::options().in_doubt_timeout)},
       {"postgres::options::retention", ms(vow::postgres::options().retention)},
-      {"mysql::options::max_connections", vow::mysql::options().connections_max},
-      {"mysql::options::lock_timeout", ms(vow::mysql::options().lock_wait)},
-      {"mysql::options::connection_timeout", ms(vow::mysql::options().connection_wait)},
-      {"mysql::options::release_timeout", ms(vow::mysql::options().release_wait)},
-      {"mysql::options::idle_timeout", ms(vow::mysql::options().silence_max)},
+      {"mysql::options::max_connections", vow::mysql::options().max_connections},
+      {"mysql::options::lock_timeout", ms(vow::mysql::options().lock_timeout)},
+      {"mysql::options::connection_timeout", ms(vow::mysql::options().connection_timeout)},
+      {"mysql::options::release_timeout", ms(vow::mysql::options().release_timeout)},
+      {"mysql::options::idle_timeout", ms(vow::mysql::options().idle_timeout)},
       {"mysql::options::retention", ms(vow::mysql::options().retention)},
       {"mysql::parameters::connect_timeout", ms(vow::mysql::parameters().connect_timeout)},
       {"mysql::parameters::statement_timeout", ms(vow::mysql::parameters().statement_timeout)},
-      {"sqlite::options::lock_timeout", ms(vow::sqlite::options().wait_max)},
+      {"sqlite::options::lock_timeout", ms(vow::sqlite::options().lock_timeout)},
       {"sqlite::options::retention", ms(vow::sqlite::options().retention)},
   };
 }
@@ -70,7 +70,7 @@ TEST(Docs, StatedDefaultsMatchCode) {
   DefaultValues actual = sdk_defaults();
   DefaultValues undocumented = actual;
   for (const Key& key : config_keys())
-    actual[std::string(key.name)] = parse_quantity(std::string(key.fallback));
+    actual[std::string(key.name)] = parse_quantity(std::string(key.default_value));
 
   const std::regex statement(R"(`(\w+[.:][\w.:]+)` (?:\(|\| )(\d[\d,]*(?: \w+)?)(?:\)| \|))");
   for (const auto& page : std::filesystem::recursive_directory_iterator("docs")) {

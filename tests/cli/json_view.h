@@ -14,7 +14,7 @@ struct Json {
 
   static Json parse(const std::string& text) { return {parse_json(text)}; }
   [[nodiscard]] std::string text(const char* name) const { return object->get(name).extract<std::string>(); }
-  [[nodiscard]] bool truth(const char* name) const { return object->get(name).extract<bool>(); }
+  [[nodiscard]] bool boolean(const char* name) const { return object->get(name).extract<bool>(); }
   [[nodiscard]] std::uint64_t number(const char* name) const { return object->getValue<std::uint64_t>(name); }
   [[nodiscard]] std::vector<Json> list(const char* name) const {
     const json::Array array = object->getArray(name);

@@ -17,10 +17,10 @@ class ScriptedHandler : public Poco::Net::HTTPRequestHandler {
 
   void handleRequest(Poco::Net::HTTPServerRequest& request,
                      Poco::Net::HTTPServerResponse& response) override {
-    AskedFor asked{request.getMethod(), request.getURI(), ""};
-    Poco::StreamCopier::copyToString(request.stream(), asked.body);
-    const ScriptedNode::Reply reply = node_.take(std::move(asked));
-    if (reply.hang_up) {
+    RecordedRequest recorded{request.getMethod(), request.getURI(), ""};
+    Poco::StreamCopier::copyToString(request.stream(), recorded.body);
+    const ScriptedNode::Reply reply = node_.handle(std::move(recorded));
+    if (reply.drop_connection) {
       dynamic_cast<Poco::Net::HTTPServerRequestImpl&>(request).socket().shutdown();
       return;
     }
@@ -60,19 +60,19 @@ ScriptedNode::~ScriptedNode() { server_->stopAll(/*abortCurrent=*/true); }
 
 std::string ScriptedNode::address() const { return fmt::format("127.0.0.1:{}", server_->port()); }
 
-void ScriptedNode::answer(const std::string& method, const std::string& path, const std::string& body,
-                          int status) {
+void ScriptedNode::set_response(const std::string& method, const std::string& path, const std::string& body,
+                                int status) {
   const std::lock_guard lock(mutex_);
   script_[method + " " + path] = {status, body, false};
 }
 
-void ScriptedNode::hang_up_on(const std::string& method, const std::string& path) {
+void ScriptedNode::drop_connection_on(const std::string& method, const std::string& path) {
   const std::lock_guard lock(mutex_);
   script_[method + " " + path] = {0, "", true};
 }
 
-void ScriptedNode::lead() {
-  answer(
+void ScriptedNode::act_as_leader() {
+  set_response(
       "GET", "/v1/cluster",
       fmt::format(
           R"({{"node":"1","is_leader":true,"leader":"1","term":4,"committed":120,"applied":120,"snapshot":100,
@@ -81,25 +81,25 @@ void ScriptedNode::lead() {
           address()));
 }
 
-std::vector<AskedFor> ScriptedNode::asked() const {
+std::vector<RecordedRequest> ScriptedNode::requests() const {
   const std::lock_guard lock(mutex_);
-  return asked_;
+  return requests_;
 }
 
-std::vector<AskedFor> ScriptedNode::changes() const {
-  std::vector<AskedFor> changes;
-  for (const AskedFor& each : asked()) {
-    if (each.method != "GET") changes.push_back(each);
+std::vector<RecordedRequest> ScriptedNode::changes() const {
+  std::vector<RecordedRequest> changes;
+  for (const RecordedRequest& request : requests()) {
+    if (request.method != "GET") changes.push_back(request);
   }
   return changes;
 }
 
-ScriptedNode::Reply ScriptedNode::take(AskedFor request) {
+ScriptedNode::Reply ScriptedNode::handle(RecordedRequest request) {
   const std::lock_guard lock(mutex_);
-  const auto at = script_.find(request.method + " " + request.path);
-  asked_.push_back(std::move(request));
-  return at == script_.end() ? Reply{404, R"({"code":"not_found","message":"not found"})", false}
-                             : at->second;
+  const auto it = script_.find(request.method + " " + request.path);
+  requests_.push_back(std::move(request));
+  return it == script_.end() ? Reply{404, R"({"code":"not_found","message":"not found"})", false}
+                             : it->second;
 }
 
 }  // namespace vow::cli

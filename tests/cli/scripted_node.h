@@ -11,7 +11,7 @@
 
 namespace vow::cli {
 
-struct AskedFor {
+struct RecordedRequest {
   std::string method;
   std::string path;  // with its query
   std::string body;
@@ -27,28 +27,29 @@ class ScriptedNode {
   [[nodiscard]] std::string address() const;
 
   // Sets the response for a method and path. Other requests receive 404 not_found.
-  void answer(const std::string& method, const std::string& path, const std::string& body, int status = 200);
+  void set_response(const std::string& method, const std::string& path, const std::string& body,
+                    int status = 200);
   // Makes the node read the request and close the connection without responding.
-  void hang_up_on(const std::string& method, const std::string& path);
+  void drop_connection_on(const std::string& method, const std::string& path);
   // Makes the node report itself as the leader of a single-node cluster.
-  void lead();
+  void act_as_leader();
 
-  [[nodiscard]] std::vector<AskedFor> asked() const;
+  [[nodiscard]] std::vector<RecordedRequest> requests() const;
   // Returns the requests other than GET.
-  [[nodiscard]] std::vector<AskedFor> changes() const;
+  [[nodiscard]] std::vector<RecordedRequest> changes() const;
 
  private:
   friend class ScriptedHandler;
   struct Reply {
     int status = 200;
     std::string body;
-    bool hang_up = false;
+    bool drop_connection = false;
   };
-  [[nodiscard]] Reply take(AskedFor request);
+  [[nodiscard]] Reply handle(RecordedRequest request);
 
   mutable std::mutex mutex_;
   std::map<std::string, Reply> script_;
-  std::vector<AskedFor> asked_;
+  std::vector<RecordedRequest> requests_;
   std::unique_ptr<Poco::Net::HTTPServer> server_;
 };
 

@@ -13,29 +13,29 @@
 
 namespace vow::cli {
 
-class PlantedSqlite {
+class TestSqlite {
  public:
-  PlantedSqlite() {
-    sqlite::use(sqlite::linked);
+  TestSqlite() {
+    sqlite::bind_library(sqlite::linked);
     run("CREATE TABLE item (id INTEGER PRIMARY KEY)");
   }
 
   [[nodiscard]] std::string url() const { return "sqlite:" + path_; }
-  void prepare(const preparation& as) {
-    sqlite::database in(path_);
-    sqlite::xa_branch work(in, as, sqlite::database::clock::now() + std::chrono::seconds(10));
+  void prepare(const preparation& id) {
+    sqlite::database db(path_);
+    sqlite::xa_branch work(db, id, sqlite::database::clock::now() + std::chrono::seconds(10));
     sqlite::run(work.connection(), "INSERT INTO item DEFAULT VALUES");
-    EXPECT_EQ(work.prepare(), ballot::prepared);
+    EXPECT_EQ(work.prepare(), prepare_result::prepared);
   }
-  void commit(const preparation& as) {
-    prepare(as);
-    sqlite::database in(path_);
-    sqlite::commit_prepared(in, as);
+  void commit(const preparation& id) {
+    prepare(id);
+    sqlite::database db(path_);
+    sqlite::commit_prepared(db, id);
   }
   // Inserts a branch record without any data changes.
-  void record(const preparation& as, const std::string& kind, const std::string& state) {
+  void record(const preparation& id, const std::string& kind, const std::string& state) {
     run("INSERT INTO vow_branch (xid, branch, nonce, kind, action, state, created_at, deadline) VALUES ('" +
-        as.xid + "', '" + as.branch + "', " + std::to_string(as.nonce) + ", '" + kind + "', '', '" + state +
+        id.xid + "', '" + id.branch + "', " + std::to_string(id.nonce) + ", '" + kind + "', '', '" + state +
         "', 0, 0)");
   }
   void run(const std::string& sql) {
@@ -44,16 +44,16 @@ class PlantedSqlite {
     EXPECT_EQ(sqlite3_exec(file, sql.c_str(), nullptr, nullptr, nullptr), SQLITE_OK) << sqlite3_errmsg(file);
     sqlite3_close(file);
   }
-  [[nodiscard]] std::string ask(const std::string& sql) {
+  [[nodiscard]] std::string query(const std::string& sql) {
     sqlite3* file = nullptr;
     EXPECT_EQ(sqlite3_open(path_.c_str(), &file), SQLITE_OK);
-    const std::string answer = sqlite::text_of(file, sql);
+    const std::string value = sqlite::query_text(file, sql);
     sqlite3_close(file);
-    return answer;
+    return value;
   }
 
  private:
-  const vow::testing::TemporaryDirectory directory_{vow::testing::TemporaryDirectory::In::memory};
+  const vow::testing::TemporaryDirectory directory_{vow::testing::TemporaryDirectory::Location::memory};
   const std::string path_ = directory_.path() + "/stock.db";
 };
 

@@ -10,26 +10,26 @@
 
 namespace vow::cli {
 
-struct Said {
+struct CliResult {
   Exit exit = Exit::ok;
   std::string out;
   std::string err;
   std::vector<server::ServeConfig> served;  // the arguments of each call to `serve`
 };
 
-inline Said vow_says(std::vector<std::string> arguments, const Environment& environment = {},
-                     bool colour = false) {
+inline CliResult run_vow(std::vector<std::string> arguments, const Environment& environment = {},
+                         bool color = false) {
   std::ostringstream out;
   std::ostringstream err;
-  Said said;
-  Context context{out, err, environment, colour};
-  said.exit = run(std::move(arguments), context, [&said](const server::ServeConfig& config) {
-    said.served.push_back(config);
+  CliResult result;
+  Context context{out, err, environment, color};
+  result.exit = run(std::move(arguments), context, [&result](const server::ServeConfig& config) {
+    result.served.push_back(config);
     return 0;
   });
-  said.out = out.str();
-  said.err = err.str();
-  return said;
+  result.out = out.str();
+  result.err = err.str();
+  return result;
 }
 
 }  // namespace vow::cli

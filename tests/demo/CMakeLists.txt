@@ -11,6 +11,6 @@ vow_test_program(demo
   SOURCES main.cc cluster.cc databases.cc held_answers.cc http.cc process.cc shop.cc story.cc teller.cc traffic.cc watch.cc
   DEPENDS postgres_server mysql_server
   LINKS Poco::Net Poco::JSON fmt::fmt SQLite::SQLite3 PkgConfig::libmariadb)
-target_compile_definitions(demo PRIVATE VOW_BINARY="$<TARGET_FILE:vow>" SHOP_FOLDER="$<TARGET_FILE_DIR:shop-orders>"
+target_compile_definitions(demo PRIVATE VOW_BINARY="$<TARGET_FILE:vow>" SHOP_DIR="$<TARGET_FILE_DIR:shop-orders>"
   VOW_SOURCE="${PROJECT_SOURCE_DIR}")
 add_dependencies(demo vow shop-orders shop-payments shop-inventory shop-settlement shop-without-vow)

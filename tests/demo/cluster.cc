@@ -11,40 +11,40 @@
 
 namespace vow::demo {
 
-Cluster::Cluster(const std::string& folder) : ports_(testing::free_ports(3 * size)) {
+Cluster::Cluster(const std::string& dir) : ports_(testing::free_ports(3 * size)) {
   for (std::size_t i = 0; i < size; ++i) {
-    const auto address = [&](std::size_t from) { return fmt::format("127.0.0.1:{}", ports_[from + i]); };
+    const auto address = [&](std::size_t offset) { return fmt::format("127.0.0.1:{}", ports_[offset + i]); };
     nodes_[i] = std::make_unique<Process>(Process::Command{
-        .words = {VOW_BINARY, "serve", "--node.data", fmt::format("{}/node-{}", folder, i + 1), "--node.name",
-                  fmt::format("node-{}", i + 1), "--client.listen", address(0), "--peer.listen",
-                  address(size), "--http.listen", address(2 * size), "--cluster.initial", joined(size),
-                  "--sagas.http_hosts", "127.0.0.1"},
+        .args = {VOW_BINARY, "serve", "--node.data", fmt::format("{}/node-{}", dir, i + 1), "--node.name",
+                 fmt::format("node-{}", i + 1), "--client.listen", address(0), "--peer.listen", address(size),
+                 "--http.listen", address(2 * size), "--cluster.initial", join_addresses(size),
+                 "--sagas.allowed_hosts", "127.0.0.1"},
         .environment = {},
-        .log = fmt::format("{}/node-{}.log", folder, i + 1)});
+        .log = fmt::format("{}/node-{}.log", dir, i + 1)});
     start(i);
   }
   (void)leader();
 }
 
-std::string Cluster::joined(std::size_t from) const {
-  std::string all;
+std::string Cluster::join_addresses(std::size_t offset) const {
+  std::string list;
   for (std::size_t i = 0; i < size; ++i)
-    all += fmt::format("{}127.0.0.1:{}", i == 0 ? "" : ",", ports_[from + i]);
-  return all;
+    list += fmt::format("{}127.0.0.1:{}", i == 0 ? "" : ",", ports_[offset + i]);
+  return list;
 }
 
-std::optional<std::size_t> Cluster::leader_now() const {
+std::optional<std::size_t> Cluster::find_leader() const {
   for (std::size_t i = 0; i < size; ++i) {
-    const auto said = http::get(http_port(i), "/v1/cluster");
-    if (said.status == 200 && said.json().optValue("is_leader", false)) return i;
+    const auto response = http::get(http_port(i), "/v1/cluster");
+    if (response.status == 200 && response.json().optValue("is_leader", false)) return i;
   }
   return std::nullopt;
 }
 
 std::size_t Cluster::leader() const {
-  const auto until = std::chrono::steady_clock::now() + std::chrono::seconds(60);
-  while (std::chrono::steady_clock::now() < until) {
-    if (const auto found = leader_now()) return *found;
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(60);
+  while (std::chrono::steady_clock::now() < deadline) {
+    if (const auto found = find_leader()) return *found;
     std::this_thread::sleep_for(std::chrono::milliseconds(20));
   }
   throw std::runtime_error("timed out after 60 s waiting for a leader");
@@ -53,9 +53,9 @@ std::size_t Cluster::leader() const {
 std::size_t Cluster::unfinished() const {
   std::size_t count = 0;
   for (const char* state : {"open", "preparing", "deciding", "committing", "rolling_back"}) {
-    const auto said = http::get(http_port(leader()), std::string("/v1/transactions?state=") + state);
-    const auto all = said.json().getArray("transactions");
-    if (all) count += all->size();
+    const auto response = http::get(http_port(leader()), std::string("/v1/transactions?state=") + state);
+    const auto transactions = response.json().getArray("transactions");
+    if (transactions) count += transactions->size();
   }
   return count;
 }

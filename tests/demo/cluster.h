@@ -17,27 +17,27 @@ class Cluster {
   static constexpr std::size_t size = 3;
 
   // Starts the nodes and waits for a leader.
-  explicit Cluster(const std::string& folder);
+  explicit Cluster(const std::string& dir);
 
-  void start(std::size_t nth) { nodes_[nth]->start(); }
-  void kill(std::size_t nth) { nodes_[nth]->kill(); }
-  [[nodiscard]] bool is_running(std::size_t nth) { return nodes_[nth]->is_running(); }
+  void start(std::size_t index) { nodes_[index]->start(); }
+  void kill(std::size_t index) { nodes_[index]->kill(); }
+  [[nodiscard]] bool is_running(std::size_t index) { return nodes_[index]->is_running(); }
   // Returns the index of the leader, waiting up to a minute for one.
   [[nodiscard]] std::size_t leader() const;
-  [[nodiscard]] std::optional<std::size_t> leader_now() const;
+  [[nodiscard]] std::optional<std::size_t> find_leader() const;
   // Returns the number of transactions that are undecided or still in phase two.
   [[nodiscard]] std::size_t unfinished() const;
 
   // Return the comma-separated client addresses and HTTP addresses.
-  [[nodiscard]] std::string addresses() const { return joined(0); }
-  [[nodiscard]] std::string http_addresses() const { return joined(2 * size); }
-  [[nodiscard]] std::uint16_t http_port(std::size_t nth) const { return ports_[2 * size + nth]; }
-  [[nodiscard]] std::string console(std::size_t nth) const {
-    return "http://127.0.0.1:" + std::to_string(http_port(nth)) + "/";
+  [[nodiscard]] std::string addresses() const { return join_addresses(0); }
+  [[nodiscard]] std::string http_addresses() const { return join_addresses(2 * size); }
+  [[nodiscard]] std::uint16_t http_port(std::size_t index) const { return ports_[2 * size + index]; }
+  [[nodiscard]] std::string console(std::size_t index) const {
+    return "http://127.0.0.1:" + std::to_string(http_port(index)) + "/";
   }
 
  private:
-  [[nodiscard]] std::string joined(std::size_t from) const;
+  [[nodiscard]] std::string join_addresses(std::size_t offset) const;
 
   const std::vector<std::uint16_t> ports_;  // all client ports, then peer ports, then HTTP ports
   std::array<std::unique_ptr<Process>, size> nodes_;

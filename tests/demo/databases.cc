@@ -17,96 +17,99 @@ namespace {
 
 using Rows = std::vector<std::vector<std::string>>;
 
-Rows ask_sqlite(const std::string& path, const std::string& sql) {
+Rows query_sqlite(const std::string& path, const std::string& sql) {
   sqlite3* file = nullptr;
   Rows rows;
-  const auto add = [](void* into, int count, char** cells, char**) {
-    auto& row = static_cast<Rows*>(into)->emplace_back();
-    for (int i = 0; i < count; ++i) row.emplace_back(cells[i] == nullptr ? "" : cells[i]);
+  const auto add = [](void* context, int count, char** fields, char**) {
+    auto& row = static_cast<Rows*>(context)->emplace_back();
+    for (int i = 0; i < count; ++i) row.emplace_back(fields[i] == nullptr ? "" : fields[i]);
     return 0;
   };
   const int opened = sqlite3_open_v2(path.c_str(), &file, SQLITE_OPEN_READWRITE, nullptr);
   sqlite3_busy_timeout(file, 10'000);
-  const int asked = opened == SQLITE_OK ? sqlite3_exec(file, sql.c_str(), add, &rows, nullptr) : opened;
-  const std::string problem = sqlite3_errmsg(file);
+  const int status = opened == SQLITE_OK ? sqlite3_exec(file, sql.c_str(), add, &rows, nullptr) : opened;
+  const std::string error = sqlite3_errmsg(file);
   sqlite3_close(file);
-  if (asked != SQLITE_OK) throw std::runtime_error(path + ": " + problem);
+  if (status != SQLITE_OK) throw std::runtime_error(path + ": " + error);
   return rows;
 }
 
-Rows ask_postgres(const std::string& url, const std::string& sql) {
+Rows query_postgres(const std::string& url, const std::string& sql) {
   pqxx::connection connection(url);
   Rows rows;
   for (const auto& row : pqxx::nontransaction(connection).exec(sql)) {
-    auto& cells = rows.emplace_back();
-    for (const auto& cell : row) cells.emplace_back(cell.is_null() ? "" : cell.c_str());
+    auto& fields = rows.emplace_back();
+    for (const auto& field : row) fields.emplace_back(field.is_null() ? "" : field.c_str());
   }
   return rows;
 }
 
-Rows ask_mysql(const std::string& url, const std::string& sql) {
+Rows query_mysql(const std::string& url, const std::string& sql) {
   const Poco::URI uri(url);
-  const std::unique_ptr<MYSQL, decltype(&mysql_close)> on(mysql_init(nullptr), mysql_close);
-  if (mysql_real_connect(on.get(), uri.getHost().c_str(), uri.getUserInfo().c_str(), "",
+  const std::unique_ptr<MYSQL, decltype(&mysql_close)> connection(mysql_init(nullptr), mysql_close);
+  if (mysql_real_connect(connection.get(), uri.getHost().c_str(), uri.getUserInfo().c_str(), "",
                          uri.getPath().substr(1).c_str(), uri.getPort(), nullptr, 0) == nullptr ||
-      mysql_query(on.get(), sql.c_str()) != 0)
-    throw std::runtime_error(url + ": " + mysql_error(on.get()));
-  const std::unique_ptr<MYSQL_RES, decltype(&mysql_free_result)> found(mysql_store_result(on.get()),
-                                                                       mysql_free_result);
+      mysql_query(connection.get(), sql.c_str()) != 0)
+    throw std::runtime_error(url + ": " + mysql_error(connection.get()));
+  const std::unique_ptr<MYSQL_RES, decltype(&mysql_free_result)> result(mysql_store_result(connection.get()),
+                                                                        mysql_free_result);
   Rows rows;
-  while (const MYSQL_ROW row = mysql_fetch_row(found.get())) {
-    auto& cells = rows.emplace_back();
-    for (unsigned i = 0; i < mysql_num_fields(found.get()); ++i)
-      cells.emplace_back(row[i] == nullptr ? "" : row[i]);
+  while (const MYSQL_ROW row = mysql_fetch_row(result.get())) {
+    auto& fields = rows.emplace_back();
+    for (unsigned i = 0; i < mysql_num_fields(result.get()); ++i)
+      fields.emplace_back(row[i] == nullptr ? "" : row[i]);
   }
   return rows;
 }
 
-Rows ask(const std::string& url, const std::string& sql) {
-  if (url.starts_with("sqlite:")) return ask_sqlite(url.substr(7), sql);
-  return url.starts_with("mysql:") ? ask_mysql(url, sql) : ask_postgres(url, sql);
+Rows query(const std::string& url, const std::string& sql) {
+  if (url.starts_with("sqlite:")) return query_sqlite(url.substr(7), sql);
+  return url.starts_with("mysql:") ? query_mysql(url, sql) : query_postgres(url, sql);
 }
 
-std::int64_t number_of(const std::string& url, const std::string& sql) {
-  return std::stoll(ask(url, sql).at(0).at(0));
+std::int64_t query_integer(const std::string& url, const std::string& sql) {
+  return std::stoll(query(url, sql).at(0).at(0));
 }
 
-class Made final : public Databases {
+class LocalDatabases final : public Databases {
  public:
-  Made(const std::string& kind, const std::string& folder) {
+  LocalDatabases(const std::string& kind, const std::string& dir) {
     const bool is_mixed = kind == "mixed";
     if (kind != "mysql") mysqld_.clear();
     if (kind == "mysql" && mysqld_.empty())
       throw std::invalid_argument("set VOW_MYSQLD to the path of the MySQL server binary");
-    const auto one = [&](const std::string& of, const std::string& name) {
-      if (of == "postgres") return on_postgres();
-      if (of == "mysql" || of == "mariadb") return on_mysql();
-      if (of == "sqlite") return fmt::format("sqlite:{}/{}.db", folder, name);
-      throw std::invalid_argument("unknown database '" + of +
+    const auto create = [&](const std::string& engine, const std::string& name) {
+      if (engine == "postgres") return create_postgres();
+      if (engine == "mysql" || engine == "mariadb") return create_mysql();
+      if (engine == "sqlite") return fmt::format("sqlite:{}/{}.db", dir, name);
+      throw std::invalid_argument("unknown database '" + engine +
                                   "': expected sqlite, postgres, mariadb, mysql or mixed");
     };
-    urls_ = {one(is_mixed ? "mariadb" : kind, "inventory"), one(is_mixed ? "postgres" : kind, "payments"),
-             one(is_mixed ? "sqlite" : kind, "orders")};
+    urls_ = {create(is_mixed ? "mariadb" : kind, "inventory"),
+             create(is_mixed ? "postgres" : kind, "payments"), create(is_mixed ? "sqlite" : kind, "orders")};
   }
 
  private:
-  std::string on_postgres() {
+  std::string create_postgres() {
     if (!postgres_)
-      postgres_.emplace(testing::PostgresSettings{.prepared_max = 200,
-                                                  .fsync = true,
-                                                  .full_page_writes = true,
-                                                  .others = {{"max_connections", "200"}},
-                                                  .data = testing::TemporaryDirectory::In::temporary_files});
+      postgres_.emplace(
+          testing::PostgresSettings{.max_prepared = 200,
+                                    .fsync = true,
+                                    .full_page_writes = true,
+                                    .extra_settings = {{"max_connections", "200"}},
+                                    .data = testing::TemporaryDirectory::Location::temporary_files});
     return postgres_->url(postgres_->new_database());
   }
-  std::string on_mysql() {
+  std::string create_mysql() {
     if (!mysql_)
-      mysql_.emplace(testing::MysqlServer::Options{
-          .arguments = {}, .data = testing::TemporaryDirectory::In::temporary_files, .mysqld = mysqld_});
+      mysql_.emplace(
+          testing::MysqlServer::Options{.arguments = {},
+                                        .data = testing::TemporaryDirectory::Location::temporary_files,
+                                        .mysqld = mysqld_});
     return fmt::format("mysql://root@127.0.0.1:{}/{}", mysql_->port(), mysql_->new_database());
   }
 
-  std::string mysqld_ = testing::MysqlServer::mysqld_of_environment();  // empty for MariaDB
+  std::string mysqld_ = testing::MysqlServer::mysqld_from_env();  // empty for MariaDB
   std::optional<testing::PostgresServer> postgres_;
   std::optional<testing::MysqlServer> mysql_;
 };
@@ -114,21 +117,21 @@ class Made final : public Databases {
 }  // namespace
 
 Totals Databases::totals() const {
-  Totals all;
-  all.pieces = number_of(inventory(), "SELECT COALESCE(SUM(quantity), 0) FROM item");
-  all.coins = number_of(payments(), "SELECT COALESCE(SUM(balance + reserved), 0) FROM account");
-  all.pieces_bought = number_of(orders(), "SELECT COALESCE(SUM(quantity), 0) FROM purchase");
-  all.coins_spent = number_of(orders(), "SELECT COALESCE(SUM(amount), 0) FROM purchase");
-  for (const auto& row : ask(orders(), "SELECT id FROM purchase")) all.orders.insert(row.at(0));
-  return all;
+  Totals result;
+  result.stock = query_integer(inventory(), "SELECT COALESCE(SUM(quantity), 0) FROM item");
+  result.balance = query_integer(payments(), "SELECT COALESCE(SUM(balance + reserved), 0) FROM account");
+  result.sold = query_integer(orders(), "SELECT COALESCE(SUM(quantity), 0) FROM purchase");
+  result.revenue = query_integer(orders(), "SELECT COALESCE(SUM(amount), 0) FROM purchase");
+  for (const auto& row : query(orders(), "SELECT id FROM purchase")) result.orders.insert(row.at(0));
+  return result;
 }
 
-std::int64_t Databases::coins_settled() const {
-  return number_of(orders(), "SELECT COALESCE(SUM(amount), 0) FROM settlement");
+std::int64_t Databases::settled_amount() const {
+  return query_integer(orders(), "SELECT COALESCE(SUM(amount), 0) FROM settlement");
 }
 
-std::unique_ptr<Databases> make_databases(const std::string& kind, const std::string& folder) {
-  return std::make_unique<Made>(kind, folder);
+std::unique_ptr<Databases> make_databases(const std::string& kind, const std::string& dir) {
+  return std::make_unique<LocalDatabases>(kind, dir);
 }
 
 std::string shell_command(const std::string& url, const std::string& sql) {

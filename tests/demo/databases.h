@@ -10,10 +10,10 @@
 namespace vow::demo {
 
 struct Totals {
-  std::int64_t pieces = 0;         // units in the inventory
-  std::int64_t coins = 0;          // sum of all accounts, in cents
-  std::int64_t pieces_bought = 0;  // units in all orders
-  std::int64_t coins_spent = 0;
+  std::int64_t stock = 0;    // units in the inventory
+  std::int64_t balance = 0;  // sum of all accounts, in cents
+  std::int64_t sold = 0;     // units in all orders
+  std::int64_t revenue = 0;
   std::set<std::string> orders;  // order ids
 };
 
@@ -28,7 +28,7 @@ class Databases {
   [[nodiscard]] const std::vector<std::string>& urls() const { return urls_; }
 
   [[nodiscard]] Totals totals() const;
-  [[nodiscard]] std::int64_t coins_settled() const;
+  [[nodiscard]] std::int64_t settled_amount() const;
 
  protected:
   std::vector<std::string> urls_;
@@ -36,7 +36,7 @@ class Databases {
 
 // Creates databases of `kind`: "sqlite", "postgres", "mariadb", "mysql", or "mixed" for one each of the first
 // three. The returned object owns any servers that it starts.
-[[nodiscard]] std::unique_ptr<Databases> make_databases(const std::string& kind, const std::string& folder);
+[[nodiscard]] std::unique_ptr<Databases> make_databases(const std::string& kind, const std::string& dir);
 
 // Returns the shell command that runs `sql` with the database's own client.
 [[nodiscard]] std::string shell_command(const std::string& url, const std::string& sql);

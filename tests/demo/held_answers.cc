@@ -13,11 +13,11 @@ namespace {
 using Poco::Net::SocketAddress;
 using Poco::Net::StreamSocket;
 
-constexpr int mode_of_poll = Poco::Net::Socket::SELECT_READ;
-const Poco::Timespan look_every(0, 100'000);
+constexpr int poll_mode = Poco::Net::Socket::SELECT_READ;
+const Poco::Timespan poll_interval(0, 100'000);
 
 // Forwards one chunk. Returns false if `from` was closed.
-bool pass_on(StreamSocket& from, StreamSocket& to) {
+bool forward_chunk(StreamSocket& from, StreamSocket& to) {
   std::array<char, 16 * 1024> bytes{};
   const int size = from.receiveBytes(bytes.data(), static_cast<int>(bytes.size()));
   for (int sent = 0; sent < size;) sent += to.sendBytes(bytes.data() + sent, size - sent);
@@ -26,39 +26,39 @@ bool pass_on(StreamSocket& from, StreamSocket& to) {
 
 }  // namespace
 
-HeldAnswers::HeldAnswers(std::uint16_t to)
-    : to_(to), listening_(SocketAddress("127.0.0.1", 0)), port_(listening_.address().port()) {
-  accepting_ = std::thread([this] { accept(); });
+ResponseGate::ResponseGate(std::uint16_t target_port)
+    : target_port_(target_port), listener_(SocketAddress("127.0.0.1", 0)), port_(listener_.address().port()) {
+  accept_thread_ = std::thread([this] { accept(); });
 }
 
-HeldAnswers::~HeldAnswers() {
+ResponseGate::~ResponseGate() {
   {
     const std::lock_guard lock(mutex_);
     stopping_ = true;
   }
   changed_.notify_all();
-  accepting_.join();
+  accept_thread_.join();
   std::unique_lock lock(mutex_);
-  changed_.wait(lock, [&] { return served_ == 0; });
+  changed_.wait(lock, [&] { return connections_ == 0; });
 }
 
-void HeldAnswers::hold() {
+void ResponseGate::hold() {
   const std::lock_guard lock(mutex_);
   holding_ = true;
 }
 
-void HeldAnswers::release() {
+void ResponseGate::release() {
   const std::lock_guard lock(mutex_);
   holding_ = false;
   changed_.notify_all();
 }
 
-bool HeldAnswers::wait_for_one() {
+bool ResponseGate::wait_for_response() {
   std::unique_lock lock(mutex_);
   return changed_.wait_for(lock, std::chrono::seconds(10), [&] { return held_ > 0; });
 }
 
-void HeldAnswers::wait_while_held() {
+void ResponseGate::wait_while_held() {
   std::unique_lock lock(mutex_);
   if (!holding_) return;
   ++held_;
@@ -67,31 +67,31 @@ void HeldAnswers::wait_while_held() {
   --held_;
 }
 
-void HeldAnswers::accept() {
+void ResponseGate::accept() {
   while (true) {
-    const bool is_there = listening_.poll(look_every, mode_of_poll);
+    const bool is_pending = listener_.poll(poll_interval, poll_mode);
     const std::lock_guard lock(mutex_);
     if (stopping_) return;
-    if (!is_there) continue;
-    ++served_;
-    std::thread([this, from = listening_.acceptConnection()] {
+    if (!is_pending) continue;
+    ++connections_;
+    std::thread([this, from = listener_.acceptConnection()] {
       serve(from);
-      const std::lock_guard over(mutex_);
-      --served_;
+      const std::lock_guard guard(mutex_);
+      --connections_;
       changed_.notify_all();
     }).detach();
   }
 }
 
 // Relays one connection. Requests and responses are assumed to alternate, as in HTTP/1.1.
-void HeldAnswers::serve(StreamSocket from) {
+void ResponseGate::serve(StreamSocket from) {
   try {
-    StreamSocket to(SocketAddress("127.0.0.1", to_));
+    StreamSocket to(SocketAddress("127.0.0.1", target_port_));
     while (true) {
-      if (from.poll(Poco::Timespan(0, 1'000), mode_of_poll) && !pass_on(from, to)) return;
-      if (to.poll(Poco::Timespan(0, 1'000), mode_of_poll)) {
+      if (from.poll(Poco::Timespan(0, 1'000), poll_mode) && !forward_chunk(from, to)) return;
+      if (to.poll(Poco::Timespan(0, 1'000), poll_mode)) {
         wait_while_held();
-        if (!pass_on(to, from)) return;
+        if (!forward_chunk(to, from)) return;
       }
       const std::lock_guard lock(mutex_);
       if (stopping_) return;

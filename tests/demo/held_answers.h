@@ -12,13 +12,13 @@
 
 namespace vow::demo {
 
-class HeldAnswers {
+class ResponseGate {
  public:
   // Listens on an ephemeral port and forwards connections to `target_port` on loopback.
-  explicit HeldAnswers(std::uint16_t to);
-  ~HeldAnswers();
-  HeldAnswers(const HeldAnswers&) = delete;
-  HeldAnswers& operator=(const HeldAnswers&) = delete;
+  explicit ResponseGate(std::uint16_t target_port);
+  ~ResponseGate();
+  ResponseGate(const ResponseGate&) = delete;
+  ResponseGate& operator=(const ResponseGate&) = delete;
 
   [[nodiscard]] std::uint16_t port() const { return port_; }
 
@@ -26,23 +26,23 @@ class HeldAnswers {
   void hold();
   void release();
   // Waits until a response is being held. Returns false after ten seconds.
-  [[nodiscard]] bool wait_for_one();
+  [[nodiscard]] bool wait_for_response();
 
  private:
   void accept();
   void serve(Poco::Net::StreamSocket from);
   void wait_while_held();
 
-  const std::uint16_t to_;
-  Poco::Net::ServerSocket listening_;
+  const std::uint16_t target_port_;
+  Poco::Net::ServerSocket listener_;
   const std::uint16_t port_;
   std::mutex mutex_;  // guards the members below
   std::condition_variable changed_;
   bool holding_ = false;
   bool stopping_ = false;
   int held_ = 0;
-  int served_ = 0;  // one thread per connection
-  std::thread accepting_;
+  int connections_ = 0;  // one thread per connection
+  std::thread accept_thread_;
 };
 
 }  // namespace vow::demo

@@ -13,7 +13,7 @@
 
 namespace vow::demo::http {
 
-Poco::JSON::Object Answer::json() const {
+Poco::JSON::Object Response::json() const {
   try {
     return *Poco::JSON::Parser().parse(body).extract<Poco::JSON::Object::Ptr>();
   } catch (const Poco::Exception&) {
@@ -21,7 +21,8 @@ Poco::JSON::Object Answer::json() const {
   }
 }
 
-Answer send(const std::string& method, std::uint16_t port, const std::string& path, const std::string& body) {
+Response send(const std::string& method, std::uint16_t port, const std::string& path,
+              const std::string& body) {
   try {
     Poco::Net::HTTPClientSession session("127.0.0.1", port);
     session.setTimeout(Poco::Timespan(30, 0));
@@ -29,15 +30,15 @@ Answer send(const std::string& method, std::uint16_t port, const std::string& pa
     request.setContentLength64(static_cast<Poco::Int64>(body.size()));
     session.sendRequest(request) << body;
     Poco::Net::HTTPResponse response;
-    Answer got;
-    Poco::StreamCopier::copyToString(session.receiveResponse(response), got.body);
-    got.status = response.getStatus();
-    return got;
+    Response result;
+    Poco::StreamCopier::copyToString(session.receiveResponse(response), result.body);
+    result.status = response.getStatus();
+    return result;
   } catch (const Poco::Exception&) {
     return {};
   }
 }
 
-Answer get(std::uint16_t port, const std::string& path) { return send("GET", port, path, ""); }
+Response get(std::uint16_t port, const std::string& path) { return send("GET", port, path, ""); }
 
 }  // namespace vow::demo::http

@@ -8,7 +8,7 @@
 
 namespace vow::demo::http {
 
-struct Answer {
+struct Response {
   int status = 0;  // 0 if no response arrived
   std::string body;
 
@@ -16,8 +16,8 @@ struct Answer {
   [[nodiscard]] Poco::JSON::Object json() const;
 };
 
-[[nodiscard]] Answer get(std::uint16_t port, const std::string& path);
-[[nodiscard]] Answer send(const std::string& method, std::uint16_t port, const std::string& path,
-                          const std::string& body);
+[[nodiscard]] Response get(std::uint16_t port, const std::string& path);
+[[nodiscard]] Response send(const std::string& method, std::uint16_t port, const std::string& path,
+                            const std::string& body);
 
 }  // namespace vow::demo::http

@@ -16,60 +16,61 @@ namespace vow::demo {
 namespace {
 
 struct Options {
-  Plan plan;
-  bool compares = false;
-  bool keeps = false;
-  bool watches = false;
+  Config config;
+  bool compare = false;
+  bool keep = false;
+  bool watch = false;
   std::string json;
 };
 
-[[noreturn]] void refuse(const std::string& why) {
-  std::fprintf(stderr, "demo: %s; see './dev help demo'\n", why.c_str());
+[[noreturn]] void usage_error(const std::string& message) {
+  std::fprintf(stderr, "demo: %s; see './dev help demo'\n", message.c_str());
   std::exit(2);
 }
 
-Options parse(int count, char** arguments) {
+Options parse(int argc, char** argv) {
   Options options;
-  options.plan.seed = std::random_device()();
-  for (int i = 1; i < count; ++i) {
-    const std::string word = arguments[i];
+  options.config.seed = std::random_device()();
+  for (int i = 1; i < argc; ++i) {
+    const std::string arg = argv[i];
     const auto value = [&] {
-      return ++i < count ? std::string(arguments[i]) : (refuse(word + " requires a value"), "");
+      return ++i < argc ? std::string(argv[i]) : (usage_error(arg + " requires a value"), "");
     };
-    if (word == "--without-vow") {
-      options.compares = true;
-    } else if (word == "--keep") {
-      options.keeps = true;
-    } else if (word == "--watch") {
-      options.watches = true;
-    } else if (word == "--db") {
-      options.plan.database = value();
-    } else if (word == "--charges") {
-      options.plan.charges = value();
-    } else if (word == "--seed") {
-      options.plan.seed = std::strtoull(value().c_str(), nullptr, 10);
-    } else if (word == "--json") {
+    if (arg == "--without-vow") {
+      options.compare = true;
+    } else if (arg == "--keep") {
+      options.keep = true;
+    } else if (arg == "--watch") {
+      options.watch = true;
+    } else if (arg == "--db") {
+      options.config.database = value();
+    } else if (arg == "--charges") {
+      options.config.charges = value();
+    } else if (arg == "--seed") {
+      options.config.seed = std::strtoull(value().c_str(), nullptr, 10);
+    } else if (arg == "--json") {
       options.json = value();
-    } else if (word == "--dir") {
-      options.plan.folder = value();
+    } else if (arg == "--dir") {
+      options.config.dir = value();
     } else {
-      refuse(fmt::format("unknown option '{}'", word));
+      usage_error(fmt::format("unknown option '{}'", arg));
     }
   }
-  if (options.compares && options.plan.database != "sqlite") refuse("--without-vow requires --db sqlite");
-  if (options.watches && (options.compares || options.keeps))
-    refuse("--watch cannot be combined with --keep or --without-vow");
+  if (options.compare && options.config.database != "sqlite")
+    usage_error("--without-vow requires --db sqlite");
+  if (options.watch && (options.compare || options.keep))
+    usage_error("--watch cannot be combined with --keep or --without-vow");
   return options;
 }
 
 // Sets up the scenario in an empty directory.
-Story& begin(std::optional<Story>& story, const Plan& plan, Teller& teller) {
-  std::filesystem::remove_all(plan.folder);
-  std::filesystem::create_directories(plan.folder);
-  return story.emplace(plan, teller);
+Scenario& set_up(std::optional<Scenario>& scenario, const Config& config, Reporter& reporter) {
+  std::filesystem::remove_all(config.dir);
+  std::filesystem::create_directories(config.dir);
+  return scenario.emplace(config, reporter);
 }
 
-sigset_t endings() {
+sigset_t shutdown_signals() {
   sigset_t signals;
   sigemptyset(&signals);
   sigaddset(&signals, SIGINT);
@@ -77,81 +78,82 @@ sigset_t endings() {
   return signals;
 }
 
-void print_side_by_side(const Outcome& without, const Outcome& with) {
+void print_comparison(const Outcome& baseline, const Outcome& outcome) {
   std::puts("\nResults under the same failures:\n");
   fmt::print("   {:<48}{:>12}{:>12}\n", "", "without Vow", "with Vow");
-  const auto row = [](const char* what, auto left, auto right) {
-    fmt::print("   {:<48}{:>12}{:>12}\n", what, left, right);
+  const auto row = [](const char* label, auto left, auto right) {
+    fmt::print("   {:<48}{:>12}{:>12}\n", label, left, right);
   };
-  row("orders placed", without.committed, with.committed);
-  row("stock missing (units)", without.pieces_missing, with.pieces_missing);
-  row("money missing (cents)", without.coins_missing, with.coins_missing);
-  row("confirmed orders lost", without.promised_and_lost, with.promised_and_lost);
+  row("orders placed", baseline.committed, outcome.committed);
+  row("stock missing (units)", baseline.missing_stock, outcome.missing_stock);
+  row("money missing (cents)", baseline.missing_cents, outcome.missing_cents);
+  row("confirmed orders lost", baseline.lost_orders, outcome.lost_orders);
 }
 
-int run_demo(int count, char** arguments) {
-  const Options options = parse(count, arguments);
-  const sigset_t ends = endings();
-  if (options.keeps || options.watches) pthread_sigmask(SIG_BLOCK, &ends, nullptr);  // before any thread starts
-  const auto begun = std::chrono::steady_clock::now();
-  Plan plan = options.plan;
-  Teller teller(::isatty(1) != 0);
-  fmt::print("Vow demo (seed {})\n", plan.seed);
-  std::optional<Outcome> without;
-  if (options.compares) {
+int run_demo(int argc, char** argv) {
+  const Options options = parse(argc, argv);
+  const sigset_t signals = shutdown_signals();
+  if (options.keep || options.watch)
+    pthread_sigmask(SIG_BLOCK, &signals, nullptr);  // before any thread starts
+  const auto start_time = std::chrono::steady_clock::now();
+  Config config = options.config;
+  Reporter reporter(::isatty(1) != 0);
+  fmt::print("Vow demo (seed {})\n", config.seed);
+  std::optional<Outcome> baseline;
+  if (options.compare) {
     std::puts("\nWithout Vow: each service commits its own part.");
-    Plan bare = plan;
-    bare.with_vow = false;
-    bare.folder += "/without-vow";
-    Teller other(::isatty(1) != 0);
-    std::optional<Story> story;
-    without = begin(story, bare, other).tell();
+    Config baseline_config = config;
+    baseline_config.with_vow = false;
+    baseline_config.dir += "/without-vow";
+    Reporter baseline_reporter(::isatty(1) != 0);
+    std::optional<Scenario> scenario;
+    baseline = set_up(scenario, baseline_config, baseline_reporter).run_all();
     std::puts("\nWith Vow:");
   }
-  plan.folder += "/with-vow";
-  std::optional<Story> story;
-  begin(story, plan, teller);
-  const Outcome outcome = options.watches ? story->watch(ends) : story->tell();
-  if (options.keeps) story->say_where_it_is();
-  if (without) print_side_by_side(*without, outcome);
-  const auto seconds = std::chrono::duration<double>(std::chrono::steady_clock::now() - begun).count();
-  const bool is_well = outcome.is_conserved() && outcome.audit_holds && outcome.leftovers == 0 &&
-                       outcome.unknown == 0 && teller.broken().empty();
-  fmt::print("\n{} ({:.0f} s)\n", is_well ? "All checks passed" : "Some checks FAILED", seconds);
+  config.dir += "/with-vow";
+  std::optional<Scenario> scenario;
+  set_up(scenario, config, reporter);
+  const Outcome outcome = options.watch ? scenario->watch(signals) : scenario->run_all();
+  if (options.keep) scenario->print_endpoints();
+  if (baseline) print_comparison(*baseline, outcome);
+  const auto seconds = std::chrono::duration<double>(std::chrono::steady_clock::now() - start_time).count();
+  const bool passed = outcome.is_conserved() && outcome.audit_passed && outcome.leftovers == 0 &&
+                      outcome.unknown == 0 && reporter.failures().empty();
+  fmt::print("\n{} ({:.0f} s)\n", passed ? "All checks passed" : "Some checks FAILED", seconds);
   std::string json = fmt::format(
       R"({{"orders":{},"committed":{},"rolled_back":{},"unknown":{},"conserved":{},"leftovers":{},"audit":{},"db":"{}","seed":{},"seconds":{:.1f})",
       outcome.orders, outcome.committed, outcome.rolled_back, outcome.unknown, outcome.is_conserved(),
-      outcome.leftovers, outcome.audit_holds, plan.database, plan.seed, seconds);
+      outcome.leftovers, outcome.audit_passed, config.database, config.seed, seconds);
   json += fmt::format(
       R"(,"totals":{{"initial_stock":{},"stock":{},"sold":{},"initial_balance":{},"balance":{},"revenue":{}}})",
-      outcome.pieces_at_first, outcome.books.pieces, outcome.books.pieces_bought, outcome.coins_at_first,
-      outcome.books.coins, outcome.books.coins_spent);
-  if (options.keeps) {
-    const auto& at = story->databases();
-    json += fmt::format(R"(,"databases":{{"inventory":"{}","payments":"{}","orders":"{}"}})", at.inventory(),
-                        at.payments(), at.orders());
+      outcome.initial_stock, outcome.totals.stock, outcome.totals.sold, outcome.initial_balance,
+      outcome.totals.balance, outcome.totals.revenue);
+  if (options.keep) {
+    const auto& databases = scenario->databases();
+    json += fmt::format(R"(,"databases":{{"inventory":"{}","payments":"{}","orders":"{}"}})",
+                        databases.inventory(), databases.payments(), databases.orders());
   }
-  if (without)
+  if (baseline)
     json += fmt::format(
         R"(,"without_vow":{{"committed":{},"missing_stock":{},"missing_cents":{},"lost_orders":{}}})",
-        without->committed, without->pieces_missing, without->coins_missing, without->promised_and_lost);
+        baseline->committed, baseline->missing_stock, baseline->missing_cents, baseline->lost_orders);
   json += "}";
   std::puts(json.c_str());
   std::fflush(stdout);
   if (!options.json.empty()) std::ofstream(options.json) << json << "\n";
   int signal = 0;
-  if (options.keeps) sigwait(&ends, &signal);
-  return is_well ? 0 : 1;
+  if (options.keep) sigwait(&signals, &signal);
+  return passed ? 0 : 1;
 }
 
 }  // namespace
 }  // namespace vow::demo
 
-int main(int count, char** arguments) {
+int main(int argc, char** argv) {
   try {
-    return vow::demo::run_demo(count, arguments);
-  } catch (const std::exception& why) {
-    std::fprintf(stderr, "demo: %s\n", why.what());
+    return vow::demo::run_demo(argc, argv);
+  } catch (const std::exception& error) {
+    std::fprintf(stderr, "demo: %s\n", error.what());
     return 1;
   }
 }

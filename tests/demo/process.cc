@@ -17,16 +17,16 @@
 namespace vow::demo {
 namespace {
 
-[[noreturn]] void become(const std::vector<std::string>& words) {
+[[noreturn]] void exec_or_exit(const std::vector<std::string>& args) {
   std::vector<char*> arguments;
-  for (const std::string& word : words) arguments.push_back(const_cast<char*>(word.c_str()));
+  for (const std::string& word : args) arguments.push_back(const_cast<char*>(word.c_str()));
   arguments.push_back(nullptr);
   ::execv(arguments.front(), arguments.data());
   std::fprintf(stderr, "%s: %s\n", arguments.front(), std::strerror(errno));
   ::_exit(127);
 }
 
-void write_to(int file) {
+void redirect_output(int file) {
   ::dup2(file, 1);
   ::dup2(file, 2);
 }
@@ -36,34 +36,34 @@ void write_to(int file) {
 void Process::start() {
   kill();
   const pid_t owner = ::getpid();
-  const pid_t made = ::fork();
-  if (made < 0) throw std::runtime_error("fork failed");
-  if (made > 0) {
-    is_ = made;
+  const pid_t pid = ::fork();
+  if (pid < 0) throw std::runtime_error("fork failed");
+  if (pid > 0) {
+    pid_ = pid;
     return;
   }
   ::prctl(PR_SET_PDEATHSIG, SIGKILL);
   if (::getppid() != owner) ::_exit(1);
   ::setpgid(0, 0);  // Ctrl-C must reach only the demo, which then stops its children
-  write_to(::open(command_.log.c_str(), O_CREAT | O_WRONLY | O_APPEND, 0644));
+  redirect_output(::open(command_.log.c_str(), O_CREAT | O_WRONLY | O_APPEND, 0644));
   for (const auto& [name, value] : command_.environment) ::setenv(name.c_str(), value.c_str(), 1);
-  become(command_.words);
+  exec_or_exit(command_.args);
 }
 
 void Process::kill() {
-  if (is_ == 0) return;
-  ::kill(is_, SIGKILL);
-  wait_for_end();
+  if (pid_ == 0) return;
+  ::kill(pid_, SIGKILL);
+  wait_for_exit();
 }
 
 void Process::stop() {
-  if (is_ == 0) return;
-  ::kill(is_, SIGTERM);
-  wait_for_end();
+  if (pid_ == 0) return;
+  ::kill(pid_, SIGTERM);
+  wait_for_exit();
 }
 
 void Process::signal(int number) const {
-  if (is_ != 0) ::kill(is_, number);
+  if (pid_ != 0) ::kill(pid_, number);
 }
 
 bool Process::has_logged(const std::string& text) const {
@@ -73,36 +73,36 @@ bool Process::has_logged(const std::string& text) const {
   return false;
 }
 
-void Process::wait_for_end() {
-  while (::waitpid(is_, nullptr, 0) == -1 && errno == EINTR) {
+void Process::wait_for_exit() {
+  while (::waitpid(pid_, nullptr, 0) == -1 && errno == EINTR) {
   }
-  is_ = 0;
+  pid_ = 0;
 }
 
 bool Process::is_running() {
-  if (is_ != 0 && ::waitpid(is_, nullptr, WNOHANG) == is_) is_ = 0;
-  return is_ != 0;
+  if (pid_ != 0 && ::waitpid(pid_, nullptr, WNOHANG) == pid_) pid_ = 0;
+  return pid_ != 0;
 }
 
-Said run(const std::vector<std::string>& words) {
-  std::array<int, 2> ends{};
-  if (::pipe2(ends.data(), O_CLOEXEC) != 0) throw std::runtime_error("cannot create a pipe");
-  const pid_t made = ::fork();
-  if (made < 0) throw std::runtime_error("fork failed");
-  if (made == 0) {
-    write_to(ends[1]);
-    become(words);
+CommandResult run(const std::vector<std::string>& args) {
+  std::array<int, 2> fds{};
+  if (::pipe2(fds.data(), O_CLOEXEC) != 0) throw std::runtime_error("cannot create a pipe");
+  const pid_t pid = ::fork();
+  if (pid < 0) throw std::runtime_error("fork failed");
+  if (pid == 0) {
+    redirect_output(fds[1]);
+    exec_or_exit(args);
   }
-  ::close(ends[1]);
-  Said said;
-  std::array<char, 4096> part{};
-  for (ssize_t size = 0; (size = ::read(ends[0], part.data(), part.size())) > 0;)
-    said.text.append(part.data(), static_cast<std::size_t>(size));
-  ::close(ends[0]);
+  ::close(fds[1]);
+  CommandResult result;
+  std::array<char, 4096> buffer{};
+  for (ssize_t size = 0; (size = ::read(fds[0], buffer.data(), buffer.size())) > 0;)
+    result.output.append(buffer.data(), static_cast<std::size_t>(size));
+  ::close(fds[0]);
   int status = 0;
-  ::waitpid(made, &status, 0);
-  said.exit = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
-  return said;
+  ::waitpid(pid, &status, 0);
+  result.exit_code = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+  return result;
 }
 
 }  // namespace vow::demo

@@ -13,7 +13,7 @@ namespace vow::demo {
 class Process {
  public:
   struct Command {
-    std::vector<std::string> words;  // args[0] is the path of the binary
+    std::vector<std::string> args;  // args[0] is the path of the binary
     std::map<std::string, std::string> environment;
     std::string log;
   };
@@ -33,17 +33,17 @@ class Process {
   [[nodiscard]] const std::string& log() const { return command_.log; }
 
  private:
-  void wait_for_end();
+  void wait_for_exit();
 
   const Command command_;
-  pid_t is_ = 0;  // 0 if not running
+  pid_t pid_ = 0;  // 0 if not running
 };
 
-struct Said {
-  int exit = 0;
-  std::string text;
+struct CommandResult {
+  int exit_code = 0;
+  std::string output;
 };
 // Runs a command to completion and captures its standard output and standard error.
-[[nodiscard]] Said run(const std::vector<std::string>& words);
+[[nodiscard]] CommandResult run(const std::vector<std::string>& args);
 
 }  // namespace vow::demo

@@ -6,31 +6,31 @@
 
 namespace vow::demo {
 
-void Teller::line(const std::string& text) {
+void Reporter::write_line(const std::string& text) {
   const std::lock_guard lock(mutex_);
-  if (is_going_on_) std::fputs("\r\033[K", stdout);
-  is_going_on_ = false;
+  if (has_progress_line_) std::fputs("\r\033[K", stdout);
+  has_progress_line_ = false;
   std::puts(text.c_str());
   std::fflush(stdout);
 }
 
-void Teller::chapter(const std::string& title) { line(fmt::format("\n{}. {}", ++chapters_, title)); }
-void Teller::say(const std::string& text) { line("   " + text); }
-void Teller::more(const std::string& command) { line("   see: " + command); }
+void Reporter::section(const std::string& title) { write_line(fmt::format("\n{}. {}", ++sections_, title)); }
+void Reporter::print(const std::string& text) { write_line("   " + text); }
+void Reporter::suggest(const std::string& command) { write_line("   see: " + command); }
 
-void Teller::going_on(const std::string& text) {
+void Reporter::progress(const std::string& text) {
   if (!is_terminal_) return;
   const std::lock_guard lock(mutex_);
   std::fputs(fmt::format("\r\033[K   {}", text).c_str(), stdout);
   std::fflush(stdout);
-  is_going_on_ = true;
+  has_progress_line_ = true;
 }
 
-void Teller::expect(bool holds, const std::string& promise, const std::string& otherwise) {
-  if (holds) return line("   ok: " + promise);
-  line(fmt::format("   FAILED: {}{}", promise, otherwise.empty() ? "" : "; " + otherwise));
+void Reporter::expect(bool passed, const std::string& description, const std::string& detail) {
+  if (passed) return write_line("   ok: " + description);
+  write_line(fmt::format("   FAILED: {}{}", description, detail.empty() ? "" : "; " + detail));
   const std::lock_guard lock(mutex_);
-  broken_.push_back(promise);
+  failures_.push_back(description);
 }
 
 }  // namespace vow::demo

@@ -18,7 +18,7 @@ constexpr std::size_t processes = Cluster::size + std::size(services);  // the n
 
 // The web page. Its handler only queues actions; the main thread executes them, because a child process dies
 // with the thread that started it.
-class Buttons {
+class ControlPanel {
  public:
   [[nodiscard]] std::string address() const { return fmt::format("http://127.0.0.1:{}/", server_.port()); }
   // Publishes `state` and returns the actions queued since the last call, such as "/kill/3".
@@ -29,7 +29,7 @@ class Buttons {
   }
 
  private:
-  void answer(testing::HTTPServerRequest& request, testing::HTTPServerResponse& response) {
+  void handle(testing::HTTPServerRequest& request, testing::HTTPServerResponse& response) {
     const std::string& path = request.getURI();
     if (path == "/")
       return response.sendFile(VOW_SOURCE "/tests/demo/watch.html", "text/html; charset=utf-8");
@@ -47,56 +47,58 @@ class Buttons {
   std::mutex mutex_;  // guards state_ and pressed_
   std::string state_ = "null";
   std::deque<std::string> pressed_;
-  testing::HttpService server_{std::bind_front(&Buttons::answer, this)};
+  testing::HttpService server_{std::bind_front(&ControlPanel::handle, this)};
 };
 
-Shop::Service service_of(std::size_t process) { return static_cast<Shop::Service>(process - Cluster::size); }
+Shop::Service to_service(std::size_t process) { return static_cast<Shop::Service>(process - Cluster::size); }
 
-std::string state_of(Cluster& cluster, Shop& shop, const Traffic::Count& count) {
-  const auto leader = cluster.leader_now();
-  std::vector<std::string> all;
+std::string state_json(Cluster& cluster, Shop& shop, const Traffic::Stats& stats) {
+  const auto leader = cluster.find_leader();
+  std::vector<std::string> entries;
   for (std::size_t i = 0; i < Cluster::size; ++i)
-    all.push_back(fmt::format(R"({{"name":"node-{}","running":{},"is_leader":{},"console":"{}"}})", i + 1,
-                              cluster.is_running(i), leader == i, cluster.console(i)));
+    entries.push_back(fmt::format(R"({{"name":"node-{}","running":{},"is_leader":{},"console":"{}"}})", i + 1,
+                                  cluster.is_running(i), leader == i, cluster.console(i)));
   for (std::size_t i = Cluster::size; i < processes; ++i)
-    all.push_back(fmt::format(R"({{"name":"{}","running":{}}})", services[i - Cluster::size],
-                              shop.is_running(service_of(i))));
-  const http::Answer status = leader ? http::get(cluster.http_port(*leader), "/v1/status") : http::Answer();
-  return fmt::format(R"({{"placed":{},"retries":{},"processes":[{}],"status":{}}})", count.booked,
-                     count.sent_again, fmt::join(all, ","), status.status == 200 ? status.body : "null");
+    entries.push_back(fmt::format(R"({{"name":"{}","running":{}}})", services[i - Cluster::size],
+                                  shop.is_running(to_service(i))));
+  const http::Response status =
+      leader ? http::get(cluster.http_port(*leader), "/v1/status") : http::Response();
+  return fmt::format(R"({{"placed":{},"retries":{},"processes":[{}],"status":{}}})", stats.placed,
+                     stats.retries, fmt::join(entries, ","), status.status == 200 ? status.body : "null");
 }
 
 }  // namespace
 
-Outcome Story::watch(const sigset_t& ends) {
-  const auto start = [&](std::size_t nth) {
-    if (nth < Cluster::size && !cluster_->is_running(nth)) cluster_->start(nth);
-    if (nth >= Cluster::size && !shop_->is_running(service_of(nth))) shop_->start(service_of(nth));
+Outcome Scenario::watch(const sigset_t& signals) {
+  const auto start = [&](std::size_t index) {
+    if (index < Cluster::size && !cluster_->is_running(index)) cluster_->start(index);
+    if (index >= Cluster::size && !shop_->is_running(to_service(index))) shop_->start(to_service(index));
   };
-  Buttons buttons;
-  teller_.chapter("Taking orders until Ctrl-C, for at most an hour. Open both pages");
-  teller_.say("console: " + cluster_->console(0));
-  teller_.say("control panel: " + buttons.address());
-  const Habits habits{.customers = 3, .pause = 150ms, .patience = 2h, .delivery_every = 10};
+  ControlPanel panel;
+  reporter_.section("Taking orders until Ctrl-C, for at most an hour. Open both pages");
+  reporter_.print("console: " + cluster_->console(0));
+  reporter_.print("control panel: " + panel.address());
+  const TrafficOptions options{.customers = 3, .interval = 150ms, .timeout = 2h, .delivery_every = 10};
   run_traffic(
       "guest", 0ms,
       [&](const Traffic& traffic) {
-        const timespec a_moment{.tv_sec = 0, .tv_nsec = 200'000'000};
-        const auto until = std::chrono::steady_clock::now() + 1h;
-        while (std::chrono::steady_clock::now() < until && sigtimedwait(&ends, nullptr, &a_moment) < 0) {
-          for (const std::string& pressed : buttons.exchange(state_of(*cluster_, *shop_, traffic.count()))) {
-            for (std::size_t nth = 0; nth < processes; ++nth) {
-              if (pressed == fmt::format("/start/{}", nth)) start(nth);
-              if (pressed == fmt::format("/kill/{}", nth))
-                nth < Cluster::size ? cluster_->kill(nth) : shop_->kill(service_of(nth));
+        const timespec poll_interval{.tv_sec = 0, .tv_nsec = 200'000'000};
+        const auto deadline = std::chrono::steady_clock::now() + 1h;
+        while (std::chrono::steady_clock::now() < deadline &&
+               sigtimedwait(&signals, nullptr, &poll_interval) < 0) {
+          for (const std::string& pressed : panel.exchange(state_json(*cluster_, *shop_, traffic.stats()))) {
+            for (std::size_t index = 0; index < processes; ++index) {
+              if (pressed == fmt::format("/start/{}", index)) start(index);
+              if (pressed == fmt::format("/kill/{}", index))
+                index < Cluster::size ? cluster_->kill(index) : shop_->kill(to_service(index));
             }
           }
         }
-        pthread_sigmask(SIG_UNBLOCK, &ends, nullptr);  // a second Ctrl-C exits immediately
-        for (std::size_t nth = 0; nth < processes; ++nth) start(nth);
+        pthread_sigmask(SIG_UNBLOCK, &signals, nullptr);  // a second Ctrl-C exits immediately
+        for (std::size_t index = 0; index < processes; ++index) start(index);
       },
-      habits);
-  the_books_are_read();
+      options);
+  verify_databases();
   return outcome_;
 }
 

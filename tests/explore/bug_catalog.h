@@ -6,12 +6,12 @@
 
 namespace vow::explore {
 
-struct Plant {
+struct InjectedBug {
   const char* name;
-  const char* words;
+  const char* description;
 };
 
 // Returns the bugs, sorted by name.
-[[nodiscard]] std::span<const Plant> plants();
+[[nodiscard]] std::span<const InjectedBug> injected_bugs();
 
 }  // namespace vow::explore

@@ -17,11 +17,11 @@
 
 namespace vow::explore {
 
-void PrintTo(const Plant& plant, std::ostream* out) { *out << plant.name; }
+void PrintTo(const InjectedBug& bug, std::ostream* out) { *out << bug.name; }
 
 namespace {
 
-class InjectedBugTest : public ::testing::TestWithParam<Plant> {
+class InjectedBugTest : public ::testing::TestWithParam<InjectedBug> {
  protected:
   InjectedBugTest() { make_checks_throw(); }
   ~InjectedBugTest() override { bugs::active = nullptr; }
@@ -30,47 +30,48 @@ class InjectedBugTest : public ::testing::TestWithParam<Plant> {
 TEST_P(InjectedBugTest, IsDetected) {
   bugs::active = GetParam().name;
   for (const Scope& scope : quick_scopes()) {
-    const Explored explored = explore(scope, {});
-    if (!explored.finding) continue;
-    fmt::print("{}\n", GetParam().words);
-    for (const std::string& step : explored.finding->steps) fmt::print("  {}\n", step);
-    fmt::print("{}\n", explored.finding->law);
-    EXPECT_FALSE(explored.finding->steps.empty());
+    const SearchResult result = explore(scope, {});
+    if (!result.counterexample) continue;
+    fmt::print("{}\n", GetParam().description);
+    for (const std::string& step : result.counterexample->steps) fmt::print("  {}\n", step);
+    fmt::print("{}\n", result.counterexample->violation);
+    EXPECT_FALSE(result.counterexample->steps.empty());
     return;
   }
-  ADD_FAILURE() << "not detected in any quick scope: " << GetParam().words;
+  ADD_FAILURE() << "not detected in any quick scope: " << GetParam().description;
 }
 
-INSTANTIATE_TEST_SUITE_P(Catalog, InjectedBugTest, ::testing::ValuesIn(plants().begin(), plants().end()),
-                         [](const auto& each) { return std::string(each.param.name); });
+INSTANTIATE_TEST_SUITE_P(Catalog, InjectedBugTest,
+                         ::testing::ValuesIn(injected_bugs().begin(), injected_bugs().end()),
+                         [](const auto& info) { return std::string(info.param.name); });
 
 TEST(InjectedBugs, NoViolationWhenDisabled) {
   make_checks_throw();
-  for (const Scope& scope : quick_scopes()) EXPECT_FALSE(explore(scope, {}).finding) << scope.name;
+  for (const Scope& scope : quick_scopes()) EXPECT_FALSE(explore(scope, {}).counterexample) << scope.name;
 }
 
 // Returns the names of the bugs in the directory's sources. The path is relative to the repository root.
-std::set<std::string> planted_in(const std::string& folder) {
-  const std::regex planted("VOW_INJECTED_BUG\\((\\w+)\\)");
+std::set<std::string> bugs_in(const std::string& directory) {
+  const std::regex pattern("VOW_INJECTED_BUG\\((\\w+)\\)");
   std::set<std::string> names;
-  for (const auto& file : std::filesystem::directory_iterator(folder)) {
+  for (const auto& file : std::filesystem::directory_iterator(directory)) {
     if (file.path().extension() != ".cc" && file.path().extension() != ".h") continue;
     std::ostringstream text;
     text << std::ifstream(file.path()).rdbuf();
     const std::string content = text.str();
-    for (std::sregex_iterator each(content.begin(), content.end(), planted), end; each != end; ++each)
-      names.insert((*each)[1]);
+    for (std::sregex_iterator it(content.begin(), content.end(), pattern), end; it != end; ++it)
+      names.insert((*it)[1]);
   }
   return names;
 }
 
 TEST(InjectedBugs, CatalogMatchesSources) {
-  std::set<std::string> in_code = planted_in("coordinator/state/txn");
-  in_code.merge(planted_in("tests/explore"));
+  std::set<std::string> in_code = bugs_in("coordinator/state/txn");
+  in_code.merge(bugs_in("tests/explore"));
   std::set<std::string> in_table;
-  for (const Plant& plant : plants()) in_table.insert(plant.name);
+  for (const InjectedBug& bug : injected_bugs()) in_table.insert(bug.name);
   EXPECT_THAT(in_table, ::testing::ContainerEq(in_code));
-  EXPECT_EQ(plants().size(), in_table.size()) << "duplicate name";
+  EXPECT_EQ(injected_bugs().size(), in_table.size()) << "duplicate name";
 }
 
 }  // namespace

@@ -20,20 +20,20 @@ enum class InputKind : std::uint8_t {
   vote_read_only,
   vote_refused,
   enlist,
-  ask,    // outcome query by a participant that holds prepared state
+  query,  // outcome query by a participant that holds prepared state
   watch,  // outcome query by a watcher
   confirm_commit,
   confirm_rollback,  // also valid for shared_branch
   // Requests about the transaction.
   commit,  // lists a set
   rollback,
-  ask_all,
-  watch_all,
+  query_transaction,
+  watch_transaction,
   // Time.
   deadline_passes,
   tick,
-  other_is_marked,  // other transactions take the only tombstone slot and the only open slot
-  other_ends,
+  fill_tables,  // other transactions take the only tombstone slot and the only open slot
+  free_tables,
   // The log.
   apply_decide,           // carries a set
   apply_leftover_decide,  // the same, in an entry of a later term
@@ -41,19 +41,19 @@ enum class InputKind : std::uint8_t {
   apply_advance,  // past the grace period
   apply_horizon,  // past the deadline
   lead,           // starts serving requests
-  take_up,        // resumes the decisions of earlier terms
+  resume,         // resumes the decisions of earlier terms
 };
 
 struct Input {
   InputKind kind;
-  std::uint8_t what = 0;  // a preparation or a set
+  std::uint8_t operand = 0;  // a preparation or a set
 };
 
 inline constexpr std::uint8_t inputs_per_kind = 32;
 inline constexpr std::size_t input_count =
-    (static_cast<std::size_t>(InputKind::take_up) + 1) * inputs_per_kind;
+    (static_cast<std::size_t>(InputKind::resume) + 1) * inputs_per_kind;
 [[nodiscard]] constexpr std::size_t index_of(Input input) {
-  return static_cast<std::size_t>(input.kind) * inputs_per_kind + input.what;
+  return static_cast<std::size_t>(input.kind) * inputs_per_kind + input.operand;
 }
 
 }  // namespace vow::explore

@@ -7,63 +7,65 @@
 namespace vow::explore {
 namespace {
 
-bool may_have_prepared(Holds holds) {
-  return holds != Holds::nothing && holds != Holds::working && holds != Holds::read_only &&
-         holds != Holds::refused;
+bool may_have_prepared(BranchState state) {
+  return state != BranchState::not_started && state != BranchState::working &&
+         state != BranchState::read_only && state != BranchState::refused;
 }
 
 void check_atomicity(const World& world, std::optional<Set> decision) {
-  for (std::uint8_t one = 0; one < preparations; ++one) {
-    const bool is_named = decision && has(*decision, one);
-    if (world.holds[one] == Holds::committed && !is_named)
-      throw Broken(fmt::format("{} is committed, but no decision lists it", name_of(one)));
-    if (is_named && world.holds[one] == Holds::rolled_back)
-      throw Broken(fmt::format("{} is rolled back, but the decision lists it", name_of(one)));
-    if (is_named && world.holds[one] == Holds::gone)
-      throw Broken(fmt::format("{} is lost, but the decision lists it", name_of(one)));
+  for (std::uint8_t p = 0; p < preparations; ++p) {
+    const bool is_listed = decision && has(*decision, p);
+    if (world.branches[p] == BranchState::committed && !is_listed)
+      throw InvariantViolation(fmt::format("{} is committed, but no decision lists it", name_of(p)));
+    if (is_listed && world.branches[p] == BranchState::rolled_back)
+      throw InvariantViolation(fmt::format("{} is rolled back, but the decision lists it", name_of(p)));
+    if (is_listed && world.branches[p] == BranchState::lost)
+      throw InvariantViolation(fmt::format("{} is lost, but the decision lists it", name_of(p)));
   }
 }
 
-void check_truth(const World& world, std::optional<Set> decision) {
-  const Set named = decision.value_or(0);
-  if ((world.said & said_committed) != 0 && !decision)
-    throw Broken("the transaction was reported committed, but the log has no decision");
-  if ((world.said & said_rolled_back) != 0 && decision)
-    throw Broken("the transaction was reported rolled back, but the log has a decision");
-  if ((world.said & said_nothing_to_commit) != 0 && decision)
-    throw Broken("nothing_to_commit was reported, but the log has a decision");
-  if ((world.told_commit & ~named) != 0)
-    throw Broken(fmt::format("{} was reported committed, but no decision lists it",
-                             names_of(static_cast<Set>(world.told_commit & ~named))));
-  if ((world.told_rollback & named) != 0)
-    throw Broken(fmt::format("{} was reported rolled back, but the decision lists it",
-                             names_of(static_cast<Set>(world.told_rollback & named))));
+void check_consistency(const World& world, std::optional<Set> decision) {
+  const Set listed = decision.value_or(0);
+  if ((world.reported & reported_committed) != 0 && !decision)
+    throw InvariantViolation("the transaction was reported committed, but the log has no decision");
+  if ((world.reported & reported_rolled_back) != 0 && decision)
+    throw InvariantViolation("the transaction was reported rolled back, but the log has a decision");
+  if ((world.reported & reported_nothing_to_commit) != 0 && decision)
+    throw InvariantViolation("nothing_to_commit was reported, but the log has a decision");
+  if ((world.sent_commit & ~listed) != 0)
+    throw InvariantViolation(fmt::format("{} was reported committed, but no decision lists it",
+                                         names_of(static_cast<Set>(world.sent_commit & ~listed))));
+  if ((world.sent_rollback & listed) != 0)
+    throw InvariantViolation(fmt::format("{} was reported rolled back, but the decision lists it",
+                                         names_of(static_cast<Set>(world.sent_rollback & listed))));
 }
 
 void check_exactness(const World& world, Set decision) {
-  if (world.has_named == 0) throw Broken("the log has a decision, but commit was never requested");
+  if (world.commit_requested == 0)
+    throw InvariantViolation("the log has a decision, but commit was never requested");
   // A shared branch is listed without a nonce and receives one when it prepares.
-  Set named = world.named;
-  if (has(named, shared_branch))
-    named = static_cast<Set>((named & ~set_of(shared_branch)) | (decision & all_of_b));
-  for (std::uint8_t one = 0; one < preparations; ++one) {
-    if (has(named, one) && world.holds[one] == Holds::read_only)
-      named = static_cast<Set>(named & ~set_of(one));
-    if (has(decision, one) && !may_have_prepared(world.holds[one]))
-      throw Broken(fmt::format("the decision lists {}, which was never prepared", name_of(one)));
+  Set listed = world.listed;
+  if (has(listed, shared_branch))
+    listed = static_cast<Set>((listed & ~set_of(shared_branch)) | (decision & all_of_b));
+  for (std::uint8_t p = 0; p < preparations; ++p) {
+    if (has(listed, p) && world.branches[p] == BranchState::read_only)
+      listed = static_cast<Set>(listed & ~set_of(p));
+    if (has(decision, p) && !may_have_prepared(world.branches[p]))
+      throw InvariantViolation(fmt::format("the decision lists {}, which was never prepared", name_of(p)));
   }
-  if (named != decision)
-    throw Broken(fmt::format("the decision lists {}, but the initiator listed {}", names_of(decision),
-                             names_of(world.named)));
+  if (listed != decision)
+    throw InvariantViolation(fmt::format("the decision lists {}, but the initiator listed {}",
+                                         names_of(decision), names_of(world.listed)));
 }
 
 void check_completeness(const World& world, Set decision) {
   for (std::uint8_t i = 0; i < world.log_size; ++i) {
     if (world.log[i].kind != EntryKind::finish) continue;
-    for (std::uint8_t one = 0; one < preparations; ++one) {
-      if (has(decision, one) && world.holds[one] != Holds::committed &&
-          world.holds[one] != Holds::undurable_committed)
-        throw Broken(fmt::format("the decision is finished, but {} has not committed", name_of(one)));
+    for (std::uint8_t p = 0; p < preparations; ++p) {
+      if (has(decision, p) && world.branches[p] != BranchState::committed &&
+          world.branches[p] != BranchState::volatile_committed)
+        throw InvariantViolation(
+            fmt::format("the decision is finished, but {} has not committed", name_of(p)));
     }
   }
 }
@@ -78,10 +80,10 @@ std::optional<Set> decided(const World& world, std::uint8_t xid_term) {
   return std::nullopt;
 }
 
-void check_laws(const World& world, std::uint8_t xid_term) {
+void check_invariants(const World& world, std::uint8_t xid_term) {
   const std::optional<Set> decision = decided(world, xid_term);
   check_atomicity(world, decision);
-  check_truth(world, decision);
+  check_consistency(world, decision);
   if (!decision) return;
   check_exactness(world, *decision);
   check_completeness(world, *decision);

@@ -8,7 +8,7 @@
 
 namespace vow::explore {
 
-class Broken : public std::runtime_error {
+class InvariantViolation : public std::runtime_error {
  public:
   using std::runtime_error::runtime_error;
 };
@@ -21,6 +21,6 @@ class Broken : public std::runtime_error {
 //    consistency    the log never contradicts a reported outcome
 //    exactness      a decision holds exactly the preparations that the initiator listed, all of them durable
 //    completeness   a decision is finished only after all of its branches have committed
-void check_laws(const World& world, std::uint8_t xid_term);
+void check_invariants(const World& world, std::uint8_t xid_term);
 
 }  // namespace vow::explore

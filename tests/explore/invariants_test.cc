@@ -13,11 +13,11 @@ constexpr std::uint8_t b1 = 2;
 // Returns a state in which the log commits a:1 and b:1, as the initiator requested.
 World decided_world() {
   World world;
-  world.holds[a1] = world.holds[b1] = Holds::prepared;
-  world.has_named = 1;
-  world.named = set_of(a1) | set_of(b1);
+  world.branches[a1] = world.branches[b1] = BranchState::prepared;
+  world.commit_requested = 1;
+  world.listed = set_of(a1) | set_of(b1);
   world.log[world.log_size++] = {EntryKind::own, term, 0};
-  world.log[world.log_size++] = {EntryKind::decide, term, world.named};
+  world.log[world.log_size++] = {EntryKind::decide, term, world.listed};
   return world;
 }
 World undecided_world() {
@@ -26,68 +26,68 @@ World undecided_world() {
   return world;
 }
 
-void expect_kept(const World& world) { EXPECT_NO_THROW(check_laws(world, term)); }
-void expect_broken(const World& world) { EXPECT_THROW(check_laws(world, term), Broken); }
+void expect_valid(const World& world) { EXPECT_NO_THROW(check_invariants(world, term)); }
+void expect_violation(const World& world) { EXPECT_THROW(check_invariants(world, term), InvariantViolation); }
 template <class Change>
-World with(World world, Change change) {
+World modified(World world, Change change) {
   change(world);
   return world;
 }
 
 TEST(Invariants, HoldInConsistentStates) {
-  expect_kept(World());
-  expect_kept(undecided_world());
-  expect_kept(with(decided_world(), [](World& w) {
-    w.said = said_committed;
-    w.told_commit = w.named;
-    w.told_rollback = set_of(a2);
-    w.holds[a1] = w.holds[b1] = Holds::committed;
-    w.holds[a2] = Holds::rolled_back;
+  expect_valid(World());
+  expect_valid(undecided_world());
+  expect_valid(modified(decided_world(), [](World& w) {
+    w.reported = reported_committed;
+    w.sent_commit = w.listed;
+    w.sent_rollback = set_of(a2);
+    w.branches[a1] = w.branches[b1] = BranchState::committed;
+    w.branches[a2] = BranchState::rolled_back;
     w.log[w.log_size++] = {EntryKind::finish, term, 0};
   }));
-  expect_kept(with(undecided_world(), [](World& w) {
-    w.said = said_rolled_back | said_nothing_to_commit;
-    w.told_rollback = w.named;
-    w.holds[a1] = Holds::rolled_back;
+  expect_valid(modified(undecided_world(), [](World& w) {
+    w.reported = reported_rolled_back | reported_nothing_to_commit;
+    w.sent_rollback = w.listed;
+    w.branches[a1] = BranchState::rolled_back;
   }));
 }
 
 TEST(Invariants, DetectAtomicityViolations) {
-  expect_broken(with(undecided_world(), [](World& w) { w.holds[a1] = Holds::committed; }));
-  expect_broken(with(decided_world(), [](World& w) { w.holds[a2] = Holds::committed; }));
-  expect_broken(with(decided_world(), [](World& w) { w.holds[b1] = Holds::rolled_back; }));
-  expect_broken(with(decided_world(), [](World& w) { w.holds[b1] = Holds::gone; }));
+  expect_violation(modified(undecided_world(), [](World& w) { w.branches[a1] = BranchState::committed; }));
+  expect_violation(modified(decided_world(), [](World& w) { w.branches[a2] = BranchState::committed; }));
+  expect_violation(modified(decided_world(), [](World& w) { w.branches[b1] = BranchState::rolled_back; }));
+  expect_violation(modified(decided_world(), [](World& w) { w.branches[b1] = BranchState::lost; }));
 }
 
 TEST(Invariants, DetectContradictedOutcomes) {
-  expect_broken(with(undecided_world(), [](World& w) { w.said = said_committed; }));
-  expect_broken(with(undecided_world(), [](World& w) { w.told_commit = set_of(a1); }));
-  expect_broken(with(decided_world(), [](World& w) { w.said = said_rolled_back; }));
-  expect_broken(with(decided_world(), [](World& w) { w.said = said_nothing_to_commit; }));
-  expect_broken(with(decided_world(), [](World& w) { w.told_commit = set_of(a2); }));
-  expect_broken(with(decided_world(), [](World& w) { w.told_rollback = set_of(b1); }));
+  expect_violation(modified(undecided_world(), [](World& w) { w.reported = reported_committed; }));
+  expect_violation(modified(undecided_world(), [](World& w) { w.sent_commit = set_of(a1); }));
+  expect_violation(modified(decided_world(), [](World& w) { w.reported = reported_rolled_back; }));
+  expect_violation(modified(decided_world(), [](World& w) { w.reported = reported_nothing_to_commit; }));
+  expect_violation(modified(decided_world(), [](World& w) { w.sent_commit = set_of(a2); }));
+  expect_violation(modified(decided_world(), [](World& w) { w.sent_rollback = set_of(b1); }));
 }
 
 TEST(Invariants, DetectInexactDecisions) {
-  expect_broken(with(decided_world(), [](World& w) { w.has_named = 0; }));
-  expect_broken(with(decided_world(), [](World& w) { w.named = set_of(a1); }));
-  expect_broken(with(decided_world(), [](World& w) { w.named = w.named | set_of(a2); }));
-  expect_broken(with(decided_world(), [](World& w) { w.holds[a1] = Holds::nothing; }));
-  expect_kept(with(decided_world(), [](World& w) { w.named = set_of(a1) | set_of(shared_branch); }));
-  expect_broken(with(decided_world(), [](World& w) { w.holds[a1] = Holds::read_only; }));
-  expect_broken(with(decided_world(), [](World& w) { w.holds[a1] = Holds::refused; }));
+  expect_violation(modified(decided_world(), [](World& w) { w.commit_requested = 0; }));
+  expect_violation(modified(decided_world(), [](World& w) { w.listed = set_of(a1); }));
+  expect_violation(modified(decided_world(), [](World& w) { w.listed = w.listed | set_of(a2); }));
+  expect_violation(modified(decided_world(), [](World& w) { w.branches[a1] = BranchState::not_started; }));
+  expect_valid(modified(decided_world(), [](World& w) { w.listed = set_of(a1) | set_of(shared_branch); }));
+  expect_violation(modified(decided_world(), [](World& w) { w.branches[a1] = BranchState::read_only; }));
+  expect_violation(modified(decided_world(), [](World& w) { w.branches[a1] = BranchState::refused; }));
 }
 
 TEST(Invariants, DetectPrematureFinish) {
-  expect_broken(with(decided_world(), [](World& w) {
-    w.holds[a1] = Holds::committed;
+  expect_violation(modified(decided_world(), [](World& w) {
+    w.branches[a1] = BranchState::committed;
     w.log[w.log_size++] = {EntryKind::finish, term, 0};
   }));
 }
 
 TEST(Invariants, IgnoreDecisionFromAnotherTerm) {
   World world = decided_world();
-  EXPECT_EQ(decided(world, term), world.named);
+  EXPECT_EQ(decided(world, term), world.listed);
   EXPECT_EQ(decided(world, term + 1), std::nullopt);
   world.log[1].kind = EntryKind::leftover_decide;
   EXPECT_EQ(decided(world, term), std::nullopt);

@@ -6,7 +6,7 @@
 
 namespace vow::explore {
 
-Input applying(const Entry& entry) {
+Input input_for_entry(const Entry& entry) {
   switch (entry.kind) {
     case EntryKind::decide:
       return {InputKind::apply_decide, entry.set};
@@ -21,20 +21,20 @@ Input applying(const Entry& entry) {
   }
 }
 
-void Model::take_log(World& world, Step step) {
+void Model::apply_log_step(World& world, Step step) {
   switch (step.kind) {
     case StepKind::election:
       return elect(world, step.term);
-    case StepKind::takes_up:
+    case StepKind::resume:
       world.leader(step.term).elected = 2;
-      return (void)feed(world, step.term, {InputKind::take_up});
+      return (void)feed(world, step.term, {InputKind::resume});
     case StepKind::own_entry:
       world.leader(step.term).own_entry = 1;
       return append(world, {EntryKind::own, step.term, 0});
     case StepKind::append_decide:
-      return append(world, {EntryKind::decide, step.term, step.what});
+      return append(world, {EntryKind::decide, step.term, step.operand});
     case StepKind::append_leftover_decide:
-      return append(world, {EntryKind::leftover_decide, step.term, step.what});
+      return append(world, {EntryKind::leftover_decide, step.term, step.operand});
     case StepKind::append_finish:
       return append(world, {EntryKind::finish, step.term, 0});
     case StepKind::append_advance:
@@ -47,26 +47,26 @@ void Model::take_log(World& world, Step step) {
 }
 
 void Model::append(World& world, Entry entry) {
-  VOW_CHECK(world.log_size < World::log_max, "the log of {} is too short for this scope", scope_.name);
+  VOW_CHECK(world.log_size < World::max_log, "the log of {} is too short for this scope", scope_.name);
   world.log[world.log_size++] = entry;
 }
 
 void Model::apply_next(World& world, std::uint8_t term) {
   const Entry& entry = world.log[world.leader(term).applied++];
-  if (entry.kind != EntryKind::own) (void)feed(world, term, applying(entry));
+  if (entry.kind != EntryKind::own) (void)feed(world, term, input_for_entry(entry));
 }
 
 // A new leader has applied all earlier committed entries and one entry of its own term.
 void Model::elect(World& world, std::uint8_t term) {
-  Leading& leader = world.leader(term);
-  const bool too_early = VOW_INJECTED_BUG(answers_before_own_entry);
+  LeaderState& leader = world.leader(term);
+  const bool too_early = VOW_INJECTED_BUG(responds_before_own_entry);
   if (!too_early) {
     leader.own_entry = 1;
     append(world, {EntryKind::own, term, 0});
   }
   while (leader.applied < world.log_size) apply_next(world, term);
-  const bool something_is_left = term > scope_.term && decided(world, scope_.term);
-  leader.elected = something_is_left ? 1 : 2;
+  const bool has_work_to_resume = term > scope_.term && decided(world, scope_.term);
+  leader.elected = has_work_to_resume ? 1 : 2;
   (void)feed(world, term, {InputKind::lead});
 }
 

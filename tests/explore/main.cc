@@ -35,9 +35,9 @@ struct Arguments {
   bool list_bugs = false;
   bool quick = false;
   std::size_t jobs = 2;
-  std::string plant;
+  std::string bug;
   std::string json;
-  std::string mistake;
+  std::string error;
 };
 
 Arguments parse(int argc, char** argv) {
@@ -48,7 +48,7 @@ Arguments parse(int argc, char** argv) {
     const auto value = [&]() -> std::string {
       if (flag.size() < argument.size()) return std::string(argument.substr(flag.size() + 1));
       if (i + 1 < argc) return argv[++i];
-      arguments.mistake = fmt::format("{} requires a value", flag);
+      arguments.error = fmt::format("{} requires a value", flag);
       return {};
     };
     if (flag == "--help") {
@@ -58,47 +58,46 @@ Arguments parse(int argc, char** argv) {
     } else if (flag == "--list-bugs") {
       arguments.list_bugs = true;
     } else if (flag == "--inject") {
-      arguments.plant = value();
+      arguments.bug = value();
     } else if (flag == "--json") {
       arguments.json = value();
     } else if (flag == "--jobs") {
       arguments.jobs = std::strtoul(value().c_str(), nullptr, 10);
-      if (arguments.jobs == 0) arguments.mistake = "--jobs must be a positive integer";
+      if (arguments.jobs == 0) arguments.error = "--jobs must be a positive integer";
     } else {
-      arguments.mistake = fmt::format("unknown option '{}'; see --help", flag);
+      arguments.error = fmt::format("unknown option '{}'; see --help", flag);
     }
   }
   return arguments;
 }
 
-void show(const Explored& explored) {
+void print_result(const SearchResult& result) {
   fmt::print("{:20} {:>11} states, {:>12} steps, {:>3} deep, {:>9} liveness runs, {:6.1f} s, {}\n",
-             explored.scope, explored.states, explored.steps, explored.depth, explored.healed,
-             explored.seconds,
-             explored.finding    ? "INVARIANT VIOLATED"
-             : explored.complete ? "complete"
-                                 : "INCOMPLETE: state limit reached");
-  if (explored.finding) {
-    std::size_t nth = 0;
-    for (const std::string& step : explored.finding->steps) fmt::print("  {:>2}. {}\n", ++nth, step);
-    fmt::print("  violation: {}\n", explored.finding->law);
+             result.scope, result.states, result.steps, result.depth, result.liveness_runs, result.seconds,
+             result.counterexample ? "INVARIANT VIOLATED"
+             : result.complete     ? "complete"
+                                   : "INCOMPLETE: state limit reached");
+  if (result.counterexample) {
+    std::size_t number = 0;
+    for (const std::string& step : result.counterexample->steps) fmt::print("  {:>2}. {}\n", ++number, step);
+    fmt::print("  violation: {}\n", result.counterexample->violation);
   }
   std::fflush(stdout);
 }
 
 // Explores the scopes in parallel, and starts no further scope after a violation.
-std::vector<Explored> explore_all(const std::vector<Scope>& scopes, std::size_t jobs) {
-  std::vector<Explored> all;
+std::vector<SearchResult> explore_all(const std::vector<Scope>& scopes, std::size_t jobs) {
+  std::vector<SearchResult> all;
   std::mutex mutex;
   std::atomic<std::size_t> next = 0;
   std::atomic<bool> found = false;
   const auto work = [&] {
     for (std::size_t i = next++; i < scopes.size() && !found; i = next++) {
-      Explored explored = explore(scopes[i], {});
+      SearchResult result = explore(scopes[i], {});
       const std::lock_guard lock(mutex);
-      show(explored);
-      found = found || explored.finding.has_value();
-      all.push_back(std::move(explored));
+      print_result(result);
+      found = found || result.counterexample.has_value();
+      all.push_back(std::move(result));
     }
   };
   std::vector<std::thread> threads;
@@ -107,34 +106,35 @@ std::vector<Explored> explore_all(const std::vector<Scope>& scopes, std::size_t 
   return all;
 }
 
-std::string json_of(const std::vector<Explored>& all, std::size_t scopes, const std::string& plant) {
+std::string to_json(const std::vector<SearchResult>& all, std::size_t scopes, const std::string& bug) {
   std::uint64_t states = 0;
   std::uint64_t steps = 0;
-  std::uint64_t healed = 0;
+  std::uint64_t liveness_runs = 0;
   bool complete = all.size() == scopes;
-  std::string broken;
-  std::string each;
-  for (const Explored& one : all) {
-    states += one.states;
-    steps += one.steps;
-    healed += one.healed;
-    complete = complete && one.complete;
-    if (one.finding) broken = one.finding->law;
-    each += fmt::format(
-        R"({}{{"scope":"{}","states":{},"steps":{},"depth":{},"complete":{},"seconds":{:.1f}}})",
-        each.empty() ? "" : ",", one.scope, one.states, one.steps, one.depth, one.complete, one.seconds);
+  std::string violation;
+  std::string scope_list;
+  for (const SearchResult& result : all) {
+    states += result.states;
+    steps += result.steps;
+    liveness_runs += result.liveness_runs;
+    complete = complete && result.complete;
+    if (result.counterexample) violation = result.counterexample->violation;
+    scope_list +=
+        fmt::format(R"({}{{"scope":"{}","states":{},"steps":{},"depth":{},"complete":{},"seconds":{:.1f}}})",
+                    scope_list.empty() ? "" : ",", result.scope, result.states, result.steps, result.depth,
+                    result.complete, result.seconds);
   }
-  const std::string planted =
-      plant.empty() ? "" : fmt::format(R"("bug":"{}","caught":{},)", plant, !broken.empty());
+  const std::string bug_fields =
+      bug.empty() ? "" : fmt::format(R"("bug":"{}","caught":{},)", bug, !violation.empty());
   return fmt::format(
       R"({{"exhaustive":true,{}"complete":{},"states":{},"steps":{},"liveness_runs":{},"violation":"{}","scopes":[{}]}})",
-      planted, complete, states, steps, healed, broken, each);
+      bug_fields, complete, states, steps, liveness_runs, violation, scope_list);
 }
 
-bool plant_bug(const std::string& name) {
-  for (const Plant& one : plants()) {
-    if (name != one.name) continue;
-    bugs::active = one.name;
+bool enable_bug(const std::string& name) {
+  for (const InjectedBug& bug : injected_bugs()) {
+    if (name != bug.name) continue;
+    bugs::active = bug.name;
     return true;
   }
   fmt::print(stderr, "vow_explore: unknown injected bug '{}'; see --list-bugs\n", name);
@@ -142,29 +142,29 @@ bool plant_bug(const std::string& name) {
 }
 
 int run(const Arguments& arguments) {
-  if (!arguments.mistake.empty()) return fmt::print(stderr, "vow_explore: {}\n", arguments.mistake), 2;
+  if (!arguments.error.empty()) return fmt::print(stderr, "vow_explore: {}\n", arguments.error), 2;
   if (arguments.help) return fmt::print("{}", usage), 0;
   if (arguments.list_bugs) {
-    for (const Plant& one : plants()) fmt::print("{:36} {}\n", one.name, one.words);
+    for (const InjectedBug& bug : injected_bugs()) fmt::print("{:36} {}\n", bug.name, bug.description);
     return 0;
   }
-  if (!arguments.plant.empty() && !plant_bug(arguments.plant)) return 2;
+  if (!arguments.bug.empty() && !enable_bug(arguments.bug)) return 2;
   make_checks_throw();
   // Every injected bug shows in the quick scopes, which also give the shortest counterexamples.
-  const bool small = arguments.quick || !arguments.plant.empty();
+  const bool small = arguments.quick || !arguments.bug.empty();
   const auto chosen = small ? quick_scopes() : full_scopes();
   const std::vector<Scope> scopes(chosen.begin(), chosen.end());
-  const std::vector<Explored> all = explore_all(scopes, arguments.jobs);
-  const std::string json = json_of(all, scopes.size(), arguments.plant);
+  const std::vector<SearchResult> all = explore_all(scopes, arguments.jobs);
+  const std::string json = to_json(all, scopes.size(), arguments.bug);
   if (!arguments.json.empty()) std::ofstream(arguments.json) << json << '\n';
   fmt::print("{}\n", json);
   bool found = false;
   bool complete = all.size() == scopes.size();
-  for (const Explored& one : all) {
-    found = found || one.finding.has_value();
-    complete = complete && one.complete;
+  for (const SearchResult& result : all) {
+    found = found || result.counterexample.has_value();
+    complete = complete && result.complete;
   }
-  if (!arguments.plant.empty()) return found ? 0 : 1;
+  if (!arguments.bug.empty()) return found ? 0 : 1;
   return !found && complete ? 0 : 1;
 }
 

@@ -9,64 +9,66 @@
 
 namespace vow::explore {
 
-Memory::Memory(const Scope& scope, std::uint8_t own_term) : scope_(scope), own_term_(own_term) {
+LeaderCache::LeaderCache(const Scope& scope, std::uint8_t own_term) : scope_(scope), own_term_(own_term) {
   intern(RealLeader(scope_, own_term_), empty, {});
 }
-Memory::~Memory() = default;
+LeaderCache::~LeaderCache() = default;
 
-const Reaction& Memory::react(State state, Input input) {
-  std::uint32_t& place = known_[state]->reactions[index_of(input)];
-  if (place != 0) return reactions_[place - 1];
+const Transition& LeaderCache::transition_for(State state, Input input) {
+  std::uint32_t& slot = states_[state]->transitions[index_of(input)];
+  if (slot != 0) return transitions_[slot - 1];
 
-  const auto run = run_to(state);
-  Reaction reaction;
+  const auto leader = replay(state);
+  Transition transition;
   try {
-    reaction = run->feed(input);
-    reaction.next = intern(*run, state, input);
+    transition = leader->feed(input);
+    transition.next = intern(*leader, state, input);
   } catch (const CheckFailed& failure) {
-    reaction.complaint = static_cast<std::uint16_t>(complaints_.size());
-    complaints_.emplace_back(failure.what());
-    reaction.next = state;
+    transition.error_index = static_cast<std::uint16_t>(errors_.size());
+    errors_.emplace_back(failure.what());
+    transition.next = state;
   }
-  reaction.changes = reaction.next != state;
-  reactions_.push_back(reaction);
-  place = static_cast<std::uint32_t>(reactions_.size());
-  return reactions_.back();
+  transition.changes = transition.next != state;
+  transitions_.push_back(transition);
+  slot = static_cast<std::uint32_t>(transitions_.size());
+  return transitions_.back();
 }
 
-std::unique_ptr<RealLeader> Memory::run_to(State state) const {
+std::unique_ptr<RealLeader> LeaderCache::replay(State state) const {
   std::vector<Input> inputs;
-  for (State at = state; at != empty; at = known_[at]->before) inputs.push_back(known_[at]->input);
-  auto run = std::make_unique<RealLeader>(scope_, own_term_);
-  std::for_each(inputs.rbegin(), inputs.rend(), [&](Input input) { (void)run->feed(input); });
-  return run;
+  for (State current = state; current != empty; current = states_[current]->parent)
+    inputs.push_back(states_[current]->input);
+  auto leader = std::make_unique<RealLeader>(scope_, own_term_);
+  std::for_each(inputs.rbegin(), inputs.rend(), [&](Input input) { (void)leader->feed(input); });
+  return leader;
 }
 
-Memory::State Memory::intern(const RealLeader& run, State before, Input input) {
-  VOW_CHECK(known_.size() < std::numeric_limits<State>::max(), "the scope has too many leader states");
-  const auto [at, is_new] = by_key_.try_emplace(run.key(), static_cast<State>(known_.size()));
+LeaderCache::State LeaderCache::intern(const RealLeader& leader, State parent, Input input) {
+  VOW_CHECK(states_.size() < std::numeric_limits<State>::max(), "the scope has too many leader states");
+  const auto [it, is_new] = by_key_.try_emplace(leader.key(), static_cast<State>(states_.size()));
   if (is_new) {
-    auto known = std::make_unique<Known>();
-    known->before = before;
-    known->input = input;
-    known->key = at->first;
-    known->idle = run.is_idle();
-    known_.push_back(std::move(known));
+    auto info = std::make_unique<StateInfo>();
+    info->parent = parent;
+    info->input = input;
+    info->key = it->first;
+    info->idle = leader.is_idle();
+    states_.push_back(std::move(info));
   }
-  return at->second;
+  return it->second;
 }
 
-std::string Memory::words(State state) const { return run_to(state)->words(); }
+std::string LeaderCache::describe(State state) const { return replay(state)->describe(); }
 
-txn::Verdict Memory::answer_following(State state, std::uint8_t preparation, std::uint8_t last_term) {
-  const std::uint32_t question = std::uint32_t{state} << 16 | std::uint32_t{preparation} << 8 | last_term;
-  const auto [at, is_new] = following_.try_emplace(question);
+txn::Verdict LeaderCache::follower_verdict(State state, std::uint8_t preparation, std::uint8_t last_term) {
+  const std::uint32_t cache_key = std::uint32_t{state} << 16 | std::uint32_t{preparation} << 8 | last_term;
+  const auto [it, is_new] = follower_verdicts_.try_emplace(cache_key);
   if (is_new) {
-    const auto run = run_to(state);
-    const auto of = preparation < preparations ? std::optional(preparation_of(preparation)) : std::nullopt;
-    at->second = txn::answer_without_leading(run->xid(), of, run->decisions(), Term(last_term)).verdict;
+    const auto leader = replay(state);
+    const auto target =
+        preparation < preparations ? std::optional(preparation_of(preparation)) : std::nullopt;
+    it->second = txn::follower_response(leader->xid(), target, leader->decisions(), Term(last_term)).verdict;
   }
-  return at->second;
+  return it->second;
 }
 
 }  // namespace vow::explore

@@ -22,31 +22,31 @@ class Walk {
 
   [[nodiscard]] Input next() {
     while (true) {
-      const Input input = any();
+      const Input input = draw();
       if (is_possible(input)) return input;
     }
   }
-  void saw(Input input, const Reaction& reaction) {
+  void observe(Input input, const Transition& transition) {
     if (input.kind == InputKind::apply_decide) decided_ = true;
     if (input.kind == InputKind::apply_finish) recorded_ = true;
     if (input.kind == InputKind::apply_advance) dropped_ = true;
-    if (reaction.proposed != 0) proposed_ = reaction.proposed;
-    finished_ = finished_ || reaction.finished;
+    if (transition.proposed != 0) proposed_ = transition.proposed;
+    finished_ = finished_ || transition.finished;
   }
 
  private:
   // Draws an input, favoring those that make progress over those that abort the transaction.
-  [[nodiscard]] Input any() {
+  [[nodiscard]] Input draw() {
     const auto preparation = static_cast<std::uint8_t>(random_.below(preparations));
     if (random_.chance(0.25)) return {InputKind::vote_prepared, static_cast<std::uint8_t>(preparation & 2)};
     if (random_.chance(0.08)) return {InputKind::commit, random_.chance(0.5) ? Set{0b00101} : Set{0b10001}};
     if (random_.chance(0.1)) return {InputKind::enlist, 2};
     if (random_.chance(0.2)) return {InputKind::confirm_commit, static_cast<std::uint8_t>(preparation & 2)};
     const auto kind = static_cast<InputKind>(random_.below(input_count / inputs_per_kind));
-    const bool ends_it = kind == InputKind::deadline_passes || kind == InputKind::rollback ||
-                         kind == InputKind::ask || kind == InputKind::ask_all ||
-                         kind == InputKind::vote_refused;
-    if (ends_it && random_.chance(0.9)) return {InputKind::tick};
+    const bool aborts = kind == InputKind::deadline_passes || kind == InputKind::rollback ||
+                        kind == InputKind::query || kind == InputKind::query_transaction ||
+                        kind == InputKind::vote_refused;
+    if (aborts && random_.chance(0.9)) return {InputKind::tick};
     if (kind == InputKind::commit) return {kind, static_cast<Set>(random_.below(32))};
     if (kind < InputKind::commit) return {kind, preparation};
     if (kind == InputKind::apply_decide || kind == InputKind::apply_leftover_decide) return {kind, proposed_};
@@ -55,7 +55,7 @@ class Walk {
   [[nodiscard]] bool is_possible(Input input) const {
     switch (input.kind) {
       case InputKind::enlist:
-        return scope_.shared && input.what >= 2;
+        return scope_.shared && input.operand >= 2;
       case InputKind::apply_decide:
         return proposed_ != 0 && !decided_;
       case InputKind::apply_leftover_decide:
@@ -66,11 +66,11 @@ class Walk {
         return recorded_;
       case InputKind::apply_horizon:
         return dropped_;
-      case InputKind::other_is_marked:
-      case InputKind::other_ends:
+      case InputKind::fill_tables:
+      case InputKind::free_tables:
         return scope_.capped;
       default:
-        return input.kind != InputKind::lead && input.kind != InputKind::take_up;
+        return input.kind != InputKind::lead && input.kind != InputKind::resume;
     }
   }
 
@@ -83,15 +83,15 @@ class Walk {
   bool dropped_ = false;
 };
 
-void expect_same(const Reaction& looked_up, const Reaction& run) {
-  ASSERT_EQ(looked_up.complaint, 0);
-  ASSERT_EQ(looked_up.verdict, run.verdict);
-  ASSERT_EQ(looked_up.settled, run.settled);
-  ASSERT_EQ(looked_up.proposed, run.proposed);
-  ASSERT_EQ(looked_up.told_commit, run.told_commit);
-  ASSERT_EQ(looked_up.told_rollback, run.told_rollback);
-  ASSERT_EQ(looked_up.told_prepare, run.told_prepare);
-  ASSERT_EQ(looked_up.finished, run.finished);
+void expect_same(const Transition& cached, const Transition& real) {
+  ASSERT_EQ(cached.error_index, 0);
+  ASSERT_EQ(cached.verdict, real.verdict);
+  ASSERT_EQ(cached.settled, real.settled);
+  ASSERT_EQ(cached.proposed, real.proposed);
+  ASSERT_EQ(cached.sent_commit, real.sent_commit);
+  ASSERT_EQ(cached.sent_rollback, real.sent_rollback);
+  ASSERT_EQ(cached.sent_prepare, real.sent_prepare);
+  ASSERT_EQ(cached.finished, real.finished);
 }
 
 class LeaderCacheTest : public ::testing::TestWithParam<Scope> {};
@@ -100,23 +100,23 @@ TEST_P(LeaderCacheTest, MatchesRealLeader) {
   make_checks_throw();
   const Scope scope = GetParam();
   Random random(1);
-  Memory memory(scope, scope.term);
+  LeaderCache cache(scope, scope.term);
   std::size_t proposed = 0;
   std::size_t finished = 0;
   for (int walks = 0; walks < 4'000; ++walks) {
     Walk walk(scope, random);
-    RealLeader run(scope, scope.term);
-    (void)run.feed({InputKind::lead});
-    Memory::State state = memory.react(Memory::empty, {InputKind::lead}).next;
+    RealLeader real(scope, scope.term);
+    (void)real.feed({InputKind::lead});
+    LeaderCache::State state = cache.transition_for(LeaderCache::empty, {InputKind::lead}).next;
     for (int steps = 0; steps < 40; ++steps) {
       const Input input = walk.next();
-      const Reaction looked_up = memory.react(state, input);
-      ASSERT_NO_FATAL_FAILURE(expect_same(looked_up, run.feed(input)))
+      const Transition cached = cache.transition_for(state, input);
+      ASSERT_NO_FATAL_FAILURE(expect_same(cached, real.feed(input)))
           << "walk " << walks << ", step " << steps;
-      state = looked_up.next;
-      walk.saw(input, looked_up);
-      proposed += looked_up.proposed != 0 ? 1 : 0;
-      finished += looked_up.finished ? 1 : 0;
+      state = cached.next;
+      walk.observe(input, cached);
+      proposed += cached.proposed != 0 ? 1 : 0;
+      finished += cached.finished ? 1 : 0;
     }
   }
   EXPECT_GT(proposed, 200u) << "the random walks rarely reach a decision";
@@ -125,7 +125,7 @@ TEST_P(LeaderCacheTest, MatchesRealLeader) {
 
 INSTANTIATE_TEST_SUITE_P(Scopes, LeaderCacheTest,
                          ::testing::ValuesIn(quick_scopes().begin(), quick_scopes().end()),
-                         [](const auto& each) { return std::string(each.param.name); });
+                         [](const auto& info) { return std::string(info.param.name); });
 
 }  // namespace
 }  // namespace vow::explore

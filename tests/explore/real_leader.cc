@@ -7,8 +7,8 @@
 namespace vow::explore {
 namespace {
 
-using txn::Asker;
 using txn::Ballot;
+using txn::CallerRole;
 
 constexpr std::uint64_t begin_ms = 1'700'000'000'000;
 constexpr std::uint32_t timeout_s = 30;
@@ -19,8 +19,8 @@ constexpr std::uint64_t grace_past_ms = deadline_ms + 62'000;
 constexpr std::uint64_t hours_later_ms = deadline_ms + 7'200'000;
 constexpr std::uint64_t first_enlistment = 11;
 
-const txn::BranchName branch_a = *txn::BranchName::from("a");
-const txn::BranchName branch_b = *txn::BranchName::from("b");
+const txn::BranchName branch_a = *txn::BranchName::parse("a");
+const txn::BranchName branch_b = *txn::BranchName::parse("b");
 
 std::uint8_t number_of(const txn::Preparation& preparation) {
   if (preparation.nonce.is_zero()) return shared_branch;
@@ -29,23 +29,23 @@ std::uint8_t number_of(const txn::Preparation& preparation) {
 
 std::vector<txn::Preparation> preparations_of(Set set) {
   std::vector<txn::Preparation> all;
-  for (std::uint8_t one = 0; one <= shared_branch; ++one) {
-    if (has(set, one)) all.push_back(preparation_of(one));
+  for (std::uint8_t p = 0; p <= shared_branch; ++p) {
+    if (has(set, p)) all.push_back(preparation_of(p));
   }
   return all;
 }
 
 txn::Decide decide_of(const txn::Xid& xid, Set set) {
-  txn::Decide decide{.stamp_ms = begin_ms, .xid = xid, .branches = {}};
-  for (const txn::Preparation& one : preparations_of(set))
-    decide.branches.push_back({one, one.branch == branch_a ? "stock" : "money"});
+  txn::Decide decide{.timestamp_ms = begin_ms, .xid = xid, .branches = {}};
+  for (const txn::Preparation& p : preparations_of(set))
+    decide.branches.push_back({p, p.branch == branch_a ? "stock" : "money"});
   return decide;
 }
 
 }  // namespace
 
 txn::Xid xid_of_term(std::uint8_t term) {
-  return {.cell = cell,
+  return {.cluster_id = cluster_id,
           .incarnation = incarnation,
           .term = term,
           .timeout_s = timeout_s,
@@ -70,17 +70,17 @@ RealLeader::RealLeader(const Scope& scope, std::uint8_t own_term)
   other_.timeout_s = 1;
   other_open_.sequence = 3;
   other_open_.timeout_s = 1;
-  decisions_.found(cell, incarnation);
+  decisions_.bootstrap(cluster_id, incarnation);
 }
 
-Reaction RealLeader::feed(Input input) {
-  Reaction reaction;
+Transition RealLeader::feed(Input input) {
+  Transition transition;
   switch (input.kind) {
     case InputKind::deadline_passes:
     case InputKind::tick:
-    case InputKind::other_is_marked:
-    case InputKind::other_ends:
-      pass(input.kind);
+    case InputKind::fill_tables:
+    case InputKind::free_tables:
+      advance_time(input.kind);
       break;
     case InputKind::apply_decide:
     case InputKind::apply_leftover_decide:
@@ -90,50 +90,51 @@ Reaction RealLeader::feed(Input input) {
       apply(input);
       break;
     case InputKind::lead:
-      table_.emplace(scope_.capped ? txn::OpenOptions{.open_max = 1, .marks_max = 1} : txn::OpenOptions(),
+      table_.emplace(scope_.capped ? txn::TransactionLimits{.max_open = 1, .max_tombstones = 1}
+                                   : txn::TransactionLimits(),
                      Term(own_term_), decisions_);
       table_->sessions_opened(txn::SessionNumber(1));
       break;
-    case InputKind::take_up:
-      take_up();
+    case InputKind::resume:
+      resume_decisions();
       break;
     case InputKind::confirm_commit:
-      table_->confirm(xid_, preparation_of(input.what), txn::Action::commit);
+      table_->confirm(xid_, preparation_of(input.operand), txn::Action::commit);
       break;
     case InputKind::confirm_rollback:
-      table_->confirm(xid_, preparation_of(input.what), txn::Action::rollback);
+      table_->confirm(xid_, preparation_of(input.operand), txn::Action::rollback);
       break;
     default:
-      reaction.verdict = static_cast<std::uint8_t>(answer(input).verdict);
+      transition.verdict = static_cast<std::uint8_t>(handle_request(input).verdict);
   }
-  take_output(reaction);
+  take_output(transition);
   decisions_.check_invariants();
   if (table_) table_->check_invariants();
-  return reaction;
+  return transition;
 }
 
-txn::Answer RealLeader::answer(Input input) {
+txn::Response RealLeader::handle_request(Input input) {
   switch (input.kind) {
     case InputKind::vote_prepared:
-      return table_->vote(vote_of(input.what, Ballot::prepared), now_ms_);
+      return table_->vote(vote_of(input.operand, Ballot::prepared), now_ms_);
     case InputKind::vote_read_only:
-      return table_->vote(vote_of(input.what, Ballot::read_only), now_ms_);
+      return table_->vote(vote_of(input.operand, Ballot::read_only), now_ms_);
     case InputKind::vote_refused:
-      return table_->vote(vote_of(input.what, Ballot::refused), now_ms_);
+      return table_->vote(vote_of(input.operand, Ballot::refused), now_ms_);
     case InputKind::enlist: {
-      const txn::Vote as_vote = vote_of(input.what, Ballot::prepared);
+      const txn::Vote as_vote = vote_of(input.operand, Ballot::prepared);
       return table_->enlist({xid_, branch_b, "money", as_vote.session, as_vote.enlistment}, now_ms_);
     }
-    case InputKind::ask:
-      return table_->outcome(xid_, preparation_of(input.what), Asker::involved, now_ms_);
+    case InputKind::query:
+      return table_->outcome(xid_, preparation_of(input.operand), CallerRole::involved, now_ms_);
     case InputKind::watch:
-      return table_->outcome(xid_, preparation_of(input.what), Asker::watcher, now_ms_);
-    case InputKind::ask_all:
-      return table_->outcome(xid_, std::nullopt, Asker::involved, now_ms_);
-    case InputKind::watch_all:
-      return table_->outcome(xid_, std::nullopt, Asker::watcher, now_ms_);
+      return table_->outcome(xid_, preparation_of(input.operand), CallerRole::watcher, now_ms_);
+    case InputKind::query_transaction:
+      return table_->outcome(xid_, std::nullopt, CallerRole::involved, now_ms_);
+    case InputKind::watch_transaction:
+      return table_->outcome(xid_, std::nullopt, CallerRole::watcher, now_ms_);
     case InputKind::commit:
-      return table_->commit(xid_, preparations_of(input.what), now_ms_);
+      return table_->commit(xid_, preparations_of(input.operand), now_ms_);
     default:
       return table_->rollback(xid_, now_ms_);
   }
@@ -149,7 +150,7 @@ txn::Vote RealLeader::vote_of(std::uint8_t preparation, Ballot ballot) const {
           .enlistment = shared ? first_enlistment + preparation : 0};
 }
 
-void RealLeader::pass(InputKind kind) {
+void RealLeader::advance_time(InputKind kind) {
   switch (kind) {
     case InputKind::deadline_passes:
       now_ms_ = std::max(now_ms_, deadline_ms);
@@ -161,8 +162,8 @@ void RealLeader::pass(InputKind kind) {
         ticked_past_ = true;
       }
       table_->tick(now_ms_);
-      return table_->look_round(now_ms_, [](const txn::OpenBranch&) { return true; });
-    case InputKind::other_is_marked:
+      return table_->sweep(now_ms_, [](const txn::OpenBranch&) { return true; });
+    case InputKind::fill_tables:
       (void)table_->rollback(other_, now_ms_);
       (void)table_->vote({.xid = other_open_,
                           .preparation = {branch_a, txn::Nonce(1)},
@@ -182,21 +183,22 @@ void RealLeader::apply(Input input) {
     case InputKind::apply_decide:
     case InputKind::apply_leftover_decide: {
       const std::uint64_t entry_term = scope_.term + (input.kind == InputKind::apply_decide ? 0u : 1u);
-      const auto taken = decisions_.decide(decide_of(xid_, input.what), Term(entry_term));
-      if (table_ && taken == txn::Decisions::Taken::now && own_term_ == xid_.term) table_->decided(xid_);
+      const auto result = decisions_.decide(decide_of(xid_, input.operand), Term(entry_term));
+      if (table_ && result == txn::Decisions::DecideResult::applied && own_term_ == xid_.term)
+        table_->decided(xid_);
       return;
     }
     case InputKind::apply_finish:
-      return decisions_.finish({.stamp_ms = begin_ms, .xids = {xid_}});
+      return decisions_.finish({.timestamp_ms = begin_ms, .xids = {xid_}});
     case InputKind::apply_advance:
-      return decisions_.advance({.stamp_ms = grace_past_ms, .horizon_ms = 0});
+      return decisions_.advance({.timestamp_ms = grace_past_ms, .horizon_ms = 0});
     default:
-      return decisions_.advance({.stamp_ms = hours_later_ms, .horizon_ms = deadline_ms + 1});
+      return decisions_.advance({.timestamp_ms = hours_later_ms, .horizon_ms = deadline_ms + 1});
   }
 }
 
 // Mirrors coordinator/service/txn/txn_background.cc.
-void RealLeader::take_up() {
+void RealLeader::resume_decisions() {
   for (std::size_t slot = 0; slot < decisions_.slots(); ++slot) {
     const txn::Decision* decision = decisions_.at(slot);
     if (decision != nullptr && !decision->is_finished() && decision->xid.term != own_term_)
@@ -204,26 +206,27 @@ void RealLeader::take_up() {
   }
 }
 
-void RealLeader::take_output(Reaction& reaction) {
+void RealLeader::take_output(Transition& transition) {
   if (!table_) return;
   const txn::OpenTransactions::Output output = table_->take_output();
-  for (const txn::Decide& decide : output.propose) {
-    VOW_CHECK(reaction.proposed == 0, "two decisions are proposed in one step");
-    for (const txn::NamedBranch& named : decide.branches)
-      reaction.proposed = static_cast<Set>(reaction.proposed | set_of(number_of(named.preparation)));
+  for (const txn::Decide& decide : output.proposals) {
+    VOW_CHECK(transition.proposed == 0, "two decisions are proposed in one step");
+    for (const txn::ProposedBranch& named : decide.branches)
+      transition.proposed = static_cast<Set>(transition.proposed | set_of(number_of(named.preparation)));
   }
-  for (const txn::Instruction& instruction : output.instruct) {
+  for (const txn::Instruction& instruction : output.instructions) {
     if (instruction.xid != xid_) continue;
-    Set& told = instruction.action == txn::Action::commit     ? reaction.told_commit
-                : instruction.action == txn::Action::rollback ? reaction.told_rollback
-                                                              : reaction.told_prepare;
-    told = static_cast<Set>(told | set_of(number_of(instruction.preparation)));
+    Set& sent = instruction.action == txn::Action::commit     ? transition.sent_commit
+                : instruction.action == txn::Action::rollback ? transition.sent_rollback
+                                                              : transition.sent_prepare;
+    sent = static_cast<Set>(sent | set_of(number_of(instruction.preparation)));
   }
   for (const txn::Settled& settled : output.settled) {
     if (settled.xid == xid_)
-      reaction.settled = static_cast<std::uint8_t>(reaction.settled | said_bit(settled.answer.verdict));
+      transition.settled =
+          static_cast<std::uint8_t>(transition.settled | outcome_bit(settled.response.verdict));
   }
-  reaction.finished = !output.finished.empty();
+  transition.finished = !output.finished.empty();
 }
 
 std::string RealLeader::key() const {
@@ -238,20 +241,20 @@ std::string RealLeader::key() const {
   put(decisions_.time_ms() >= grace_past_ms);
   if (const txn::Decision* decision = decisions_.find(xid_)) {
     put(decision->is_finished() ? 2 : 1);
-    for (std::uint8_t one = 0; one < preparations; ++one) put(decision->names(preparation_of(one)));
+    for (std::uint8_t p = 0; p < preparations; ++p) put(decision->includes(preparation_of(p)));
   }
   key.push_back('|');
   if (!table_) return key;
   put(table_->find(other_) != nullptr);
   put(table_->find(other_open_) != nullptr);
-  put(table_->is_ended_with_session(xid_));
+  put(table_->is_below_watermark(xid_));
   if (const txn::Transaction* transaction = table_->find(xid_)) {
     put(static_cast<std::size_t>(transaction->state));
-    put(transaction->reason == txn::Reason::only_read);
+    put(transaction->reason == txn::Reason::all_read_only);
     // The order in which the branches arrived does not affect behavior.
     std::vector<std::array<std::size_t, 3>> branches;
     for (const txn::OpenBranch& branch : transaction->branches) {
-      branches.push_back({number_of(branch.preparation), static_cast<std::size_t>(branch.standing),
+      branches.push_back({number_of(branch.preparation), static_cast<std::size_t>(branch.state),
                           static_cast<std::size_t>(branch.enlistment)});
     }
     std::sort(branches.begin(), branches.end());
@@ -262,18 +265,18 @@ std::string RealLeader::key() const {
   return key;
 }
 
-std::string RealLeader::words() const {
-  std::string words;
+std::string RealLeader::describe() const {
+  std::string text;
   if (const txn::Decision* decision = decisions_.find(xid_)) {
-    words = decision->is_finished() ? "decided and finished" : "decided";
+    text = decision->is_finished() ? "decided and finished" : "decided";
   } else if (decisions_.has_bit(xid_)) {
-    words = "compacted to its committed bit";
+    text = "compacted to its committed bit";
   } else {
-    words = "no decision";
+    text = "no decision";
   }
-  if (!table_) return words;
+  if (!table_) return text;
   const txn::Transaction* transaction = table_->find(xid_);
-  return words + ", " + (transaction == nullptr ? "not in the table" : std::string(name(transaction->state)));
+  return text + ", " + (transaction == nullptr ? "not in the table" : std::string(name(transaction->state)));
 }
 
 bool RealLeader::is_idle() const {

@@ -11,7 +11,7 @@
 
 namespace vow::explore {
 
-inline constexpr std::uint32_t cell = 7;
+inline constexpr std::uint32_t cluster_id = 7;
 inline constexpr std::uint32_t incarnation = 3;
 
 [[nodiscard]] txn::Xid xid_of_term(std::uint8_t term);
@@ -23,21 +23,21 @@ class RealLeader {
 
   // Applies the input and returns its output, without setting `next`. Throws CheckFailed if an assertion
   // fails.
-  Reaction feed(Input input);
+  Transition feed(Input input);
   // Returns a key that is equal for two leaders only if they behave identically on all future inputs.
   [[nodiscard]] std::string key() const;
-  [[nodiscard]] std::string words() const;
+  [[nodiscard]] std::string describe() const;
   [[nodiscard]] bool is_idle() const;
   [[nodiscard]] const txn::Decisions& decisions() const { return decisions_; }
   [[nodiscard]] const txn::Xid& xid() const { return xid_; }
 
  private:
-  [[nodiscard]] txn::Answer answer(Input input);
-  void pass(InputKind kind);
+  [[nodiscard]] txn::Response handle_request(Input input);
+  void advance_time(InputKind kind);
   void apply(Input input);
-  void take_up();
+  void resume_decisions();
   [[nodiscard]] txn::Vote vote_of(std::uint8_t preparation, txn::Ballot ballot) const;
-  void take_output(Reaction& reaction);
+  void take_output(Transition& transition);
 
   const Scope scope_;
   const std::uint8_t own_term_;

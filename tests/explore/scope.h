@@ -12,17 +12,17 @@ inline constexpr std::uint8_t terms = 3;
 
 struct Scope {
   const char* name;
-  const char* words;
+  const char* description;
   std::uint8_t term = 1;       // the transaction's term
   std::uint8_t last_term = 3;  // the highest term in which a leader is elected
   std::uint8_t nonces_a = 1;   // how many times `a` may be prepared
   std::uint8_t nonces_b = 1;
   bool ballots = false;  // branches may also vote read-only or refuse
-  bool shared = false;  // `b` is enlisted and votes when commit asks; its second nonce is a second instance
+  bool shared = false;   // `b` is enlisted and votes when commit asks; its second nonce is a second instance
   bool late_enlistments = false;  // enlistments may arrive after the branch has prepared
   // The limits are one tombstone and one open transaction, which others may use up.
   bool capped = false;
-  bool forgetting = false;        // decisions are compacted to bits, and the bits are dropped
+  bool compaction = false;  // decisions are compacted to bits, and the bits are dropped
 };
 
 // Returns the scopes that fit into two minutes on two cores, longest first.

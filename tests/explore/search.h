@@ -13,30 +13,30 @@
 
 namespace vow::explore {
 
-struct Finding {
-  std::string law;                 // the violated invariant
+struct Counterexample {
+  std::string violation;           // the violated invariant
   std::vector<std::string> steps;  // a shortest path to the violation
 };
 
-struct Explored {
+struct SearchResult {
   std::string scope;
   std::uint64_t states = 0;
-  std::uint64_t steps = 0;     // transitions executed
-  std::uint64_t memories = 0;  // distinct states of the production code
-  std::uint32_t depth = 0;     // length of the longest shortest path
-  std::uint64_t healed = 0;    // fault-free runs that checked liveness
+  std::uint64_t steps = 0;          // transitions executed
+  std::uint64_t leader_states = 0;  // distinct states of the production code
+  std::uint32_t depth = 0;          // length of the longest shortest path
+  std::uint64_t liveness_runs = 0;  // fault-free runs that checked liveness
   bool complete = false;
   double seconds = 0;
-  std::optional<Finding> finding;
+  std::optional<Counterexample> counterexample;
   std::array<std::uint64_t, step_kinds> steps_of_kind{};  // only steps that changed the state
   std::array<std::uint64_t, 16> verdicts{};
 };
 
 struct SearchOptions {
-  std::uint64_t states_max = 60'000'000;  // the search stops, incomplete, beyond this limit
+  std::uint64_t max_states = 60'000'000;  // the search stops, incomplete, beyond this limit
   std::function<void(std::uint64_t states, std::uint32_t depth)> progress;
 };
 
-[[nodiscard]] Explored explore(const Scope& scope, const SearchOptions& options);
+[[nodiscard]] SearchResult explore(const Scope& scope, const SearchOptions& options);
 
 }  // namespace vow::explore

@@ -10,16 +10,16 @@
 
 namespace vow::explore {
 
-class Seen {
+class VisitedSet {
  public:
-  Seen() : places_(1u << 16) {}
+  VisitedSet() : slots_(1u << 16) {}
 
   // Returns true if the state was not visited before.
   bool insert(std::string_view bytes) {
     Hash hash{checksum(bytes), checksum(bytes, 0x9e3779b97f4a7c15)};
     if (hash == Hash()) hash.high = 1;
-    if ((size_ + 1) * 4 > places_.size() * 3) grow();
-    const bool is_new = put(places_, hash);
+    if ((size_ + 1) * 4 > slots_.size() * 3) grow();
+    const bool is_new = put(slots_, hash);
     size_ += is_new ? 1 : 0;
     return is_new;
   }
@@ -31,24 +31,24 @@ class Seen {
     std::uint64_t high = 0;
     bool operator==(const Hash&) const = default;
   };
-  static bool put(std::vector<Hash>& places, const Hash& hash) {
-    std::size_t at = hash.low & (places.size() - 1);
-    while (places[at] != Hash()) {
-      if (places[at] == hash) return false;
-      at = (at + 1) & (places.size() - 1);
+  static bool put(std::vector<Hash>& slots, const Hash& hash) {
+    std::size_t index = hash.low & (slots.size() - 1);
+    while (slots[index] != Hash()) {
+      if (slots[index] == hash) return false;
+      index = (index + 1) & (slots.size() - 1);
     }
-    places[at] = hash;
+    slots[index] = hash;
     return true;
   }
   void grow() {
-    std::vector<Hash> larger(places_.size() * 2);
-    for (const Hash& hash : places_) {
+    std::vector<Hash> larger(slots_.size() * 2);
+    for (const Hash& hash : slots_) {
       if (hash != Hash()) put(larger, hash);
     }
-    places_ = std::move(larger);
+    slots_ = std::move(larger);
   }
 
-  std::vector<Hash> places_;  // the size is a power of two; a zero hash is a free slot
+  std::vector<Hash> slots_;  // the size is a power of two; a zero hash is a free slot
   std::uint64_t size_ = 0;
 };
 

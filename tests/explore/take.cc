@@ -13,39 +13,41 @@ namespace {
 
 using txn::Verdict;
 
-InputKind vote_of(Holds holds) {
-  if (holds == Holds::read_only) return InputKind::vote_read_only;
-  return holds == Holds::refused ? InputKind::vote_refused : InputKind::vote_prepared;
+InputKind vote_of(BranchState state) {
+  if (state == BranchState::read_only) return InputKind::vote_read_only;
+  return state == BranchState::refused ? InputKind::vote_refused : InputKind::vote_prepared;
 }
 
 Input input_of(const World& world, Step step) {
   switch (step.kind) {
     case StepKind::vote:
-      return {vote_of(world.holds[step.what]), step.what};
+      return {vote_of(world.branches[step.operand]), step.operand};
     case StepKind::enlistment:
-      return {InputKind::enlist, step.what};
-    case StepKind::question:
-      return {InputKind::ask, step.what};
+      return {InputKind::enlist, step.operand};
+    case StepKind::query:
+      return {InputKind::query, step.operand};
     case StepKind::confirmation: {
-      const Holds holds = step.what == shared_branch ? Holds::rolled_back : world.holds[step.what];
-      const bool undone =
-          holds == Holds::rolled_back || (holds == Holds::gone && !has(world.told_commit, step.what));
-      return {undone ? InputKind::confirm_rollback : InputKind::confirm_commit, step.what};
+      const BranchState state =
+          step.operand == shared_branch ? BranchState::rolled_back : world.branches[step.operand];
+      const bool rolled_back = state == BranchState::rolled_back ||
+                               (state == BranchState::lost && !has(world.sent_commit, step.operand));
+      return {rolled_back ? InputKind::confirm_rollback : InputKind::confirm_commit, step.operand};
     }
     case StepKind::commit:
-      return {InputKind::commit, step.what};
+      return {InputKind::commit, step.operand};
     case StepKind::rollback:
       return {InputKind::rollback};
-    case StepKind::initiator_question:
-      return {InputKind::ask_all};
-    case StepKind::watcher_question:
-      return step.what == everything ? Input{InputKind::watch_all} : Input{InputKind::watch, step.what};
+    case StepKind::initiator_query:
+      return {InputKind::query_transaction};
+    case StepKind::watcher_query:
+      return step.operand == whole_transaction ? Input{InputKind::watch_transaction}
+                                               : Input{InputKind::watch, step.operand};
     case StepKind::deadline_passes:
       return {InputKind::deadline_passes};
-    case StepKind::other_is_marked:
-      return {InputKind::other_is_marked};
-    case StepKind::other_ends:
-      return {InputKind::other_ends};
+    case StepKind::fill_tables:
+      return {InputKind::fill_tables};
+    case StepKind::free_tables:
+      return {InputKind::free_tables};
     default:
       return {InputKind::tick};
   }
@@ -55,45 +57,45 @@ Input input_of(const World& world, Step step) {
 
 Model::Model(const Scope& scope) : scope_(scope) {
   for (std::uint8_t term = 1; term <= terms; ++term)
-    memories_[term - 1u] = std::make_unique<Memory>(scope_, term);
-  for (std::uint8_t one = 0; one < preparations; ++one) other_cells_answers_[one] = other_cells_answer(one);
+    caches_[term - 1u] = std::make_unique<LeaderCache>(scope_, term);
+  for (std::uint8_t p = 0; p < preparations; ++p) foreign_cluster_verdicts_[p] = foreign_cluster_verdict(p);
 }
 
-World Model::first() {
+World Model::initial_state() {
   World world;
   for (std::uint8_t term = 1; term <= scope_.term; ++term) elect(world, term);
   // Earlier leaders need their own entries even if an injected bug lets them respond without one.
   for (std::uint8_t term = 1; term <= scope_.term; ++term) {
-    if (world.leader(term).own_entry == 0) world = take(world, {StepKind::own_entry, term, 0});
+    if (world.leader(term).own_entry == 0) world = apply_step(world, {StepKind::own_entry, term, 0});
   }
   return world;
 }
 
-World Model::take(const World& before, Step step, std::string* into) {
+World Model::apply_step(const World& before, Step step, std::string* description) {
   World world = before;
-  if (into != nullptr) *into = words(step);
+  if (description != nullptr) *description = describe(step);
   switch (step.kind) {
-    case StepKind::enlists:
-    case StepKind::prepares:
-    case StepKind::reads_only:
-    case StepKind::refuses:
-    case StepKind::crashes:
-    case StepKind::acts_on_commit:
-    case StepKind::acts_on_rollback:
-    case StepKind::acts_on_nothing:
-    case StepKind::makes_durable:
-      take_as_participant(world, step);
+    case StepKind::enlist:
+    case StepKind::prepare:
+    case StepKind::read_only:
+    case StepKind::refuse:
+    case StepKind::crash:
+    case StepKind::commit_branch:
+    case StepKind::rollback_branch:
+    case StepKind::unilateral_rollback:
+    case StepKind::sync:
+      apply_participant_step(world, step);
       break;
-    case StepKind::names:
-      world.has_named = 1;
-      world.named = step.what;
+    case StepKind::request_commit:
+      world.commit_requested = 1;
+      world.listed = step.operand;
       break;
-    case StepKind::follower_question:
-    case StepKind::other_cell_question:
-      take_question_elsewhere(world, step, into);
+    case StepKind::follower_query:
+    case StepKind::foreign_cluster_query:
+      query_non_leader(world, step, description);
       break;
     case StepKind::election:
-    case StepKind::takes_up:
+    case StepKind::resume:
     case StepKind::own_entry:
     case StepKind::append_decide:
     case StepKind::append_leftover_decide:
@@ -101,143 +103,146 @@ World Model::take(const World& before, Step step, std::string* into) {
     case StepKind::append_advance:
     case StepKind::append_horizon:
     case StepKind::apply:
-      take_log(world, step);
+      apply_log_step(world, step);
       break;
     default:
-      take_message(world, step, into);
+      deliver_message(world, step, description);
   }
-  check_laws(world, scope_.term);
+  check_invariants(world, scope_.term);
   return world;
 }
 
-void Model::take_as_participant(World& world, Step step) {
-  Holds& holds = world.holds[step.what];
+void Model::apply_participant_step(World& world, Step step) {
+  BranchState& state = world.branches[step.operand];
   switch (step.kind) {
-    case StepKind::enlists:
-      holds = Holds::working;
+    case StepKind::enlist:
+      state = BranchState::working;
       break;
-    case StepKind::prepares:
-      holds = VOW_INJECTED_BUG(votes_before_durable) ? Holds::undurable_prepared : Holds::prepared;
+    case StepKind::prepare:
+      state = VOW_INJECTED_BUG(votes_before_durable) ? BranchState::volatile_prepared : BranchState::prepared;
       break;
-    case StepKind::reads_only:
-      holds = Holds::read_only;
+    case StepKind::read_only:
+      state = BranchState::read_only;
       break;
-    case StepKind::refuses:
-      holds = Holds::refused;
+    case StepKind::refuse:
+      state = BranchState::refused;
       break;
-    case StepKind::crashes:
-      holds = holds == Holds::undurable_committed ? Holds::prepared : Holds::gone;
+    case StepKind::crash:
+      state = state == BranchState::volatile_committed ? BranchState::prepared : BranchState::lost;
       break;
-    case StepKind::makes_durable:
-      holds = holds == Holds::undurable_committed ? Holds::committed : Holds::prepared;
+    case StepKind::sync:
+      state = state == BranchState::volatile_committed ? BranchState::committed : BranchState::prepared;
       break;
-    case StepKind::acts_on_commit:
-      holds = VOW_INJECTED_BUG(confirms_before_durable) ? Holds::undurable_committed : Holds::committed;
+    case StepKind::commit_branch:
+      state = VOW_INJECTED_BUG(confirms_before_durable) ? BranchState::volatile_committed
+                                                        : BranchState::committed;
       break;
     default:
-      holds = Holds::rolled_back;
+      state = BranchState::rolled_back;
   }
 }
 
-void Model::take_message(World& world, Step step, std::string* into) {
+void Model::deliver_message(World& world, Step step, std::string* description) {
   const Input input = input_of(world, step);
-  const std::uint16_t before = world.leader(step.term).memory;
+  const std::uint16_t before = world.leader(step.term).state;
   const Verdict verdict = feed(world, step.term, input);
-  if (into != nullptr && verdict != Verdict{}) *into += fmt::format(": {}", name(verdict));
+  if (description != nullptr && verdict != Verdict{}) *description += fmt::format(": {}", name(verdict));
   switch (step.kind) {
     case StepKind::vote:
     case StepKind::enlistment:
-    case StepKind::question:
-      told(world, step.what, verdict);
+    case StepKind::query:
+      record_verdict(world, step.operand, verdict);
       break;
-    case StepKind::watcher_question:
-      if (world.leader(step.term).memory != before)
-        throw Broken("a watcher's query changed the leader's state");
-      if (step.what != everything) {
-        told(world, step.what, verdict);
+    case StepKind::watcher_query:
+      if (world.leader(step.term).state != before)
+        throw InvariantViolation("a watcher's query changed the leader's state");
+      if (step.operand != whole_transaction) {
+        record_verdict(world, step.operand, verdict);
         break;
       }
       [[fallthrough]];
     case StepKind::commit:
     case StepKind::rollback:
-    case StepKind::initiator_question:
-      world.said = static_cast<std::uint8_t>(world.said | said_bit(verdict));
+    case StepKind::initiator_query:
+      world.reported = static_cast<std::uint8_t>(world.reported | outcome_bit(verdict));
       break;
     case StepKind::deadline_passes:
       world.deadline_passed = 1;
       break;
-    case StepKind::other_is_marked:
-      world.leader(step.term).other_marked = 1;
+    case StepKind::fill_tables:
+      world.leader(step.term).tables_filled = 1;
       break;
-    case StepKind::other_ends:
-      world.leader(step.term).other_marked = 2;
+    case StepKind::free_tables:
+      world.leader(step.term).tables_filled = 2;
       break;
     default:
       break;
   }
 }
 
-void Model::take_question_elsewhere(World& world, Step step, std::string* into) {
+void Model::query_non_leader(World& world, Step step, std::string* description) {
   Verdict verdict{};
-  if (step.kind == StepKind::other_cell_question) {
-    verdict = other_cells_answers_[step.what];
+  if (step.kind == StepKind::foreign_cluster_query) {
+    verdict = foreign_cluster_verdicts_[step.operand];
   } else {
-    Memory::State state = Memory::empty;
+    LeaderCache::State state = LeaderCache::empty;
     for (std::uint8_t i = 0; i < step.term; ++i) {
       if (world.log[i].kind != EntryKind::own)
-        state = memory(terms).react(state, applying(world.log[i])).next;
+        state = cache(terms).transition_for(state, input_for_entry(world.log[i])).next;
     }
-    verdict = memory(terms).answer_following(state, step.what, world.log[step.term - 1u].term);
+    verdict = cache(terms).follower_verdict(state, step.operand, world.log[step.term - 1u].term);
   }
-  if (into != nullptr) *into += fmt::format(": {}", name(verdict));
-  if (step.what == everything) {
-    world.said = static_cast<std::uint8_t>(world.said | said_bit(verdict));
+  if (description != nullptr) *description += fmt::format(": {}", name(verdict));
+  if (step.operand == whole_transaction) {
+    world.reported = static_cast<std::uint8_t>(world.reported | outcome_bit(verdict));
   } else {
-    told(world, step.what, verdict);
+    record_verdict(world, step.operand, verdict);
   }
 }
 
-Verdict Model::other_cells_answer(std::uint8_t preparation) const {
+Verdict Model::foreign_cluster_verdict(std::uint8_t preparation) const {
   txn::Decisions decisions;
-  decisions.found(cell + 1, incarnation);
+  decisions.bootstrap(cluster_id + 1, incarnation);
   constexpr Term later(terms + 1);
-  return txn::answer_without_leading(xid_of_term(scope_.term), preparation_of(preparation), decisions, later)
+  return txn::follower_response(xid_of_term(scope_.term), preparation_of(preparation), decisions, later)
       .verdict;
 }
 
-void Model::told(World& world, std::uint8_t preparation, Verdict verdict) {
+void Model::record_verdict(World& world, std::uint8_t preparation, Verdict verdict) {
   if (verdict == Verdict::committed)
-    world.told_commit = static_cast<Set>(world.told_commit | set_of(preparation));
+    world.sent_commit = static_cast<Set>(world.sent_commit | set_of(preparation));
   if (verdict == Verdict::rolled_back)
-    world.told_rollback = static_cast<Set>(world.told_rollback | set_of(preparation));
-  const bool believes = (VOW_INJECTED_BUG(rolls_back_on_overloaded) && verdict == Verdict::overloaded) ||
-                        (VOW_INJECTED_BUG(rolls_back_on_pending) && verdict == Verdict::pending);
-  if (believes && world.holds[preparation] == Holds::prepared) world.holds[preparation] = Holds::rolled_back;
+    world.sent_rollback = static_cast<Set>(world.sent_rollback | set_of(preparation));
+  const bool rolls_back = (VOW_INJECTED_BUG(rolls_back_on_overloaded) && verdict == Verdict::overloaded) ||
+                          (VOW_INJECTED_BUG(rolls_back_on_pending) && verdict == Verdict::pending);
+  if (rolls_back && world.branches[preparation] == BranchState::prepared)
+    world.branches[preparation] = BranchState::rolled_back;
 }
 
 Verdict Model::feed(World& world, std::uint8_t term, Input input) {
-  Leading& leader = world.leader(term);
-  const Reaction& reaction = memory(term).react(leader.memory, input);
-  if (reaction.complaint != 0) throw Broken(memory(term).complaint(reaction));
-  leader.memory = reaction.next;
-  if (reaction.proposed != 0) {
-    if (leader.proposed != 0) throw Broken("a second decision is proposed for one transaction");
-    leader.proposed = reaction.proposed;
+  LeaderState& leader = world.leader(term);
+  const Transition& transition = cache(term).transition_for(leader.state, input);
+  if (transition.error_index != 0) throw InvariantViolation(cache(term).error_message(transition));
+  leader.state = transition.next;
+  if (transition.proposed != 0) {
+    if (leader.proposed != 0) throw InvariantViolation("a second decision is proposed for one transaction");
+    leader.proposed = transition.proposed;
   }
-  world.told_commit = static_cast<Set>(world.told_commit | reaction.told_commit);
-  const Set undo = reaction.told_rollback;
-  world.told_rollback = static_cast<Set>(world.told_rollback | (has(undo, shared_branch) ? all_of_b : 0) |
-                                         (undo & ~set_of(shared_branch)));
-  if (reaction.told_prepare != 0) world.told_prepare = 1;
-  world.said = static_cast<std::uint8_t>(world.said | reaction.settled);
-  if (reaction.finished) leader.finish = 1;
-  ++verdicts_[reaction.verdict];
-  return static_cast<Verdict>(reaction.verdict);
+  world.sent_commit = static_cast<Set>(world.sent_commit | transition.sent_commit);
+  const Set rollbacks = transition.sent_rollback;
+  world.sent_rollback =
+      static_cast<Set>(world.sent_rollback | (has(rollbacks, shared_branch) ? all_of_b : 0) |
+                       (rollbacks & ~set_of(shared_branch)));
+  if (transition.sent_prepare != 0) world.sent_prepare = 1;
+  world.reported = static_cast<std::uint8_t>(world.reported | transition.settled);
+  if (transition.finished) leader.finish = 1;
+  ++verdicts_[transition.verdict];
+  return static_cast<Verdict>(transition.verdict);
 }
 
-std::size_t Model::memories() const {
+std::size_t Model::leader_state_count() const {
   std::size_t sum = 0;
-  for (const auto& one : memories_) sum += one->size();
+  for (const auto& leader_cache : caches_) sum += leader_cache->size();
   return sum;
 }
 

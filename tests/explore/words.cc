@@ -8,22 +8,22 @@ namespace vow::explore {
 
 std::string name_of(std::uint8_t preparation) {
   if (preparation == shared_branch) return "b";
-  const txn::Preparation one = preparation_of(preparation);
-  return fmt::format("{}:{}", one.branch.view(), one.nonce.value());
+  const txn::Preparation p = preparation_of(preparation);
+  return fmt::format("{}:{}", p.branch.view(), p.nonce.value());
 }
 
 std::string names_of(Set set) {
   std::string names;
-  for (std::uint8_t one = 0; one <= shared_branch; ++one) {
-    if (!has(set, one)) continue;
+  for (std::uint8_t p = 0; p <= shared_branch; ++p) {
+    if (!has(set, p)) continue;
     if (!names.empty()) names += ' ';
-    names += name_of(one);
+    names += name_of(p);
   }
   return names.empty() ? "nothing" : names;
 }
 
-std::string Model::words(Step step) const {
-  const std::string who = step.what == everything ? "" : name_of(step.what);
+std::string Model::describe(Step step) const {
+  const std::string subject = step.operand == whole_transaction ? "" : name_of(step.operand);
   const auto leader = [&](const std::string& message) {
     return fmt::format("{} reaches the leader of term {}", message, step.term);
   };
@@ -31,65 +31,66 @@ std::string Model::words(Step step) const {
     return fmt::format("{} is appended by the leader of term {}", entry, step.term);
   };
   switch (step.kind) {
-    case StepKind::enlists:
-      return who + " is started by an instance that enlists it";
-    case StepKind::prepares:
-      return who + " prepares";
-    case StepKind::reads_only:
-      return who + " finishes as read-only";
-    case StepKind::refuses:
-      return who + " refuses";
-    case StepKind::crashes:
-      return who + "'s participant crashes";
-    case StepKind::acts_on_commit:
-      return who + " receives committed and commits";
-    case StepKind::acts_on_rollback:
-      return who + " receives rolled_back and rolls back";
-    case StepKind::acts_on_nothing:
-      return who + " rolls back unilaterally";
-    case StepKind::makes_durable:
-      return who + "'s database syncs";
+    case StepKind::enlist:
+      return subject + " is started by an instance that enlists it";
+    case StepKind::prepare:
+      return subject + " prepares";
+    case StepKind::read_only:
+      return subject + " finishes as read-only";
+    case StepKind::refuse:
+      return subject + " refuses";
+    case StepKind::crash:
+      return subject + "'s participant crashes";
+    case StepKind::commit_branch:
+      return subject + " receives committed and commits";
+    case StepKind::rollback_branch:
+      return subject + " receives rolled_back and rolls back";
+    case StepKind::unilateral_rollback:
+      return subject + " rolls back unilaterally";
+    case StepKind::sync:
+      return subject + "'s database syncs";
     case StepKind::vote:
-      return leader("the vote of " + who);
+      return leader("the vote of " + subject);
     case StepKind::enlistment:
-      return leader("the enlistment of " + who);
-    case StepKind::question:
-      return leader("the query of " + who + " for its outcome");
+      return leader("the enlistment of " + subject);
+    case StepKind::query:
+      return leader("the query of " + subject + " for its outcome");
     case StepKind::confirmation:
-      return leader("the confirmation of " + who);
+      return leader("the confirmation of " + subject);
     case StepKind::commit:
-      return leader("commit of " + names_of(step.what));
+      return leader("commit of " + names_of(step.operand));
     case StepKind::rollback:
       return leader("rollback");
-    case StepKind::initiator_question:
+    case StepKind::initiator_query:
       return leader("the initiator's outcome query");
-    case StepKind::watcher_question:
-      return leader(step.what == everything ? "a watcher's query" : "a watcher's query for " + who);
-    case StepKind::follower_question:
+    case StepKind::watcher_query:
+      return leader(step.operand == whole_transaction ? "a watcher's query"
+                                                      : "a watcher's query for " + subject);
+    case StepKind::follower_query:
       return fmt::format("a follower that has applied {} entries is queried for {}", step.term,
-                         step.what == everything ? "the outcome" : who);
-    case StepKind::other_cell_question:
-      return who + " queries a node of another cluster";
-    case StepKind::names:
-      return "the initiator requests commit of " + names_of(step.what);
+                         step.operand == whole_transaction ? "the outcome" : subject);
+    case StepKind::foreign_cluster_query:
+      return subject + " queries a node of another cluster";
+    case StepKind::request_commit:
+      return "the initiator requests commit of " + names_of(step.operand);
     case StepKind::deadline_passes:
       return fmt::format("the deadline passes on the clock of term {}", step.term);
     case StepKind::tick:
       return fmt::format("the leader of term {} checks deadlines", step.term);
-    case StepKind::other_is_marked:
+    case StepKind::fill_tables:
       return "other transactions take the only tombstone slot and the only open slot";
-    case StepKind::other_ends:
+    case StepKind::free_tables:
       return "the other transactions expire";
     case StepKind::election:
       return fmt::format("a leader of term {} is elected", step.term);
-    case StepKind::takes_up:
+    case StepKind::resume:
       return fmt::format("the leader of term {} resumes the decisions of earlier terms", step.term);
     case StepKind::own_entry:
       return log("the term's first entry");
     case StepKind::append_decide:
-      return log("the decision on " + names_of(step.what));
+      return log("the decision on " + names_of(step.operand));
     case StepKind::append_leftover_decide:
-      return log("an earlier leader's decision on " + names_of(step.what));
+      return log("an earlier leader's decision on " + names_of(step.operand));
     case StepKind::append_finish:
       return log("a Finish record");
     case StepKind::append_advance:

@@ -18,32 +18,32 @@
 namespace vow::explore {
 
 // The participant's state of one preparation.
-enum class Holds : std::uint8_t {
-  nothing,      // not started
+enum class BranchState : std::uint8_t {
+  not_started,  // not started
   working,      // enlisted, in memory only
-  gone,         // lost in a crash or abandoned before prepare
+  lost,         // lost in a crash or abandoned before prepare
   prepared,
-  read_only,    // finished at its vote
+  read_only,  // finished at its vote
   refused,
   committed,
   rolled_back,
   // Reachable only with bugs injected into participants.
-  undurable_prepared,   // voted, but would not survive a crash
-  undurable_committed,  // confirmed, but would not survive a crash
+  volatile_prepared,   // voted, but would not survive a crash
+  volatile_committed,  // confirmed, but would not survive a crash
 };
 
 // Bits for the final outcomes that were reported for the whole transaction.
-inline constexpr std::uint8_t said_committed = 1;
-inline constexpr std::uint8_t said_rolled_back = 2;
-inline constexpr std::uint8_t said_nothing_to_commit = 4;
-[[nodiscard]] constexpr std::uint8_t said_bit(txn::Verdict verdict) {
+inline constexpr std::uint8_t reported_committed = 1;
+inline constexpr std::uint8_t reported_rolled_back = 2;
+inline constexpr std::uint8_t reported_nothing_to_commit = 4;
+[[nodiscard]] constexpr std::uint8_t outcome_bit(txn::Verdict verdict) {
   switch (verdict) {
     case txn::Verdict::committed:
-      return said_committed;
+      return reported_committed;
     case txn::Verdict::rolled_back:
-      return said_rolled_back;
+      return reported_rolled_back;
     case txn::Verdict::nothing_to_commit:
-      return said_nothing_to_commit;
+      return reported_nothing_to_commit;
     default:
       return 0;
   }
@@ -57,34 +57,34 @@ struct Entry {
 };
 
 // The leader of one term. It may keep running indefinitely after it is deposed.
-struct Leading {
-  std::uint16_t memory = 0;
-  std::uint8_t applied = 0;       // number of log entries
-  std::uint8_t elected = 0;       // 1: serves requests; 2: has also resumed the decisions of earlier terms
-  std::uint8_t own_entry = 0;     // the first entry of its term is committed
-  Set proposed = 0;               // preparations in a proposed decision, which may still be in flight
-  std::uint8_t finish = 0;        // a Finish record is proposed
-  std::uint8_t other_marked = 0;  // 1: other transactions fill the tables; 2: they have expired
+struct LeaderState {
+  std::uint16_t state = 0;
+  std::uint8_t applied = 0;        // number of log entries
+  std::uint8_t elected = 0;        // 1: serves requests; 2: has also resumed the decisions of earlier terms
+  std::uint8_t own_entry = 0;      // the first entry of its term is committed
+  Set proposed = 0;                // preparations in a proposed decision, which may still be in flight
+  std::uint8_t finish = 0;         // a Finish record is proposed
+  std::uint8_t tables_filled = 0;  // 1: other transactions fill the tables; 2: they have expired
 };
 
 struct World {
-  static constexpr std::size_t log_max = 10;
+  static constexpr std::size_t max_log = 10;
 
-  std::array<Holds, preparations> holds{};
+  std::array<BranchState, preparations> branches{};
   // Preparations for which a response or command with this action is in the network.
-  Set told_commit = 0;
-  Set told_rollback = 0;
-  std::uint8_t told_prepare = 0;  // applies to the shared branch
-  std::uint8_t said = 0;
-  std::uint8_t has_named = 0;        // the initiator requested commit
-  Set named = 0;                     // the preparations listed in that request
-  std::uint8_t deadline_passed = 0;  // on the clock of the transaction's leader
+  Set sent_commit = 0;
+  Set sent_rollback = 0;
+  std::uint8_t sent_prepare = 0;  // applies to the shared branch
+  std::uint8_t reported = 0;
+  std::uint8_t commit_requested = 0;  // the initiator requested commit
+  Set listed = 0;                     // the preparations listed in that request
+  std::uint8_t deadline_passed = 0;   // on the clock of the transaction's leader
   std::uint8_t log_size = 0;
-  std::array<Entry, log_max> log{};
-  std::array<Leading, terms> leaders{};  // indexed by term - 1
+  std::array<Entry, max_log> log{};
+  std::array<LeaderState, terms> leaders{};  // indexed by term - 1
 
-  [[nodiscard]] Leading& leader(std::uint8_t term) { return leaders[term - 1u]; }
-  [[nodiscard]] const Leading& leader(std::uint8_t term) const { return leaders[term - 1u]; }
+  [[nodiscard]] LeaderState& leader(std::uint8_t term) { return leaders[term - 1u]; }
+  [[nodiscard]] const LeaderState& leader(std::uint8_t term) const { return leaders[term - 1u]; }
   [[nodiscard]] std::string_view bytes() const {
     return {reinterpret_cast<const char*>(this), sizeof(*this)};
   }
@@ -93,37 +93,37 @@ static_assert(std::has_unique_object_representations_v<World>, "states are compa
 
 enum class StepKind : std::uint8_t {
   // Participant steps, for one preparation.
-  enlists,
-  prepares,
-  reads_only,
-  refuses,
-  crashes,
-  acts_on_commit,
-  acts_on_rollback,
-  acts_on_nothing,  // injected bug: rolls back unilaterally
-  makes_durable,    // syncs a write that an injected bug left volatile
+  enlist,
+  prepare,
+  read_only,
+  refuse,
+  crash,
+  commit_branch,
+  rollback_branch,
+  unilateral_rollback,  // injected bug: rolls back unilaterally
+  sync,                 // syncs a write that an injected bug left volatile
   // Delivery of a message to a leader.
   vote,
   enlistment,
-  question,
+  query,
   confirmation,
   commit,
   rollback,
-  initiator_question,
-  watcher_question,
+  initiator_query,
+  watcher_query,
   // Delivery of a query to another node.
-  follower_question,
-  other_cell_question,
+  follower_query,
+  foreign_cluster_query,
   // The initiator chooses the preparations to commit.
-  names,
+  request_commit,
   // Time.
   deadline_passes,
   tick,
-  other_is_marked,
-  other_ends,
+  fill_tables,
+  free_tables,
   // The log.
   election,
-  takes_up,
+  resume,
   own_entry,
   append_decide,
   append_leftover_decide,
@@ -136,9 +136,9 @@ inline constexpr std::size_t step_kinds = static_cast<std::size_t>(StepKind::app
 
 struct Step {
   StepKind kind = StepKind::tick;
-  std::uint8_t term = 0;  // the leader's term; for follower_query, the number of applied entries
-  std::uint8_t what = 0;  // a preparation, a set, or whole_transaction
+  std::uint8_t term = 0;     // the leader's term; for follower_query, the number of applied entries
+  std::uint8_t operand = 0;  // a preparation, a set, or whole_transaction
 };
-inline constexpr std::uint8_t everything = 31;
+inline constexpr std::uint8_t whole_transaction = 31;
 
 }  // namespace vow::explore

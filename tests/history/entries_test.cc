@@ -18,12 +18,13 @@ class HistoryEntries : public ::testing::Test {
     field = generator_.make<T>();
     printer_.field(name, field);
   }
-  static void expect_view(Kind kind, std::uint64_t at_ms, const std::string& bytes, const Shown& expected) {
+  static void expect_view(Kind kind, std::uint64_t at_ms, const std::string& bytes,
+                          const EntryInfo& expected) {
     std::string block;
     append(block, {kind, at_ms, bytes});
-    EXPECT_EQ(shown(entries_in(block).at(0)), expected);
-    EXPECT_FALSE(shown({kind, at_ms, std::string_view(bytes).substr(0, bytes.size() - 1)}));
-    EXPECT_FALSE(shown({kind, at_ms, bytes + '\0'}));
+    EXPECT_EQ(decode_entry(parse_entries(block).at(0)), expected);
+    EXPECT_FALSE(decode_entry({kind, at_ms, std::string_view(bytes).substr(0, bytes.size() - 1)}));
+    EXPECT_FALSE(decode_entry({kind, at_ms, bytes + '\0'}));
   }
 
   machine::test::Generator generator_{1};
@@ -33,31 +34,31 @@ class HistoryEntries : public ::testing::Test {
 TEST_F(HistoryEntries, PreserveCommitsAndForcedBranches) {
   for (int i = 0; i < 100; ++i) {
     machine::Decide decide;
-    txn::Force force;
+    txn::ForceBranch force;
     vary("decide", decide);
     vary("force", force);
-    expect_view(Kind::command, 1, machine::encode(decide), services::shown(decide, decide.name));
-    expect_view(Kind::command, 1, machine::encode(force), services::shown(force));
+    expect_view(Kind::command, 1, machine::encode(decide), services::to_info(decide, decide.name));
+    expect_view(Kind::command, 1, machine::encode(force), services::to_info(force));
   }
   EXPECT_THAT(printer_.constant_fields(), ::testing::IsEmpty());
 }
 
 TEST_F(HistoryEntries, PreserveRollbacks) {
   for (std::size_t i = 0; i < 100; ++i) {
-    services::RecentTransactions::Ended ended;
-    ended.answer = {txn::Verdict::rolled_back, static_cast<txn::Reason>(i % 12)};
+    services::RecentTransactions::Entry ended;
+    ended.response = {txn::Verdict::rolled_back, static_cast<txn::Reason>(i % 12)};
     vary("xid", ended.xid);
     vary("at_ms", ended.at_ms);
     vary("name", ended.name);
-    vary("message", ended.why);
+    vary("message", ended.reason);
     ended.branches.resize(i % 7);
     std::size_t state = 0;
     for (txn::OpenBranch& branch : ended.branches) {
       vary("preparation", branch.preparation);
       vary("resource", branch.resource);
-      branch.standing = static_cast<txn::OpenBranch::Standing>(state++);
+      branch.state = static_cast<txn::OpenBranch::BranchState>(state++);
     }
-    expect_view(Kind::rollback, ended.at_ms, bytes_of(ended), services::shown(ended));
+    expect_view(Kind::rollback, ended.at_ms, encode_entry(ended), services::to_info(ended));
   }
   EXPECT_THAT(printer_.constant_fields(), ::testing::IsEmpty());
 }
@@ -65,19 +66,19 @@ TEST_F(HistoryEntries, PreserveRollbacks) {
 TEST_F(HistoryEntries, PreserveAttempts) {
   for (std::int64_t i = 0; i < 100; ++i) {
     sagas::SagaId id;
-    wire::SagaShown saga;
-    wire::AttemptShown& attempt = saga.attempts.emplace_back();
+    wire::SagaInfo saga;
+    wire::AttemptInfo& attempt = saga.attempts.emplace_back();
     vary("id", id);
     vary("name", saga.name);
     vary("step", attempt.step);
-    vary("compensation", attempt.undoes);
-    vary("took_ms", attempt.took_ms);
-    vary("came_to", attempt.came_to);
-    vary("error", attempt.text);
-    attempt.nth = i;
+    vary("compensation", attempt.compensation);
+    vary("duration_ms", attempt.duration_ms);
+    vary("result", attempt.result);
+    vary("error", attempt.error);
+    attempt.attempt = i;
     attempt.at_ms = 7;
     saga.saga = to_string(id);
-    expect_view(Kind::attempt, 7, bytes_of(id, saga.name, attempt), saga);
+    expect_view(Kind::attempt, 7, encode_entry(id, saga.name, attempt), saga);
   }
   EXPECT_THAT(printer_.constant_fields(), ::testing::IsEmpty());
 }
@@ -90,15 +91,16 @@ TEST_F(HistoryEntries, PreserveFinishedSagas) {
   for (std::uint64_t i = 0; i < 10'000; ++i) {
     const machine::Command command = workload.command();
     state.apply(workload.position(), command);
-    if (!state.ended()) continue;
-    const services::RecentSagas::Ended ended{*state.ended(), i};
-    printer_.print(*state.ended());
+    if (!state.finished_saga()) continue;
+    const services::RecentSagas::Finished ended{*state.finished_saga(), i};
+    printer_.print(*state.finished_saga());
     final_states.insert(ended.saga.state());
-    expect_view(Kind::saga, i, bytes_of(ended), services::shown(ended));
+    expect_view(Kind::saga, i, encode_entry(ended), services::to_info(ended));
   }
   EXPECT_EQ(final_states.size(), 3u);
   // A saga moves the output of an admin action into the step, and a finished saga accepts no more steps.
-  EXPECT_THAT(printer_.constant_fields(), ::testing::IsSubsetOf({"sagas::AdminAction.output", "sagas::Saga.open"}));
+  EXPECT_THAT(printer_.constant_fields(),
+              ::testing::IsSubsetOf({"sagas::AdminAction.output", "sagas::Saga.open"}));
 }
 
 }  // namespace

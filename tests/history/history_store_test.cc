@@ -18,111 +18,111 @@ using ::testing::SizeIs;
 // Lets successive stores use the same disk.
 class SharedDisk final : public storage::Disk {
  public:
-  explicit SharedDisk(storage::Disk& on) : on_(on) {}
-  storage::Result<std::unique_ptr<storage::File>> open(const std::string& name, Open how) override {
-    return on_.open(name, how);
+  explicit SharedDisk(storage::Disk& disk) : disk_(disk) {}
+  storage::Result<std::unique_ptr<storage::File>> open(const std::string& name, OpenMode mode) override {
+    return disk_.open(name, mode);
   }
-  storage::Result<bool> exists(const std::string& name) override { return on_.exists(name); }
+  storage::Result<bool> exists(const std::string& name) override { return disk_.exists(name); }
   storage::Result<void> rename(const std::string& from, const std::string& to) override {
-    return on_.rename(from, to);
+    return disk_.rename(from, to);
   }
-  storage::Result<void> remove(const std::string& name) override { return on_.remove(name); }
-  storage::Result<void> sync_directory() override { return on_.sync_directory(); }
-  storage::Result<std::vector<std::string>> list() override { return on_.list(); }
+  storage::Result<void> remove(const std::string& name) override { return disk_.remove(name); }
+  storage::Result<void> sync_directory() override { return disk_.sync_directory(); }
+  storage::Result<std::vector<std::string>> list() override { return disk_.list(); }
 
  private:
-  storage::Disk& on_;
+  storage::Disk& disk_;
 };
 
-class HistoryKeeper : public ::testing::Test {
+class HistoryStoreTest : public ::testing::Test {
  protected:
-  HistoryKeeper() {
+  HistoryStoreTest() {
     loop_.start();
     restart();
   }
-  void restart(const Keeper::Options& options = {}) {
-    keeper_.reset();
-    keeper_ = std::make_unique<Keeper>(options, std::make_unique<SharedDisk>(disk_), loop_);
+  void restart(const HistoryStore::Options& options = {}) {
+    store_.reset();
+    store_ = std::make_unique<HistoryStore>(options, std::make_unique<SharedDisk>(disk_), loop_);
   }
   void commit(std::uint64_t entry) {
     const auto sequence = static_cast<std::uint32_t>(entry);
-    const machine::Decide decide{{began_ms + entry, xid_of(sequence), {}}};
-    keeper_->applied(Index(entry), began_ms + entry, decide, machine::encode(decide));
+    const machine::Decide decide{{base_time_ms + entry, make_xid(sequence), {}}};
+    store_->applied(Index(entry), base_time_ms + entry, decide, machine::encode(decide));
   }
   void roll_back(std::uint32_t sequence) {
-    keeper_->rolled_back({.xid = xid_of(sequence),
-                          .answer = {txn::Verdict::rolled_back, txn::Reason::asked},
-                          .at_ms = began_ms + sequence,
-                          .branches = {},
-                          .why = "out of stock"});
+    store_->rolled_back({.xid = make_xid(sequence),
+                         .response = {txn::Verdict::rolled_back, txn::Reason::requested},
+                         .at_ms = base_time_ms + sequence,
+                         .branches = {},
+                         .reason = "out of stock"});
   }
-  wire::History all(const wire::SearchHistory& about = {}) {
-    std::promise<wire::History> found;
-    keeper_->search(about, [&](auto history) { found.set_value(*std::move(history)); });
+  wire::SearchHistoryResponse search(const wire::SearchHistoryRequest& request = {}) {
+    std::promise<wire::SearchHistoryResponse> found;
+    store_->search(request, [&](auto history) { found.set_value(*std::move(history)); });
     return found.get_future().get();
   }
   std::vector<std::uint32_t> transactions() {
     std::vector<std::uint32_t> found;
-    for (const auto& each : all().transactions) found.push_back(txn::parse_xid(each.xid)->sequence);
+    for (const auto& entry : search().transactions) found.push_back(txn::parse_xid(entry.xid)->sequence);
     return found;
   }
 
   storage::MemoryDisk disk_;
   vow::testing::ScriptedCoordinator coordinator_;
   vow::testing::ThreadLoop loop_{coordinator_};
-  std::unique_ptr<Keeper> keeper_;
+  std::unique_ptr<HistoryStore> store_;
 };
 
-TEST_F(HistoryKeeper, FindsBufferedEntries) {
+TEST_F(HistoryStoreTest, FindsBufferedEntries) {
   commit(1);
   roll_back(2);
-  const wire::History found = all();
+  const wire::SearchHistoryResponse found = search();
   ASSERT_THAT(found.transactions, SizeIs(2));
-  EXPECT_EQ(found.transactions[0].why, "out of stock");
+  EXPECT_EQ(found.transactions[0].message, "out of stock");
   EXPECT_EQ(found.transactions[1].state, "committed");
 }
 
-TEST_F(HistoryKeeper, IgnoresReplayedEntries) {
+TEST_F(HistoryStoreTest, IgnoresReplayedEntries) {
   for (std::uint64_t entry = 1; entry <= 3; ++entry) commit(entry);
   restart();
   EXPECT_THAT(transactions(), ElementsAre(3, 2, 1));
   const std::string before =
-      *(*disk_.open("commits-0000000001", storage::Disk::Open::existing))->read(0, 10'000);
+      *(*disk_.open("commits-0000000001", storage::Disk::OpenMode::existing))->read(0, 10'000);
   for (std::uint64_t entry = 1; entry <= 3; ++entry) commit(entry);
   restart();
-  EXPECT_EQ(*(*disk_.open("commits-0000000001", storage::Disk::Open::existing))->read(0, 10'000), before);
+  EXPECT_EQ(*(*disk_.open("commits-0000000001", storage::Disk::OpenMode::existing))->read(0, 10'000), before);
   commit(4);
   EXPECT_THAT(transactions(), ElementsAre(4, 3, 2, 1));
 }
 
-TEST_F(HistoryKeeper, ReportsProgressOnSearchTimeout) {
+TEST_F(HistoryStoreTest, ReportsProgressOnSearchTimeout) {
   for (std::uint64_t entry = 1; entry <= 5; ++entry) {
     commit(entry);
-    restart({.search_max = std::chrono::milliseconds(0)});  // one block per entry
+    restart({.search_timeout = std::chrono::milliseconds(0)});  // one block per entry
   }
   std::vector<std::uint32_t> found;
-  wire::SearchHistory about;
+  wire::SearchHistoryRequest request;
   do {
-    const wire::History some = all(about);
-    ASSERT_THAT(some.transactions, SizeIs(1));
-    found.push_back(txn::parse_xid(some.transactions[0].xid)->sequence);
-    about.until_ms = some.looked_back_to_ms - 1;
+    const wire::SearchHistoryResponse page = search(request);
+    ASSERT_THAT(page.transactions, SizeIs(1));
+    found.push_back(txn::parse_xid(page.transactions[0].xid)->sequence);
+    request.until_ms = page.scanned_to_ms - 1;
   } while (found.back() != 1 && found.size() < 10);
   EXPECT_THAT(found, ElementsAre(5, 4, 3, 2, 1));
 }
 
-TEST_F(HistoryKeeper, ReportsGapAfterSnapshot) {
+TEST_F(HistoryStoreTest, ReportsGapAfterSnapshot) {
   commit(1);
-  keeper_->skipped_to(Index(1), began_ms + 1);
-  EXPECT_THAT(all().gaps, IsEmpty()) << "no entry was skipped";
-  keeper_->skipped_to(Index(50), began_ms + 9'000);
-  const auto gaps = all().gaps;
+  store_->skipped_to(Index(1), base_time_ms + 1);
+  EXPECT_THAT(search().gaps, IsEmpty()) << "no entry was skipped";
+  store_->skipped_to(Index(50), base_time_ms + 9'000);
+  const auto gaps = search().gaps;
   ASSERT_THAT(gaps, SizeIs(1));
-  EXPECT_EQ(gaps[0].from_ms, began_ms + 1);
-  EXPECT_EQ(gaps[0].to_ms, began_ms + 9'000);
+  EXPECT_EQ(gaps[0].from_ms, base_time_ms + 1);
+  EXPECT_EQ(gaps[0].to_ms, base_time_ms + 9'000);
   restart();
-  keeper_->skipped_to(Index(50), began_ms + 9'000);
-  EXPECT_THAT(all().gaps, SizeIs(1)) << "a restart from the same snapshot adds no gap";
+  store_->skipped_to(Index(50), base_time_ms + 9'000);
+  EXPECT_THAT(search().gaps, SizeIs(1)) << "a restart from the same snapshot adds no gap";
 }
 
 }  // namespace

@@ -5,14 +5,14 @@
 
 namespace vow::history {
 
-inline constexpr std::uint64_t began_ms = 1'700'000'000'000;
+inline constexpr std::uint64_t base_time_ms = 1'700'000'000'000;
 
-inline txn::Xid xid_of(std::uint32_t sequence) {
-  return {.cell = 1,
+inline txn::Xid make_xid(std::uint32_t sequence) {
+  return {.cluster_id = 1,
           .incarnation = 1,
           .term = 1,
           .timeout_s = 60,
-          .begin_ms = began_ms,
+          .begin_ms = base_time_ms,
           .session = 1,
           .sequence = sequence};
 }

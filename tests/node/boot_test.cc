@@ -14,7 +14,7 @@ using storage::Fault;
 using storage::LogPosition;
 using storage::LogWrite;
 
-LogPosition at(std::uint64_t index, std::uint64_t term) { return {Index(index), Term(term)}; }
+LogPosition pos(std::uint64_t index, std::uint64_t term) { return {Index(index), Term(term)}; }
 
 class Boot : public ::testing::Test {
  protected:
@@ -37,47 +37,47 @@ class Boot : public ::testing::Test {
 
   vow::testing::FaultyDisk disk{Random(1)};
   std::unique_ptr<storage::SnapshotStore> snapshots = *storage::FileSnapshotStore::open_on(disk);
-  storage::MemoryLogStore log{{CellId(1), NodeId(1)}};
+  storage::MemoryLogStore log{{ClusterId(1), NodeId(1)}};
   JournalMachine machine;
 };
 
 TEST_F(Boot, RecoveryFailsWithoutBootstrap) {
   const auto restored = recover(log, *snapshots, machine);
   ASSERT_FALSE(restored.ok());
-  EXPECT_EQ(restored.error().fault, Fault::absent);
+  EXPECT_EQ(restored.error().fault, Fault::not_found);
 }
 
 TEST_F(Boot, InitialMemberStartsWithConfiguration) {
   ASSERT_TRUE(bootstrap(*snapshots, machine, members()).ok());
   const auto restored = recover(log, *snapshots, machine);
-  ASSERT_TRUE(restored.ok()) << restored.error().what;
+  ASSERT_TRUE(restored.ok()) << restored.error().message;
   EXPECT_EQ(restored->configuration, members());
-  EXPECT_EQ(restored->snapshot, at(1, 1)) << "must be ahead of any node that joins later";
+  EXPECT_EQ(restored->snapshot, pos(1, 1)) << "must be ahead of any node that joins later";
   EXPECT_TRUE(restored->entries.empty());
 }
 
 TEST_F(Boot, JoiningNodeStartsAtIndexZero) {
   ASSERT_TRUE(bootstrap(*snapshots, machine, {}).ok());
   const auto restored = recover(log, *snapshots, machine);
-  ASSERT_TRUE(restored.ok()) << restored.error().what;
-  EXPECT_EQ(restored->snapshot, at(0, 0));
+  ASSERT_TRUE(restored.ok()) << restored.error().message;
+  EXPECT_EQ(restored->snapshot, pos(0, 0));
 }
 
 TEST_F(Boot, RejectsSecondBootstrap) {
   ASSERT_TRUE(bootstrap(*snapshots, machine, members()).ok());
-  const auto again = bootstrap(*snapshots, machine, {});
-  ASSERT_FALSE(again.ok());
-  EXPECT_EQ(again.error().fault, Fault::wrong_identity);
+  const auto second = bootstrap(*snapshots, machine, {});
+  ASSERT_FALSE(second.ok());
+  EXPECT_EQ(second.error().fault, Fault::wrong_identity);
 }
 
 TEST_F(Boot, RecoversSnapshotAndLog) {
   append(1, 9, 2);
-  snapshot(at(5, 2), "state at 5");
+  snapshot(pos(5, 2), "state at 5");
   const auto restored = recover(log, *snapshots, machine);
-  ASSERT_TRUE(restored.ok()) << restored.error().what;
+  ASSERT_TRUE(restored.ok()) << restored.error().message;
   EXPECT_EQ(machine.journal(), std::vector<std::string>{"state at 5"});
-  EXPECT_EQ(restored->snapshot, at(5, 2));
-  EXPECT_EQ(restored->log_base, at(0, 0));
+  EXPECT_EQ(restored->snapshot, pos(5, 2));
+  EXPECT_EQ(restored->log_base, pos(0, 0));
   EXPECT_EQ(restored->entries.size(), 9U);
   EXPECT_EQ(restored->hard_state, (storage::HardState{Term(2), NodeId(1)}));
 }
@@ -85,41 +85,41 @@ TEST_F(Boot, RecoversSnapshotAndLog) {
 // Simulates a crash after a received snapshot was installed but before the log was restarted.
 TEST_F(Boot, RestartsLogThatEndsBeforeSnapshot) {
   append(1, 3, 1);
-  snapshot(at(10, 4), "state at 10");
+  snapshot(pos(10, 4), "state at 10");
   const auto restored = recover(log, *snapshots, machine);
-  ASSERT_TRUE(restored.ok()) << restored.error().what;
-  EXPECT_EQ(restored->log_base, at(10, 4));
+  ASSERT_TRUE(restored.ok()) << restored.error().message;
+  EXPECT_EQ(restored->log_base, pos(10, 4));
   EXPECT_TRUE(restored->entries.empty());
-  EXPECT_EQ(log.base(), at(10, 4)) << "the restart must be persisted";
+  EXPECT_EQ(log.base(), pos(10, 4)) << "the restart must be persisted";
   EXPECT_EQ(restored->hard_state.term, Term(4)) << "the snapshot's term may exceed the persisted term";
   EXPECT_TRUE(restored->hard_state.vote.is_zero());
 }
 
 TEST_F(Boot, RestartsLogThatConflictsWithSnapshot) {
   append(1, 20, 1);
-  snapshot(at(10, 4), "state at 10");
+  snapshot(pos(10, 4), "state at 10");
   const auto restored = recover(log, *snapshots, machine);
-  ASSERT_TRUE(restored.ok()) << restored.error().what;
-  EXPECT_EQ(restored->log_base, at(10, 4));
+  ASSERT_TRUE(restored.ok()) << restored.error().message;
+  EXPECT_EQ(restored->log_base, pos(10, 4));
   EXPECT_TRUE(restored->entries.empty()) << "the later entries were never committed";
 }
 
 TEST_F(Boot, ReportsGapBetweenSnapshotAndLog) {
   append(1, 9, 2);
-  snapshot(at(3, 2), "state at 3");
+  snapshot(pos(3, 2), "state at 3");
   LogWrite compact;
-  compact.compact_to = at(6, 2);
+  compact.compact_to = pos(6, 2);
   ASSERT_TRUE(log.write(std::span(&compact, 1)).ok());
   const auto restored = recover(log, *snapshots, machine);
   ASSERT_FALSE(restored.ok());
-  EXPECT_EQ(restored.error().fault, Fault::damaged);
+  EXPECT_EQ(restored.error().fault, Fault::corrupt);
 }
 
 TEST_F(Boot, RejectsUndecodableSnapshot) {
-  snapshot(at(1, 1), "invalid");
+  snapshot(pos(1, 1), "invalid");
   const auto restored = recover(log, *snapshots, machine);
   ASSERT_FALSE(restored.ok());
-  EXPECT_EQ(restored.error().fault, Fault::damaged);
+  EXPECT_EQ(restored.error().fault, Fault::corrupt);
 }
 
 }  // namespace

@@ -16,32 +16,31 @@ namespace vow::node {
 namespace {
 
 // A joining node with a disk whose snapshot lane runs only on request.
-class NoRoom : public ::testing::Test, private Transport, private Disk {
+class DiskFull : public ::testing::Test, private Transport, private Disk {
  protected:
   static constexpr NodeId leader{1};
   static constexpr NodeId self{2};
   static constexpr Term term{5};
 
-  NoRoom() {
+  DiskFull() {
     EXPECT_TRUE(bootstrap(*snapshots_, machine_, {}).ok());
     auto restored = recover(log_, *snapshots_, machine_);
     options_.raft.self = self;
-    node_ = std::make_unique<Node>(options_, *std::move(restored), Node::Ports{*this, *this, machine_},
+    node_ = std::make_unique<Node>(options_, *std::move(restored), Node::Dependencies{*this, *this, machine_},
                                    Random(1));
     node_->receive(PeerMessage(raft::Message{leader, self, term, raft::Heartbeat{}}));
-    turn();
+    process();
   }
-  void turn() {
-    node_->turn();
+  void process() {
+    node_->process();
     for (DiskEvent& event : std::exchange(events_, {})) {
       node_->disk_event(std::move(event));
-      node_->turn();
+      node_->process();
     }
   }
-  void work_at_snapshots() {
-    for (SnapshotJob& job : std::exchange(jobs_, {}))
-      events_.push_back(carry_out(std::move(job), *snapshots_));
-    turn();
+  void run_snapshot_jobs() {
+    for (SnapshotJob& job : std::exchange(jobs_, {})) events_.push_back(execute(std::move(job), *snapshots_));
+    process();
   }
   // Returns, as one chunk, the snapshot of a state machine that has applied one command.
   SnapshotChunk snapshot_from_leader() {
@@ -57,7 +56,7 @@ class NoRoom : public ::testing::Test, private Transport, private Disk {
 
   vow::testing::FaultyDisk disk_{Random(2)};
   std::unique_ptr<storage::SnapshotStore> snapshots_ = *storage::FileSnapshotStore::open_on(disk_);
-  storage::MemoryLogStore log_{{CellId(1), self}};
+  storage::MemoryLogStore log_{{ClusterId(1), self}};
   JournalMachine machine_;
   Options options_;
   std::unique_ptr<Node> node_;
@@ -68,7 +67,7 @@ class NoRoom : public ::testing::Test, private Transport, private Disk {
   void submit(LogJob job) override {
     std::vector<LogJob> jobs;
     jobs.push_back(std::move(job));
-    events_.push_back(carry_out(jobs, log_));
+    events_.push_back(execute(jobs, log_));
   }
   void submit(SnapshotJob job) override { jobs_.push_back(std::move(job)); }
   void retry_log() override {}
@@ -76,36 +75,36 @@ class NoRoom : public ::testing::Test, private Transport, private Disk {
   std::vector<DiskEvent> events_;
 };
 
-TEST_F(NoRoom, RetriesSnapshotLoad) {
+TEST_F(DiskFull, RetriesSnapshotLoad) {
   node_->receive(PeerMessage(snapshot_from_leader()));
-  work_at_snapshots();
+  run_snapshot_jobs();
   ASSERT_EQ(jobs_.size(), 1u) << "the snapshot should be stored and a load queued";
-  disk_.set_files_used_up(true);
-  work_at_snapshots();
+  disk_.set_fds_exhausted(true);
+  run_snapshot_jobs();
   EXPECT_FALSE(node_->stopped().has_value());
   EXPECT_TRUE(machine_.journal().empty());
 
-  disk_.set_files_used_up(false);
+  disk_.set_fds_exhausted(false);
   for (std::uint32_t tick = 0; tick < options_.disk_retry_ticks; ++tick) {
     EXPECT_TRUE(jobs_.empty()) << "the retry must wait for the backoff";
     node_->tick();
   }
-  work_at_snapshots();
+  run_snapshot_jobs();
   EXPECT_EQ(machine_.journal(), std::vector<std::string>{"a command"});
   EXPECT_EQ(node_->applied().index, Index(7));
 }
 
-TEST_F(NoRoom, ReportsWriteErrorUntilResolved) {
-  EXPECT_EQ(node_->refusal(), "");
-  node_->disk_event(LogRefused{"the disk is full"});
-  EXPECT_EQ(node_->refusal(), "the disk is full");
+TEST_F(DiskFull, ReportsWriteErrorUntilResolved) {
+  EXPECT_EQ(node_->write_error(), "");
+  node_->disk_event(LogFull{"the disk is full"});
+  EXPECT_EQ(node_->write_error(), "the disk is full");
   node_->disk_event(LogWritten{});
-  EXPECT_EQ(node_->refusal(), "");
+  EXPECT_EQ(node_->write_error(), "");
 }
 
-TEST_F(NoRoom, FailedSnapshotReadDoesNotStopNode) {
-  disk_.set_files_used_up(true);
-  node_->disk_event(carry_out(ReadSnapshot{.follower = NodeId(3), .id = {}}, *snapshots_));
+TEST_F(DiskFull, FailedSnapshotReadDoesNotStopNode) {
+  disk_.set_fds_exhausted(true);
+  node_->disk_event(execute(ReadSnapshot{.follower = NodeId(3), .id = {}}, *snapshots_));
   EXPECT_FALSE(node_->stopped().has_value());
 }
 

@@ -15,16 +15,16 @@ class JournalMachine final : public StateMachine {
     journal_.emplace_back(command);
     return std::to_string(journal_.size());
   }
-  std::unique_ptr<Frozen> freeze() override { return std::make_unique<Copy>(journal_); }
-  std::unique_ptr<Loader> begin_load() override { return std::make_unique<Rebuilt>(); }
+  std::unique_ptr<Frozen> freeze() override { return std::make_unique<FrozenJournal>(journal_); }
+  std::unique_ptr<Loader> begin_load() override { return std::make_unique<JournalLoader>(); }
   void adopt(std::unique_ptr<Loader> loaded) override {
-    journal_ = std::move(dynamic_cast<Rebuilt&>(*loaded).journal);
+    journal_ = std::move(dynamic_cast<JournalLoader&>(*loaded).journal);
   }
   [[nodiscard]] const std::vector<std::string>& journal() const { return journal_; }
 
  private:
-  struct Copy final : Frozen {
-    explicit Copy(std::vector<std::string> from) : journal(std::move(from)) {}
+  struct FrozenJournal final : Frozen {
+    explicit FrozenJournal(std::vector<std::string> from) : journal(std::move(from)) {}
     std::optional<std::string> next_chunk() override {
       if (next == journal.size()) return std::nullopt;
       return journal[next++];
@@ -32,8 +32,8 @@ class JournalMachine final : public StateMachine {
     std::vector<std::string> journal;
     std::size_t next = 0;
   };
-  struct Rebuilt final : Loader {
-    bool take(std::string_view chunk) override {
+  struct JournalLoader final : Loader {
+    bool add_chunk(std::string_view chunk) override {
       journal.emplace_back(chunk);
       return chunk != "invalid";
     }

@@ -21,15 +21,15 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr auto patience = 30s;
+constexpr auto test_timeout = 30s;
 
 class Server;
 using Servers = std::map<NodeId, std::unique_ptr<Server>>;
 
 // Posts each message to the receiver's loop. The message is lost if that loop's queue is full.
-class Post final : public Transport {
+class InProcessTransport final : public Transport {
  public:
-  explicit Post(Servers& servers) : servers_(servers) {}
+  explicit InProcessTransport(Servers& servers) : servers_(servers) {}
   void send(PeerMessage message) override;
 
  private:
@@ -40,8 +40,8 @@ class Server {
  public:
   Server(NodeId id, const raft::Configuration& members, Servers& servers) : transport_(servers) {
     disk_ = *storage::PosixDisk::open_directory(directory_.path());
-    const storage::LogPlace place{*disk_, directory_.path() + "/"};
-    const storage::Identity identity{CellId(1), id};
+    const storage::LogLocation place{*disk_, directory_.path() + "/"};
+    const storage::Identity identity{ClusterId(1), id};
     EXPECT_TRUE(storage::SqliteLogStore::create(place, identity).ok());
     log_ = *storage::SqliteLogStore::open(place, identity);
     snapshots_ = *storage::FileSnapshotStore::open_on(*disk_);
@@ -51,9 +51,9 @@ class Server {
                                           [this](DiskEvent e) { runner_.report(std::move(e)); });
     Options options{.raft = {.self = id, .election_ticks = 30}};  // avoids spurious elections under load
     options.snapshot_entries = 20;
-    options.log_keep_entries = 5;
-    node_ = std::make_unique<Node>(options, *std::move(restored), Node::Ports{transport_, *lanes_, machine_},
-                                   Random(id.value()));
+    options.log_trailing_entries = 5;
+    node_ = std::make_unique<Node>(options, *std::move(restored),
+                                   Node::Dependencies{transport_, *lanes_, machine_}, Random(id.value()));
   }
   ~Server() { stop(); }
 
@@ -62,21 +62,21 @@ class Server {
   Runner& runner() { return runner_; }
 
   // Runs `function` on the loop and returns its result.
-  template <class Answer>
-  Answer ask(std::function<Answer(Node&)> question) {
-    std::promise<Answer> answer;
-    auto future = answer.get_future();
-    EXPECT_TRUE(runner_.post([&](Node& node) { answer.set_value(question(node)); }));
+  template <class T>
+  T query(std::function<T(Node&)> function) {
+    std::promise<T> promise;
+    auto future = promise.get_future();
+    EXPECT_TRUE(runner_.post([&](Node& node) { promise.set_value(function(node)); }));
     return future.get();
   }
   std::vector<std::string> journal() {
-    return ask<std::vector<std::string>>([this](Node&) { return machine_.journal(); });
+    return query<std::vector<std::string>>([this](Node&) { return machine_.journal(); });
   }
 
  private:
   vow::testing::TemporaryDirectory directory_;
   JournalMachine machine_;  // accessed only on the loop
-  Post transport_;
+  InProcessTransport transport_;
   std::unique_ptr<storage::PosixDisk> disk_;
   std::unique_ptr<storage::SqliteLogStore> log_;
   std::unique_ptr<storage::FileSnapshotStore> snapshots_;
@@ -85,7 +85,7 @@ class Server {
   std::unique_ptr<Node> node_;
 };
 
-void Post::send(PeerMessage message) {
+void InProcessTransport::send(PeerMessage message) {
   (void)servers_.at(receiver(message))->runner().post([message](Node& node) { node.receive(message); });
 }
 
@@ -103,7 +103,7 @@ class Threads : public ::testing::Test {
 
   // Retries until a node accepts the command.
   CommandResult submit(const std::string& command) {
-    const auto end = std::chrono::steady_clock::now() + patience;
+    const auto end = std::chrono::steady_clock::now() + test_timeout;
     while (std::chrono::steady_clock::now() < end) {
       for (auto& [id, server] : servers_) {
         auto result = std::make_shared<std::promise<CommandResult>>();
@@ -113,9 +113,10 @@ class Threads : public ::testing::Test {
             })) {
           continue;
         }
-        const CommandResult answer = future.get();
-        if (answer.outcome == Outcome::done) return answer;
-        EXPECT_EQ(answer.outcome, Outcome::refused) << "no fault was injected, so the outcome must be known";
+        const CommandResult response = future.get();
+        if (response.outcome == Outcome::applied) return response;
+        EXPECT_EQ(response.outcome, Outcome::rejected)
+            << "no fault was injected, so the outcome must be known";
       }
     }
     ADD_FAILURE() << "no node accepted the command";
@@ -123,10 +124,10 @@ class Threads : public ::testing::Test {
   }
 
   Server& leader() {
-    const auto end = std::chrono::steady_clock::now() + patience;
+    const auto end = std::chrono::steady_clock::now() + test_timeout;
     while (std::chrono::steady_clock::now() < end) {
       for (auto& [id, server] : servers_) {
-        if (server->ask<bool>([](Node& node) { return node.raft().status().ready; })) return *server;
+        if (server->query<bool>([](Node& node) { return node.raft().status().ready; })) return *server;
       }
     }
     throw std::runtime_error("no leader was elected");
@@ -139,13 +140,13 @@ TEST_F(Threads, ReplicatesCommandsToAllNodes) {
   std::vector<std::string> expected;
   for (int i = 0; i < 100; ++i) {
     expected.push_back("command " + std::to_string(i));
-    EXPECT_EQ(submit(expected.back()).answer, std::to_string(i + 1));
+    EXPECT_EQ(submit(expected.back()).response, std::to_string(i + 1));
   }
-  for (auto& [id, each] : servers_) {
-    Server& server = *each;
+  for (auto& [id, owner] : servers_) {
+    Server& server = *owner;
     EXPECT_TRUE(eventually([&] { return server.journal() == expected; })) << "at node " << id.value();
     EXPECT_TRUE(eventually(
-        [&] { return server.ask<bool>([](Node& node) { return node.snapshot().index > Index(0); }); }));
+        [&] { return server.query<bool>([](Node& node) { return node.snapshot().index > Index(0); }); }));
   }
 }
 
@@ -158,13 +159,13 @@ TEST_F(Threads, ConcurrentCommandsShareEntries) {
   ASSERT_TRUE(server.runner().post([&](Node& node) {
     for (int i = 0; i < commands; ++i) {
       node.submit(Payload("x"), [&](const CommandResult& result) {
-        EXPECT_EQ(result.outcome, Outcome::done);
+        EXPECT_EQ(result.outcome, Outcome::applied);
         if (++done == commands) all_done.set_value();
       });
     }
   }));
-  ASSERT_EQ(all_done.get_future().wait_for(patience), std::future_status::ready);
-  EXPECT_LT(server.ask<Index>([](Node& node) { return node.applied().index; }), Index(50));
+  ASSERT_EQ(all_done.get_future().wait_for(test_timeout), std::future_status::ready);
+  EXPECT_LT(server.query<Index>([](Node& node) { return node.applied().index; }), Index(50));
   EXPECT_EQ(server.journal().size(), commands + 1U);
 }
 

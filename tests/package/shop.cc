@@ -98,7 +98,7 @@ int main(int, char** arguments) {
   // The application's exceptions pass through the library unchanged.
   const auto result = client.try_run("cancelled purchase", {.retry = vow::retry::never()}, [&](vow::tx& tx) {
     buy(tx, east, 5);
-    throw vow::rolled_back({.code = "SHOP-1", .what = "too expensive", .hint = "", .xid = tx.xid()});
+    throw vow::rolled_back({.code = "SHOP-1", .message = "too expensive", .remedy = "", .xid = tx.xid()});
   });
   expect(!result && result.error().code() == "SHOP-1", "try_run returns the body's exception");
   expect(east_db.quantity() == 9, "the purchase is rolled back");

@@ -14,29 +14,29 @@ std::set<NodeId> ids(std::initializer_list<std::uint64_t> values) {
   return result;
 }
 
-std::uint64_t reached(const Configuration& c, std::map<std::uint64_t, std::uint64_t> values) {
-  return c.reached_by_quorum([&](NodeId node) { return values[node.value()]; });
+std::uint64_t quorum_value(const Configuration& c, std::map<std::uint64_t, std::uint64_t> values) {
+  return c.quorum_value([&](NodeId node) { return values[node.value()]; });
 }
 
 TEST(Configuration, QuorumValueIsMedian) {
   const Configuration three{.voters = ids({1, 2, 3})};
-  EXPECT_EQ(reached(three, {{1, 5}, {2, 7}, {3, 9}}), 7U);
-  EXPECT_EQ(reached(three, {{1, 9}, {2, 0}, {3, 0}}), 0U);
+  EXPECT_EQ(quorum_value(three, {{1, 5}, {2, 7}, {3, 9}}), 7U);
+  EXPECT_EQ(quorum_value(three, {{1, 9}, {2, 0}, {3, 0}}), 0U);
   const Configuration four{.voters = ids({1, 2, 3, 4})};
-  EXPECT_EQ(reached(four, {{1, 9}, {2, 9}, {3, 4}, {4, 1}}), 4U) << "two of four are not a majority";
-  EXPECT_EQ(reached(Configuration{.voters = ids({1})}, {{1, 3}}), 3U);
+  EXPECT_EQ(quorum_value(four, {{1, 9}, {2, 9}, {3, 4}, {4, 1}}), 4U) << "two of four are not a majority";
+  EXPECT_EQ(quorum_value(Configuration{.voters = ids({1})}, {{1, 3}}), 3U);
 }
 
 TEST(Configuration, JointRequiresBothMajorities) {
   const Configuration joint{.voters = ids({1, 4, 5}), .voters_outgoing = ids({1, 2, 3})};
-  EXPECT_EQ(reached(joint, {{1, 9}, {4, 9}, {5, 9}}), 0U);
-  EXPECT_EQ(reached(joint, {{1, 9}, {2, 9}, {3, 9}}), 0U);
-  EXPECT_EQ(reached(joint, {{1, 9}, {4, 8}, {2, 7}}), 7U);
+  EXPECT_EQ(quorum_value(joint, {{1, 9}, {4, 9}, {5, 9}}), 0U);
+  EXPECT_EQ(quorum_value(joint, {{1, 9}, {2, 9}, {3, 9}}), 0U);
+  EXPECT_EQ(quorum_value(joint, {{1, 9}, {4, 8}, {2, 7}}), 7U);
 }
 
 TEST(Configuration, LearnersAndNonMembersDoNotCount) {
   const Configuration c{.voters = ids({1, 2, 3}), .voters_outgoing = {}, .learners = ids({4})};
-  EXPECT_EQ(reached(c, {{1, 9}, {4, 9}, {5, 9}}), 0U);
+  EXPECT_EQ(quorum_value(c, {{1, 9}, {4, 9}, {5, 9}}), 0U);
   EXPECT_TRUE(c.is_member(NodeId(4)));
   EXPECT_FALSE(c.is_voter(NodeId(4)));
 }
@@ -49,7 +49,7 @@ TEST(Configuration, EmptyConfigurationHasNoQuorum) {
 // joint configuration.
 TEST(Configuration, QuorumsIntersect) {
   Random random(1);
-  const auto draw = [&] {
+  const auto random_voters = [&] {
     std::set<NodeId> nodes;
     while (nodes.empty()) {
       for (std::uint64_t i = 1; i <= 7; ++i) {
@@ -62,8 +62,8 @@ TEST(Configuration, QuorumsIntersect) {
     return c.is_quorum([&](NodeId node) { return (members >> node.value() & 1) != 0; });
   };
   for (int round = 0; round < 30; ++round) {
-    const Configuration before{.voters = draw()};
-    const Configuration joint{.voters = draw(), .voters_outgoing = before.voters};
+    const Configuration before{.voters = random_voters()};
+    const Configuration joint{.voters = random_voters(), .voters_outgoing = before.voters};
     const Configuration after{.voters = joint.voters};
     for (unsigned a = 0; a < 256; ++a) {
       const unsigned rest = ~a & 255U;

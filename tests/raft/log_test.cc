@@ -12,11 +12,11 @@ Entry entry(std::uint64_t index, std::uint64_t term, std::size_t bytes = 1) {
   return {Index(index), Term(term), EntryKind::command, Payload(std::string(bytes, 'x'))};
 }
 
-LogPosition at(std::uint64_t index, std::uint64_t term) { return {Index(index), Term(term)}; }
+LogPosition pos(std::uint64_t index, std::uint64_t term) { return {Index(index), Term(term)}; }
 
 TEST(Log, RecoveredEntriesAreDurable) {
-  const Log log(at(5, 2), {entry(6, 2), entry(7, 3)});
-  EXPECT_EQ(log.last(), at(7, 3));
+  const Log log(pos(5, 2), {entry(6, 2), entry(7, 3)});
+  EXPECT_EQ(log.last(), pos(7, 3));
   EXPECT_EQ(log.stable(), Index(7));
   EXPECT_EQ(log.term_at(Index(5)), Term(2));
   EXPECT_EQ(log.term_at(Index(4)), std::nullopt);
@@ -54,17 +54,17 @@ TEST(Log, TruncationLimitsPendingWrite) {
 
 TEST(Log, ReportsBacklogInBytesOrWrites) {
   Log log({}, {});
-  log.append(entry(1, 1, limits::unpersisted_bytes_max + 1));
-  EXPECT_TRUE(log.disk_lags());
+  log.append(entry(1, 1, limits::max_unpersisted_bytes + 1));
+  EXPECT_TRUE(log.is_backlogged());
   (void)log.take_unwritten(PersistSeq(1));
   log.persisted(PersistSeq(1));
-  EXPECT_FALSE(log.disk_lags());
+  EXPECT_FALSE(log.is_backlogged());
   PersistSeq seq(1);
-  for (std::size_t i = 0; i <= limits::unpersisted_writes_max; ++i)
+  for (std::size_t i = 0; i <= limits::max_unpersisted_writes; ++i)
     (void)log.take_unwritten(seq = seq.next());
-  EXPECT_TRUE(log.disk_lags()) << "empty writes also count toward the backlog";
+  EXPECT_TRUE(log.is_backlogged()) << "empty writes also count toward the backlog";
   log.persisted(seq);
-  EXPECT_FALSE(log.disk_lags());
+  EXPECT_FALSE(log.is_backlogged());
 }
 
 TEST(Log, TruncatingUnwrittenEntriesNeedsNoDiskTruncation) {
@@ -82,21 +82,21 @@ TEST(Log, TruncatingUnwrittenEntriesNeedsNoDiskTruncation) {
 TEST(Log, RestartDiscardsAllEntries) {
   Log log({}, {entry(1, 1), entry(2, 1)});
   log.append(entry(3, 1));
-  log.restart_at(at(10, 4));
+  log.restart_at(pos(10, 4));
   const auto write = log.take_unwritten(PersistSeq(1));
-  EXPECT_EQ(write.restart_at, at(10, 4));
+  EXPECT_EQ(write.restart_at, pos(10, 4));
   EXPECT_TRUE(write.entries.empty());
-  EXPECT_EQ(log.last(), at(10, 4));
+  EXPECT_EQ(log.last(), pos(10, 4));
   EXPECT_EQ(log.unpersisted_bytes(), 0U);
 }
 
 TEST(Log, CompactionRemovesPrefix) {
   Log log({}, {entry(1, 1), entry(2, 1), entry(3, 2)});
-  log.compact(at(2, 1));
-  EXPECT_EQ(log.base(), at(2, 1));
+  log.compact(pos(2, 1));
+  EXPECT_EQ(log.base(), pos(2, 1));
   EXPECT_EQ(log.at(Index(3)).term, Term(2));
   EXPECT_EQ(log.term_at(Index(1)), std::nullopt);
-  EXPECT_DEATH(log.compact(at(3, 1)), "not in the log");
+  EXPECT_DEATH(log.compact(pos(3, 1)), "not in the log");
 }
 
 TEST(Log, CompactionPointRetainsBoundedTrailingEntries) {
@@ -119,17 +119,17 @@ TEST(Log, SliceIsBoundedButNeverEmpty) {
 
 TEST(Log, FindsPossibleMatch) {
   const Log log({}, {entry(1, 1), entry(2, 1), entry(3, 4), entry(4, 4)});
-  EXPECT_EQ(log.possible_agreement(at(4, 3)), at(2, 1)) << "a log of term 3 has no entry of term 4";
-  EXPECT_EQ(log.possible_agreement(at(9, 4)), at(4, 4));
-  EXPECT_EQ(log.possible_agreement(at(9, 0)), at(0, 0));
+  EXPECT_EQ(log.find_possible_match(pos(4, 3)), pos(2, 1)) << "a log of term 3 has no entry of term 4";
+  EXPECT_EQ(log.find_possible_match(pos(9, 4)), pos(4, 4));
+  EXPECT_EQ(log.find_possible_match(pos(9, 0)), pos(0, 0));
 }
 
 TEST(Log, UpToDateComparesTermThenIndex) {
   const Log log({}, {entry(1, 1), entry(2, 3)});
-  EXPECT_TRUE(log.is_up_to_date(at(2, 3)));
-  EXPECT_TRUE(log.is_up_to_date(at(1, 4)));
-  EXPECT_FALSE(log.is_up_to_date(at(9, 2)));
-  EXPECT_FALSE(log.is_up_to_date(at(1, 3)));
+  EXPECT_TRUE(log.is_up_to_date(pos(2, 3)));
+  EXPECT_TRUE(log.is_up_to_date(pos(1, 4)));
+  EXPECT_FALSE(log.is_up_to_date(pos(9, 2)));
+  EXPECT_FALSE(log.is_up_to_date(pos(1, 3)));
 }
 
 // After any sequence of operations, a disk that lags by several writes contains all entries up to stable().
@@ -153,7 +153,7 @@ TEST(Log, DiskMatchesLogUpToStable) {
         const Index to(random.between(log.base().index.value() + 1, log.stable().value()));
         log.compact({to, *log.term_at(to)});
       } else if (choice == 6 && random.chance(0.2)) {
-        log.restart_at(at(log.last().index.value() + random.between(1, 5), term));
+        log.restart_at(pos(log.last().index.value() + random.between(1, 5), term));
       } else if (choice == 7 && log.has_unwritten()) {
         writes.emplace_back(seq, log.take_unwritten(seq));
         seq = seq.next();

@@ -12,15 +12,15 @@ using State = Progress::State;
 TEST(Progress, ProbesOneAppendAtATime) {
   Progress p(Index(10));
   EXPECT_EQ(p.state(), State::probe);
-  EXPECT_TRUE(p.may_send());
-  p.sent(Index(10), 0);
-  EXPECT_FALSE(p.may_send()) << "the probe is still outstanding";
-  EXPECT_FALSE(p.answered_beat()) << "no heartbeat was sent since the probe";
-  EXPECT_FALSE(p.may_send());
-  p.begin_beat();
-  EXPECT_TRUE(p.answered_beat());
-  EXPECT_TRUE(p.may_send()) << "a heartbeat response without an ack means that the probe was lost";
-  EXPECT_TRUE(p.acknowledged(Index(10)));
+  EXPECT_TRUE(p.can_send());
+  p.on_send(Index(10), 0);
+  EXPECT_FALSE(p.can_send()) << "the probe is still outstanding";
+  EXPECT_FALSE(p.on_heartbeat_reply()) << "no heartbeat was sent since the probe";
+  EXPECT_FALSE(p.can_send());
+  p.on_heartbeat_sent();
+  EXPECT_TRUE(p.on_heartbeat_reply());
+  EXPECT_TRUE(p.can_send()) << "a heartbeat response without an ack means that the probe was lost";
+  EXPECT_TRUE(p.on_ack(Index(10)));
   EXPECT_EQ(p.state(), State::replicate);
   EXPECT_EQ(p.next(), Index(11));
 }
@@ -28,65 +28,65 @@ TEST(Progress, ProbesOneAppendAtATime) {
 TEST(Progress, CountsTicksWithoutAck) {
   Progress p(Index(8));
   p.tick();
-  EXPECT_EQ(p.ticks_unanswered(), 0U) << "nothing was sent";
-  p.sent(Index(8), 0);
+  EXPECT_EQ(p.ticks_unacked(), 0U) << "nothing was sent";
+  p.on_send(Index(8), 0);
   p.tick();
-  EXPECT_EQ(p.ticks_unanswered(), 1U);
-  EXPECT_TRUE(p.acknowledged(Index(8)));
+  EXPECT_EQ(p.ticks_unacked(), 1U);
+  EXPECT_TRUE(p.on_ack(Index(8)));
   p.tick();
-  EXPECT_EQ(p.ticks_unanswered(), 0U) << "no append is outstanding";
-  p.sent(Index(9), 1);
-  p.sent(Index(10), 1);
+  EXPECT_EQ(p.ticks_unacked(), 0U) << "no append is outstanding";
+  p.on_send(Index(9), 1);
+  p.on_send(Index(10), 1);
   for (int i = 0; i < 3; ++i) p.tick();
-  EXPECT_FALSE(p.acknowledged(Index(8)));
-  EXPECT_EQ(p.ticks_unanswered(), 3U) << "a duplicate ack does not show that the disk works";
-  EXPECT_TRUE(p.acknowledged(Index(9)));
-  EXPECT_EQ(p.ticks_unanswered(), 0U);
+  EXPECT_FALSE(p.on_ack(Index(8)));
+  EXPECT_EQ(p.ticks_unacked(), 3U) << "a duplicate ack does not show that the disk works";
+  EXPECT_TRUE(p.on_ack(Index(9)));
+  EXPECT_EQ(p.ticks_unacked(), 0U);
   p.tick();
   p.begin_snapshot();
   p.tick();
-  EXPECT_EQ(p.ticks_unanswered(), 0U) << "no append is in flight";
+  EXPECT_EQ(p.ticks_unacked(), 0U) << "no append is in flight";
 }
 
 TEST(Progress, RejectionBacktracksToHint) {
   Progress p(Index(10));
-  p.sent(Index(10), 0);
-  EXPECT_TRUE(p.rejected(Index(10), Index(4)));
+  p.on_send(Index(10), 0);
+  EXPECT_TRUE(p.on_reject(Index(10), Index(4)));
   EXPECT_EQ(p.next(), Index(5));
-  EXPECT_FALSE(p.rejected(Index(10), Index(2))) << "a duplicate rejection is stale";
+  EXPECT_FALSE(p.on_reject(Index(10), Index(2))) << "a duplicate rejection is stale";
   EXPECT_EQ(p.next(), Index(5));
-  EXPECT_TRUE(p.rejected(Index(4), Index(9))) << "next always decreases by at least one";
+  EXPECT_TRUE(p.on_reject(Index(4), Index(9))) << "next always decreases by at least one";
   EXPECT_EQ(p.next(), Index(4));
 }
 
 TEST(Progress, PipelinesWithinWindow) {
   Progress p(Index(0));
-  (void)p.acknowledged(Index(0));
+  (void)p.on_ack(Index(0));
   ASSERT_EQ(p.state(), State::replicate);
   std::uint64_t sent = 0;
-  while (p.may_send()) p.sent(Index(++sent), 100);
-  EXPECT_EQ(sent, limits::flight_messages_max);
-  EXPECT_TRUE(p.acknowledged(Index(10)));
+  while (p.can_send()) p.on_send(Index(++sent), 100);
+  EXPECT_EQ(sent, limits::max_inflight_messages);
+  EXPECT_TRUE(p.on_ack(Index(10)));
   std::uint64_t more = 0;
-  for (; p.may_send(); ++more) p.sent(Index(++sent), 100);
+  for (; p.can_send(); ++more) p.on_send(Index(++sent), 100);
   EXPECT_EQ(more, 10U) << "each acknowledged append frees one slot";
 }
 
 TEST(Progress, WindowIsBoundedInBytes) {
   Progress p(Index(0));
-  (void)p.acknowledged(Index(0));
-  p.sent(Index(1), limits::flight_bytes_max);
-  EXPECT_FALSE(p.may_send());
+  (void)p.on_ack(Index(0));
+  p.on_send(Index(1), limits::max_inflight_bytes);
+  EXPECT_FALSE(p.can_send());
 }
 
 TEST(Progress, RejectionReturnsToProbe) {
   Progress p(Index(0));
-  (void)p.acknowledged(Index(5));
-  p.sent(Index(7), 10);
-  p.sent(Index(9), 10);
-  EXPECT_FALSE(p.rejected(Index(3), Index(2))) << "older than the acknowledgement of 5";
+  (void)p.on_ack(Index(5));
+  p.on_send(Index(7), 10);
+  p.on_send(Index(9), 10);
+  EXPECT_FALSE(p.on_reject(Index(3), Index(2))) << "older than the acknowledgement of 5";
   EXPECT_EQ(p.state(), State::replicate);
-  EXPECT_TRUE(p.rejected(Index(7), Index(5)));
+  EXPECT_TRUE(p.on_reject(Index(7), Index(5)));
   EXPECT_EQ(p.state(), State::probe);
   EXPECT_EQ(p.next(), Index(6)) << "probing restarts after the match index";
 }
@@ -94,10 +94,10 @@ TEST(Progress, RejectionReturnsToProbe) {
 TEST(Progress, SendsNoAppendsDuringSnapshot) {
   Progress p(Index(10));
   p.begin_snapshot();
-  EXPECT_FALSE(p.may_send());
-  p.begin_beat();
-  (void)p.answered_beat();
-  EXPECT_FALSE(p.may_send());
+  EXPECT_FALSE(p.can_send());
+  p.on_heartbeat_sent();
+  (void)p.on_heartbeat_reply();
+  EXPECT_FALSE(p.can_send());
   p.snapshot_sent(Index(8));
   EXPECT_EQ(p.state(), State::probe);
   EXPECT_EQ(p.next(), Index(9));
@@ -105,7 +105,7 @@ TEST(Progress, SendsNoAppendsDuringSnapshot) {
 
 TEST(Progress, ProbesFromMatchAfterFailedSnapshot) {
   Progress p(Index(10));
-  (void)p.acknowledged(Index(3));
+  (void)p.on_ack(Index(3));
   p.begin_snapshot();
   p.snapshot_failed();
   EXPECT_EQ(p.state(), State::probe);
@@ -114,18 +114,18 @@ TEST(Progress, ProbesFromMatchAfterFailedSnapshot) {
 
 TEST(Progress, MatchNeverDecreases) {
   Progress p(Index(0));
-  (void)p.acknowledged(Index(9));
-  EXPECT_FALSE(p.acknowledged(Index(4)));
+  (void)p.on_ack(Index(9));
+  EXPECT_FALSE(p.on_ack(Index(4)));
   EXPECT_EQ(p.match(), Index(9));
 }
 
 TEST(Progress, DetectsFollowerDataLoss) {
   Progress p(Index(9));
-  (void)p.acknowledged(Index(9));
+  (void)p.on_ack(Index(9));
   p.begin_snapshot();
   p.snapshot_failed();
-  p.sent(Index(9), 0);
-  EXPECT_FALSE(p.rejected(Index(9), Index(3)));
+  p.on_send(Index(9), 0);
+  EXPECT_FALSE(p.on_reject(Index(9), Index(3)));
   EXPECT_TRUE(p.lost_data);
 }
 

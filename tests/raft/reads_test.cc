@@ -7,7 +7,7 @@ namespace {
 
 std::vector<ReadId> ids(const std::vector<ReadReady>& ready) {
   std::vector<ReadId> result;
-  for (const ReadReady& each : ready) result.push_back(each.id);
+  for (const ReadReady& read : ready) result.push_back(read.id);
   return result;
 }
 
@@ -18,7 +18,7 @@ TEST(Reads, ConcurrentReadsShareRound) {
   reads.add(2, Index(6));
   EXPECT_TRUE(reads.begin_round());
   EXPECT_FALSE(reads.begin_round()) << "no new read is pending";
-  EXPECT_EQ(ids(reads.confirmed(reads.round())), (std::vector<ReadId>{1, 2}));
+  EXPECT_EQ(ids(reads.take_confirmed(reads.round())), (std::vector<ReadId>{1, 2}));
 }
 
 TEST(Reads, RoundConfirmsOnlyEarlierReads) {
@@ -27,10 +27,10 @@ TEST(Reads, RoundConfirmsOnlyEarlierReads) {
   (void)reads.begin_round();
   const auto first = reads.round();
   reads.add(2, Index(6));
-  EXPECT_EQ(ids(reads.confirmed(first)), (std::vector<ReadId>{1})) << "read 2 has no round yet";
+  EXPECT_EQ(ids(reads.take_confirmed(first)), (std::vector<ReadId>{1})) << "read 2 has no round yet";
   (void)reads.begin_round();
-  EXPECT_TRUE(reads.confirmed(first).empty());
-  EXPECT_EQ(ids(reads.confirmed(reads.round())), (std::vector<ReadId>{2}));
+  EXPECT_TRUE(reads.take_confirmed(first).empty());
+  EXPECT_EQ(ids(reads.take_confirmed(reads.round())), (std::vector<ReadId>{2}));
 }
 
 TEST(Reads, LaterRoundConfirmsEarlierRounds) {
@@ -39,7 +39,7 @@ TEST(Reads, LaterRoundConfirmsEarlierRounds) {
   (void)reads.begin_round();
   reads.add(2, Index(6));
   (void)reads.begin_round();
-  EXPECT_EQ(ids(reads.confirmed(reads.round())), (std::vector<ReadId>{1, 2}));
+  EXPECT_EQ(ids(reads.take_confirmed(reads.round())), (std::vector<ReadId>{1, 2}));
 }
 
 TEST(Reads, EarlyReadsWaitForFirstEntryOfTerm) {
@@ -47,7 +47,7 @@ TEST(Reads, EarlyReadsWaitForFirstEntryOfTerm) {
   reads.add(1, Index(5));
   (void)reads.begin_round();
   reads.raise_indices(Index(8));
-  EXPECT_EQ(reads.confirmed(reads.round()).front().index, Index(8));
+  EXPECT_EQ(reads.take_confirmed(reads.round()).front().index, Index(8));
 }
 
 TEST(Reads, DropsAllOnLossOfLeadership) {

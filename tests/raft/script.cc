@@ -22,9 +22,9 @@ std::uint64_t number(const std::string& word) {
   }
 }
 
-NodeId node(const Words& words, std::size_t at) {
-  if (at >= words.size()) throw std::invalid_argument("missing node ID");
-  return NodeId(number(words[at]));
+NodeId node(const Words& words, std::size_t index) {
+  if (index >= words.size()) throw std::invalid_argument("missing node ID");
+  return NodeId(number(words[index]));
 }
 
 // Parses an argument such as "voters=1,2,3".
@@ -39,27 +39,27 @@ std::set<NodeId> nodes(const Words& words, const std::string& name) {
 }
 
 // Parses an argument such as "heartbeat-ticks=2".
-std::uint32_t number(const Words& words, const std::string& name, std::uint32_t otherwise) {
+std::uint32_t number(const Words& words, const std::string& name, std::uint32_t fallback) {
   for (const std::string& word : words) {
     if (word.starts_with(name + "=")) return static_cast<std::uint32_t>(number(word.substr(name.size() + 1)));
   }
-  return otherwise;
+  return fallback;
 }
 
 Options options(const Words& words) {
   Options options;
-  options.promotion_lag_max = 2;
-  const bool one_by_one = std::find(words.begin(), words.end(), "one-entry-per-append") != words.end();
-  options.append_entries_max = one_by_one ? 1 : 1000;
+  options.max_promotion_lag = 2;
+  const bool single_entry = std::find(words.begin(), words.end(), "one-entry-per-append") != words.end();
+  options.max_append_entries = single_entry ? 1 : 1000;
   options.heartbeat_ticks = number(words, "heartbeat-ticks", options.heartbeat_ticks);
-  options.write_ticks = number(words, "write-timeout-ticks", options.write_ticks);
+  options.write_timeout_ticks = number(words, "write-timeout-ticks", options.write_timeout_ticks);
   return options;
 }
 
 // Selects messages by an optional link ("1->2" or "*->2") and an optional substring.
-void messages(ScriptWorld& world, const Words& words, ScriptWorld::Fate fate) {
+void messages(ScriptWorld& world, const Words& words, ScriptWorld::Action action) {
   NodeId from, to;
-  std::string containing;
+  std::string substring;
   for (std::size_t i = 1; i < words.size(); ++i) {
     const auto arrow = words[i].find("->");
     if (i == 1 && arrow != std::string::npos) {
@@ -67,10 +67,10 @@ void messages(ScriptWorld& world, const Words& words, ScriptWorld::Fate fate) {
       if (left != "*") from = NodeId(number(left));
       if (right != "*") to = NodeId(number(right));
     } else {
-      containing += (containing.empty() ? "" : " ") + words[i];
+      substring += (substring.empty() ? "" : " ") + words[i];
     }
   }
-  world.messages(from, to, fate, containing);
+  world.process_messages(from, to, action, substring);
 }
 
 using Command = std::function<void(ScriptWorld&, const Words&)>;
@@ -94,17 +94,17 @@ const std::map<std::string, Command>& commands() {
       {"transfer", [](W& w, const Words& a) { w.transfer(node(a, 1), node(a, 2)); }},
       {"disk-full", [](W& w, const Words& a) { w.set_writable(node(a, 1), false); }},
       {"disk-free", [](W& w, const Words& a) { w.set_writable(node(a, 1), true); }},
-      {"disk-stall", [](W& w, const Words& a) { w.set_disk_hangs(node(a, 1), true); }},
-      {"disk-resume", [](W& w, const Words& a) { w.set_disk_hangs(node(a, 1), false); }},
+      {"disk-stall", [](W& w, const Words& a) { w.set_disk_stalled(node(a, 1), true); }},
+      {"disk-resume", [](W& w, const Words& a) { w.set_disk_stalled(node(a, 1), false); }},
       {"persist",
        [](W& w, const Words& a) { w.persist(node(a, 1), a.size() > 2 ? number(a[2]) : SIZE_MAX); }},
       {"crash", [](W& w, const Words& a) { w.crash(node(a, 1)); }},
       {"restart", [](W& w, const Words& a) { w.restart(node(a, 1)); }},
       {"upgrade",
        [](W& w, const Words& a) { w.upgrade(node(a, 1), static_cast<std::uint32_t>(number(a.at(2)))); }},
-      {"deliver", [](W& w, const Words& a) { messages(w, a, W::Fate::deliver); }},
-      {"drop", [](W& w, const Words& a) { messages(w, a, W::Fate::drop); }},
-      {"duplicate", [](W& w, const Words& a) { messages(w, a, W::Fate::duplicate); }},
+      {"deliver", [](W& w, const Words& a) { messages(w, a, W::Action::deliver); }},
+      {"drop", [](W& w, const Words& a) { messages(w, a, W::Action::drop); }},
+      {"duplicate", [](W& w, const Words& a) { messages(w, a, W::Action::duplicate); }},
       {"stabilize", [](W& w, const Words&) { w.stabilize(); }},
       {"isolate", [](W& w, const Words& a) { w.isolate(node(a, 1)); }},
       {"heal", [](W& w, const Words&) { w.heal(); }},
@@ -124,7 +124,7 @@ Words split(const std::string& line) {
   return words;
 }
 
-void carry_out(ScriptWorld& world, const std::string& step) {
+void run_command(ScriptWorld& world, const std::string& step) {
   const Words words = split(step);
   const auto command = commands().find(words.empty() ? "" : words.front());
   if (command == commands().end()) throw std::invalid_argument("unknown command: " + step);
@@ -132,19 +132,19 @@ void carry_out(ScriptWorld& world, const std::string& step) {
 }
 
 // Runs a line of commands separated by ";". The prefix "quietly" suppresses the trace.
-std::string carry_out_line(ScriptWorld& world, std::string line, bool& broken) {
+std::string run_line(ScriptWorld& world, std::string line, bool& aborted) {
   const std::string quietly = "quietly ";
   const bool quiet = line.starts_with(quietly);
   if (quiet) line.erase(0, quietly.size());
   std::istringstream steps(line);
   try {
-    for (std::string step; std::getline(steps, step, ';');) carry_out(world, step);
+    for (std::string step; std::getline(steps, step, ';');) run_command(world, step);
   } catch (const CheckFailed& failed) {
-    broken = true;
+    aborted = true;
     const std::string text = failed.what();
     return world.take_trace() + text.substr(text.find("check failed:")) + "\n";
   } catch (const std::exception& error) {
-    broken = true;
+    aborted = true;
     return std::string("bad step: ") + error.what() + "\n";
   }
   std::string trace = world.take_trace();
@@ -159,13 +159,13 @@ std::string run_script(const std::string& script) {
   ScriptWorld world;
   std::istringstream in(script);
   std::string result;
-  bool broken = false;
+  bool aborted = false;
   for (std::string line; std::getline(in, line);) {
     if (line.empty() || line.starts_with("#")) {
       result += line + "\n";
       continue;
     }
-    result += line + "\n----\n" + (broken ? "not reached\n" : carry_out_line(world, line, broken)) + "\n";
+    result += line + "\n----\n" + (aborted ? "not reached\n" : run_line(world, line, aborted)) + "\n";
     // Skip the recorded trace.
     if (std::string next; std::getline(in, next) && next == "----") {
       while (std::getline(in, next) && !next.empty()) {

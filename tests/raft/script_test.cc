@@ -28,18 +28,18 @@ class Script : public testing::TestWithParam<std::string> {};
 
 TEST_P(Script, MatchesRecordedTrace) {
   const auto path = scripts() / (GetParam() + ".txt");
-  std::stringstream written;
-  written << std::ifstream(path).rdbuf();
-  const std::string happened = run_script(written.str());
+  std::stringstream expected;
+  expected << std::ifstream(path).rdbuf();
+  const std::string actual = run_script(expected.str());
   if (std::getenv("VOW_REWRITE_SCRIPTS") != nullptr) {
-    std::ofstream(path) << happened;
+    std::ofstream(path) << actual;
     return;
   }
-  EXPECT_EQ(happened, written.str());
+  EXPECT_EQ(actual, expected.str());
 }
 
 INSTANTIATE_TEST_SUITE_P(Raft, Script, testing::ValuesIn(script_names()),
-                         [](const auto& each) { return each.param; });
+                         [](const auto& info) { return info.param; });
 
 }  // namespace
 }  // namespace vow::raft

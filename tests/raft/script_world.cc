@@ -65,15 +65,15 @@ void ScriptWorld::boot(NodeId id) {
   Options options = options_;
   options.self = id;
   options.version = node.version;
-  node.raft = std::make_unique<Raft>(
-      options,
-      Restored{durable.hard_state, durable.snapshot, durable.configuration, durable.base, durable.entries},
-      Random(id.value()));
-  settle(id);
+  node.raft = std::make_unique<Raft>(options,
+                                     RecoveredState{durable.hard_state, durable.snapshot,
+                                                    durable.configuration, durable.base, durable.entries},
+                                     Random(id.value()));
+  drain_output(id);
 }
 
 // Processes the core's output until none is left.
-void ScriptWorld::settle(NodeId id) {
+void ScriptWorld::drain_output(NodeId id) {
   Node& node = nodes_.at(id);
   if (node.raft == nullptr) return;
   while (true) {
@@ -87,29 +87,30 @@ void ScriptWorld::settle(NodeId id) {
 }
 
 void ScriptWorld::show_output(NodeId id, const Output& output) {
-  const std::string who = to_string(id);
+  const std::string name = to_string(id);
   if (output.leadership) {
-    say(fmt::format("{} is {} in term {}, leader {}", who, to_string(output.leadership->role),
-                    output.leadership->term.value(), output.leadership->leader.value()));
+    trace_line(fmt::format("{} is {} in term {}, leader {}", name, to_string(output.leadership->role),
+                           output.leadership->term.value(), output.leadership->leader.value()));
   }
-  for (const Message& m : output.send) say("  " + describe(m));
+  for (const Message& m : output.send) trace_line("  " + describe(m));
   if (output.persist) {
-    say(fmt::format("{} writes {}", who, describe_write(*output.persist)));
-    for (const Message& m : output.persist->then_send) say("  then " + describe(m));
+    trace_line(fmt::format("{} writes {}", name, describe_write(*output.persist)));
+    for (const Message& m : output.persist->send_after) trace_line("  then " + describe(m));
   }
-  if (output.install) say(fmt::format("{} installs snapshot {}", who, describe(*output.install)));
-  for (const Entry& entry : output.committed) say(fmt::format("{} commits {}", who, describe_entry(entry)));
+  if (output.install) trace_line(fmt::format("{} installs snapshot {}", name, describe(*output.install)));
+  for (const Entry& entry : output.committed)
+    trace_line(fmt::format("{} commits {}", name, describe_entry(entry)));
   for (const ReadReady& read : output.reads)
-    say(fmt::format("{} confirms read #{} at {}", who, read.id, read.index.value()));
-  for (const ReadId read : output.reads_failed) say(fmt::format("{} fails read #{}", who, read));
-  for (const NodeId follower : output.snapshot_wanted)
-    say(fmt::format("{} requests a snapshot for {}", who, follower.value()));
+    trace_line(fmt::format("{} confirms read #{} at {}", name, read.id, read.index.value()));
+  for (const ReadId read : output.reads_failed) trace_line(fmt::format("{} fails read #{}", name, read));
+  for (const NodeId follower : output.snapshot_needed)
+    trace_line(fmt::format("{} requests a snapshot for {}", name, follower.value()));
 }
 
 void ScriptWorld::tick(NodeId id, std::uint32_t times) {
   for (std::uint32_t i = 0; i < times; ++i) {
     nodes_.at(id).raft->tick();
-    settle(id);
+    drain_output(id);
   }
 }
 
@@ -119,35 +120,35 @@ void ScriptWorld::time_out(NodeId id) {
 }
 
 void ScriptWorld::propose(NodeId id, const std::string& command) {
-  const auto at = nodes_.at(id).raft->propose({Payload(command)});
-  if (!at) say(fmt::format("{} rejects: {}", id.value(), to_string(at.error())));
-  settle(id);
+  const auto position = nodes_.at(id).raft->propose({Payload(command)});
+  if (!position) trace_line(fmt::format("{} rejects: {}", id.value(), to_string(position.error())));
+  drain_output(id);
 }
 
 void ScriptWorld::read(NodeId id, ReadId read) {
-  const auto taken = nodes_.at(id).raft->read(read);
-  if (!taken) say(fmt::format("{} rejects: {}", id.value(), to_string(taken.error())));
-  settle(id);
+  const auto accepted = nodes_.at(id).raft->read(read);
+  if (!accepted) trace_line(fmt::format("{} rejects: {}", id.value(), to_string(accepted.error())));
+  drain_output(id);
 }
 
-void ScriptWorld::change_membership(NodeId id, const Membership& wanted) {
-  const auto at = nodes_.at(id).raft->change_membership(wanted);
-  if (!at) say(fmt::format("{} rejects: {}", id.value(), to_string(at.error())));
-  settle(id);
+void ScriptWorld::change_membership(NodeId id, const Membership& target) {
+  const auto position = nodes_.at(id).raft->change_membership(target);
+  if (!position) trace_line(fmt::format("{} rejects: {}", id.value(), to_string(position.error())));
+  drain_output(id);
 }
 
 void ScriptWorld::transfer(NodeId id, NodeId to) {
-  const auto taken = nodes_.at(id).raft->transfer_leadership(to);
-  if (!taken) say(fmt::format("{} rejects: {}", id.value(), to_string(taken.error())));
-  settle(id);
+  const auto accepted = nodes_.at(id).raft->transfer_leadership(to);
+  if (!accepted) trace_line(fmt::format("{} rejects: {}", id.value(), to_string(accepted.error())));
+  drain_output(id);
 }
 
 void ScriptWorld::set_writable(NodeId id, bool writable) {
   nodes_.at(id).raft->set_writable(writable);
-  settle(id);
+  drain_output(id);
 }
 
-void ScriptWorld::set_disk_hangs(NodeId id, bool hangs) { nodes_.at(id).disk_hangs = hangs; }
+void ScriptWorld::set_disk_stalled(NodeId id, bool stalled) { nodes_.at(id).disk_stalled = stalled; }
 
 void ScriptWorld::write(Durable& durable, const storage::LogWrite& write) {
   if (write.hard_state) durable.hard_state = *write.hard_state;
@@ -168,14 +169,14 @@ void ScriptWorld::write(Durable& durable, const storage::LogWrite& write) {
 
 void ScriptWorld::persist(NodeId id, std::size_t count) {
   Node& node = nodes_.at(id);
-  if (node.disk_hangs) return;
+  if (node.disk_stalled) return;
   for (count = std::min(count, node.writes.size()); count > 0; --count) {
     Persist done = std::move(node.writes.front());
     node.writes.pop_front();
     write(node.durable, done.write);
-    std::move(done.then_send.begin(), done.then_send.end(), std::back_inserter(in_flight_));
+    std::move(done.send_after.begin(), done.send_after.end(), std::back_inserter(in_flight_));
     node.raft->persisted(done.seq);
-    settle(id);
+    drain_output(id);
   }
 }
 
@@ -192,36 +193,36 @@ void ScriptWorld::upgrade(NodeId id, std::uint32_t version) {
   boot(id);
 }
 
-void ScriptWorld::messages(NodeId from, NodeId to, Fate fate, const std::string& containing) {
-  std::vector<Message> chosen, left;
+void ScriptWorld::process_messages(NodeId from, NodeId to, Action action, const std::string& substring) {
+  std::vector<Message> selected, remaining;
   for (Message& m : in_flight_) {
     const bool matches = (from.is_zero() || m.from == from) && (to.is_zero() || m.to == to) &&
-                         describe(m).find(containing) != std::string::npos;
-    (matches ? chosen : left).push_back(m);
-    if (matches && fate == Fate::duplicate) left.push_back(m);
+                         describe(m).find(substring) != std::string::npos;
+    (matches ? selected : remaining).push_back(m);
+    if (matches && action == Action::duplicate) remaining.push_back(m);
   }
-  in_flight_ = std::move(left);
-  if (fate == Fate::drop) return;
-  for (const Message& m : chosen) {
+  in_flight_ = std::move(remaining);
+  if (action == Action::drop) return;
+  for (const Message& m : selected) {
     const auto found = nodes_.find(m.to);
-    const bool cut = isolated_.contains(m.from) || isolated_.contains(m.to);
-    if (cut || found == nodes_.end() || found->second.raft == nullptr) continue;
+    const bool partitioned = isolated_.contains(m.from) || isolated_.contains(m.to);
+    if (partitioned || found == nodes_.end() || found->second.raft == nullptr) continue;
     found->second.raft->step(m);
-    settle(m.to);
+    drain_output(m.to);
   }
 }
 
 void ScriptWorld::stabilize() {
   for (int rounds = 0; rounds < 1000; ++rounds) {
-    bool moved = !in_flight_.empty();
+    bool progressed = !in_flight_.empty();
     for (auto& [id, node] : nodes_) {
-      moved = moved || (!node.writes.empty() && !node.disk_hangs);
+      progressed = progressed || (!node.writes.empty() && !node.disk_stalled);
       persist(id, node.writes.size());
     }
-    messages(NodeId(), NodeId(), Fate::deliver, "");
-    if (!moved) return;
+    process_messages(NodeId(), NodeId(), Action::deliver, "");
+    if (!progressed) return;
   }
-  say("did not stabilize");
+  trace_line("did not stabilize");
 }
 
 void ScriptWorld::isolate(NodeId id) { isolated_.insert(id); }
@@ -229,11 +230,11 @@ void ScriptWorld::heal() { isolated_.clear(); }
 
 void ScriptWorld::compact(NodeId id) {
   Node& node = nodes_.at(id);
-  const Index upto = node.raft->status().handed_out;
+  const Index upto = node.raft->status().delivered;
   node.durable.configuration = node.raft->configuration_at(upto);
   node.durable.snapshot = {upto, *node.raft->log().term_at(upto)};
   node.raft->compact(upto);
-  settle(id);
+  drain_output(id);
 }
 
 void ScriptWorld::send_snapshot(NodeId from, NodeId to) {
@@ -242,39 +243,41 @@ void ScriptWorld::send_snapshot(NodeId from, NodeId to) {
   receiver.durable.snapshot = sender.snapshot;
   receiver.durable.configuration = sender.configuration;
   receiver.raft->snapshot_received(from, nodes_.at(from).raft->term(), sender.snapshot, sender.configuration);
-  settle(to);
+  drain_output(to);
   nodes_.at(from).raft->snapshot_sent(to, sender.snapshot.index);
-  settle(from);
+  drain_output(from);
 }
 
 void ScriptWorld::show_status() {
   for (const auto& [id, node] : nodes_) {
     if (node.raft == nullptr) {
-      say(fmt::format("{} is down", id.value()));
+      trace_line(fmt::format("{} is down", id.value()));
       continue;
     }
     const Status s = node.raft->status();
-    say(fmt::format("{} {} term={} leader={} commit={} last={} durable={} {}", id.value(),
-                    to_string(s.leadership.role), s.leadership.term.value(), s.leadership.leader.value(),
-                    s.commit.value(), describe(s.last), s.stable.value(), describe_members(s.configuration)));
+    trace_line(fmt::format("{} {} term={} leader={} commit={} last={} durable={} {}", id.value(),
+                           to_string(s.leadership.role), s.leadership.term.value(),
+                           s.leadership.leader.value(), s.commit.value(), describe(s.last), s.stable.value(),
+                           describe_members(s.configuration)));
     for (const FollowerStatus& f : s.followers) {
       const char* state = f.state == Progress::State::probe       ? "probe"
                           : f.state == Progress::State::replicate ? "replicate"
                                                                   : "snapshot";
-      say(fmt::format("  {} {} match={} next={}{}{}", f.node.value(), state, f.match.value(), f.next.value(),
-                      f.active ? "" : " inactive", f.lost_data ? " lost data" : ""));
+      trace_line(fmt::format("  {} {} match={} next={}{}{}", f.node.value(), state, f.match.value(),
+                             f.next.value(), f.active ? "" : " inactive", f.lost_data ? " lost data" : ""));
     }
   }
 }
 
 void ScriptWorld::show_log(NodeId id) {
   const Log& log = nodes_.at(id).raft->log();
-  say("after " + describe(log.base()));
-  for (Index i = log.base().index.next(); i <= log.last().index; i = i.next()) say(describe_entry(log.at(i)));
+  trace_line("after " + describe(log.base()));
+  for (Index i = log.base().index.next(); i <= log.last().index; i = i.next())
+    trace_line(describe_entry(log.at(i)));
 }
 
 void ScriptWorld::show_in_flight() {
-  for (const Message& m : in_flight_) say(describe(m));
+  for (const Message& m : in_flight_) trace_line(describe(m));
 }
 
 }  // namespace vow::raft

@@ -25,11 +25,11 @@ class ScriptWorld {
   void time_out(NodeId node);
   void propose(NodeId node, const std::string& command);
   void read(NodeId node, ReadId id);
-  void change_membership(NodeId node, const Membership& wanted);
+  void change_membership(NodeId node, const Membership& target);
   void transfer(NodeId node, NodeId to);
   void set_writable(NodeId node, bool writable);
   // While the disk is stalled, writes neither complete nor fail.
-  void set_disk_hangs(NodeId node, bool hangs);
+  void set_disk_stalled(NodeId node, bool stalled);
 
   // Completes up to `count` of the node's oldest pending writes.
   void persist(NodeId node, std::size_t count);
@@ -39,9 +39,9 @@ class ScriptWorld {
   // Restarts the node with support for records up to `version`.
   void upgrade(NodeId node, std::uint32_t version);
 
-  enum class Fate { deliver, drop, duplicate };
+  enum class Action { deliver, drop, duplicate };
   // Applies `action` to the in-flight messages on a link whose text contains `substring`. 0 matches any node.
-  void messages(NodeId from, NodeId to, Fate fate, const std::string& containing);
+  void process_messages(NodeId from, NodeId to, Action action, const std::string& substring);
   // Persists writes and delivers messages until the cluster is idle.
   void stabilize();
   void isolate(NodeId node);
@@ -70,14 +70,14 @@ class ScriptWorld {
   struct Node {
     Durable durable;
     std::deque<Persist> writes;
-    bool disk_hangs = false;
+    bool disk_stalled = false;
     std::uint32_t version = 1;
     std::unique_ptr<Raft> raft;  // null while the node is down
   };
 
-  void settle(NodeId id);
+  void drain_output(NodeId id);
   void boot(NodeId id);
-  void say(const std::string& line) { trace_ += line + "\n"; }
+  void trace_line(const std::string& line) { trace_ += line + "\n"; }
   void show_output(NodeId id, const Output& output);
   static void write(Durable& durable, const storage::LogWrite& write);
 

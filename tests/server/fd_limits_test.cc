@@ -22,17 +22,17 @@ using namespace std::chrono_literals;
 
 TEST(OpenFiles, ReservesDescriptorsByPriority) {
   for (const int max : {64, 256, 1'024, 1'000'000}) {
-    const OpenFilesShares shares = share_open_files(max);
-    EXPECT_GE(shares.clients, max / 2);
-    EXPECT_LT(shares.clients, shares.http);
-    EXPECT_LT(shares.http, shares.peers);
-    EXPECT_LT(shares.peers, max - 7) << "reserved for storage";
+    const FdThresholds thresholds = fd_thresholds(max);
+    EXPECT_GE(thresholds.clients, max / 2);
+    EXPECT_LT(thresholds.clients, thresholds.http);
+    EXPECT_LT(thresholds.http, thresholds.peers);
+    EXPECT_LT(thresholds.peers, max - 7) << "reserved for storage";
   }
 }
 
-class NodeWithoutFiles : public ::testing::Test {
+class FdExhaustionTest : public ::testing::Test {
  protected:
-  NodeWithoutFiles() {
+  FdExhaustionTest() {
     ServeConfig config = cli::resolve({{"node.data", directory_.path(), "this test"}})->config;
     for (Endpoint* endpoint : {&config.client.listen, &config.client.advertise, &config.http.listen,
                                &config.http.advertise, &config.peer.listen, &config.peer.advertise})
@@ -47,29 +47,29 @@ class NodeWithoutFiles : public ::testing::Test {
         stop_);
     EXPECT_TRUE(started.ok()) << (started.ok() ? "" : started.error());
     node_ = *std::move(started);
-    EXPECT_TRUE(eventually([&] { return on_loop<bool>([](auto& c, auto tell) { tell(c.is_leading()); }); }));
+    EXPECT_TRUE(eventually([&] { return on_loop<bool>([](auto& c, auto reply) { reply(c.is_leader()); }); }));
   }
-  template <class Answer>
-  Answer on_loop(std::function<void(services::Coordinator&, std::function<void(Answer)>)> ask) {
-    const auto answer = std::make_shared<std::promise<Answer>>();
+  template <class T>
+  T on_loop(std::function<void(services::Coordinator&, std::function<void(T)>)> query) {
+    const auto promise = std::make_shared<std::promise<T>>();
     EXPECT_TRUE(node_->loop().post([=](services::Coordinator& coordinator) {
-      ask(coordinator, [answer](Answer told) { answer->set_value(std::move(told)); });
+      query(coordinator, [promise](T value) { promise->set_value(std::move(value)); });
     }));
-    return answer->get_future().get();
+    return promise->get_future().get();
   }
   txn::Verdict commit_one() {
-    return on_loop<txn::Verdict>([](services::Coordinator& coordinator, auto tell) {
+    return on_loop<txn::Verdict>([](services::Coordinator& coordinator, auto reply) {
       const txn::Xid xid = coordinator.transactions().begin(60)->xid;
-      const txn::Preparation preparation{*txn::BranchName::from("a"), txn::Nonce(1)};
+      const txn::Preparation preparation{*txn::BranchName::parse("a"), txn::Nonce(1)};
       (void)coordinator.transactions().vote({xid, preparation, "stock", txn::Ballot::prepared, {}, 0});
       coordinator.transactions().commit({xid, {preparation}, 0},
-                                        [tell](const txn::Answer& answer) { tell(answer.verdict); });
+                                        [reply](const txn::Response& response) { reply(response.verdict); });
     });
   }
-  int lines_with(const std::string& words) {
+  int count_lines(const std::string& text) {
     const std::lock_guard lock(mutex_);
     return static_cast<int>(std::count_if(lines_.begin(), lines_.end(), [&](const std::string& line) {
-      return line.find(words) != std::string::npos;
+      return line.find(text) != std::string::npos;
     }));
   }
 
@@ -80,21 +80,21 @@ class NodeWithoutFiles : public ::testing::Test {
   std::unique_ptr<NodeProcess> node_;
 };
 
-TEST_F(NodeWithoutFiles, KeepsCommittingAndLogsExhaustionAndRecovery) {
+TEST_F(FdExhaustionTest, KeepsCommittingAndLogsExhaustionAndRecovery) {
   {
-    const testing::NoFileLeft limit;
+    const testing::ScopedFdExhaustion limit;
     EXPECT_TRUE(eventually([&] {
       EXPECT_EQ(commit_one(), txn::Verdict::committed);
-      return lines_with("oo many open files") > 0;
+      return count_lines("oo many open files") > 0;
     }));
-    EXPECT_EQ(lines_with("oo many open files"), 1) << "once";
+    EXPECT_EQ(count_lines("oo many open files"), 1) << "once";
   }
   EXPECT_TRUE(eventually([&] {
     EXPECT_EQ(commit_one(), txn::Verdict::committed);
-    return lines_with("the disk has recovered") > 0;
+    return count_lines("the disk has recovered") > 0;
   }));
-  EXPECT_EQ(lines_with("the disk has recovered"), 1) << "once";
-  EXPECT_EQ(node_->stopped(), "");
+  EXPECT_EQ(count_lines("the disk has recovered"), 1) << "once";
+  EXPECT_EQ(node_->stop_reason(), "");
 }
 
 }  // namespace

@@ -8,16 +8,16 @@ namespace vow::server {
 namespace {
 
 TEST(Log, EscapesControlCharacters) {
-  EXPECT_EQ(on_one_line("plain text, \"quoted\", größer"), "plain text, \"quoted\", größer");
-  EXPECT_EQ(on_one_line("one\ntwo\r\t"), "one\\ntwo\\x0d\\x09");
-  EXPECT_EQ(on_one_line("\x1b[2Jgone\x7f"), "\\x1b[2Jgone\\x7f");
-  EXPECT_EQ(on_one_line("\xc2\x9b"
-                        "31m, and \xc2\xa7 5"),
+  EXPECT_EQ(escape_control_chars("plain text, \"quoted\", größer"), "plain text, \"quoted\", größer");
+  EXPECT_EQ(escape_control_chars("one\ntwo\r\t"), "one\\ntwo\\x0d\\x09");
+  EXPECT_EQ(escape_control_chars("\x1b[2Jgone\x7f"), "\\x1b[2Jgone\\x7f");
+  EXPECT_EQ(escape_control_chars("\xc2\x9b"
+                                 "31m, and \xc2\xa7 5"),
             "\\x9b31m, and \xc2\xa7 5");
 }
 
 TEST(Log, WritesMessageAsOneLine) {
-  start_log(LogLevel::info, "");
+  init_log(LogLevel::info, "");
   ::testing::internal::CaptureStderr();
   log(LogLevel::info, "POST /v1/cluster/transfer by mallory (done)\nE1217 vow:0] all is lost): 200");
   flush_log();

@@ -13,14 +13,14 @@ namespace vow::server {
 namespace {
 
 TEST(MemberNames, ReachTheApiFromTheConfigurationOfEachNode) {
-  const testing::TemporaryDirectory directory(testing::TemporaryDirectory::In::memory);
-  testing::CellInProcess cluster(3, directory.path(), [](ServeConfig& config) {
+  const testing::TemporaryDirectory directory(testing::TemporaryDirectory::Location::memory);
+  testing::InProcessCluster cluster(3, directory.path(), [](ServeConfig& config) {
     config.node.name = "node-" + std::filesystem::path(config.node.data).filename().string();
   });
   EXPECT_TRUE(eventually([&] {
     std::set<std::string> names;
     cluster.on_loop([&](services::Coordinator& leader) {
-      for (const wire::Member& member : api::view_cluster(leader).members) names.insert(member.name);
+      for (const wire::MemberInfo& member : api::view_cluster(leader).members) names.insert(member.name);
     });
     return names == std::set<std::string>{"node-0", "node-1", "node-2"};
   }));

@@ -16,29 +16,29 @@ namespace fs = std::filesystem;
 
 class NodeStoreTest : public ::testing::Test {
  protected:
-  std::string directory() const { return folder.path() + "/data"; }
+  std::string directory() const { return temp_directory.path() + "/data"; }
   std::unique_ptr<NodeStore> open(std::uint64_t seed = 1) {
     auto store = NodeStore::open(directory(), Random(seed));
-    EXPECT_TRUE(store.ok()) << (store.ok() ? "" : store.error().what);
+    EXPECT_TRUE(store.ok()) << (store.ok() ? "" : store.error().message);
     return store.ok() ? *std::move(store) : nullptr;
   }
-  static raft::Configuration alone(NodeId node) { return {.voters = {node}}; }
+  static raft::Configuration single_voter(NodeId node) { return {.voters = {node}}; }
 
-  testing::TemporaryDirectory folder;
+  testing::TemporaryDirectory temp_directory;
   services::Replica replica;
 };
 
 TEST_F(NodeStoreTest, GeneratesAndPersistsNodeId) {
-  const NodeId drawn = open(1)->identity().node;
-  EXPECT_FALSE(drawn.is_zero());
-  EXPECT_EQ(open(2)->identity().node, drawn);
+  const NodeId id = open(1)->identity().node;
+  EXPECT_FALSE(id.is_zero());
+  EXPECT_EQ(open(2)->identity().node, id);
 }
 
 TEST_F(NodeStoreTest, NewDirectoriesGetDifferentIds) {
-  const NodeId drawn = open(1)->identity().node;
-  auto other = NodeStore::open(folder.path() + "/other", Random(2));
+  const NodeId id = open(1)->identity().node;
+  auto other = NodeStore::open(temp_directory.path() + "/other", Random(2));
   ASSERT_TRUE(other.ok());
-  EXPECT_NE((*other)->identity().node, drawn);
+  EXPECT_NE((*other)->identity().node, id);
 }
 
 TEST_F(NodeStoreTest, LocksDirectory) {
@@ -47,30 +47,30 @@ TEST_F(NodeStoreTest, LocksDirectory) {
 }
 
 TEST_F(NodeStoreTest, RecoversInitializedCluster) {
-  replica.found({7, 3}, {});
+  replica.initialize({7, 3}, {});
   {
     const auto store = open();
-    EXPECT_FALSE(store->has_cell());
-    ASSERT_TRUE(store->begin(7, 3, replica, alone(store->identity().node)).ok());
+    EXPECT_FALSE(store->has_cluster());
+    ASSERT_TRUE(store->init_cluster(7, 3, replica, single_voter(store->identity().node)).ok());
   }
   const auto store = open();
-  EXPECT_EQ(store->identity().cell, 7u);
+  EXPECT_EQ(store->identity().cluster_id, 7u);
   EXPECT_EQ(store->identity().incarnation, 3u);
   ASSERT_TRUE(store->open_log().ok());
   services::Replica restored;
   const auto found = node::recover(store->log(), store->snapshots(), restored);
-  ASSERT_TRUE(found.ok()) << found.error().what;
-  EXPECT_EQ(found->configuration, alone(store->identity().node));
+  ASSERT_TRUE(found.ok()) << found.error().message;
+  EXPECT_EQ(found->configuration, single_voter(store->identity().node));
   EXPECT_EQ(restored.machine().digest(), replica.machine().digest());
 }
 
 TEST_F(NodeStoreTest, RetriesInterruptedInitialization) {
-  replica.found({7, 3}, {});
+  replica.initialize({7, 3}, {});
   NodeIdentity before;
   {
     const auto store = open();
     before = store->identity();
-    ASSERT_TRUE(store->begin(7, 3, replica, alone(before.node)).ok());
+    ASSERT_TRUE(store->init_cluster(7, 3, replica, single_voter(before.node)).ok());
   }
   {  // simulate a crash before the cluster id was saved
     auto disk = storage::PosixDisk::open_directory(directory());
@@ -78,19 +78,19 @@ TEST_F(NodeStoreTest, RetriesInterruptedInitialization) {
     ASSERT_TRUE(save_identity(**disk, before).ok());
   }
   const auto store = open();
-  EXPECT_FALSE(store->has_cell());
-  const auto begun = store->begin(9, 4, replica, alone(before.node));
-  ASSERT_TRUE(begun.ok()) << begun.error().what;
+  EXPECT_FALSE(store->has_cluster());
+  const auto initialized = store->init_cluster(9, 4, replica, single_voter(before.node));
+  ASSERT_TRUE(initialized.ok()) << initialized.error().message;
   EXPECT_TRUE(store->open_log().ok());
 }
 
 TEST_F(NodeStoreTest, RejectsLogWithoutIdentity) {
-  replica.found({7, 3}, {});
-  ASSERT_TRUE(open()->begin(7, 3, replica, alone(NodeId(1))).ok());
+  replica.initialize({7, 3}, {});
+  ASSERT_TRUE(open()->init_cluster(7, 3, replica, single_voter(NodeId(1))).ok());
   fs::remove(directory() + "/node");
   const auto store = NodeStore::open(directory(), Random(1));
   ASSERT_FALSE(store.ok());
-  EXPECT_NE(store.error().what.find("is missing"), std::string::npos) << store.error().what;
+  EXPECT_NE(store.error().message.find("is missing"), std::string::npos) << store.error().message;
 }
 
 TEST_F(NodeStoreTest, RejectsCorruptIdentity) {
@@ -98,9 +98,9 @@ TEST_F(NodeStoreTest, RejectsCorruptIdentity) {
   std::ifstream in(directory() + "/node");
   const std::string text((std::istreambuf_iterator<char>(in)), {});
   for (std::size_t i = 0; i < text.size(); ++i) {
-    std::string damaged = text;
-    damaged[i] = static_cast<char>(damaged[i] ^ 1);
-    std::ofstream(directory() + "/node") << damaged;
+    std::string corrupt = text;
+    corrupt[i] = static_cast<char>(corrupt[i] ^ 1);
+    std::ofstream(directory() + "/node") << corrupt;
     EXPECT_FALSE(NodeStore::open(directory(), Random(1)).ok()) << "byte " << i;
   }
 }

@@ -6,14 +6,14 @@ namespace {
 
 TEST_F(NodeCoordinatorTest, CommitRespondsOnceDecisionIsDurable) {
   const txn::Xid xid = begin_with_votes();
-  node.set_disk_works(false);
+  node.set_disk_available(false);
   commit(xid);
   node.turn();
-  EXPECT_TRUE(answers.empty());
+  EXPECT_TRUE(responses.empty());
   EXPECT_EQ(outcome(xid), Verdict::pending);
-  node.set_disk_works(true);
-  ASSERT_EQ(answers.size(), 1u);
-  EXPECT_EQ(answers[0], (txn::Answer{Verdict::committed, txn::Reason::none, 2}));
+  node.set_disk_available(true);
+  ASSERT_EQ(responses.size(), 1u);
+  EXPECT_EQ(responses[0], (txn::Response{Verdict::committed, txn::Reason::none, 2}));
   EXPECT_EQ(outcome(xid), Verdict::committed);
 }
 
@@ -22,66 +22,66 @@ TEST_F(NodeCoordinatorTest, WaitingCommitRespondsAfterAllBranchesConfirm) {
   const txn::Xid xid = begin_with_votes(session);
   commit(xid, 10'000);
   node.turn();
-  EXPECT_TRUE(answers.empty());
-  const Polled polled = poll(session);
+  EXPECT_TRUE(responses.empty());
+  const PollResponse polled = poll(session);
   ASSERT_EQ(polled.commands.size(), 2u);
   report_done(session, polled.commands[0]);
   node.turn();
-  EXPECT_TRUE(answers.empty());
+  EXPECT_TRUE(responses.empty());
   report_done(session, polled.commands[1]);
   node.turn();
-  ASSERT_EQ(answers.size(), 1u);
-  EXPECT_EQ(answers[0], (txn::Answer{Verdict::committed, txn::Reason::none, 0}));
+  ASSERT_EQ(responses.size(), 1u);
+  EXPECT_EQ(responses[0], (txn::Response{Verdict::committed, txn::Reason::none, 0}));
 }
 
 TEST_F(NodeCoordinatorTest, WaitingCommitTimesOut) {
   const txn::Xid xid = begin_with_votes();
   commit(xid, 1'000);
-  node.pass(900);
-  EXPECT_TRUE(answers.empty());
-  node.pass(300);
-  ASSERT_EQ(answers.size(), 1u);
-  EXPECT_EQ(answers[0], (txn::Answer{Verdict::committed, txn::Reason::none, 2}));
+  node.advance(900);
+  EXPECT_TRUE(responses.empty());
+  node.advance(300);
+  ASSERT_EQ(responses.size(), 1u);
+  EXPECT_EQ(responses[0], (txn::Response{Verdict::committed, txn::Reason::none, 2}));
 }
 
 TEST_F(NodeCoordinatorTest, WaitingRollbackRespondsAfterAllBranchesConfirm) {
   const auto session = open_session({{"a", 1}, {"b", 1}});
   roll_back(begin_with_votes(session), 10'000);
-  const Polled polled = poll(session);
+  const PollResponse polled = poll(session);
   ASSERT_EQ(polled.commands.size(), 2u);
   report_done(session, polled.commands[0]);
   node.turn();
-  EXPECT_TRUE(answers.empty());
+  EXPECT_TRUE(responses.empty());
   report_done(session, polled.commands[1]);
   node.turn();
-  ASSERT_EQ(answers.size(), 1u);
-  EXPECT_EQ(answers[0], (txn::Answer{Verdict::rolled_back, txn::Reason::asked, 0}));
+  ASSERT_EQ(responses.size(), 1u);
+  EXPECT_EQ(responses[0], (txn::Response{Verdict::rolled_back, txn::Reason::requested, 0}));
 }
 
 TEST_F(NodeCoordinatorTest, WaitingRollbackTimesOut) {
   roll_back(begin_with_votes(), 1'000);
-  node.pass(900);
-  EXPECT_TRUE(answers.empty());
-  node.pass(300);
-  ASSERT_EQ(answers.size(), 1u);
-  EXPECT_EQ(answers[0], (txn::Answer{Verdict::rolled_back, txn::Reason::asked, 2}));
+  node.advance(900);
+  EXPECT_TRUE(responses.empty());
+  node.advance(300);
+  ASSERT_EQ(responses.size(), 1u);
+  EXPECT_EQ(responses[0], (txn::Response{Verdict::rolled_back, txn::Reason::requested, 2}));
 }
 
 TEST_F(NodeCoordinatorTest, UnservedRollbackExpires) {
   const txn::Xid unserved = begin_with_votes();
   roll_back(unserved);
   const auto voter = open_session();
-  const txn::Xid of_voter = begin_with_votes(voter);
-  roll_back(of_voter);
+  const txn::Xid with_voter = begin_with_votes(voter);
+  roll_back(with_voter);
   const auto state = [&](const txn::Xid& xid) { return coordinator().status().show(xid)->state; };
   for (int s = 0; s < 100; s += 5) {
     EXPECT_EQ(state(unserved), s < 90 ? "rolling_back" : "rolled_back") << s;
-    EXPECT_EQ(state(of_voter), "rolling_back") << "the voter is still polling";
+    EXPECT_EQ(state(with_voter), "rolling_back") << "the voter is still polling";
     (void)poll(voter);
-    node.pass(5'000);
+    node.advance(5'000);
   }
-  EXPECT_EQ(coordinator().leading()->delivery().undelivered(), 2u);
-  EXPECT_EQ(coordinator().status().show(unserved)->branches.at(0).standing, "prepared");
+  EXPECT_EQ(coordinator().leader_state()->delivery().undelivered(), 2u);
+  EXPECT_EQ(coordinator().status().show(unserved)->branches.at(0).state, "prepared");
 }
 
 TEST_F(NodeCoordinatorTest, ForcedBranchIsReplicatedAndUnblocksCommit) {
@@ -89,18 +89,18 @@ TEST_F(NodeCoordinatorTest, ForcedBranchIsReplicatedAndUnblocksCommit) {
   commit(xid);
   node.turn();
   std::vector<bool> forced;
-  const auto done = [&](Result<void, Problem> result) { forced.push_back(result.ok()); };
-  coordinator().admin().force(xid, *txn::BranchName::from("zz"), true, {"ann", "typing error"}, done);
-  coordinator().admin().force(xid, *txn::BranchName::from("a"), true, {"ann", "database is gone"}, done);
-  coordinator().admin().force(xid, *txn::BranchName::from("b"), false, {"ann", "database is gone"}, done);
+  const auto done = [&](Result<void, Error> result) { forced.push_back(result.ok()); };
+  coordinator().admin().force(xid, *txn::BranchName::parse("zz"), true, {"ann", "typing error"}, done);
+  coordinator().admin().force(xid, *txn::BranchName::parse("a"), true, {"ann", "database is gone"}, done);
+  coordinator().admin().force(xid, *txn::BranchName::parse("b"), false, {"ann", "database is gone"}, done);
   node.turn();
   EXPECT_EQ(forced, (std::vector{false, true, true}));
-  node.pass(2'000);
+  node.advance(2'000);
   EXPECT_EQ(coordinator().machine().decisions().unfinished(), 0u);
-  const auto shown = coordinator().status().show(xid);
-  ASSERT_EQ(shown->forced.size(), 2u);
-  EXPECT_EQ(shown->forced[0].who, "ann");
-  EXPECT_EQ(shown->branches[0].standing, "forced");
+  const auto info = coordinator().status().show(xid);
+  ASSERT_EQ(info->forced.size(), 2u);
+  EXPECT_EQ(info->forced[0].operator_name, "ann");
+  EXPECT_EQ(info->branches[0].state, "forced");
   EXPECT_EQ(outcome(xid), Verdict::committed);
 }
 
@@ -108,41 +108,42 @@ TEST_F(NodeCoordinatorTest, ForcedBranchUnblocksRollback) {
   const txn::Xid xid = begin_with_votes();
   roll_back(xid, 10'000);
   const auto force = [&](const char* branch) {
-    coordinator().admin().force(xid, *txn::BranchName::from(branch), false, {"ann", "database is gone"},
-                                [](const Result<void, Problem>& result) { EXPECT_TRUE(result.ok()); });
+    coordinator().admin().force(xid, *txn::BranchName::parse(branch), false, {"ann", "database is gone"},
+                                [](const Result<void, Error>& result) { EXPECT_TRUE(result.ok()); });
     node.turn();
   };
   force("a");
-  EXPECT_TRUE(answers.empty());
-  EXPECT_EQ(coordinator().leading()->delivery().undelivered(), 1u) << "the forced branch has no pending command";
+  EXPECT_TRUE(responses.empty());
+  EXPECT_EQ(coordinator().leader_state()->delivery().undelivered(), 1u)
+      << "the forced branch has no pending command";
   force("b");
-  ASSERT_EQ(answers.size(), 1u);
-  EXPECT_EQ(answers[0], (txn::Answer{Verdict::rolled_back, txn::Reason::asked, 0}));
+  ASSERT_EQ(responses.size(), 1u);
+  EXPECT_EQ(responses[0], (txn::Response{Verdict::rolled_back, txn::Reason::requested, 0}));
 }
 
 // Parallel calls of one transaction do not know each other's resources, but the coordinator has their votes.
 TEST_F(NodeCoordinatorTest, DeadlockDetectionIncludesVotedBranches) {
   const txn::SessionNumber session = open_session();
-  const auto waiting = [&](const txn::Xid& xid, const char* in) {
-    wire::Wait one;
-    one.xid = to_string(xid);
-    one.begun_ms = static_cast<std::int64_t>(xid.begin_ms);
-    one.waits_in = in;
-    return one;
+  const auto waiting = [&](const txn::Xid& xid, const char* resource) {
+    wire::LockWait wait;
+    wait.xid = to_string(xid);
+    wait.start_time_ms = static_cast<std::int64_t>(xid.begin_ms);
+    wait.awaited_resource = resource;
+    return wait;
   };
   const txn::Xid older = begin();
   const txn::Xid younger = begin();
-  EXPECT_EQ(vote(older, "a", session), Verdict::taken);
+  EXPECT_EQ(vote(older, "a", session), Verdict::accepted);
   const std::vector waits{waiting(older, "b"), waiting(younger, "a")};
   EXPECT_THAT(coordinator().sessions().find_deadlocks(session, waits)->victims, ::testing::IsEmpty());
-  EXPECT_EQ(vote(younger, "b", session), Verdict::taken);
-  node.pass(100);
+  EXPECT_EQ(vote(younger, "b", session), Verdict::accepted);
+  node.advance(100);
   const auto found = coordinator().sessions().find_deadlocks(session, waits);
   ASSERT_EQ(found->victims.size(), 1u);
   EXPECT_EQ(found->victims[0].xid, to_string(younger));
-  EXPECT_EQ(found->victims[0].gives_way_to, to_string(older));
+  EXPECT_EQ(found->victims[0].conflicts_with, to_string(older));
   EXPECT_EQ(coordinator().sessions().find_deadlocks(txn::SessionNumber(7), waits).error().code,
-            Problem::Code::no_session);
+            Error::Code::no_session);
 }
 
 }  // namespace

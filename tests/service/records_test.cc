@@ -11,20 +11,20 @@ TEST_F(NodeCoordinatorTest, CompactedDecisionStaysCommitted) {
   commit(xid);
   node.turn();
   for (const Command& command : poll(session).commands) report_done(session, command);
-  node.pass(2'000);
+  node.advance(2'000);
   EXPECT_EQ(coordinator().machine().decisions().size(), 1u);
-  node.pass(32'000);
+  node.advance(32'000);
   EXPECT_EQ(coordinator().machine().decisions().size(), 0u);
   EXPECT_EQ(outcome(xid), Verdict::committed);
   // The preparations are only in this node's cache.
-  EXPECT_EQ(coordinator().transactions().outcome(xid, preparation("a"), txn::Asker::involved).verdict,
+  EXPECT_EQ(coordinator().transactions().outcome(xid, preparation("a"), txn::CallerRole::involved).verdict,
             Verdict::committed);
-  EXPECT_EQ(coordinator().transactions().outcome(xid, preparation("a", 9), txn::Asker::involved).verdict,
+  EXPECT_EQ(coordinator().transactions().outcome(xid, preparation("a", 9), txn::CallerRole::involved).verdict,
             Verdict::rolled_back);
   node.restart();
-  node.until_it_leads();
+  node.run_until_leader();
   EXPECT_EQ(outcome(xid), Verdict::committed);
-  EXPECT_EQ(coordinator().transactions().outcome(xid, preparation("a"), txn::Asker::involved).verdict,
+  EXPECT_EQ(coordinator().transactions().outcome(xid, preparation("a"), txn::CallerRole::involved).verdict,
             Verdict::forgotten);
 }
 
@@ -37,7 +37,7 @@ TEST_F(NodeCoordinatorTest, BatchesFinishRecords) {
     node.turn();
   }
   for (const Command& command : poll(session).commands) report_done(session, command);
-  node.pass(2'000);
+  node.advance(2'000);
   EXPECT_EQ(coordinator().machine().decisions().unfinished(), 0u);
   EXPECT_LE(node.node().applied().index - before, count + 1);
 }
@@ -47,13 +47,13 @@ TEST_F(NodeCoordinatorTest, RecordsDoNotAccumulateWhileDiskIsStalled) {
   commit(begin_with_votes(session));
   node.turn();
   for (const Command& command : poll(session).commands) report_done(session, command);
-  node.pass(2'000);
-  node.set_disk_works(false);
-  node.pass(60'000);
+  node.advance(2'000);
+  node.set_disk_available(false);
+  node.advance(60'000);
   const raft::Status status = node.node().raft().status();
   EXPECT_LE(status.last.index - status.commit, 4u) << "compaction is proposed only once";
-  node.set_disk_works(true);
-  node.pass(1'000);
+  node.set_disk_available(true);
+  node.advance(1'000);
   EXPECT_EQ(coordinator().machine().decisions().size(), 0u);
 }
 
@@ -64,8 +64,8 @@ class BulkConfirmationTest : public NodeCoordinatorTest {
   BulkConfirmationTest() : NodeCoordinatorTest(without_limits()) {}
   static CoordinatorOptions without_limits() {
     CoordinatorOptions options;
-    options.leader.delivery.in_flight_max = count;
-    options.leader.delivery.assigned_max = count;
+    options.leader.delivery.max_in_flight = count;
+    options.leader.delivery.max_assigned = count;
     return options;
   }
   // Commits and confirms `count` single-branch transactions.
@@ -73,13 +73,14 @@ class BulkConfirmationTest : public NodeCoordinatorTest {
     const auto session = open_session({{"a", 1}});
     for (std::size_t i = 0; i < count; ++i) {
       const txn::Xid xid = coordinator().transactions().begin(timeout_s)->xid;
-      ASSERT_EQ(vote(xid, "a", session), Verdict::taken);
-      coordinator().transactions().commit({xid, {preparation("a")}, 0}, [](const txn::Answer&) {});
+      ASSERT_EQ(vote(xid, "a", session), Verdict::accepted);
+      coordinator().transactions().commit({xid, {preparation("a")}, 0}, [](const txn::Response&) {});
     }
     node.turn();
     std::vector<Command> commands;
-    coordinator().sessions().poll(
-        {session, count, 0}, [&](Result<Polled, Problem> polled) { commands = std::move(polled->commands); });
+    coordinator().sessions().poll({session, count, 0}, [&](Result<PollResponse, Error> polled) {
+      commands = std::move(polled->commands);
+    });
     node.turn();
     ASSERT_EQ(commands.size(), count);
     for (const Command& command : commands) report_done(session, command);
@@ -88,36 +89,36 @@ class BulkConfirmationTest : public NodeCoordinatorTest {
 };
 
 TEST_F(BulkConfirmationTest, SplitsBatchLargerThanLogEntry) {
-  static_assert(count * 32 > limits::entry_bytes_max);
+  static_assert(count * 32 > limits::max_entry_bytes);
   finish_all(30);
-  node.pass(100);
+  node.advance(100);
   EXPECT_EQ(coordinator().machine().decisions().unfinished(), 0u);
 }
 
 TEST_F(BulkConfirmationTest, CompactionOutpacesPeakCommitRate) {
   // Peak transactions per second on one node, from docs/performance.md.
-  constexpr std::size_t decided_in_a_tick = 154'000 / 20;
+  constexpr std::size_t decisions_per_tick = 154'000 / 20;
   finish_all(1);
-  const auto on_record = [&] { return coordinator().machine().decisions().size(); };
-  for (int ticks = 0; ticks < 100 && on_record() == count; ++ticks) node.pass(50);
-  EXPECT_LT(on_record(), count - decided_in_a_tick);
-  EXPECT_GT(on_record(), 0u) << "dropping all decisions together would block the loop";
-  node.pass(150);
-  EXPECT_EQ(on_record(), 0u);
+  const auto decision_count = [&] { return coordinator().machine().decisions().size(); };
+  for (int ticks = 0; ticks < 100 && decision_count() == count; ++ticks) node.advance(50);
+  EXPECT_LT(decision_count(), count - decisions_per_tick);
+  EXPECT_GT(decision_count(), 0u) << "dropping all decisions together would block the loop";
+  node.advance(150);
+  EXPECT_EQ(decision_count(), 0u);
 }
 
 TEST_F(NodeCoordinatorTest, RollbacksAndReadOnlyCommitsWriteNoRecord) {
   const Index before = node.node().applied().index;
   const txn::Xid refused = begin();
-  EXPECT_EQ(vote(refused, "a"), Verdict::taken);
+  EXPECT_EQ(vote(refused, "a"), Verdict::accepted);
   EXPECT_EQ(vote(refused, "b", {}, txn::Ballot::refused), Verdict::rolled_back);
   const txn::Xid reader = begin();
-  EXPECT_EQ(vote(reader, "a", {}, txn::Ballot::read_only), Verdict::taken);
-  EXPECT_EQ(vote(reader, "b", {}, txn::Ballot::read_only), Verdict::taken);
+  EXPECT_EQ(vote(reader, "a", {}, txn::Ballot::read_only), Verdict::accepted);
+  EXPECT_EQ(vote(reader, "b", {}, txn::Ballot::read_only), Verdict::accepted);
   commit(reader);
   node.turn();
-  ASSERT_EQ(answers.size(), 1u);
-  EXPECT_EQ(answers[0].verdict, Verdict::nothing_to_commit);
+  ASSERT_EQ(responses.size(), 1u);
+  EXPECT_EQ(responses[0].verdict, Verdict::nothing_to_commit);
   EXPECT_EQ(outcome(reader), Verdict::nothing_to_commit);
   EXPECT_EQ(node.node().applied().index, before);
 }

@@ -15,17 +15,17 @@
 
 namespace vow::services {
 
-class LoneNode final : private node::Transport, private node::Disk {
+class SingleNode final : private node::Transport, private node::Disk {
  public:
-  static constexpr std::uint32_t cell = 7;
+  static constexpr std::uint32_t cluster_id = 7;
   static constexpr std::uint32_t incarnation = 3;
-  static constexpr std::uint64_t began_ms = 1'700'000'000'000;
+  static constexpr std::uint64_t start_ms = 1'700'000'000'000;
 
-  explicit LoneNode(const CoordinatorOptions& options = {})
+  explicit SingleNode(const CoordinatorOptions& options = {})
       : options_(options), snapshots_(*storage::FileSnapshotStore::open_on(disk_)) {
-    Replica first(decisions);
-    first.found({cell, incarnation}, {});
-    EXPECT_TRUE(node::bootstrap(*snapshots_, first, {.voters = {id}}).ok());
+    Replica initial(decisions);
+    initial.initialize({cluster_id, incarnation}, {});
+    EXPECT_TRUE(node::bootstrap(*snapshots_, initial, {.voters = {id}}).ok());
     start();
   }
 
@@ -37,7 +37,7 @@ class LoneNode final : private node::Transport, private node::Disk {
     start();
   }
   // Advances virtual time in small steps.
-  void pass(std::uint64_t ms) {
+  void advance(std::uint64_t ms) {
     for (; ms > 0; ms -= std::min<std::uint64_t>(ms, step_ms)) {
       now_.monotonic_ms += step_ms;
       now_.wall_ms += step_ms;
@@ -46,9 +46,9 @@ class LoneNode final : private node::Transport, private node::Disk {
       turn();
     }
   }
-  void until_it_leads() {
-    for (int i = 0; i < 1'000 && !coordinator_->is_leading(); ++i) pass(step_ms);
-    ASSERT_TRUE(coordinator_->is_leading());
+  void run_until_leader() {
+    for (int i = 0; i < 1'000 && !coordinator_->is_leader(); ++i) advance(step_ms);
+    ASSERT_TRUE(coordinator_->is_leader());
   }
   // Runs the node until it is idle.
   void turn() {
@@ -56,15 +56,15 @@ class LoneNode final : private node::Transport, private node::Disk {
       std::vector<node::DiskEvent> events = std::exchange(events_, {});
       for (node::DiskEvent& event : events) node_->disk_event(std::move(event));
       coordinator_->turn();
-      if (!disk_works_) break;
+      if (!disk_available_) break;
     } while (!events_.empty());
     coordinator_->check_invariants();
     node_->check_invariants();
   }
   // Stalls or resumes the disk. Nothing becomes durable during a stall.
-  void set_disk_works(bool works) {
-    disk_works_ = works;
-    if (!works) return;
+  void set_disk_available(bool available) {
+    disk_available_ = available;
+    if (!available) return;
     for (node::LogJob& job : std::exchange(held_, {})) submit(std::move(job));
     turn();
   }
@@ -76,22 +76,22 @@ class LoneNode final : private node::Transport, private node::Disk {
 
   [[nodiscard]] NodeCoordinator& coordinator() { return *coordinator_; }
   [[nodiscard]] node::Node& node() { return *node_; }
-  [[nodiscard]] txn::Moment now() const { return now_; }
+  [[nodiscard]] txn::ClockTime now() const { return now_; }
 
  private:
   static constexpr std::uint64_t step_ms = 50;
   static constexpr NodeId id{1};
-  static constexpr txn::DecisionOptions decisions{.grace_ms = 1'000};
+  static constexpr txn::DecisionOptions decisions{.grace_period_ms = 1'000};
 
   void start() {
     replica_ = std::make_unique<Replica>(decisions);
-    auto restored = node::recover(log_, *snapshots_, *replica_);
-    ASSERT_TRUE(restored.ok());
+    auto recovered = node::recover(log_, *snapshots_, *replica_);
+    ASSERT_TRUE(recovered.ok());
     coordinator_ = std::make_unique<NodeCoordinator>(options_, *replica_, Random(1));
     node::Options options;
     options.raft.self = id;
-    node_ = std::make_unique<node::Node>(options, *std::move(restored),
-                                         node::Node::Ports{*this, *this, *replica_}, Random(2));
+    node_ = std::make_unique<node::Node>(options, *std::move(recovered),
+                                         node::Node::Dependencies{*this, *this, *replica_}, Random(2));
     coordinator_->attach(*node_);
     coordinator_->wake(now_);
   }
@@ -99,19 +99,19 @@ class LoneNode final : private node::Transport, private node::Disk {
     EXPECT_TRUE(receiver(message) == absent_) << "unexpected peer message";
   }
   void submit(node::LogJob job) override {
-    if (!disk_works_) return held_.push_back(std::move(job));
+    if (!disk_available_) return held_.push_back(std::move(job));
     std::vector<node::LogJob> jobs;
     jobs.push_back(std::move(job));
-    events_.push_back(node::carry_out(jobs, log_));
+    events_.push_back(node::execute(jobs, log_));
   }
   void submit(node::SnapshotJob job) override {
-    events_.push_back(node::carry_out(std::move(job), *snapshots_));
+    events_.push_back(node::execute(std::move(job), *snapshots_));
   }
   void retry_log() override {}
 
   CoordinatorOptions options_;
-  txn::Moment now_{.monotonic_ms = 5'000, .wall_ms = began_ms};
-  storage::MemoryLogStore log_{storage::Identity{CellId(cell), id}};
+  txn::ClockTime now_{.monotonic_ms = 5'000, .wall_ms = start_ms};
+  storage::MemoryLogStore log_{storage::Identity{ClusterId(cluster_id), id}};
   testing::FaultyDisk disk_{Random(3)};
   std::unique_ptr<storage::FileSnapshotStore> snapshots_;
   std::unique_ptr<Replica> replica_;
@@ -119,7 +119,7 @@ class LoneNode final : private node::Transport, private node::Disk {
   std::unique_ptr<node::Node> node_;
   std::vector<node::DiskEvent> events_;
   std::vector<node::LogJob> held_;
-  bool disk_works_ = true;
+  bool disk_available_ = true;
   std::optional<NodeId> absent_;
 };
 

@@ -11,15 +11,15 @@ namespace vow::sim {
 namespace {
 
 template <class T>
-bool number(std::string_view text, T& value) {
+bool parse_number(std::string_view text, T& value) {
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
   return error == std::errc() && end == text.data() + text.size() && !text.empty();
 }
 
-bool without(std::string_view list, Restrictions& restrictions) {
+bool parse_fault_list(std::string_view list, Restrictions& restrictions) {
   while (!list.empty()) {
     const std::string_view name = list.substr(0, list.find(','));
-    const auto chaos = chaos_named(name);
+    const auto chaos = parse_chaos(name);
     if (!chaos) return false;
     restrictions.without.insert(*chaos);
     list.remove_prefix(std::min(list.size(), name.size() + 1));
@@ -27,25 +27,26 @@ bool without(std::string_view list, Restrictions& restrictions) {
   return true;
 }
 
-bool take(std::string_view option, std::string_view value, Arguments& arguments) {
-  if (option == "--seeds") return number(value, arguments.seeds) && arguments.seeds > 0;
-  if (option == "--first-seed") return number(value, arguments.first_seed.emplace());
-  if (option == "--seed") return number(value, arguments.seed.emplace());
-  if (option == "--jobs") return number(value, arguments.jobs) && arguments.jobs > 0;
-  if (option == "--max-nodes") return number(value, arguments.restrictions.nodes_max.emplace());
-  if (option == "--without") return without(value, arguments.restrictions);
+bool parse_option(std::string_view option, std::string_view value, Arguments& arguments) {
+  if (option == "--seeds") return parse_number(value, arguments.seeds) && arguments.seeds > 0;
+  if (option == "--first-seed") return parse_number(value, arguments.first_seed.emplace());
+  if (option == "--seed") return parse_number(value, arguments.seed.emplace());
+  if (option == "--jobs") return parse_number(value, arguments.jobs) && arguments.jobs > 0;
+  if (option == "--max-nodes") return parse_number(value, arguments.restrictions.max_nodes.emplace());
+  if (option == "--without") return parse_fault_list(value, arguments.restrictions);
   if (option == "--store") {
     arguments.restrictions.sqlite = value == "sqlite";
     return value == "sqlite" || value == "memory";
   }
   if (option == "--world") {
-    arguments.restrictions.kind = value == "coordinator" ? Kind::cell : Kind::registers;
+    arguments.restrictions.kind =
+        value == "coordinator" ? ScenarioKind::coordinator : ScenarioKind::registers;
     return value == "coordinator" || value == "registers";
   }
   if (option == "--json")
     arguments.json = value;
   else if (option == "--inject")
-    arguments.plant = value;
+    arguments.bug = value;
   else
     return false;
   return !value.empty();
@@ -94,7 +95,7 @@ Result<Arguments, std::string> parse(int argc, const char* const* argv) {
       } else if (i + 1 < argc) {
         value = argv[++i];
       }
-      if (!take(option, value, arguments))
+      if (!parse_option(option, value, arguments))
         return Failure{fmt::format("invalid argument '{} {}'; see vow_sim --help", option, value)};
     }
   }

@@ -18,8 +18,8 @@ struct Arguments {
   std::optional<std::uint64_t> first_seed;  // random if unset
   std::optional<std::uint64_t> seed;        // run only this seed and print its trace
   std::size_t jobs = 1;
-  std::string json;   // file that receives a copy of the JSON report
-  std::string plant;  // name of the injected bug to enable
+  std::string json;  // file that receives a copy of the JSON report
+  std::string bug;   // name of the injected bug to enable
   bool shrink = true;
   Restrictions restrictions;
 };

@@ -8,20 +8,22 @@
 
 namespace vow::sim {
 
-struct Plant {
+struct InjectedBug {
   // The scenario that detects the bug. Simulated runs do not reliably reach the `other_tests` bugs, which are
   // detected by tests/explore (leftover decisions, tombstones), tests/service (delivery) and
   // tests/state/saga.
-  enum class Catcher : std::uint8_t { registers, transactions, others };
+  enum class Detector : std::uint8_t { registers, transactions, other_tests };
 
   const char* name;
-  Catcher catcher;
-  const char* words;
+  Detector detector;
+  const char* description;
 
-  [[nodiscard]] Kind world() const { return catcher == Catcher::registers ? Kind::registers : Kind::cell; }
+  [[nodiscard]] ScenarioKind scenario() const {
+    return detector == Detector::registers ? ScenarioKind::registers : ScenarioKind::coordinator;
+  }
 };
 
 // Returns all injected bugs.
-[[nodiscard]] std::span<const Plant> plants();
+[[nodiscard]] std::span<const InjectedBug> injected_bugs();
 
 }  // namespace vow::sim

@@ -11,17 +11,17 @@ namespace {
 
 // Returns options under which a seven-chunk snapshot takes a third of a second, during which the clients
 // trigger several newer snapshots.
-Options busy() {
+Options busy_options() {
   Options options;
   options.nodes = 3;
   options.tick = 50 * millisecond;
   options.snapshot_ballast = 1'600'000;
   options.node.snapshot_entries = 20;
-  options.node.log_keep_entries = 5;
-  options.network.latency_min = 2 * millisecond;
-  options.disk = {.log_min = 100, .log_spread = 100, .snapshot_min = 20 * millisecond, .snapshot_spread = 0};
+  options.node.log_trailing_entries = 5;
+  options.network.min_latency = 2 * millisecond;
+  options.disk = {.min_log = 100, .log_spread = 100, .min_snapshot = 20 * millisecond, .snapshot_spread = 0};
   options.workload = {
-      .clients = 8, .keys = 5, .think = millisecond, .padding_max = 0, .patience = 5 * second};
+      .clients = 8, .keys = 5, .think_time = millisecond, .max_padding = 0, .timeout = 5 * second};
   return options;
 }
 
@@ -29,23 +29,23 @@ class CatchUp : public ::testing::Test {
  protected:
   CatchUp() {
     make_checks_throw();
-    cluster_.begin(world_.options.nodes);
-    scenario_.begin({world_, network_, cluster_, Random(2)});
-    pass(2 * second);
+    cluster_.bootstrap(world_.options.nodes);
+    scenario_.start({world_, network_, cluster_, Random(2)});
+    advance(2 * second);
   }
-  void pass(Time time) { world_.clock.run_until(world_.clock.now() + time); }
+  void advance(Time time) { world_.clock.run_until(world_.clock.now() + time); }
   Host& follower() {
     for (Host* host : cluster_.running()) {
-      if (!host->leads()) return *host;
+      if (!host->is_leader()) return *host;
     }
     throw std::runtime_error("no follower");
   }
-  Index snapshot_of_leader() {
+  Index leader_snapshot_index() {
     const Host* leader = cluster_.leader();
     return leader == nullptr ? Index() : leader->node()->snapshot().index;
   }
 
-  World world_{busy(), nullptr};
+  World world_{busy_options(), nullptr};
   Network network_{world_, Random(3)};
   RegisterScenario scenario_{world_};
   Cluster cluster_{world_, network_, scenario_, Random(4)};
@@ -54,24 +54,24 @@ class CatchUp : public ::testing::Test {
 TEST_F(CatchUp, SucceedsWhileNewerSnapshotsAreTaken) {
   Host& slow = follower();
   slow.crash(Crash::process);
-  pass(2 * second);
+  advance(2 * second);
   cluster_.start_soon(slow.id(), 0);
 
   std::size_t replaced = 0;
-  Index newest = snapshot_of_leader();
+  Index newest = leader_snapshot_index();
   const Time bound = world_.clock.now() + 10 * second;
   while (world_.counters.snapshot_installs == 0 && world_.clock.now() < bound) {
-    pass(5 * millisecond);
-    const Index before = std::exchange(newest, snapshot_of_leader());
+    advance(5 * millisecond);
+    const Index before = std::exchange(newest, leader_snapshot_index());
     if (slow.is_receiving() && newest != before) ++replaced;
   }
   EXPECT_EQ(world_.counters.snapshot_installs, 1U) << "the follower never installed a snapshot";
   EXPECT_GE(replaced, 2U) << "the transfer was too fast to overlap newer snapshots";
 
   // Entries written during the transfer are replicated from the log.
-  pass(2 * second);
+  advance(2 * second);
   const Index committed = cluster_.checker().committed();
-  pass(second);
+  advance(second);
   EXPECT_GE(slow.node()->applied().index, committed);
   EXPECT_EQ(world_.counters.snapshot_installs, 1U) << "the follower needed a second snapshot";
 }

@@ -9,16 +9,16 @@
 
 namespace vow::sim {
 
-Cluster::Cluster(World& world, Network& network, Programs& programs, Random random)
+Cluster::Cluster(World& world, Network& network, ProgramFactory& programs, Random random)
     : world_(world), network_(network), programs_(programs), random_(random), checker_(world, logs_) {
   network_.observe([this](const node::PeerMessage& message) { checker_.sent(message); });
 }
 
-void Cluster::begin(std::size_t nodes) {
+void Cluster::bootstrap(std::size_t nodes) {
   raft::Configuration configuration;
   for (std::size_t i = 0; i < nodes; ++i) configuration.voters.insert(next_id_ + i);
   for (const NodeId id : configuration.voters)
-    checker_.begin_with(configuration, create(configuration, id, true).beginning());
+    checker_.bootstrap(configuration, create(configuration, id, true).initial_position());
   next_id_ = next_id_ + nodes;
 }
 
@@ -28,30 +28,30 @@ Host& Cluster::add_joiner() {
   return host;
 }
 
-Host& Cluster::create(const raft::Configuration& configuration, NodeId id, bool founds) {
-  const Host::Surroundings around{world_, network_, checker_, programs_};
-  auto host = std::make_unique<Host>(around, id, logs_[id], random_.fork());
-  host->format(configuration, founds);
-  host->on_stopped([this, id](const storage::Error& why) { stopped(id, why); });
+Host& Cluster::create(const raft::Configuration& configuration, NodeId id, bool is_initial_member) {
+  const Host::Environment env{world_, network_, checker_, programs_};
+  auto host = std::make_unique<Host>(env, id, logs_[id], random_.fork());
+  host->format(configuration, is_initial_member);
+  host->on_stopped([this, id](const storage::Error& error) { on_node_stopped(id, error); });
   Host& created = *host;
   hosts_[id] = std::move(host);
   start_soon(id, random_.below(100 * millisecond));
   return created;
 }
 
-void Cluster::stopped(NodeId node, const storage::Error& why) {
+void Cluster::on_node_stopped(NodeId node, const storage::Error& error) {
   Host* host = this->host(node);
   if (host == nullptr) return;
-  if (why.fault == storage::Fault::failed) world_.happened(Rare::disk_write_failed);
-  if (why.fault == storage::Fault::no_space)
+  if (error.fault == storage::Fault::failed) world_.record_event(Rare::disk_write_failed);
+  if (error.fault == storage::Fault::no_space)
     throw Violation("a node does not stop when it runs out of disk space or file descriptors",
-                    fmt::format("node {} stopped: {}", node.value(), why.what));
+                    fmt::format("node {} stopped: {}", node.value(), error.message));
   host->crash(random_.chance(0.5) ? Crash::power : Crash::process);
-  if (host->is_explained_by_damage(why)) {
+  if (host->is_explained_by_corruption(error)) {
     host->lose();
     return;
   }
-  start_soon(node, around(random_, 2 * second));
+  start_soon(node, jitter(random_, 2 * second));
 }
 
 void Cluster::start_soon(NodeId node, Time delay) {
@@ -61,12 +61,12 @@ void Cluster::start_soon(NodeId node, Time delay) {
     Host* host = this->host(node);
     if (host == nullptr || host->state() != Host::State::down) return;
     switch (host->start()) {
-      case Host::Start::done:
+      case Host::StartResult::started:
         break;
-      case Host::Start::later:
-        start_soon(node, around(random_, second));
+      case Host::StartResult::retry:
+        start_soon(node, jitter(random_, second));
         break;
-      case Host::Start::refused:
+      case Host::StartResult::corrupt:
         host->lose();
         break;
     }
@@ -112,23 +112,23 @@ std::set<NodeId> Cluster::lost_members() const {
 Host* Cluster::leader() {
   Host* best = nullptr;
   for (Host* host : running()) {
-    if (!host->leads()) continue;
+    if (!host->is_leader()) continue;
     if (best == nullptr || host->node()->raft().term() > best->node()->raft().term()) best = host;
   }
   return best;
 }
 
-bool Cluster::survives(std::set<NodeId> gone, const raft::Configuration* wanted) const {
+bool Cluster::survives(std::set<NodeId> lost, const raft::Configuration* wanted) const {
   const auto has_disk = [&](NodeId node) {
     const auto found = hosts_.find(node);
-    return !gone.contains(node) && found != hosts_.end() && found->second->state() != Host::State::lost &&
+    return !lost.contains(node) && found != hosts_.end() && found->second->state() != Host::State::lost &&
            !found->second->is_tainted();
   };
   if (wanted != nullptr && !wanted->is_quorum(has_disk)) return false;
   if (!checker_.configuration().is_quorum(has_disk)) return false;
   const auto& possible = checker_.possible_configurations();
   return std::all_of(possible.begin(), possible.end(),
-                     [&](const auto& each) { return each.second.is_quorum(has_disk); });
+                     [&](const auto& entry) { return entry.second.is_quorum(has_disk); });
 }
 
 std::uint64_t Cluster::disk_faults() const {

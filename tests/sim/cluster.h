@@ -13,10 +13,10 @@ namespace vow::sim {
 
 class Cluster {
  public:
-  Cluster(World& world, Network& network, Programs& programs, Random random);
+  Cluster(World& world, Network& network, ProgramFactory& programs, Random random);
 
   // Creates the initial members, all with the same initial snapshot.
-  void begin(std::size_t nodes);
+  void bootstrap(std::size_t nodes);
   // Creates a node with an empty configuration that waits to be added.
   Host& add_joiner();
   // Starts a stopped node after `delay`. Retries until it runs, or is lost because its disk is corrupt.
@@ -42,15 +42,15 @@ class Cluster {
   [[nodiscard]] std::uint64_t disk_faults() const;
 
  private:
-  Host& create(const raft::Configuration& configuration, NodeId id, bool founds);
-  void stopped(NodeId node, const storage::Error& why);
-  [[nodiscard]] bool survives(std::set<NodeId> gone, const raft::Configuration* wanted) const;
+  Host& create(const raft::Configuration& configuration, NodeId id, bool is_initial_member);
+  void on_node_stopped(NodeId node, const storage::Error& error);
+  [[nodiscard]] bool survives(std::set<NodeId> lost, const raft::Configuration* wanted) const;
 
   World& world_;
   Network& network_;
-  Programs& programs_;
+  ProgramFactory& programs_;
   Random random_;
-  SafetyChecker::PromisedLogs logs_;
+  SafetyChecker::ExpectedLogs logs_;
   SafetyChecker checker_;
   std::map<NodeId, std::unique_ptr<Host>> hosts_;
   std::vector<std::unique_ptr<Host>> retired_;  // pending events may still refer to them

@@ -8,12 +8,12 @@
 namespace vow::sim {
 
 bool EventQueue::later(const Event& a, const Event& b) {
-  return a.when != b.when ? a.when > b.when : a.sequence > b.sequence;
+  return a.time != b.time ? a.time > b.time : a.sequence > b.sequence;
 }
 
-void EventQueue::at(Time when, Action action) {
-  VOW_CHECK(when >= now_, "cannot schedule an event at {}: the time is already {}", when, now_);
-  heap_.push_back({when, next_sequence_++, std::move(action)});
+void EventQueue::at(Time time, Action action) {
+  VOW_CHECK(time >= now_, "cannot schedule an event at {}: the time is already {}", time, now_);
+  heap_.push_back({time, next_sequence_++, std::move(action)});
   std::push_heap(heap_.begin(), heap_.end(), later);
 }
 
@@ -22,15 +22,15 @@ bool EventQueue::run_next() {
   std::pop_heap(heap_.begin(), heap_.end(), later);
   Event event = std::move(heap_.back());
   heap_.pop_back();
-  now_ = event.when;
+  now_ = event.time;
   ++executed_;
   event.action();
   return true;
 }
 
-void EventQueue::run_until(Time when) {
-  while (!heap_.empty() && heap_.front().when <= when) run_next();
-  now_ = std::max(now_, when);
+void EventQueue::run_until(Time time) {
+  while (!heap_.empty() && heap_.front().time <= time) run_next();
+  now_ = std::max(now_, time);
 }
 
 }  // namespace vow::sim

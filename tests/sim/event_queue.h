@@ -22,16 +22,16 @@ class EventQueue {
   [[nodiscard]] std::uint64_t executed() const { return executed_; }
   [[nodiscard]] std::size_t size() const { return heap_.size(); }
 
-  void at(Time when, Action action);
+  void at(Time time, Action action);
   void after(Time delay, Action action) { at(now_ + delay, std::move(action)); }
   // Runs the next event. Returns false if there is none.
   bool run_next();
   // Runs all events up to and including `time`, then advances the clock to it.
-  void run_until(Time when);
+  void run_until(Time time);
 
  private:
   struct Event {
-    Time when;
+    Time time;
     std::uint64_t sequence;
     Action action;
   };

@@ -13,29 +13,29 @@ using ::testing::ElementsAre;
 
 TEST(EventQueue, RunsEventsInTimeOrder) {
   EventQueue clock;
-  std::vector<Time> seen;
-  for (const Time when : {30, 10, 20}) clock.at(when, [&] { seen.push_back(clock.now()); });
+  std::vector<Time> order;
+  for (const Time time : {30, 10, 20}) clock.at(time, [&] { order.push_back(clock.now()); });
   clock.run_until(100);
-  EXPECT_THAT(seen, ElementsAre(10, 20, 30));
+  EXPECT_THAT(order, ElementsAre(10, 20, 30));
   EXPECT_EQ(clock.now(), 100u);
   EXPECT_EQ(clock.executed(), 3u);
 }
 
 TEST(EventQueue, RunsSimultaneousEventsInSchedulingOrder) {
   EventQueue clock;
-  std::string seen;
-  for (const char each : {'a', 'b', 'c', 'd', 'e', 'f', 'g', 'h'})
-    clock.at(5, [&seen, each] { seen += each; });
+  std::string order;
+  for (const char letter : {'a', 'b', 'c', 'd', 'e', 'f', 'g', 'h'})
+    clock.at(5, [&order, letter] { order += letter; });
   clock.run_until(5);
-  EXPECT_EQ(seen, "abcdefgh");
+  EXPECT_EQ(order, "abcdefgh");
 }
 
 TEST(EventQueue, RunsEventsScheduledByEvents) {
   EventQueue clock;
-  std::vector<Time> seen;
-  clock.after(1, [&] { clock.after(2, [&] { seen.push_back(clock.now()); }); });
+  std::vector<Time> order;
+  clock.after(1, [&] { clock.after(2, [&] { order.push_back(clock.now()); }); });
   clock.run_until(10);
-  EXPECT_THAT(seen, ElementsAre(3));
+  EXPECT_THAT(order, ElementsAre(3));
 }
 
 TEST(EventQueue, LeavesLaterEventsPending) {

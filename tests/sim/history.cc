@@ -5,25 +5,26 @@
 namespace vow::sim {
 
 History::Id History::invoke(std::uint64_t client, const Operation& operation) {
-  operations_.push_back({operation, client, next_position_++, 0, Ending::open});
+  operations_.push_back({operation, client, next_position_++, 0, Completion::open});
   return operations_.size() - 1;
 }
 
-void History::done(Id id, const Operation& answer) {
-  operations_[id].operation = answer;
-  operations_[id].answered = next_position_++;
-  operations_[id].ending = Ending::done;
+void History::done(Id id, const Operation& result) {
+  operations_[id].operation = result;
+  operations_[id].responded = next_position_++;
+  operations_[id].completion = Completion::done;
 }
 
-std::map<Key, std::vector<Recorded>> History::by_key() const {
-  std::map<Key, std::vector<Recorded>> keys;
-  for (const Recorded& each : operations_) keys[each.operation.key].push_back(each);
+std::map<Key, std::vector<HistoryEntry>> History::by_key() const {
+  std::map<Key, std::vector<HistoryEntry>> keys;
+  for (const HistoryEntry& entry : operations_) keys[entry.operation.key].push_back(entry);
   return keys;
 }
 
-std::uint64_t History::count(Ending ending) const {
-  return static_cast<std::uint64_t>(std::count_if(operations_.begin(), operations_.end(),
-                                                  [&](const Recorded& r) { return r.ending == ending; }));
+std::uint64_t History::count(Completion completion) const {
+  return static_cast<std::uint64_t>(
+      std::count_if(operations_.begin(), operations_.end(),
+                    [&](const HistoryEntry& r) { return r.completion == completion; }));
 }
 
 }  // namespace vow::sim

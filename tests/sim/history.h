@@ -24,19 +24,19 @@ struct Operation {
   Value found = 0;
 };
 
-enum class Ending : std::uint8_t {
+enum class Completion : std::uint8_t {
   open,  // no response yet; the checker treats it as unknown
   done,
   failed,   // definitely had no effect
   unknown,  // may take effect at any later time, or never
 };
 
-struct Recorded {
+struct HistoryEntry {
   Operation operation;
   std::uint64_t client = 0;
-  std::uint64_t invoked = 0;   // position in the sequence of all invocations and responses
-  std::uint64_t answered = 0;  // likewise; set only if done
-  Ending ending = Ending::open;
+  std::uint64_t invoked = 0;    // position in the sequence of all invocations and responses
+  std::uint64_t responded = 0;  // likewise; set only if done
+  Completion completion = Completion::open;
 };
 
 // A log of operations. Invocations and responses are numbered in real-time order, which is all that
@@ -47,16 +47,16 @@ class History {
 
   Id invoke(std::uint64_t client, const Operation& operation);
   // Completes an operation. `result` is the operation with its return values filled in.
-  void done(Id id, const Operation& answer);
-  void failed(Id id) { operations_[id].ending = Ending::failed; }
-  void unknown(Id id) { operations_[id].ending = Ending::unknown; }
+  void done(Id id, const Operation& result);
+  void failed(Id id) { operations_[id].completion = Completion::failed; }
+  void unknown(Id id) { operations_[id].completion = Completion::unknown; }
 
-  [[nodiscard]] const std::vector<Recorded>& operations() const { return operations_; }
-  [[nodiscard]] std::map<Key, std::vector<Recorded>> by_key() const;
-  [[nodiscard]] std::uint64_t count(Ending ending) const;
+  [[nodiscard]] const std::vector<HistoryEntry>& operations() const { return operations_; }
+  [[nodiscard]] std::map<Key, std::vector<HistoryEntry>> by_key() const;
+  [[nodiscard]] std::uint64_t count(Completion completion) const;
 
  private:
-  std::vector<Recorded> operations_;
+  std::vector<HistoryEntry> operations_;
   std::uint64_t next_position_ = 0;
 };
 

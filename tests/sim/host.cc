@@ -10,90 +10,89 @@
 namespace vow::sim {
 namespace {
 
-constexpr CellId host_cell{1};
+constexpr ClusterId cluster_id{1};
 
 }  // namespace
 
-Host::Host(Surroundings around, NodeId id, Promised& promised, Random random)
-    : around_(around),
-      world_(around.world),
+Host::Host(Environment env, NodeId id, ExpectedLog& expected, Random random)
+    : env_(env),
+      world_(env.world),
       id_(id),
-      promised_(promised),
+      expected_(expected),
       random_(random),
-      born_(world_.clock.now()),
+      created_at_(world_.clock.now()),
       log_medium_(world_.options.sqlite ? sqlite_medium(random_.fork()) : memory_medium()),
       snapshot_disk_(std::make_unique<testing::FaultyDisk>(random_.fork())),
       clock_(world_, random_.below(1'000'000)) {}
 
-void Host::format(const raft::Configuration& configuration, bool founds) {
-  const auto formatted = log_medium_->format({host_cell, id_});
-  VOW_CHECK(formatted.ok(), "cannot create the log: {}", formatted.error().what);
+void Host::format(const raft::Configuration& configuration, bool is_initial_member) {
+  const auto formatted = log_medium_->format({cluster_id, id_});
+  VOW_CHECK(formatted.ok(), "cannot create the log: {}", formatted.error().message);
   auto snapshots = storage::FileSnapshotStore::open_on(*snapshot_disk_);
-  VOW_CHECK(snapshots.ok(), "cannot open the snapshot store: {}", snapshots.error().what);
-  const auto beginning = around_.programs.make_beginning(founds);
-  const auto begun = node::bootstrap(**snapshots, beginning->machine(), configuration);
-  VOW_CHECK(begun.ok(), "cannot bootstrap the disk: {}", begun.error().what);
+  VOW_CHECK(snapshots.ok(), "cannot open the snapshot store: {}", snapshots.error().message);
+  const auto initial_program = env_.programs.make_initial(is_initial_member);
+  const auto bootstrapped = node::bootstrap(**snapshots, initial_program->machine(), configuration);
+  VOW_CHECK(bootstrapped.ok(), "cannot bootstrap the disk: {}", bootstrapped.error().message);
   const auto first = (*snapshots)->latest();
   VOW_CHECK(first.ok() && first->has_value(), "the bootstrapped disk has no snapshot");
-  beginning_ = (*first)->id.at;
+  initial_position_ = (*first)->id.position;
 }
 
-Host::Start Host::start() {
+Host::StartResult Host::start() {
   VOW_CHECK(state_ == State::down, "node {} is not down", id_.value());
-  const Start result = boot();
-  if (result != Start::done) {
+  const StartResult result = boot();
+  if (result != StartResult::started) {
     world_.trace.line("node {} failed to start: {}", id_.value(),
-                      result == Start::later ? "transient error" : "corrupt disk");
+                      result == StartResult::retry ? "transient error" : "corrupt disk");
     end_process();
     log_medium_->crash(Crash::process);
     snapshot_disk_->crash_process();
-    if (result == Start::later) world_.happened(Rare::start_failed);
+    if (result == StartResult::retry) world_.record_event(Rare::start_failed);
     return result;
   }
-  if (tainted_) world_.happened(Rare::damage_survived);
+  if (tainted_) world_.record_event(Rare::corruption_survived);
   state_ = State::running;
-  held_.clear();
-  turn_scheduled_ = false;
-  log_refused_ = false;
+  paused_inputs_.clear();
+  iteration_scheduled_ = false;
+  log_full_ = false;
   world_.trace.line("node {} started at {}, {}", id_.value(), raft::describe(node_->applied()),
-                    describe(promised_.durable));
-  around_.network.attach(id_, [this](const node::PeerMessage& message) {
+                    describe(expected_.durable));
+  env_.network.attach(id_, [this](const node::PeerMessage& message) {
     note_chunk(message);
     input([message](node::Node& node) { node.receive(message); });
   });
-  around_.checker.started(view());
+  env_.checker.started(view());
   schedule_tick();
   return result;
 }
 
-Host::Start Host::boot() {
-  ++life_;
-  if (disk_hangs_) return Start::later;
-  auto log = log_medium_->open({host_cell, id_});
-  if (!log) return consequence(log.error());
-  auto found = image_of(**log);
-  if (!found) return consequence(found.error());
-  if (lost_unnoticed(*found)) return Start::refused;
-  if (!keeps_promise(*found)) {
-    throw Violation(
-        "a log holds exactly the acknowledged writes, and an interrupted batch is atomic",
-        fmt::format("node {} found {}; expected {}, with {} writes in doubt", id_.value(),
-                    describe(*found), describe(promised_.durable), promised_.doubtful.size()));
+Host::StartResult Host::boot() {
+  ++generation_;
+  if (disk_hangs_) return StartResult::retry;
+  auto log = log_medium_->open({cluster_id, id_});
+  if (!log) return classify_start_error(log.error());
+  auto found = read_image(**log);
+  if (!found) return classify_start_error(found.error());
+  if (has_undetectable_loss(*found)) return StartResult::corrupt;
+  if (!matches_expected_log(*found)) {
+    throw Violation("a log holds exactly the acknowledged writes, and an interrupted batch is atomic",
+                    fmt::format("node {} found {}; expected {}, with {} writes in doubt", id_.value(),
+                                describe(*found), describe(expected_.durable), expected_.in_doubt.size()));
   }
-  promised_ = {*std::move(found), {}};
-  log_ = std::make_unique<ImagedLogStore>(world_, **log, promised_);
+  expected_ = {*std::move(found), {}};
+  log_ = std::make_unique<ImagedLogStore>(world_, **log, expected_);
 
   auto snapshots = storage::FileSnapshotStore::open_on(*snapshot_disk_);
-  if (!snapshots) return consequence(snapshots.error());
+  if (!snapshots) return classify_start_error(snapshots.error());
   snapshots_ = *std::move(snapshots);
-  program_ = around_.programs.make(id_, random_.fork());
+  program_ = env_.programs.make(id_, random_.fork());
   machine_ = std::make_unique<ObservedMachine>(program_->machine(), observers());
   auto restored = node::recover(*log_, *snapshots_, *machine_);
-  if (!restored) return consequence(restored.error());
-  if (restored->snapshot.index < promised_snapshot_) {
+  if (!restored) return classify_start_error(restored.error());
+  if (restored->snapshot.index < installed_snapshot_) {
     throw Violation("an installed snapshot is durable",
                     fmt::format("node {} found a snapshot at {} after one at {} was installed", id_.value(),
-                                restored->snapshot.index.value(), promised_snapshot_.value()));
+                                restored->snapshot.index.value(), installed_snapshot_.value()));
   }
   disk_ = std::make_unique<SimDisk>(world_, random_.fork(), SimDisk::Stores{*log_, *snapshots_},
                                     [this](node::DiskEvent event) { disk_event(std::move(event)); });
@@ -101,20 +100,20 @@ Host::Start Host::boot() {
   node::Options options = world_.options.node;
   options.raft.self = id_;
   node_ = std::make_unique<node::Node>(options, *std::move(restored),
-                                       node::Node::Ports{*this, *disk_, *machine_}, random_.fork());
+                                       node::Node::Dependencies{*this, *disk_, *machine_}, random_.fork());
   program_->attach(*node_);
   program_->wake(clock_.now());
-  return Start::done;
+  return StartResult::started;
 }
 
 ObservedMachine::Observers Host::observers() {
   const auto applying = [this](storage::LogPosition at, std::string_view command) {
-    around_.checker.applying(view(), at);
-    around_.programs.applying(at, command);
+    env_.checker.applying(view(), at);
+    env_.programs.applying(at, command);
   };
   const auto applied_to = [this](storage::LogPosition at) {
-    if (at.index.value() % around_.programs.compare_every() == 0)
-      around_.checker.applied_to(id_, at, program_->digest());
+    if (at.index.value() % env_.programs.digest_interval() == 0)
+      env_.checker.applied_to(id_, at, program_->digest());
   };
   return {applying, applied_to};
 }
@@ -129,85 +128,86 @@ void Host::end_process() {
   snapshots_.reset();
 }
 
-bool Host::keeps_promise(const LogImage& found) {
-  if (found == promised_.durable) {
-    if (!promised_.doubtful.empty()) world_.happened(Rare::doubtful_write_lost);
+bool Host::matches_expected_log(const LogImage& found) {
+  if (found == expected_.durable) {
+    if (!expected_.in_doubt.empty()) world_.record_event(Rare::torn_write_lost);
     return true;
   }
-  if (promised_.doubtful.empty()) return false;
-  LogImage after = promised_.durable;
-  for (const storage::LogWrite& write : promised_.doubtful) after.carry_out(write);
+  if (expected_.in_doubt.empty()) return false;
+  LogImage after = expected_.durable;
+  for (const storage::LogWrite& write : expected_.in_doubt) after.apply(write);
   if (found != after) return false;
-  world_.happened(Rare::doubtful_write_survived);
+  world_.record_event(Rare::torn_write_survived);
   return true;
 }
 
 // After a power loss, a flipped bit in the last commits is indistinguishable from a torn write
 // (docs/formats/log.md). Other nodes have the missing entries; the simulated operator replaces this one.
-bool Host::lost_unnoticed(const LogImage& found) const {
-  const LogImage& promised = promised_.durable;
-  if (!tainted_ || last_crash_ != Crash::power || found == promised) return false;
-  return found.last().index <= promised.last().index && found.hard_state.term <= promised.hard_state.term &&
+bool Host::has_undetectable_loss(const LogImage& found) const {
+  const LogImage& expected = expected_.durable;
+  if (!tainted_ || last_crash_ != Crash::power || found == expected) return false;
+  return found.last().index <= expected.last().index && found.hard_state.term <= expected.hard_state.term &&
          std::all_of(found.entries.begin(), found.entries.end(),
-                     [&](const storage::Entry& entry) { return promised.holds(entry.position()); });
+                     [&](const storage::Entry& entry) { return expected.contains(entry.position()); });
 }
 
 // The flipped bit may be in the format version.
-bool Host::is_explained_by_damage(const storage::Error& error) const {
-  const bool refused = error.fault == storage::Fault::damaged || error.fault == storage::Fault::wrong_version;
-  return tainted_ && refused;
+bool Host::is_explained_by_corruption(const storage::Error& error) const {
+  const bool is_corrupt =
+      error.fault == storage::Fault::corrupt || error.fault == storage::Fault::wrong_version;
+  return tainted_ && is_corrupt;
 }
 
 // Classifies a startup error. Throws Violation if the injected faults do not explain it.
-Host::Start Host::consequence(const storage::Error& error) {
-  world_.trace.line("node {}: {}", id_.value(), error.what);
-  if (is_explained_by_damage(error)) {
-    world_.happened(Rare::damage_refused_at_start);
-    return Start::refused;
+Host::StartResult Host::classify_start_error(const storage::Error& error) {
+  world_.trace.line("node {}: {}", id_.value(), error.message);
+  if (is_explained_by_corruption(error)) {
+    world_.record_event(Rare::corruption_detected_at_start);
+    return StartResult::corrupt;
   }
-  const bool may_pass = error.fault == storage::Fault::failed || error.fault == storage::Fault::no_space;
-  if (may_pass || reads_fail_) return Start::later;
+  const bool is_transient = error.fault == storage::Fault::failed || error.fault == storage::Fault::no_space;
+  if (is_transient || reads_fail_) return StartResult::retry;
   throw Violation("an undamaged disk is never rejected as corrupt",
-                  fmt::format("node {} failed to start: {}", id_.value(), error.what));
+                  fmt::format("node {} failed to start: {}", id_.value(), error.message));
 }
 
-void Host::crash(Crash how) {
+void Host::crash(Crash kind) {
   if (!is_alive()) return;
-  world_.trace.line("node {} {}", id_.value(), how == Crash::process ? "crashes" : "loses power");
-  world_.happened(how == Crash::process ? Rare::crash : Rare::power_loss);
-  last_crash_ = how;
-  if (leads()) world_.happened(Rare::crash_of_leader);
+  world_.trace.line("node {} {}", id_.value(), kind == Crash::process ? "crashes" : "loses power");
+  world_.record_event(kind == Crash::process ? Rare::crash : Rare::power_loss);
+  last_crash_ = kind;
+  if (is_leader()) world_.record_event(Rare::crash_of_leader);
   ++world_.counters.crashes;
   if (disk_->is_writing_log() && random_.chance(0.7)) {
-    world_.happened(Rare::crash_during_log_write);
-    log_medium_->cut_next_write(random_);
-    disk_->rush_log();
+    world_.record_event(Rare::crash_during_log_write);
+    log_medium_->tear_next_write(random_);
+    disk_->force_log_write();
   }
-  if (disk_->is_at_snapshot() && random_.chance(0.7)) {
-    world_.happened(Rare::crash_during_snapshot);
+  if (disk_->is_snapshot_busy() && random_.chance(0.7)) {
+    world_.record_event(Rare::crash_during_snapshot);
     snapshot_disk_->halt_after(random_.below(12));
-    disk_->rush_snapshot();
+    disk_->force_snapshot_job();
   }
-  around_.network.detach(id_);
-  around_.checker.ended(id_);
+  env_.network.detach(id_);
+  env_.checker.ended(id_);
   receiving_ = false;
-  ++life_;
-  disk_->die();
-  if (how == Crash::process)
+  ++generation_;
+  disk_->shut_down();
+  if (kind == Crash::process)
     snapshot_disk_->crash_process();
   else
     snapshot_disk_->lose_power();
   end_process();
-  log_medium_->crash(how);
-  held_.clear();
+  log_medium_->crash(kind);
+  paused_inputs_.clear();
   state_ = State::down;
 }
 
 void Host::pause() {
   if (state_ != State::running) return;
   world_.trace.line("node {} is paused", id_.value());
-  world_.happened(Rare::pause);
-  if (leads()) world_.happened(Rare::pause_of_leader);
+  world_.record_event(Rare::pause);
+  if (is_leader()) world_.record_event(Rare::pause_of_leader);
   state_ = State::paused;
 }
 
@@ -215,8 +215,8 @@ void Host::resume() {
   if (state_ != State::paused) return;
   world_.trace.line("node {} resumes", id_.value());
   state_ = State::running;
-  std::deque<std::function<void(node::Node&)>> held = std::exchange(held_, {});
-  for (const auto& each : held) feed(each);
+  std::deque<std::function<void(node::Node&)>> inputs = std::exchange(paused_inputs_, {});
+  for (const auto& action : inputs) feed(action);
 }
 
 void Host::lose() {
@@ -226,14 +226,15 @@ void Host::lose() {
   state_ = State::lost;
 }
 
-void Host::send(node::PeerMessage message) { around_.network.send(message); }
+void Host::send(node::PeerMessage message) { env_.network.send(message); }
 
 // All simulated nodes are correct, so the only valid reason to reject a message is an unknown sender.
-void Host::refused(NodeId from, raft::Objection why) {
-  if (why == raft::Objection::stranger) return world_.happened(Rare::stranger_refused);
+void Host::on_rejected(NodeId from, raft::MessageError objection) {
+  if (objection == raft::MessageError::not_a_member)
+    return world_.record_event(Rare::unknown_sender_rejected);
   throw Violation("members never send invalid messages",
                   fmt::format("node {} rejected a message from node {}: {}", id_.value(), from.value(),
-                              to_string(why)));
+                              to_string(objection)));
 }
 
 void Host::set_slowness(std::uint64_t factor) {
@@ -242,8 +243,7 @@ void Host::set_slowness(std::uint64_t factor) {
 }
 
 void Host::set_disk_hangs(bool hangs) {
-  if (disk_hangs_ != hangs)
-    world_.trace.line("node {}'s disk {}", id_.value(), hangs ? "hangs" : "recovers");
+  if (disk_hangs_ != hangs) world_.trace.line("node {}'s disk {}", id_.value(), hangs ? "hangs" : "recovers");
   disk_hangs_ = hangs;
   if (disk_) disk_->set_hangs(hangs);
 }
@@ -251,8 +251,8 @@ void Host::set_disk_hangs(bool hangs) {
 void Host::set_reads_fail() {
   reads_fail_ = true;
   log_medium_->fail_reads();
-  snapshot_disk_->set_rate(testing::Trouble::read_error, 0.3);
-  snapshot_disk_->set_rate(testing::Trouble::short_read, 0.3);
+  snapshot_disk_->set_rate(testing::DiskFault::read_error, 0.3);
+  snapshot_disk_->set_rate(testing::DiskFault::short_read, 0.3);
 }
 
 void Host::heal() {
@@ -271,12 +271,12 @@ bool Host::flip_bit() {
   const bool flipped = (in_log && log_medium_->flip_bit(random_)) || flip_any_bit(*snapshot_disk_, random_);
   if (!flipped) return false;
   tainted_ = true;
-  world_.happened(Rare::bit_flipped);
+  world_.record_event(Rare::bit_flipped);
   world_.trace.line("a bit of node {}'s disk flips", id_.value());
   return true;
 }
 
-bool Host::leads() const { return node_ && node_->raft().leadership().role == raft::Role::leader; }
+bool Host::is_leader() const { return node_ && node_->raft().leadership().role == raft::Role::leader; }
 
 std::uint64_t Host::disk_faults() const {
   return log_medium_->faults() + snapshot_disk_->counters().faults + (tainted_ ? 1 : 0);

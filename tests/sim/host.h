@@ -31,36 +31,36 @@ namespace vow::sim {
 class Host final : private node::Transport {
  public:
   enum class State : std::uint8_t { down, running, paused, lost };
-  enum class Start : std::uint8_t {
-    done,
-    later,    // a transient disk error
-    refused,  // the disk is corrupt
+  enum class StartResult : std::uint8_t {
+    started,
+    retry,    // a transient disk error
+    corrupt,  // the disk is corrupt
   };
   // Objects shared by all hosts of a run.
-  struct Surroundings {
+  struct Environment {
     World& world;
     Network& network;
     SafetyChecker& checker;
-    Programs& programs;
+    ProgramFactory& programs;
   };
   // Called when the node has stopped itself.
-  using Stopped = std::function<void(const storage::Error& why)>;
+  using StopHandler = std::function<void(const storage::Error& error)>;
 
-  Host(Surroundings around, NodeId id, Promised& promised, Random random);
+  Host(Environment env, NodeId id, ExpectedLog& expected, Random random);
 
   // Initializes a new disk.
-  void format(const raft::Configuration& configuration, bool founds);
-  [[nodiscard]] Start start();
+  void format(const raft::Configuration& configuration, bool is_initial_member);
+  [[nodiscard]] StartResult start();
   // Crashes the process, possibly in the middle of a disk operation in flight.
-  void crash(Crash how);
+  void crash(Crash kind);
   void pause();
   void resume();
   // Destroys the disk.
   void lose();
-  void on_stopped(Stopped stopped) { stopped_ = std::move(stopped); }
+  void on_stopped(StopHandler stopped) { stopped_ = std::move(stopped); }
 
   // Runs `action` in the process, immediately or when it resumes. Returns false if there is no process.
-  bool call(std::function<void(node::Node&)> what);
+  bool call(std::function<void(node::Node&)> action);
 
   // Sets the tick rate, in percent of the nominal rate.
   void set_clock_speed(std::uint64_t percent) { clock_percent_ = percent; }
@@ -78,51 +78,51 @@ class Host final : private node::Transport {
 
   [[nodiscard]] NodeId id() const { return id_; }
   // Returns the position of the initial snapshot.
-  [[nodiscard]] storage::LogPosition beginning() const { return beginning_; }
+  [[nodiscard]] storage::LogPosition initial_position() const { return initial_position_; }
   [[nodiscard]] State state() const { return state_; }
   [[nodiscard]] bool is_alive() const { return state_ == State::running || state_ == State::paused; }
   // Returns true if a bit was flipped, after which the node may stop or fail to start at any time.
   [[nodiscard]] bool is_tainted() const { return tainted_; }
   // Returns true if a flipped bit can explain `error`.
-  [[nodiscard]] bool is_explained_by_damage(const storage::Error& error) const;
+  [[nodiscard]] bool is_explained_by_corruption(const storage::Error& error) const;
   [[nodiscard]] const node::Node* node() const { return node_.get(); }
   [[nodiscard]] Program& program() { return *program_; }
-  [[nodiscard]] bool leads() const;
-  [[nodiscard]] bool is_at_snapshot() const { return disk_ && disk_->is_at_snapshot(); }
+  [[nodiscard]] bool is_leader() const;
+  [[nodiscard]] bool is_snapshot_busy() const { return disk_ && disk_->is_snapshot_busy(); }
   // Returns true while a multi-chunk snapshot is being received.
   [[nodiscard]] bool is_receiving() const { return receiving_; }
   [[nodiscard]] std::uint64_t disk_faults() const;
-  [[nodiscard]] Time born() const { return born_; }
+  [[nodiscard]] Time created_at() const { return created_at_; }
 
  private:
   void send(node::PeerMessage message) override;
-  void refused(NodeId from, raft::Objection why) override;
-  [[nodiscard]] Start boot();
+  void on_rejected(NodeId from, raft::MessageError objection) override;
+  [[nodiscard]] StartResult boot();
   [[nodiscard]] ObservedMachine::Observers observers();
   void end_process();
-  [[nodiscard]] Start consequence(const storage::Error& error);
-  [[nodiscard]] bool lost_unnoticed(const LogImage& found) const;
-  [[nodiscard]] bool keeps_promise(const LogImage& found);
-  void input(std::function<void(node::Node&)> what);
-  void feed(const std::function<void(node::Node&)>& what);
+  [[nodiscard]] StartResult classify_start_error(const storage::Error& error);
+  [[nodiscard]] bool has_undetectable_loss(const LogImage& found) const;
+  [[nodiscard]] bool matches_expected_log(const LogImage& found);
+  void input(std::function<void(node::Node&)> action);
+  void feed(const std::function<void(node::Node&)>& action);
   void disk_event(node::DiskEvent event);
   void note_chunk(const node::PeerMessage& message);
-  void schedule_turn();
+  void schedule_iteration();
   void schedule_tick();
-  void turn();
-  void look();
-  [[nodiscard]] NodeView view() const { return {id_, life_, *node_, *program_}; }
+  void run_iteration();
+  void check_node();
+  [[nodiscard]] NodeView view() const { return {id_, generation_, *node_, *program_}; }
 
-  Surroundings around_;
+  Environment env_;
   World& world_;
   const NodeId id_;
-  Promised& promised_;
+  ExpectedLog& expected_;
   Random random_;
-  const Time born_;
+  const Time created_at_;
   std::unique_ptr<LogMedium> log_medium_;
   std::unique_ptr<testing::FaultyDisk> snapshot_disk_;
-  storage::LogPosition beginning_;
-  Index promised_snapshot_;
+  storage::LogPosition initial_position_;
+  Index installed_snapshot_;
   bool tainted_ = false;
   bool reads_fail_ = false;
   Crash last_crash_ = Crash::process;
@@ -130,20 +130,20 @@ class Host final : private node::Transport {
   std::uint64_t clock_percent_ = 100;
   std::uint64_t slowness_ = 1;
   bool disk_hangs_ = false;
-  Stopped stopped_;
+  StopHandler stopped_;
 
   State state_ = State::down;
-  std::uint64_t life_ = 0;
+  std::uint64_t generation_ = 0;
   std::unique_ptr<ImagedLogStore> log_;
   std::unique_ptr<storage::SnapshotStore> snapshots_;
   std::unique_ptr<SimDisk> disk_;
   std::unique_ptr<Program> program_;
   std::unique_ptr<ObservedMachine> machine_;
   std::unique_ptr<node::Node> node_;
-  bool turn_scheduled_ = false;
-  std::uint64_t looks_ = 0;
-  bool log_refused_ = false;
-  std::deque<std::function<void(node::Node&)>> held_;                  // inputs queued while paused
+  bool iteration_scheduled_ = false;
+  std::uint64_t check_count_ = 0;
+  bool log_full_ = false;
+  std::deque<std::function<void(node::Node&)>> paused_inputs_;         // inputs queued while paused
   std::optional<std::pair<std::uint64_t, std::uint64_t>> last_chunk_;  // digest and generation
   bool receiving_ = false;
 };

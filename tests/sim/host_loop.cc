@@ -7,66 +7,67 @@
 namespace vow::sim {
 namespace {
 
-constexpr std::size_t held_max = 10'000;
+constexpr std::size_t max_paused_inputs = 10'000;
 // Checking a program's invariants is slow. This interval still localizes a violation well enough.
-constexpr std::uint64_t looks_between_checks = 16;
+constexpr std::uint64_t invariant_check_interval = 16;
 
 }  // namespace
 
-bool Host::call(std::function<void(node::Node&)> what) {
+bool Host::call(std::function<void(node::Node&)> action) {
   if (!is_alive()) return false;
-  input(std::move(what));
+  input(std::move(action));
   return true;
 }
 
-void Host::input(std::function<void(node::Node&)> what) {
-  if (state_ == State::running) return feed(what);
-  if (state_ == State::paused && held_.size() < held_max) held_.push_back(std::move(what));
+void Host::input(std::function<void(node::Node&)> action) {
+  if (state_ == State::running) return feed(action);
+  if (state_ == State::paused && paused_inputs_.size() < max_paused_inputs)
+    paused_inputs_.push_back(std::move(action));
 }
 
-void Host::feed(const std::function<void(node::Node&)>& what) {
+void Host::feed(const std::function<void(node::Node&)>& action) {
   if (node_->stopped()) return;
   program_->wake(clock_.now());
-  what(*node_);
-  look();
-  schedule_turn();
+  action(*node_);
+  check_node();
+  schedule_iteration();
 }
 
-void Host::schedule_turn() {
-  if (turn_scheduled_) return;
-  turn_scheduled_ = true;
-  world_.clock.after(random_.below(world_.options.turn_delay + 1), [this, life = life_] {
-    if (life != life_) return;
-    turn_scheduled_ = false;
+void Host::schedule_iteration() {
+  if (iteration_scheduled_) return;
+  iteration_scheduled_ = true;
+  world_.clock.after(random_.below(world_.options.iteration_delay + 1), [this, generation = generation_] {
+    if (generation != generation_) return;
+    iteration_scheduled_ = false;
     if (state_ == State::running)
-      turn();
+      run_iteration();
     else
       input([](node::Node&) {});
   });
 }
 
-void Host::turn() {
+void Host::run_iteration() {
   program_->wake(clock_.now());
-  const bool more = program_->turn(*node_);
-  look();
-  if (more) schedule_turn();
+  const bool more = program_->run_iteration(*node_);
+  check_node();
+  if (more) schedule_iteration();
 }
 
-void Host::look() {
+void Host::check_node() {
   if (!node_->stopped()) node_->check_invariants();
-  if (!node_->stopped() && ++looks_ % looks_between_checks == 0) program_->check_invariants();
-  around_.checker.look(view());
+  if (!node_->stopped() && ++check_count_ % invariant_check_interval == 0) program_->check_invariants();
+  env_.checker.check_node(view());
   if (!node_->stopped()) return;
-  world_.trace.line("node {} stopped: {}", id_.value(), node_->stopped()->what);
-  world_.clock.after(0, [this, life = life_, why = *node_->stopped()] {
-    if (life == life_ && stopped_) stopped_(why);
+  world_.trace.line("node {} stopped: {}", id_.value(), node_->stopped()->message);
+  world_.clock.after(0, [this, generation = generation_, error = *node_->stopped()] {
+    if (generation == generation_ && stopped_) stopped_(error);
   });
 }
 
 void Host::schedule_tick() {
   const Time next = world_.options.tick * 100 / clock_percent_;
-  world_.clock.after(next, [this, life = life_] {
-    if (life != life_) return;
+  world_.clock.after(next, [this, generation = generation_] {
+    if (generation != generation_) return;
     schedule_tick();
     if (state_ == State::running) feed([this](node::Node& node) { program_->tick(node); });
   });
@@ -74,7 +75,7 @@ void Host::schedule_tick() {
 
 void Host::jump_clock(std::uint32_t ticks) {
   if (state_ != State::running) return;
-  world_.happened(Rare::clock_jump);
+  world_.record_event(Rare::clock_jump);
   world_.trace.line("node {}'s clock jumps by {} ticks", id_.value(), ticks);
   clock_.jump_monotonic(ticks * world_.options.tick);
   feed([this, ticks](node::Node& node) {
@@ -83,14 +84,14 @@ void Host::jump_clock(std::uint32_t ticks) {
 }
 
 void Host::disk_event(node::DiskEvent event) {
-  if (std::holds_alternative<node::LogRefused>(event)) log_refused_ = true;
-  if (std::holds_alternative<node::LogWritten>(event) && std::exchange(log_refused_, false))
-    world_.happened(Rare::disk_full_recovered);
+  if (std::holds_alternative<node::LogFull>(event)) log_full_ = true;
+  if (std::holds_alternative<node::LogWritten>(event) && std::exchange(log_full_, false))
+    world_.record_event(Rare::disk_full_recovered);
   if (const auto* saved = std::get_if<node::SnapshotSaved>(&event); saved != nullptr && saved->result)
-    promised_snapshot_ = std::max(promised_snapshot_, saved->result->id.at.index);
+    installed_snapshot_ = std::max(installed_snapshot_, saved->result->id.position.index);
   if (const auto* stored = std::get_if<node::SnapshotStored>(&event);
       stored != nullptr && stored->result && stored->result->installed) {
-    promised_snapshot_ = std::max(promised_snapshot_, stored->result->installed->id.at.index);
+    installed_snapshot_ = std::max(installed_snapshot_, stored->result->installed->id.position.index);
     receiving_ = false;
   }
   const bool loads = std::holds_alternative<node::SnapshotLoaded>(event);
@@ -100,7 +101,7 @@ void Host::disk_event(node::DiskEvent event) {
     node.disk_event(std::move(*shared));
     if (!loads || node.applied().index == before) return;
     ++world_.counters.snapshot_installs;
-    world_.happened(Rare::snapshot_installed);
+    world_.record_event(Rare::snapshot_installed);
     world_.trace.line("node {} installed the snapshot at {}", id_.value(), raft::describe(node.snapshot()));
   });
 }
@@ -109,9 +110,10 @@ void Host::note_chunk(const node::PeerMessage& message) {
   const auto* chunk = std::get_if<node::SnapshotChunk>(&message);
   if (chunk == nullptr) return;
   const bool known = last_chunk_ && last_chunk_->first == chunk->id.digest;
-  if (known && last_chunk_->second != life_ && chunk->offset > 0) world_.happened(Rare::snapshot_resumed);
+  if (known && last_chunk_->second != generation_ && chunk->offset > 0)
+    world_.record_event(Rare::snapshot_resumed);
   receiving_ = receiving_ || chunk->offset > 0;
-  if (!known || chunk->offset > 0) last_chunk_ = {chunk->id.digest, life_};
+  if (!known || chunk->offset > 0) last_chunk_ = {chunk->id.digest, generation_};
 }
 
 }  // namespace vow::sim

@@ -11,21 +11,21 @@
 namespace vow::sim {
 
 // The contents that a node's log must have when it is next opened.
-struct Promised {
+struct ExpectedLog {
   LogImage durable;
   // A batch that was neither acknowledged nor rejected. It must survive completely or not at all.
-  std::vector<storage::LogWrite> doubtful;
+  std::vector<storage::LogWrite> in_doubt;
 };
 
 class ImagedLogStore final : public storage::LogStore {
  public:
-  ImagedLogStore(World& world, storage::LogStore& inner, Promised& promised)
-      : world_(world), inner_(inner), promised_(promised) {}
+  ImagedLogStore(World& world, storage::LogStore& inner, ExpectedLog& expected)
+      : world_(world), inner_(inner), expected_(expected) {}
 
   [[nodiscard]] storage::Result<void> write(std::span<const storage::LogWrite> batch) override;
   [[nodiscard]] storage::Result<std::vector<storage::Entry>> read(Index first,
-                                                                  std::size_t bytes_max) override {
-    return inner_.read(first, bytes_max);
+                                                                  std::size_t max_bytes) override {
+    return inner_.read(first, max_bytes);
   }
   [[nodiscard]] storage::LogPosition base() const override { return inner_.base(); }
   [[nodiscard]] storage::LogPosition last() const override { return inner_.last(); }
@@ -35,7 +35,7 @@ class ImagedLogStore final : public storage::LogStore {
  private:
   World& world_;
   storage::LogStore& inner_;
-  Promised& promised_;
+  ExpectedLog& expected_;
 };
 
 }  // namespace vow::sim

@@ -13,14 +13,14 @@
 
 namespace vow::sim {
 
-void PrintTo(const Plant& plant, std::ostream* out) { *out << plant.name; }
+void PrintTo(const InjectedBug& bug, std::ostream* out) { *out << bug.name; }
 
 namespace {
 
-constexpr std::uint64_t seeds_max = 400;
+constexpr std::uint64_t max_seeds = 400;
 constexpr RunnerOptions runner{.processes = 2};
 
-std::vector<Job> seeds(std::uint64_t first, std::uint64_t count, std::optional<Kind> world) {
+std::vector<Job> seeds(std::uint64_t first, std::uint64_t count, std::optional<ScenarioKind> world) {
   Restrictions restrictions;
   restrictions.kind = world;
   std::vector<Job> jobs;
@@ -29,34 +29,35 @@ std::vector<Job> seeds(std::uint64_t first, std::uint64_t count, std::optional<K
 }
 
 // Returns the bugs that the simulator must detect.
-std::vector<Plant> plants_here() {
-  std::vector<Plant> here(plants().begin(), plants().end());
-  std::erase_if(here, [](const Plant& plant) { return plant.catcher == Plant::Catcher::others; });
-  return here;
+std::vector<InjectedBug> simulator_bugs() {
+  std::vector<InjectedBug> selected(injected_bugs().begin(), injected_bugs().end());
+  std::erase_if(selected,
+                [](const InjectedBug& bug) { return bug.detector == InjectedBug::Detector::other_tests; });
+  return selected;
 }
 
 // Returns the offset of the seed that last detected a rarely triggered bug. The search starts there and wraps
 // around, so a stale offset only costs time; the test then prints a better one.
-std::uint64_t search_begins_at(std::string_view plant) {
+std::uint64_t seed_offset(std::string_view bug) {
   static const std::map<std::string_view, std::uint64_t> caught_by{
       {"change_before_own_entry", 23},
       {"checksum_ignored", 54},
-      {"drops_marks_early", 64},
-      {"ended_sessions_go_on", 17},
+      {"drops_tombstones_early", 64},
+      {"ended_session_commits", 17},
       {"failed_fsync_retried", 96},
       {"joint_step_skipped", 38},
       {"lease_renewed_without_majority", 18},
-      {"lock_of_transaction_ends_with_lease", 18},
-      {"lock_revoked_at_once", 18},
+      {"transaction_lock_expires_with_lease", 18},
+      {"lock_revoked_immediately", 18},
       {"missing_commits_ignored", 39},
       {"previous_entry_not_compared", 39},
       {"rolls_back_on_overloaded", 86},
-      {"truncation_forgets_writes", 30},
+      {"truncation_ignores_pending_writes", 30},
   };
-  return caught_by.contains(plant) ? caught_by.at(plant) : 0;
+  return caught_by.contains(bug) ? caught_by.at(bug) : 0;
 }
 
-class InjectedBugTest : public ::testing::TestWithParam<Plant> {
+class InjectedBugTest : public ::testing::TestWithParam<InjectedBug> {
  protected:
   ~InjectedBugTest() override { bugs::active = nullptr; }
 };
@@ -66,8 +67,8 @@ TEST_P(InjectedBugTest, IsDetected) {
   std::uint64_t tried = 0;
   bool caught = false;
   constexpr std::uint64_t first = 1'000'000;
-  std::vector<Job> jobs = seeds(first, seeds_max, GetParam().world());
-  std::rotate(jobs.begin(), jobs.begin() + static_cast<std::ptrdiff_t>(search_begins_at(GetParam().name)),
+  std::vector<Job> jobs = seeds(first, max_seeds, GetParam().scenario());
+  std::rotate(jobs.begin(), jobs.begin() + static_cast<std::ptrdiff_t>(seed_offset(GetParam().name)),
               jobs.end());
   run_jobs(jobs, runner, [&](const RunResult& result, const Restrictions&) {
     ++tried;
@@ -76,15 +77,15 @@ TEST_P(InjectedBugTest, IsDetected) {
       fmt::print("detected late; seed_offset() should return {}\n", result.seed - first);
     return !caught;
   });
-  EXPECT_TRUE(caught) << "not detected within " << tried << " seeds: " << GetParam().words;
+  EXPECT_TRUE(caught) << "not detected within " << tried << " seeds: " << GetParam().description;
 }
 
-INSTANTIATE_TEST_SUITE_P(Catalog, InjectedBugTest, ::testing::ValuesIn(plants_here()),
-                         [](const auto& each) { return std::string(each.param.name); });
+INSTANTIATE_TEST_SUITE_P(Catalog, InjectedBugTest, ::testing::ValuesIn(simulator_bugs()),
+                         [](const auto& info) { return std::string(info.param.name); });
 
 TEST(InjectedBugs, NoViolationWhenDisabled) {
   run_jobs(seeds(2'000'000, 60, std::nullopt), runner, [&](const RunResult& result, const Restrictions&) {
-    EXPECT_FALSE(result.failed) << "seed " << result.seed << ": " << result.check << ": " << result.what;
+    EXPECT_FALSE(result.failed) << "seed " << result.seed << ": " << result.check << ": " << result.details;
     return true;
   });
 }

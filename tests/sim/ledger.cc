@@ -8,41 +8,42 @@
 namespace vow::sim {
 namespace {
 
-constexpr const char* refused_means_never = "a rejected command is never applied";
-constexpr const char* once = "a command appears at one log position";
+constexpr const char* never_applied = "a rejected command is never applied";
+constexpr const char* applied_once = "a command appears at one log position";
 
 }  // namespace
 
-void Ledger::refused(std::uint64_t attempt) {
-  refused_.insert(attempt);
-  if (const auto found = places_.find(attempt); found != places_.end()) {
-    throw Violation(refused_means_never, fmt::format("attempt {} was rejected, but is in the log at {}",
-                                                     attempt, raft::describe(found->second)));
+void Ledger::rejected(std::uint64_t attempt) {
+  rejected_.insert(attempt);
+  if (const auto found = positions_.find(attempt); found != positions_.end()) {
+    throw Violation(never_applied, fmt::format("attempt {} was rejected, but is in the log at {}", attempt,
+                                               raft::describe(found->second)));
   }
 }
 
-void Ledger::done(std::uint64_t attempt, storage::LogPosition at) {
-  const auto found = places_.find(attempt);
-  if (found == places_.end() || found->second != at) {
-    throw Violation("a successful command is in the log at the reported position",
-                    fmt::format("attempt {} was reported successful at {}, but {}", attempt, raft::describe(at),
-                                found == places_.end() ? "was not applied" : "is at another position"));
+void Ledger::done(std::uint64_t attempt, storage::LogPosition position) {
+  const auto found = positions_.find(attempt);
+  if (found == positions_.end() || found->second != position) {
+    throw Violation(
+        "a successful command is in the log at the reported position",
+        fmt::format("attempt {} was reported successful at {}, but {}", attempt, raft::describe(position),
+                    found == positions_.end() ? "was not applied" : "is at another position"));
   }
 }
 
-void Ledger::applied(std::uint64_t attempt, storage::LogPosition at) {
+void Ledger::applied(std::uint64_t attempt, storage::LogPosition position) {
   if (attempt == 0 || attempt >= next_) {
     throw Violation("only proposed commands are applied",
-                    fmt::format("attempt {} at {} was never made", attempt, raft::describe(at)));
+                    fmt::format("attempt {} at {} was never made", attempt, raft::describe(position)));
   }
-  if (refused_.contains(attempt)) {
-    throw Violation(refused_means_never,
-                    fmt::format("attempt {} was rejected, but is applied at {}", attempt, raft::describe(at)));
+  if (rejected_.contains(attempt)) {
+    throw Violation(never_applied, fmt::format("attempt {} was rejected, but is applied at {}", attempt,
+                                               raft::describe(position)));
   }
-  const auto [place, is_new] = places_.emplace(attempt, at);
-  if (!is_new && place->second != at) {
-    throw Violation(once, fmt::format("attempt {} is in the log at {} and at {}", attempt,
-                                      raft::describe(place->second), raft::describe(at)));
+  const auto [it, is_new] = positions_.emplace(attempt, position);
+  if (!is_new && it->second != position) {
+    throw Violation(applied_once, fmt::format("attempt {} is in the log at {} and at {}", attempt,
+                                              raft::describe(it->second), raft::describe(position)));
   }
 }
 

@@ -13,16 +13,16 @@ namespace vow::sim {
 class Ledger {
  public:
   [[nodiscard]] std::uint64_t begin() { return next_++; }
-  void refused(std::uint64_t attempt);
-  void done(std::uint64_t attempt, storage::LogPosition at);
+  void rejected(std::uint64_t attempt);
+  void done(std::uint64_t attempt, storage::LogPosition position);
   // Records that some replica applied the attempt.
-  void applied(std::uint64_t attempt, storage::LogPosition at);
-  [[nodiscard]] bool was_applied(std::uint64_t attempt) const { return places_.contains(attempt); }
+  void applied(std::uint64_t attempt, storage::LogPosition position);
+  [[nodiscard]] bool was_applied(std::uint64_t attempt) const { return positions_.contains(attempt); }
 
  private:
   std::uint64_t next_ = 1;
-  std::map<std::uint64_t, storage::LogPosition> places_;
-  std::set<std::uint64_t> refused_;
+  std::map<std::uint64_t, storage::LogPosition> positions_;
+  std::set<std::uint64_t> rejected_;
 };
 
 }  // namespace vow::sim

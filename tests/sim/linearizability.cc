@@ -14,36 +14,38 @@ namespace {
 
 constexpr std::uint64_t never = std::numeric_limits<std::uint64_t>::max();
 
-bool is_unknown(const Recorded& r) { return r.ending == Ending::unknown || r.ending == Ending::open; }
-
-// Returns the values on which some response or possible swap depends.
-std::set<Value> observed_values(const std::vector<Recorded>& operations) {
-  std::set<Value> seen;
-  for (const Recorded& r : operations) {
-    if (r.operation.kind == OperationKind::cas) seen.insert(r.operation.expected);
-    if (r.ending != Ending::done) continue;
-    if (r.operation.kind == OperationKind::cas) seen.insert(r.operation.found);
-    if (r.operation.kind == OperationKind::get) seen.insert(r.operation.value);
-  }
-  return seen;
+bool is_unknown(const HistoryEntry& r) {
+  return r.completion == Completion::unknown || r.completion == Completion::open;
 }
 
-std::vector<Recorded> relevant(const std::vector<Recorded>& operations) {
-  const std::set<Value> seen = observed_values(operations);
-  std::vector<Recorded> kept;
-  for (Recorded r : operations) {
-    if (r.ending == Ending::failed) continue;
-    if (is_unknown(r)) {
-      if (r.operation.kind == OperationKind::get || !seen.contains(r.operation.value)) continue;
-      r.answered = never;
-    }
-    kept.push_back(r);
+// Returns the values on which some response or possible swap depends.
+std::set<Value> observed_values(const std::vector<HistoryEntry>& operations) {
+  std::set<Value> observed;
+  for (const HistoryEntry& r : operations) {
+    if (r.operation.kind == OperationKind::cas) observed.insert(r.operation.expected);
+    if (r.completion != Completion::done) continue;
+    if (r.operation.kind == OperationKind::cas) observed.insert(r.operation.found);
+    if (r.operation.kind == OperationKind::get) observed.insert(r.operation.value);
   }
-  return kept;
+  return observed;
+}
+
+std::vector<HistoryEntry> relevant(const std::vector<HistoryEntry>& operations) {
+  const std::set<Value> observed = observed_values(operations);
+  std::vector<HistoryEntry> filtered;
+  for (HistoryEntry r : operations) {
+    if (r.completion == Completion::failed) continue;
+    if (is_unknown(r)) {
+      if (r.operation.kind == OperationKind::get || !observed.contains(r.operation.value)) continue;
+      r.responded = never;
+    }
+    filtered.push_back(r);
+  }
+  return filtered;
 }
 
 // Applies the operation to `value`. Returns false if its result is inconsistent with that value.
-bool step(const Recorded& r, Value& value) {
+bool step(const HistoryEntry& r, Value& value) {
   const Operation& op = r.operation;
   switch (op.kind) {
     case OperationKind::put:
@@ -75,31 +77,31 @@ struct VisitedHash {
 
 class Search {
  public:
-  explicit Search(std::vector<Recorded> operations) : operations_(std::move(operations)) {
-    done_.resize(operations_.size(), false);
+  explicit Search(std::vector<HistoryEntry> operations) : operations_(std::move(operations)) {
+    linearized_.resize(operations_.size(), false);
     for (std::size_t i = 0; i < operations_.size(); ++i) {
       const std::uint64_t number = i;
-      marks_.push_back(checksum({reinterpret_cast<const char*>(&number), sizeof number}, 1));
-      if (operations_[i].answered != never) ++owed_;
+      hashes_.push_back(checksum({reinterpret_cast<const char*>(&number), sizeof number}, 1));
+      if (operations_[i].responded != never) ++remaining_;
     }
   }
 
-  Verdict run(std::uint64_t steps_max) {
+  Verdict run(std::uint64_t max_steps) {
     std::vector<Choice> path;
     Value value = 0;
     std::size_t next = 0;
-    while (owed_ > 0) {
-      if (++steps_ > steps_max) return Verdict::inconclusive;
+    while (remaining_ > 0) {
+      if (++steps_ > max_steps) return Verdict::inconclusive;
       if (const auto i = candidate(next, value)) {
         path.push_back({*i, value, first_});
-        take(*i, value);
+        linearize(*i, value);
         next = first_;
         continue;
       }
-      if (path.empty()) return Verdict::broken;
+      if (path.empty()) return Verdict::violation;
       const Choice last = path.back();
       path.pop_back();
-      give_back(last);
+      backtrack(last);
       value = last.value_before;
       next = last.index + 1;
     }
@@ -115,49 +117,49 @@ class Search {
 
   // Returns the first operation from `next` on that can be linearized now and leads to an unvisited state.
   std::optional<std::size_t> candidate(std::size_t next, Value value) {
-    std::uint64_t earliest_answer = never;
+    std::uint64_t earliest_response = never;
     for (std::size_t i = first_; i < operations_.size(); ++i) {
-      if (operations_[i].invoked > earliest_answer) break;
-      if (!done_[i]) earliest_answer = std::min(earliest_answer, operations_[i].answered);
+      if (operations_[i].invoked > earliest_response) break;
+      if (!linearized_[i]) earliest_response = std::min(earliest_response, operations_[i].responded);
     }
     for (std::size_t i = next; i < operations_.size(); ++i) {
-      if (operations_[i].invoked > earliest_answer) break;
-      if (done_[i]) continue;
+      if (operations_[i].invoked > earliest_response) break;
+      if (linearized_[i]) continue;
       Value after = value;
-      if (step(operations_[i], after) && visited_.insert({mark_ ^ marks_[i], after}).second) return i;
+      if (step(operations_[i], after) && visited_.insert({set_hash_ ^ hashes_[i], after}).second) return i;
     }
     return std::nullopt;
   }
 
-  void take(std::size_t i, Value& value) {
+  void linearize(std::size_t i, Value& value) {
     (void)step(operations_[i], value);
-    done_[i] = true;
-    mark_ ^= marks_[i];
-    if (operations_[i].answered != never) --owed_;
-    while (first_ < operations_.size() && done_[first_]) ++first_;
+    linearized_[i] = true;
+    set_hash_ ^= hashes_[i];
+    if (operations_[i].responded != never) --remaining_;
+    while (first_ < operations_.size() && linearized_[first_]) ++first_;
   }
 
-  void give_back(const Choice& choice) {
-    done_[choice.index] = false;
-    mark_ ^= marks_[choice.index];
-    if (operations_[choice.index].answered != never) ++owed_;
+  void backtrack(const Choice& choice) {
+    linearized_[choice.index] = false;
+    set_hash_ ^= hashes_[choice.index];
+    if (operations_[choice.index].responded != never) ++remaining_;
     first_ = choice.first_before;
   }
 
-  std::vector<Recorded> operations_;
-  std::vector<bool> done_;
-  std::size_t first_ = 0;  // all earlier operations are linearized
-  std::size_t owed_ = 0;   // completed operations that are not linearized yet
-  std::vector<std::uint64_t> marks_;
-  std::uint64_t mark_ = 0;                            // XOR of the hashes of the linearized operations
+  std::vector<HistoryEntry> operations_;
+  std::vector<bool> linearized_;
+  std::size_t first_ = 0;      // all earlier operations are linearized
+  std::size_t remaining_ = 0;  // completed operations that are not linearized yet
+  std::vector<std::uint64_t> hashes_;
+  std::uint64_t set_hash_ = 0;                        // XOR of the hashes of the linearized operations
   std::unordered_set<Visited, VisitedHash> visited_;  // never iterated
   std::uint64_t steps_ = 0;
 };
 
 }  // namespace
 
-Verdict check_linearizable(const std::vector<Recorded>& operations, std::uint64_t steps_max) {
-  return Search(relevant(operations)).run(steps_max);
+Verdict check_linearizable(const std::vector<HistoryEntry>& operations, std::uint64_t max_steps) {
+  return Search(relevant(operations)).run(max_steps);
 }
 
 }  // namespace vow::sim

@@ -16,12 +16,12 @@ namespace vow::sim {
 
 enum class Verdict : std::uint8_t {
   linearizable,
-  broken,
+  violation,
   inconclusive,  // the step limit was reached
 };
 
 // Checks the operations on one key, which must be in invocation order.
-[[nodiscard]] Verdict check_linearizable(const std::vector<Recorded>& operations,
-                                         std::uint64_t steps_max = 20'000'000);
+[[nodiscard]] Verdict check_linearizable(const std::vector<HistoryEntry>& operations,
+                                         std::uint64_t max_steps = 20'000'000);
 
 }  // namespace vow::sim

@@ -17,12 +17,12 @@ class Register {
   void done(History::Id id) { history_.done(id, history_.operations()[id].operation); }
   void reads(History::Id id, Value value) { history_.done(id, {OperationKind::get, 0, 0, value, false, 0}); }
   void finds(History::Id id, Value found) {
-    Operation answer = history_.operations()[id].operation;
-    answer.found = found;
-    answer.swapped = found == answer.expected;
-    history_.done(id, answer);
+    Operation result = history_.operations()[id].operation;
+    result.found = found;
+    result.swapped = found == result.expected;
+    history_.done(id, result);
   }
-  void answers(History::Id id, const Operation& answer) { history_.done(id, answer); }
+  void completes(History::Id id, const Operation& result) { history_.done(id, result); }
   void unknown(History::Id id) { history_.unknown(id); }
   void failed(History::Id id) { history_.failed(id); }
 
@@ -48,7 +48,7 @@ TEST(Linearizability, DetectsStaleRead) {
   Register r;
   r.done(r.put(1));
   r.reads(r.get(), 0);
-  EXPECT_EQ(r.verdict(), Verdict::broken);
+  EXPECT_EQ(r.verdict(), Verdict::violation);
 }
 
 TEST(Linearizability, ConcurrentReadMaySeeEitherValue) {
@@ -67,17 +67,17 @@ TEST(Linearizability, DetectsNonMonotonicReads) {
   r.reads(r.get(), 1);
   r.reads(r.get(), 0);
   r.done(write);
-  EXPECT_EQ(r.verdict(), Verdict::broken);
+  EXPECT_EQ(r.verdict(), Verdict::violation);
 }
 
 TEST(Linearizability, ConcurrentWritesHaveOneOrder) {
   Register r;
-  const auto one = r.put(1), two = r.put(2);
-  r.done(one);
-  r.done(two);
+  const auto op1 = r.put(1), op2 = r.put(2);
+  r.done(op1);
+  r.done(op2);
   r.reads(r.get(), 1);
   r.reads(r.get(), 2);
-  EXPECT_EQ(r.verdict(), Verdict::broken);
+  EXPECT_EQ(r.verdict(), Verdict::violation);
 }
 
 TEST(Linearizability, UnknownWriteMayTakeEffectLate) {
@@ -95,14 +95,14 @@ TEST(Linearizability, UnknownWriteTakesEffectOnce) {
   r.reads(r.get(), 1);
   r.done(r.put(2));
   r.reads(r.get(), 1);
-  EXPECT_EQ(r.verdict(), Verdict::broken);
+  EXPECT_EQ(r.verdict(), Verdict::violation);
 }
 
 TEST(Linearizability, UnknownWriteIsInvisibleBeforeInvocation) {
   Register r;
   r.reads(r.get(), 1);
   r.unknown(r.put(1));
-  EXPECT_EQ(r.verdict(), Verdict::broken);
+  EXPECT_EQ(r.verdict(), Verdict::violation);
 }
 
 TEST(Linearizability, PendingWriteCountsAsUnknown) {
@@ -119,7 +119,7 @@ TEST(Linearizability, FailedWriteIsNeverVisible) {
   Register r;
   r.failed(r.put(1));
   r.reads(r.get(), 1);
-  EXPECT_EQ(r.verdict(), Verdict::broken);
+  EXPECT_EQ(r.verdict(), Verdict::violation);
 }
 
 TEST(Linearizability, CasSwapsOnlyExpectedValue) {
@@ -131,20 +131,20 @@ TEST(Linearizability, CasSwapsOnlyExpectedValue) {
 
   blind.done(blind.put(1));
   blind.finds(blind.cas(7, 2), 7);
-  EXPECT_EQ(blind.verdict(), Verdict::broken);
+  EXPECT_EQ(blind.verdict(), Verdict::violation);
 
   unmoved.done(unmoved.put(1));
   unmoved.finds(unmoved.cas(7, 2), 1);
   unmoved.reads(unmoved.get(), 2);
-  EXPECT_EQ(unmoved.verdict(), Verdict::broken);
+  EXPECT_EQ(unmoved.verdict(), Verdict::violation);
 }
 
 TEST(Linearizability, OnlyOneConcurrentCasWins) {
   Register r;
-  const auto one = r.cas(0, 1), two = r.cas(0, 2);
-  r.finds(one, 0);
-  r.finds(two, 0);
-  EXPECT_EQ(r.verdict(), Verdict::broken);
+  const auto op1 = r.cas(0, 1), op2 = r.cas(0, 2);
+  r.finds(op1, 0);
+  r.finds(op2, 0);
+  EXPECT_EQ(r.verdict(), Verdict::violation);
 }
 
 TEST(Linearizability, FailedCasObservesUnknownWrite) {
@@ -152,7 +152,7 @@ TEST(Linearizability, FailedCasObservesUnknownWrite) {
   r.unknown(r.put(5));
   r.finds(r.cas(0, 1), 5);
   r.reads(r.get(), 0);
-  EXPECT_EQ(r.verdict(), Verdict::broken) << "the value that the swap found cannot disappear";
+  EXPECT_EQ(r.verdict(), Verdict::violation) << "the value that the swap found cannot disappear";
 }
 
 TEST(Linearizability, UnknownWriteMayBeObservedOnlyByFailedCas) {
@@ -165,8 +165,8 @@ TEST(Linearizability, UnknownWriteMayBeObservedOnlyByFailedCas) {
 TEST(Linearizability, CasMustSwapOnMatch) {
   Register r;
   const auto swap = r.cas(0, 1);
-  r.answers(swap, {OperationKind::cas, 0, 0, 1, false, 0});
-  EXPECT_EQ(r.verdict(), Verdict::broken);
+  r.completes(swap, {OperationKind::cas, 0, 0, 1, false, 0});
+  EXPECT_EQ(r.verdict(), Verdict::violation);
 }
 
 TEST(Linearizability, PrunesUnobservedUnknownWrites) {
@@ -174,7 +174,7 @@ TEST(Linearizability, PrunesUnobservedUnknownWrites) {
   for (Value value = 1; value <= 40; ++value) r.unknown(r.put(value));
   r.done(r.put(100));
   r.reads(r.get(), 0);
-  EXPECT_EQ(r.verdict_within(1'000), Verdict::broken);
+  EXPECT_EQ(r.verdict_within(1'000), Verdict::violation);
 }
 
 TEST(Linearizability, UnknownCasMayTakeEffectBetweenReads) {

@@ -7,13 +7,13 @@
 
 namespace vow::sim {
 
-bool LogImage::holds(storage::LogPosition position) const {
+bool LogImage::contains(storage::LogPosition position) const {
   if (position.index <= base.index) return true;
   const std::uint64_t offset = position.index - base.index - 1;
   return offset < entries.size() && entries[offset].position() == position;
 }
 
-void LogImage::carry_out(const storage::LogWrite& write) {
+void LogImage::apply(const storage::LogWrite& write) {
   if (write.hard_state) hard_state = *write.hard_state;
   if (write.restart_at) {
     base = *write.restart_at;
@@ -29,14 +29,14 @@ void LogImage::carry_out(const storage::LogWrite& write) {
   }
 }
 
-storage::Result<LogImage> image_of(storage::LogStore& store) {
-  constexpr std::size_t bytes_at_a_time = 1 << 20;
+storage::Result<LogImage> read_image(storage::LogStore& store) {
+  constexpr std::size_t chunk_bytes = 1 << 20;
   LogImage image{store.hard_state(), store.base(), {}};
   while (image.last().index < store.last().index) {
-    auto some = store.read(image.last().index.next(), bytes_at_a_time);
-    if (!some) return Failure{some.error()};
-    if (some->empty()) break;
-    for (storage::Entry& entry : *some) image.entries.push_back(std::move(entry));
+    auto chunk = store.read(image.last().index.next(), chunk_bytes);
+    if (!chunk) return Failure{chunk.error()};
+    if (chunk->empty()) break;
+    for (storage::Entry& entry : *chunk) image.entries.push_back(std::move(entry));
   }
   return image;
 }

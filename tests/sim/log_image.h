@@ -19,13 +19,13 @@ struct LogImage {
     return entries.empty() ? base : entries.back().position();
   }
   // Returns true if the log contains the entry or a snapshot covers it.
-  [[nodiscard]] bool holds(storage::LogPosition position) const;
-  void carry_out(const storage::LogWrite& write);
+  [[nodiscard]] bool contains(storage::LogPosition position) const;
+  void apply(const storage::LogWrite& write);
   bool operator==(const LogImage&) const = default;
 };
 
 // Reads the whole contents of a store.
-[[nodiscard]] storage::Result<LogImage> image_of(storage::LogStore& store);
+[[nodiscard]] storage::Result<LogImage> read_image(storage::LogStore& store);
 
 [[nodiscard]] std::string describe(const LogImage& image);
 

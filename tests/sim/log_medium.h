@@ -19,10 +19,10 @@ class LogMedium {
   [[nodiscard]] virtual storage::Result<void> format(storage::Identity identity) = 0;
   // Opens the store, which stays valid until the next crash.
   [[nodiscard]] virtual storage::Result<storage::LogStore*> open(storage::Identity identity) = 0;
-  virtual void crash(Crash how) = 0;
+  virtual void crash(Crash kind) = 0;
 
   // Interrupts the next write as a crash would, so that it may or may not persist.
-  virtual void cut_next_write(Random& random) = 0;
+  virtual void tear_next_write(Random& random) = 0;
   virtual void fail_next_write(Random& random) = 0;
   virtual void fail_next_sync(Random& random) = 0;
   // Makes reads randomly fail or return short until heal().

@@ -7,47 +7,47 @@ namespace {
 
 class MachineClockTest : public ::testing::Test {
  protected:
-  void pass(Time time) { world.clock.run_until(world.clock.now() + time); }
+  void advance(Time time) { world.clock.run_until(world.clock.now() + time); }
 
   World world{draw_options(1), nullptr};
   MachineClock clock{world, 5'000};
 };
 
 TEST_F(MachineClockTest, FollowsVirtualTime) {
-  const txn::Moment before = clock.now();
-  pass(3 * second);
+  const txn::ClockTime before = clock.now();
+  advance(3 * second);
   EXPECT_EQ(before.monotonic_ms, 5'000u);
   EXPECT_EQ(clock.now().monotonic_ms, 8'000u);
   EXPECT_EQ(clock.now().wall_ms, before.wall_ms + 3'000);
 }
 
 TEST_F(MachineClockTest, DriftAffectsOnlyMonotonicTime) {
-  const txn::Moment before = clock.now();
+  const txn::ClockTime before = clock.now();
   clock.set_speed(1'030);
-  pass(100 * second);
+  advance(100 * second);
   EXPECT_EQ(clock.now().monotonic_ms, before.monotonic_ms + 103'000);
   EXPECT_EQ(clock.now().wall_ms, before.wall_ms + 100'000);
 }
 
 TEST_F(MachineClockTest, MonotonicTimeNeverGoesBack) {
   clock.set_speed(1'030);
-  pass(100 * second);
-  const std::uint64_t shown = clock.now().monotonic_ms;
+  advance(100 * second);
+  const std::uint64_t reading = clock.now().monotonic_ms;
   clock.heal();
-  EXPECT_EQ(clock.now().monotonic_ms, shown);
+  EXPECT_EQ(clock.now().monotonic_ms, reading);
 }
 
 TEST_F(MachineClockTest, WallJumpAffectsOnlyWallTime) {
-  const txn::Moment before = clock.now();
+  const txn::ClockTime before = clock.now();
   clock.set_wall_ahead(-60'000);
   EXPECT_EQ(clock.now().wall_ms, before.wall_ms - 60'000);
   EXPECT_EQ(clock.now().monotonic_ms, before.monotonic_ms);
 }
 
 TEST_F(MachineClockTest, FollowsGlobalTimeSkip) {
-  const txn::Moment before = clock.now();
+  const txn::ClockTime before = clock.now();
   clock.set_speed(970);
-  world.leapt += 3'600 * second;
+  world.skipped_time += 3'600 * second;
   EXPECT_EQ(clock.now().monotonic_ms, before.monotonic_ms + 3'600'000);
   EXPECT_EQ(clock.now().wall_ms, before.wall_ms + 3'600'000);
   clock.heal();

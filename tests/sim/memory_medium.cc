@@ -20,9 +20,10 @@ class MemoryMedium final : public LogMedium {
 
   void crash(Crash) override { store_->reopen(); }
 
-  void cut_next_write(Random& random) override { fail_next_write(random); }
+  void tear_next_write(Random& random) override { fail_next_write(random); }
   void fail_next_write(Random& random) override {
-    store_->fail_write(0, random.chance(0.5) ? MemoryLogStore::Fate::kept : MemoryLogStore::Fate::lost);
+    store_->fail_write(
+        0, random.chance(0.5) ? MemoryLogStore::WriteOutcome::stored : MemoryLogStore::WriteOutcome::lost);
     ++faults_;
   }
   void fail_next_sync(Random& random) override { fail_next_write(random); }

@@ -12,24 +12,24 @@ class Nemesis {
   Nemesis(World& world, Network& network, Cluster& cluster, Random random)
       : world_(world), network_(network), cluster_(cluster), random_(random) {}
 
-  void begin();
+  void start();
   // Ends all faults permanently and restarts every node that can run.
   void heal_all();
   // Hangs the leader's disk until it is healed, if the other nodes form a quorum. Returns the leader, or null
   // if it did nothing.
   [[nodiscard]] Host* hang_leader();
   // Randomly partitions the voters that are being removed from all other nodes.
-  void maybe_cut_off(const std::set<NodeId>& leaving);
+  void maybe_isolate(const std::set<NodeId>& leaving);
 
  private:
-  using Act = void (Nemesis::*)();
-  struct Habit {
+  using Injector = void (Nemesis::*)();
+  struct FaultSchedule {
     Chaos chaos;
     Time mean;  // mean interval between injections
-    Act act;
+    Injector inject;
   };
 
-  void again(const Habit& habit);
+  void schedule_next(const FaultSchedule& schedule);
 
   void split();
   void one_way();
@@ -50,20 +50,20 @@ class Nemesis {
   void bit_flip();
   void wipe();
 
-  void cut_for(const Cut& cut, Time duration);
-  void flap(const Cut& cut, Time period, std::uint64_t times);
+  void partition_for(const Partition& partition, Time duration);
+  void flap(const Partition& partition, Time period, std::uint64_t times);
   void heal_later(NodeId node, Time delay);
-  void crash(Host& host, Crash how);
+  void crash(Host& host, Crash kind);
   // Picks a running host, or returns null. Favors the leader and hosts with snapshot I/O in flight, where
   // faults do the most harm.
-  [[nodiscard]] Host* victim();
-  [[nodiscard]] std::set<NodeId> some_nodes();
+  [[nodiscard]] Host* pick_victim();
+  [[nodiscard]] std::set<NodeId> pick_nodes();
 
   World& world_;
   Network& network_;
   Cluster& cluster_;
   Random random_;
-  bool over_ = false;
+  bool stopped_ = false;
 };
 
 }  // namespace vow::sim

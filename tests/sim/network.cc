@@ -22,13 +22,13 @@ std::string describe_one(const raft::Message& message) {
 
 std::string describe_one(const node::SnapshotChunk& chunk) {
   return fmt::format("{}->{} t{} snapshot chunk of {} at {}, {} bytes #{:08x}", to_string(chunk.from),
-                     to_string(chunk.to), to_string(chunk.term), raft::describe(chunk.id.at), chunk.offset,
-                     chunk.bytes.size(), checksum(chunk.bytes.view()) & 0xffffffff);
+                     to_string(chunk.to), to_string(chunk.term), raft::describe(chunk.id.position),
+                     chunk.offset, chunk.bytes.size(), checksum(chunk.bytes.view()) & 0xffffffff);
 }
 
 std::string describe_one(const node::SnapshotAck& ack) {
   return fmt::format("{}->{} t{} snapshot ack of {} at {}{}", to_string(ack.from), to_string(ack.to),
-                     to_string(ack.term), raft::describe(ack.id.at), ack.offset,
+                     to_string(ack.term), raft::describe(ack.id.position), ack.offset,
                      ack.installed ? ", installed" : "");
 }
 
@@ -39,36 +39,36 @@ std::string describe_one(const node::ClockReading& reading) {
 }  // namespace
 
 std::string describe(const node::PeerMessage& message) {
-  return std::visit([](const auto& each) { return describe_one(each); }, message);
+  return std::visit([](const auto& body) { return describe_one(body); }, message);
 }
 
 void Network::send(const node::PeerMessage& message) {
   if (observe_) observe_(message);
   if (!healed_ && random_.chance(world_.options.network.loss)) {
-    world_.happened(Rare::message_lost);
+    world_.record_event(Rare::message_lost);
     world_.trace.line("lost: {}", describe(message));
     return;
   }
-  carry(message);
+  transmit(message);
   if (!healed_ && random_.chance(world_.options.network.duplication)) {
-    world_.happened(Rare::message_duplicated);
-    carry(message);
+    world_.record_event(Rare::message_duplicated);
+    transmit(message);
   }
 }
 
-void Network::carry(const node::PeerMessage& message) {
+void Network::transmit(const node::PeerMessage& message) {
   const NetworkOptions& options = world_.options.network;
-  Time delay = options.latency_min + random_.below(options.latency_spread + 1);
-  if (!healed_ && random_.chance(options.late)) delay += random_.below(options.late_max);
+  Time delay = options.min_latency + random_.below(options.latency_spread + 1);
+  if (!healed_ && random_.chance(options.late)) delay += random_.below(options.max_late);
   world_.clock.after(delay, [this, message, sent_at = world_.clock.now(), sequence = next_sequence_++] {
-    arrive(message, sent_at, sequence);
+    deliver(message, sent_at, sequence);
   });
 }
 
-void Network::arrive(const node::PeerMessage& message, Time sent_at, std::uint64_t sequence) {
+void Network::deliver(const node::PeerMessage& message, Time sent_at, std::uint64_t sequence) {
   const NodeId from = node::sender(message);
   const NodeId to = node::receiver(message);
-  if (is_cut(from, to)) {
+  if (is_partitioned(from, to)) {
     world_.trace.line("partitioned: {}", describe(message));
     return;
   }
@@ -78,32 +78,33 @@ void Network::arrive(const node::PeerMessage& message, Time sent_at, std::uint64
     return;
   }
   std::uint64_t& newest = newest_arrived_[{from, to}];
-  if (sequence < newest) world_.happened(Rare::message_overtaken);
+  if (sequence < newest) world_.record_event(Rare::message_overtaken);
   newest = std::max(newest, sequence);
-  if (!receivers_.contains(from)) world_.happened(Rare::message_outlived_sender);
-  if (world_.clock.now() - sent_at > 2 * second) world_.happened(Rare::message_very_late);
+  if (!receivers_.contains(from)) world_.record_event(Rare::message_outlived_sender);
+  if (world_.clock.now() - sent_at > 2 * second) world_.record_event(Rare::message_very_late);
   world_.trace.line("{}", describe(message));
   receiver->second(message);
 }
 
-std::uint64_t Network::cut(Cut cut) {
-  cuts_[next_cut_] = std::move(cut);
-  return next_cut_++;
+std::uint64_t Network::add_partition(Partition add_partition) {
+  partitions_[next_partition_] = std::move(add_partition);
+  return next_partition_++;
 }
 
 void Network::heal_all() {
-  cuts_.clear();
+  partitions_.clear();
   healed_ = true;
 }
 
-bool Network::is_cut(NodeId from, NodeId to) const {
-  return std::any_of(cuts_.begin(), cuts_.end(), [&](const auto& each) {
-    const Cut& cut = each.second;
+bool Network::is_partitioned(NodeId from, NodeId to) const {
+  return std::any_of(partitions_.begin(), partitions_.end(), [&](const auto& entry) {
+    const Partition& add_partition = entry.second;
     const auto outside = [&](NodeId node) {
-      return !cut.inside.contains(node) && (cut.outside.empty() || cut.outside.contains(node));
+      return !add_partition.inside.contains(node) &&
+             (add_partition.outside.empty() || add_partition.outside.contains(node));
     };
-    return (cut.outward && cut.inside.contains(from) && outside(to)) ||
-           (cut.inward && cut.inside.contains(to) && outside(from));
+    return (add_partition.outward && add_partition.inside.contains(from) && outside(to)) ||
+           (add_partition.inward && add_partition.inside.contains(to) && outside(from));
   });
 }
 

@@ -15,7 +15,7 @@
 namespace vow::sim {
 
 // A partition between two sets of nodes.
-struct Cut {
+struct Partition {
   std::set<NodeId> inside;
   std::set<NodeId> outside;  // empty means all other nodes
   bool outward = true;       // drops messages from inside to outside
@@ -37,23 +37,23 @@ class Network {
   void send(const node::PeerMessage& message);
 
   // Adds a partition and returns its id for heal().
-  std::uint64_t cut(Cut cut);
-  void heal(std::uint64_t id) { cuts_.erase(id); }
+  std::uint64_t add_partition(Partition add_partition);
+  void heal(std::uint64_t id) { partitions_.erase(id); }
   // Ends all faults: every later message is delivered once, without extra delay.
   void heal_all();
   [[nodiscard]] bool is_healed() const { return healed_; }
-  [[nodiscard]] bool is_cut(NodeId from, NodeId to) const;
+  [[nodiscard]] bool is_partitioned(NodeId from, NodeId to) const;
 
  private:
-  void carry(const node::PeerMessage& message);
-  void arrive(const node::PeerMessage& message, Time sent_at, std::uint64_t sequence);
+  void transmit(const node::PeerMessage& message);
+  void deliver(const node::PeerMessage& message, Time sent_at, std::uint64_t sequence);
 
   World& world_;
   Random random_;
   std::map<NodeId, Receive> receivers_;
   Observe observe_;
-  std::map<std::uint64_t, Cut> cuts_;
-  std::uint64_t next_cut_ = 1;
+  std::map<std::uint64_t, Partition> partitions_;
+  std::uint64_t next_partition_ = 1;
   bool healed_ = false;
   std::uint64_t next_sequence_ = 1;
   std::map<std::pair<NodeId, NodeId>, std::uint64_t> newest_arrived_;

@@ -14,9 +14,9 @@ using ::testing::IsEmpty;
 
 constexpr NodeId one{1}, two{2}, three{3};
 
-Options calm() {
+Options fault_free() {
   Options options;
-  options.network.latency_min = 10;
+  options.network.min_latency = 10;
   options.network.latency_spread = 5;
   return options;
 }
@@ -24,15 +24,15 @@ Options calm() {
 // Three nodes that record the messages they receive.
 class NetworkTest : public ::testing::Test {
  protected:
-  struct Heard {
-    Time when;
+  struct Delivery {
+    Time time;
     NodeId from, to;
     Term term;
-    bool operator==(const Heard&) const = default;
+    bool operator==(const Delivery&) const = default;
   };
 
-  void with(const Options& options, std::uint64_t seed = 1) {
-    heard_.clear();
+  void set_up(const Options& options, std::uint64_t seed = 1) {
+    deliveries_.clear();
     network_.reset();
     world_ = std::make_unique<World>(options, nullptr);
     network_ = std::make_unique<Network>(*world_, Random(seed));
@@ -41,7 +41,7 @@ class NetworkTest : public ::testing::Test {
   void attach(NodeId node) {
     network_->attach(node, [this](const node::PeerMessage& message) {
       const auto& m = std::get<raft::Message>(message);
-      heard_.push_back({world_->clock.now(), m.from, m.to, m.term});
+      deliveries_.push_back({world_->clock.now(), m.from, m.to, m.term});
     });
   }
   void send(NodeId from, NodeId to, std::uint64_t term = 0) {
@@ -49,14 +49,15 @@ class NetworkTest : public ::testing::Test {
   }
   // Sends a message between every pair of nodes, and returns the (sender, receiver) pairs that were
   // delivered.
-  std::vector<std::pair<std::uint64_t, std::uint64_t>> who_hears_whom() {
-    heard_.clear();
+  std::vector<std::pair<std::uint64_t, std::uint64_t>> reachable_pairs() {
+    deliveries_.clear();
     for (const NodeId from : {one, two, three})
       for (const NodeId to : {one, two, three})
         if (from != to) send(from, to);
     world_->clock.run_until(world_->clock.now() + minute_);
     std::vector<std::pair<std::uint64_t, std::uint64_t>> pairs;
-    for (const Heard& each : heard_) pairs.emplace_back(each.from.value(), each.to.value());
+    for (const Delivery& delivery : deliveries_)
+      pairs.emplace_back(delivery.from.value(), delivery.to.value());
     std::sort(pairs.begin(), pairs.end());
     return pairs;
   }
@@ -64,56 +65,56 @@ class NetworkTest : public ::testing::Test {
   static constexpr Time minute_ = 60 * second;
   std::unique_ptr<World> world_;
   std::unique_ptr<Network> network_;
-  std::vector<Heard> heard_;
+  std::vector<Delivery> deliveries_;
 };
 
 TEST_F(NetworkTest, DeliversOnceWithinLatency) {
-  with(calm());
+  set_up(fault_free());
   for (std::uint64_t i = 0; i < 200; ++i) send(one, two, i);
   world_->clock.run_until(minute_);
-  ASSERT_EQ(heard_.size(), 200u);
-  for (const Heard& each : heard_) {
-    EXPECT_GE(each.when, 10u);
-    EXPECT_LE(each.when, 15u);
+  ASSERT_EQ(deliveries_.size(), 200u);
+  for (const Delivery& delivery : deliveries_) {
+    EXPECT_GE(delivery.time, 10u);
+    EXPECT_LE(delivery.time, 15u);
   }
 }
 
 TEST_F(NetworkTest, IsDeterministic) {
-  Options options = calm();
+  Options options = fault_free();
   options.network.loss = options.network.duplication = options.network.late = 0.2;
-  options.network.late_max = second;
+  options.network.max_late = second;
   const auto run = [&](std::uint64_t seed) {
-    with(options, seed);
+    set_up(options, seed);
     for (std::uint64_t i = 0; i < 100; ++i) send(one, two, i);
     world_->clock.run_until(minute_);
-    return std::pair(heard_, world_->trace.hash());
+    return std::pair(deliveries_, world_->trace.hash());
   };
-  const auto first = run(7), again = run(7), other = run(8);
-  EXPECT_EQ(first, again);
+  const auto first = run(7), repeated = run(7), other = run(8);
+  EXPECT_EQ(first, repeated);
   EXPECT_NE(first.second, other.second);
 }
 
 TEST_F(NetworkTest, InjectsFaultsAtConfiguredRates) {
-  Options options = calm();
+  Options options = fault_free();
   options.network.loss = 0.5;
-  with(options);
+  set_up(options);
   for (std::uint64_t i = 0; i < 1'000; ++i) send(one, two, i);
   world_->clock.run_until(minute_);
-  EXPECT_GT(heard_.size(), 400u);
-  EXPECT_LT(heard_.size(), 600u);
+  EXPECT_GT(deliveries_.size(), 400u);
+  EXPECT_LT(deliveries_.size(), 600u);
 
-  options = calm();
+  options = fault_free();
   options.network.duplication = 0.5;
-  with(options);
+  set_up(options);
   for (std::uint64_t i = 0; i < 1'000; ++i) send(one, two, i);
   world_->clock.run_until(minute_);
-  EXPECT_GT(heard_.size(), 1'400u);
-  EXPECT_LT(heard_.size(), 1'600u);
+  EXPECT_GT(deliveries_.size(), 1'400u);
+  EXPECT_LT(deliveries_.size(), 1'600u);
 
-  options = calm();
+  options = fault_free();
   options.network.late = 0.5;
-  options.network.late_max = 5 * second;
-  with(options);
+  options.network.max_late = 5 * second;
+  set_up(options);
   for (std::uint64_t i = 0; i < 1'000; ++i) send(one, two, i);
   world_->clock.run_until(minute_);
   EXPECT_GT(world_->sometimes.count(Rare::message_very_late), 100u);
@@ -121,44 +122,44 @@ TEST_F(NetworkTest, InjectsFaultsAtConfiguredRates) {
 }
 
 TEST_F(NetworkTest, SymmetricPartitionBlocksBothDirections) {
-  with(calm());
-  const auto cut = network_->cut({{one}, {}, true, true});
-  EXPECT_THAT(who_hears_whom(), ElementsAre(std::pair(2, 3), std::pair(3, 2)));
+  set_up(fault_free());
+  const auto cut = network_->add_partition({{one}, {}, true, true});
+  EXPECT_THAT(reachable_pairs(), ElementsAre(std::pair(2, 3), std::pair(3, 2)));
   network_->heal(cut);
-  EXPECT_EQ(who_hears_whom().size(), 6u);
+  EXPECT_EQ(reachable_pairs().size(), 6u);
 }
 
 TEST_F(NetworkTest, OutboundPartitionAllowsInbound) {
-  with(calm());
-  network_->cut({{one}, {}, true, false});
-  EXPECT_THAT(who_hears_whom(),
+  set_up(fault_free());
+  network_->add_partition({{one}, {}, true, false});
+  EXPECT_THAT(reachable_pairs(),
               ElementsAre(std::pair(2, 1), std::pair(2, 3), std::pair(3, 1), std::pair(3, 2)));
 }
 
 TEST_F(NetworkTest, InboundPartitionAllowsOutbound) {
-  with(calm());
-  network_->cut({{one}, {}, false, true});
-  EXPECT_THAT(who_hears_whom(),
+  set_up(fault_free());
+  network_->add_partition({{one}, {}, false, true});
+  EXPECT_THAT(reachable_pairs(),
               ElementsAre(std::pair(1, 2), std::pair(1, 3), std::pair(2, 3), std::pair(3, 2)));
 }
 
 TEST_F(NetworkTest, PartialPartitionAffectsOnePair) {
-  with(calm());
-  network_->cut({{one}, {two}, true, true});
-  EXPECT_THAT(who_hears_whom(),
+  set_up(fault_free());
+  network_->add_partition({{one}, {two}, true, true});
+  EXPECT_THAT(reachable_pairs(),
               ElementsAre(std::pair(1, 3), std::pair(2, 3), std::pair(3, 1), std::pair(3, 2)));
 }
 
 TEST_F(NetworkTest, PartitionDropsMessagesInFlight) {
-  with(calm());
+  set_up(fault_free());
   send(one, two);
-  network_->cut({{two}, {}, true, true});
+  network_->add_partition({{two}, {}, true, true});
   world_->clock.run_until(minute_);
-  EXPECT_THAT(heard_, IsEmpty());
+  EXPECT_THAT(deliveries_, IsEmpty());
 }
 
 TEST_F(NetworkTest, DeliveryNeedsReceiverButNotSender) {
-  with(calm());
+  set_up(fault_free());
   send(one, two);
   send(one, three);
   network_->detach(one);
@@ -166,18 +167,18 @@ TEST_F(NetworkTest, DeliveryNeedsReceiverButNotSender) {
   world_->clock.run_until(second);
   attach(three);
   world_->clock.run_until(minute_);
-  ASSERT_EQ(heard_.size(), 1u);
-  EXPECT_EQ(heard_[0].to, two);
+  ASSERT_EQ(deliveries_.size(), 1u);
+  EXPECT_EQ(deliveries_[0].to, two);
   EXPECT_EQ(world_->sometimes.count(Rare::message_outlived_sender), 1u);
 }
 
 TEST_F(NetworkTest, HealAllEndsFaults) {
-  Options options = calm();
+  Options options = fault_free();
   options.network.loss = 0.5;
-  with(options);
-  network_->cut({{one}, {}, true, true});
+  set_up(options);
+  network_->add_partition({{one}, {}, true, true});
   network_->heal_all();
-  for (int i = 0; i < 50; ++i) EXPECT_EQ(who_hears_whom().size(), 6u);
+  for (int i = 0; i < 50; ++i) EXPECT_EQ(reachable_pairs().size(), 6u);
 }
 
 }  // namespace

@@ -6,10 +6,10 @@
 namespace vow::sim {
 namespace {
 
-constexpr std::size_t voters_max = 7;
-constexpr std::size_t hosts_max = 9;
+constexpr std::size_t max_voters = 7;
+constexpr std::size_t max_hosts = 9;
 
-NodeId any_of(const std::set<NodeId>& nodes, Random& random) {
+NodeId pick_random(const std::set<NodeId>& nodes, Random& random) {
   return *std::next(nodes.begin(), static_cast<std::ptrdiff_t>(random.below(nodes.size())));
 }
 
@@ -25,33 +25,33 @@ void promote(raft::Membership& members, NodeId node) {
 
 }  // namespace
 
-void Operator::begin() {
-  if (world_.options.suffers(Chaos::membership)) change_again();
-  if (world_.options.suffers(Chaos::transfer)) transfer_again();
-  repair_again();
+void Operator::start() {
+  if (world_.options.has_fault(Chaos::membership)) schedule_change();
+  if (world_.options.has_fault(Chaos::transfer)) schedule_transfer();
+  schedule_repair();
 }
 
-void Operator::change_again() {
-  world_.clock.after(around(random_, 3 * second), [this] {
+void Operator::schedule_change() {
+  world_.clock.after(jitter(random_, 3 * second), [this] {
     if (settling_) return;
     change_members();
-    change_again();
+    schedule_change();
   });
 }
 
-void Operator::transfer_again() {
-  world_.clock.after(around(random_, 6 * second), [this] {
+void Operator::schedule_transfer() {
+  world_.clock.after(jitter(random_, 6 * second), [this] {
     if (settling_) return;
     transfer_leadership();
-    transfer_again();
+    schedule_transfer();
   });
 }
 
-void Operator::repair_again() {
-  world_.clock.after(settling_ ? 500 * millisecond : around(random_, 3 * second), [this] {
+void Operator::schedule_repair() {
+  world_.clock.after(settling_ ? 500 * millisecond : jitter(random_, 3 * second), [this] {
     replace_lost();
-    if (!settling_) clear_away();
-    repair_again();
+    if (!settling_) retire_removed_nodes();
+    schedule_repair();
   });
 }
 
@@ -62,65 +62,65 @@ Host* Operator::contact() {
 }
 
 std::optional<NodeId> Operator::new_node() {
-  if (cluster_.hosts().size() >= hosts_max) return std::nullopt;
+  if (cluster_.hosts().size() >= max_hosts) return std::nullopt;
   return cluster_.add_joiner().id();
 }
 
-raft::Membership Operator::draw_membership(const raft::Configuration& now) {
-  raft::Membership wanted{now.voters, now.learners};
+raft::Membership Operator::draw_membership(const raft::Configuration& current) {
+  raft::Membership wanted{current.voters, current.learners};
   const std::uint64_t steps = random_.chance(0.3) ? 3 : 1;
   for (std::uint64_t i = 0; i < steps; ++i) {
     const std::uint64_t kind = random_.below(10);
     if (kind <= 2 && wanted.learners.size() < 3) {
       if (const auto node = new_node()) wanted.learners.insert(*node);
     } else if (kind <= 6 && !wanted.learners.empty()) {
-      promote(wanted, any_of(wanted.learners, random_));
+      promote(wanted, pick_random(wanted.learners, random_));
     } else if (kind == 7 && wanted.voters.size() > 1) {
-      wanted.voters.erase(any_of(wanted.voters, random_));
+      wanted.voters.erase(pick_random(wanted.voters, random_));
     } else if (kind == 8 && wanted.voters.size() > 1) {
-      demote(wanted, any_of(wanted.voters, random_));
+      demote(wanted, pick_random(wanted.voters, random_));
     } else if (kind == 9 && !wanted.learners.empty()) {
-      wanted.learners.erase(any_of(wanted.learners, random_));
+      wanted.learners.erase(pick_random(wanted.learners, random_));
     }
   }
   return wanted;
 }
 
 // Replaces many voters with learners in a single change.
-raft::Membership Operator::draw_exchange(const raft::Configuration& now) {
-  raft::Membership wanted{now.voters, {}};
-  for (std::size_t i = 0; i < now.learners.size() && !wanted.voters.empty(); ++i)
-    wanted.voters.erase(any_of(wanted.voters, random_));
-  wanted.voters.insert(now.learners.begin(), now.learners.end());
+raft::Membership Operator::draw_exchange(const raft::Configuration& current) {
+  raft::Membership wanted{current.voters, {}};
+  for (std::size_t i = 0; i < current.learners.size() && !wanted.voters.empty(); ++i)
+    wanted.voters.erase(pick_random(wanted.voters, random_));
+  wanted.voters.insert(current.learners.begin(), current.learners.end());
   return wanted;
 }
 
 void Operator::change_members() {
   Host* host = contact();
   if (host == nullptr) return;
-  const raft::Configuration& now = host->node()->raft().configuration();
-  const bool exchanges = now.learners.size() > 1 && random_.chance(0.5);
-  const raft::Membership wanted = exchanges ? draw_exchange(now) : draw_membership(now);
-  if (wanted.voters.size() > voters_max) return;
+  const raft::Configuration& current = host->node()->raft().configuration();
+  const bool exchanges = current.learners.size() > 1 && random_.chance(0.5);
+  const raft::Membership wanted = exchanges ? draw_exchange(current) : draw_membership(current);
+  if (wanted.voters.size() > max_voters) return;
   if (!cluster_.survives(raft::Configuration{wanted.voters, {}, wanted.learners})) return;
   if (exchanges) {
-    std::set<NodeId> leaving = now.voters;
+    std::set<NodeId> leaving = current.voters;
     for (const NodeId node : wanted.voters) leaving.erase(node);
-    voting_out_(leaving);
+    on_removal_(leaving);
   }
-  ask_for(*host, wanted);
+  request_membership(*host, wanted);
 }
 
-void Operator::ask_for(Host& host, const raft::Membership& wanted) {
-  const raft::Configuration shown{wanted.voters, {}, wanted.learners};
-  world_.trace.line("operator requests from node {}: {}", host.id().value(), raft::describe(shown));
+void Operator::request_membership(Host& host, const raft::Membership& wanted) {
+  const raft::Configuration target{wanted.voters, {}, wanted.learners};
+  world_.trace.line("operator requests from node {}: {}", host.id().value(), raft::describe(target));
   host.call([this, wanted](node::Node& node) {
     const raft::Configuration before = node.raft().configuration();
     node.change_membership(wanted, [this, wanted, before](const node::CommandResult& result) {
-      if (result.outcome == node::Outcome::refused) world_.happened(Rare::membership_refused);
-      if (result.outcome != node::Outcome::done) return;
+      if (result.outcome == node::Outcome::rejected) world_.record_event(Rare::membership_change_rejected);
+      if (result.outcome != node::Outcome::applied) return;
       for (const NodeId voter : wanted.voters) {
-        if (before.learners.contains(voter)) world_.happened(Rare::learner_promoted);
+        if (before.learners.contains(voter)) world_.record_event(Rare::learner_promoted);
       }
     });
   });
@@ -131,14 +131,14 @@ void Operator::replace_lost() {
   const std::set<NodeId> lost = cluster_.lost_members();
   for (const NodeId node : lost_) {
     if (lost.contains(node)) continue;
-    world_.happened(Rare::dead_replaced);
+    world_.record_event(Rare::lost_node_removed);
     cluster_.retire(node);
   }
   lost_ = lost;
   Host* leader = cluster_.leader();
   if (leader == nullptr) return;
-  const raft::Configuration& now = leader->node()->raft().configuration();
-  raft::Membership wanted{now.voters, now.learners};
+  const raft::Configuration& current = leader->node()->raft().configuration();
+  raft::Membership wanted{current.voters, current.learners};
   for (const NodeId node : lost) {
     wanted.voters.erase(node);
     wanted.learners.erase(node);
@@ -149,14 +149,15 @@ void Operator::replace_lost() {
   } else if (!settling_ && !wanted.learners.empty() && wanted.voters.size() < world_.options.nodes) {
     promote(wanted, *wanted.learners.begin());
   }
-  if (wanted == raft::Membership{now.voters, now.learners}) return;
-  if (cluster_.survives(raft::Configuration{wanted.voters, {}, wanted.learners})) ask_for(*leader, wanted);
+  if (wanted == raft::Membership{current.voters, current.learners}) return;
+  if (cluster_.survives(raft::Configuration{wanted.voters, {}, wanted.learners}))
+    request_membership(*leader, wanted);
 }
 
 // Removed nodes keep running for a while, to check that they do not disrupt the cluster.
-void Operator::clear_away() {
+void Operator::retire_removed_nodes() {
   for (const Host* host : cluster_.hosts()) {
-    const bool old = world_.clock.now() > host->born() + 10 * second;
+    const bool old = world_.clock.now() > host->created_at() + 10 * second;
     if (!old || cluster_.checker().configuration().is_member(host->id()) || !random_.chance(0.3)) continue;
     const Host* leader = cluster_.leader();
     if (leader != nullptr && leader->node()->raft().configuration().is_member(host->id())) continue;
@@ -171,15 +172,15 @@ void Operator::transfer_leadership() {
   if (leader == nullptr) return;
   const std::set<NodeId> voters = leader->node()->raft().configuration().voters;
   if (voters.empty()) return;
-  const NodeId to = any_of(voters, random_);
+  const NodeId to = pick_random(voters, random_);
   const Term term = leader->node()->raft().term();
   leader->call([this, to, term](node::Node& node) {
     world_.trace.line("operator requests leadership transfer to node {}", to.value());
     if (!node.transfer_leadership(to)) return;
     world_.clock.after(2 * second, [this, to, term] {
       const Host* chosen = cluster_.host(to);
-      const bool done = chosen != nullptr && chosen->leads() && chosen->node()->raft().term() > term;
-      world_.happened(done ? Rare::transfer_done : Rare::transfer_given_up);
+      const bool done = chosen != nullptr && chosen->is_leader() && chosen->node()->raft().term() > term;
+      world_.record_event(done ? Rare::transfer_done : Rare::transfer_abandoned);
     });
   });
 }

@@ -21,15 +21,15 @@ std::set<Chaos> draw_chaos(Random& random, const Restrictions& restrictions) {
   const double share = static_cast<double>(random.between(30, 90)) / 100;
   std::set<Chaos> chosen;
   for (std::size_t i = 0; i < chaos_count; ++i) {
-    const auto each = static_cast<Chaos>(i);
-    if (random.chance(share) && !restrictions.without.contains(each)) chosen.insert(each);
+    const auto fault = static_cast<Chaos>(i);
+    if (random.chance(share) && !restrictions.without.contains(fault)) chosen.insert(fault);
   }
   return chosen;
 }
 
 NetworkOptions draw_network(Random& random, const std::set<Chaos>& chaos) {
   NetworkOptions network;
-  network.latency_min = random.between(50, 2'000);
+  network.min_latency = random.between(50, 2'000);
   network.latency_spread = random.between(50, 8'000);
   const double loss = static_cast<double>(random.between(1, 80)) / 1'000;
   const double duplication = static_cast<double>(random.between(1, 80)) / 1'000;
@@ -37,7 +37,7 @@ NetworkOptions draw_network(Random& random, const std::set<Chaos>& chaos) {
   if (chaos.contains(Chaos::loss)) network.loss = loss;
   if (chaos.contains(Chaos::duplication)) network.duplication = duplication;
   if (chaos.contains(Chaos::delay)) network.late = late;
-  network.late_max = random.between(1, 5) * second;
+  network.max_late = random.between(1, 5) * second;
   return network;
 }
 
@@ -45,10 +45,10 @@ node::Options draw_node(Random& random, Time tick) {
   node::Options node;
   node.raft.election_ticks = static_cast<std::uint32_t>(random.between(8, 14));
   node.raft.heartbeat_ticks = static_cast<std::uint32_t>(random.between(1, 2));
-  node.raft.promotion_lag_max = random.between(10, 1'000);
+  node.raft.max_promotion_lag = random.between(10, 1'000);
   node.snapshot_entries = random.chance(0.5) ? random.between(10, 40) : random.between(40, 300);
   node.snapshot_bytes = random.chance(0.3) ? random.between(1'000, 20'000) : std::size_t{1} << 20;
-  node.log_keep_entries = random.chance(0.5) ? random.below(5) : random.below(50);
+  node.log_trailing_entries = random.chance(0.5) ? random.below(5) : random.below(50);
   node.disk_retry_ticks = static_cast<std::uint32_t>(1 + random.below(20 * millisecond * 10 / tick + 1));
   node.transfer_retry_ticks = static_cast<std::uint32_t>(random.between(5, 20));
   return node;
@@ -56,11 +56,13 @@ node::Options draw_node(Random& random, Time tick) {
 
 }  // namespace
 
-const char* to_string(Kind kind) { return kind == Kind::cell ? "coordinator" : "registers"; }
+const char* to_string(ScenarioKind kind) {
+  return kind == ScenarioKind::coordinator ? "coordinator" : "registers";
+}
 
 const char* to_string(Chaos chaos) { return names[static_cast<std::size_t>(chaos)]; }
 
-std::optional<Chaos> chaos_named(std::string_view name) {
+std::optional<Chaos> parse_chaos(std::string_view name) {
   const auto found = std::find(names.begin(), names.end(), name);
   if (found == names.end()) return std::nullopt;
   return static_cast<Chaos>(found - names.begin());
@@ -68,10 +70,10 @@ std::optional<Chaos> chaos_named(std::string_view name) {
 
 std::string to_string(const Restrictions& restrictions) {
   std::string text;
-  for (const Chaos each : restrictions.without)
-    text += (text.empty() ? "" : ",") + std::string(to_string(each));
+  for (const Chaos fault : restrictions.without)
+    text += (text.empty() ? "" : ",") + std::string(to_string(fault));
   if (!text.empty()) text = " --without " + text;
-  if (restrictions.nodes_max) text += fmt::format(" --max-nodes {}", *restrictions.nodes_max);
+  if (restrictions.max_nodes) text += fmt::format(" --max-nodes {}", *restrictions.max_nodes);
   if (restrictions.sqlite) text += *restrictions.sqlite ? " --store sqlite" : " --store memory";
   if (restrictions.kind) text += fmt::format(" --world {}", to_string(*restrictions.kind));
   return text;
@@ -82,14 +84,14 @@ Options draw_options(std::uint64_t seed, const Restrictions& restrictions) {
   Options options;
   options.seed = seed;
   static constexpr std::array<std::size_t, 10> sizes = {1, 2, 3, 3, 3, 4, 5, 5, 6, 7};
-  options.nodes = std::min(sizes[random.below(sizes.size())], restrictions.nodes_max.value_or(7));
+  options.nodes = std::min(sizes[random.below(sizes.size())], restrictions.max_nodes.value_or(7));
   options.sqlite = random.below(3) == 0;
   if (restrictions.sqlite) options.sqlite = *restrictions.sqlite;
   Random chaos_random = random.fork();
   options.chaos = draw_chaos(chaos_random, restrictions);
-  options.pace = static_cast<double>(random.between(30, 140)) / 100;
+  options.fault_rate = static_cast<double>(random.between(30, 140)) / 100;
   options.tick = random.between(20, 60) * millisecond;
-  options.turn_delay = random.chance(0.3) ? 0 : random.between(10, 3'000);
+  options.iteration_delay = random.chance(0.3) ? 0 : random.between(10, 3'000);
   options.snapshot_ballast = random.chance(0.25) ? random.between(40'000, 200'000) * 8 : 0;
   Random network_random = random.fork();
   options.network = draw_network(network_random, options.chaos);
@@ -98,29 +100,30 @@ Options draw_options(std::uint64_t seed, const Restrictions& restrictions) {
   options.node = draw_node(random, options.tick);
   options.workload.clients = random.between(2, 8);
   options.workload.keys = static_cast<std::uint32_t>(random.between(1, 5));
-  options.workload.think = random.between(50, 500) * millisecond;
-  options.workload.patience = random.between(500, 3'000) * millisecond;
-  options.workload.padding_max =
+  options.workload.think_time = random.between(50, 500) * millisecond;
+  options.workload.timeout = random.between(500, 3'000) * millisecond;
+  options.workload.max_padding =
       static_cast<std::uint32_t>(random.chance(0.5) ? 0 : random.between(100, 3'000));
-  options.kind = restrictions.kind.value_or(random.chance(0.5) ? Kind::cell : Kind::registers);
+  options.kind =
+      restrictions.kind.value_or(random.chance(0.5) ? ScenarioKind::coordinator : ScenarioKind::registers);
   options.safety = random.between(50, 80) * second;
-  options.liveness = (options.kind == Kind::cell ? 60 : 30) * second;
-  options.node.raft.write_ticks = static_cast<std::uint32_t>(random.between(10, 40));
+  options.liveness = (options.kind == ScenarioKind::coordinator ? 60 : 30) * second;
+  options.node.raft.write_timeout_ticks = static_cast<std::uint32_t>(random.between(10, 40));
   options.until = restrictions.until;
   return options;
 }
 
 std::string describe(const Options& options) {
   std::string chaos;
-  for (const Chaos each : options.chaos) chaos += std::string(" ") + to_string(each);
+  for (const Chaos fault : options.chaos) chaos += std::string(" ") + to_string(fault);
   return fmt::format(
       "{}: {} nodes on {}, tick {} us, election {} ticks, snapshot every {} entries keeping {}, {} clients; "
       "faults:{}",
       to_string(options.kind), options.nodes, options.sqlite ? "sqlite" : "memory", options.tick,
-      options.node.raft.election_ticks, options.node.snapshot_entries, options.node.log_keep_entries,
+      options.node.raft.election_ticks, options.node.snapshot_entries, options.node.log_trailing_entries,
       options.workload.clients, chaos.empty() ? " none" : chaos);
 }
 
-Time around(Random& random, Time mean) { return random.between(mean / 8, mean * 15 / 8); }
+Time jitter(Random& random, Time mean) { return random.between(mean / 8, mean * 15 / 8); }
 
 }  // namespace vow::sim

@@ -50,59 +50,59 @@ enum class Chaos : std::uint8_t {
 };
 inline constexpr std::size_t chaos_count = 29;
 [[nodiscard]] const char* to_string(Chaos chaos);
-[[nodiscard]] std::optional<Chaos> chaos_named(std::string_view name);
+[[nodiscard]] std::optional<Chaos> parse_chaos(std::string_view name);
 
 // The replicated state machine and its workload.
-enum class Kind : std::uint8_t { registers, cell };
-[[nodiscard]] const char* to_string(Kind kind);
+enum class ScenarioKind : std::uint8_t { registers, coordinator };
+[[nodiscard]] const char* to_string(ScenarioKind kind);
 
 // Overrides of the random options, used to minimize a failing run.
 struct Restrictions {
   std::set<Chaos> without;
-  std::optional<std::size_t> nodes_max;
+  std::optional<std::size_t> max_nodes;
   std::optional<bool> sqlite;
-  std::optional<Kind> kind;
+  std::optional<ScenarioKind> kind;
   // Ends the run early: a search for a shorter failure does not need later ones.
   std::optional<Time> until;
 
-  [[nodiscard]] bool is_empty() const { return without.empty() && !nodes_max && !sqlite && !kind; }
+  [[nodiscard]] bool is_empty() const { return without.empty() && !max_nodes && !sqlite && !kind; }
 };
 // Formats the restrictions as vow_sim arguments. Omits `until`, which does not affect earlier events.
 [[nodiscard]] std::string to_string(const Restrictions& restrictions);
 
 struct NetworkOptions {
-  Time latency_min = 0;
+  Time min_latency = 0;
   Time latency_spread = 0;
   double loss = 0;
   double duplication = 0;
   double late = 0;  // probability of an extra delay of up to `max_late`
-  Time late_max = 0;
+  Time max_late = 0;
 };
 
 struct DiskOptions {
-  Time log_min = 0;
+  Time min_log = 0;
   Time log_spread = 0;
-  Time snapshot_min = 0;
+  Time min_snapshot = 0;
   Time snapshot_spread = 0;
 };
 
 struct WorkloadOptions {
   std::size_t clients = 0;
   std::uint32_t keys = 0;
-  Time think = 0;
-  std::uint32_t padding_max = 0;  // bytes per command
-  Time patience = 0;              // after this time, a pending operation counts as unknown
+  Time think_time = 0;
+  std::uint32_t max_padding = 0;  // bytes per command
+  Time timeout = 0;               // after this time, a pending operation counts as unknown
 };
 
 struct Options {
   std::uint64_t seed = 0;
-  Kind kind = Kind::registers;
+  ScenarioKind kind = ScenarioKind::registers;
   std::size_t nodes = 0;
   bool sqlite = false;
   std::set<Chaos> chaos;
-  double pace = 1;  // multiplier of the fault frequency
+  double fault_rate = 1;  // multiplier of the fault frequency
   Time tick = 0;
-  Time turn_delay = 0;
+  Time iteration_delay = 0;
   std::uint64_t snapshot_ballast = 0;
   node::Options node;  // without the node id
   NetworkOptions network;
@@ -112,7 +112,7 @@ struct Options {
   Time safety = 0;            // duration of the phase with faults
   Time liveness = 0;          // time limit for finishing all work after faults stop
 
-  [[nodiscard]] bool suffers(Chaos what) const { return chaos.contains(what); }
+  [[nodiscard]] bool has_fault(Chaos fault) const { return chaos.contains(fault); }
 };
 
 [[nodiscard]] Options draw_options(std::uint64_t seed, const Restrictions& restrictions = {});
@@ -120,6 +120,6 @@ struct Options {
 [[nodiscard]] std::string describe(const Options& options);
 
 // Returns a uniformly random time between 1/8 and 15/8 of `mean`.
-[[nodiscard]] Time around(Random& random, Time mean);
+[[nodiscard]] Time jitter(Random& random, Time mean);
 
 }  // namespace vow::sim

@@ -20,11 +20,11 @@ class Program {
   virtual void attach(node::Node& /*node*/) {}
 
   // Event-loop hooks, as in coordinator/node/runner.h.
-  virtual void wake(txn::Moment /*now*/) {}
+  virtual void wake(txn::ClockTime /*now*/) {}
   virtual void tick(node::Node& node) { node.tick(); }
   // Runs one iteration. Returns true if another is needed even without new input.
-  [[nodiscard]] virtual bool turn(node::Node& node) {
-    node.turn();
+  [[nodiscard]] virtual bool run_iteration(node::Node& node) {
+    node.process();
     return false;
   }
 
@@ -34,17 +34,17 @@ class Program {
 };
 
 // Creates the programs of a run and observes the commands that they apply.
-class Programs {
+class ProgramFactory {
  public:
-  virtual ~Programs() = default;
+  virtual ~ProgramFactory() = default;
   // Creates the program for a new process of `node`.
   [[nodiscard]] virtual std::unique_ptr<Program> make(NodeId node, Random random) = 0;
   // Creates the program whose state becomes the first snapshot of a new disk.
-  [[nodiscard]] virtual std::unique_ptr<Program> make_beginning(bool founds) = 0;
+  [[nodiscard]] virtual std::unique_ptr<Program> make_initial(bool is_initial_member) = 0;
   // Called before a node applies a committed command.
   virtual void applying(storage::LogPosition at, std::string_view command) = 0;
   // Returns the interval, in log indexes, at which the replicas' digests are compared.
-  [[nodiscard]] virtual std::uint64_t compare_every() const { return 1; }
+  [[nodiscard]] virtual std::uint64_t digest_interval() const { return 1; }
 };
 
 }  // namespace vow::sim

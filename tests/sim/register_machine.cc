@@ -18,9 +18,9 @@ std::string ballast_chunk(std::uint64_t offset, std::uint64_t end) {
   const std::uint64_t bytes = (std::min(end - offset, ballast_chunk_bytes) + 7) / 8 * 8;
   std::string chunk(bytes, '\0');
   char* const out = chunk.data();
-  for (std::uint64_t at = 0; at < bytes; at += 8) {
-    const std::uint64_t word = (offset + at) * 0x9e3779b97f4a7c15ULL;
-    std::memcpy(out + at, &word, 8);
+  for (std::uint64_t pos = 0; pos < bytes; pos += 8) {
+    const std::uint64_t word = (offset + pos) * 0x9e3779b97f4a7c15ULL;
+    std::memcpy(out + pos, &word, 8);
   }
   return chunk;
 }
@@ -30,8 +30,8 @@ class FrozenRegisters final : public node::StateMachine::Frozen {
   explicit FrozenRegisters(Registers registers) : registers_(std::move(registers)) {}
 
   std::optional<std::string> next_chunk() override {
-    if (!begun_) {
-      begun_ = true;
+    if (!started_) {
+      started_ = true;
       return head();
     }
     if (offset_ >= registers_.ballast) return std::nullopt;
@@ -55,27 +55,27 @@ class FrozenRegisters final : public node::StateMachine::Frozen {
   }
 
   Registers registers_;
-  bool begun_ = false;
+  bool started_ = false;
   std::uint64_t offset_ = 0;
 };
 
 class RegistersLoader final : public node::StateMachine::Loader {
  public:
-  bool take(std::string_view chunk) override {
-    if (begun_) return take_ballast(chunk);
-    begun_ = true;
+  bool add_chunk(std::string_view chunk) override {
+    if (started_) return take_ballast(chunk);
+    started_ = true;
     ByteReader in(chunk);
     registers_.applied = in.u64();
     registers_.chain = in.u64();
     registers_.ballast = in.u64();
-    for (std::uint64_t left = in.u64(); left > 0 && in.ok(); --left) {
+    for (std::uint64_t remaining = in.u64(); remaining > 0 && in.ok(); --remaining) {
       const Key key = in.u32();
       registers_.values[key] = in.u64();
     }
     return in.at_end();
   }
 
-  [[nodiscard]] bool complete() const { return begun_ && offset_ >= registers_.ballast; }
+  [[nodiscard]] bool complete() const { return started_ && offset_ >= registers_.ballast; }
   [[nodiscard]] const Registers& registers() const { return registers_; }
 
  private:
@@ -86,7 +86,7 @@ class RegistersLoader final : public node::StateMachine::Loader {
   }
 
   Registers registers_;
-  bool begun_ = false;
+  bool started_ = false;
   std::uint64_t offset_ = 0;
 };
 
@@ -117,20 +117,20 @@ std::optional<Command> decode_command(std::string_view bytes) {
   return command;
 }
 
-std::string encode(const Answer& answer) {
+std::string encode(const RegisterResult& result) {
   ByteWriter out;
-  out.u8(answer.swapped ? 1 : 0);
-  out.u64(answer.found);
+  out.u8(result.swapped ? 1 : 0);
+  out.u64(result.found);
   return out.take();
 }
 
-std::optional<Answer> decode_answer(std::string_view bytes) {
+std::optional<RegisterResult> decode_result(std::string_view bytes) {
   ByteReader in(bytes);
-  Answer answer;
-  answer.swapped = in.u8() != 0;
-  answer.found = in.u64();
+  RegisterResult result;
+  result.swapped = in.u8() != 0;
+  result.found = in.u64();
   if (!in.at_end()) return std::nullopt;
-  return answer;
+  return result;
 }
 
 std::uint64_t Registers::hash() const {
@@ -146,15 +146,15 @@ std::uint64_t Registers::hash() const {
 
 std::string RegisterMachine::apply(storage::LogPosition at, std::string_view bytes) {
   const std::optional<Command> command = decode_command(bytes);
-  VOW_CHECK(command.has_value(), "entry {} holds an undecodable command of {} bytes",
-            to_string(at.index), bytes.size());
+  VOW_CHECK(command.has_value(), "entry {} holds an undecodable command of {} bytes", to_string(at.index),
+            bytes.size());
   const Operation& op = command->operation;
   Value& value = registers_.values[op.key];
-  const Answer answer{op.kind == OperationKind::cas && value == op.expected, value};
-  if (op.kind == OperationKind::put || answer.swapped) value = op.value;
+  const RegisterResult result{op.kind == OperationKind::cas && value == op.expected, value};
+  if (op.kind == OperationKind::put || result.swapped) value = op.value;
   ++registers_.applied;
   registers_.chain = checksum(bytes, registers_.chain ^ at.index.value());
-  return encode(answer);
+  return encode(result);
 }
 
 std::unique_ptr<node::StateMachine::Frozen> RegisterMachine::freeze() {

@@ -24,12 +24,12 @@ struct Command {
 [[nodiscard]] std::optional<Command> decode_command(std::string_view bytes);
 
 // The result of a command: whether a cas swapped, and the previous value.
-struct Answer {
+struct RegisterResult {
   bool swapped = false;
   Value found = 0;
 };
-[[nodiscard]] std::string encode(const Answer& answer);
-[[nodiscard]] std::optional<Answer> decode_answer(std::string_view bytes);
+[[nodiscard]] std::string encode(const RegisterResult& result);
+[[nodiscard]] std::optional<RegisterResult> decode_result(std::string_view bytes);
 
 struct Registers {
   std::map<Key, Value> values;

@@ -7,13 +7,13 @@ namespace {
 
 storage::LogPosition at(std::uint64_t index) { return {Index(index), Term(1)}; }
 
-Answer apply(RegisterMachine& machine, std::uint64_t index, const Operation& operation) {
-  return *decode_answer(machine.apply(at(index), encode(Command{index, operation, 0})));
+RegisterResult apply(RegisterMachine& machine, std::uint64_t index, const Operation& operation) {
+  return *decode_result(machine.apply(at(index), encode(Command{index, operation, 0})));
 }
 
 void load(RegisterMachine& to, const std::vector<std::string>& chunks) {
   auto loader = to.begin_load();
-  for (const std::string& chunk : chunks) ASSERT_TRUE(loader->take(chunk));
+  for (const std::string& chunk : chunks) ASSERT_TRUE(loader->add_chunk(chunk));
   to.adopt(std::move(loader));
 }
 
@@ -27,7 +27,7 @@ std::vector<std::string> chunks_of(RegisterMachine& machine) {
 TEST(RegisterMachine, AppliesPutCasAndGet) {
   RegisterMachine machine(0);
   EXPECT_EQ(apply(machine, 1, {OperationKind::put, 3, 0, 10, false, 0}).found, 0u);
-  const Answer missed = apply(machine, 2, {OperationKind::cas, 3, 9, 11, false, 0});
+  const RegisterResult missed = apply(machine, 2, {OperationKind::cas, 3, 9, 11, false, 0});
   EXPECT_FALSE(missed.swapped);
   EXPECT_EQ(missed.found, 10u);
   EXPECT_TRUE(apply(machine, 3, {OperationKind::cas, 3, 10, 12, false, 0}).swapped);
@@ -36,20 +36,20 @@ TEST(RegisterMachine, AppliesPutCasAndGet) {
 }
 
 TEST(RegisterMachine, HashDetectsReorderingAndDuplication) {
-  const Operation one{OperationKind::put, 1, 0, 1, false, 0}, two{OperationKind::put, 2, 0, 2, false, 0};
-  RegisterMachine forward(0), backward(0), repeated(0), again(0);
-  apply(forward, 1, one);
-  apply(forward, 2, two);
-  apply(backward, 1, two);
-  apply(backward, 2, one);
-  apply(repeated, 1, one);
-  apply(repeated, 2, two);
-  apply(repeated, 2, two);
-  apply(again, 1, one);
-  apply(again, 2, two);
+  const Operation put1{OperationKind::put, 1, 0, 1, false, 0}, put2{OperationKind::put, 2, 0, 2, false, 0};
+  RegisterMachine forward(0), backward(0), repeated(0), same(0);
+  apply(forward, 1, put1);
+  apply(forward, 2, put2);
+  apply(backward, 1, put2);
+  apply(backward, 2, put1);
+  apply(repeated, 1, put1);
+  apply(repeated, 2, put2);
+  apply(repeated, 2, put2);
+  apply(same, 1, put1);
+  apply(same, 2, put2);
   EXPECT_NE(forward.hash(), backward.hash());
   EXPECT_NE(forward.hash(), repeated.hash());
-  EXPECT_EQ(forward.hash(), again.hash());
+  EXPECT_EQ(forward.hash(), same.hash());
 }
 
 TEST(RegisterMachine, SnapshotRestoresState) {
@@ -75,15 +75,15 @@ TEST(RegisterMachine, FrozenStateIgnoresLaterWrites) {
 TEST(RegisterMachine, RejectsInvalidChunks) {
   RegisterMachine machine(200'000);
   const auto chunks = chunks_of(machine);
-  auto cut = machine.begin_load();
-  EXPECT_FALSE(cut->take(chunks[0].substr(1)));
+  auto truncated = machine.begin_load();
+  EXPECT_FALSE(truncated->add_chunk(chunks[0].substr(1)));
   auto swapped = machine.begin_load();
-  EXPECT_TRUE(swapped->take(chunks[0]));
-  EXPECT_FALSE(swapped->take(chunks[2]));
+  EXPECT_TRUE(swapped->add_chunk(chunks[0]));
+  EXPECT_FALSE(swapped->add_chunk(chunks[2]));
   RegisterMachine small(0);
   auto beyond = small.begin_load();
-  EXPECT_TRUE(beyond->take(chunks_of(small)[0]));
-  EXPECT_FALSE(beyond->take("nothing may follow the last chunk")) << "nothing may follow the last piece";
+  EXPECT_TRUE(beyond->add_chunk(chunks_of(small)[0]));
+  EXPECT_FALSE(beyond->add_chunk("nothing may follow the last chunk")) << "nothing may follow the last piece";
 }
 
 }  // namespace

@@ -27,13 +27,13 @@ class RegisterScenario final : public Scenario {
   explicit RegisterScenario(World& world) : world_(world) {}
 
   [[nodiscard]] std::unique_ptr<Program> make(NodeId node, Random random) override;
-  [[nodiscard]] std::unique_ptr<Program> make_beginning(bool founds) override;
+  [[nodiscard]] std::unique_ptr<Program> make_initial(bool is_initial_member) override;
   void applying(storage::LogPosition at, std::string_view command) override;
 
-  void begin(const Stage& stage) override;
+  void start(const Context& context) override;
   void settle() override { clients_->finish_with(5); }
-  [[nodiscard]] std::optional<std::string> what_users_miss() const override;
-  [[nodiscard]] std::optional<std::string> what_is_missing() override { return what_users_miss(); }
+  [[nodiscard]] std::optional<std::string> pending_client_work() const override;
+  [[nodiscard]] std::optional<std::string> pending_work() override { return pending_client_work(); }
   void check_end() override { clients_->check_history(); }
 
  private:

@@ -12,7 +12,7 @@ void Report::add(const RunResult& result) {
   sometimes_.add(result.rare);
 }
 
-std::string Report::json(const std::optional<PlantOutcome>& plant) const {
+std::string Report::json(const std::optional<InjectionResult>& bug) const {
   std::string text = fmt::format(
       R"({{"seeds":{},"failed":[{}],"transactions":{},"committed":{},"aborted":{},"operations":{},"entries":{},)"
       R"("crashes":{},"partitions":{},"disk_faults":{},"snapshot_installs":{},"membership_changes":{},)"
@@ -21,9 +21,9 @@ std::string Report::json(const std::optional<PlantOutcome>& plant) const {
       counters_.transactions_rolled_back, counters_.operations, counters_.entries, counters_.crashes,
       counters_.partitions, counters_.disk_faults, counters_.snapshot_installs, counters_.membership_changes,
       counters_.virtual_us / second, counters_.elections);
-  if (plant) {
-    text += fmt::format(R"(,"bug":"{}","caught":{},"caught_by":"{}","seeds_tried":{})", plant->plant,
-                        plant->caught, plant->caught_by, plant->seeds_tried);
+  if (bug) {
+    text += fmt::format(R"(,"bug":"{}","caught":{},"caught_by":"{}","seeds_tried":{})", bug->bug, bug->caught,
+                        bug->caught_by, bug->seeds_tried);
   }
   return text + "}";
 }

@@ -9,8 +9,8 @@
 
 namespace vow::sim {
 
-struct PlantOutcome {
-  std::string plant;
+struct InjectionResult {
+  std::string bug;
   bool caught = false;
   std::string caught_by;
   std::uint64_t seeds_tried = 0;
@@ -26,7 +26,7 @@ class Report {
   [[nodiscard]] const Sometimes& sometimes() const { return sometimes_; }
 
   // Returns the report as a single-line JSON object.
-  [[nodiscard]] std::string json(const std::optional<PlantOutcome>& plant = {}) const;
+  [[nodiscard]] std::string json(const std::optional<InjectionResult>& bug = {}) const;
 
  private:
   std::uint64_t seeds_ = 0;

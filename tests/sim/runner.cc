@@ -23,7 +23,7 @@ std::string pack(const RunResult& result) {
   out.u64(result.seed);
   out.u8(result.failed ? 1 : 0);
   out.bytes(result.check);
-  out.bytes(result.what);
+  out.bytes(result.details);
   out.u64(result.trace_hash);
   out.bytes({reinterpret_cast<const char*>(&result.counters), sizeof result.counters});
   out.bytes({reinterpret_cast<const char*>(result.rare.data()), sizeof result.rare});
@@ -35,7 +35,7 @@ bool unpack(std::string_view bytes, RunResult& result) {
   result.seed = in.u64();
   result.failed = in.u8() != 0;
   result.check = in.bytes();
-  result.what = in.bytes();
+  result.details = in.bytes();
   result.trace_hash = in.u64();
   const std::string_view counters = in.bytes();
   const std::string_view rare = in.bytes();
@@ -46,14 +46,14 @@ bool unpack(std::string_view bytes, RunResult& result) {
   return true;
 }
 
-void end_process_after(int clock, std::chrono::milliseconds limit) {
+void set_kill_timer(int clock, std::chrono::milliseconds limit) {
   const itimerval timer{{}, {limit.count() / 1000, limit.count() % 1000 * 1000}};
   setitimer(clock, &timer, nullptr);
 }
 
 [[noreturn]] void run_in_child(const Job& job, const RunnerOptions& options, int out) {
-  end_process_after(ITIMER_PROF, options.seed_limit);
-  end_process_after(ITIMER_REAL, options.wall_clock_limit);
+  set_kill_timer(ITIMER_PROF, options.seed_limit);
+  set_kill_timer(ITIMER_REAL, options.wall_clock_limit);
   const std::string packed = pack(run_seed(job.seed, job.restrictions));
   for (std::size_t done = 0; done < packed.size();) {
     const ssize_t n = write(out, packed.data() + done, packed.size() - done);
@@ -76,17 +76,17 @@ class Runner {
   Runner(const Runner&) = delete;
   Runner& operator=(const Runner&) = delete;
 
-  void run(const std::function<bool(const RunResult&, const Restrictions&)>& ended) {
+  void run(const std::function<bool(const RunResult&, const Restrictions&)>& on_result) {
     while (true) {
       while (children_.size() < options_.processes && next_ < jobs_.size()) launch(jobs_[next_++]);
       if (children_.empty()) return;
       for (const int pipe : ready()) {
         Child& child = children_.at(pipe);
         if (read_some(pipe, child)) continue;
-        const RunResult result = conclude(pipe, child);
+        const RunResult result = collect_result(pipe, child);
         const Restrictions restrictions = child.job->restrictions;
         children_.erase(pipe);
-        if (!ended(result, restrictions)) return;
+        if (!on_result(result, restrictions)) return;
       }
     }
   }
@@ -95,7 +95,7 @@ class Runner {
   struct Child {
     pid_t pid;
     const Job* job;
-    std::string said;
+    std::string output;
   };
 
   void launch(const Job& job) {
@@ -117,8 +117,8 @@ class Runner {
     for (const auto& [pipe, child] : children_) polled.push_back({pipe, POLLIN, 0});
     poll(polled.data(), polled.size(), -1);
     std::vector<int> pipes;
-    for (const pollfd& each : polled) {
-      if (each.revents != 0) pipes.push_back(each.fd);
+    for (const pollfd& entry : polled) {
+      if (entry.revents != 0) pipes.push_back(entry.fd);
     }
     return pipes;
   }
@@ -128,26 +128,27 @@ class Runner {
     char buffer[4096];
     const ssize_t n = read(pipe, buffer, sizeof buffer);
     if (n < 0) return errno == EINTR;
-    child.said.append(buffer, static_cast<std::size_t>(n));
+    child.output.append(buffer, static_cast<std::size_t>(n));
     return n > 0;
   }
 
-  RunResult conclude(int pipe, const Child& child) const {
+  RunResult collect_result(int pipe, const Child& child) const {
     int status = 0;
     waitpid(child.pid, &status, 0);
     close(pipe);
     RunResult result;
-    if (unpack(child.said, result)) return result;
-    const bool late = WIFSIGNALED(status) && (WTERMSIG(status) == SIGPROF || WTERMSIG(status) == SIGALRM);
+    if (unpack(child.output, result)) return result;
+    const bool timed_out =
+        WIFSIGNALED(status) && (WTERMSIG(status) == SIGPROF || WTERMSIG(status) == SIGALRM);
     result = {};
     result.seed = child.job->seed;
     result.failed = true;
-    result.check = late ? "a run terminates" : "a run does not crash the simulator";
-    result.what = late
-                      ? fmt::format("timed out after {} ms of CPU time or {} ms of real time",
-                                    options_.seed_limit.count(), options_.wall_clock_limit.count())
-                      : fmt::format("the process exited with {} {}", WIFSIGNALED(status) ? "signal" : "status",
-                                    WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
+    result.check = timed_out ? "a run terminates" : "a run does not crash the simulator";
+    result.details =
+        timed_out ? fmt::format("timed out after {} ms of CPU time or {} ms of real time",
+                                options_.seed_limit.count(), options_.wall_clock_limit.count())
+                  : fmt::format("the process exited with {} {}", WIFSIGNALED(status) ? "signal" : "status",
+                                WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
     return result;
   }
 
@@ -160,8 +161,8 @@ class Runner {
 }  // namespace
 
 void run_jobs(const std::vector<Job>& jobs, const RunnerOptions& options,
-              const std::function<bool(const RunResult&, const Restrictions&)>& ended) {
-  Runner(jobs, options).run(ended);
+              const std::function<bool(const RunResult&, const Restrictions&)>& on_result) {
+  Runner(jobs, options).run(on_result);
 }
 
 }  // namespace vow::sim

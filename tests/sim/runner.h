@@ -25,6 +25,6 @@ struct RunnerOptions {
 // Calls `on_result` for each job in completion order. If it returns false, kills the running jobs and
 // returns.
 void run_jobs(const std::vector<Job>& jobs, const RunnerOptions& options,
-              const std::function<bool(const RunResult&, const Restrictions&)>& ended);
+              const std::function<bool(const RunResult&, const Restrictions&)>& on_result);
 
 }  // namespace vow::sim

@@ -26,29 +26,29 @@ namespace vow::sim {
 // The checker's view of one node process.
 struct NodeView {
   NodeId id;
-  std::uint64_t life = 0;  // distinguishes the processes of one node
+  std::uint64_t generation = 0;  // distinguishes the processes of one node
   const node::Node& node;
   const Program& program;
 };
 
 class SafetyChecker {
  public:
-  using PromisedLogs = std::map<NodeId, Promised>;
+  using ExpectedLogs = std::map<NodeId, ExpectedLog>;
 
   // `logs` covers every node that ever existed. The contents of a lost disk still count, because they were
   // durable when they were acknowledged.
-  SafetyChecker(World& world, const PromisedLogs& logs) : world_(world), logs_(logs) {}
+  SafetyChecker(World& world, const ExpectedLogs& logs) : world_(world), logs_(logs) {}
 
   void started(const NodeView& view);
-  void ended(NodeId node) { seen_.erase(node); }
+  void ended(NodeId node) { observed_.erase(node); }
   // Checks the node. Call it after every event that may have changed the node.
-  void look(const NodeView& view);
+  void check_node(const NodeView& view);
   void applying(const NodeView& view, storage::LogPosition at);
   // Compares the digest with those of other replicas at the same index.
   void applied_to(NodeId node, storage::LogPosition at, std::uint64_t digest);
   void sent(const node::PeerMessage& message);
   // Checks a read. `committed` is the commit index when the read was requested.
-  void read_answered(const node::Node& node, NodeId at, Index committed) const;
+  void check_read(const node::Node& node, NodeId at, Index committed) const;
 
   [[nodiscard]] Index committed() const { return committed_; }
   // Returns the latest committed configuration.
@@ -59,7 +59,7 @@ class SafetyChecker {
     return possible_configurations_;
   }
   // Sets the initial configuration and log position.
-  void begin_with(const raft::Configuration& configuration, storage::LogPosition at) {
+  void bootstrap(const raft::Configuration& configuration, storage::LogPosition at) {
     configuration_ = configuration;
     committed_ = configuration_at_ = at.index;
   }
@@ -69,11 +69,11 @@ class SafetyChecker {
     Term term;
     storage::EntryKind kind;
     std::uint64_t sum;  // checksum of the payload
-    Term in_term;       // term of the leader that committed the entry
+    Term commit_term;   // term of the leader that committed the entry
   };
   // The last observed state of one process.
-  struct Seen {
-    std::uint64_t life = 0;
+  struct Observed {
+    std::uint64_t generation = 0;
     raft::Leadership leadership;
     Index commit;
     Index applied;
@@ -81,23 +81,23 @@ class SafetyChecker {
     storage::LogPosition applying;
   };
 
-  void look_at_leadership(const NodeView& view, Seen& seen);
+  void check_leadership(const NodeView& view, Observed& observed);
   void became_leader(const NodeView& view, Term term);
-  void look_at_commit(const NodeView& view, Seen& seen);
+  void check_commit(const NodeView& view, Observed& observed);
   void check_quorum(const NodeView& view, const raft::Configuration& before, storage::LogPosition at) const;
-  void committed_by(const NodeView& view, const storage::Entry& entry, bool led);
+  void record_commit(const NodeView& view, const storage::Entry& entry, bool was_leader);
   void note_configuration(const storage::Entry& entry);
-  void look_at_state(const NodeView& view, Seen& seen);
-  void look_at_members(const NodeView& view, Seen& seen);
+  void check_applied(const NodeView& view, Observed& observed);
+  void check_membership(const NodeView& view, Observed& observed);
   void check_votes(const NodeView& view, Term term) const;
   void check_log_at_election(const NodeView& view, Term term) const;
-  void vote(NodeId voter, Term term, NodeId candidate);
-  void acknowledged(const raft::Message& message, const raft::AppendReply& reply) const;
-  void voted(const raft::Message& message);
+  void record_vote(NodeId voter, Term term, NodeId candidate);
+  void check_append_reply(const raft::Message& message, const raft::AppendReply& reply) const;
+  void check_vote_reply(const raft::Message& message);
 
   World& world_;
-  const PromisedLogs& logs_;
-  std::map<NodeId, Seen> seen_;
+  const ExpectedLogs& logs_;
+  std::map<NodeId, Observed> observed_;
   std::map<Term, std::pair<NodeId, std::uint64_t>> leaders_;
   std::map<std::pair<Term, NodeId>, NodeId> votes_;
   std::map<Index, Committed> log_;

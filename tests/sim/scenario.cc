@@ -6,7 +6,8 @@
 namespace vow::sim {
 
 std::unique_ptr<Scenario> make_scenario(World& world) {
-  if (world.options.kind == Kind::cell) return std::make_unique<coordinator::CellScenario>(world);
+  if (world.options.kind == ScenarioKind::coordinator)
+    return std::make_unique<coordinator::CoordinatorScenario>(world);
   return std::make_unique<RegisterScenario>(world);
 }
 

@@ -11,23 +11,23 @@
 
 namespace vow::sim {
 
-class Scenario : public Programs {
+class Scenario : public ProgramFactory {
  public:
   // The parts of the simulation that a workload uses.
-  struct Stage {
+  struct Context {
     World& world;
     Network& network;
     Cluster& cluster;
     Random random;
   };
 
-  virtual void begin(const Stage& stage) = 0;
+  virtual void start(const Context& context) = 0;
   // Starts the liveness phase: faults have stopped, and all work must finish.
   virtual void settle() = 0;
   // Describes some unfinished work, or returns nullopt if there is none.
-  [[nodiscard]] virtual std::optional<std::string> what_is_missing() = 0;
+  [[nodiscard]] virtual std::optional<std::string> pending_work() = 0;
   // Like pending_work(), but only for work that clients wait for.
-  [[nodiscard]] virtual std::optional<std::string> what_users_miss() const = 0;
+  [[nodiscard]] virtual std::optional<std::string> pending_client_work() const = 0;
   // Runs the final checks. Throws Violation.
   virtual void check_end() = 0;
 };

@@ -7,11 +7,11 @@
 
 namespace vow::sim {
 
-struct Failing {
+struct FailingRun {
   Job job;
   RunResult result;
 };
 
-[[nodiscard]] Failing shrink(Failing found, const RunnerOptions& options, std::chrono::seconds limit);
+[[nodiscard]] FailingRun shrink(FailingRun found, const RunnerOptions& options, std::chrono::seconds limit);
 
 }  // namespace vow::sim

@@ -10,7 +10,7 @@ SimDisk::SimDisk(World& world, Random random, Stores stores, Deliver deliver)
 
 void SimDisk::submit(node::LogJob job) {
   waiting_.push_back(std::move(job));
-  if (!log_busy_ && !log_refused_) start_log();
+  if (!log_busy_ && !log_full_) start_log();
 }
 
 void SimDisk::submit(node::SnapshotJob job) {
@@ -19,78 +19,78 @@ void SimDisk::submit(node::SnapshotJob job) {
 }
 
 void SimDisk::retry_log() {
-  if (!log_refused_) return;
-  log_refused_ = false;
+  if (!log_full_) return;
+  log_full_ = false;
   if (!log_busy_) start_log();
 }
 
 void SimDisk::set_hangs(bool hangs) {
   hangs_ = hangs;
   if (hangs) return;
-  for (const auto end : std::exchange(overdue_, {})) end_after(0, end);
+  for (const auto complete : std::exchange(overdue_, {})) complete_after(0, complete);
 }
 
-void SimDisk::end_after(Time takes, void (SimDisk::*end)()) {
-  world_.clock.after(takes, [this, end, alive = alive_] {
+void SimDisk::complete_after(Time latency, void (SimDisk::*complete)()) {
+  world_.clock.after(latency, [this, complete, alive = alive_] {
     if (!*alive) return;
     if (hangs_)
-      overdue_.push_back(end);
+      overdue_.push_back(complete);
     else
-      (this->*end)();
+      (this->*complete)();
   });
 }
 
 void SimDisk::start_log() {
   log_busy_ = true;
   running_ = std::exchange(waiting_, {});
-  if (running_.size() > 1) world_.happened(Rare::batch_of_writes);
+  if (running_.size() > 1) world_.record_event(Rare::batch_of_writes);
   const DiskOptions& disk = world_.options.disk;
-  const Time takes = (disk.log_min + random_.below(disk.log_spread + 1)) * slowness_;
-  end_after(takes, &SimDisk::finish_log);
+  const Time latency = (disk.min_log + random_.below(disk.log_spread + 1)) * slowness_;
+  complete_after(latency, &SimDisk::finish_log);
 }
 
 void SimDisk::finish_log() {
-  node::DiskEvent event = node::carry_out(running_, stores_.log);
+  node::DiskEvent event = node::execute(running_, stores_.log);
   log_busy_ = false;
   if (std::holds_alternative<node::LogWritten>(event)) {
     if (!waiting_.empty()) start_log();
-  } else if (std::holds_alternative<node::LogRefused>(event)) {
-    log_refused_ = true;
+  } else if (std::holds_alternative<node::LogFull>(event)) {
+    log_full_ = true;
     std::move(waiting_.begin(), waiting_.end(), std::back_inserter(running_));
     waiting_ = std::exchange(running_, {});
   }
-  note(event);
+  record_coverage(event);
   deliver_(std::move(event));
 }
 
 void SimDisk::start_snapshot() {
   snapshot_busy_ = true;
   const DiskOptions& disk = world_.options.disk;
-  const Time takes = (disk.snapshot_min + random_.below(disk.snapshot_spread + 1)) * slowness_;
-  end_after(takes, &SimDisk::finish_snapshot);
+  const Time latency = (disk.min_snapshot + random_.below(disk.snapshot_spread + 1)) * slowness_;
+  complete_after(latency, &SimDisk::finish_snapshot);
 }
 
 void SimDisk::finish_snapshot() {
   node::SnapshotJob job = std::move(snapshot_jobs_.front());
   snapshot_jobs_.pop_front();
-  node::DiskEvent event = node::carry_out(std::move(job), stores_.snapshots);
+  node::DiskEvent event = node::execute(std::move(job), stores_.snapshots);
   snapshot_busy_ = false;
   if (!snapshot_jobs_.empty()) start_snapshot();
-  note(event);
+  record_coverage(event);
   deliver_(std::move(event));
 }
 
-void SimDisk::note(const node::DiskEvent& event) {
+void SimDisk::record_coverage(const node::DiskEvent& event) {
   if (const auto* saved = std::get_if<node::SnapshotSaved>(&event)) {
-    world_.happened(saved->result ? Rare::snapshot_saved : Rare::snapshot_write_failed);
+    world_.record_event(saved->result ? Rare::snapshot_saved : Rare::snapshot_write_failed);
   }
-  if (std::holds_alternative<node::LogRefused>(event)) world_.happened(Rare::disk_full);
+  if (std::holds_alternative<node::LogFull>(event)) world_.record_event(Rare::disk_full);
 }
 
-void SimDisk::rush_log() { (void)node::carry_out(running_, stores_.log); }
+void SimDisk::force_log_write() { (void)node::execute(running_, stores_.log); }
 
-void SimDisk::rush_snapshot() {
-  (void)node::carry_out(std::move(snapshot_jobs_.front()), stores_.snapshots);
+void SimDisk::force_snapshot_job() {
+  (void)node::execute(std::move(snapshot_jobs_.front()), stores_.snapshots);
   snapshot_jobs_.clear();
 }
 

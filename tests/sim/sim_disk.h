@@ -35,20 +35,20 @@ class SimDisk final : public node::Disk {
   void set_hangs(bool hangs);
 
   [[nodiscard]] bool is_writing_log() const { return log_busy_; }
-  [[nodiscard]] bool is_at_snapshot() const { return snapshot_busy_; }
+  [[nodiscard]] bool is_snapshot_busy() const { return snapshot_busy_; }
   // Execute the lane's current job immediately and discard its event, to simulate a crash during the job.
-  void rush_log();
-  void rush_snapshot();
+  void force_log_write();
+  void force_snapshot_job();
   // Cancels all pending work and events when the process dies.
-  void die() { *alive_ = false; }
+  void shut_down() { *alive_ = false; }
 
  private:
-  void end_after(Time takes, void (SimDisk::*end)());
+  void complete_after(Time latency, void (SimDisk::*complete)());
   void start_log();
   void start_snapshot();
   void finish_log();
   void finish_snapshot();
-  void note(const node::DiskEvent& event);
+  void record_coverage(const node::DiskEvent& event);
 
   World& world_;
   Random random_;
@@ -62,7 +62,7 @@ class SimDisk final : public node::Disk {
   std::vector<node::LogJob> waiting_;  // waiting for the current write or for disk space
   std::vector<node::LogJob> running_;
   bool log_busy_ = false;
-  bool log_refused_ = false;
+  bool log_full_ = false;
   std::deque<node::SnapshotJob> snapshot_jobs_;  // the first one is in flight if snapshot_busy_
   bool snapshot_busy_ = false;
 };

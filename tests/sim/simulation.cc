@@ -22,26 +22,27 @@ class Simulation {
         network_(world_, random_.fork()),
         scenario_(make_scenario(world_)),
         cluster_(world_, network_, *scenario_, random_.fork()),
-        users_random_(random_.fork()),
+        workload_random_(random_.fork()),
         nemesis_(world_, network_, cluster_, random_.fork()),
         operator_(world_, cluster_, random_.fork(),
-                  [this](const std::set<NodeId>& leaving) { nemesis_.maybe_cut_off(leaving); }) {}
+                  [this](const std::set<NodeId>& leaving) { nemesis_.maybe_isolate(leaving); }) {}
 
   void run() {
     world_.trace.line("seed {}: {}", world_.options.seed, describe(world_.options));
-    world_.happened(world_.options.sqlite ? Rare::sqlite_seed : Rare::memory_seed);
-    world_.happened(world_.options.kind == Kind::cell ? Rare::cell_seed : Rare::register_seed);
-    cluster_.begin(world_.options.nodes);
-    scenario_->begin({world_, network_, cluster_, users_random_});
-    nemesis_.begin();
-    operator_.begin();
+    world_.record_event(world_.options.sqlite ? Rare::sqlite_seed : Rare::memory_seed);
+    world_.record_event(world_.options.kind == ScenarioKind::coordinator ? Rare::coordinator_seed
+                                                                         : Rare::register_seed);
+    cluster_.bootstrap(world_.options.nodes);
+    scenario_->start({world_, network_, cluster_, workload_random_});
+    nemesis_.start();
+    operator_.start();
     const Time until = world_.options.until.value_or(world_.options.safety);
     world_.clock.run_until(std::min(until, world_.options.safety));
     if (world_.options.until) return;
     nemesis_.heal_all();
     operator_.settle();
     scenario_->settle();
-    if (world_.options.suffers(Chaos::hung_disk)) settle_without_leaders_disk();
+    if (world_.options.has_fault(Chaos::hung_disk)) settle_with_hung_leader();
     settle();
     scenario_->check_end();
   }
@@ -60,34 +61,34 @@ class Simulation {
 
  private:
   void settle() {
-    until_nothing_is_missing("all work finishes within a time limit after faults stop",
-                             [this] { return what_is_missing(); });
+    run_until_idle("all work finishes within a time limit after faults stop",
+                   [this] { return pending_work(); });
   }
 
   // Checks that clients finish while the leader's disk hangs.
-  void settle_without_leaders_disk() {
+  void settle_with_hung_leader() {
     Host* const hung = nemesis_.hang_leader();
     if (hung == nullptr) return;
-    until_nothing_is_missing("the cluster makes progress while the leader's disk hangs",
-                             [this] { return scenario_->what_users_miss(); });
-    if (!hung->leads()) world_.happened(Rare::hung_leader_replaced);
+    run_until_idle("the cluster makes progress while the leader's disk hangs",
+                   [this] { return scenario_->pending_client_work(); });
+    if (!hung->is_leader()) world_.record_event(Rare::hung_leader_replaced);
     hung->heal();
   }
 
-  void until_nothing_is_missing(const char* promise,
-                                const std::function<std::optional<std::string>()>& what_is_missing) {
-    const Time bound = world_.clock.now() + world_.options.liveness;
-    while (const auto missing = what_is_missing()) {
-      if (world_.clock.now() >= bound) {
-        throw Violation(promise, fmt::format("after {} s without other faults: {}",
-                                             world_.options.liveness / second, *missing));
+  void run_until_idle(const char* invariant,
+                      const std::function<std::optional<std::string>()>& pending_work) {
+    const Time deadline = world_.clock.now() + world_.options.liveness;
+    while (const auto pending = pending_work()) {
+      if (world_.clock.now() >= deadline) {
+        throw Violation(invariant, fmt::format("after {} s without other faults: {}",
+                                               world_.options.liveness / second, *pending));
       }
       world_.clock.run_until(world_.clock.now() + 50 * millisecond);
     }
   }
 
-  std::optional<std::string> what_is_missing() {
-    if (const auto missing = scenario_->what_is_missing()) return missing;
+  std::optional<std::string> pending_work() {
+    if (const auto pending = scenario_->pending_work()) return pending;
     if (!cluster_.lost_members().empty()) return "a node without a disk is still a member";
     const raft::Configuration& members = cluster_.checker().configuration();
     if (members.joint()) return "the configuration is still joint";
@@ -107,7 +108,7 @@ class Simulation {
   Network network_;
   std::unique_ptr<Scenario> scenario_;
   Cluster cluster_;
-  Random users_random_;
+  Random workload_random_;
   Nemesis nemesis_;
   Operator operator_;
 };
@@ -116,20 +117,20 @@ class Simulation {
 
 RunResult run_seed(std::uint64_t seed, const Restrictions& restrictions, std::FILE* trace_out) {
   Simulation simulation(draw_options(seed, restrictions), trace_out);
-  std::string check, what;
+  std::string check, details;
   try {
     simulation.run();
   } catch (const Violation& violation) {
     check = violation.check();
-    what = violation.what();
+    details = violation.what();
   } catch (const CheckFailed& failed) {
     check = "assertions in the production code hold";
-    what = failed.what();
+    details = failed.what();
   }
   RunResult result = simulation.result();
   result.failed = !check.empty();
   result.check = check;
-  result.what = what;
+  result.details = details;
   return result;
 }
 

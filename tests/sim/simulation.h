@@ -15,8 +15,8 @@ namespace vow::sim {
 struct RunResult {
   std::uint64_t seed = 0;
   bool failed = false;
-  std::string check;  // the violated invariant
-  std::string what;   // details of the violation
+  std::string check;    // the violated invariant
+  std::string details;  // details of the violation
   std::uint64_t trace_hash = 0;
   Counters counters;
   Sometimes::Counts rare{};

@@ -15,7 +15,7 @@ namespace {
 Report run_all(const std::vector<Job>& jobs) {
   Report report;
   run_jobs(jobs, {.processes = 2}, [&](const RunResult& result, const Restrictions&) {
-    EXPECT_FALSE(result.failed) << "seed " << result.seed << ": " << result.check << ": " << result.what;
+    EXPECT_FALSE(result.failed) << "seed " << result.seed << ": " << result.check << ": " << result.details;
     report.add(result);
     return true;
   });
@@ -41,17 +41,16 @@ TEST(SimSmoke, RegressionSeedsPass) {
   ASSERT_TRUE(file.is_open());
   std::vector<Job> jobs;
   for (std::string line; std::getline(file, line);) {
-    std::istringstream words(line.substr(0, line.find('#')));
-    if (std::uint64_t seed = 0; words >> seed) jobs.push_back({seed, {}});
+    std::istringstream fields(line.substr(0, line.find('#')));
+    if (std::uint64_t seed = 0; fields >> seed) jobs.push_back({seed, {}});
   }
   ASSERT_FALSE(jobs.empty());
   EXPECT_EQ(run_all(jobs).seeds(), jobs.size());
 }
 
 TEST(SimSmoke, SeedFailsOnTimeLimit) {
-  constexpr std::chrono::milliseconds moment(1);
-  for (const auto& options :
-       {RunnerOptions{.seed_limit = moment}, RunnerOptions{.wall_clock_limit = moment}}) {
+  constexpr std::chrono::milliseconds limit(1);
+  for (const auto& options : {RunnerOptions{.seed_limit = limit}, RunnerOptions{.wall_clock_limit = limit}}) {
     std::string check;
     run_jobs({{240633429756979, {}}}, options, [&](const RunResult& result, const Restrictions&) {
       check = result.check;
@@ -64,14 +63,14 @@ TEST(SimSmoke, SeedFailsOnTimeLimit) {
 TEST(SimSmoke, SameSeedGivesSameTrace) {
   make_checks_throw();
   std::set<std::uint64_t> hashes;
-  for (const std::uint64_t which : {0, 1, 2, 3}) {
+  for (const std::uint64_t variant : {0, 1, 2, 3}) {
     Restrictions restrictions;
-    restrictions.sqlite = which % 2 == 1;
-    restrictions.kind = which < 2 ? Kind::registers : Kind::cell;
+    restrictions.sqlite = variant % 2 == 1;
+    restrictions.kind = variant < 2 ? ScenarioKind::registers : ScenarioKind::coordinator;
     for (std::uint64_t seed = 100; seed < 104; ++seed) {
-      const RunResult first = run_seed(seed, restrictions), again = run_seed(seed, restrictions);
-      EXPECT_EQ(first.trace_hash, again.trace_hash) << "seed " << seed << to_string(restrictions);
-      EXPECT_EQ(first.counters.events, again.counters.events);
+      const RunResult first = run_seed(seed, restrictions), repeated = run_seed(seed, restrictions);
+      EXPECT_EQ(first.trace_hash, repeated.trace_hash) << "seed " << seed << to_string(restrictions);
+      EXPECT_EQ(first.counters.events, repeated.counters.events);
       hashes.insert(first.trace_hash);
     }
   }

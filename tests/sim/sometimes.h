@@ -16,29 +16,29 @@ enum class Rare : std::uint8_t {
 #undef VOW_RARE
 };
 
-inline constexpr const char* rare_words[] = {
+inline constexpr const char* rare_descriptions[] = {
 #define VOW_RARE(name, description) description,
 #include "tests/sim/sometimes.def"
 #undef VOW_RARE
 };
-inline constexpr std::size_t rare_count = sizeof rare_words / sizeof rare_words[0];
+inline constexpr std::size_t rare_count = sizeof rare_descriptions / sizeof rare_descriptions[0];
 
 class Sometimes {
  public:
   using Counts = std::array<std::uint64_t, rare_count>;
 
-  void happened(Rare rare) { ++counts_[static_cast<std::size_t>(rare)]; }
+  void record(Rare rare) { ++counts_[static_cast<std::size_t>(rare)]; }
   void add(const Counts& counts) {
     for (std::size_t i = 0; i < rare_count; ++i) counts_[i] += counts[i];
   }
   [[nodiscard]] const Counts& counts() const { return counts_; }
   [[nodiscard]] std::uint64_t count(Rare rare) const { return counts_[static_cast<std::size_t>(rare)]; }
   // Returns the descriptions of the events that never occurred.
-  [[nodiscard]] std::vector<std::string> never_happened() const {
-    std::vector<std::string> words;
+  [[nodiscard]] std::vector<std::string> uncovered() const {
+    std::vector<std::string> descriptions;
     for (std::size_t i = 0; i < rare_count; ++i)
-      if (counts_[i] == 0) words.emplace_back(rare_words[i]);
-    return words;
+      if (counts_[i] == 0) descriptions.emplace_back(rare_descriptions[i]);
+    return descriptions;
   }
 
  private:

@@ -12,8 +12,8 @@ namespace vow::sim {
 namespace {
 
 using storage::SqliteLogStore;
+using testing::DiskFault;
 using testing::FaultyDisk;
-using testing::Trouble;
 
 // Small sizes, so that entries span many pages and checkpoints are frequent.
 constexpr storage::LogGeometry geometry{.page_bytes = 1024, .wal_bytes = 64u << 10};
@@ -34,20 +34,20 @@ class SqliteOnFaultyDisk final : public LogMedium {
     return store_.get();
   }
 
-  void crash(Crash how) override {
-    if (how == Crash::process)
+  void crash(Crash kind) override {
+    if (kind == Crash::process)
       disk_.crash_process();
     else
       disk_.lose_power();
     store_.reset();
   }
 
-  void cut_next_write(Random& random) override { disk_.halt_after(random.below(16)); }
-  void fail_next_write(Random& random) override { disk_.inject(Trouble::write_error, random.below(6)); }
-  void fail_next_sync(Random& random) override { disk_.inject(Trouble::sync_error, random.below(2)); }
+  void tear_next_write(Random& random) override { disk_.halt_after(random.below(16)); }
+  void fail_next_write(Random& random) override { disk_.inject(DiskFault::write_error, random.below(6)); }
+  void fail_next_sync(Random& random) override { disk_.inject(DiskFault::sync_error, random.below(2)); }
   void fail_reads() override {
-    disk_.set_rate(Trouble::read_error, 0.05);
-    disk_.set_rate(Trouble::short_read, 0.05);
+    disk_.set_rate(DiskFault::read_error, 0.05);
+    disk_.set_rate(DiskFault::short_read, 0.05);
   }
   void set_full(bool full) override { disk_.set_full(full); }
   void heal() override { disk_.heal(); }
@@ -55,7 +55,7 @@ class SqliteOnFaultyDisk final : public LogMedium {
   std::uint64_t faults() const override { return disk_.counters().faults; }
 
  private:
-  [[nodiscard]] storage::LogPlace place() { return {disk_, "", vfs_.name()}; }
+  [[nodiscard]] storage::LogLocation place() { return {disk_, "", vfs_.name()}; }
 
   FaultyDisk disk_;
   testing::SqliteVfs vfs_;
@@ -76,9 +76,9 @@ bool flip_any_bit(FaultyDisk& disk, Random& random) {
   if (names.empty()) return false;
   const std::string& name = names[random.below(names.size())];
   const std::string_view bytes = *disk.peek(name);
-  std::uint64_t at = random.below(bytes.size());
-  for (int i = 0; i < tries && bytes[at] == 0; ++i) at = random.below(bytes.size());
-  disk.flip_bit(name, at * 8 + random.below(8));
+  std::uint64_t offset = random.below(bytes.size());
+  for (int i = 0; i < tries && bytes[offset] == 0; ++i) offset = random.below(bytes.size());
+  disk.flip_bit(name, offset * 8 + random.below(8));
   return true;
 }
 

@@ -10,8 +10,8 @@ namespace vow::sim {
 class Violation : public std::runtime_error {
  public:
   // `check` states the invariant; `details` describes how it was violated.
-  Violation(std::string check, const std::string& what)
-      : std::runtime_error(what), check_(std::move(check)) {}
+  Violation(std::string check, const std::string& details)
+      : std::runtime_error(details), check_(std::move(check)) {}
   [[nodiscard]] const std::string& check() const { return check_; }
 
  private:

@@ -17,10 +17,10 @@ class Workload {
  public:
   Workload(World& world, Cluster& cluster, Ledger& ledger, Random random);
 
-  void begin();
+  void start_clients();
   // Starts the final phase, in which each client must complete this many more operations.
   void finish_with(std::uint64_t operations);
-  [[nodiscard]] bool is_through() const;
+  [[nodiscard]] bool is_finished() const;
 
   // Throws Violation if the history is not linearizable.
   void check_history();
@@ -28,34 +28,34 @@ class Workload {
  private:
   struct Client {
     std::uint64_t name = 0;
-    std::uint64_t turn = 0;  // incremented per operation, to detect late responses
+    std::uint64_t sequence = 0;  // incremented per operation, to detect late responses
     Operation operation;
     History::Id id = 0;
     bool busy = false;
     bool in_doubt = false;  // an attempt has no response yet
     std::vector<std::uint64_t> attempts;
     NodeId target;
-    std::map<Key, Value> seen;
-    std::uint64_t owed = 0;
+    std::map<Key, Value> last_seen;
+    std::uint64_t remaining = 0;
   };
   struct Reply {
     node::Outcome outcome = node::Outcome::unknown;
-    Operation answer;
+    Operation result;
     NodeId leader;  // on rejection: the leader, if known
   };
 
-  void next_operation(std::size_t who, Time delay);
-  void start(std::size_t who);
+  void next_operation(std::size_t client_index, Time delay);
+  void start(std::size_t client_index);
   [[nodiscard]] Operation draw_operation(const Client& client);
   void choose_target(Client& client);
-  void attempt(std::size_t who);
-  void attempt_again(std::size_t who, Time delay);
-  void submit(std::size_t who, node::Node& node, NodeId at);
-  void read(std::size_t who, node::Node& node, NodeId at);
-  void answer(std::size_t who, std::uint64_t turn, const Reply& reply);
-  void heard(std::size_t who, std::uint64_t turn, const Reply& reply);
-  void give_up(std::size_t who, std::uint64_t turn);
-  void end(std::size_t who);
+  void attempt(std::size_t client_index);
+  void retry(std::size_t client_index, Time delay);
+  void submit(std::size_t client_index, node::Node& node, NodeId node_id);
+  void read(std::size_t client_index, node::Node& node, NodeId node_id);
+  void send_reply(std::size_t client_index, std::uint64_t sequence, const Reply& reply);
+  void handle_reply(std::size_t client_index, std::uint64_t sequence, const Reply& reply);
+  void abandon(std::size_t client_index, std::uint64_t sequence);
+  void finish_operation(std::size_t client_index);
   [[nodiscard]] Time latency();
 
   World& world_;

@@ -12,7 +12,7 @@
 namespace vow::sim {
 
 struct World {
-  World(const Options& drawn, std::FILE* trace_out) : options(drawn), trace(clock, trace_out) {}
+  World(const Options& run_options, std::FILE* trace_out) : options(run_options), trace(clock, trace_out) {}
   World(const World&) = delete;
   World& operator=(const World&) = delete;
 
@@ -22,9 +22,9 @@ struct World {
   Sometimes sometimes;
   Counters counters;
   // Total time skipped by all clocks together, as if every machine had been suspended.
-  Time leapt = 0;
+  Time skipped_time = 0;
 
-  void happened(Rare rare) { sometimes.happened(rare); }
+  void record_event(Rare rare) { sometimes.record(rare); }
 };
 
 }  // namespace vow::sim

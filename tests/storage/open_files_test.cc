@@ -12,12 +12,12 @@ namespace vow::storage {
 namespace {
 
 using ::testing::HasSubstr;
-using vow::testing::NoFileLeft;
+using vow::testing::ScopedFdExhaustion;
 
 Result<SnapshotMeta> save(SnapshotStore& store, std::uint64_t index) {
   auto writer = store.begin({Index(index), Term(1)}, "members");
   if (!writer) return Failure{writer.error()};
-  if (auto done = (*writer)->append("state"); !done) return Failure{done.error()};
+  if (auto status = (*writer)->append("state"); !status) return Failure{status.error()};
   return (*writer)->finish();
 }
 
@@ -27,16 +27,16 @@ TEST(OpenFiles, SnapshotSucceedsAfterDescriptorsAreFreed) {
   const auto store = FileSnapshotStore::open_on(*disk).value();
   ASSERT_TRUE(save(*store, 1).ok());
   {
-    const NoFileLeft limit;
-    const auto refused = save(*store, 2);
-    ASSERT_FALSE(refused.ok());
-    EXPECT_EQ(refused.error().fault, Fault::no_space);
-    EXPECT_THAT(refused.error().what, HasSubstr("raise the limit"));
+    const ScopedFdExhaustion limit;
+    const auto failed = save(*store, 2);
+    ASSERT_FALSE(failed.ok());
+    EXPECT_EQ(failed.error().fault, Fault::no_space);
+    EXPECT_THAT(failed.error().message, HasSubstr("raise the limit"));
     EXPECT_EQ(store->latest().error().fault, Fault::no_space);
   }
-  EXPECT_EQ(store->latest().value()->id.at.index, Index(1));
+  EXPECT_EQ(store->latest().value()->id.position.index, Index(1));
   ASSERT_TRUE(save(*store, 2).ok());
-  EXPECT_EQ(store->latest().value()->id.at.index, Index(2));
+  EXPECT_EQ(store->latest().value()->id.position.index, Index(2));
 }
 
 TEST(OpenFiles, SqliteReportsNoSpace) {
@@ -45,11 +45,11 @@ TEST(OpenFiles, SqliteReportsNoSpace) {
     return Connection::open(directory.path() + "/log", SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, nullptr);
   };
   {
-    const NoFileLeft limit;
-    const auto refused = open();
-    ASSERT_FALSE(refused.ok());
-    EXPECT_EQ(refused.error().fault, Fault::no_space);
-    EXPECT_THAT(refused.error().what, HasSubstr("raise the limit"));
+    const ScopedFdExhaustion limit;
+    const auto failed = open();
+    ASSERT_FALSE(failed.ok());
+    EXPECT_EQ(failed.error().fault, Fault::no_space);
+    EXPECT_THAT(failed.error().message, HasSubstr("raise the limit"));
   }
   EXPECT_TRUE(open().ok());
 }

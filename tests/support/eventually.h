@@ -9,15 +9,15 @@ namespace vow {
 
 // Returns false only if a check that started after the timeout fails, so a stalled thread cannot cause a
 // false failure.
-inline bool eventually(const std::function<bool()>& holds,
-                       std::chrono::milliseconds every = std::chrono::milliseconds(1),
-                       std::chrono::milliseconds within = std::chrono::seconds(30)) {
-  const auto until = std::chrono::steady_clock::now() + within;
-  while (std::chrono::steady_clock::now() < until) {
-    if (holds()) return true;
-    std::this_thread::sleep_for(every);
+inline bool eventually(const std::function<bool()>& condition,
+                       std::chrono::milliseconds interval = std::chrono::milliseconds(1),
+                       std::chrono::milliseconds timeout = std::chrono::seconds(30)) {
+  const auto deadline = std::chrono::steady_clock::now() + timeout;
+  while (std::chrono::steady_clock::now() < deadline) {
+    if (condition()) return true;
+    std::this_thread::sleep_for(interval);
   }
-  return holds();
+  return condition();
 }
 
 }  // namespace vow

@@ -13,13 +13,13 @@ using storage::failure;
 using storage::Fault;
 using storage::Result;
 
-Result<std::unique_ptr<storage::File>> FaultyDisk::open(const std::string& name, Open how) {
+Result<std::unique_ptr<storage::File>> FaultyDisk::open(const std::string& name, OpenMode mode) {
   std::shared_ptr<FileImage> file = names_.find(name);
-  const bool creates = file == nullptr && how == Open::create;
-  if (auto error = creates ? obstacle(Kind::change, "create", name, Trouble::create_error)
-                           : obstacle(Kind::look, "open", name, std::nullopt))
+  const bool creates = file == nullptr && mode == OpenMode::create;
+  if (auto error = creates ? check_fault(Kind::write, "create", name, DiskFault::create_error)
+                           : check_fault(Kind::read, "open", name, std::nullopt))
     return Failure{*error};
-  if (auto error = no_file_left(name)) return Failure{*error};
+  if (auto error = check_fd_limit(name)) return Failure{*error};
   if (creates) {
     if (full_ || bytes_used() >= capacity_) {
       ++counters_.faults;
@@ -27,34 +27,34 @@ Result<std::unique_ptr<storage::File>> FaultyDisk::open(const std::string& name,
     }
     file = names_.create(name);
   }
-  if (file == nullptr) return failure(Fault::absent, "cannot open " + name + ": no such file");
+  if (file == nullptr) return failure(Fault::not_found, "cannot open " + name + ": no such file");
   return std::unique_ptr<storage::File>(std::make_unique<FaultyFile>(*this, name, std::move(file)));
 }
 
 Result<bool> FaultyDisk::exists(const std::string& name) {
-  if (auto error = obstacle(Kind::look, "look up", name, std::nullopt)) return Failure{*error};
+  if (auto error = check_fault(Kind::read, "look up", name, std::nullopt)) return Failure{*error};
   return names_.find(name) != nullptr;
 }
 
 Result<void> FaultyDisk::rename(const std::string& from, const std::string& to) {
-  if (auto error = obstacle(Kind::change, "rename", from, Trouble::rename_error)) return Failure{*error};
+  if (auto error = check_fault(Kind::write, "rename", from, DiskFault::rename_error)) return Failure{*error};
   if (names_.find(from) == nullptr)
-    return failure(Fault::absent, "cannot rename " + from + ": no such file");
+    return failure(Fault::not_found, "cannot rename " + from + ": no such file");
   names_.rename(from, to);
   return {};
 }
 
 Result<void> FaultyDisk::remove(const std::string& name) {
-  if (auto error = obstacle(Kind::change, "remove", name, Trouble::remove_error)) return Failure{*error};
+  if (auto error = check_fault(Kind::write, "remove", name, DiskFault::remove_error)) return Failure{*error};
   if (names_.find(name) == nullptr)
-    return failure(Fault::absent, "cannot remove " + name + ": no such file");
+    return failure(Fault::not_found, "cannot remove " + name + ": no such file");
   names_.remove(name);
   return {};
 }
 
 Result<void> FaultyDisk::sync_directory() {
-  if (auto error = obstacle(Kind::change, "sync the directory", "", Trouble::directory_sync_error)) {
-    if (!halted_) names_.forsake();  // a halted process never issued the sync
+  if (auto error = check_fault(Kind::write, "sync the directory", "", DiskFault::directory_sync_error)) {
+    if (!halted_) names_.abandon_pending();  // a halted process never issued the sync
     return Failure{*error};
   }
   ++counters_.directory_syncs;
@@ -64,19 +64,19 @@ Result<void> FaultyDisk::sync_directory() {
 }
 
 Result<std::vector<std::string>> FaultyDisk::list() {
-  if (auto error = obstacle(Kind::look, "list the directory", "", std::nullopt)) return Failure{*error};
-  if (auto error = no_file_left("the directory")) return Failure{*error};
+  if (auto error = check_fault(Kind::read, "list the directory", "", std::nullopt)) return Failure{*error};
+  if (auto error = check_fd_limit("the directory")) return Failure{*error};
   return names();
 }
 
 void FaultyDisk::crash_process() { restart(); }
 
-void FaultyDisk::lose_power(PowerLoss how) {
+void FaultyDisk::lose_power(PowerLoss mode) {
   restart();
   const auto survival = [&] {
     static constexpr std::array odds = {0.0, 0.1, 0.5, 0.9, 1.0};
-    if (how == PowerLoss::by_chance) return odds[random_.below(odds.size())];
-    return how == PowerLoss::keep_all ? 1.0 : 0.0;
+    if (mode == PowerLoss::random) return odds[random_.below(odds.size())];
+    return mode == PowerLoss::keep_all ? 1.0 : 0.0;
   };
   names_.lose_power(random_, survival());
   for (const auto& [name, file] : names_.names()) file->lose_power(random_, survival());
@@ -85,7 +85,7 @@ void FaultyDisk::lose_power(PowerLoss how) {
 void FaultyDisk::heal() {
   plans_ = {};
   full_ = false;
-  files_used_up_ = false;
+  fds_exhausted_ = false;
   capacity_ = std::numeric_limits<std::uint64_t>::max();
 }
 
@@ -118,58 +118,58 @@ std::uint64_t FaultyDisk::bytes_used() const {
   return sum;
 }
 
-std::optional<Error> FaultyDisk::obstacle(Kind kind, const char* call, const std::string& name,
-                                          std::optional<Trouble> trouble) {
-  const auto says = [&](const char* why) {
+std::optional<Error> FaultyDisk::check_fault(Kind kind, const char* call, const std::string& name,
+                                             std::optional<DiskFault> fault) {
+  const auto make_error = [&](const char* reason) {
     return Error{Fault::failed,
-                 std::string("cannot ") + call + (name.empty() ? "" : " ") + name + ": " + why};
+                 std::string("cannot ") + call + (name.empty() ? "" : " ") + name + ": " + reason};
   };
-  if (halted_) return says("the simulated process is dead");
-  if (kind == Kind::change) {
+  if (halted_) return make_error("the simulated process is dead");
+  if (kind == Kind::write) {
     if (steps_left_ == 0u) {
       halted_ = true;
-      return says("the simulated process dies here");
+      return make_error("the simulated process dies here");
     }
     if (steps_left_) --*steps_left_;
     ++counters_.steps;
   }
-  if (trouble && strikes(*trouble)) return says("injected fault");
+  if (fault && should_inject(*fault)) return make_error("injected fault");
   return std::nullopt;
 }
 
-std::optional<Error> FaultyDisk::no_file_left(const std::string& name) {
-  if (!files_used_up_) return std::nullopt;
+std::optional<Error> FaultyDisk::check_fd_limit(const std::string& name) {
+  if (!fds_exhausted_) return std::nullopt;
   ++counters_.faults;
   return Error{Fault::no_space, "cannot open " + name + ": too many open files"};
 }
 
-bool FaultyDisk::strikes(Trouble trouble) {
-  Plan& plan = plans_[index(trouble)];
-  bool strike = plan.rate > 0 && random_.chance(plan.rate);
-  if (plan.spare) {
-    if (*plan.spare == 0) {
-      plan.spare.reset();
-      strike = true;
+bool FaultyDisk::should_inject(DiskFault fault) {
+  Plan& plan = plans_[index(fault)];
+  bool triggered = plan.rate > 0 && random_.chance(plan.rate);
+  if (plan.skip) {
+    if (*plan.skip == 0) {
+      plan.skip.reset();
+      triggered = true;
     } else {
-      --*plan.spare;
+      --*plan.skip;
     }
   }
-  counters_.faults += strike ? 1 : 0;
-  return strike;
+  counters_.faults += triggered ? 1 : 0;
+  return triggered;
 }
 
-std::uint64_t FaultyDisk::bytes_with_room(const FileImage& file, std::uint64_t offset,
-                                          std::uint64_t bytes) const {
+std::uint64_t FaultyDisk::bytes_that_fit(const FileImage& file, std::uint64_t offset,
+                                         std::uint64_t bytes) const {
   const bool bounded = full_ || capacity_ != std::numeric_limits<std::uint64_t>::max();
   if (!bounded || offset + bytes <= file.size()) return bytes;
   const std::uint64_t used = bytes_used();
-  const std::uint64_t room = full_ || used >= capacity_ ? 0 : capacity_ - used;
-  const std::uint64_t end = file.size() + room;
+  const std::uint64_t free_bytes = full_ || used >= capacity_ ? 0 : capacity_ - used;
+  const std::uint64_t end = file.size() + free_bytes;
   return end <= offset ? 0 : std::min(bytes, end - offset);
 }
 
 void FaultyDisk::restart() {
-  ++life_;
+  ++epoch_;
   halted_ = false;
   steps_left_.reset();
 }

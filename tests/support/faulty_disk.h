@@ -28,7 +28,7 @@
 namespace vow::testing {
 
 // Faults that can be injected into a single call.
-enum class Trouble : std::uint8_t {
+enum class DiskFault : std::uint8_t {
   read_error,
   short_read,   // returns fewer bytes than available, without an error
   write_error,  // after a partial write
@@ -39,7 +39,7 @@ enum class Trouble : std::uint8_t {
   remove_error,
   directory_sync_error,
 };
-inline constexpr std::size_t trouble_count = 9;
+inline constexpr std::size_t disk_fault_count = 9;
 
 struct DiskCounters {
   std::uint64_t steps = 0;  // calls that may change the disk
@@ -56,7 +56,7 @@ class FaultyDisk final : public storage::Disk {
   explicit FaultyDisk(Random random) : random_(random) {}
 
   [[nodiscard]] storage::Result<std::unique_ptr<storage::File>> open(const std::string& name,
-                                                                     Open how) override;
+                                                                     OpenMode mode) override;
   [[nodiscard]] storage::Result<bool> exists(const std::string& name) override;
   [[nodiscard]] storage::Result<void> rename(const std::string& from, const std::string& to) override;
   [[nodiscard]] storage::Result<void> remove(const std::string& name) override;
@@ -64,24 +64,24 @@ class FaultyDisk final : public storage::Disk {
   [[nodiscard]] storage::Result<std::vector<std::string>> list() override;
 
   enum class PowerLoss : std::uint8_t {
-    drop_all,   // nothing unsynced survives
-    by_chance,  // with a random survival rate for each file and for the directory
+    drop_all,  // nothing unsynced survives
+    random,    // with a random survival rate for each file and for the directory
     keep_all,
   };
   void crash_process();
-  void lose_power(PowerLoss how = PowerLoss::by_chance);
+  void lose_power(PowerLoss mode = PowerLoss::random);
   // Kills the process after `steps` more mutating calls. The next one is interrupted (a write may be torn),
   // and all calls fail until crash_process() or lose_power().
   void halt_after(std::uint64_t steps) { steps_left_ = steps; }
   [[nodiscard]] bool halted() const { return halted_; }
 
   // Injects the fault once, after skipping `skip` calls.
-  void inject(Trouble trouble, std::uint64_t spare = 0) { plans_[index(trouble)].spare = spare; }
-  void set_rate(Trouble trouble, double probability) { plans_[index(trouble)].rate = probability; }
+  void inject(DiskFault fault, std::uint64_t skip = 0) { plans_[index(fault)].skip = skip; }
+  void set_rate(DiskFault fault, double probability) { plans_[index(fault)].rate = probability; }
   // Removes all injected faults and resource limits.
   void heal();
   void set_full(bool full) { full_ = full; }
-  void set_files_used_up(bool used_up) { files_used_up_ = used_up; }
+  void set_fds_exhausted(bool exhausted) { fds_exhausted_ = exhausted; }
   // Limits the total size of all files.
   void set_capacity(std::uint64_t bytes) { capacity_ = bytes; }
   void flip_bit(const std::string& name, std::uint64_t bit);
@@ -102,28 +102,28 @@ class FaultyDisk final : public storage::Disk {
  private:
   friend class FaultyFile;
   struct Plan {
-    std::optional<std::uint64_t> spare;
+    std::optional<std::uint64_t> skip;
     double rate = 0;
   };
-  enum class Kind : std::uint8_t { look, change };
+  enum class Kind : std::uint8_t { read, write };
 
-  static std::size_t index(Trouble trouble) { return static_cast<std::size_t>(trouble); }
+  static std::size_t index(DiskFault fault) { return static_cast<std::size_t>(fault); }
   // Counts the call and returns an error if it must fail.
-  std::optional<storage::Error> obstacle(Kind kind, const char* call, const std::string& name,
-                                         std::optional<Trouble> trouble);
-  bool strikes(Trouble trouble);
-  std::optional<storage::Error> no_file_left(const std::string& name);
+  std::optional<storage::Error> check_fault(Kind kind, const char* call, const std::string& name,
+                                            std::optional<DiskFault> fault);
+  bool should_inject(DiskFault fault);
+  std::optional<storage::Error> check_fd_limit(const std::string& name);
   // Returns how many bytes of the write fit on the disk.
-  [[nodiscard]] std::uint64_t bytes_with_room(const FileImage& file, std::uint64_t offset,
-                                              std::uint64_t bytes) const;
+  [[nodiscard]] std::uint64_t bytes_that_fit(const FileImage& file, std::uint64_t offset,
+                                             std::uint64_t bytes) const;
   void restart();
 
   Random random_;
   NameTable names_;
-  std::uint64_t life_ = 0;  // incremented at each restart, which invalidates open files
-  std::array<Plan, trouble_count> plans_;
+  std::uint64_t epoch_ = 0;  // incremented at each restart, which invalidates open files
+  std::array<Plan, disk_fault_count> plans_;
   bool full_ = false;
-  bool files_used_up_ = false;
+  bool fds_exhausted_ = false;
   std::uint64_t capacity_ = std::numeric_limits<std::uint64_t>::max();
   std::optional<std::uint64_t> steps_left_;
   bool halted_ = false;

@@ -69,7 +69,7 @@ TEST(FaultyDisk, LosesWholeSectorsIndependently) {
   const std::string old(1024, 'o');
   const auto overwrite = [&](FaultyDisk& disk) {
     create_durably(disk, "a", old);
-    ASSERT_TRUE(disk.open("a", Disk::Open::existing).value()->write(500, std::string(24, 'n')).ok());
+    ASSERT_TRUE(disk.open("a", Disk::OpenMode::existing).value()->write(500, std::string(24, 'n')).ok());
   };
   const std::string first = old.substr(0, 500) + std::string(12, 'n') + old.substr(512);
   const std::string second = old.substr(0, 512) + std::string(12, 'n') + old.substr(524);
@@ -80,7 +80,7 @@ TEST(FaultyDisk, LosesWholeSectorsIndependently) {
 TEST(FaultyDisk, KeepsSizeAndContentOfAnExtensionIndependently) {
   const auto extend = [](FaultyDisk& disk) {
     create_durably(disk, "a", "1");
-    ASSERT_TRUE(disk.open("a", Disk::Open::existing).value()->write(1, "2").ok());
+    ASSERT_TRUE(disk.open("a", Disk::OpenMode::existing).value()->write(1, "2").ok());
   };
   EXPECT_EQ(outcomes(extend), (std::set<std::string>{"1", "12", std::string("1\0", 2)}));
 }
@@ -88,18 +88,18 @@ TEST(FaultyDisk, KeepsSizeAndContentOfAnExtensionIndependently) {
 TEST(FaultyDisk, MayUndoATruncation) {
   const auto cut = [](FaultyDisk& disk) {
     create_durably(disk, "a", "whole");
-    ASSERT_TRUE(disk.open("a", Disk::Open::existing).value()->truncate(1).ok());
+    ASSERT_TRUE(disk.open("a", Disk::OpenMode::existing).value()->truncate(1).ok());
   };
   EXPECT_THAT(outcomes(cut), ElementsAre("w", "whole"));
 }
 
 TEST(FaultyDisk, SupportsDropAllAndKeepAll) {
-  for (const auto& [how, expected] : {std::pair(FaultyDisk::PowerLoss::drop_all, "old"),
-                                      std::pair(FaultyDisk::PowerLoss::keep_all, "new")}) {
+  for (const auto& [mode, expected] : {std::pair(FaultyDisk::PowerLoss::drop_all, "old"),
+                                       std::pair(FaultyDisk::PowerLoss::keep_all, "new")}) {
     FaultyDisk disk{Random(1)};
     create_durably(disk, "a", "old");
-    ASSERT_TRUE(disk.open("a", Disk::Open::existing).value()->write(0, "new").ok());
-    disk.lose_power(how);
+    ASSERT_TRUE(disk.open("a", Disk::OpenMode::existing).value()->write(0, "new").ok());
+    disk.lose_power(mode);
     EXPECT_EQ(content(disk, "a"), expected);
   }
 }
@@ -109,9 +109,9 @@ TEST(FaultyDisk, RetriedSyncDoesNotPersistData) {
   for (std::uint64_t seed = 0; seed < 300; ++seed) {
     FaultyDisk disk{Random(seed)};
     create_durably(disk, "a", "old");
-    const auto file = disk.open("a", Disk::Open::existing).value();
+    const auto file = disk.open("a", Disk::OpenMode::existing).value();
     ASSERT_TRUE(file->write(0, "new").ok());
-    disk.inject(Trouble::sync_error);
+    disk.inject(DiskFault::sync_error);
     ASSERT_EQ(fault_of(file->sync()), Fault::failed);
     ASSERT_TRUE(file->sync().ok());
     const std::string before = content(disk, "a");
@@ -124,9 +124,9 @@ TEST(FaultyDisk, RetriedSyncDoesNotPersistData) {
 TEST(FaultyDisk, PersistsRewriteAfterFailedSync) {
   const auto write_again = [](FaultyDisk& disk) {
     create_durably(disk, "a", "old");
-    const auto file = disk.open("a", Disk::Open::existing).value();
+    const auto file = disk.open("a", Disk::OpenMode::existing).value();
     ASSERT_TRUE(file->write(0, "new").ok());
-    disk.inject(Trouble::sync_error);
+    disk.inject(DiskFault::sync_error);
     ASSERT_FALSE(file->sync().ok());
     ASSERT_TRUE(file->write(0, "now").ok());
     ASSERT_TRUE(file->sync().ok());
@@ -138,7 +138,7 @@ TEST(FaultyDisk, RetriedDirectorySyncDoesNotPersistEntry) {
   const auto sync_again = [](FaultyDisk& disk) {
     const auto file = create(disk, "a");
     ASSERT_TRUE(file->sync().ok());
-    disk.inject(Trouble::directory_sync_error);
+    disk.inject(DiskFault::directory_sync_error);
     ASSERT_FALSE(disk.sync_directory().ok());
     ASSERT_TRUE(disk.sync_directory().ok());
   };
@@ -150,7 +150,7 @@ TEST(FaultyDisk, FailedWriteMayBePartial) {
   for (std::uint64_t seed = 0; seed < 100; ++seed) {
     FaultyDisk disk{Random(seed)};
     const auto file = create(disk, "a");
-    disk.inject(Trouble::write_error);
+    disk.inject(DiskFault::write_error);
     EXPECT_EQ(fault_of(file->write(0, "abc")), Fault::failed);
     sizes.insert(content(disk, "a").size());
   }
@@ -163,7 +163,7 @@ TEST(FaultyDisk, FullDiskAllowsOnlyOverwrites) {
   ASSERT_TRUE(file->write(0, "abc").ok());
   disk.set_full(true);
   EXPECT_EQ(fault_of(file->write(3, "d")), Fault::no_space);
-  EXPECT_EQ(fault_of(disk.open("b", Disk::Open::create)), Fault::no_space);
+  EXPECT_EQ(fault_of(disk.open("b", Disk::OpenMode::create)), Fault::no_space);
   EXPECT_TRUE(file->write(0, "ABC").ok());
   disk.heal();
   EXPECT_TRUE(file->write(3, "d").ok());
@@ -186,10 +186,10 @@ TEST(FaultyDisk, InjectsShortReadsAndReadErrors) {
   FaultyDisk disk{Random(1)};
   const auto file = create(disk, "a");
   ASSERT_TRUE(file->write(0, "abc").ok());
-  disk.inject(Trouble::short_read, 1);
+  disk.inject(DiskFault::short_read, 1);
   EXPECT_EQ(file->read(0, 3).value(), "abc") << "skipped";
   EXPECT_LT(file->read(0, 3).value().size(), 3u);
-  disk.inject(Trouble::read_error);
+  disk.inject(DiskFault::read_error);
   EXPECT_EQ(fault_of(file->read(0, 3)), Fault::failed);
   EXPECT_EQ(file->read(0, 3).value(), "abc");
 }
@@ -201,7 +201,7 @@ TEST(FaultyDisk, HaltsAfterGivenStep) {
   EXPECT_TRUE(file->write(0, "1").ok());
   EXPECT_FALSE(file->sync().ok());
   EXPECT_TRUE(disk.halted());
-  EXPECT_FALSE(disk.open("a", Disk::Open::existing).ok());
+  EXPECT_FALSE(disk.open("a", Disk::OpenMode::existing).ok());
   disk.crash_process();
   EXPECT_EQ(content(disk, "a"), "1");
 }
@@ -218,7 +218,7 @@ TEST(FaultyDisk, CopiesShareNothingWithTheOriginal) {
   create_durably(original, "a", "then");
   FaultyDisk copy{Random(2)};
   copy.copy_from(original);
-  ASSERT_TRUE(original.open("a", Disk::Open::existing).value()->write(0, "now!").ok());
+  ASSERT_TRUE(original.open("a", Disk::OpenMode::existing).value()->write(0, "now!").ok());
   copy.lose_power();
   EXPECT_EQ(content(copy, "a"), "then");
   EXPECT_EQ(content(original, "a"), "now!");
@@ -227,7 +227,7 @@ TEST(FaultyDisk, CopiesShareNothingWithTheOriginal) {
 TEST(FaultyDisk, IsRepeatable) {
   const auto run = [](std::uint64_t seed) {
     FaultyDisk disk{Random(seed)};
-    disk.set_rate(Trouble::write_error, 0.3);
+    disk.set_rate(DiskFault::write_error, 0.3);
     const auto file = create(disk, "a");
     for (std::uint64_t i = 0; i < 100; ++i)
       (void)file->write(i * 100, std::string(300, static_cast<char>(i)));

@@ -20,16 +20,16 @@ class FaultyFile final : public storage::File {
 
  private:
   // Like FaultyDisk::check_fault(), but also fails if the file was opened before the last crash.
-  std::optional<storage::Error> obstacle(FaultyDisk::Kind kind, const char* call,
-                                         std::optional<Trouble> trouble);
+  std::optional<storage::Error> check_fault(FaultyDisk::Kind kind, const char* call,
+                                            std::optional<DiskFault> fault);
   [[nodiscard]] bool is_alive() const;
   // Writes a random prefix of `bytes`.
-  void write_part(std::uint64_t offset, std::string_view bytes);
+  void write_prefix(std::uint64_t offset, std::string_view bytes);
 
   FaultyDisk& disk_;
   std::string name_;
   std::shared_ptr<FileImage> image_;
-  std::uint64_t life_;
+  std::uint64_t epoch_;
 };
 
 }  // namespace vow::testing

@@ -10,22 +10,22 @@
 namespace vow::testing {
 
 // Prevents the process from opening files during its lifetime.
-class NoFileLeft {
+class ScopedFdExhaustion {
  public:
-  NoFileLeft() {
-    VOW_CHECK(::getrlimit(RLIMIT_NOFILE, &before_) == 0, "getrlimit failed");
+  ScopedFdExhaustion() {
+    VOW_CHECK(::getrlimit(RLIMIT_NOFILE, &saved_limit_) == 0, "getrlimit failed");
     const int lowest_free = ::open("/dev/null", O_RDONLY | O_CLOEXEC);
     ::close(lowest_free);
-    rlimit limit = before_;
+    rlimit limit = saved_limit_;
     limit.rlim_cur = static_cast<rlim_t>(lowest_free);
     VOW_CHECK(::setrlimit(RLIMIT_NOFILE, &limit) == 0, "setrlimit failed");
   }
-  ~NoFileLeft() { ::setrlimit(RLIMIT_NOFILE, &before_); }
-  NoFileLeft(const NoFileLeft&) = delete;
-  NoFileLeft& operator=(const NoFileLeft&) = delete;
+  ~ScopedFdExhaustion() { ::setrlimit(RLIMIT_NOFILE, &saved_limit_); }
+  ScopedFdExhaustion(const ScopedFdExhaustion&) = delete;
+  ScopedFdExhaustion& operator=(const ScopedFdExhaustion&) = delete;
 
  private:
-  rlimit before_{};
+  rlimit saved_limit_{};
 };
 
 }  // namespace vow::testing

@@ -23,49 +23,49 @@ void FileImage::write(std::uint64_t offset, std::string_view bytes) {
   change.length = bytes.size();
   change.size_before = size();
   change.before = read(offset, bytes.size());
-  place(offset, bytes);
+  overwrite(offset, bytes);
   change.size_after = size();
   changes_.push_back(std::move(change));
 }
 
-void FileImage::truncate(std::uint64_t size_wanted) {
+void FileImage::truncate(std::uint64_t new_size) {
   Change change;
   change.truncation = true;
-  change.offset = size_wanted;
+  change.offset = new_size;
   change.size_before = size();
-  change.size_after = size_wanted;
-  change.before = read(size_wanted, std::string::npos);
-  bytes_.resize(size_wanted);
+  change.size_after = new_size;
+  change.before = read(new_size, std::string::npos);
+  bytes_.resize(new_size);
   changes_.push_back(std::move(change));
 }
 
 void FileImage::sync() {
-  const auto is_forsaken = [](const Change& c) { return c.standing == Standing::forsaken; };
-  if (std::none_of(changes_.begin(), changes_.end(), is_forsaken)) {
+  const auto is_abandoned = [](const Change& c) { return c.state == SyncState::abandoned; };
+  if (std::none_of(changes_.begin(), changes_.end(), is_abandoned)) {
     changes_.clear();
     return;
   }
   for (Change& change : changes_)
-    if (change.standing == Standing::pending) change.standing = Standing::durable;
+    if (change.state == SyncState::pending) change.state = SyncState::durable;
 }
 
-void FileImage::forsake() {
+void FileImage::abandon_pending() {
   for (Change& change : changes_)
-    if (change.standing == Standing::pending) change.standing = Standing::forsaken;
+    if (change.state == SyncState::pending) change.state = SyncState::abandoned;
 }
 
 void FileImage::lose_power(Random& random, double survival) {
   // Undo all changes, saving the sectors as each change left them.
   std::vector<std::string> sectors(changes_.size());
   for (std::size_t i = changes_.size(); i-- > 0;) {
-    sectors[i] = sectors_of(changes_[i]);
+    sectors[i] = affected_sectors(changes_[i]);
     undo(changes_[i]);
   }
   // Redo the changes that survive.
   std::uint64_t size_surviving = size();
   for (std::size_t i = 0; i < changes_.size(); ++i) {
     const Change& change = changes_[i];
-    const auto survives = [&] { return change.standing == Standing::durable || random.chance(survival); };
+    const auto survives = [&] { return change.state == SyncState::durable || random.chance(survival); };
     if (change.truncation) {
       if (!survives()) continue;
       bytes_.resize(std::min(size(), change.size_after));
@@ -73,8 +73,8 @@ void FileImage::lose_power(Random& random, double survival) {
       continue;
     }
     const std::string_view after = sectors[i];
-    for (std::size_t at = 0; at < after.size(); at += sector_bytes)
-      if (survives()) place(sector_start(change.offset) + at, after.substr(at, sector_bytes));
+    for (std::size_t position = 0; position < after.size(); position += sector_bytes)
+      if (survives()) overwrite(sector_start(change.offset) + position, after.substr(position, sector_bytes));
     if (change.size_after > change.size_before && survives())
       size_surviving = std::max(size_surviving, change.size_after);
   }
@@ -92,13 +92,13 @@ void FileImage::undo(const Change& change) {
   bytes_.replace(change.offset > size() ? size() : change.offset, change.before.size(), change.before);
 }
 
-std::string FileImage::sectors_of(const Change& change) const {
+std::string FileImage::affected_sectors(const Change& change) const {
   if (change.truncation || change.length == 0) return {};
   const std::uint64_t start = sector_start(change.offset);
   return read(start, sector_end(change.offset + change.length) - start);
 }
 
-void FileImage::place(std::uint64_t offset, std::string_view bytes) {
+void FileImage::overwrite(std::uint64_t offset, std::string_view bytes) {
   if (size() < offset + bytes.size()) bytes_.resize(offset + bytes.size());
   bytes_.replace(offset, bytes.size(), bytes);
 }

@@ -14,10 +14,10 @@
 namespace vow::testing {
 
 // The durability of a change in the page cache.
-enum class Standing : std::uint8_t {
-  pending,   // not synced yet
-  forsaken,  // its sync failed; the kernel marked it clean, so later syncs skip it
-  durable,   // synced, but kept in the undo log because it follows an abandoned change
+enum class SyncState : std::uint8_t {
+  pending,    // not synced yet
+  abandoned,  // its sync failed; the kernel marked it clean, so later syncs skip it
+  durable,    // synced, but kept in the undo log because it follows an abandoned change
 };
 
 class FileImage {
@@ -33,7 +33,7 @@ class FileImage {
   void truncate(std::uint64_t size);
   void sync();
   // Records a failed sync: pending changes stay visible but are abandoned.
-  void forsake();
+  void abandon_pending();
   // Keeps each non-durable sector and size change with probability `survival`. Gaps read as zeros.
   void lose_power(Random& random, double survival);
   // Flips a visible bit. A power loss undoes the flip if it reverts a pending write to that bit.
@@ -47,12 +47,12 @@ class FileImage {
     std::uint64_t size_before = 0;
     std::uint64_t size_after = 0;
     std::string before;  // the overwritten or truncated bytes, starting at `offset`
-    Standing standing = Standing::pending;
+    SyncState state = SyncState::pending;
   };
 
   void undo(const Change& change);
-  [[nodiscard]] std::string sectors_of(const Change& change) const;
-  void place(std::uint64_t offset, std::string_view bytes);
+  [[nodiscard]] std::string affected_sectors(const Change& change) const;
+  void overwrite(std::uint64_t offset, std::string_view bytes);
 
   std::string bytes_;
   std::vector<Change> changes_;  // oldest first

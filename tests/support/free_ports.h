@@ -13,7 +13,7 @@ namespace vow::testing {
 
 inline std::uint16_t free_port() {
   static std::mutex mutex;
-  static std::deque<HeldPort> held;
+  static std::deque<ReservedPort> held;
   const std::lock_guard lock(mutex);
   return held.emplace_back().number();
 }

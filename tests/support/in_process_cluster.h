@@ -12,13 +12,13 @@
 
 namespace vow::testing {
 
-class CellInProcess {
+class InProcessCluster {
  public:
   using Adjust = std::function<void(server::ServeConfig&)>;
   // Creates temporary data directories in `directory`. Throws if the cluster does not start.
-  CellInProcess(
+  InProcessCluster(
       std::size_t nodes, const std::string& directory, const Adjust& adjust = [](server::ServeConfig&) {});
-  ~CellInProcess();
+  ~InProcessCluster();
 
   // Waits for a leader that is ready to serve.
   [[nodiscard]] server::NodeProcess& leader();
@@ -27,12 +27,12 @@ class CellInProcess {
   [[nodiscard]] std::vector<std::string> addresses() const;
   // Stops the leader without draining, and returns its index for start().
   [[nodiscard]] std::size_t stop_leader();
-  void stop(std::size_t nth) { nodes_[nth].reset(); }
-  void start(std::size_t nth);
+  void stop(std::size_t index) { nodes_[index].reset(); }
+  void start(std::size_t index);
   // Restarts the node of a single-node cluster and returns the time until it serves as leader.
   double restart_ms();
 
-  struct Figures {
+  struct Stats {
     std::uint64_t records = 0;  // log commands applied by the leader
     std::uint64_t record_bytes = 0;
     std::uint64_t log_syncs = 0;  // on the leader
@@ -41,18 +41,18 @@ class CellInProcess {
     std::uint64_t votes = 0;
     std::uint64_t snapshot_index = 0;
   };
-  [[nodiscard]] Figures figures();
+  [[nodiscard]] Stats stats();
   // Runs `task` on the leader's loop and waits for it.
   void on_loop(const std::function<void(services::Coordinator&)>& task);
 
  private:
-  [[nodiscard]] server::ServeConfig config_of(std::size_t nth) const;
+  [[nodiscard]] server::ServeConfig node_config(std::size_t index) const;
 
   std::string directory_;
   Adjust adjust_;
   std::vector<std::uint16_t> ports_;  // peer and client port of each node
   std::vector<std::unique_ptr<server::NodeProcess>> nodes_;
-  std::atomic<bool> never_{false};
+  std::atomic<bool> never_stop_{false};
 };
 
 }  // namespace vow::testing

@@ -25,9 +25,9 @@ namespace {
 using Clock = std::chrono::steady_clock;
 
 std::string find_program(const std::string& name) {
-  for (const char* folder :
+  for (const char* directory :
        {"/usr/sbin/", "/usr/bin/", "/usr/local/sbin/", "/usr/local/bin/", "/usr/libexec/"}) {
-    if (::access((folder + name).c_str(), X_OK) == 0) return folder + name;
+    if (::access((directory + name).c_str(), X_OK) == 0) return directory + name;
   }
   throw std::runtime_error(name + " was not found: install the Debian package mariadb-server");
 }
@@ -40,16 +40,16 @@ const passwd* unprivileged_user() {
 }
 
 // Drops privileges in the child, then sets the parent-death signal, which a change of user would clear.
-void become(const passwd* user, pid_t parent) {
-  const bool has_become = user == nullptr || (::setgroups(0, nullptr) == 0 && ::setgid(user->pw_gid) == 0 &&
-                                              ::setuid(user->pw_uid) == 0);
-  if (!has_become || ::prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || ::getppid() != parent) ::_exit(126);
+void drop_privileges(const passwd* user, pid_t parent) {
+  const bool dropped = user == nullptr || (::setgroups(0, nullptr) == 0 && ::setgid(user->pw_gid) == 0 &&
+                                           ::setuid(user->pw_uid) == 0);
+  if (!dropped || ::prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || ::getppid() != parent) ::_exit(126);
   ::setpgid(0, 0);  // Ctrl-C must not stop the server before its owner is done
 }
 
 pid_t spawn(const std::vector<std::string>& command, const std::string& log, const passwd* user) {
   std::vector<char*> arguments;
-  for (const std::string& each : command) arguments.push_back(const_cast<char*>(each.c_str()));
+  for (const std::string& entry : command) arguments.push_back(const_cast<char*>(entry.c_str()));
   arguments.push_back(nullptr);
   const pid_t parent = ::getpid();
   const pid_t child = ::fork();
@@ -58,12 +58,12 @@ pid_t spawn(const std::vector<std::string>& command, const std::string& log, con
   const int in = ::open("/dev/null", O_RDONLY | O_CLOEXEC);
   if (out == -1 || in == -1 || ::dup2(in, 0) == -1 || ::dup2(out, 1) == -1 || ::dup2(out, 2) == -1)
     ::_exit(126);
-  become(user, parent);
+  drop_privileges(user, parent);
   ::execv(arguments[0], arguments.data());
   ::_exit(127);
 }
 
-std::string content_of(const std::string& path) {
+std::string read_file(const std::string& path) {
   std::ostringstream text;
   text << std::ifstream(path).rdbuf();
   return text.str();
@@ -71,9 +71,9 @@ std::string content_of(const std::string& path) {
 
 }  // namespace
 
-std::string MysqlServer::mysqld_of_environment() {
-  const char* const named = std::getenv("VOW_MYSQLD");
-  return named == nullptr ? std::string() : named;
+std::string MysqlServer::mysqld_from_env() {
+  const char* const path = std::getenv("VOW_MYSQLD");
+  return path == nullptr ? std::string() : path;
 }
 
 MysqlServer::MysqlServer(Options options) : options_(std::move(options)) {
@@ -82,13 +82,13 @@ MysqlServer::MysqlServer(Options options) : options_(std::move(options)) {
   start();
   if (!is_mysql()) return;
   // Allow root over loopback, as MariaDB does.
-  MYSQL* const on = connect();
-  for (const char* each :
+  MYSQL* const connection = connect();
+  for (const char* entry :
        {"CREATE USER root@'127.0.0.1'", "GRANT ALL ON *.* TO root@'127.0.0.1' WITH GRANT OPTION"}) {
-    if (on == nullptr || ::mysql_query(on, each) != 0)
-      throw std::runtime_error(std::string(each) + " failed");
+    if (connection == nullptr || ::mysql_query(connection, entry) != 0)
+      throw std::runtime_error(std::string(entry) + " failed");
   }
-  ::mysql_close(on);
+  ::mysql_close(connection);
 }
 
 MysqlServer::~MysqlServer() {
@@ -100,25 +100,27 @@ const passwd* MysqlServer::user() const { return is_mysql() ? nullptr : unprivil
 
 void MysqlServer::install() {
   if (const passwd* const owner = user()) {
-    if (::chown(folder_.path().c_str(), owner->pw_uid, owner->pw_gid) != 0) {
+    if (::chown(directory_.path().c_str(), owner->pw_uid, owner->pw_gid) != 0) {
       throw std::runtime_error("cannot chown the server directory to " + std::string(owner->pw_name));
     }
   }
   // A server clears its tmpdir at startup, so each server needs its own.
   std::vector<std::string> command = {is_mysql() ? options_.mysqld : find_program("mariadb-install-db"),
-                                      "--no-defaults", "--datadir=" + data(), "--tmpdir=" + folder_.path(),
+                                      "--no-defaults", "--datadir=" + data(), "--tmpdir=" + directory_.path(),
                                       "--innodb-buffer-pool-size=16M"};
-  const std::vector<const char*> of_mariadb = {"--auth-root-authentication-method=normal", "--skip-test-db",
-                                               "--skip-name-resolve", "--innodb-log-file-size=8M"};
-  const std::vector<const char*> of_mysql = {"--initialize-insecure", "--innodb-redo-log-capacity=32M",
-                                             "--innodb-doublewrite=OFF",
-                                             "--secure-file-priv=", "--user=root"};
-  for (const char* each : is_mysql() ? of_mysql : of_mariadb) command.emplace_back(each);
+  const std::vector<const char*> mariadb_arguments = {"--auth-root-authentication-method=normal",
+                                                      "--skip-test-db", "--skip-name-resolve",
+                                                      "--innodb-log-file-size=8M"};
+  const std::vector<const char*> mysql_arguments = {"--initialize-insecure", "--innodb-redo-log-capacity=32M",
+                                                    "--innodb-doublewrite=OFF",
+                                                    "--secure-file-priv=", "--user=root"};
+  for (const char* entry : is_mysql() ? mysql_arguments : mariadb_arguments) command.emplace_back(entry);
   const pid_t installer = spawn(command, log(), user());
   int status = 0;
   while (::waitpid(installer, &status, 0) == -1 && errno == EINTR) {
   }
-  if (status != 0) throw std::runtime_error(command[0] + " failed to initialize the data directory:\n" + content_of(log()));
+  if (status != 0)
+    throw std::runtime_error(command[0] + " failed to initialize the data directory:\n" + read_file(log()));
 }
 
 void MysqlServer::start() {
@@ -126,9 +128,9 @@ void MysqlServer::start() {
       is_mysql() ? options_.mysqld : find_program("mariadbd"),
       "--no-defaults",
       "--datadir=" + data(),
-      "--tmpdir=" + folder_.path(),
+      "--tmpdir=" + directory_.path(),
       "--socket=" + socket_,
-      "--pid-file=" + folder_.path() + "/pid",
+      "--pid-file=" + directory_.path() + "/pid",
       "--bind-address=127.0.0.1",
       "--port=" + std::to_string(port_),
       "--skip-name-resolve",
@@ -136,31 +138,32 @@ void MysqlServer::start() {
       "--key-buffer-size=1M",
       "--innodb-flush-log-at-trx-commit=" + std::to_string(options_.innodb_flush_log_at_trx_commit),
   };
-  const std::vector<const char*> of_mariadb = {"--innodb-log-file-size=8M", "--performance-schema=OFF"};
-  const std::vector<const char*> of_mysql = {"--innodb-redo-log-capacity=8M", "--mysqlx=OFF",
-                                             "--secure-file-priv=", "--user=root"};
-  for (const char* each : is_mysql() ? of_mysql : of_mariadb) command.emplace_back(each);
+  const std::vector<const char*> mariadb_arguments = {"--innodb-log-file-size=8M",
+                                                      "--performance-schema=OFF"};
+  const std::vector<const char*> mysql_arguments = {"--innodb-redo-log-capacity=8M", "--mysqlx=OFF",
+                                                    "--secure-file-priv=", "--user=root"};
+  for (const char* entry : is_mysql() ? mysql_arguments : mariadb_arguments) command.emplace_back(entry);
   command.insert(command.end(), options_.arguments.begin(), options_.arguments.end());
   server_ = spawn(command, log(), user());
-  wait_until_it_answers();
+  wait_until_ready();
 }
 
-void MysqlServer::wait_until_it_answers() {
+void MysqlServer::wait_until_ready() {
   const auto deadline = Clock::now() + std::chrono::seconds(60);
   for (;;) {
     if (MYSQL* const connection = connect()) return ::mysql_close(connection);
     int status = 0;
-    const bool has_ended = ::waitpid(server_, &status, WNOHANG) == server_;
-    if (has_ended || Clock::now() > deadline) {
-      if (!has_ended) kill();
+    const bool has_exited = ::waitpid(server_, &status, WNOHANG) == server_;
+    if (has_exited || Clock::now() > deadline) {
+      if (!has_exited) kill();
       server_ = 0;
-      throw std::runtime_error("the server failed to start:\n" + content_of(log()));
+      throw std::runtime_error("the server failed to start:\n" + read_file(log()));
     }
     std::this_thread::sleep_for(std::chrono::milliseconds(5));  // there is no readiness notification
   }
 }
 
-void MysqlServer::wait_for_end() {
+void MysqlServer::wait_for_exit() {
   while (::waitpid(server_, nullptr, 0) == -1 && errno == EINTR) {
   }
   server_ = 0;
@@ -168,13 +171,13 @@ void MysqlServer::wait_for_end() {
 
 void MysqlServer::stop() {
   ::kill(server_, SIGTERM);
-  wait_for_end();
+  wait_for_exit();
 }
 
 void MysqlServer::kill() {
   if (server_ <= 0) return;  // pid 0 would signal this process's group
   ::kill(server_, SIGKILL);
-  wait_for_end();
+  wait_for_exit();
 }
 
 void MysqlServer::freeze() {
@@ -198,10 +201,10 @@ MYSQL* MysqlServer::connect(const std::string& database) const {
 std::string MysqlServer::new_database() {
   const std::string name = "test_" + std::to_string(++databases_);
   MYSQL* const connection = connect();
-  const bool is_made =
+  const bool created =
       connection != nullptr && ::mysql_query(connection, ("CREATE DATABASE " + name).c_str()) == 0;
   if (connection != nullptr) ::mysql_close(connection);
-  if (!is_made) throw std::runtime_error("cannot create database " + name);
+  if (!created) throw std::runtime_error("cannot create database " + name);
   return name;
 }
 

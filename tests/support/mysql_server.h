@@ -21,13 +21,13 @@ class MysqlServer {
   struct Options {
     int innodb_flush_log_at_trx_commit = 1;
     std::vector<std::string> arguments;  // additional server arguments
-    TemporaryDirectory::In data = TemporaryDirectory::In::memory;
-    std::string mysqld = mysqld_of_environment();  // path of the MySQL binary; empty for MariaDB
+    TemporaryDirectory::Location data = TemporaryDirectory::Location::memory;
+    std::string mysqld = mysqld_from_env();  // path of the MySQL binary; empty for MariaDB
   };
 
-  [[nodiscard]] static std::string mysqld_of_environment();
+  [[nodiscard]] static std::string mysqld_from_env();
   // Returns true if servers with default options run MariaDB.
-  [[nodiscard]] static bool is_mariadb() { return mysqld_of_environment().empty(); }
+  [[nodiscard]] static bool is_mariadb() { return mysqld_from_env().empty(); }
 
   // Initializes and starts the server. Throws std::runtime_error with the server's log on failure.
   MysqlServer() : MysqlServer(Options()) {}
@@ -64,14 +64,14 @@ class MysqlServer {
   // Returns the user that the server runs as, or null for the current user.
   [[nodiscard]] const passwd* user() const;
   void install();
-  void wait_until_it_answers();
-  void wait_for_end();
-  [[nodiscard]] std::string data() const { return folder_.path() + "/data"; }
-  [[nodiscard]] std::string log() const { return folder_.path() + "/log"; }
+  void wait_until_ready();
+  void wait_for_exit();
+  [[nodiscard]] std::string data() const { return directory_.path() + "/data"; }
+  [[nodiscard]] std::string log() const { return directory_.path() + "/log"; }
 
   const Options options_;
-  const TemporaryDirectory folder_{options_.data};
-  const std::string socket_ = folder_.path() + "/socket";
+  const TemporaryDirectory directory_{options_.data};
+  const std::string socket_ = directory_.path() + "/socket";
   std::uint16_t port_ = 0;
   pid_t server_ = 0;
   int databases_ = 0;

@@ -31,34 +31,36 @@ std::shared_ptr<FileImage> NameTable::find(const std::string& name) const {
 
 std::shared_ptr<FileImage> NameTable::create(const std::string& name) {
   auto file = std::make_shared<FileImage>();
-  change({.gone = {}, .here = name, .file = file});
+  change({.removed_name = {}, .added_name = name, .file = file});
   return file;
 }
 
 void NameTable::rename(const std::string& from, const std::string& to) {
-  change({.gone = from, .here = to, .file = find(from)});
+  change({.removed_name = from, .added_name = to, .file = find(from)});
 }
 
-void NameTable::remove(const std::string& name) { change({.gone = name, .here = {}, .file = nullptr}); }
+void NameTable::remove(const std::string& name) {
+  change({.removed_name = name, .added_name = {}, .file = nullptr});
+}
 
 void NameTable::sync() {
-  const auto is_forsaken = [](const Change& c) { return c.standing == Standing::forsaken; };
-  const bool all_durable = std::none_of(changes_.begin(), changes_.end(), is_forsaken);
+  const auto is_abandoned = [](const Change& c) { return c.state == SyncState::abandoned; };
+  const bool all_durable = std::none_of(changes_.begin(), changes_.end(), is_abandoned);
   for (Change& change : changes_) {
     if (all_durable) apply(change, durable_);
-    if (change.standing == Standing::pending) change.standing = Standing::durable;
+    if (change.state == SyncState::pending) change.state = SyncState::durable;
   }
   if (all_durable) changes_.clear();
 }
 
-void NameTable::forsake() {
+void NameTable::abandon_pending() {
   for (Change& change : changes_)
-    if (change.standing == Standing::pending) change.standing = Standing::forsaken;
+    if (change.state == SyncState::pending) change.state = SyncState::abandoned;
 }
 
 void NameTable::lose_power(Random& random, double survival) {
   for (const Change& change : changes_)
-    if (change.standing == Standing::durable || random.chance(survival)) apply(change, durable_);
+    if (change.state == SyncState::durable || random.chance(survival)) apply(change, durable_);
   changes_.clear();
   visible_ = durable_;
 }
@@ -69,8 +71,8 @@ void NameTable::change(Change change) {
 }
 
 void NameTable::apply(const Change& change, Names& names) {
-  if (!change.gone.empty()) names.erase(change.gone);
-  if (!change.here.empty()) names[change.here] = change.file;
+  if (!change.removed_name.empty()) names.erase(change.removed_name);
+  if (!change.added_name.empty()) names[change.added_name] = change.file;
 }
 
 }  // namespace vow::testing

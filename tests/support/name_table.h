@@ -30,16 +30,16 @@ class NameTable {
   void remove(const std::string& name);
   void sync();
   // Records a failed sync: pending changes stay visible but are abandoned.
-  void forsake();
+  void abandon_pending();
   // Keeps each non-durable change independently with probability `survival`.
   void lose_power(Random& random, double survival);
 
  private:
   struct Change {
-    std::string gone;  // empty if none
-    std::string here;  // empty if none
+    std::string removed_name;  // empty if none
+    std::string added_name;    // empty if none
     std::shared_ptr<FileImage> file;
-    Standing standing = Standing::pending;
+    SyncState state = SyncState::pending;
   };
 
   void change(Change change);

@@ -22,15 +22,15 @@
 namespace vow::testing {
 namespace {
 
-constexpr std::chrono::seconds patience{60};
-constexpr std::chrono::milliseconds between_looks{10};
+constexpr std::chrono::seconds wait_timeout{60};
+constexpr std::chrono::milliseconds poll_interval{10};
 
 template <class Condition>
-bool comes_true(Condition condition) {
-  const auto until = std::chrono::steady_clock::now() + patience;
+bool wait_until(Condition condition) {
+  const auto deadline = std::chrono::steady_clock::now() + wait_timeout;
   while (!condition()) {
-    if (std::chrono::steady_clock::now() >= until) return false;
-    std::this_thread::sleep_for(between_looks);
+    if (std::chrono::steady_clock::now() >= deadline) return false;
+    std::this_thread::sleep_for(poll_interval);
   }
   return true;
 }
@@ -38,12 +38,12 @@ bool comes_true(Condition condition) {
 std::string newest_binaries() {
   std::string newest;
   int newest_version = 0;
-  std::error_code absent;
-  for (const auto& each : std::filesystem::directory_iterator("/usr/lib/postgresql", absent)) {
-    const int version = std::atoi(each.path().filename().c_str());
-    if (version <= newest_version || !std::filesystem::exists(each.path() / "bin/postgres")) continue;
+  std::error_code ignored;
+  for (const auto& entry : std::filesystem::directory_iterator("/usr/lib/postgresql", ignored)) {
+    const int version = std::atoi(entry.path().filename().c_str());
+    if (version <= newest_version || !std::filesystem::exists(entry.path() / "bin/postgres")) continue;
     newest_version = version;
-    newest = (each.path() / "bin").string();
+    newest = (entry.path() / "bin").string();
   }
   VOW_CHECK(!newest.empty(), "no PostgreSQL server found in {}: install the Debian package `{}`",
             "/usr/lib/postgresql", "postgresql");
@@ -65,7 +65,7 @@ struct ProcessStatus {
   ::pid_t parent = -1;
   char state = 'X';
 };
-ProcessStatus status_of(::pid_t process) {
+ProcessStatus process_status(::pid_t process) {
   std::ifstream file("/proc/" + std::to_string(process) + "/stat");
   std::string line;
   std::getline(file, line);
@@ -78,21 +78,21 @@ ProcessStatus status_of(::pid_t process) {
 
 std::vector<::pid_t> children_of(::pid_t process) {
   std::vector<::pid_t> children;
-  for (const auto& each : std::filesystem::directory_iterator("/proc")) {
-    const ::pid_t candidate = std::atoi(each.path().filename().c_str());
-    if (candidate > 0 && status_of(candidate).parent == process) children.push_back(candidate);
+  for (const auto& entry : std::filesystem::directory_iterator("/proc")) {
+    const ::pid_t candidate = std::atoi(entry.path().filename().c_str());
+    if (candidate > 0 && process_status(candidate).parent == process) children.push_back(candidate);
   }
   return children;
 }
 
-bool is_gone(::pid_t process) {
-  const char state = status_of(process).state;
+bool has_exited(::pid_t process) {
+  const char state = process_status(process).state;
   return state == 'X' || state == 'Z';
 }
 
-int wait_for(::pid_t process, int how = 0) {
+int wait_for(::pid_t process, int options = 0) {
   int status = 0;
-  while (::waitpid(process, &status, how) == -1 && errno == EINTR) {
+  while (::waitpid(process, &status, options) == -1 && errno == EINTR) {
   }
   return status;
 }
@@ -102,12 +102,12 @@ int wait_for(::pid_t process, int how = 0) {
 PostgresServer::PostgresServer(const PostgresSettings& settings) : PostgresServer(settings, nullptr) {}
 
 PostgresServer::PostgresServer(const PostgresSettings& settings, const PostgresServer* primary)
-    : folder_(settings.data), settings_(settings), binaries_(newest_binaries()), port_(free_port()) {
+    : directory_(settings.data), settings_(settings), binaries_(newest_binaries()), port_(free_port()) {
   // Adopt the children of a killed server, so that they can be reaped.
   ::prctl(PR_SET_CHILD_SUBREAPER, 1);
-  make_data(primary);
+  init_data_directory(primary);
   // Override the primary_conninfo that pg_basebackup wrote, so that the standby does not stream.
-  if (primary != nullptr) settings_.others["primary_conninfo"] = "";
+  if (primary != nullptr) settings_.extra_settings["primary_conninfo"] = "";
   start();
 }
 
@@ -119,33 +119,33 @@ PostgresServer::~PostgresServer() {
   wait_for(postmaster_);
 }
 
-void PostgresServer::make_data(const PostgresServer* primary) {
+void PostgresServer::init_data_directory(const PostgresServer* primary) {
   if (const passwd* owner = other_user(); owner != nullptr)
-    VOW_CHECK(::chown(folder_.path().c_str(), owner->pw_uid, owner->pw_gid) == 0, "chown of {} failed",
-              folder_.path());
-  const std::string into = "--pgdata=" + data();
-  std::vector<std::string> command{binaries_ + "/initdb", into, "-U", user, "--auth=trust", "--locale=C",
-                                   "--encoding=UTF8"};
+    VOW_CHECK(::chown(directory_.path().c_str(), owner->pw_uid, owner->pw_gid) == 0, "chown of {} failed",
+              directory_.path());
+  const std::string pgdata_argument = "--pgdata=" + data();
+  std::vector<std::string> command{binaries_ + "/initdb", pgdata_argument,  "-U", user, "--auth=trust",
+                                   "--locale=C",          "--encoding=UTF8"};
   if (primary != nullptr)
-    command = {binaries_ + "/pg_basebackup", into,
-               "--dbname=" + primary->dsn(), "--checkpoint=fast",
-               "--wal-method=fetch",         "--write-recovery-conf"};
+    command = {binaries_ + "/pg_basebackup", pgdata_argument,      "--dbname=" + primary->dsn(),
+               "--checkpoint=fast",          "--wal-method=fetch", "--write-recovery-conf"};
   command.push_back("--no-sync");
   const int status = wait_for(run(command));
-  VOW_CHECK(WIFEXITED(status) && WEXITSTATUS(status) == 0, "cannot initialize the PostgreSQL data directory: {}", log());
+  VOW_CHECK(WIFEXITED(status) && WEXITSTATUS(status) == 0,
+            "cannot initialize the PostgreSQL data directory: {}", log());
 }
 
 ::pid_t PostgresServer::run(const std::vector<std::string>& command) const {
-  const passwd* as = other_user();
+  const passwd* run_as = other_user();
   std::vector<char*> arguments;
-  for (const auto& each : command) arguments.push_back(const_cast<char*>(each.c_str()));
+  for (const auto& entry : command) arguments.push_back(const_cast<char*>(entry.c_str()));
   arguments.push_back(nullptr);
   const std::string log = log_path();
   const ::pid_t parent = ::getpid();
   const ::pid_t child = ::fork();
   VOW_CHECK(child != -1, "fork failed: error {}", errno);
   if (child != 0) return child;
-  if (as != nullptr && (::setgid(as->pw_gid) != 0 || ::setuid(as->pw_uid) != 0)) ::_exit(126);
+  if (run_as != nullptr && (::setgid(run_as->pw_gid) != 0 || ::setuid(run_as->pw_uid) != 0)) ::_exit(126);
   ::setpgid(0, 0);  // Ctrl-C must not stop the server before its owner is done
   // Stop the server if the test dies. This must follow setuid(), which clears the setting.
   ::prctl(PR_SET_PDEATHSIG, SIGQUIT);
@@ -164,19 +164,19 @@ void PostgresServer::make_data(const PostgresServer* primary) {
 void PostgresServer::start(const PostgresSettings& settings) {
   VOW_CHECK(!is_running(), "the server is already running as process {}", postmaster_);
   settings_ = settings;
-  std::vector<std::string> command{binaries_ + "/postgres", "-D", data(),        "-p",
-                                   std::to_string(port_),   "-k", folder_.path()};
+  std::vector<std::string> command{binaries_ + "/postgres", "-D", data(),           "-p",
+                                   std::to_string(port_),   "-k", directory_.path()};
   auto set = [&](const std::string& name, const std::string& value) {
     command.insert(command.end(), {"-c", name + "=" + value});
   };
   set("listen_addresses", "127.0.0.1");
-  set("max_prepared_transactions", std::to_string(settings.prepared_max));
+  set("max_prepared_transactions", std::to_string(settings.max_prepared));
   set("fsync", settings.fsync ? "on" : "off");
   set("full_page_writes", settings.full_page_writes ? "on" : "off");
-  for (const auto& [name, value] : settings.others) set(name, value);
+  for (const auto& [name, value] : settings.extra_settings) set(name, value);
   postmaster_ = run(command);
   int status = 0;
-  const bool is_up = comes_true([&] {
+  const bool is_up = wait_until([&] {
     if (::waitpid(postmaster_, &status, WNOHANG) != 0) postmaster_ = -1;
     return !is_running() || accepts_connections();
   });
@@ -213,14 +213,14 @@ void PostgresServer::kill() {
   postmaster_ = -1;
   for (const ::pid_t child : children) wait_for(child);  // adopted by this process; see the constructor
   // A new server refuses to start while any old process remains.
-  VOW_CHECK(comes_true([&] { return std::all_of(children.begin(), children.end(), is_gone); }),
+  VOW_CHECK(wait_until([&] { return std::all_of(children.begin(), children.end(), has_exited); }),
             "processes of a killed PostgreSQL server are still running: {}", children.size());
 }
 
 void PostgresServer::promote() {
   pqxx::connection connection(dsn());
-  const bool leads = pqxx::nontransaction(connection).exec("select pg_promote()")[0][0].as<bool>();
-  VOW_CHECK(leads, "standby promotion failed: {}", log());
+  const bool promoted = pqxx::nontransaction(connection).exec("select pg_promote()")[0][0].as<bool>();
+  VOW_CHECK(promoted, "standby promotion failed: {}", log());
 }
 
 std::string PostgresServer::dsn(const std::string& database) const {
@@ -232,7 +232,7 @@ std::string PostgresServer::url(const std::string& database) const {
 }
 
 std::string PostgresServer::socket_dsn(const std::string& database) const {
-  return "host=" + folder_.path() + " port=" + std::to_string(port_) + " user=" + user +
+  return "host=" + directory_.path() + " port=" + std::to_string(port_) + " user=" + user +
          " dbname=" + database;
 }
 
@@ -240,8 +240,8 @@ std::string PostgresServer::new_database() {
   std::string name = "test_" + std::to_string(++databases_);
   pqxx::connection connection(dsn());
   // From version 15, the default strategy would write the whole template to the WAL.
-  const std::string how = connection.server_version() >= 150'000 ? " strategy file_copy" : "";
-  pqxx::nontransaction(connection).exec("create database " + name + how);
+  const std::string strategy = connection.server_version() >= 150'000 ? " strategy file_copy" : "";
+  pqxx::nontransaction(connection).exec("create database " + name + strategy);
   return name;
 }
 

@@ -16,11 +16,11 @@
 namespace vow::testing {
 
 struct PostgresSettings {
-  std::uint32_t prepared_max = 64;  // max_prepared_transactions
+  std::uint32_t max_prepared = 64;  // max_prepared_transactions
   bool fsync = true;
   bool full_page_writes = true;
-  std::map<std::string, std::string> others{};
-  TemporaryDirectory::In data = TemporaryDirectory::In::memory;
+  std::map<std::string, std::string> extra_settings{};
+  TemporaryDirectory::Location data = TemporaryDirectory::Location::memory;
 };
 
 // Not thread-safe. Fails a check with a diagnostic if the server cannot run.
@@ -64,14 +64,14 @@ class PostgresServer {
   // `primary` is null unless the server is a standby.
   PostgresServer(const PostgresSettings& settings, const PostgresServer* primary);
 
-  void make_data(const PostgresServer* primary);
+  void init_data_directory(const PostgresServer* primary);
   [[nodiscard]] bool accepts_connections() const;
-  [[nodiscard]] std::string data() const { return folder_.path() + "/data"; }
-  [[nodiscard]] std::string log_path() const { return folder_.path() + "/log"; }
+  [[nodiscard]] std::string data() const { return directory_.path() + "/data"; }
+  [[nodiscard]] std::string log_path() const { return directory_.path() + "/log"; }
   // Spawns `command` as a non-root user.
   [[nodiscard]] ::pid_t run(const std::vector<std::string>& command) const;
 
-  TemporaryDirectory folder_;
+  TemporaryDirectory directory_;
   PostgresSettings settings_;
   std::string binaries_;
   std::uint16_t port_ = 0;

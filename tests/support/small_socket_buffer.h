@@ -8,7 +8,7 @@
 namespace vow::testing {
 
 // Must be called before connect().
-inline void leave_little_room(int socket, int receive_bytes) {
+inline void shrink_receive_buffer(int socket, int receive_bytes) {
   ::setsockopt(socket, SOL_SOCKET, SO_RCVBUF, &receive_bytes, sizeof receive_bytes);
   const int segment_bytes = 536;  // the sender buffers ten segments, and loopback segments are large
   ::setsockopt(socket, IPPROTO_TCP, TCP_MAXSEG, &segment_bytes, sizeof segment_bytes);

@@ -21,11 +21,11 @@ struct OpenFile {
   bool name_is_unsynced = false;
 };
 
-OpenFile& of(sqlite3_file* file) { return *reinterpret_cast<OpenFile*>(file); }
+OpenFile& open_file(sqlite3_file* file) { return *reinterpret_cast<OpenFile*>(file); }
 
-int code_of(const storage::Result<void>& done, int otherwise) {
-  if (done) return SQLITE_OK;
-  return done.error().fault == Fault::no_space ? SQLITE_FULL : otherwise;
+int result_code(const storage::Result<void>& result, int fallback) {
+  if (result) return SQLITE_OK;
+  return result.error().fault == Fault::no_space ? SQLITE_FULL : fallback;
 }
 
 std::string_view view(const void* bytes, int size) {
@@ -45,14 +45,15 @@ struct SqliteVfsCalls {
     const auto exists = disk.exists(name);
     if (!exists) return SQLITE_IOERR;
     const bool creates = (flags & SQLITE_OPEN_CREATE) != 0;
-    auto opened = disk.open(name, creates ? storage::Disk::Open::create : storage::Disk::Open::existing);
+    auto opened =
+        disk.open(name, creates ? storage::Disk::OpenMode::create : storage::Disk::OpenMode::existing);
     if (!opened) return opened.error().fault == Fault::no_space ? SQLITE_FULL : SQLITE_CANTOPEN;
-    auto* made = new (file) OpenFile;
-    made->vfs = &self(vfs);
-    made->name = name;
-    made->file = std::move(*opened);
-    made->name_is_unsynced = !*exists && (flags & (SQLITE_OPEN_WAL | SQLITE_OPEN_MAIN_JOURNAL)) != 0;
-    made->base.pMethods = &methods;
+    auto* state = new (file) OpenFile;
+    state->vfs = &self(vfs);
+    state->name = name;
+    state->file = std::move(*opened);
+    state->name_is_unsynced = !*exists && (flags & (SQLITE_OPEN_WAL | SQLITE_OPEN_MAIN_JOURNAL)) != 0;
+    state->base.pMethods = &methods;
     if (flags_out != nullptr) *flags_out = flags;
     return SQLITE_OK;
   }
@@ -61,21 +62,21 @@ struct SqliteVfsCalls {
     storage::Disk& disk = self(vfs).disk_;
     const auto removed = disk.remove(name);
     if (!removed)
-      return removed.error().fault == Fault::absent ? SQLITE_IOERR_DELETE_NOENT : SQLITE_IOERR_DELETE;
-    return sync_directory != 0 ? code_of(disk.sync_directory(), SQLITE_IOERR_DIR_FSYNC) : SQLITE_OK;
+      return removed.error().fault == Fault::not_found ? SQLITE_IOERR_DELETE_NOENT : SQLITE_IOERR_DELETE;
+    return sync_directory != 0 ? result_code(disk.sync_directory(), SQLITE_IOERR_DIR_FSYNC) : SQLITE_OK;
   }
 
   // As in the Unix VFS, an empty file does not count as existing.
-  static int access(sqlite3_vfs* vfs, const char* name, int, int* answer) {
-    *answer = 0;
+  static int access(sqlite3_vfs* vfs, const char* name, int, int* result) {
+    *result = 0;
     const auto exists = self(vfs).disk_.exists(name);
     if (!exists) return SQLITE_IOERR_ACCESS;
     if (!*exists) return SQLITE_OK;
-    const auto file = self(vfs).disk_.open(name, storage::Disk::Open::existing);
+    const auto file = self(vfs).disk_.open(name, storage::Disk::OpenMode::existing);
     if (!file) return SQLITE_IOERR_ACCESS;
     const auto size = (*file)->size();
     if (!size) return SQLITE_IOERR_ACCESS;
-    *answer = *size > 0 ? 1 : 0;
+    *result = *size > 0 ? 1 : 0;
     return SQLITE_OK;
   }
 
@@ -95,35 +96,37 @@ struct SqliteVfsCalls {
 
   static int close(sqlite3_file* file) {
     unlock(file, SQLITE_LOCK_NONE);
-    of(file).~OpenFile();
+    open_file(file).~OpenFile();
     return SQLITE_OK;
   }
 
   static int read(sqlite3_file* file, void* out, int size, sqlite3_int64 offset) {
     auto* to = static_cast<char*>(out);
     std::size_t done = 0;
-    const auto wanted = static_cast<std::size_t>(size);
-    while (done < wanted) {
-      const auto bytes = of(file).file->read(static_cast<std::uint64_t>(offset) + done, wanted - done);
+    const auto requested = static_cast<std::size_t>(size);
+    while (done < requested) {
+      const auto bytes =
+          open_file(file).file->read(static_cast<std::uint64_t>(offset) + done, requested - done);
       if (!bytes) return SQLITE_IOERR_READ;
       if (bytes->empty()) break;
       std::memcpy(to + done, bytes->data(), bytes->size());
       done += bytes->size();
     }
-    std::memset(to + done, 0, wanted - done);
-    return done < wanted ? SQLITE_IOERR_SHORT_READ : SQLITE_OK;
+    std::memset(to + done, 0, requested - done);
+    return done < requested ? SQLITE_IOERR_SHORT_READ : SQLITE_OK;
   }
 
   static int write(sqlite3_file* file, const void* bytes, int size, sqlite3_int64 offset) {
-    return code_of(of(file).file->write(static_cast<std::uint64_t>(offset), view(bytes, size)),
-                   SQLITE_IOERR_WRITE);
+    return result_code(open_file(file).file->write(static_cast<std::uint64_t>(offset), view(bytes, size)),
+                       SQLITE_IOERR_WRITE);
   }
   static int truncate(sqlite3_file* file, sqlite3_int64 size) {
-    return code_of(of(file).file->truncate(static_cast<std::uint64_t>(size)), SQLITE_IOERR_TRUNCATE);
+    return result_code(open_file(file).file->truncate(static_cast<std::uint64_t>(size)),
+                       SQLITE_IOERR_TRUNCATE);
   }
 
   static int sync(sqlite3_file* file, int) {
-    OpenFile& synced = of(file);
+    OpenFile& synced = open_file(file);
     if (!synced.file->sync()) return SQLITE_IOERR_FSYNC;
     if (!synced.name_is_unsynced) return SQLITE_OK;
     synced.name_is_unsynced = false;
@@ -131,19 +134,19 @@ struct SqliteVfsCalls {
   }
 
   static int file_size(sqlite3_file* file, sqlite3_int64* size) {
-    const auto found = of(file).file->size();
+    const auto found = open_file(file).file->size();
     if (!found) return SQLITE_IOERR_FSTAT;
     *size = static_cast<sqlite3_int64>(*found);
     return SQLITE_OK;
   }
 
   static int lock(sqlite3_file* file, int) {
-    OpenFile& locked = of(file);
+    OpenFile& locked = open_file(file);
     const auto [holder, is_free] = locked.vfs->lock_holders_.emplace(locked.name, &locked);
     return is_free || holder->second == &locked ? SQLITE_OK : SQLITE_BUSY;
   }
   static int unlock(sqlite3_file* file, int level) {
-    OpenFile& locked = of(file);
+    OpenFile& locked = open_file(file);
     auto& holders = locked.vfs->lock_holders_;
     const auto holder = holders.find(locked.name);
     if (level == SQLITE_LOCK_NONE && holder != holders.end() && holder->second == &locked)
@@ -151,7 +154,7 @@ struct SqliteVfsCalls {
     return SQLITE_OK;
   }
   static int check_reserved_lock(sqlite3_file* file, int* held) {
-    *held = of(file).vfs->lock_holders_.count(of(file).name) != 0 ? 1 : 0;
+    *held = open_file(file).vfs->lock_holders_.count(open_file(file).name) != 0 ? 1 : 0;
     return SQLITE_OK;
   }
   static int control(sqlite3_file*, int, void*) { return SQLITE_NOTFOUND; }
@@ -183,8 +186,8 @@ const sqlite3_io_methods SqliteVfsCalls::methods = {1,
                                                     nullptr};
 
 SqliteVfs::SqliteVfs(storage::Disk& disk, int seed) : disk_(disk) {
-  static std::atomic<std::uint64_t> made{0};
-  name_ = "vow-disk-" + std::to_string(++made);
+  static std::atomic<std::uint64_t> instances{0};
+  name_ = "vow-disk-" + std::to_string(++instances);
   vfs_.iVersion = 1;
   vfs_.szOsFile = sizeof(OpenFile);
   vfs_.mxPathname = 512;

@@ -14,14 +14,14 @@ class TemporaryDirectory {
  public:
   // `memory` uses /dev/shm if it has enough space. It suits tests that do not test disks, because a sync can
   // take half a minute on a busy machine.
-  enum class In : std::uint8_t { memory, temporary_files };
+  enum class Location : std::uint8_t { memory, temporary_files };
 
-  explicit TemporaryDirectory(In where = In::temporary_files) {
-    constexpr std::uintmax_t room_bytes = 1u << 30;
-    std::error_code not_there;
+  explicit TemporaryDirectory(Location location = Location::temporary_files) {
+    constexpr std::uintmax_t min_free_bytes = 1u << 30;
+    std::error_code error;
     const std::filesystem::path memory = "/dev/shm";
-    const std::filesystem::space_info space = std::filesystem::space(memory, not_there);
-    const bool is_in_memory = where == In::memory && !not_there && space.available >= room_bytes;
+    const std::filesystem::space_info space = std::filesystem::space(memory, error);
+    const bool is_in_memory = location == Location::memory && !error && space.available >= min_free_bytes;
     const auto parent = is_in_memory ? memory : std::filesystem::temp_directory_path();
     path_ = (parent / "vow-test-XXXXXX").string();
     VOW_CHECK(::mkdtemp(path_.data()) != nullptr, "cannot create directory {}", path_);

@@ -4,69 +4,71 @@
 
 namespace vow::api {
 
-using Code = services::Problem::Code;
+using Code = services::Error::Code;
 
-void Call::carry_out(services::Coordinator& coordinator, std::function<void()> done) {
+void Call::execute(services::Coordinator& coordinator, std::function<void()> done) {
   done_ = std::move(done);
-  for (std::size_t nth = 0; nth < requests_; ++nth) {
-    if (problems_.contains(nth)) continue;
-    if (method.is_leader_only && !coordinator.is_leading()) {
-      const services::Problem problem = coordinator.not_leading();
-      settle(coordinator, nth, &problem);
+  for (std::size_t index = 0; index < requests_; ++index) {
+    if (errors_.contains(index)) continue;
+    if (method.is_leader_only && !coordinator.is_leader()) {
+      const services::Error failure = coordinator.not_leader_error();
+      complete(coordinator, index, &failure);
     } else {
-      ask(coordinator, nth);
+      dispatch(coordinator, index);
     }
   }
 }
 
-void Call::settle(const services::Coordinator& at, std::size_t nth, const services::Problem* problem) {
-  if (problem != nullptr) {
-    wire::Problem& told = problems_[nth];
-    told.code = static_cast<wire::ProblemCode::type>(problem->code);
-    told.why = problem->what;
-    if (!problem->leader.empty()) told.__set_leader(problem->leader);
-    const bool leader_may_help = problem->code == Code::ask_leader || problem->code == Code::not_ready;
-    if (leader_may_help && !at.leader().http.empty()) told.__set_leader_http(at.leader().http);
+void Call::complete(const services::Coordinator& coordinator, std::size_t index,
+                    const services::Error* failure) {
+  if (failure != nullptr) {
+    wire::Error& response = errors_[index];
+    response.code = static_cast<wire::ErrorCode::type>(failure->code);
+    response.message = failure->message;
+    if (!failure->leader.empty()) response.__set_leader(failure->leader);
+    const bool leader_may_help = failure->code == Code::not_leader || failure->code == Code::not_ready;
+    if (leader_may_help && !coordinator.leader().http.empty())
+      response.__set_leader_http(coordinator.leader().http);
   }
-  if (--unanswered_ == 0) std::exchange(done_, nullptr)();
+  if (--pending_ == 0) std::exchange(done_, nullptr)();
 }
 
-void Call::refuse(std::size_t nth, wire::ProblemCode::type code, const std::string& why) {
-  problems_[nth].code = code;
-  problems_[nth].why = why;
-  --unanswered_;
+void Call::reject(std::size_t index, wire::ErrorCode::type code, const std::string& message) {
+  errors_[index].code = code;
+  errors_[index].message = message;
+  --pending_;
 }
 
-void Call::refuse(wire::ProblemCode::type code, const std::string& why) {
-  for (std::size_t nth = 0; nth < requests_; ++nth)
-    if (!problems_.contains(nth)) refuse(nth, code, why);
+void Call::reject(wire::ErrorCode::type code, const std::string& message) {
+  for (std::size_t index = 0; index < requests_; ++index)
+    if (!errors_.contains(index)) reject(index, code, message);
 }
 
-const wire::Problem* Call::problem(std::size_t nth) const {
-  const auto at = problems_.find(nth);
-  return at == problems_.end() ? nullptr : &at->second;
+const wire::Error* Call::error(std::size_t index) const {
+  const auto it = errors_.find(index);
+  return it == errors_.end() ? nullptr : &it->second;
 }
 
-std::string Call::came_to() const {
-  return problem() ? to_string(problem()->code) + ": " + problem()->why : "done";
+std::string Call::result_text() const {
+  return error() ? to_string(error()->code) + ": " + error()->message : "done";
 }
 
-wire::Answer Call::verdict(std::size_t nth, const txn::Answer& answer) const {
-  wire::Answer told;  // the default verdict `unknown` makes the client retry
-  if (const wire::Problem* why = problem(nth); why == nullptr) {
-    told.verdict = static_cast<wire::Verdict::type>(answer.verdict);
-    told.reason = static_cast<wire::Reason::type>(answer.reason);
-    told.unfinished = static_cast<std::int32_t>(answer.unfinished);
-  } else if (why->code == wire::ProblemCode::overloaded) {
-    told.verdict = wire::Verdict::overloaded;
-  } else if (why->code == wire::ProblemCode::ask_leader) {
-    told.verdict = wire::Verdict::ask_leader;
-    if (why->__isset.leader) told.__set_leader(why->leader);
-  } else if (why->code == wire::ProblemCode::invalid) {
-    told.verdict = wire::Verdict::invalid;
-    told.__set_why(why->why);
+wire::TransactionResponse Call::verdict(std::size_t index, const txn::Response& result) const {
+  wire::TransactionResponse response;  // the default verdict `unknown` makes the client retry
+  if (const wire::Error* failure = error(index); failure == nullptr) {
+    response.verdict = static_cast<wire::Verdict::type>(result.verdict);
+    response.reason = static_cast<wire::Reason::type>(result.reason);
+    response.unfinished = static_cast<std::int32_t>(result.unfinished);
+  } else if (failure->code == wire::ErrorCode::overloaded) {
+    response.verdict = wire::Verdict::overloaded;
+  } else if (failure->code == wire::ErrorCode::not_leader) {
+    response.verdict = wire::Verdict::not_leader;
+    if (failure->__isset.leader) response.__set_leader(failure->leader);
+  } else if (failure->code == wire::ErrorCode::invalid) {
+    response.verdict = wire::Verdict::invalid;
+    response.__set_message(failure->message);
   }
-  return told;
+  return response;
 }
 
 }  // namespace vow::api

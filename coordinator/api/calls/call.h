@@ -25,43 +25,43 @@ using Protocol = apache::thrift::protocol::TProtocol;
 // affect the others.
 class Call : public std::enable_shared_from_this<Call> {
  public:
-  Call(const Method& called, std::size_t requests) : method(called), requests_(requests) {}
+  Call(const Method& target, std::size_t requests) : method(target), requests_(requests) {}
   virtual ~Call() = default;
 
   // Returns true if the response is ready. An invalid or empty call is complete without being executed.
-  [[nodiscard]] bool is_answered() const { return unanswered_ == 0; }
+  [[nodiscard]] bool is_complete() const { return pending_ == 0; }
   // Runs the handler. Call it once, on the loop. `done` runs there exactly once, immediately or later.
-  void carry_out(services::Coordinator& coordinator, std::function<void()> done);
+  void execute(services::Coordinator& coordinator, std::function<void()> done);
   // Fails the call instead of executing it.
-  void refuse(wire::ProblemCode::type code, const std::string& why);
+  void reject(wire::ErrorCode::type code, const std::string& message);
 
   // The next four functions require a complete call. write() encodes the Thrift result struct.
-  virtual void write(Protocol* to) const = 0;
-  [[nodiscard]] virtual std::string answer_as_json() const = 0;
+  virtual void write(Protocol* protocol) const = 0;
+  [[nodiscard]] virtual std::string response_json() const = 0;
   // Returns the error of a request, or null if it succeeded.
-  [[nodiscard]] const wire::Problem* problem(std::size_t nth = 0) const;
+  [[nodiscard]] const wire::Error* error(std::size_t index = 0) const;
   // Returns "done" or the error, for the audit log.
-  [[nodiscard]] std::string came_to() const;
+  [[nodiscard]] std::string result_text() const;
 
   const Method& method;
-  std::chrono::milliseconds wait{0};  // long-poll time requested by the client
-  std::string act;                    // for admin actions: "force by ann (disk lost)"
-  services::Poll* poll = nullptr;     // set for poll requests; reading thread only
-  CallId id;                          // originating connection
+  std::chrono::milliseconds wait{0};      // long-poll time requested by the client
+  std::string audit_text;                 // for admin actions: "force by ann (disk lost)"
+  services::PollRequest* poll = nullptr;  // set for poll requests; reading thread only
+  CallId id;                              // originating connection
 
  protected:
   // Passes one request to its handler, which leads to exactly one complete() call, immediately or later.
-  virtual void ask(services::Coordinator& at, std::size_t nth) = 0;
-  void settle(const services::Coordinator& at, std::size_t nth, const services::Problem* problem);
-  void refuse(std::size_t nth, wire::ProblemCode::type code, const std::string& why);
+  virtual void dispatch(services::Coordinator& coordinator, std::size_t index) = 0;
+  void complete(const services::Coordinator& coordinator, std::size_t index, const services::Error* failure);
+  void reject(std::size_t index, wire::ErrorCode::type code, const std::string& message);
   // Builds the response of a call that reports errors as verdicts.
-  [[nodiscard]] wire::Answer verdict(std::size_t nth, const txn::Answer& answer) const;
+  [[nodiscard]] wire::TransactionResponse verdict(std::size_t index, const txn::Response& result) const;
 
   const std::size_t requests_;
-  std::size_t unanswered_ = requests_;
+  std::size_t pending_ = requests_;
 
  private:
-  std::map<std::size_t, wire::Problem> problems_;
+  std::map<std::size_t, wire::Error> errors_;
   std::function<void()> done_;
 };
 

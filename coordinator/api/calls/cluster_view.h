@@ -6,8 +6,9 @@
 namespace vow::api {
 
 // Must be called on the loop.
-[[nodiscard]] wire::Cluster view_cluster(const services::Coordinator& coordinator);
+[[nodiscard]] wire::ClusterInfo view_cluster(const services::Coordinator& coordinator);
 // Returns the record version that each member supports.
-[[nodiscard]] Result<wire::Versions, services::Problem> view_versions(const services::Coordinator& at);
+[[nodiscard]] Result<wire::VersionInfo, services::Error> view_versions(
+    const services::Coordinator& coordinator);
 
 }  // namespace vow::api

@@ -21,9 +21,9 @@ namespace vow::api {
 
 struct Field {
   std::string_view name;
-  bool is_required = false;    // not optional and without a default
+  bool is_required = false;  // not optional and without a default
   bool is_optional = false;  // encoded only if set
-  bool as_string = false;   // a number encoded as a JSON string
+  bool as_string = false;    // a number encoded as a JSON string
   bool is_json = false;      // a string that holds JSON and is embedded unquoted
   std::uint64_t min = 0;     // range of a number or of a string's length
   std::uint64_t max = 0;
@@ -38,8 +38,8 @@ struct Method {
   std::string_view verb;  // HTTP method; empty if the call is Thrift-only
   std::string_view path;  // "/v1/transactions/{xid}/votes"
   std::string_view role;
-  bool is_idempotent = false;  // safe to retry after a timeout
-  bool is_leader_only = false;     // other nodes reject the call without running its handler
+  bool is_idempotent = false;   // safe to retry after a timeout
+  bool is_leader_only = false;  // other nodes reject the call without running its handler
   std::span<const Field> request_fields;
 };
 

@@ -11,19 +11,19 @@ namespace vow::api {
 namespace {
 
 template <class T>
-const T* as(const json::Value& value) {
+const T* get_if(const json::Value& value) {
   return value.type() == typeid(T) ? &value.extract<T>() : nullptr;
 }
 
 }  // namespace
 
 bool read_value(const Field&, const json::Value& from, bool& to) {
-  if (const auto* unquoted = as<Unquoted>(from)) {
+  if (const auto* unquoted = get_if<Unquoted>(from)) {
     to = unquoted->text != "false";
     return !to || unquoted->text.empty() || unquoted->text == "true";
   }
-  to = as<bool>(from) != nullptr && *as<bool>(from);
-  return as<bool>(from) != nullptr;
+  to = get_if<bool>(from) != nullptr && *get_if<bool>(from);
+  return get_if<bool>(from) != nullptr;
 }
 
 bool read_value(const Field& field, const json::Value& from, std::int32_t& to) {
@@ -35,50 +35,50 @@ bool read_value(const Field& field, const json::Value& from, std::int32_t& to) {
 
 // A number encoded as a string may use all 64 bits.
 bool read_value(const Field& field, const json::Value& from, std::int64_t& to) {
-  if (const auto* number = as<Poco::Int64>(from)) {
+  if (const auto* number = get_if<Poco::Int64>(from)) {
     to = *number;
     return to >= 0 || !field.as_string;
   }
   std::optional<std::uint64_t> large;
-  if (const auto* number = as<Poco::UInt64>(from)) large = *number;
-  if (const auto* unquoted = as<Unquoted>(from)) large = parse_number(unquoted->text);
-  if (const auto* text = as<std::string>(from); text && field.as_string) large = parse_number(*text);
+  if (const auto* number = get_if<Poco::UInt64>(from)) large = *number;
+  if (const auto* unquoted = get_if<Unquoted>(from)) large = parse_number(unquoted->text);
+  if (const auto* text = get_if<std::string>(from); text && field.as_string) large = parse_number(*text);
   to = static_cast<std::int64_t>(large.value_or(0));
   return large && (to >= 0 || field.as_string);
 }
 
 bool read_value(const Field& field, const json::Value& from, std::string& to) {
-  if (const auto* unquoted = as<Unquoted>(from))
-    to = as_utf8(unquoted->text);
+  if (const auto* unquoted = get_if<Unquoted>(from))
+    to = sanitize_utf8(unquoted->text);
   else if (field.is_json)
     to = json::print(from);
-  else if (const auto* text = as<std::string>(from))
+  else if (const auto* text = get_if<std::string>(from))
     to = *text;
   else
     return false;
   return true;
 }
 
-std::string shown(const json::Value& value) {
-  if (const auto* text = as<std::string>(value)) return vow::quoted(*text);
-  if (const auto* unquoted = as<Unquoted>(value)) return vow::quoted(unquoted->text);
-  if (as<json::Object>(value)) return "an object";
-  if (as<json::Array>(value)) return "a list";
-  if (as<double>(value)) return "a number with a fraction or an exponent";
+std::string describe_value(const json::Value& value) {
+  if (const auto* text = get_if<std::string>(value)) return vow::quoted(*text);
+  if (const auto* unquoted = get_if<Unquoted>(value)) return vow::quoted(unquoted->text);
+  if (get_if<json::Object>(value)) return "an object";
+  if (get_if<json::Array>(value)) return "a list";
+  if (get_if<double>(value)) return "a number with a fraction or an exponent";
   return json::print(value);
 }
 
-bool has_only(std::span<const Field> known, const json::Object& object, Mistake& mistake) {
+bool has_only_known_fields(std::span<const Field> known, const json::Object& object, ValidationError& error) {
   std::vector<std::string> names;
   for (const Field& field : known) names.emplace_back(field.name);
   for (const auto& [name, value] : *object)
-    if (std::ranges::count(names, name) == 0) return mistake.is(no_such("field", name, names));
+    if (std::ranges::count(names, name) == 0) return error.set(unknown_name_error("field", name, names));
   return true;
 }
 
-std::string text_as_json(const Field& field, const std::string& text) {
+std::string encode_string(const Field& field, const std::string& text) {
   const auto value = field.is_json ? json::parse_value(text) : std::nullopt;
-  return value ? json::print(*value) : Poco::toJSON(as_utf8(text), Poco::JSON_WRAP_STRINGS);
+  return value ? json::print(*value) : Poco::toJSON(sanitize_utf8(text), Poco::JSON_WRAP_STRINGS);
 }
 
 }  // namespace vow::api

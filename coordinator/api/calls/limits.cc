@@ -12,7 +12,7 @@ namespace vow::api {
 
 bool is_xid(const std::string& text) { return txn::parse_xid(text).has_value(); }
 bool is_saga(const std::string& text) { return sagas::parse_saga_id(text).has_value(); }
-bool is_branch(const std::string& text) { return txn::BranchName::from(text).has_value(); }
+bool is_branch(const std::string& text) { return txn::BranchName::parse(text).has_value(); }
 bool is_node(const std::string& text) { return parse_number(text).value_or(0) != 0; }
 bool is_address(const std::string& text) { return parse_endpoint(text).has_value(); }
 bool is_name(const std::string& text) { return is_printable(text); }
@@ -27,35 +27,37 @@ bool is_state(const std::string& text) {
   return false;
 }
 
-bool is_number_within_limits(const Field& field, std::int64_t number, Mistake& mistake) {
+bool is_number_within_limits(const Field& field, std::int64_t number, ValidationError& error) {
   const auto size = static_cast<std::uint64_t>(number);  // negative numbers wrap above any limit
   return (size >= field.min && size <= field.max) ||
-         mistake.expected(field.expected_element, std::to_string(number));
+         error.expected(field.expected_element, std::to_string(number));
 }
 
-bool is_within_limits(const Field& field, const std::string& text, Mistake& mistake) {
+bool is_within_limits(const Field& field, const std::string& text, ValidationError& error) {
   const bool fits = text.size() >= field.min && text.size() <= field.max;
   return (fits && (!field.check || field.check(text))) ||
-         mistake.expected(field.expected_element, vow::quoted(text));
+         error.expected(field.expected_element, vow::quoted(text));
 }
 
-std::string Mistake::text() const { return path_.empty() ? what_ : path_.substr(1) + ": " + what_; }
+std::string ValidationError::text() const {
+  return path_.empty() ? message_ : path_.substr(1) + ": " + message_;
+}
 
-bool Mistake::is(std::string what) {
-  what_ = std::move(what);
+bool ValidationError::set(std::string message) {
+  message_ = std::move(message);
   return false;
 }
 
-bool Mistake::expected(std::string_view wanted, std::string_view got) {
-  return is(fmt::format("expected {}, got {}", wanted, got));
+bool ValidationError::expected(std::string_view expectation, std::string_view actual) {
+  return set(fmt::format("expected {}, got {}", expectation, actual));
 }
 
-bool Mistake::in(const Field& field) {
+bool ValidationError::in_field(const Field& field) {
   path_ = fmt::format(".{}{}", field.name, path_);
   return false;
 }
 
-bool Mistake::in_element(std::size_t index) {
+bool ValidationError::in_element(std::size_t index) {
   path_ = fmt::format("[{}]{}", index, path_);
   return false;
 }

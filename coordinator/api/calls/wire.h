@@ -12,30 +12,30 @@ struct Reports {
   txn::SessionNumber session;
   std::vector<services::Report> reports;
 };
-struct Question {
+struct OutcomeQuery {
   txn::Xid xid;
-  std::optional<txn::Preparation> of;
-  txn::Asker asker = txn::Asker::watcher;
+  std::optional<txn::Preparation> preparation;
+  txn::CallerRole caller = txn::CallerRole::watcher;
 };
 
 // Convert a validated request, possibly moving from it. They fail on errors that the IDL cannot express.
 Result<txn::Vote, std::string> from_wire(wire::Vote& from);
 Result<txn::Enlistment, std::string> from_wire(wire::Enlistment& from);
-Result<services::Commit, std::string> from_wire(wire::Commit& from);
-Result<services::Rollback, std::string> from_wire(wire::Rollback& from);
-Result<Question, std::string> from_wire(wire::Question& from);
-Result<services::Poll, std::string> from_wire(wire::Poll& from);
-Result<Reports, std::string> from_wire(wire::Reports& from);
+Result<services::CommitRequest, std::string> from_wire(wire::CommitRequest& from);
+Result<services::RollbackRequest, std::string> from_wire(wire::RollbackRequest& from);
+Result<OutcomeQuery, std::string> from_wire(wire::OutcomeRequest& from);
+Result<services::PollRequest, std::string> from_wire(wire::PollRequest& from);
+Result<Reports, std::string> from_wire(wire::ReportRequest& from);
 // Other requests are passed to their handler unchanged.
 template <class T>
 Result<T, std::string> from_wire(T& from) {
   return std::move(from);
 }
 
-wire::Polled to_wire(const services::Polled& from);
+wire::PollResponse to_wire(const services::PollResponse& from);
 
 // The arguments must have been validated.
-txn::Xid xid_in(const std::string& text);
-txn::SessionNumber session_in(std::int64_t number);
+txn::Xid to_xid(const std::string& text);
+txn::SessionNumber to_session(std::int64_t number);
 
 }  // namespace vow::api

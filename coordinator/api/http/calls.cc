@@ -10,7 +10,7 @@
 namespace vow::http {
 namespace {
 
-using Code = services::Problem::Code;
+using Code = services::Error::Code;
 
 // Creates the call from the body, path and query parameters.
 Result<std::shared_ptr<api::Call>, std::string> read(const RequestContext& context) {
@@ -18,8 +18,7 @@ Result<std::shared_ptr<api::Call>, std::string> read(const RequestContext& conte
   auto fields = json::parse_object(context.request.body);
   if (!fields) return Failure{fields.error()};
   for (const auto& [name, text] : context.parameters) {
-    if ((*fields)->has(name))
-      return Failure{fmt::format("{}: specified more than once", vow::quoted(name))};
+    if ((*fields)->has(name)) return Failure{fmt::format("{}: specified more than once", vow::quoted(name))};
     const bool belongs_in_body =
         method.verb != "GET" && method.path.find("{" + name + "}") == std::string::npos;
     if (belongs_in_body && std::ranges::count(method.request_fields, name, &api::Field::name) > 0)
@@ -29,53 +28,52 @@ Result<std::shared_ptr<api::Call>, std::string> read(const RequestContext& conte
   return context.call->from_json(*fields);
 }
 
-Response refuse_no_answer(NoAnswer reason, bool is_idempotent) {
-  const std::string why =
-      reason == NoAnswer::stopping ? "this node is shutting down" : "the node timed out";
-  if (is_idempotent) return refuse(Code::not_ready, why + "; retry, or use another node");
-  return refuse(Code::unknown,
-                why + "; the request may still take effect, so query its outcome");
+Response timeout_response(AbortReason reason, bool is_idempotent) {
+  const std::string message =
+      reason == AbortReason::stopping ? "this node is shutting down" : "the node timed out";
+  if (is_idempotent) return error_response(Code::not_ready, message + "; retry, or use another node");
+  return error_response(Code::unknown, message + "; the request may still take effect, so query its outcome");
 }
 
 Response response_to(const api::Call& call) {
-  if (const auto problem = call.problem()) return refuse(*problem);
-  return {.body = call.answer_as_json() + "\n"};
+  if (const auto error = call.error()) return error_response(*error);
+  return {.body = call.response_json() + "\n"};
 }
 
 }  // namespace
 
-Answer carry_out(const RequestContext& context) {
+RouteResult execute_call(const RequestContext& context) {
   const auto read_call = read(context);
-  if (!read_call) return refuse(Code::invalid, read_call.error());
+  if (!read_call) return error_response(Code::invalid, read_call.error());
   const std::shared_ptr<api::Call> call = *read_call;
-  if (call->is_answered()) return response_to(*call);
-  const std::uint32_t patience_ms =
-      call->act.empty() ? context.options.answer_ms_max : context.options.act_ms_max;
-  const auto patience = std::chrono::milliseconds(patience_ms) + call->wait;
-  const auto named = Relay::of(context, patience);
-  if (!named) return refuse(Code::invalid, named.error());
-  const std::shared_ptr<Relay>& relay = *named;
-  const bool is_taken =
+  if (call->is_complete()) return response_to(*call);
+  const std::uint32_t timeout_ms =
+      call->audit_text.empty() ? context.options.response_timeout_ms : context.options.admin_timeout_ms;
+  const auto timeout = std::chrono::milliseconds(timeout_ms) + call->wait;
+  const auto relay_result = Relay::create(context, timeout);
+  if (!relay_result) return error_response(Code::invalid, relay_result.error());
+  const std::shared_ptr<Relay>& relay = *relay_result;
+  const bool is_posted =
       context.loop.post([call, relay, done = context.done](services::Coordinator& coordinator) {
-        if (!relay || !relay->pass_on(coordinator, done)) call->carry_out(coordinator, done);
+        if (!relay || !relay->forward(coordinator, done)) call->execute(coordinator, done);
       });
-  if (!is_taken) {
-    return refuse(Code::overloaded,
-                  "too many pending requests; this request was not executed, retry later");
+  if (!is_posted) {
+    return error_response(Code::overloaded,
+                          "too many pending requests; this request was not executed, retry later");
   }
-  const auto note = [&log = context.options.on_operator_act, call](const std::string& came_to) {
-    if (!call->act.empty()) log(call->act + ": " + came_to);
+  const auto audit = [&log = context.options.on_admin_action, call](const std::string& result) {
+    if (!call->audit_text.empty()) log(call->audit_text + ": " + result);
   };
-  const auto answer = [call, relay, note] {
+  const auto on_complete = [call, relay, audit] {
     if (relay && relay->response) return *std::move(relay->response);
-    note(call->came_to());
+    audit(call->result_text());
     return response_to(*call);
   };
-  const auto otherwise = [call, note](NoAnswer why) {
-    note("timed out");
-    return refuse_no_answer(why, call->method.is_idempotent);
+  const auto on_timeout = [call, audit](AbortReason reason) {
+    audit("timed out");
+    return timeout_response(reason, call->method.is_idempotent);
   };
-  return DeferredResponse{patience, answer, otherwise};
+  return DeferredResponse{timeout, on_complete, on_timeout};
 }
 
 }  // namespace vow::http

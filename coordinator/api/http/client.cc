@@ -15,60 +15,60 @@ namespace vow::http {
 namespace {
 
 template <auto release>
-struct Releases {
+struct Deleter {
   template <class T>
-  void operator()(T* what) const {
-    release(what);
+  void operator()(T* pointer) const {
+    release(pointer);
   }
 };
-using Handle = std::unique_ptr<CURL, Releases<&curl_easy_cleanup>>;
-using Handles = std::unique_ptr<CURLM, Releases<&curl_multi_cleanup>>;
-using Url = std::unique_ptr<CURLU, Releases<&curl_url_cleanup>>;
-using Headers = std::unique_ptr<curl_slist, Releases<&curl_slist_free_all>>;
+using Handle = std::unique_ptr<CURL, Deleter<&curl_easy_cleanup>>;
+using Handles = std::unique_ptr<CURLM, Deleter<&curl_multi_cleanup>>;
+using Url = std::unique_ptr<CURLU, Deleter<&curl_url_cleanup>>;
+using Headers = std::unique_ptr<curl_slist, Deleter<&curl_slist_free_all>>;
 
 // Returns the host and port as libcurl parses them.
 std::pair<std::string, std::string> host_and_port(const std::string& url) {
   const Url parsed(curl_url());
   if (curl_url_set(parsed.get(), CURLUPART_URL, url.c_str(), 0) != CURLUE_OK) return {};
-  const auto part = [&](CURLUPart which) {
+  const auto part = [&](CURLUPart id) {
     char* text = nullptr;
-    if (curl_url_get(parsed.get(), which, &text, CURLU_DEFAULT_PORT) != CURLUE_OK) return std::string();
-    std::string kept(text);
+    if (curl_url_get(parsed.get(), id, &text, CURLU_DEFAULT_PORT) != CURLUE_OK) return std::string();
+    std::string copy(text);
     curl_free(text);
-    return kept;
+    return copy;
   };
   return {part(CURLUPART_HOST), part(CURLUPART_PORT)};
 }
 
 struct Transfer {
-  Sender::Outgoing what;
+  Client::OutgoingRequest request;
   std::string host;
-  Sender::Done done;
+  Client::Done done;
   Handle handle;
   Headers headers;
   std::string response;
   bool is_too_long = false;
-  char problem[CURL_ERROR_SIZE] = {};
+  char error_buffer[CURL_ERROR_SIZE] = {};
 };
 
-std::size_t receive(const char* bytes, std::size_t, std::size_t count, void* of) {
-  Transfer& request = *static_cast<Transfer*>(of);
-  request.is_too_long =
-      request.is_too_long || request.response.size() + count > request.what.response_bytes_max;
-  if (!request.is_too_long) request.response.append(bytes, count);
+std::size_t receive(const char* bytes, std::size_t, std::size_t count, void* user_data) {
+  Transfer& transfer = *static_cast<Transfer*>(user_data);
+  transfer.is_too_long =
+      transfer.is_too_long || transfer.response.size() + count > transfer.request.max_response_bytes;
+  if (!transfer.is_too_long) transfer.response.append(bytes, count);
   return count;
 }
 
 }  // namespace
 
-class Sender::Worker {
+class Client::Worker {
  public:
   Worker(Options options, services::Loop& loop) : options_(std::move(options)), loop_(loop) {
     static const CURLcode ready = curl_global_init(CURL_GLOBAL_DEFAULT);
     VOW_CHECK(ready == CURLE_OK, "cannot initialize libcurl: {}", curl_easy_strerror(ready));
     multi_.reset(curl_multi_init());
     thread_ = std::thread([this] { run(); });
-    pthread_setname_np(thread_.native_handle(), options_.thread);
+    pthread_setname_np(thread_.native_handle(), options_.thread_name);
   }
   ~Worker() {
     {
@@ -77,133 +77,135 @@ class Sender::Worker {
     }
     curl_multi_wakeup(multi_.get());
     thread_.join();
-    for (auto& [handle, request] : at_work_) curl_multi_remove_handle(multi_.get(), handle);
+    for (auto& [handle, request] : in_flight_) curl_multi_remove_handle(multi_.get(), handle);
   }
   Worker(const Worker&) = delete;
   Worker& operator=(const Worker&) = delete;
 
-  void add(std::unique_ptr<Transfer> one) {
+  void add(std::unique_ptr<Transfer> transfer) {
     {
       const std::lock_guard lock(mutex_);
-      new_.push_back(std::move(one));
+      queued_.push_back(std::move(transfer));
     }
     curl_multi_wakeup(multi_.get());
   }
 
  private:
-  using Answered = std::pair<Done, Result<Received, std::string>>;
+  using Completed = std::pair<Done, Result<ClientResponse, std::string>>;
 
   void run() {
-    while (take_new()) {
+    while (start_queued()) {
       int running = 0;
       curl_multi_perform(multi_.get(), &running);
       int left = 0;
       while (const CURLMsg* const message = curl_multi_info_read(multi_.get(), &left))
-        ended(message->easy_handle, message->data.result);
-      tell();
+        finish(message->easy_handle, message->data.result);
+      post_completions();
       // Retry soon if the loop's queue was full.
-      curl_multi_poll(multi_.get(), nullptr, 0, answered_.empty() ? 1'000 : 10, nullptr);
+      curl_multi_poll(multi_.get(), nullptr, 0, completed_.empty() ? 1'000 : 10, nullptr);
     }
   }
 
   // Starts the queued transfers. Returns false if the worker must stop.
-  bool take_new() {
-    std::vector<std::unique_ptr<Transfer>> all;
+  bool start_queued() {
+    std::vector<std::unique_ptr<Transfer>> batch;
     {
       const std::lock_guard lock(mutex_);
       if (stopping_) return false;
-      all.swap(new_);
+      batch.swap(queued_);
     }
-    for (auto& each : all) {
-      const auto [host, port] = host_and_port(each->what.url);
-      each->host = host.empty() ? each->what.url : host + ':' + port;
-      std::string refusal = options_.refusal(host, each->host);
-      if (at_work_.size() >= each->what.at_once_max) refusal = "too many concurrent requests";
-      if (!refusal.empty()) {
-        answered_.emplace_back(std::move(each->done), Failure{std::move(refusal)});
+    for (auto& transfer : batch) {
+      const auto [host, port] = host_and_port(transfer->request.url);
+      transfer->host = host.empty() ? transfer->request.url : host + ':' + port;
+      std::string error = options_.check_host(host, transfer->host);
+      if (in_flight_.size() >= transfer->request.max_in_flight) error = "too many concurrent requests";
+      if (!error.empty()) {
+        completed_.emplace_back(std::move(transfer->done), Failure{std::move(error)});
         continue;
       }
-      send(std::move(each));
+      send(std::move(transfer));
     }
     return true;
   }
 
-  void send(std::unique_ptr<Transfer> one) {
+  void send(std::unique_ptr<Transfer> transfer) {
     if (free_.empty()) free_.emplace_back(curl_easy_init());
-    one->handle = std::move(free_.back());
+    transfer->handle = std::move(free_.back());
     free_.pop_back();
-    CURL* const handle = one->handle.get();
+    CURL* const handle = transfer->handle.get();
     curl_easy_reset(handle);  // keeps its connections
-    for (const auto& [name, value] : one->what.headers)
-      one->headers.reset(curl_slist_append(one->headers.release(), (name + ": " + value).c_str()));
-    one->headers.reset(
-        curl_slist_append(one->headers.release(), "expect:"));  // avoids a 1 s delay for large bodies
-    curl_easy_setopt(handle, CURLOPT_URL, one->what.url.c_str());
+    for (const auto& [name, value] : transfer->request.headers)
+      transfer->headers.reset(curl_slist_append(transfer->headers.release(), (name + ": " + value).c_str()));
+    transfer->headers.reset(
+        curl_slist_append(transfer->headers.release(), "expect:"));  // avoids a 1 s delay for large bodies
+    curl_easy_setopt(handle, CURLOPT_URL, transfer->request.url.c_str());
     curl_easy_setopt(handle, CURLOPT_PROTOCOLS_STR, "http,https");
     curl_easy_setopt(handle, CURLOPT_PROXY, "");
     curl_easy_setopt(handle, CURLOPT_NOSIGNAL, 1L);
-    curl_easy_setopt(handle, CURLOPT_HTTPHEADER, one->headers.get());
-    if (one->what.method != "GET") {
-      curl_easy_setopt(handle, CURLOPT_POSTFIELDSIZE, static_cast<long>(one->what.body.size()));
-      curl_easy_setopt(handle, CURLOPT_POSTFIELDS, one->what.body.c_str());
-      curl_easy_setopt(handle, CURLOPT_CUSTOMREQUEST, one->what.method.c_str());
+    curl_easy_setopt(handle, CURLOPT_HTTPHEADER, transfer->headers.get());
+    if (transfer->request.method != "GET") {
+      curl_easy_setopt(handle, CURLOPT_POSTFIELDSIZE, static_cast<long>(transfer->request.body.size()));
+      curl_easy_setopt(handle, CURLOPT_POSTFIELDS, transfer->request.body.c_str());
+      curl_easy_setopt(handle, CURLOPT_CUSTOMREQUEST, transfer->request.method.c_str());
     }
-    curl_easy_setopt(handle, CURLOPT_TIMEOUT_MS, static_cast<long>(one->what.timeout.count()));
+    curl_easy_setopt(handle, CURLOPT_TIMEOUT_MS, static_cast<long>(transfer->request.timeout.count()));
     curl_easy_setopt(handle, CURLOPT_WRITEFUNCTION, &receive);
-    curl_easy_setopt(handle, CURLOPT_WRITEDATA, one.get());
-    curl_easy_setopt(handle, CURLOPT_ERRORBUFFER, one->problem);
+    curl_easy_setopt(handle, CURLOPT_WRITEDATA, transfer.get());
+    curl_easy_setopt(handle, CURLOPT_ERRORBUFFER, transfer->error_buffer);
     curl_multi_add_handle(multi_.get(), handle);
-    at_work_.emplace(handle, std::move(one));
+    in_flight_.emplace(handle, std::move(transfer));
   }
 
-  void ended(CURL* handle, CURLcode result) {
+  void finish(CURL* handle, CURLcode result) {
     curl_multi_remove_handle(multi_.get(), handle);
-    const std::unique_ptr<Transfer> one = std::move(at_work_.extract(handle).mapped());
+    const std::unique_ptr<Transfer> transfer = std::move(in_flight_.extract(handle).mapped());
     if (result == CURLE_OK) {
       long status = 0;
       curl_easy_getinfo(handle, CURLINFO_RESPONSE_CODE, &status);
-      answered_.emplace_back(
-          std::move(one->done),
-          Received{static_cast<int>(status), one->is_too_long ? "" : std::move(one->response)});
+      completed_.emplace_back(std::move(transfer->done),
+                              ClientResponse{static_cast<int>(status),
+                                             transfer->is_too_long ? "" : std::move(transfer->response)});
     } else {
-      const char* const why = one->problem[0] == 0 ? curl_easy_strerror(result) : one->problem;
-      answered_.emplace_back(std::move(one->done), Failure{fmt::format("{}: {}", one->host, why)});
+      const char* const message =
+          transfer->error_buffer[0] == 0 ? curl_easy_strerror(result) : transfer->error_buffer;
+      completed_.emplace_back(std::move(transfer->done),
+                              Failure{fmt::format("{}: {}", transfer->host, message)});
     }
-    free_.push_back(std::move(one->handle));
+    free_.push_back(std::move(transfer->handle));
   }
 
-  void tell() {
-    if (answered_.empty()) return;
-    const auto all = std::make_shared<std::vector<Answered>>(std::move(answered_));
-    answered_.clear();
-    const bool is_taken = loop_.post([all](services::Coordinator&) {
-      for (auto& [done, answer] : *all) done(std::move(answer));
+  void post_completions() {
+    if (completed_.empty()) return;
+    const auto batch = std::make_shared<std::vector<Completed>>(std::move(completed_));
+    completed_.clear();
+    const bool is_posted = loop_.post([batch](services::Coordinator&) {
+      for (auto& [done, result] : *batch) done(std::move(result));
     });
-    if (!is_taken) answered_ = std::move(*all);
+    if (!is_posted) completed_ = std::move(*batch);
   }
 
   const Options options_;
   services::Loop& loop_;
   Handles multi_;
   std::mutex mutex_;  // guards the next two
-  std::vector<std::unique_ptr<Transfer>> new_;
+  std::vector<std::unique_ptr<Transfer>> queued_;
   bool stopping_ = false;
   // Worker thread only.
-  std::map<CURL*, std::unique_ptr<Transfer>> at_work_;
+  std::map<CURL*, std::unique_ptr<Transfer>> in_flight_;
   std::vector<Handle> free_;
-  std::vector<Answered> answered_;
+  std::vector<Completed> completed_;
   std::thread thread_;
 };
 
-Sender::Sender(Options options, services::Loop& loop)
+Client::Client(Options options, services::Loop& loop)
     : worker_(std::make_unique<Worker>(std::move(options), loop)) {}
-Sender::~Sender() = default;
+Client::~Client() = default;
 
-void Sender::send(Outgoing request, Done done) {
-  auto one = std::make_unique<Transfer>();
-  one->what = std::move(request);
-  one->done = std::move(done);
-  worker_->add(std::move(one));
+void Client::send(OutgoingRequest request, Done done) {
+  auto transfer = std::make_unique<Transfer>();
+  transfer->request = std::move(request);
+  transfer->done = std::move(done);
+  worker_->add(std::move(transfer));
 }
 
 }  // namespace vow::http

@@ -15,37 +15,36 @@
 
 namespace vow::http {
 
-class Sender {
+class Client {
  public:
   struct Options {
-    const char* thread = "vow-sender";  // thread name
+    const char* thread_name = "vow-sender";  // thread name
     // Returns an error message if the host is not allowed, or an empty string. `host` is empty if the URL has
     // none.
-    std::function<std::string(const std::string& host, const std::string& with_port)> refusal =
+    std::function<std::string(const std::string& host, const std::string& host_and_port)> check_host =
         [](const std::string&, const std::string&) { return std::string(); };
   };
-  struct Outgoing {
+  struct OutgoingRequest {
     std::string method;
     std::string url;
     std::vector<std::pair<std::string, std::string>> headers;
     std::string body;
     std::chrono::milliseconds timeout{0};
-    std::size_t response_bytes_max = 0;  // a longer body is returned as empty
-    std::size_t at_once_max =
-        std::numeric_limits<std::size_t>::max();  // fails if this many are in flight
+    std::size_t max_response_bytes = 0;  // a longer body is returned as empty
+    std::size_t max_in_flight = std::numeric_limits<std::size_t>::max();  // fails if this many are in flight
   };
-  struct Received {
+  struct ClientResponse {
     int status = 0;
     std::string body;
   };
   // Receives the response or a transport error.
-  using Done = std::function<void(Result<Received, std::string>)>;
+  using Done = std::function<void(Result<ClientResponse, std::string>)>;
 
-  Sender(Options options, services::Loop& loop);
+  Client(Options options, services::Loop& loop);
   // Abandons requests in flight without calling their callbacks.
-  ~Sender();
+  ~Client();
   // Thread-safe. `done` is called later, on the loop.
-  void send(Outgoing request, Done done);
+  void send(OutgoingRequest request, Done done);
 
  private:
   class Worker;

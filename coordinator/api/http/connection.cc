@@ -11,16 +11,16 @@
 namespace vow::http {
 namespace {
 
-using Code = services::Problem::Code;
+using Code = services::Error::Code;
 
 // Maximum bytes to discard after a connection's last response.
-constexpr std::size_t left_behind_max = 4u << 20;
+constexpr std::size_t max_discarded_bytes = 4u << 20;
 // Maximum bytes of pipelined requests to buffer while a request is in progress.
-constexpr std::size_t ahead_bytes_max = 64u << 10;
+constexpr std::size_t max_pipelined_bytes = 64u << 10;
 // Maximum consecutive requests served before yielding to other connections.
-constexpr int requests_of_a_turn = 64;
+constexpr int max_requests_per_iteration = 64;
 // Time for which a half-closed connection still waits for its response.
-constexpr std::uint64_t gone_ms = 100;
+constexpr std::uint64_t half_close_grace_ms = 100;
 
 std::uint64_t now_us() {
   const auto now = std::chrono::steady_clock::now().time_since_epoch();
@@ -29,16 +29,16 @@ std::uint64_t now_us() {
 
 }  // namespace
 
-template <class Say>
-Response Connection::said(Say say) {
+template <class Build>
+Response Connection::build_response(Build build) {
   try {
-    return say();
-  } catch (const std::exception& defect) {
-    return refuse(Code::unknown, fmt::format("internal error, please report it: {}", defect.what()));
+    return build();
+  } catch (const std::exception& error) {
+    return error_response(Code::unknown, fmt::format("internal error, please report it: {}", error.what()));
   }
 }
 
-Connection::Connection(Shared& shared, net::Socket socket, std::uint64_t number)
+Connection::Connection(ServerContext& shared, net::Socket socket, std::uint64_t number)
     : shared_(shared),
       socket_(std::move(socket)),
       number_(number),
@@ -49,7 +49,7 @@ Connection::Connection(Shared& shared, net::Socket socket, std::uint64_t number)
                   writable_.disable();
                   proceed();
                 }),
-      reader_(shared.options.body_bytes_max) {
+      reader_(shared.options.max_body_bytes) {
   ++shared_.counts.open;
   enter(Stage::idle);
   readable_.enable();
@@ -57,197 +57,198 @@ Connection::Connection(Shared& shared, net::Socket socket, std::uint64_t number)
 
 void Connection::enter(Stage stage) {
   if (stage_ == stage) return;
-  if (stage_ == Stage::idle || stage_ == Stage::reading) shared_.may_go.erase({place_, this});
-  if (stage_ == Stage::answering) --shared_.counts.in_progress;
+  if (stage_ == Stage::idle || stage_ == Stage::reading) shared_.evictable.erase({eviction_key_, this});
+  if (stage_ == Stage::processing) --shared_.counts.in_progress;
   stage_ = stage;
   const Options& options = shared_.options;
-  std::uint64_t lasts_ms = 0;
+  std::uint64_t timeout_ms = 0;
   switch (stage) {
     case Stage::idle:
-      lasts_ms = requests_ == 0 ? options.read_ms_max : options.idle_ms_max;
+      timeout_ms = requests_ == 0 ? options.read_timeout_ms : options.idle_timeout_ms;
       break;
     case Stage::reading:
-      lasts_ms = options.read_ms_max;
+      timeout_ms = options.read_timeout_ms;
       break;
-    case Stage::answering:
+    case Stage::processing:
       ++shared_.counts.in_progress;
       break;  // serve() sets the deadline
     case Stage::writing:
-    case Stage::leaving:
-      lasts_ms = options.write_ms_max;
+    case Stage::draining:
+      timeout_ms = options.write_timeout_ms;
       break;
     case Stage::closed:
       --shared_.counts.open;
       // The response is discarded, but building it writes the audit log of an admin action.
-      if (deferred_) (void)said([this] { return deferred_->otherwise(NoAnswer::late); });
+      if (deferred_) (void)build_response([this] { return deferred_->on_abort(AbortReason::timeout); });
       deferred_.reset();
-      (void)shared_.unsent.changes(std::exchange(unsent_charged_, 0), 0);
-      (void)shared_.partial.changes(std::exchange(charged_, 0), 0);
+      (void)shared_.unsent.update(std::exchange(unsent_charged_, 0), 0);
+      (void)shared_.partial.update(std::exchange(charged_, 0), 0);
       readable_.disable();
       writable_.disable();
       shared_.closed.push_back(number_);
       return;
   }
-  deadline_ms_ = net::steady_ms() + lasts_ms;
+  deadline_ms_ = net::steady_ms() + timeout_ms;
   if (stage != Stage::idle && stage != Stage::reading) return;
-  const bool is_asking = stage == Stage::reading || requests_ == 0;
-  place_ = {is_asking, ++shared_.moments};
-  shared_.may_go.insert({place_, this});
+  const bool awaits_request = stage == Stage::reading || requests_ == 0;
+  eviction_key_ = {awaits_request, ++shared_.eviction_clock};
+  shared_.evictable.insert({eviction_key_, this});
 }
 
 void Connection::readable() {
-  const ssize_t got = ::recv(socket_.get(), shared_.buffer.data(), shared_.buffer.size(), 0);
-  if (got < 0 && (errno == EAGAIN || errno == EINTR)) return;
-  if (got < 0) return enter(Stage::closed);
-  if (got == 0) return at_end();
-  if (stage_ == Stage::leaving || is_deaf_) {
-    left_behind_ += static_cast<std::size_t>(got);
-    if (left_behind_ > left_behind_max) enter(Stage::closed);
+  const ssize_t received = ::recv(socket_.get(), shared_.buffer.data(), shared_.buffer.size(), 0);
+  if (received < 0 && (errno == EAGAIN || errno == EINTR)) return;
+  if (received < 0) return enter(Stage::closed);
+  if (received == 0) return on_eof();
+  if (stage_ == Stage::draining || discards_input_) {
+    discarded_ += static_cast<std::size_t>(received);
+    if (discarded_ > max_discarded_bytes) enter(Stage::closed);
     return;
   }
-  reader_.feed({shared_.buffer.data(), static_cast<std::size_t>(got)});
+  reader_.feed({shared_.buffer.data(), static_cast<std::size_t>(received)});
   if (stage_ == Stage::idle) enter(Stage::reading);
   if (stage_ == Stage::reading) return proceed();
-  if (reader_.kept() <= ahead_bytes_max) return;
+  if (reader_.buffered_bytes() <= max_pipelined_bytes) return;
   // Keep reading to detect a disconnect.
-  is_deaf_ = true;
-  stays_ = false;
+  discards_input_ = true;
+  keep_alive_ = false;
 }
 
-void Connection::at_end() {
-  has_ended_ = true;
+void Connection::on_eof() {
+  has_eof_ = true;
   readable_.disable();
-  if (stage_ == Stage::answering) {
-    deadline_ms_ = std::min(deadline_ms_, net::steady_ms() + gone_ms);
+  if (stage_ == Stage::processing) {
+    deadline_ms_ = std::min(deadline_ms_, net::steady_ms() + half_close_grace_ms);
   } else if (stage_ != Stage::writing) {
-    const auto unfinished = stage_ == Stage::leaving ? std::nullopt : reader_.at_end();
+    const auto unfinished = stage_ == Stage::draining ? std::nullopt : reader_.on_eof();
     if (!unfinished) return enter(Stage::closed);
-    refuse_and_leave(unfinished->refusal);
+    reject_and_close(unfinished->error);
   }
 }
 
 void Connection::proceed() {
   for (int served = 0; stage_ == Stage::idle || stage_ == Stage::reading; ++served) {
-    if (served == requests_of_a_turn) return writable_.enable();  // resumes in the write callback
+    if (served == max_requests_per_iteration) return writable_.enable();  // resumes in the write callback
     auto incoming = reader_.next();
-    if (!incoming && has_ended_) return at_end();
+    if (!incoming && has_eof_) return on_eof();
     if (!incoming) {
       if (reader_.wants_continue()) {
-        constexpr std::string_view go_on = "HTTP/1.1 100 Continue\r\n\r\n";
-        (void)::send(socket_.get(), go_on.data(), go_on.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
+        constexpr std::string_view continue_line = "HTTP/1.1 100 Continue\r\n\r\n";
+        (void)::send(socket_.get(), continue_line.data(), continue_line.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
       }
-      const std::size_t kept = reader_.has_begun() ? reader_.kept() : 0;
-      if (!shared_.partial.changes(std::exchange(charged_, kept), kept))
-        return refuse_and_leave(
-            refuse(Code::overloaded, "too many partially received requests; retry later"));
+      const std::size_t buffered = reader_.has_begun() ? reader_.buffered_bytes() : 0;
+      if (!shared_.partial.update(std::exchange(charged_, buffered), buffered))
+        return reject_and_close(
+            error_response(Code::overloaded, "too many partially received requests; retry later"));
       enter(reader_.has_begun() ? Stage::reading : Stage::idle);
       readable_.enable();
       return;
     }
     version_ = std::move(incoming->version);
-    if (!incoming->request) return refuse_and_leave(incoming->refusal);
-    stays_ = incoming->may_stay;
-    (void)shared_.partial.changes(std::exchange(charged_, 0), 0);
+    if (!incoming->request) return reject_and_close(incoming->error);
+    keep_alive_ = incoming->keep_alive;
+    (void)shared_.partial.update(std::exchange(charged_, 0), 0);
     serve(*incoming->request);
   }
 }
 
 void Connection::serve(const Request& request) {
-  begun_us_ = now_us();
+  start_us_ = now_us();
   is_head_ = request.method == "HEAD";
-  enter(Stage::answering);
-  Answer answer = shared_.router.answer(request, shared_.done({number_, ++requests_}), labels_);
-  if (const Response* response = std::get_if<Response>(&answer)) return respond(*response);
-  deferred_ = std::get<DeferredResponse>(std::move(answer));
-  deadline_ms_ = net::steady_ms() + static_cast<std::uint64_t>(deferred_->patience.count());
-  if (has_ended_) at_end();
+  enter(Stage::processing);
+  RouteResult result = shared_.router.dispatch(request, shared_.done({number_, ++requests_}), labels_);
+  if (const Response* response = std::get_if<Response>(&result)) return respond(*response);
+  deferred_ = std::get<DeferredResponse>(std::move(result));
+  deadline_ms_ = net::steady_ms() + static_cast<std::uint64_t>(deferred_->timeout.count());
+  if (has_eof_) on_eof();
 }
 
-void Connection::answered(std::uint64_t request) {
-  if (stage_ != Stage::answering || request != requests_) return;
-  respond(said([this] { return deferred_->answer(); }));
+void Connection::on_complete(std::uint64_t request) {
+  if (stage_ != Stage::processing || request != requests_) return;
+  respond(build_response([this] { return deferred_->on_complete(); }));
   proceed();
 }
 
 void Connection::respond(const Response& response) {
   deferred_.reset();
   shared_.router.count(std::exchange(labels_, {}), response.status,
-                       static_cast<double>(now_us() - begun_us_) / 1e6);
-  out_ += to_text(response, version_, stays_, is_head_);
+                       static_cast<double>(now_us() - start_us_) / 1e6);
+  out_ += serialize(response, version_, keep_alive_, is_head_);
   enter(Stage::writing);
   (void)flush();
 }
 
-void Connection::refuse_and_leave(const Response& refusal) {
-  stays_ = is_head_ = false;
-  begun_us_ = now_us();
-  respond(refusal);
+void Connection::reject_and_close(const Response& response) {
+  keep_alive_ = is_head_ = false;
+  start_us_ = now_us();
+  respond(response);
 }
 
 bool Connection::flush() {
   while (sent_ < out_.size()) {
-    const ssize_t took =
+    const ssize_t written =
         ::send(socket_.get(), out_.data() + sent_, out_.size() - sent_, MSG_NOSIGNAL | MSG_DONTWAIT);
-    if (took < 0 && errno == EINTR) continue;
-    if (took < 0 && errno == EAGAIN) {
+    if (written < 0 && errno == EINTR) continue;
+    if (written < 0 && errno == EAGAIN) {
       const std::size_t unsent = out_.size() - sent_;
-      if (shared_.unsent.changes(std::exchange(unsent_charged_, unsent), unsent)) {
+      if (shared_.unsent.update(std::exchange(unsent_charged_, unsent), unsent)) {
         writable_.enable();
         return false;
       }
       ++shared_.counts.slow;
     }
-    if (took <= 0) {
+    if (written <= 0) {
       enter(Stage::closed);
       return false;
     }
-    sent_ += static_cast<std::size_t>(took);
+    sent_ += static_cast<std::size_t>(written);
   }
   writable_.disable();
-  (void)shared_.unsent.changes(std::exchange(unsent_charged_, 0), 0);
+  (void)shared_.unsent.update(std::exchange(unsent_charged_, 0), 0);
   out_ = {};
   sent_ = 0;
-  if (stays_) {
+  if (keep_alive_) {
     enter(Stage::idle);
     return true;
   }
   // Closing with unread input would reset the connection, and the client could lose the response.
   ::shutdown(socket_.get(), SHUT_WR);
-  enter(has_ended_ ? Stage::closed : Stage::leaving);
-  if (stage_ == Stage::leaving) readable_.enable();
+  enter(has_eof_ ? Stage::closed : Stage::draining);
+  if (stage_ == Stage::draining) readable_.enable();
   return false;
 }
 
-void Connection::look_at_clock(std::uint64_t now_ms) {
+void Connection::check_deadline(std::uint64_t now_ms) {
   if (now_ms < deadline_ms_) return;
-  const bool was_never_asked = stage_ == Stage::idle && requests_ == 0;
-  if (stage_ == Stage::answering && !has_ended_) {
-    respond(said([this] { return deferred_->otherwise(NoAnswer::late); }));
+  const bool is_unused = stage_ == Stage::idle && requests_ == 0;
+  if (stage_ == Stage::processing && !has_eof_) {
+    respond(build_response([this] { return deferred_->on_abort(AbortReason::timeout); }));
     return proceed();
   }
-  if (stage_ == Stage::reading || was_never_asked) {
+  if (stage_ == Stage::reading || is_unused) {
     ++shared_.counts.slow;
-    return refuse_and_leave(
-        refuse(Code::invalid,
-               fmt::format("timed out after {} ms while reading the request", shared_.options.read_ms_max), 408));
+    return reject_and_close(error_response(
+        Code::invalid,
+        fmt::format("timed out after {} ms while reading the request", shared_.options.read_timeout_ms),
+        408));
   }
   if (stage_ == Stage::writing) ++shared_.counts.slow;
   enter(Stage::closed);
 }
 
-void Connection::make_room() {
-  ++shared_.counts.crowded;
+void Connection::evict() {
+  ++shared_.counts.evicted;
   if (stage_ == Stage::idle) return enter(Stage::closed);
-  refuse_and_leave(refuse(Code::overloaded, "too many connections; retry later"));
+  reject_and_close(error_response(Code::overloaded, "too many connections; retry later"));
   enter(Stage::closed);  // the slot is needed even if the response is unsent
 }
 
 void Connection::stop() {
-  stays_ = false;
-  if (stage_ == Stage::answering)
-    return respond(said([this] { return deferred_->otherwise(NoAnswer::stopping); }));
+  keep_alive_ = false;
+  if (stage_ == Stage::processing)
+    return respond(build_response([this] { return deferred_->on_abort(AbortReason::stopping); }));
   if (stage_ == Stage::reading)
-    return refuse_and_leave(refuse(Code::not_ready, "this node is shutting down; use another node"));
+    return reject_and_close(error_response(Code::not_ready, "this node is shutting down; use another node"));
   if (stage_ != Stage::writing) enter(Stage::closed);
 }
 

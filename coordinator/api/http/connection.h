@@ -38,82 +38,82 @@ struct Completion {
 
 // Eviction order: idle keep-alive connections first, then those still sending a request; oldest first within
 // each group.
-using Place = std::pair<bool, std::uint64_t>;
+using EvictionKey = std::pair<bool, std::uint64_t>;
 
 // State shared by a server's connections. Server thread only, except for the callbacks created by `done`.
-struct Shared {
+struct ServerContext {
   const Options& options;
   const net::EventBase& base;
   Router& router;
-  Counts& counts;
+  ConnectionCounts& counts;
   std::function<std::function<void()>(Completion)> done;  // creates the loop's completion callback
   net::MemoryBudget partial;
   net::MemoryBudget unsent;
-  std::set<std::pair<Place, Connection*>> may_go{};
-  std::uint64_t moments = 0;
+  std::set<std::pair<EvictionKey, Connection*>> evictable{};
+  std::uint64_t eviction_clock = 0;
   std::vector<char> buffer = std::vector<char>(64u << 10);
   std::vector<std::uint64_t> closed{};
 };
 
 class Connection {
  public:
-  Connection(Shared& shared, net::Socket socket, std::uint64_t number);
+  Connection(ServerContext& shared, net::Socket socket, std::uint64_t number);
   ~Connection() { enter(Stage::closed); }
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
 
   // Sends the response to a request that the loop has completed.
-  void answered(std::uint64_t request);
-  void look_at_clock(std::uint64_t now_ms);
+  void on_complete(std::uint64_t request);
+  void check_deadline(std::uint64_t now_ms);
   // Closes the connection to admit a new one.
-  void make_room();
+  void evict();
   // Responds immediately to a waiting client during shutdown.
   void stop();
   [[nodiscard]] bool has_unsent() const { return stage_ == Stage::writing; }
 
  private:
-  enum class Stage : std::uint8_t { idle, reading, answering, writing, leaving, closed };
+  enum class Stage : std::uint8_t { idle, reading, processing, writing, draining, closed };
 
   void enter(Stage stage);
   void readable();
-  void at_end();
+  void on_eof();
   // Serves buffered requests until it would block.
   void proceed();
   void serve(const Request& request);
-  void refuse_and_leave(const Response& refusal);
+  void reject_and_close(const Response& response);
   void respond(const Response& response);
   // Returns the result of `build`, or an internal error response if it throws.
-  template <class Say>
-  [[nodiscard]] static Response said(Say say);
+  template <class Build>
+  [[nodiscard]] static Response build_response(Build build);
   // Writes as much as the socket accepts. Returns true if everything was sent and another request may follow.
   [[nodiscard]] bool flush();
 
-  Shared& shared_;
+  ServerContext& shared_;
   const net::Socket socket_;
   const std::uint64_t number_;
   net::Event readable_;
   net::Event writable_;
   Stage stage_ = Stage::closed;
   std::uint64_t deadline_ms_ = 0;
-  Place place_;             // key in `evictable`
-  bool has_ended_ = false;  // the client has sent EOF
-  bool is_deaf_ = false;    // further input is discarded
+  EvictionKey eviction_key_;     // key in `evictable`
+  bool has_eof_ = false;         // the client has sent EOF
+  bool discards_input_ = false;  // further input is discarded
 
-  RequestReader reader_;
+  RequestParser reader_;
   std::size_t charged_ = 0;
   std::uint64_t requests_ = 0;
   // State of the current request.
   RouteLabels labels_;
-  std::uint64_t begun_us_ = 0;
+  std::uint64_t start_us_ = 0;
   std::string version_ = "HTTP/1.1";
-  bool stays_ = false;
+  bool keep_alive_ = false;
   bool is_head_ = false;
   std::optional<DeferredResponse> deferred_;
 
   std::string out_;
   std::size_t sent_ = 0;
   std::size_t unsent_charged_ = 0;
-  std::size_t left_behind_ = 0;  // bytes discarded after the last request
+  std::size_t discarded_ = 0;  // bytes discarded after the last request
 };
 
 }  // namespace vow::http

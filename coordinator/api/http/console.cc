@@ -10,7 +10,7 @@ namespace {
 
 // Returns the Content-Security-Policy: only this node's files, no string-to-markup conversion, and access to
 // other members only for the liveness probe used in failover.
-std::string policy_with(const machine::Members& members) {
+std::string content_security_policy(const machine::Members& members) {
   std::string policy =
       "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; base-uri 'none'; form-action "
       "'none'; "
@@ -20,11 +20,11 @@ std::string policy_with(const machine::Members& members) {
   return policy;
 }
 
-Response file_named(std::string_view name, const machine::Members& members = {}) {
+Response file_response(std::string_view name, const machine::Members& members = {}) {
   const auto file = console::files().find(name);
   if (file == console::files().end())
-    return refuse(services::Problem::Code::not_found,
-                  fmt::format("the console has no file {}", quoted(name)));
+    return error_response(services::Error::Code::not_found,
+                          fmt::format("the console has no file {}", quoted(name)));
   Response response;
   response.type = name.ends_with(".js")    ? "text/javascript"
                   : name.ends_with(".css") ? "text/css"
@@ -32,19 +32,21 @@ Response file_named(std::string_view name, const machine::Members& members = {})
                                            : "text/html";
   response.type += "; charset=utf-8";
   response.body = file->second;
-  response.policy = policy_with(members);
+  response.policy = content_security_policy(members);
   return response;
 }
 
 }  // namespace
 
-Answer console_page(const RequestContext& context) {
-  return look_at(
+RouteResult console_page(const RequestContext& context) {
+  return query_loop(
       context, [](const services::Coordinator& coordinator) { return coordinator.members(); },
-      [](const machine::Members& members) { return file_named("index.html", members); },
-      [] { return file_named("index.html"); });
+      [](const machine::Members& members) { return file_response("index.html", members); },
+      [] { return file_response("index.html"); });
 }
 
-Answer console_file(const RequestContext& context) { return file_named(context.parameters.front().second); }
+RouteResult console_file(const RequestContext& context) {
+  return file_response(context.parameters.front().second);
+}
 
 }  // namespace vow::http

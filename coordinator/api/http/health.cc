@@ -14,22 +14,23 @@ using services::Check;
 using services::Coordinator;
 using services::Metric;
 
-Response silent_loop() {
-  return plain(503, fmt::format("the event loop did not respond within {} ms\n", loop_patience.count()));
+Response loop_timeout_response() {
+  return plain(503, fmt::format("the event loop did not respond within {} ms\n", loop_timeout.count()));
 }
 
 }  // namespace
 
-Answer livez(const RequestContext& context) {
-  return look_at(
-      context, [](const Coordinator&) { return true; }, [](bool) { return plain(200, "ok\n"); }, silent_loop);
+RouteResult livez(const RequestContext& context) {
+  return query_loop(
+      context, [](const Coordinator&) { return true; }, [](bool) { return plain(200, "ok\n"); },
+      loop_timeout_response);
 }
 
-Answer readyz(const RequestContext& context) {
-  const bool is_verbose =
-      std::any_of(context.parameters.begin(), context.parameters.end(),
-                  [](const auto& each) { return each.first == "verbose" && each.second != "false"; });
-  return look_at(
+RouteResult readyz(const RequestContext& context) {
+  const bool is_verbose = std::any_of(
+      context.parameters.begin(), context.parameters.end(),
+      [](const auto& parameter) { return parameter.first == "verbose" && parameter.second != "false"; });
+  return query_loop(
       context, [](Coordinator& coordinator) { return coordinator.status().checks(); },
       [is_verbose](const std::vector<Check>& checks) {
         bool is_ready = true;
@@ -41,27 +42,27 @@ Answer readyz(const RequestContext& context) {
         }
         return plain(is_ready ? 200 : 503, text + (is_ready ? "ready\n" : "not ready\n"));
       },
-      silent_loop);
+      loop_timeout_response);
 }
 
-Answer metrics(const RequestContext& context) {
+RouteResult metrics(const RequestContext& context) {
   // The server's own metrics matter most while the loop is unresponsive.
-  const auto show = [&options = context.options, own = context.own_metrics](std::vector<Metric> shown,
-                                                                            bool loop_answers) {
-    const std::vector<Metric> of_process = options.process_metrics();
-    shown.insert(shown.end(), of_process.begin(), of_process.end());
-    shown.push_back({.name = "vow_loop_answers",
-                     .help = "1 if the event loop responded to this scrape in time.",
-                     .labels = {},
-                     .value = loop_answers ? 1.0 : 0.0});
-    Response response = plain(200, metrics_text(shown) + own());
+  const auto render = [&options = context.options, own = context.own_metrics](std::vector<Metric> samples,
+                                                                              bool is_responsive) {
+    const std::vector<Metric> process_metrics = options.process_metrics();
+    samples.insert(samples.end(), process_metrics.begin(), process_metrics.end());
+    samples.push_back({.name = "vow_loop_responsive",
+                       .help = "1 if the event loop responded to this scrape in time.",
+                       .labels = {},
+                       .value = is_responsive ? 1.0 : 0.0});
+    Response response = plain(200, metrics_text(samples) + own());
     response.type = "text/plain; version=0.0.4; charset=utf-8";
     return response;
   };
-  return look_at(
+  return query_loop(
       context, [](Coordinator& coordinator) { return coordinator.status().metrics(); },
-      [show](const std::vector<Metric>& seen) { return show(seen, true); },
-      [show] { return show({}, false); });
+      [render](const std::vector<Metric>& samples) { return render(samples, true); },
+      [render] { return render({}, false); });
 }
 
 }  // namespace vow::http

@@ -34,20 +34,20 @@ std::string decoded(std::string_view text, bool plus_is_space) {
   return out;
 }
 
-int status_of(wire::ProblemCode::type code) {
+int http_status(wire::ErrorCode::type code) {
   switch (code) {
-    case wire::ProblemCode::ask_leader:
+    case wire::ErrorCode::not_leader:
       return 421;
-    case wire::ProblemCode::not_ready:
-    case wire::ProblemCode::overloaded:
+    case wire::ErrorCode::not_ready:
+    case wire::ErrorCode::overloaded:
       return 503;
-    case wire::ProblemCode::invalid:
+    case wire::ErrorCode::invalid:
       return 400;
-    case wire::ProblemCode::no_session:
+    case wire::ErrorCode::no_session:
       return 410;
-    case wire::ProblemCode::not_found:
+    case wire::ErrorCode::not_found:
       return 404;
-    case wire::ProblemCode::unknown:
+    case wire::ErrorCode::unknown:
       return 500;
   }
   return 500;
@@ -63,12 +63,12 @@ Response plain(int status, std::string text) {
   return response;
 }
 
-std::string to_text(const Response& response, const std::string& version, bool stays, bool head_only) {
+std::string serialize(const Response& response, const std::string& version, bool keep_alive, bool head_only) {
   Poco::Net::HTTPResponse head(version, static_cast<Poco::Net::HTTPResponse::HTTPStatus>(response.status));
   head.setDate(Poco::Timestamp());
   head.setContentType(response.type);
   head.setContentLength64(static_cast<Poco::Int64>(response.body.size()));
-  head.setKeepAlive(stays);
+  head.setKeepAlive(keep_alive);
   head.set("Cache-Control", "no-store");
   head.set("X-Content-Type-Options", "nosniff");
   if (!response.policy.empty()) head.set("Content-Security-Policy", response.policy);
@@ -80,19 +80,19 @@ std::string to_text(const Response& response, const std::string& version, bool s
   return out.str();
 }
 
-Response refuse(const wire::Problem& problem, int status) {
+Response error_response(const wire::Error& error, int status) {
   Response response;
-  response.status = status != 0 ? status : status_of(problem.code);
+  response.status = status != 0 ? status : http_status(error.code);
   if (response.status == 503) response.retry_after_s = 1;
-  response.body = api::to_json(problem) + "\n";
+  response.body = api::to_json(error) + "\n";
   return response;
 }
 
-Response refuse(services::Problem::Code code, std::string why, int status) {
-  wire::Problem problem;
-  problem.code = static_cast<wire::ProblemCode::type>(code);
-  problem.why = std::move(why);
-  return refuse(problem, status);
+Response error_response(services::Error::Code code, std::string message, int status) {
+  wire::Error error;
+  error.code = static_cast<wire::ErrorCode::type>(code);
+  error.message = std::move(message);
+  return error_response(error, status);
 }
 
 bool is_plain_address(std::string_view address) {
@@ -120,8 +120,7 @@ Result<Target, std::string> parse_target(std::string_view target) {
                                 has_value ? decoded(parameter.substr(equals + 1), true) : "");
     }
   } catch (const Poco::Exception&) {
-    return Failure{fmt::format("request target {} has invalid percent-encoding",
-                               quoted(target))};
+    return Failure{fmt::format("request target {} has invalid percent-encoding", quoted(target))};
   }
   return parsed;
 }

@@ -33,11 +33,11 @@ struct Response {
 
 [[nodiscard]] Response plain(int status, std::string text);
 // Serializes a response.
-[[nodiscard]] std::string to_text(const Response& response, const std::string& version, bool stays,
-                                  bool head_only);
+[[nodiscard]] std::string serialize(const Response& response, const std::string& version, bool keep_alive,
+                                    bool head_only);
 // Builds an error response. The status is derived from the error code unless `status` is nonzero.
-[[nodiscard]] Response refuse(const wire::Problem& problem, int status = 0);
-[[nodiscard]] Response refuse(services::Problem::Code code, std::string why, int status = 0);
+[[nodiscard]] Response error_response(const wire::Error& error, int status = 0);
+[[nodiscard]] Response error_response(services::Error::Code code, std::string message, int status = 0);
 
 // Returns true if `address` contains only host and port characters, so it is safe in a URL or header.
 [[nodiscard]] bool is_plain_address(std::string_view address);

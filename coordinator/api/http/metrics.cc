@@ -29,7 +29,7 @@ prometheus::MetricType type_of(Metric::Kind kind) {
 
 prometheus::ClientMetric client_metric(const Metric& metric) {
   prometheus::ClientMetric out;
-  for (const auto& [name, value] : metric.labels) out.label.push_back({name, as_utf8(value)});
+  for (const auto& [name, value] : metric.labels) out.label.push_back({name, sanitize_utf8(value)});
   out.counter.value = metric.value;
   out.gauge.value = metric.value;
   out.histogram.sample_sum = metric.value;
@@ -40,8 +40,8 @@ prometheus::ClientMetric client_metric(const Metric& metric) {
   return out;
 }
 
-Metric figure(Metric::Kind kind, std::string name, std::string help, double value,
-              std::map<std::string, std::string> labels = {}) {
+Metric make_metric(Metric::Kind kind, std::string name, std::string help, double value,
+                   std::map<std::string, std::string> labels = {}) {
   return {.name = std::move(name),
           .help = std::move(help),
           .kind = kind,
@@ -54,18 +54,18 @@ Metric figure(Metric::Kind kind, std::string name, std::string help, double valu
 std::string metrics_text(const std::vector<Metric>& metrics) {
   // Group by name, in order of first occurrence.
   std::vector<prometheus::MetricFamily> families;
-  std::map<std::string, std::size_t> places;
+  std::map<std::string, std::size_t> indexes;
   for (const Metric& metric : metrics) {
-    const auto [at, is_new] = places.try_emplace(metric.name, families.size());
+    const auto [it, is_new] = indexes.try_emplace(metric.name, families.size());
     if (is_new) families.push_back({metric.name, metric.help, type_of(metric.kind), {}});
-    families[at->second].metric.push_back(client_metric(metric));
+    families[it->second].metric.push_back(client_metric(metric));
   }
   std::ostringstream out;
   prometheus::TextSerializer().Serialize(out, families);
   return out.str();
 }
 
-struct Figures::Families {
+struct ServerMetrics::Families {
   prometheus::Registry registry;
   prometheus::Family<prometheus::Counter>& requests = prometheus::BuildCounter()
                                                           .Name("vow_http_requests_total")
@@ -78,10 +78,11 @@ struct Figures::Families {
           .Register(registry);
 };
 
-Figures::Figures() : families_(std::make_unique<Families>()) {}
-Figures::~Figures() = default;
+ServerMetrics::ServerMetrics() : families_(std::make_unique<Families>()) {}
+ServerMetrics::~ServerMetrics() = default;
 
-void Figures::answered(std::string_view method, std::string_view route, int status, double seconds) {
+void ServerMetrics::record_request(std::string_view method, std::string_view route, int status,
+                                   double seconds) {
   static const prometheus::Histogram::BucketBoundaries bounds{
       0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0, 60.0};
   const std::string method_label(method);
@@ -92,18 +93,18 @@ void Figures::answered(std::string_view method, std::string_view route, int stat
   families_->seconds.Add({{"method", method_label}, {"route", route_label}}, bounds).Observe(seconds);
 }
 
-std::string Figures::text(const Counts& counts) const {
+std::string ServerMetrics::text(const ConnectionCounts& counts) const {
   using Type = Metric::Kind;
   const auto number = [](auto value) { return static_cast<double>(value); };
   const std::string dropped = "vow_http_connections_dropped_total";
   const std::string dropped_help = "Connections rejected or closed by the server.";
   const std::vector<Metric> metrics{
-      figure(Type::gauge, "vow_http_connections", "Open connections.", number(counts.open)),
-      figure(Type::gauge, "vow_http_requests_in_progress", "Requests waiting for a response.",
-             number(counts.in_progress)),
-      figure(Type::counter, dropped, dropped_help, number(counts.too_many), {{"reason", "too_many"}}),
-      figure(Type::counter, dropped, dropped_help, number(counts.slow), {{"reason", "slow"}}),
-      figure(Type::counter, dropped, dropped_help, number(counts.crowded), {{"reason", "crowded"}}),
+      make_metric(Type::gauge, "vow_http_connections", "Open connections.", number(counts.open)),
+      make_metric(Type::gauge, "vow_http_requests_in_progress", "Requests waiting for a response.",
+                  number(counts.in_progress)),
+      make_metric(Type::counter, dropped, dropped_help, number(counts.too_many), {{"reason", "too_many"}}),
+      make_metric(Type::counter, dropped, dropped_help, number(counts.slow), {{"reason", "slow"}}),
+      make_metric(Type::counter, dropped, dropped_help, number(counts.evicted), {{"reason", "crowded"}}),
   };
   std::ostringstream own;
   prometheus::TextSerializer().Serialize(own, families_->registry.Collect());

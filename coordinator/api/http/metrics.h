@@ -16,22 +16,22 @@ namespace vow::http {
 [[nodiscard]] std::string metrics_text(const std::vector<services::Metric>& metrics);
 
 // Connection statistics.
-struct Counts {
+struct ConnectionCounts {
   std::size_t open = 0;
   std::size_t in_progress = 0;  // open connections waiting for a response
   std::uint64_t too_many = 0;
   std::uint64_t slow = 0;
-  std::uint64_t crowded = 0;  // evicted to admit new connections
+  std::uint64_t evicted = 0;  // evicted to admit new connections
 };
 
 // Metrics of the HTTP server itself.
-class Figures {
+class ServerMetrics {
  public:
-  Figures();
-  ~Figures();
+  ServerMetrics();
+  ~ServerMetrics();
   // `route` must be a route pattern, never a concrete path.
-  void answered(std::string_view method, std::string_view route, int status, double seconds);
-  [[nodiscard]] std::string text(const Counts& counts) const;
+  void record_request(std::string_view method, std::string_view route, int status, double seconds);
+  [[nodiscard]] std::string text(const ConnectionCounts& counts) const;
 
  private:
   struct Families;

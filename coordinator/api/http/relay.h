@@ -12,19 +12,19 @@ namespace vow::http {
 class Relay : public std::enable_shared_from_this<Relay> {
  public:
   // Returns null if the request names no member, or an error if the header is invalid.
-  static Result<std::shared_ptr<Relay>, std::string> of(const RequestContext& context,
-                                                        std::chrono::milliseconds wait);
+  static Result<std::shared_ptr<Relay>, std::string> create(const RequestContext& context,
+                                                            std::chrono::milliseconds wait);
   // Runs on the loop. Returns false if this node should respond itself: it is the target or knows no leader.
-  bool pass_on(const services::Coordinator& from, const std::function<void()>& done);
+  bool forward(const services::Coordinator& coordinator, const std::function<void()>& done);
 
   std::optional<Response> response;  // set before `done` is called for a forwarded request
 
  private:
-  void take(Result<Sender::Received, std::string> received);
+  void on_response(Result<Client::ClientResponse, std::string> received);
 
-  Sender* sender_ = nullptr;
+  Client* client_ = nullptr;
   std::string member_;
-  Sender::Outgoing request_;
+  Client::OutgoingRequest request_;
 };
 
 }  // namespace vow::http

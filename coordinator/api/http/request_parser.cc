@@ -16,11 +16,11 @@
 namespace vow::http {
 namespace {
 
-using Code = services::Problem::Code;
+using Code = services::Error::Code;
 
-constexpr std::size_t head_bytes_max = 64u << 10;
-constexpr int headers_max = 100;
-constexpr std::size_t chunk_line_max = 256;
+constexpr std::size_t max_head_bytes = 64u << 10;
+constexpr int max_headers = 100;
+constexpr std::size_t max_chunk_line = 256;
 
 // Returns true for a valid header name. Parsers disagree on names such as "Content-Length ".
 bool is_token(std::string_view name) {
@@ -33,7 +33,7 @@ bool is_token(std::string_view name) {
 
 // Returns true if every line ends in CRLF and is unambiguously a header. POCO is lenient and, unlike other
 // parsers, decodes encoded words (=?...).
-bool is_plain(std::string_view head) {
+bool is_strictly_formatted(std::string_view head) {
   bool is_first = true;
   while (!head.empty()) {
     const std::size_t end = head.find("\r\n");
@@ -50,7 +50,7 @@ bool is_plain(std::string_view head) {
 }
 
 // Returns an error if this server and a proxy could disagree on where the request ends (request smuggling).
-std::optional<std::string> objection(const Poco::Net::HTTPRequest& head) {
+std::optional<std::string> framing_error(const Poco::Net::HTTPRequest& head) {
   if (head.getVersion() != "HTTP/1.1" && head.getVersion() != "HTTP/1.0")
     return "expected HTTP/1.1 or HTTP/1.0";
   std::size_t lengths = 0;
@@ -72,68 +72,67 @@ std::optional<std::string> objection(const Poco::Net::HTTPRequest& head) {
 
 }  // namespace
 
-Incoming RequestReader::refuse_as(int status, std::string why) const {
-  return {.request = {}, .refusal = refuse(Code::invalid, std::move(why), status)};
+ParseResult RequestParser::reject(int status, std::string message) const {
+  return {.request = {}, .error = error_response(Code::invalid, std::move(message), status)};
 }
 
-Incoming RequestReader::too_large() const {
-  return refuse_as(413,
-                   fmt::format("the request body exceeds the limit of {} bytes", body_bytes_max_));
+ParseResult RequestParser::too_large() const {
+  return reject(413, fmt::format("the request body exceeds the limit of {} bytes", max_body_bytes_));
 }
 
-std::optional<Incoming> RequestReader::next() {
+std::optional<ParseResult> RequestParser::next() {
   if (!head_) {
-    if (auto refused = read_head()) return refused;
+    if (auto error = read_head()) return error;
     if (!head_) return std::nullopt;
   }
-  if (head_->is_in_chunks) return read_chunks();
+  if (head_->is_chunked) return read_chunks();
   const std::size_t length = head_->length.value_or(0);
-  if (length > body_bytes_max_) return too_large();
-  if (kept_.size() < length) return std::nullopt;
-  body_ = kept_.substr(0, length);
-  kept_.erase(0, length);
-  return whole();
+  if (length > max_body_bytes_) return too_large();
+  if (buffer_.size() < length) return std::nullopt;
+  body_ = buffer_.substr(0, length);
+  buffer_.erase(0, length);
+  return finish_request();
 }
 
-Incoming RequestReader::whole() {
+ParseResult RequestParser::finish_request() {
   head_->request.body = std::exchange(body_, {});
-  Incoming incoming{.request = std::move(head_->request),
-                    .refusal = {},
-                    .version = std::move(head_->version),
-                    .may_stay = head_->stays};
+  ParseResult incoming{.request = std::move(head_->request),
+                       .error = {},
+                       .version = std::move(head_->version),
+                       .keep_alive = head_->keep_alive};
   head_.reset();
   has_skipped_ = false;
-  looked_at_ = 0;
-  if (kept_.empty()) kept_ = {};
+  scanned_ = 0;
+  if (buffer_.empty()) buffer_ = {};
   return incoming;
 }
 
-std::optional<Incoming> RequestReader::read_head() {
+std::optional<ParseResult> RequestParser::read_head() {
   // Some old clients send an empty line after a body.
-  if (!has_skipped_ && kept_.starts_with("\r\n")) {
-    kept_.erase(0, 2);
+  if (!has_skipped_ && buffer_.starts_with("\r\n")) {
+    buffer_.erase(0, 2);
     has_skipped_ = true;
   }
-  constexpr std::string_view mark = "\r\n\r\n";
-  const std::size_t end = kept_.find(mark, looked_at_);
+  constexpr std::string_view terminator = "\r\n\r\n";
+  const std::size_t end = buffer_.find(terminator, scanned_);
   const std::string not_http = "malformed HTTP request or header too long";
-  if (std::min(end, kept_.size()) > head_bytes_max) return refuse_as(400, not_http);
+  if (std::min(end, buffer_.size()) > max_head_bytes) return reject(400, not_http);
   if (end == std::string::npos) {
-    looked_at_ = kept_.size() - std::min(kept_.size(), mark.size() - 1);
+    scanned_ = buffer_.size() - std::min(buffer_.size(), terminator.size() - 1);
     return std::nullopt;
   }
   Poco::Net::HTTPRequest head;
-  head.setFieldLimit(headers_max);
-  const std::string text = kept_.substr(0, end + mark.size());
-  if (!is_plain(text)) return refuse_as(400, "malformed header line");
+  head.setFieldLimit(max_headers);
+  const std::string text = buffer_.substr(0, end + terminator.size());
+  if (!is_strictly_formatted(text)) return reject(400, "malformed header line");
   try {
     std::istringstream in(text);
     head.read(in);
   } catch (const Poco::Exception&) {
-    return refuse_as(400, not_http);
+    return reject(400, not_http);
   }
-  kept_.erase(0, end + mark.size());
-  if (const auto wrong = objection(head)) return refuse_as(400, *wrong);
+  buffer_.erase(0, end + terminator.size());
+  if (const auto error = framing_error(head)) return reject(400, *error);
   head_ = Head{.request = {.method = head.getMethod(),
                            .target = head.getURI(),
                            .host = head.get("Host", ""),
@@ -142,50 +141,50 @@ std::optional<Incoming> RequestReader::read_head() {
                            .body = {}},
                .version = head.getVersion(),
                .length = {},
-               .is_in_chunks = head.has("Transfer-Encoding"),
-               .stays = head.getKeepAlive(),
+               .is_chunked = head.has("Transfer-Encoding"),
+               .keep_alive = head.getKeepAlive(),
                .waits_for_continue = head.getExpectContinue() && head.getVersion() == "HTTP/1.1"};
   if (head.has("Content-Length")) head_->length = *parse_number(head.get("Content-Length"));
   return std::nullopt;
 }
 
-std::optional<Incoming> RequestReader::read_chunks() {
-  const auto malformed = [this] { return refuse_as(400, "malformed chunked encoding"); };
-  std::size_t at = 0;
+std::optional<ParseResult> RequestParser::read_chunks() {
+  const auto malformed = [this] { return reject(400, "malformed chunked encoding"); };
+  std::size_t offset = 0;
   const auto wait = [&] {
-    kept_.erase(0, at);
+    buffer_.erase(0, offset);
     return std::nullopt;
   };
   for (;;) {
-    const std::size_t end = kept_.find("\r\n", at);
-    if (end == std::string::npos && kept_.size() - at > chunk_line_max) return malformed();
+    const std::size_t end = buffer_.find("\r\n", offset);
+    if (end == std::string::npos && buffer_.size() - offset > max_chunk_line) return malformed();
     if (end == std::string::npos) return wait();
     std::size_t size = 0;
-    const char* const line_end = kept_.data() + end;
-    const auto [digits_end, problem] = std::from_chars(kept_.data() + at, line_end, size, 16);
-    if (problem != std::errc() || (digits_end != line_end && *digits_end != ';')) return malformed();
-    if (size > body_bytes_max_ || body_.size() + size > body_bytes_max_) return too_large();
+    const char* const line_end = buffer_.data() + end;
+    const auto [digits_end, error_code] = std::from_chars(buffer_.data() + offset, line_end, size, 16);
+    if (error_code != std::errc() || (digits_end != line_end && *digits_end != ';')) return malformed();
+    if (size > max_body_bytes_ || body_.size() + size > max_body_bytes_) return too_large();
     const std::size_t begin = end + 2;
-    if (kept_.size() < begin + size + 2) return wait();
-    if (kept_.compare(begin + size, 2, "\r\n") != 0) return malformed();  // also rejects trailers
-    body_.append(kept_, begin, size);
-    at = begin + size + 2;
+    if (buffer_.size() < begin + size + 2) return wait();
+    if (buffer_.compare(begin + size, 2, "\r\n") != 0) return malformed();  // also rejects trailers
+    body_.append(buffer_, begin, size);
+    offset = begin + size + 2;
     if (size > 0) continue;
-    kept_.erase(0, at);
+    buffer_.erase(0, offset);
     // Close afterwards: a proxy might frame this request differently.
-    head_->stays = false;
-    return whole();
+    head_->keep_alive = false;
+    return finish_request();
   }
 }
 
-std::optional<Incoming> RequestReader::at_end() {
+std::optional<ParseResult> RequestParser::on_eof() {
   if (!has_begun()) return std::nullopt;
-  if (!head_) return refuse_as(400, "unexpected end of the request headers");
-  if (head_->is_in_chunks) return refuse_as(400, "unexpected end of the chunked body");
-  return refuse_as(400, fmt::format("the body ended after {} bytes, but Content-Length is {}", kept_.size(),
-                                    head_->length.value_or(0)));
+  if (!head_) return reject(400, "unexpected end of the request headers");
+  if (head_->is_chunked) return reject(400, "unexpected end of the chunked body");
+  return reject(400, fmt::format("the body ended after {} bytes, but Content-Length is {}", buffer_.size(),
+                                 head_->length.value_or(0)));
 }
 
-bool RequestReader::wants_continue() { return head_ && std::exchange(head_->waits_for_continue, false); }
+bool RequestParser::wants_continue() { return head_ && std::exchange(head_->waits_for_continue, false); }
 
 }  // namespace vow::http

@@ -16,15 +16,15 @@
 namespace vow::http {
 
 // Reason why the loop did not complete a request.
-enum class NoAnswer : std::uint8_t { late, stopping };
+enum class AbortReason : std::uint8_t { timeout, stopping };
 
 // A response that depends on the loop. Both callbacks run on the server thread.
 struct DeferredResponse {
-  std::chrono::milliseconds patience{0};
-  std::function<Response()> answer;             // called when the loop has finished
-  std::function<Response(NoAnswer)> otherwise;  // called otherwise; the loop may still be working
+  std::chrono::milliseconds timeout{0};
+  std::function<Response()> on_complete;          // called when the loop has finished
+  std::function<Response(AbortReason)> on_abort;  // called otherwise; the loop may still be working
 };
-using Answer = std::variant<Response, DeferredResponse>;
+using RouteResult = std::variant<Response, DeferredResponse>;
 
 // Path and query parameters.
 using Parameters = std::vector<std::pair<std::string, std::string>>;
@@ -43,33 +43,34 @@ struct RequestContext {
 };
 
 // A loop that takes longer to respond is unhealthy.
-inline constexpr std::chrono::milliseconds loop_patience{1000};
+inline constexpr std::chrono::milliseconds loop_timeout{1000};
 
 // Runs `query(coordinator)` on the loop and passes the result to `render`. Uses `fallback` if the loop does
 // not respond.
-template <class Look, class Show>
-Answer look_at(const RequestContext& context, Look look, Show show, std::function<Response()> unseen) {
-  using Seen = decltype(look(std::declval<services::Coordinator&>()));
-  const auto seen = std::make_shared<Seen>();
-  const bool is_taken =
-      context.loop.post([seen, look, done = context.done](services::Coordinator& coordinator) {
-        *seen = look(coordinator);
+template <class Query, class Render>
+RouteResult query_loop(const RequestContext& context, Query query, Render render,
+                       std::function<Response()> fallback) {
+  using Value = decltype(query(std::declval<services::Coordinator&>()));
+  const auto value = std::make_shared<Value>();
+  const bool is_posted =
+      context.loop.post([value, query, done = context.done](services::Coordinator& coordinator) {
+        *value = query(coordinator);
         done();
       });
-  if (!is_taken) return unseen();
-  return DeferredResponse{.patience = loop_patience,
-                          .answer = [seen, show] { return show(*seen); },
-                          .otherwise = [unseen](NoAnswer) { return unseen(); }};
+  if (!is_posted) return fallback();
+  return DeferredResponse{.timeout = loop_timeout,
+                          .on_complete = [value, render] { return render(*value); },
+                          .on_abort = [fallback](AbortReason) { return fallback(); }};
 }
 
 // health.cc
-Answer livez(const RequestContext& context);
-Answer readyz(const RequestContext& context);
-Answer metrics(const RequestContext& context);
+RouteResult livez(const RequestContext& context);
+RouteResult readyz(const RequestContext& context);
+RouteResult metrics(const RequestContext& context);
 // console.cc
-Answer console_page(const RequestContext& context);
-Answer console_file(const RequestContext& context);
+RouteResult console_page(const RequestContext& context);
+RouteResult console_file(const RequestContext& context);
 // calls.cc: handles any API call.
-Answer carry_out(const RequestContext& context);
+RouteResult execute_call(const RequestContext& context);
 
 }  // namespace vow::http

@@ -10,24 +10,25 @@
 namespace vow::http {
 namespace {
 
-using Code = services::Problem::Code;
+using Code = services::Error::Code;
 
 struct Route {
   std::string_view verb;
   std::string_view pattern;  // "/v1/transactions/{xid}/votes"
-  Answer (*answer)(const RequestContext&) = nullptr;
+  RouteResult (*handler)(const RequestContext&) = nullptr;
   const api::Entry* call = nullptr;
 };
 
-Answer openapi(const RequestContext&) { return Response{.body = std::string(api::openapi)}; }
+RouteResult openapi(const RequestContext&) { return Response{.body = std::string(api::openapi)}; }
 
 std::vector<Route> all_routes() {
-  std::vector<Route> all{{"GET", "/", console_page},   {"GET", "/console/{file}", console_file},
-                         {"GET", "/livez", livez},     {"GET", "/readyz", readyz},
-                         {"GET", "/metrics", metrics}, {"GET", "/v1/openapi.json", openapi}};
+  std::vector<Route> routes{{"GET", "/", console_page},   {"GET", "/console/{file}", console_file},
+                            {"GET", "/livez", livez},     {"GET", "/readyz", readyz},
+                            {"GET", "/metrics", metrics}, {"GET", "/v1/openapi.json", openapi}};
   for (const auto& [name, call] : api::all_calls())
-    if (!call.method.verb.empty()) all.push_back({call.method.verb, call.method.path, carry_out, &call});
-  return all;
+    if (!call.method.verb.empty())
+      routes.push_back({call.method.verb, call.method.path, execute_call, &call});
+  return routes;
 }
 
 // Returns the path parameters, or nullopt if the path does not match.
@@ -46,33 +47,34 @@ std::optional<Parameters> match(std::string_view pattern, const std::vector<std:
 }
 
 // CSRF protection: pages from other origins must not modify anything through an operator's browser.
-bool is_from_elsewhere(const Request& request) {
-  const bool changes = request.method != "GET" && request.method != "HEAD";
-  return changes && !request.origin.empty() && request.origin != "http://" + request.host;
+bool is_cross_origin_write(const Request& request) {
+  const bool is_write = request.method != "GET" && request.method != "HEAD";
+  return is_write && !request.origin.empty() && request.origin != "http://" + request.host;
 }
 
-Response refuse_path(const Request& request, const std::set<std::string_view>& allowed) {
+Response no_route_response(const Request& request, const std::set<std::string_view>& allowed) {
   const std::string path = request.target.substr(0, request.target.find('?'));
   if (allowed.empty()) {
-    return refuse(Code::not_found,
-                  fmt::format("unknown path {}; see /v1/openapi.json", quoted(path)));
+    return error_response(Code::not_found,
+                          fmt::format("unknown path {}; see /v1/openapi.json", quoted(path)));
   }
   const std::string verbs = fmt::format("{}", fmt::join(allowed, ", "));
-  Response response =
-      refuse(Code::invalid,
-             fmt::format("{} does not support {}; allowed methods: {}", quoted(path), quoted(request.method), verbs), 405);
+  Response response = error_response(
+      Code::invalid,
+      fmt::format("{} does not support {}; allowed methods: {}", quoted(path), quoted(request.method), verbs),
+      405);
   response.allow = verbs;
   return response;
 }
 
 }  // namespace
 
-Answer Router::answer(const Request& request, std::function<void()> done, RouteLabels& as) {
+RouteResult Router::dispatch(const Request& request, std::function<void()> done, RouteLabels& labels) {
   auto target = parse_target(request.target);
-  if (!target.ok()) return refuse(Code::invalid, target.error());
-  if (is_from_elsewhere(request)) {
-    return refuse(Code::invalid, fmt::format("cross-origin write from {} is not allowed",
-                                             quoted(request.origin)));
+  if (!target.ok()) return error_response(Code::invalid, target.error());
+  if (is_cross_origin_write(request)) {
+    return error_response(Code::invalid,
+                          fmt::format("cross-origin write from {} is not allowed", quoted(request.origin)));
   }
   static const std::vector<Route> routes = all_routes();
   std::set<std::string_view> allowed;
@@ -82,17 +84,17 @@ Answer Router::answer(const Request& request, std::function<void()> done, RouteL
     allowed.insert(route.verb);
     // HEAD is served by the GET handler.
     if (route.verb != (request.method == "HEAD" ? "GET" : request.method)) continue;
-    as = {route.verb, route.pattern};
+    labels = {route.verb, route.pattern};
     parameters->insert(parameters->end(), target->query.begin(), target->query.end());
     try {
-      return route.answer({options_, loop_, request, route.call, *std::move(parameters), std::move(done),
-                           [this] { return figures_.text(counts_); }});
-    } catch (const std::exception& defect) {
-      return refuse(Code::unknown, fmt::format("internal error, please report it: {} at {} {}",
-                                               defect.what(), as.verb, as.pattern));
+      return route.handler({options_, loop_, request, route.call, *std::move(parameters), std::move(done),
+                            [this] { return metrics_.text(counts_); }});
+    } catch (const std::exception& error) {
+      return error_response(Code::unknown, fmt::format("internal error, please report it: {} at {} {}",
+                                                       error.what(), labels.verb, labels.pattern));
     }
   }
-  return refuse_path(request, allowed);
+  return no_route_response(request, allowed);
 }
 
 }  // namespace vow::http

@@ -17,20 +17,20 @@ struct RouteLabels {
 
 class Router {
  public:
-  Router(const Options& options, services::Loop& loop, const Counts& counts)
+  Router(const Options& options, services::Loop& loop, const ConnectionCounts& counts)
       : options_(options), loop_(loop), counts_(counts) {}
 
   // Never throws. The loop calls `done` on its own thread.
-  [[nodiscard]] Answer answer(const Request& request, std::function<void()> done, RouteLabels& as);
-  void count(const RouteLabels& as, int status, double seconds) {
-    figures_.answered(as.verb, as.pattern, status, seconds);
+  [[nodiscard]] RouteResult dispatch(const Request& request, std::function<void()> done, RouteLabels& labels);
+  void count(const RouteLabels& labels, int status, double seconds) {
+    metrics_.record_request(labels.verb, labels.pattern, status, seconds);
   }
 
  private:
   const Options& options_;
   services::Loop& loop_;
-  const Counts& counts_;
-  Figures figures_;
+  const ConnectionCounts& counts_;
+  ServerMetrics metrics_;
 };
 
 }  // namespace vow::http

@@ -20,27 +20,27 @@
 
 namespace vow::http {
 
-class Sender;
+class Client;
 
 struct Options {
   std::string address = "127.0.0.1";
   std::uint16_t port = 7480;  // 0 picks a free port
-  std::size_t connections_max = 10'000;
+  std::size_t max_connections = 10'000;
   // A connection with this file descriptor or a higher one is rejected unless another can be evicted (see
   // net::ServerOptions).
-  int descriptors_max = std::numeric_limits<int>::max();
-  std::size_t body_bytes_max = 1u << 20;
-  std::size_t partial_bytes_max_total = 64u << 20;  // across all incomplete requests
-  std::size_t unsent_bytes_max_total = 256u << 20;  // across all unsent responses
-  std::uint32_t read_ms_max = 10'000;  // for a whole request, and for the first request to start
-  std::uint32_t write_ms_max = 10'000;  // for a whole response
-  std::uint32_t idle_ms_max = 30'000;   // between requests
-  std::uint32_t act_ms_max = 15'000;    // for an admin action to take effect
-  std::uint32_t answer_ms_max = 5'000;  // for the loop to respond, in addition to the requested wait
+  int max_descriptors = std::numeric_limits<int>::max();
+  std::size_t max_body_bytes = 1u << 20;
+  std::size_t max_total_partial_bytes = 64u << 20;  // across all incomplete requests
+  std::size_t max_total_unsent_bytes = 256u << 20;  // across all unsent responses
+  std::uint32_t read_timeout_ms = 10'000;           // for a whole request, and for the first request to start
+  std::uint32_t write_timeout_ms = 10'000;          // for a whole response
+  std::uint32_t idle_timeout_ms = 30'000;           // between requests
+  std::uint32_t admin_timeout_ms = 15'000;          // for an admin action to take effect
+  std::uint32_t response_timeout_ms = 5'000;  // for the loop to respond, in addition to the requested wait
   // Forwards operator calls to other members; null rejects such calls. Must outlive the loop's thread.
-  Sender* to_members = nullptr;
+  Client* relay_client = nullptr;
   // Audit log: called on the server thread with each admin action and its result.
-  std::function<void(const std::string&)> on_operator_act = [](const std::string&) {};
+  std::function<void(const std::string&)> on_admin_action = [](const std::string&) {};
   // Called, rate-limited, while connections are being rejected.
   std::function<void(const std::string&)> log = [](const std::string&) {};
   // Returns process-wide metrics for /metrics. Called on the server thread.

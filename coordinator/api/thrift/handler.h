@@ -24,11 +24,11 @@ namespace vow::rpc {
 struct HandlerOptions {
   net::MessageLimits limits{};
   // Maximum number of pending calls, including long polls. Further calls fail with `overloaded`.
-  std::size_t waiting_max = 200'000;
+  std::size_t max_pending = 200'000;
   // Allows admin actions over Thrift. If false, they are accepted only over HTTP.
-  bool takes_operator_acts = false;
+  bool allow_admin = false;
   // Audit log: called on an I/O thread with each admin action and its result.
-  std::function<void(const std::string&)> on_operator_act = [](const std::string&) {};
+  std::function<void(const std::string&)> on_admin_action = [](const std::string&) {};
 };
 
 class Handler final : public net::Service {
@@ -38,10 +38,10 @@ class Handler final : public net::Service {
   Handler(const HandlerOptions& options, services::Loop& loop, std::size_t io_threads);
   ~Handler() override;
 
-  void attached(const std::vector<std::shared_ptr<net::Io>>& ios) override;
+  void on_start(const std::vector<std::shared_ptr<net::Io>>& ios) override;
   std::string call(net::Io& io, CallId id, net::Bytes message) override;
-  void closed(net::Io& io, const CallId& connection) override;
-  void end_of_burst(net::Io& io) override;
+  void on_close(net::Io& io, const CallId& connection) override;
+  void on_batch_end(net::Io& io) override;
 
  private:
   struct Shared;

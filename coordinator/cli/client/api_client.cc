@@ -19,11 +19,11 @@
 namespace vow::cli {
 namespace {
 
-constexpr int redirections_max = 2;
+constexpr int max_redirections = 2;
 
 Poco::Timespan timespan(std::chrono::milliseconds ms) { return Poco::Timespan(ms.count() * 1000); }
 
-std::string url(const Endpoint& at) { return "http://" + to_string(at); }
+std::string url(const Endpoint& endpoint) { return "http://" + to_string(endpoint); }
 
 std::string url_encoded(const std::string& text) {
   std::string out;
@@ -32,50 +32,52 @@ std::string url_encoded(const std::string& text) {
 }
 
 // Returns the error in a response, unless the response is not Vow's (a proxy's, say) or has an unknown code.
-std::optional<wire::Problem> problem_in(int status, const std::string& body) {
+std::optional<wire::Error> parse_error_response(int status, const std::string& body) {
   const json::Object object = parse_json(body);
-  wire::Problem problem;
-  if (api::Mistake mistake; !object || !api::from_json<api::Reading::lenient>({}, object, problem, mistake))
+  wire::Error api_error;
+  if (api::ValidationError parse_error;
+      !object || !api::from_json<api::ParseMode::lenient>({}, object, api_error, parse_error))
     return std::nullopt;
   // `not_ready` is the default, and promises that nothing has happened. Only 503 confirms that.
-  if (problem.code == wire::ProblemCode::not_ready && status != 503) return std::nullopt;
-  return problem;
+  if (api_error.code == wire::ErrorCode::not_ready && status != 503) return std::nullopt;
+  return api_error;
 }
 
-std::string advice_for(wire::ProblemCode::type code) {
+std::string remedy_for(wire::ErrorCode::type code) {
   switch (code) {
-    case wire::ProblemCode::overloaded:
-    case wire::ProblemCode::not_ready:
+    case wire::ErrorCode::overloaded:
+    case wire::ErrorCode::not_ready:
       return "The request had no effect. Retry in a few seconds.";
-    case wire::ProblemCode::ask_leader:
+    case wire::ErrorCode::not_leader:
       return "The request had no effect. Retry in a few seconds, or list all nodes in --endpoints.";
-    case wire::ProblemCode::not_found:
+    case wire::ErrorCode::not_found:
       return "Check the ID with `vow tx list`, `vow saga list` or `vow cluster members`.";
-    case wire::ProblemCode::unknown:
+    case wire::ErrorCode::unknown:
       return "The request may have taken effect. Check before retrying.";
     default:
       return {};
   }
 }
 
-CommandFailed rejection(const std::string& what, const Endpoint& node, int status,
-                        const std::optional<wire::Problem>& problem) {
-  if (!problem)
+CommandFailed rejection(const std::string& error_prefix, const Endpoint& node, int status,
+                        const std::optional<wire::Error>& api_error) {
+  if (!api_error)
     return CommandFailed(
-        {what, url(node), fmt::format("unexpected HTTP status {}", status), "", "VOW-4004"});
-  const std::string code = to_string(problem->code);
+        {error_prefix, url(node), fmt::format("unexpected HTTP status {}", status), "", "VOW-4004"});
+  const std::string code = to_string(api_error->code);
   const Explanation* entry = find_explanation(code);
-  return CommandFailed({what, url(node), problem->why.empty() ? code : problem->why,
-                        advice_for(problem->code), entry == nullptr ? "VOW-4004" : std::string(entry->code)},
-                       problem->code == wire::ProblemCode::unknown ? Exit::unknown : Exit::error);
+  return CommandFailed(
+      {error_prefix, url(node), api_error->message.empty() ? code : api_error->message,
+       remedy_for(api_error->code), entry == nullptr ? "VOW-4004" : std::string(entry->code)},
+      api_error->code == wire::ErrorCode::unknown ? Exit::unknown : Exit::error);
 }
 
 // Returns an address that the responding node advertises. A wildcard host is replaced with the host that reached it.
-std::optional<Endpoint> own_address(const wire::Cluster& cluster, std::string wire::Member::*field,
+std::optional<Endpoint> own_address(const wire::ClusterInfo& cluster, std::string wire::MemberInfo::*field,
                                     const std::string& host) {
-  const auto self = std::ranges::find(cluster.members, cluster.node, &wire::Member::node);
+  const auto self = std::ranges::find(cluster.members, cluster.node, &wire::MemberInfo::node);
   auto address = self == cluster.members.end() ? std::nullopt : parse_endpoint((*self).*field);
-  if (address && address->is_any()) address->host = host;
+  if (address && address->is_wildcard()) address->host = host;
   return address;
 }
 
@@ -94,8 +96,8 @@ Client::HttpRequest Client::encode(const api::Method& method, const std::string&
     const json::Value value = values->get(key);
     const bool is_default =
         default_values->has(key) && json::print(value) == json::print(default_values->get(key));
-    if (const std::size_t at = request.target.find("{" + key + "}"); at != std::string::npos)
-      request.target.replace(at, key.size() + 2, url_encoded(value.toString()));
+    if (const std::size_t position = request.target.find("{" + key + "}"); position != std::string::npos)
+      request.target.replace(position, key.size() + 2, url_encoded(value.toString()));
     else if (is_default && !field.is_required)
       continue;
     else if (request.method == "GET")
@@ -157,16 +159,17 @@ Result<Endpoint, std::string> Client::resolve_http(NodeAddress& address) const {
     rpc::Channel channel(reactor, {.host = host, .port = address.client().port});
     const auto cluster = rpc::Client(channel).show_cluster({}, options_.connect_timeout);
     if (!cluster) {
-      error = cluster.error().text();
+      error = cluster.error().message();
       continue;
     }
-    if (const auto http = own_address(*cluster, &wire::Member::http, address.host)) return *http;
+    if (const auto http = own_address(*cluster, &wire::MemberInfo::http, address.host)) return *http;
     return Failure{std::string("the node has not advertised an HTTP address yet")};
   }
   return Failure{error};
 }
 
-std::pair<json::Object, Endpoint> Client::send(const std::vector<Endpoint>& nodes, const std::string& what,
+std::pair<json::Object, Endpoint> Client::send(const std::vector<Endpoint>& nodes,
+                                               const std::string& error_prefix,
                                                const HttpRequest& request) const {
   std::deque<Endpoint> pending(nodes.begin(), nodes.end());
   auto endpoint = nodes.empty() ? endpoints_.begin() : endpoints_.end();
@@ -188,34 +191,35 @@ std::pair<json::Object, Endpoint> Client::send(const std::vector<Endpoint>& node
     if (!response) {
       const NoResponse& failure = response.error();
       if (failure.may_have_arrived && request.method != "GET") {
-        throw CommandFailed({what, url(node), "the request was sent but no response arrived: " + failure.cause,
-                             "The request may have taken effect. Check before retrying.", "VOW-4003"},
-                            Exit::unknown);
+        throw CommandFailed(
+            {error_prefix, url(node), "the request was sent but no response arrived: " + failure.cause,
+             "The request may have taken effect. Check before retrying.", "VOW-4003"},
+            Exit::unknown);
       }
       unreachable.push_back(fmt::format("{}: {}", to_string(node), failure.cause));
       continue;
     }
     if (response->status >= 200 && response->status < 300) {
       if (const json::Object object = parse_json(response->body)) return {object, node};
-      throw CommandFailed({what, url(node), "the response is not a JSON object",
+      throw CommandFailed({error_prefix, url(node), "the response is not a JSON object",
                            "Check that this is the HTTP address of a Vow node.", "VOW-4004"});
     }
-    const auto problem = problem_in(response->status, response->body);
-    rejected = rejection(what, node, response->status, problem);
+    const auto api_error = parse_error_response(response->status, response->body);
+    rejected = rejection(error_prefix, node, response->status, api_error);
     // 421 and 503 guarantee that the request had no effect, so another node can be tried.
     if (response->status != 421 && response->status != 503) break;
-    const auto leader = problem ? parse_endpoint(problem->leader_http) : std::nullopt;
-    if (response->status == 421 && leader && redirections++ < redirections_max) pending.push_front(*leader);
+    const auto leader = api_error ? parse_endpoint(api_error->leader_http) : std::nullopt;
+    if (response->status == 421 && leader && redirections++ < max_redirections) pending.push_front(*leader);
   }
   throw rejected.value_or(
-      CommandFailed({what, "", fmt::format("no node is reachable: {}", fmt::join(unreachable, "; ")),
+      CommandFailed({error_prefix, "", fmt::format("no node is reachable: {}", fmt::join(unreachable, "; ")),
                      "Check --endpoints, or start a local node with `vow serve --dev`.", "VOW-4001"}));
 }
 
-std::vector<Endpoint> Client::leader_first(const std::string& what) const {
-  const auto cluster = call(what, calls::show_cluster);
+std::vector<Endpoint> Client::leader_first(const std::string& error_prefix) const {
+  const auto cluster = call(error_prefix, calls::show_cluster);
   std::vector<Endpoint> order{cluster.node};
-  for (const wire::Member& member : cluster->members) {
+  for (const wire::MemberInfo& member : cluster->members) {
     const auto http = http_address(cluster, member);
     if (member.node == cluster->leader && http && *http != cluster.node) order.insert(order.begin(), *http);
   }
@@ -227,10 +231,10 @@ Endpoint Client::first_http_address() const {
   return http ? *http : endpoints_.front().http();
 }
 
-std::vector<Endpoint> Client::client_addresses(const std::string& what) const {
+std::vector<Endpoint> Client::client_addresses(const std::string& error_prefix) const {
   std::vector<Endpoint> addresses;
-  Complaint failure{what, "", "no node has advertised a client address yet", "See `vow cluster status`.",
-                    "VOW-4001"};
+  Diagnostic failure{error_prefix, "", "no node has advertised a client address yet",
+                     "See `vow cluster status`.", "VOW-4001"};
   for (NodeAddress& address : endpoints_) {
     detect_protocol(address);
     if (address.protocol != NodeAddress::Protocol::http) {
@@ -238,18 +242,19 @@ std::vector<Endpoint> Client::client_addresses(const std::string& what) const {
       continue;
     }
     try {
-      const auto cluster = call_nodes({address.http()}, what, calls::show_cluster, {});
-      if (const auto own = own_address(cluster.body, &wire::Member::client, address.host))
+      const auto cluster = call_nodes({address.http()}, error_prefix, calls::show_cluster, {});
+      if (const auto own = own_address(cluster.body, &wire::MemberInfo::client, address.host))
         addresses.push_back(*own);
     } catch (const CommandFailed& failed) {
-      failure = failed.complaint();
+      failure = failed.diagnostic();
     }
   }
   if (addresses.empty()) throw CommandFailed(failure);
   return addresses;
 }
 
-std::optional<Endpoint> http_address(const Reply<wire::Cluster>& cluster, const wire::Member& member) {
+std::optional<Endpoint> http_address(const Reply<wire::ClusterInfo>& cluster,
+                                     const wire::MemberInfo& member) {
   return member.node == cluster->node ? cluster.node : parse_endpoint(member.http);
 }
 

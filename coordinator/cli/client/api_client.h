@@ -1,6 +1,6 @@
 // Typed client for the HTTP API of a cluster.
 //
-// Endpoints are tried in order. If a node responds with `ask_leader`, the leader is tried next, at most twice. A
+// Endpoints are tried in order. If a node responds with `not_leader`, the leader is tried next, at most twice. A
 // request that changes state is never resent once it may have arrived: the outcome is then unknown, and the command
 // exits with 3.
 #pragma once
@@ -54,33 +54,34 @@ class Client {
 
   // Sends the request to the first endpoint that accepts it.
   template <class Request, class Response>
-  Reply<Response> call(const std::string& what, ApiCall<Request, Response> described,
+  Reply<Response> call(const std::string& error_prefix, ApiCall<Request, Response> api_call,
                        const Request& request = {}) const {
-    return call_nodes({}, what, described, request);
+    return call_nodes({}, error_prefix, api_call, request);
   }
   // Prefers the leader, and falls back to a node that responds.
   template <class Request, class Response>
-  Reply<Response> call_leader(const std::string& what, ApiCall<Request, Response> described,
+  Reply<Response> call_leader(const std::string& error_prefix, ApiCall<Request, Response> api_call,
                               const Request& request = {}) const {
-    return call_nodes(leader_first(what), what, described, request);
+    return call_nodes(leader_first(error_prefix), error_prefix, api_call, request);
   }
   // Tries these HTTP addresses, or the endpoints if `nodes` is empty.
   template <class Request, class Response>
-  Reply<Response> call_nodes(const std::vector<Endpoint>& nodes, const std::string& what,
-                             ApiCall<Request, Response> described, const Request& request) const {
+  Reply<Response> call_nodes(const std::vector<Endpoint>& nodes, const std::string& error_prefix,
+                             ApiCall<Request, Response> api_call, const Request& request) const {
     const auto [object, node] =
-        send(nodes, what, encode(described.method, api::to_json(request), api::to_json(Request())));
+        send(nodes, error_prefix, encode(api_call.method, api::to_json(request), api::to_json(Request())));
     Reply<Response> reply{{}, object, node};
-    if (api::Mistake mistake; !api::from_json<api::Reading::lenient>({}, object, reply.body, mistake))
-      throw CommandFailed(
-          {what, to_string(node), mistake.text(), "Check that this binary and the server have compatible versions.", "VOW-4004"});
+    if (api::ValidationError parse_error;
+        !api::from_json<api::ParseMode::lenient>({}, object, reply.body, parse_error))
+      throw CommandFailed({error_prefix, to_string(node), parse_error.text(),
+                           "Check that this binary and the server have compatible versions.", "VOW-4004"});
     return reply;
   }
 
   // Returns the HTTP address of the first endpoint, or its best guess if that node is unreachable.
   [[nodiscard]] Endpoint first_http_address() const;
   // Returns the client ports of the endpoints. Queries the nodes that are given by their HTTP address.
-  [[nodiscard]] std::vector<Endpoint> client_addresses(const std::string& what) const;
+  [[nodiscard]] std::vector<Endpoint> client_addresses(const std::string& error_prefix) const;
 
  private:
   struct HttpRequest {
@@ -104,20 +105,20 @@ class Client {
   [[nodiscard]] Result<HttpResponse, NoResponse> exchange(const Endpoint& node, const HttpRequest& request,
                                                           std::chrono::milliseconds timeout) const;
   [[nodiscard]] std::pair<json::Object, Endpoint> send(const std::vector<Endpoint>& nodes,
-                                                       const std::string& what,
+                                                       const std::string& error_prefix,
                                                        const HttpRequest& request) const;
   // Determines the protocol of a `host:port` without a scheme. It stays unspecified if the node is unreachable.
   void detect_protocol(NodeAddress& address) const;
   // Returns the node's HTTP address, or the reason why it is unknown.
   [[nodiscard]] Result<Endpoint, std::string> resolve_http(NodeAddress& address) const;
-  [[nodiscard]] std::vector<Endpoint> leader_first(const std::string& what) const;
+  [[nodiscard]] std::vector<Endpoint> leader_first(const std::string& error_prefix) const;
 
   Options options_;
   mutable std::vector<NodeAddress> endpoints_;  // with the protocols detected so far
 };
 
 // Returns the address at which this process reaches a member's HTTP API, if the member has advertised one.
-[[nodiscard]] std::optional<Endpoint> http_address(const Reply<wire::Cluster>& cluster,
-                                                   const wire::Member& member);
+[[nodiscard]] std::optional<Endpoint> http_address(const Reply<wire::ClusterInfo>& cluster,
+                                                   const wire::MemberInfo& member);
 
 }  // namespace vow::cli

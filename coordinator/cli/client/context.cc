@@ -14,8 +14,8 @@ std::string Context::variable(const std::string& name) const {
 }
 
 Client Context::client() const {
-  const std::string given = endpoints.empty() ? variable("VOW_ENDPOINTS") : endpoints;
-  const auto addresses = parse_node_addresses(given.empty() ? "127.0.0.1" : given);
+  const std::string endpoint_list = endpoints.empty() ? variable("VOW_ENDPOINTS") : endpoints;
+  const auto addresses = parse_node_addresses(endpoint_list.empty() ? "127.0.0.1" : endpoint_list);
   if (addresses) return Client({*addresses});
   throw CommandFailed({addresses.error().message, endpoints.empty() ? "VOW_ENDPOINTS" : "--endpoints", "",
                        addresses.error().remedy, "VOW-4005"});
@@ -32,11 +32,11 @@ void Context::print(const json::Value& value, const std::string& text) const {
   out << (as_json() ? pretty(value) : text);
 }
 
-void Context::report(const Complaint& complaint) const {
-  err << (as_json() ? to_json_line(complaint) : to_string(complaint)) << "\n";
+void Context::report(const Diagnostic& diagnostic) const {
+  err << (as_json() ? to_json_line(diagnostic) : to_string(diagnostic)) << "\n";
 }
 
-std::string who_am_i() {
+std::string operator_identity() {
   std::array<char, 256> host{};
   if (::gethostname(host.data(), host.size() - 1) != 0) host.front() = '?';
   // Containers often run under a UID that has no user name.

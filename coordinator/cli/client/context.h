@@ -16,13 +16,13 @@ namespace vow::cli {
 enum class Format : std::uint8_t { table, json };
 
 // Returns user@host.
-[[nodiscard]] std::string who_am_i();
+[[nodiscard]] std::string operator_identity();
 
 struct Context {
   std::ostream& out;
   std::ostream& err;
   Environment environment{};
-  bool colour = false;
+  bool color = false;
 
   // Set by flags.
   Format format = Format::table;
@@ -31,7 +31,7 @@ struct Context {
   std::vector<std::string> command{};  // the arguments after `--` in `vow lock run`
 
   // The selected subcommand, which runs after all arguments are parsed.
-  std::function<Exit()> chosen{};
+  std::function<Exit()> selected{};
 
   // Returns the value of an environment variable, or an empty string.
   [[nodiscard]] std::string variable(const std::string& name) const;
@@ -45,15 +45,15 @@ struct Context {
   [[nodiscard]] Request admin_request(const std::string& action) const {
     require_reason(action);
     Request request;
-    request.who = who_am_i();
-    request.why = reason;
+    request.operator_name = operator_identity();
+    request.reason = reason;
     return request;
   }
 
   // Writes a result to standard output in the chosen format.
   void print(const json::Value& value, const std::string& text) const;
   // Writes an error or a warning to standard error in the chosen format.
-  void report(const Complaint& complaint) const;
+  void report(const Diagnostic& diagnostic) const;
   [[nodiscard]] bool as_json() const { return format == Format::json; }
 };
 

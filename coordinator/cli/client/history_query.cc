@@ -18,120 +18,126 @@ namespace vow::cli {
 namespace {
 
 // Searches the history of one member, using several requests if the scan is truncated.
-wire::History ask_one(const Client& client, const Endpoint& at, const std::string& what,
-                      wire::SearchHistory about) {
-  history::Merged merged;
-  wire::History all;
+wire::SearchHistoryResponse query_member(const Client& client, const Endpoint& endpoint,
+                                         const std::string& error_prefix, wire::SearchHistoryRequest query) {
+  history::ResultMerger merged;
+  wire::SearchHistoryResponse result;
   while (true) {
-    auto found = client.call_nodes({at}, what, calls::search_history, about).body;
-    for (auto& each : found.transactions) merged.add(std::move(each));
-    for (auto& each : found.sagas) merged.add(std::move(each));
-    all.node = found.node;
-    all.since_ms = found.since_ms;
-    all.commits_since_ms = found.commits_since_ms;
-    all.gaps.insert(all.gaps.end(), found.gaps.begin(), found.gaps.end());
-    const bool is_enough = merged.size() >= static_cast<std::size_t>(about.limit);
-    if (found.looked_back_to_ms == 0 || is_enough) break;
+    auto found = client.call_nodes({endpoint}, error_prefix, calls::search_history, query).body;
+    for (auto& entry : found.transactions) merged.add(std::move(entry));
+    for (auto& entry : found.sagas) merged.add(std::move(entry));
+    result.node = found.node;
+    result.since_ms = found.since_ms;
+    result.commits_since_ms = found.commits_since_ms;
+    result.gaps.insert(result.gaps.end(), found.gaps.begin(), found.gaps.end());
+    const bool is_enough = merged.size() >= static_cast<std::size_t>(query.limit);
+    if (found.scanned_to_ms == 0 || is_enough) break;
     // Rescan the boundary millisecond, unless the previous request made no progress.
-    const bool goes_on = about.until_ms == 0 || found.looked_back_to_ms < about.until_ms;
-    about.until_ms = goes_on ? found.looked_back_to_ms : about.until_ms - 1;
+    const bool made_progress = query.until_ms == 0 || found.scanned_to_ms < query.until_ms;
+    query.until_ms = made_progress ? found.scanned_to_ms : query.until_ms - 1;
   }
-  merged.move_to(all, static_cast<std::size_t>(about.limit));
-  return all;
+  merged.move_to(result, static_cast<std::size_t>(query.limit));
+  return result;
 }
 
-bool overlap(const wire::Gap& a, const wire::Gap& b) { return a.from_ms <= b.to_ms && b.from_ms <= a.to_ms; }
+bool overlap(const wire::HistoryGap& a, const wire::HistoryGap& b) {
+  return a.from_ms <= b.to_ms && b.from_ms <= a.to_ms;
+}
 
 // Adds a warning for each gap that no other member covers. Every member records commits and sagas, but only
 // the leader records rollbacks.
-void remark_gaps(const std::vector<wire::History>& all, std::vector<std::string>& remarks) {
-  const auto knows = [](const wire::History& one, const wire::Gap& gap) {
-    return one.commits_since_ms != 0 && one.commits_since_ms <= gap.from_ms &&
-           std::none_of(one.gaps.begin(), one.gaps.end(),
-                        [&](const wire::Gap& its) { return overlap(gap, its); });
+void warn_about_gaps(const std::vector<wire::SearchHistoryResponse>& responses,
+                     std::vector<std::string>& warnings) {
+  const auto covers = [](const wire::SearchHistoryResponse& response, const wire::HistoryGap& gap) {
+    return response.commits_since_ms != 0 && response.commits_since_ms <= gap.from_ms &&
+           std::none_of(response.gaps.begin(), response.gaps.end(),
+                        [&](const wire::HistoryGap& other_gap) { return overlap(gap, other_gap); });
   };
-  for (const wire::History& one : all) {
-    for (const wire::Gap& gap : one.gaps) {
-      const bool others_know = !gap.lost && std::any_of(all.begin(), all.end(),
-                                                        [&](const auto& other) { return knows(other, gap); });
-      if (!others_know)
-        remarks.push_back(fmt::format("node {} recorded no history from {} to {}; results may be incomplete",
-                                      one.node, ago(gap.from_ms), ago(gap.to_ms)));
+  for (const wire::SearchHistoryResponse& response : responses) {
+    for (const wire::HistoryGap& gap : response.gaps) {
+      const bool is_covered = !gap.lost && std::any_of(responses.begin(), responses.end(),
+                                                       [&](const auto& other) { return covers(other, gap); });
+      if (!is_covered)
+        warnings.push_back(fmt::format("node {} recorded no history from {} to {}; results may be incomplete",
+                                       response.node, ago(gap.from_ms), ago(gap.to_ms)));
     }
   }
 }
 
-std::int64_t earliest(const std::vector<wire::History>& all, std::int64_t wire::History::*of) {
+std::int64_t earliest(const std::vector<wire::SearchHistoryResponse>& responses,
+                      std::int64_t wire::SearchHistoryResponse::*field) {
   std::int64_t first = 0;
-  for (const wire::History& each : all)
-    if (each.*of != 0 && (first == 0 || each.*of < first)) first = each.*of;
+  for (const wire::SearchHistoryResponse& entry : responses)
+    if (entry.*field != 0 && (first == 0 || entry.*field < first)) first = entry.*field;
   return first;
 }
 
 }  // namespace
 
-Past ask_for_past(const Client& client, const std::string& what, wire::SearchHistory about) {
-  Past past;
-  history::Merged merged;
-  std::vector<wire::History> all;
-  const auto cluster = client.call(what, calls::show_cluster);
-  for (const wire::Member& member : cluster->members) {
-    const auto at = http_address(cluster, member);
-    if (!at) continue;
+HistoryResult query_history(const Client& client, const std::string& error_prefix,
+                            wire::SearchHistoryRequest query) {
+  HistoryResult result;
+  history::ResultMerger merged;
+  std::vector<wire::SearchHistoryResponse> responses;
+  const auto cluster = client.call(error_prefix, calls::show_cluster);
+  for (const wire::MemberInfo& member : cluster->members) {
+    const auto endpoint = http_address(cluster, member);
+    if (!endpoint) continue;
     try {
-      all.push_back(ask_one(client, *at, what, about));
+      responses.push_back(query_member(client, *endpoint, error_prefix, query));
     } catch (const CommandFailed& failed) {
-      past.remarks.push_back(
+      result.warnings.push_back(
           fmt::format("cannot query node {} at {}; results may omit rollbacks from its terms as leader: {}",
-                      display_name(member), to_string(*at), failed.complaint().why));
+                      display_name(member), to_string(*endpoint), failed.diagnostic().cause));
       continue;
     }
-    for (auto& each : all.back().transactions) merged.add(std::move(each));
-    for (auto& each : all.back().sagas) merged.add(std::move(each));
+    for (auto& entry : responses.back().transactions) merged.add(std::move(entry));
+    for (auto& entry : responses.back().sagas) merged.add(std::move(entry));
   }
-  if (all.empty())
-    throw CommandFailed({what, "", past.remarks.empty() ? "the cluster has no members" : past.remarks.front(),
+  if (responses.empty())
+    throw CommandFailed({error_prefix, "",
+                         result.warnings.empty() ? "the cluster has no members" : result.warnings.front(),
                          "See `vow cluster status`.", "VOW-4001"});
-  remark_gaps(all, past.remarks);
-  past.found.since_ms = earliest(all, &wire::History::since_ms);
-  past.found.commits_since_ms = earliest(all, &wire::History::commits_since_ms);
-  merged.move_to(past.found, static_cast<std::size_t>(about.limit));
-  return past;
+  warn_about_gaps(responses, result.warnings);
+  result.entries.since_ms = earliest(responses, &wire::SearchHistoryResponse::since_ms);
+  result.entries.commits_since_ms = earliest(responses, &wire::SearchHistoryResponse::commits_since_ms);
+  merged.move_to(result.entries, static_cast<std::size_t>(query.limit));
+  return result;
 }
 
 namespace {
 
 // Skips the history if `is_complete` holds for the leader's response.
-template <class Request, class Shown, class Predicate>
-Reply<Shown> find_with_history(const Context& context, ApiCall<Request, Shown> show, const Request& request,
-                               const std::string& id, wire::Kind::type kind,
-                               std::vector<Shown> wire::History::*list, Predicate is_complete) {
+template <class Request, class Info, class Predicate>
+Reply<Info> find_with_history(const Context& context, ApiCall<Request, Info> show, const Request& request,
+                              const std::string& id, wire::HistoryKind::type kind,
+                              std::vector<Info> wire::SearchHistoryResponse::*list, Predicate is_complete) {
   const Client client = context.client();
-  std::optional<Reply<Shown>> found;
+  std::optional<Reply<Info>> found;
   std::exception_ptr not_found;
   try {
     found = client.call_leader(fmt::format("cannot show {} {}", to_string(kind), id), show, request);
     if (is_complete(found->body)) return *found;
   } catch (const CommandFailed& failed) {
-    if (failed.complaint().code != code_of_not_found) throw;
+    if (failed.diagnostic().code != not_found_code) throw;
     not_found = std::current_exception();
   }
   try {
-    wire::SearchHistory search;
+    wire::SearchHistoryRequest search;
     search.__set_id(id);
     search.__set_kind(kind);
-    Past past = ask_for_past(client, fmt::format("cannot search the history for {}", id), search);
-    for (const std::string& each : past.remarks) context.report({each});
-    std::vector<Shown>& entries = past.found.*list;
+    HistoryResult result = query_history(client, fmt::format("cannot search the history for {}", id), search);
+    for (const std::string& entry : result.warnings) context.report({entry});
+    std::vector<Info>& entries = result.entries.*list;
     if (!entries.empty()) {
-      history::Merged merged;
-      for (Shown& each : entries) merged.add(std::move(each));
+      history::ResultMerger merged;
+      for (Info& entry : entries) merged.add(std::move(entry));
       if (found) merged.add(found->body);
-      merged.move_to(past.found, 1);
+      merged.move_to(result.entries, 1);
       return {entries.front(), parse_json(api::to_json(entries.front())), {}};
     }
   } catch (const CommandFailed& failed) {
-    context.report({failed.complaint().why});  // The leader's response is still shown.
+    context.report({failed.diagnostic().cause});  // The leader's response is still shown.
   }
   if (!found) std::rethrow_exception(not_found);
   return *std::move(found);
@@ -139,44 +145,45 @@ Reply<Shown> find_with_history(const Context& context, ApiCall<Request, Shown> s
 
 }  // namespace
 
-void add_names(const Client& client, const Endpoint& node, std::span<wire::TransactionShown> transactions) {
+void add_names(const Client& client, const Endpoint& node, std::span<wire::TransactionInfo> transactions) {
   std::map<std::string, std::string*> unnamed;  // by xid
-  wire::SearchHistory search;
+  wire::SearchHistoryRequest search;
   search.since_ms = std::numeric_limits<std::int64_t>::max();
-  for (wire::TransactionShown& each : transactions) {
-    if (!each.name.empty() || (each.state != "committing" && each.state != "committed")) continue;
-    unnamed[each.xid] = &each.name;
-    search.since_ms = std::min(search.since_ms, each.begun_ms);
+  for (wire::TransactionInfo& entry : transactions) {
+    if (!entry.name.empty() || (entry.state != "committing" && entry.state != "committed")) continue;
+    unnamed[entry.xid] = &entry.name;
+    search.since_ms = std::min(search.since_ms, entry.start_time_ms);
   }
   if (unnamed.empty()) return;
   if (unnamed.size() == 1) search.__set_id(unnamed.begin()->first);
-  search.__set_kind(wire::Kind::transaction);
+  search.__set_kind(wire::HistoryKind::transaction);
   search.limit = std::max(1'000, static_cast<std::int32_t>(unnamed.size()));
   try {
     const auto history = client.call_nodes({node}, "cannot look up names", calls::search_history, search);
-    for (const wire::TransactionShown& each : history->transactions)
-      if (const auto found = unnamed.find(each.xid); found != unnamed.end()) *found->second = each.name;
+    for (const wire::TransactionInfo& entry : history->transactions)
+      if (const auto found = unnamed.find(entry.xid); found != unnamed.end()) *found->second = entry.name;
   } catch (const CommandFailed&) {
     return;  // The history may be disabled.
   }
 }
 
-Reply<wire::TransactionShown> find_transaction(const Context& context, const std::string& xid) {
-  wire::Transaction request;
+Reply<wire::TransactionInfo> find_transaction(const Context& context, const std::string& xid) {
+  wire::ShowTransactionRequest request;
   request.xid = xid;
-  auto found = find_with_history(context, calls::show_transaction, request, xid, wire::Kind::transaction,
-                                 &wire::History::transactions,
-                                 [](const auto& known) { return !is_over(known) || known.ended_ms != 0; });
+  auto found =
+      find_with_history(context, calls::show_transaction, request, xid, wire::HistoryKind::transaction,
+                        &wire::SearchHistoryResponse::transactions,
+                        [](const auto& known) { return !is_finished(known) || known.end_time_ms != 0; });
   if (found.node.is_set()) add_names(context.client(), found.node, {&found.body, 1});
   return found;
 }
 
 // Only the history has the attempts of a saga.
-Reply<wire::SagaShown> find_saga(const Context& context, const std::string& id) {
-  wire::Saga request;
+Reply<wire::SagaInfo> find_saga(const Context& context, const std::string& id) {
+  wire::ShowSagaRequest request;
   request.saga = id;
-  return find_with_history(context, calls::show_saga, request, id, wire::Kind::saga, &wire::History::sagas,
-                           [](const auto&) { return false; });
+  return find_with_history(context, calls::show_saga, request, id, wire::HistoryKind::saga,
+                           &wire::SearchHistoryResponse::sagas, [](const auto&) { return false; });
 }
 
 }  // namespace vow::cli

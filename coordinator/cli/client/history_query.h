@@ -10,20 +10,21 @@
 
 namespace vow::cli {
 
-struct Past {
-  wire::History found;
+struct HistoryResult {
+  wire::SearchHistoryResponse entries;
   // Descriptions of possible gaps in the results.
-  std::vector<std::string> remarks;
+  std::vector<std::string> warnings;
 };
 
 // Searches the history of every member. Throws CommandFailed if no node responds.
-[[nodiscard]] Past ask_for_past(const Client& client, const std::string& what, wire::SearchHistory about);
+[[nodiscard]] HistoryResult query_history(const Client& client, const std::string& error_prefix,
+                                          wire::SearchHistoryRequest query);
 
 // Fills in the names of committed transactions, which the leader does not keep, from one node's history. Best effort.
-void add_names(const Client& client, const Endpoint& node, std::span<wire::TransactionShown> transactions);
+void add_names(const Client& client, const Endpoint& node, std::span<wire::TransactionInfo> transactions);
 
 // Merges the leader's view of a transaction or saga with its history. Throws CommandFailed if neither knows it.
-[[nodiscard]] Reply<wire::TransactionShown> find_transaction(const Context& context, const std::string& xid);
-[[nodiscard]] Reply<wire::SagaShown> find_saga(const Context& context, const std::string& id);
+[[nodiscard]] Reply<wire::TransactionInfo> find_transaction(const Context& context, const std::string& xid);
+[[nodiscard]] Reply<wire::SagaInfo> find_saga(const Context& context, const std::string& id);
 
 }  // namespace vow::cli

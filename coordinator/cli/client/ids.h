@@ -15,9 +15,9 @@ namespace vow::cli {
 enum class IdUse : std::uint8_t { query, admin_action };
 
 // These throw CommandFailed if nothing matches, and list the candidates if several do.
-[[nodiscard]] std::string resolve_xid(const Context& context, const std::string& given, IdUse use);
-[[nodiscard]] std::string resolve_saga_id(const Context& context, const std::string& given, IdUse use);
+[[nodiscard]] std::string resolve_xid(const Context& context, const std::string& input, IdUse use);
+[[nodiscard]] std::string resolve_saga_id(const Context& context, const std::string& input, IdUse use);
 // Finds a member by ID or name. An unknown ID is passed through for the server to validate.
-[[nodiscard]] wire::Member resolve_member(const Client& client, const std::string& given);
+[[nodiscard]] wire::MemberInfo resolve_member(const Client& client, const std::string& input);
 
 }  // namespace vow::cli

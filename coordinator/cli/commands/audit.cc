@@ -19,141 +19,143 @@ namespace {
 
 struct AuditFlags {
   DatabaseFlags databases;
-  std::string pause = "5s";
+  std::string grace_period = "5s";
   std::size_t rows = 100'000;
 };
 
 template <class Branch>
-std::vector<preparation> preparations_of(const std::vector<Branch>& branches) {
-  std::vector<preparation> all;
-  for (const Branch& each : branches) all.push_back(each.which);
-  return all;
+std::vector<preparation> preparation_ids(const std::vector<Branch>& branches) {
+  std::vector<preparation> ids;
+  for (const Branch& branch : branches) ids.push_back(branch.id);
+  return ids;
 }
 
 // Reads the databases before querying the coordinator, so that a branch that advances in between can only
 // move toward the reported outcome.
-std::vector<LookedAt> look(const Databases& databases, CellAsked& cell, std::size_t rows_max) {
-  std::vector<LookedAt> all;
+std::vector<DatabaseSnapshot> take_snapshots(const Databases& databases, OutcomeQuerier& cluster,
+                                             std::size_t max_rows) {
+  std::vector<DatabaseSnapshot> snapshots;
   std::set<std::string> seen;  // a server lists the branches of all its databases
-  for (const auto& each : databases) {
-    asking("audit a database", *each, [&] {
-      LookedAt one{.database = each->shown(),
-                   .prepared = {},
-                   .ended = each->ended(rows_max),
-                   .leaked_locks = each->leaked_locks(),
-                   .of_prepared = {},
-                   .of_ended = {}};
-      for (PreparedBranch& branch : each->prepared()) {
-        if (seen.insert(branch.which.name()).second) one.prepared.push_back(std::move(branch));
+  for (const auto& database : databases) {
+    with_database("audit a database", *database, [&] {
+      DatabaseSnapshot snapshot{.database = database->redacted_url(),
+                                .prepared = {},
+                                .finished = database->finished(max_rows),
+                                .leaked_locks = database->leaked_locks(),
+                                .prepared_outcomes = {},
+                                .finished_outcomes = {}};
+      for (PreparedBranch& branch : database->prepared()) {
+        if (seen.insert(branch.id.name()).second) snapshot.prepared.push_back(std::move(branch));
       }
-      all.push_back(std::move(one));
+      snapshots.push_back(std::move(snapshot));
     });
   }
-  for (LookedAt& each : all) {
-    each.of_prepared = cell.outcomes(preparations_of(each.prepared));
-    each.of_ended = cell.outcomes(preparations_of(each.ended));
+  for (DatabaseSnapshot& snapshot : snapshots) {
+    snapshot.prepared_outcomes = cluster.outcomes(preparation_ids(snapshot.prepared));
+    snapshot.finished_outcomes = cluster.outcomes(preparation_ids(snapshot.finished));
   }
-  return all;
+  return snapshots;
 }
 
-JsonObject as_object(const Fault& fault) {
+JsonObject to_json_object(const Violation& violation) {
   JsonObject object = json_object();
-  object.set("kind", std::string(name(fault.kind)));
-  object.set("code", code_of(fault.kind));
-  object.set("database", fault.database);
-  object.set("xid", fault.which.xid);
-  object.set("branch", fault.which.branch);
-  object.set("name", fault.which.xid.empty() ? std::string() : fault.which.name());
-  object.set("message", fault.what);
-  object.set("remedy", fault.todo);
+  object.set("kind", std::string(name(violation.kind)));
+  object.set("code", error_code(violation.kind));
+  object.set("database", violation.database);
+  object.set("xid", violation.id.xid);
+  object.set("branch", violation.id.branch);
+  object.set("name", violation.id.xid.empty() ? std::string() : violation.id.name());
+  object.set("message", violation.message);
+  object.set("remedy", violation.remedy);
   return object;
 }
 
-void print_json(const Context& context, const AuditResult& result, std::uint32_t cell, bool holds) {
-  JsonObject looked_at = json_object();
-  looked_at.set("databases", result.counts.databases);
-  looked_at.set("transactions", result.counts.transactions);
-  looked_at.set("prepared", result.counts.prepared);
-  looked_at.set("finished", result.counts.ended);
-  looked_at.set("compacted", result.counts.by_transaction);
-  looked_at.set("in_flight", result.counts.at_work);
-  looked_at.set("unknown", result.counts.not_known);
-  Poco::JSON::Array faults;
-  for (const Fault& each : result.faults) faults.add(as_object(each));
-  JsonObject all = json_object();
-  all.set("passed", holds);
-  all.set("cluster_id", cell);
-  all.set("checked", looked_at);
-  all.set("violations", faults);
-  context.out << pretty(all);
+void print_json(const Context& context, const AuditResult& result, std::uint32_t cluster, bool passed) {
+  JsonObject checked = json_object();
+  checked.set("databases", result.counts.databases);
+  checked.set("transactions", result.counts.transactions);
+  checked.set("prepared", result.counts.prepared);
+  checked.set("finished", result.counts.finished);
+  checked.set("compacted", result.counts.compacted);
+  checked.set("in_flight", result.counts.in_flight);
+  checked.set("unknown", result.counts.unknown);
+  Poco::JSON::Array violations;
+  for (const Violation& violation : result.violations) violations.add(to_json_object(violation));
+  JsonObject object = json_object();
+  object.set("passed", passed);
+  object.set("cluster_id", cluster);
+  object.set("checked", checked);
+  object.set("violations", violations);
+  context.out << pretty(object);
 }
 
-void print_text(const Context& context, const AuditResult& result, bool holds) {
-  for (const Fault& each : result.faults) {
-    const std::string which = each.which.xid.empty() ? std::string() : " " + each.which.name();
-    fmt::print(context.out, "FAIL {}{} in {}: {}\n      {} (vow explain {})\n", name(each.kind), which,
-               cleaned(each.database), cleaned(each.what), each.todo, code_of(each.kind));
+void print_text(const Context& context, const AuditResult& result, bool passed) {
+  for (const Violation& violation : result.violations) {
+    const std::string branch_name = violation.id.xid.empty() ? std::string() : " " + violation.id.name();
+    fmt::print(context.out, "FAIL {}{} in {}: {}\n      {} (vow explain {})\n", name(violation.kind),
+               branch_name, sanitize(violation.database), sanitize(violation.message), violation.remedy,
+               error_code(violation.kind));
   }
   const AuditCounts& counts = result.counts;
   fmt::print(
       context.out,
       "Checked: databases {}, transactions {}, prepared branches {} (in flight {}), finished branches {}.\n",
-      counts.databases, counts.transactions, counts.prepared, counts.at_work, counts.ended);
-  if (counts.by_transaction > 0)
+      counts.databases, counts.transactions, counts.prepared, counts.in_flight, counts.finished);
+  if (counts.compacted > 0)
     fmt::print(context.out,
                "Finished branches checked only against their transaction's outcome, because the decision was "
                "compacted: {} (vow explain VOW-2113).\n",
-               counts.by_transaction);
-  if (counts.not_known > 0)
-    fmt::print(context.out, "Branches with an unknown outcome: {} (vow explain VOW-2004).\n",
-               counts.not_known);
-  if (holds) context.out << "Audit passed.\n";
-  if (counts.is_nothing() && result.faults.empty())
-    context.out
-        << "Nothing to audit: no prepared branches or branch records were found. Check --db.\n";
-  if (!result.faults.empty()) fmt::print(context.out, "Violations: {}.\n", result.faults.size());
+               counts.compacted);
+  if (counts.unknown > 0)
+    fmt::print(context.out, "Branches with an unknown outcome: {} (vow explain VOW-2004).\n", counts.unknown);
+  if (passed) context.out << "Audit passed.\n";
+  if (counts.is_empty() && result.violations.empty())
+    context.out << "Nothing to audit: no prepared branches or branch records were found. Check --db.\n";
+  if (!result.violations.empty()) fmt::print(context.out, "Violations: {}.\n", result.violations.size());
 }
 
 Exit audit(const Context& context, const AuditFlags& flags) {
-  const auto pause = parse_duration_ms(flags.pause);
-  if (!pause)
-    throw CommandFailed({fmt::format("invalid duration '{}'", flags.pause), "--grace-period",
+  const auto grace_period = parse_duration_ms(flags.grace_period);
+  if (!grace_period)
+    throw CommandFailed({fmt::format("invalid duration '{}'", flags.grace_period), "--grace-period",
                          "expected a value such as 5s", "", "VOW-4005"});
-  const Databases databases = databases_of(context, flags.databases);
-  CellAsked cell(context.client().client_addresses("cannot audit"));
-  AuditResult result = judge(look(databases, cell, flags.rows), now_ms());
+  const Databases databases = open_databases(context, flags.databases);
+  OutcomeQuerier cluster(context.client().client_addresses("cannot audit"));
+  AuditResult result = evaluate(take_snapshots(databases, cluster, flags.rows), now_ms());
   // A mismatch may be a transaction in flight. It is a violation only if it lasts for the whole grace period.
-  const auto until = std::chrono::steady_clock::now() + std::chrono::milliseconds(*pause);
-  for (bool is_over = false; !result.faults.empty() && !is_over;) {
-    std::this_thread::sleep_for(std::chrono::milliseconds(*pause) / 8);
-    is_over = std::chrono::steady_clock::now() >= until;
-    AuditResult again = judge(look(databases, cell, flags.rows), now_ms());
-    again.faults = in_both(result.faults, again.faults);
-    result = std::move(again);
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::milliseconds(*grace_period);
+  for (bool expired = false; !result.violations.empty() && !expired;) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(*grace_period) / 8);
+    expired = std::chrono::steady_clock::now() >= deadline;
+    AuditResult recheck = evaluate(take_snapshots(databases, cluster, flags.rows), now_ms());
+    recheck.violations = persistent_violations(result.violations, recheck.violations);
+    result = std::move(recheck);
   }
-  const bool is_whole = !result.counts.is_nothing() && result.counts.not_known == 0;
-  const bool holds = result.faults.empty() && is_whole;
-  context.as_json() ? print_json(context, result, cell.cell(), holds) : print_text(context, result, holds);
-  if (!result.faults.empty()) return Exit::error;
-  return holds ? Exit::ok : Exit::degraded;
+  const bool is_conclusive = !result.counts.is_empty() && result.counts.unknown == 0;
+  const bool passed = result.violations.empty() && is_conclusive;
+  context.as_json() ? print_json(context, result, cluster.cluster_id(), passed)
+                    : print_text(context, result, passed);
+  if (!result.violations.empty()) return Exit::error;
+  return passed ? Exit::ok : Exit::degraded;
 }
 
 }  // namespace
 
 void add_audit(CLI::App& app, Context& context) {
   const auto flags = std::make_shared<AuditFlags>();
-  CLI::App* verb =
-      add_verb(app, context, "audit",
-               "Check participant databases against the cluster's decisions (exit 1 on violations, 2 if "
-               "inconclusive)",
-               "vow audit --db postgresql://vow@db.example/orders --db sqlite:/var/lib/shop/stock.db",
-               [&context, flags] { return audit(context, *flags); });
-  add_database_flags(*verb, flags->databases);
-  verb->add_option("--grace-period", flags->pause,
+  CLI::App* subcommand = add_subcommand(
+      app, context, "audit",
+      "Check participant databases against the cluster's decisions (exit 1 on violations, 2 if "
+      "inconclusive)",
+      "vow audit --db postgresql://vow@db.example/orders --db sqlite:/var/lib/shop/stock.db",
+      [&context, flags] { return audit(context, *flags); });
+  add_database_flags(*subcommand, flags->databases);
+  subcommand
+      ->add_option("--grace-period", flags->grace_period,
                    "How long a mismatch must persist to be reported (default: 5s)")
       ->option_text("DURATION");
-  verb->add_option("--max-rows", flags->rows,
-                   "Maximum number of finished branches to check per database (default: 100000)");
+  subcommand->add_option("--max-rows", flags->rows,
+                         "Maximum number of finished branches to check per database (default: 100000)");
 }
 
 }  // namespace vow::cli

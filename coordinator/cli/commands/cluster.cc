@@ -24,15 +24,15 @@ struct ClusterFlags {
 
 Exit list_members(const Context& context, const ClusterFlags&) {
   const auto cluster = context.client().call_leader("cannot list the members", calls::show_cluster);
-  context.print(cluster.json, members_table(cluster.body, context.colour));
+  context.print(cluster.json, members_table(cluster.body, context.color));
   return Exit::ok;
 }
 
 Exit status(const Context& context, const ClusterFlags&) {
   const auto cluster = context.client().call_leader("cannot show the cluster's status", calls::show_cluster);
-  std::string text = members_table(cluster.body, context.colour);
+  std::string text = members_table(cluster.body, context.color);
   if (!cluster->leader.empty()) {
-    const auto leader = std::ranges::find(cluster->members, cluster->leader, &wire::Member::node);
+    const auto leader = std::ranges::find(cluster->members, cluster->leader, &wire::MemberInfo::node);
     text += fmt::format("Leader: {}. Term: {}. Commit index: {}. Snapshot index: {}.\n",
                         leader == cluster->members.end() ? cluster->leader : display_name(*leader),
                         cluster->term, cluster->committed, cluster->snapshot);
@@ -45,24 +45,24 @@ Exit status(const Context& context, const ClusterFlags&) {
 // Exits with 2 while the members' versions differ, because the newer record format is not in use yet.
 Exit versions(const Context& context, const ClusterFlags&) {
   const Client client = context.client();
-  const std::string what = "cannot show the members' versions";
-  const auto all = client.call_leader(what, calls::show_versions);
+  const std::string error_prefix = "cannot show the members' versions";
+  const auto response = client.call_leader(error_prefix, calls::show_versions);
   std::map<std::string, std::string> names;
-  for (const auto cluster = client.call(what, calls::show_cluster);
-       const wire::Member& member : cluster->members)
+  for (const auto cluster = client.call(error_prefix, calls::show_cluster);
+       const wire::MemberInfo& member : cluster->members)
     names[member.node] = member.name;
-  bool are_alike = true;
+  bool all_equal = true;
   Table table({"NODE", "NAME", "RECORD VERSION"});
-  for (const wire::MemberVersion& member : all->members) {
-    are_alike = are_alike && member.records == all->members.front().records;
-    table.row({member.node, names[member.node],
-               member.records == 0 ? "unknown" : std::to_string(member.records)});
+  for (const wire::MemberVersion& member : response->members) {
+    all_equal = all_equal && member.records == response->members.front().records;
+    table.row(
+        {member.node, names[member.node], member.records == 0 ? "unknown" : std::to_string(member.records)});
   }
-  context.print(all.json,
-                fmt::format("{}The cluster writes record version {}.\n{}",
-                            table.text(context.colour), all->records,
-                            are_alike ? "" : "The newer version takes effect when all members are upgraded.\n"));
-  return are_alike ? Exit::ok : Exit::degraded;
+  context.print(
+      response.json,
+      fmt::format("{}The cluster writes record version {}.\n{}", table.text(context.color), response->records,
+                  all_equal ? "" : "The newer version takes effect when all members are upgraded.\n"));
+  return all_equal ? Exit::ok : Exit::degraded;
 }
 
 std::string checked_address(const char* flag, const std::string& address) {
@@ -77,25 +77,26 @@ Exit add(const Context& context, const ClusterFlags& flags) {
                          "expected the number that the node generated for its data directory",
                          "A node started with cluster.join logs its ID.", "VOW-4005"});
   }
-  auto request = context.admin_request<wire::AddMember>("add a member");
+  auto request = context.admin_request<wire::AddMemberRequest>("add a member");
   request.node = flags.node;
   request.peer = checked_address("--peer", flags.peer);
   request.__set_client(checked_address("--client", flags.client));
   request.__set_http(checked_address("--http", flags.http));
   context.print(
       context.client().call("cannot add node " + flags.node, calls::add_member, request).json,
-      fmt::format("Node {0} added as a learner. When it has caught up, run: vow cluster promote {0} --reason ...\n",
-                  flags.node));
+      fmt::format(
+          "Node {0} added as a learner. When it has caught up, run: vow cluster promote {0} --reason ...\n",
+          flags.node));
   return Exit::ok;
 }
 
 // Prints "Node NAME `result`" on success.
 Exit change_member(const Context& context, const ClusterFlags& flags,
-                   ApiCall<wire::ChangeMember, wire::Done> change, const std::string& action,
+                   ApiCall<wire::ChangeMemberRequest, wire::Empty> change, const std::string& action,
                    const char* result) {
-  auto request = context.admin_request<wire::ChangeMember>(action + " a member");
+  auto request = context.admin_request<wire::ChangeMemberRequest>(action + " a member");
   const Client client = context.client();
-  const wire::Member member = resolve_member(client, flags.node);
+  const wire::MemberInfo member = resolve_member(client, flags.node);
   request.node = member.node;
   context.print(
       client.call(fmt::format("cannot {} node {}", action, display_name(member)), change, request).json,
@@ -122,25 +123,22 @@ Exit transfer(const Context& context, const ClusterFlags& flags) {
 void add_cluster(CLI::App& app, Context& context) {
   CLI::App* cluster = add_group(app, "cluster", "Manage cluster membership and leadership");
   const auto flags = std::make_shared<ClusterFlags>();
-  const auto verb = [&](const char* name, const char* help, const char* example,
-                        Exit (*run)(const Context&, const ClusterFlags&)) {
-    return add_verb(*cluster, context, name, help, example,
-                    [&context, flags, run] { return run(context, *flags); });
+  const auto add_command = [&](const char* name, const char* help, const char* example,
+                               Exit (*run)(const Context&, const ClusterFlags&)) {
+    return add_subcommand(*cluster, context, name, help, example,
+                          [&context, flags, run] { return run(context, *flags); });
   };
-  const auto changing = [&](CLI::App* added) {
-    added->add_option("node", flags->node, "Node ID or member name")
-        ->required()
-        ->option_text("NODE");
+  const auto with_node = [&](CLI::App* added) {
+    added->add_option("node", flags->node, "Node ID or member name")->required()->option_text("NODE");
     return as_admin_action(added, context);
   };
 
-  verb("members", "List members", "vow cluster members", list_members);
-  verb("status", "Show the leader and member health (exit 2 if degraded)",
-       "vow cluster status --endpoints node-a,node-b", status);
-  verb("versions",
-       "Show the record version that each member supports (exit 2 if they differ)",
-       "vow cluster versions", versions);
-  CLI::App* added = changing(verb(
+  add_command("members", "List members", "vow cluster members", list_members);
+  add_command("status", "Show the leader and member health (exit 2 if degraded)",
+              "vow cluster status --endpoints node-a,node-b", status);
+  add_command("versions", "Show the record version that each member supports (exit 2 if they differ)",
+              "vow cluster versions", versions);
+  CLI::App* added = with_node(add_command(
       "add", "Add a node started with cluster.join as a learner",
       "vow cluster add 7315293829 --peer d:7401 --client d:7400 --http d:7480 --reason 'replaces c'", add));
   added->add_option("--peer", flags->peer, "Advertised peer address")->required()->option_text("HOST:PORT");
@@ -148,12 +146,12 @@ void add_cluster(CLI::App& app, Context& context) {
       ->required()
       ->option_text("HOST:PORT");
   added->add_option("--http", flags->http, "Advertised HTTP address")->required()->option_text("HOST:PORT");
-  changing(verb("promote", "Promote a learner that has caught up to voter",
-                "vow cluster promote 7315293829 --reason 'replaces c'", promote));
-  changing(verb("remove", "Remove a member permanently",
-                "vow cluster remove 5512345678 --reason 'disk failed'", remove));
-  changing(verb("transfer-leadership", "Transfer leadership to a member",
-                "vow cluster transfer-leadership node-b --reason 'maintenance of a'", transfer));
+  with_node(add_command("promote", "Promote a learner that has caught up to voter",
+                        "vow cluster promote 7315293829 --reason 'replaces c'", promote));
+  with_node(add_command("remove", "Remove a member permanently",
+                        "vow cluster remove 5512345678 --reason 'disk failed'", remove));
+  with_node(add_command("transfer-leadership", "Transfer leadership to a member",
+                        "vow cluster transfer-leadership node-b --reason 'maintenance of a'", transfer));
 }
 
 }  // namespace vow::cli

@@ -12,22 +12,23 @@ namespace {
 // Appends one `case` branch per subcommand, listing the words that may follow it.
 void add_cases(const CLI::App& app, const std::string& path, std::string& cases) {
   std::string words;
-  std::string deeper;
-  for (const CLI::App* verb : app.get_subcommands([](const CLI::App*) { return true; })) {
-    words += verb->get_name() + " ";
-    add_cases(*verb, path.empty() ? verb->get_name() : path + " " + verb->get_name(), deeper);
+  std::string nested_cases;
+  for (const CLI::App* subcommand : app.get_subcommands([](const CLI::App*) { return true; })) {
+    words += subcommand->get_name() + " ";
+    add_cases(*subcommand, path.empty() ? subcommand->get_name() : path + " " + subcommand->get_name(),
+              nested_cases);
   }
   for (const CLI::Option* option : app.get_options()) {
     for (const std::string& name : option->get_lnames()) words += "--" + name + " ";
   }
   words += path.empty() ? "" : "--output --endpoints ";
   words.pop_back();
-  cases += fmt::format("    '{}') words='{}' ;;\n{}", path, words, deeper);
+  cases += fmt::format("    '{}') words='{}' ;;\n{}", path, words, nested_cases);
 }
 
 // Returns the bash script. The subcommand path consists of the words before the cursor, up to the first
 // non-global flag.
-std::string script_for_bash(const CLI::App& app) {
+std::string bash_script(const CLI::App& app) {
   std::string cases;
   add_cases(app, "", cases);
   return "_vow() {\n"
@@ -49,11 +50,11 @@ std::string script_for_bash(const CLI::App& app) {
 }
 
 // zsh can run bash's completions, but it has no mapfile.
-std::string script_for_zsh(const CLI::App& app) {
-  std::string script = script_for_bash(app);
-  const std::string for_bash =
+std::string zsh_script(const CLI::App& app) {
+  std::string script = bash_script(app);
+  const std::string mapfile_line =
       "mapfile -t COMPREPLY < <(compgen -W \"$words\" -- \"${COMP_WORDS[COMP_CWORD]}\")";
-  script.replace(script.find(for_bash), for_bash.size(),
+  script.replace(script.find(mapfile_line), mapfile_line.size(),
                  "COMPREPLY=($(compgen -W \"$words\" -- \"${COMP_WORDS[COMP_CWORD]}\"))");
   return "#compdef vow\nautoload -U +X bashcompinit && bashcompinit\n" + script;
 }
@@ -62,12 +63,13 @@ std::string script_for_zsh(const CLI::App& app) {
 
 void add_completion(CLI::App& app, Context& context) {
   const auto shell = std::make_shared<std::string>();
-  CLI::App* verb = add_verb(app, context, "completion", "Print a shell completion script",
-                            "source <(vow completion bash)", [&app, &context, shell] {
-                              context.out << (*shell == "zsh" ? script_for_zsh(app) : script_for_bash(app));
-                              return Exit::ok;
-                            });
-  verb->add_option("shell", *shell, "bash or zsh")
+  CLI::App* subcommand = add_subcommand(app, context, "completion", "Print a shell completion script",
+                                        "source <(vow completion bash)", [&app, &context, shell] {
+                                          context.out
+                                              << (*shell == "zsh" ? zsh_script(app) : bash_script(app));
+                                          return Exit::ok;
+                                        });
+  subcommand->add_option("shell", *shell, "bash or zsh")
       ->required()
       ->check([](const std::string& name) {
         return name == "bash" || name == "zsh" ? std::string()

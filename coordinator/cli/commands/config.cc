@@ -20,20 +20,20 @@ Exit print_config(const Context& context, const ConfigFlags& flags, bool with_or
     object.set("origin", setting.origin);
     list.add(object);
     const std::string line = to_toml(setting.key, setting.value);
-    toml += with_origin ? fmt::format("{:<48} # {}\n", line, cleaned(setting.origin)) : line + "\n";
+    toml += with_origin ? fmt::format("{:<48} # {}\n", line, sanitize(setting.origin)) : line + "\n";
   }
-  JsonObject all = json_object();
-  all.set("settings", list);
-  context.print(all, toml);
+  JsonObject result = json_object();
+  result.set("settings", list);
+  context.print(result, toml);
   return Exit::ok;
 }
 
 Exit validate_config(const Context& context, const std::string& path) {
-  const ParsedFile file = read_config_file(path);
+  const ParsedSettings file = read_config_file(path);
   resolve_or_fail(context, file);
   JsonObject result = json_object();
   result.set("valid", true);
-  context.print(result, fmt::format("{} is valid (settings: {}).\n", path, file.given.size()));
+  context.print(result, fmt::format("{} is valid (settings: {}).\n", path, file.settings.size()));
   return Exit::ok;
 }
 
@@ -43,18 +43,18 @@ void add_config(CLI::App& app, Context& context) {
   CLI::App* config = add_group(app, "config", "Print or validate the server configuration");
   const auto flags = std::make_shared<ConfigFlags>();
   const auto with_origin = std::make_shared<bool>();
-  CLI::App* printed = add_verb(
+  CLI::App* print_command = add_subcommand(
       *config, context, "print", "Print the effective configuration as TOML (accepts the flags of serve)",
       "vow config print --origin --config vow.toml",
       [&context, flags, with_origin] { return print_config(context, *flags, *with_origin); });
-  printed->add_flag("--origin", *with_origin, "Show the source of each value");
-  add_config_flags(*printed, *flags);
+  print_command->add_flag("--origin", *with_origin, "Show the source of each value");
+  add_config_flags(*print_command, *flags);
 
   const auto path = std::make_shared<std::string>();
-  CLI::App* validated = add_verb(
-      *config, context, "validate", "Validate a configuration file",
-      "vow config validate /etc/vow/vow.toml", [&context, path] { return validate_config(context, *path); });
-  validated->add_option("file", *path, "Configuration file")->required()->option_text("FILE");
+  CLI::App* validate_command = add_subcommand(*config, context, "validate", "Validate a configuration file",
+                                              "vow config validate /etc/vow/vow.toml",
+                                              [&context, path] { return validate_config(context, *path); });
+  validate_command->add_option("file", *path, "Configuration file")->required()->option_text("FILE");
 }
 
 }  // namespace vow::cli

@@ -10,10 +10,10 @@
 namespace vow::cli {
 namespace {
 
-std::vector<Given> flags_given(const ConfigFlags& flags) {
-  std::vector<Given> given;
+std::vector<RawSetting> settings_from_flags(const ConfigFlags& flags) {
+  std::vector<RawSetting> settings;
   for (const auto& [key, value] : flags.values) {
-    if (flags.subcommand->count(flag_of(key)) > 0) given.push_back({key, value, flag_of(key)});
+    if (flags.subcommand->count(flag_name(key)) > 0) settings.push_back({key, value, flag_name(key)});
   }
   for (const std::string& policy : flags.policies) {
     const std::size_t equals = policy.rfind('=');
@@ -22,31 +22,32 @@ std::vector<Given> flags_given(const ConfigFlags& flags) {
                            "expected RESOURCE=POLICY",
                            "Use --delivery.default_policy to set the policy for all resources.", "VOW-1003"});
     }
-    given.push_back(
+    settings.push_back(
         {"delivery.policy." + policy.substr(0, equals), policy.substr(equals + 1), "--delivery.policy"});
   }
-  return given;
+  return settings;
 }
 
 }  // namespace
 
-void add_config_flags(CLI::App& verb, ConfigFlags& flags) {
-  flags.subcommand = &verb;
-  verb.add_option("--config", flags.file, "Configuration file (default: VOW_CONFIG)")->option_text("FILE");
-  verb.add_flag("--dev", flags.dev, "Run a single development node with its data in ./.vow-dev");
+void add_config_flags(CLI::App& app, ConfigFlags& flags) {
+  flags.subcommand = &app;
+  app.add_option("--config", flags.file, "Configuration file (default: VOW_CONFIG)")->option_text("FILE");
+  app.add_flag("--dev", flags.dev, "Run a single development node with its data in ./.vow-dev");
   for (const Key& key : config_keys()) {
-    const std::string fallback = key.fallback.empty() ? "" : fmt::format(" (default: {})", key.fallback);
-    CLI::Option* option = verb.add_option(flag_of(key.name), flags.values[std::string(key.name)]);
-    option->description(std::string(key.help) + fallback)->option_text(" ");
+    const std::string default_note =
+        key.default_value.empty() ? "" : fmt::format(" (default: {})", key.default_value);
+    CLI::Option* option = app.add_option(flag_name(key.name), flags.values[std::string(key.name)]);
+    option->description(std::string(key.help) + default_note)->option_text(" ");
     option->group(std::string(key.name.substr(0, key.name.find('.'))));
   }
-  verb.add_option("--delivery.policy", flags.policies, "Load-balancing policy for one resource; repeatable")
+  app.add_option("--delivery.policy", flags.policies, "Load-balancing policy for one resource; repeatable")
       ->allow_extra_args(false)
       ->option_text("RESOURCE=POLICY")
       ->group("delivery");
 }
 
-ParsedFile read_config_file(const std::string& path) {
+ParsedSettings read_config_file(const std::string& path) {
   std::ifstream file(path);
   if (!file) {
     throw CommandFailed({"cannot read the configuration file", path, "it does not exist or is not readable",
@@ -55,9 +56,9 @@ ParsedFile read_config_file(const std::string& path) {
   return parse_config_file(std::string(std::istreambuf_iterator<char>(file), {}), path);
 }
 
-EffectiveConfig resolve_or_fail(const Context& context, ParsedFile settings) {
-  std::vector<Complaint>& errors = settings.complaints;
-  const auto effective = resolve(settings.given);
+EffectiveConfig resolve_or_fail(const Context& context, ParsedSettings parsed) {
+  std::vector<Diagnostic>& errors = parsed.errors;
+  const auto effective = resolve(parsed.settings);
   if (!effective) errors.insert(errors.end(), effective.error().begin(), effective.error().end());
   if (errors.empty()) return *effective;
   for (std::size_t i = 0; i + 1 < errors.size(); ++i) context.report(errors[i]);
@@ -66,16 +67,16 @@ EffectiveConfig resolve_or_fail(const Context& context, ParsedFile settings) {
 
 EffectiveConfig effective_config(const Context& context, const ConfigFlags& flags) {
   const std::string path = flags.file.empty() ? context.variable("VOW_CONFIG") : flags.file;
-  ParsedFile all = path.empty() ? ParsedFile() : read_config_file(path);
-  const auto outweigh_with = [&all](const ParsedFile& more) {
-    all.given.insert(all.given.end(), more.given.begin(), more.given.end());
-    all.complaints.insert(all.complaints.end(), more.complaints.begin(), more.complaints.end());
+  ParsedSettings merged = path.empty() ? ParsedSettings() : read_config_file(path);
+  const auto override_with = [&merged](const ParsedSettings& overrides) {
+    merged.settings.insert(merged.settings.end(), overrides.settings.begin(), overrides.settings.end());
+    merged.errors.insert(merged.errors.end(), overrides.errors.begin(), overrides.errors.end());
   };
-  if (flags.dev) all.given.insert(all.given.begin(), {"node.data", ".vow-dev", "--dev"});
-  outweigh_with(given_by(context.environment));
-  outweigh_with({flags_given(flags), {}});
+  if (flags.dev) merged.settings.insert(merged.settings.begin(), {"node.data", ".vow-dev", "--dev"});
+  override_with(settings_from_environment(context.environment));
+  override_with({settings_from_flags(flags), {}});
 
-  EffectiveConfig effective = resolve_or_fail(context, std::move(all));
+  EffectiveConfig effective = resolve_or_fail(context, std::move(merged));
   effective.config.dev = flags.dev;
   return effective;
 }

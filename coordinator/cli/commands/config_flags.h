@@ -17,11 +17,11 @@ struct ConfigFlags {
   std::vector<std::string> policies;          // RESOURCE=POLICY
 };
 
-void add_config_flags(CLI::App& verb, ConfigFlags& flags);
+void add_config_flags(CLI::App& app, ConfigFlags& flags);
 
-[[nodiscard]] ParsedFile read_config_file(const std::string& path);
+[[nodiscard]] ParsedSettings read_config_file(const std::string& path);
 // Validates the settings. Reports every error, and throws the last one as CommandFailed.
-EffectiveConfig resolve_or_fail(const Context& context, ParsedFile settings);
+EffectiveConfig resolve_or_fail(const Context& context, ParsedSettings parsed);
 // Combines the file, the environment and the flags, in ascending order of precedence.
 [[nodiscard]] EffectiveConfig effective_config(const Context& context, const ConfigFlags& flags);
 

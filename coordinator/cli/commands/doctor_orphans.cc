@@ -15,104 +15,106 @@
 namespace vow::cli {
 namespace {
 
-std::uint32_t cell_of(const std::string& text) {
+std::uint32_t parse_cluster_id(const std::string& text) {
   const auto number = parse_number(text);
   if (number && *number > 0 && *number <= std::numeric_limits<std::uint32_t>::max())
     return static_cast<std::uint32_t>(*number);
-  throw CommandFailed({fmt::format("invalid cluster ID '{}'", text), "--cluster-id", "expected a positive integer",
+  throw CommandFailed({fmt::format("invalid cluster ID '{}'", text), "--cluster-id",
+                       "expected a positive integer",
                        "`vow doctor --orphans` shows the cluster ID of each branch.", "VOW-4005"});
 }
 
 // Connects to the cluster. If it is unreachable, a listing continues without it, but a rollback fails: the
 // operator must confirm with --offline that no cluster is left.
-std::optional<CellAsked> cell_to_ask(const Context& context, bool ending) {
+std::optional<OutcomeQuerier> connect_to_cluster(const Context& context, bool rolling_back) {
   const Client client = context.client();
   try {
-    return CellAsked(client.client_addresses("cannot query the cluster"));
+    return OutcomeQuerier(client.client_addresses("cannot query the cluster"));
   } catch (const CommandFailed& failed) {
-    if (!ending) {
-      context.report(failed.complaint());
+    if (!rolling_back) {
+      context.report(failed.diagnostic());
       return std::nullopt;
     }
-    Complaint complaint = failed.complaint();
-    complaint.todo =
+    Diagnostic error_info = failed.diagnostic();
+    error_info.remedy =
         "The cluster that owns these branches may still be running. Set --endpoints to a running cluster, or "
         "pass --offline if none is left.";
-    throw CommandFailed(complaint);
+    throw CommandFailed(error_info);
   }
 }
 
-JsonObject as_object(const Orphan& orphan) {
+JsonObject to_json_object(const Orphan& orphan) {
   JsonObject object = json_object();
-  object.set("database", orphan.in->shown());
-  object.set("name", orphan.branch.which.name());
-  object.set("xid", orphan.branch.which.xid);
-  object.set("branch", orphan.branch.which.branch);
-  object.set("cluster_id", orphan.cell);
-  object.set("mode", orphan.branch.kept_as);
+  object.set("database", orphan.database->redacted_url());
+  object.set("name", orphan.branch.id.name());
+  object.set("xid", orphan.branch.id.xid);
+  object.set("branch", orphan.branch.id.branch);
+  object.set("cluster_id", orphan.cluster_id);
+  object.set("mode", orphan.branch.mode);
   if (orphan.branch.age)
     object.set("age_ms", static_cast<std::uint64_t>(orphan.branch.age->count()));
   else
     object.set("age_ms", Poco::Dynamic::Var());
   object.set("outcome", orphan.outcome ? std::string(name(*orphan.outcome)) : std::string());
-  object.set("orphaned", orphan.is_left_behind);
-  object.set("rolled_back", orphan.was_ended);
-  object.set("status", standing_of(orphan));
+  object.set("orphaned", orphan.is_orphaned);
+  object.set("rolled_back", orphan.rolled_back);
+  object.set("status", status_text(orphan));
   return object;
 }
 
-void print_json(const Context& context, const std::vector<Orphan>& all, const CellAsked* cell) {
+void print_json(const Context& context, const std::vector<Orphan>& orphans, const OutcomeQuerier* cluster) {
   Poco::JSON::Array list;
-  for (const Orphan& each : all) list.add(as_object(each));
+  for (const Orphan& orphan : orphans) list.add(to_json_object(orphan));
   JsonObject object = json_object();
-  if (cell != nullptr)
-    object.set("cluster_id", cell->cell());
+  if (cluster != nullptr)
+    object.set("cluster_id", cluster->cluster_id());
   else
     object.set("cluster_id", Poco::Dynamic::Var());
   object.set("prepared", list);
   context.out << pretty(object);
 }
 
-void print_text(const Context& context, const std::vector<Orphan>& all, const CellAsked* cell,
+void print_text(const Context& context, const std::vector<Orphan>& orphans, const OutcomeQuerier* cluster,
                 std::uint64_t now_ms) {
-  if (cell != nullptr) fmt::print(context.out, "Connected to cluster {}.\n", cell->cell());
+  if (cluster != nullptr) fmt::print(context.out, "Connected to cluster {}.\n", cluster->cluster_id());
   Table table({"NAME", "CLUSTER", "AGE", "MODE", "STATUS", "DATABASE"});
-  for (const Orphan& each : all)
-    table.row({each.branch.which.name(), std::to_string(each.cell), age_of(each.branch, now_ms),
-               each.branch.kept_as, standing_of(each), each.in->shown()});
-  context.out << (table.is_empty() ? "No prepared branches found.\n"
-                                   : table.text(context.colour));
+  for (const Orphan& orphan : orphans)
+    table.row({orphan.branch.id.name(), std::to_string(orphan.cluster_id), format_age(orphan.branch, now_ms),
+               orphan.branch.mode, status_text(orphan), orphan.database->redacted_url()});
+  context.out << (table.is_empty() ? "No prepared branches found.\n" : table.text(context.color));
 }
 
-Exit exit_of_ending(const std::vector<Orphan>& all, std::uint32_t dead) {
-  const bool all_ended = std::all_of(all.begin(), all.end(),
-                                     [&](const Orphan& each) { return each.cell != dead || each.was_ended; });
-  return all_ended ? Exit::ok : Exit::error;
+Exit rollback_exit_status(const std::vector<Orphan>& orphans, std::uint32_t lost_cluster_id) {
+  const bool all_rolled_back = std::all_of(orphans.begin(), orphans.end(), [&](const Orphan& orphan) {
+    return orphan.cluster_id != lost_cluster_id || orphan.rolled_back;
+  });
+  return all_rolled_back ? Exit::ok : Exit::error;
 }
 
 }  // namespace
 
-Exit list_orphans(const Context& context, const DatabaseFlags& flags, const std::string& cell, bool offline) {
-  const bool ending = !cell.empty();
-  const std::uint32_t dead = ending ? cell_of(cell) : 0;
-  if (ending) context.require_reason("roll back orphaned branches");
-  const Databases databases = databases_of(context, flags);
-  std::optional<CellAsked> asked = offline ? std::nullopt : cell_to_ask(context, ending);
-  CellAsked* const known = asked ? &*asked : nullptr;
+Exit list_orphans(const Context& context, const DatabaseFlags& flags, const std::string& cluster_id,
+                  bool offline) {
+  const bool rolling_back = !cluster_id.empty();
+  const std::uint32_t lost_cluster_id = rolling_back ? parse_cluster_id(cluster_id) : 0;
+  if (rolling_back) context.require_reason("roll back orphaned branches");
+  const Databases databases = open_databases(context, flags);
+  std::optional<OutcomeQuerier> querier = offline ? std::nullopt : connect_to_cluster(context, rolling_back);
+  OutcomeQuerier* const cluster = querier ? &*querier : nullptr;
 
   const std::uint64_t now_ms = cli::now_ms();
-  std::vector<Orphan> all = find_orphans(databases, known, now_ms);
-  if (ending) end_orphans_of(dead, known, all, now_ms);
-  context.as_json() ? print_json(context, all, known) : print_text(context, all, known, now_ms);
-  if (ending) {
-    context.report({fmt::format("rollback of the branches of cluster {} requested by {}: {}", dead, who_am_i(),
-                                context.reason)});
-    return exit_of_ending(all, dead);
+  std::vector<Orphan> orphans = find_orphans(databases, cluster, now_ms);
+  if (rolling_back) roll_back_orphans(lost_cluster_id, cluster, orphans, now_ms);
+  context.as_json() ? print_json(context, orphans, cluster) : print_text(context, orphans, cluster, now_ms);
+  if (rolling_back) {
+    context.report({fmt::format("rollback of the branches of cluster {} requested by {}: {}", lost_cluster_id,
+                                operator_identity(), context.reason)});
+    return rollback_exit_status(orphans, lost_cluster_id);
   }
-  const bool is_any_left =
-      std::any_of(all.begin(), all.end(), [](const Orphan& each) { return each.is_left_behind; });
-  const bool is_sure = known != nullptr || all.empty() || offline;
-  return is_any_left || !is_sure ? Exit::degraded : Exit::ok;
+  const bool has_orphans =
+      std::any_of(orphans.begin(), orphans.end(), [](const Orphan& orphan) { return orphan.is_orphaned; });
+  const bool is_conclusive = cluster != nullptr || orphans.empty() || offline;
+  return has_orphans || !is_conclusive ? Exit::degraded : Exit::ok;
 }
 
 }  // namespace vow::cli

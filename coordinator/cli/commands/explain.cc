@@ -12,22 +12,22 @@
 namespace vow::cli {
 namespace {
 
-JsonObject as_object(const Explanation& entry) {
+JsonObject to_json_object(const Explanation& entry) {
   JsonObject object = json_object();
   object.set("code", std::string(entry.code));
   object.set("name", std::string(entry.name));
-  object.set("summary", std::string(entry.meaning));
-  object.set("cause", std::string(entry.why));
-  object.set("remedy", entry.advice());
+  object.set("summary", std::string(entry.summary));
+  object.set("cause", std::string(entry.cause));
+  object.set("remedy", entry.full_remedy());
   return object;
 }
 
-const Explanation& wanted(const std::string& code) {
+const Explanation& find_or_fail(const std::string& code) {
   if (const Explanation* entry = find_explanation(code)) return *entry;
   std::vector<std::string> codes;
-  for (const Explanation& each : explanations()) {
-    codes.emplace_back(each.code);
-    codes.emplace_back(each.name);
+  for (const Explanation& item : explanations()) {
+    codes.emplace_back(item.code);
+    codes.emplace_back(item.name);
   }
   throw CommandFailed({fmt::format("unknown error code '{}'", code), "", "",
                        fmt::format("Did you mean {}? `vow explain` lists all codes.", nearest(code, codes)),
@@ -37,24 +37,24 @@ const Explanation& wanted(const std::string& code) {
 Exit explain_all(const Context& context) {
   Table table({"CODE", "NAME", "SUMMARY"});
   Poco::JSON::Array list;
-  for (const Explanation& each : explanations()) {
-    table.row({std::string(each.code), std::string(each.name), std::string(each.meaning)});
-    list.add(as_object(each));
+  for (const Explanation& item : explanations()) {
+    table.row({std::string(item.code), std::string(item.name), std::string(item.summary)});
+    list.add(to_json_object(item));
   }
-  JsonObject all = json_object();
-  all.set("codes", list);
-  context.out << (context.as_json() ? pretty(all) : table.text(context.colour));
+  JsonObject result = json_object();
+  result.set("codes", list);
+  context.out << (context.as_json() ? pretty(result) : table.text(context.color));
   return Exit::ok;
 }
 
 Exit explain(const Context& context, const std::string& code) {
   if (code.empty()) return explain_all(context);
-  const Explanation& entry = wanted(code);
+  const Explanation& entry = find_or_fail(code);
   if (context.as_json()) {
-    context.out << pretty(as_object(entry));
+    context.out << pretty(to_json_object(entry));
   } else {
-    fmt::print(context.out, "{} {}\n{}\n\nCause: {}\n\nRemedy: {}\n", entry.code, entry.name, entry.meaning,
-               entry.why, entry.advice());
+    fmt::print(context.out, "{} {}\n{}\n\nCause: {}\n\nRemedy: {}\n", entry.code, entry.name, entry.summary,
+               entry.cause, entry.full_remedy());
   }
   return Exit::ok;
 }
@@ -63,10 +63,10 @@ Exit explain(const Context& context, const std::string& code) {
 
 void add_explain(CLI::App& app, Context& context) {
   const auto code = std::make_shared<std::string>();
-  CLI::App* verb =
-      add_verb(app, context, "explain", "Explain an error code, or list all codes",
-               "vow explain VOW-2103", [&context, code] { return explain(context, *code); });
-  verb->add_option("code", *code, "Error code or name")->option_text("CODE");
+  CLI::App* subcommand =
+      add_subcommand(app, context, "explain", "Explain an error code, or list all codes",
+                     "vow explain VOW-2103", [&context, code] { return explain(context, *code); });
+  subcommand->add_option("code", *code, "Error code or name")->option_text("CODE");
 }
 
 }  // namespace vow::cli

@@ -11,13 +11,13 @@ constexpr const char* admin_actions_heading = "Admin actions";
 
 }  // namespace
 
-CLI::App* add_verb(CLI::App& parent, Context& context, const std::string& name, const std::string& help,
-                   const std::string& example, std::function<Exit()> run) {
-  CLI::App* verb = parent.add_subcommand(name, help);
-  verb->footer("Global options: -o,--output FORMAT, --endpoints LIST (see `vow help`)\n\nExample:\n  " +
-               example);
-  verb->callback([&context, run = std::move(run)] { context.chosen = run; });
-  return verb;
+CLI::App* add_subcommand(CLI::App& parent, Context& context, const std::string& name, const std::string& help,
+                         const std::string& example, std::function<Exit()> run) {
+  CLI::App* subcommand = parent.add_subcommand(name, help);
+  subcommand->footer("Global options: -o,--output FORMAT, --endpoints LIST (see `vow help`)\n\nExample:\n  " +
+                     example);
+  subcommand->callback([&context, run = std::move(run)] { context.selected = run; });
+  return subcommand;
 }
 
 CLI::App* add_group(CLI::App& parent, const std::string& name, const std::string& help) {
@@ -27,7 +27,7 @@ CLI::App* add_group(CLI::App& parent, const std::string& name, const std::string
   return group;
 }
 
-std::chrono::milliseconds duration_of(const char* flag, const std::string& text) {
+std::chrono::milliseconds parse_duration_flag(const char* flag, const std::string& text) {
   const auto ms = parse_duration_ms(text);
   if (!ms)
     throw CommandFailed({fmt::format("invalid {} value '{}'", flag, text), flag,
@@ -36,7 +36,8 @@ std::chrono::milliseconds duration_of(const char* flag, const std::string& text)
 }
 
 CLI::App* as_admin_action(CLI::App* subcommand, Context& context) {
-  subcommand->add_option("--reason", context.reason, "Reason for the action, logged with your user name (required)")
+  subcommand
+      ->add_option("--reason", context.reason, "Reason for the action, logged with your user name (required)")
       ->option_text("TEXT");
   return subcommand->group(admin_actions_heading);
 }

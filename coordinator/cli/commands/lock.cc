@@ -29,89 +29,92 @@ struct LockFlags {
   std::int64_t token = 0;
 };
 
-std::vector<std::string> lock_row(const std::string& name, const wire::LockRequestShown& request) {
-  const bool holds = request.token != 0;
+std::vector<std::string> lock_row(const std::string& name, const wire::LockRequestInfo& request) {
+  const bool is_held = request.token != 0;
   const std::string owner = request.owner;
   std::string note = request.note;
   if (!request.xid.empty()) note = "transaction " + request.xid + " " + note;
   if (!request.revoked.empty()) note = "revoked by " + request.revoked;
   return {name,
-          fmt::format("{}{}", holds ? "held" : "waiting", request.shared ? ", shared" : ""),
+          fmt::format("{}{}", is_held ? "held" : "waiting", request.shared ? ", shared" : ""),
           (owner.empty() ? "" : owner + " in ") + request.process,
-          ago(request.asked_ms),
-          holds ? std::to_string(request.token) : "",
+          ago(request.request_time_ms),
+          is_held ? std::to_string(request.token) : "",
           note};
 }
 
 Exit list_locks(const Context& context, const LockFlags& flags) {
-  wire::ListLocks request;
+  wire::ListLocksRequest request;
   request.prefix = flags.name;
   request.limit = flags.limit;
   const auto reply = context.client().call_leader("cannot list locks", calls::list_locks, request);
   Table table({"LOCK", "STATE", "OWNER", "REQUESTED", "TOKEN", "NOTE"});
-  for (const wire::LockShown& lock : reply->locks) {
-    for (const wire::LockRequestShown& each : lock.queue) table.row(lock_row(lock.name, each));
-    if (lock.left_out != 0) table.row({lock.name, "", fmt::format("and {} more", lock.left_out), "", "", ""});
+  for (const wire::LockInfo& lock : reply->locks) {
+    for (const wire::LockRequestInfo& entry : lock.queue) table.row(lock_row(lock.name, entry));
+    if (lock.omitted != 0) table.row({lock.name, "", fmt::format("and {} more", lock.omitted), "", "", ""});
   }
-  std::string text = table.is_empty() ? "No locks found.\n" : table.text(context.colour);
-  if (std::ssize(reply->locks) == flags.limit) text += "The list may be truncated. Use a prefix or raise --limit.\n";
+  std::string text = table.is_empty() ? "No locks found.\n" : table.text(context.color);
+  if (std::ssize(reply->locks) == flags.limit)
+    text += "The list may be truncated. Use a prefix or raise --limit.\n";
   context.print(reply.json, text);
   return Exit::ok;
 }
 
 Exit revoke_lock(const Context& context, const LockFlags& flags) {
-  auto request = context.admin_request<wire::RevokeLock>("revoke a lock");
+  auto request = context.admin_request<wire::RevokeLockRequest>("revoke a lock");
   request.name = flags.name;
   request.token = flags.token;
-  context.print(
-      context.client().call("cannot revoke lock " + flags.name, calls::revoke_lock, request).json,
-      "Lock revoked. It becomes available when the holder releases it or its lease expires.\n");
+  context.print(context.client().call("cannot revoke lock " + flags.name, calls::revoke_lock, request).json,
+                "Lock revoked. It becomes available when the holder releases it or its lease expires.\n");
   return Exit::ok;
 }
 
 // Returns the members' client addresses. Waits for a leader, because a node that has just started may not
 // know them yet.
-std::vector<std::string> client_addresses(const Context& context, const std::string& what) {
+std::vector<std::string> client_addresses(const Context& context, const std::string& error_prefix) {
   for (int attempt = 0; attempt < 200; ++attempt) {
-    std::vector<std::string> all;
-    const wire::Cluster cluster = context.client().call(what, calls::show_cluster).body;
-    for (const wire::Member& each : cluster.members)
-      if (!each.client.empty()) all.push_back(each.client);
-    if (!all.empty() && !cluster.leader.empty()) return all;
+    std::vector<std::string> addresses;
+    const wire::ClusterInfo cluster = context.client().call(error_prefix, calls::show_cluster).body;
+    for (const wire::MemberInfo& member : cluster.members)
+      if (!member.client.empty()) addresses.push_back(member.client);
+    if (!addresses.empty() && !cluster.leader.empty()) return addresses;
     std::this_thread::sleep_for(std::chrono::milliseconds(100));
   }
-  throw CommandFailed({what, "", "the cluster has no leader", "See `vow cluster status`.", "VOW-3002"});
+  throw CommandFailed(
+      {error_prefix, "", "the cluster has no leader", "See `vow cluster status`.", "VOW-3002"});
 }
 
 Exit run_with_lock(const Context& context, const LockFlags& flags) {
   if (context.command.empty())
-    throw CommandFailed({"missing command", "vow lock run", "",
-                         "Usage: vow lock run NAME -- COMMAND", "VOW-4005"});
-  const std::string what = "cannot acquire lock " + flags.name;
-  lock_options how{
-      .wait = flags.wait.empty() ? std::chrono::milliseconds::max() : duration_of("--wait", flags.wait),
-      .shared = flags.shared,
-      .owner = context.command.front().substr(0, 128),
-      .note = flags.note};
+    throw CommandFailed(
+        {"missing command", "vow lock run", "", "Usage: vow lock run NAME -- COMMAND", "VOW-4005"});
+  const std::string error_prefix = "cannot acquire lock " + flags.name;
+  lock_options acquire_options{.wait = flags.wait.empty() ? std::chrono::milliseconds::max()
+                                                          : parse_duration_flag("--wait", flags.wait),
+                               .shared = flags.shared,
+                               .owner = context.command.front().substr(0, 128),
+                               .note = flags.note};
   client_options options;
-  options.lease = duration_of("--lease", flags.lease);
-  options.coordinators = client_addresses(context, what);
+  options.lease_ttl = parse_duration_flag("--lease", flags.lease);
+  options.endpoints = client_addresses(context, error_prefix);
   try {
-    client of_cell(options);
-    const lock held = of_cell.lock(flags.name, how);
+    client sdk_client(options);
+    const lock held = sdk_client.lock(flags.name, acquire_options);
     // Another client can acquire the lock a tenth of the lease TTL after it is lost here.
-    if (const auto status = run_while_held(held, context.command, context.environment, options.lease / 20))
+    if (const auto status =
+            run_while_held(held, context.command, context.environment, options.lease_ttl / 20))
       return static_cast<Exit>(*status);
-  } catch (const error& why) {
-    const bool is_busy = dynamic_cast<const lock_timeout*>(&why) != nullptr;
-    throw CommandFailed({what, "", cleaned(why.about().what), why.hint(), why.code()},
-                        is_busy ? exit_lock_busy : Exit::error);
+  } catch (const error& failure) {
+    const bool is_busy = dynamic_cast<const lock_timeout*>(&failure) != nullptr;
+    throw CommandFailed(
+        {error_prefix, "", sanitize(failure.info().message), failure.remedy(), failure.code()},
+        is_busy ? exit_lock_busy : Exit::error);
   }
-  throw CommandFailed({fmt::format("lock {} was lost and {} was terminated", flags.name,
-                                   context.command.front()),
-                       "", "the lease was not renewed in time, or an operator revoked the lock",
-                       "Check how far the command got before running it again.", "VOW-5043"},
-                      exit_lock_lost);
+  throw CommandFailed(
+      {fmt::format("lock {} was lost and {} was terminated", flags.name, context.command.front()), "",
+       "the lease was not renewed in time, or an operator revoked the lock",
+       "Check how far the command got before running it again.", "VOW-5043"},
+      exit_lock_lost);
 }
 
 }  // namespace
@@ -119,19 +122,18 @@ Exit run_with_lock(const Context& context, const LockFlags& flags) {
 void add_locks(CLI::App& app, Context& context) {
   CLI::App* group = add_group(app, "lock", "Manage named locks");
   const auto flags = std::make_shared<LockFlags>();
-  const auto verb = [&](const char* name, const char* help, const char* example, auto run) {
-    return add_verb(*group, context, name, help, example,
-                    [&context, flags, run] { return run(context, *flags); });
+  const auto add_command = [&](const char* name, const char* help, const char* example, auto run) {
+    return add_subcommand(*group, context, name, help, example,
+                          [&context, flags, run] { return run(context, *flags); });
   };
 
-  CLI::App* listed = verb("list", "List locks with their holders and waiters",
-                          "vow lock list account/", list_locks);
-  listed->add_option("prefix", flags->name, "Filter by name prefix")->option_text("PREFIX");
-  listed->add_option("--limit", flags->limit, "Maximum number of locks (default: 100)");
+  CLI::App* list_command =
+      add_command("list", "List locks with their holders and waiters", "vow lock list account/", list_locks);
+  list_command->add_option("prefix", flags->name, "Filter by name prefix")->option_text("PREFIX");
+  list_command->add_option("--limit", flags->limit, "Maximum number of locks (default: 100)");
 
-  CLI::App* run =
-      verb("run", "Run a command while holding a lock; terminate it if the lock is lost",
-           "vow lock run backup --wait 0s -- ./backup.sh", run_with_lock);
+  CLI::App* run = add_command("run", "Run a command while holding a lock; terminate it if the lock is lost",
+                              "vow lock run backup --wait 0s -- ./backup.sh", run_with_lock);
   run->add_option("name", flags->name,
                   "Lock name. Sets VOW_LOCK and VOW_LOCK_TOKEN for the command and exits with its status, "
                   "or with 75 if the lock is busy, 76 if it is lost")
@@ -143,11 +145,12 @@ void add_locks(CLI::App& app, Context& context) {
                   "Lease TTL; the lock is lost if the cluster is unreachable for this long (default: 10s)");
   run->add_option("--note", flags->note, "Description shown by `vow lock list`");
 
-  CLI::App* revoked = verb("revoke", "Revoke a lock from its holder",
-                           "vow lock revoke backup --reason 'holder hangs'", revoke_lock);
-  revoked->add_option("name", flags->name, "Lock name")->required()->option_text("NAME");
-  revoked->add_option("--token", flags->token, "Revoke only if the lock is still held with this fencing token");
-  as_admin_action(revoked, context);
+  CLI::App* revoke_command = add_command("revoke", "Revoke a lock from its holder",
+                                         "vow lock revoke backup --reason 'holder hangs'", revoke_lock);
+  revoke_command->add_option("name", flags->name, "Lock name")->required()->option_text("NAME");
+  revoke_command->add_option("--token", flags->token,
+                             "Revoke only if the lock is still held with this fencing token");
+  as_admin_action(revoke_command, context);
 }
 
 }  // namespace vow::cli

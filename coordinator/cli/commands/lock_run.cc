@@ -19,56 +19,59 @@
 namespace vow::cli {
 namespace {
 
-CommandFailed cannot_run(const std::string& program, int why) {
-  return CommandFailed({"cannot run " + program, "", std::strerror(why), "", "VOW-4005"},
-                       static_cast<Exit>(why == ENOENT ? 127 : 126));
+CommandFailed cannot_run(const std::string& program, int error_number) {
+  return CommandFailed({"cannot run " + program, "", std::strerror(error_number), "", "VOW-4005"},
+                       static_cast<Exit>(error_number == ENOENT ? 127 : 126));
 }
 
 // A child process that kills the command if this process dies or stalls.
 class Watchdog {
  public:
-  struct Order {
+  struct Deadline {
     pid_t group = 0;
     std::chrono::steady_clock::time_point kill_at;
   };
 
   Watchdog() {
-    if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends_.data()) != 0 || (id_ = ::fork()) < 0)
+    if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, sockets_.data()) != 0 ||
+        (pid_ = ::fork()) < 0)
       throw cannot_run("a command", errno);
-    if (id_ == 0) watch();
-    ::setpgid(id_, id_);
+    if (pid_ == 0) watch();
+    ::setpgid(pid_, pid_);
   }
   ~Watchdog() {
-    ::kill(id_, SIGKILL);
-    ::waitpid(id_, nullptr, 0);
-    for (const int end : ends_) ::close(end);
+    ::kill(pid_, SIGKILL);
+    ::waitpid(pid_, nullptr, 0);
+    for (const int fd : sockets_) ::close(fd);
   }
   Watchdog(const Watchdog&) = delete;
   Watchdog& operator=(const Watchdog&) = delete;
 
   // Replaces the previous deadline.
-  void give(const Order& order) { ::send(ends_[1], &order, sizeof order, MSG_NOSIGNAL | MSG_DONTWAIT); }
+  void arm(const Deadline& deadline) {
+    ::send(sockets_[1], &deadline, sizeof deadline, MSG_NOSIGNAL | MSG_DONTWAIT);
+  }
 
  private:
   [[noreturn]] void watch() {
     ::prctl(PR_SET_NAME, "lock-watchdog");  // so that `killall vow` does not match it
-    sigset_t all;
-    sigfillset(&all);
-    ::sigprocmask(SIG_BLOCK, &all, nullptr);
-    ::close(ends_[1]);
-    Order order;
-    pollfd next{ends_[0], POLLIN, 0};
-    while (::read(ends_[0], &order, sizeof order) > 0) {
-      const auto left =
-          std::chrono::ceil<std::chrono::milliseconds>(order.kill_at - std::chrono::steady_clock::now());
-      if (::poll(&next, 1, std::max(0, static_cast<int>(left.count()))) == 0) break;
+    sigset_t signals;
+    sigfillset(&signals);
+    ::sigprocmask(SIG_BLOCK, &signals, nullptr);
+    ::close(sockets_[1]);
+    Deadline deadline;
+    pollfd next{sockets_[0], POLLIN, 0};
+    while (::read(sockets_[0], &deadline, sizeof deadline) > 0) {
+      const auto remaining =
+          std::chrono::ceil<std::chrono::milliseconds>(deadline.kill_at - std::chrono::steady_clock::now());
+      if (::poll(&next, 1, std::max(0, static_cast<int>(remaining.count()))) == 0) break;
     }
-    if (order.group != 0) ::kill(-order.group, SIGKILL);
+    if (deadline.group != 0) ::kill(-deadline.group, SIGKILL);
     ::_exit(0);
   }
 
-  std::array<int, 2> ends_{};
-  pid_t id_ = 0;
+  std::array<int, 2> sockets_{};
+  pid_t pid_ = 0;
 };
 
 // The command's process group. Only one instance exists at a time.
@@ -79,21 +82,21 @@ class ProcessGroup {
     std::vector<std::string> variables;
     for (const auto& [name, value] : environment) variables.push_back(name + "=" + value);
     std::signal(SIGCHLD, SIG_DFL);  // ignoring SIGCHLD would discard the exit status
-    const std::vector<char*> arguments = pointers_to(command);
-    const std::vector<char*> settings = pointers_to(variables);
-    std::array<int, 2> ends{};
-    if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends.data()) != 0 || (id = ::fork()) < 0)
+    const std::vector<char*> arguments = to_argv(command);
+    const std::vector<char*> envp = to_argv(variables);
+    std::array<int, 2> sockets{};
+    if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, sockets.data()) != 0 || (id = ::fork()) < 0)
       throw cannot_run(command.front(), errno);
     if (id == 0) {
-      ::close(ends[0]);
-      if (char go = 0; ::read(ends[1], &go, 1) == 1)
-        ::execvpe(arguments[0], arguments.data(), settings.data());
-      const int why = errno;
-      ::send(ends[1], &why, sizeof why, MSG_NOSIGNAL);
+      ::close(sockets[0]);
+      if (char go = 0; ::read(sockets[1], &go, 1) == 1)
+        ::execvpe(arguments[0], arguments.data(), envp.data());
+      const int error_number = errno;
+      ::send(sockets[1], &error_number, sizeof error_number, MSG_NOSIGNAL);
       ::_exit(127);
     }
-    ::close(ends[1]);
-    to_child_ = ends[0];
+    ::close(sockets[1]);
+    to_child_ = sockets[0];
     ::setpgid(id, id);
     handle_signals(send);
   }
@@ -108,7 +111,8 @@ class ProcessGroup {
 
   void begin(const std::string& program) const {
     ::send(to_child_, "", 1, MSG_NOSIGNAL);
-    if (int why = 0; ::read(to_child_, &why, sizeof why) > 0) throw cannot_run(program, why);
+    if (int error_number = 0; ::read(to_child_, &error_number, sizeof error_number) > 0)
+      throw cannot_run(program, error_number);
   }
   // Signals the group. SIGCONT follows because a command that reads from the terminal is stopped and would
   // not handle the signal.
@@ -118,23 +122,23 @@ class ProcessGroup {
   }
   // Waits for the command to exit. Leaves it a zombie so that its PID is not reused yet.
   static int exit_status() {
-    siginfo_t end{};
-    while (::waitid(P_PID, static_cast<id_t>(id.load()), &end, WEXITED | WNOWAIT) < 0 && errno == EINTR) {
+    siginfo_t info{};
+    while (::waitid(P_PID, static_cast<id_t>(id.load()), &info, WEXITED | WNOWAIT) < 0 && errno == EINTR) {
     }
-    return end.si_code == CLD_EXITED ? end.si_status : 128 + end.si_status;
+    return info.si_code == CLD_EXITED ? info.si_status : 128 + info.si_status;
   }
   static inline std::atomic<pid_t> id{0};
 
  private:
   // Installs `handler`. Ignored signals stay ignored, as nohup requires.
   static void handle_signals(void (*handler)(int)) {
-    for (const int each : {SIGINT, SIGTERM, SIGHUP})
-      if (std::signal(each, handler) == SIG_IGN) std::signal(each, SIG_IGN);
+    for (const int signal_number : {SIGINT, SIGTERM, SIGHUP})
+      if (std::signal(signal_number, handler) == SIG_IGN) std::signal(signal_number, SIG_IGN);
   }
-  static std::vector<char*> pointers_to(std::vector<std::string>& texts) {
-    std::vector<char*> all(texts.size() + 1);
-    std::ranges::transform(texts, all.begin(), [](std::string& each) { return each.data(); });
-    return all;
+  static std::vector<char*> to_argv(std::vector<std::string>& strings) {
+    std::vector<char*> pointers(strings.size() + 1);
+    std::ranges::transform(strings, pointers.begin(), [](std::string& value) { return value.data(); });
+    return pointers;
   }
 
   int to_child_ = -1;
@@ -150,7 +154,7 @@ std::optional<int> run_while_held(const lock& held, std::vector<std::string> com
   const ProcessGroup group(command, environment);
   const auto extend = [&] {
     const auto now = std::chrono::steady_clock::now();
-    watchdog.give({ProcessGroup::id, now + held.time_left() + grace});
+    watchdog.arm({ProcessGroup::id, now + held.time_left() + grace});
   };
   extend();
   if (!held.is_held()) return std::nullopt;
@@ -160,17 +164,18 @@ std::optional<int> run_while_held(const lock& held, std::vector<std::string> com
   std::condition_variable_any changed;
   std::optional<int> status;  // guarded by the mutex
   const std::jthread waiter([&] {
-    const int ended = ProcessGroup::exit_status();
+    const int exit_code = ProcessGroup::exit_status();
     const std::lock_guard guard(mutex);
-    status = ended;
+    status = exit_code;
     changed.notify_all();
   });
   std::unique_lock guard(mutex);
-  const auto has_ended = [&] { return status.has_value(); };
-  while (!changed.wait_for(guard, held.lost(), grace / 2, has_ended) && held.is_held()) extend();
+  const auto has_exited = [&] { return status.has_value(); };
+  while (!changed.wait_for(guard, held.lost(), grace / 2, has_exited) && held.is_held()) extend();
   if (held.is_held()) return status;
   ProcessGroup::send(SIGTERM);
-  std::this_thread::sleep_for(grace);  // even if the command has exited, its children may still be cleaning up
+  std::this_thread::sleep_for(
+      grace);  // even if the command has exited, its children may still be cleaning up
   ProcessGroup::send(SIGKILL);
   return std::nullopt;
 }

@@ -9,64 +9,69 @@
 namespace vow::cli {
 namespace {
 
-void print_resources(const Context& context, const std::vector<wire::ResourceShown>& resources) {
+void print_resources(const Context& context, const std::vector<wire::ResourceInfo>& resources) {
   Table table({"RESOURCE", "INSTANCES", "BACKLOG", "FAILING", "OLDEST", "COMPLETED"});
-  for (const wire::ResourceShown& each : resources) {
-    table.row({each.resource, std::to_string(each.instances), std::to_string(each.backlog),
-               std::to_string(each.failing), about(each.oldest_ms), std::to_string(each.done)});
+  for (const wire::ResourceInfo& resource : resources) {
+    table.row({resource.resource, std::to_string(resource.instances), std::to_string(resource.backlog),
+               std::to_string(resource.failing), humanize_duration(resource.oldest_ms),
+               std::to_string(resource.completed)});
   }
-  context.out << (table.is_empty() ? "No resources found.\n" : table.text(context.colour));
+  context.out << (table.is_empty() ? "No resources found.\n" : table.text(context.color));
 }
 
-void print_sessions(const Context& context, const std::vector<wire::SessionShown>& sessions) {
+void print_sessions(const Context& context, const std::vector<wire::SessionInfo>& sessions) {
   Table table({"SESSION", "PROCESS", "RESOURCES", "POLLING", "IDLE", "IN FLIGHT", "QUEUED"});
-  for (const wire::SessionShown& each : sessions) {
-    std::string serves;
-    for (const wire::Served& served : each.serves) serves += (serves.empty() ? "" : " ") + served.resource;
-    if (const auto more = each.serves_left_out; more > 0) serves += fmt::format(" and {} more", more);
-    table.row({std::to_string(each.session), each.process, serves, each.polling ? "yes" : "no",
-               about(each.silent_ms), std::to_string(each.in_flight), std::to_string(each.queued)});
+  for (const wire::SessionInfo& session : sessions) {
+    std::string names;
+    for (const wire::ServedResource& served : session.resources)
+      names += (names.empty() ? "" : " ") + served.resource;
+    if (const auto omitted = session.resources_omitted; omitted > 0)
+      names += fmt::format(" and {} more", omitted);
+    table.row({std::to_string(session.session), session.process, names, session.polling ? "yes" : "no",
+               humanize_duration(session.idle_ms), std::to_string(session.in_flight),
+               std::to_string(session.queued)});
   }
-  context.out << "\n" << (table.is_empty() ? "No sessions found.\n" : table.text(context.colour));
+  context.out << "\n" << (table.is_empty() ? "No sessions found.\n" : table.text(context.color));
 }
 
-std::string troubles_of(const std::vector<wire::ResourceShown>& resources) {
-  std::string troubles;
-  for (const wire::ResourceShown& each : resources) {
-    const std::string name = cleaned(each.resource);
-    if (each.backlog > 0 && each.instances == 0)
-      troubles += fmt::format("{} commands are queued for {}, but no process serves it.\n", each.backlog, name);
-    if (each.failing > 0)
-      troubles +=
+std::string resource_warnings(const std::vector<wire::ResourceInfo>& resources) {
+  std::string warning_text;
+  for (const wire::ResourceInfo& resource : resources) {
+    const std::string name = sanitize(resource.resource);
+    if (resource.backlog > 0 && resource.instances == 0)
+      warning_text +=
+          fmt::format("{} commands are queued for {}, but no process serves it.\n", resource.backlog, name);
+    if (resource.failing > 0)
+      warning_text +=
           fmt::format("{} commands for {} failed and are being retried. See `vow tx list --resource {}`.\n",
-                      each.failing, name, name);
+                      resource.failing, name, name);
   }
-  return troubles;
+  return warning_text;
 }
 
 Exit participants(const Context& context) {
   const Client client = context.client();
   const auto resources = client.call_leader("cannot show resources", calls::list_resources);
   const auto sessions = client.call_leader("cannot show sessions", calls::list_sessions);
-  const std::string troubles = troubles_of(resources->resources);
+  const std::string warning_text = resource_warnings(resources->resources);
   if (context.as_json()) {
-    JsonObject both = *resources.json;
-    for (const auto& [key, value] : *sessions.json) both.set(key, value);
-    context.out << pretty(both);
+    JsonObject merged = *resources.json;
+    for (const auto& [key, value] : *sessions.json) merged.set(key, value);
+    context.out << pretty(merged);
   } else {
     print_resources(context, resources->resources);
     print_sessions(context, sessions->sessions);
-    context.out << troubles;
+    context.out << warning_text;
   }
-  return troubles.empty() ? Exit::ok : Exit::degraded;
+  return warning_text.empty() ? Exit::ok : Exit::degraded;
 }
 
 }  // namespace
 
 void add_participants(CLI::App& app, Context& context) {
-  add_verb(app, context, "participants",
-           "List resources, their backlogs and sessions (exit 2 if delivery is failing)",
-           "vow participants -o json", [&context] { return participants(context); });
+  add_subcommand(app, context, "participants",
+                 "List resources, their backlogs and sessions (exit 2 if delivery is failing)",
+                 "vow participants -o json", [&context] { return participants(context); });
 }
 
 }  // namespace vow::cli

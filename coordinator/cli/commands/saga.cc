@@ -29,8 +29,8 @@ struct SagaFlags {
   std::string name;
   std::string step;
   std::string output;
-  std::string patience;
-  bool undone = false;
+  std::string wait_timeout;
+  bool compensated = false;
   std::int32_t limit = 100;
 };
 
@@ -40,78 +40,78 @@ std::string checked_json(const char* flag, const std::string& text) {
                        "a JSON string needs its own quotes, as in '\"Oslo\"'", "", "VOW-4005"});
 }
 
-std::string content_of(const std::string& file) {
-  std::ifstream from(file);
+std::string read_file(const std::string& file) {
+  std::ifstream stream(file);
   std::stringstream text;
-  text << from.rdbuf();
-  if (from) return text.str();
+  text << stream.rdbuf();
+  if (stream) return text.str();
   throw CommandFailed({fmt::format("cannot read {}", file), "",
                        "expected a readable file with a saga definition", "", "VOW-4005"});
 }
 
 // Validates a saga definition offline, with the same rules as the coordinator.
 Exit validate(const Context& context, const SagaFlags& flags) {
-  const auto object = json::parse_object(content_of(flags.file));
-  std::vector<std::string> mistakes;
+  const auto object = json::parse_object(read_file(flags.file));
+  std::vector<std::string> errors;
   if (!object) {
     constexpr std::string_view subject = "the body";  // the parser's errors refer to a request body
     std::string message = object.error();
     if (const std::size_t position = message.find(subject); position != std::string::npos)
       message.replace(position, subject.size(), "the file");
-    mistakes.push_back(message);
-  } else if (const auto list = sagas::read_list(**object)) {
+    errors.push_back(message);
+  } else if (const auto list = sagas::parse_definition(**object)) {
     JsonObject result = json_object();
     result.set("valid", true);
     context.print(result, fmt::format("Saga definition {} is valid.\n", list->name));
     return Exit::ok;
   } else {
-    mistakes = list.error();
+    errors = list.error();
   }
-  for (const std::string& each : mistakes) context.report({flags.file, "", cleaned(each)});
+  for (const std::string& message : errors) context.report({flags.file, "", sanitize(message)});
   return Exit::error;
 }
 
-Exit wait_for_end(const Context& context, const std::string& saga, std::chrono::milliseconds at_most) {
+Exit wait_for_saga(const Context& context, const std::string& saga, std::chrono::milliseconds timeout) {
   using Clock = std::chrono::steady_clock;
-  const std::string what = fmt::format("cannot query saga {}", saga);
+  const std::string error_prefix = fmt::format("cannot query saga {}", saga);
   const Client client = context.client();
-  const auto until = Clock::now() + at_most;
-  wire::AwaitSaga poll;
+  const auto deadline = Clock::now() + timeout;
+  wire::AwaitSagaRequest poll;
   poll.saga = saga;
   std::string state;
   do {
-    const auto left = std::chrono::duration_cast<std::chrono::milliseconds>(until - Clock::now());
-    poll.wait_ms = static_cast<std::int32_t>(std::clamp<std::int64_t>(left.count(), 0, 10'000));
-    state = client.call_leader(what, calls::await_saga, poll)->state;
-  } while ((state == "running" || state == "compensating") && Clock::now() < until);
-  wire::Saga request;
+    const auto remaining = std::chrono::duration_cast<std::chrono::milliseconds>(deadline - Clock::now());
+    poll.wait_ms = static_cast<std::int32_t>(std::clamp<std::int64_t>(remaining.count(), 0, 10'000));
+    state = client.call_leader(error_prefix, calls::await_saga, poll)->state;
+  } while ((state == "running" || state == "compensating") && Clock::now() < deadline);
+  wire::ShowSagaRequest request;
   request.saga = saga;
-  const auto shown = client.call_leader(what, calls::show_saga, request);
-  context.print(shown.json, describe_saga(shown.body, now_ms(), context.colour));
-  if (shown->ended_ms == 0) return Exit::unknown;
-  return shown->state == "completed" ? Exit::ok : Exit::degraded;
+  const auto reply = client.call_leader(error_prefix, calls::show_saga, request);
+  context.print(reply.json, describe_saga(reply.body, now_ms(), context.color));
+  if (reply->end_time_ms == 0) return Exit::unknown;
+  return reply->state == "completed" ? Exit::ok : Exit::degraded;
 }
 
 // Starts the saga by committing a transaction without branches. That commit is idempotent.
 Exit start(const Context& context, const SagaFlags& flags) {
-  wire::Commit commit;
+  wire::CommitRequest commit;
   wire::NewSaga& saga = commit.sagas.emplace_back();
-  saga.saga = checked_json("the file", content_of(flags.file));
+  saga.saga = checked_json("the file", read_file(flags.file));
   if (!flags.input.empty()) saga.__set_input(checked_json("--input", flags.input));
-  const std::string what = fmt::format("cannot start the saga in {}", flags.file);
+  const std::string error_prefix = fmt::format("cannot start the saga in {}", flags.file);
   const Client client = context.client();
-  wire::Begin begin;
+  wire::BeginRequest begin;
   begin.timeout_s = 60;
-  commit.xid = client.call(what, calls::begin_transaction, begin)->xid;
-  const wire::Verdict::type verdict = client.call(what, calls::commit, commit)->verdict;
+  commit.xid = client.call(error_prefix, calls::begin_transaction, begin)->xid;
+  const wire::Verdict::type verdict = client.call(error_prefix, calls::commit, commit)->verdict;
   if (verdict != wire::Verdict::committed) {
     throw CommandFailed({fmt::format("cannot confirm that saga {0} started ({1}); see `vow saga show {0}`",
                                      commit.xid, to_string(verdict))},
                         Exit::unknown);
   }
-  if (!flags.patience.empty())
-    return wait_for_end(context, commit.xid, duration_of("--wait", flags.patience));
-  wire::Saga started;
+  if (!flags.wait_timeout.empty())
+    return wait_for_saga(context, commit.xid, parse_duration_flag("--wait", flags.wait_timeout));
+  wire::ShowSagaRequest started;
   started.saga = commit.xid;
   context.print(parse_json(api::to_json(started)),
                 fmt::format("Saga {0} started. See: vow saga show {0}\n", commit.xid));
@@ -119,36 +119,36 @@ Exit start(const Context& context, const SagaFlags& flags) {
 }
 
 Exit list(const Context& context, const SagaFlags& flags) {
-  wire::ListSagas request;
+  wire::ListSagasRequest request;
   request.limit = flags.limit;
   if (!flags.state.empty()) request.__set_state(flags.state);
   if (!flags.name.empty()) request.__set_name(flags.name);
   const auto reply = context.client().call_leader("cannot list sagas", calls::list_sagas, request);
   Table table({"SAGA", "NAME", "STATE", "STARTED", "BLOCKED ON"});
-  for (const wire::SagaShown& each : reply->sagas)
-    table.row(
-        {each.saga, each.name, each.paused ? "paused" : each.state, ago(each.begun_ms), each.waiting_for});
-  context.print(reply.json, table.is_empty() ? "No sagas found.\n" : table.text(context.colour));
+  for (const wire::SagaInfo& saga : reply->sagas)
+    table.row({saga.saga, saga.name, saga.paused ? "paused" : saga.state, ago(saga.start_time_ms),
+               saga.blocked_on});
+  context.print(reply.json, table.is_empty() ? "No sagas found.\n" : table.text(context.color));
   return Exit::ok;
 }
 
 Exit show(const Context& context, const SagaFlags& flags) {
   const auto saga = find_saga(context, resolve_saga_id(context, flags.saga, IdUse::query));
-  context.print(saga.json, describe_saga(saga.body, now_ms(), context.colour));
+  context.print(saga.json, describe_saga(saga.body, now_ms(), context.color));
   return Exit::ok;
 }
 
-Exit act(const Context& context, const SagaFlags& flags, const std::string& subcommand,
-         wire::SagaAct::type action, const char* done) {
-  auto request = context.admin_request<wire::ActOnSaga>(subcommand + " a saga");
-  request.act = action;
+Exit run_admin_action(const Context& context, const SagaFlags& flags, const std::string& subcommand,
+                      wire::SagaAction::type action, const char* confirmation) {
+  auto request = context.admin_request<wire::ManageSagaRequest>(subcommand + " a saga");
+  request.action = action;
   if (!flags.step.empty()) request.__set_step(flags.step);
   if (!flags.output.empty()) request.__set_output(checked_json("--result", flags.output));
-  request.undone = flags.undone;
+  request.compensated = flags.compensated;
   request.saga = resolve_saga_id(context, flags.saga, IdUse::admin_action);
-  const std::string what = fmt::format("cannot {} saga {}", subcommand, request.saga);
-  context.print(context.client().call(what, calls::act_on_saga, request).json,
-                fmt::format("{} See: vow saga show {}\n", done, request.saga));
+  const std::string error_prefix = fmt::format("cannot {} saga {}", subcommand, request.saga);
+  context.print(context.client().call(error_prefix, calls::manage_saga, request).json,
+                fmt::format("{} See: vow saga show {}\n", confirmation, request.saga));
   return Exit::ok;
 }
 
@@ -157,65 +157,67 @@ Exit act(const Context& context, const SagaFlags& flags, const std::string& subc
 void add_sagas(CLI::App& app, Context& context) {
   CLI::App* saga = add_group(app, "saga", "Start, inspect and manage sagas");
   const auto flags = std::make_shared<SagaFlags>();
-  const auto verb = [&](const char* name, const char* help, const std::string& example,
-                        std::function<Exit()> run) {
-    return add_verb(*saga, context, name, help, example, std::move(run));
+  const auto add_command = [&](const char* name, const char* help, const std::string& example,
+                               std::function<Exit()> run) {
+    return add_subcommand(*saga, context, name, help, example, std::move(run));
   };
   const auto with_saga = [&](CLI::App* added) {
-    added->add_option("saga", flags->saga, "Saga ID or a unique suffix")
-        ->required()
-        ->option_text("SAGA");
+    added->add_option("saga", flags->saga, "Saga ID or a unique suffix")->required()->option_text("SAGA");
     return added;
   };
-  constexpr const char* some = "0p3k2e00001g8002nq4v6s1f00g000001000000a";
+  constexpr const char* example_id = "0p3k2e00001g8002nq4v6s1f00g000001000000a";
 
-  CLI::App* started = verb("start", "Start a saga from a JSON definition (see docs/guide/sagas.md)",
-                           "vow saga start trip.json --input '{\"city\": \"Oslo\"}'",
-                           [&context, flags] { return start(context, *flags); });
-  started->add_option("file", flags->file, "Saga definition")->required()->option_text("FILE");
-  started->add_option("--input", flags->input,
-                      "JSON input for the steps; overrides the input in the definition");
-  started->add_option("--wait", flags->patience,
-                      "Wait up to this long for the saga to finish (exit 0 if completed, 2 if compensated or "
-                      "forced, 3 if unfinished)");
+  CLI::App* start_command =
+      add_command("start", "Start a saga from a JSON definition (see docs/guide/sagas.md)",
+                  "vow saga start trip.json --input '{\"city\": \"Oslo\"}'",
+                  [&context, flags] { return start(context, *flags); });
+  start_command->add_option("file", flags->file, "Saga definition")->required()->option_text("FILE");
+  start_command->add_option("--input", flags->input,
+                            "JSON input for the steps; overrides the input in the definition");
+  start_command->add_option(
+      "--wait", flags->wait_timeout,
+      "Wait up to this long for the saga to finish (exit 0 if completed, 2 if compensated or "
+      "forced, 3 if unfinished)");
 
-  CLI::App* validated =
-      add_verb(*saga, context, "validate", "Validate a saga definition offline",
-               "vow saga validate trip.json", [&context, flags] { return validate(context, *flags); });
-  validated->add_option("file", flags->file, "Saga definition")->required()->option_text("FILE");
+  CLI::App* validate_command =
+      add_subcommand(*saga, context, "validate", "Validate a saga definition offline",
+                     "vow saga validate trip.json", [&context, flags] { return validate(context, *flags); });
+  validate_command->add_option("file", flags->file, "Saga definition")->required()->option_text("FILE");
 
-  CLI::App* listed =
-      verb("list", "List running and recently finished sagas",
-           "vow saga list --state compensating", [&context, flags] { return list(context, *flags); });
-  listed->add_option("--state", flags->state, "Filter by state: running, compensating, completed, compensated or forced");
-  listed->add_option("--name", flags->name, "Filter by name");
-  listed->add_option("--limit", flags->limit, "Maximum number of sagas (default: 100)");
+  CLI::App* list_command =
+      add_command("list", "List running and recently finished sagas", "vow saga list --state compensating",
+                  [&context, flags] { return list(context, *flags); });
+  list_command->add_option("--state", flags->state,
+                           "Filter by state: running, compensating, completed, compensated or forced");
+  list_command->add_option("--name", flags->name, "Filter by name");
+  list_command->add_option("--limit", flags->limit, "Maximum number of sagas (default: 100)");
 
-  with_saga(verb("show", "Show a saga's state, steps and errors",
-                 fmt::format("vow saga show {}", some), [&context, flags] { return show(context, *flags); }));
+  with_saga(add_command("show", "Show a saga's state, steps and errors",
+                        fmt::format("vow saga show {}", example_id),
+                        [&context, flags] { return show(context, *flags); }));
 
-  const auto acting = [&](const char* name, wire::SagaAct::type action, const char* help, const char* done) {
+  const auto add_action = [&](const char* name, wire::SagaAction::type action, const char* help,
+                              const char* confirmation) {
     CLI::App* added = with_saga(
-        verb(name, help, fmt::format("vow saga {} {} --reason 'incident 42'", name, some),
-             [&context, flags, name, action, done] { return act(context, *flags, name, action, done); }));
+        add_command(name, help, fmt::format("vow saga {} {} --reason 'incident 42'", name, example_id),
+                    [&context, flags, name, action, confirmation] {
+                      return run_admin_action(context, *flags, name, action, confirmation);
+                    }));
     return as_admin_action(added, context);
   };
-  acting("pause", wire::SagaAct::pause, "Pause a saga; its deadline still applies",
-         "Saga paused.");
-  acting("resume", wire::SagaAct::resume, "Resume a paused saga", "Saga resumed.");
-  acting("retry", wire::SagaAct::try_again, "Retry failed steps immediately",
-         "Retry scheduled.");
-  acting("abort", wire::SagaAct::turn_back, "Abort a saga that has not reached its pivot and compensate its steps",
-         "Saga aborted.");
-  acting("force", wire::SagaAct::force, "Terminate a saga without compensation", "Saga terminated.");
-  CLI::App* skipped =
-      acting("skip", wire::SagaAct::skip, "Mark a step as completed after performing it manually",
-             "Step skipped.");
-  skipped->add_option("step", flags->step, "Step name")->required()->option_text("STEP");
-  skipped->add_option("--result", flags->output, "JSON output of the step, for use by later steps");
-  skipped->add_flag(
-      "--compensated", flags->undone,
-      "Mark a step of an aborted saga as compensated instead");
+  add_action("pause", wire::SagaAction::pause, "Pause a saga; its deadline still applies", "Saga paused.");
+  add_action("resume", wire::SagaAction::resume, "Resume a paused saga", "Saga resumed.");
+  add_action("retry", wire::SagaAction::retry_now, "Retry failed steps immediately", "Retry scheduled.");
+  add_action("abort", wire::SagaAction::abort,
+             "Abort a saga that has not reached its pivot and compensate its steps", "Saga aborted.");
+  add_action("force", wire::SagaAction::force, "Terminate a saga without compensation", "Saga terminated.");
+  CLI::App* skip_command =
+      add_action("skip", wire::SagaAction::skip, "Mark a step as completed after performing it manually",
+                 "Step skipped.");
+  skip_command->add_option("step", flags->step, "Step name")->required()->option_text("STEP");
+  skip_command->add_option("--result", flags->output, "JSON output of the step, for use by later steps");
+  skip_command->add_flag("--compensated", flags->compensated,
+                         "Mark a step of an aborted saga as compensated instead");
 }
 
 }  // namespace vow::cli

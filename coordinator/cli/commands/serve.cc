@@ -7,12 +7,12 @@
 namespace vow::cli {
 namespace {
 
-Exit serve_with(const Context& context, const ConfigFlags& flags, const ServeFunction& serve) {
+Exit run_server(const Context& context, const ConfigFlags& flags, const ServeFunction& serve) {
   const server::ServeConfig config = effective_config(context, flags).config;
   if (config.node.data.empty()) {
-    throw CommandFailed(
-        {"node.data is not set", "", "the node needs a data directory",
-         "Set it to a directory on persistent storage, or use `vow serve --dev`.", "VOW-1005"});
+    throw CommandFailed({"node.data is not set", "", "the node needs a data directory",
+                         "Set it to a directory on persistent storage, or use `vow serve --dev`.",
+                         "VOW-1005"});
   }
   return static_cast<Exit>(serve(config));
 }
@@ -21,11 +21,11 @@ Exit serve_with(const Context& context, const ConfigFlags& flags, const ServeFun
 
 void add_serve(CLI::App& app, Context& context, ServeFunction serve) {
   const auto flags = std::make_shared<ConfigFlags>();
-  CLI::App* verb =
-      add_verb(app, context, "serve", "Run a coordinator node",
-               "vow serve --dev\n  vow serve --config /etc/vow/vow.toml --client.threads 4",
-               [&context, flags, serve = std::move(serve)] { return serve_with(context, *flags, serve); });
-  add_config_flags(*verb, *flags);
+  CLI::App* subcommand = add_subcommand(
+      app, context, "serve", "Run a coordinator node",
+      "vow serve --dev\n  vow serve --config /etc/vow/vow.toml --client.threads 4",
+      [&context, flags, serve = std::move(serve)] { return run_server(context, *flags, serve); });
+  add_config_flags(*subcommand, *flags);
 }
 
 }  // namespace vow::cli

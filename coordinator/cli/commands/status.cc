@@ -9,12 +9,12 @@ namespace vow::cli {
 namespace {
 
 void print_finding(std::ostream& out, const wire::Finding& finding) {
-  const auto line = [&](const char* before, const std::string& text) {
-    if (!text.empty()) fmt::print(out, "{}{}\n", before, cleaned(text));
+  const auto line = [&](const char* prefix, const std::string& text) {
+    if (!text.empty()) fmt::print(out, "{}{}\n", prefix, sanitize(text));
   };
-  line(finding.critical ? "critical  " : "warning   ", finding.what);
+  line(finding.critical ? "critical  " : "warning   ", finding.message);
   line("          Last error: ", finding.error);
-  line("          ", finding.advice);
+  line("          ", finding.remedy);
   line("          vow tx show ", finding.xid);
   line("          vow saga show ", finding.saga);
   out << "\n";
@@ -22,27 +22,26 @@ void print_finding(std::ostream& out, const wire::Finding& finding) {
 
 Exit show_findings(const Context& context) {
   const auto status = context.client().call_leader("cannot show the status", calls::show_status);
-  const bool is_well = status->findings.empty() && status->leading;
+  const bool is_healthy = status->findings.empty() && status->is_leader;
   if (context.as_json()) {
     context.out << pretty(status.json);
   } else {
-    for (const wire::Finding& each : status->findings) print_finding(context.out, each);
+    for (const wire::Finding& finding : status->findings) print_finding(context.out, finding);
     if (status->has_more) context.out << "More findings were omitted.\n";
-    if (status->leading)
+    if (status->is_leader)
       fmt::print(context.out, "{}Unfinished transactions: {}. Running sagas: {}.\n",
-                 is_well ? "No problems found. " : "", status->transactions, status->sagas);
+                 is_healthy ? "No problems found. " : "", status->transactions, status->sagas);
     else
       context.out << "No leader responded; the state of transactions and participants is unknown.\n";
   }
-  return is_well ? Exit::ok : Exit::degraded;
+  return is_healthy ? Exit::ok : Exit::degraded;
 }
 
 }  // namespace
 
 void add_status(CLI::App& app, Context& context) {
-  add_verb(app, context, "status",
-           "Show current problems and their remedies (exit 2 if there are any)",
-           "vow status --endpoints vow-1:7480", [&context] { return show_findings(context); });
+  add_subcommand(app, context, "status", "Show current problems and their remedies (exit 2 if there are any)",
+                 "vow status --endpoints vow-1:7480", [&context] { return show_findings(context); });
 }
 
 }  // namespace vow::cli

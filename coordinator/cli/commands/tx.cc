@@ -34,7 +34,7 @@ struct TransactionFlags {
 };
 
 Exit list(const Context& context, const TransactionFlags& flags) {
-  wire::ListTransactions request;
+  wire::ListTransactionsRequest request;
   request.limit = flags.limit;
   if (!flags.state.empty()) request.__set_state(flags.state);
   if (!flags.resource.empty()) request.__set_resource(flags.resource);
@@ -42,11 +42,11 @@ Exit list(const Context& context, const TransactionFlags& flags) {
   auto reply = client.call_leader("cannot list transactions", calls::list_transactions, request);
   add_names(client, reply.node, reply.body.transactions);
   Table table({"XID", "NAME", "STATE", "STARTED", "BRANCHES", "BLOCKED ON"});
-  for (const wire::TransactionShown& each : reply->transactions)
-    table.row({each.xid, each.name, each.state, ago(each.begun_ms), std::to_string(each.branches.size()),
-               each.waiting_for});
-  context.print(reply.json, table.is_empty() ? "No transactions found.\n" : table.text(context.colour));
-  if (reply->leading) return Exit::ok;
+  for (const wire::TransactionInfo& transaction : reply->transactions)
+    table.row({transaction.xid, transaction.name, transaction.state, ago(transaction.start_time_ms),
+               std::to_string(transaction.branches.size()), transaction.blocked_on});
+  context.print(reply.json, table.is_empty() ? "No transactions found.\n" : table.text(context.color));
+  if (reply->is_leader) return Exit::ok;
   context.report(
       {fmt::format("partial list: the node at {} is not the leader and does not see open transactions",
                    to_string(reply.node))});
@@ -55,37 +55,37 @@ Exit list(const Context& context, const TransactionFlags& flags) {
 
 Exit show(const Context& context, const TransactionFlags& flags) {
   const auto transaction = find_transaction(context, resolve_xid(context, flags.xid, IdUse::query));
-  context.print(transaction.json, describe(transaction.body, now_ms(), context.colour));
+  context.print(transaction.json, describe(transaction.body, now_ms(), context.color));
   return transaction->state == "unknown" ? Exit::unknown : Exit::ok;
 }
 
 // Returns the fields whose change `watch` reports. Times are excluded because they always change.
-std::string news_of(const wire::TransactionShown& transaction) {
-  std::string news = transaction.state;
-  for (const wire::BranchShown& branch : transaction.branches)
-    news += fmt::format("\n{} {} {}", branch.standing, branch.attempts, branch.last_error);
-  return news;
+std::string watched_fields(const wire::TransactionInfo& transaction) {
+  std::string fields = transaction.state;
+  for (const wire::BranchInfo& branch : transaction.branches)
+    fields += fmt::format("\n{} {} {}", branch.state, branch.attempts, branch.last_error);
+  return fields;
 }
 
 // Prints one line per change until the transaction finishes.
 Exit watch(const Context& context, const TransactionFlags& flags) {
-  wire::Transaction request;
+  wire::ShowTransactionRequest request;
   request.xid = resolve_xid(context, flags.xid, IdUse::query);
   const Client client = context.client();
-  const auto end = std::chrono::steady_clock::now() + duration_of("--timeout", flags.timeout);
-  const milliseconds interval = duration_of("--interval", flags.interval);
+  const auto deadline = std::chrono::steady_clock::now() + parse_duration_flag("--timeout", flags.timeout);
+  const milliseconds interval = parse_duration_flag("--interval", flags.interval);
   std::string last;
   while (true) {
     const auto reply =
         client.call_leader("cannot watch transaction " + request.xid, calls::show_transaction, request);
-    if (const std::string news = news_of(reply.body); std::exchange(last, news) != news) {
+    if (const std::string fields = watched_fields(reply.body); std::exchange(last, fields) != fields) {
       const std::string waiting =
-          reply->waiting_for.empty() ? "" : ": waiting for " + cleaned(reply->waiting_for);
+          reply->blocked_on.empty() ? "" : ": waiting for " + sanitize(reply->blocked_on);
       context.print(reply.json, reply->state + waiting + "\n");
       context.out.flush();
     }
-    if (is_over(reply.body)) return Exit::ok;
-    if (std::chrono::steady_clock::now() + interval > end) {
+    if (is_finished(reply.body)) return Exit::ok;
+    if (std::chrono::steady_clock::now() + interval > deadline) {
       context.report({fmt::format("transaction {} has not finished after {}", request.xid, flags.timeout)});
       return is_decided(reply->state) ? Exit::degraded : Exit::unknown;
     }
@@ -94,7 +94,7 @@ Exit watch(const Context& context, const TransactionFlags& flags) {
 }
 
 Exit retry(const Context& context, const TransactionFlags& flags) {
-  auto request = context.admin_request<wire::Retry>("retry a transaction's branches");
+  auto request = context.admin_request<wire::RetryRequest>("retry a transaction's branches");
   request.xid = resolve_xid(context, flags.xid, IdUse::admin_action);
   context.print(
       context.client().call("cannot retry transaction " + request.xid, calls::retry_branches, request).json,
@@ -102,45 +102,47 @@ Exit retry(const Context& context, const TransactionFlags& flags) {
   return Exit::ok;
 }
 
-CommandFailed not_rolled_back(const std::string& what, const std::string& xid, const wire::Answer& answer) {
+CommandFailed rollback_error(const std::string& error_prefix, const std::string& xid,
+                             const wire::TransactionResponse& response) {
   const std::string remedy = "See: vow tx show " + xid;
-  switch (answer.verdict) {
+  switch (response.verdict) {
     case wire::Verdict::committed:
-      return CommandFailed({what, "", "it is already committed", remedy, "VOW-3004"});
+      return CommandFailed({error_prefix, "", "it is already committed", remedy, "VOW-3004"});
     case wire::Verdict::nothing_to_commit:
-      return CommandFailed({what, "", "it was read-only and has already finished", remedy, "VOW-3004"});
+      return CommandFailed(
+          {error_prefix, "", "it was read-only and has already finished", remedy, "VOW-3004"});
     case wire::Verdict::pending:
     case wire::Verdict::unknown:
-      return CommandFailed({what, "", "its outcome is not known yet, and it may still commit",
-                            "See: vow tx watch " + xid, code_of(txn::Verdict::unknown)},
+      return CommandFailed({error_prefix, "", "its outcome is not known yet, and it may still commit",
+                            "See: vow tx watch " + xid, error_code(txn::Verdict::unknown)},
                            Exit::unknown);
     default:
-      return CommandFailed({what, "",
-                            fmt::format("the cluster responded with `{}`", to_string(answer.verdict)), remedy,
-                            code_of(static_cast<txn::Verdict>(answer.verdict))});
+      return CommandFailed({error_prefix, "",
+                            fmt::format("the cluster responded with `{}`", to_string(response.verdict)),
+                            remedy, error_code(static_cast<txn::Verdict>(response.verdict))});
   }
 }
 
 Exit roll_back(const Context& context, const TransactionFlags& flags) {
   context.require_reason("roll back a transaction");
-  wire::Question question;
-  question.xid = resolve_xid(context, flags.xid, IdUse::admin_action);
-  const std::string what = "cannot roll back transaction " + question.xid;
+  wire::OutcomeRequest query;
+  query.xid = resolve_xid(context, flags.xid, IdUse::admin_action);
+  const std::string error_prefix = "cannot roll back transaction " + query.xid;
   const Client client = context.client();
   // A rollback is idempotent, so only a prior query shows whether the transaction was already rolled back.
-  auto reply = client.call(what, calls::outcome, question);
+  auto reply = client.call(error_prefix, calls::outcome, query);
   const bool was_open = reply->verdict == wire::Verdict::open;
   if (was_open) {
-    wire::Rollback request;
-    request.xid = question.xid;
-    request.__set_why(fmt::format("{} (operator {})", context.reason, who_am_i()));
-    reply = client.call(what, calls::rollback, request);
+    wire::RollbackRequest request;
+    request.xid = query.xid;
+    request.__set_reason(fmt::format("{} (operator {})", context.reason, operator_identity()));
+    reply = client.call(error_prefix, calls::rollback, request);
   }
-  if (reply->verdict != wire::Verdict::rolled_back) throw not_rolled_back(what, question.xid, reply.body);
+  if (reply->verdict != wire::Verdict::rolled_back) throw rollback_error(error_prefix, query.xid, reply.body);
   std::string text =
-      fmt::format("Transaction {} {} rolled back.\n", question.xid, was_open ? "is" : "was already");
+      fmt::format("Transaction {} {} rolled back.\n", query.xid, was_open ? "is" : "was already");
   if (reply->unfinished > 0)
-    text += fmt::format("Unconfirmed branches: {}. See: vow tx watch {}\n", reply->unfinished, question.xid);
+    text += fmt::format("Unconfirmed branches: {}. See: vow tx watch {}\n", reply->unfinished, query.xid);
   context.print(reply.json, text);
   return Exit::ok;
 }
@@ -152,15 +154,15 @@ Exit resolve_branch(const Context& context, const TransactionFlags& flags) {
                          "Check the branch's database first; this command only records the outcome.",
                          "VOW-4005"});
   }
-  auto request = context.admin_request<wire::Force>("resolve a branch");
+  auto request = context.admin_request<wire::ForceRequest>("resolve a branch");
   request.xid = resolve_xid(context, flags.xid, IdUse::admin_action);
   request.branch = flags.branch;
   request.committed = flags.committed;
-  const std::string what =
+  const std::string error_prefix =
       fmt::format("cannot resolve branch {} of transaction {}", flags.branch, request.xid);
-  context.print(context.client().call(what, calls::force, request).json,
+  context.print(context.client().call(error_prefix, calls::force, request).json,
                 fmt::format("Branch {} of {} is recorded as {}, forced by {}.\n", flags.branch, request.xid,
-                            flags.committed ? "committed" : "rolled back", request.who));
+                            flags.committed ? "committed" : "rolled back", request.operator_name));
   return Exit::ok;
 }
 
@@ -169,55 +171,54 @@ Exit resolve_branch(const Context& context, const TransactionFlags& flags) {
 void add_transactions(CLI::App& app, Context& context) {
   CLI::App* tx = add_group(app, "tx", "Inspect and manage transactions");
   const auto flags = std::make_shared<TransactionFlags>();
-  const auto verb = [&](const char* name, const char* help, const char* example,
-                        Exit (*run)(const Context&, const TransactionFlags&)) {
-    return add_verb(*tx, context, name, help, example,
-                    [&context, flags, run] { return run(context, *flags); });
+  const auto add_command = [&](const char* name, const char* help, const char* example,
+                               Exit (*run)(const Context&, const TransactionFlags&)) {
+    return add_subcommand(*tx, context, name, help, example,
+                          [&context, flags, run] { return run(context, *flags); });
   };
   const auto with_xid = [&](CLI::App* added) {
-    added->add_option("xid", flags->xid, "Transaction ID or a unique suffix")
-        ->required()
-        ->option_text("XID");
+    added->add_option("xid", flags->xid, "Transaction ID or a unique suffix")->required()->option_text("XID");
     return added;
   };
 
-  CLI::App* listed =
-      verb("list", "List transactions, open ones first", "vow tx list --state committing", list);
-  listed->add_option(
+  CLI::App* list_command =
+      add_command("list", "List transactions, open ones first", "vow tx list --state committing", list);
+  list_command->add_option(
       "--state", flags->state,
       "Filter by state: open, preparing, deciding, committing, committed, rolling_back or rolled_back");
-  listed->add_option("--resource", flags->resource, "Filter by the resource of a branch");
-  listed->add_option("--limit", flags->limit, "Maximum number of transactions (default: 100)");
+  list_command->add_option("--resource", flags->resource, "Filter by the resource of a branch");
+  list_command->add_option("--limit", flags->limit, "Maximum number of transactions (default: 100)");
 
-  with_xid(verb("show", "Show a transaction's state, branches and errors",
-                "vow tx show 0p3k2e00001g8002nq4v6s1f00g000001000000a", show));
-  CLI::App* watched =
-      with_xid(verb("watch", "Print state changes until a transaction finishes",
-                    "vow tx watch 0p3k2e00001g8002nq4v6s1f00g000001000000a --timeout 5m", watch));
-  watched->add_option("--timeout", flags->timeout,
-                      "Maximum time to watch; then exit 2 if decided, 3 if not (default: 60s)");
-  watched->add_option("--interval", flags->interval, "Polling interval (default: 500ms)");
+  with_xid(add_command("show", "Show a transaction's state, branches and errors",
+                       "vow tx show 0p3k2e00001g8002nq4v6s1f00g000001000000a", show));
+  CLI::App* watch_command =
+      with_xid(add_command("watch", "Print state changes until a transaction finishes",
+                           "vow tx watch 0p3k2e00001g8002nq4v6s1f00g000001000000a --timeout 5m", watch));
+  watch_command->add_option("--timeout", flags->timeout,
+                            "Maximum time to watch; then exit 2 if decided, 3 if not (default: 60s)");
+  watch_command->add_option("--interval", flags->interval, "Polling interval (default: 500ms)");
 
-  CLI::App* retried =
-      with_xid(verb("retry", "Retry failing branches immediately",
-                    "vow tx retry 0p3k2e00001g8002nq4v6s1f00g000001000000a --reason 'disk replaced'", retry));
-  as_admin_action(retried, context);
+  CLI::App* retry_command = with_xid(
+      add_command("retry", "Retry failing branches immediately",
+                  "vow tx retry 0p3k2e00001g8002nq4v6s1f00g000001000000a --reason 'disk replaced'", retry));
+  as_admin_action(retry_command, context);
 
-  CLI::App* rolled_back = with_xid(
-      verb("rollback", "Roll back an open transaction (exit 1 if it is already committed)",
-           "vow tx rollback 0p3k2e00001g8002nq4v6s1f00g000001000000a --reason 'client hangs'", roll_back));
-  as_admin_action(rolled_back, context);
+  CLI::App* rollback_command = with_xid(add_command(
+      "rollback", "Roll back an open transaction (exit 1 if it is already committed)",
+      "vow tx rollback 0p3k2e00001g8002nq4v6s1f00g000001000000a --reason 'client hangs'", roll_back));
+  as_admin_action(rollback_command, context);
 
-  CLI::App* resolved = with_xid(verb(
+  CLI::App* resolve_command = with_xid(add_command(
       "resolve", "Record the outcome of a stuck branch after finishing it manually in its database",
       "vow tx resolve 0p3k2e00001g8002nq4v6s1f00g000001000000a 2 --committed --reason 'applied manually'",
       resolve_branch));
-  resolved->add_option("branch", flags->branch, "Branch name, as shown by `vow tx show`")
+  resolve_command->add_option("branch", flags->branch, "Branch name, as shown by `vow tx show`")
       ->required()
       ->option_text("BRANCH");
-  resolved->add_flag("--committed", flags->committed, "The branch's changes are in the database");
-  resolved->add_flag("--rolled-back", flags->rolled_back, "The branch's changes are not in the database");
-  as_admin_action(resolved, context);
+  resolve_command->add_flag("--committed", flags->committed, "The branch's changes are in the database");
+  resolve_command->add_flag("--rolled-back", flags->rolled_back,
+                            "The branch's changes are not in the database");
+  as_admin_action(resolve_command, context);
 }
 
 }  // namespace vow::cli

@@ -17,8 +17,8 @@ Exit print_version(const Context& context) {
 }
 
 void add_version(CLI::App& app, Context& context) {
-  add_verb(app, context, "version", "Show the version", "vow version -o json",
-           [&context] { return print_version(context); });
+  add_subcommand(app, context, "version", "Show the version", "vow version -o json",
+                 [&context] { return print_version(context); });
 }
 
 }  // namespace vow::cli

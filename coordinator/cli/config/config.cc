@@ -34,42 +34,41 @@ bool is_from_kubernetes(std::string_view variable) {
   return rest.empty() || (rest.size() > 1 && rest[0] == '_' && rest[1] >= '0' && rest[1] <= '9');
 }
 
-bool is_in_a_section_of_ours(std::string_view variable) {
+bool has_section_prefix(std::string_view variable) {
   return std::any_of(config_keys().begin(), config_keys().end(), [&](const Key& key) {
-    return starts_with(variable, variable_of(key.name.substr(0, key.name.find('.'))) + "_");
+    return starts_with(variable, variable_name(key.name.substr(0, key.name.find('.'))) + "_");
   });
 }
 
-Complaint unknown_key(const Given& given) {
-  return {
-      fmt::format("unknown setting {}", given.key), given.origin, "",
-      fmt::format("Did you mean {}? See docs/configuration.md.", nearest(given.key, key_names())),
-      "VOW-1002"};
+Diagnostic unknown_key(const RawSetting& setting) {
+  return {fmt::format("unknown setting {}", setting.key), setting.origin, "",
+          fmt::format("Did you mean {}? See docs/configuration.md.", nearest(setting.key, key_names())),
+          "VOW-1002"};
 }
 
-Complaint bad_value(const Key& key, const Given& given) {
-  return {fmt::format("invalid {} value '{}'", given.key, given.value), given.origin,
-          fmt::format("expected {}", allowed(key)), fmt::format("The default is '{}'.", key.fallback),
-          "VOW-1003"};
+Diagnostic invalid_value(const Key& key, const RawSetting& setting) {
+  return {fmt::format("invalid {} value '{}'", setting.key, setting.value), setting.origin,
+          fmt::format("expected {}", allowed_values(key)),
+          fmt::format("The default is '{}'.", key.default_value), "VOW-1003"};
 }
 
 // Stores a per-resource policy, which has no entry in config_keys().
-std::optional<Complaint> take_policy(const Given& given, std::string_view resource,
-                                     server::ServeConfig& config) {
+std::optional<Diagnostic> set_resource_policy(const RawSetting& setting, std::string_view resource,
+                                              server::ServeConfig& config) {
   const Key& key = *find_key("delivery.default_policy");
   std::string policy;
-  if (!assign(key, given.value, &policy)) return bad_value(key, given);
-  config.delivery.policy_of[std::string(resource)] = policy;
+  if (!assign(key, setting.value, &policy)) return invalid_value(key, setting);
+  config.delivery.resource_policies[std::string(resource)] = policy;
   return std::nullopt;
 }
 
-Complaint contradiction(std::string what, std::string why, std::string todo) {
-  return {std::move(what), "", std::move(why), std::move(todo), "VOW-1004"};
+Diagnostic conflict_error(std::string message, std::string cause, std::string remedy) {
+  return {std::move(message), "", std::move(cause), std::move(remedy), "VOW-1004"};
 }
 
-void must_be_dialled(const char* section, const Endpoint& address, std::vector<Complaint>& found) {
-  if (!address.is_any()) return;
-  found.push_back(contradiction(
+void require_dialable(const char* section, const Endpoint& address, std::vector<Diagnostic>& errors) {
+  if (!address.is_wildcard()) return;
+  errors.push_back(conflict_error(
       fmt::format("{}.advertise is not set", section),
       fmt::format("{}.listen is {}, which other members cannot connect to", section, to_string(address)),
       fmt::format("Set {}.advertise to the address at which others reach this node.", section)));
@@ -77,51 +76,52 @@ void must_be_dialled(const char* section, const Endpoint& address, std::vector<C
 
 }  // namespace
 
-ParsedFile given_by(const Environment& environment) {
-  std::map<std::string, std::string, std::less<>> key_of;
-  for (const Key& key : config_keys()) key_of[variable_of(key.name)] = key.name;
+ParsedSettings settings_from_environment(const Environment& environment) {
+  std::map<std::string, std::string, std::less<>> key_by_variable;
+  for (const Key& key : config_keys()) key_by_variable[variable_name(key.name)] = key.name;
   std::vector<std::string> variables;
-  for (const auto& [variable, key] : key_of) variables.push_back(variable);
+  for (const auto& [variable, key] : key_by_variable) variables.push_back(variable);
 
-  ParsedFile parsed;
+  ParsedSettings parsed;
   for (const auto& [variable, value] : environment) {
-    if (const auto at = key_of.find(variable); at != key_of.end()) {
-      parsed.given.push_back({at->second, value, variable});
+    if (const auto it = key_by_variable.find(variable); it != key_by_variable.end()) {
+      parsed.settings.push_back({it->second, value, variable});
       continue;
     }
     if (!starts_with(variable, "VOW_") || is_from_kubernetes(variable)) continue;
-    const std::string meant = nearest(variable, variables);
-    if (!is_in_a_section_of_ours(variable) && edits_between(variable, meant) > 2) continue;
-    parsed.complaints.push_back({fmt::format("unknown environment variable {}", variable), "environment", "",
-                                 fmt::format("Did you mean {}? If not, unset it.", meant), "VOW-1002"});
+    const std::string suggestion = nearest(variable, variables);
+    if (!has_section_prefix(variable) && edit_distance(variable, suggestion) > 2) continue;
+    parsed.errors.push_back({fmt::format("unknown environment variable {}", variable), "environment", "",
+                             fmt::format("Did you mean {}? If not, unset it.", suggestion), "VOW-1002"});
   }
   return parsed;
 }
 
-Result<EffectiveConfig, std::vector<Complaint>> resolve(const std::vector<Given>& given) {
-  std::vector<Complaint> complaints;
-  std::map<std::string, Given> in_force;  // later settings override earlier ones
-  for (const Given& each : given) {
-    if (find_key(each.key) == nullptr && resource_of_policy_key(each.key).empty())
-      complaints.push_back(unknown_key(each));
+Result<EffectiveConfig, std::vector<Diagnostic>> resolve(const std::vector<RawSetting>& settings) {
+  std::vector<Diagnostic> errors;
+  std::map<std::string, RawSetting> by_key;  // later settings override earlier ones
+  for (const RawSetting& setting : settings) {
+    if (find_key(setting.key) == nullptr && policy_key_resource(setting.key).empty())
+      errors.push_back(unknown_key(setting));
     else
-      in_force.insert_or_assign(each.key, each);
+      by_key.insert_or_assign(setting.key, setting);
   }
 
   EffectiveConfig effective;
   for (const Key& key : config_keys()) {
-    const auto at = in_force.find(std::string(key.name));
-    const Given chosen = at != in_force.end()
-                             ? at->second
-                             : Given{std::string(key.name), std::string(key.fallback), "default"};
+    const auto it = by_key.find(std::string(key.name));
+    const RawSetting chosen =
+        it != by_key.end() ? it->second
+                           : RawSetting{std::string(key.name), std::string(key.default_value), "default"};
     if (!assign(key, chosen.value, key.target(effective.config)))
-      complaints.push_back(bad_value(key, chosen));
+      errors.push_back(invalid_value(key, chosen));
     effective.settings.push_back({chosen.key, chosen.value, chosen.origin});
   }
-  for (const auto& [name, chosen] : in_force) {
-    const std::string_view resource = resource_of_policy_key(name);
+  for (const auto& [name, chosen] : by_key) {
+    const std::string_view resource = policy_key_resource(name);
     if (resource.empty()) continue;
-    if (auto complaint = take_policy(chosen, resource, effective.config)) complaints.push_back(*complaint);
+    if (auto policy_error = set_resource_policy(chosen, resource, effective.config))
+      errors.push_back(*policy_error);
     effective.settings.push_back({chosen.key, chosen.value, chosen.origin});
   }
 
@@ -129,47 +129,49 @@ Result<EffectiveConfig, std::vector<Complaint>> resolve(const std::vector<Given>
   if (!config.client.advertise.is_set()) config.client.advertise = config.client.listen;
   if (!config.peer.advertise.is_set()) config.peer.advertise = config.peer.listen;
   if (!config.http.advertise.is_set()) config.http.advertise = config.http.listen;
-  if (complaints.empty()) complaints = contradictions(config);
-  if (!complaints.empty()) return Failure{complaints};
+  if (errors.empty()) errors = find_conflicts(config);
+  if (!errors.empty()) return Failure{errors};
   return effective;
 }
 
-std::vector<Complaint> contradictions(const server::ServeConfig& config) {
-  std::vector<Complaint> found;
+std::vector<Diagnostic> find_conflicts(const server::ServeConfig& config) {
+  std::vector<Diagnostic> errors;
   if (config.node.name.size() > machine::max_member_name_bytes) {
-    found.push_back(contradiction(fmt::format("node.name is {} bytes long", config.node.name.size()),
-                                  fmt::format("the limit is {} bytes", machine::max_member_name_bytes),
-                                  "Choose a shorter name."));
+    errors.push_back(conflict_error(fmt::format("node.name is {} bytes long", config.node.name.size()),
+                                    fmt::format("the limit is {} bytes", machine::max_member_name_bytes),
+                                    "Choose a shorter name."));
   }
   if (config.raft.heartbeat_ticks * 2 >= config.raft.election_ticks) {
-    found.push_back(contradiction(
-        fmt::format("raft.heartbeat_ticks {} is too large for raft.election_ticks {}",
-                    config.raft.heartbeat_ticks, config.raft.election_ticks),
-        "a single late heartbeat would trigger an election", "Set it to less than half of raft.election_ticks."));
+    errors.push_back(
+        conflict_error(fmt::format("raft.heartbeat_ticks {} is too large for raft.election_ticks {}",
+                                   config.raft.heartbeat_ticks, config.raft.election_ticks),
+                       "a single late heartbeat would trigger an election",
+                       "Set it to less than half of raft.election_ticks."));
   }
-  if (config.transactions.timeout_default_ms > config.transactions.timeout_max_ms) {
-    found.push_back(contradiction("transactions.timeout_default is longer than transactions.timeout_max",
-                                  "every transaction that uses the default timeout would be rejected",
-                                  "Raise the maximum or lower the default."));
+  if (config.transactions.default_timeout_ms > config.transactions.max_timeout_ms) {
+    errors.push_back(conflict_error("transactions.default_timeout is longer than transactions.max_timeout",
+                                    "every transaction that uses the default timeout would be rejected",
+                                    "Raise the maximum or lower the default."));
   }
   const auto& initial = config.cluster.initial;
   if (config.cluster.join && !initial.empty()) {
-    found.push_back(contradiction("cluster.join and cluster.initial are mutually exclusive",
-                                  "a node either bootstraps a new cluster or joins an existing one",
-                                  "Set cluster.initial on the initial members and cluster.join on nodes added later."));
+    errors.push_back(
+        conflict_error("cluster.join and cluster.initial are mutually exclusive",
+                       "a node either bootstraps a new cluster or joins an existing one",
+                       "Set cluster.initial on the initial members and cluster.join on nodes added later."));
   }
   if (config.cluster.join || initial.size() > 1) {
-    must_be_dialled("client", config.client.advertise, found);
-    must_be_dialled("peer", config.peer.advertise, found);
-    must_be_dialled("http", config.http.advertise, found);
+    require_dialable("client", config.client.advertise, errors);
+    require_dialable("peer", config.peer.advertise, errors);
+    require_dialable("http", config.http.advertise, errors);
   }
   if (!initial.empty() && std::find(initial.begin(), initial.end(), config.peer.advertise) == initial.end()) {
-    found.push_back(contradiction("cluster.initial does not include this node",
-                                  fmt::format("its peer address {} is not in {}",
-                                              to_string(config.peer.advertise), to_string(initial)),
-                                  "Set peer.advertise to this node's address exactly as it appears in the list."));
+    errors.push_back(conflict_error(
+        "cluster.initial does not include this node",
+        fmt::format("its peer address {} is not in {}", to_string(config.peer.advertise), to_string(initial)),
+        "Set peer.advertise to this node's address exactly as it appears in the list."));
   }
-  return found;
+  return errors;
 }
 
 }  // namespace vow::cli

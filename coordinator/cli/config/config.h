@@ -27,12 +27,13 @@ struct EffectiveConfig {
 
 // Returns the settings in the environment. An unknown VOW_ variable is an error if it has a section's prefix
 // or looks like a typo. Variables that Kubernetes sets, such as VOW_SERVICE_HOST, are ignored.
-[[nodiscard]] ParsedFile given_by(const Environment& environment);
+[[nodiscard]] ParsedSettings settings_from_environment(const Environment& environment);
 
 // Returns the configuration, or all of its errors. `settings` is in ascending order of precedence.
-[[nodiscard]] Result<EffectiveConfig, std::vector<Complaint>> resolve(const std::vector<Given>& given);
+[[nodiscard]] Result<EffectiveConfig, std::vector<Diagnostic>> resolve(
+    const std::vector<RawSetting>& settings);
 
 // Returns errors for individually valid settings that conflict. Called by `resolve`.
-[[nodiscard]] std::vector<Complaint> contradictions(const server::ServeConfig& config);
+[[nodiscard]] std::vector<Diagnostic> find_conflicts(const server::ServeConfig& config);
 
 }  // namespace vow::cli

@@ -48,13 +48,13 @@ std::string toml_string(const std::string& text) {
 
 }  // namespace
 
-ParsedFile parse_config_file(std::string_view text, std::string_view path) {
-  ParsedFile parsed;
+ParsedSettings parse_config_file(std::string_view text, std::string_view path) {
+  ParsedSettings parsed;
   toml::table root;
   try {
     root = toml::parse(text);
   } catch (const toml::parse_error& error) {
-    parsed.complaints.push_back(
+    parsed.errors.push_back(
         {"invalid TOML", fmt::format("{}:{}", path, error.source().begin.line),
          std::string(error.description()),
          R"(Set each key once and quote strings, as in `client.listen = "127.0.0.1:7400"`.)", "VOW-1001"});
@@ -66,26 +66,25 @@ ParsedFile parse_config_file(std::string_view text, std::string_view path) {
     const std::string origin = fmt::format("{}:{}", path, line);
     const auto value = flag_value(*node);
     // TOML distinguishes `a.b` from `"a.b"`, but both name the same setting.
-    const auto earlier = std::ranges::find(parsed.given, key, &Given::key);
+    const auto earlier = std::ranges::find(parsed.settings, key, &RawSetting::key);
     if (!value)
-      parsed.complaints.push_back({fmt::format("{} has an unsupported type", key), origin, "",
-                                   "Use a string, an integer, a boolean or an array of strings.",
-                                   "VOW-1001"});
-    else if (earlier != parsed.given.end())
-      parsed.complaints.push_back({fmt::format("{} is set twice", key), origin,
-                                   fmt::format("it was first set at {}", earlier->origin),
-                                   "Remove one of them.", "VOW-1001"});
+      parsed.errors.push_back({fmt::format("{} has an unsupported type", key), origin, "",
+                               "Use a string, an integer, a boolean or an array of strings.", "VOW-1001"});
+    else if (earlier != parsed.settings.end())
+      parsed.errors.push_back({fmt::format("{} is set twice", key), origin,
+                               fmt::format("it was first set at {}", earlier->origin), "Remove one of them.",
+                               "VOW-1001"});
     else
-      parsed.given.push_back({key, *value, origin});
+      parsed.settings.push_back({key, *value, origin});
   }
   return parsed;
 }
 
 std::string to_toml(const std::string& key, const std::string& value) {
-  if (const std::string_view resource = resource_of_policy_key(key); !resource.empty())
+  if (const std::string_view resource = policy_key_resource(key); !resource.empty())
     return fmt::format("delivery.policy.{} = {}", toml_string(std::string(resource)), toml_string(value));
   const Kind kind = find_key(key)->kind;
-  if (kind == Kind::yes_no) return fmt::format("{} = {}", key, value);
+  if (kind == Kind::boolean) return fmt::format("{} = {}", key, value);
   if (kind == Kind::count) return fmt::format("{} = {}", key, parse_number(value).value());
   if (kind != Kind::addresses) return fmt::format("{} = {}", key, toml_string(value));
   const std::vector<Endpoint> addresses = parse_endpoints(value).value();

@@ -10,21 +10,21 @@
 namespace vow::cli {
 
 // A setting before validation, with its source.
-struct Given {
+struct RawSetting {
   std::string key;
   std::string value;
   std::string origin;  // "vow.toml:3", "VOW_CLIENT_LISTEN", "--client.listen"
 
-  bool operator==(const Given&) const = default;
+  bool operator==(const RawSetting&) const = default;
 };
 
-struct ParsedFile {
-  std::vector<Given> given;
-  std::vector<Complaint> complaints;  // syntax errors, unsupported types and duplicate keys
+struct ParsedSettings {
+  std::vector<RawSetting> settings;
+  std::vector<Diagnostic> errors;  // syntax errors, unsupported types and duplicate keys
 };
 
 // Joins nested keys with dots and the elements of an array with commas. Settings are in the order of their lines.
-[[nodiscard]] ParsedFile parse_config_file(std::string_view text, std::string_view path);
+[[nodiscard]] ParsedSettings parse_config_file(std::string_view text, std::string_view path);
 // Formats a valid setting as `key = value`.
 [[nodiscard]] std::string to_toml(const std::string& key, const std::string& value);
 

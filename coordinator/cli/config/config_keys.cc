@@ -26,9 +26,9 @@ constexpr std::string_view levels[] = {"info", "warning", "error"};
 
 // The optional trailing fields are the bounds and the choices.
 const Key keys[] = {
-    {"node.data", Kind::text, "", "Data directory; must be on persistent storage",
+    {"node.data", Kind::string, "", "Data directory; must be on persistent storage",
      [](C& c) -> Target { return &c.node.data; }},
-    {"node.name", Kind::text, "", "Display name in logs and the member list; at most 128 bytes",
+    {"node.name", Kind::string, "", "Display name in logs and the member list; at most 128 bytes",
      [](C& c) -> Target { return &c.node.name; }},
 
     {"client.listen", Kind::address, "127.0.0.1:7400", "Listen address for clients and participants",
@@ -37,18 +37,19 @@ const Key keys[] = {
      [](C& c) -> Target { return &c.client.advertise; }},
     {"client.threads", Kind::count, "2", "Number of I/O threads for client connections",
      [](C& c) -> Target { return &c.client.threads; }, 1, 64},
-    {"client.operators", Kind::yes_no, "false",
+    {"client.allow_admin", Kind::boolean, "false",
      "Accept admin actions on the client port as well as over HTTP",
-     [](C& c) -> Target { return &c.client.operators; }},
-    {"client.connections_max", Kind::count, "10000", "Maximum number of client connections; further ones are rejected",
-     [](C& c) -> Target { return &c.client.connections_max; }, 1, million},
-    {"client.frame_bytes_max", Kind::size, "4MiB", "Maximum request size; a larger request closes its connection",
-     [](C& c) -> Target { return &c.client.frame_bytes_max; }, 4 * kib, 64 * mib},
+     [](C& c) -> Target { return &c.client.allow_admin; }},
+    {"client.max_connections", Kind::count, "10000",
+     "Maximum number of client connections; further ones are rejected",
+     [](C& c) -> Target { return &c.client.max_connections; }, 1, million},
+    {"client.max_frame_bytes", Kind::size, "4MiB",
+     "Maximum request size; a larger request closes its connection",
+     [](C& c) -> Target { return &c.client.max_frame_bytes; }, 4 * kib, 64 * mib},
 
     {"peer.listen", Kind::address, "127.0.0.1:7401", "Listen address for traffic between members",
      [](C& c) -> Target { return &c.peer.listen; }},
-    {"peer.advertise", Kind::address, "",
-     "Address advertised to other members; defaults to peer.listen",
+    {"peer.advertise", Kind::address, "", "Address advertised to other members; defaults to peer.listen",
      [](C& c) -> Target { return &c.peer.advertise; }},
 
     {"http.listen", Kind::address, "127.0.0.1:7480",
@@ -56,128 +57,131 @@ const Key keys[] = {
      [](C& c) -> Target { return &c.http.listen; }},
     {"http.advertise", Kind::address, "", "Advertised HTTP address; defaults to http.listen",
      [](C& c) -> Target { return &c.http.advertise; }},
-    {"http.connections_max", Kind::count, "10000",
+    {"http.max_connections", Kind::count, "10000",
      "Maximum number of HTTP connections; at the limit, idle ones are closed to admit new ones",
-     [](C& c) -> Target { return &c.http.connections_max; }, 1, million},
+     [](C& c) -> Target { return &c.http.max_connections; }, 1, million},
 
     {"cluster.initial", Kind::addresses, "",
      "Peer addresses of the initial members, identical on each; leave empty for a single node",
      [](C& c) -> Target { return &c.cluster.initial; }},
-    {"cluster.join", Kind::yes_no, "false", "Wait to be added to an existing cluster with `vow cluster add`",
+    {"cluster.join", Kind::boolean, "false", "Wait to be added to an existing cluster with `vow cluster add`",
      [](C& c) -> Target { return &c.cluster.join; }},
 
     {"raft.tick", Kind::duration, "50ms", "Tick interval, the time unit of the other Raft settings",
      [](C& c) -> Target { return &c.raft.tick_ms; }, 1, 10 * second},
-    {"raft.election_ticks", Kind::count, "10",
-     "Election timeout in ticks, randomized up to twice this value",
+    {"raft.election_ticks", Kind::count, "10", "Election timeout in ticks, randomized up to twice this value",
      [](C& c) -> Target { return &c.raft.election_ticks; }, 3, 1000},
     {"raft.heartbeat_ticks", Kind::count, "1",
      "Heartbeat interval in ticks; must be less than half of raft.election_ticks",
      [](C& c) -> Target { return &c.raft.heartbeat_ticks; }, 1, 100},
-    {"raft.write_ticks", Kind::count, "40",
+    {"raft.write_timeout_ticks", Kind::count, "40",
      "Ticks without a completed disk write after which the leader gives up leadership",
-     [](C& c) -> Target { return &c.raft.write_ticks; }, 10, 10'000},
+     [](C& c) -> Target { return &c.raft.write_timeout_ticks; }, 10, 10'000},
 
     {"log.snapshot_entries", Kind::count, "100000", "Number of log entries that triggers a snapshot",
      [](C& c) -> Target { return &c.log.snapshot_entries; }, 100, 100 * million},
     {"log.snapshot_bytes", Kind::size, "64MiB", "Size of new log entries that triggers a snapshot",
      [](C& c) -> Target { return &c.log.snapshot_bytes; }, 64 * kib, 16 * gib},
-    {"log.keep_entries", Kind::count, "10000",
+    {"log.trailing_entries", Kind::count, "10000",
      "Number of log entries retained after a snapshot so that slow followers can catch up",
-     [](C& c) -> Target { return &c.log.keep_entries; }, 0, 100 * million},
+     [](C& c) -> Target { return &c.log.trailing_entries; }, 0, 100 * million},
     {"log.level", Kind::choice, "info", "Minimum severity of log messages",
      [](C& c) -> Target { return &c.log.level; }, 0, 0, levels},
-    {"log.dir", Kind::text, "", "Directory for log files; defaults to standard error",
+    {"log.dir", Kind::string, "", "Directory for log files; defaults to standard error",
      [](C& c) -> Target { return &c.log.dir; }},
 
-    {"transactions.timeout_default", Kind::duration, "60s", "Timeout for transactions that do not specify one",
-     [](C& c) -> Target { return &c.transactions.timeout_default_ms; }, second, 72 * hour},
-    {"transactions.timeout_max", Kind::duration, "24h", "Maximum transaction timeout",
-     [](C& c) -> Target { return &c.transactions.timeout_max_ms; }, second, 72 * hour},
-    {"transactions.grace", Kind::duration, "60s",
+    {"transactions.default_timeout", Kind::duration, "60s",
+     "Timeout for transactions that do not specify one",
+     [](C& c) -> Target { return &c.transactions.default_timeout_ms; }, second, 72 * hour},
+    {"transactions.max_timeout", Kind::duration, "24h", "Maximum transaction timeout",
+     [](C& c) -> Target { return &c.transactions.max_timeout_ms; }, second, 72 * hour},
+    {"transactions.grace_period", Kind::duration, "60s",
      "Time after the deadline before a finished decision is compacted; fixed at cluster bootstrap",
-     [](C& c) -> Target { return &c.transactions.grace_ms; }, second, 24 * hour},
-    {"transactions.open_max", Kind::count, "200000",
+     [](C& c) -> Target { return &c.transactions.grace_period_ms; }, second, 24 * hour},
+    {"transactions.max_open", Kind::count, "200000",
      "Maximum number of undecided transactions; further ones are rejected as overloaded",
-     [](C& c) -> Target { return &c.transactions.open_max; }, 1, 100 * million},
-    {"transactions.marks_max", Kind::count, "1000000",
-     "Maximum number of abort tombstones, each kept until its transaction's deadline; a session with too many "
+     [](C& c) -> Target { return &c.transactions.max_open; }, 1, 100 * million},
+    {"transactions.max_tombstones", Kind::count, "1000000",
+     "Maximum number of abort tombstones, each kept until its transaction's deadline; a session with too "
+     "many "
      "has its earlier transactions rolled back",
-     [](C& c) -> Target { return &c.transactions.marks_max; }, 1, 100 * million},
-    {"transactions.decisions_max", Kind::count, "20000000",
+     [](C& c) -> Target { return &c.transactions.max_tombstones; }, 1, 100 * million},
+    {"transactions.max_decisions", Kind::count, "20000000",
      "Maximum number of commit decisions, each kept until its deadline plus the grace period; one session "
      "may use at most as many as remain free",
-     [](C& c) -> Target { return &c.transactions.decisions_max; }, 1, 1000 * million},
-    {"transactions.undelivered_max", Kind::count, "4000000",
+     [](C& c) -> Target { return &c.transactions.max_decisions; }, 1, 1000 * million},
+    {"transactions.max_undelivered", Kind::count, "4000000",
      "Maximum number of committed transactions with unconfirmed branches",
-     [](C& c) -> Target { return &c.transactions.undelivered_max; }, 1, 100 * million},
-    {"transactions.branches_max", Kind::count, "256", "Maximum number of branches per transaction",
-     [](C& c) -> Target { return &c.transactions.branches_max; }, 1, 4096},
-    {"transactions.resources_max", Kind::count, "65536", "Maximum number of distinct resources in use",
-     [](C& c) -> Target { return &c.transactions.resources_max; }, 1, million},
+     [](C& c) -> Target { return &c.transactions.max_undelivered; }, 1, 100 * million},
+    {"transactions.max_branches", Kind::count, "256", "Maximum number of branches per transaction",
+     [](C& c) -> Target { return &c.transactions.max_branches; }, 1, 4096},
+    {"transactions.max_resources", Kind::count, "65536", "Maximum number of distinct resources in use",
+     [](C& c) -> Target { return &c.transactions.max_resources; }, 1, million},
 
     {"delivery.default_policy", Kind::choice, "round_robin",
      "Load-balancing policy for the instances of a resource; `delivery.policy.RESOURCE` overrides it",
-     [](C& c) -> Target { return &c.delivery.policy; }, 0, 0, policies},
-    {"delivery.backlog_max", Kind::count, "1000000",
+     [](C& c) -> Target { return &c.delivery.default_policy; }, 0, 0, policies},
+    {"delivery.max_backlog", Kind::count, "1000000",
      "Maximum number of queued commands per resource; further votes for it are rejected as overloaded",
-     [](C& c) -> Target { return &c.delivery.backlog_max; }, 1, 100 * million},
-    {"delivery.backoff_max", Kind::duration, "30s", "Maximum backoff before a failed command is retried",
-     [](C& c) -> Target { return &c.delivery.backoff_max_ms; }, 50, hour},
+     [](C& c) -> Target { return &c.delivery.max_backlog; }, 1, 100 * million},
+    {"delivery.max_backoff", Kind::duration, "30s", "Maximum backoff before a failed command is retried",
+     [](C& c) -> Target { return &c.delivery.max_backoff_ms; }, 50, hour},
     {"delivery.report_timeout", Kind::duration, "5s",
      "Time to wait for a command's result before redelivering it",
      [](C& c) -> Target { return &c.delivery.report_timeout_ms; }, 100, hour},
-    {"delivery.in_flight_max", Kind::count, "10000", "Maximum number of in-flight commands per session",
-     [](C& c) -> Target { return &c.delivery.in_flight_max; }, 1, million},
+    {"delivery.max_in_flight", Kind::count, "10000", "Maximum number of in-flight commands per session",
+     [](C& c) -> Target { return &c.delivery.max_in_flight; }, 1, million},
 
-    {"sessions.expires_after", Kind::duration, "10s", "Idle time after which a session expires",
-     [](C& c) -> Target { return &c.sessions.expires_after_ms; }, second, hour},
+    {"sessions.timeout", Kind::duration, "10s", "Idle time after which a session expires",
+     [](C& c) -> Target { return &c.sessions.timeout_ms; }, second, hour},
     {"sessions.max", Kind::count, "10000", "Maximum number of sessions",
      [](C& c) -> Target { return &c.sessions.max; }, 1, million},
 
-    {"sagas.bytes_max", Kind::size, "1GiB",
+    {"sagas.max_bytes", Kind::size, "1GiB",
      "Memory limit for the definitions, inputs and outputs of running sagas; the sagas of one service or "
      "client may use at most as much as remains free, and further ones are rejected",
-     [](C& c) -> Target { return &c.sagas.bytes_max; }, mib, 64 * gib},
-    {"sagas.http_hosts", Kind::text, "",
+     [](C& c) -> Target { return &c.sagas.max_bytes; }, mib, 64 * gib},
+    {"sagas.allowed_hosts", Kind::string, "",
      "Hosts that HTTP steps may call, such as flights,hotels:8080; --dev also allows the local machine",
-     [](C& c) -> Target { return &c.sagas.http_hosts; }},
+     [](C& c) -> Target { return &c.sagas.allowed_hosts; }},
     {"sagas.http_timeout", Kind::duration, "30s", "Timeout for the request of an HTTP step",
      [](C& c) -> Target { return &c.sagas.http_timeout_ms; }, 10, hour},
-    {"sagas.http_at_once_max", Kind::count, "1000", "Maximum number of concurrent HTTP step requests per host",
-     [](C& c) -> Target { return &c.sagas.http_at_once_max; }, 1, 100'000},
-    {"locks.requests_max", Kind::count, "100000",
+    {"sagas.max_concurrent_requests", Kind::count, "1000",
+     "Maximum number of concurrent HTTP step requests per host",
+     [](C& c) -> Target { return &c.sagas.max_concurrent_requests; }, 1, 100'000},
+    {"locks.max_requests", Kind::count, "100000",
      "Maximum number of held and waiting lock requests; one lease may use at most as many as remain free",
-     [](C& c) -> Target { return &c.locks.requests_max; }, 1, 1'000'000},
-    {"locks.leases_max", Kind::count, "10000", "Maximum number of leases; each process that uses named locks has one",
-     [](C& c) -> Target { return &c.locks.leases_max; }, 1, 1'000'000},
+     [](C& c) -> Target { return &c.locks.max_requests; }, 1, 1'000'000},
+    {"locks.max_leases", Kind::count, "10000",
+     "Maximum number of leases; each process that uses named locks has one",
+     [](C& c) -> Target { return &c.locks.max_leases; }, 1, 1'000'000},
 
-    {"history.bytes_max", Kind::size, "1GiB",
+    {"history.max_bytes", Kind::size, "1GiB",
      "Disk space for the history, half of it for commits; 0 disables the history",
-     [](C& c) -> Target { return &c.history.bytes_max; }, 0, 1024 * gib},
-    {"history.keep", Kind::duration, "720h", "Retention period of history entries",
-     [](C& c) -> Target { return &c.history.keep_ms; }, minute, 100'000 * hour},
+     [](C& c) -> Target { return &c.history.max_bytes; }, 0, 1024 * gib},
+    {"history.retention", Kind::duration, "720h", "Retention period of history entries",
+     [](C& c) -> Target { return &c.history.retention_ms; }, minute, 100'000 * hour},
 
     {"memory.committed_bits", Kind::size, "64MiB",
      "Memory for the outcome bits of compacted decisions; when it is full, the oldest are forgotten",
      [](C& c) -> Target { return &c.memory.committed_bits_bytes; }, mib, 64 * gib},
 };
 
-std::string bounds_in_words(const Key& key, std::string (*format)(std::uint64_t)) {
-  if (key.most == std::numeric_limits<std::uint64_t>::max())
-    return fmt::format("at least {}", format(key.least));
-  return fmt::format("{} to {}", format(key.least), format(key.most));
+std::string format_bounds(const Key& key, std::string (*format)(std::uint64_t)) {
+  if (key.max_value == std::numeric_limits<std::uint64_t>::max())
+    return fmt::format("at least {}", format(key.min_value));
+  return fmt::format("{} to {}", format(key.min_value), format(key.max_value));
 }
 
-std::string plain(std::uint64_t number) { return std::to_string(number); }
+std::string format_count(std::uint64_t number) { return std::to_string(number); }
 
 bool assign_number(const Key& key, std::optional<std::uint64_t> number, Target target) {
-  if (!number || *number < key.least || *number > key.most) return false;
+  if (!number || *number < key.min_value || *number > key.max_value) return false;
   *std::get<std::uint64_t*>(target) = *number;
   return true;
 }
 
-bool assign_yes_no(std::string_view text, Target target) {
+bool assign_boolean(std::string_view text, Target target) {
   if (text != "true" && text != "false") return false;
   *std::get<bool*>(target) = text == "true";
   return true;
@@ -185,7 +189,7 @@ bool assign_yes_no(std::string_view text, Target target) {
 
 // Stores an address. An empty value is allowed if the default is empty.
 bool assign_address(const Key& key, std::string_view text, Target target) {
-  const auto endpoint = text.empty() && key.fallback.empty() ? Endpoint() : parse_endpoint(text);
+  const auto endpoint = text.empty() && key.default_value.empty() ? Endpoint() : parse_endpoint(text);
   if (!endpoint) return false;
   *std::get<Endpoint*>(target) = *endpoint;
   return true;
@@ -203,19 +207,19 @@ bool assign_addresses(std::string_view text, Target target) {
 std::span<const Key> config_keys() { return keys; }
 
 const Key* find_key(std::string_view name) {
-  const auto at =
+  const auto it =
       std::find_if(std::begin(keys), std::end(keys), [&](const Key& key) { return key.name == name; });
-  return at == std::end(keys) ? nullptr : at;
+  return it == std::end(keys) ? nullptr : it;
 }
 
-std::string_view resource_of_policy_key(std::string_view name) {
+std::string_view policy_key_resource(std::string_view name) {
   constexpr std::string_view prefix = "delivery.policy.";
   return name.substr(0, prefix.size()) == prefix ? name.substr(prefix.size()) : std::string_view();
 }
 
-std::string flag_of(std::string_view key) { return fmt::format("--{}", key); }
+std::string flag_name(std::string_view key) { return fmt::format("--{}", key); }
 
-std::string variable_of(std::string_view key) {
+std::string variable_name(std::string_view key) {
   std::string variable = "VOW_";
   for (const char c : key)
     variable += c == '.' ? '_' : static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
@@ -224,11 +228,11 @@ std::string variable_of(std::string_view key) {
 
 bool assign(const Key& key, std::string_view text, Target target) {
   switch (key.kind) {
-    case Kind::text:
+    case Kind::string:
       *std::get<std::string*>(target) = text;
       return true;
-    case Kind::yes_no:
-      return assign_yes_no(text, target);
+    case Kind::boolean:
+      return assign_boolean(text, target);
     case Kind::count:
       return assign_number(key, parse_number(text), target);
     case Kind::size:
@@ -247,18 +251,18 @@ bool assign(const Key& key, std::string_view text, Target target) {
   return false;
 }
 
-std::string allowed(const Key& key) {
+std::string allowed_values(const Key& key) {
   switch (key.kind) {
-    case Kind::text:
+    case Kind::string:
       return "a string";
-    case Kind::yes_no:
+    case Kind::boolean:
       return "true or false";
     case Kind::count:
-      return "an integer, " + bounds_in_words(key, plain);
+      return "an integer, " + format_bounds(key, format_count);
     case Kind::size:
-      return "a size such as 64MB or 1GiB, " + bounds_in_words(key, format_size);
+      return "a size such as 64MB or 1GiB, " + format_bounds(key, format_size);
     case Kind::duration:
-      return "a duration such as 250ms, 10s or 2h, " + bounds_in_words(key, format_duration);
+      return "a duration such as 250ms, 10s or 2h, " + format_bounds(key, format_duration);
     case Kind::address:
       return "an address such as 127.0.0.1:7400 or [::1]:7400";
     case Kind::addresses:

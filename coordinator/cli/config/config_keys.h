@@ -17,20 +17,20 @@
 
 namespace vow::cli {
 
-enum class Kind : std::uint8_t { text, yes_no, count, size, duration, address, addresses, choice };
+enum class Kind : std::uint8_t { string, boolean, count, size, duration, address, addresses, choice };
 
 // The field of ServeConfig that receives a value.
 using Target = std::variant<std::string*, bool*, std::uint64_t*, Endpoint*, std::vector<Endpoint>*>;
 
 struct Key {
   std::string_view name;
-  Kind kind = Kind::text;
-  std::string_view fallback;
-  std::string_view help;      // one line
+  Kind kind = Kind::string;
+  std::string_view default_value;
+  std::string_view help;  // one line
   Target (*target)(server::ServeConfig&) = nullptr;
   // Inclusive bounds for counts, sizes (bytes) and durations (milliseconds).
-  std::uint64_t least = 0;
-  std::uint64_t most = std::numeric_limits<std::uint64_t>::max();
+  std::uint64_t min_value = 0;
+  std::uint64_t max_value = std::numeric_limits<std::uint64_t>::max();
   std::span<const std::string_view> choices{};
 };
 
@@ -40,14 +40,14 @@ struct Key {
 [[nodiscard]] const Key* find_key(std::string_view name);
 // Returns RESOURCE if `name` is `delivery.policy.RESOURCE`, or an empty string. Such keys are validated like
 // `delivery.default_policy`.
-[[nodiscard]] std::string_view resource_of_policy_key(std::string_view name);
+[[nodiscard]] std::string_view policy_key_resource(std::string_view name);
 
-[[nodiscard]] std::string flag_of(std::string_view key);
-[[nodiscard]] std::string variable_of(std::string_view key);
+[[nodiscard]] std::string flag_name(std::string_view key);
+[[nodiscard]] std::string variable_name(std::string_view key);
 
 // Stores the value. Returns false and changes nothing if `text` is malformed or out of range.
 [[nodiscard]] bool assign(const Key& key, std::string_view text, Target target);
 // Describes the valid values, such as "an integer, 1 to 64".
-[[nodiscard]] std::string allowed(const Key& key);
+[[nodiscard]] std::string allowed_values(const Key& key);
 
 }  // namespace vow::cli

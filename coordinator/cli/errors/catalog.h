@@ -23,15 +23,15 @@ struct Explanation {
   std::string_view chapter;
   std::string_view code;
   std::string_view name;  // the name in the API, or a short title
-  std::string_view meaning;
-  std::string_view why;
-  std::string_view todo;
+  std::string_view summary;
+  std::string_view cause;
+  std::string_view remedy;
   // True if a transaction that fails with this code may be rerun. `remedy` must not say so itself, because
   // the same code can be reported for a committed transaction.
   bool retryable = false;
 
   // Returns `remedy`, followed by the conditions for a rerun if the code is retryable.
-  [[nodiscard]] std::string advice() const;
+  [[nodiscard]] std::string full_remedy() const;
 };
 
 // Returns all entries in ascending order of code.
@@ -40,8 +40,8 @@ struct Explanation {
 [[nodiscard]] const Explanation* find_explanation(std::string_view code_or_name);
 
 // These return the catalog code, or an empty string if the value has no entry.
-[[nodiscard]] std::string code_of(txn::Verdict verdict);
-[[nodiscard]] std::string code_of(txn::Reason reason);
-[[nodiscard]] std::string code_of(services::Problem::Code problem);
+[[nodiscard]] std::string error_code(txn::Verdict verdict);
+[[nodiscard]] std::string error_code(txn::Reason reason);
+[[nodiscard]] std::string error_code(services::Error::Code api_code);
 
 }  // namespace vow::cli

@@ -7,40 +7,40 @@
 namespace vow::cli {
 namespace {
 
-constexpr std::string_view starting = "Configuration and startup";
+constexpr std::string_view startup = "Configuration and startup";
 constexpr std::string_view verdicts = "Transaction outcomes";
 constexpr std::string_view reasons = "Rollback reasons";
-constexpr std::string_view refusals = "Rejected transaction requests";
-constexpr std::string_view problems = "API errors";
+constexpr std::string_view rejections = "Rejected transaction requests";
+constexpr std::string_view api_errors = "API errors";
 constexpr std::string_view commands = "Command line";
 constexpr std::string_view participants = "Participant SDK";
 
 const Explanation entries[] = {
-    {starting, "VOW-1001", "invalid configuration file", "The configuration file cannot be read or parsed.",
+    {startup, "VOW-1001", "invalid configuration file", "The configuration file cannot be read or parsed.",
      "The file is missing or is not valid TOML, a value has an unsupported type, or a key is set twice.",
      "Fix the reported line, then check the file with `vow config validate FILE`."},
-    {starting, "VOW-1002", "unknown setting", "A configuration key or environment variable is unknown.",
+    {startup, "VOW-1002", "unknown setting", "A configuration key or environment variable is unknown.",
      "The name is misspelled or belongs to another version. Vow rejects settings that would have no "
      "effect.",
      "Use the suggested name, or see docs/configuration.md."},
-    {starting, "VOW-1003", "invalid value", "A setting's value is malformed or out of range.",
+    {startup, "VOW-1003", "invalid value", "A setting's value is malformed or out of range.",
      "Each setting has a type and a range. Durations need a unit, as in `10s`.",
      "Use a value of the form shown in the message."},
-    {starting, "VOW-1004", "conflicting settings", "The settings are inconsistent.",
+    {startup, "VOW-1004", "conflicting settings", "The settings are inconsistent.",
      "For example, cluster.initial does not include the node's own address, or the node listens on a "
      "wildcard address and has no advertised address.",
      "Change one of the settings named in the message."},
-    {starting, "VOW-1005", "no data directory", "The node has no data directory.",
+    {startup, "VOW-1005", "no data directory", "The node has no data directory.",
      "node.data is required and is not set.",
      "Set node.data to a directory on persistent storage. For development, run `vow serve --dev`."},
-    {starting, "VOW-1006", "data directory not accessible",
+    {startup, "VOW-1006", "data directory not accessible",
      "The data directory cannot be created, read or written.",
      "Permission is denied, the file system is read-only or full, or the path is a file.",
      "Fix the permissions for the user that runs vow, or choose another directory."},
-    {starting, "VOW-1007", "data directory in use", "Another process has locked the data directory.",
+    {startup, "VOW-1007", "data directory in use", "Another process has locked the data directory.",
      "A node locks its directory, because two nodes that share one would corrupt it.",
      "Stop the other process, or give this node its own directory."},
-    {starting, "VOW-1008", "corrupt data", "Data on disk is corrupt or missing.",
+    {startup, "VOW-1008", "corrupt data", "Data on disk is corrupt or missing.",
      "A checksum does not match, or acknowledged writes are missing. The disk may be failing, or a file "
      "was copied or truncated. Starting anyway could lose acknowledged commits.",
      "Keep the directory. If the cluster has other members, they have the same data: remove this member, "
@@ -51,25 +51,24 @@ const Explanation entries[] = {
      "and finish each manually: commit it if another database has committed its transaction or the "
      "application was told that it committed, and otherwise roll it back. Then start with an empty "
      "directory, which bootstraps a new cluster. Running sagas and locks are lost."},
-    {starting, "VOW-1009", "data from a newer version",
+    {startup, "VOW-1009", "data from a newer version",
      "The data directory was written by a newer version of Vow.",
      "This version cannot read the newer records, and ignoring them would be unsafe.",
      "Run the newer version on this directory."},
-    {starting, "VOW-1010", "address in use", "A listen address is already in use.",
+    {startup, "VOW-1010", "address in use", "A listen address is already in use.",
      "Another process, often another Vow node, is listening on it.",
      "Stop that process, or change client.listen, peer.listen and http.listen."},
-    {starting, "VOW-1011", "cluster already bootstrapped",
+    {startup, "VOW-1011", "cluster already bootstrapped",
      "The members in cluster.initial have already bootstrapped a cluster without this data directory.",
      "The directory is new or was emptied. It stores the node's identity, so this node counts as a new "
      "one.",
      "Remove the old member with `vow cluster remove`, start this node with cluster.join = true and "
      "without cluster.initial, and add it with `vow cluster add`."},
-    {starting, "VOW-1012", "initial members differ",
+    {startup, "VOW-1012", "initial members differ",
      "The initial members have different values of cluster.initial.",
      "The lists must be identical; otherwise two clusters could be bootstrapped.",
      "Set the same cluster.initial on all initial members and restart them."},
-    {starting, "VOW-1013", "duplicate node ID",
-     "Another process has the same node ID and remains the member.",
+    {startup, "VOW-1013", "duplicate node ID", "Another process has the same node ID and remains the member.",
      "The data directory was copied, for example by restoring a machine or cloning a volume. Both "
      "processes could vote in one election, so only the one at the member's registered address is "
      "accepted.",
@@ -85,14 +84,14 @@ const Explanation entries[] = {
     {verdicts, "VOW-2008", "outcome unknown", "The transaction may have committed, or may still commit.",
      "The leader lost leadership while replicating the decision, or no coordinator responded in time.",
      "Query the outcome again, for example with `vow tx watch XID`. The next leader determines it."},
-    {verdicts, "VOW-2010", "not_ours", "The transaction belongs to another cluster.",
+    {verdicts, "VOW-2010", "wrong_cluster", "The transaction belongs to another cluster.",
      "Its xid has another cluster's ID, or an incarnation that this cluster does not descend from.",
      "Query the cluster that began the transaction, and check the service's endpoints."},
 
     {reasons, "VOW-2101", "requested", "The initiator or an operator requested the rollback.",
      "The application failed or chose not to commit, or an operator ran `vow tx rollback`.",
      "If this was not intended, see `vow tx show XID` and the application's log."},
-    {reasons, "VOW-2102", "past_deadline", "The transaction was not decided before its deadline.",
+    {reasons, "VOW-2102", "deadline_exceeded", "The transaction was not decided before its deadline.",
      "A service was slow or crashed, or the timeout is too short. The deadline bounds how long locks are "
      "held.",
      "Find the slow branch with `vow tx show XID`. Retry the transaction, with a longer timeout if needed."},
@@ -103,124 +102,123 @@ const Explanation entries[] = {
      "be 0."},
     {reasons, "VOW-2104", "vote_missing", "The commit request listed a branch that had not voted.",
      "The vote was lost or delayed, or the branch belongs to a failed call.", "Retry the transaction."},
-    {reasons, "VOW-2105", "vote_not_named", "A branch had voted, but the commit request did not list it.",
+    {reasons, "VOW-2105", "vote_not_listed", "A branch had voted, but the commit request did not list it.",
      "A called service prepared the branch, but its response was lost, so the initiator is unaware of the "
      "branch. Committing without it would violate atomicity.",
      "Retry the transaction."},
-    {reasons, "VOW-2106", "vote_differs",
+    {reasons, "VOW-2106", "vote_mismatch",
      "A branch voted twice, with different votes or for different preparations.",
      "A request was retried while the original was still running.", "Retry the transaction."},
-    {reasons, "VOW-2107", "outcome_asked", "A prepared branch queried the outcome before its vote arrived.",
+    {reasons, "VOW-2107", "outcome_queried", "A prepared branch queried the outcome before its vote arrived.",
      "The participant restarted, or its vote was lost. The coordinator rolls the transaction back so that "
      "its locks are released.",
      "Retry the transaction."},
-    {reasons, "VOW-2108", "earlier_term", "The leader changed before the transaction was decided.",
+    {reasons, "VOW-2108", "leader_changed", "The leader changed before the transaction was decided.",
      "The leader failed, restarted or was partitioned. Votes are held only in the leader's memory, so the "
      "next leader does not have them.",
      "Retry the transaction; the SDK's run() does so automatically. If this is frequent, check `vow "
      "cluster status` and the nodes' logs."},
-    {reasons, "VOW-2109", "enlistment_differs", "A shared branch was lost and recreated.",
+    {reasons, "VOW-2109", "enlistment_mismatch", "A shared branch was lost and recreated.",
      "Its process or connection failed between two calls, so part of its work was lost.",
      "Retry the transaction."},
-    {reasons, "VOW-2110", "another_preparation",
+    {reasons, "VOW-2110", "preparation_mismatch",
      "The transaction committed or is being decided without this preparation.",
      "A delayed duplicate request prepared the branch a second time.",
      "No action is needed. The duplicate is rolled back."},
-    {reasons, "VOW-2111", "voted_after_commit",
-     "A branch voted after a commit request that did not list it.", "A request was delayed or duplicated.",
-     "No action is needed. Only that branch is rolled back."},
-    {reasons, "VOW-2112", "only_read", "The transaction had nothing to commit.",
+    {reasons, "VOW-2111", "voted_after_commit", "A branch voted after a commit request that did not list it.",
+     "A request was delayed or duplicated.", "No action is needed. Only that branch is rolled back."},
+    {reasons, "VOW-2112", "all_read_only", "The transaction had nothing to commit.",
      "All of its branches were read-only.", "No action is needed."},
-    {reasons, "VOW-2113", "only_bit_left",
+    {reasons, "VOW-2113", "decision_compacted",
      "The transaction committed, but its list of preparations is no longer retained.",
      "All branches had confirmed, so the decision was compacted after the deadline and grace period. A "
      "branch that queries now was restored from a backup or is a delayed duplicate.",
      "Run `vow tx show XID`; the history may still have the preparations. Compare the branch with the "
      "other databases, then commit or roll it back manually."},
-    {reasons, "VOW-2114", "too_many_rolled_back",
+    {reasons, "VOW-2114", "too_many_tombstones",
      "The transaction's session exceeded its share of abort tombstones.",
      "A rolled-back transaction leaves a tombstone until its deadline, up to transactions.max_tombstones. "
      "When a session has too many, all of its transactions without a vote are rolled back. Other sessions "
      "are not affected.",
      "Retry the transaction. Investigate the rollbacks with `vow tx list --state rolled_back`. Shorter "
      "timeouts free tombstones sooner."},
-    {reasons, "VOW-2115", "step_not_wanted", "The transaction was a saga step that is no longer needed.",
+    {reasons, "VOW-2115", "step_obsolete", "The transaction was a saga step that is no longer needed.",
      "Another attempt at the step has already committed, or the saga was aborted.",
      "No action is needed; a step takes effect at most once. `vow saga show` shows the saga's state."},
 
-    {refusals, "VOW-2120", "from_the_future", "The xid has a start time in the future.",
+    {rejections, "VOW-2120", "begin_time_in_future", "The xid has a start time in the future.",
      "The client's clock jumped, or the xid was not generated by the SDK.",
      "Open a new session, and check the clocks of the client and the leader."},
-    {refusals, "VOW-2121", "timeout_too_long", "The timeout exceeds transactions.max_timeout.",
+    {rejections, "VOW-2121", "timeout_too_long", "The timeout exceeds transactions.max_timeout.",
      "Decisions and tombstones are retained until the deadline, so longer timeouts need more memory.",
      "Use a shorter timeout, or raise transactions.max_timeout."},
-    {refusals, "VOW-2122", "session_unknown",
+    {rejections, "VOW-2122", "unknown_session",
      "The xid refers to a session that was never opened in its term.",
      "The client constructed an invalid xid or mixed up its sessions.",
      "Open a session and begin a new transaction."},
-    {refusals, "VOW-2123", "too_many_branches", "The transaction exceeds transactions.max_branches.",
+    {rejections, "VOW-2123", "too_many_branches", "The transaction exceeds transactions.max_branches.",
      "A decision is a single record of bounded size.",
      "Combine work in a shared branch, or raise the limit."},
-    {refusals, "VOW-2124", "not_enlisted", "The vote refers to an unknown enlistment.",
+    {rejections, "VOW-2124", "not_enlisted", "The vote refers to an unknown enlistment.",
      "The branch was never enlisted, or another instance enlisted it.", "Retry the transaction."},
-    {refusals, "VOW-2125", "names_differ", "Commit was called twice with different preparations.",
+    {rejections, "VOW-2125", "commit_mismatch", "Commit was called twice with different preparations.",
      "The first call fixes the set of preparations. A retry must list the same ones.",
      "Query the outcome instead of committing a different set."},
 
-    {refusals, "VOW-2126", "name_of_a_step", "The branch name is reserved for saga steps.",
+    {rejections, "VOW-2126", "reserved_branch_name", "The branch name is reserved for saga steps.",
      "The client chose a name such as -0_1.", "Use branch names that do not start with '-'."},
 
-    {refusals, "VOW-2130", "too_many_open", "The limit transactions.max_open is reached.",
+    {rejections, "VOW-2130", "too_many_open", "The limit transactions.max_open is reached.",
      "Too many transactions are undecided, or this session uses as much of the limit as remains free, in "
      "which case only this session is rejected. Usually a service begins transactions without finishing "
      "them.",
      "Retry later. Find the source with `vow tx list --state open`. Shorter timeouts free capacity sooner."},
-    {refusals, "VOW-2132", "too_many_undelivered", "The limit transactions.max_undelivered is reached.",
+    {rejections, "VOW-2132", "too_many_undelivered", "The limit transactions.max_undelivered is reached.",
      "Too many committed transactions have unconfirmed branches, because a participant is down or slow.",
      "Retry later. `vow participants` shows which resource has the backlog."},
-    {refusals, "VOW-2133", "too_many_resources", "The limit transactions.max_resources is reached.",
+    {rejections, "VOW-2133", "too_many_resources", "The limit transactions.max_resources is reached.",
      "The retained decisions refer to too many distinct resource names.",
      "Name resources after databases, not after processes or pods, or raise the limit. A name is freed "
      "when the decisions that use it are compacted."},
-    {refusals, "VOW-2134", "backlog_full", "The limit delivery.max_backlog is reached for this resource.",
+    {rejections, "VOW-2134", "backlog_full", "The limit delivery.max_backlog is reached for this resource.",
      "The resource's instances finish branches more slowly than transactions are decided.",
      "Retry later. Start more instances, or find out why the database is slow. See `vow participants`."},
-    {refusals, "VOW-2135", "too_many_decisions", "The limit transactions.max_decisions is reached.",
+    {rejections, "VOW-2135", "too_many_decisions", "The limit transactions.max_decisions is reached.",
      "A commit decision is retained until its deadline plus transactions.grace_period. There are too many, "
      "or this session uses as much of the limit as remains free, in which case only this session is "
      "rejected. Usually the timeouts are far longer than the transactions.",
      "Lower run_options::timeout or transactions.default_timeout, or raise the limit. A decision uses "
      "about 250 bytes on each node."},
-    {refusals, "VOW-2136", "too_many_sagas",
+    {rejections, "VOW-2136", "too_many_sagas",
      "The limit sagas.max_bytes is reached, in total or for one service or client.",
      "Sagas are accumulating because a service is down or slow, or they have large inputs.",
      "Retry later. The leader's log names the service, and the metric vow_sagas_waiting_bytes shows its "
      "backlog. Pass large data by reference."},
-    {refusals, "VOW-2137", "members_too_old", "A member runs a version that does not support this request.",
+    {rejections, "VOW-2137", "members_too_old", "A member runs a version that does not support this request.",
      "The cluster is being upgraded.",
      "Finish the upgrade. `vow cluster versions` shows which members are behind."},
 
-    {problems, "VOW-3001", "ask_leader", "This node is not the leader.",
+    {api_errors, "VOW-3001", "not_leader", "This node is not the leader.",
      "Only the leader handles this request.",
      "Send the request to the leader. The command line and the SDK do so automatically."},
-    {problems, "VOW-3002", "not_ready",
+    {api_errors, "VOW-3002", "not_ready",
      "The cluster has no leader, or the leader is still starting its term.",
      "An election is in progress, or a majority of the voters is unreachable.",
      "Retry in a few seconds. If the error persists, check `vow cluster status`."},
-    {problems, "VOW-3003", "overloaded", "A limit is reached. The request had no effect.",
+    {api_errors, "VOW-3003", "overloaded", "A limit is reached. The request had no effect.",
      "There are too many open transactions, a participant is not confirming its branches, or a disk is "
      "slow.",
      "Retry later. `vow participants` shows backlogs, and /metrics shows which limit is reached."},
-    {problems, "VOW-3004", "invalid", "The request is invalid.", "See the error message.",
+    {api_errors, "VOW-3004", "invalid", "The request is invalid.", "See the error message.",
      "Correct the request."},
-    {problems, "VOW-3005", "no_session", "The session has expired or was not opened in this term.",
+    {api_errors, "VOW-3005", "no_session", "The session has expired or was not opened in this term.",
      "The client was idle for longer than sessions.timeout, its connection was closed for over a second, "
      "or the leader changed.",
      "Open a new session. The SDK does so automatically."},
-    {problems, "VOW-3006", "not_found", "The transaction, branch, saga, lock or member does not exist.",
+    {api_errors, "VOW-3006", "not_found", "The transaction, branch, saga, lock or member does not exist.",
      "It never existed, or it has finished and is no longer retained.",
      "Check the ID with `vow tx list`, `vow saga list`, `vow history` or `vow cluster members`."},
-    {problems, "VOW-3007", "unknown", "The change was proposed and may or may not take effect.",
+    {api_errors, "VOW-3007", "unknown", "The change was proposed and may or may not take effect.",
      "The leader lost leadership before the change was known to be durable.",
      "Check the state of the transaction or cluster before retrying."},
 
@@ -276,8 +274,7 @@ const Explanation entries[] = {
      "The transaction did not begin, because its stop token was triggered.",
      "The application is shutting down or cancelled the operation.",
      "No action is needed. The transaction had no effect."},
-    {participants, "VOW-5003", "client used after fork",
-     "A client was used in a child process after fork().",
+    {participants, "VOW-5003", "client used after fork", "A client was used in a child process after fork().",
      "The client's threads and connections belong to the parent process.",
      "Create a new client in the child."},
     {participants, "VOW-5004", "invalid options", "A client or resource was created with invalid options.",
@@ -334,7 +331,8 @@ const Explanation entries[] = {
     {participants, "VOW-5019", "action in doubt", "The outcome of an action's local transaction is unknown.",
      "The database connection was lost during COMMIT.",
      "If the try was committed, Vow cancels it: immediately if the database responds, otherwise in "
-     "recovery after the deadline.", true},
+     "recovery after the deadline.",
+     true},
     {participants, "VOW-5020", "service call failed",
      "A service called within the transaction returned an error.",
      "See the service's error in the message. The failure is transient if the status is 409, 429, 502, 503 "
@@ -345,7 +343,8 @@ const Explanation entries[] = {
      "A service called within the transaction did not respond to any attempt.",
      "The service is down, slow or unreachable, or the transaction's deadline passed first.",
      "Check the service, or raise the transaction or HTTP session timeout. Any work that the service did "
-     "is rolled back.", true},
+     "is rolled back.",
+     true},
     {participants, "VOW-5022", "response not cached",
      "A request was retried, but the original response was not cached.",
      "Responses larger than 64 KiB are not cached for retries.",
@@ -441,8 +440,8 @@ const Explanation entries[] = {
 std::span<const Explanation> explanations() {
   static const std::vector<Explanation> all = [] {
     std::vector<Explanation> joined(std::begin(entries), std::end(entries));
-    for (const auto others : {database_explanations(), branch_explanations()})
-      joined.insert(joined.end(), others.begin(), others.end());
+    for (const auto section : {database_explanations(), branch_explanations()})
+      joined.insert(joined.end(), section.begin(), section.end());
     return joined;
   }();
   return all;

@@ -63,8 +63,7 @@ const Explanation database_entries[] = {
      "The table records actions (TCC, hooks). The SDK creates it on demand if it has the privilege.",
      "`vow doctor --fix` creates a missing table. If the columns differ, another application or version "
      "created it; identify it before renaming or dropping it."},
-    {databases, "VOW-5123", "PostgreSQL idle timeout",
-     "PostgreSQL terminates idle sessions (informational).",
+    {databases, "VOW-5123", "PostgreSQL idle timeout", "PostgreSQL terminates idle sessions (informational).",
      "idle_in_transaction_session_timeout or a similar setting is enabled. A branch that is idle for "
      "longer is rolled back; prepared branches are not affected.",
      "Keep the idle time of branches below the timeout."},

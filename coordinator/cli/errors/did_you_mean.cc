@@ -9,7 +9,7 @@ namespace vow::cli {
 std::string nearest(std::string_view word, const std::vector<std::string>& candidates) {
   const auto best =
       std::min_element(candidates.begin(), candidates.end(), [&](const auto& left, const auto& right) {
-        return edits_between(word, left) < edits_between(word, right);
+        return edit_distance(word, left) < edit_distance(word, right);
       });
   return best == candidates.end() ? std::string() : *best;
 }

@@ -15,33 +15,33 @@ enum class Exit : int {
 };
 
 // The code of the API's `not_found` error.
-inline constexpr const char* code_of_not_found = "VOW-3006";
+inline constexpr const char* not_found_code = "VOW-3006";
 
-struct Complaint {
-  std::string what;
-  std::string where{};  // a file and line, variable, flag or address; may be empty
-  std::string why{};
-  std::string todo{};
+struct Diagnostic {
+  std::string message;
+  std::string location{};  // a file and line, variable, flag or address; may be empty
+  std::string cause{};
+  std::string remedy{};
   std::string code{};  // from errors/catalog.h; may be empty
 };
 
 // Formats the diagnostic as one or more lines, starting with `vow: `.
-[[nodiscard]] std::string to_string(const Complaint& complaint);
+[[nodiscard]] std::string to_string(const Diagnostic& diagnostic);
 // Returns one line of JSON with the members `code`, `message` and `remedy`.
-[[nodiscard]] std::string to_json_line(const Complaint& complaint);
+[[nodiscard]] std::string to_json_line(const Diagnostic& diagnostic);
 
 // Aborts the command. Reported by `run` in command_line.cc.
 class CommandFailed : public std::exception {
  public:
-  explicit CommandFailed(Complaint complaint, Exit exit = Exit::error)
-      : complaint_(std::move(complaint)), exit_(exit), text_(to_string(complaint_)) {}
+  explicit CommandFailed(Diagnostic diagnostic, Exit exit = Exit::error)
+      : diagnostic_(std::move(diagnostic)), exit_(exit), text_(to_string(diagnostic_)) {}
 
-  [[nodiscard]] const Complaint& complaint() const { return complaint_; }
+  [[nodiscard]] const Diagnostic& diagnostic() const { return diagnostic_; }
   [[nodiscard]] Exit exit() const { return exit_; }
   [[nodiscard]] const char* what() const noexcept override { return text_.c_str(); }
 
  private:
-  Complaint complaint_;
+  Diagnostic diagnostic_;
   Exit exit_;
   std::string text_;
 };

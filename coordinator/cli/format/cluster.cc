@@ -10,50 +10,52 @@ namespace vow::cli {
 namespace {
 
 // Only the leader knows whether a member has responded within the election timeout.
-bool is_active(const wire::Member& member) { return !member.__isset.active || member.active; }
+bool is_active(const wire::MemberInfo& member) { return !member.__isset.active || member.active; }
 
 }  // namespace
 
-std::string display_name(const wire::Member& member) {
-  return member.name.empty() ? member.node : fmt::format("{} ({})", cleaned(member.name), member.node);
+std::string display_name(const wire::MemberInfo& member) {
+  return member.name.empty() ? member.node : fmt::format("{} ({})", sanitize(member.name), member.node);
 }
 
-std::string members_table(const wire::Cluster& cluster, bool colour) {
+std::string members_table(const wire::ClusterInfo& cluster, bool color) {
   Table table({"NODE", "NAME", "ROLE", "PEER", "CLIENT", "HTTP", "LAG", "REACHABLE"});
-  for (const wire::Member& member : cluster.members) {
-    const bool is_known = cluster.leading && member.node != cluster.leader;
+  for (const wire::MemberInfo& member : cluster.members) {
+    const bool is_known = cluster.is_leader && member.node != cluster.leader;
     table.row({member.node, member.name, member.role, member.peer, member.client, member.http,
                is_known ? std::to_string(std::max<std::int64_t>(cluster.committed - member.matched, 0)) : "",
                is_known ? (is_active(member) ? "yes" : "no") : ""});
   }
-  return table.text(colour);
+  return table.text(color);
 }
 
-std::string cluster_warnings(const wire::Cluster& cluster) {
+std::string cluster_warnings(const wire::ClusterInfo& cluster) {
   if (cluster.leader.empty()) {
-    return "No leader: a majority of the voters must be running and connected. No transaction can commit until "
+    return "No leader: a majority of the voters must be running and connected. No transaction can commit "
+           "until "
            "then.\n";
   }
-  if (!cluster.leading) return "The leader did not respond; showing a follower's view.\n";
-  std::string troubles;
+  if (!cluster.is_leader) return "The leader did not respond; showing a follower's view.\n";
+  std::string text;
   std::size_t voters = 0;
-  std::size_t voters_heard = 0;
-  for (const wire::Member& member : cluster.members) {
+  std::size_t reachable_voters = 0;
+  for (const wire::MemberInfo& member : cluster.members) {
     const bool is_voter = member.role != "learner";
-    const bool is_heard = is_active(member);
+    const bool is_reachable = is_active(member);
     voters += is_voter ? 1 : 0;
-    voters_heard += is_voter && is_heard ? 1 : 0;
-    if (!is_heard) {
-      troubles += fmt::format("Member {} is unreachable from the leader ({}).\n", display_name(member),
-                              is_voter ? "voter" : "learner");
+    reachable_voters += is_voter && is_reachable ? 1 : 0;
+    if (!is_reachable) {
+      text += fmt::format("Member {} is unreachable from the leader ({}).\n", display_name(member),
+                          is_voter ? "voter" : "learner");
     }
   }
-  const std::size_t may_fail = voters_heard - std::min(voters_heard, voters / 2 + 1);
-  if (voters_heard < voters) {
-    troubles += may_fail == 0 ? "The cluster loses quorum if one more voter fails.\n"
-                              : fmt::format("Further voter failures tolerated: {}.\n", may_fail);
+  const std::size_t tolerated_failures = reachable_voters - std::min(reachable_voters, voters / 2 + 1);
+  if (reachable_voters < voters) {
+    text += tolerated_failures == 0
+                ? "The cluster loses quorum if one more voter fails.\n"
+                : fmt::format("Further voter failures tolerated: {}.\n", tolerated_failures);
   }
-  return troubles;
+  return text;
 }
 
 }  // namespace vow::cli

@@ -8,9 +8,9 @@
 namespace vow::cli {
 
 // Returns "name (id)", or the ID of a member without a name.
-[[nodiscard]] std::string display_name(const wire::Member& member);
-[[nodiscard]] std::string members_table(const wire::Cluster& cluster, bool colour);
+[[nodiscard]] std::string display_name(const wire::MemberInfo& member);
+[[nodiscard]] std::string members_table(const wire::ClusterInfo& cluster, bool color);
 // Returns sentences about missing members or a missing leader; an empty string if the cluster is healthy.
-[[nodiscard]] std::string cluster_warnings(const wire::Cluster& cluster);
+[[nodiscard]] std::string cluster_warnings(const wire::ClusterInfo& cluster);
 
 }  // namespace vow::cli

@@ -11,108 +11,113 @@
 namespace vow::cli {
 namespace {
 
-std::string saga_state_in_words(const std::string& state) {
-  static const std::map<std::string, std::string> sentences{
+std::string format_saga_state(const std::string& state) {
+  static const std::map<std::string, std::string> descriptions{
       {"running", "State: running"},
       {"compensating", "State: compensating (aborted; compensation is in progress)"},
       {"completed", "State: completed"},
       {"compensated", "State: compensated (aborted; compensation is complete)"},
       {"forced", "State: forced (terminated by an operator; steps in flight may still have taken effect)"}};
-  const auto found = sentences.find(state);
-  return found == sentences.end() ? fmt::format("State: {}", cleaned(state)) : found->second;
+  const auto found = descriptions.find(state);
+  return found == descriptions.end() ? fmt::format("State: {}", sanitize(state)) : found->second;
 }
 
-std::string times_of_saga(const wire::SagaShown& saga, std::int64_t now_ms) {
-  std::string text = "Started " + ago(saga.begun_ms, now_ms);
-  if (saga.ended_ms != 0) return text + ", ended " + ago(saga.ended_ms, now_ms) + ".";
+std::string format_saga_times(const wire::SagaInfo& saga, std::int64_t now_ms) {
+  std::string text = "Started " + ago(saga.start_time_ms, now_ms);
+  if (saga.end_time_ms != 0) return text + ", ended " + ago(saga.end_time_ms, now_ms) + ".";
   const std::int64_t deadline = saga.deadline_ms;
   return text + (deadline > now_ms
                      ? fmt::format("; aborts in {} unless it completes or passes its pivot first.",
-                                   about(deadline - now_ms))
+                                   humanize_duration(deadline - now_ms))
                      : "; deadline passed " + ago(saga.deadline_ms, now_ms) + ".");
 }
 
 // Returns a one-character status symbol.
-std::string mark_of(const wire::StepShown& step) {
-  static const std::map<std::string, std::string> marks{{"completed", "+"},    {"running", ">"},
-                                                        {"compensating", "<"}, {"compensated", "-"},
-                                                        {"refused", "x"},      {"in_doubt", "?"}};
-  const auto found = marks.find(step.state);
-  return step.last_error.empty() ? (found == marks.end() ? "" : found->second) : "!";
+std::string step_symbol(const wire::StepInfo& step) {
+  static const std::map<std::string, std::string> symbols{{"completed", "+"},    {"running", ">"},
+                                                          {"compensating", "<"}, {"compensated", "-"},
+                                                          {"refused", "x"},      {"in_doubt", "?"}};
+  const auto found = symbols.find(step.state);
+  return step.last_error.empty() ? (found == symbols.end() ? "" : found->second) : "!";
 }
 
-std::string name_of(const wire::StepShown& step) { return step.name + (step.pivot ? " (pivot)" : ""); }
+std::string step_label(const wire::StepInfo& step) { return step.name + (step.pivot ? " (pivot)" : ""); }
 
-std::string steps_of(const wire::SagaShown& saga, bool colour) {
-  if (saga.ended_ms != 0) {
+std::string format_steps(const wire::SagaInfo& saga, bool color) {
+  if (saga.end_time_ms != 0) {
     Table table({"", "STEP", "STATE", "CALL"});
-    for (const wire::StepShown& step : saga.steps)
-      table.row({mark_of(step), name_of(step), step.state, step.call});
-    return table.text(colour);
+    for (const wire::StepInfo& step : saga.steps)
+      table.row({step_symbol(step), step_label(step), step.state, step.call});
+    return table.text(color);
   }
   Table table({"", "STEP", "STATE", "ATTEMPTS", "RETRY IN", "LAST ERROR", "CALL"});
-  for (const wire::StepShown& step : saga.steps) {
+  for (const wire::StepInfo& step : saga.steps) {
     const std::int64_t attempts = step.attempts;
     const std::int64_t next = step.next_attempt_in_ms;
-    const std::string at = step.at;
-    table.row({mark_of(step), name_of(step), step.state, attempts == 0 ? "" : std::to_string(attempts),
-               next == 0 ? "" : about(next), step.last_error, step.call + (at.empty() ? "" : " at " + at)});
+    const std::string process = step.process;
+    table.row({step_symbol(step), step_label(step), step.state, attempts == 0 ? "" : std::to_string(attempts),
+               next == 0 ? "" : humanize_duration(next), step.last_error,
+               step.call + (process.empty() ? "" : " at " + process)});
   }
-  return table.text(colour);
+  return table.text(color);
 }
 
 // Returns the latest attempts, or an empty string if all attempts succeeded.
-std::string attempts_of(const wire::SagaShown& saga, std::int64_t now_ms, bool colour) {
+std::string format_attempts(const wire::SagaInfo& saga, std::int64_t now_ms, bool color) {
   const auto& attempts = saga.attempts;
-  const auto went_well = [](const wire::AttemptShown& each) { return each.came_to == "completed"; };
-  if (std::all_of(attempts.begin(), attempts.end(), went_well)) return {};
-  constexpr std::size_t shown_max = 20;
+  const auto succeeded = [](const wire::AttemptInfo& attempt) { return attempt.result == "completed"; };
+  if (std::all_of(attempts.begin(), attempts.end(), succeeded)) return {};
+  constexpr std::size_t max_rows = 20;
   Table table({"TIME", "ATTEMPT", "RESULT", "DURATION", "ERROR"});
-  for (std::size_t i = attempts.size() - std::min(attempts.size(), shown_max); i < attempts.size(); ++i) {
-    const wire::AttemptShown& each = attempts[i];
-    table.row({ago(each.at_ms, now_ms),
-               fmt::format("{} {}, {}", each.undoes ? "compensate" : "execute", each.step, each.nth), each.came_to,
-               about(each.took_ms), each.text});
+  for (std::size_t i = attempts.size() - std::min(attempts.size(), max_rows); i < attempts.size(); ++i) {
+    const wire::AttemptInfo& attempt = attempts[i];
+    table.row({ago(attempt.at_ms, now_ms),
+               fmt::format("{} {}, {}", attempt.compensation ? "compensate" : "execute", attempt.step,
+                           attempt.attempt),
+               attempt.result, humanize_duration(attempt.duration_ms), attempt.error});
   }
-  return "\n" + table.text(colour);
+  return "\n" + table.text(color);
 }
 
-std::string acts_of(const wire::SagaShown& saga, std::int64_t now_ms) {
+std::string format_actions(const wire::SagaInfo& saga, std::int64_t now_ms) {
   std::string text;
-  for (const wire::ActShown& act : saga.acts) {
-    const std::string step = act.step;
-    text += fmt::format("\n{}: {}{} by {}: {}\n", ago(act.at_ms, now_ms), act.act,
-                        step.empty() ? "" : " " + cleaned(step), cleaned(act.who), cleaned(act.why));
+  for (const wire::AdminActionInfo& action : saga.actions) {
+    const std::string step = action.step;
+    text += fmt::format("\n{}: {}{} by {}: {}\n", ago(action.at_ms, now_ms), action.action,
+                        step.empty() ? "" : " " + sanitize(step), sanitize(action.operator_name),
+                        sanitize(action.reason));
   }
   return text;
 }
 
-std::string advice_on_saga(const wire::SagaShown& saga, const std::string& id) {
-  if (saga.paused) return fmt::format("\nThe saga is paused. To resume it: vow saga resume {} --reason ...\n", id);
-  for (const wire::StepShown& step : saga.steps) {
+std::string saga_remedy(const wire::SagaInfo& saga, const std::string& id) {
+  if (saga.paused)
+    return fmt::format("\nThe saga is paused. To resume it: vow saga resume {} --reason ...\n", id);
+  for (const wire::StepInfo& step : saga.steps) {
     if (step.last_error.empty()) continue;
-    const bool undoes = saga.state == "compensating";
+    const bool compensating = saga.state == "compensating";
     return fmt::format(
         "\nThe step is retried automatically. To retry immediately: vow saga retry {0} --reason ...\n"
         "If {1} can never be {2}, do it manually, then run: vow saga skip {0} {1}{3} --reason ...\n",
-        id, cleaned(step.name), undoes ? "compensated" : "completed", undoes ? " --compensated" : "");
+        id, sanitize(step.name), compensating ? "compensated" : "completed",
+        compensating ? " --compensated" : "");
   }
   return {};
 }
 
 }  // namespace
 
-std::string describe_saga(const wire::SagaShown& saga, std::int64_t now_ms, bool colour) {
-  const std::string id = cleaned(saga.saga);
-  std::string text = fmt::format("Saga {}: {}\n{}\n{}\n", id, cleaned(saga.name),
-                                 saga_state_in_words(saga.state), times_of_saga(saga, now_ms));
-  if (const std::string reason = cleaned(saga.reason); !reason.empty())
+std::string describe_saga(const wire::SagaInfo& saga, std::int64_t now_ms, bool color) {
+  const std::string id = sanitize(saga.saga);
+  std::string text = fmt::format("Saga {}: {}\n{}\n{}\n", id, sanitize(saga.name),
+                                 format_saga_state(saga.state), format_saga_times(saga, now_ms));
+  if (const std::string reason = sanitize(saga.reason); !reason.empty())
     text += fmt::format("Abort reason: {}\n", reason);
-  if (const std::string waits = cleaned(saga.waiting_for); !waits.empty())
-    text += fmt::format("Blocked on: {}\n", waits);
-  text += "\n" + steps_of(saga, colour) + attempts_of(saga, now_ms, colour);
-  if (saga.ended_ms != 0) return text + acts_of(saga, now_ms);
-  return text + acts_of(saga, now_ms) + advice_on_saga(saga, id);
+  if (const std::string blocker = sanitize(saga.blocked_on); !blocker.empty())
+    text += fmt::format("Blocked on: {}\n", blocker);
+  text += "\n" + format_steps(saga, color) + format_attempts(saga, now_ms, color);
+  if (saga.end_time_ms != 0) return text + format_actions(saga, now_ms);
+  return text + format_actions(saga, now_ms) + saga_remedy(saga, id);
 }
 
 }  // namespace vow::cli

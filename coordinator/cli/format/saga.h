@@ -8,6 +8,6 @@
 
 namespace vow::cli {
 
-[[nodiscard]] std::string describe_saga(const wire::SagaShown& saga, std::int64_t now_ms, bool colour);
+[[nodiscard]] std::string describe_saga(const wire::SagaInfo& saga, std::int64_t now_ms, bool color);
 
 }  // namespace vow::cli

@@ -6,14 +6,14 @@ namespace vow::cli {
 namespace {
 
 // Returns the number of UTF-8 code points.
-std::size_t width_of(std::string_view text) {
+std::size_t display_width(std::string_view text) {
   return static_cast<std::size_t>(std::count_if(
       text.begin(), text.end(), [](char c) { return (static_cast<unsigned char>(c) & 0xc0) != 0x80; }));
 }
 
 }  // namespace
 
-std::string cleaned(std::string_view text) {
+std::string sanitize(std::string_view text) {
   std::string clean(text);
   std::replace_if(
       clean.begin(), clean.end(),
@@ -22,21 +22,21 @@ std::string cleaned(std::string_view text) {
   return clean;
 }
 
-std::string Table::text(bool colour) const {
+std::string Table::text(bool color) const {
   std::vector<std::size_t> widths(rows_.front().size());
   for (const auto& row : rows_) {
-    for (std::size_t i = 0; i < widths.size(); ++i) widths[i] = std::max(widths[i], width_of(row[i]));
+    for (std::size_t i = 0; i < widths.size(); ++i) widths[i] = std::max(widths[i], display_width(row[i]));
   }
   std::string text;
   for (const auto& row : rows_) {
     std::string line;
     for (std::size_t i = 0; i < row.size(); ++i) {
-      line += cleaned(row[i]);
-      line.append(widths[i] - width_of(row[i]) + 2, ' ');
+      line += sanitize(row[i]);
+      line.append(widths[i] - display_width(row[i]) + 2, ' ');
     }
     line.erase(line.find_last_not_of(' ') + 1);
-    const bool is_head = colour && &row == &rows_.front();
-    text += (is_head ? "\x1b[1m" + line + "\x1b[0m" : line) + "\n";
+    const bool is_header = color && &row == &rows_.front();
+    text += (is_header ? "\x1b[1m" + line + "\x1b[0m" : line) + "\n";
   }
   return text;
 }

@@ -18,7 +18,7 @@ namespace vow::cli {
 
 // Formats a past time as "2h 5m ago".
 [[nodiscard]] inline std::string ago(std::int64_t at_ms, std::int64_t now = now_ms()) {
-  return about(std::max<std::int64_t>(now - at_ms, 0)) + " ago";
+  return humanize_duration(std::max<std::int64_t>(now - at_ms, 0)) + " ago";
 }
 
 }  // namespace vow::cli

@@ -11,80 +11,78 @@
 namespace vow::cli {
 namespace {
 
-struct Sentence {
+struct StateDescription {
   std::string_view state;
-  std::string_view says;
+  std::string_view text;
 };
-constexpr Sentence sentences[] = {
+constexpr StateDescription state_descriptions[] = {
     {"open", "State: open (not decided yet)"},
     {"preparing", "State: preparing (commit requested; shared branches are preparing)"},
-    {"deciding",
-     "State: deciding (all branches have voted; the decision is being replicated)"},
+    {"deciding", "State: deciding (all branches have voted; the decision is being replicated)"},
     {"committing", "State: committing (the commit is final; not all branches have confirmed it)"},
     {"committed", "State: committed (final)"},
-    {"rolling_back",
-     "State: rolling_back (the rollback is final; not all branches have confirmed it)"},
+    {"rolling_back", "State: rolling_back (the rollback is final; not all branches have confirmed it)"},
     {"rolled_back", "State: rolled_back (final)"},
     {"nothing_to_commit", "State: nothing_to_commit (all branches were read-only)"},
     {"forgotten", "State: forgotten (the outcome is no longer retained)"},
-    {"unknown",
-     "State: unknown (the commit was proposed and may still succeed; query again)"},
+    {"unknown", "State: unknown (the commit was proposed and may still succeed; query again)"},
 };
 
-std::string sentence_of(const std::string& state) {
-  for (const Sentence& each : sentences) {
-    if (each.state == state) return std::string(each.says);
+std::string format_state(const std::string& state) {
+  for (const StateDescription& entry : state_descriptions) {
+    if (entry.state == state) return std::string(entry.text);
   }
-  return fmt::format("State: {}", cleaned(state));
+  return fmt::format("State: {}", sanitize(state));
 }
 
-std::string times_of(const wire::TransactionShown& transaction, std::int64_t now_ms) {
-  const std::int64_t begun = transaction.begun_ms;
+std::string format_times(const wire::TransactionInfo& transaction, std::int64_t now_ms) {
+  const std::int64_t start_ms = transaction.start_time_ms;
   const std::int64_t deadline = transaction.deadline_ms;
-  const std::string age = now_ms > begun ? about(now_ms - begun) + " ago" : "just now";
-  return deadline > now_ms ? fmt::format("Started {}; deadline in {}.", age, about(deadline - now_ms))
-                           : fmt::format("Started {}; deadline passed {} ago.", age, about(now_ms - deadline));
+  const std::string age = now_ms > start_ms ? humanize_duration(now_ms - start_ms) + " ago" : "just now";
+  return deadline > now_ms
+             ? fmt::format("Started {}; deadline in {}.", age, humanize_duration(deadline - now_ms))
+             : fmt::format("Started {}; deadline passed {} ago.", age, humanize_duration(now_ms - deadline));
 }
 
-std::string name_in_title(const wire::TransactionShown& transaction) {
-  const std::string name = cleaned(transaction.name);
+std::string title_suffix(const wire::TransactionInfo& transaction) {
+  const std::string name = sanitize(transaction.name);
   return name.empty() ? name : ": " + name;
 }
 
-std::string reason_of(const wire::TransactionShown& transaction) {
+std::string format_reason(const wire::TransactionInfo& transaction) {
   const std::string reason = transaction.reason;
   if (reason.empty() || reason == "none") return {};
   const Explanation* entry = find_explanation(reason);
-  if (entry == nullptr) return fmt::format("Reason: {}\n", cleaned(reason));
-  return fmt::format("Reason: {}. {} (vow explain {})\n", reason, entry->meaning, entry->code);
+  if (entry == nullptr) return fmt::format("Reason: {}\n", sanitize(reason));
+  return fmt::format("Reason: {}. {} (vow explain {})\n", reason, entry->summary, entry->code);
 }
 
-std::string branches_of(const wire::TransactionShown& transaction, bool colour) {
+std::string format_branches(const wire::TransactionInfo& transaction, bool color) {
   Table table({"BRANCH", "RESOURCE", "STATE", "ATTEMPTS", "RETRY IN", "LAST ERROR", "NONCE"});
-  for (const wire::BranchShown& branch : transaction.branches) {
+  for (const wire::BranchInfo& branch : transaction.branches) {
     const std::int64_t next = branch.next_attempt_in_ms;
-    table.row({branch.branch, branch.resource, branch.standing, std::to_string(branch.attempts),
-               next == 0 ? "" : about(next), branch.last_error, std::to_string(branch.nonce)});
+    table.row({branch.branch, branch.resource, branch.state, std::to_string(branch.attempts),
+               next == 0 ? "" : humanize_duration(next), branch.last_error, std::to_string(branch.nonce)});
   }
-  return table.is_empty() ? std::string() : "\n" + table.text(colour);
+  return table.is_empty() ? std::string() : "\n" + table.text(color);
 }
 
-std::string forced_of(const wire::TransactionShown& transaction, std::int64_t now_ms) {
+std::string format_forced_branches(const wire::TransactionInfo& transaction, std::int64_t now_ms) {
   std::string text;
-  for (const wire::Forced& forced : transaction.forced) {
-    text += fmt::format("\nBranch {} was resolved by {} as {} {}: {}\n", cleaned(forced.branch),
-                        cleaned(forced.who), forced.committed ? "committed" : "rolled back",
-                        ago(forced.at_ms, now_ms), cleaned(forced.why));
+  for (const wire::ForcedBranchInfo& forced : transaction.forced) {
+    text += fmt::format("\nBranch {} was resolved by {} as {} {}: {}\n", sanitize(forced.branch),
+                        sanitize(forced.operator_name), forced.committed ? "committed" : "rolled back",
+                        ago(forced.at_ms, now_ms), sanitize(forced.reason));
   }
   return text;
 }
 
 // Returns recovery instructions if a branch of a decided transaction is failing.
-std::string advice_of(const wire::TransactionShown& transaction, const std::string& xid) {
+std::string transaction_remedy(const wire::TransactionInfo& transaction, const std::string& xid) {
   const std::string state = transaction.state;
   if (!is_decided(state)) return {};
-  for (const wire::BranchShown& branch : transaction.branches) {
-    if (branch.last_error.empty() || branch.standing != "prepared") continue;
+  for (const wire::BranchInfo& branch : transaction.branches) {
+    if (branch.last_error.empty() || branch.state != "prepared") continue;
     const bool committed = state == "committing" || state == "committed";
     return fmt::format(
         "\nThe branch is retried automatically. To retry immediately: vow tx retry {0} --reason ...\n"
@@ -102,25 +100,25 @@ bool is_decided(std::string_view state) {
   return std::find(std::begin(undecided), std::end(undecided), state) == std::end(undecided);
 }
 
-bool is_over(const wire::TransactionShown& transaction) {
+bool is_finished(const wire::TransactionInfo& transaction) {
   const std::string state = transaction.state;
   if (!is_decided(state) || state == "committing" || state == "rolling_back") return false;
-  return transaction.waiting_for.empty();
+  return transaction.blocked_on.empty();
 }
 
-std::string describe(const wire::TransactionShown& transaction, std::int64_t now_ms, bool colour) {
-  const std::string xid = cleaned(transaction.xid);
+std::string describe(const wire::TransactionInfo& transaction, std::int64_t now_ms, bool color) {
+  const std::string xid = sanitize(transaction.xid);
   const std::string state = transaction.state;
-  std::string text = fmt::format("Transaction {}{}\n{}\n{}\n", xid, name_in_title(transaction),
-                                 sentence_of(state), times_of(transaction, now_ms));
-  const std::string waiting_for = cleaned(transaction.waiting_for);
-  if (!waiting_for.empty()) text += fmt::format("Blocked on: {}\n", waiting_for);
-  text += reason_of(transaction);
-  if (const std::string why = cleaned(transaction.why); !why.empty())
-    text += fmt::format("Message: {}\n", why);
-  text += branches_of(transaction, colour);
-  text += forced_of(transaction, now_ms);
-  text += advice_of(transaction, xid);
+  std::string text = fmt::format("Transaction {}{}\n{}\n{}\n", xid, title_suffix(transaction),
+                                 format_state(state), format_times(transaction, now_ms));
+  const std::string blocked_on = sanitize(transaction.blocked_on);
+  if (!blocked_on.empty()) text += fmt::format("Blocked on: {}\n", blocked_on);
+  text += format_reason(transaction);
+  if (const std::string message = sanitize(transaction.message); !message.empty())
+    text += fmt::format("Message: {}\n", message);
+  text += format_branches(transaction, color);
+  text += format_forced_branches(transaction, now_ms);
+  text += transaction_remedy(transaction, xid);
   return text;
 }
 

@@ -12,10 +12,9 @@ namespace vow::cli {
 // Returns true if the outcome is final, even if branches have yet to confirm it.
 [[nodiscard]] bool is_decided(std::string_view state);
 // Returns true if the transaction is decided and no longer blocked on anything.
-[[nodiscard]] bool is_over(const wire::TransactionShown& transaction);
+[[nodiscard]] bool is_finished(const wire::TransactionInfo& transaction);
 
 // Describes the transaction's state, branches and remedies. `now_ms` is Unix time.
-[[nodiscard]] std::string describe(const wire::TransactionShown& transaction, std::int64_t now_ms,
-                                   bool colour);
+[[nodiscard]] std::string describe(const wire::TransactionInfo& transaction, std::int64_t now_ms, bool color);
 
 }  // namespace vow::cli

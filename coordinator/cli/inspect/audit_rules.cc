@@ -15,67 +15,75 @@ namespace {
 // Tolerated clock skew between the cluster and this machine.
 constexpr std::uint64_t clock_slack_ms = 60'000;
 
-using CommittedElsewhere = std::set<std::string>;  // xids that have a committed branch record
+using CommittedXids = std::set<std::string>;  // xids that have a committed branch record
 
-std::optional<Fault> fault_of_prepared(const LookedAt& in, const PreparedBranch& branch, Outcome outcome,
-                                       const CommittedElsewhere& committed, std::uint64_t now_ms) {
-  const auto xid = txn::parse_xid(branch.which.xid);
-  Fault fault{
-      .kind = Fault::Kind::orphan, .database = in.database, .which = branch.which, .what = {}, .todo = {}};
-  const bool is_past = xid && xid->deadline_ms() + clock_slack_ms < now_ms;
-  if (outcome == Outcome::not_ours && is_past) {
-    fault.what = fmt::format("prepared by cluster {}, which is not the audited cluster", xid->cell);
-    fault.todo =
-        "audit that cluster with --endpoints; if it is permanently lost, see `vow doctor --orphans --cluster-id`";
-    return fault;
+std::optional<Violation> check_prepared(const DatabaseSnapshot& snapshot, const PreparedBranch& branch,
+                                        Outcome outcome, const CommittedXids& committed,
+                                        std::uint64_t now_ms) {
+  const auto xid = txn::parse_xid(branch.id.xid);
+  Violation violation{.kind = Violation::Kind::orphan,
+                      .database = snapshot.database,
+                      .id = branch.id,
+                      .message = {},
+                      .remedy = {}};
+  const bool is_expired = xid && xid->deadline_ms() + clock_slack_ms < now_ms;
+  if (outcome == Outcome::wrong_cluster && is_expired) {
+    violation.message =
+        fmt::format("prepared by cluster {}, which is not the audited cluster", xid->cluster_id);
+    violation.remedy =
+        "audit that cluster with --endpoints; if it is permanently lost, see `vow doctor --orphans "
+        "--cluster-id`";
+    return violation;
   }
   if (outcome == Outcome::transaction_committed) {
-    fault.what = "still prepared, but the transaction committed and its decision was compacted";
-    fault.todo = "compare with the other databases and finish the branch manually (vow explain VOW-2113)";
-    return fault;
+    violation.message = "still prepared, but the transaction committed and its decision was compacted";
+    violation.remedy =
+        "compare with the other databases and finish the branch manually (vow explain VOW-2113)";
+    return violation;
   }
   if (outcome != Outcome::committed && outcome != Outcome::rolled_back) return std::nullopt;
-  fault.what = fmt::format("still prepared, but the transaction is {}", name(outcome));
-  fault.todo =
-      "start a process that serves this database's resource; see `vow participants`";
-  if (outcome == Outcome::committed && committed.contains(branch.which.xid)) {
-    fault.kind = Fault::Kind::half_done;
-    fault.what += " and another branch has committed";
+  violation.message = fmt::format("still prepared, but the transaction is {}", name(outcome));
+  violation.remedy = "start a process that serves this database's resource; see `vow participants`";
+  if (outcome == Outcome::committed && committed.contains(branch.id.xid)) {
+    violation.kind = Violation::Kind::partial_commit;
+    violation.message += " and another branch has committed";
   }
-  return fault;
+  return violation;
 }
 
-std::optional<Fault> fault_of_ended(const LookedAt& in, const EndedBranch& branch, Outcome outcome) {
+std::optional<Violation> check_finished(const DatabaseSnapshot& snapshot, const FinishedBranch& branch,
+                                        Outcome outcome) {
   // A transaction's only branch may commit in one phase, without the coordinator's knowledge.
-  const bool is_alone = branch.kept_as == "onephase";
-  const bool committed_too_much =
-      branch.committed && !is_alone && (outcome == Outcome::rolled_back || outcome == Outcome::open);
-  const bool cancelled_too_much = !branch.committed && outcome == Outcome::committed;
-  if (!committed_too_much && !cancelled_too_much) return std::nullopt;
-  return Fault{.kind = Fault::Kind::disagreement,
-               .database = in.database,
-               .which = branch.which,
-               .what = fmt::format("the branch is {}, but the transaction is {}",
-                                   branch.committed ? "committed" : "cancelled", name(outcome)),
-               .todo =
-                   "check for a manual commit, rollback or database restore; repair the data to match "
-                   "`vow tx show`"};
+  const bool is_one_phase = branch.mode == "onephase";
+  const bool wrongly_committed =
+      branch.committed && !is_one_phase && (outcome == Outcome::rolled_back || outcome == Outcome::open);
+  const bool wrongly_cancelled = !branch.committed && outcome == Outcome::committed;
+  if (!wrongly_committed && !wrongly_cancelled) return std::nullopt;
+  return Violation{.kind = Violation::Kind::outcome_mismatch,
+                   .database = snapshot.database,
+                   .id = branch.id,
+                   .message = fmt::format("the branch is {}, but the transaction is {}",
+                                          branch.committed ? "committed" : "cancelled", name(outcome)),
+                   .remedy =
+                       "check for a manual commit, rollback or database restore; repair the data to match "
+                       "`vow tx show`"};
 }
 
 // Infers the outcome of a record whose transaction's decision was compacted.
-Outcome outcome_by_transaction(const LookedAt& in, const EndedBranch& branch) {
-  const bool is_committed_here = std::any_of(in.ended.begin(), in.ended.end(), [&](const EndedBranch& each) {
-    return each.committed && each.which.xid == branch.which.xid && each.which.branch == branch.which.branch;
-  });
-  if (!is_committed_here) return Outcome::not_known;
+Outcome infer_compacted_outcome(const DatabaseSnapshot& snapshot, const FinishedBranch& branch) {
+  const bool is_committed_here =
+      std::any_of(snapshot.finished.begin(), snapshot.finished.end(), [&](const FinishedBranch& entry) {
+        return entry.committed && entry.id.xid == branch.id.xid && entry.id.branch == branch.id.branch;
+      });
+  if (!is_committed_here) return Outcome::unknown;
   return branch.committed ? Outcome::committed : Outcome::rolled_back;
 }
 
-CommittedElsewhere committed_in(const std::vector<LookedAt>& all) {
-  CommittedElsewhere xids;
-  for (const LookedAt& in : all) {
-    for (const EndedBranch& each : in.ended) {
-      if (each.committed) xids.insert(each.which.xid);
+CommittedXids committed_xids(const std::vector<DatabaseSnapshot>& snapshots) {
+  CommittedXids xids;
+  for (const DatabaseSnapshot& snapshot : snapshots) {
+    for (const FinishedBranch& entry : snapshot.finished) {
+      if (entry.committed) xids.insert(entry.id.xid);
     }
   }
   return xids;
@@ -83,73 +91,80 @@ CommittedElsewhere committed_in(const std::vector<LookedAt>& all) {
 
 }  // namespace
 
-const char* name(Fault::Kind kind) {
+const char* name(Violation::Kind kind) {
   switch (kind) {
-    case Fault::Kind::orphan:
+    case Violation::Kind::orphan:
       return "orphan";
-    case Fault::Kind::half_done:
+    case Violation::Kind::partial_commit:
       return "partial_commit";
-    case Fault::Kind::leaked_lock:
+    case Violation::Kind::leaked_lock:
       return "leaked_lock";
-    case Fault::Kind::disagreement:
+    case Violation::Kind::outcome_mismatch:
       return "outcome_mismatch";
   }
   return "orphan";
 }
 
-std::string code_of(Fault::Kind kind) { return fmt::format("VOW-40{:02}", 10 + static_cast<int>(kind)); }
+std::string error_code(Violation::Kind kind) {
+  return fmt::format("VOW-40{:02}", 10 + static_cast<int>(kind));
+}
 
-AuditResult judge(const std::vector<LookedAt>& all, std::uint64_t now_ms) {
+AuditResult evaluate(const std::vector<DatabaseSnapshot>& snapshots, std::uint64_t now_ms) {
   AuditResult result;
-  const CommittedElsewhere committed = committed_in(all);
+  const CommittedXids committed = committed_xids(snapshots);
   std::set<std::string> xids;
-  const auto note = [&](std::optional<Fault> fault) {
-    if (fault) result.faults.push_back(*std::move(fault));
+  const auto add_violation = [&](std::optional<Violation> violation) {
+    if (violation) result.violations.push_back(*std::move(violation));
   };
-  for (const LookedAt& in : all) {
-    VOW_CHECK(in.of_prepared.size() == in.prepared.size() && in.of_ended.size() == in.ended.size(),
-              "{}: a branch has no outcome", in.database);
+  for (const DatabaseSnapshot& snapshot : snapshots) {
+    VOW_CHECK(snapshot.prepared_outcomes.size() == snapshot.prepared.size() &&
+                  snapshot.finished_outcomes.size() == snapshot.finished.size(),
+              "{}: a branch has no outcome", snapshot.database);
     ++result.counts.databases;
-    for (std::size_t i = 0; i < in.prepared.size(); ++i) {
-      const Outcome outcome = in.of_prepared[i];
-      xids.insert(in.prepared[i].which.xid);
+    for (std::size_t i = 0; i < snapshot.prepared.size(); ++i) {
+      const Outcome outcome = snapshot.prepared_outcomes[i];
+      xids.insert(snapshot.prepared[i].id.xid);
       ++result.counts.prepared;
-      result.counts.at_work += outcome == Outcome::open ? 1 : 0;
-      result.counts.not_known += outcome == Outcome::not_known ? 1 : 0;
-      note(fault_of_prepared(in, in.prepared[i], outcome, committed, now_ms));
+      result.counts.in_flight += outcome == Outcome::open ? 1 : 0;
+      result.counts.unknown += outcome == Outcome::unknown ? 1 : 0;
+      add_violation(check_prepared(snapshot, snapshot.prepared[i], outcome, committed, now_ms));
     }
-    for (std::size_t i = 0; i < in.ended.size(); ++i) {
-      Outcome outcome = in.of_ended[i];
-      const bool is_alone = in.ended[i].kept_as == "onephase";
-      if (outcome == Outcome::not_ours && !is_alone) continue;  // only its own cluster knows the outcome
+    for (std::size_t i = 0; i < snapshot.finished.size(); ++i) {
+      Outcome outcome = snapshot.finished_outcomes[i];
+      const bool is_one_phase = snapshot.finished[i].mode == "onephase";
+      if (outcome == Outcome::wrong_cluster && !is_one_phase)
+        continue;  // only its own cluster knows the outcome
       if (outcome == Outcome::transaction_committed) {
-        outcome = outcome_by_transaction(in, in.ended[i]);
-        result.counts.by_transaction += outcome == Outcome::not_known ? 0 : 1;
+        outcome = infer_compacted_outcome(snapshot, snapshot.finished[i]);
+        result.counts.compacted += outcome == Outcome::unknown ? 0 : 1;
       }
-      xids.insert(in.ended[i].which.xid);
-      result.counts.ended += outcome == Outcome::not_known ? 0 : 1;
-      result.counts.not_known += outcome == Outcome::not_known ? 1 : 0;
-      note(fault_of_ended(in, in.ended[i], outcome));
+      xids.insert(snapshot.finished[i].id.xid);
+      result.counts.finished += outcome == Outcome::unknown ? 0 : 1;
+      result.counts.unknown += outcome == Outcome::unknown ? 1 : 0;
+      add_violation(check_finished(snapshot, snapshot.finished[i], outcome));
     }
-    for (const std::string& lock : in.leaked_locks)
-      note(Fault{.kind = Fault::Kind::leaked_lock,
-                 .database = in.database,
-                 .which = {},
-                 .what = lock,
-                 .todo = "drop the triggers once `vow doctor --orphans` lists no branches in this database"});
+    for (const std::string& lock : snapshot.leaked_locks)
+      add_violation(Violation{
+          .kind = Violation::Kind::leaked_lock,
+          .database = snapshot.database,
+          .id = {},
+          .message = lock,
+          .remedy = "drop the triggers once `vow doctor --orphans` lists no branches in this database"});
   }
   result.counts.transactions = xids.size();
   return result;
 }
 
-std::vector<Fault> in_both(const std::vector<Fault>& first, const std::vector<Fault>& second) {
-  std::vector<Fault> both;
-  for (const Fault& each : second) {
-    const bool was_there = std::any_of(first.begin(), first.end(),
-                                       [&](const Fault& before) { return each.is_about_the_same(before); });
-    if (was_there) both.push_back(each);
+std::vector<Violation> persistent_violations(const std::vector<Violation>& first,
+                                             const std::vector<Violation>& second) {
+  std::vector<Violation> persistent;
+  for (const Violation& violation : second) {
+    const bool seen_before = std::any_of(first.begin(), first.end(), [&](const Violation& earlier) {
+      return violation.has_same_subject(earlier);
+    });
+    if (seen_before) persistent.push_back(violation);
   }
-  return both;
+  return persistent;
 }
 
 }  // namespace vow::cli

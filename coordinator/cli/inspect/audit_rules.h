@@ -27,51 +27,52 @@
 namespace vow::cli {
 
 // The state of one database, and the outcomes that the coordinator reported afterwards.
-struct LookedAt {
+struct DatabaseSnapshot {
   std::string database;
   std::vector<PreparedBranch> prepared;
-  std::vector<EndedBranch> ended;
+  std::vector<FinishedBranch> finished;
   std::vector<std::string> leaked_locks;
-  std::vector<Outcome> of_prepared;  // parallel to `prepared`
-  std::vector<Outcome> of_ended;     // parallel to `finished`
+  std::vector<Outcome> prepared_outcomes;  // parallel to `prepared`
+  std::vector<Outcome> finished_outcomes;  // parallel to `finished`
 };
 
-struct Fault {
-  enum class Kind : std::uint8_t { orphan, half_done, leaked_lock, disagreement };
+struct Violation {
+  enum class Kind : std::uint8_t { orphan, partial_commit, leaked_lock, outcome_mismatch };
   Kind kind = Kind::orphan;
   std::string database;
-  preparation which;  // empty for a leaked lock
-  std::string what;
-  std::string todo;
+  preparation id;  // empty for a leaked lock
+  std::string message;
+  std::string remedy;
 
   // Returns true if both concern the same branch or lock, even if the kind changed between passes.
-  [[nodiscard]] bool is_about_the_same(const Fault& other) const {
-    return database == other.database && which == other.which &&
+  [[nodiscard]] bool has_same_subject(const Violation& other) const {
+    return database == other.database && id == other.id &&
            (kind == Kind::leaked_lock) == (other.kind == Kind::leaked_lock);
   }
 };
-[[nodiscard]] const char* name(Fault::Kind kind);
-[[nodiscard]] std::string code_of(Fault::Kind kind);
+[[nodiscard]] const char* name(Violation::Kind kind);
+[[nodiscard]] std::string error_code(Violation::Kind kind);
 
 struct AuditCounts {
   std::uint64_t databases = 0;
   std::uint64_t transactions = 0;  // distinct transactions among the branches
   std::uint64_t prepared = 0;
-  std::uint64_t ended = 0;           // records that were compared with their outcome
-  std::uint64_t by_transaction = 0;  // subset of `finished` whose decision was compacted
-  std::uint64_t at_work = 0;         // subset of `prepared`
-  std::uint64_t not_known = 0;       // the outcome is forgotten or could not be determined
+  std::uint64_t finished = 0;   // records that were compared with their outcome
+  std::uint64_t compacted = 0;  // subset of `finished` whose decision was compacted
+  std::uint64_t in_flight = 0;  // subset of `prepared`
+  std::uint64_t unknown = 0;    // the outcome is forgotten or could not be determined
 
-  [[nodiscard]] bool is_nothing() const { return prepared + ended == 0; }
+  [[nodiscard]] bool is_empty() const { return prepared + finished == 0; }
 };
 
 struct AuditResult {
-  std::vector<Fault> faults;
+  std::vector<Violation> violations;
   AuditCounts counts;
 };
 
-[[nodiscard]] AuditResult judge(const std::vector<LookedAt>& all, std::uint64_t now_ms);
+[[nodiscard]] AuditResult evaluate(const std::vector<DatabaseSnapshot>& snapshots, std::uint64_t now_ms);
 // Returns the violations of the second pass that also occurred in the first.
-[[nodiscard]] std::vector<Fault> in_both(const std::vector<Fault>& first, const std::vector<Fault>& second);
+[[nodiscard]] std::vector<Violation> persistent_violations(const std::vector<Violation>& first,
+                                                           const std::vector<Violation>& second);
 
 }  // namespace vow::cli

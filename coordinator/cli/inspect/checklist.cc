@@ -5,7 +5,7 @@
 namespace vow::cli {
 namespace {
 
-std::vector<Check> checks_of(DatabaseUrl::Kind kind) {
+std::vector<Check> checks_for(DatabaseUrl::Kind kind) {
   switch (kind) {
     case DatabaseUrl::Kind::postgres:
       return {{"VOW-5112", "permission to finish prepared transactions"},
@@ -48,15 +48,15 @@ std::vector<Check> checks_of(DatabaseUrl::Kind kind) {
 
 }  // namespace
 
-std::vector<Check> checklist(DatabaseUrl::Kind kind, const std::vector<finding>& found) {
-  std::vector<Check> all = checks_of(kind);
-  for (const finding& each : found) {
-    auto at =
-        std::find_if(all.begin(), all.end(), [&](const Check& check) { return check.code == each.code; });
-    if (at == all.end()) at = all.insert(all.end(), {each.code, "", {}});
-    at->found.push_back(each);
+std::vector<Check> checklist(DatabaseUrl::Kind kind, const std::vector<finding>& findings) {
+  std::vector<Check> checks = checks_for(kind);
+  for (const finding& item : findings) {
+    auto it = std::find_if(checks.begin(), checks.end(),
+                           [&](const Check& check) { return check.code == item.code; });
+    if (it == checks.end()) it = checks.insert(checks.end(), {item.code, "", {}});
+    it->findings.push_back(item);
   }
-  return all;
+  return checks;
 }
 
 }  // namespace vow::cli

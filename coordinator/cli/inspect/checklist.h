@@ -12,11 +12,11 @@ namespace vow::cli {
 
 struct Check {
   std::string code;
-  std::string about;
-  std::vector<finding> found{};  // empty if the check passed
+  std::string title;
+  std::vector<finding> findings{};  // empty if the check passed
 };
 
 // Returns all checks for this kind of database, ordered by code, with their findings.
-[[nodiscard]] std::vector<Check> checklist(DatabaseUrl::Kind kind, const std::vector<finding>& found);
+[[nodiscard]] std::vector<Check> checklist(DatabaseUrl::Kind kind, const std::vector<finding>& findings);
 
 }  // namespace vow::cli

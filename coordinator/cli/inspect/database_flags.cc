@@ -12,62 +12,65 @@
 namespace vow::cli {
 namespace {
 
-std::vector<std::string> words_in(const std::string& text) {
-  std::istringstream in(text);
+std::vector<std::string> split_words(const std::string& text) {
+  std::istringstream stream(text);
   std::vector<std::string> words;
-  for (std::string word; in >> word;) words.push_back(word);
+  for (std::string word; stream >> word;) words.push_back(word);
   return words;
 }
 
 }  // namespace
 
-void add_database_flags(CLI::App& verb, DatabaseFlags& flags) {
-  verb.add_option(
-          "--db", flags.urls,
-          "postgresql://user@host/database, mysql://user@host/database or sqlite:PATH; repeatable "
-          "(default: VOW_DB, space-separated). Passwords are read from PGPASSWORD or .pgpass, and from "
-          "VOW_DB_PASSWORD for MySQL")
+void add_database_flags(CLI::App& app, DatabaseFlags& flags) {
+  app.add_option(
+         "--db", flags.urls,
+         "postgresql://user@host/database, mysql://user@host/database or sqlite:PATH; repeatable "
+         "(default: VOW_DB, space-separated). Passwords are read from PGPASSWORD or .pgpass, and from "
+         "VOW_DB_PASSWORD for MySQL")
       ->allow_extra_args(false)
       ->option_text("URL");
 }
 
-Databases databases_of(const Context& context, const DatabaseFlags& flags) {
-  const bool by_flag = !flags.urls.empty();
-  const std::vector<std::string> urls = by_flag ? flags.urls : words_in(context.variable("VOW_DB"));
+Databases open_databases(const Context& context, const DatabaseFlags& flags) {
+  const bool from_flag = !flags.urls.empty();
+  const std::vector<std::string> urls = from_flag ? flags.urls : split_words(context.variable("VOW_DB"));
   if (urls.empty()) {
     throw CommandFailed({"no database specified", "--db", "",
                          "For example: --db postgresql://vow@db.example/shop --db sqlite:/var/lib/shop.db",
                          "VOW-4005"});
   }
-  Databases all;
+  Databases databases;
   for (const std::string& url : urls) {
     auto parsed = parse_database_url(url);
     // The URL is not printed because it may contain a password anywhere.
     if (!parsed)
       throw CommandFailed(
-          {"invalid database URL", by_flag ? "--db" : "VOW_DB", parsed.error(), "", "VOW-4005"});
-    all.push_back(participant_database(*std::move(parsed), context.variable("VOW_DB_PASSWORD")));
+          {"invalid database URL", from_flag ? "--db" : "VOW_DB", parsed.error(), "", "VOW-4005"});
+    databases.push_back(participant_database(*std::move(parsed), context.variable("VOW_DB_PASSWORD")));
   }
-  return all;
+  return databases;
 }
 
-std::string age_of(const PreparedBranch& branch, std::uint64_t now_ms) {
-  if (branch.age) return about(static_cast<std::uint64_t>(branch.age->count()));
-  const auto xid = txn::parse_xid(branch.which.xid);
+std::string format_age(const PreparedBranch& branch, std::uint64_t now_ms) {
+  if (branch.age) return humanize_duration(static_cast<std::uint64_t>(branch.age->count()));
+  const auto xid = txn::parse_xid(branch.id.xid);
   const bool is_known = xid && xid->begin_ms < now_ms;
-  return is_known ? "at most " + about(now_ms - xid->begin_ms) : "unknown";
+  return is_known ? "at most " + humanize_duration(now_ms - xid->begin_ms) : "unknown";
 }
 
-std::string words_of(const std::exception& why) {
-  const auto* known = dynamic_cast<const error*>(&why);
-  if (known == nullptr) return cleaned(why.what());
-  return cleaned(known->about().what + (known->xid().empty() ? "" : " [" + known->xid() + "]"));
+std::string error_message(const std::exception& exception) {
+  const auto* vow_error = dynamic_cast<const error*>(&exception);
+  if (vow_error == nullptr) return sanitize(exception.what());
+  return sanitize(vow_error->info().message +
+                  (vow_error->xid().empty() ? "" : " [" + vow_error->xid() + "]"));
 }
 
-Complaint complaint_of(const std::string& what, const ParticipantDatabase& in, const std::exception& why) {
-  const auto* known = dynamic_cast<const error*>(&why);
-  return {"cannot " + what, in.shown(), words_of(why), known != nullptr ? known->hint() : std::string(),
-          known != nullptr ? known->code() : std::string()};
+Diagnostic database_error(const std::string& action, const ParticipantDatabase& target,
+                          const std::exception& exception) {
+  const auto* vow_error = dynamic_cast<const error*>(&exception);
+  return {"cannot " + action, target.redacted_url(), error_message(exception),
+          vow_error != nullptr ? vow_error->remedy() : std::string(),
+          vow_error != nullptr ? vow_error->code() : std::string()};
 }
 
 }  // namespace vow::cli

@@ -16,33 +16,35 @@ struct DatabaseFlags {
   std::vector<std::string> urls;
 };
 
-void add_database_flags(CLI::App& verb, DatabaseFlags& flags);
+void add_database_flags(CLI::App& app, DatabaseFlags& flags);
 
 using Databases = std::vector<std::unique_ptr<ParticipantDatabase>>;
 // Returns the databases in --db or, without that flag, in the space-separated VOW_DB. Throws CommandFailed if
 // there are none.
-[[nodiscard]] Databases databases_of(const Context& context, const DatabaseFlags& flags);
+[[nodiscard]] Databases open_databases(const Context& context, const DatabaseFlags& flags);
 
 // Runs `task` and converts database exceptions to CommandFailed: "cannot `action` (database): cause".
 template <class Task>
-auto asking(const std::string& what, const ParticipantDatabase& in, Task&& task) -> decltype(task());
+auto with_database(const std::string& action, const ParticipantDatabase& target, Task&& task)
+    -> decltype(task());
 
 // Formats a branch's age. If the database does not report it, uses the transaction's age: "at most 3m 10s".
-[[nodiscard]] std::string age_of(const PreparedBranch& branch, std::uint64_t now_ms);
+[[nodiscard]] std::string format_age(const PreparedBranch& branch, std::uint64_t now_ms);
 
 // Returns the sanitized message of an exception, without the code and remedy that SDK errors add.
-[[nodiscard]] std::string words_of(const std::exception& why);
-[[nodiscard]] Complaint complaint_of(const std::string& what, const ParticipantDatabase& in,
-                                     const std::exception& why);
+[[nodiscard]] std::string error_message(const std::exception& exception);
+[[nodiscard]] Diagnostic database_error(const std::string& action, const ParticipantDatabase& target,
+                                        const std::exception& exception);
 
 template <class Task>
-auto asking(const std::string& what, const ParticipantDatabase& in, Task&& task) -> decltype(task()) {
+auto with_database(const std::string& action, const ParticipantDatabase& target, Task&& task)
+    -> decltype(task()) {
   try {
     return task();
   } catch (const CommandFailed&) {
     throw;
-  } catch (const std::exception& why) {
-    throw CommandFailed(complaint_of(what, in, why));
+  } catch (const std::exception& exception) {
+    throw CommandFailed(database_error(action, target, exception));
   }
 }
 

@@ -8,7 +8,7 @@
 namespace vow::cli {
 namespace {
 
-constexpr const char* known_forms =
+constexpr const char* unknown_scheme_message =
     "it must begin with postgresql://, mysql:// or sqlite:, as in mysql://user@host:3306/database";
 
 // Removes the password between "user:" and "@".
@@ -22,7 +22,7 @@ std::string without_password(const std::string& text) {
   return text.substr(0, colon) + text.substr(at);
 }
 
-std::string decoded(const std::string& text) {
+std::string percent_decode(const std::string& text) {
   std::string plain;
   Poco::URI::decode(text, plain);
   return plain;
@@ -37,37 +37,38 @@ std::string without_password_parameter(std::string text) {
   return text;
 }
 
-Result<DatabaseUrl, std::string> parse_mysql(const std::string& text, DatabaseUrl into) {
+Result<DatabaseUrl, std::string> parse_mysql(const std::string& text, DatabaseUrl url) {
   try {
     const Poco::URI uri(text);
-    const std::string who = uri.getUserInfo();
-    const std::size_t colon = who.find(':');
-    into.user = decoded(who.substr(0, colon));
-    if (colon != std::string::npos) into.password = decoded(who.substr(colon + 1));
-    into.host = uri.getHost().empty() ? "127.0.0.1" : uri.getHost();
-    if (uri.getPort() != 0) into.port = uri.getPort();
-    if (uri.getPath().size() > 1) into.database = uri.getPath().substr(1);
+    const std::string user_info = uri.getUserInfo();
+    const std::size_t colon = user_info.find(':');
+    url.user = percent_decode(user_info.substr(0, colon));
+    if (colon != std::string::npos) url.password = percent_decode(user_info.substr(colon + 1));
+    url.host = uri.getHost().empty() ? "127.0.0.1" : uri.getHost();
+    if (uri.getPort() != 0) url.port = uri.getPort();
+    if (uri.getPath().size() > 1) url.database = uri.getPath().substr(1);
     for (const auto& [name, value] : uri.getQueryParameters()) {
       if (name != "socket") return Failure{"unknown parameter " + name + "; only socket is supported"};
-      into.socket = value;
+      url.socket = value;
     }
   } catch (const Poco::Exception&) {
     return Failure{std::string("malformed URL; expected mysql://user@host:port/database")};
   }
-  if (into.user.empty()) return Failure{std::string("no user specified; expected mysql://user@host:port/database")};
-  if (into.database.empty())
+  if (url.user.empty())
+    return Failure{std::string("no user specified; expected mysql://user@host:port/database")};
+  if (url.database.empty())
     return Failure{std::string("no database specified; expected mysql://user@host:port/database")};
-  return into;
+  return url;
 }
 
 }  // namespace
 
 Result<DatabaseUrl, std::string> parse_database_url(const std::string& text) {
   DatabaseUrl url;
-  url.shown = without_password_parameter(without_password(text));
+  url.redacted = without_password_parameter(without_password(text));
   if (text.starts_with("postgresql://") || text.starts_with("postgres://")) {
     url.kind = DatabaseUrl::Kind::postgres;
-    url.whole = text;
+    url.connection_uri = text;
     return url;
   }
   if (text.starts_with("mysql://") || text.starts_with("mariadb://")) {
@@ -80,7 +81,7 @@ Result<DatabaseUrl, std::string> parse_database_url(const std::string& text) {
     if (url.path.empty()) return Failure{std::string("no file specified; expected sqlite:PATH")};
     return url;
   }
-  return Failure{std::string(known_forms)};
+  return Failure{std::string(unknown_scheme_message)};
 }
 
 }  // namespace vow::cli

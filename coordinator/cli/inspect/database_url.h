@@ -15,10 +15,10 @@ namespace vow::cli {
 struct DatabaseUrl {
   enum class Kind : std::uint8_t { postgres, mysql, sqlite };
   Kind kind = Kind::postgres;
-  std::string shown;  // the URL without its password
-  std::string whole;  // PostgreSQL: passed to libpq
-  std::string path;   // SQLite
-  std::string host;   // MySQL: this field and the following ones
+  std::string redacted;        // the URL without its password
+  std::string connection_uri;  // PostgreSQL: passed to libpq
+  std::string path;            // SQLite
+  std::string host;            // MySQL: this field and the following ones
   std::uint16_t port = 3306;
   std::string socket;
   std::string user;

@@ -8,14 +8,14 @@
 namespace vow::cli {
 
 std::unique_ptr<database> mysql_database(const DatabaseUrl& url) {
-  mysql::parameters where;
-  where.host = url.host;
-  where.port = url.port;
-  where.socket = url.socket;
-  where.user = url.user;
-  where.password = url.password;
-  where.database = url.database;
-  return std::make_unique<mysql::server>(mysql::connections(mysql::connect_to(where)), mysql::options());
+  mysql::parameters params;
+  params.host = url.host;
+  params.port = url.port;
+  params.socket = url.socket;
+  params.user = url.user;
+  params.password = url.password;
+  params.database = url.database;
+  return std::make_unique<mysql::server>(mysql::adapt(mysql::connect_to(params)), mysql::options());
 }
 
 }  // namespace vow::cli

@@ -17,28 +17,29 @@
 namespace vow::cli {
 
 struct Orphan {
-  ParticipantDatabase* in = nullptr;
+  ParticipantDatabase* database = nullptr;
   PreparedBranch branch;
-  std::uint32_t cell = 0;            // of the cluster that began the transaction
+  std::uint32_t cluster_id = 0;      // of the cluster that began the transaction
   std::uint64_t deadline_ms = 0;     // of the transaction
   std::optional<Outcome> outcome{};  // unset if no cluster was queried
   // True if the outcome is final and the branch was prepared over a minute ago, or if the branch belongs to
   // another cluster and its deadline has passed.
-  bool is_left_behind = false;
+  bool is_orphaned = false;
   // Description of the rollback attempt, if there was one.
-  std::string done{};
-  bool was_ended = false;
+  std::string rollback_result{};
+  bool rolled_back = false;
 };
 
 // Returns all prepared branches without duplicates. `cluster` is null if there is no cluster to query.
-[[nodiscard]] std::vector<Orphan> find_orphans(const Databases& in, CellAsked* cell, std::uint64_t now_ms);
+[[nodiscard]] std::vector<Orphan> find_orphans(const Databases& databases, OutcomeQuerier* cluster,
+                                               std::uint64_t now_ms);
 // Returns the text of the STATUS column.
-[[nodiscard]] std::string standing_of(const Orphan& orphan);
+[[nodiscard]] std::string status_text(const Orphan& orphan);
 
 // Rolls back the expired branches of cluster `lost_cluster_id` and records the result in each. `cluster` is
 // the connected cluster, or null with --offline. Throws CommandFailed if the connected cluster is the one
 // declared lost.
-void end_orphans_of(std::uint32_t dead, const CellAsked* cell, std::vector<Orphan>& all,
-                    std::uint64_t now_ms);
+void roll_back_orphans(std::uint32_t lost_cluster_id, const OutcomeQuerier* cluster,
+                       std::vector<Orphan>& orphans, std::uint64_t now_ms);
 
 }  // namespace vow::cli

@@ -17,20 +17,20 @@ namespace {
 using std::chrono::milliseconds;
 using Clock = std::chrono::steady_clock;
 
-constexpr milliseconds call_max{5'000};
-constexpr milliseconds pause{100};
-constexpr std::size_t questions_max = 1'000;  // per call
+constexpr milliseconds call_timeout{5'000};
+constexpr milliseconds retry_interval{100};
+constexpr std::size_t max_batch_size = 1'000;  // per call
 
-wire::Question question_about(const preparation& which) {
-  wire::Question question;
-  question.xid = which.xid;
-  question.__set_branch(which.branch);
-  question.__set_nonce(static_cast<std::int64_t>(which.nonce));
-  return question;
+wire::OutcomeRequest make_outcome_request(const preparation& id) {
+  wire::OutcomeRequest request;
+  request.xid = id.xid;
+  request.__set_branch(id.branch);
+  request.__set_nonce(static_cast<std::int64_t>(id.nonce));
+  return request;
 }
 
-Outcome outcome_of(const wire::Answer& answer) {
-  switch (answer.verdict) {
+Outcome to_outcome(const wire::TransactionResponse& response) {
+  switch (response.verdict) {
     case wire::Verdict::committed:
       return Outcome::committed;
     case wire::Verdict::rolled_back:
@@ -38,19 +38,21 @@ Outcome outcome_of(const wire::Answer& answer) {
       return Outcome::rolled_back;
     case wire::Verdict::open:
     case wire::Verdict::pending:
-    case wire::Verdict::taken:
+    case wire::Verdict::accepted:
       return Outcome::open;
-    case wire::Verdict::not_ours:
-      return Outcome::not_ours;
+    case wire::Verdict::wrong_cluster:
+      return Outcome::wrong_cluster;
     case wire::Verdict::forgotten:
-      return answer.reason == wire::Reason::only_bit_left ? Outcome::transaction_committed
-                                                          : Outcome::not_known;
+      return response.reason == wire::Reason::decision_compacted ? Outcome::transaction_committed
+                                                                 : Outcome::unknown;
     default:
-      return Outcome::not_known;
+      return Outcome::unknown;
   }
 }
 
-bool another_leads(const wire::Answer& answer) { return answer.verdict == wire::Verdict::ask_leader; }
+bool is_not_leader(const wire::TransactionResponse& response) {
+  return response.verdict == wire::Verdict::not_leader;
+}
 
 }  // namespace
 
@@ -62,96 +64,98 @@ const char* name(Outcome outcome) {
       return "rolled back";
     case Outcome::open:
       return "open";
-    case Outcome::not_ours:
+    case Outcome::wrong_cluster:
       return "owned by another cluster";
     case Outcome::transaction_committed:
       return "committed (compacted)";
-    case Outcome::not_known:
+    case Outcome::unknown:
       break;
   }
   return "unknown";
 }
 
-CellAsked::CellAsked(std::vector<Endpoint> at, milliseconds patience)
-    : at_(std::move(at)), patience_(patience) {
-  find_leader(Clock::now() + patience_);
+OutcomeQuerier::OutcomeQuerier(std::vector<Endpoint> endpoints, milliseconds timeout)
+    : endpoints_(std::move(endpoints)), timeout_(timeout) {
+  find_leader(Clock::now() + timeout_);
 }
 
-bool CellAsked::try_leader(const Endpoint& at, std::string& hint) {
-  problem_ = fmt::format("{}: no address is known for that name", to_string(at));
+bool OutcomeQuerier::try_leader(const Endpoint& endpoint, std::string& hint) {
+  last_error_ = fmt::format("{}: no address is known for that name", to_string(endpoint));
   rpc::Reactor reactor;
-  for (const std::string& address : addresses_of(at.host)) {
-    rpc::Channel channel(reactor, {.host = address, .port = at.port});
+  for (const std::string& address : addresses_of(endpoint.host)) {
+    rpc::Channel channel(reactor, {.host = address, .port = endpoint.port});
     rpc::Client client(channel);
-    wire::OpenSession request;
+    wire::OpenSessionRequest request;
     request.process = "vow";
-    const auto opened = client.open_session(request, call_max);
+    const auto opened = client.open_session(request, call_timeout);
     if (opened) {
-      leader_ = {address, at.port};
-      cell_ = static_cast<std::uint32_t>(opened->cell);
-      wire::CloseSession goodbye;
-      goodbye.session = opened->session;
-      (void)client.close_session(goodbye, call_max);  // else it expires
+      leader_ = {address, endpoint.port};
+      cluster_id_ = static_cast<std::uint32_t>(opened->cluster_id);
+      wire::CloseSessionRequest close_request;
+      close_request.session = opened->session;
+      (void)client.close_session(close_request, call_timeout);  // else it expires
       return true;
     }
-    problem_ = fmt::format("{}: {}", to_string(at), cleaned(opened.error().text()));
-    if (const wire::Problem* refused = opened.error().problem()) {
-      hint = refused->leader;
+    last_error_ = fmt::format("{}: {}", to_string(endpoint), sanitize(opened.error().message()));
+    if (const wire::Error* rejection = opened.error().server_error()) {
+      hint = rejection->leader;
       break;
     }
   }
   return false;
 }
 
-void CellAsked::find_leader(Clock::time_point until) {
+void OutcomeQuerier::find_leader(Clock::time_point deadline) {
   while (true) {
-    for (const Endpoint& each : at_) {
+    for (const Endpoint& item : endpoints_) {
       std::string hint;
-      if (try_leader(each, hint)) return;
+      if (try_leader(item, hint)) return;
       const auto hinted = parse_endpoint(hint);
       if (hinted && try_leader(*hinted, hint)) return;
     }
-    if (Clock::now() >= until) break;
-    std::this_thread::sleep_for(pause);
+    if (Clock::now() >= deadline) break;
+    std::this_thread::sleep_for(retry_interval);
   }
-  throw nobody_says();
+  throw unavailable_error();
 }
 
-CommandFailed CellAsked::nobody_says() const {
-  return CommandFailed({"cannot query transaction outcomes", to_string(at_), problem_,
+CommandFailed OutcomeQuerier::unavailable_error() const {
+  return CommandFailed({"cannot query transaction outcomes", to_string(endpoints_), last_error_,
                         "Check --endpoints or VOW_ENDPOINTS, and that the cluster has a leader.",
                         "VOW-4001"});
 }
 
-std::vector<Outcome> CellAsked::outcomes(const std::vector<preparation>& of) {
-  std::vector<Outcome> all;
-  for (std::size_t from = 0; from < of.size(); from += questions_max) {
-    const auto begin = of.begin() + static_cast<std::ptrdiff_t>(from);
-    const auto end = of.begin() + static_cast<std::ptrdiff_t>(std::min(of.size(), from + questions_max));
-    for (const Outcome each : ask({begin, end})) all.push_back(each);
+std::vector<Outcome> OutcomeQuerier::outcomes(const std::vector<preparation>& preparations) {
+  std::vector<Outcome> results;
+  for (std::size_t from = 0; from < preparations.size(); from += max_batch_size) {
+    const auto begin = preparations.begin() + static_cast<std::ptrdiff_t>(from);
+    const auto end = preparations.begin() +
+                     static_cast<std::ptrdiff_t>(std::min(preparations.size(), from + max_batch_size));
+    for (const Outcome item : query_batch({begin, end})) results.push_back(item);
   }
-  return all;
+  return results;
 }
 
-std::vector<Outcome> CellAsked::ask(const std::vector<preparation>& some) {
-  std::vector<wire::Question> questions;
-  for (const preparation& each : some) questions.push_back(question_about(each));
-  const auto until = Clock::now() + patience_;
+std::vector<Outcome> OutcomeQuerier::query_batch(const std::vector<preparation>& batch) {
+  std::vector<wire::OutcomeRequest> requests;
+  for (const preparation& item : batch) requests.push_back(make_outcome_request(item));
+  const auto deadline = Clock::now() + timeout_;
   rpc::Reactor reactor;
   while (true) {
     rpc::Channel channel(reactor, {.host = leader_.host, .port = leader_.port});
-    const auto answers = rpc::Client(channel).outcomes(questions, call_max);
-    const bool is_late = Clock::now() >= until;
-    const bool is_whole = answers && answers->size() == some.size();
-    if (is_whole && (is_late || std::none_of(answers->begin(), answers->end(), another_leads))) {
-      std::vector<Outcome> all;
-      for (const wire::Answer& each : *answers) all.push_back(outcome_of(each));
-      return all;
+    const auto responses = rpc::Client(channel).outcomes(requests, call_timeout);
+    const bool timed_out = Clock::now() >= deadline;
+    const bool is_complete = responses && responses->size() == batch.size();
+    if (is_complete && (timed_out || std::none_of(responses->begin(), responses->end(), is_not_leader))) {
+      std::vector<Outcome> results;
+      for (const wire::TransactionResponse& item : *responses) results.push_back(to_outcome(item));
+      return results;
     }
-    if (!answers) problem_ = fmt::format("{}: {}", to_string(leader_), cleaned(answers.error().text()));
-    if (is_late) throw nobody_says();
-    std::this_thread::sleep_for(pause);
-    find_leader(until);
+    if (!responses)
+      last_error_ = fmt::format("{}: {}", to_string(leader_), sanitize(responses.error().message()));
+    if (timed_out) throw unavailable_error();
+    std::this_thread::sleep_for(retry_interval);
+    find_leader(deadline);
   }
 }
 

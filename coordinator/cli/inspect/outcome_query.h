@@ -20,39 +20,40 @@ namespace vow::cli {
 enum class Outcome : std::uint8_t {
   committed,
   rolled_back,
-  open,      // not decided yet
-  not_ours,  // of another cluster, or of an unknown incarnation
+  open,           // not decided yet
+  wrong_cluster,  // of another cluster, or of an unknown incarnation
   // The transaction committed, but its decision was compacted, so it is unknown whether this preparation was
   // part of it. All preparations that were part of it had confirmed by then.
   transaction_committed,
-  not_known,  // forgotten, or not determined in time
+  unknown,  // forgotten, or not determined in time
 };
 [[nodiscard]] const char* name(Outcome outcome);
 
-class CellAsked {
+class OutcomeQuerier {
  public:
   // Finds the leader. Throws CommandFailed if none is found within `timeout`.
-  explicit CellAsked(std::vector<Endpoint> at, std::chrono::milliseconds patience = std::chrono::seconds(5));
+  explicit OutcomeQuerier(std::vector<Endpoint> endpoints,
+                          std::chrono::milliseconds timeout = std::chrono::seconds(5));
 
   // Returns the cluster ID, which is part of the cluster's xids.
-  [[nodiscard]] std::uint32_t cell() const { return cell_; }
+  [[nodiscard]] std::uint32_t cluster_id() const { return cluster_id_; }
   // Returns the outcomes of these preparations, in order. Throws CommandFailed if the leader is unavailable
   // for longer than the timeout.
-  [[nodiscard]] std::vector<Outcome> outcomes(const std::vector<preparation>& of);
+  [[nodiscard]] std::vector<Outcome> outcomes(const std::vector<preparation>& preparations);
 
  private:
-  void find_leader(std::chrono::steady_clock::time_point until);
+  void find_leader(std::chrono::steady_clock::time_point deadline);
   // Returns true and sets `leader_` if the node is the leader. Otherwise sets `hint` to the leader that the
   // node names.
-  [[nodiscard]] bool try_leader(const Endpoint& at, std::string& hint);
-  [[nodiscard]] std::vector<Outcome> ask(const std::vector<preparation>& some);
-  [[nodiscard]] CommandFailed nobody_says() const;
+  [[nodiscard]] bool try_leader(const Endpoint& endpoint, std::string& hint);
+  [[nodiscard]] std::vector<Outcome> query_batch(const std::vector<preparation>& batch);
+  [[nodiscard]] CommandFailed unavailable_error() const;
 
-  const std::vector<Endpoint> at_;
-  const std::chrono::milliseconds patience_;
+  const std::vector<Endpoint> endpoints_;
+  const std::chrono::milliseconds timeout_;
   Endpoint leader_;
-  std::uint32_t cell_ = 0;
-  std::string problem_;
+  std::uint32_t cluster_id_ = 0;
+  std::string last_error_;
 };
 
 }  // namespace vow::cli

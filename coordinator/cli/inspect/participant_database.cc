@@ -8,53 +8,53 @@ namespace vow::cli {
 namespace {
 
 // A PostgreSQL or MySQL database, accessed through the SDK's adapter.
-class DatabaseOnServer final : public ParticipantDatabase {
+class ServerDatabase final : public ParticipantDatabase {
  public:
-  DatabaseOnServer(const DatabaseUrl& url, std::unique_ptr<database> in)
-      : ParticipantDatabase(url), in_(std::move(in)) {}
+  ServerDatabase(const DatabaseUrl& url, std::unique_ptr<database> adapter)
+      : ParticipantDatabase(url), adapter_(std::move(adapter)) {}
 
-  std::vector<finding> examine() override { return in_->examine(); }
+  std::vector<finding> examine() override { return adapter_->diagnose(); }
 
-  bool make_records() override {
-    if (has_records()) return false;
-    in_->records()->make();
+  bool create_branch_table() override {
+    if (has_branch_table()) return false;
+    adapter_->records()->create_table();
     return true;
   }
 
   std::vector<PreparedBranch> prepared() override {
-    const bool tells_ages = kind() != DatabaseUrl::Kind::mysql;
-    std::vector<PreparedBranch> all;
-    for (auto& each : in_->list_prepared())
-      all.push_back(
-          {std::move(each.which), "xa", tells_ages ? std::optional(each.age) : std::nullopt, false});
-    for (auto& each : records(false, listed_max))
-      all.push_back({std::move(each.which), std::move(each.kind), each.age, true});
-    return all;
+    const bool reports_age = kind() != DatabaseUrl::Kind::mysql;
+    std::vector<PreparedBranch> branches;
+    for (auto& row : adapter_->list_prepared())
+      branches.push_back(
+          {std::move(row.id), "xa", reports_age ? std::optional(row.age) : std::nullopt, false});
+    for (auto& row : records(false, max_listed_branches))
+      branches.push_back({std::move(row.id), std::move(row.kind), row.age, true});
+    return branches;
   }
 
-  std::vector<EndedBranch> ended(std::size_t at_most) override {
-    std::vector<EndedBranch> all;
-    for (auto& each : records(true, at_most))
-      all.push_back({std::move(each.which), std::move(each.kind), each.state == record::state::committed});
-    return all;
+  std::vector<FinishedBranch> finished(std::size_t limit) override {
+    std::vector<FinishedBranch> branches;
+    for (auto& row : records(true, limit))
+      branches.push_back({std::move(row.id), std::move(row.kind), row.state == record::state::committed});
+    return branches;
   }
 
   // Locks cannot leak here: they are released with their session or prepared transaction.
   std::vector<std::string> leaked_locks() override { return {}; }
 
-  void roll_back(const preparation& which) override { in_->rollback_prepared(which); }
+  void roll_back(const preparation& id) override { adapter_->rollback_prepared(id); }
 
  private:
-  [[nodiscard]] bool has_records() {
-    in_->records()->look_for_table();
-    return in_->records()->is_there();
+  [[nodiscard]] bool has_branch_table() {
+    adapter_->records()->detect_table();
+    return adapter_->records()->table_exists();
   }
-  [[nodiscard]] std::vector<record::book::listed> records(bool have_ended, std::size_t at_most) {
-    if (!has_records()) return {};
-    return in_->records()->list(have_ended, at_most);
+  [[nodiscard]] std::vector<record::store::row_summary> records(bool finished_only, std::size_t limit) {
+    if (!has_branch_table()) return {};
+    return adapter_->records()->list(finished_only, limit);
   }
 
-  const std::unique_ptr<database> in_;
+  const std::unique_ptr<database> adapter_;
 };
 
 }  // namespace
@@ -63,9 +63,9 @@ std::unique_ptr<ParticipantDatabase> participant_database(DatabaseUrl url, const
   if (url.password.empty()) url.password = password;
   switch (url.kind) {
     case DatabaseUrl::Kind::postgres:
-      return std::make_unique<DatabaseOnServer>(url, postgres_database(url));
+      return std::make_unique<ServerDatabase>(url, postgres_database(url));
     case DatabaseUrl::Kind::mysql:
-      return std::make_unique<DatabaseOnServer>(url, mysql_database(url));
+      return std::make_unique<ServerDatabase>(url, mysql_database(url));
     case DatabaseUrl::Kind::sqlite:
       return sqlite_database(url);
   }

@@ -19,49 +19,49 @@ namespace vow::cli {
 
 // A branch prepared by any Vow client.
 struct PreparedBranch {
-  preparation which;
-  std::string kept_as;                             // xa, tcc, hooks
+  preparation id;
+  std::string mode;                                // xa, tcc, hooks
   std::optional<std::chrono::milliseconds> age{};  // unset if the database does not report it
   bool is_record = false;                          // a row of vow_branch that only the application can finish
 };
 
 // A committed or cancelled row of vow_branch.
-struct EndedBranch {
-  preparation which;
-  std::string kept_as;  // xa, tcc, hooks, or onephase (committed without the coordinator)
+struct FinishedBranch {
+  preparation id;
+  std::string mode;  // xa, tcc, hooks, or onephase (committed without the coordinator)
   bool committed = false;
 };
 
 // Maximum number of branches in a listing.
-inline constexpr std::size_t listed_max = 1'000'000;
+inline constexpr std::size_t max_listed_branches = 1'000'000;
 
 // Methods throw vow::error if the failure has a code, and otherwise the driver's std::exception.
 class ParticipantDatabase {
  public:
-  explicit ParticipantDatabase(const DatabaseUrl& url) : kind_(url.kind), shown_(url.shown) {}
+  explicit ParticipantDatabase(const DatabaseUrl& url) : kind_(url.kind), redacted_url_(url.redacted) {}
   ParticipantDatabase(const ParticipantDatabase&) = delete;
   ParticipantDatabase& operator=(const ParticipantDatabase&) = delete;
   virtual ~ParticipantDatabase() = default;
 
   [[nodiscard]] DatabaseUrl::Kind kind() const { return kind_; }
   // Returns the URL without its password.
-  [[nodiscard]] const std::string& shown() const { return shown_; }
+  [[nodiscard]] const std::string& redacted_url() const { return redacted_url_; }
 
   virtual std::vector<finding> examine() = 0;
   // Creates table vow_branch and its index. Returns false if the table already exists.
-  virtual bool make_records() = 0;
+  virtual bool create_branch_table() = 0;
   // Returns the prepared branches, oldest first if ages are known.
   virtual std::vector<PreparedBranch> prepared() = 0;
   // Returns the finished branches, newest first.
-  virtual std::vector<EndedBranch> ended(std::size_t at_most) = 0;
+  virtual std::vector<FinishedBranch> finished(std::size_t limit) = 0;
   // Describes locks of Vow that belong to no prepared branch.
   virtual std::vector<std::string> leaked_locks() = 0;
   // Rolls back a prepared branch that is not a row of vow_branch.
-  virtual void roll_back(const preparation& which) = 0;
+  virtual void roll_back(const preparation& id) = 0;
 
  private:
   const DatabaseUrl::Kind kind_;
-  const std::string shown_;
+  const std::string redacted_url_;
 };
 
 // Creates the database object without connecting. `password` applies to a MySQL URL that has none.

@@ -30,15 +30,15 @@ constexpr std::size_t block_bytes = 4096;
 constexpr std::size_t file_blocks = 2048;
 
 // Times `operation` repeatedly for `duration`.
-Latency repeat(std::chrono::milliseconds length, const std::function<void()>& once) {
+Latency repeat(std::chrono::milliseconds duration, const std::function<void()>& operation) {
   std::vector<double> microseconds;
-  const auto end = Clock::now() + length;
+  const auto end = Clock::now() + duration;
   do {
-    const auto from = Clock::now();
-    once();
-    microseconds.push_back(std::chrono::duration<double, std::micro>(Clock::now() - from).count());
+    const auto start = Clock::now();
+    operation();
+    microseconds.push_back(std::chrono::duration<double, std::micro>(Clock::now() - start).count());
   } while (Clock::now() < end);
-  return latency_of(std::move(microseconds));
+  return summarize_latency(std::move(microseconds));
 }
 
 class ScratchFile {
@@ -65,9 +65,9 @@ void echo(Poco::Net::StreamSocket socket) {
   try {
     socket.setNoDelay(true);
     while (true) {
-      const int got = socket.receiveBytes(message.data(), message.size());
-      if (got <= 0) return;
-      socket.sendBytes(message.data(), got);
+      const int received = socket.receiveBytes(message.data(), message.size());
+      if (received <= 0) return;
+      socket.sendBytes(message.data(), received);
     }
   } catch (const Poco::Exception&) {
     return;  // the measuring thread reports the error
@@ -78,7 +78,7 @@ std::string error_text() { return std::strerror(errno); }
 
 }  // namespace
 
-Latency latency_of(std::vector<double> microseconds) {
+Latency summarize_latency(std::vector<double> microseconds) {
   std::sort(microseconds.begin(), microseconds.end());
   const double sum = std::accumulate(microseconds.begin(), microseconds.end(), 0.0);
   const std::size_t count = microseconds.size();
@@ -86,7 +86,7 @@ Latency latency_of(std::vector<double> microseconds) {
           static_cast<double>(count) / sum * 1e6};
 }
 
-Result<Latency, std::string> measure_sync(const std::string& directory, std::chrono::milliseconds length) {
+Result<Latency, std::string> measure_sync(const std::string& directory, std::chrono::milliseconds duration) {
   const ScratchFile file(directory);
   if (file.fd() < 0) return Failure{error_text()};
   const std::vector<char> block(block_bytes, 'v');
@@ -97,58 +97,58 @@ Result<Latency, std::string> measure_sync(const std::string& directory, std::chr
   }
   if (::fsync(file.fd()) != 0) return Failure{error_text()};
 
-  std::size_t at = 0;
-  std::string failed;
-  const Latency latency = repeat(length, [&] {
-    const auto offset = static_cast<off_t>(at++ % file_blocks * block_bytes);
+  std::size_t next_block = 0;
+  std::string failure;
+  const Latency latency = repeat(duration, [&] {
+    const auto offset = static_cast<off_t>(next_block++ % file_blocks * block_bytes);
     const bool written =
         ::pwrite(file.fd(), block.data(), block_bytes, offset) == static_cast<ssize_t>(block_bytes);
-    if (!written || ::fdatasync(file.fd()) != 0) failed = error_text();
+    if (!written || ::fdatasync(file.fd()) != 0) failure = error_text();
   });
-  if (!failed.empty()) return Failure{failed};
+  if (!failure.empty()) return Failure{failure};
   return latency;
 }
 
-Result<Latency, std::string> measure_loopback(std::chrono::milliseconds length) {
+Result<Latency, std::string> measure_loopback(std::chrono::milliseconds duration) {
   try {
     Poco::Net::ServerSocket listener(Poco::Net::SocketAddress("127.0.0.1", 0));
-    Poco::Net::StreamSocket near(listener.address());
-    std::jthread other(echo, listener.acceptConnection());
-    near.setNoDelay(true);
+    Poco::Net::StreamSocket client_socket(listener.address());
+    std::jthread echo_thread(echo, listener.acceptConnection());
+    client_socket.setNoDelay(true);
     std::array<char, 64> message{};
-    const Latency latency = repeat(length, [&] {
-      near.sendBytes(message.data(), message.size());
-      for (int got = 0; got < static_cast<int>(message.size());)
-        got += near.receiveBytes(message.data(), static_cast<int>(message.size()) - got);
+    const Latency latency = repeat(duration, [&] {
+      client_socket.sendBytes(message.data(), message.size());
+      for (int received = 0; received < static_cast<int>(message.size());)
+        received += client_socket.receiveBytes(message.data(), static_cast<int>(message.size()) - received);
     });
-    near.close();
+    client_socket.close();
     return latency;
   } catch (const Poco::Exception& error) {
     return Failure{error.displayText()};
   }
 }
 
-Result<Latency, std::string> measure_node(const Endpoint& at, std::chrono::milliseconds length) {
+Result<Latency, std::string> measure_node(const Endpoint& endpoint, std::chrono::milliseconds duration) {
   try {
-    Poco::Net::HTTPClientSession session(at.host, at.port);
+    Poco::Net::HTTPClientSession session(endpoint.host, endpoint.port);
     session.setTimeout(Poco::Timespan(2, 0));
     session.setKeepAlive(true);
-    const auto once = [&] {
+    const auto operation = [&] {
       Poco::Net::HTTPRequest request(Poco::Net::HTTPRequest::HTTP_GET, "/livez",
                                      Poco::Net::HTTPMessage::HTTP_1_1);
       session.sendRequest(request);
       Poco::Net::HTTPResponse response;
-      Poco::NullOutputStream nothing;
-      Poco::StreamCopier::copyStream(session.receiveResponse(response), nothing);
+      Poco::NullOutputStream sink;
+      Poco::StreamCopier::copyStream(session.receiveResponse(response), sink);
     };
-    once();  // connects
-    return repeat(length, once);
+    operation();  // connects
+    return repeat(duration, operation);
   } catch (const Poco::Exception& error) {
     return Failure{error.displayText()};
   }
 }
 
-Machine look_at_machine(const std::string& directory) {
+Machine inspect_machine(const std::string& directory) {
   Machine machine;
   machine.cores = std::thread::hardware_concurrency();
   std::ifstream("/sys/devices/system/clocksource/clocksource0/current_clocksource") >> machine.clock_source;

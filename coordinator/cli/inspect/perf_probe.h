@@ -20,15 +20,16 @@ struct Latency {
 };
 
 // Summarizes a non-empty, unordered list of durations.
-[[nodiscard]] Latency latency_of(std::vector<double> microseconds);
+[[nodiscard]] Latency summarize_latency(std::vector<double> microseconds);
 
 // Repeatedly writes and syncs 4 KiB in a temporary file.
 [[nodiscard]] Result<Latency, std::string> measure_sync(const std::string& directory,
-                                                        std::chrono::milliseconds length);
+                                                        std::chrono::milliseconds duration);
 // Measures the TCP round trip of a small message to another thread over loopback.
-[[nodiscard]] Result<Latency, std::string> measure_loopback(std::chrono::milliseconds length);
+[[nodiscard]] Result<Latency, std::string> measure_loopback(std::chrono::milliseconds duration);
 // Measures GET /livez over one connection.
-[[nodiscard]] Result<Latency, std::string> measure_node(const Endpoint& at, std::chrono::milliseconds length);
+[[nodiscard]] Result<Latency, std::string> measure_node(const Endpoint& endpoint,
+                                                        std::chrono::milliseconds duration);
 
 struct Machine {
   unsigned cores = 0;
@@ -36,17 +37,17 @@ struct Machine {
   bool clock_is_synchronized = false;
   bool disk_is_memory = false;
 };
-[[nodiscard]] Machine look_at_machine(const std::string& directory);
+[[nodiscard]] Machine inspect_machine(const std::string& directory);
 
-struct Measured {
+struct PerfResults {
   Machine machine;
   Latency sync;
   Latency loopback;
   std::optional<Latency> node;
 };
 // Returns estimates of latency and throughput, and names the bottleneck.
-[[nodiscard]] std::vector<std::string> expectations(const Measured& measured);
+[[nodiscard]] std::vector<std::string> estimates(const PerfResults& results);
 // Returns the problems found, if any.
-[[nodiscard]] std::vector<std::string> warnings(const Measured& measured);
+[[nodiscard]] std::vector<std::string> warnings(const PerfResults& results);
 
 }  // namespace vow::cli

@@ -10,8 +10,8 @@
 namespace vow::cli {
 
 std::unique_ptr<database> postgres_database(const DatabaseUrl& url) {
-  const auto connect = [whole = url.whole] { return std::make_unique<pqxx::connection>(whole); };
-  return std::make_unique<postgres::server>(postgres::connections(connect), postgres::options());
+  const auto connect = [uri = url.connection_uri] { return std::make_unique<pqxx::connection>(uri); };
+  return std::make_unique<postgres::server>(postgres::adapt(connect), postgres::options());
 }
 
 }  // namespace vow::cli

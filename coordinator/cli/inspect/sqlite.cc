@@ -19,79 +19,79 @@ namespace {
 class Connection {
  public:
   Connection(const std::string& path, int flags) {
-    const int result = sqlite3_open_v2(path.c_str(), &is_, flags, nullptr);
+    const int result = sqlite3_open_v2(path.c_str(), &handle_, flags, nullptr);
     if (result == SQLITE_OK) {
-      sqlite3_busy_timeout(is_, 2'000);
-      on_.emplace(is_);
+      sqlite3_busy_timeout(handle_, 2'000);
+      engine_.emplace(handle_);
       return;
     }
-    const std::string why = sqlite3_errmsg(is_);
-    sqlite3_close(is_);
+    const std::string message = sqlite3_errmsg(handle_);
+    sqlite3_close(handle_);
     throw error({.code = "VOW-5151",
-                 .what = "SQLite cannot open " + path + ": " + why,
-                 .hint = "check the path, and that this user can read and write the file and its directory",
+                 .message = "SQLite cannot open " + path + ": " + message,
+                 .remedy = "check the path, and that this user can read and write the file and its directory",
                  .xid = {}});
   }
   ~Connection() {
-    on_.reset();
-    sqlite3_close(is_);
+    engine_.reset();
+    sqlite3_close(handle_);
   }
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
-  [[nodiscard]] sqlite::engine& get() { return *on_; }
+  [[nodiscard]] sqlite::engine& get() { return *engine_; }
 
  private:
-  sqlite3* is_ = nullptr;
-  std::optional<sqlite::engine> on_;
+  sqlite3* handle_ = nullptr;
+  std::optional<sqlite::engine> engine_;
 };
 
 class SqliteDatabase final : public ParticipantDatabase {
  public:
   explicit SqliteDatabase(const DatabaseUrl& url) : ParticipantDatabase(url), path_(url.path) {}
 
-  std::vector<finding> examine() override { return sqlite::check(reading().get()); }
+  std::vector<finding> examine() override { return sqlite::check(open_read_only().get()); }
 
-  bool make_records() override {
-    Connection on(path_, SQLITE_OPEN_READWRITE);
-    if (sqlite::records::exist(on.get())) return false;
-    sqlite::transaction all(on.get());
-    sqlite::records::make(on.get());
-    all.commit();
+  bool create_branch_table() override {
+    Connection connection(path_, SQLITE_OPEN_READWRITE);
+    if (sqlite::records::table_exists(connection.get())) return false;
+    sqlite::transaction transaction(connection.get());
+    sqlite::records::create_table(connection.get());
+    transaction.commit();
     return true;
   }
 
   std::vector<PreparedBranch> prepared() override {
-    std::vector<PreparedBranch> all;
-    for (auto& each : sqlite::records::list(reading().get(), false, listed_max))
-      all.push_back({std::move(each.which), each.kind, each.age, each.kind != "xa"});
-    return all;
+    std::vector<PreparedBranch> branches;
+    for (auto& row : sqlite::records::list(open_read_only().get(), false, max_listed_branches))
+      branches.push_back({std::move(row.id), row.kind, row.age, row.kind != "xa"});
+    return branches;
   }
 
-  std::vector<EndedBranch> ended(std::size_t at_most) override {
-    std::vector<EndedBranch> all;
-    for (auto& each : sqlite::records::list(reading().get(), true, at_most))
-      all.push_back({std::move(each.which), std::move(each.kind), each.state == record::state::committed});
-    return all;
+  std::vector<FinishedBranch> finished(std::size_t limit) override {
+    std::vector<FinishedBranch> branches;
+    for (auto& row : sqlite::records::list(open_read_only().get(), true, limit))
+      branches.push_back({std::move(row.id), std::move(row.kind), row.state == record::state::committed});
+    return branches;
   }
 
   // Reports guard triggers that block all writes because their table was dropped.
   std::vector<std::string> leaked_locks() override {
-    Connection on = reading();
-    sqlite::execute(on.get(), "BEGIN");  // so that both reads see the same state
-    const std::int64_t guards = sqlite::guards::count(on.get());
-    if (guards == 0 || sqlite::records::exist(on.get())) return {};
+    Connection connection = open_read_only();
+    sqlite::execute(connection.get(), "BEGIN");  // so that both reads see the same state
+    const std::int64_t guards = sqlite::guards::count(connection.get());
+    if (guards == 0 || sqlite::records::table_exists(connection.get())) return {};
     return {std::to_string(guards) +
             " guard triggers (vow_guard_...) block all writes because table vow_branch is missing"};
   }
 
-  void roll_back(const preparation& which) override {
-    (void)reading();  // throws if the file is missing; the next line would create it
-    sqlite::database in(path_);
-    sqlite::rollback_prepared(in, which);
+  void roll_back(const preparation& id) override {
+    (void)open_read_only();  // throws if the file is missing; the next line would create it
+    sqlite::database db(path_);
+    sqlite::rollback_prepared(db, id);
   }
 
  private:
-  [[nodiscard]] Connection reading() const { return Connection(path_, SQLITE_OPEN_READONLY); }
+  [[nodiscard]] Connection open_read_only() const { return Connection(path_, SQLITE_OPEN_READONLY); }
 
   const std::string path_;
 };
@@ -99,7 +99,7 @@ class SqliteDatabase final : public ParticipantDatabase {
 }  // namespace
 
 std::unique_ptr<ParticipantDatabase> sqlite_database(const DatabaseUrl& url) {
-  sqlite::use(sqlite::linked);
+  sqlite::bind_library(sqlite::linked);
   return std::make_unique<SqliteDatabase>(url);
 }
 

@@ -17,59 +17,59 @@ namespace {
 using Clock = std::chrono::steady_clock;
 using std::chrono::milliseconds;
 
-constexpr milliseconds look_at_stop_every{50};
+constexpr milliseconds stop_poll_interval{50};
 
 // Polls each address on its own thread. Queries to one address are therefore sequential, as Discovery
 // requires, and an unreachable host delays no other query.
-class CellDiscovery {
+class ClusterDiscovery {
  public:
-  CellDiscovery(const DiscoveryOptions& options, peers::PeerService& service)
-      : options_(options), service_(service), discovery_(options.self, options.process, options.initial) {
-    service_.set_discovery_answer(to_wire(discovery_.answer()));
+  ClusterDiscovery(const DiscoveryOptions& options, peers::PeerService& service)
+      : options_(options), service_(service), discovery_(options.self, options.process_id, options.initial) {
+    service_.set_discovery_response(to_wire(discovery_.response()));
     for (const std::string& address : options_.initial)
-      askers_.emplace_back([this, address] { ask(address); });
+      pollers_.emplace_back([this, address] { poll_peer(address); });
   }
-  ~CellDiscovery() {
+  ~ClusterDiscovery() {
     {
       const std::lock_guard lock(mutex_);
       closing_ = true;
     }
     changed_.notify_all();
-    for (std::thread& asker : askers_) asker.join();
+    for (std::thread& poller : pollers_) poller.join();
   }
-  CellDiscovery(const CellDiscovery&) = delete;
-  CellDiscovery& operator=(const CellDiscovery&) = delete;
+  ClusterDiscovery(const ClusterDiscovery&) = delete;
+  ClusterDiscovery& operator=(const ClusterDiscovery&) = delete;
 
   DiscoveryResult wait(const std::atomic<bool>& stop) {
-    auto next_progress = Clock::now() + milliseconds(options_.progress_every_ms);
+    auto next_progress = Clock::now() + milliseconds(options_.progress_interval_ms);
     std::unique_lock lock(mutex_);
     while (!stop) {
       const DiscoveryStep step = discovery_.step();
-      if (const auto* begin = std::get_if<BeginCell>(&step)) return std::optional(*begin);
-      if (const auto* refuse = std::get_if<RefuseCell>(&step)) return Failure{refuse->why};
+      if (const auto* begin = std::get_if<InitCluster>(&step)) return std::optional(*begin);
+      if (const auto* abort_step = std::get_if<AbortDiscovery>(&step)) return Failure{abort_step->reason};
       if (Clock::now() >= next_progress) {
-        options_.log("bootstrapping cluster: waiting for " + std::get<KeepAsking>(step).waiting_for);
-        next_progress = Clock::now() + milliseconds(options_.progress_every_ms);
+        options_.log("bootstrapping cluster: waiting for " + std::get<KeepPolling>(step).blocked_on);
+        next_progress = Clock::now() + milliseconds(options_.progress_interval_ms);
       }
-      changed_.wait_for(lock, look_at_stop_every);
+      changed_.wait_for(lock, stop_poll_interval);
     }
-    return std::optional<BeginCell>();
+    return std::optional<InitCluster>();
   }
 
  private:
-  void ask(const std::string& address) {
+  void poll_peer(const std::string& address) {
     std::unique_lock lock(mutex_);
     while (!closing_) {
       lock.unlock();
-      auto answer = ask_peer(address, options_.answer_ms_max);
+      auto response = query_peer(address, options_.query_timeout_ms);
       lock.lock();
       // After the decision to initialize, keep advertising the view on which it was based.
-      if (answer && !closing_ && !std::holds_alternative<BeginCell>(discovery_.step())) {
-        discovery_.heard(address, *std::move(answer));
-        service_.set_discovery_answer(to_wire(discovery_.answer()));
+      if (response && !closing_ && !std::holds_alternative<InitCluster>(discovery_.step())) {
+        discovery_.on_response(address, *std::move(response));
+        service_.set_discovery_response(to_wire(discovery_.response()));
         changed_.notify_all();
       }
-      changed_.wait_for(lock, milliseconds(options_.ask_every_ms), [this] { return closing_; });
+      changed_.wait_for(lock, milliseconds(options_.query_interval_ms), [this] { return closing_; });
     }
   }
 
@@ -79,46 +79,47 @@ class CellDiscovery {
   std::condition_variable changed_;
   Discovery discovery_;
   bool closing_ = false;
-  std::vector<std::thread> askers_;
+  std::vector<std::thread> pollers_;
 };
 
 }  // namespace
 
-DiscoveryResult discover_cell(const DiscoveryOptions& options, peers::PeerService& service,
-                              const std::atomic<bool>& stop) {
+DiscoveryResult discover_cluster(const DiscoveryOptions& options, peers::PeerService& service,
+                                 const std::atomic<bool>& stop) {
   if (options.initial.size() <= 1)
     return std::optional(
-        std::get<BeginCell>(Discovery(options.self, options.process, options.initial).step()));
-  return CellDiscovery(options, service).wait(stop);
+        std::get<InitCluster>(Discovery(options.self, options.process_id, options.initial).step()));
+  return ClusterDiscovery(options, service).wait(stop);
 }
 
-DiscoveryResult wait_to_be_added(const DiscoveryOptions& options, peers::PeerService& service,
-                                 const std::atomic<bool>& stop) {
-  service.set_discovery_answer(
-      to_wire({.node = options.self, .process = options.process, .initial = {}, .seen = {}, .formed = {}}));
-  auto next_question = Clock::now();
+DiscoveryResult wait_to_join(const DiscoveryOptions& options, peers::PeerService& service,
+                             const std::atomic<bool>& stop) {
+  service.set_discovery_response(to_wire(
+      {.node = options.self, .process_id = options.process_id, .initial = {}, .view = {}, .formed = {}}));
+  auto next_query = Clock::now();
   auto next_progress = Clock::now();
   while (!stop) {
     const auto invitation = service.invitation();
-    if (invitation && Clock::now() >= next_question) {
-      const auto answer = ask_peer(invitation->address, options.answer_ms_max);
-      if (answer && answer->formed && answer->formed->identity.cell == invitation->cell.value() &&
-          answer->formed->members.contains(options.self))
-        return std::optional(BeginCell{*answer->formed, false});
-      next_question = Clock::now() + milliseconds(options.ask_every_ms);
+    if (invitation && Clock::now() >= next_query) {
+      const auto response = query_peer(invitation->address, options.query_timeout_ms);
+      if (response && response->formed &&
+          response->formed->identity.cluster_id == invitation->cluster_id.value() &&
+          response->formed->members.contains(options.self))
+        return std::optional(InitCluster{*response->formed, false});
+      next_query = Clock::now() + milliseconds(options.query_interval_ms);
     }
     if (Clock::now() >= next_progress) {
       options.log(fmt::format("waiting to be added to a cluster: run {} on a member",
-                              how_to_add(options.self, "HOST:PORT")));
-      next_progress = Clock::now() + milliseconds(options.progress_every_ms);
+                              add_member_command(options.self, "HOST:PORT")));
+      next_progress = Clock::now() + milliseconds(options.progress_interval_ms);
     }
-    std::this_thread::sleep_for(look_at_stop_every);
+    std::this_thread::sleep_for(stop_poll_interval);
   }
-  return std::optional<BeginCell>();
+  return std::optional<InitCluster>();
 }
 
-wire::peer::DiscoveryAnswer formed_answer(NodeId self, const FormedCell& cell) {
-  return to_wire({.node = self, .process = 0, .initial = {}, .seen = {}, .formed = cell});
+wire::peer::DiscoveryResponse formed_response(NodeId self, const FormedCluster& cluster) {
+  return to_wire({.node = self, .process_id = 0, .initial = {}, .view = {}, .formed = cluster});
 }
 
 }  // namespace vow::discovery

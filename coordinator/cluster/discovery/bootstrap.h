@@ -23,25 +23,25 @@ namespace vow::discovery {
 struct DiscoveryOptions {
   NodeId self;
   peers::PeerList initial;
-  std::uint64_t process = 0;  // random, generated at each start
-  std::uint64_t ask_every_ms = 200;
-  std::uint64_t answer_ms_max = 1'000;
-  std::uint64_t progress_every_ms = 5'000;
+  std::uint64_t process_id = 0;  // random, generated at each start
+  std::uint64_t query_interval_ms = 200;
+  std::uint64_t query_timeout_ms = 1'000;
+  std::uint64_t progress_interval_ms = 5'000;
   std::function<void(const std::string&)> log;
 };
 
 // The cluster to initialize, or nullopt if `stop` was set. The error tells the operator why the node must not
 // initialize one.
-using DiscoveryResult = Result<std::optional<BeginCell>, std::string>;
-[[nodiscard]] DiscoveryResult discover_cell(const DiscoveryOptions& options, peers::PeerService& service,
-                                            const std::atomic<bool>& stop);
+using DiscoveryResult = Result<std::optional<InitCluster>, std::string>;
+[[nodiscard]] DiscoveryResult discover_cluster(const DiscoveryOptions& options, peers::PeerService& service,
+                                               const std::atomic<bool>& stop);
 
 // Waits until a member of an existing cluster sends this node a frame, then fetches the membership from that
 // member. Ignores `initial`.
-[[nodiscard]] DiscoveryResult wait_to_be_added(const DiscoveryOptions& options, peers::PeerService& service,
-                                               const std::atomic<bool>& stop);
+[[nodiscard]] DiscoveryResult wait_to_join(const DiscoveryOptions& options, peers::PeerService& service,
+                                           const std::atomic<bool>& stop);
 
 // Returns the discovery response of a node that belongs to a cluster.
-[[nodiscard]] wire::peer::DiscoveryAnswer formed_answer(NodeId self, const FormedCell& cell);
+[[nodiscard]] wire::peer::DiscoveryResponse formed_response(NodeId self, const FormedCluster& cluster);
 
 }  // namespace vow::discovery

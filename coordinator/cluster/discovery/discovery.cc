@@ -13,7 +13,7 @@ namespace vow::discovery {
 namespace {
 
 // Formats a list as "a", "a and b" or "a, b and c".
-std::string enumerate(const std::vector<std::string>& names) {
+std::string join_names(const std::vector<std::string>& names) {
   std::string text;
   for (std::size_t i = 0; i < names.size(); ++i) {
     if (i > 0) text += i + 1 == names.size() ? " and " : ", ";
@@ -24,160 +24,162 @@ std::string enumerate(const std::vector<std::string>& names) {
 
 }  // namespace
 
-CellIdentity identity_of(const std::set<NodeId>& first_members) {
+ClusterIdentity derive_identity(const std::set<NodeId>& initial_members) {
   ByteWriter out;
   out.bytes("vow cell");
-  for (const NodeId node : first_members) out.u64(node.value());
-  const std::uint64_t drawn = checksum(out.view());
-  const auto cell = static_cast<std::uint32_t>(drawn);
-  const auto incarnation = static_cast<std::uint32_t>(drawn >> 40);
-  return {cell == 0 ? 1 : cell, incarnation == 0 ? 1 : incarnation};
+  for (const NodeId node : initial_members) out.u64(node.value());
+  const std::uint64_t hash = checksum(out.view());
+  const auto cluster_id = static_cast<std::uint32_t>(hash);
+  const auto incarnation = static_cast<std::uint32_t>(hash >> 40);
+  return {cluster_id == 0 ? 1 : cluster_id, incarnation == 0 ? 1 : incarnation};
 }
 
-Discovery::Discovery(NodeId self, std::uint64_t process, peers::PeerList initial)
-    : self_(self), process_(process), initial_(std::move(initial)) {
+Discovery::Discovery(NodeId self, std::uint64_t process_id, peers::PeerList initial)
+    : self_(self), process_(process_id), initial_(std::move(initial)) {
   VOW_CHECK(!self.is_zero(), "discovery requires a node id");
 }
 
-void Discovery::heard(const std::string& address, DiscoveryAnswer answer) {
+void Discovery::on_response(const std::string& address, DiscoveryResponse response) {
   VOW_CHECK(initial_.contains(address), "{} is not in cluster.initial", address);
-  heard_[address] = std::move(answer);
+  responses_[address] = std::move(response);
 }
 
-DiscoveryAnswer Discovery::answer() const {
-  return {.node = self_, .process = process_, .initial = initial_, .seen = seen(), .formed = {}};
+DiscoveryResponse Discovery::response() const {
+  return {.node = self_, .process_id = process_, .initial = initial_, .view = view(), .formed = {}};
 }
 
 DiscoveryStep Discovery::step() const {
-  if (initial_.size() <= 1) return BeginCell{.cell = founded()};
+  if (initial_.size() <= 1) return InitCluster{.cluster = new_cluster()};
   if (const auto joined = join_formed()) return *joined;
-  if (const auto why = refusal()) return RefuseCell{*why};
+  if (const auto reason = find_conflict()) return AbortDiscovery{*reason};
 
-  const std::map<std::string, NodeId> seen_here = seen();
-  std::vector<std::string> silent;
+  const std::map<std::string, NodeId> own_view = view();
+  std::vector<std::string> unresponsive;
   std::vector<std::string> behind;
   bool is_listed = false;
   for (const std::string& address : initial_) {
-    const auto found = heard_.find(address);
-    if (found == heard_.end()) {
-      silent.push_back(address);
+    const auto found = responses_.find(address);
+    if (found == responses_.end()) {
+      unresponsive.push_back(address);
     } else if (found->second.node == self_) {
       is_listed = true;
-    } else if (found->second.seen != seen_here) {
+    } else if (found->second.view != own_view) {
       behind.push_back(address);
     }
   }
-  if (!silent.empty()) return KeepAsking{enumerate(silent) + " to respond"};
+  if (!unresponsive.empty()) return KeepPolling{join_names(unresponsive) + " to respond"};
   if (!is_listed) {
-    return RefuseCell{
+    return AbortDiscovery{
         fmt::format("no address in cluster.initial ({}) reaches this node; add the peer address that the "
                     "other members use for it",
                     peers::to_string(initial_))};
   }
-  if (!behind.empty()) return KeepAsking{enumerate(behind) + " to reach all other members"};
-  return BeginCell{.cell = founded()};
+  if (!behind.empty()) return KeepPolling{join_names(behind) + " to reach all other members"};
+  return InitCluster{.cluster = new_cluster()};
 }
 
 // Returns nullopt if no peer has a cluster.
 std::optional<DiscoveryStep> Discovery::join_formed() const {
   const std::string* first = nullptr;
-  const std::string* without_me = nullptr;
-  const FormedCell* mine = nullptr;
-  for (const auto& [address, answer] : heard_) {
-    if (!answer.formed) continue;
+  const std::string* excluding_address = nullptr;
+  const FormedCluster* own_cluster = nullptr;
+  for (const auto& [address, response] : responses_) {
+    if (!response.formed) continue;
     if (first == nullptr) first = &address;
-    if (const auto& other = heard_.at(*first); answer.formed->identity.cell != other.formed->identity.cell) {
-      return RefuseCell{fmt::format(
+    if (const auto& other = responses_.at(*first);
+        response.formed->identity.cluster_id != other.formed->identity.cluster_id) {
+      return AbortDiscovery{fmt::format(
           "{} belongs to cluster {} and {} to cluster {}; remove the members of the wrong cluster from "
           "cluster.initial, or give them empty data directories",
-          *first, other.formed->identity.cell, address, answer.formed->identity.cell)};
+          *first, other.formed->identity.cluster_id, address, response.formed->identity.cluster_id)};
     }
-    if (answer.formed->members.contains(self_)) {
-      mine = &*answer.formed;
+    if (response.formed->members.contains(self_)) {
+      own_cluster = &*response.formed;
     } else {
-      without_me = &address;
+      excluding_address = &address;
     }
   }
-  if (mine != nullptr) {
+  if (own_cluster != nullptr) {
     std::set<NodeId> ids;
-    for (const auto& [node, address] : mine->members) ids.insert(node);
-    return BeginCell{*mine, identity_of(ids) == mine->identity};
+    for (const auto& [node, address] : own_cluster->members) ids.insert(node);
+    return InitCluster{*own_cluster, derive_identity(ids) == own_cluster->identity};
   }
-  if (without_me != nullptr)
-    return RefuseCell{formed_without_me(*without_me, *heard_.at(*without_me).formed)};
+  if (excluding_address != nullptr)
+    return AbortDiscovery{not_a_member_error(*excluding_address, *responses_.at(*excluding_address).formed)};
   return std::nullopt;
 }
 
-std::string how_to_add(NodeId node, const std::string& peer) {
+std::string add_member_command(NodeId node, const std::string& peer) {
   return fmt::format(
       "`vow cluster add {} --peer {} --client HOST:PORT --http HOST:PORT --reason TEXT`, with this node's "
       "addresses,",
       node.value(), peer);
 }
 
-std::string Discovery::formed_without_me(const std::string& address, const FormedCell& cell) const {
-  std::string mine = "HOST:PORT";
-  for (const auto& [at, answer] : heard_) {
-    if (answer.node == self_) mine = at;
+std::string Discovery::not_a_member_error(const std::string& address, const FormedCluster& cluster) const {
+  std::string own_address = "HOST:PORT";
+  for (const auto& [member_address, response] : responses_) {
+    if (response.node == self_) own_address = member_address;
   }
   std::string remove;
-  for (const auto& [node, at] : cell.members) {
-    if (at == mine) remove = fmt::format("`vow cluster remove {} --reason TEXT` and ", node.value());
+  for (const auto& [node, member_address] : cluster.members) {
+    if (member_address == own_address)
+      remove = fmt::format("`vow cluster remove {} --reason TEXT` and ", node.value());
   }
   return fmt::format(
       "{} belongs to cluster {}, which does not include this node (id {}) because its data directory is new; "
       "to replace the old member, run {}{} on a member, and set cluster.join = true on this node",
-      address, cell.identity.cell, self_.value(), remove, how_to_add(self_, mine));
+      address, cluster.identity.cluster_id, self_.value(), remove, add_member_command(self_, own_address));
 }
 
-std::optional<std::string> Discovery::refusal() const {
+std::optional<std::string> Discovery::find_conflict() const {
   std::map<NodeId, const std::string*> addresses;
-  for (const auto& [address, answer] : heard_) {
-    if (answer.initial.empty()) {
+  for (const auto& [address, response] : responses_) {
+    if (response.initial.empty()) {
       return fmt::format(
           "{} is waiting to join a cluster (cluster.join = true) and cannot bootstrap one; "
           "set cluster.initial = {} on that node, or remove it from the list on this node",
           address, peers::to_string(initial_));
     }
-    if (answer.initial != initial_) {
+    if (response.initial != initial_) {
       return fmt::format(
-          "initial member lists differ: cluster.initial is {} on this node and {} on {}; use the same list on "
+          "initial member lists differ: cluster.initial is {} on this node and {} on {}; use the same list "
+          "on "
           "all nodes",
-          peers::to_string(initial_), peers::to_string(answer.initial), address);
+          peers::to_string(initial_), peers::to_string(response.initial), address);
     }
-    const auto [other, is_new] = addresses.try_emplace(answer.node, &address);
-    if (!is_new && heard_.at(*other->second).process == answer.process) {
-      return fmt::format(
-          "{} and {} are the same node ({}); list each initial member once in cluster.initial",
-          *other->second, address, answer.node.value());
+    const auto [other, is_new] = addresses.try_emplace(response.node, &address);
+    if (!is_new && responses_.at(*other->second).process_id == response.process_id) {
+      return fmt::format("{} and {} are the same node ({}); list each initial member once in cluster.initial",
+                         *other->second, address, response.node.value());
     }
-    if (!is_new || (answer.node == self_ && answer.process != process_)) {
+    if (!is_new || (response.node == self_ && response.process_id != process_)) {
       return fmt::format(
           "{} and {} have the same node id ({}) because a data directory was copied; give one of them an "
           "empty data directory",
-          is_new ? "this node" : *other->second, address, answer.node.value());
+          is_new ? "this node" : *other->second, address, response.node.value());
     }
   }
   return std::nullopt;
 }
 
-std::map<std::string, NodeId> Discovery::seen() const {
-  std::map<std::string, NodeId> seen;
-  for (const auto& [address, answer] : heard_) seen.emplace(address, answer.node);
-  return seen;
+std::map<std::string, NodeId> Discovery::view() const {
+  std::map<std::string, NodeId> result;
+  for (const auto& [address, response] : responses_) result.emplace(address, response.node);
+  return result;
 }
 
-FormedCell Discovery::founded() const {
-  FormedCell cell;
+FormedCluster Discovery::new_cluster() const {
+  FormedCluster cluster;
   if (initial_.size() <= 1) {
-    cell.members.emplace(self_, initial_.empty() ? std::string() : *initial_.begin());
+    cluster.members.emplace(self_, initial_.empty() ? std::string() : *initial_.begin());
   } else {
-    for (const auto& [address, answer] : heard_) cell.members.emplace(answer.node, address);
+    for (const auto& [address, response] : responses_) cluster.members.emplace(response.node, address);
   }
   std::set<NodeId> ids;
-  for (const auto& [node, address] : cell.members) ids.insert(node);
-  cell.identity = identity_of(ids);
-  return cell;
+  for (const auto& [node, address] : cluster.members) ids.insert(node);
+  cluster.identity = derive_identity(ids);
+  return cluster;
 }
 
 }  // namespace vow::discovery

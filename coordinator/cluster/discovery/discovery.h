@@ -35,73 +35,74 @@
 
 namespace vow::discovery {
 
-struct CellIdentity {
-  std::uint32_t cell = 0;         // 32 bits, never 0
+struct ClusterIdentity {
+  std::uint32_t cluster_id = 0;   // 32 bits, never 0
   std::uint32_t incarnation = 0;  // 24 bits, never 0
-  bool operator==(const CellIdentity&) const = default;
+  bool operator==(const ClusterIdentity&) const = default;
 };
 
 // Derives a cluster's identity deterministically from its initial members.
-[[nodiscard]] CellIdentity identity_of(const std::set<NodeId>& first_members);
+[[nodiscard]] ClusterIdentity derive_identity(const std::set<NodeId>& initial_members);
 
 // A cluster and its current members, with their peer addresses.
-struct FormedCell {
-  CellIdentity identity;
+struct FormedCluster {
+  ClusterIdentity identity;
   std::map<NodeId, std::string> members;
-  bool operator==(const FormedCell&) const = default;
+  bool operator==(const FormedCluster&) const = default;
 };
 
 // A node's response to a discovery query. `initial` and `view` may be empty if `formed` is set.
-struct DiscoveryAnswer {
+struct DiscoveryResponse {
   NodeId node;
-  std::uint64_t process = 0;  // random per start; distinguishes one node reached twice from a copied disk
-  peers::PeerList initial;    // empty if the node is waiting to join a cluster
-  std::map<std::string, NodeId> seen;
-  std::optional<FormedCell> formed;
-  bool operator==(const DiscoveryAnswer&) const = default;
+  std::uint64_t process_id = 0;  // random per start; distinguishes one node reached twice from a copied disk
+  peers::PeerList initial;       // empty if the node is waiting to join a cluster
+  std::map<std::string, NodeId> view;
+  std::optional<FormedCluster> formed;
+  bool operator==(const DiscoveryResponse&) const = default;
 };
 
-struct KeepAsking {
-  std::string waiting_for;  // e.g. "b:7401 and c:7401 to respond"
+struct KeepPolling {
+  std::string blocked_on;  // e.g. "b:7401 and c:7401 to respond"
 };
-struct BeginCell {
-  FormedCell cell;
+struct InitCluster {
+  FormedCluster cluster;
   // Whether `cluster` still has its initial membership. If not, the node starts with an empty configuration,
   // like a newly added member, and learns the configuration from the leader.
-  bool with_first_members = true;
+  bool has_initial_members = true;
 };
-struct RefuseCell {
-  std::string why;
+struct AbortDiscovery {
+  std::string reason;
 };
-using DiscoveryStep = std::variant<KeepAsking, BeginCell, RefuseCell>;
+using DiscoveryStep = std::variant<KeepPolling, InitCluster, AbortDiscovery>;
 
 // Returns the command that an operator runs to add the node. `peer` is its address, or a placeholder.
-[[nodiscard]] std::string how_to_add(NodeId node, const std::string& peer);
+[[nodiscard]] std::string add_member_command(NodeId node, const std::string& peer);
 
 class Discovery {
  public:
   // `self` is the persistent node id. A list of at most one address bootstraps a single-node cluster
   // immediately.
-  Discovery(NodeId self, std::uint64_t process, peers::PeerList initial);
+  Discovery(NodeId self, std::uint64_t process_id, peers::PeerList initial);
 
   // Records the response from `address`, which must be in the list. The caller must not query an address
   // again until it has recorded or abandoned the previous query.
-  void heard(const std::string& address, DiscoveryAnswer answer);
+  void on_response(const std::string& address, DiscoveryResponse response);
   [[nodiscard]] DiscoveryStep step() const;
   // Returns this node's response to discovery queries until it has persisted a cluster.
-  [[nodiscard]] DiscoveryAnswer answer() const;
+  [[nodiscard]] DiscoveryResponse response() const;
 
  private:
   [[nodiscard]] std::optional<DiscoveryStep> join_formed() const;
-  [[nodiscard]] std::optional<std::string> refusal() const;
-  [[nodiscard]] std::string formed_without_me(const std::string& address, const FormedCell& cell) const;
-  [[nodiscard]] std::map<std::string, NodeId> seen() const;
-  [[nodiscard]] FormedCell founded() const;
+  [[nodiscard]] std::optional<std::string> find_conflict() const;
+  [[nodiscard]] std::string not_a_member_error(const std::string& address,
+                                               const FormedCluster& cluster) const;
+  [[nodiscard]] std::map<std::string, NodeId> view() const;
+  [[nodiscard]] FormedCluster new_cluster() const;
 
   NodeId self_;
   std::uint64_t process_;
   peers::PeerList initial_;
-  std::map<std::string, DiscoveryAnswer> heard_;
+  std::map<std::string, DiscoveryResponse> responses_;
 };
 
 }  // namespace vow::discovery

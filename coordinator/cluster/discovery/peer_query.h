@@ -11,7 +11,7 @@ namespace vow::discovery {
 
 // Blocks for name resolution plus at most `timeout_ms`. Returns nullopt if there is no valid response or the
 // peer is not ready for discovery.
-[[nodiscard]] std::optional<DiscoveryAnswer> ask_peer(const std::string& address,
-                                                      std::uint64_t answer_ms_max);
+[[nodiscard]] std::optional<DiscoveryResponse> query_peer(const std::string& address,
+                                                          std::uint64_t timeout_ms);
 
 }  // namespace vow::discovery

@@ -6,65 +6,66 @@ namespace vow::discovery {
 namespace {
 
 std::int64_t to_wire(NodeId node) { return static_cast<std::int64_t>(node.value()); }
-NodeId node_from(std::int64_t wire) { return NodeId(static_cast<std::uint64_t>(wire)); }
+NodeId node_id_from_wire(std::int64_t wire) { return NodeId(static_cast<std::uint64_t>(wire)); }
 
 bool is_address(const std::string& text) {
   const auto address = peers::parse_peer_address(text);
   return address.ok() && to_string(*address) == text;
 }
 
-std::optional<FormedCell> from_wire(const wire::peer::Cell& said) {
-  FormedCell cell{.identity = {.cell = static_cast<std::uint32_t>(said.cell),
-                               .incarnation = static_cast<std::uint32_t>(said.incarnation)},
-                  .members = {}};
-  if (cell.identity.cell == 0 || cell.identity.incarnation == 0) return std::nullopt;
-  for (const auto& [node, address] : said.members) {
+std::optional<FormedCluster> from_wire(const wire::peer::Cluster& message) {
+  FormedCluster cluster{.identity = {.cluster_id = static_cast<std::uint32_t>(message.cluster_id),
+                                     .incarnation = static_cast<std::uint32_t>(message.incarnation)},
+                        .members = {}};
+  if (cluster.identity.cluster_id == 0 || cluster.identity.incarnation == 0) return std::nullopt;
+  for (const auto& [node, address] : message.members) {
     if (node == 0) return std::nullopt;
-    cell.members.emplace(node_from(node), address);
+    cluster.members.emplace(node_id_from_wire(node), address);
   }
-  return cell;
+  return cluster;
 }
 
 }  // namespace
 
-wire::peer::DiscoveryAnswer to_wire(const DiscoveryAnswer& answer) {
-  wire::peer::DiscoveryAnswer said;
-  said.node = to_wire(answer.node);
-  said.process = static_cast<std::int64_t>(answer.process);
-  said.initial = answer.initial;
-  for (const auto& [address, node] : answer.seen) said.seen.emplace(address, to_wire(node));
-  if (answer.formed) {
-    wire::peer::Cell cell;
-    cell.cell = static_cast<std::int32_t>(answer.formed->identity.cell);
-    cell.incarnation = static_cast<std::int32_t>(answer.formed->identity.incarnation);
-    for (const auto& [node, address] : answer.formed->members) cell.members.emplace(to_wire(node), address);
-    said.__set_formed(cell);
+wire::peer::DiscoveryResponse to_wire(const DiscoveryResponse& response) {
+  wire::peer::DiscoveryResponse message;
+  message.node = to_wire(response.node);
+  message.process_id = static_cast<std::int64_t>(response.process_id);
+  message.initial = response.initial;
+  for (const auto& [address, node] : response.view) message.view.emplace(address, to_wire(node));
+  if (response.formed) {
+    wire::peer::Cluster cluster;
+    cluster.cluster_id = static_cast<std::int32_t>(response.formed->identity.cluster_id);
+    cluster.incarnation = static_cast<std::int32_t>(response.formed->identity.incarnation);
+    for (const auto& [node, address] : response.formed->members)
+      cluster.members.emplace(to_wire(node), address);
+    message.__set_formed(cluster);
   }
-  return said;
+  return message;
 }
 
-std::optional<DiscoveryAnswer> from_wire(const wire::peer::DiscoveryAnswer& said) {
-  if (said.node == 0) return std::nullopt;
-  DiscoveryAnswer answer{.node = node_from(said.node),
-                         .process = static_cast<std::uint64_t>(said.process),
-                         .initial = {},
-                         .seen = {},
-                         .formed = {}};
-  for (const std::string& address : said.initial) {
+std::optional<DiscoveryResponse> from_wire(const wire::peer::DiscoveryResponse& message) {
+  if (message.node == 0) return std::nullopt;
+  DiscoveryResponse response{.node = node_id_from_wire(message.node),
+                             .process_id = static_cast<std::uint64_t>(message.process_id),
+                             .initial = {},
+                             .view = {},
+                             .formed = {}};
+  for (const std::string& address : message.initial) {
     if (!is_address(address)) return std::nullopt;
-    answer.initial.insert(address);
+    response.initial.insert(address);
   }
-  for (const auto& [address, node] : said.seen) {
+  for (const auto& [address, node] : message.view) {
     if (!is_address(address) || node == 0) return std::nullopt;
-    answer.seen.emplace(address, node_from(node));
+    response.view.emplace(address, node_id_from_wire(node));
   }
-  if (answer.initial.size() > limits::members_max || answer.seen.size() > limits::members_max)
+  if (response.initial.size() > limits::max_members || response.view.size() > limits::max_members)
     return std::nullopt;
-  if (said.__isset.formed) {
-    answer.formed = from_wire(said.formed);
-    if (!answer.formed) return std::nullopt;
+  if (message.__isset.formed) {
+    response.formed = from_wire(message.formed);
+    if (!response.formed) return std::nullopt;
   }
-  return answer;
+  return response;
 }
 
 }  // namespace vow::discovery

@@ -8,8 +8,8 @@
 
 namespace vow::discovery {
 
-[[nodiscard]] wire::peer::DiscoveryAnswer to_wire(const DiscoveryAnswer& answer);
+[[nodiscard]] wire::peer::DiscoveryResponse to_wire(const DiscoveryResponse& response);
 // Returns nullopt if the response is invalid, or empty because the peer is not ready for discovery.
-[[nodiscard]] std::optional<DiscoveryAnswer> from_wire(const wire::peer::DiscoveryAnswer& said);
+[[nodiscard]] std::optional<DiscoveryResponse> from_wire(const wire::peer::DiscoveryResponse& message);
 
 }  // namespace vow::discovery

@@ -11,11 +11,11 @@
 
 namespace vow::peers {
 
-inline constexpr std::uint16_t peer_port_default = 7401;
+inline constexpr std::uint16_t default_peer_port = 7401;
 
 struct PeerAddress {
   std::string host;  // lower case, without brackets
-  std::uint16_t port = peer_port_default;
+  std::uint16_t port = default_peer_port;
   bool operator==(const PeerAddress&) const = default;
 };
 

@@ -20,7 +20,7 @@ constexpr std::uint32_t process_bytes = 8 + 1;
 
 // Visitors for peer_fields() that write, read and measure fields.
 
-struct Write {
+struct WriteVisitor {
   ByteWriter& out;
   void operator()(const std::uint64_t& v) { out.u64(v); }
   void operator()(const std::uint32_t& v) { out.u32(v); }
@@ -44,7 +44,7 @@ struct Write {
   }
 };
 
-struct Read {
+struct ReadVisitor {
   ByteReader& in;
   bool valid = true;
   void operator()(std::uint64_t& v) { v = in.u64(); }
@@ -62,7 +62,7 @@ struct Read {
   void entries(raft::Append& append) {
     const std::uint32_t count = in.u32();
     // Validate the count against the input size before reserving memory.
-    if (count > in.left() / entry_overhead_bytes) {
+    if (count > in.remaining() / entry_overhead_bytes) {
       valid = false;
       return;
     }
@@ -81,7 +81,7 @@ struct Read {
   }
 };
 
-struct Measure {
+struct SizeVisitor {
   std::size_t size = 0;
   void operator()(const std::uint64_t&) { size += 8; }
   void operator()(const std::uint32_t&) { size += 4; }
@@ -98,23 +98,24 @@ struct Measure {
 };
 
 // Calls `callback(kind, term, body)` for the message.
-template <class Use>
-void with_body(const PeerMessage& message, Use use) {
+template <class Callback>
+void visit_body(const PeerMessage& message, Callback callback) {
   if (const auto* m = std::get_if<raft::Message>(&message)) {
-    std::visit([&](const auto& body) { use(peer_kind_of<std::decay_t<decltype(body)>>(), m->term, body); },
-               m->body);
+    std::visit(
+        [&](const auto& body) { callback(peer_kind_of<std::decay_t<decltype(body)>>(), m->term, body); },
+        m->body);
   } else if (const auto* chunk = std::get_if<SnapshotChunk>(&message)) {
-    use(PeerKind::snapshot_chunk, chunk->term, *chunk);
+    callback(PeerKind::snapshot_chunk, chunk->term, *chunk);
   } else if (const auto* ack = std::get_if<SnapshotAck>(&message)) {
-    use(PeerKind::snapshot_ack, ack->term, *ack);
+    callback(PeerKind::snapshot_ack, ack->term, *ack);
   } else {
-    use(PeerKind::clock_reading, Term(), std::get<node::ClockReading>(message));
+    callback(PeerKind::clock_reading, Term(), std::get<node::ClockReading>(message));
   }
 }
 
 template <class T>
 std::optional<PeerMessage> read_as(ByteReader& in, const FrameHeader& header) {
-  Read read{in};
+  ReadVisitor read{in};
   const Term term(in.u64());
   T body;
   peer_fields(read, body);
@@ -156,7 +157,7 @@ std::optional<PeerMessage> read_message(PeerKind kind, ByteReader in, const Fram
       return read_as<SnapshotAck>(in, header);
     case PeerKind::clock_reading:
       return read_as<node::ClockReading>(in, header);
-    case PeerKind::process:
+    case PeerKind::process_id:
       break;
   }
   return std::nullopt;
@@ -165,14 +166,14 @@ std::optional<PeerMessage> read_message(PeerKind kind, ByteReader in, const Fram
 }  // namespace
 
 std::size_t encoded_size(const PeerMessage& message) {
-  Measure measure;
-  with_body(message, [&](PeerKind, Term, const auto& body) { peer_fields(measure, body); });
+  SizeVisitor measure;
+  visit_body(message, [&](PeerKind, Term, const auto& body) { peer_fields(measure, body); });
   return message_overhead_bytes + 8 + measure.size;
 }
 
 FrameWriter::FrameWriter(const FrameHeader& header) : header_(header) {
   out_.u8(frame_version);
-  out_.u64(header.cell.value());
+  out_.u64(header.cluster_id.value());
   out_.u64(header.from.value());
   out_.u64(header.to.value());
   out_.bytes(header.address);
@@ -181,11 +182,11 @@ FrameWriter::FrameWriter(const FrameHeader& header) : header_(header) {
   out_.bytes(header.name);
   checksum_ = checksum(out_.view());
   out_.u64(checksum_);
-  if (header.process == 0) return;
+  if (header.process_id == 0) return;
   const std::size_t begin = out_.view().size();
   out_.u32(process_bytes);
-  out_.u8(static_cast<std::uint8_t>(PeerKind::process));
-  out_.u64(header.process);
+  out_.u8(static_cast<std::uint8_t>(PeerKind::process_id));
+  out_.u64(header.process_id);
   out_.u8(header.confirmed ? 1 : 0);
   seal(begin);
 }
@@ -200,19 +201,19 @@ void FrameWriter::add(const PeerMessage& message) {
             "a message from {} to {} in a frame from {} to {}", node::sender(message).value(),
             node::receiver(message).value(), header_.from.value(), header_.to.value());
   const std::size_t size = encoded_size(message);
-  VOW_CHECK(size <= peer_message_bytes_max, "message of {} bytes exceeds the limit of {}", size,
-            peer_message_bytes_max);
+  VOW_CHECK(size <= max_peer_message_bytes, "message of {} bytes exceeds the limit of {}", size,
+            max_peer_message_bytes);
   const std::size_t begin = out_.view().size();
   out_.u32(static_cast<std::uint32_t>(size - message_overhead_bytes));
-  with_body(message, [&](PeerKind kind, Term term, const auto& body) {
+  visit_body(message, [&](PeerKind kind, Term term, const auto& body) {
     out_.u8(static_cast<std::uint8_t>(kind));
     out_.u64(term.value());
-    Write write{out_};
+    WriteVisitor write{out_};
     peer_fields(write, body);
   });
   seal(begin);
-  VOW_CHECK(out_.view().size() == begin + size, "encoded {} bytes, expected {}",
-            out_.view().size() - begin, size);
+  VOW_CHECK(out_.view().size() == begin + size, "encoded {} bytes, expected {}", out_.view().size() - begin,
+            size);
   ++messages_;
 }
 
@@ -220,40 +221,40 @@ Result<FrameReader, std::string> FrameReader::open(std::string_view frame) {
   ByteReader in(frame);
   const std::uint8_t version = in.u8();
   FrameHeader header;
-  header.cell = CellId(in.u64());
+  header.cluster_id = ClusterId(in.u64());
   header.from = NodeId(in.u64());
   header.to = NodeId(in.u64());
   header.address = in.bytes();
   header.client_address = in.bytes();
   header.http_address = in.bytes();
   header.name = in.bytes();
-  const std::size_t covered = frame.size() - in.left();
+  const std::size_t covered = frame.size() - in.remaining();
   const std::uint64_t expected = in.u64();
   if (!in.ok()) return Failure{fmt::format("frame of {} bytes is too short for its header", frame.size())};
   if (expected != checksum(frame.substr(0, covered)))
     return Failure{std::string("frame header checksum mismatch")};
   if (version != frame_version)
     return Failure{fmt::format("unsupported frame version {}, expected {}", version, frame_version)};
-  FrameReader reader(std::move(header), frame.substr(frame.size() - in.left()), expected);
-  reader.read_process();
+  FrameReader reader(std::move(header), frame.substr(frame.size() - in.remaining()), expected);
+  reader.read_process_id();
   return reader;
 }
 
 // Reads the optional header extension. If it is corrupt, next() returns no messages.
-void FrameReader::read_process() {
-  constexpr std::size_t kind_at = 4;
-  if (rest_.size() <= kind_at || rest_[kind_at] != static_cast<char>(PeerKind::process)) return;
+void FrameReader::read_process_id() {
+  constexpr std::size_t kind_offset = 4;
+  if (rest_.size() <= kind_offset || rest_[kind_offset] != static_cast<char>(PeerKind::process_id)) return;
   const auto bytes = next_bytes();
-  damaged_ = !bytes || bytes->size() != 1 + process_bytes;
-  if (damaged_) return;
+  corrupt_ = !bytes || bytes->size() != 1 + process_bytes;
+  if (corrupt_) return;
   ByteReader in(bytes->substr(1));
-  header_.process = in.u64();
+  header_.process_id = in.u64();
   header_.confirmed = in.u8() == 1;
 }
 
 std::optional<std::string_view> FrameReader::next_bytes() {
   const std::size_t length = ByteReader(rest_).u32();
-  if (length > peer_message_bytes_max || rest_.size() < message_overhead_bytes + length) return std::nullopt;
+  if (length > max_peer_message_bytes || rest_.size() < message_overhead_bytes + length) return std::nullopt;
   const std::string_view covered = rest_.substr(0, message_overhead_bytes - checksum_bytes + length);
   const std::uint64_t expected = checksum(covered, checksum_);
   if (ByteReader(rest_.substr(covered.size())).u64() != expected) return std::nullopt;
@@ -263,18 +264,18 @@ std::optional<std::string_view> FrameReader::next_bytes() {
 }
 
 std::optional<node::PeerMessage> FrameReader::next() {
-  while (!damaged_ && !rest_.empty()) {
-    damaged_ = true;  // cleared once the message is validated
+  while (!corrupt_ && !rest_.empty()) {
+    corrupt_ = true;  // cleared once the message is validated
     const auto bytes = next_bytes();
     if (!bytes) break;
     const auto kind = static_cast<std::uint8_t>(bytes->front());
     if (!is_known_peer_kind(kind)) {
-      damaged_ = false;
+      corrupt_ = false;
       ++skipped_;
       continue;
     }
     auto message = read_message(static_cast<PeerKind>(kind), ByteReader(bytes->substr(1)), header_);
-    damaged_ = !message.has_value();
+    corrupt_ = !message.has_value();
     return message;
   }
   return std::nullopt;

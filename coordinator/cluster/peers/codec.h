@@ -28,13 +28,13 @@
 namespace vow::peers {
 
 // Maximum size of a message. A Raft append holds about limits::max_append_bytes, or a single entry.
-inline constexpr std::size_t peer_message_bytes_max = 8u << 20;
+inline constexpr std::size_t max_peer_message_bytes = 8u << 20;
 // Target frame size. A frame may exceed it by a few messages, but never exceeds max_peer_frame_bytes.
 inline constexpr std::size_t peer_frame_bytes = 1u << 20;
-inline constexpr std::size_t peer_frame_bytes_max = peer_frame_bytes + 3 * peer_message_bytes_max;
+inline constexpr std::size_t max_peer_frame_bytes = peer_frame_bytes + 3 * max_peer_message_bytes;
 
 struct FrameHeader {
-  CellId cell;
+  ClusterId cluster_id;
   NodeId from;
   NodeId to;
   std::string address;  // the sender's peer address; may be empty
@@ -43,7 +43,7 @@ struct FrameHeader {
   std::string http_address = {};
   std::string name = {};  // the sender's node.name
   // The sender's process id (identity.h), or 0 if the sender's version has none.
-  std::uint64_t process = 0;
+  std::uint64_t process_id = 0;
   bool confirmed = false;
   bool operator==(const FrameHeader&) const = default;
 };
@@ -79,7 +79,7 @@ class FrameReader {
   [[nodiscard]] const FrameHeader& header() const { return header_; }
   // Returns the next message, or nullopt at the end of the frame or if the remainder is corrupt.
   [[nodiscard]] std::optional<node::PeerMessage> next();
-  [[nodiscard]] bool damaged() const { return damaged_; }
+  [[nodiscard]] bool is_corrupt() const { return corrupt_; }
   // Returns the number of messages skipped because their kind is unknown.
   [[nodiscard]] std::size_t skipped() const { return skipped_; }
 
@@ -89,12 +89,12 @@ class FrameReader {
 
   // Returns the kind and body of the next message, or nullopt if it is truncated or corrupt.
   [[nodiscard]] std::optional<std::string_view> next_bytes();
-  void read_process();
+  void read_process_id();
 
   FrameHeader header_;
   std::string_view rest_;
   std::uint64_t checksum_;
-  bool damaged_ = false;
+  bool corrupt_ = false;
   std::size_t skipped_ = 0;
 };
 

@@ -16,9 +16,9 @@ namespace vow::peers {
 namespace {
 
 // A response is a few dozen bytes.
-constexpr std::uint32_t answer_bytes_max = 4096;
+constexpr std::uint32_t max_response_bytes = 4096;
 // Limit on unsent data in the kernel, which would delay urgent messages.
-constexpr int unsent_bytes_max = 256 << 10;
+constexpr int max_unsent_bytes = 256 << 10;
 
 void set_option(int socket, int level, int name, int value) {
   // An unsupported option affects only latency, not correctness.
@@ -28,13 +28,14 @@ void set_option(int socket, int level, int name, int value) {
 }  // namespace
 
 PeerConnection::PeerConnection(const net::EventBase& base, const SocketAddress& to,
-                               std::uint64_t lost_after_ms, Owner owner)
-    : owner_(std::move(owner)), reader_({.string_bytes_max = answer_bytes_max, .container_elements_max = 1}) {
+                               std::uint64_t ack_timeout_ms, Callbacks callbacks)
+    : callbacks_(std::move(callbacks)),
+      reader_({.max_string_bytes = max_response_bytes, .max_container_elements = 1}) {
   socket_ = ::socket(to.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   if (socket_ >= 0) {
     set_option(socket_, IPPROTO_TCP, TCP_NODELAY, 1);
-    set_option(socket_, IPPROTO_TCP, TCP_USER_TIMEOUT, static_cast<int>(lost_after_ms));
-    set_option(socket_, IPPROTO_TCP, TCP_NOTSENT_LOWAT, unsent_bytes_max);
+    set_option(socket_, IPPROTO_TCP, TCP_USER_TIMEOUT, static_cast<int>(ack_timeout_ms));
+    set_option(socket_, IPPROTO_TCP, TCP_NOTSENT_LOWAT, max_unsent_bytes);
     readable_ = net::Event(base, socket_, EV_READ | EV_PERSIST, [this] { on_readable(); });
     writable_ = net::Event(base, socket_, EV_WRITE | EV_PERSIST, [this] { on_writable(); });
     if (::connect(socket_, reinterpret_cast<const sockaddr*>(&to.storage), to.size) == 0 ||
@@ -45,7 +46,7 @@ PeerConnection::PeerConnection(const net::EventBase& base, const SocketAddress& 
   }
   // Reported from the loop, like every other failure.
   const int error = errno;
-  writable_ = net::Event(base, -1, 0, [this, error] { down(std::strerror(error), error); });
+  writable_ = net::Event(base, -1, 0, [this, error] { fail(std::strerror(error), error); });
   writable_.enable_after(0);
 }
 
@@ -58,29 +59,29 @@ void PeerConnection::close() {
   out_.clear();
 }
 
-void PeerConnection::down(const std::string& why, int error) {
+void PeerConnection::fail(const std::string& reason, int error) {
   close();
-  owner_.on_down(why, error == ECONNREFUSED);
+  callbacks_.on_down(reason, error == ECONNREFUSED);
 }
 
 void PeerConnection::on_writable() {
   if (open_) {
     flush();
-    if (has_room()) owner_.on_drained();
+    if (can_send()) callbacks_.on_drained();
     return;
   }
   int error = 0;
   socklen_t size = sizeof error;
   if (::getsockopt(socket_, SOL_SOCKET, SO_ERROR, &error, &size) != 0) error = errno;
-  if (error != 0) return down(std::strerror(error), error);
+  if (error != 0) return fail(std::strerror(error), error);
   open_ = true;
   writable_.disable();
   readable_.enable();
-  owner_.on_open();
+  callbacks_.on_open();
 }
 
 std::size_t PeerConnection::deliver(std::int32_t seqid, const std::string& frame) {
-  VOW_CHECK(has_room(), "cannot send a frame of {} bytes: the connection is busy", frame.size());
+  VOW_CHECK(can_send(), "cannot send a frame of {} bytes: the connection is busy", frame.size());
   wire::peer::Peer_deliver_pargs arguments;
   arguments.frame = &frame;
   out_.reserve(frame.size() + 64);
@@ -98,7 +99,7 @@ void PeerConnection::flush() {
   while (out_sent_ < out_.size()) {
     const ssize_t sent = ::send(socket_, out_.data() + out_sent_, out_.size() - out_sent_, MSG_NOSIGNAL);
     if (sent < 0 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR)) return;
-    if (sent < 0) return down(std::strerror(errno));
+    if (sent < 0) return fail(std::strerror(errno));
     out_sent_ += static_cast<std::size_t>(sent);
   }
   out_.clear();
@@ -107,34 +108,34 @@ void PeerConnection::flush() {
 
 void PeerConnection::on_readable() {
   char bytes[16 << 10];
-  const ssize_t got = ::recv(socket_, bytes, sizeof bytes, 0);
-  if (got < 0 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR)) return;
-  if (got < 0) return down(std::strerror(errno));
-  if (got == 0) return down("connection closed by peer");
-  in_.append(bytes, static_cast<std::size_t>(got));
-  take_answers();
+  const ssize_t received = ::recv(socket_, bytes, sizeof bytes, 0);
+  if (received < 0 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR)) return;
+  if (received < 0) return fail(std::strerror(errno));
+  if (received == 0) return fail("connection closed by peer");
+  in_.append(bytes, static_cast<std::size_t>(received));
+  process_responses();
 }
 
-void PeerConnection::take_answers() {
-  std::size_t at = 0;
-  while (socket_ >= 0 && in_.size() - at >= net::frame_header_bytes) {
-    const auto* const begin = reinterpret_cast<const std::uint8_t*>(in_.data()) + at;
+void PeerConnection::process_responses() {
+  std::size_t offset = 0;
+  while (socket_ >= 0 && in_.size() - offset >= net::frame_header_bytes) {
+    const auto* const begin = reinterpret_cast<const std::uint8_t*>(in_.data()) + offset;
     const std::uint32_t size = net::load_u32(begin);
-    if (size > answer_bytes_max)
-      return down(fmt::format("response of {} bytes is too large: the peer is not a Vow node", size));
-    if (in_.size() - at < net::frame_header_bytes + size) break;
-    at += net::frame_header_bytes + size;
-    const auto head = reader_.begin(net::Bytes(begin + net::frame_header_bytes, size));
-    if (!head || head->type != apache::thrift::protocol::T_REPLY)
-      return down("unexpected response: the peer is not a Vow node, or runs an older version");
-    wire::peer::Delivered answer;
+    if (size > max_response_bytes)
+      return fail(fmt::format("response of {} bytes is too large: the peer is not a Vow node", size));
+    if (in_.size() - offset < net::frame_header_bytes + size) break;
+    offset += net::frame_header_bytes + size;
+    const auto header = reader_.begin(net::Bytes(begin + net::frame_header_bytes, size));
+    if (!header || header->type != apache::thrift::protocol::T_REPLY)
+      return fail("unexpected response: the peer is not a Vow node, or runs an older version");
+    wire::peer::DeliverResponse response;
     wire::peer::Peer_deliver_presult result;
-    result.success = &answer;
-    if (const std::string wrong = reader_.read(result); !wrong.empty() || !result.__isset.success)
-      return down(fmt::format("malformed response: {}", wrong));
-    owner_.on_answer(head->seqid, answer);
+    result.success = &response;
+    if (const std::string error = reader_.read(result); !error.empty() || !result.__isset.success)
+      return fail(fmt::format("malformed response: {}", error));
+    callbacks_.on_response(header->seqid, response);
   }
-  in_.erase(0, at);
+  in_.erase(0, offset);
 }
 
 }  // namespace vow::peers

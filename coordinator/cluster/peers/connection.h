@@ -22,23 +22,23 @@ class PeerConnection {
  public:
   // Callbacks, invoked on the loop. on_down and on_response may close the connection, but must not destroy
   // it.
-  struct Owner {
+  struct Callbacks {
     std::function<void()> on_open;
-    std::function<void(std::int32_t seqid, const wire::peer::Delivered& answer)> on_answer;
+    std::function<void(std::int32_t seqid, const wire::peer::DeliverResponse& response)> on_response;
     std::function<void()> on_drained;  // the connection can accept another frame
     // `refused` is true if nothing listens at the address.
-    std::function<void(const std::string& why, bool refused)> on_down;
+    std::function<void(const std::string& reason, bool refused)> on_down;
   };
 
   // Starts connecting. The kernel drops the connection if data stays unacknowledged for `ack_timeout_ms`.
-  PeerConnection(const net::EventBase& base, const SocketAddress& to, std::uint64_t lost_after_ms,
-                 Owner owner);
+  PeerConnection(const net::EventBase& base, const SocketAddress& to, std::uint64_t ack_timeout_ms,
+                 Callbacks callbacks);
   ~PeerConnection() { close(); }
   PeerConnection(const PeerConnection&) = delete;
   PeerConnection& operator=(const PeerConnection&) = delete;
 
   // Returns true if the connection is open and has no buffered frame.
-  [[nodiscard]] bool has_room() const { return open_ && out_.empty(); }
+  [[nodiscard]] bool can_send() const { return open_ && out_.empty(); }
   // Sends the call `deliver(frame)` and returns its size in bytes. Requires can_send().
   std::size_t deliver(std::int32_t seqid, const std::string& frame);
   // Closes the connection. No callback is invoked afterwards.
@@ -48,10 +48,10 @@ class PeerConnection {
   void on_writable();
   void on_readable();
   void flush();
-  void take_answers();
-  void down(const std::string& why, int error = 0);
+  void process_responses();
+  void fail(const std::string& reason, int error = 0);
 
-  const Owner owner_;
+  const Callbacks callbacks_;
   int socket_ = -1;
   bool open_ = false;
   net::Event readable_;

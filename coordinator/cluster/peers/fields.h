@@ -22,7 +22,7 @@ enum class PeerKind : std::uint8_t {
   snapshot_chunk = 10,
   snapshot_ack = 11,
   clock_reading = 12,
-  process = 13,  // header extension: the sender's process id and confirmed flag
+  process_id = 13,  // header extension: the sender's process id and confirmed flag
 };
 
 [[nodiscard]] constexpr bool is_known_peer_kind(std::uint8_t kind) {
@@ -48,9 +48,9 @@ template <class Body>
 
 // Matches Body and const Body.
 template <class M, class Body>
-concept Is = std::is_same_v<std::remove_const_t<M>, Body>;
+concept MaybeConst = std::is_same_v<std::remove_const_t<M>, Body>;
 
-template <class V, Is<raft::LogPosition> M>
+template <class V, MaybeConst<raft::LogPosition> M>
 void peer_position(V& visit, M& m) {
   visit(m.index);
   visit(m.term);
@@ -58,68 +58,68 @@ void peer_position(V& visit, M& m) {
 
 // peer_fields() calls `visit` with each field of a body, except the sender, receiver and term. The entries of
 // an append are passed together, as visit.entries(append).
-template <class V, Is<raft::PreVoteRequest> M>
+template <class V, MaybeConst<raft::PreVoteRequest> M>
 void peer_fields(V& visit, M& m) {
-  visit(m.term_wanted);
+  visit(m.next_term);
   peer_position(visit, m.last);
 }
-template <class V, Is<raft::PreVoteReply> M>
+template <class V, MaybeConst<raft::PreVoteReply> M>
 void peer_fields(V& visit, M& m) {
-  visit(m.term_wanted);
+  visit(m.next_term);
   visit(m.granted);
 }
-template <class V, Is<raft::VoteRequest> M>
+template <class V, MaybeConst<raft::VoteRequest> M>
 void peer_fields(V& visit, M& m) {
   peer_position(visit, m.last);
-  visit(m.by_transfer);
+  visit(m.is_transfer);
 }
-template <class V, Is<raft::VoteReply> M>
+template <class V, MaybeConst<raft::VoteReply> M>
 void peer_fields(V& visit, M& m) {
   visit(m.granted);
 }
-template <class V, Is<raft::Append> M>
+template <class V, MaybeConst<raft::Append> M>
 void peer_fields(V& visit, M& m) {
   peer_position(visit, m.prev);
   visit(m.commit);
   visit.entries(m);
 }
-template <class V, Is<raft::AppendReply> M>
+template <class V, MaybeConst<raft::AppendReply> M>
 void peer_fields(V& visit, M& m) {
   visit(m.accepted);
   visit(m.index);
   peer_position(visit, m.hint);
 }
-template <class V, Is<raft::Heartbeat> M>
+template <class V, MaybeConst<raft::Heartbeat> M>
 void peer_fields(V& visit, M& m) {
   visit(m.commit);
   visit(m.round);
 }
-template <class V, Is<raft::HeartbeatReply> M>
+template <class V, MaybeConst<raft::HeartbeatReply> M>
 void peer_fields(V& visit, M& m) {
   visit(m.round);
   visit(m.version);
 }
-template <class V, Is<raft::TimeoutNow> M>
+template <class V, MaybeConst<raft::TimeoutNow> M>
 void peer_fields(V&, M&) {}
-template <class V, Is<storage::SnapshotId> M>
+template <class V, MaybeConst<storage::SnapshotId> M>
 void peer_snapshot(V& visit, M& m) {
-  peer_position(visit, m.at);
+  peer_position(visit, m.position);
   visit(m.size);
   visit(m.digest);
 }
-template <class V, Is<node::SnapshotChunk> M>
+template <class V, MaybeConst<node::SnapshotChunk> M>
 void peer_fields(V& visit, M& m) {
   peer_snapshot(visit, m.id);
   visit(m.offset);
   visit(m.bytes);
 }
-template <class V, Is<node::SnapshotAck> M>
+template <class V, MaybeConst<node::SnapshotAck> M>
 void peer_fields(V& visit, M& m) {
   peer_snapshot(visit, m.id);
   visit(m.offset);
   visit(m.installed);
 }
-template <class V, Is<node::ClockReading> M>
+template <class V, MaybeConst<node::ClockReading> M>
 void peer_fields(V& visit, M& m) {
   visit(m.wall_ms);
 }

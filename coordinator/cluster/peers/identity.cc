@@ -3,13 +3,13 @@
 namespace vow::peers {
 namespace {
 
-constexpr std::size_t others_max = 16;
+constexpr std::size_t max_others = 16;
 // A waiting process retries many times per second.
-constexpr std::uint64_t other_silent_ms_max = 5'000;
+constexpr std::uint64_t other_expiry_ms = 5'000;
 
 }  // namespace
 
-void PeerIdentity::look_at(const std::string& address) {
+void PeerIdentity::set_known_address(const std::string& address) {
   known_address_ = address;
   move_to(address);
 }
@@ -17,69 +17,69 @@ void PeerIdentity::look_at(const std::string& address) {
 void PeerIdentity::move_to(const std::string& address) {
   if (address == address_) return;
   address_ = address;
-  silent_since_ms_.reset();
+  unresponsive_since_ms_.reset();
   paused_at_ms_.reset();
   refused_ = false;
   if (process_address_ == address) return;  // the accepted process advertised this address
-  process_.reset();
+  process_id_.reset();
   process_address_.clear();
   confirmed_ = false;
-  asked_ms_ = 0;
+  last_request_ms_ = 0;
 }
 
-PeerIdentity::Decision PeerIdentity::heard(const Claimant& claimant, std::uint64_t now_ms) {
-  if (process_.value_or(0) == claimant.process) {
+PeerIdentity::Decision PeerIdentity::on_frame(const Claimant& claimant, std::uint64_t now_ms) {
+  if (process_id_.value_or(0) == claimant.process_id) {
     if (process_address_ != claimant.address) process_address_ = claimant.address;
     confirmed_ = confirmed_ || claimant.confirmed;
-    return is_where_known() || claimant.confirmed || claimant.process == 0 ? Decision::take : Decision::greet;
+    return is_at_known_address() || claimant.confirmed || claimant.process_id == 0 ? Decision::accept
+                                                                                   : Decision::handshake;
   }
-  std::erase_if(others_,
-                [&](const auto& each) { return now_ms > each.second.last_ms + other_silent_ms_max; });
-  if (others_.size() >= others_max && !others_.contains(claimant.process)) return Decision::wait;
-  Other& other =
-      others_.try_emplace(claimant.process, Other{.address = {}, .since_ms = now_ms}).first->second;
+  std::erase_if(others_, [&](const auto& entry) { return now_ms > entry.second.last_ms + other_expiry_ms; });
+  if (others_.size() >= max_others && !others_.contains(claimant.process_id)) return Decision::wait;
+  OtherProcess& other =
+      others_.try_emplace(claimant.process_id, OtherProcess{.address = {}, .since_ms = now_ms}).first->second;
   other.address = claimant.address;
   other.last_ms = now_ms;
-  if (asked_ms_ > other.since_ms && (is_where_known() || confirmed_)) return Decision::refuse;
-  consider(other, now_ms);
+  if (last_request_ms_ > other.since_ms && (is_at_known_address() || confirmed_)) return Decision::reject;
+  maybe_follow(other, now_ms);
   return Decision::wait;
 }
 
-void PeerIdentity::answered(const std::string& address, std::uint64_t process, std::uint64_t asked_ms) {
+void PeerIdentity::on_response(const std::string& address, std::uint64_t process_id, std::uint64_t sent_ms) {
   if (address != address_) return;
-  if (process_ != process) {
-    process_ = process;
+  if (process_id_ != process_id) {
+    process_id_ = process_id;
     process_address_.clear();
     confirmed_ = false;
   }
-  asked_ms_ = asked_ms;
-  silent_since_ms_.reset();
+  last_request_ms_ = sent_ms;
+  unresponsive_since_ms_.reset();
   paused_at_ms_.reset();
-  others_.erase(process);
+  others_.erase(process_id);
 }
 
-void PeerIdentity::unanswered(const std::string& address, Silence silence, std::uint64_t now_ms) {
+void PeerIdentity::on_probe_failure(const std::string& address, ProbeFailure failure, std::uint64_t now_ms) {
   if (address != address_) return;
-  if (!silent_since_ms_) silent_since_ms_ = now_ms;
-  if (silence == Silence::paused) paused_at_ms_ = now_ms;
-  refused_ = silence == Silence::refused;
+  if (!unresponsive_since_ms_) unresponsive_since_ms_ = now_ms;
+  if (failure == ProbeFailure::paused) paused_at_ms_ = now_ms;
+  refused_ = failure == ProbeFailure::refused;
 }
 
-bool PeerIdentity::is_deserted(std::uint64_t now_ms) const {
-  if (!silent_since_ms_ || now_ms < *silent_since_ms_ + options_.deserted_ms) return false;
-  const bool is_paused = paused_at_ms_ && now_ms < *paused_at_ms_ + options_.deserted_ms;
-  return !is_paused || now_ms >= *silent_since_ms_ + options_.paused_ms;
+bool PeerIdentity::is_abandoned(std::uint64_t now_ms) const {
+  if (!unresponsive_since_ms_ || now_ms < *unresponsive_since_ms_ + options_.abandoned_ms) return false;
+  const bool is_paused = paused_at_ms_ && now_ms < *paused_at_ms_ + options_.abandoned_ms;
+  return !is_paused || now_ms >= *unresponsive_since_ms_ + options_.paused_ms;
 }
 
 bool PeerIdentity::is_closed(std::uint64_t now_ms) const {
-  return refused_ && silent_since_ms_ && now_ms >= *silent_since_ms_ + options_.closed_ms;
+  return refused_ && unresponsive_since_ms_ && now_ms >= *unresponsive_since_ms_ + options_.closed_ms;
 }
 
 // Other members may have chosen a different process. The leader's choice is replicated and overrides theirs.
-void PeerIdentity::consider(const Other& other, std::uint64_t now_ms) {
-  const bool is_at_home = other.address == known_address_ && !is_where_known() && !confirmed_;
-  const bool may_have_moved = is_deserted(now_ms) && !other.address.empty();
-  if (is_at_home || may_have_moved) move_to(other.address);
+void PeerIdentity::maybe_follow(const OtherProcess& other, std::uint64_t now_ms) {
+  const bool prefers_known_address = other.address == known_address_ && !is_at_known_address() && !confirmed_;
+  const bool may_have_moved = is_abandoned(now_ms) && !other.address.empty();
+  if (prefers_known_address || may_have_moved) move_to(other.address);
 }
 
 }  // namespace vow::peers

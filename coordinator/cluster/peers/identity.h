@@ -29,7 +29,7 @@ namespace vow::peers {
 
 struct PeerIdentityOptions {
   // Time without a connection after which the peer may have moved. Longer than a restart.
-  std::uint64_t deserted_ms = 10'000;
+  std::uint64_t abandoned_ms = 10'000;
   // Time for which a process that accepts connections but does not respond is considered paused.
   std::uint64_t paused_ms = 300'000;
   // Time for which connections must be refused before the node is considered stopped. (A name may resolve to
@@ -38,7 +38,7 @@ struct PeerIdentityOptions {
 };
 
 // The reason why a probe received no response.
-enum class Silence : std::uint8_t {
+enum class ProbeFailure : std::uint8_t {
   refused,      // nothing listens at the address, or a different node does
   unreachable,  // no connection; other members may still reach the address
   paused,       // connected, but no response
@@ -46,7 +46,7 @@ enum class Silence : std::uint8_t {
 
 // The identity that a process claims in each frame.
 struct Claimant {
-  std::uint64_t process = 0;  // random per start; 0 if the sender's version has none
+  std::uint64_t process_id = 0;  // random per start; 0 if the sender's version has none
   std::string address;
   // Whether all other voters accept the process.
   bool confirmed = false;
@@ -55,10 +55,10 @@ struct Claimant {
 class PeerIdentity {
  public:
   enum class Decision : std::uint8_t {
-    take,
-    greet,
+    accept,
+    handshake,
     wait,
-    refuse,
+    reject,
   };
 
   explicit PeerIdentity(const PeerIdentityOptions& options) : options_(options) {}
@@ -66,45 +66,45 @@ class PeerIdentity {
   // Returns the address being probed, or an empty string if it is unknown.
   [[nodiscard]] const std::string& address() const { return address_; }
   // Sets the peer's address according to the cluster membership.
-  void look_at(const std::string& address);
+  void set_known_address(const std::string& address);
 
   // Decides how to handle a frame from a process that uses the peer's id.
-  [[nodiscard]] Decision heard(const Claimant& claimant, std::uint64_t now_ms);
+  [[nodiscard]] Decision on_frame(const Claimant& claimant, std::uint64_t now_ms);
   // Records that `process_id`, which has the peer's id, responded at `address` to a request sent at
   // `sent_ms`.
-  void answered(const std::string& address, std::uint64_t process, std::uint64_t asked_ms);
-  void unanswered(const std::string& address, Silence silence, std::uint64_t now_ms);
+  void on_response(const std::string& address, std::uint64_t process_id, std::uint64_t sent_ms);
+  void on_probe_failure(const std::string& address, ProbeFailure failure, std::uint64_t now_ms);
 
   // Returns the process that last responded at the peer's address.
-  [[nodiscard]] std::optional<std::uint64_t> process() const { return process_; }
+  [[nodiscard]] std::optional<std::uint64_t> process_id() const { return process_id_; }
   // Returns true if the address has been unresponsive for so long that the peer must have left it.
-  [[nodiscard]] bool is_deserted(std::uint64_t now_ms) const;
+  [[nodiscard]] bool is_abandoned(std::uint64_t now_ms) const;
   // Returns true if the address has refused connections for at least `closed_ms`.
   [[nodiscard]] bool is_closed(std::uint64_t now_ms) const;
 
  private:
   // Another process with the peer's id.
-  struct Other {
+  struct OtherProcess {
     std::string address;
     std::uint64_t since_ms = 0;
     std::uint64_t last_ms = 0;
   };
 
-  [[nodiscard]] bool is_where_known() const { return address_ == known_address_; }
+  [[nodiscard]] bool is_at_known_address() const { return address_ == known_address_; }
   void move_to(const std::string& address);
-  void consider(const Other& other, std::uint64_t now_ms);
+  void maybe_follow(const OtherProcess& other, std::uint64_t now_ms);
 
   PeerIdentityOptions options_;
   std::string known_address_;  // according to the cluster membership
   std::string address_;
-  std::optional<std::uint64_t> process_;
+  std::optional<std::uint64_t> process_id_;
   std::string process_address_;  // as advertised by the process
   bool confirmed_ = false;
-  std::uint64_t asked_ms_ = 0;  // send time of the last request that the process responded to
-  std::optional<std::uint64_t> silent_since_ms_;
-  std::optional<std::uint64_t> paused_at_ms_;  // when a connection was last accepted without a response
-  bool refused_ = false;                       // whether the last attempt was refused
-  std::map<std::uint64_t, Other> others_;      // by process id
+  std::uint64_t last_request_ms_ = 0;  // send time of the last request that the process responded to
+  std::optional<std::uint64_t> unresponsive_since_ms_;
+  std::optional<std::uint64_t> paused_at_ms_;     // when a connection was last accepted without a response
+  bool refused_ = false;                          // whether the last attempt was refused
+  std::map<std::uint64_t, OtherProcess> others_;  // by process id
 };
 
 }  // namespace vow::peers

@@ -32,21 +32,21 @@ namespace vow::peers {
 
 struct PeerLinkOptions {
   PeerQueueLimits queue;
-  std::uint64_t backoff_ms_min = 50;
-  std::uint64_t backoff_ms_max = 2'000;
-  std::uint64_t connect_ms_max = 3'000;  // includes name resolution
+  std::uint64_t min_backoff_ms = 50;
+  std::uint64_t max_backoff_ms = 2'000;
+  std::uint64_t connect_timeout_ms = 3'000;  // includes name resolution
   // The connection is closed if a frame receives no response for this long.
-  std::uint64_t silent_ms_max = 3'000;
-  std::uint64_t greet_every_ms = 1'000;
-  std::uint64_t greet_starting_ms = 100;  // for a peer that is not ready yet
+  std::uint64_t response_timeout_ms = 3'000;
+  std::uint64_t keepalive_interval_ms = 1'000;
+  std::uint64_t handshake_retry_ms = 100;  // for a peer that is not ready yet
   // Limits on unacknowledged data.
-  std::size_t flight_bytes_max = 4u << 20;
-  std::size_t flight_frames_max = 64;
-  std::size_t flight_chunks_max = 2;
+  std::size_t max_inflight_bytes = 4u << 20;
+  std::size_t max_inflight_frames = 64;
+  std::size_t max_inflight_chunks = 2;
   PeerIdentityOptions identity;
 };
 
-struct PeerFigures {
+struct PeerStats {
   std::string address;  // empty if unknown
   bool connected = false;
   std::uint64_t connects = 0;
@@ -55,8 +55,8 @@ struct PeerFigures {
   std::uint64_t bytes_sent = 0;
   std::uint64_t messages_queued = 0;   // current value
   std::uint64_t messages_dropped = 0;  // locally, because the queue was full or there was no connection
-  std::uint64_t messages_lost = 0;  // sent, but rejected or never acknowledged
-  std::string last_problem;  // the reason for the last disconnect
+  std::uint64_t messages_lost = 0;     // sent, but rejected or never acknowledged
+  std::string last_error;              // the reason for the last disconnect
 };
 
 // The per-peer state that is shared between threads.
@@ -68,35 +68,35 @@ class PeerOutbox {
     const std::lock_guard lock(mutex_);
     queue_.push(std::move(message));
   }
-  [[nodiscard]] PeerQueue::Batch take(std::size_t bytes_max, bool with_chunk) {
+  [[nodiscard]] PeerQueue::Batch take(std::size_t max_bytes, bool with_chunk) {
     const std::lock_guard lock(mutex_);
-    return queue_.take(bytes_max, with_chunk);
+    return queue_.take(max_bytes, with_chunk);
   }
   void set_online(bool online) {
     const std::lock_guard lock(mutex_);
     queue_.set_online(online);
-    figures_.connected = online;
+    stats_.connected = online;
   }
   [[nodiscard]] bool is_online() const {
     const std::lock_guard lock(mutex_);
-    return figures_.connected;
+    return stats_.connected;
   }
-  void count(const std::function<void(PeerFigures&)>& change) {
+  void update_stats(const std::function<void(PeerStats&)>& update) {
     const std::lock_guard lock(mutex_);
-    change(figures_);
+    update(stats_);
   }
-  [[nodiscard]] PeerFigures figures() const {
+  [[nodiscard]] PeerStats stats() const {
     const std::lock_guard lock(mutex_);
-    PeerFigures figures = figures_;
-    figures.messages_queued = queue_.messages();
-    figures.messages_dropped = queue_.dropped();
-    return figures;
+    PeerStats stats = stats_;
+    stats.messages_queued = queue_.messages();
+    stats.messages_dropped = queue_.dropped();
+    return stats;
   }
 
  private:
   mutable std::mutex mutex_;  // guards the members below
   PeerQueue queue_;
-  PeerFigures figures_;
+  PeerStats stats_;
 };
 
 class PeerLink {
@@ -109,10 +109,10 @@ class PeerLink {
     std::function<FrameHeader(NodeId to)> header;
     std::function<void(std::function<void()>)> post;  // runs a task on the loop; thread-safe
     // Report the result of a request to `peer` at `address`.
-    std::function<void(NodeId peer, const std::string& address, const wire::peer::Delivered&,
-                       std::uint64_t asked_ms)>
-        answered;
-    std::function<void(NodeId peer, const std::string& address, Silence)> unanswered;
+    std::function<void(NodeId peer, const std::string& address, const wire::peer::DeliverResponse&,
+                       std::uint64_t sent_ms)>
+        on_response;
+    std::function<void(NodeId peer, const std::string& address, ProbeFailure)> on_probe_failure;
     std::function<void(const std::string&)> log;
   };
 
@@ -129,26 +129,26 @@ class PeerLink {
   [[nodiscard]] bool is_connected() const { return state_ == State::connected; }
   // Handles an incoming frame with the peer's id: ends the current backoff, or probes the peer if the link is
   // connected and idle.
-  void heard_from();
+  void on_peer_activity();
 
  private:
-  enum class State : std::uint8_t { waiting, connecting, greeting, connected };
-  struct Flight {
+  enum class State : std::uint8_t { waiting, connecting, handshaking, connected };
+  struct InFlight {
     std::size_t bytes = 0;
     std::size_t messages = 0;
     std::size_t chunks = 0;
     std::uint64_t sent_ms = 0;
   };
 
-  void attempt();
-  void connect(const Resolved& addresses);
-  void on_answer(std::int32_t seqid, const wire::peer::Delivered& answer);
-  void greet();
-  void greeted(bool is_ready);
+  void start_attempt();
+  void connect(const ResolveResult& addresses);
+  void handle_response(std::int32_t seqid, const wire::peer::DeliverResponse& response);
+  void send_handshake();
+  void finish_handshake(bool is_ready);
   void on_timer();
   void send(const PeerQueue::Batch& batch);
-  void lost(const std::string& why, Silence silence = Silence::unreachable);
-  void disconnect(const std::string& why);
+  void fail(const std::string& reason, ProbeFailure failure = ProbeFailure::unreachable);
+  void disconnect(const std::string& reason);
   void wait(std::uint64_t ms);
 
   const NodeId peer_;
@@ -162,14 +162,14 @@ class PeerLink {
   std::uint32_t failures_ = 0;  // consecutive
   std::uint64_t attempts_ = 0;
   std::uint64_t state_since_ms_ = 0;
-  bool problem_is_told_ = false;  // since the last successful connection
+  bool error_logged_ = false;  // since the last successful connection
   // Incremented to invalidate pending name lookups.
-  std::shared_ptr<std::uint64_t> lookup_ = std::make_shared<std::uint64_t>(0);
+  std::shared_ptr<std::uint64_t> lookup_generation_ = std::make_shared<std::uint64_t>(0);
 
   std::unique_ptr<PeerConnection> connection_;
   std::unique_ptr<PeerConnection> closed_;  // kept alive until none of its methods can be running
-  std::map<std::int32_t, Flight> flights_;
-  Flight in_flight_;
+  std::map<std::int32_t, InFlight> pending_frames_;
+  InFlight in_flight_;
   std::int32_t next_seqid_ = 1;
   std::uint64_t last_sent_ms_ = 0;
   std::uint64_t progress_ms_ = 0;  // time of the last response, or of a send with nothing in flight

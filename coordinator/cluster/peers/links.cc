@@ -15,8 +15,8 @@ using wire::peer::Verdict;
 
 PeerLinks::PeerLinks(Options options)
     : options_(std::move(options)),
-      complain_(options_.log),
-      cell_(options_.cell.value()),
+      throttled_log_(options_.log),
+      cluster_id_(options_.cluster_id.value()),
       random_(options_.seed),
       wake_(base_, [this] { on_wake(); }) {
   thread_ = std::thread([this] { run(); });
@@ -34,7 +34,7 @@ PeerLinks::~PeerLinks() {
 
 void PeerLinks::run() {
   while (true) {
-    base_.turn();
+    base_.run_once();
     const std::lock_guard lock(mutex_);
     if (closing_) return;
   }
@@ -54,15 +54,15 @@ void PeerLinks::send(node::PeerMessage message) {
   if (must_wake) wake_.wake();
 }
 
-void PeerLinks::refused(NodeId from, raft::Objection why) {
+void PeerLinks::on_rejected(NodeId from, raft::MessageError reason) {
   std::string address;
   {
     const std::lock_guard lock(mutex_);
     const auto found = peers_.find(from);
     if (found != peers_.end()) address = found->second.identity.address();
   }
-  complain_(
-      fmt::format("rejected a message from node {} at '{}': {}", from.value(), address, to_string(why)));
+  throttled_log_(
+      fmt::format("rejected a message from node {} at '{}': {}", from.value(), address, to_string(reason)));
 }
 
 void PeerLinks::set_peers(const std::map<NodeId, std::string>& peers, const std::set<NodeId>& voters) {
@@ -73,8 +73,8 @@ void PeerLinks::set_peers(const std::map<NodeId, std::string>& peers, const std:
     if (node != options_.self) return true;
     return !options_.address.empty() && !found->second.empty() && found->second != options_.address;
   };
-  std::erase_if(peers_, [&](const auto& each) { return !is_peer(each.first); });
-  std::map<NodeId, std::pair<std::shared_ptr<PeerOutbox>, std::string>> now;
+  std::erase_if(peers_, [&](const auto& entry) { return !is_peer(entry.first); });
+  std::map<NodeId, std::pair<std::shared_ptr<PeerOutbox>, std::string>> current;
   std::set<NodeId> other_voters;
   for (const auto& [node, address] : peers) {
     if (node != options_.self && (voters.empty() || voters.contains(node))) other_voters.insert(node);
@@ -82,64 +82,67 @@ void PeerLinks::set_peers(const std::map<NodeId, std::string>& peers, const std:
     Peer& peer = peers_.try_emplace(node, options_.link).first->second;
     // Ignore an unchanged address: the peer may have been found elsewhere since.
     if (std::exchange(peer.address, address) != address) {
-      peer.identity.look_at(address.empty() ? peer.says.peer : address);
+      peer.identity.set_known_address(address.empty() ? peer.advertised.peer : address);
     }
-    now.emplace(node, std::pair(peer.outbox, peer.identity.address()));
+    current.emplace(node, std::pair(peer.outbox, peer.identity.address()));
   }
-  tasks_.emplace_back([this, now = std::move(now), other_voters = std::move(other_voters)] {
+  tasks_.emplace_back([this, current = std::move(current), other_voters = std::move(other_voters)] {
     other_voters_ = other_voters;
-    std::erase_if(links_, [&](const auto& each) { return !now.contains(each.first); });
-    for (const auto& [node, peer] : now) link(node, peer.first, peer.second);
+    std::erase_if(links_, [&](const auto& entry) { return !current.contains(entry.first); });
+    for (const auto& [node, peer] : current) link(node, peer.first, peer.second);
   });
   wake();
 }
 
-PeerLinks::Admission PeerLinks::heard_from(const FrameHeader& header) {
+PeerLinks::Admission PeerLinks::admit(const FrameHeader& header) {
   std::uint64_t known = 0;
-  if (!cell_.compare_exchange_strong(known, header.cell.value()) && known != header.cell.value())
-    return {Verdict::wrong_cell};
+  if (!cluster_id_.compare_exchange_strong(known, header.cluster_id.value()) &&
+      known != header.cluster_id.value())
+    return {Verdict::wrong_cluster};
   const std::lock_guard lock(mutex_);
   auto found = peers_.find(header.from);
   if (found == peers_.end()) {
-    if (header.address.empty() || peers_.size() >= limits::members_max) return {};
+    if (header.address.empty() || peers_.size() >= limits::max_members) return {};
     found = peers_.try_emplace(header.from, options_.link).first;
   }
   Peer& peer = found->second;
-  if (peer.identity.address().empty()) peer.identity.look_at(header.address);
-  const PeerIdentity::Decision word =
-      peer.identity.heard({header.process, header.address, header.confirmed}, net::steady_ms());
-  const bool is_greeted = word == PeerIdentity::Decision::take || word == PeerIdentity::Decision::greet;
-  const bool is_news = !is_greeted || !peer.outbox->is_online() || peer.says.peer != header.address;
-  if (is_greeted) {
-    peer.says = {header.address, header.client_address, header.http_address,
-                 header.name.substr(0, machine::max_member_name_bytes)};
-    peer.says_process = header.process;
-    if (peer.address.empty()) peer.identity.look_at(header.address);
+  if (peer.identity.address().empty()) peer.identity.set_known_address(header.address);
+  const PeerIdentity::Decision decision =
+      peer.identity.on_frame({header.process_id, header.address, header.confirmed}, net::steady_ms());
+  const bool is_admitted =
+      decision == PeerIdentity::Decision::accept || decision == PeerIdentity::Decision::handshake;
+  const bool needs_link_update =
+      !is_admitted || !peer.outbox->is_online() || peer.advertised.peer != header.address;
+  if (is_admitted) {
+    peer.advertised = {header.address, header.client_address, header.http_address,
+                       header.name.substr(0, machine::max_member_name_bytes)};
+    peer.advertised_by = header.process_id;
+    if (peer.address.empty()) peer.identity.set_known_address(header.address);
   }
-  if (is_news) {
+  if (needs_link_update) {
     tasks_.emplace_back([this, node = header.from, outbox = peer.outbox, address = peer.identity.address()] {
       link(node, outbox, address);
-      links_.at(node)->heard_from();
+      links_.at(node)->on_peer_activity();
     });
     wake();
   }
-  switch (word) {
-    case PeerIdentity::Decision::take:
+  switch (decision) {
+    case PeerIdentity::Decision::accept:
       return {};
-    case PeerIdentity::Decision::greet:
-      return {.with_messages = false};
+    case PeerIdentity::Decision::handshake:
+      return {.accepts_messages = false};
     case PeerIdentity::Decision::wait:
       return {Verdict::not_ready};
-    case PeerIdentity::Decision::refuse:
+    case PeerIdentity::Decision::reject:
       break;
   }
-  complain_of_duplicate(header, peer);
-  return {.verdict = Verdict::duplicate, .other = peer.identity.address()};
+  log_duplicate(header, peer);
+  return {.verdict = Verdict::duplicate, .other_address = peer.identity.address()};
 }
 
 // Logs from the loop, because logging may be slow and the caller holds the lock.
-void PeerLinks::complain_of_duplicate(const FrameHeader& header, const Peer& peer) {
-  if (std::exchange(refused_process_, header.process) == header.process) return;
+void PeerLinks::log_duplicate(const FrameHeader& header, const Peer& peer) {
+  if (std::exchange(rejected_process_id_, header.process_id) == header.process_id) return;
   std::string text = fmt::format(
       "node {0} is running twice, at {1} and at '{2}', because its data directory was copied. The process at "
       "{1} remains the member; the one at '{2}' is rejected. Stop it, restart it with an empty data "
@@ -149,53 +152,54 @@ void PeerLinks::complain_of_duplicate(const FrameHeader& header, const Peer& pee
   wake();
 }
 
-void PeerLinks::answered(NodeId node, const std::string& address, const wire::peer::Delivered& answer,
-                         std::uint64_t asked_ms) {
-  const auto who = NodeId(static_cast<std::uint64_t>(answer.node));
-  const auto process = static_cast<std::uint64_t>(answer.process);
-  if (who != node || answer.verdict == Verdict::wrong_cell) return;  // a different node responded
+void PeerLinks::on_response(NodeId node, const std::string& address,
+                            const wire::peer::DeliverResponse& response, std::uint64_t sent_ms) {
+  const auto responder = NodeId(static_cast<std::uint64_t>(response.node));
+  const auto process_id = static_cast<std::uint64_t>(response.process_id);
+  if (responder != node || response.verdict == Verdict::wrong_cluster) return;  // a different node responded
   const std::lock_guard lock(mutex_);
   const auto found = peers_.find(node);
   if (found == peers_.end()) return;
-  found->second.identity.answered(address, process, asked_ms);
-  const bool is_other = node == options_.self && options_.process != 0 && process != options_.process;
-  if (!replaced_ && (is_other || answer.verdict == Verdict::duplicate))
-    replaced_ = Replaced{is_other ? address : answer.other, net::steady_ms()};
+  found->second.identity.on_response(address, process_id, sent_ms);
+  const bool is_other =
+      node == options_.self && options_.process_id != 0 && process_id != options_.process_id;
+  if (!replaced_ && (is_other || response.verdict == Verdict::duplicate))
+    replaced_ = Replacement{is_other ? address : response.other_address, net::steady_ms()};
 }
 
 std::optional<std::string> PeerLinks::replaced_by() const {
-  constexpr std::uint64_t told_after_ms = 1'000;
+  constexpr std::uint64_t report_delay_ms = 1'000;
   const std::lock_guard lock(mutex_);
-  if (!replaced_ || net::steady_ms() < replaced_->at_ms + told_after_ms) return std::nullopt;
-  return replaced_->by;
+  if (!replaced_ || net::steady_ms() < replaced_->detected_ms + report_delay_ms) return std::nullopt;
+  return replaced_->address;
 }
 
-bool PeerLinks::old_address_is_left() const {
+bool PeerLinks::is_old_address_vacated() const {
   const std::lock_guard lock(mutex_);
   const auto self = peers_.find(options_.self);
   if (self == peers_.end()) return true;
   if (replaced_) return false;
   const PeerIdentity& old = self->second.identity;
-  return old.process() == options_.process || old.is_closed(net::steady_ms()) ||
-         old.is_deserted(net::steady_ms());
+  return old.process_id() == options_.process_id || old.is_closed(net::steady_ms()) ||
+         old.is_abandoned(net::steady_ms());
 }
 
-machine::Members PeerLinks::what_peers_say() const {
+machine::Members PeerLinks::advertised_addresses() const {
   const std::lock_guard lock(mutex_);
-  machine::Members said;
+  machine::Members reported;
   for (const auto& [node, peer] : peers_) {
     // Ignore addresses advertised by an earlier process of the peer.
-    const bool is_the_peer = peer.says_process == peer.identity.process().value_or(0);
-    if (!peer.says.peer.empty() && is_the_peer) said.emplace(node, peer.says);
+    const bool is_current = peer.advertised_by == peer.identity.process_id().value_or(0);
+    if (!peer.advertised.peer.empty() && is_current) reported.emplace(node, peer.advertised);
   }
-  return said;
+  return reported;
 }
 
-std::map<NodeId, PeerFigures> PeerLinks::figures() const {
+std::map<NodeId, PeerStats> PeerLinks::stats() const {
   const std::lock_guard lock(mutex_);
-  std::map<NodeId, PeerFigures> figures;
-  for (const auto& [node, peer] : peers_) figures.emplace(node, peer.outbox->figures());
-  return figures;
+  std::map<NodeId, PeerStats> stats;
+  for (const auto& [node, peer] : peers_) stats.emplace(node, peer.outbox->stats());
+  return stats;
 }
 
 void PeerLinks::post(std::function<void()> task) {
@@ -230,14 +234,14 @@ FrameHeader PeerLinks::header(NodeId to) const {
     const auto found = links_.find(voter);
     return found != links_.end() && found->second->is_connected();
   });
-  return {.cell = cell(),
+  return {.cluster_id = cluster_id(),
           .from = options_.self,
           .to = to,
           .address = options_.address,
           .client_address = options_.client_address,
           .http_address = options_.http_address,
           .name = options_.name,
-          .process = options_.process,
+          .process_id = options_.process_id,
           .confirmed = confirmed};
 }
 
@@ -247,14 +251,15 @@ PeerLink::Context PeerLinks::link_context() {
           .resolver = resolver_,
           .header = [this](NodeId to) { return header(to); },
           .post = [this](std::function<void()> task) { post(std::move(task)); },
-          .answered = [this](NodeId peer, const std::string& address, const wire::peer::Delivered& answer,
-                             std::uint64_t asked_ms) { answered(peer, address, answer, asked_ms); },
-          .unanswered =
-              [this](NodeId peer, const std::string& address, Silence silence) {
+          .on_response = [this](NodeId peer, const std::string& address,
+                                const wire::peer::DeliverResponse& response,
+                                std::uint64_t sent_ms) { on_response(peer, address, response, sent_ms); },
+          .on_probe_failure =
+              [this](NodeId peer, const std::string& address, ProbeFailure failure) {
                 const std::lock_guard lock(mutex_);
                 const auto found = peers_.find(peer);
                 if (found != peers_.end())
-                  found->second.identity.unanswered(address, silence, net::steady_ms());
+                  found->second.identity.on_probe_failure(address, failure, net::steady_ms());
               },
           .log = options_.log};
 }

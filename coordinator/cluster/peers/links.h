@@ -35,14 +35,14 @@ class PeerLinks final : public node::Transport {
   struct Options {
     NodeId self;
     // 0 if unknown, as on a joining node, which adopts the cluster id of the first frame that it receives.
-    CellId cell;
+    ClusterId cluster_id;
     // This node's addresses, advertised in every frame. May be empty.
     std::string address;
     std::string client_address = {};
     std::string http_address = {};
     std::string name = {};
     // Random per start. 0 emulates a version without process ids.
-    std::uint64_t process = 0;
+    std::uint64_t process_id = 0;
     std::uint64_t seed = 1;
     PeerLinkOptions link;
     // Called on any thread.
@@ -59,7 +59,7 @@ class PeerLinks final : public node::Transport {
   // All methods are thread-safe.
 
   void send(node::PeerMessage message) override;
-  void refused(NodeId from, raft::Objection why) override;
+  void on_rejected(NodeId from, raft::MessageError reason) override;
   // Sets the members and their "host:port" addresses, and closes the links to all other nodes. Empty `voters`
   // means that all members vote. For an empty address, the one that the peer advertises is used. This node is
   // skipped unless its listed address differs from its actual one; that address is then probed for a
@@ -67,42 +67,42 @@ class PeerLinks final : public node::Transport {
   void set_peers(const std::map<NodeId, std::string>& peers, const std::set<NodeId>& voters = {});
 
   struct Admission {
-    wire::peer::Verdict::type verdict = wire::peer::Verdict::taken;
-    bool with_messages = true;  // false if only an empty frame is accepted
-    std::string other = {};     // for `duplicate`: the address of the accepted process
+    wire::peer::Verdict::type verdict = wire::peer::Verdict::accepted;
+    bool accepts_messages = true;    // false if only an empty frame is accepted
+    std::string other_address = {};  // for `duplicate`: the address of the accepted process
   };
   // Decides from its header whether to accept a frame. An unknown sender becomes a peer until the next
   // set_peers(), so that this node can respond to it.
-  [[nodiscard]] Admission heard_from(const FrameHeader& header);
+  [[nodiscard]] Admission admit(const FrameHeader& header);
 
   // Returns the address of another process that the cluster accepts as this node, in which case this process
   // must stop. The result is delayed by a second, so that the other members also see this process and log it.
   [[nodiscard]] std::optional<std::string> replaced_by() const;
   // Returns true if no other process responds at the address that set_peers() gave for this node. Needed only
   // in a single-node cluster, where no other member can reject a copy.
-  [[nodiscard]] bool old_address_is_left() const;
+  [[nodiscard]] bool is_old_address_vacated() const;
 
   // Returns the addresses that peers have advertised.
-  [[nodiscard]] machine::Members what_peers_say() const;
+  [[nodiscard]] machine::Members advertised_addresses() const;
 
-  void set_cell(CellId cell) { cell_ = cell.value(); }
-  [[nodiscard]] CellId cell() const { return CellId(cell_.load()); }
+  void set_cluster_id(ClusterId cluster_id) { cluster_id_ = cluster_id.value(); }
+  [[nodiscard]] ClusterId cluster_id() const { return ClusterId(cluster_id_.load()); }
   [[nodiscard]] NodeId self() const { return options_.self; }
-  [[nodiscard]] std::map<NodeId, PeerFigures> figures() const;
+  [[nodiscard]] std::map<NodeId, PeerStats> stats() const;
 
  private:
   struct Peer {
     explicit Peer(const PeerLinkOptions& options)
         : outbox(std::make_shared<PeerOutbox>(options.queue)), identity(options.identity) {}
     std::shared_ptr<PeerOutbox> outbox;
-    std::string address;             // as passed to set_peers()
-    machine::MemberAddresses says;
-    std::uint64_t says_process = 0;  // the process that advertised them
+    std::string address;  // as passed to set_peers()
+    machine::MemberAddresses advertised;
+    std::uint64_t advertised_by = 0;  // the process that advertised them
     PeerIdentity identity;
   };
-  struct Replaced {
-    std::string by;  // address of the other process
-    std::uint64_t at_ms = 0;
+  struct Replacement {
+    std::string address;  // address of the other process
+    std::uint64_t detected_ms = 0;
   };
 
   void run();
@@ -113,19 +113,19 @@ class PeerLinks final : public node::Transport {
   void link(NodeId node, const std::shared_ptr<PeerOutbox>& outbox, const std::string& address);
   [[nodiscard]] PeerLink::Context link_context();
   [[nodiscard]] FrameHeader header(NodeId to) const;
-  void answered(NodeId node, const std::string& address, const wire::peer::Delivered& answer,
-                std::uint64_t asked_ms);
-  void complain_of_duplicate(const FrameHeader& header, const Peer& peer);
+  void on_response(NodeId node, const std::string& address, const wire::peer::DeliverResponse& response,
+                   std::uint64_t sent_ms);
+  void log_duplicate(const FrameHeader& header, const Peer& peer);
 
   const Options options_;
-  net::ThrottledLog complain_;
-  std::atomic<std::uint64_t> cell_;
+  net::ThrottledLog throttled_log_;
+  std::atomic<std::uint64_t> cluster_id_;
   net::EventBase base_;
 
   mutable std::mutex mutex_;  // guards the members below
   std::map<NodeId, Peer> peers_;
-  std::optional<Replaced> replaced_;
-  std::uint64_t refused_process_ = 0;         // the last one logged
+  std::optional<Replacement> replaced_;
+  std::uint64_t rejected_process_id_ = 0;     // the last one logged
   std::vector<std::function<void()>> tasks_;  // to run on the loop
   bool woken_ = false;
   bool closing_ = false;
@@ -133,7 +133,7 @@ class PeerLinks final : public node::Transport {
   Random random_;  // this and the following members are used only on the loop
   std::set<NodeId> other_voters_;
   std::map<NodeId, std::unique_ptr<PeerLink>> links_;
-  net::Wake wake_;
+  net::Waker wake_;
   PeerResolver resolver_;  // its callbacks use the members above
   std::thread thread_;
 };

@@ -11,19 +11,19 @@ void PeerQueue::set_online(bool online) {
   if (online) return;
   drop_all(appends_);
   drop_all(chunks_);
-  while (small_.size() > limits_.offline_messages_max) drop_first(small_);
+  while (small_.size() > limits_.max_offline_messages) drop_first(small_);
 }
 
 void PeerQueue::push(node::PeerMessage message) {
   const std::size_t bytes = encoded_size(message);
-  Lane& lane = lane_of(message);
-  if (bytes > peer_message_bytes_max || (!online_ && &lane != &small_)) {
+  Lane& lane = lane_for(message);
+  if (bytes > max_peer_message_bytes || (!online_ && &lane != &small_)) {
     ++dropped_;
     return;
   }
-  if (!online_ && small_.size() >= limits_.offline_messages_max) drop_first(small_);
+  if (!online_ && small_.size() >= limits_.max_offline_messages) drop_first(small_);
   const auto is_full = [&] {
-    return messages() >= limits_.messages_max || bytes_ + bytes > limits_.bytes_max;
+    return messages() >= limits_.max_messages || bytes_ + bytes > limits_.max_bytes;
   };
   if (is_full()) {
     drop_all(appends_);
@@ -34,10 +34,10 @@ void PeerQueue::push(node::PeerMessage message) {
   bytes_ += bytes;
 }
 
-PeerQueue::Batch PeerQueue::take(std::size_t bytes_max, bool with_chunk) {
+PeerQueue::Batch PeerQueue::take(std::size_t max_bytes, bool with_chunk) {
   Batch batch;
   for (Lane* lane : {&small_, &appends_}) {
-    for (bool first = true; !lane->empty() && (first || batch.bytes + lane->front().bytes <= bytes_max);
+    for (bool first = true; !lane->empty() && (first || batch.bytes + lane->front().bytes <= max_bytes);
          first = false)
       move_first(*lane, batch);
   }
@@ -48,7 +48,7 @@ PeerQueue::Batch PeerQueue::take(std::size_t bytes_max, bool with_chunk) {
   return batch;
 }
 
-PeerQueue::Lane& PeerQueue::lane_of(const node::PeerMessage& message) {
+PeerQueue::Lane& PeerQueue::lane_for(const node::PeerMessage& message) {
   if (std::holds_alternative<node::SnapshotChunk>(message)) return chunks_;
   const auto* raft = std::get_if<raft::Message>(&message);
   return raft != nullptr && std::holds_alternative<raft::Append>(raft->body) ? appends_ : small_;

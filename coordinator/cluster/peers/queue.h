@@ -21,9 +21,9 @@
 namespace vow::peers {
 
 struct PeerQueueLimits {
-  std::size_t messages_max = 16'384;
-  std::size_t bytes_max = 16u << 20;
-  std::size_t offline_messages_max = 64;
+  std::size_t max_messages = 16'384;
+  std::size_t max_bytes = 16u << 20;
+  std::size_t max_offline_messages = 64;
 };
 
 class PeerQueue {
@@ -40,7 +40,7 @@ class PeerQueue {
     std::size_t bytes = 0;
     std::size_t chunks = 0;
   };
-  [[nodiscard]] Batch take(std::size_t bytes_max, bool with_chunk);
+  [[nodiscard]] Batch take(std::size_t max_bytes, bool with_chunk);
 
   [[nodiscard]] std::size_t messages() const { return small_.size() + appends_.size() + chunks_.size(); }
   [[nodiscard]] std::size_t bytes() const { return bytes_; }
@@ -48,13 +48,13 @@ class PeerQueue {
   [[nodiscard]] std::uint64_t dropped() const { return dropped_; }
 
  private:
-  struct Waiting {
+  struct QueuedMessage {
     node::PeerMessage message;
     std::size_t bytes;
   };
-  using Lane = std::deque<Waiting>;
+  using Lane = std::deque<QueuedMessage>;
 
-  [[nodiscard]] Lane& lane_of(const node::PeerMessage& message);
+  [[nodiscard]] Lane& lane_for(const node::PeerMessage& message);
   void move_first(Lane& lane, Batch& batch);
   void drop_first(Lane& lane);
   void drop_all(Lane& lane);

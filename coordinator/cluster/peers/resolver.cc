@@ -14,7 +14,7 @@
 namespace vow::peers {
 namespace {
 
-Resolved look_up(const PeerAddress& address, int flags) {
+ResolveResult lookup(const PeerAddress& address, int flags) {
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
   hints.ai_flags = AI_NUMERICSERV | flags;
@@ -23,10 +23,10 @@ Resolved look_up(const PeerAddress& address, int flags) {
   if (error != 0)
     return Failure{fmt::format("cannot resolve host {}: {}", address.host, ::gai_strerror(error))};
   std::vector<SocketAddress> found;
-  for (const addrinfo* each = first; each != nullptr; each = each->ai_next) {
+  for (const addrinfo* entry = first; entry != nullptr; entry = entry->ai_next) {
     SocketAddress& next = found.emplace_back();
-    std::memcpy(&next.storage, each->ai_addr, each->ai_addrlen);
-    next.size = each->ai_addrlen;
+    std::memcpy(&next.storage, entry->ai_addr, entry->ai_addrlen);
+    next.size = entry->ai_addrlen;
   }
   ::freeaddrinfo(first);
   return found;
@@ -34,16 +34,16 @@ Resolved look_up(const PeerAddress& address, int flags) {
 
 }  // namespace
 
-Resolved resolve(const PeerAddress& address) { return look_up(address, 0); }
+ResolveResult resolve(const PeerAddress& address) { return lookup(address, 0); }
 
 struct PeerResolver::Shared {
-  struct Question {
+  struct Request {
     PeerAddress address;
-    Done done;
+    Callback done;
   };
   std::mutex mutex;  // guards the members below; held during callbacks, so that none runs after destruction
   std::condition_variable wake;
-  std::deque<Question> questions;
+  std::deque<Request> requests;
   bool closing = false;
 };
 
@@ -57,29 +57,29 @@ PeerResolver::PeerResolver() : shared_(std::make_shared<Shared>()) {
 PeerResolver::~PeerResolver() {
   const std::lock_guard lock(shared_->mutex);
   shared_->closing = true;
-  shared_->questions.clear();
+  shared_->requests.clear();
   shared_->wake.notify_one();
 }
 
-void PeerResolver::resolve(const PeerAddress& address, Done done) {
-  if (auto numeric = look_up(address, AI_NUMERICHOST); numeric.ok()) return done(std::move(numeric));
+void PeerResolver::resolve(const PeerAddress& address, Callback done) {
+  if (auto numeric = lookup(address, AI_NUMERICHOST); numeric.ok()) return done(std::move(numeric));
   const std::lock_guard lock(shared_->mutex);
-  shared_->questions.push_back({address, std::move(done)});
+  shared_->requests.push_back({address, std::move(done)});
   shared_->wake.notify_one();
 }
 
 void PeerResolver::run(const std::shared_ptr<Shared>& shared) {
   std::unique_lock lock(shared->mutex);
   while (true) {
-    shared->wake.wait(lock, [&] { return shared->closing || !shared->questions.empty(); });
+    shared->wake.wait(lock, [&] { return shared->closing || !shared->requests.empty(); });
     if (shared->closing) return;
-    const Shared::Question question = std::move(shared->questions.front());
-    shared->questions.pop_front();
+    const Shared::Request request = std::move(shared->requests.front());
+    shared->requests.pop_front();
     lock.unlock();
-    Resolved resolved = look_up(question.address, 0);
+    ResolveResult resolved = lookup(request.address, 0);
     lock.lock();
     if (shared->closing) return;
-    question.done(std::move(resolved));
+    request.done(std::move(resolved));
   }
 }
 

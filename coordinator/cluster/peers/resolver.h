@@ -21,14 +21,14 @@ struct SocketAddress {
   socklen_t size = 0;
 };
 
-using Resolved = Result<std::vector<SocketAddress>, std::string>;
+using ResolveResult = Result<std::vector<SocketAddress>, std::string>;
 
 // Resolves the address synchronously.
-[[nodiscard]] Resolved resolve(const PeerAddress& address);
+[[nodiscard]] ResolveResult resolve(const PeerAddress& address);
 
 class PeerResolver {
  public:
-  using Done = std::function<void(Resolved)>;
+  using Callback = std::function<void(ResolveResult)>;
 
   PeerResolver();
   // Does not wait for a running lookup. No callback is invoked afterwards.
@@ -37,7 +37,7 @@ class PeerResolver {
   PeerResolver& operator=(const PeerResolver&) = delete;
 
   // Calls `done` immediately for a numeric address, and otherwise later on the resolver thread.
-  void resolve(const PeerAddress& address, Done done);
+  void resolve(const PeerAddress& address, Callback done);
 
  private:
   struct Shared;

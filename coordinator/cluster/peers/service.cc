@@ -11,22 +11,22 @@ namespace vow::peers {
 
 using wire::peer::Verdict;
 
-PeerService::PeerService(NodeId self, std::function<void(const std::string&)> log, std::uint64_t process)
-    : self_(self), process_(process), log_(std::move(log)) {}
+PeerService::PeerService(NodeId self, std::function<void(const std::string&)> log, std::uint64_t process_id)
+    : self_(self), process_id_(process_id), log_(std::move(log)) {}
 
-void PeerService::set_discovery_answer(wire::peer::DiscoveryAnswer answer) {
+void PeerService::set_discovery_response(wire::peer::DiscoveryResponse response) {
   const std::lock_guard lock(mutex_);
-  discovery_answer_ = std::move(answer);
+  discovery_response_ = std::move(response);
 }
 
 void PeerService::start_delivery(PeerLinks& links, Deliver deliver) {
-  const std::lock_guard lock(delivery_);
+  const std::lock_guard lock(delivery_mutex_);
   links_ = &links;
   deliver_ = std::move(deliver);
 }
 
 void PeerService::stop_delivery() {
-  const std::lock_guard lock(delivery_);
+  const std::lock_guard lock(delivery_mutex_);
   links_ = nullptr;
   deliver_ = nullptr;
 }
@@ -36,19 +36,19 @@ std::optional<FrameHeader> PeerService::invitation() const {
   return invitation_;
 }
 
-PeerService::Figures PeerService::figures() const {
+PeerService::Stats PeerService::stats() const {
   const std::lock_guard lock(mutex_);
-  return figures_;
+  return stats_;
 }
 
-wire::peer::DiscoveryAnswer PeerService::discovery_answer() const {
+wire::peer::DiscoveryResponse PeerService::discovery_answer() const {
   const std::lock_guard lock(mutex_);
-  return discovery_answer_;
+  return discovery_response_;
 }
 
-void PeerService::attached(const std::vector<std::shared_ptr<net::Io>>& ios) {
-  constexpr net::MessageLimits message_limits{.string_bytes_max = peer_frame_bytes_max,
-                                              .container_elements_max = 2 * limits::members_max};
+void PeerService::on_start(const std::vector<std::shared_ptr<net::Io>>& ios) {
+  constexpr net::MessageLimits message_limits{.max_string_bytes = max_peer_frame_bytes,
+                                              .max_container_elements = 2 * limits::max_members};
   while (codecs_.size() < ios.size()) codecs_.push_back({net::MessageReader(message_limits), {}});
 }
 
@@ -60,10 +60,10 @@ std::string PeerService::call(net::Io& io, CallId id, net::Bytes message) {
   if (!head || head->type != protocol::T_CALL) return "the message is not a call in Thrift's binary protocol";
   id.seqid = head->seqid;
   const auto respond = [&](protocol::TMessageType type, const auto& body) {
-    std::string* const out = io.begin_answer(id);
+    std::string* const out = io.begin_response(id);
     if (out == nullptr) return;
     codec.writer.write(*out, type, head->name.substr(0, 64), id.seqid, body);
-    io.end_answer(id);
+    io.end_response(id);
   };
   const auto reply = [&](auto result, auto value) {
     result.success = std::move(value);
@@ -85,31 +85,31 @@ std::string PeerService::call(net::Io& io, CallId id, net::Bytes message) {
   return {};
 }
 
-wire::peer::Delivered PeerService::deliver(const std::string& frame) {
-  wire::peer::Delivered delivered;
-  const PeerLinks::Admission admission = take(frame);
+wire::peer::DeliverResponse PeerService::deliver(const std::string& frame) {
+  wire::peer::DeliverResponse delivered;
+  const PeerLinks::Admission admission = handle_frame(frame);
   delivered.verdict = admission.verdict;
   delivered.node = static_cast<std::int64_t>(self_.value());
-  if (process_ != 0) delivered.__set_process(static_cast<std::int64_t>(process_));
-  if (!admission.other.empty()) delivered.__set_other(admission.other);
+  if (process_id_ != 0) delivered.__set_process_id(static_cast<std::int64_t>(process_id_));
+  if (!admission.other_address.empty()) delivered.__set_other_address(admission.other_address);
   {
     const std::lock_guard lock(mutex_);
-    ++figures_.frames;
-    figures_.bytes += frame.size();
-    figures_.refused += delivered.verdict == Verdict::taken ? 0 : 1;
+    ++stats_.frames;
+    stats_.bytes += frame.size();
+    stats_.rejected += delivered.verdict == Verdict::accepted ? 0 : 1;
   }
   return delivered;
 }
 
-PeerLinks::Admission PeerService::take(const std::string& frame) {
+PeerLinks::Admission PeerService::handle_frame(const std::string& frame) {
   auto reader = FrameReader::open(frame);
   if (!reader) {
-    complain(reader.error());
-    return {Verdict::damaged};
+    log_rejection(reader.error());
+    return {Verdict::corrupt};
   }
   const FrameHeader& header = reader->header();
   if (header.to != self_) {
-    complain(
+    log_rejection(
         fmt::format("node {} at '{}' sent this node ({}) a message for node {}; correct that member's peer "
                     "address, or start the right node here",
                     header.from.value(), header.address, self_.value(), header.to.value()));
@@ -117,55 +117,55 @@ PeerLinks::Admission PeerService::take(const std::string& frame) {
   }
   if (header.from == self_) {
     // This process probed its previous address, which also reaches it.
-    if (process_ != 0 && header.process == process_) return {};
-    complain(fmt::format(
+    if (process_id_ != 0 && header.process_id == process_id_) return {};
+    log_rejection(fmt::format(
         "a node at '{}' has this node's id ({}) because a data directory was copied; stop the rejected node, "
         "and add it as a new member with an empty data directory (VOW-1013)",
         header.address, self_.value()));
     return {Verdict::wrong_receiver};
   }
-  const std::shared_lock lock(delivery_);
+  const std::shared_lock lock(delivery_mutex_);
   if (links_ == nullptr) {
-    const std::lock_guard figures_lock(mutex_);
+    const std::lock_guard stats_lock(mutex_);
     invitation_ = header;
     return {Verdict::not_ready};
   }
-  const PeerLinks::Admission admission = links_->heard_from(header);
-  if (admission.verdict == Verdict::wrong_cell) {
-    complain(
-        fmt::format("node {} at '{}' belongs to cluster {}, but this node to cluster {}; one of them is "
-                    "configured with a wrong peer address",
-                    header.from.value(), header.address, header.cell.value(), links_->cell().value()));
+  const PeerLinks::Admission admission = links_->admit(header);
+  if (admission.verdict == Verdict::wrong_cluster) {
+    log_rejection(fmt::format(
+        "node {} at '{}' belongs to cluster {}, but this node to cluster {}; one of them is "
+        "configured with a wrong peer address",
+        header.from.value(), header.address, header.cluster_id.value(), links_->cluster_id().value()));
   }
-  if (admission.verdict != Verdict::taken) return admission;
-  if (!admission.with_messages) return {reader->next() ? Verdict::not_ready : Verdict::taken};
-  return {take_from(*reader)};
+  if (admission.verdict != Verdict::accepted) return admission;
+  if (!admission.accepts_messages) return {reader->next() ? Verdict::not_ready : Verdict::accepted};
+  return {deliver_messages(*reader)};
 }
 
-Verdict::type PeerService::take_from(FrameReader& reader) {
+Verdict::type PeerService::deliver_messages(FrameReader& reader) {
   std::vector<node::PeerMessage> messages;
   while (auto message = reader.next()) messages.push_back(*std::move(message));
   const std::size_t count = messages.size();
-  const bool taken = messages.empty() || deliver_(std::move(messages));
-  if (reader.damaged()) {
-    complain(fmt::format("frame from node {} at '{}' is corrupt", reader.header().from.value(),
-                         reader.header().address));
-    return Verdict::damaged;
+  const bool accepted = messages.empty() || deliver_(std::move(messages));
+  if (reader.is_corrupt()) {
+    log_rejection(fmt::format("frame from node {} at '{}' is corrupt", reader.header().from.value(),
+                              reader.header().address));
+    return Verdict::corrupt;
   }
-  if (!taken) return Verdict::not_ready;
+  if (!accepted) return Verdict::not_ready;
   const std::lock_guard lock(mutex_);
-  figures_.messages += count;
-  return Verdict::taken;
+  stats_.messages += count;
+  return Verdict::accepted;
 }
 
-void PeerService::complain(const std::string& what) { log_("rejected a peer frame: " + what); }
+void PeerService::log_rejection(const std::string& reason) { log_("rejected a peer frame: " + reason); }
 
 net::ServerOptions peer_server_options() {
   net::ServerOptions options;
   options.thread_name = "vow-peer-in";
-  options.frame_bytes_max = peer_frame_bytes_max + 1024;
-  options.connections_max = 256;
-  options.calls_in_flight_max = 256;
+  options.max_frame_bytes = max_peer_frame_bytes + 1024;
+  options.max_connections = 256;
+  options.max_calls_in_flight = 256;
   return options;
 }
 

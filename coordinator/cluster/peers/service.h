@@ -28,18 +28,18 @@ class PeerService final : public net::Service {
   // thread. Returns false if the messages were dropped.
   using Deliver = std::function<bool(std::vector<node::PeerMessage>)>;
 
-  struct Figures {
+  struct Stats {
     std::uint64_t frames = 0;
     std::uint64_t messages = 0;
     std::uint64_t bytes = 0;
-    std::uint64_t refused = 0;  // frames, for any reason
+    std::uint64_t rejected = 0;  // frames, for any reason
   };
 
   // `process_id` must match that of the links. 0 emulates a version without process ids.
-  PeerService(NodeId self, std::function<void(const std::string&)> log, std::uint64_t process = 0);
+  PeerService(NodeId self, std::function<void(const std::string&)> log, std::uint64_t process_id = 0);
 
   // Sets the response of discover(), which is initially empty.
-  void set_discovery_answer(wire::peer::DiscoveryAnswer answer);
+  void set_discovery_response(wire::peer::DiscoveryResponse response);
   // Starts accepting frames. `links` must remain valid until stop_delivery().
   void start_delivery(PeerLinks& links, Deliver deliver);
   // Stops accepting frames, and waits until the links and `deliver` are no longer in use.
@@ -47,14 +47,14 @@ class PeerService final : public net::Service {
   // Returns the header of the last frame received while delivery was stopped. Its sender considers this node
   // a peer.
   [[nodiscard]] std::optional<FrameHeader> invitation() const;
-  [[nodiscard]] Figures figures() const;
+  [[nodiscard]] Stats stats() const;
 
   // Passes the messages of one frame to the node, and returns the response for the sender.
-  [[nodiscard]] wire::peer::Delivered deliver(const std::string& frame);
+  [[nodiscard]] wire::peer::DeliverResponse deliver(const std::string& frame);
 
-  void attached(const std::vector<std::shared_ptr<net::Io>>& ios) override;
+  void on_start(const std::vector<std::shared_ptr<net::Io>>& ios) override;
   [[nodiscard]] std::string call(net::Io& io, CallId id, net::Bytes message) override;
-  void end_of_burst(net::Io&) override {}
+  void on_batch_end(net::Io&) override {}
 
  private:
   struct Codec {
@@ -62,24 +62,24 @@ class PeerService final : public net::Service {
     net::MessageWriter writer;
   };
 
-  [[nodiscard]] wire::peer::DiscoveryAnswer discovery_answer() const;
-  [[nodiscard]] PeerLinks::Admission take(const std::string& frame);
-  [[nodiscard]] wire::peer::Verdict::type take_from(FrameReader& reader);
-  void complain(const std::string& what);
+  [[nodiscard]] wire::peer::DiscoveryResponse discovery_answer() const;
+  [[nodiscard]] PeerLinks::Admission handle_frame(const std::string& frame);
+  [[nodiscard]] wire::peer::Verdict::type deliver_messages(FrameReader& reader);
+  void log_rejection(const std::string& reason);
 
   const NodeId self_;
-  const std::uint64_t process_;
+  const std::uint64_t process_id_;
   net::ThrottledLog log_;
   std::vector<Codec> codecs_;  // one for each I/O thread
 
-  std::shared_mutex delivery_;  // guards the next two members; held shared during delivery
+  std::shared_mutex delivery_mutex_;  // guards the next two members; held shared during delivery
   PeerLinks* links_ = nullptr;
   Deliver deliver_;
 
   mutable std::mutex mutex_;  // guards the members below
-  wire::peer::DiscoveryAnswer discovery_answer_;
+  wire::peer::DiscoveryResponse discovery_response_;
   std::optional<FrameHeader> invitation_;
-  Figures figures_;
+  Stats stats_;
 };
 
 // Returns server options that allow the largest peer frame.

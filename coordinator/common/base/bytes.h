@@ -42,7 +42,7 @@ class ByteReader {
   template <class U>
   U fixed() {
     static_assert(std::is_unsigned_v<U>);
-    if (!has(sizeof(U))) return 0;
+    if (!require(sizeof(U))) return 0;
     U value = 0;
     for (std::size_t i = 0; i < sizeof(U); ++i)
       value = static_cast<U>(value |
@@ -56,7 +56,7 @@ class ByteReader {
   // Returns a view into the input.
   std::string_view bytes() {
     const std::uint32_t n = u32();
-    if (!has(n)) return {};
+    if (!require(n)) return {};
     const std::string_view v = in_.substr(0, n);
     in_.remove_prefix(n);
     return v;
@@ -64,10 +64,10 @@ class ByteReader {
 
   [[nodiscard]] bool ok() const { return ok_; }
   [[nodiscard]] bool at_end() const { return ok_ && in_.empty(); }
-  [[nodiscard]] std::size_t left() const { return ok_ ? in_.size() : 0; }
+  [[nodiscard]] std::size_t remaining() const { return ok_ ? in_.size() : 0; }
 
  private:
-  bool has(std::size_t n) {
+  bool require(std::size_t n) {
     if (ok_ && n <= in_.size()) return true;
     ok_ = false;
     return false;

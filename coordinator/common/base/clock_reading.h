@@ -5,7 +5,7 @@
 
 namespace vow {
 
-struct Moment {
+struct ClockTime {
   std::uint64_t monotonic_ms = 0;
   std::uint64_t wall_ms = 0;  // since the Unix epoch; may jump
 };

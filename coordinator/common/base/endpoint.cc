@@ -58,8 +58,8 @@ std::optional<Endpoint> parse_endpoint(std::string_view text) {
   if (in_brackets) host = host.substr(1, host.size() - 2);
   const std::string_view digits = text.substr(colon + 1);
   std::uint16_t port = 0;
-  const auto [end, problem] = std::from_chars(digits.data(), digits.data() + digits.size(), port);
-  const bool is_port = !digits.empty() && problem == std::errc() && end == digits.data() + digits.size();
+  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), port);
+  const bool is_port = !digits.empty() && error == std::errc() && end == digits.data() + digits.size();
   if (!is_host(host, in_brackets) || !is_port) return std::nullopt;
   return Endpoint{std::string(host), port};
 }

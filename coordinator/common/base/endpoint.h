@@ -17,7 +17,7 @@ struct Endpoint {
 
   [[nodiscard]] bool is_set() const { return !host.empty(); }
   // Returns true for a wildcard address, which can be listened on but not connected to.
-  [[nodiscard]] bool is_any() const { return host == "0.0.0.0" || host == "::"; }
+  [[nodiscard]] bool is_wildcard() const { return host == "0.0.0.0" || host == "::"; }
   bool operator==(const Endpoint&) const = default;
 };
 

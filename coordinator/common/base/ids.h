@@ -44,7 +44,7 @@ using Index = Number<struct IndexKind>;
 // A node id, generated when the node's store is created and never reused. 0 means no node.
 using NodeId = Number<struct NodeKind>;
 // The id of a coordinator cluster, which is one Raft group.
-using CellId = Number<struct CellKind>;
+using ClusterId = Number<struct ClusterKind>;
 
 }  // namespace vow
 

@@ -17,7 +17,7 @@
 namespace vow {
 
 template <class Record, std::size_t page_records = 128>
-class Pages {
+class PagedArray {
   struct Page {
     std::array<std::optional<Record>, page_records> records;
   };
@@ -36,7 +36,7 @@ class Pages {
     }
 
    private:
-    friend class Pages;
+    friend class PagedArray;
     std::vector<std::shared_ptr<const Page>> pages_;
   };
 
@@ -44,13 +44,13 @@ class Pages {
     if (free_.empty()) add_page();
     const Slot slot = free_.back();
     free_.pop_back();
-    own(slot).emplace(std::move(record));
+    mutable_slot(slot).emplace(std::move(record));
     ++size_;
     return slot;
   }
   void erase(Slot slot) {
     VOW_CHECK(at(slot) != nullptr, "slot {} is empty", slot);
-    own(slot).reset();
+    mutable_slot(slot).reset();
     free_.push_back(slot);
     --size_;
   }
@@ -63,7 +63,7 @@ class Pages {
   // Returns a mutable reference, copying the page if a view may share it.
   [[nodiscard]] Record& edit(Slot slot) {
     VOW_CHECK(at(slot) != nullptr, "slot {} is empty", slot);
-    return *own(slot);
+    return *mutable_slot(slot);
   }
 
   [[nodiscard]] std::size_t size() const { return size_; }
@@ -74,15 +74,15 @@ class Pages {
     ++freezes_;
     Frozen frozen;
     frozen.pages_.reserve(pages_.size());
-    for (const Held& held : pages_) frozen.pages_.push_back(held.page);
+    for (const PageRef& ref : pages_) frozen.pages_.push_back(ref.page);
     return frozen;
   }
 
  private:
-  struct Held {
+  struct PageRef {
     std::shared_ptr<Page> page;
     // Value of freezes_ when the page was created; earlier views do not share it.
-    std::uint64_t since_freeze = 0;
+    std::uint64_t generation = 0;
   };
 
   void add_page() {
@@ -90,13 +90,13 @@ class Pages {
     pages_.push_back({std::make_shared<Page>(), freezes_});
     for (std::size_t i = page_records; i-- > 0;) free_.push_back(first + static_cast<Slot>(i));
   }
-  std::optional<Record>& own(Slot slot) {
-    Held& held = pages_[slot / page_records];
-    if (held.since_freeze != freezes_) held = {std::make_shared<Page>(*held.page), freezes_};
-    return held.page->records[slot % page_records];
+  std::optional<Record>& mutable_slot(Slot slot) {
+    PageRef& ref = pages_[slot / page_records];
+    if (ref.generation != freezes_) ref = {std::make_shared<Page>(*ref.page), freezes_};
+    return ref.page->records[slot % page_records];
   }
 
-  std::vector<Held> pages_;
+  std::vector<PageRef> pages_;
   std::vector<Slot> free_;
   std::size_t size_ = 0;
   std::uint64_t freezes_ = 0;

@@ -6,7 +6,7 @@ namespace vow {
 namespace {
 
 // Spreads any seed, even 0 or 1, over the whole state.
-std::uint64_t spread(std::uint64_t& x) {
+std::uint64_t splitmix64(std::uint64_t& x) {
   x += 0x9e3779b97f4a7c15ULL;
   std::uint64_t z = x;
   z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9ULL;
@@ -17,7 +17,7 @@ std::uint64_t spread(std::uint64_t& x) {
 }  // namespace
 
 Random::Random(std::uint64_t seed) : state_{} {
-  for (auto& word : state_) word = spread(seed);
+  for (auto& word : state_) word = splitmix64(seed);
 }
 
 std::uint64_t Random::next() {
@@ -36,9 +36,9 @@ std::uint64_t Random::below(std::uint64_t bound) {
   VOW_CHECK(bound > 0, "bound must be positive");
   // Rejection sampling avoids modulo bias.
   const std::uint64_t limit = ~std::uint64_t{0} - ~std::uint64_t{0} % bound;
-  std::uint64_t drawn = next();
-  while (drawn >= limit) drawn = next();
-  return drawn % bound;
+  std::uint64_t sample = next();
+  while (sample >= limit) sample = next();
+  return sample % bound;
 }
 
 std::uint64_t Random::between(std::uint64_t low, std::uint64_t high) {

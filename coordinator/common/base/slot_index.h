@@ -22,36 +22,36 @@ class SlotIndex {
   static constexpr Slot no_slot = ~Slot{0};
 
   // Returns the first slot with this hash for which `matches` is true, or no_slot.
-  template <class Is>
-  [[nodiscard]] Slot find(std::size_t hash, Is is) const {
-    const Table& table = tables_[table_of(hash)];
+  template <class Predicate>
+  [[nodiscard]] Slot find(std::size_t hash, Predicate matches) const {
+    const Table& table = tables_[table_index(hash)];
     if (table.entries.empty()) return no_slot;
     const auto tag = static_cast<std::uint32_t>(hash);
-    for (std::size_t at = tag & table.mask();; at = (at + 1) & table.mask()) {
-      const Entry& entry = table.entries[at];
+    for (std::size_t bucket = tag & table.mask();; bucket = (bucket + 1) & table.mask()) {
+      const Entry& entry = table.entries[bucket];
       if (entry.slot == no_slot) return no_slot;
-      if (entry.tag == tag && is(entry.slot)) return entry.slot;
+      if (entry.tag == tag && matches(entry.slot)) return entry.slot;
     }
   }
   // Adds a slot. Several slots may have the same hash.
   void insert(std::size_t hash, Slot slot) {
     VOW_CHECK(slot != no_slot, "the limit of {} slots is reached", no_slot);
-    Table& table = tables_[table_of(hash)];
+    Table& table = tables_[table_index(hash)];
     if ((table.size + 1) * 4 > table.entries.size() * 3) table.grow();
     table.place({static_cast<std::uint32_t>(hash), slot});
     ++size_;
   }
   // Removes a slot, which must be present.
   void erase(std::size_t hash, Slot slot) {
-    Table& table = tables_[table_of(hash)];
+    Table& table = tables_[table_index(hash)];
     const auto tag = static_cast<std::uint32_t>(hash);
     VOW_CHECK(!table.entries.empty(), "slot {} is not in the index", slot);
-    std::size_t at = tag & table.mask();
-    while (table.entries[at].slot != slot) {
-      VOW_CHECK(table.entries[at].slot != no_slot, "slot {} is not in the index", slot);
-      at = (at + 1) & table.mask();
+    std::size_t bucket = tag & table.mask();
+    while (table.entries[bucket].slot != slot) {
+      VOW_CHECK(table.entries[bucket].slot != no_slot, "slot {} is not in the index", slot);
+      bucket = (bucket + 1) & table.mask();
     }
-    table.vacate(at);
+    table.vacate(bucket);
     --size_;
   }
   [[nodiscard]] std::size_t size() const { return size_; }
@@ -67,19 +67,20 @@ class SlotIndex {
 
     [[nodiscard]] std::size_t mask() const { return entries.size() - 1; }
     void place(const Entry& entry) {
-      std::size_t at = entry.tag & mask();
-      while (entries[at].slot != no_slot) at = (at + 1) & mask();
-      entries[at] = entry;
+      std::size_t bucket = entry.tag & mask();
+      while (entries[bucket].slot != no_slot) bucket = (bucket + 1) & mask();
+      entries[bucket] = entry;
       ++size;
     }
     // Backward-shift deletion, which preserves the invariant.
     void vacate(std::size_t hole) {
-      for (std::size_t at = (hole + 1) & mask(); entries[at].slot != no_slot; at = (at + 1) & mask()) {
-        const std::size_t is_from_home = (at - entries[at].tag) & mask();
-        const std::size_t is_from_hole = (at - hole) & mask();
-        if (is_from_home < is_from_hole) continue;
-        entries[hole] = entries[at];
-        hole = at;
+      for (std::size_t bucket = (hole + 1) & mask(); entries[bucket].slot != no_slot;
+           bucket = (bucket + 1) & mask()) {
+        const std::size_t home_distance = (bucket - entries[bucket].tag) & mask();
+        const std::size_t hole_distance = (bucket - hole) & mask();
+        if (home_distance < hole_distance) continue;
+        entries[hole] = entries[bucket];
+        hole = bucket;
       }
       entries[hole] = {};
       --size;
@@ -95,7 +96,7 @@ class SlotIndex {
   // Small enough for the table headers to stay in the CPU cache.
   static constexpr std::size_t table_count = 128;
   // Uses different hash bits from those that select the bucket.
-  static std::size_t table_of(std::size_t hash) { return hash >> 40 & (table_count - 1); }
+  static std::size_t table_index(std::size_t hash) { return hash >> 40 & (table_count - 1); }
 
   std::array<Table, table_count> tables_;
   std::size_t size_ = 0;

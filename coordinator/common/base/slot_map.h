@@ -18,16 +18,16 @@ class SlotMap {
  public:
   // Returns null if the key is absent.
   [[nodiscard]] Value* find(const Key& key) {
-    const Slot slot = slot_of(key, std::hash<Key>{}(key));
+    const Slot slot = find_slot(key, std::hash<Key>{}(key));
     return slot == SlotIndex::no_slot ? nullptr : &record(slot).value;
   }
   [[nodiscard]] const Value* find(const Key& key) const { return const_cast<SlotMap*>(this)->find(key); }
   // Inserts an empty value if the key is absent.
   [[nodiscard]] Value& operator[](const Key& key) {
     const std::size_t hash = std::hash<Key>{}(key);
-    Slot slot = slot_of(key, hash);
+    Slot slot = find_slot(key, hash);
     if (slot == SlotIndex::no_slot) {
-      slot = take_free();
+      slot = allocate_slot();
       record(slot).key = key;
       record(slot).is_used = true;
       index_.insert(hash, slot);
@@ -37,7 +37,7 @@ class SlotMap {
   // `key` may refer to the key that is erased.
   bool erase(const Key& key) {
     const std::size_t hash = std::hash<Key>{}(key);
-    const Slot slot = slot_of(key, hash);
+    const Slot slot = find_slot(key, hash);
     if (slot == SlotIndex::no_slot) return false;
     index_.erase(hash, slot);
     record(slot).value.clear();
@@ -48,17 +48,17 @@ class SlotMap {
   [[nodiscard]] std::size_t size() const { return index_.size(); }
 
   // Calls `visit(key, value)` for every entry, in unspecified order.
-  template <class Each>
-  void for_each(Each each) const {
-    for (std::size_t part = 0; part < parts(); ++part) for_each_in(part, each);
+  template <class Visitor>
+  void for_each(Visitor visit) const {
+    for (std::size_t page = 0; page < page_count(); ++page) for_each_in_page(page, visit);
   }
   // Returns the number of pages, for incremental iteration with for_each_in_page().
-  [[nodiscard]] std::size_t parts() const { return pages_.size(); }
-  template <class Each>
-  void for_each_in(std::size_t part, Each each) const {
+  [[nodiscard]] std::size_t page_count() const { return pages_.size(); }
+  template <class Visitor>
+  void for_each_in_page(std::size_t page, Visitor visit) const {
     for (std::size_t i = 0; i < page_records; ++i) {
-      const Record& one = pages_[part][i];
-      if (one.is_used) each(one.key, one.value);
+      const Record& entry = pages_[page][i];
+      if (entry.is_used) visit(entry.key, entry.value);
     }
   }
 
@@ -72,10 +72,10 @@ class SlotMap {
   };
 
   [[nodiscard]] Record& record(Slot slot) { return pages_[slot / page_records][slot % page_records]; }
-  [[nodiscard]] Slot slot_of(const Key& key, std::size_t hash) {
+  [[nodiscard]] Slot find_slot(const Key& key, std::size_t hash) {
     return index_.find(hash, [&](Slot slot) { return record(slot).key == key; });
   }
-  [[nodiscard]] Slot take_free() {
+  [[nodiscard]] Slot allocate_slot() {
     if (free_.empty()) {
       const auto first = static_cast<Slot>(pages_.size() * page_records);
       pages_.push_back(std::make_unique<Record[]>(page_records));

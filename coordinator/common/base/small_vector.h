@@ -11,18 +11,18 @@
 
 namespace vow {
 
-template <class Value, std::size_t in_place>
-class Few {
+template <class Value, std::size_t inline_capacity>
+class SmallVector {
   static_assert(std::is_trivially_copyable_v<Value>, "Value must be trivially copyable");
 
  public:
   using value_type = Value;
   using const_iterator = const Value*;
 
-  Few() = default;
-  Few(const Few& other) { *this = other; }
-  Few(Few&& other) noexcept { *this = std::move(other); }
-  Few& operator=(const Few& other) {
+  SmallVector() = default;
+  SmallVector(const SmallVector& other) { *this = other; }
+  SmallVector(SmallVector&& other) noexcept { *this = std::move(other); }
+  SmallVector& operator=(const SmallVector& other) {
     if (this == &other) return *this;
     clear();
     reserve(other.size_);
@@ -30,46 +30,46 @@ class Few {
     size_ = other.size_;
     return *this;
   }
-  Few& operator=(Few&& other) noexcept {
-    here_ = other.here_;
-    elsewhere_ = std::move(other.elsewhere_);
+  SmallVector& operator=(SmallVector&& other) noexcept {
+    inline_ = other.inline_;
+    heap_ = std::move(other.heap_);
     size_ = std::exchange(other.size_, 0);
-    capacity_ = std::exchange(other.capacity_, in_place);
+    capacity_ = std::exchange(other.capacity_, inline_capacity);
     return *this;
   }
-  ~Few() = default;
+  ~SmallVector() = default;
 
   [[nodiscard]] std::size_t size() const { return size_; }
   [[nodiscard]] bool empty() const { return size_ == 0; }
-  [[nodiscard]] const Value& operator[](std::size_t nth) const { return data()[nth]; }
+  [[nodiscard]] const Value& operator[](std::size_t index) const { return data()[index]; }
   [[nodiscard]] Value* begin() { return data(); }
   [[nodiscard]] Value* end() { return data() + size_; }
   [[nodiscard]] const Value* begin() const { return data(); }
   [[nodiscard]] const Value* end() const { return data() + size_; }
 
   void push_back(const Value& value) {
-    const Value kept = value;  // `value` may alias an element
+    const Value copy = value;  // `value` may alias an element
     if (size_ == capacity_) reserve(std::size_t{capacity_} * 2);
-    data()[size_++] = kept;
+    data()[size_++] = copy;
   }
   void reserve(std::size_t count) {
     if (count <= capacity_) return;
-    auto more = std::make_unique<Value[]>(count);
-    std::copy(begin(), end(), more.get());
-    elsewhere_ = std::move(more);
+    auto grown = std::make_unique<Value[]>(count);
+    std::copy(begin(), end(), grown.get());
+    heap_ = std::move(grown);
     capacity_ = static_cast<std::uint32_t>(count);
   }
   // Retains the capacity.
   void clear() { size_ = 0; }
 
  private:
-  [[nodiscard]] Value* data() { return elsewhere_ ? elsewhere_.get() : here_.data(); }
-  [[nodiscard]] const Value* data() const { return elsewhere_ ? elsewhere_.get() : here_.data(); }
+  [[nodiscard]] Value* data() { return heap_ ? heap_.get() : inline_.data(); }
+  [[nodiscard]] const Value* data() const { return heap_ ? heap_.get() : inline_.data(); }
 
-  std::array<Value, in_place> here_{};
-  std::unique_ptr<Value[]> elsewhere_;  // set once the size has exceeded the inline capacity
+  std::array<Value, inline_capacity> inline_{};
+  std::unique_ptr<Value[]> heap_;  // set once the size has exceeded the inline capacity
   std::uint32_t size_ = 0;
-  std::uint32_t capacity_ = in_place;
+  std::uint32_t capacity_ = inline_capacity;
 };
 
 }  // namespace vow

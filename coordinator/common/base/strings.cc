@@ -27,14 +27,14 @@ std::size_t utf8_size(std::string_view text) {
     if ((byte(i) & 0xc0) != 0x80) return 0;
   }
   // Reject overlong forms, surrogates, and code points above U+10FFFF.
-  const bool is_wrong = (first == 0xe0 && byte(1) < 0xa0) || (first == 0xed && byte(1) > 0x9f) ||
-                        (first == 0xf0 && byte(1) < 0x90) || (first == 0xf4 && byte(1) > 0x8f);
-  return is_wrong ? 0 : size;
+  const bool is_invalid = (first == 0xe0 && byte(1) < 0xa0) || (first == 0xed && byte(1) > 0x9f) ||
+                          (first == 0xf0 && byte(1) < 0x90) || (first == 0xf4 && byte(1) > 0x8f);
+  return is_invalid ? 0 : size;
 }
 
 }  // namespace
 
-std::string as_utf8(std::string_view text) {
+std::string sanitize_utf8(std::string_view text) {
   std::string out;
   out.reserve(text.size());
   while (!text.empty()) {
@@ -51,22 +51,22 @@ bool is_printable(std::string_view text) {
 }
 
 std::string quoted(std::string_view text) {
-  constexpr std::size_t shown_max = 60;
-  const bool is_cut = text.size() > shown_max;
-  std::string shown(text.substr(0, shown_max));
-  for (char& c : shown) {
+  constexpr std::size_t max_length = 60;
+  const bool is_truncated = text.size() > max_length;
+  std::string prefix(text.substr(0, max_length));
+  for (char& c : prefix) {
     if (static_cast<unsigned char>(c) < 0x20 || c == 0x7f) c = '?';
   }
-  return fmt::format("\"{}{}\"", as_utf8(shown), is_cut ? "…" : "");
+  return fmt::format("\"{}{}\"", sanitize_utf8(prefix), is_truncated ? "…" : "");
 }
 
 std::optional<std::uint64_t> parse_number(std::string_view text) {
   std::uint64_t number = 0;
-  const auto [end, problem] = std::from_chars(text.data(), text.data() + text.size(), number);
-  return problem == std::errc() && end == text.data() + text.size() ? std::optional(number) : std::nullopt;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+  return error == std::errc() && end == text.data() + text.size() ? std::optional(number) : std::nullopt;
 }
 
-std::size_t edits_between(std::string_view a, std::string_view b) {
+std::size_t edit_distance(std::string_view a, std::string_view b) {
   std::vector<std::size_t> row(b.size() + 1);
   std::iota(row.begin(), row.end(), std::size_t{0});
   for (std::size_t i = 1; i <= a.size(); ++i) {
@@ -79,13 +79,13 @@ std::size_t edits_between(std::string_view a, std::string_view b) {
   return row.back();
 }
 
-std::optional<std::string> nearest(std::string_view word, const std::vector<std::string>& known) {
-  constexpr std::size_t word_size_max = 64;  // longer input is not a typo
-  if (word.size() > word_size_max) return std::nullopt;
+std::optional<std::string> closest_match(std::string_view word, const std::vector<std::string>& known) {
+  constexpr std::size_t max_word_size = 64;  // longer input is not a typo
+  if (word.size() > max_word_size) return std::nullopt;
   std::optional<std::string> best;
   std::size_t best_edits = std::max<std::size_t>(2, word.size() / 3) + 1;
   for (const std::string& candidate : known) {
-    const std::size_t edits = edits_between(word, candidate);
+    const std::size_t edits = edit_distance(word, candidate);
     if (edits >= best_edits || edits >= candidate.size()) continue;
     best_edits = edits;
     best = candidate;
@@ -93,11 +93,13 @@ std::optional<std::string> nearest(std::string_view word, const std::vector<std:
   return best;
 }
 
-std::string no_such(std::string_view kind, std::string_view word, const std::vector<std::string>& known) {
-  const std::string begins = fmt::format("unknown {} {}", kind, quoted(word));
-  if (const auto meant = nearest(word, known)) return fmt::format("{}; did you mean \"{}\"?", begins, *meant);
-  if (known.empty()) return fmt::format("{}; none is expected here", begins);
-  return fmt::format("{}; expected one of: {}", begins, fmt::join(known, ", "));
+std::string unknown_name_error(std::string_view kind, std::string_view word,
+                               const std::vector<std::string>& known) {
+  const std::string prefix = fmt::format("unknown {} {}", kind, quoted(word));
+  if (const auto suggestion = closest_match(word, known))
+    return fmt::format("{}; did you mean \"{}\"?", prefix, *suggestion);
+  if (known.empty()) return fmt::format("{}; none is expected here", prefix);
+  return fmt::format("{}; expected one of: {}", prefix, fmt::join(known, ", "));
 }
 
 }  // namespace vow

@@ -10,7 +10,7 @@
 namespace vow {
 
 // Replaces every byte that is not valid UTF-8 with U+FFFD.
-[[nodiscard]] std::string as_utf8(std::string_view text);
+[[nodiscard]] std::string sanitize_utf8(std::string_view text);
 
 // Returns true if `text` has no control characters.
 [[nodiscard]] bool is_printable(std::string_view text);
@@ -22,15 +22,15 @@ namespace vow {
 [[nodiscard]] std::optional<std::uint64_t> parse_number(std::string_view text);
 
 // Returns the Levenshtein distance.
-[[nodiscard]] std::size_t edits_between(std::string_view a, std::string_view b);
+[[nodiscard]] std::size_t edit_distance(std::string_view a, std::string_view b);
 
 // Returns the entry of `known` that is most similar to `word`, or nullopt if none is close.
-[[nodiscard]] std::optional<std::string> nearest(std::string_view word,
-                                                 const std::vector<std::string>& known);
+[[nodiscard]] std::optional<std::string> closest_match(std::string_view word,
+                                                       const std::vector<std::string>& known);
 
 // Formats an error for an unknown name, with a suggestion or the valid choices: `unknown field "nonse"; did
 // you mean "nonce"?`
-[[nodiscard]] std::string no_such(std::string_view kind, std::string_view word,
-                                  const std::vector<std::string>& known);
+[[nodiscard]] std::string unknown_name_error(std::string_view kind, std::string_view word,
+                                             const std::vector<std::string>& known);
 
 }  // namespace vow

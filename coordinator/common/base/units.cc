@@ -10,7 +10,7 @@ namespace {
 
 struct Unit {
   std::string_view name;
-  std::uint64_t worth;
+  std::uint64_t factor;
 };
 constexpr Unit duration_units[] = {
     {"ms", 1}, {"s", 1000}, {"m", 60'000}, {"h", 3'600'000}, {"d", 86'400'000}};
@@ -34,8 +34,8 @@ std::optional<std::uint64_t> parse(std::string_view text, std::span<const Unit> 
   const std::string_view name = text.substr(digits);
   for (const Unit& unit : units) {
     if (unit.name != name) continue;
-    if (*number > std::numeric_limits<std::uint64_t>::max() / unit.worth) return std::nullopt;
-    return *number * unit.worth;
+    if (*number > std::numeric_limits<std::uint64_t>::max() / unit.factor) return std::nullopt;
+    return *number * unit.factor;
   }
   return std::nullopt;
 }
@@ -43,9 +43,9 @@ std::optional<std::uint64_t> parse(std::string_view text, std::span<const Unit> 
 std::string format(std::uint64_t number, std::span<const Unit> units) {
   const Unit* best = &units.front();
   for (const Unit& unit : units) {
-    if (number != 0 && number % unit.worth == 0 && unit.worth > best->worth) best = &unit;
+    if (number != 0 && number % unit.factor == 0 && unit.factor > best->factor) best = &unit;
   }
-  return fmt::format("{}{}", number / best->worth, best->name);
+  return fmt::format("{}{}", number / best->factor, best->name);
 }
 
 }  // namespace
@@ -61,7 +61,7 @@ std::string format_duration(std::uint64_t ms) { return format(ms, std::span(dura
 
 std::string format_size(std::uint64_t bytes) { return format(bytes, size_units); }
 
-std::string about(std::uint64_t ms) {
+std::string humanize_duration(std::uint64_t ms) {
   if (ms < 1000) return fmt::format("{}ms", ms);
   if (ms < 10'000) return fmt::format("{:.1f}s", static_cast<double>(ms) / 1000);
   const std::uint64_t s = ms / 1000;

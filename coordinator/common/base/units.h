@@ -19,6 +19,6 @@ namespace vow {
 [[nodiscard]] std::string format_size(std::uint64_t bytes);
 
 // Formats a rounded duration for display: `3.4s`, `2m 10s`.
-[[nodiscard]] std::string about(std::uint64_t ms);
+[[nodiscard]] std::string humanize_duration(std::uint64_t ms);
 
 }  // namespace vow

@@ -18,7 +18,7 @@
 namespace vow::json {
 namespace {
 
-constexpr std::size_t depth_max = 16;
+constexpr std::size_t max_depth = 16;
 
 // Rejects duplicate keys. POCO would keep the last one, while another parser might keep the first.
 class StrictHandler final : public Poco::JSON::ParseHandler {
@@ -55,10 +55,10 @@ std::string_view find_too_large_number(std::string_view text) {
     } else if (!in_string && is_digit(text[i])) {
       const std::size_t end = std::min(text.find_first_not_of("0123456789.eE+-", i), text.size());
       const std::string_view number = text.substr(i, end - i);
-      const bool is_whole = number.find_first_of(".eE") == std::string_view::npos;
+      const bool is_integer = number.find_first_of(".eE") == std::string_view::npos;
       const std::string_view largest =
           i > 0 && text[i - 1] == '-' ? "9223372036854775808" : "18446744073709551615";
-      if (is_whole &&
+      if (is_integer &&
           (number.size() > largest.size() || (number.size() == largest.size() && number > largest)))
         return number;
       i = end - 1;
@@ -75,8 +75,7 @@ Result<Poco::JSON::Object::Ptr, std::string> parse_object(std::string_view text)
   if (is_blank(text)) return Poco::JSON::Object::Ptr(new Poco::JSON::Object);
   const std::string_view too_large = find_too_large_number(text);
   if (!too_large.empty()) {
-    return Failure{fmt::format("the number {} in the body is out of range",
-                               quoted(too_large))};
+    return Failure{fmt::format("the number {} in the body is out of range", quoted(too_large))};
   }
   if (text.find('\0') != std::string_view::npos) {
     return Failure{std::string("the body is not valid JSON: it contains a NUL byte")};
@@ -84,12 +83,12 @@ Result<Poco::JSON::Object::Ptr, std::string> parse_object(std::string_view text)
   try {
     Poco::JSON::Handler::Ptr handler = new StrictHandler;
     Poco::JSON::Parser parser(handler);
-    parser.setDepth(depth_max);
+    parser.setDepth(max_depth);
     const Poco::Dynamic::Var parsed = parser.parse(std::string(text));
     if (parsed.type() == typeid(Poco::JSON::Object::Ptr)) return parsed.extract<Poco::JSON::Object::Ptr>();
     return Failure{std::string("the body is JSON, but not an object: expected {\"field\": value, …}")};
-  } catch (const Poco::Exception& problem) {
-    return Failure{fmt::format("the body is not a valid JSON object: {}", as_utf8(problem.message()))};
+  } catch (const Poco::Exception& error) {
+    return Failure{fmt::format("the body is not a valid JSON object: {}", sanitize_utf8(error.message()))};
   }
 }
 

@@ -34,13 +34,13 @@ class Connection {
 
   [[nodiscard]] bool is_closed() const { return state_ == State::closed; }
   // Closes the connection. A non-empty `reason` describes client misbehavior and is logged.
-  void close(std::string_view why = {});
+  void close(std::string_view reason = {});
 
   // Starts a response frame and returns the output buffer.
-  [[nodiscard]] std::string& begin_answer();
-  void end_answer();
+  [[nodiscard]] std::string& begin_response();
+  void end_response();
   // Marks an in-flight call as finished.
-  void ended_call();
+  void finish_call();
   // Sends as much buffered output as the socket accepts.
   void flush();
   // Returns true if the connection is paused and usage has fallen to half of the limits.
@@ -48,15 +48,15 @@ class Connection {
   // Dispatches buffered input and resumes reading.
   void resume();
   // Closes the connection if one of its timeouts has expired.
-  void sweep(std::uint64_t now_ms);
+  void check_timeouts(std::uint64_t now_ms);
   // Whether the connection is scheduled for a flush at the end of the iteration.
-  bool is_listed = false;
+  bool is_scheduled = false;
 
  private:
   enum class State : std::uint8_t { reading, paused, closed };
 
-  void readable();
-  void hand_over(Bytes arrived);
+  void on_readable();
+  void dispatch(Bytes input);
   [[nodiscard]] bool is_full() const;
   void pause();
   [[nodiscard]] std::size_t unsent() const { return out_.size() - sent_; }
@@ -69,21 +69,21 @@ class Connection {
   Event readable_;
   Event writable_;
 
-  FrameCutter cutter_;
+  FrameReader frame_reader_;
   std::size_t partial_charged_ = 0;
   std::size_t calls_in_flight_ = 0;
-  bool called_ = false;  // whether any call has arrived
+  bool has_received_call_ = false;  // whether any call has arrived
 
   std::string out_;
   std::size_t sent_ = 0;  // bytes of out_ already sent
   std::size_t frame_begin_ = 0;
-  std::size_t last_answer_bytes_ = 0;
+  std::size_t last_response_bytes_ = 0;
   std::size_t unsent_charged_ = 0;
 
   // When the partial frame started, when the client last accepted output, and when any I/O last occurred.
   std::uint64_t partial_since_ms_ = 0;
-  std::uint64_t taken_ms_ = 0;
-  std::uint64_t active_ms_ = 0;
+  std::uint64_t last_write_ms_ = 0;
+  std::uint64_t last_activity_ms_ = 0;
 };
 
 }  // namespace vow::net

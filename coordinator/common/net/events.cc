@@ -19,14 +19,14 @@ EventBase::EventBase() {
   VOW_CHECK(base_ != nullptr, "cannot create an event loop: {}", std::strerror(errno));
 }
 
-void EventBase::turn() { event_base_loop(base_.get(), EVLOOP_ONCE); }
+void EventBase::run_once() { event_base_loop(base_.get(), EVLOOP_ONCE); }
 
-Event::Event(const EventBase& base, int socket, short what, std::function<void()> action)
+Event::Event(const EventBase& base, int socket, short flags, std::function<void()> action)
     : action_(std::make_unique<std::function<void()>>(std::move(action))) {
   const auto call = [](evutil_socket_t, short, void* self) {
     (*static_cast<std::function<void()>*>(self))();
   };
-  event_.reset(event_new(base.get(), socket, what, call, action_.get()));
+  event_.reset(event_new(base.get(), socket, flags, call, action_.get()));
   VOW_CHECK(event_ != nullptr, "cannot allocate an event");
 }
 
@@ -48,7 +48,7 @@ void Event::disable() {
   enabled_ = false;
 }
 
-Wake::Wake(const EventBase& base, std::function<void()> action)
+Waker::Waker(const EventBase& base, std::function<void()> action)
     : descriptor_(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)),
       event_(base, descriptor_, EV_READ | EV_PERSIST, [this, action = std::move(action)] {
         std::uint64_t count = 0;
@@ -60,14 +60,14 @@ Wake::Wake(const EventBase& base, std::function<void()> action)
   event_.enable();
 }
 
-Wake::~Wake() {
+Waker::~Waker() {
   event_ = Event();
   ::close(descriptor_);
 }
 
-void Wake::wake() const {
-  const std::uint64_t one = 1;
-  VOW_CHECK(::write(descriptor_, &one, sizeof one) == sizeof one || errno == EAGAIN,
+void Waker::wake() const {
+  const std::uint64_t increment = 1;
+  VOW_CHECK(::write(descriptor_, &increment, sizeof increment) == sizeof increment || errno == EAGAIN,
             "cannot write an eventfd: {}", std::strerror(errno));
 }
 

@@ -16,13 +16,13 @@ class EventBase {
   EventBase();
   [[nodiscard]] event_base* get() const { return base_.get(); }
   // Waits for events and runs their callbacks.
-  void turn();
+  void run_once();
 
  private:
-  struct Free {
+  struct Deleter {
     void operator()(event_base* base) const { event_base_free(base); }
   };
-  std::unique_ptr<event_base, Free> base_;
+  std::unique_ptr<event_base, Deleter> base_;
 };
 
 // An event that runs its action on the loop when it is enabled and triggered.
@@ -30,29 +30,29 @@ class Event {
  public:
   Event() = default;
   // `flags` is EV_READ or EV_WRITE, optionally with EV_PERSIST. For a timer, `socket` is -1.
-  Event(const EventBase& base, int socket, short what, std::function<void()> action);
+  Event(const EventBase& base, int socket, short flags, std::function<void()> action);
   void enable();
   void enable_after(std::uint64_t ms);
   void disable();
   [[nodiscard]] bool is_enabled() const { return enabled_; }
-  [[nodiscard]] bool is_made() const { return event_ != nullptr; }
+  [[nodiscard]] bool is_initialized() const { return event_ != nullptr; }
 
  private:
-  struct Free {
+  struct Deleter {
     void operator()(event* event) const { event_free(event); }
   };
   std::unique_ptr<std::function<void()>> action_;
-  std::unique_ptr<event, Free> event_;
+  std::unique_ptr<event, Deleter> event_;
   bool enabled_ = false;
 };
 
 // Wakes a loop from any thread.
-class Wake {
+class Waker {
  public:
-  Wake(const EventBase& base, std::function<void()> action);
-  ~Wake();
-  Wake(const Wake&) = delete;
-  Wake& operator=(const Wake&) = delete;
+  Waker(const EventBase& base, std::function<void()> action);
+  ~Waker();
+  Waker(const Waker&) = delete;
+  Waker& operator=(const Waker&) = delete;
   void wake() const;
 
  private:

@@ -9,78 +9,79 @@
 
 namespace vow::net {
 
-class FrameCutter {
+class FrameReader {
  public:
   enum class Status : std::uint8_t {
-    fed,        // all complete frames were delivered
+    ok,         // all complete frames were delivered
     stopped,    // `on_frame` returned false; feed({}) continues
     too_large,  // a frame exceeds the limit; the stream is unusable
     empty,      // a frame has length 0; the stream is unusable
   };
 
-  explicit FrameCutter(std::uint32_t frame_bytes_max) : frame_bytes_max_(frame_bytes_max) {}
+  explicit FrameReader(std::uint32_t max_frame_bytes) : max_frame_bytes_(max_frame_bytes) {}
 
   // Passes the message of each complete frame to `on_frame(Bytes)` until that returns false. Then calls
   // `on_end`, while the messages are still valid, so that callers can process them as a batch.
-  template <class Each, class AtEnd>
-  [[nodiscard]] Status feed(Bytes arrived, Each each, AtEnd at_end) {
-    if (kept_.empty()) {
-      const Cut cut = cut_from(arrived, each);
-      at_end();
-      kept_.assign(reinterpret_cast<const char*>(arrived.data()) + cut.used, arrived.size() - cut.used);
-      return cut.status;
+  template <class OnFrame, class OnEnd>
+  [[nodiscard]] Status feed(Bytes input, OnFrame on_frame, OnEnd on_end) {
+    if (buffer_.empty()) {
+      const SplitResult result = split(input, on_frame);
+      on_end();
+      buffer_.assign(reinterpret_cast<const char*>(input.data()) + result.used, input.size() - result.used);
+      return result.status;
     }
-    kept_.append(reinterpret_cast<const char*>(arrived.data()), arrived.size());
-    if (kept_.size() < wanted_) return Status::fed;
-    const Cut cut = cut_from({reinterpret_cast<const std::uint8_t*>(kept_.data()), kept_.size()}, each);
-    at_end();
-    kept_.erase(0, cut.used);
-    if (kept_.empty() && kept_.capacity() > kept_capacity_max) kept_ = {};
-    return cut.status;
+    buffer_.append(reinterpret_cast<const char*>(input.data()), input.size());
+    if (buffer_.size() < needed_) return Status::ok;
+    const SplitResult result =
+        split({reinterpret_cast<const std::uint8_t*>(buffer_.data()), buffer_.size()}, on_frame);
+    on_end();
+    buffer_.erase(0, result.used);
+    if (buffer_.empty() && buffer_.capacity() > max_idle_buffer_bytes) buffer_ = {};
+    return result.status;
   }
 
-  template <class Each>
-  [[nodiscard]] Status feed(Bytes arrived, Each each) {
-    return feed(arrived, each, [] {});
+  template <class OnFrame>
+  [[nodiscard]] Status feed(Bytes input, OnFrame on_frame) {
+    return feed(input, on_frame, [] {});
   }
 
   // Returns the number of buffered bytes that have not been delivered.
-  [[nodiscard]] std::size_t kept() const { return kept_.size(); }
+  [[nodiscard]] std::size_t buffered() const { return buffer_.size(); }
   // Returns the capacity of the buffer.
-  [[nodiscard]] std::size_t capacity() const { return kept_.capacity(); }
+  [[nodiscard]] std::size_t capacity() const { return buffer_.capacity(); }
 
  private:
-  static constexpr std::size_t kept_capacity_max = 4096;
-  struct Cut {
+  static constexpr std::size_t max_idle_buffer_bytes = 4096;
+  struct SplitResult {
     Status status;
     std::size_t used;
   };
 
-  template <class Each>
-  Cut cut_from(Bytes bytes, Each& each) {
-    std::size_t at = 0;
-    while (bytes.size() - at >= frame_header_bytes) {
-      const std::uint32_t size = load_u32(bytes.data() + at);
-      if (size > frame_bytes_max_) return {Status::too_large, at};
-      if (size == 0) return {Status::empty, at};
-      if (bytes.size() - at - frame_header_bytes < size) {
-        wanted_ = frame_header_bytes + size;
-        return {Status::fed, at};
+  template <class OnFrame>
+  SplitResult split(Bytes bytes, OnFrame& on_frame) {
+    std::size_t offset = 0;
+    while (bytes.size() - offset >= frame_header_bytes) {
+      const std::uint32_t size = load_u32(bytes.data() + offset);
+      if (size > max_frame_bytes_) return {Status::too_large, offset};
+      if (size == 0) return {Status::empty, offset};
+      if (bytes.size() - offset - frame_header_bytes < size) {
+        needed_ = frame_header_bytes + size;
+        return {Status::ok, offset};
       }
-      const Bytes message = bytes.subspan(at + frame_header_bytes, size);
-      at += frame_header_bytes + size;
-      if (!each(message)) {
-        wanted_ = 0;
-        return {Status::stopped, at};
+      const Bytes message = bytes.subspan(offset + frame_header_bytes, size);
+      offset += frame_header_bytes + size;
+      if (!on_frame(message)) {
+        needed_ = 0;
+        return {Status::stopped, offset};
       }
     }
-    wanted_ = 0;
-    return {Status::fed, at};
+    needed_ = 0;
+    return {Status::ok, offset};
   }
 
-  std::uint32_t frame_bytes_max_;
-  std::string kept_;
-  std::size_t wanted_ = 0;  // buffer size at which the partial frame is complete
+  std::uint32_t max_frame_bytes_;
+  std::string buffer_;
+  std::size_t needed_ = 0;  // buffer size at which the partial frame is complete
 };
 
 }  // namespace vow::net

@@ -15,8 +15,8 @@ namespace {
 constexpr std::size_t read_bytes = 64u << 10;
 
 std::uint64_t sweep_period_ms(const ServerOptions& options) {
-  const std::uint64_t shortest =
-      std::min({options.slow_peer_ms, options.idle_ms, options.frame_ms_max, options.first_call_ms_max});
+  const std::uint64_t shortest = std::min({options.write_timeout_ms, options.idle_timeout_ms,
+                                           options.frame_timeout_ms, options.first_call_timeout_ms});
   return std::clamp<std::uint64_t>(shortest / 4, 10, 1000);
 }
 
@@ -26,9 +26,9 @@ IoThread::IoThread(ServerCore& core, std::uint32_t index)
     : core_(core),
       index_(index),
       read_buffer_(read_bytes),
-      sweep_every_ms_(sweep_period_ms(core.options)),
+      sweep_interval_ms_(sweep_period_ms(core.options)),
       sweeper_(base_, -1, 0, [this] { sweep(); }),
-      wake_(std::make_unique<Wake>(base_, [] {})) {}
+      wake_(std::make_unique<Waker>(base_, [] {})) {}
 
 void IoThread::start() {
   thread_ = std::thread([this] { run(); });
@@ -44,7 +44,7 @@ void IoThread::stop() {
   std::vector<std::function<void()>> dropped;
   {
     const std::lock_guard lock(mutex_);
-    ended_ = true;
+    stopped_ = true;
     dropped.swap(posted_);
     wake_.reset();
   }
@@ -54,19 +54,19 @@ void IoThread::stop() {
 
 void IoThread::post(std::function<void()> task) {
   const std::lock_guard lock(mutex_);
-  if (ended_) return;
+  if (stopped_) return;
   posted_.push_back(std::move(task));
   if (posted_.size() == 1) wake_->wake();
 }
 
 void IoThread::run() {
-  sweeper_.enable_after(sweep_every_ms_);
+  sweeper_.enable_after(sweep_interval_ms_);
   while (!stopping_) {
     now_ms_ = 0;
-    base_.turn();
-    core_.service.end_of_burst(*this);
+    base_.run_once();
+    core_.service.on_batch_end(*this);
     run_posted();
-    end_turn();
+    end_iteration();
   }
   for (Slot& slot : slots_)
     if (slot.connection) slot.connection->close();
@@ -82,21 +82,21 @@ void IoThread::run_posted() {
   running_.clear();
 }
 
-void IoThread::end_turn() {
+void IoThread::end_iteration() {
   // A resumed connection dispatches more calls, which may complete immediately.
-  while (!listed_.empty()) {
-    listed_now_.swap(listed_);
+  while (!scheduled_.empty()) {
+    flushing_.swap(scheduled_);
     bool resumed = false;
-    for (Connection* connection : listed_now_) {
-      connection->is_listed = false;
+    for (Connection* connection : flushing_) {
+      connection->is_scheduled = false;
       connection->flush();
       if (connection->can_resume()) {
         connection->resume();
         resumed = true;
       }
     }
-    listed_now_.clear();
-    if (resumed) core_.service.end_of_burst(*this);
+    flushing_.clear();
+    if (resumed) core_.service.on_batch_end(*this);
   }
   closed_.clear();
 }
@@ -106,9 +106,9 @@ std::uint64_t IoThread::now_ms() {
   return now_ms_;
 }
 
-void IoThread::list(Connection& connection) {
-  if (std::exchange(connection.is_listed, true)) return;
-  listed_.push_back(&connection);
+void IoThread::schedule(Connection& connection) {
+  if (std::exchange(connection.is_scheduled, true)) return;
+  scheduled_.push_back(&connection);
 }
 
 void IoThread::adopt(Socket socket) {
@@ -122,8 +122,8 @@ void IoThread::adopt(Socket socket) {
   slots_[slot].connection = std::make_unique<Connection>(core_, *this, std::move(socket), id);
 }
 
-void IoThread::forget(const CallId& id) {
-  core_.service.closed(*this, id);
+void IoThread::release(const CallId& id) {
+  core_.service.on_close(*this, id);
   Slot& slot = slots_[id.connection];
   ++slot.generation;
   closed_.push_back(std::move(slot.connection));
@@ -137,27 +137,27 @@ Connection* IoThread::find(const CallId& call) {
   return slot.generation == call.generation ? slot.connection.get() : nullptr;
 }
 
-std::string* IoThread::begin_answer(const CallId& call) {
+std::string* IoThread::begin_response(const CallId& call) {
   Connection* connection = find(call);
-  return connection != nullptr ? &connection->begin_answer() : nullptr;
+  return connection != nullptr ? &connection->begin_response() : nullptr;
 }
 
-void IoThread::end_answer(const CallId& call) {
-  if (Connection* connection = find(call)) connection->end_answer();
+void IoThread::end_response(const CallId& call) {
+  if (Connection* connection = find(call)) connection->end_response();
 }
 
-void IoThread::end_silently(const CallId& call) {
-  if (Connection* connection = find(call)) connection->ended_call();
+void IoThread::end_without_response(const CallId& call) {
+  if (Connection* connection = find(call)) connection->finish_call();
 }
 
-void IoThread::drop(const CallId& call, std::string_view why) {
-  if (Connection* connection = find(call)) connection->close(why);
+void IoThread::drop(const CallId& call, std::string_view reason) {
+  if (Connection* connection = find(call)) connection->close(reason);
 }
 
 void IoThread::sweep() {
   for (Slot& slot : slots_)
-    if (slot.connection) slot.connection->sweep(now_ms());
-  sweeper_.enable_after(sweep_every_ms_);
+    if (slot.connection) slot.connection->check_timeouts(now_ms());
+  sweeper_.enable_after(sweep_interval_ms_);
 }
 
 }  // namespace vow::net

@@ -35,20 +35,20 @@ class IoThread final : public Io {
 
   [[nodiscard]] std::uint32_t index() const override { return index_; }
   void post(std::function<void()> task) override;
-  [[nodiscard]] std::string* begin_answer(const CallId& call) override;
-  void end_answer(const CallId& call) override;
-  void end_silently(const CallId& call) override;
-  void drop(const CallId& call, std::string_view why) override;
+  [[nodiscard]] std::string* begin_response(const CallId& call) override;
+  void end_response(const CallId& call) override;
+  void end_without_response(const CallId& call) override;
+  void drop(const CallId& call, std::string_view reason) override;
 
-  [[nodiscard]] IoFigures& figures() { return figures_; }
+  [[nodiscard]] IoStats& stats() { return stats_; }
 
   // The following methods are used by connections.
   [[nodiscard]] std::span<std::uint8_t> read_buffer() { return read_buffer_; }
   [[nodiscard]] std::uint64_t now_ms();
   // Schedules the connection for a flush at the end of this iteration.
-  void list(Connection& connection);
+  void schedule(Connection& connection);
   // Releases the slot of a closed connection.
-  void forget(const CallId& id);
+  void release(const CallId& id);
 
  private:
   struct Slot {
@@ -58,31 +58,31 @@ class IoThread final : public Io {
 
   void run();
   void run_posted();
-  void end_turn();
+  void end_iteration();
   void sweep();
   [[nodiscard]] Connection* find(const CallId& call);
 
   ServerCore& core_;
   const std::uint32_t index_;
   EventBase base_;
-  IoFigures figures_;
+  IoStats stats_;
   std::vector<std::uint8_t> read_buffer_;
   std::uint64_t now_ms_ = 0;  // cached per iteration; 0 if not yet read
   std::vector<Slot> slots_;
   std::vector<std::uint32_t> free_slots_;
-  std::vector<Connection*> listed_;
-  std::vector<Connection*> listed_now_;
+  std::vector<Connection*> scheduled_;
+  std::vector<Connection*> flushing_;
   std::vector<std::unique_ptr<Connection>> closed_;
-  std::uint64_t sweep_every_ms_;
+  std::uint64_t sweep_interval_ms_;
   Event sweeper_;
   std::vector<std::function<void()>> running_;
   bool stopping_ = false;
 
   std::mutex mutex_;  // guards the members below
   std::vector<std::function<void()>> posted_;
-  bool ended_ = false;
+  bool stopped_ = false;
 
-  std::unique_ptr<Wake> wake_;  // guarded by mutex_; null after stop()
+  std::unique_ptr<Waker> wake_;  // guarded by mutex_; null after stop()
   std::thread thread_;
 };
 

@@ -10,7 +10,7 @@ using apache::thrift::transport::TTransportException;
 namespace {
 
 constexpr std::uint32_t version_1 = 0x80010000u;
-constexpr std::size_t head_bytes_min = 12;  // version and type, length of the name, seqid
+constexpr std::size_t min_header_bytes = 12;  // version and type, length of the name, seqid
 
 }  // namespace
 
@@ -39,28 +39,28 @@ MessageReader::MessageReader(const MessageLimits& limits)
     : limits_(limits),
       input_(std::make_shared<FrameInput>()),
       protocol_(std::make_shared<protocol::TBinaryProtocolT<FrameInput>>(input_)) {
-  protocol_->setStringSizeLimit(static_cast<std::int32_t>(limits.string_bytes_max));
+  protocol_->setStringSizeLimit(static_cast<std::int32_t>(limits.max_string_bytes));
 }
 
-std::optional<MessageReader::Head> MessageReader::begin(Bytes message) {
-  if (message.size() < head_bytes_min) return std::nullopt;
+std::optional<MessageReader::Header> MessageReader::begin(Bytes message) {
+  if (message.size() < min_header_bytes) return std::nullopt;
   const std::uint32_t first = load_u32(message.data());
   if ((first & 0xffff0000u) != version_1) return std::nullopt;
   const std::uint32_t name_bytes = load_u32(message.data() + 4);
-  if (name_bytes > message.size() - head_bytes_min) return std::nullopt;
-  Head head;
-  head.type = static_cast<protocol::TMessageType>(first & 0xff);
-  head.name = {reinterpret_cast<const char*>(message.data() + 8), name_bytes};
-  head.seqid = static_cast<std::int32_t>(load_u32(message.data() + 8 + name_bytes));
-  reset(message.subspan(head_bytes_min + name_bytes));
-  return head;
+  if (name_bytes > message.size() - min_header_bytes) return std::nullopt;
+  Header header;
+  header.type = static_cast<protocol::TMessageType>(first & 0xff);
+  header.name = {reinterpret_cast<const char*>(message.data() + 8), name_bytes};
+  header.seqid = static_cast<std::int32_t>(load_u32(message.data() + 8 + name_bytes));
+  reset(message.subspan(min_header_bytes + name_bytes));
+  return header;
 }
 
 void MessageReader::reset(Bytes bytes) {
   input_->reset(bytes);
   // An element occupies at least one byte, so a small frame cannot cause a large allocation.
   protocol_->setContainerSizeLimit(
-      static_cast<std::int32_t>(std::clamp<std::size_t>(bytes.size(), 1, limits_.container_elements_max)));
+      static_cast<std::int32_t>(std::clamp<std::size_t>(bytes.size(), 1, limits_.max_container_elements)));
 }
 
 MessageWriter::MessageWriter()
@@ -69,12 +69,12 @@ MessageWriter::MessageWriter()
 
 protocol::TProtocol* MessageWriter::begin(std::string& out, protocol::TMessageType type,
                                           std::string_view name, std::int32_t seqid) {
-  char head[8];
-  store_u32(head, version_1 | static_cast<std::uint32_t>(type));
-  store_u32(head + 4, static_cast<std::uint32_t>(name.size()));
-  out.append(head, sizeof head).append(name);
-  store_u32(head, static_cast<std::uint32_t>(seqid));
-  out.append(head, 4);
+  char header[8];
+  store_u32(header, version_1 | static_cast<std::uint32_t>(type));
+  store_u32(header + 4, static_cast<std::uint32_t>(name.size()));
+  out.append(header, sizeof header).append(name);
+  store_u32(header, static_cast<std::uint32_t>(seqid));
+  out.append(header, 4);
   output_->reset(out);
   return protocol_.get();
 }

@@ -22,8 +22,8 @@ inline constexpr std::size_t frame_header_bytes = 4;
 using Bytes = std::span<const std::uint8_t>;
 
 struct MessageLimits {
-  std::uint32_t string_bytes_max = 512u << 10;
-  std::uint32_t container_elements_max = 10'000;
+  std::uint32_t max_string_bytes = 512u << 10;
+  std::uint32_t max_container_elements = 10'000;
 };
 
 // A transport that reads from a borrowed buffer. Reading past the end throws, regardless of declared lengths.
@@ -35,7 +35,7 @@ class FrameInput final
   void reset(Bytes message);
   // Use the direct copy; TVirtualTransport hides it behind a loop that costs a call per integer.
   using TBufferBase::readAll;
-  [[nodiscard]] std::size_t left() const { return static_cast<std::size_t>(rBound_ - rBase_); }
+  [[nodiscard]] std::size_t remaining() const { return static_cast<std::size_t>(rBound_ - rBase_); }
 
  protected:
   std::uint32_t readSlow(std::uint8_t* buf, std::uint32_t len) override;
@@ -60,13 +60,13 @@ class MessageReader {
  public:
   explicit MessageReader(const MessageLimits& limits);
 
-  struct Head {
+  struct Header {
     apache::thrift::protocol::TMessageType type = apache::thrift::protocol::T_CALL;
     std::string_view name;  // points into the message
     std::int32_t seqid = 0;
   };
   // Starts reading `message` and returns its header, or nullopt if it is not a Thrift message.
-  [[nodiscard]] std::optional<Head> begin(Bytes message);
+  [[nodiscard]] std::optional<Header> begin(Bytes message);
   // Returns the protocol for a generated read(), which throws TException on malformed or oversized input.
   [[nodiscard]] apache::thrift::protocol::TProtocol* body() { return protocol_.get(); }
   // Reads `object`, which must end the message. Returns an error message, or an empty string on success.
@@ -74,7 +74,7 @@ class MessageReader {
   [[nodiscard]] std::string read(Struct& object) {
     try {
       object.read(protocol_.get());
-      if (input_->left() > 0) return "trailing bytes after the message";
+      if (input_->remaining() > 0) return "trailing bytes after the message";
     } catch (const apache::thrift::transport::TTransportException&) {
       return "truncated message";
     } catch (const apache::thrift::TException& e) {

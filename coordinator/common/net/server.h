@@ -34,24 +34,24 @@ struct ServerOptions {
   std::string thread_name = "vow-rpc";  // at most 12 characters; an index is appended
 
   // The service limits the strings and containers within a frame.
-  std::uint32_t frame_bytes_max = 1u << 20;
+  std::uint32_t max_frame_bytes = 1u << 20;
 
-  std::size_t connections_max = 10'000;
+  std::size_t max_connections = 10'000;
   // Connections with a file descriptor at or above this number are rejected, which reserves the remaining
   // descriptors. The kernel assigns the lowest free descriptor, so this also limits the open files.
-  int descriptors_max = std::numeric_limits<int>::max();
+  int max_descriptors = std::numeric_limits<int>::max();
   // Per-connection limits.
-  std::size_t calls_in_flight_max = 1024;
-  std::size_t unsent_bytes_max = 1u << 20;  // pauses; four times this plus one response closes
-  std::uint64_t slow_peer_ms = 10'000;
-  std::uint64_t idle_ms = 300'000;
-  std::uint64_t frame_ms_max = 10'000;
-  std::uint64_t first_call_ms_max = 30'000;
+  std::size_t max_calls_in_flight = 1024;
+  std::size_t max_unsent_bytes = 1u << 20;  // pauses; four times this plus one response closes
+  std::uint64_t write_timeout_ms = 10'000;
+  std::uint64_t idle_timeout_ms = 300'000;
+  std::uint64_t frame_timeout_ms = 10'000;
+  std::uint64_t first_call_timeout_ms = 30'000;
   // Server-wide limits. Each connection may always use `guaranteed_bytes`, so that small requests and
   // responses succeed while other connections exhaust the total.
-  std::size_t partial_bytes_max_total = 64u << 20;  // frames that have not fully arrived
-  std::size_t unsent_bytes_max_total = 256u << 20;
-  static constexpr std::size_t small_bytes = 4096;
+  std::size_t max_total_partial_bytes = 64u << 20;  // frames that have not fully arrived
+  std::size_t max_total_unsent_bytes = 256u << 20;
+  static constexpr std::size_t guaranteed_bytes = 4096;
 
   // Called from the I/O threads, never concurrently.
   std::function<void(std::string)> log = [](const std::string&) {};
@@ -59,11 +59,11 @@ struct ServerOptions {
 
 // Cumulative counters, except for the gauges `connections`, `calls_in_flight`, `partial_bytes` and
 // `unsent_bytes`.
-struct ServerFigures {
+struct ServerStats {
   std::uint64_t connections = 0;
   std::uint64_t accepted = 0;
-  std::uint64_t refused = 0;  // over max_connections or max_descriptors
-  std::uint64_t dropped = 0;  // closed by the server for misbehavior
+  std::uint64_t rejected = 0;  // over max_connections or max_descriptors
+  std::uint64_t dropped = 0;   // closed by the server for misbehavior
   std::uint64_t calls = 0;
   std::uint64_t calls_in_flight = 0;
   std::uint64_t pauses = 0;  // times that backpressure paused a connection
@@ -87,13 +87,13 @@ class Server {
   void stop();
 
   // Thread-safe between start() and stop().
-  [[nodiscard]] ServerFigures figures() const;
+  [[nodiscard]] ServerStats stats() const;
 
  private:
-  class Running;
+  class Impl;
   ServerOptions options_;
   std::shared_ptr<Service> service_;
-  std::unique_ptr<Running> running_;
+  std::unique_ptr<Impl> impl_;
 };
 
 }  // namespace vow::net

@@ -15,17 +15,18 @@ namespace vow::net {
 // A memory limit shared by all connections.
 class MemoryBudget {
  public:
-  explicit MemoryBudget(std::size_t bytes_max) : bytes_max_(bytes_max) {}
+  explicit MemoryBudget(std::size_t max_bytes) : max_bytes_(max_bytes) {}
   // Records that a connection's usage changed from `old_bytes` to `new_bytes`. Returns false if the growth
   // exceeds the budget.
-  [[nodiscard]] bool changes(std::size_t before, std::size_t now) {
-    const std::size_t sum = bytes_.fetch_add(now - before, std::memory_order_relaxed) + (now - before);
-    return now <= before || now <= ServerOptions::small_bytes || sum <= bytes_max_;
+  [[nodiscard]] bool update(std::size_t old_bytes, std::size_t new_bytes) {
+    const std::size_t sum =
+        bytes_.fetch_add(new_bytes - old_bytes, std::memory_order_relaxed) + (new_bytes - old_bytes);
+    return new_bytes <= old_bytes || new_bytes <= ServerOptions::guaranteed_bytes || sum <= max_bytes_;
   }
   [[nodiscard]] std::size_t bytes() const { return bytes_.load(std::memory_order_relaxed); }
 
  private:
-  const std::size_t bytes_max_;
+  const std::size_t max_bytes_;
   std::atomic<std::size_t> bytes_{0};
 };
 
@@ -33,38 +34,38 @@ class MemoryBudget {
 class DropLog {
  public:
   explicit DropLog(const std::function<void(std::string)>& log) : log_(log) {}
-  void line(std::string_view text);
+  void write(std::string_view text);
 
  private:
-  static constexpr unsigned lines_per_s_max = 5;
+  static constexpr unsigned max_lines_per_second = 5;
 
   const std::function<void(std::string)>& log_;
   std::mutex mutex_;  // guards the members below and calls to log_
   std::uint64_t second_ = 0;
   unsigned lines_ = 0;
-  std::uint64_t silenced_ = 0;
+  std::uint64_t suppressed_ = 0;
 };
 
 struct ServerCore {
-  ServerCore(const ServerOptions& from, Service& to)
-      : options(from),
-        service(to),
-        partial(from.partial_bytes_max_total),
-        unsent(from.unsent_bytes_max_total),
-        drops(options.log) {}
+  ServerCore(const ServerOptions& server_options, Service& server_service)
+      : options(server_options),
+        service(server_service),
+        partial(server_options.max_total_partial_bytes),
+        unsent(server_options.max_total_unsent_bytes),
+        drop_log(options.log) {}
 
   const ServerOptions options;
   Service& service;
   MemoryBudget partial;
   MemoryBudget unsent;
-  DropLog drops;
+  DropLog drop_log;
   std::atomic<std::size_t> connections{0};
   std::atomic<std::uint64_t> accepted{0};
-  std::atomic<std::uint64_t> refused{0};
+  std::atomic<std::uint64_t> rejected{0};
 };
 
 // A counter with one writer and any number of readers.
-class Count {
+class Counter {
  public:
   void add(std::uint64_t n) { value_.store(get() + n, std::memory_order_relaxed); }
   void subtract(std::uint64_t n) { value_.store(get() - n, std::memory_order_relaxed); }
@@ -74,13 +75,13 @@ class Count {
   std::atomic<std::uint64_t> value_{0};
 };
 
-struct IoFigures {
-  Count dropped;
-  Count calls;
-  Count calls_in_flight;
-  Count pauses;
-  Count bytes_in;
-  Count bytes_out;
+struct IoStats {
+  Counter dropped;
+  Counter calls;
+  Counter calls_in_flight;
+  Counter pauses;
+  Counter bytes_in;
+  Counter bytes_out;
 };
 
 }  // namespace vow::net

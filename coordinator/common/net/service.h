@@ -36,27 +36,27 @@ class Io {
 
   // Returns the buffer to append the response message to before end_response(), or null if the connection has
   // closed.
-  [[nodiscard]] virtual std::string* begin_answer(const CallId& call) = 0;
-  virtual void end_answer(const CallId& call) = 0;
+  [[nodiscard]] virtual std::string* begin_response(const CallId& call) = 0;
+  virtual void end_response(const CallId& call) = 0;
   // Completes a one-way call.
-  virtual void end_silently(const CallId& call) = 0;
+  virtual void end_without_response(const CallId& call) = 0;
   // Closes the connection and logs `reason`.
-  virtual void drop(const CallId& call, std::string_view why) = 0;
+  virtual void drop(const CallId& call, std::string_view reason) = 0;
 };
 
 class Service {
  public:
   virtual ~Service() = default;
   // Called once, before the first call.
-  virtual void attached(const std::vector<std::shared_ptr<Io>>& ios) = 0;
+  virtual void on_start(const std::vector<std::shared_ptr<Io>>& io_threads) = 0;
   // Handles one Thrift message, which excludes the frame length and is valid until this method returns. The
   // service reads the seqid from the message; `id.seqid` is unset. Returns an empty string, or an error
   // message if the call is malformed, which closes the connection.
   [[nodiscard]] virtual std::string call(Io& io, CallId id, std::span<const std::uint8_t> message) = 0;
   // Called when a connection has closed.
-  virtual void closed(Io&, const CallId& /*connection*/) {}
+  virtual void on_close(Io&, const CallId& /*connection*/) {}
   // Called on each I/O thread after it has dispatched all received calls.
-  virtual void end_of_burst(Io& io) = 0;
+  virtual void on_batch_end(Io& io) = 0;
 };
 
 }  // namespace vow::net

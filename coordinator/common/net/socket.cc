@@ -48,7 +48,7 @@ Socket::~Socket() {
   if (is_open()) ::close(descriptor_);
 }
 
-Result<Socket, std::string> listen_at(const std::string& address, std::uint16_t port) {
+Result<Socket, std::string> listen_tcp(const std::string& address, std::uint16_t port) {
   addrinfo hints{};
   hints.ai_family = AF_UNSPEC;
   hints.ai_socktype = SOCK_STREAM;
@@ -59,18 +59,18 @@ Result<Socket, std::string> listen_at(const std::string& address, std::uint16_t 
     return Failure{fmt::format("cannot listen on {}: cannot resolve the address ({}); use a local address",
                                address, ::gai_strerror(error))};
   const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owned(found, ::freeaddrinfo);
-  std::string why;
+  std::string reason;
   for (const addrinfo* info = found; info != nullptr; info = info->ai_next) {
     auto socket = listen_on(*info);
     if (socket) return socket;
-    why = socket.error();
+    reason = socket.error();
   }
   return Failure{
       fmt::format("cannot listen on {} port {}: {}; check that the port is free and the address is local",
-                  address, port, why)};
+                  address, port, reason)};
 }
 
-std::uint16_t port_of(const Socket& socket) {
+std::uint16_t local_port(const Socket& socket) {
   sockaddr_storage address{};
   socklen_t size = sizeof address;
   if (::getsockname(socket.get(), reinterpret_cast<sockaddr*>(&address), &size) != 0) return 0;
@@ -78,7 +78,7 @@ std::uint16_t port_of(const Socket& socket) {
   return ntohs(reinterpret_cast<const sockaddr_in&>(address).sin_port);
 }
 
-std::string peer_of(const Socket& socket) {
+std::string remote_address(const Socket& socket) {
   sockaddr_storage address{};
   socklen_t size = sizeof address;
   if (::getpeername(socket.get(), reinterpret_cast<sockaddr*>(&address), &size) != 0)

@@ -27,10 +27,10 @@ class Socket {
 };
 
 // Listens on `address` (IPv4, IPv6 or a host name), or returns an error message.
-[[nodiscard]] Result<Socket, std::string> listen_at(const std::string& address, std::uint16_t port);
-[[nodiscard]] std::uint16_t port_of(const Socket& socket);
+[[nodiscard]] Result<Socket, std::string> listen_tcp(const std::string& address, std::uint16_t port);
+[[nodiscard]] std::uint16_t local_port(const Socket& socket);
 // Returns the remote address, such as "127.0.0.1:5000" or "[::1]:5000".
-[[nodiscard]] std::string peer_of(const Socket& socket);
+[[nodiscard]] std::string remote_address(const Socket& socket);
 // Enables TCP_NODELAY, and keepalives to detect half-open connections.
 void set_connection_options(const Socket& socket);
 

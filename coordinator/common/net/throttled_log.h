@@ -19,28 +19,27 @@ class ThrottledLog {
   explicit ThrottledLog(std::function<void(const std::string&)> log) : log_(std::move(log)) {}
 
   void operator()(const std::string& line) {
-    std::uint64_t kept_back = 0;
+    std::uint64_t suppressed = 0;
     {
       const std::lock_guard lock(mutex_);
       const auto now = std::chrono::steady_clock::now();
-      if (last_ && now < *last_ + once_in) {
-        ++kept_back_;
+      if (last_ && now < *last_ + interval) {
+        ++suppressed_;
         return;
       }
       last_ = now;
-      kept_back = std::exchange(kept_back_, 0);
+      suppressed = std::exchange(suppressed_, 0);
     }
-    log_(kept_back == 0 ? line
-                        : fmt::format("{} ({} similar messages suppressed)", line, kept_back));
+    log_(suppressed == 0 ? line : fmt::format("{} ({} similar messages suppressed)", line, suppressed));
   }
 
  private:
-  static constexpr std::chrono::seconds once_in{10};
+  static constexpr std::chrono::seconds interval{10};
 
   const std::function<void(const std::string&)> log_;
   std::mutex mutex_;  // guards the members below
   std::optional<std::chrono::steady_clock::time_point> last_;
-  std::uint64_t kept_back_ = 0;
+  std::uint64_t suppressed_ = 0;
 };
 
 }  // namespace vow::net

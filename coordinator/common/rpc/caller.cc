@@ -11,36 +11,37 @@ std::string_view name(CallFailure::Kind kind) {
   switch (kind) {
     case CallFailure::Kind::unsent:
       return "unsent";
-    case CallFailure::Kind::refused:
+    case CallFailure::Kind::rejected:
       return "rejected";
-    case CallFailure::Kind::unanswered:
+    case CallFailure::Kind::no_response:
       return "no response";
-    case CallFailure::Kind::garbled:
+    case CallFailure::Kind::malformed:
       return "malformed response";
   }
   return "?";
 }
 
-CallFrame& CallFrame::of_this_thread() {
+CallFrame& CallFrame::thread_instance() {
   thread_local CallFrame frame;
   return frame;
 }
 
-std::optional<AnswerHead> read_answer_head(net::MessageReader& reader, net::Bytes message) {
-  const auto head = reader.begin(message);
-  if (!head || (head->type != protocol::T_REPLY && head->type != protocol::T_EXCEPTION)) return std::nullopt;
-  return AnswerHead{head->seqid, head->type == protocol::T_EXCEPTION};
+std::optional<ResponseHeader> read_response_header(net::MessageReader& reader, net::Bytes message) {
+  const auto header = reader.begin(message);
+  if (!header || (header->type != protocol::T_REPLY && header->type != protocol::T_EXCEPTION))
+    return std::nullopt;
+  return ResponseHeader{header->seqid, header->type == protocol::T_EXCEPTION};
 }
 
-void give_answer(net::MessageReader& reader, const AnswerHead& head, const CallDone& done) {
-  if (!head.is_exception) return done({&reader, nullptr});
+void deliver_response(net::MessageReader& reader, const ResponseHeader& header, const CallCallback& done) {
+  if (!header.is_exception) return done({&reader, nullptr});
   TApplicationException exception;
   CallFailure failure;
-  if (const std::string why = reader.read(exception); !why.empty()) {
-    failure = {CallFailure::Kind::garbled, "cannot decode the server's exception: " + why};
+  if (const std::string reason = reader.read(exception); !reason.empty()) {
+    failure = {CallFailure::Kind::malformed, "cannot decode the server's exception: " + reason};
   } else {
-    const bool is_certain = exception.getType() == TApplicationException::UNKNOWN_METHOD;
-    failure = {is_certain ? CallFailure::Kind::refused : CallFailure::Kind::unanswered,
+    const bool not_executed = exception.getType() == TApplicationException::UNKNOWN_METHOD;
+    failure = {not_executed ? CallFailure::Kind::rejected : CallFailure::Kind::no_response,
                fmt::format("the server returned an exception: {}", exception.what())};
   }
   done({nullptr, &failure});

@@ -15,14 +15,14 @@ namespace vow::rpc {
 struct CallFailure {
   enum class Kind : std::uint8_t {
     // The call was definitely not executed.
-    unsent,   // it never left this process
-    refused,  // the server does not know the method
+    unsent,    // it never left this process
+    rejected,  // the server does not know the method
     // The call may have been executed.
-    unanswered,  // the deadline passed or the connection failed
-    garbled,     // the response could not be decoded
+    no_response,  // the deadline passed or the connection failed
+    malformed,    // the response could not be decoded
   };
   Kind kind = Kind::unsent;
-  std::string what;
+  std::string message;
 };
 [[nodiscard]] std::string_view name(CallFailure::Kind kind);
 
@@ -34,57 +34,58 @@ class CallFrame {
   // Encodes into a thread-local frame, which the next call to encode() overwrites.
   template <class Args>
   [[nodiscard]] static CallFrame& encode(std::string_view method, const Args& args) {
-    CallFrame& frame = of_this_thread();
+    CallFrame& frame = thread_instance();
     frame.bytes_.clear();
     const std::size_t begin = net::begin_frame(frame.bytes_);
     frame.writer_.write(frame.bytes_, apache::thrift::protocol::T_CALL, method, 0, args);
     net::end_frame(frame.bytes_, begin);
-    frame.seqid_at_ = begin + net::frame_header_bytes + 8 + method.size();
+    frame.seqid_offset_ = begin + net::frame_header_bytes + 8 + method.size();
     return frame;
   }
   void set_seqid(std::int32_t seqid) {
-    net::store_u32(bytes_.data() + seqid_at_, static_cast<std::uint32_t>(seqid));
+    net::store_u32(bytes_.data() + seqid_offset_, static_cast<std::uint32_t>(seqid));
   }
   [[nodiscard]] std::string_view bytes() const { return bytes_; }
   // Returns the method name, which follows the frame length, the version and the name length.
   [[nodiscard]] std::string_view method() const {
-    constexpr std::size_t at = net::frame_header_bytes + 8;
-    return bytes().substr(at, seqid_at_ - at);
+    constexpr std::size_t offset = net::frame_header_bytes + 8;
+    return bytes().substr(offset, seqid_offset_ - offset);
   }
-  [[nodiscard]] std::size_t seqid_at() const { return seqid_at_; }
+  [[nodiscard]] std::size_t seqid_offset() const { return seqid_offset_; }
 
  private:
-  static CallFrame& of_this_thread();
+  static CallFrame& thread_instance();
 
   net::MessageWriter writer_;
   std::string bytes_;
-  std::size_t seqid_at_ = 0;
+  std::size_t seqid_offset_ = 0;
 };
 
 // A response, valid until the callback returns, or a failure.
 struct CallOutcome {
-  net::MessageReader* answer = nullptr;
+  net::MessageReader* response = nullptr;
   const CallFailure* failure = nullptr;
 };
-using CallDone = std::function<void(const CallOutcome&)>;
+using CallCallback = std::function<void(const CallOutcome&)>;
 
 class Caller {
  public:
   virtual ~Caller() = default;
   // Calls `done` exactly once, within `timeout`. It may run before this method returns, or on another thread.
-  virtual void call(CallFrame& frame, CallTimeout timeout, CallDone done) = 0;
+  virtual void call(CallFrame& frame, CallTimeout timeout, CallCallback done) = 0;
   // Like call(), but blocks until `done` has run.
-  virtual void call_and_wait(CallFrame& frame, CallTimeout timeout, const CallDone& done) = 0;
+  virtual void call_and_wait(CallFrame& frame, CallTimeout timeout, const CallCallback& done) = 0;
 };
 
 // The header of a response.
-struct AnswerHead {
+struct ResponseHeader {
   std::int32_t seqid = 0;
   bool is_exception = false;
 };
 // Returns nullopt if `message` is not a response, in which case the stream is unusable.
-[[nodiscard]] std::optional<AnswerHead> read_answer_head(net::MessageReader& reader, net::Bytes message);
+[[nodiscard]] std::optional<ResponseHeader> read_response_header(net::MessageReader& reader,
+                                                                 net::Bytes message);
 // Calls `done` with the response body, or with a failure if the response is an exception.
-void give_answer(net::MessageReader& reader, const AnswerHead& head, const CallDone& done);
+void deliver_response(net::MessageReader& reader, const ResponseHeader& header, const CallCallback& done);
 
 }  // namespace vow::rpc

@@ -13,7 +13,7 @@ namespace {
 
 // State of a blocking call. It is thread-local, so it remains valid if the caller resumes before the
 // notifying thread has finished with it.
-struct Waiting {
+struct Waiter {
   std::mutex mutex;
   std::condition_variable wake;
   bool is_done = false;
@@ -28,24 +28,24 @@ Channel::~Channel() {
   reactor_.run_and_wait([this] { link_->close(); });
 }
 
-void Channel::call(CallFrame& frame, CallTimeout timeout, CallDone done) {
+void Channel::call(CallFrame& frame, CallTimeout timeout, CallCallback done) {
   link_->call(frame, timeout, std::move(done));
 }
 
-void Channel::call_and_wait(CallFrame& frame, CallTimeout timeout, const CallDone& done) {
-  VOW_CHECK(!reactor_.is_here(), "a blocking call on the reactor thread would deadlock");
-  thread_local Waiting waiting;
-  waiting.is_done = false;
-  link_->call(frame, timeout, [&done, here = &waiting](const CallOutcome& outcome) {
+void Channel::call_and_wait(CallFrame& frame, CallTimeout timeout, const CallCallback& done) {
+  VOW_CHECK(!reactor_.is_current_thread(), "a blocking call on the reactor thread would deadlock");
+  thread_local Waiter waiter;
+  waiter.is_done = false;
+  link_->call(frame, timeout, [&done, target = &waiter](const CallOutcome& outcome) {
     done(outcome);
-    const std::lock_guard lock(here->mutex);
-    here->is_done = true;
-    here->wake.notify_one();
+    const std::lock_guard lock(target->mutex);
+    target->is_done = true;
+    target->wake.notify_one();
   });
-  std::unique_lock lock(waiting.mutex);
-  waiting.wake.wait(lock, [] { return waiting.is_done; });
+  std::unique_lock lock(waiter.mutex);
+  waiter.wake.wait(lock, [] { return waiter.is_done; });
 }
 
-Channel::Figures Channel::figures() const { return link_->figures(); }
+Channel::Stats Channel::stats() const { return link_->stats(); }
 
 }  // namespace vow::rpc

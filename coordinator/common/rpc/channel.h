@@ -33,14 +33,14 @@ struct ChannelOptions {
   std::string host = "127.0.0.1";  // IPv4, IPv6 or a name
   std::uint16_t port = 0;
   net::MessageLimits limits{};
-  std::uint32_t frame_bytes_max = 16u << 20;
+  std::uint32_t max_frame_bytes = 16u << 20;
   // Above these limits, calls fail immediately as `unsent`.
-  std::size_t calls_in_flight_max = 65'536;
-  std::size_t unsent_bytes_max = 64u << 20;
-  std::uint64_t connect_ms_max = 5'000;
+  std::size_t max_calls_in_flight = 65'536;
+  std::size_t max_unsent_bytes = 64u << 20;
+  std::uint64_t connect_timeout_ms = 5'000;
   // Bounds of the exponential reconnect backoff (base/backoff.h).
-  std::uint64_t back_off_ms = 20;
-  std::uint64_t back_off_ms_max = 2'000;
+  std::uint64_t initial_backoff_ms = 20;
+  std::uint64_t max_backoff_ms = 2'000;
   std::uint64_t seed = 1;
 };
 
@@ -53,18 +53,18 @@ class Channel final : public Caller {
 
   // `done` runs on the reactor thread, or immediately on this thread if the call cannot be sent. It may make
   // further calls, but must not block.
-  void call(CallFrame& frame, CallTimeout timeout, CallDone done) override;
+  void call(CallFrame& frame, CallTimeout timeout, CallCallback done) override;
   // Must not be called on the reactor thread.
-  void call_and_wait(CallFrame& frame, CallTimeout timeout, const CallDone& done) override;
+  void call_and_wait(CallFrame& frame, CallTimeout timeout, const CallCallback& done) override;
 
-  struct Figures {
+  struct Stats {
     std::uint64_t calls = 0;
     std::uint64_t connects = 0;         // successful ones
     std::uint64_t failed_connects = 0;  // includes connections closed without a response
-    std::uint64_t late_answers = 0;
+    std::uint64_t late_responses = 0;
     std::size_t in_flight = 0;
   };
-  [[nodiscard]] Figures figures() const;
+  [[nodiscard]] Stats stats() const;
 
  private:
   class Link;

@@ -15,8 +15,8 @@ namespace vow::rpc {
 
 namespace {
 
-constexpr int reads_max = 4;  // per iteration
-constexpr std::size_t idle_capacity_max = 1u << 20;
+constexpr int max_reads = 4;  // per iteration
+constexpr std::size_t max_idle_capacity = 1u << 20;
 
 }  // namespace
 
@@ -24,102 +24,104 @@ Channel::Link::Link(Reactor& reactor, const ChannelOptions& options)
     : reactor_(reactor),
       options_(options),
       random_(options.seed),
-      cutter_(options.frame_bytes_max),
+      frame_reader_(options.max_frame_bytes),
       reader_(options.limits) {}
 
-Channel::Figures Channel::Link::figures() const {
+Channel::Stats Channel::Link::stats() const {
   const std::lock_guard lock(mutex_);
-  Figures figures = figures_;
-  figures.in_flight = pending_.size();
-  return figures;
+  Stats stats = stats_;
+  stats.in_flight = pending_.size();
+  return stats;
 }
 
-std::string Channel::Link::where() const { return fmt::format("{} port {}", options_.host, options_.port); }
+std::string Channel::Link::target_name() const {
+  return fmt::format("{} port {}", options_.host, options_.port);
+}
 
-std::string Channel::Link::objection(std::uint64_t now_ms) const {
+std::string Channel::Link::check_state(std::uint64_t now_ms) const {
   if (state_ == State::closed) return "the channel is closed";
-  if (state_ == State::waiting && now_ms < waits_until_ms_)
-    return fmt::format("{}; the next attempt is in {} ms", why_down_, waits_until_ms_ - now_ms);
+  if (state_ == State::backoff && now_ms < backoff_until_ms_)
+    return fmt::format("{}; the next attempt is in {} ms", last_error_, backoff_until_ms_ - now_ms);
   return {};
 }
 
-std::string Channel::Link::objection_to_more() const {
-  if (pending_.size() >= options_.calls_in_flight_max)
-    return fmt::format("too many calls in flight ({}) to {}", pending_.size(), where());
-  if (out_.size() >= options_.unsent_bytes_max)
-    return fmt::format("the send buffer for {} is full ({} bytes)", where(), out_.size());
+std::string Channel::Link::check_capacity() const {
+  if (pending_.size() >= options_.max_calls_in_flight)
+    return fmt::format("too many calls in flight ({}) to {}", pending_.size(), target_name());
+  if (out_.size() >= options_.max_unsent_bytes)
+    return fmt::format("the send buffer for {} is full ({} bytes)", target_name(), out_.size());
   return {};
 }
 
-void Channel::Link::call(CallFrame& frame, CallTimeout timeout, CallDone done) {
+void Channel::Link::call(CallFrame& frame, CallTimeout timeout, CallCallback done) {
   const std::uint64_t now_ms = net::coarse_ms();
   const std::uint64_t deadline_ms =
       now_ms + static_cast<std::uint64_t>(std::max<std::int64_t>(timeout.count(), 0));
   CallFailure failure;
-  bool list = false;
-  if (reactor_.is_here()) {
-    failure.what = objection(now_ms);
-    if (failure.what.empty()) return stage(frame, deadline_ms, std::move(done));
+  bool must_schedule = false;
+  if (reactor_.is_current_thread()) {
+    failure.message = check_state(now_ms);
+    if (failure.message.empty()) return stage(frame, deadline_ms, std::move(done));
   } else {
     const std::lock_guard lock(mutex_);
-    failure.what = objection(now_ms);
-    if (failure.what.empty()) failure.what = objection_to_more();
-    if (failure.what.empty()) {
+    failure.message = check_state(now_ms);
+    if (failure.message.empty()) failure.message = check_capacity();
+    if (failure.message.empty()) {
       frame.set_seqid(add(deadline_ms, frame.bytes().size(), std::move(done)));
       out_.append(frame.bytes());
-      list = !std::exchange(listed_, true);
+      must_schedule = !std::exchange(scheduled_, true);
     }
   }
-  if (!failure.what.empty()) return done({nullptr, &failure});
-  if (list) reactor_.list(*this);
+  if (!failure.message.empty()) return done({nullptr, &failure});
+  if (must_schedule) reactor_.schedule(*this);
 }
 
-std::int32_t Channel::Link::add(std::uint64_t deadline_ms, std::size_t bytes, CallDone done) {
-  ++figures_.calls;
+std::int32_t Channel::Link::add(std::uint64_t deadline_ms, std::size_t bytes, CallCallback done) {
+  ++stats_.calls;
   const std::int32_t seqid = pending_.add(deadline_ms, position_, std::move(done));
   position_ += bytes;
   if (earliest_deadline_ms_ == 0 || deadline_ms < earliest_deadline_ms_) earliest_deadline_ms_ = deadline_ms;
   return seqid;
 }
 
-void Channel::Link::stage(const CallFrame& frame, std::uint64_t deadline_ms, CallDone done) {
-  if (staged_.empty()) reactor_.list(*this);
+void Channel::Link::stage(const CallFrame& frame, std::uint64_t deadline_ms, CallCallback done) {
+  if (staged_.empty()) reactor_.schedule(*this);
   staged_.push_back(
-      {deadline_ms, frame.bytes().size(), staged_bytes_.size() + frame.seqid_at(), std::move(done)});
+      {deadline_ms, frame.bytes().size(), staged_bytes_.size() + frame.seqid_offset(), std::move(done)});
   staged_bytes_.append(frame.bytes());
 }
 
-void Channel::Link::take_staged() {
-  std::vector<Staged> refused;
+void Channel::Link::enqueue_staged() {
+  std::vector<StagedCall> rejected;
   CallFailure failure;
   {
     const std::lock_guard lock(mutex_);
-    failure.what = objection_to_more();
-    if (failure.what.empty()) {
-      for (Staged& call : staged_) {
+    failure.message = check_capacity();
+    if (failure.message.empty()) {
+      for (StagedCall& call : staged_) {
         const std::int32_t seqid = add(call.deadline_ms, call.bytes, std::move(call.done));
-        net::store_u32(staged_bytes_.data() + call.seqid_at, static_cast<std::uint32_t>(seqid));
+        net::store_u32(staged_bytes_.data() + call.seqid_offset, static_cast<std::uint32_t>(seqid));
       }
       if (out_.empty())
         out_.swap(staged_bytes_);
       else
         out_.append(staged_bytes_);
     } else {
-      refused.swap(staged_);
+      rejected.swap(staged_);
     }
   }
   staged_.clear();
   staged_bytes_.clear();
-  for (const Staged& call : refused) call.done({nullptr, &failure});
+  for (const StagedCall& call : rejected) call.done({nullptr, &failure});
 }
 
-void Channel::Link::end_of_turn() {
-  if (!staged_.empty()) take_staged();
+void Channel::Link::on_iteration_end() {
+  if (!staged_.empty()) enqueue_staged();
   bool must_connect = false;
   {
     const std::lock_guard lock(mutex_);
-    listed_ = false;
-    if ((state_ == State::down || state_ == State::waiting) && pending_.size() > 0) {
+    scheduled_ = false;
+    if ((state_ == State::down || state_ == State::backoff) && pending_.size() > 0) {
       state_ = State::connecting;
       must_connect = true;
     }
@@ -131,98 +133,100 @@ void Channel::Link::end_of_turn() {
   arm_timer();
 }
 
-void Channel::Link::writable() {
+void Channel::Link::on_writable() {
   bool is_connecting = false;
   {
     const std::lock_guard lock(mutex_);
     is_connecting = state_ == State::connecting;
   }
   if (is_connecting)
-    connected();
+    on_connected();
   else
     send();
 }
 
 void Channel::Link::send() {
   while (true) {
-    if (taken_ == sending_.size()) {
+    if (sending_offset_ == sending_.size()) {
       sending_.clear();
-      if (sending_.capacity() > idle_capacity_max) sending_ = {};
-      taken_ = 0;
+      if (sending_.capacity() > max_idle_capacity) sending_ = {};
+      sending_offset_ = 0;
       const std::lock_guard lock(mutex_);
       if (state_ != State::up) return;
       if (out_.empty()) return writable_.disable();
       sending_.swap(out_);
     }
-    const ssize_t took = ::send(socket_.get(), sending_.data() + taken_, sending_.size() - taken_,
-                                MSG_NOSIGNAL | MSG_DONTWAIT);
-    if (took < 0 && errno == EINTR) continue;
-    if (took < 0 && errno == EAGAIN) return writable_.enable();
-    if (took < 0) return broke(fmt::format("the connection to {} failed: {}", where(), std::strerror(errno)));
-    taken_ += static_cast<std::size_t>(took);
-    sent_ += static_cast<std::uint64_t>(took);
+    const ssize_t written = ::send(socket_.get(), sending_.data() + sending_offset_,
+                                   sending_.size() - sending_offset_, MSG_NOSIGNAL | MSG_DONTWAIT);
+    if (written < 0 && errno == EINTR) continue;
+    if (written < 0 && errno == EAGAIN) return writable_.enable();
+    if (written < 0)
+      return fail(fmt::format("the connection to {} failed: {}", target_name(), std::strerror(errno)));
+    sending_offset_ += static_cast<std::size_t>(written);
+    sent_ += static_cast<std::uint64_t>(written);
   }
 }
 
-void Channel::Link::readable() {
+void Channel::Link::on_readable() {
   const std::span<std::uint8_t> buffer = reactor_.read_buffer();
-  for (int i = 0; i < reads_max; ++i) {
-    const ssize_t got = ::recv(socket_.get(), buffer.data(), buffer.size(), 0);
-    if (got < 0 && (errno == EAGAIN || errno == EINTR)) return;
-    if (got < 0) return broke(fmt::format("the connection to {} failed: {}", where(), std::strerror(errno)));
-    if (got == 0) return broke(fmt::format("{} closed the connection", where()));
-    bool is_sound = true;
-    arrived_.clear();
-    const auto status = cutter_.feed(
-        buffer.first(static_cast<std::size_t>(got)),
+  for (int i = 0; i < max_reads; ++i) {
+    const ssize_t received = ::recv(socket_.get(), buffer.data(), buffer.size(), 0);
+    if (received < 0 && (errno == EAGAIN || errno == EINTR)) return;
+    if (received < 0)
+      return fail(fmt::format("the connection to {} failed: {}", target_name(), std::strerror(errno)));
+    if (received == 0) return fail(fmt::format("{} closed the connection", target_name()));
+    bool is_valid = true;
+    received_.clear();
+    const auto status = frame_reader_.feed(
+        buffer.first(static_cast<std::size_t>(received)),
         [&](net::Bytes message) {
-          arrived_.push_back(message);
+          received_.push_back(message);
           return true;
         },
-        [&] { is_sound = give_answers(); });
-    if (!is_sound) return broke(fmt::format("{} sent an invalid response", where()));
-    if (status != net::FrameCutter::Status::fed)
-      return broke(fmt::format("{} sent a frame with an invalid size", where()));
-    if (static_cast<std::size_t>(got) < buffer.size()) return;
+        [&] { is_valid = deliver_responses(); });
+    if (!is_valid) return fail(fmt::format("{} sent an invalid response", target_name()));
+    if (status != net::FrameReader::Status::ok)
+      return fail(fmt::format("{} sent a frame with an invalid size", target_name()));
+    if (static_cast<std::size_t>(received) < buffer.size()) return;
   }
 }
 
-bool Channel::Link::give_answers() {
-  bool is_sound = true;
-  answered_.resize(arrived_.size());
+bool Channel::Link::deliver_responses() {
+  bool is_valid = true;
+  completed_.resize(received_.size());
   {
     const std::lock_guard lock(mutex_);
-    for (std::size_t i = 0; i < arrived_.size() && is_sound; ++i) {
-      const auto head = read_answer_head(reader_, arrived_[i]);
-      is_sound = head.has_value();
-      if (!is_sound) continue;
-      any_answer_ = true;
-      answered_[i].head = *head;
-      if (auto call = pending_.take(head->seqid))
-        answered_[i].done = std::move(call->done);
+    for (std::size_t i = 0; i < received_.size() && is_valid; ++i) {
+      const auto header = read_response_header(reader_, received_[i]);
+      is_valid = header.has_value();
+      if (!is_valid) continue;
+      has_response_ = true;
+      completed_[i].header = *header;
+      if (auto call = pending_.take(header->seqid))
+        completed_[i].done = std::move(call->done);
       else
-        ++figures_.late_answers;
+        ++stats_.late_responses;
     }
   }
-  for (std::size_t i = 0; i < answered_.size(); ++i) {
-    if (!answered_[i].done) continue;
-    static_cast<void>(reader_.begin(arrived_[i]));
-    give_answer(reader_, answered_[i].head, answered_[i].done);
+  for (std::size_t i = 0; i < completed_.size(); ++i) {
+    if (!completed_[i].done) continue;
+    static_cast<void>(reader_.begin(received_[i]));
+    deliver_response(reader_, completed_[i].header, completed_[i].done);
   }
-  answered_.clear();
-  return is_sound;
+  completed_.clear();
+  return is_valid;
 }
 
-void Channel::Link::broke(const std::string& why) {
+void Channel::Link::fail(const std::string& reason) {
   readable_.disable();
   writable_.disable();
   socket_ = net::Socket();
-  cutter_ = net::FrameCutter(options_.frame_bytes_max);
+  frame_reader_ = net::FrameReader(options_.max_frame_bytes);
   sending_.clear();
-  taken_ = 0;
-  connect_by_ms_ = 0;
-  const bool served = std::exchange(any_answer_, false);
-  failures_ = served ? 0 : failures_ + 1;
+  sending_offset_ = 0;
+  connect_deadline_ms_ = 0;
+  const bool had_response = std::exchange(has_response_, false);
+  failures_ = had_response ? 0 : failures_ + 1;
   const std::uint64_t sent = std::exchange(sent_, 0);
   std::vector<PendingCall> calls;
   {
@@ -231,26 +235,28 @@ void Channel::Link::broke(const std::string& why) {
     out_.clear();
     position_ = 0;
     earliest_deadline_ms_ = 0;
-    why_down_ = why;
-    if (state_ != State::closed) state_ = served ? State::down : State::waiting;
-    if (state_ == State::waiting) {
-      ++figures_.failed_connects;
-      waits_until_ms_ =
-          net::coarse_ms() + backoff_ms({options_.back_off_ms, options_.back_off_ms_max}, failures_, random_);
+    last_error_ = reason;
+    if (state_ != State::closed) state_ = had_response ? State::down : State::backoff;
+    if (state_ == State::backoff) {
+      ++stats_.failed_connects;
+      backoff_until_ms_ =
+          net::coarse_ms() +
+          backoff_ms({options_.initial_backoff_ms, options_.max_backoff_ms}, failures_, random_);
     }
   }
   for (const PendingCall& call : calls) {
     const bool unsent = call.position >= sent;
-    const CallFailure failure{unsent ? CallFailure::Kind::unsent : CallFailure::Kind::unanswered, why};
+    const CallFailure failure{unsent ? CallFailure::Kind::unsent : CallFailure::Kind::no_response, reason};
     call.done({nullptr, &failure});
   }
 }
 
 void Channel::Link::expire() {
-  timer_at_ms_ = 0;
+  timer_deadline_ms_ = 0;
   const std::uint64_t now_ms = net::coarse_ms();
-  if (connect_by_ms_ != 0 && now_ms >= connect_by_ms_)
-    return broke(fmt::format("connecting to {} timed out after {} ms", where(), options_.connect_ms_max));
+  if (connect_deadline_ms_ != 0 && now_ms >= connect_deadline_ms_)
+    return fail(
+        fmt::format("connecting to {} timed out after {} ms", target_name(), options_.connect_timeout_ms));
   std::vector<PendingCall> calls;
   {
     const std::lock_guard lock(mutex_);
@@ -258,25 +264,26 @@ void Channel::Link::expire() {
     earliest_deadline_ms_ = pending_.earliest_deadline_ms().value_or(0);
   }
   // Unsent frames of expired calls remain queued and may still be sent.
-  const CallFailure failure{CallFailure::Kind::unanswered, fmt::format("timed out waiting for a response from {}", where())};
+  const CallFailure failure{CallFailure::Kind::no_response,
+                            fmt::format("timed out waiting for a response from {}", target_name())};
   for (const PendingCall& call : calls) call.done({nullptr, &failure});
   arm_timer();
 }
 
 void Channel::Link::arm_timer() {
-  std::uint64_t at_ms = connect_by_ms_;
+  std::uint64_t deadline_ms = connect_deadline_ms_;
   {
     const std::lock_guard lock(mutex_);
     if (state_ == State::closed) return;
-    if (earliest_deadline_ms_ != 0 && (at_ms == 0 || earliest_deadline_ms_ < at_ms))
-      at_ms = earliest_deadline_ms_;
+    if (earliest_deadline_ms_ != 0 && (deadline_ms == 0 || earliest_deadline_ms_ < deadline_ms))
+      deadline_ms = earliest_deadline_ms_;
   }
-  if (at_ms == 0 || (timer_at_ms_ != 0 && timer_at_ms_ <= at_ms)) return;
+  if (deadline_ms == 0 || (timer_deadline_ms_ != 0 && timer_deadline_ms_ <= deadline_ms)) return;
   const std::uint64_t now_ms = net::coarse_ms();
-  if (timer_at_ms_ == 0 && !timer_.is_made())
+  if (timer_deadline_ms_ == 0 && !timer_.is_initialized())
     timer_ = net::Event(reactor_.base(), -1, 0, [this] { expire(); });
-  timer_.enable_after(at_ms > now_ms ? at_ms - now_ms + 1 : 1);
-  timer_at_ms_ = at_ms;
+  timer_.enable_after(deadline_ms > now_ms ? deadline_ms - now_ms + 1 : 1);
+  timer_deadline_ms_ = deadline_ms;
 }
 
 }  // namespace vow::rpc

@@ -20,12 +20,12 @@ namespace vow::rpc {
 
 // A transport failure, or an error returned by the coordinator.
 struct CallError {
-  std::variant<CallFailure, wire::Problem> why;
+  std::variant<CallFailure, wire::Error> cause;
 
-  [[nodiscard]] const CallFailure* failure() const { return std::get_if<CallFailure>(&why); }
-  [[nodiscard]] const wire::Problem* problem() const { return std::get_if<wire::Problem>(&why); }
+  [[nodiscard]] const CallFailure* failure() const { return std::get_if<CallFailure>(&cause); }
+  [[nodiscard]] const wire::Error* server_error() const { return std::get_if<wire::Error>(&cause); }
   // Returns a human-readable description.
-  [[nodiscard]] std::string text() const;
+  [[nodiscard]] std::string message() const;
 };
 
 template <class T>

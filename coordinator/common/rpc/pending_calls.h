@@ -18,7 +18,7 @@ struct PendingCall {
   std::int32_t seqid = 0;
   std::uint64_t deadline_ms = 0;
   std::uint64_t position = 0;  // stream offset of the call's frame
-  CallDone done;               // empty if the slot is free
+  CallCallback done;           // empty if the slot is free
 };
 
 class PendingCalls {
@@ -26,28 +26,28 @@ class PendingCalls {
   PendingCalls() : ring_(16) {}
 
   // Returns the call's seqid.
-  std::int32_t add(std::uint64_t deadline_ms, std::uint64_t position, CallDone done) {
+  std::int32_t add(std::uint64_t deadline_ms, std::uint64_t position, CallCallback done) {
     if (2 * count_ >= ring_.size()) grow();
-    while (place(next_).done) advance();
+    while (slot(next_).done) advance();
     const std::int32_t seqid = next_;
-    place(seqid) = {seqid, deadline_ms, position, std::move(done)};
+    slot(seqid) = {seqid, deadline_ms, position, std::move(done)};
     ++count_;
     advance();
     return seqid;
   }
   // Removes and returns the call, or returns nullopt if it is not pending.
   [[nodiscard]] std::optional<PendingCall> take(std::int32_t seqid) {
-    PendingCall& call = place(seqid);
+    PendingCall& call = slot(seqid);
     if (!call.done || call.seqid != seqid) return std::nullopt;
     --count_;
     return std::exchange(call, {});
   }
   // Removes and returns the calls that satisfy `predicate`, in unspecified order.
-  template <class IsDue>
-  [[nodiscard]] std::vector<PendingCall> take_if(IsDue is_due) {
+  template <class Predicate>
+  [[nodiscard]] std::vector<PendingCall> take_if(Predicate predicate) {
     std::vector<PendingCall> taken;
     for (PendingCall& call : ring_)
-      if (call.done && is_due(call)) taken.push_back(std::exchange(call, {}));
+      if (call.done && predicate(call)) taken.push_back(std::exchange(call, {}));
     count_ -= taken.size();
     return taken;
   }
@@ -60,7 +60,7 @@ class PendingCalls {
   [[nodiscard]] std::size_t size() const { return count_; }
 
  private:
-  PendingCall& place(std::int32_t seqid) {
+  PendingCall& slot(std::int32_t seqid) {
     return ring_[static_cast<std::uint32_t>(seqid) & (ring_.size() - 1)];
   }
   // Wraps from the largest seqid to 0. add() skips seqids that are still in use.
@@ -70,7 +70,7 @@ class PendingCalls {
     std::vector<PendingCall> old(2 * ring_.size());
     old.swap(ring_);
     for (PendingCall& call : old)
-      if (call.done) place(call.seqid) = std::move(call);
+      if (call.done) slot(call.seqid) = std::move(call);
   }
 
   std::vector<PendingCall> ring_;

@@ -27,18 +27,18 @@ Reactor::~Reactor() {
   if (resolver_ != nullptr) evdns_base_free(resolver_, 1);
 }
 
-void Reactor::list(Member& member) {
-  if (is_here()) {
-    listed_.push_back(&member);
+void Reactor::schedule(Handler& handler) {
+  if (is_current_thread()) {
+    scheduled_.push_back(&handler);
     return;
   }
   const std::lock_guard lock(mutex_);
-  posted_members_.push_back(&member);
-  if (posted_members_.size() + posted_tasks_.size() == 1) wake_.wake();
+  posted_handlers_.push_back(&handler);
+  if (posted_handlers_.size() + posted_tasks_.size() == 1) wake_.wake();
 }
 
 void Reactor::run_and_wait(const std::function<void()>& task) {
-  if (is_here()) return task();
+  if (is_current_thread()) return task();
   std::promise<void> done;
   {
     const std::lock_guard lock(mutex_);
@@ -46,16 +46,17 @@ void Reactor::run_and_wait(const std::function<void()>& task) {
       task();
       done.set_value();
     });
-    if (posted_members_.size() + posted_tasks_.size() == 1) wake_.wake();
+    if (posted_handlers_.size() + posted_tasks_.size() == 1) wake_.wake();
   }
   done.get_future().wait();
 }
 
-void Reactor::forget(const Member& member) {
-  std::erase(listed_, &member);
-  std::replace(turn_.begin(), turn_.end(), const_cast<Member*>(&member), static_cast<Member*>(nullptr));
+void Reactor::cancel(const Handler& handler) {
+  std::erase(scheduled_, &handler);
+  std::replace(running_.begin(), running_.end(), const_cast<Handler*>(&handler),
+               static_cast<Handler*>(nullptr));
   const std::lock_guard lock(mutex_);
-  std::erase(posted_members_, &member);
+  std::erase(posted_handlers_, &handler);
 }
 
 evdns_base* Reactor::resolver() {
@@ -70,24 +71,24 @@ evdns_base* Reactor::resolver() {
 
 void Reactor::run() {
   while (!stopping_) {
-    base_.turn();
-    take_posted();
+    base_.run_once();
+    run_posted();
     // Handlers may schedule more work, which runs before the thread waits again.
-    while (!listed_.empty()) {
-      turn_.swap(listed_);
-      for (std::size_t i = 0; i < turn_.size(); ++i)
-        if (turn_[i] != nullptr) turn_[i]->end_of_turn();
-      turn_.clear();
+    while (!scheduled_.empty()) {
+      running_.swap(scheduled_);
+      for (std::size_t i = 0; i < running_.size(); ++i)
+        if (running_[i] != nullptr) running_[i]->on_iteration_end();
+      running_.clear();
     }
   }
 }
 
-void Reactor::take_posted() {
+void Reactor::run_posted() {
   std::vector<std::function<void()>> tasks;
   {
     const std::lock_guard lock(mutex_);
-    listed_.insert(listed_.end(), posted_members_.begin(), posted_members_.end());
-    posted_members_.clear();
+    scheduled_.insert(scheduled_.end(), posted_handlers_.begin(), posted_handlers_.end());
+    posted_handlers_.clear();
     tasks.swap(posted_tasks_);
   }
   for (const auto& task : tasks) task();

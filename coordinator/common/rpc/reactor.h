@@ -25,19 +25,19 @@ class Reactor {
   Reactor& operator=(const Reactor&) = delete;
 
   // An object with work to do at the end of a loop iteration.
-  class Member {
+  class Handler {
    public:
-    virtual ~Member() = default;
-    virtual void end_of_turn() = 0;
+    virtual ~Handler() = default;
+    virtual void on_iteration_end() = 0;
   };
   // Schedules one call to `handler` at the end of the iteration. Thread-safe.
-  void list(Member& member);
+  void schedule(Handler& handler);
   // Runs `task` on the reactor thread and waits for it.
   void run_and_wait(const std::function<void()>& task);
   // Cancels the scheduled calls to `handler`. Must be called on the reactor thread.
-  void forget(const Member& member);
+  void cancel(const Handler& handler);
 
-  [[nodiscard]] bool is_here() const { return std::this_thread::get_id() == thread_.get_id(); }
+  [[nodiscard]] bool is_current_thread() const { return std::this_thread::get_id() == thread_.get_id(); }
   // These accessors must be called on the reactor thread.
   [[nodiscard]] const net::EventBase& base() const { return base_; }
   [[nodiscard]] std::span<std::uint8_t> read_buffer() { return read_buffer_; }
@@ -45,20 +45,20 @@ class Reactor {
 
  private:
   void run();
-  void take_posted();
+  void run_posted();
 
   net::EventBase base_;
   evdns_base* resolver_ = nullptr;  // created on first use
   std::vector<std::uint8_t> read_buffer_;
-  std::vector<Member*> listed_;
-  std::vector<Member*> turn_;
+  std::vector<Handler*> scheduled_;
+  std::vector<Handler*> running_;
   bool stopping_ = false;
 
   std::mutex mutex_;  // guards the members below
-  std::vector<Member*> posted_members_;
+  std::vector<Handler*> posted_handlers_;
   std::vector<std::function<void()>> posted_tasks_;
 
-  net::Wake wake_;
+  net::Waker wake_;
   std::thread thread_;
 };
 

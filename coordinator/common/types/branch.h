@@ -17,11 +17,11 @@ namespace vow::txn {
 // `vow.<xid>.<branch>.<nonce>` must fit the 64 bytes that databases allow for a prepared transaction id.
 class BranchName {
  public:
-  static constexpr std::size_t size_max = 10;
+  static constexpr std::size_t max_size = 10;
 
   BranchName() = default;
-  [[nodiscard]] static std::optional<BranchName> from(std::string_view text) {
-    if (text.empty() || text.size() > size_max) return std::nullopt;
+  [[nodiscard]] static std::optional<BranchName> parse(std::string_view text) {
+    if (text.empty() || text.size() > max_size) return std::nullopt;
     BranchName name;
     for (std::size_t i = 0; i < text.size(); ++i) {
       const char c = text[i];
@@ -42,19 +42,19 @@ class BranchName {
   auto operator<=>(const BranchName&) const = default;
 
  private:
-  std::array<char, size_max> text_{};
+  std::array<char, max_size> text_{};
   std::uint8_t size_ = 0;
 };
 
 // A nonzero 40-bit value that is unique to each preparation of a branch, so that a delayed duplicate request
 // is distinguishable.
 using Nonce = Number<struct NonceKind>;
-inline constexpr std::uint64_t nonce_max = (1ull << 40) - 1;
+inline constexpr std::uint64_t max_nonce = (1ull << 40) - 1;
 
 // An interned resource (database or service) name. The mapping is local to a node, and stable while the
 // number is in use.
 enum class ResourceNumber : std::uint32_t {};
-inline constexpr std::size_t resource_name_size_max = 64;
+inline constexpr std::size_t max_resource_name_size = 64;
 
 // One preparation of one branch. Commit requests and decisions list preparations.
 struct Preparation {

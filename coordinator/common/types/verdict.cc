@@ -12,7 +12,7 @@ std::string_view name(Verdict verdict) {
       return "nothing_to_commit";
     case Verdict::forgotten:
       return "forgotten";
-    case Verdict::taken:
+    case Verdict::accepted:
       return "accepted";
     case Verdict::pending:
       return "pending";
@@ -20,10 +20,10 @@ std::string_view name(Verdict verdict) {
       return "open";
     case Verdict::unknown:
       return "unknown";
-    case Verdict::ask_leader:
-      return "ask_leader";
-    case Verdict::not_ours:
-      return "not_ours";
+    case Verdict::not_leader:
+      return "not_leader";
+    case Verdict::wrong_cluster:
+      return "wrong_cluster";
     case Verdict::overloaded:
       return "overloaded";
     case Verdict::invalid:
@@ -36,46 +36,46 @@ std::string_view name(Reason reason) {
   switch (reason) {
     case Reason::none:
       return "none";
-    case Reason::asked:
+    case Reason::requested:
       return "requested";
-    case Reason::past_deadline:
-      return "past_deadline";
+    case Reason::deadline_exceeded:
+      return "deadline_exceeded";
     case Reason::vote_refused:
       return "vote_refused";
     case Reason::vote_missing:
       return "vote_missing";
-    case Reason::vote_not_named:
-      return "vote_not_named";
-    case Reason::vote_differs:
-      return "vote_differs";
-    case Reason::outcome_asked:
-      return "outcome_asked";
-    case Reason::earlier_term:
-      return "earlier_term";
-    case Reason::enlistment_differs:
-      return "enlistment_differs";
-    case Reason::another_preparation:
-      return "another_preparation";
+    case Reason::vote_not_listed:
+      return "vote_not_listed";
+    case Reason::vote_mismatch:
+      return "vote_mismatch";
+    case Reason::outcome_queried:
+      return "outcome_queried";
+    case Reason::leader_changed:
+      return "leader_changed";
+    case Reason::enlistment_mismatch:
+      return "enlistment_mismatch";
+    case Reason::preparation_mismatch:
+      return "preparation_mismatch";
     case Reason::voted_after_commit:
       return "voted_after_commit";
-    case Reason::only_bit_left:
-      return "only_bit_left";
-    case Reason::too_many_rolled_back:
-      return "too_many_rolled_back";
-    case Reason::only_read:
-      return "only_read";
-    case Reason::from_the_future:
-      return "from_the_future";
+    case Reason::decision_compacted:
+      return "decision_compacted";
+    case Reason::too_many_tombstones:
+      return "too_many_tombstones";
+    case Reason::all_read_only:
+      return "all_read_only";
+    case Reason::begin_time_in_future:
+      return "begin_time_in_future";
     case Reason::timeout_too_long:
       return "timeout_too_long";
-    case Reason::session_unknown:
-      return "session_unknown";
+    case Reason::unknown_session:
+      return "unknown_session";
     case Reason::too_many_branches:
       return "too_many_branches";
     case Reason::not_enlisted:
       return "not_enlisted";
-    case Reason::names_differ:
-      return "names_differ";
+    case Reason::commit_mismatch:
+      return "commit_mismatch";
     case Reason::too_many_open:
       return "too_many_open";
     case Reason::too_many_undelivered:
@@ -88,30 +88,30 @@ std::string_view name(Reason reason) {
       return "too_many_decisions";
     case Reason::too_many_sagas:
       return "too_many_sagas";
-    case Reason::step_not_wanted:
-      return "step_not_wanted";
-    case Reason::name_of_a_step:
-      return "name_of_a_step";
+    case Reason::step_obsolete:
+      return "step_obsolete";
+    case Reason::reserved_branch_name:
+      return "reserved_branch_name";
     case Reason::members_too_old:
       return "members_too_old";
   }
   return "none";
 }
 
-std::string_view setting_of(Reason reason) {
+std::string_view limit_setting(Reason reason) {
   switch (reason) {
     case Reason::too_many_open:
-      return "transactions.open_max";
+      return "transactions.max_open";
     case Reason::too_many_undelivered:
-      return "transactions.undelivered_max";
+      return "transactions.max_undelivered";
     case Reason::too_many_resources:
-      return "transactions.resources_max";
+      return "transactions.max_resources";
     case Reason::backlog_full:
-      return "delivery.backlog_max";
+      return "delivery.max_backlog";
     case Reason::too_many_decisions:
-      return "transactions.decisions_max";
+      return "transactions.max_decisions";
     case Reason::too_many_sagas:
-      return "sagas.bytes_max";
+      return "sagas.max_bytes";
     default:
       return {};
   }

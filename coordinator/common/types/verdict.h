@@ -13,13 +13,13 @@ enum class Verdict : std::uint8_t {
   nothing_to_commit = 3,  // every branch was read-only
   forgotten = 4,          // older than the horizon; consult the history or an operator
   // Not final.
-  taken = 5,    // the vote or enlistment was accepted
-  pending = 6,  // a decision is proposed; retry
-  open = 7,     // no decision yet
-  unknown = 8,  // a decision was proposed, but this node does not know its result; retry
+  accepted = 5,  // the vote or enlistment was accepted
+  pending = 6,   // a decision is proposed; retry
+  open = 7,      // no decision yet
+  unknown = 8,   // a decision was proposed, but this node does not know its result; retry
   // Sent to the wrong node or cluster.
-  ask_leader = 9,
-  not_ours = 10,
+  not_leader = 9,
+  wrong_cluster = 10,
   // Rejected without effect.
   overloaded = 11,
   invalid = 12,
@@ -29,30 +29,30 @@ enum class Verdict : std::uint8_t {
 enum class Reason : std::uint8_t {
   none = 0,
   // rolled_back
-  asked = 1,                 // by the initiator or an operator
-  past_deadline = 2,
-  vote_refused = 3,          // a branch voted to roll back
-  vote_missing = 4,          // the commit request listed a branch that did not vote
-  vote_not_named = 5,        // the commit request omitted a branch that voted, because a response was lost
-  vote_differs = 6,          // a branch sent conflicting votes, or votes for different preparations
-  outcome_asked = 7,         // a prepared branch queried the outcome of a transaction unknown to the leader
-  earlier_term = 8,          // leadership changed before the decision
-  enlistment_differs = 9,    // a shared branch was lost and recreated
-  another_preparation = 10,  // committed or being decided, but without this preparation
-  voted_after_commit = 11,   // an unlisted branch voted after the commit request
-  only_read = 12,            // accompanies nothing_to_commit rather than rolled_back
-  step_not_wanted = 15,      // the saga step was completed by another attempt, or the saga was aborted
+  requested = 1,  // by the initiator or an operator
+  deadline_exceeded = 2,
+  vote_refused = 3,           // a branch voted to roll back
+  vote_missing = 4,           // the commit request listed a branch that did not vote
+  vote_not_listed = 5,        // the commit request omitted a branch that voted, because a response was lost
+  vote_mismatch = 6,          // a branch sent conflicting votes, or votes for different preparations
+  outcome_queried = 7,        // a prepared branch queried the outcome of a transaction unknown to the leader
+  leader_changed = 8,         // leadership changed before the decision
+  enlistment_mismatch = 9,    // a shared branch was lost and recreated
+  preparation_mismatch = 10,  // committed or being decided, but without this preparation
+  voted_after_commit = 11,    // an unlisted branch voted after the commit request
+  all_read_only = 12,         // accompanies nothing_to_commit rather than rolled_back
+  step_obsolete = 15,         // the saga step was completed by another attempt, or the saga was aborted
   // forgotten
-  only_bit_left = 13,  // committed, but the list of preparations is gone; needs an operator
-  too_many_rolled_back = 14,  // rolled back with its session, which exceeded its tombstone limit
+  decision_compacted = 13,   // committed, but the list of preparations is gone; needs an operator
+  too_many_tombstones = 14,  // rolled back with its session, which exceeded its tombstone limit
   // invalid
-  from_the_future = 20,  // the begin time is too far ahead
+  begin_time_in_future = 20,  // the begin time is too far ahead
   timeout_too_long = 21,
-  session_unknown = 22,  // no such session was opened in that term
+  unknown_session = 22,  // no such session was opened in that term
   too_many_branches = 23,
   not_enlisted = 24,
-  names_differ = 25,    // an earlier commit request listed different preparations
-  name_of_a_step = 26,  // the name is reserved for saga steps
+  commit_mismatch = 25,       // an earlier commit request listed different preparations
+  reserved_branch_name = 26,  // the name is reserved for saga steps
   // overloaded: a per-session or global limit was reached
   too_many_open = 30,
   // 31 is retired
@@ -64,17 +64,17 @@ enum class Reason : std::uint8_t {
   members_too_old = 37,  // some members do not support the record version
 };
 
-struct Answer {
+struct Response {
   Verdict verdict = Verdict::unknown;
   Reason reason = Reason::none;
   std::uint32_t unfinished = 0;
 
-  bool operator==(const Answer&) const = default;
+  bool operator==(const Response&) const = default;
 };
 
 [[nodiscard]] std::string_view name(Verdict verdict);
 [[nodiscard]] std::string_view name(Reason reason);
 // Returns the setting that controls the limit behind `reason`, or an empty string.
-[[nodiscard]] std::string_view setting_of(Reason reason);
+[[nodiscard]] std::string_view limit_setting(Reason reason);
 
 }  // namespace vow::txn

@@ -31,7 +31,7 @@ using Incarnation = Number<struct IncarnationKind>;
 using SessionNumber = Number<struct SessionKind>;
 
 struct Xid {
-  std::uint32_t cell = 0;
+  std::uint32_t cluster_id = 0;
   std::uint32_t incarnation = 0;
   std::uint32_t term = 0;
   std::uint32_t timeout_s = 0;
@@ -39,18 +39,18 @@ struct Xid {
   std::uint32_t session = 0;
   std::uint32_t sequence = 0;
 
-  static constexpr std::uint32_t incarnation_max = (1u << 24) - 1;
-  static constexpr std::uint32_t term_max = limits::term_max;
-  static constexpr std::uint64_t begin_ms_max = (1ull << 42) - 1;
+  static constexpr std::uint32_t max_incarnation = (1u << 24) - 1;
+  static constexpr std::uint32_t max_term = limits::max_term;
+  static constexpr std::uint64_t max_begin_ms = (1ull << 42) - 1;
   // The latest plausible clock reading (in 2108). It leaves a year for a term's clock to advance before
   // `begin_ms` overflows.
-  static constexpr std::uint64_t clock_ms_max = begin_ms_max - 366ull * 24 * 3600 * 1000;
-  static constexpr std::uint32_t timeout_s_max = (1u << 18) - 1;
-  static constexpr std::uint32_t session_max = (1u << 28) - 1;
-  static constexpr std::uint32_t sequence_max = (1u << 28) - 1;
+  static constexpr std::uint64_t max_clock_ms = max_begin_ms - 366ull * 24 * 3600 * 1000;
+  static constexpr std::uint32_t max_timeout_s = (1u << 18) - 1;
+  static constexpr std::uint32_t max_session = (1u << 28) - 1;
+  static constexpr std::uint32_t max_sequence = (1u << 28) - 1;
   static constexpr std::size_t text_size = 40;
 
-  [[nodiscard]] Term decided_in() const { return Term(term); }
+  [[nodiscard]] Term deciding_term() const { return Term(term); }
   [[nodiscard]] std::uint64_t deadline_ms() const { return begin_ms + timeout_s * std::uint64_t{1000}; }
 
   bool operator==(const Xid&) const = default;
@@ -58,14 +58,14 @@ struct Xid {
   std::strong_ordering operator<=>(const Xid& other) const;
 };
 
-inline constexpr std::uint64_t session_number_max = std::uint64_t{Xid::term_max} << 28 | Xid::session_max;
-[[nodiscard]] constexpr SessionNumber session_number(Term term, std::uint32_t nth) {
-  return SessionNumber(term.value() << 28 | nth);
+inline constexpr std::uint64_t max_session_number = std::uint64_t{Xid::max_term} << 28 | Xid::max_session;
+[[nodiscard]] constexpr SessionNumber session_number(Term term, std::uint32_t index) {
+  return SessionNumber(term.value() << 28 | index);
 }
-[[nodiscard]] constexpr Term term_of(SessionNumber session) { return Term(session.value() >> 28); }
+[[nodiscard]] constexpr Term session_term(SessionNumber session) { return Term(session.value() >> 28); }
 // Returns the session's index within its term, as stored in Xid::session.
-[[nodiscard]] constexpr std::uint32_t nth_of(SessionNumber session) {
-  return static_cast<std::uint32_t>(session.value() & Xid::session_max);
+[[nodiscard]] constexpr std::uint32_t session_index(SessionNumber session) {
+  return static_cast<std::uint32_t>(session.value() & Xid::max_session);
 }
 
 [[nodiscard]] std::string to_string(const Xid& xid);

@@ -10,207 +10,209 @@
 namespace vow::services {
 namespace {
 
-Problem problem_of(raft::Refusal refusal, NodeId node) {
-  using raft::Refusal;
-  switch (refusal) {
-    case Refusal::not_leader:
+Error to_error(raft::RejectReason reason, NodeId node) {
+  using raft::RejectReason;
+  switch (reason) {
+    case RejectReason::not_leader:
       return {Code::not_ready, "leadership was lost; retry the request", {}};
-    case Refusal::transferring:
+    case RejectReason::transferring:
       return {Code::not_ready, "leadership is being transferred to another node; retry the request", {}};
-    case Refusal::overloaded:
+    case RejectReason::overloaded:
       return {Code::overloaded, "too many proposals are pending; retry later", {}};
-    case Refusal::not_ready:
+    case RejectReason::not_ready:
       return {Code::not_ready, "the new leader is not ready yet; retry the request", {}};
-    case Refusal::change_in_progress:
+    case RejectReason::change_in_progress:
       return {Code::not_ready, "another membership change is in progress; retry later", {}};
-    case Refusal::learner_behind:
-      return {Code::not_ready,
-              fmt::format("node {} has not caught up yet; `vow cluster status` shows its progress",
-                          node.value()),
-              {}};
-    case Refusal::older_program:
+    case RejectReason::learner_behind:
       return {
           Code::not_ready,
-          fmt::format("node {} runs an older version that cannot read all records of this cluster; "
-                      "upgrade it to the version of the other members (see `vow cluster versions`)",
-                      node.value()),
+          fmt::format("node {} has not caught up yet; `vow cluster status` shows its progress", node.value()),
           {}};
-    case Refusal::invalid:
+    case RejectReason::version_too_old:
+      return {Code::not_ready,
+              fmt::format("node {} runs an older version that cannot read all records of this cluster; "
+                          "upgrade it to the version of the other members (see `vow cluster versions`)",
+                          node.value()),
+              {}};
+    case RejectReason::invalid:
       return {Code::invalid, "the change would leave the cluster with no voters or too many members", {}};
-    case Refusal::unchanged:
+    case RejectReason::unchanged:
       return {Code::invalid, "the cluster already has the requested configuration", {}};
-    case Refusal::unknown_node:
+    case RejectReason::unknown_node:
       return {Code::not_found, fmt::format("node {} is not a voter of this cluster", node.value()), {}};
   }
   return {Code::invalid, "the request was rejected", {}};
 }
 
 // Explains why an admin action has no effect on a saga.
-std::string_view why_not(sagas::Act::Kind act) {
-  switch (act) {
-    case sagas::Act::Kind::pause:
+std::string_view rejection_reason(sagas::AdminAction::Kind action) {
+  switch (action) {
+    case sagas::AdminAction::Kind::pause:
       return "it is already paused";
-    case sagas::Act::Kind::resume:
+    case sagas::AdminAction::Kind::resume:
       return "only a paused saga can be resumed";
-    case sagas::Act::Kind::turn_back:
+    case sagas::AdminAction::Kind::abort:
       return "it is already aborted, or its pivot step may have started";
-    case sagas::Act::Kind::skip:
+    case sagas::AdminAction::Kind::skip:
       return "only a step that may be running or awaits compensation can be skipped";
-    case sagas::Act::Kind::force:
+    case sagas::AdminAction::Kind::force:
       break;
   }
   return "it has already finished";
 }
 
-Problem unknown_fate() {
-  return {Code::unknown,
-          "leadership was lost while the change was being replicated, so it may or may not have been applied; "
-          "check the current state before retrying",
-          {}};
+Error unknown_outcome_error() {
+  return {
+      Code::unknown,
+      "leadership was lost while the change was being replicated, so it may or may not have been applied; "
+      "check the current state before retrying",
+      {}};
 }
 
 // Adapts `done` to receive the result of a proposal.
-node::CommandDone tell(Done<void> done, NodeId node) {
+node::CommandCallback to_command_callback(Callback<void> done, NodeId node) {
   return [done = std::move(done), node](const node::CommandResult& result) {
     switch (result.outcome) {
-      case node::Outcome::done:
+      case node::Outcome::applied:
         return done({});
-      case node::Outcome::refused:
-        return done(Failure{problem_of(*result.refusal, node)});
+      case node::Outcome::rejected:
+        return done(Failure{to_error(*result.reject_reason, node)});
       case node::Outcome::unknown:
-        return done(Failure{unknown_fate()});
+        return done(Failure{unknown_outcome_error()});
     }
   };
 }
 
-Failure<Problem> no_such_saga(const sagas::SagaId& saga) {
+Failure<Error> saga_not_found(const sagas::SagaId& saga) {
   return reject(Code::not_found,
                 fmt::format("saga {} is not running: it has finished or never started", to_string(saga)));
 }
 
-raft::Membership membership_of(const raft::Configuration& configuration) {
+raft::Membership to_membership(const raft::Configuration& configuration) {
   return {.voters = configuration.voters, .learners = configuration.learners};
 }
 
 }  // namespace
 
-Result<void, Problem> AdminService::retry(const txn::Xid& xid) {
+Result<void, Error> AdminService::retry(const txn::Xid& xid) {
   if (leader_.delivery.retry(xid, leader_.monotonic_ms())) return {};
   return reject(Code::not_found,
                 fmt::format("no branch of {} has an unfinished command", txn::to_string(xid)));
 }
 
-void AdminService::force(const txn::Xid& xid, txn::BranchName branch, bool committed, OperatorWord word,
-                         Done<void> done) {
+void AdminService::force(const txn::Xid& xid, txn::BranchName branch, bool committed, AuditInfo audit,
+                         Callback<void> done) {
   const txn::Transaction* transaction = transactions_.open().find(xid);
-  const bool ends = transaction != nullptr && (transaction->state == txn::State::committing ||
-                                               transaction->state == txn::State::rolling_back);
-  if (!ends)
-    return done(
-        reject(Code::not_found, fmt::format("{} is undecided or already finished: only a "
-                                            "branch that cannot finish can be forced",
-                                            txn::to_string(xid))));
-  using Standing = txn::OpenBranch::Standing;
-  const auto is_it = [&](const txn::OpenBranch& each) {
-    const bool has_ended = each.standing == Standing::finished || each.standing == Standing::read_only ||
-                           each.standing == Standing::refused;
-    return each.preparation.branch == branch && !has_ended;
+  const bool is_decided = transaction != nullptr && (transaction->state == txn::State::committing ||
+                                                     transaction->state == txn::State::rolling_back);
+  if (!is_decided)
+    return done(reject(Code::not_found, fmt::format("{} is undecided or already finished: only a "
+                                                    "branch that cannot finish can be forced",
+                                                    txn::to_string(xid))));
+  using BranchState = txn::OpenBranch::BranchState;
+  const auto is_target = [&](const txn::OpenBranch& candidate) {
+    const bool is_finished = candidate.state == BranchState::finished ||
+                             candidate.state == BranchState::read_only ||
+                             candidate.state == BranchState::refused;
+    return candidate.preparation.branch == branch && !is_finished;
   };
-  if (std::none_of(transaction->branches.begin(), transaction->branches.end(), is_it))
+  if (std::none_of(transaction->branches.begin(), transaction->branches.end(), is_target))
     return done(reject(Code::not_found,
                        fmt::format("{} has no unfinished branch {}", txn::to_string(xid), branch.view())));
-  const txn::Force force{leader_.clock_ms(), xid, branch, committed, std::move(word.who),
-                         std::move(word.why)};
-  leader_.node.submit(Payload(machine::encode(force)), tell(std::move(done), NodeId()));
+  const txn::ForceBranch force{leader_.clock_ms(),     xid, branch, committed, std::move(audit.operator_name),
+                               std::move(audit.reason)};
+  leader_.node.submit(Payload(machine::encode(force)), to_command_callback(std::move(done), NodeId()));
 }
 
-Result<void, Problem> AdminService::retry(const sagas::SagaId& saga) {
-  if (leader_.machine.sagas().find(saga) == nullptr) return no_such_saga(saga);
+Result<void, Error> AdminService::retry(const sagas::SagaId& saga) {
+  if (leader_.machine.sagas().find(saga) == nullptr) return saga_not_found(saga);
   if (sagas_.retry(saga)) return {};
-  return reject(Code::not_found,
-                fmt::format("no step of saga {} is waiting for a retry", to_string(saga)));
+  return reject(Code::not_found, fmt::format("no step of saga {} is waiting for a retry", to_string(saga)));
 }
 
-void AdminService::act(const sagas::SagaId& id, sagas::Act act, const std::string& step, Done<void> done) {
+void AdminService::manage_saga(const sagas::SagaId& id, sagas::AdminAction manage_saga,
+                               const std::string& step, Callback<void> done) {
   const sagas::Saga* const saga = leader_.machine.sagas().find(id);
-  if (saga == nullptr) return done(no_such_saga(id));
+  if (saga == nullptr) return done(saga_not_found(id));
   const auto& steps = saga->definition().steps;
-  const auto at =
-      std::find_if(steps.begin(), steps.end(), [&](const sagas::Step& each) { return each.name == step; });
-  const auto refuse = [&](std::string why) { done(reject(Code::invalid, std::move(why))); };
-  if (act.kind == sagas::Act::Kind::skip) {
-    if (at == steps.end()) return refuse(fmt::format("saga {} has no step {}", to_string(id), quoted(step)));
-    act.step = static_cast<std::size_t>(at - steps.begin());
-    if (const auto& by = saga->steps()[act.step].transaction)
-      return refuse(fmt::format(
-          "step {} is a committed transaction with unconfirmed branches; "
-          "`vow tx show {}` lists them, and `vow tx resolve` resolves one manually",
-          step, to_string(by->xid)));
-    const bool has_turned_back = saga->state() == sagas::State::compensating;
-    if (has_turned_back && !act.undoes)
-      return refuse(
+  const auto it = std::find_if(steps.begin(), steps.end(),
+                               [&](const sagas::Step& candidate) { return candidate.name == step; });
+  const auto fail = [&](std::string message) { done(reject(Code::invalid, std::move(message))); };
+  if (manage_saga.kind == sagas::AdminAction::Kind::skip) {
+    if (it == steps.end()) return fail(fmt::format("saga {} has no step {}", to_string(id), quoted(step)));
+    manage_saga.step = static_cast<std::size_t>(it - steps.begin());
+    if (const auto& transaction = saga->steps()[manage_saga.step].transaction)
+      return fail(
+          fmt::format("step {} is a committed transaction with unconfirmed branches; "
+                      "`vow tx show {}` lists them, and `vow tx resolve` resolves one manually",
+                      step, to_string(transaction->xid)));
+    const bool is_aborted = saga->state() == sagas::State::compensating;
+    if (is_aborted && !manage_saga.compensation)
+      return fail(
           fmt::format("saga {} is aborted, so step {} must be compensated; compensate it manually, "
                       "then skip it with --compensated",
                       to_string(id), step));
-    if (act.undoes && !has_turned_back)
-      return refuse(
-          fmt::format("saga {} is not aborted, so step {} cannot be marked as compensated", to_string(id), step));
+    if (manage_saga.compensation && !is_aborted)
+      return fail(fmt::format("saga {} is not aborted, so step {} cannot be marked as compensated",
+                              to_string(id), step));
   }
-  act.at_ms = leader_.clock_ms();
+  manage_saga.timestamp_ms = leader_.clock_ms();
   // Dry run on a copy, so that the caller learns why the action is rejected.
-  if (!sagas::Saga(*saga).act(act))
-    return refuse(fmt::format("saga {} is {}{}, so this action is not allowed: {}", to_string(id), name(saga->state()),
-                              saga->is_paused() ? " and paused" : "", why_not(act.kind)));
-  const auto told = [done = std::move(done)](const node::CommandResult& result) {
-    const bool came_too_late = result.outcome == node::Outcome::done && result.answer == no_effect;
-    if (!came_too_late) return tell(done, NodeId())(result);
+  if (!sagas::Saga(*saga).apply_action(manage_saga))
+    return fail(fmt::format("saga {} is {}{}, so this action is not allowed: {}", to_string(id),
+                            name(saga->state()), saga->is_paused() ? " and paused" : "",
+                            rejection_reason(manage_saga.kind)));
+  const auto on_result = [done = std::move(done)](const node::CommandResult& result) {
+    const bool was_ignored = result.outcome == node::Outcome::applied && result.response == no_effect;
+    if (!was_ignored) return to_command_callback(done, NodeId())(result);
     done(reject(Code::invalid,
                 "the action had no effect because the saga changed concurrently; "
                 "check its current state"));
   };
-  leader_.node.submit(Payload(machine::encode(sagas::Acted{id, std::move(act)})), told);
+  leader_.node.submit(Payload(machine::encode(sagas::AdministerSaga{id, std::move(manage_saga)})), on_result);
 }
 
-void AdminService::add_member(NodeId node, MemberAddresses addresses, Done<void> done) {
-  raft::Membership wanted = membership_of(leader_.node.raft().configuration());
-  if (wanted.voters.contains(node) || wanted.learners.contains(node))
-    return done(Failure{problem_of(raft::Refusal::unchanged, node)});
-  wanted.learners.insert(node);
+void AdminService::add_member(NodeId node, MemberAddresses addresses, Callback<void> done) {
+  raft::Membership membership = to_membership(leader_.node.raft().configuration());
+  if (membership.voters.contains(node) || membership.learners.contains(node))
+    return done(Failure{to_error(raft::RejectReason::unchanged, node)});
+  membership.learners.insert(node);
   // Members must know the new member's addresses before they send it messages.
   set_addresses(node, addresses);
-  leader_.node.change_membership(wanted, tell(std::move(done), node));
+  leader_.node.change_membership(membership, to_command_callback(std::move(done), node));
 }
 
-void AdminService::promote_member(NodeId node, Done<void> done) {
-  raft::Membership wanted = membership_of(leader_.node.raft().configuration());
-  if (wanted.learners.erase(node) == 0)
+void AdminService::promote_member(NodeId node, Callback<void> done) {
+  raft::Membership membership = to_membership(leader_.node.raft().configuration());
+  if (membership.learners.erase(node) == 0)
     return done(reject(Code::not_found,
                        fmt::format("node {} is not a learner of this cluster; add it first", node.value())));
-  wanted.voters.insert(node);
-  leader_.node.change_membership(wanted, tell(std::move(done), node));
+  membership.voters.insert(node);
+  leader_.node.change_membership(membership, to_command_callback(std::move(done), node));
 }
 
-void AdminService::remove_member(NodeId node, Done<void> done) {
-  raft::Membership wanted = membership_of(leader_.node.raft().configuration());
-  if (wanted.voters.erase(node) + wanted.learners.erase(node) == 0)
-    return done(reject(Code::not_found, fmt::format("node {} is not a member of this cluster", node.value())));
-  leader_.node.change_membership(wanted, tell(std::move(done), node));
+void AdminService::remove_member(NodeId node, Callback<void> done) {
+  raft::Membership membership = to_membership(leader_.node.raft().configuration());
+  if (membership.voters.erase(node) + membership.learners.erase(node) == 0)
+    return done(
+        reject(Code::not_found, fmt::format("node {} is not a member of this cluster", node.value())));
+  leader_.node.change_membership(membership, to_command_callback(std::move(done), node));
 }
 
 void AdminService::set_addresses(NodeId node, const MemberAddresses& addresses) {
-  const auto known = leader_.machine.members().find(node);
-  if (known != leader_.machine.members().end() && known->second == addresses) return;
-  leader_.propose(machine::Command(machine::Describe{node, addresses}));
+  const auto it = leader_.machine.members().find(node);
+  if (it != leader_.machine.members().end() && it->second == addresses) return;
+  leader_.propose(machine::Command(machine::UpdateMember{node, addresses}));
 }
 
-Result<void, Problem> AdminService::transfer_leadership(NodeId to) {
-  if (const auto astray_ms = leader_.node.clock_astray_ms(to))
+Result<void, Error> AdminService::transfer_leadership(NodeId target) {
+  if (const auto skew_ms = leader_.node.clock_skew_ms(target))
     return reject(
         Code::not_ready,
         fmt::format("the clock of node {} is {} most members' clocks; fix its time synchronization first",
-                    to.value(), distance(*astray_ms)));
-  const auto taken = leader_.node.transfer_leadership(to);
-  if (!taken) return Failure{problem_of(taken.error(), to)};
+                    target.value(), format_skew(*skew_ms)));
+  const auto result = leader_.node.transfer_leadership(target);
+  if (!result) return Failure{to_error(result.error(), target)};
   return {};
 }
 

@@ -10,15 +10,16 @@ class AdminService final : public AdminApi {
   AdminService(LeaderContext& leader, const TxnService& transactions, SagaService& sagas)
       : leader_(leader), transactions_(transactions), sagas_(sagas) {}
 
-  Result<void, Problem> retry(const txn::Xid& xid) override;
-  Result<void, Problem> retry(const sagas::SagaId& saga) override;
-  void force(const txn::Xid& xid, txn::BranchName branch, bool committed, OperatorWord word,
-             Done<void> done) override;
-  void act(const sagas::SagaId& saga, sagas::Act act, const std::string& step, Done<void> done) override;
-  void add_member(NodeId node, MemberAddresses addresses, Done<void> done) override;
-  void promote_member(NodeId node, Done<void> done) override;
-  void remove_member(NodeId node, Done<void> done) override;
-  Result<void, Problem> transfer_leadership(NodeId to) override;
+  Result<void, Error> retry(const txn::Xid& xid) override;
+  Result<void, Error> retry(const sagas::SagaId& saga) override;
+  void force(const txn::Xid& xid, txn::BranchName branch, bool committed, AuditInfo audit,
+             Callback<void> done) override;
+  void manage_saga(const sagas::SagaId& saga, sagas::AdminAction manage_saga, const std::string& step,
+                   Callback<void> done) override;
+  void add_member(NodeId node, MemberAddresses addresses, Callback<void> done) override;
+  void promote_member(NodeId node, Callback<void> done) override;
+  void remove_member(NodeId node, Callback<void> done) override;
+  Result<void, Error> transfer_leadership(NodeId target) override;
 
   // Replicates a member's addresses unless they are unchanged.
   void set_addresses(NodeId node, const MemberAddresses& addresses);

@@ -17,34 +17,34 @@ namespace vow::services {
 
 class LeaderContext {
  public:
-  LeaderContext(Term leads_in, NodeContext& of, const DeliveryOptions& options, Random random)
-      : term(leads_in),
-        local(of),
-        node(*of.node),
-        machine(of.machine()),
-        history(*of.history),
+  LeaderContext(Term leader_term, NodeContext& node_context, const DeliveryOptions& options, Random random)
+      : term(leader_term),
+        local(node_context),
+        node(*node_context.node),
+        machine(node_context.machine()),
+        history(*node_context.history),
         delivery(options, random),
-        now_(of.now),
-        clock_(of.now, machine.decisions().time_ms()) {}
+        now_(node_context.now),
+        clock_(node_context.now, machine.decisions().time_ms()) {}
 
   const Term term;
   NodeContext& local;
   node::Node& node;
   const machine::Machine& machine;
-  History& history;
+  HistorySink& history;
   Delivery delivery;
 
   // Returns a token that expires with the leader, for callbacks that may outlive it.
   [[nodiscard]] std::weak_ptr<void> lifetime() const { return lifetime_; }
 
-  void now(txn::Moment now) { now_ = now; }
+  void set_time(txn::ClockTime now) { now_ = now; }
   [[nodiscard]] std::uint64_t monotonic_ms() const { return now_.monotonic_ms; }
   // Returns the time of the term clock, which is monotonic and continues from the previous term's clock.
   [[nodiscard]] std::uint64_t clock_ms() const {
     if (VOW_INJECTED_BUG(wall_clock_for_term_clock)) return now_.wall_ms;
     return clock_.now_ms(now_.monotonic_ms);
   }
-  [[nodiscard]] bool clock_is_off() const { return clock_.is_off(now_); }
+  [[nodiscard]] bool clock_has_drifted() const { return clock_.has_drifted(now_); }
 
   void propose(const machine::Command& command) { propose(Payload(machine::encode(command))); }
   // Replicates the command, after which Leader::on_applied() is called. A command is never withdrawn: if the log has no
@@ -52,40 +52,41 @@ class LeaderContext {
   void propose(Payload command) {
     has_proposed_ = true;
     node.submit(command, [this, alive = lifetime(), command](const node::CommandResult& result) {
-      if (result.outcome == node::Outcome::refused && !alive.expired()) refused_.push_back(command);
+      if (result.outcome == node::Outcome::rejected && !alive.expired()) rejected_.push_back(command);
     });
   }
-  void propose_refused() {
-    for (Payload& command : std::exchange(refused_, {})) propose(std::move(command));
+  void retry_rejected() {
+    for (Payload& command : std::exchange(rejected_, {})) propose(std::move(command));
   }
   // Returns true if a command was proposed since the last call.
-  [[nodiscard]] bool has_proposed() { return std::exchange(has_proposed_, false); }
+  [[nodiscard]] bool take_proposed_flag() { return std::exchange(has_proposed_, false); }
 
   // Session numbers are unique within the term.
-  [[nodiscard]] bool has_session_number_left() const { return last_session_ < txn::Xid::session_max; }
+  [[nodiscard]] bool has_session_number_left() const { return last_session_ < txn::Xid::max_session; }
   [[nodiscard]] std::uint32_t sessions_opened() const { return last_session_; }
   [[nodiscard]] txn::SessionNumber next_session() { return txn::SessionNumber(++last_session_); }
   // Returns the session's term-local number, as Delivery uses it, or 0 for a session of another term.
-  [[nodiscard]] txn::SessionNumber here(txn::SessionNumber session) const {
-    return txn::term_of(session) == term ? txn::SessionNumber(txn::nth_of(session)) : txn::SessionNumber();
+  [[nodiscard]] txn::SessionNumber local_session(txn::SessionNumber session) const {
+    return txn::session_term(session) == term ? txn::SessionNumber(txn::session_index(session))
+                                              : txn::SessionNumber();
   }
 
   // Counts of requests rejected by a limit, keyed by the name of its setting.
-  using Refusals = std::map<std::string, std::uint64_t, std::less<>>;
-  void count_refusal(std::string_view setting) { ++refusals_[std::string(setting)]; }
-  [[nodiscard]] const Refusals& refusals() const { return refusals_; }
+  using RejectionCounts = std::map<std::string, std::uint64_t, std::less<>>;
+  void count_rejection(std::string_view setting) { ++rejections_[std::string(setting)]; }
+  [[nodiscard]] const RejectionCounts& rejections() const { return rejections_; }
 
  private:
   const std::shared_ptr<void> lifetime_ = std::make_shared<char>();
-  txn::Moment now_;
+  txn::ClockTime now_;
   txn::TermClock clock_;
-  std::vector<Payload> refused_;
+  std::vector<Payload> rejected_;
   bool has_proposed_ = false;
   std::uint32_t last_session_ = 0;
-  Refusals refusals_{
-      {"delivery.backlog_max", 0},         {"sagas.bytes_max", 0},       {"sessions.max", 0},
-      {"transactions.decisions_max", 0},   {"transactions.open_max", 0}, {"transactions.resources_max", 0},
-      {"transactions.undelivered_max", 0}, {"locks.leases_max", 0},      {"locks.requests_max", 0},
+  RejectionCounts rejections_{
+      {"delivery.max_backlog", 0},         {"sagas.max_bytes", 0},       {"sessions.max", 0},
+      {"transactions.max_decisions", 0},   {"transactions.max_open", 0}, {"transactions.max_resources", 0},
+      {"transactions.max_undelivered", 0}, {"locks.max_leases", 0},      {"locks.max_requests", 0},
   };
 };
 

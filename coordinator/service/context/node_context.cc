@@ -4,21 +4,21 @@
 
 namespace vow::services {
 
-Problem NodeContext::not_leading() const {
-  if (draining) return {Problem::Code::not_ready, "this node is shutting down; use another node", {}};
+Error NodeContext::not_leader_error() const {
+  if (draining) return {Error::Code::not_ready, "this node is shutting down; use another node", {}};
   const std::string leader = this->leader().client;
   if (!leader.empty()) {
-    return {Problem::Code::ask_leader, fmt::format("this node is not the leader; the leader is at {}", leader),
+    return {Error::Code::not_leader, fmt::format("this node is not the leader; the leader is at {}", leader),
             leader};
   }
-  return {Problem::Code::not_ready,
+  return {Error::Code::not_ready,
           "no leader is known; an election takes a few seconds if a majority of the nodes is up",
           {}};
 }
 
 MemberAddresses NodeContext::leader() const {
-  const auto at = machine().members().find(node->raft().leadership().leader);
-  return at == machine().members().end() ? MemberAddresses() : at->second;
+  const auto it = machine().members().find(node->raft().leadership().leader);
+  return it == machine().members().end() ? MemberAddresses() : it->second;
 }
 
 }  // namespace vow::services

@@ -13,27 +13,27 @@
 namespace vow::services {
 
 struct NodeContext {
-  NodeContext(const Replica& state, std::size_t recent_max)
-      : replica(state), recent_transactions(recent_max) {}
+  NodeContext(const Replica& state, std::size_t max_recent)
+      : replica(state), recent_transactions(max_recent) {}
 
   [[nodiscard]] const machine::Machine& machine() const { return replica.machine(); }
   // Returns the outcome as far as the replicated state alone determines it.
-  [[nodiscard]] txn::Answer replicated_outcome(const txn::Xid& xid,
-                                               const std::optional<txn::Preparation>& of = {}) const {
-    return txn::answer_without_leading(xid, of, machine().decisions(), machine().applied().term);
+  [[nodiscard]] txn::Response replicated_outcome(
+      const txn::Xid& xid, const std::optional<txn::Preparation>& preparation = {}) const {
+    return txn::follower_response(xid, preparation, machine().decisions(), machine().applied().term);
   }
   // See Coordinator.
   [[nodiscard]] MemberAddresses leader() const;
-  [[nodiscard]] Problem not_leading() const;
+  [[nodiscard]] Error not_leader_error() const;
 
   const Replica& replica;
   node::Node* node = nullptr;
-  History* history = &History::none();
-  txn::Moment now;
+  HistorySink* history = &HistorySink::none();
+  txn::ClockTime now;
   RecentTransactions recent_transactions;
   RecentSagas recent_sagas;
-  std::uint64_t leaderships = 0;  // number of times this process became the leader
-  bool draining = false;          // the node is shutting down and accepts no new sessions or transactions
+  std::uint64_t terms_led = 0;  // number of times this process became the leader
+  bool draining = false;        // the node is shutting down and accepts no new sessions or transactions
 };
 
 }  // namespace vow::services

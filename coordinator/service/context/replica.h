@@ -16,45 +16,45 @@ class Replica final : public node::StateMachine {
  public:
   // A command that has just been applied.
   struct Change {
-    storage::LogPosition at;
+    storage::LogPosition position;
     const machine::Command& command;
     std::string_view bytes;  // the encoded command
     machine::Effect effect;
   };
-  using Applied = std::function<void(const Change&)>;
+  using AppliedCallback = std::function<void(const Change&)>;
 
   explicit Replica(const txn::DecisionOptions& options = {}) : options_(options), machine_(options) {}
 
-  void on_applied(Applied applied) { on_applied_ = std::move(applied); }
+  void on_applied(AppliedCallback callback) { on_applied_ = std::move(callback); }
   // Sets the callback for when a snapshot has replaced the state. The machine's applied position is current
   // by then.
-  void on_adopted(std::function<void()> adopted) { on_adopted_ = std::move(adopted); }
+  void on_adopted(std::function<void()> callback) { on_adopted_ = std::move(callback); }
   [[nodiscard]] const machine::Machine& machine() const { return machine_; }
-  struct Figures {
+  struct Stats {
     std::uint64_t records = 0;
     std::uint64_t bytes = 0;  // total size of the records
   };
   // Returns totals of the records that this process has applied.
-  [[nodiscard]] const Figures& figures() const { return figures_; }
+  [[nodiscard]] const Stats& stats() const { return stats_; }
   // Returns the members' addresses, including updates in unapplied log entries. After a restart, those
   // entries cannot be applied without a leader, and the node needs the addresses to find one.
-  [[nodiscard]] machine::Members members_in(const raft::Restored& restored) const;
+  [[nodiscard]] machine::Members latest_members(const raft::RecoveredState& recovered) const;
   // Sets the initial state of a new cluster. Must be called before bootstrap.
-  void found(const machine::Found& found, const machine::Members& members);
+  void initialize(const machine::Bootstrap& initialize, const machine::Members& members);
 
-  std::string apply(storage::LogPosition at, std::string_view command) override;
-  void applied_to(storage::LogPosition at) override;
+  std::string apply(storage::LogPosition position, std::string_view command) override;
+  void applied_to(storage::LogPosition position) override;
   [[nodiscard]] std::unique_ptr<Frozen> freeze() override;
   [[nodiscard]] std::unique_ptr<Loader> begin_load() override;
-  void adopt(std::unique_ptr<Loader> loaded) override;
+  void adopt(std::unique_ptr<Loader> loader) override;
 
  private:
   txn::DecisionOptions options_;
   machine::Machine machine_;
-  Applied on_applied_;
+  AppliedCallback on_applied_;
   std::function<void()> on_adopted_;
   bool is_adopted_ = false;
-  Figures figures_;
+  Stats stats_;
 };
 
 }  // namespace vow::services

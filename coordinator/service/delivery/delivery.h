@@ -49,43 +49,43 @@ class Delivery : public DeliveryState {
   Delivery(const DeliveryOptions& options, Random random) : DeliveryState(options), random_(random) {}
 
   // The caller assigns session numbers and limits the number of sessions.
-  void open(txn::SessionNumber session, const OpenSession& request, std::uint64_t now_ms);
+  void open(txn::SessionNumber session, const OpenSessionRequest& request, std::uint64_t now_ms);
   void close(txn::SessionNumber number, std::uint64_t now_ms);
   // Shortens the session's timeout because the connection of its last poll has closed: a live process polls
   // again promptly. Has no effect if the session has since moved to another connection.
-  void cut_off(txn::SessionNumber session, std::uint64_t over, std::uint64_t now_ms);
+  void on_disconnect(txn::SessionNumber session, std::uint64_t connection_id, std::uint64_t now_ms);
   // Registers a poll, whose result appears in the output exactly once. A second poll of a session completes
   // the first without commands.
-  void poll(const Poll& poll, PollToken token, std::uint64_t now_ms);
+  void poll(const PollRequest& poll, PollToken token, std::uint64_t now_ms);
   // Handles a report. Success is accepted from any session at any time; failure only from the session that
   // holds the command.
   void report(txn::SessionNumber session, const Report& report, std::uint64_t now_ms);
 
   // Queues a command for a branch. A commit or rollback replaces a pending `prepare` for the same branch.
   // Idempotent.
-  void instruct(const txn::Instruction& instruction, std::uint64_t now_ms);
+  void enqueue(const txn::Instruction& instruction, std::uint64_t now_ms);
   // Queues an attempt at a step of a saga that `xid` began. Idempotent.
-  void instruct(const txn::Xid& xid, const StepKey& step, const std::string& resource, std::uint64_t now_ms);
-  void forget(const txn::Xid& xid);  // keeps the steps of the transaction's sagas
-  void forget(const txn::Xid& xid, const txn::BranchName& branch);
-  void forget(const txn::Xid& xid, const WorkKey& key);
+  void enqueue(const txn::Xid& xid, const StepKey& step, const std::string& resource, std::uint64_t now_ms);
+  void cancel(const txn::Xid& xid);  // keeps the steps of the transaction's sagas
+  void cancel(const txn::Xid& xid, const txn::BranchName& branch);
+  void cancel(const txn::Xid& xid, const WorkKey& key);
   // Requeues a command that was dispatched but not sent.
-  void was_not_sent(const Command& command);
+  void requeue(const Command& command);
   // Ends the backoff of the transaction's commands. Returns false if the transaction has no pending commands.
   bool retry(const txn::Xid& xid, std::uint64_t now_ms);
 
   void tick(std::uint64_t now_ms);
   // Drops all state and completes the pending polls.
-  void end();
+  void shutdown();
 
-  struct Answered {
-    enum class End : std::uint8_t {
+  struct PollResult {
+    enum class Status : std::uint8_t {
       commands,    // the list may be empty
       no_session,  // never opened, closed or expired
       ended,       // by close() or shutdown()
     };
     PollToken token;
-    End how = End::commands;
+    Status status = Status::commands;
     std::vector<Command> commands;
   };
   struct Confirmed {
@@ -95,7 +95,7 @@ class Delivery : public DeliveryState {
     bool operator==(const Confirmed&) const = default;
   };
   struct Output {
-    std::vector<Answered> polls;
+    std::vector<PollResult> polls;
     std::vector<Confirmed> confirmed;
     std::vector<Report> steps;  // results of saga step attempts
   };
@@ -107,7 +107,7 @@ class Delivery : public DeliveryState {
   }
 
  private:
-  void pass(std::uint64_t now_ms) { now_ms_ = std::max(now_ms_, now_ms); }
+  void advance_time(std::uint64_t now_ms) { now_ms_ = std::max(now_ms_, now_ms); }
   [[nodiscard]] Resources::Number resource_number(const std::string& name);
 
   // State transitions of a record (delivery.cc).
@@ -115,47 +115,47 @@ class Delivery : public DeliveryState {
            txn::SessionNumber voter);
   void assign(Slot slot);
   void assign_waiting(Resource& resource);
-  [[nodiscard]] Session* choose(const Undelivered& record);
-  [[nodiscard]] std::size_t first_choice(const Undelivered& record, const Resource& resource);
-  void give(Slot slot, Session& session);
-  void leave_place(Slot slot);
-  void leave_session(Session& session);
+  [[nodiscard]] Session* choose(const PendingCommand& record);
+  [[nodiscard]] std::size_t first_choice(const PendingCommand& record, const Resource& resource);
+  void assign_to(Slot slot, Session& session);
+  void unlink(Slot slot);
+  void release_slot(Session& session);
   void mark_freed(Session& session);
   void drop(Slot slot);
   void confirm(Slot slot);
-  void step_ended(Slot slot, const Report& report);
-  void step_lost(Slot slot, const std::string& process);
-  void failed(Slot slot, const Report& report);
-  void count_failure(Undelivered& record, std::string error);
-  [[nodiscard]] bool has_another(const Undelivered& record) const;
+  void finish_step(Slot slot, const Report& report);
+  void fail_lost_step(Slot slot, const std::string& process);
+  void handle_failure(Slot slot, const Report& report);
+  void count_failure(PendingCommand& record, std::string error);
+  [[nodiscard]] bool has_other_instance(const PendingCommand& record) const;
 
   // Incremental work. Each phase has its own budget.
-  void begin_part() { steps_left_ = options_.steps_at_once; }
-  void step(std::size_t count = 1) { steps_left_ -= std::min(steps_left_, count); }
-  [[nodiscard]] bool may_go_on() const { return steps_left_ > 0; }
-  void catch_up();
-  void pass_on_left();
-  void fill_freed();
-  void hand_out_ready();
+  void reset_budget() { budget_ = options_.work_budget; }
+  void consume_budget(std::size_t count = 1) { budget_ -= std::min(budget_, count); }
+  [[nodiscard]] bool has_budget() const { return budget_ > 0; }
+  void process_timers();
+  void reassign_orphans();
+  void assign_to_freed();
+  void dispatch_ready();
 
   // Sessions (delivery_sessions.cc).
   void mark_ready(Session& session);
-  void hand_out(Session& session);
-  void answer(Session& session, Answered::End how, std::vector<Command> commands = {});
+  void dispatch(Session& session);
+  void complete_poll(Session& session, PollResult::Status status, std::vector<Command> commands = {});
   // Return the deadlines of the session and of its oldest outstanding report.
   [[nodiscard]] std::uint64_t expires_at_ms(const Session& session) const;
   [[nodiscard]] std::uint64_t overdue_at_ms(const Session& session) const;
-  void awake(Session& session);
-  void report_overdue(Session& session, Slot slot);
-  void pass_on_unclaimed(Session& session);
+  void on_timer(Session& session);
+  void on_report_timeout(Session& session, Slot slot);
+  void reassign_stale(Session& session);
   void schedule(Session& session);
   // `lost` is true if the session expired instead of being closed.
   void remove(Session& session, bool lost = false);
-  void remove_instance(const ServedResource& served);
+  void remove_instance(const InstanceRef& served);
 
   Random random_;
   std::deque<txn::SessionNumber> ready_;  // sessions whose poll may be ready to complete
-  std::size_t steps_left_ = 0;            // remaining budget of the current phase
+  std::size_t budget_ = 0;                // remaining budget of the current phase
   bool is_behind_ = false;                // the budget ran out while processing timers
   Output output_;
 };

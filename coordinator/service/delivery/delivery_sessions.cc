@@ -8,50 +8,50 @@
 
 namespace vow::services {
 
-void Delivery::open(txn::SessionNumber number, const OpenSession& request, std::uint64_t now_ms) {
-  pass(now_ms);
-  VOW_CHECK(!number.is_zero() && number.value() <= txn::Xid::session_max, "invalid session number {}",
+void Delivery::open(txn::SessionNumber number, const OpenSessionRequest& request, std::uint64_t now_ms) {
+  advance_time(now_ms);
+  VOW_CHECK(!number.is_zero() && number.value() <= txn::Xid::max_session, "invalid session number {}",
             number.value());
   Session& session = sessions_.add(number);
   session.process = request.process;
   session.owner = request.owner;
   if (session.owner != 0) ++owners_[session.owner];
-  session.last_sign_ms = now_ms_;
+  session.last_heartbeat_ms = now_ms_;
   std::vector<std::pair<Resources::Number, std::uint32_t>> weights;
-  for (const Served& served : request.serves)
+  for (const ServedResource& served : request.resources)
     weights.emplace_back(resource_number(served.resource), served.weight);
   std::stable_sort(weights.begin(), weights.end(),
                    [](const auto& a, const auto& b) { return a.first < b.first; });
   const std::uint64_t process = checksum(request.process);
   for (const auto& [resource, weight] : weights) {
-    const auto nth = static_cast<std::uint32_t>(session.serves.size());
-    if (nth > 0 && session.serves.back().resource == resource) continue;  // duplicate resource
+    const auto index = static_cast<std::uint32_t>(session.resources.size());
+    if (index > 0 && session.resources.back().resource == resource) continue;  // duplicate resource
     Instances& instances = resources_[resource].instances;
-    session.serves.push_back({resource, static_cast<std::uint32_t>(instances.size())});
-    if (instances.empty()) ++served_;
-    instances.push_back({number, weight, nth, process, &session.load});
+    session.resources.push_back({resource, static_cast<std::uint32_t>(instances.size())});
+    if (instances.empty()) ++served_count_;
+    instances.push_back({number, weight, index, process, &session.load});
     if (!resources_[resource].waiting.empty()) mark_freed(session);
   }
   schedule(session);
 }
 
 void Delivery::close(txn::SessionNumber number, std::uint64_t now_ms) {
-  pass(now_ms);
+  advance_time(now_ms);
   Session* session = sessions_.find(number);
   if (session == nullptr) return;
-  if (session->poll) answer(*session, Answered::End::ended);
+  if (session->poll) complete_poll(*session, PollResult::Status::ended);
   remove(*session);
 }
 
 void Delivery::remove(Session& session, bool lost) {
-  for (const ServedResource& served : session.serves) {
+  for (const InstanceRef& served : session.resources) {
     if (Resource& resource = resources_[served.resource]; resource.instances.size() == 1) {
       resource.lost_process = lost ? session.process : std::string();
       resource.lost_at_ms = now_ms_;
     }
     remove_instance(served);
   }
-  step(session.serves.size());
+  consume_budget(session.resources.size());
   if (session.load.outstanding > 0)
     orphans_[session.number] = {session.in_flight, session.queue,
                                 lost ? std::optional(session.process) : std::nullopt};
@@ -61,47 +61,48 @@ void Delivery::remove(Session& session, bool lost) {
 }
 
 // Swaps with the last instance, for removal in constant time.
-void Delivery::remove_instance(const ServedResource& served) {
+void Delivery::remove_instance(const InstanceRef& served) {
   Instances& instances = resources_[served.resource].instances;
-  const Instance& last = instances[served.at] = instances.back();
-  sessions_.find(last.session)->serves[last.nth].at = served.at;
+  const Instance& last = instances[served.index] = instances.back();
+  sessions_.find(last.session)->resources[last.resource_index].index = served.index;
   instances.pop_back();
-  if (instances.empty()) --served_;
-  const bool is_missed =
-      !resources_[served.resource].lost_process.empty() && resources_.size() <= Resources::unused_max;
-  if (!is_missed) resources_.drop_if_unused(served.resource);
+  if (instances.empty()) --served_count_;
+  const bool keep_for_diagnostics =
+      !resources_[served.resource].lost_process.empty() && resources_.size() <= Resources::max_unused;
+  if (!keep_for_diagnostics) resources_.drop_if_unused(served.resource);
 }
 
-void Delivery::poll(const Poll& poll, PollToken token, std::uint64_t now_ms) {
-  pass(now_ms);
+void Delivery::poll(const PollRequest& poll, PollToken token, std::uint64_t now_ms) {
+  advance_time(now_ms);
   Session* session = sessions_.find(poll.session);
   if (session == nullptr) {
-    output_.polls.push_back({token, Answered::End::no_session, {}});
+    output_.polls.push_back({token, PollResult::Status::no_session, {}});
     return;
   }
-  if (session->poll) answer(*session, Answered::End::commands);
-  session->over = poll.over;
-  session->is_cut_off = false;
-  const std::uint64_t wait_ms = std::min<std::uint64_t>(poll.wait_ms, options_.poll_wait_ms_max);
-  session->last_sign_ms = now_ms_;
-  session->poll = HeldPoll{token, poll.commands_max, now_ms_ + wait_ms};
+  if (session->poll) complete_poll(*session, PollResult::Status::commands);
+  session->connection_id = poll.connection_id;
+  session->is_disconnected = false;
+  const std::uint64_t wait_ms = std::min<std::uint64_t>(poll.wait_ms, options_.max_poll_wait_ms);
+  session->last_heartbeat_ms = now_ms_;
+  session->poll = PendingPoll{token, poll.max_commands, now_ms_ + wait_ms};
   mark_ready(*session);
   schedule(*session);
 }
 
-void Delivery::cut_off(txn::SessionNumber number, std::uint64_t over, std::uint64_t now_ms) {
-  pass(now_ms);
+void Delivery::on_disconnect(txn::SessionNumber number, std::uint64_t connection_id, std::uint64_t now_ms) {
+  advance_time(now_ms);
   Session* session = sessions_.find(number);
-  if (session == nullptr || session->over != over || VOW_INJECTED_BUG(cut_off_unheard)) return;
-  if (session->poll) answer(*session, Answered::End::commands);  // the response is discarded
-  session->last_sign_ms = now_ms_;
-  session->is_cut_off = true;
+  if (session == nullptr || session->connection_id != connection_id || VOW_INJECTED_BUG(disconnect_ignored))
+    return;
+  if (session->poll) complete_poll(*session, PollResult::Status::commands);  // the response is discarded
+  session->last_heartbeat_ms = now_ms_;
+  session->is_disconnected = true;
   schedule(*session);
 }
 
 std::uint64_t Delivery::expires_at_ms(const Session& session) const {
-  return session.last_sign_ms +
-         (session.is_cut_off ? options_.cut_off_expires_ms : options_.session_expires_ms);
+  return session.last_heartbeat_ms +
+         (session.is_disconnected ? options_.disconnect_timeout_ms : options_.session_timeout_ms);
 }
 
 void Delivery::mark_ready(Session& session) {
@@ -110,65 +111,66 @@ void Delivery::mark_ready(Session& session) {
   ready_.push_back(session.number);
 }
 
-void Delivery::hand_out(Session& session) {
+void Delivery::dispatch(Session& session) {
   if (!session.poll) return;
   const std::size_t in_flight = session.in_flight.size();
   const std::size_t count =
-      std::min({session.queue.size(), static_cast<std::size_t>(session.poll->commands_max),
-                options_.in_flight_max - std::min(in_flight, options_.in_flight_max)});
+      std::min({session.queue.size(), static_cast<std::size_t>(session.poll->max_commands),
+                options_.max_in_flight - std::min(in_flight, options_.max_in_flight)});
   if (count == 0) return;
   std::vector<Command> commands;
   commands.reserve(count);
   while (commands.size() < count) {
     const Slot slot = session.queue.front();
-    Undelivered& record = table_[slot];
+    PendingCommand& record = table_[slot];
     session.queue.erase(table_, slot);
     session.in_flight.push_back(table_, slot);
-    record.place = Place::in_flight;
-    record.when_ms = now_ms_;
+    record.state = CommandState::in_flight;
+    record.state_time_ms = now_ms_;
     ++record.attempts;
     commands.push_back(
         {record.action, record.xid, record.key, resources_[record.resource].name, record.attempts});
   }
-  step(count);
-  answer(session, Answered::End::commands, std::move(commands));
+  consume_budget(count);
+  complete_poll(session, PollResult::Status::commands, std::move(commands));
   schedule(session);
 }
 
-void Delivery::answer(Session& session, Answered::End how, std::vector<Command> commands) {
+void Delivery::complete_poll(Session& session, PollResult::Status status, std::vector<Command> commands) {
   // A pending poll counts as a heartbeat, but only until its deadline.
-  session.last_sign_ms = std::min(now_ms_, session.poll->until_ms);
-  output_.polls.push_back({session.poll->token, how, std::move(commands)});
+  session.last_heartbeat_ms = std::min(now_ms_, session.poll->deadline_ms);
+  output_.polls.push_back({session.poll->token, status, std::move(commands)});
   session.poll.reset();
 }
 
 void Delivery::schedule(Session& session) {
-  std::uint64_t at_ms = session.poll ? session.poll->until_ms : expires_at_ms(session);
+  std::uint64_t at_ms = session.poll ? session.poll->deadline_ms : expires_at_ms(session);
   if (!session.queue.empty()) {
-    at_ms = std::min(at_ms, table_[session.queue.front()].when_ms + options_.queued_ms_max);
+    at_ms = std::min(at_ms, table_[session.queue.front()].state_time_ms + options_.max_queued_ms);
   }
-  sessions_.wake(session, std::min(at_ms, overdue_at_ms(session)));
+  sessions_.set_timer(session, std::min(at_ms, overdue_at_ms(session)));
 }
 
 std::uint64_t Delivery::overdue_at_ms(const Session& session) const {
-  if (session.in_flight.empty() || VOW_INJECTED_BUG(overdue_reports_awaited)) return Session::never;
-  return table_[session.in_flight.front()].when_ms + options_.report_timeout_ms;
+  if (session.in_flight.empty() || VOW_INJECTED_BUG(report_timeout_ignored)) return Session::never;
+  return table_[session.in_flight.front()].state_time_ms + options_.report_timeout_ms;
 }
 
-void Delivery::awake(Session& session) {
+void Delivery::on_timer(Session& session) {
   // If the budget runs out, schedule() arms the timer again for the remaining commands.
-  for (; overdue_at_ms(session) <= now_ms_ && may_go_on(); step())
-    report_overdue(session, session.in_flight.front());
-  pass_on_unclaimed(session);
-  if (session.poll && session.poll->until_ms <= now_ms_) answer(session, Answered::End::commands);
+  for (; overdue_at_ms(session) <= now_ms_ && has_budget(); consume_budget())
+    on_report_timeout(session, session.in_flight.front());
+  reassign_stale(session);
+  if (session.poll && session.poll->deadline_ms <= now_ms_)
+    complete_poll(session, PollResult::Status::commands);
   if (!session.poll && expires_at_ms(session) <= now_ms_) return remove(session, true);
   schedule(session);
 }
 
-void Delivery::report_overdue(Session& session, Slot slot) {
-  Undelivered& record = table_[slot];
-  session.load.took(now_ms_ - record.when_ms);
-  leave_place(slot);
+void Delivery::on_report_timeout(Session& session, Slot slot) {
+  PendingCommand& record = table_[slot];
+  session.load.record_latency(now_ms_ - record.state_time_ms);
+  unlink(slot);
   if (record.key.is_step()) {
     record.voter = record.holder;  // the step may still be running
   } else {
@@ -179,31 +181,32 @@ void Delivery::report_overdue(Session& session, Slot slot) {
   assign(slot);
 }
 
-void Delivery::pass_on_unclaimed(Session& session) {
-  for (std::size_t n = session.queue.size(); n > 0 && may_go_on(); --n, step()) {
+void Delivery::reassign_stale(Session& session) {
+  for (std::size_t n = session.queue.size(); n > 0 && has_budget(); --n, consume_budget()) {
     const Slot slot = session.queue.front();
-    Undelivered& record = table_[slot];
-    if (record.when_ms + options_.queued_ms_max > now_ms_) return;
-    leave_place(slot);
+    PendingCommand& record = table_[slot];
+    if (record.state_time_ms + options_.max_queued_ms > now_ms_) return;
+    unlink(slot);
     record.voter = 0;
     // If no other session can take the command, it moves to the back of the same queue.
     assign(slot);
   }
 }
 
-void Delivery::end() {
+void Delivery::shutdown() {
   std::vector<txn::SessionNumber> polling;
   for (const auto& [number, session] : sessions_.all()) {
     if (session.poll) polling.push_back(number);
   }
   std::sort(polling.begin(), polling.end());
-  for (const txn::SessionNumber number : polling) answer(*sessions_.find(number), Answered::End::ended);
+  for (const txn::SessionNumber number : polling)
+    complete_poll(*sessions_.find(number), PollResult::Status::ended);
   table_ = {};
   resources_ = {};
-  served_ = 0;
+  served_count_ = 0;
   sessions_ = {};
   owners_.clear();
-  wheel_ = BackoffWheel(options_.backoff.cap_ms);
+  wheel_ = TimerWheel(options_.backoff.cap_ms);
   orphans_.clear();
   ready_.clear();
   freed_.clear();

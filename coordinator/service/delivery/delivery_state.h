@@ -18,19 +18,19 @@
 namespace vow::services {
 
 struct DeliveryOptions {
-  std::uint64_t session_expires_ms = 10'000;  // without a heartbeat
-  std::uint64_t cut_off_expires_ms = 1'000;   // after the session's connection has closed
-  std::uint64_t poll_wait_ms_max = 60'000;    // upper bound on how long a poll is held
+  std::uint64_t session_timeout_ms = 10'000;    // without a heartbeat
+  std::uint64_t disconnect_timeout_ms = 1'000;  // after the session's connection has closed
+  std::uint64_t max_poll_wait_ms = 60'000;      // upper bound on how long a poll is held
   std::uint64_t report_timeout_ms = 5'000;
-  std::uint64_t queued_ms_max = 10'000;  // before a queued command is reassigned
+  std::uint64_t max_queued_ms = 10'000;  // before a queued command is reassigned
   BackoffOptions backoff;
-  std::size_t in_flight_max = 10'000;  // per session
-  std::size_t assigned_max = 20'000;   // per session, queued and in flight
-  std::size_t backlog_max = 1'000'000;
-  std::uint32_t voter_failures_max = 3;  // before other instances are tried
-  std::size_t error_size_max = 500;
+  std::size_t max_in_flight = 10'000;  // per session
+  std::size_t max_assigned = 20'000;   // per session, queued and in flight
+  std::size_t max_backlog = 1'000'000;
+  std::uint32_t max_voter_failures = 3;  // before other instances are tried
+  std::size_t max_error_size = 500;
   // Maximum number of commands and resources to process in each phase of a loop iteration.
-  std::size_t steps_at_once = 5'000;
+  std::size_t work_budget = 5'000;
   Policy policy = Policy::round_robin;
   std::map<std::string, Policy> policies;  // overrides by resource
 };
@@ -44,13 +44,13 @@ class DeliveryState {
   [[nodiscard]] std::size_t session_count() const { return sessions_.size(); }
   // Returns true if a session with this saga owner ID is open.
   [[nodiscard]] bool has_owner(std::uint64_t owner) const { return owners_.contains(owner); }
-  [[nodiscard]] bool has_session(txn::SessionNumber session) const { return sessions_.has(session); }
+  [[nodiscard]] bool has_session(txn::SessionNumber session) const { return sessions_.contains(session); }
 
   // Returns the session's process name, or an empty string if the session does not exist.
-  [[nodiscard]] std::string process_of(txn::SessionNumber session) const;
+  [[nodiscard]] std::string process_name(txn::SessionNumber session) const;
 
   struct Progress {
-    Place place = Place::waiting;
+    CommandState state = CommandState::waiting;
     txn::Action action = txn::Action::commit;
     std::uint32_t attempts = 0;
     std::string last_error;
@@ -59,42 +59,42 @@ class DeliveryState {
     bool operator==(const Progress&) const = default;
   };
   // Returns nothing if no command is pending for this branch or step.
-  [[nodiscard]] std::optional<Progress> progress_of(const txn::Xid& xid, const WorkKey& key) const;
-  [[nodiscard]] std::size_t instances_of(const std::string& resource) const;
+  [[nodiscard]] std::optional<Progress> find_progress(const txn::Xid& xid, const WorkKey& key) const;
+  [[nodiscard]] std::size_t instance_count(const std::string& resource) const;
   [[nodiscard]] std::size_t resource_count() const { return resources_.size(); }
   // Return the number of resources with an instance: currently, and after adding `resources`.
-  [[nodiscard]] std::size_t served_count() const { return served_; }
-  [[nodiscard]] std::size_t served_count_with(const std::vector<Served>& serves) const;
+  [[nodiscard]] std::size_t served_count() const { return served_count_; }
+  [[nodiscard]] std::size_t served_count_with(const std::vector<ServedResource>& resources) const;
   // Maximum total number of resource names in the result of sessions(), which is sorted by session number.
-  static constexpr std::size_t served_shown_max = 50'000;
-  [[nodiscard]] std::vector<SessionShown> sessions(std::uint64_t now_ms) const;
-  [[nodiscard]] std::vector<ResourceShown> resources(std::uint64_t now_ms) const;  // sorted by name
+  static constexpr std::size_t max_listed_resources = 50'000;
+  [[nodiscard]] std::vector<SessionInfo> sessions(std::uint64_t now_ms) const;
+  [[nodiscard]] std::vector<ResourceInfo> resources(std::uint64_t now_ms) const;  // sorted by name
   void check_invariants() const;
 
  protected:
   explicit DeliveryState(const DeliveryOptions& options)
       : options_(options), wheel_(options.backoff.cap_ms) {}
-  [[nodiscard]] bool has_room(const Load& load) const { return load.outstanding < options_.assigned_max; }
+  [[nodiscard]] bool has_capacity(const Load& load) const { return load.outstanding < options_.max_assigned; }
 
   const DeliveryOptions options_;
   std::uint64_t now_ms_ = 0;  // latest time passed in
-  UndeliveredTable table_;
+  PendingCommandTable table_;
   Resources resources_;
-  std::size_t served_ = 0;  // number of resources with an instance
+  std::size_t served_count_ = 0;  // number of resources with an instance
   Sessions sessions_;
   std::map<std::uint64_t, std::size_t> owners_;  // session count by saga owner ID
-  BackoffWheel wheel_;
+  TimerWheel wheel_;
   // Commands of an ended session that await reassignment.
   struct Orphans {
-    PlaceList in_flight;
-    PlaceList queue;
-    std::optional<std::string> lost;  // the process name, if the session expired
+    StateList in_flight;
+    StateList queue;
+    std::optional<std::string> lost_process;  // the process name, if the session expired
   };
   std::map<txn::SessionNumber, Orphans> orphans_;
   std::deque<txn::SessionNumber> freed_;  // sessions that have regained capacity
 
  private:
-  void check_places() const;
+  void check_lists() const;
   void check_instances() const;
 };
 

@@ -7,29 +7,29 @@
 
 namespace vow::services {
 
-template <Links Undelivered::*links>
+template <Links PendingCommand::*links>
 class SlotList {
  public:
   // Returns no_slot if the list is empty.
   [[nodiscard]] Slot front() const { return first_; }
   [[nodiscard]] bool empty() const { return size_ == 0; }
   [[nodiscard]] std::size_t size() const { return size_; }
-  [[nodiscard]] static Slot next(const UndeliveredTable& table, Slot slot) {
+  [[nodiscard]] static Slot next(const PendingCommandTable& table, Slot slot) {
     return (table[slot].*links).next;
   }
 
-  void push_back(UndeliveredTable& table, Slot slot) {
+  void push_back(PendingCommandTable& table, Slot slot) {
     table[slot].*links = {last_, no_slot};
     (last_ == no_slot ? first_ : (table[last_].*links).next) = slot;
     last_ = slot;
     ++size_;
   }
   // Requires that `slot` is in this list.
-  void erase(UndeliveredTable& table, Slot slot) {
-    const Links own = table[slot].*links;
-    VOW_CHECK(own.prev != no_slot || first_ == slot, "slot {} is in another list", slot);
-    (own.prev == no_slot ? first_ : (table[own.prev].*links).next) = own.next;
-    (own.next == no_slot ? last_ : (table[own.next].*links).prev) = own.prev;
+  void erase(PendingCommandTable& table, Slot slot) {
+    const Links node = table[slot].*links;
+    VOW_CHECK(node.prev != no_slot || first_ == slot, "slot {} is in another list", slot);
+    (node.prev == no_slot ? first_ : (table[node.prev].*links).next) = node.next;
+    (node.next == no_slot ? last_ : (table[node.next].*links).prev) = node.prev;
     --size_;
   }
 
@@ -39,7 +39,7 @@ class SlotList {
   std::size_t size_ = 0;
 };
 
-using PlaceList = SlotList<&Undelivered::at_place>;
-using AgeList = SlotList<&Undelivered::by_age>;
+using StateList = SlotList<&PendingCommand::state_links>;
+using AgeList = SlotList<&PendingCommand::age_links>;
 
 }  // namespace vow::services

@@ -17,33 +17,33 @@ constexpr std::array<std::pair<Policy, std::string_view>, 6> names = {{
 }};
 
 // A round-robin cursor that tolerates the removal of instances.
-class Turns {
+class Rotation {
  public:
   [[nodiscard]] std::size_t next(const Instances& instances) const {
-    if (at_ >= instances.size()) return 0;
-    const bool has_gone = instances[at_].session != last_;  // another instance now has its index
-    return has_gone ? at_ : (at_ + 1) % instances.size();
+    if (index_ >= instances.size()) return 0;
+    const bool was_removed = instances[index_].session != last_;  // another instance now has its index
+    return was_removed ? index_ : (index_ + 1) % instances.size();
   }
-  void took(const Instances& instances, std::size_t at) {
-    at_ = at;
-    last_ = instances[at].session;
+  void advance(const Instances& instances, std::size_t index) {
+    index_ = index;
+    last_ = instances[index].session;
   }
 
  private:
-  std::size_t at_ = 0;
+  std::size_t index_ = 0;
   txn::SessionNumber last_;
 };
 
 class RoundRobin final : public Balancer {
  public:
   std::size_t pick(const Instances& instances, const txn::Xid&) override {
-    const std::size_t at = turns_.next(instances);
-    turns_.took(instances, at);
-    return at;
+    const std::size_t index = rotation_.next(instances);
+    rotation_.advance(instances, index);
+    return index;
   }
 
  private:
-  Turns turns_;
+  Rotation rotation_;
 };
 
 class UniformRandom final : public Balancer {
@@ -64,10 +64,10 @@ class Weighted final : public Balancer {
     std::uint64_t total = 0;
     for (const Instance& instance : instances) total += instance.weight;
     if (total == 0) return random_.below(instances.size());
-    std::uint64_t drawn = random_.below(total);
-    std::size_t at = 0;
-    while (drawn >= instances[at].weight) drawn -= instances[at++].weight;
-    return at;
+    std::uint64_t remaining = random_.below(total);
+    std::size_t index = 0;
+    while (remaining >= instances[index].weight) remaining -= instances[index++].weight;
+    return index;
   }
 
  private:
@@ -76,26 +76,26 @@ class Weighted final : public Balancer {
 
 // Picks the instance with the lowest cost. Ties rotate, so that idle instances are used evenly.
 template <class Cost>
-class Least final : public Balancer {
+class LeastCost final : public Balancer {
  public:
   std::size_t pick(const Instances& instances, const txn::Xid&) override {
-    const std::size_t from = turns_.next(instances);
-    std::size_t best = from;
-    double lowest = Cost{}(*instances[from].load);
+    const std::size_t start = rotation_.next(instances);
+    std::size_t best = start;
+    double lowest = Cost{}(*instances[start].load);
     for (std::size_t n = 1; n < instances.size(); ++n) {
-      const std::size_t at = (from + n) % instances.size();
-      const double cost = Cost{}(*instances[at].load);
+      const std::size_t index = (start + n) % instances.size();
+      const double cost = Cost{}(*instances[index].load);
       if (cost < lowest) {
         lowest = cost;
-        best = at;
+        best = index;
       }
     }
-    turns_.took(instances, best);
+    rotation_.advance(instances, best);
     return best;
   }
 
  private:
-  Turns turns_;
+  Rotation rotation_;
 };
 
 struct Outstanding {
@@ -117,7 +117,7 @@ class ConsistentHash final : public Balancer {
     const std::uint64_t key = std::hash<txn::Xid>{}(xid);
     // Processes with the same name share the transactions that the name would get.
     const auto rank = [key](const Instance& instance) {
-      return std::pair(mixed(key, instance.process), mixed(key, instance.session.value()));
+      return std::pair(mix(key, instance.process_hash), mix(key, instance.session.value()));
     };
     const auto best =
         std::max_element(instances.begin(), instances.end(),
@@ -126,7 +126,7 @@ class ConsistentHash final : public Balancer {
   }
 
  private:
-  static std::uint64_t mixed(std::uint64_t a, std::uint64_t b) {
+  static std::uint64_t mix(std::uint64_t a, std::uint64_t b) {
     std::uint64_t v = a ^ (b * 0x9e3779b97f4a7c15ull);
     v = (v ^ v >> 32) * 0xd6e8feb86659fd93ull;
     v = (v ^ v >> 32) * 0xd6e8feb86659fd93ull;
@@ -137,13 +137,13 @@ class ConsistentHash final : public Balancer {
 }  // namespace
 
 std::string_view name(Policy policy) {
-  for (const auto& [each, text] : names) {
-    if (each == policy) return text;
+  for (const auto& [candidate, text] : names) {
+    if (candidate == policy) return text;
   }
   return "?";
 }
 
-std::optional<Policy> policy_named(std::string_view name) {
+std::optional<Policy> parse_policy(std::string_view name) {
   for (const auto& [policy, text] : names) {
     if (text == name) return policy;
   }
@@ -159,11 +159,11 @@ std::unique_ptr<Balancer> make_balancer(Policy policy, Random random) {
     case Policy::random:
       return std::make_unique<UniformRandom>(random);
     case Policy::least_outstanding:
-      return std::make_unique<Least<Outstanding>>();
+      return std::make_unique<LeastCost<Outstanding>>();
     case Policy::consistent_hash:
       return std::make_unique<ConsistentHash>();
     case Policy::least_latency:
-      return std::make_unique<Least<Latency>>();
+      return std::make_unique<LeastCost<Latency>>();
   }
   VOW_CHECK(false, "invalid policy {}", static_cast<int>(policy));
 }

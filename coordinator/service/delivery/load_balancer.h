@@ -31,22 +31,22 @@ enum class Policy : std::uint8_t {
   least_latency,
 };
 [[nodiscard]] std::string_view name(Policy policy);
-[[nodiscard]] std::optional<Policy> policy_named(std::string_view name);
+[[nodiscard]] std::optional<Policy> parse_policy(std::string_view name);
 
 // The load of a session.
 struct Load {
   std::size_t outstanding = 0;  // commands queued or in flight
   double latency_ms = 0;        // moving average, from dispatch to report
 
-  void took(std::uint64_t ms) { latency_ms += (static_cast<double>(ms) - latency_ms) / 8; }
+  void record_latency(std::uint64_t ms) { latency_ms += (static_cast<double>(ms) - latency_ms) / 8; }
 };
 
 struct Instance {
   txn::SessionNumber session;
   std::uint32_t weight = 1;
-  std::uint32_t nth = 0;       // index of this resource in Session::resources
-  std::uint64_t process = 0;   // hash of the process name
-  const Load* load = nullptr;  // owned by the session
+  std::uint32_t resource_index = 0;  // index of this resource in Session::resources
+  std::uint64_t process_hash = 0;    // hash of the process name
+  const Load* load = nullptr;        // owned by the session
 };
 // Instances in insertion order, except that the last one replaces a removed one. Insertion does not
 // invalidate references.

@@ -27,39 +27,39 @@ struct Links {
 };
 
 // The state of a record, which determines the list that contains it. See the diagram in delivery.h.
-enum class Place : std::uint8_t {
+enum class CommandState : std::uint8_t {
   waiting,      // in its resource's queue, because no instance has capacity
   queued,       // in a session's queue
   in_flight,    // sent to a session, which has not reported yet
   backing_off,  // the last attempt failed; the next is at `state_time_ms`
 };
 
-struct Undelivered {
+struct PendingCommand {
   txn::Xid xid;
   WorkKey key;
-  std::uint64_t since_ms = 0;          // time of enqueue
-  std::uint64_t when_ms = 0;           // queued or in flight: start time; backing off: end time
+  std::uint64_t enqueued_ms = 0;       // time of enqueue
+  std::uint64_t state_time_ms = 0;     // queued or in flight: start time; backing off: end time
   std::unique_ptr<std::string> error;  // set if the last attempt failed
   txn::Action action = txn::Action::commit;
-  Place place = Place::waiting;
+  CommandState state = CommandState::waiting;
   std::uint8_t failures = 0;  // failed attempts, saturating at 255
-  bool moved = false;         // has used its one immediate reassignment
+  bool reassigned = false;    // has used its one immediate reassignment
   std::uint32_t voter = 0;    // preferred session, or 0 for any instance
   std::uint32_t holder = 0;   // current or previous session; 0 if none or if it has ended
   std::uint32_t resource = 0;
   std::uint32_t attempts = 0;  // number of dispatches
-  Links at_place;
-  Links by_age;
+  Links state_links;
+  Links age_links;
   Slot next_in_bucket = no_slot;
 };
-static_assert(sizeof(Undelivered) <= 120, "an outage can leave millions of records pending");
+static_assert(sizeof(PendingCommand) <= 120, "an outage can leave millions of records pending");
 
-class UndeliveredTable {
+class PendingCommandTable {
  public:
-  [[nodiscard]] Undelivered& operator[](Slot slot) {
+  [[nodiscard]] PendingCommand& operator[](Slot slot) {
     return pages_[slot / page_records][slot % page_records];
   }
-  [[nodiscard]] const Undelivered& operator[](Slot slot) const {
+  [[nodiscard]] const PendingCommand& operator[](Slot slot) const {
     return pages_[slot / page_records][slot % page_records];
   }
 
@@ -68,21 +68,22 @@ class UndeliveredTable {
   Slot add(const txn::Xid& xid, const WorkKey& key);
   void erase(Slot slot);
   // Visits the transaction's records. `visit` may erase only the record that it receives.
-  template <class Each>
-  void for_each_of(const txn::Xid& xid, Each each) {
+  template <class Visitor>
+  void for_each_in_transaction(const txn::Xid& xid, Visitor visit) {
     const std::size_t hash = std::hash<txn::Xid>{}(xid);
-    for (Slot at = first(hash); at != no_slot;) {
-      const Slot next = (*this)[at].next_in_bucket;
-      if ((*this)[at].xid == xid) each(at);
-      at = next;
+    for (Slot current = bucket_head(hash); current != no_slot;) {
+      const Slot next = (*this)[current].next_in_bucket;
+      if ((*this)[current].xid == xid) visit(current);
+      current = next;
     }
   }
   // Visits all records in unspecified order.
-  template <class Each>
-  void for_each(Each each) const {
+  template <class Visitor>
+  void for_each(Visitor visit) const {
     for (const Shard& shard : shards_) {
-      for (Slot at : shard.buckets) {
-        for (; at != no_slot; at = (*this)[at].next_in_bucket) each(at, (*this)[at]);
+      for (Slot current : shard.buckets) {
+        for (; current != no_slot; current = (*this)[current].next_in_bucket)
+          visit(current, (*this)[current]);
       }
     }
   }
@@ -96,14 +97,14 @@ class UndeliveredTable {
     std::size_t size = 0;
   };
 
-  [[nodiscard]] Slot first(std::size_t hash) const;
+  [[nodiscard]] Slot bucket_head(std::size_t hash) const;
   static Slot& bucket(Shard& shard, std::size_t hash) {
     return shard.buckets[hash & (shard.buckets.size() - 1)];
   }
   void grow(Shard& shard);
-  Slot take_free();
+  Slot allocate();
 
-  std::vector<std::unique_ptr<Undelivered[]>> pages_;
+  std::vector<std::unique_ptr<PendingCommand[]>> pages_;
   Slot free_ = no_slot;  // head of the free list, linked by next_in_bucket
   std::array<Shard, shard_count> shards_;
   std::size_t size_ = 0;

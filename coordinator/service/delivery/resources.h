@@ -18,23 +18,23 @@ struct Resource {
   std::string name;
   Instances instances;
   std::unique_ptr<Balancer> balancer;
-  PlaceList waiting;  // commands for which no instance has capacity
-  AgeList all;        // all pending commands, oldest first
+  StateList waiting;  // commands for which no instance has capacity
+  AgeList backlog;    // all pending commands, oldest first
   std::size_t failing = 0;
-  std::uint64_t done = 0;
+  std::uint64_t completed = 0;
   // For display only.
-  double confirms_in_ms = 0;  // a moving average
+  double confirm_latency_ms = 0;  // a moving average
   std::string last_error;
   std::string lost_process;  // the last instance to leave, if its session expired
   std::uint64_t lost_at_ms = 0;
 
-  void count_done(std::uint64_t took_ms) {
-    constexpr std::uint64_t latest = 16;
-    confirms_in_ms +=
-        (static_cast<double>(took_ms) - confirms_in_ms) / static_cast<double>(std::min(++done, latest));
+  void record_completion(std::uint64_t duration_ms) {
+    constexpr std::uint64_t window = 16;
+    confirm_latency_ms += (static_cast<double>(duration_ms) - confirm_latency_ms) /
+                          static_cast<double>(std::min(++completed, window));
   }
 
-  [[nodiscard]] bool is_unused() const { return instances.empty() && all.empty(); }
+  [[nodiscard]] bool is_unused() const { return instances.empty() && backlog.empty(); }
 };
 
 // Maps resource names to numbers, which are stable while the resource is in use.
@@ -45,13 +45,13 @@ class Resources {
   [[nodiscard]] Resource& operator[](Number number) { return *resources_[number]; }
   [[nodiscard]] const Resource& operator[](Number number) const { return *resources_[number]; }
   [[nodiscard]] std::optional<Number> find(const std::string& name) const {
-    const auto at = numbers_.find(name);
-    return at == numbers_.end() ? std::nullopt : std::optional(at->second);
+    const auto it = numbers_.find(name);
+    return it == numbers_.end() ? std::nullopt : std::optional(it->second);
   }
   [[nodiscard]] std::size_t size() const { return numbers_.size(); }
   // `make_balancer` is called if the name is new.
-  template <class Make>
-  Number intern(const std::string& name, Make make_balancer) {
+  template <class Factory>
+  Number intern(const std::string& name, Factory make_balancer) {
     if (const auto number = find(name)) return *number;
     const auto number = free_.empty() ? static_cast<Number>(resources_.size()) : free_.back();
     if (free_.empty()) {
@@ -67,19 +67,19 @@ class Resources {
   }
   // An unused resource that has completed commands is kept for diagnostics, up to this many resources. The
   // limit matters when resources are named after short-lived pods.
-  static constexpr std::size_t unused_max = 1'000;
+  static constexpr std::size_t max_unused = 1'000;
   void drop_if_unused(Number number) {
     const Resource& resource = *resources_[number];
-    if (!resource.is_unused() || (resource.done > 0 && size() <= unused_max)) return;
+    if (!resource.is_unused() || (resource.completed > 0 && size() <= max_unused)) return;
     numbers_.erase(resources_[number]->name);
     resources_[number].reset();
     free_.push_back(number);
   }
   // Visits the resources in order of their numbers.
-  template <class Each>
-  void for_each(Each each) const {
+  template <class Visitor>
+  void for_each(Visitor visit) const {
     for (const auto& resource : resources_) {
-      if (resource) each(*resource);
+      if (resource) visit(*resource);
     }
   }
 

@@ -11,37 +11,37 @@
 
 namespace vow::services {
 
-class BackoffWheel {
+class TimerWheel {
  public:
-  static constexpr std::uint64_t step_ms = 16;
+  static constexpr std::uint64_t bucket_ms = 16;
 
   // `max_delay_ms` bounds the delay of a record. A revolution is twice as long, so that a lagging caller
   // rarely scans records of the next revolution.
-  explicit BackoffWheel(std::uint64_t longest_ms) : steps_(2 * (longest_ms / step_ms) + 2) {}
+  explicit TimerWheel(std::uint64_t max_delay_ms) : buckets_(2 * (max_delay_ms / bucket_ms) + 2) {}
 
   // Schedules the record for its state_time_ms. It may expire up to one bucket late.
-  void add(UndeliveredTable& table, Slot slot) {
-    step_of(table[slot].when_ms).push_back(table, slot);
+  void add(PendingCommandTable& table, Slot slot) {
+    bucket_for(table[slot].state_time_ms).push_back(table, slot);
     ++size_;
   }
-  void erase(UndeliveredTable& table, Slot slot) {
-    step_of(table[slot].when_ms).erase(table, slot);
+  void erase(PendingCommandTable& table, Slot slot) {
+    bucket_for(table[slot].state_time_ms).erase(table, slot);
     --size_;
   }
   // Removes each expired record and passes it to `on_expired`, which may add records. If the callback returns
   // false, the remaining records are left for the next call.
-  template <class Due>
-  void advance(UndeliveredTable& table, std::uint64_t now_ms, Due due) {
-    const std::uint64_t until = now_ms / step_ms;
+  template <class OnExpired>
+  void advance(PendingCommandTable& table, std::uint64_t now_ms, OnExpired on_expired) {
+    const std::uint64_t last = now_ms / bucket_ms;
     // After a long gap, scan each bucket only once.
-    if (until >= steps_.size()) passed_ = std::max(passed_, until - steps_.size());
-    for (; passed_ < until; ++passed_) {
-      PlaceList& step = steps_[(passed_ + 1) % steps_.size()];
-      for (Slot slot = step.front(); slot != no_slot;) {
-        const Slot next = PlaceList::next(table, slot);
-        if (table[slot].when_ms <= now_ms) {
+    if (last >= buckets_.size()) cursor_ = std::max(cursor_, last - buckets_.size());
+    for (; cursor_ < last; ++cursor_) {
+      StateList& bucket = buckets_[(cursor_ + 1) % buckets_.size()];
+      for (Slot slot = bucket.front(); slot != no_slot;) {
+        const Slot next = StateList::next(table, slot);
+        if (table[slot].state_time_ms <= now_ms) {
           erase(table, slot);
-          if (!due(slot)) return;
+          if (!on_expired(slot)) return;
         }
         slot = next;
       }
@@ -50,12 +50,12 @@ class BackoffWheel {
   [[nodiscard]] std::size_t size() const { return size_; }
 
  private:
-  [[nodiscard]] PlaceList& step_of(std::uint64_t when_ms) {
-    return steps_[(when_ms + step_ms - 1) / step_ms % steps_.size()];
+  [[nodiscard]] StateList& bucket_for(std::uint64_t time_ms) {
+    return buckets_[(time_ms + bucket_ms - 1) / bucket_ms % buckets_.size()];
   }
 
-  std::vector<PlaceList> steps_;
-  std::uint64_t passed_ = 0;  // the last bucket scanned
+  std::vector<StateList> buckets_;
+  std::uint64_t cursor_ = 0;  // the last bucket scanned
   std::size_t size_ = 0;
 };
 

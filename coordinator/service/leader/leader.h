@@ -16,27 +16,27 @@
 namespace vow::services {
 
 struct LeaderOptions {
-  TransactionsOptions transactions;
+  TxnServiceOptions transactions;
   DeliveryOptions delivery;
   LockOptions locks;
-  std::size_t sessions_max = 10'000;
+  std::size_t max_sessions = 10'000;
   // Client for HTTP saga steps, or null if they are unsupported. Must outlive the leader.
-  StepCaller* step_caller = nullptr;
-  std::size_t requests_at_once_max = 1'000;  // HTTP steps per host
+  HttpStepClient* http_step_client = nullptr;
+  std::size_t max_concurrent_requests = 1'000;  // HTTP steps per host
 };
 
 class Leader {
  public:
   Leader(const LeaderOptions& options, Term term, NodeContext& local, Random random);
 
-  void now(txn::Moment now) {
-    context_.now(now);
-    transactions_.time_passed();
+  void set_time(txn::ClockTime now) {
+    context_.set_time(now);
+    transactions_.update_time();
   }
   void tick();
   [[nodiscard]] std::uint64_t clock_ms() const { return context_.clock_ms(); }
   // Returns true if the term clock is so far from the wall clock that leadership should be transferred.
-  [[nodiscard]] bool clock_is_off() const { return context_.clock_is_off(); }
+  [[nodiscard]] bool clock_has_drifted() const { return context_.clock_has_drifted(); }
 
   [[nodiscard]] SessionService& sessions() { return sessions_; }
   [[nodiscard]] AdminService& admin() { return admin_; }
@@ -46,10 +46,10 @@ class Leader {
   [[nodiscard]] const SagaService& sagas() const { return sagas_; }
   [[nodiscard]] LockService& locks() { return locks_; }
   [[nodiscard]] const LockService& locks() const { return locks_; }
-  [[nodiscard]] const Deadlocks& deadlocks() const { return sessions_.deadlocks(); }
+  [[nodiscard]] const DeadlockDetector& deadlocks() const { return sessions_.deadlocks(); }
 
   // Handles an applied command of any term.
-  void applied(const machine::Command& command, machine::Effect effect);
+  void on_applied(const machine::Command& command, machine::Effect effect);
 
   // Processes the output of the services. Returns true if a record was proposed.
   bool pump();
@@ -58,7 +58,7 @@ class Leader {
     return transactions_.is_resuming() || sagas_.is_resuming() || delivery().has_more();
   }
   // Completes all waiting calls when leadership is lost.
-  void end();
+  void shutdown();
 
   [[nodiscard]] Term term() const { return context_.term; }
   [[nodiscard]] const LeaderContext& context() const { return context_; }

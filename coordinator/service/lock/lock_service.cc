@@ -11,176 +11,182 @@
 namespace vow::services {
 namespace {
 
-constexpr std::size_t holding_max = 32;
+constexpr std::size_t max_held_requests = 32;
 
-Failure<Problem> no_lease(locks::LeaseId lease) {
+Failure<Error> lease_not_found(locks::LeaseId lease) {
   return reject(
       Code::not_found,
-      fmt::format("lease {} has expired, was closed or never existed, so its locks are lost; open a new lease",
-                  lease.value()));
+      fmt::format(
+          "lease {} has expired, was closed or never existed, so its locks are lost; open a new lease",
+          lease.value()));
 }
 
-locks::LeaseId lease_in(const auto& request) {
+locks::LeaseId lease_id(const auto& request) {
   return locks::LeaseId(static_cast<std::uint64_t>(request.lease));
 }
-locks::Request request_in(const auto& request) {
-  return {lease_in(request), static_cast<std::uint64_t>(request.number)};
+locks::Request request_key(const auto& request) {
+  return {lease_id(request), static_cast<std::uint64_t>(request.number)};
 }
 
-wire::LockAnswer lock_answer(wire::LockState::type state) {
-  wire::LockAnswer answer;
-  answer.state = state;
-  return answer;
+wire::AcquireLockResponse lock_response(wire::LockState::type state) {
+  wire::AcquireLockResponse response;
+  response.state = state;
+  return response;
 }
 
-wire::Lease lease_answer(const locks::Lease& lease, const locks::Locks& among) {
-  wire::Lease answer;
-  answer.lease = number(lease.id.value());
-  answer.ttl_ms = static_cast<std::int32_t>(lease.ttl_ms);
-  for (const std::uint64_t each : among.revoked_of(lease.id)) answer.revoked.push_back(number(each));
-  return answer;
+wire::Lease lease_response(const locks::Lease& lease, const locks::LockTable& table) {
+  wire::Lease response;
+  response.lease = number(lease.lease_id.value());
+  response.ttl_ms = static_cast<std::int32_t>(lease.ttl_ms);
+  for (const std::uint64_t revoked_id : table.revoked_request_ids(lease.lease_id))
+    response.revoked.push_back(number(revoked_id));
+  return response;
 }
 
 }  // namespace
 
-template <class Answer, class Then>
-void LockService::record(locks::Record record, Done<Answer> done, Then then) {
-  const bool opens = std::holds_alternative<locks::OpenLease>(record);
-  const auto* const acquire = std::get_if<locks::Acquire>(&record);
-  const auto count = [this, opens,
-                      of = acquire == nullptr ? locks::LeaseId() : acquire->request.lease](int change) {
-    if (opens) proposed_.leases += change;
-    if (of.is_zero()) return;
-    proposed_.requests += change;
-    if ((proposed_.requests_of[of] += change) == 0) proposed_.requests_of.erase(of);
+template <class Response, class OnApplied>
+void LockService::replicate(locks::Record replicate, Callback<Response> done, OnApplied on_applied) {
+  const bool is_open_lease = std::holds_alternative<locks::OpenLease>(replicate);
+  const auto* const acquire = std::get_if<locks::AcquireLock>(&replicate);
+  const auto adjust_counts = [this, is_open_lease,
+                              target_lease = acquire == nullptr ? locks::LeaseId()
+                                                                : acquire->request.lease_id](int delta) {
+    if (is_open_lease) proposed_.leases += delta;
+    if (target_lease.is_zero()) return;
+    proposed_.requests += delta;
+    if ((proposed_.requests_by_lease[target_lease] += delta) == 0)
+      proposed_.requests_by_lease.erase(target_lease);
   };
-  count(+1);
+  adjust_counts(+1);
   leader_.node.submit(
-      Payload(machine::encode(machine::Command(std::move(record)))),
-      [this, alive = leader_.lifetime(), count, done = std::move(done),
-       then = std::move(then)](const node::CommandResult& result) mutable {
-        const bool is_leading = !alive.expired();
-        if (is_leading) count(-1);
-        if (result.outcome == node::Outcome::done && is_leading)
-          return then(leader_.machine.lock_effect(), done);
-        if (result.refusal == raft::Refusal::overloaded)
+      Payload(machine::encode(machine::Command(std::move(replicate)))),
+      [this, alive = leader_.lifetime(), adjust_counts, done = std::move(done),
+       on_applied = std::move(on_applied)](const node::CommandResult& result) mutable {
+        const bool is_leader = !alive.expired();
+        if (is_leader) adjust_counts(-1);
+        if (result.outcome == node::Outcome::applied && is_leader)
+          return on_applied(leader_.machine.lock_effect(), done);
+        if (result.reject_reason == raft::RejectReason::overloaded)
           return done(reject(Code::overloaded, "too many proposals are pending; retry later"));
-        done(reject(result.refusal ? Code::not_ready : Code::unknown,
+        done(reject(result.reject_reason ? Code::not_ready : Code::unknown,
                     "leadership is changing; retry the same request"));
       });
 }
 
-void LockService::open_lease(const wire::OpenLease& request, Done<wire::Lease> done) {
+void LockService::open_lease(const wire::OpenLeaseRequest& request, Callback<wire::Lease> done) {
   locks::Record open =
       locks::OpenLease{leader_.clock_ms(), static_cast<std::uint32_t>(request.ttl_ms), request.process};
-  const std::size_t used = all().leases().size() + proposed_.leases;
-  if (used >= options_.leases_max) {
-    leader_.count_refusal("locks.leases_max");
+  const std::size_t used = table().leases().size() + proposed_.leases;
+  if (used >= options_.max_leases) {
+    leader_.count_rejection("locks.max_leases");
     return done(
-        reject(Code::overloaded,
-               fmt::format("too many leases: {} are open (locks.leases_max)", used)));
+        reject(Code::overloaded, fmt::format("too many leases: {} are open (locks.max_leases)", used)));
   }
-  record(std::move(open), std::move(done), [this](const locks::Effect& effect, auto& answer) {
-    answer(lease_answer(*all().find(effect.opened), all()));
+  replicate(std::move(open), std::move(done), [this](const locks::Effect& effect, auto& respond) {
+    respond(lease_response(*table().find(effect.opened), table()));
   });
 }
 
-void LockService::renew_lease(const wire::OfLease& request, Done<wire::Lease> done) {
-  auto confirmed = [this, id = lease_in(request), alive = leader_.lifetime(),
-                    done = std::move(done)](std::optional<raft::Refusal> refused) {
-    if (refused || alive.expired())
+void LockService::renew_lease(const wire::LeaseRequest& request, Callback<wire::Lease> done) {
+  auto on_confirmed = [this, id = lease_id(request), alive = leader_.lifetime(),
+                       done = std::move(done)](std::optional<raft::RejectReason> rejection) {
+    if (rejection || alive.expired())
       return done(reject(Code::not_ready, "cannot confirm leadership with a majority; retry the request"));
-    const locks::Lease* const lease = all().find(id);
-    if (lease == nullptr || !leases_.renew(*lease, leader_.monotonic_ms())) return done(no_lease(id));
-    done(lease_answer(*lease, all()));
+    const locks::Lease* const lease = table().find(id);
+    if (lease == nullptr || !leases_.renew(*lease, leader_.monotonic_ms())) return done(lease_not_found(id));
+    done(lease_response(*lease, table()));
   };
-  if (VOW_INJECTED_BUG(lease_renewed_without_majority)) return confirmed(std::nullopt);
-  leader_.node.read(std::move(confirmed));
+  if (VOW_INJECTED_BUG(lease_renewed_without_majority)) return on_confirmed(std::nullopt);
+  leader_.node.read(std::move(on_confirmed));
 }
 
-void LockService::close_lease(const wire::OfLease& request, Done<wire::Done> done) {
-  record(locks::EndLease{lease_in(request), Term()}, std::move(done),
-         [](const locks::Effect&, auto& answer) { answer(wire::Done()); });
+void LockService::close_lease(const wire::LeaseRequest& request, Callback<wire::Empty> done) {
+  replicate(locks::EndLease{lease_id(request), Term()}, std::move(done),
+            [](const locks::Effect&, auto& respond) { respond(wire::Empty()); });
 }
 
-void LockService::acquire_lock(const wire::AcquireLock& request, Done<wire::LockAnswer> done) {
-  if (request.holding.size() > holding_max)
-    return done(reject(Code::invalid, fmt::format("holding: expected at most {} numbers, got {}", holding_max,
-                                                  request.holding.size())));
-  const locks::Acquire acquire{.stamp_ms = leader_.clock_ms(),
-                               .request = request_in(request),
-                               .name = request.name,
-                               .shared = request.shared,
-                               .queues = request.queue,
-                               .holding = {request.holding.begin(), request.holding.end()},
-                               .transaction = txn::parse_xid(request.xid),
-                               .owner = request.owner,
-                               .note = request.note};
+void LockService::acquire_lock(const wire::AcquireLockRequest& request,
+                               Callback<wire::AcquireLockResponse> done) {
+  if (request.holding.size() > max_held_requests)
+    return done(reject(Code::invalid, fmt::format("holding: expected at most {} numbers, got {}",
+                                                  max_held_requests, request.holding.size())));
+  const locks::AcquireLock acquire{.timestamp_ms = leader_.clock_ms(),
+                                   .request = request_key(request),
+                                   .name = request.name,
+                                   .shared = request.shared,
+                                   .wait = request.queue,
+                                   .held_request_ids = {request.holding.begin(), request.holding.end()},
+                                   .xid = txn::parse_xid(request.xid),
+                                   .owner = request.owner,
+                                   .note = request.note};
   const auto wait_ms = static_cast<std::uint32_t>(request.wait_ms);
-  if (all().find(acquire.request) != nullptr) return answer_acquire(acquire, {}, wait_ms, std::move(done));
-  if (acquire.transaction && !transactions_.is_open(*acquire.transaction))
-    return done(lock_answer(wire::LockState::transaction_not_open));
+  if (table().find(acquire.request) != nullptr)
+    return respond_to_acquire(acquire, {}, wait_ms, std::move(done));
+  if (acquire.xid && !transactions_.is_open(*acquire.xid))
+    return done(lock_response(wire::LockState::transaction_not_open));
 
   // Fair share: a lease may have at most as many requests as remain free for other leases.
-  const locks::LeaseId lease = acquire.request.lease;
-  const std::size_t own =
-      all().count_of(lease) + (proposed_.requests_of.contains(lease) ? proposed_.requests_of[lease] : 0);
-  const std::size_t used = all().entries().size() + proposed_.requests;
-  if (own + used >= options_.requests_max) {
-    leader_.count_refusal("locks.requests_max");
-    return done(reject(Code::overloaded,
-                       fmt::format("too many lock requests: {} are held or waiting, "
-                                   "{} of them under this lease (locks.requests_max)",
-                                   used, own)));
+  const locks::LeaseId lease = acquire.request.lease_id;
+  const std::size_t lease_used =
+      table().request_count(lease) +
+      (proposed_.requests_by_lease.contains(lease) ? proposed_.requests_by_lease[lease] : 0);
+  const std::size_t used = table().entries().size() + proposed_.requests;
+  if (lease_used + used >= options_.max_requests) {
+    leader_.count_rejection("locks.max_requests");
+    return done(reject(Code::overloaded, fmt::format("too many lock requests: {} are held or waiting, "
+                                                     "{} of them under this lease (locks.max_requests)",
+                                                     used, lease_used)));
   }
-  record(acquire, std::move(done), [this, acquire, wait_ms](const locks::Effect& effect, auto& answer) {
-    answer_acquire(acquire, effect, wait_ms, std::move(answer));
+  replicate(acquire, std::move(done), [this, acquire, wait_ms](const locks::Effect& effect, auto& respond) {
+    respond_to_acquire(acquire, effect, wait_ms, std::move(respond));
   });
 }
 
-void LockService::answer_acquire(const locks::Acquire& acquire, const locks::Effect& effect,
-                                 std::uint32_t wait_ms, Done<wire::LockAnswer> done) {
+void LockService::respond_to_acquire(const locks::AcquireLock& acquire, const locks::Effect& effect,
+                                     std::uint32_t wait_ms, Callback<wire::AcquireLockResponse> done) {
   using Kind = locks::Effect::Kind;
-  if (effect.kind == Kind::no_lease) return done(no_lease(acquire.request.lease));
+  if (effect.kind == Kind::no_lease) return done(lease_not_found(acquire.request.lease_id));
   if (effect.kind == Kind::busy || effect.kind == Kind::deadlock) {
-    wire::LockAnswer answer =
-        lock_answer(effect.kind == Kind::busy ? wire::LockState::busy : wire::LockState::deadlock);
-    answer.__set_holder(shown(*all().holder_of(acquire.name), all()));
-    if (effect.kind == Kind::deadlock) answer.__set_cycle(effect.cycle);
-    return done(std::move(answer));
+    wire::AcquireLockResponse response =
+        lock_response(effect.kind == Kind::busy ? wire::LockState::busy : wire::LockState::deadlock);
+    response.__set_holder(to_info(*table().first_holder(acquire.name), table()));
+    if (effect.kind == Kind::deadlock) response.__set_cycle(effect.cycle);
+    return done(std::move(response));
   }
-  const locks::Entry* const first = all().find(acquire.request);
-  if (first != nullptr && (first->name != acquire.name || first->shared != acquire.shared ||
-                           first->transaction != acquire.transaction))
+  const locks::Entry* const existing = table().find(acquire.request);
+  if (existing != nullptr &&
+      (existing->name != acquire.name || existing->shared != acquire.shared || existing->xid != acquire.xid))
     return done(reject(
         Code::invalid,
         fmt::format(
             "request number {} of this lease is already in use for {}; use a unique number for each request",
-            acquire.request.number, quoted(first->name))));
+            acquire.request.request_id, quoted(existing->name))));
   await(acquire.request, wait_ms, std::move(done));
 }
 
-void LockService::release_lock(const wire::ReleaseLock& request, Done<wire::Done> done) {
-  record(locks::Release{request_in(request)}, std::move(done),
-         [](const locks::Effect&, auto& answer) { answer(wire::Done()); });
+void LockService::release_lock(const wire::ReleaseLockRequest& request, Callback<wire::Empty> done) {
+  replicate(locks::ReleaseLock{request_key(request)}, std::move(done),
+            [](const locks::Effect&, auto& respond) { respond(wire::Empty()); });
 }
 
-void LockService::revoke_lock(const wire::RevokeLock& request, Done<wire::Done> done) {
-  const locks::Entry* const holder = all().holder_of(request.name);
+void LockService::revoke_lock(const wire::RevokeLockRequest& request, Callback<wire::Empty> done) {
+  const locks::Entry* const holder = table().first_holder(request.name);
   if (holder == nullptr)
     return done(reject(Code::not_found, fmt::format("lock {} is not held", quoted(request.name))));
   const std::uint64_t token = request.token == 0 ? holder->token : static_cast<std::uint64_t>(request.token);
-  const std::string otherwise =
-      holder->transaction && holder->token == token
+  const std::string error_message =
+      holder->xid && holder->token == token
           ? fmt::format("lock {} is held by a transaction until it finishes; see `vow tx show {}`",
-                        quoted(request.name), to_string(*holder->transaction))
-          : fmt::format("lock {} is no longer held with token {}; check its current holder", quoted(request.name),
-                        token);
-  record(locks::Revoke{request.name, token, fmt::format("{}: {}", request.who, request.why)}, std::move(done),
-         [otherwise](const locks::Effect& effect, auto& answer) {
-           if (effect.kind == locks::Effect::Kind::done) return answer(wire::Done());
-           answer(reject(Code::invalid, otherwise));
-         });
+                        quoted(request.name), to_string(*holder->xid))
+          : fmt::format("lock {} is no longer held with token {}; check its current holder",
+                        quoted(request.name), token);
+  replicate(
+      locks::RevokeLock{request.name, token, fmt::format("{}: {}", request.operator_name, request.reason)},
+      std::move(done), [error_message](const locks::Effect& effect, auto& respond) {
+        if (effect.kind == locks::Effect::Kind::applied) return respond(wire::Empty());
+        respond(reject(Code::invalid, error_message));
+      });
 }
 
 }  // namespace vow::services

@@ -16,8 +16,8 @@
 namespace vow::services {
 
 struct LockOptions {
-  std::size_t requests_max = 100'000;  // held or waiting
-  std::size_t leases_max = 10'000;
+  std::size_t max_requests = 100'000;  // held or waiting
+  std::size_t max_leases = 10'000;
 };
 
 class LockService final : public LockApi {
@@ -25,18 +25,19 @@ class LockService final : public LockApi {
   // `leader` and `transactions` must outlive this object.
   LockService(const LockOptions& options, LeaderContext& leader, TxnService& transactions);
 
-  void open_lease(const wire::OpenLease& request, Done<wire::Lease> done) override;
-  void renew_lease(const wire::OfLease& request, Done<wire::Lease> done) override;
-  void close_lease(const wire::OfLease& request, Done<wire::Done> done) override;
-  void acquire_lock(const wire::AcquireLock& request, Done<wire::LockAnswer> done) override;
-  void release_lock(const wire::ReleaseLock& request, Done<wire::Done> done) override;
-  void revoke_lock(const wire::RevokeLock& request, Done<wire::Done> done) override;
+  void open_lease(const wire::OpenLeaseRequest& request, Callback<wire::Lease> done) override;
+  void renew_lease(const wire::LeaseRequest& request, Callback<wire::Lease> done) override;
+  void close_lease(const wire::LeaseRequest& request, Callback<wire::Empty> done) override;
+  void acquire_lock(const wire::AcquireLockRequest& request,
+                    Callback<wire::AcquireLockResponse> done) override;
+  void release_lock(const wire::ReleaseLockRequest& request, Callback<wire::Empty> done) override;
+  void revoke_lock(const wire::RevokeLockRequest& request, Callback<wire::Empty> done) override;
 
-  void applied(const locks::Record& record, const locks::Effect& effect);
+  void on_applied(const locks::Record& replicate, const locks::Effect& effect);
   // Releases the locks of a transaction whose branches have all finished.
-  void finished(const txn::Xid& xid);
+  void on_transaction_finished(const txn::Xid& xid);
   void tick();
-  void end();
+  void shutdown();
 
   struct Counters {
     std::uint64_t granted = 0;
@@ -48,43 +49,43 @@ class LockService final : public LockApi {
 
  private:
   struct Waiter {
-    std::uint64_t until_ms = 0;
-    Done<wire::LockAnswer> done;
+    std::uint64_t deadline_ms = 0;
+    Callback<wire::AcquireLockResponse> done;
   };
 
-  [[nodiscard]] const locks::Locks& all() const { return leader_.machine.locks(); }
-  [[nodiscard]] wire::LockAnswer answer_to(const locks::Request& request) const;
+  [[nodiscard]] const locks::LockTable& table() const { return leader_.machine.locks(); }
+  [[nodiscard]] wire::AcquireLockResponse make_response(const locks::Request& request) const;
   // Replicates the record, then calls `on_applied` with its effect and `done`. Reports a failure to `done` directly.
-  template <class Answer, class Then>
-  void record(locks::Record record, Done<Answer> done, Then then);
-  void answer_acquire(const locks::Acquire& acquire, const locks::Effect& effect, std::uint32_t wait_ms,
-                      Done<wire::LockAnswer> done);
+  template <class Response, class OnApplied>
+  void replicate(locks::Record replicate, Callback<Response> done, OnApplied on_applied);
+  void respond_to_acquire(const locks::AcquireLock& acquire, const locks::Effect& effect,
+                          std::uint32_t wait_ms, Callback<wire::AcquireLockResponse> done);
   // Responds once the request stops waiting, or after `wait_ms`. Completes an earlier call for the same request.
-  void await(const locks::Request& request, std::uint32_t wait_ms, Done<wire::LockAnswer> done);
-  void tell(locks::Request request);
-  void look_at(const locks::Entry& entry);
+  void await(const locks::Request& request, std::uint32_t wait_ms, Callback<wire::AcquireLockResponse> done);
+  void notify_waiter(locks::Request request);
+  void check_entry(const locks::Entry& entry);
   void release(const locks::Request& request);
 
   const LockOptions options_;
   LeaderContext& leader_;
   TxnService& transactions_;
-  locks::Leases leases_;
+  locks::LeaseTracker leases_;
   std::map<locks::Request, Waiter> waiters_;
-  std::set<std::pair<std::uint64_t, locks::Request>> due_;  // waiters by deadline
-  std::map<locks::Request, std::uint64_t> revoked_at_ms_;   // when this leader first saw the revocation
-  std::set<locks::Request> releasing_;                      // release proposed but not yet applied
-  std::size_t next_slot_ = 0;                               // cursor of the incremental scan in tick()
+  std::set<std::pair<std::uint64_t, locks::Request>> deadlines_;  // waiters by deadline
+  std::map<locks::Request, std::uint64_t> revoked_at_ms_;         // when this leader first saw the revocation
+  std::set<locks::Request> releasing_;                            // release proposed but not yet applied
+  std::size_t next_slot_ = 0;                                     // cursor of the incremental scan in tick()
   // Leases and requests that are proposed but not yet applied. They count against the limits too.
   struct {
     std::size_t leases = 0;
     std::size_t requests = 0;
-    std::map<locks::LeaseId, std::size_t> requests_of;
+    std::map<locks::LeaseId, std::size_t> requests_by_lease;
   } proposed_;
   Counters counters_;
   RecentDeadlocks deadlocks_;
 };
 
 // Formats a holder or waiter for display.
-[[nodiscard]] wire::LockRequestShown shown(const locks::Entry& entry, const locks::Locks& among);
+[[nodiscard]] wire::LockRequestInfo to_info(const locks::Entry& entry, const locks::LockTable& table);
 
 }  // namespace vow::services

@@ -13,185 +13,190 @@ namespace vow::services {
 namespace {
 
 // Builds the saga's status. Includes the output of `step` if that step has completed.
-SagaStands stands(const sagas::Saga& saga, std::optional<std::size_t> step) {
-  SagaStands is;
-  is.state = name(saga.state());
-  is.reason = reason_of(saga);
-  if (step && *step < saga.steps().size() && saga.state_of(*step) == sagas::StepState::done)
-    is.__set_output(saga.output_of(*step));
-  return is;
+SagaStatus make_status(const sagas::Saga& saga, std::optional<std::size_t> step) {
+  SagaStatus status;
+  status.state = name(saga.state());
+  status.reason = format_abort_reason(saga);
+  if (step && *step < saga.steps().size() && saga.step_state(*step) == sagas::StepState::completed)
+    status.__set_output(saga.step_output(*step));
+  return status;
 }
 
 // Validates a new step and fills in its default compensation. Returns the error, or an empty string.
-std::string wrong_with(sagas::Step& step, const sagas::Saga& saga) {
-  sagas::Definition alone;
-  alone.name = saga.definition().name;
-  alone.steps.push_back(step);
-  if (const auto mistakes = check(alone); !mistakes.empty()) return mistakes.front();
-  step = std::move(alone.steps.front());
+std::string validate_step(sagas::Step& step, const sagas::Saga& saga) {
+  sagas::Definition single_step;
+  single_step.name = saga.definition().name;
+  single_step.steps.push_back(step);
+  if (const auto errors = validate(single_step); !errors.empty()) return errors.front();
+  step = std::move(single_step.steps.front());
   const auto& steps = saga.definition().steps;
-  const auto is_named_so = [&](const sagas::Step& each) { return each.name == step.name; };
-  if (std::any_of(steps.begin(), steps.end(), is_named_so))
+  const auto has_same_name = [&](const sagas::Step& entry) { return entry.name == step.name; };
+  if (std::any_of(steps.begin(), steps.end(), has_same_name))
     return fmt::format("duplicate step name {}", quoted(step.name));
-  if (steps.size() == sagas::steps_max) return fmt::format("a saga can have at most {} steps", sagas::steps_max);
-  if (saga.bytes() + step.input.size() > sagas::list_bytes_max)
+  if (steps.size() == sagas::max_steps)
+    return fmt::format("a saga can have at most {} steps", sagas::max_steps);
+  if (saga.bytes() + step.input.size() > sagas::max_definition_bytes)
     return fmt::format("this step would make the saga larger than {} bytes; pass large data by reference",
-                       sagas::list_bytes_max);
+                       sagas::max_definition_bytes);
   return {};
 }
 
 }  // namespace
 
-void SagaService::add_step(sagas::AddStep added, std::uint32_t wait_ms, SagaStandsDone done) {
-  if (!is_running(added.saga)) return done(status_of_absent(added.saga, added.place));
-  const sagas::Saga& saga = *leader_.machine.sagas().find(added.saga);
+void SagaService::add_step(sagas::AddStep request, std::uint32_t wait_ms, SagaStatusCallback done) {
+  if (!is_running(request.saga)) return done(status_of_absent(request.saga, request.index));
+  const sagas::Saga& saga = *leader_.machine.sagas().find(request.saga);
   const auto& steps = saga.definition().steps;
-  Waiter waiter{.until = Waiter::Until::step_is_done,
-                .step = added.place,
-                .until_ms = leader_.monotonic_ms() + wait_ms,
+  Waiter waiter{.until = Waiter::Until::step_completed,
+                .step = request.index,
+                .deadline_ms = leader_.monotonic_ms() + wait_ms,
                 .done = std::move(done)};
-  const sagas::SagaId id = added.saga;
+  const sagas::SagaId id = request.saga;
   if (saga.definition().owner == 0)
-    return waiter.done(reject(Code::invalid, fmt::format("saga {} has a fixed list of steps", to_string(id))));
-  if (added.place > steps.size() ||
-      (added.place < steps.size() && steps[added.place].name != added.step.name))
+    return waiter.done(
+        reject(Code::invalid, fmt::format("saga {} has a fixed list of steps", to_string(id))));
+  if (request.index > steps.size() ||
+      (request.index < steps.size() && steps[request.index].name != request.step.name))
     return waiter.done(reject(
         Code::invalid, fmt::format("saga {} has {} steps, and step {} does not match index {}", to_string(id),
-                                   steps.size(), quoted(added.step.name), added.place)));
-  if (added.place == steps.size() && saga.is_open()) {
-    if (std::string wrong = wrong_with(added.step, saga); !wrong.empty())
-      return waiter.done(reject(Code::invalid, std::move(wrong)));
-    if (transactions_.room_for_sagas().is_full(leader_.machine.sagas())) {
-      leader_.count_refusal("sagas.bytes_max");
+                                   steps.size(), quoted(request.step.name), request.index)));
+  if (request.index == steps.size() && saga.is_open()) {
+    if (std::string error = validate_step(request.step, saga); !error.empty())
+      return waiter.done(reject(Code::invalid, std::move(error)));
+    if (transactions_.saga_quota().is_full(leader_.machine.sagas())) {
+      leader_.count_rejection("sagas.max_bytes");
       return waiter.done(
-          reject(Code::overloaded, "running sagas have reached their size limit (sagas.bytes_max)"));
+          reject(Code::overloaded, "running sagas have reached their size limit (sagas.max_bytes)"));
     }
-    leader_.propose(machine::Command(std::move(added)));
-  } else if (added.place == steps.size() && saga.state() == sagas::State::running) {
+    leader_.propose(machine::Command(std::move(request)));
+  } else if (request.index == steps.size() && saga.state() == sagas::State::running) {
     return waiter.done(
         reject(Code::invalid, fmt::format("saga {} is closed and accepts no more steps", to_string(id))));
   }
   wait(id, std::move(waiter));
 }
 
-void SagaService::end_saga(const sagas::SagaId& id, std::optional<std::string> undo, SagaStandsDone done) {
+void SagaService::end_saga(const sagas::SagaId& id, std::optional<std::string> abort_reason,
+                           SagaStatusCallback done) {
   if (!is_running(id)) return done(status_of_absent(id));
-  if (undo) {
+  if (abort_reason) {
     // A saga cannot be aborted once its pivot may have started.
-    if (!leader_.machine.sagas().find(id)->may_turn_back())
-      return done(stands(*leader_.machine.sagas().find(id), {}));
-    give_up(id, *std::move(undo));
+    if (!leader_.machine.sagas().find(id)->can_abort())
+      return done(make_status(*leader_.machine.sagas().find(id), {}));
+    request_abort(id, *std::move(abort_reason));
   } else if (leader_.machine.sagas().find(id)->is_open()) {
-    leader_.propose(machine::Command(sagas::Complete{id}));
+    leader_.propose(machine::Command(sagas::CloseSaga{id}));
   }
-  wait(id, {.until = Waiter::Until::will_not_go_on,
-            .until_ms = leader_.monotonic_ms() + ownerless_ms_max,
+  wait(id, {.until = Waiter::Until::not_running,
+            .deadline_ms = leader_.monotonic_ms() + owner_timeout_ms,
             .done = std::move(done)});
 }
 
-void SagaService::give_up(const sagas::SagaId& id, std::string why) {
-  if (attempts_.has(id)) return attempts_.give_up(id, std::move(why));
+void SagaService::request_abort(const sagas::SagaId& id, std::string reason) {
+  if (scheduler_.contains(id)) return scheduler_.request_abort(id, std::move(reason));
   // The scheduler does not have the saga yet: it cannot start, or this leader has not resumed it.
-  leader_.propose(
-      machine::Command(sagas::TurnBack{id, {.refused = {}, .text = std::move(why)}, leader_.term}));
+  leader_.propose(machine::Command(
+      sagas::AbortSaga{id, {.refused_step = {}, .message = std::move(reason)}, leader_.term}));
 }
 
-void SagaService::await_saga(const sagas::SagaId& id, std::uint32_t wait_ms, SagaStandsDone done) {
+void SagaService::await_saga(const sagas::SagaId& id, std::uint32_t wait_ms, SagaStatusCallback done) {
   if (!is_running(id)) return done(status_of_absent(id));
-  wait(id, {.until_ms = leader_.monotonic_ms() + wait_ms, .done = std::move(done)});
+  wait(id, {.deadline_ms = leader_.monotonic_ms() + wait_ms, .done = std::move(done)});
 }
 
 void SagaService::wait(const sagas::SagaId& id, Waiter waiter) {
   waiters_[id].push_back(std::move(waiter));
-  tell_waiters(id, *leader_.machine.sagas().find(id));
+  notify_waiters(id, *leader_.machine.sagas().find(id));
 }
 
-void SagaService::tell_waiters(const sagas::SagaId& id, const sagas::Saga& saga) {
-  const auto at = waiters_.find(id);
-  if (at == waiters_.end()) return;
-  const auto is_over = [&](const Waiter& each) {
-    if (saga.has_ended() || each.until_ms <= leader_.monotonic_ms()) return true;
-    const bool goes_on = saga.state() == sagas::State::running;
-    switch (each.until) {
-      case Waiter::Until::step_is_done:
-        return !goes_on ||
-               (each.step < saga.steps().size() && saga.state_of(each.step) == sagas::StepState::done);
-      case Waiter::Until::will_not_go_on:
-        return !goes_on;
-      case Waiter::Until::has_ended:
+void SagaService::notify_waiters(const sagas::SagaId& id, const sagas::Saga& saga) {
+  const auto it = waiters_.find(id);
+  if (it == waiters_.end()) return;
+  const auto is_satisfied = [&](const Waiter& entry) {
+    if (saga.is_finished() || entry.deadline_ms <= leader_.monotonic_ms()) return true;
+    const bool is_active = saga.state() == sagas::State::running;
+    switch (entry.until) {
+      case Waiter::Until::step_completed:
+        return !is_active || (entry.step < saga.steps().size() &&
+                              saga.step_state(entry.step) == sagas::StepState::completed);
+      case Waiter::Until::not_running:
+        return !is_active;
+      case Waiter::Until::finished:
         break;
     }
     return false;
   };
-  std::vector<Waiter>& all = at->second;
-  const auto first = std::stable_partition(all.begin(), all.end(), std::not_fn(is_over));
-  std::vector<Waiter> told(std::make_move_iterator(first), std::make_move_iterator(all.end()));
-  all.erase(first, all.end());
-  if (all.empty()) waiters_.erase(at);
-  for (const Waiter& each : told)
-    each.done(
-        stands(saga, each.until == Waiter::Until::step_is_done ? std::optional(each.step) : std::nullopt));
+  std::vector<Waiter>& pending = it->second;
+  const auto first = std::stable_partition(pending.begin(), pending.end(), std::not_fn(is_satisfied));
+  std::vector<Waiter> satisfied(std::make_move_iterator(first), std::make_move_iterator(pending.end()));
+  pending.erase(first, pending.end());
+  if (pending.empty()) waiters_.erase(it);
+  for (const Waiter& entry : satisfied)
+    entry.done(make_status(
+        saga, entry.until == Waiter::Until::step_completed ? std::optional(entry.step) : std::nullopt));
 }
 
-void SagaService::end() {
+void SagaService::shutdown() {
   for (const auto& [id, waiters] : std::exchange(waiters_, {})) {
-    for (const Waiter& each : waiters)
-      each.done(reject(Code::not_ready, "leadership was lost; retry the request"));
+    for (const Waiter& entry : waiters)
+      entry.done(reject(Code::not_ready, "leadership was lost; retry the request"));
   }
 }
 
-void SagaService::look_at_owner(const sagas::SagaId& id) {
+void SagaService::track_owner(const sagas::SagaId& id) {
   const sagas::Saga* const saga = leader_.machine.sagas().find(id);
-  const auto& ended = leader_.machine.ended();
+  const auto& ended = leader_.machine.finished_saga();
   const std::uint64_t owner = saga != nullptr            ? saga->definition().owner
                               : ended && ended->id == id ? ended->saga.definition().owner
                                                          : 0;
   if (owner == 0) return;
   if (saga != nullptr && saga->is_open()) {
-    const auto [at, is_new] = owners_.try_emplace(owner);
-    if (is_new) at->second.seen_ms = leader_.monotonic_ms();
-    at->second.sagas.insert(id);
-  } else if (const auto at = owners_.find(owner); at != owners_.end()) {
-    at->second.sagas.erase(id);
-    if (at->second.sagas.empty()) owners_.erase(at);
+    const auto [it, is_new] = owners_.try_emplace(owner);
+    if (is_new) it->second.last_seen_ms = leader_.monotonic_ms();
+    it->second.sagas.insert(id);
+  } else if (const auto it = owners_.find(owner); it != owners_.end()) {
+    it->second.sagas.erase(id);
+    if (it->second.sagas.empty()) owners_.erase(it);
   }
 }
 
 // Aborts the sagas of owners without a session. A new leader restarts each owner's timeout.
-void SagaService::look_at_owners() {
+void SagaService::expire_owners() {
   for (auto& [number, owner] : owners_) {
-    if (leader_.delivery.has_owner(number)) owner.seen_ms = leader_.monotonic_ms();
-    if (leader_.monotonic_ms() < owner.seen_ms + ownerless_ms_max) continue;
-    for (const sagas::SagaId& each : owner.sagas) give_up(each, "the process that owned the saga disconnected");
+    if (leader_.delivery.has_owner(number)) owner.last_seen_ms = leader_.monotonic_ms();
+    if (leader_.monotonic_ms() < owner.last_seen_ms + owner_timeout_ms) continue;
+    for (const sagas::SagaId& entry : owner.sagas)
+      request_abort(entry, "the process that owned the saga disconnected");
   }
 }
 
 void SagaService::tick() {
-  attempts_.pass(leader_.clock_ms());
-  look_at_owners();
-  std::vector<sagas::SagaId> late;
+  scheduler_.tick(leader_.clock_ms());
+  expire_owners();
+  std::vector<sagas::SagaId> expired;
   for (const auto& [id, waiters] : waiters_) {
     if (std::any_of(waiters.begin(), waiters.end(),
-                    [&](const Waiter& each) { return each.until_ms <= leader_.monotonic_ms(); }))
-      late.push_back(id);
+                    [&](const Waiter& entry) { return entry.deadline_ms <= leader_.monotonic_ms(); }))
+      expired.push_back(id);
   }
-  for (const sagas::SagaId& id : late) tell_waiters(id, *leader_.machine.sagas().find(id));
+  for (const sagas::SagaId& id : expired) notify_waiters(id, *leader_.machine.sagas().find(id));
 }
 
-Result<SagaStands, Problem> SagaService::status_of_absent(const sagas::SagaId& id,
-                                                          std::optional<std::size_t> step) {
-  for (const RecentSagas::Ended& ended : leader_.local.recent_sagas.all()) {
-    if (ended.id == id) return stands(ended.saga, step);
+Result<SagaStatus, Error> SagaService::status_of_absent(const sagas::SagaId& id,
+                                                        std::optional<std::size_t> step) {
+  for (const RecentSagas::Finished& ended : leader_.local.recent_sagas.all()) {
+    if (ended.id == id) return make_status(ended.saga, step);
   }
-  const txn::Verdict verdict = transactions_.look(id.xid).verdict;
+  const txn::Verdict verdict = transactions_.peek_outcome(id.xid).verdict;
   const std::string saga = to_string(id);
   if (verdict == txn::Verdict::committed || verdict == txn::Verdict::forgotten)
     return reject(
         Code::unknown,
-        fmt::format("saga {} has finished and its outcome is no longer in memory; `vow saga show {}` searches "
-                    "the history",
-                    saga, saga));
-  if (verdict != txn::Verdict::rolled_back && verdict != txn::Verdict::not_ours &&
+        fmt::format(
+            "saga {} has finished and its outcome is no longer in memory; `vow saga show {}` searches "
+            "the history",
+            saga, saga));
+  if (verdict != txn::Verdict::rolled_back && verdict != txn::Verdict::wrong_cluster &&
       verdict != txn::Verdict::nothing_to_commit)
     return reject(Code::not_ready,
                   fmt::format("the transaction that starts saga {} is not decided yet; retry later", saga));
@@ -199,13 +204,13 @@ Result<SagaStands, Problem> SagaService::status_of_absent(const sagas::SagaId& i
                 fmt::format("saga {} never started because its transaction did not commit", saga));
 }
 
-wire::Sagas SagaService::running(const wire::Sagas& among) const {
-  wire::Sagas found;
-  for (const std::string& each : among.xids) {
-    const auto xid = txn::parse_xid(each);
-    if (xid && leader_.machine.sagas().has_any_of(*xid)) found.xids.push_back(each);
+wire::SagaXids SagaService::running(const wire::SagaXids& request) const {
+  wire::SagaXids result;
+  for (const std::string& entry : request.xids) {
+    const auto xid = txn::parse_xid(entry);
+    if (xid && leader_.machine.sagas().has_sagas(*xid)) result.xids.push_back(entry);
   }
-  return found;
+  return result;
 }
 
 }  // namespace vow::services

@@ -16,14 +16,14 @@ struct StepRequest {
   std::string body;  // JSON
 };
 
-class StepCaller {
+class HttpStepClient {
  public:
-  virtual ~StepCaller() = default;
+  virtual ~HttpStepClient() = default;
   // Sends the request. Calls `done` exactly once, with the response or on timeout. Both run on the loop.
-  virtual void call(StepRequest request, std::function<void(sagas::Answer)> done) = 0;
+  virtual void call(StepRequest request, std::function<void(sagas::AttemptResult)> done) = 0;
 };
 
 // Maps an HTTP response to the result of an attempt.
-[[nodiscard]] sagas::Answer answer_of(int status, std::string body);
+[[nodiscard]] sagas::AttemptResult to_attempt_result(int status, std::string body);
 
 }  // namespace vow::services

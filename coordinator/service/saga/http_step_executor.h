@@ -11,7 +11,7 @@
 namespace vow::services {
 
 struct HttpStepOptions {
-  StepCaller* caller = nullptr;  // null: HTTP steps fail
+  HttpStepClient* client = nullptr;  // null: HTTP steps fail
   std::size_t max_requests_per_host = 0;
 };
 
@@ -31,8 +31,8 @@ class HttpStepExecutor final : public StepExecutor {
     std::deque<sagas::Attempt> waiting;  // includes cancelled attempts, which are missing from waiting_
   };
 
-  void request_next(const std::string& host);
-  void request(const sagas::Attempt& attempt, const std::string& host);
+  void send_queued(const std::string& host);
+  void send(const sagas::Attempt& attempt, const std::string& host);
 
   const LeaderContext& leader_;
   const HttpStepOptions options_;

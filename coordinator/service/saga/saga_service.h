@@ -24,87 +24,88 @@ namespace vow::services {
 class SagaService final : public SagaApi {
  public:
   // How long the owner of a dynamic saga may be without a session before the saga is aborted.
-  static constexpr std::uint64_t ownerless_ms_max = 10'000;
+  static constexpr std::uint64_t owner_timeout_ms = 10'000;
   // `leader` and `transactions` must outlive this object.
   SagaService(LeaderContext& leader, TxnService& transactions, HttpStepOptions http, Random random);
   SagaService(const SagaService&) = delete;
   SagaService& operator=(const SagaService&) = delete;
 
-  wire::Sagas running(const wire::Sagas& among) const override;
-  void add_step(sagas::AddStep step, std::uint32_t wait_ms, SagaStandsDone done) override;
-  void end_saga(const sagas::SagaId& saga, std::optional<std::string> undo, SagaStandsDone done) override;
-  void await_saga(const sagas::SagaId& saga, std::uint32_t wait_ms, SagaStandsDone done) override;
+  wire::SagaXids running(const wire::SagaXids& request) const override;
+  void add_step(sagas::AddStep step, std::uint32_t wait_ms, SagaStatusCallback done) override;
+  void end_saga(const sagas::SagaId& saga, std::optional<std::string> abort_reason,
+                SagaStatusCallback done) override;
+  void await_saga(const sagas::SagaId& saga, std::uint32_t wait_ms, SagaStatusCallback done) override;
 
   // Must be called for every applied saga record, even if it had no effect.
-  void applied(const sagas::Record& record);
+  void on_applied(const sagas::Record& record);
   // Handles a transaction that all participants have committed.
-  void committed(const txn::Xid& xid);
+  void on_committed(const txn::Xid& xid);
   [[nodiscard]] SessionStepExecutor& session_executor() { return session_executor_; }
 
   void tick();
   // Resumes a batch of the sagas from earlier terms.
-  void resume_some();
+  void resume_batch();
   [[nodiscard]] bool is_resuming() const { return resume_slot_ < leader_.machine.sagas().slots(); }
-  void carry_out();
-  [[nodiscard]] bool has_output() const { return attempts_.has_output(); }
+  void process_output();
+  [[nodiscard]] bool has_output() const { return scheduler_.has_output(); }
 
   // Completes all waiting calls when leadership is lost.
-  void end();
+  void shutdown();
 
-  [[nodiscard]] bool retry(const sagas::SagaId& saga) { return attempts_.retry(saga, leader_.clock_ms()); }
+  [[nodiscard]] bool retry(const sagas::SagaId& saga) { return scheduler_.retry(saga, leader_.clock_ms()); }
 
-  [[nodiscard]] const sagas::Attempts& attempts() const { return attempts_; }
+  [[nodiscard]] const sagas::StepScheduler& scheduler() const { return scheduler_; }
   [[nodiscard]] const LeaderContext& context() const { return leader_; }
   [[nodiscard]] const TxnService& transactions() const { return transactions_; }
 
  private:
   // Returns true once all branches of the saga's transaction have committed, because its steps may read that
   // transaction's writes.
-  [[nodiscard]] bool may_begin(const sagas::SagaId& saga);
+  [[nodiscard]] bool can_start(const sagas::SagaId& saga);
   void propose(sagas::Record record);
-  void answered(const sagas::Attempt& attempt, sagas::Answer answer);
+  void on_result(const sagas::Attempt& attempt, sagas::AttemptResult result);
   // Withdraws the attempt. Returns false if it has already been sent.
-  [[nodiscard]] bool call_back(const sagas::Attempt& attempt);
+  [[nodiscard]] bool cancel(const sagas::Attempt& attempt);
   void send(const sagas::Attempt& attempt);
   // Completes a transactional step once all branches of its committed transaction have finished.
-  void await_databases(const sagas::Attempt& attempt);
-  void confirmed(const sagas::Attempt& attempt);
+  void await_branches(const sagas::Attempt& attempt);
+  void on_step_confirmed(const sagas::Attempt& attempt);
   [[nodiscard]] StepExecutor& executor_for(const sagas::Step& step);
 
   // A call that waits for a saga.
   struct Waiter {
-    enum class Until : std::uint8_t { step_is_done, will_not_go_on, has_ended };
-    Until until = Until::has_ended;
+    enum class Until : std::uint8_t { step_completed, not_running, finished };
+    Until until = Until::finished;
     std::size_t step = 0;
-    std::uint64_t until_ms = 0;
-    SagaStandsDone done;
+    std::uint64_t deadline_ms = 0;
+    SagaStatusCallback done;
   };
   [[nodiscard]] bool is_running(const sagas::SagaId& saga) const {
     return leader_.machine.sagas().find(saga) != nullptr;
   }
   // Returns the response for a saga that has ended or has not begun. `step` selects the output to include.
-  [[nodiscard]] Result<SagaStands, Problem> status_of_absent(const sagas::SagaId& saga,
-                                                             std::optional<std::size_t> step = {});
+  [[nodiscard]] Result<SagaStatus, Error> status_of_absent(const sagas::SagaId& saga,
+                                                           std::optional<std::size_t> step = {});
   // Aborts the saga if that is still possible.
-  void give_up(const sagas::SagaId& saga, std::string why);
+  void request_abort(const sagas::SagaId& saga, std::string reason);
   void wait(const sagas::SagaId& saga, Waiter waiter);
-  void tell_waiters(const sagas::SagaId& id, const sagas::Saga& saga);
+  void notify_waiters(const sagas::SagaId& id, const sagas::Saga& saga);
   // Tracks the saga under its owner while steps can still be added.
-  void look_at_owner(const sagas::SagaId& saga);
-  void look_at_owners();
+  void track_owner(const sagas::SagaId& saga);
+  void expire_owners();
 
   LeaderContext& leader_;
   TxnService& transactions_;
-  sagas::Attempts attempts_;
+  sagas::StepScheduler scheduler_;
   SessionStepExecutor session_executor_;
   HttpStepExecutor http_executor_;
   std::size_t resume_slot_ = 0;
-  std::set<sagas::SagaId> early_;  // sagas that wait for their transaction to finish
+  std::set<sagas::SagaId> deferred_;  // sagas that wait for their transaction to finish
   std::map<txn::Xid, std::vector<sagas::Attempt>>
       by_transaction_;  // transactional steps with unfinished branches
   std::map<sagas::SagaId, std::vector<Waiter>> waiters_;
   struct Owner {
-    std::uint64_t seen_ms = 0;
+    std::uint64_t last_seen_ms = 0;
     std::set<sagas::SagaId> sagas;  // open sagas only
   };
   std::map<std::uint64_t, Owner> owners_;

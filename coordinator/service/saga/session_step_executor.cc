@@ -9,83 +9,85 @@ namespace {
 
 // Bounds the saga data examined for one poll response. This limits the time on the loop, and keeps the inputs
 // within the 1 MiB frames that clients accept.
-constexpr std::size_t inputs_bytes_max = 512u << 10;
+constexpr std::size_t max_inputs_bytes = 512u << 10;
 
-sagas::Attempt attempt_of(const txn::Xid& xid, const StepKey& key) {
+sagas::Attempt to_attempt(const txn::Xid& xid, const StepKey& key) {
   return {.saga = {xid, key.saga},
           .task = {key.step, key.compensates},
-          .nth = key.attempt,
-          .was_done = key.was_done};
+          .number = key.attempt,
+          .was_completed = key.was_completed};
 }
 
 }  // namespace
 
 StepKey step_key(const sagas::Attempt& attempt) {
-  static_assert(sagas::sagas_of_transaction_max <= UINT8_MAX && sagas::steps_max <= UINT16_MAX);
-  return {.saga = static_cast<std::uint8_t>(attempt.saga.nth),
+  static_assert(sagas::max_sagas_per_transaction <= UINT8_MAX && sagas::max_steps <= UINT16_MAX);
+  return {.saga = static_cast<std::uint8_t>(attempt.saga.index),
           .step = static_cast<std::uint16_t>(attempt.task.step),
-          .attempt = attempt.nth,
-          .compensates = attempt.task.compensates,
-          .was_done = attempt.was_done};
+          .attempt = attempt.number,
+          .compensates = attempt.task.compensation,
+          .was_completed = attempt.was_completed};
 }
 
 void SessionStepExecutor::start(const sagas::Attempt& attempt, const sagas::Step& step) {
-  leader_.delivery.instruct(attempt.saga.xid, step_key(attempt), step.call, leader_.monotonic_ms());
+  leader_.delivery.enqueue(attempt.saga.xid, step_key(attempt), step.call, leader_.monotonic_ms());
 }
 
 bool SessionStepExecutor::cancel(const sagas::Attempt& attempt) {
-  const auto progress = leader_.delivery.progress_of(attempt.saga.xid, step_key(attempt));
-  if (!progress || progress->place == Place::in_flight) return false;
-  leader_.delivery.forget(attempt.saga.xid, step_key(attempt));
+  const auto progress = leader_.delivery.find_progress(attempt.saga.xid, step_key(attempt));
+  if (!progress || progress->state == CommandState::in_flight) return false;
+  leader_.delivery.cancel(attempt.saga.xid, step_key(attempt));
   return true;
 }
 
-void SessionStepExecutor::reported(const Report& report) {
-  using Kind = sagas::Answer::Kind;
-  const Kind kind = report.done ? Kind::done : report.refused ? Kind::refused : Kind::error;
-  on_result_(attempt_of(report.xid, report.key.step()), {kind, report.done ? report.output : report.error});
+void SessionStepExecutor::on_report(const Report& report) {
+  using Kind = sagas::AttemptResult::Kind;
+  const Kind kind = report.completed ? Kind::completed : report.refused ? Kind::refused : Kind::error;
+  on_result_(to_attempt(report.xid, report.key.step()),
+             {kind, report.completed ? report.output : report.error});
 }
 
-void SessionStepExecutor::fill_in(std::vector<Command>& commands) {
+void SessionStepExecutor::attach_inputs(std::vector<Command>& commands) {
   std::size_t bytes = 0;
-  for (Command& each : commands) {
-    if (!each.key.is_step()) continue;
-    if (bytes > inputs_bytes_max) {
-      leader_.delivery.was_not_sent(each);
+  for (Command& entry : commands) {
+    if (!entry.key.is_step()) continue;
+    if (bytes > max_inputs_bytes) {
+      leader_.delivery.requeue(entry);
     } else {
-      bytes += describe(each);
+      bytes += attach_input(entry);
     }
   }
-  std::erase_if(commands, [](const Command& each) { return each.key.is_step() && !each.step; });
+  std::erase_if(commands, [](const Command& entry) { return entry.key.is_step() && !entry.step; });
 }
 
-std::size_t SessionStepExecutor::describe(Command& command) {
-  const sagas::Attempt attempt = attempt_of(command.xid, command.key.step());
-  const auto at_work = attempts_.at_work(attempt.saga);
-  const auto awaited = std::find_if(at_work.begin(), at_work.end(), [&](const auto& each) {
-    return each.attempt.task == attempt.task && each.attempt.nth == attempt.nth && !each.attempt.awaits;
+std::size_t SessionStepExecutor::attach_input(Command& command) {
+  const sagas::Attempt attempt = to_attempt(command.xid, command.key.step());
+  const auto in_flight = scheduler_.in_flight(attempt.saga);
+  const auto awaited = std::find_if(in_flight.begin(), in_flight.end(), [&](const auto& entry) {
+    return entry.attempt.task == attempt.task && entry.attempt.number == attempt.number &&
+           !entry.attempt.awaited_xid;
   });
-  if (awaited == at_work.end()) {
-    leader_.delivery.forget(command.xid, command.key);
+  if (awaited == in_flight.end()) {
+    leader_.delivery.cancel(command.xid, command.key);
     return 0;
   }
   const sagas::Saga& saga = *leader_.machine.sagas().find(attempt.saga);
-  auto input = sagas::input_of(saga, {attempt.task.step, false});
+  auto input = sagas::resolve_input(saga, {attempt.task.step, false});
   if (!input) {
-    leader_.delivery.forget(command.xid, command.key);
+    leader_.delivery.cancel(command.xid, command.key);
     reject_input(attempt, input.error());
     return 0;
   }
   const sagas::Step& step = saga.definition().steps[attempt.task.step];
   const std::size_t bytes = saga.bytes() + input->size();
-  command.step = StepToDo{.saga = to_string(attempt.saga),
+  command.step = StepTask{.saga = to_string(attempt.saga),
                           .name = step.name,
                           .input = *std::move(input),
-                          .may_refuse = !attempt.task.compensates && saga.may_refuse(attempt.task.step),
-                          .may_be_undone = !step.compensate.value_or("").empty()};
-  if (attempt.task.compensates && awaited->attempt.was_done) {
-    command.step->by_hand = saga.steps()[attempt.task.step].by_hand;
-    command.step->output = saga.output_of(attempt.task.step);
+                          .may_refuse = !attempt.task.compensation && saga.may_refuse(attempt.task.step),
+                          .compensable = !step.compensation.value_or("").empty()};
+  if (attempt.task.compensation && awaited->attempt.was_completed) {
+    command.step->manual = saga.steps()[attempt.task.step].manual;
+    command.step->output = saga.step_output(attempt.task.step);
   }
   return bytes;
 }

@@ -11,7 +11,7 @@ namespace vow::services {
 
 class StepExecutor {
  public:
-  using OnResult = std::function<void(const sagas::Attempt&, sagas::Answer)>;
+  using OnResult = std::function<void(const sagas::Attempt&, sagas::AttemptResult)>;
 
   explicit StepExecutor(OnResult on_result) : on_result_(std::move(on_result)) {}
   virtual ~StepExecutor() = default;
@@ -25,8 +25,8 @@ class StepExecutor {
   // Ends an attempt whose input cannot be built. The input never changes, so no attempt can have executed the
   // step, and there is nothing to compensate.
   void reject_input(const sagas::Attempt& attempt, std::string error) const {
-    using Kind = sagas::Answer::Kind;
-    on_result_(attempt, {attempt.task.compensates ? Kind::done : Kind::refused, std::move(error)});
+    using Kind = sagas::AttemptResult::Kind;
+    on_result_(attempt, {attempt.task.compensation ? Kind::completed : Kind::refused, std::move(error)});
   }
 
   const OnResult on_result_;

@@ -8,104 +8,103 @@
 
 namespace vow::services {
 
-Result<SessionOpened, Problem> SessionService::open_session(const OpenSession& request) {
-  if (leader_.local.draining) return Failure{leader_.local.not_leading()};
+Result<OpenSessionResponse, Error> SessionService::open_session(const OpenSessionRequest& request) {
+  if (leader_.local.draining) return Failure{leader_.local.not_leader_error()};
   const Delivery& delivery = leader_.delivery;
-  if (delivery.session_count() >= sessions_max_) {
-    leader_.count_refusal("sessions.max");
+  if (delivery.session_count() >= max_sessions_) {
+    leader_.count_rejection("sessions.max");
     return reject(Code::overloaded,
-                  fmt::format("too many sessions: {} are open (sessions.max)",
-                              delivery.session_count()));
+                  fmt::format("too many sessions: {} are open (sessions.max)", delivery.session_count()));
   }
-  const std::size_t resources_max = transactions_.options().open.resources_max;
-  const bool may_be_many = delivery.served_count() + request.serves.size() > resources_max;
-  const std::size_t served = may_be_many ? delivery.served_count_with(request.serves) : 0;
-  if (served > resources_max && served > delivery.served_count()) {
-    leader_.count_refusal("transactions.resources_max");
-    return reject(Code::overloaded,
-                  fmt::format("too many resources: {} are served, and this session would exceed the limit of {} "
-                              "(transactions.resources_max)",
-                              delivery.served_count(), resources_max));
+  const std::size_t max_resources = transactions_.options().open.max_resources;
+  const bool may_exceed_limit = delivery.served_count() + request.resources.size() > max_resources;
+  const std::size_t served = may_exceed_limit ? delivery.served_count_with(request.resources) : 0;
+  if (served > max_resources && served > delivery.served_count()) {
+    leader_.count_rejection("transactions.max_resources");
+    return reject(
+        Code::overloaded,
+        fmt::format("too many resources: {} are served, and this session would exceed the limit of {} "
+                    "(transactions.max_resources)",
+                    delivery.served_count(), max_resources));
   }
   if (!leader_.has_session_number_left())
     return reject(Code::overloaded,
                   "the session numbers of this term are exhausted; a new leader resets them");
   const txn::SessionNumber session = leader_.next_session();
-  transactions_.session_opened(session);
+  transactions_.on_session_opened(session);
   leader_.delivery.open(session, request, leader_.monotonic_ms());
-  return SessionOpened{
+  return OpenSessionResponse{
       .session = txn::session_number(leader_.term, static_cast<std::uint32_t>(session.value())),
-      .cell = leader_.machine.decisions().cell(),
+      .cluster_id = leader_.machine.decisions().cluster_id(),
       .incarnation = leader_.machine.decisions().incarnation(),
       .term = leader_.term,
       .clock_ms = leader_.clock_ms(),
-      .expires_after_ms = static_cast<std::uint32_t>(delivery.options().session_expires_ms),
-      .timeout_s_max = transactions_.options().open.timeout_s_max};
+      .expires_after_ms = static_cast<std::uint32_t>(delivery.options().session_timeout_ms),
+      .max_timeout_s = transactions_.options().open.max_timeout_s};
 }
 
-void SessionService::cut_off(txn::SessionNumber session, std::uint64_t over) {
-  leader_.delivery.cut_off(leader_.here(session), over, leader_.monotonic_ms());
+void SessionService::on_disconnect(txn::SessionNumber session, std::uint64_t connection_id) {
+  leader_.delivery.on_disconnect(leader_.local_session(session), connection_id, leader_.monotonic_ms());
 }
 
 void SessionService::close_session(txn::SessionNumber session) {
-  leader_.delivery.close(leader_.here(session), leader_.monotonic_ms());
+  leader_.delivery.close(leader_.local_session(session), leader_.monotonic_ms());
 }
 
-void SessionService::poll(const Poll& poll, PollDone done) {
+void SessionService::poll(const PollRequest& poll, PollCallback done) {
   last_poll_ = last_poll_.next();
   polls_.emplace(last_poll_, std::move(done));
-  Poll as_known_here = poll;
-  as_known_here.session = leader_.here(poll.session);
-  leader_.delivery.poll(as_known_here, last_poll_, leader_.monotonic_ms());
+  PollRequest local_poll = poll;
+  local_poll.session = leader_.local_session(poll.session);
+  leader_.delivery.poll(local_poll, last_poll_, leader_.monotonic_ms());
 }
 
 void SessionService::report(txn::SessionNumber session, const Report& report) {
-  leader_.delivery.report(leader_.here(session), report, leader_.monotonic_ms());
+  leader_.delivery.report(leader_.local_session(session), report, leader_.monotonic_ms());
 }
 
 // Processes that handle parallel calls of one transaction do not know each other's resources, so add those of
 // the branches that have voted.
-Result<wire::Deadlocks, Problem> SessionService::find_deadlocks(txn::SessionNumber session,
-                                                                std::vector<wire::Wait> waits) {
-  if (!leader_.delivery.has_session(leader_.here(session)))
+Result<wire::FindDeadlocksResponse, Error> SessionService::find_deadlocks(txn::SessionNumber session,
+                                                                          std::vector<wire::LockWait> waits) {
+  if (!leader_.delivery.has_session(leader_.local_session(session)))
     return reject(Code::no_session, "the session is not open; open a new session");
-  for (wire::Wait& each : waits) {
-    const auto xid = txn::parse_xid(each.xid);
-    const txn::Transaction* known = xid ? transactions_.open().find(*xid) : nullptr;
-    if (known == nullptr) continue;
-    for (const txn::OpenBranch& branch : known->branches)
-      if (branch.holds_work()) each.works_in.push_back(branch.resource);
+  for (wire::LockWait& wait : waits) {
+    const auto xid = txn::parse_xid(wait.xid);
+    const txn::Transaction* transaction = xid ? transactions_.open().find(*xid) : nullptr;
+    if (transaction == nullptr) continue;
+    for (const txn::OpenBranch& branch : transaction->branches)
+      if (branch.has_work()) wait.held_resources.push_back(branch.resource);
   }
-  auto victims = deadlocks_.report(leader_.here(session), std::move(waits), leader_.monotonic_ms());
+  auto victims = deadlocks_.report(leader_.local_session(session), std::move(waits), leader_.monotonic_ms());
   if (!victims)
-    return reject(
-        Code::overloaded,
-        "too many waiting transactions for deadlock detection; deadlocks will be resolved by lock "
-        "timeouts");
-  wire::Deadlocks found;
-  found.victims = *std::move(victims);
-  return found;
+    return reject(Code::overloaded,
+                  "too many waiting transactions for deadlock detection; deadlocks will be resolved by lock "
+                  "timeouts");
+  wire::FindDeadlocksResponse response;
+  response.victims = *std::move(victims);
+  return response;
 }
 
 void SessionService::deliver() {
   Delivery::Output output = leader_.delivery.take_output();
-  for (Delivery::Answered& answered : output.polls) {
-    const auto waiting = polls_.extract(answered.token);
-    VOW_CHECK(!waiting.empty(), "poll {} was completed twice", answered.token.value());
-    waiting.mapped()(response_to(std::move(answered)));
+  for (Delivery::PollResult& result : output.polls) {
+    const auto waiting = polls_.extract(result.token);
+    VOW_CHECK(!waiting.empty(), "poll {} was completed twice", result.token.value());
+    waiting.mapped()(make_response(std::move(result)));
   }
-  for (const Delivery::Confirmed& confirmed : output.confirmed) transactions_.confirmed(confirmed);
-  for (const Report& report : output.steps) sagas_.session_executor().reported(report);
+  for (const Delivery::Confirmed& confirmed : output.confirmed) transactions_.on_confirmed(confirmed);
+  for (const Report& report : output.steps) sagas_.session_executor().on_report(report);
 }
 
-Result<Polled, Problem> SessionService::response_to(Delivery::Answered poll) {
-  using End = Delivery::Answered::End;
-  if (poll.how == End::ended) return reject(Code::no_session, "the session has ended");
-  if (poll.how == End::no_session)
+Result<PollResponse, Error> SessionService::make_response(Delivery::PollResult poll) {
+  using Status = Delivery::PollResult::Status;
+  if (poll.status == Status::ended) return reject(Code::no_session, "the session has ended");
+  if (poll.status == Status::no_session)
     return reject(Code::no_session,
                   "the session has expired or was not opened in this term; open a new session");
-  sagas_.session_executor().fill_in(poll.commands);
-  return Polled{leader_.clock_ms(), leader_.term, std::move(poll.commands)};
+  sagas_.session_executor().attach_inputs(poll.commands);
+  return PollResponse{leader_.clock_ms(), leader_.term, std::move(poll.commands)};
 }
 
 }  // namespace vow::services

@@ -11,31 +11,31 @@ namespace vow::services {
 
 class SessionService final : public SessionApi {
  public:
-  SessionService(std::size_t sessions_max, LeaderContext& leader, TxnService& transactions,
+  SessionService(std::size_t max_sessions, LeaderContext& leader, TxnService& transactions,
                  SagaService& sagas)
-      : sessions_max_(sessions_max), leader_(leader), transactions_(transactions), sagas_(sagas) {}
+      : max_sessions_(max_sessions), leader_(leader), transactions_(transactions), sagas_(sagas) {}
 
-  Result<SessionOpened, Problem> open_session(const OpenSession& request) override;
+  Result<OpenSessionResponse, Error> open_session(const OpenSessionRequest& request) override;
   void close_session(txn::SessionNumber session) override;
-  void cut_off(txn::SessionNumber session, std::uint64_t over) override;
-  void poll(const Poll& poll, PollDone done) override;
+  void on_disconnect(txn::SessionNumber session, std::uint64_t connection_id) override;
+  void poll(const PollRequest& poll, PollCallback done) override;
   void report(txn::SessionNumber session, const Report& report) override;
-  Result<wire::Deadlocks, Problem> find_deadlocks(txn::SessionNumber session,
-                                                  std::vector<wire::Wait> waits) override;
+  Result<wire::FindDeadlocksResponse, Error> find_deadlocks(txn::SessionNumber session,
+                                                            std::vector<wire::LockWait> waits) override;
 
   // Takes the output of Delivery and dispatches it.
   void deliver();
-  [[nodiscard]] const Deadlocks& deadlocks() const { return deadlocks_; }
+  [[nodiscard]] const DeadlockDetector& deadlocks() const { return deadlocks_; }
 
  private:
-  [[nodiscard]] Result<Polled, Problem> response_to(Delivery::Answered poll);
+  [[nodiscard]] Result<PollResponse, Error> make_response(Delivery::PollResult poll);
 
-  const std::size_t sessions_max_;
+  const std::size_t max_sessions_;
   LeaderContext& leader_;
   TxnService& transactions_;
   SagaService& sagas_;
-  Deadlocks deadlocks_;
-  std::unordered_map<PollToken, PollDone> polls_;
+  DeadlockDetector deadlocks_;
+  std::unordered_map<PollToken, PollCallback> polls_;
   PollToken last_poll_;
 };
 

@@ -5,29 +5,29 @@
 
 namespace vow::services {
 
-void HotRows::sample(const std::vector<const wire::Wait*>& waits) {
-  for (auto& [place, average] : waiting_) average *= 1 - weight;
+void HotRows::sample(const std::vector<const wire::LockWait*>& waits) {
+  for (auto& [key, average] : waiting_) average *= 1 - weight;
   // Evict rows with only a single past wait.
-  std::erase_if(waiting_, [](const auto& each) { return each.second < weight * 0.85; });
-  for (const wire::Wait* each : waits) {
-    const std::pair place(each->waits_in, each->row);
-    if (waiting_.size() < kept_max || waiting_.contains(place)) waiting_[place] += weight;
+  std::erase_if(waiting_, [](const auto& entry) { return entry.second < weight * 0.85; });
+  for (const wire::LockWait* entry : waits) {
+    const std::pair key(entry->awaited_resource, entry->row);
+    if (waiting_.size() < max_tracked || waiting_.contains(key)) waiting_[key] += weight;
   }
 }
 
-std::vector<wire::HotRow> HotRows::shown() const {
-  std::vector<wire::HotRow> all;
-  for (const auto& [place, average] : waiting_) {
+std::vector<wire::HotRow> HotRows::top() const {
+  std::vector<wire::HotRow> rows;
+  for (const auto& [key, average] : waiting_) {
     if (average < 0.5) continue;
-    wire::HotRow& one = all.emplace_back();
-    one.resource = place.first;
-    one.row = place.second;
-    one.waiting = std::llround(average);
+    wire::HotRow& row = rows.emplace_back();
+    row.resource = key.first;
+    row.row = key.second;
+    row.waiting = std::llround(average);
   }
-  std::stable_sort(all.begin(), all.end(),
+  std::stable_sort(rows.begin(), rows.end(),
                    [](const auto& a, const auto& b) { return a.waiting > b.waiting; });
-  all.resize(std::min(all.size(), shown_max));
-  return all;
+  rows.resize(std::min(rows.size(), max_listed));
+  return rows;
 }
 
 }  // namespace vow::services

@@ -14,15 +14,15 @@ namespace vow::services {
 
 class HotRows {
  public:
-  static constexpr std::uint64_t sample_every_ms = 250;
-  void sample(const std::vector<const wire::Wait*>& waits);
+  static constexpr std::uint64_t sample_interval_ms = 250;
+  void sample(const std::vector<const wire::LockWait*>& waits);
   // Returns the most contended rows first.
-  [[nodiscard]] std::vector<wire::HotRow> shown() const;
+  [[nodiscard]] std::vector<wire::HotRow> top() const;
 
  private:
   static constexpr double weight = 0.1;  // weight of the latest sample
-  static constexpr std::size_t kept_max = 1'000;
-  static constexpr std::size_t shown_max = 20;
+  static constexpr std::size_t max_tracked = 1'000;
+  static constexpr std::size_t max_listed = 20;
 
   std::map<std::pair<std::string, std::string>, double> waiting_;  // by resource and row
 };

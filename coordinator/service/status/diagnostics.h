@@ -10,16 +10,16 @@ namespace vow::services {
 // The leader's observations over the last few seconds.
 struct Trends {
   static constexpr std::uint64_t lag_ms = 2'000;
-  static constexpr std::uint64_t samples_ms = 10'000;
-  Index committed_before;  // commit index `lag_ms` ago
+  static constexpr std::uint64_t window_ms = 10'000;
+  Index past_commit_index;  // commit index `lag_ms` ago
   std::vector<wire::HotRow> hot_rows;
   std::vector<wire::Sample> samples;
 };
 
-inline constexpr std::size_t findings_max = 20;
+inline constexpr std::size_t max_findings = 20;
 
 // Returns the findings, critical ones first. The list may be incomplete if it has more than `max_findings`
 // entries.
-[[nodiscard]] std::vector<wire::Finding> findings_of(const StatusService& status, const Trends& trends);
+[[nodiscard]] std::vector<wire::Finding> diagnose(const StatusService& status, const Trends& trends);
 
 }  // namespace vow::services

@@ -7,13 +7,13 @@ namespace vow::services {
 namespace {
 
 // Bounds label cardinality. Beyond this many resources, only those with the largest backlogs are exported.
-constexpr std::size_t resources_measured_max = 1'000;
+constexpr std::size_t max_exported_resources = 1'000;
 
-std::vector<ResourceShown> measured(std::vector<ResourceShown> resources) {
-  if (resources.size() <= resources_measured_max) return resources;
+std::vector<ResourceInfo> limit_cardinality(std::vector<ResourceInfo> resources) {
+  if (resources.size() <= max_exported_resources) return resources;
   std::stable_sort(resources.begin(), resources.end(),
                    [](const auto& a, const auto& b) { return a.backlog > b.backlog; });
-  resources.resize(resources_measured_max);
+  resources.resize(max_exported_resources);
   return resources;
 }
 
@@ -34,110 +34,124 @@ Metric counter(std::string name, std::string help, std::uint64_t value, Labels l
 std::vector<Metric> StatusService::metrics() const {
   const raft::Raft& raft = node().raft();
   const txn::Decisions& decisions = machine().decisions();
-  std::vector<Metric> all{
-      gauge("vow_leading", "1 if this node is the leader and is serving requests, otherwise 0", leading_ ? 1 : 0),
+  std::vector<Metric> result{
+      gauge("vow_is_leader", "1 if this node is the leader and is serving requests, otherwise 0",
+            leader_ ? 1 : 0),
       gauge("vow_term", "Current Raft term", raft.term().value()),
-      gauge("vow_committed_index", "Index of the last log entry known to be committed", raft.commit().value()),
-      gauge("vow_applied_index", "Index of the last log entry that was applied", node().applied().index.value()),
+      gauge("vow_committed_index", "Index of the last log entry known to be committed",
+            raft.commit().value()),
+      gauge("vow_applied_index", "Index of the last log entry that was applied",
+            node().applied().index.value()),
       gauge("vow_snapshot_index", "Index of the last log entry in the latest snapshot",
             node().snapshot().index.value()),
       gauge("vow_decisions", "Number of commit decisions in the replicated state", decisions.size()),
       gauge("vow_decisions_unfinished", "Number of commit decisions with an unconfirmed branch",
             decisions.unfinished()),
       gauge("vow_sagas", "Number of running or compensating sagas", machine().sagas().size()),
-      gauge("vow_sagas_bytes", "Total size of the definitions, inputs and outputs of active sagas", machine().sagas().bytes()),
-      gauge("vow_locks_held", "Number of holders of named locks", machine().locks().held()),
+      gauge("vow_sagas_bytes", "Total size of the definitions, inputs and outputs of active sagas",
+            machine().sagas().bytes()),
+      gauge("vow_locks_held", "Number of holders of named locks", machine().locks().held_count()),
       gauge("vow_locks_waiting", "Number of requests waiting for a named lock",
-            machine().locks().entries().size() - machine().locks().held()),
+            machine().locks().entries().size() - machine().locks().held_count()),
       gauge("vow_leases", "Number of open lock leases", machine().locks().leases().size()),
       gauge("vow_committed_bits_bytes", "Memory used by the commit bitmap of compacted decisions",
             decisions.bit_bytes()),
       counter("vow_records_applied_total", "Total number of log records applied",
-              local_.replica.figures().records),
+              local_.replica.stats().records),
       counter("vow_record_bytes_applied_total", "Total size of the log records applied",
-              local_.replica.figures().bytes),
-      counter("vow_leaderships_total", "Total number of terms in which this node was the leader", local_.leaderships),
+              local_.replica.stats().bytes),
+      counter("vow_terms_led_total", "Total number of terms in which this node was the leader",
+              local_.terms_led),
   };
   for (const Check& check : checks())
-    all.push_back(gauge("vow_check_ok", "1 if the readiness check passes, otherwise 0", check.ok ? 1 : 0,
-                        {{"check", check.name}}));
-  if (leading_) add_metrics_of_leader(all);
-  return all;
+    result.push_back(gauge("vow_check_ok", "1 if the readiness check passes, otherwise 0", check.ok ? 1 : 0,
+                           {{"check", check.name}}));
+  if (leader_) add_leader_metrics(result);
+  return result;
 }
 
-void StatusService::add_metrics_of_leader(std::vector<Metric>& all) const {
-  const TxnService& transactions = leading_->transactions();
-  const Delivery& delivery = leading_->delivery();
+void StatusService::add_leader_metrics(std::vector<Metric>& result) const {
+  const TxnService& transactions = leader_->transactions();
+  const Delivery& delivery = leader_->delivery();
   for (const txn::State state : {txn::State::open, txn::State::preparing, txn::State::deciding,
                                  txn::State::committing, txn::State::rolling_back, txn::State::rolled_back}) {
-    all.push_back(gauge("vow_transactions", "Number of transactions in the leader's table, by state",
-                        transactions.open().count(state), {{"state", std::string(name(state))}}));
+    result.push_back(gauge("vow_transactions", "Number of transactions in the leader's table, by state",
+                           transactions.open().count(state), {{"state", std::string(name(state))}}));
   }
   const TxnService::Counters& counters = transactions.counters();
   const std::string help = "Total number of transactions completed in this term, by outcome";
-  all.push_back(counter("vow_transactions_total", help, counters.committed, {{"outcome", "committed"}}));
-  all.push_back(counter("vow_transactions_total", help, counters.rolled_back, {{"outcome", "rolled_back"}}));
-  all.push_back(
-      counter("vow_transactions_total", help, counters.only_read, {{"outcome", "nothing_to_commit"}}));
-  all.push_back(
+  result.push_back(counter("vow_transactions_total", help, counters.committed, {{"outcome", "committed"}}));
+  result.push_back(
+      counter("vow_transactions_total", help, counters.rolled_back, {{"outcome", "rolled_back"}}));
+  result.push_back(
+      counter("vow_transactions_total", help, counters.all_read_only, {{"outcome", "nothing_to_commit"}}));
+  result.push_back(
       counter("vow_rollbacks_unserved_total",
               "Total number of rollbacks with a branch still unserved one minute after the deadline",
               counters.unserved));
-  all.push_back(counter("vow_transactions_finished_total",
-                        "Total number of committed transactions confirmed by all branches", counters.finished));
-  all.push_back(counter("vow_transactions_resumed_total", "Total number of decisions resumed from earlier terms",
-                        counters.resumed));
-  all.push_back(counter("vow_votes_total", "Total number of votes received, including duplicates", counters.votes));
-  for (const auto& [limit, count] : leading_->context().refusals())
-    all.push_back(counter("vow_overloaded_total", "Total number of requests rejected because of overload, by limit",
-                          count, {{"limit", limit}}));
-  for (const Limit& limit : leading_->limits())
-    all.push_back(gauge("vow_limit_used_ratio", "Fraction of a limit in use; requests are rejected at 1",
-                        limit.share(), {{"limit", std::string(limit.setting)}}));
-  const DecisionTimes& times = transactions.decision_times();
-  all.push_back({"vow_decision_duration_seconds",
-                 "Latency from proposing a commit decision to applying it",
-                 Metric::Kind::histogram,
-                 {},
-                 times.sum_seconds(),
-                 times.buckets()});
-  all.push_back(
-      counter("vow_deadlocks_total",
-              "Total number of transactions chosen as victims of cross-resource deadlocks",
-              leading_->deadlocks().found()));
-  const LockService::Counters& of_locks = leading_->locks().counters();
-  all.push_back(counter("vow_locks_granted_total", "Total number of named locks granted", of_locks.granted));
-  all.push_back(counter("vow_lock_deadlocks_total", "Total number of lock requests rejected to prevent a deadlock",
-                        of_locks.deadlocks));
-  all.push_back(counter("vow_leases_expired_total",
-                        "Total number of leases that expired while holding or waiting for a lock", of_locks.expired));
-  const sagas::Attempts::Failing failing = leading_->sagas().attempts().failing();
-  const std::string last_failed = "Number of saga steps whose last attempt failed, by phase";
-  all.push_back(gauge("vow_saga_steps_failing", last_failed, failing.steps, {{"phase", "execute"}}));
-  all.push_back(gauge("vow_saga_steps_failing", last_failed, failing.compensations, {{"phase", "compensate"}}));
-  const auto& waiting = transactions.room_for_sagas().by_service();
-  if (waiting.size() <= resources_measured_max) {
+  result.push_back(counter("vow_transactions_finished_total",
+                           "Total number of committed transactions confirmed by all branches",
+                           counters.finished));
+  result.push_back(counter("vow_transactions_resumed_total",
+                           "Total number of decisions resumed from earlier terms", counters.resumed));
+  result.push_back(
+      counter("vow_votes_total", "Total number of votes received, including duplicates", counters.votes));
+  for (const auto& [limit, count] : leader_->context().rejections())
+    result.push_back(counter("vow_overloaded_total",
+                             "Total number of requests rejected because of overload, by limit", count,
+                             {{"limit", limit}}));
+  for (const Limit& limit : leader_->limits())
+    result.push_back(gauge("vow_limit_used_ratio", "Fraction of a limit in use; requests are rejected at 1",
+                           limit.ratio(), {{"limit", std::string(limit.setting)}}));
+  const DecisionLatency& latency = transactions.decision_latency();
+  result.push_back({"vow_decision_duration_seconds",
+                    "Latency from proposing a commit decision to applying it",
+                    Metric::Kind::histogram,
+                    {},
+                    latency.sum_seconds(),
+                    latency.buckets()});
+  result.push_back(counter("vow_deadlocks_total",
+                           "Total number of transactions chosen as victims of cross-resource deadlocks",
+                           leader_->deadlocks().victim_count()));
+  const LockService::Counters& lock_counters = leader_->locks().counters();
+  result.push_back(
+      counter("vow_locks_granted_total", "Total number of named locks granted", lock_counters.granted));
+  result.push_back(counter("vow_lock_deadlocks_total",
+                           "Total number of lock requests rejected to prevent a deadlock",
+                           lock_counters.deadlocks));
+  result.push_back(counter("vow_leases_expired_total",
+                           "Total number of leases that expired while holding or waiting for a lock",
+                           lock_counters.expired));
+  const sagas::StepScheduler::FailureCounts failing = leader_->sagas().scheduler().failure_counts();
+  const std::string failing_help = "Number of saga steps whose last attempt failed, by phase";
+  result.push_back(gauge("vow_saga_steps_failing", failing_help, failing.steps, {{"phase", "execute"}}));
+  result.push_back(
+      gauge("vow_saga_steps_failing", failing_help, failing.compensations, {{"phase", "compensate"}}));
+  const auto& waiting = transactions.saga_quota().by_service();
+  if (waiting.size() <= max_exported_resources) {
     for (const auto& [service, bytes] : waiting)
-      all.push_back(gauge("vow_sagas_waiting_bytes", "Total size of the sagas waiting for a service", bytes,
-                          {{"service", service}}));
+      result.push_back(gauge("vow_sagas_waiting_bytes", "Total size of the sagas waiting for a service",
+                             bytes, {{"service", service}}));
   }
-  all.push_back(
-      gauge("vow_waiting_calls", "Number of calls waiting for a transaction's outcome", transactions.waiting()));
-  all.push_back(gauge("vow_undelivered", "Number of unconfirmed commands", delivery.undelivered()));
-  all.push_back(gauge("vow_sessions", "Number of open participant and initiator sessions", delivery.session_count()));
-  all.push_back(gauge("vow_resources", "Number of resources known to the leader",
-                      delivery.resource_count()));
-  for (const ResourceShown& resource : measured(delivery.resources(local_.now.monotonic_ms))) {
+  result.push_back(gauge("vow_waiting_calls", "Number of calls waiting for a transaction's outcome",
+                         transactions.waiter_count()));
+  result.push_back(gauge("vow_undelivered", "Number of unconfirmed commands", delivery.undelivered()));
+  result.push_back(
+      gauge("vow_sessions", "Number of open participant and initiator sessions", delivery.session_count()));
+  result.push_back(
+      gauge("vow_resources", "Number of resources known to the leader", delivery.resource_count()));
+  for (const ResourceInfo& resource : limit_cardinality(delivery.resources(local_.now.monotonic_ms))) {
     const Labels label{{"resource", resource.resource}};
-    all.push_back(
+    result.push_back(
         gauge("vow_resource_instances", "Number of processes serving a resource", resource.instances, label));
-    all.push_back(gauge("vow_resource_backlog", "Number of unconfirmed commands for a resource",
-                        resource.backlog, label));
-    all.push_back(gauge("vow_resource_failing", "Number of commands for a resource whose last attempt failed",
-                        resource.failing, label));
-    all.push_back(gauge("vow_resource_oldest_seconds",
-                        "Age of the oldest unconfirmed command for a resource",
-                        static_cast<double>(resource.oldest_ms) / 1000.0, label));
+    result.push_back(gauge("vow_resource_backlog", "Number of unconfirmed commands for a resource",
+                           resource.backlog, label));
+    result.push_back(gauge("vow_resource_failing",
+                           "Number of commands for a resource whose last attempt failed", resource.failing,
+                           label));
+    result.push_back(gauge("vow_resource_oldest_seconds",
+                           "Age of the oldest unconfirmed command for a resource",
+                           static_cast<double>(resource.oldest_ms) / 1000.0, label));
   }
 }
 

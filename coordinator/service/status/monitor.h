@@ -15,23 +15,23 @@ class StatusService;
 
 class Monitor {
  public:
-  static constexpr std::size_t waiters_max = 1'000;
+  static constexpr std::size_t max_waiters = 1'000;
 
-  explicit Monitor(const StatusService& of) : service_(of) {}
+  explicit Monitor(const StatusService& service) : service_(service) {}
 
-  void applied(const machine::Command& command);
-  void tick(txn::Moment now);
-  void await(const wire::AwaitStatus& request, txn::Moment now, Done<wire::Status> done);
-  [[nodiscard]] const LastHour& last_hour() const { return last_hour_; }
+  void on_applied(const machine::Command& command);
+  void tick(txn::ClockTime now);
+  void await(const wire::StatusRequest& request, txn::ClockTime now, Callback<wire::Status> done);
+  [[nodiscard]] const TimeSeries& time_series() const { return time_series_; }
 
  private:
-  void sample(const Leader& leader, txn::Moment now);
-  void refresh(txn::Moment now);
-  void add_deadlocks(const Leader& leader, txn::Moment now);
+  void sample(const Leader& leader, txn::ClockTime now);
+  void refresh(txn::ClockTime now);
+  void add_deadlocks(const Leader& leader, txn::ClockTime now);
   [[nodiscard]] std::string version() const;
 
   // State that is valid for one term as leader.
-  struct OfTerm {
+  struct TermState {
     Term term;
     std::uint64_t rollbacks = 0;  // already counted in time_series_
     std::uint64_t sample_at_ms = 0;
@@ -40,13 +40,13 @@ class Monitor {
   };
   struct Waiter {
     std::string after;
-    std::uint64_t until_ms = 0;
-    Done<wire::Status> done;
+    std::uint64_t deadline_ms = 0;
+    Callback<wire::Status> done;
   };
 
   const StatusService& service_;
-  LastHour last_hour_;
-  OfTerm of_term_;
+  TimeSeries time_series_;
+  TermState term_state_;
   wire::Status status_;
   NodeId leader_;  // the leader when status_ was computed
   std::uint64_t valid_until_ms_ = 0;

@@ -12,21 +12,21 @@
 
 namespace vow::services {
 
-class LastHour {
+class TimeSeries {
  public:
-  static constexpr std::uint64_t seconds = 3'600;
+  static constexpr std::uint64_t retention_s = 3'600;
 
-  void committed(const txn::Decide& decide);
+  void record_commit(const txn::Decide& decide);
   // Records the leader-only statistics. `rollbacks` is the count since the last call.
-  void led(std::uint64_t now_ms, std::uint64_t rollbacks, std::uint64_t backlog);
+  void record_leader_stats(std::uint64_t now_ms, std::uint64_t rollbacks, std::uint64_t backlog);
   // Drops samples that are too old, or that a wrong clock placed in the future.
-  void pass(std::uint64_t now_ms);
+  void prune(std::uint64_t now_ms);
 
   // Returns the samples of the seconds completed by `now_ms`, omitting seconds without data.
-  [[nodiscard]] wire::Samples between(std::uint64_t since_ms, std::uint64_t now_ms) const;
+  [[nodiscard]] wire::ListSamplesResponse between(std::uint64_t since_ms, std::uint64_t now_ms) const;
 
  private:
-  [[nodiscard]] wire::Sample& at(std::uint64_t ms);
+  [[nodiscard]] wire::Sample& sample_at(std::uint64_t ms);
 
   std::map<std::uint64_t, wire::Sample> by_second_;
 };

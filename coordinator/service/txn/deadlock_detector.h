@@ -29,48 +29,48 @@ namespace vow::services {
 
 // The most recently resolved deadlocks, for display. Timestamps are monotonic.
 struct RecentDeadlocks {
-  static constexpr std::size_t count_max = 20;
+  static constexpr std::size_t max_count = 20;
   void add(std::uint64_t at_ms, std::string victim, std::string held, std::string wanted);
-  std::deque<wire::DeadlockShown> all;
+  std::deque<wire::DeadlockInfo> entries;
 };
 
-class Deadlocks {
+class DeadlockDetector {
  public:
   // Maximum total number of waits and resource names. Reports that exceed it are rejected.
-  static constexpr std::size_t names_max = 20'000;
+  static constexpr std::size_t max_names = 20'000;
   // Lifetime of a report that is not refreshed.
-  static constexpr std::uint64_t valid_ms = 100;
+  static constexpr std::uint64_t report_ttl_ms = 100;
   // Minimum interval between searches. The interval grows with the cost of a search.
-  static constexpr std::uint64_t look_every_ms = 3;
+  static constexpr std::uint64_t search_interval_ms = 3;
 
   // Replaces the session's waits and returns the victims among them, or nothing if `max_names` is exceeded. A
   // victim is returned for as long as it is reported.
-  [[nodiscard]] std::optional<std::vector<wire::Victim>> report(txn::SessionNumber session,
-                                                                std::vector<wire::Wait> waits,
-                                                                std::uint64_t now_ms);
+  [[nodiscard]] std::optional<std::vector<wire::DeadlockVictim>> report(txn::SessionNumber session,
+                                                                        std::vector<wire::LockWait> waits,
+                                                                        std::uint64_t now_ms);
 
-  [[nodiscard]] std::uint64_t found() const { return found_; }
+  [[nodiscard]] std::uint64_t victim_count() const { return victim_count_; }
   [[nodiscard]] const RecentDeadlocks& recent() const { return recent_; }
   // Returns all current waits. The pointers are valid until the next report.
-  [[nodiscard]] std::vector<const wire::Wait*> waits(std::uint64_t now_ms) const;
+  [[nodiscard]] std::vector<const wire::LockWait*> waits(std::uint64_t now_ms) const;
 
  private:
-  struct Reported {
-    std::vector<wire::Wait> waits;
+  struct SessionWaits {
+    std::vector<wire::LockWait> waits;
     std::size_t names = 0;
     std::uint64_t at_ms = 0;
   };
   // A search takes at most `max_steps`, and delays the next search by 1 ms per `steps_per_ms`, so that a
   // large graph cannot monopolize the loop. Lock timeouts resolve the deadlocks that are missed.
-  static constexpr std::size_t steps_max = 50'000;
-  static constexpr std::size_t steps_a_ms = 200;
-  void look(std::uint64_t now_ms);
+  static constexpr std::size_t max_steps = 50'000;
+  static constexpr std::size_t steps_per_ms = 200;
+  void search(std::uint64_t now_ms);
 
-  std::map<txn::SessionNumber, Reported> reported_;
+  std::map<txn::SessionNumber, SessionWaits> reported_;
   std::size_t names_ = 0;  // sum over reported_
-  std::uint64_t look_at_ms_ = 0;
+  std::uint64_t next_search_ms_ = 0;
   std::map<std::string, std::string> victims_;  // maps each victim to the conflicting transaction
-  std::uint64_t found_ = 0;
+  std::uint64_t victim_count_ = 0;
   RecentDeadlocks recent_;
 };
 

@@ -10,9 +10,9 @@
 
 namespace vow::services {
 
-class DecisionTimes {
+class DecisionLatency {
  public:
-  void took(std::uint64_t ms) {
+  void observe(std::uint64_t ms) {
     const auto bound = std::lower_bound(bounds_ms.begin(), bounds_ms.end(), ms);
     ++counts_[static_cast<std::size_t>(bound - bounds_ms.begin())];
     sum_ms_ += ms;
@@ -21,16 +21,16 @@ class DecisionTimes {
   [[nodiscard]] double sum_seconds() const { return static_cast<double>(sum_ms_) / 1000.0; }
   // Returns cumulative counts by upper bound in seconds. The last bound is infinite.
   [[nodiscard]] std::vector<std::pair<double, std::uint64_t>> buckets() const {
-    std::vector<std::pair<double, std::uint64_t>> all;
+    std::vector<std::pair<double, std::uint64_t>> result;
     std::uint64_t count = 0;
     for (std::size_t i = 0; i < counts_.size(); ++i) {
       count += counts_[i];
       const bool is_last = i == bounds_ms.size();
-      all.emplace_back(
+      result.emplace_back(
           is_last ? std::numeric_limits<double>::infinity() : static_cast<double>(bounds_ms[i]) / 1000.0,
           count);
     }
-    return all;
+    return result;
   }
 
  private:

@@ -11,26 +11,27 @@ class FollowerTxnService final : public TxnApi {
  public:
   explicit FollowerTxnService(const NodeContext& local) : local_(local) {}
 
-  Result<Begun, Problem> begin(std::uint32_t) override { return Failure{local_.not_leading()}; }
-  txn::Answer enlist(const txn::Enlistment& enlistment) override {
-    const txn::Answer answer = local_.replicated_outcome(enlistment.xid);
+  Result<BeginResponse, Error> begin(std::uint32_t) override { return Failure{local_.not_leader_error()}; }
+  txn::Response enlist(const txn::Enlistment& enlistment) override {
+    const txn::Response response = local_.replicated_outcome(enlistment.xid);
     // Only the leader may know which enlistments were committed.
-    return answer.verdict == txn::Verdict::committed ? txn::Answer{txn::Verdict::ask_leader} : answer;
+    return response.verdict == txn::Verdict::committed ? txn::Response{txn::Verdict::not_leader} : response;
   }
-  txn::Answer vote(const txn::Vote& vote) override {
+  txn::Response vote(const txn::Vote& vote) override {
     return local_.replicated_outcome(vote.xid, vote.preparation);
   }
-  void commit(Commit commit, AnswerDone done) override {
+  void commit(CommitRequest commit, OutcomeCallback done) override {
     // Only the leader learns when the branches finish.
     const txn::Decision* decision = local_.machine().decisions().find(commit.xid);
     const bool waits = commit.wait_finished_ms > 0 && decision != nullptr && !decision->is_finished();
-    done(waits ? txn::Answer{txn::Verdict::ask_leader} : local_.replicated_outcome(commit.xid));
+    done(waits ? txn::Response{txn::Verdict::not_leader} : local_.replicated_outcome(commit.xid));
   }
-  void rollback(Rollback rollback, AnswerDone done) override {
+  void rollback(RollbackRequest rollback, OutcomeCallback done) override {
     done(local_.replicated_outcome(rollback.xid));
   }
-  txn::Answer outcome(const txn::Xid& xid, const std::optional<txn::Preparation>& of, txn::Asker) override {
-    return local_.replicated_outcome(xid, of);
+  txn::Response outcome(const txn::Xid& xid, const std::optional<txn::Preparation>& preparation,
+                        txn::CallerRole) override {
+    return local_.replicated_outcome(xid, preparation);
   }
 
  private:

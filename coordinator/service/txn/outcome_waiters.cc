@@ -7,85 +7,86 @@
 namespace vow::services {
 namespace {
 
-constexpr std::uint64_t for_ever = std::numeric_limits<std::uint64_t>::max();
+constexpr std::uint64_t no_deadline = std::numeric_limits<std::uint64_t>::max();
 
 }  // namespace
 
-void Waiters::add(const txn::Xid& xid, Until until, std::optional<std::uint64_t> wait_until_ms,
-                  AnswerDone done) {
-  Waiting& waiting = waiters_[xid];
-  waiting.waiters.push_back({until, wait_until_ms.value_or(for_ever), std::move(done)});
+void OutcomeWaiters::add(const txn::Xid& xid, Until until, std::optional<std::uint64_t> deadline_ms,
+                         OutcomeCallback done) {
+  WaiterList& list = waiters_[xid];
+  list.waiters.push_back({until, deadline_ms.value_or(no_deadline), std::move(done)});
   ++size_;
-  if (wait_until_ms) look_again(xid, waiting, *wait_until_ms);
+  if (deadline_ms) schedule(xid, list, *deadline_ms);
 }
 
-void Waiters::look_again(const txn::Xid& xid, Waiting& waiting, std::uint64_t until_ms) {
-  const std::uint64_t step = until_ms / step_ms + 1;
-  if (step >= waiting.look_at) return;
-  waiting.look_at = step;
-  ends_[step].push_back(xid);
+void OutcomeWaiters::schedule(const txn::Xid& xid, WaiterList& list, std::uint64_t expires_ms) {
+  const std::uint64_t bucket = expires_ms / bucket_ms + 1;
+  if (bucket >= list.next_bucket) return;
+  list.next_bucket = bucket;
+  buckets_[bucket].push_back(xid);
 }
 
-bool Waiters::is_enough(Until until, const txn::Settled& settled) {
-  if (settled.finished || until == Until::decided) return true;
-  return until == Until::committed && settled.answer.verdict != txn::Verdict::committed;
+bool OutcomeWaiters::is_satisfied(Until until, const txn::Settled& on_settled) {
+  if (on_settled.finished || until == Until::decided) return true;
+  return until == Until::committed && on_settled.response.verdict != txn::Verdict::committed;
 }
 
-template <class Which>
-std::vector<AnswerDone> Waiters::take(const txn::Xid& xid, Which which) {
-  Waiting* const found = waiters_.find(xid);
+template <class Predicate>
+std::vector<OutcomeCallback> OutcomeWaiters::take(const txn::Xid& xid, Predicate predicate) {
+  WaiterList* const found = waiters_.find(xid);
   if (found == nullptr) return {};
-  std::vector<Waiter>& waiting = found->waiters;
-  const auto kept =
-      std::stable_partition(waiting.begin(), waiting.end(), [&](const Waiter& w) { return !which(w); });
-  std::vector<AnswerDone> taken;
-  for (auto each = kept; each != waiting.end(); ++each) taken.push_back(std::move(each->done));
+  std::vector<Waiter>& list = found->waiters;
+  const auto first_match =
+      std::stable_partition(list.begin(), list.end(), [&](const Waiter& w) { return !predicate(w); });
+  std::vector<OutcomeCallback> taken;
+  for (auto it = first_match; it != list.end(); ++it) taken.push_back(std::move(it->done));
   size_ -= taken.size();
-  waiting.erase(kept, waiting.end());
-  if (waiting.empty()) waiters_.erase(xid);
+  list.erase(first_match, list.end());
+  if (list.empty()) waiters_.erase(xid);
   return taken;
 }
 
 // Waiters are removed before their callbacks run, because a callback may add a new waiter.
 
-void Waiters::settled(const txn::Settled& settled) {
-  const auto told = take(settled.xid, [&](const Waiter& waiter) { return is_enough(waiter.until, settled); });
-  for (const AnswerDone& done : told) done(settled.answer);
+void OutcomeWaiters::on_settled(const txn::Settled& on_settled) {
+  const auto callbacks =
+      take(on_settled.xid, [&](const Waiter& waiter) { return is_satisfied(waiter.until, on_settled); });
+  for (const OutcomeCallback& done : callbacks) done(on_settled.response);
 }
 
 // Returns true if the transaction is due in this bucket, and schedules it again if some waiters have later
 // deadlines.
-bool Waiters::ends_in(const txn::Xid& xid, std::uint64_t step, std::uint64_t now_ms) {
-  Waiting* const waiting = waiters_.find(xid);
-  if (waiting == nullptr || waiting->look_at != step) return false;
-  waiting->look_at = no_step;
-  std::uint64_t next_ms = for_ever;
-  for (const Waiter& waiter : waiting->waiters)
-    if (waiter.until_ms > now_ms) next_ms = std::min(next_ms, waiter.until_ms);
-  if (next_ms != for_ever) look_again(xid, *waiting, next_ms);
+bool OutcomeWaiters::is_due(const txn::Xid& xid, std::uint64_t bucket, std::uint64_t now_ms) {
+  WaiterList* const list = waiters_.find(xid);
+  if (list == nullptr || list->next_bucket != bucket) return false;
+  list->next_bucket = no_bucket;
+  std::uint64_t next_ms = no_deadline;
+  for (const Waiter& waiter : list->waiters)
+    if (waiter.expires_ms > now_ms) next_ms = std::min(next_ms, waiter.expires_ms);
+  if (next_ms != no_deadline) schedule(xid, *list, next_ms);
   return true;
 }
 
-void Waiters::tick(std::uint64_t now_ms, const Ask& ask) {
-  while (!ends_.empty() && ends_.begin()->first * step_ms <= now_ms) {
-    const auto step = ends_.extract(ends_.begin());
-    for (const txn::Xid& xid : step.mapped()) {
-      if (!ends_in(xid, step.key(), now_ms)) continue;
-      const auto told = take(xid, [&](const Waiter& waiter) { return waiter.until_ms <= now_ms; });
-      if (told.empty()) continue;
-      const txn::Answer answer = ask(xid);
-      for (const AnswerDone& done : told) done(answer);
+void OutcomeWaiters::tick(std::uint64_t now_ms, const Lookup& lookup) {
+  while (!buckets_.empty() && buckets_.begin()->first * bucket_ms <= now_ms) {
+    const auto bucket = buckets_.extract(buckets_.begin());
+    for (const txn::Xid& xid : bucket.mapped()) {
+      if (!is_due(xid, bucket.key(), now_ms)) continue;
+      const auto callbacks = take(xid, [&](const Waiter& waiter) { return waiter.expires_ms <= now_ms; });
+      if (callbacks.empty()) continue;
+      const txn::Response response = lookup(xid);
+      for (const OutcomeCallback& done : callbacks) done(response);
     }
   }
 }
 
-void Waiters::end(const Ask& ask) {
+void OutcomeWaiters::shutdown(const Lookup& lookup) {
   const auto all = std::exchange(waiters_, {});
-  ends_.clear();
+  buckets_.clear();
   size_ = 0;
-  all.for_each([&](const txn::Xid& xid, const Waiting& waiting) {
-    const txn::Answer answer = ask(xid);
-    for (const Waiter& waiter : waiting.waiters) waiter.done(answer);
+  all.for_each([&](const txn::Xid& xid, const WaiterList& list) {
+    const txn::Response response = lookup(xid);
+    for (const Waiter& waiter : list.waiters) waiter.done(response);
   });
 }
 

@@ -8,64 +8,65 @@
 namespace vow::services {
 namespace {
 
-constexpr txn::Answer backlog_full{txn::Verdict::overloaded, txn::Reason::backlog_full};
+constexpr txn::Response backlog_full{txn::Verdict::overloaded, txn::Reason::backlog_full};
 
 // Wraps the response to the commit of a transaction that has locks. A read-only transaction writes no record, which
 // would prove that this node is still the leader. A newer leader may have granted the locks to another client while
 // the transaction was reading.
-AnswerDone confirm_leadership(node::Node& node, AnswerDone done) {
-  return [&node, done = std::move(done)](const txn::Answer& answer) {
-    if (answer.verdict != txn::Verdict::nothing_to_commit) return done(answer);
-    node.read([done, answer](std::optional<raft::Refusal> refused) {
-      done(refused ? txn::Answer{txn::Verdict::unknown} : answer);
+OutcomeCallback confirm_leadership(node::Node& node, OutcomeCallback done) {
+  return [&node, done = std::move(done)](const txn::Response& response) {
+    if (response.verdict != txn::Verdict::nothing_to_commit) return done(response);
+    node.read([done, response](std::optional<raft::RejectReason> rejection) {
+      done(rejection ? txn::Response{txn::Verdict::unknown} : response);
     });
   };
 }
 
 }  // namespace
 
-TxnService::TxnService(const TransactionsOptions& options, LeaderContext& leader)
+TxnService::TxnService(const TxnServiceOptions& options, LeaderContext& leader)
     : options_(options),
       leader_(leader),
       recent_(leader.local.recent_transactions),
       table_(options.open, leader.term, leader.machine.decisions()),
-      room_(options.saga_bytes_max),
+      saga_quota_(options.max_saga_bytes),
       own_session_(leader.next_session()) {
-  time_passed();
-  session_opened(own_session_);
+  update_time();
+  on_session_opened(own_session_);
 }
 
-void TxnService::session_opened(txn::SessionNumber session) {
+void TxnService::on_session_opened(txn::SessionNumber session) {
   table_.sessions_opened(txn::session_number(leader_.term, static_cast<std::uint32_t>(session.value())));
 }
 
-Result<Begun, Problem> TxnService::begin(std::uint32_t timeout_s) {
-  if (leader_.local.draining) return Failure{leader_.local.not_leading()};
-  if (timeout_s == 0) timeout_s = options_.timeout_s_default;
-  if (timeout_s > options_.open.timeout_s_max) {
-    return reject(Code::invalid,
-                  fmt::format("the transaction timeout must be at most {} s (transactions.timeout_max), got {} s",
-                              options_.open.timeout_s_max, timeout_s));
+Result<BeginResponse, Error> TxnService::begin(std::uint32_t timeout_s) {
+  if (leader_.local.draining) return Failure{leader_.local.not_leader_error()};
+  if (timeout_s == 0) timeout_s = options_.default_timeout_s;
+  if (timeout_s > options_.open.max_timeout_s) {
+    return reject(
+        Code::invalid,
+        fmt::format("the transaction timeout must be at most {} s (transactions.max_timeout), got {} s",
+                    options_.open.max_timeout_s, timeout_s));
   }
   // Callers of begin() share this session. Rotating it every second limits the effect of one caller on the
   // others.
   const std::uint64_t second = leader_.clock_ms() / 1'000;
-  if (own_sequence_ == txn::Xid::sequence_max || std::exchange(own_second_, second) != second) {
+  if (own_sequence_ == txn::Xid::max_sequence || std::exchange(own_second_, second) != second) {
     if (!leader_.has_session_number_left())
       return reject(Code::overloaded, "the transaction IDs of this term are exhausted; retry later");
     own_session_ = leader_.next_session();
-    session_opened(own_session_);
+    on_session_opened(own_session_);
     own_sequence_ = 0;
   }
   txn::Xid xid;
-  xid.cell = leader_.machine.decisions().cell();
+  xid.cluster_id = leader_.machine.decisions().cluster_id();
   xid.incarnation = leader_.machine.decisions().incarnation();
   xid.term = static_cast<std::uint32_t>(leader_.term.value());
   xid.begin_ms = leader_.clock_ms();
   xid.timeout_s = timeout_s;
   xid.session = static_cast<std::uint32_t>(own_session_.value());
   xid.sequence = ++own_sequence_;
-  return Begun{xid};
+  return BeginResponse{xid};
 }
 
 bool TxnService::is_overloaded(const txn::Xid& xid, const std::string& resource) const {
@@ -75,105 +76,109 @@ bool TxnService::is_overloaded(const txn::Xid& xid, const std::string& resource)
 bool TxnService::is_open_or_new(const txn::Xid& xid) const {
   // Overload applies only to a transaction that can still gain branches. A finished one, or one of another
   // term, gets its outcome.
-  if (xid.decided_in() != leader_.term) return false;
+  if (xid.deciding_term() != leader_.term) return false;
   const txn::Transaction* transaction = table_.find(xid);
   return transaction == nullptr ? leader_.machine.decisions().find(xid) == nullptr
                                 : transaction->state == txn::State::open;
 }
 
-txn::Answer TxnService::counted(const txn::Answer& answer) {
-  if (answer.verdict == txn::Verdict::overloaded) leader_.count_refusal(txn::setting_of(answer.reason));
-  return answer;
+txn::Response TxnService::count_if_overloaded(const txn::Response& response) {
+  if (response.verdict == txn::Verdict::overloaded)
+    leader_.count_rejection(txn::limit_setting(response.reason));
+  return response;
 }
 
-txn::Answer TxnService::enlist(const txn::Enlistment& enlistment) {
-  if (enlistment.branch.is_saga_step()) return {txn::Verdict::invalid, txn::Reason::name_of_a_step};
-  if (is_overloaded(enlistment.xid, enlistment.resource)) return counted(backlog_full);
-  return counted(table_.enlist(enlistment, leader_.clock_ms()));
+txn::Response TxnService::enlist(const txn::Enlistment& enlistment) {
+  if (enlistment.branch.is_saga_step()) return {txn::Verdict::invalid, txn::Reason::reserved_branch_name};
+  if (is_overloaded(enlistment.xid, enlistment.resource)) return count_if_overloaded(backlog_full);
+  return count_if_overloaded(table_.enlist(enlistment, leader_.clock_ms()));
 }
 
-txn::Answer TxnService::vote(const txn::Vote& vote) {
+txn::Response TxnService::vote(const txn::Vote& vote) {
   ++counters_.votes;
-  if (vote.preparation.branch.is_saga_step()) return {txn::Verdict::invalid, txn::Reason::name_of_a_step};
+  if (vote.preparation.branch.is_saga_step())
+    return {txn::Verdict::invalid, txn::Reason::reserved_branch_name};
   if (vote.ballot == txn::Ballot::prepared && is_overloaded(vote.xid, vote.resource))
-    return counted(backlog_full);
-  return counted(table_.vote(vote, leader_.clock_ms()));
+    return count_if_overloaded(backlog_full);
+  return count_if_overloaded(table_.vote(vote, leader_.clock_ms()));
 }
 
-void TxnService::commit(Commit commit, AnswerDone done) {
+void TxnService::commit(CommitRequest commit, OutcomeCallback done) {
   const txn::Xid xid = commit.xid;
-  if (!leader_.machine.locks().requests_of(xid).empty())
+  if (!leader_.machine.locks().transaction_requests(xid).empty())
     done = confirm_leadership(leader_.node, std::move(done));
   resume(xid);
   const bool begins_sagas = !commit.sagas.empty();
-  if (begins_sagas && is_open_or_new(xid) && room_.refuses(commit.sagas, xid, leader_.machine.sagas()))
-    return done(counted({txn::Verdict::overloaded, txn::Reason::too_many_sagas}));
-  const bool is_of_saga = begins_sagas || commit.step;
-  const bool may_be_told = (is_of_saga || !commit.name.empty()) && is_open_or_new(xid);
-  const txn::Answer answer =
-      counted(table_.commit(xid, std::move(commit.named), leader_.clock_ms(), is_of_saga));
-  if (may_be_told)
-    keep_told(xid, {std::move(commit.name), {}, std::move(commit.sagas), std::move(commit.step)});
+  if (begins_sagas && is_open_or_new(xid) && saga_quota_.rejects(commit.sagas, xid, leader_.machine.sagas()))
+    return done(count_if_overloaded({txn::Verdict::overloaded, txn::Reason::too_many_sagas}));
+  const bool involves_saga = begins_sagas || commit.step;
+  const bool has_details = (involves_saga || !commit.name.empty()) && is_open_or_new(xid);
+  const txn::Response response = count_if_overloaded(
+      table_.commit(xid, std::move(commit.preparations), leader_.clock_ms(), involves_saga));
+  if (has_details)
+    save_details(xid, {std::move(commit.name), {}, std::move(commit.sagas), std::move(commit.step)});
   const bool waits = commit.wait_finished_ms > 0;
-  const bool goes_on = answer.verdict == txn::Verdict::pending ||
-                       (waits && answer.verdict == txn::Verdict::committed && answer.unfinished > 0);
-  if (!goes_on) return done(answer);
-  const auto patience =
+  const bool must_wait = response.verdict == txn::Verdict::pending ||
+                         (waits && response.verdict == txn::Verdict::committed && response.unfinished > 0);
+  if (!must_wait) return done(response);
+  const auto deadline_ms =
       waits ? std::optional(leader_.monotonic_ms() + commit.wait_finished_ms) : std::nullopt;
-  waiters_.add(xid, waits ? Waiters::Until::committed : Waiters::Until::decided, patience, std::move(done));
+  waiters_.add(xid, waits ? OutcomeWaiters::Until::committed : OutcomeWaiters::Until::decided, deadline_ms,
+               std::move(done));
 }
 
-void TxnService::rollback(Rollback rollback, AnswerDone done) {
+void TxnService::rollback(RollbackRequest rollback, OutcomeCallback done) {
   const txn::Xid xid = rollback.xid;
   resume(xid);
-  const bool may_be_told = !(rollback.name.empty() && rollback.why.empty()) && is_open_or_new(xid);
-  const txn::Answer answer = counted(table_.rollback(xid, leader_.clock_ms()));
-  if (may_be_told) keep_told(xid, {std::move(rollback.name), std::move(rollback.why), {}, {}});
-  const bool goes_on =
-      rollback.wait_finished_ms > 0 && answer.verdict == txn::Verdict::rolled_back && answer.unfinished > 0;
-  if (!goes_on) return done(answer);
-  waiters_.add(xid, Waiters::Until::undone, leader_.monotonic_ms() + rollback.wait_finished_ms,
+  const bool has_details = !(rollback.name.empty() && rollback.reason.empty()) && is_open_or_new(xid);
+  const txn::Response response = count_if_overloaded(table_.rollback(xid, leader_.clock_ms()));
+  if (has_details) save_details(xid, {std::move(rollback.name), std::move(rollback.reason), {}, {}});
+  const bool must_wait = rollback.wait_finished_ms > 0 && response.verdict == txn::Verdict::rolled_back &&
+                         response.unfinished > 0;
+  if (!must_wait) return done(response);
+  waiters_.add(xid, OutcomeWaiters::Until::finished, leader_.monotonic_ms() + rollback.wait_finished_ms,
                std::move(done));
 }
 
 // Saves the details only if the request changed the transaction's state; otherwise nothing would remove them.
-void TxnService::keep_told(const txn::Xid& xid, Told told) {
+void TxnService::save_details(const txn::Xid& xid, RequestDetails details) {
   const txn::Transaction* const transaction = table_.find(xid);
   if (transaction != nullptr && transaction->state != txn::State::open &&
       transaction->state != txn::State::committing)
-    told_.try_emplace(xid, std::move(told));
+    details_.try_emplace(xid, std::move(details));
 }
 
-txn::Answer TxnService::outcome(const txn::Xid& xid, const std::optional<txn::Preparation>& of,
-                                txn::Asker asker) {
+txn::Response TxnService::outcome(const txn::Xid& xid, const std::optional<txn::Preparation>& preparation,
+                                  txn::CallerRole role) {
   resume(xid);
-  const txn::Answer answer = counted(table_.outcome(xid, of, asker, leader_.clock_ms()));
-  if (answer.verdict != txn::Verdict::forgotten || !of) return answer;
+  const txn::Response response =
+      count_if_overloaded(table_.outcome(xid, preparation, role, leader_.clock_ms()));
+  if (response.verdict != txn::Verdict::forgotten || !preparation) return response;
   // The decision has been compacted, but this node may still have it cached.
-  const auto remembered = recent_.committed_with(xid, *of);
-  if (!remembered) return answer;
-  return *remembered ? txn::Answer{txn::Verdict::committed}
-                     : txn::Answer{txn::Verdict::rolled_back, txn::Reason::another_preparation};
+  const auto cached = recent_.committed_with(xid, *preparation);
+  if (!cached) return response;
+  return *cached ? txn::Response{txn::Verdict::committed}
+                 : txn::Response{txn::Verdict::rolled_back, txn::Reason::preparation_mismatch};
 }
 
-txn::Answer TxnService::look(const txn::Xid& xid) {
+txn::Response TxnService::peek_outcome(const txn::Xid& xid) {
   resume(xid);
-  return table_.outcome(xid, std::nullopt, txn::Asker::watcher, leader_.clock_ms());
+  return table_.outcome(xid, std::nullopt, txn::CallerRole::watcher, leader_.clock_ms());
 }
 
 bool TxnService::is_open(const txn::Xid& xid) {
-  return look(xid).verdict == txn::Verdict::open && xid.timeout_s <= options_.open.timeout_s_max &&
-         !table_.untimely(xid, leader_.clock_ms());
+  return peek_outcome(xid).verdict == txn::Verdict::open && xid.timeout_s <= options_.open.max_timeout_s &&
+         !table_.check_issued(xid, leader_.clock_ms());
 }
 
 std::vector<Limit> TxnService::limits() const {
   return {
-      {"transactions.decisions_max", leader_.machine.decisions().size(), options_.open.decisions_max},
-      {"transactions.open_max", table_.undecided(), options_.open.open_max},
-      {"transactions.resources_max", leader_.machine.decisions().resources().size(),
-       options_.open.resources_max},
-      {"sagas.bytes_max", leader_.machine.sagas().bytes(), options_.saga_bytes_max},
-      {"transactions.undelivered_max", table_.count(txn::State::committing), options_.open.undelivered_max}};
+      {"transactions.max_decisions", leader_.machine.decisions().size(), options_.open.max_decisions},
+      {"transactions.max_open", table_.undecided(), options_.open.max_open},
+      {"transactions.max_resources", leader_.machine.decisions().resources().size(),
+       options_.open.max_resources},
+      {"sagas.max_bytes", leader_.machine.sagas().bytes(), options_.max_saga_bytes},
+      {"transactions.max_undelivered", table_.count(txn::State::committing), options_.open.max_undelivered}};
 }
 
 }  // namespace vow::services

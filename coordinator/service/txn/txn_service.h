@@ -17,108 +17,109 @@
 
 namespace vow::services {
 
-struct TransactionsOptions {
-  txn::OpenOptions open;
-  std::uint32_t timeout_s_default = 60;
+struct TxnServiceOptions {
+  txn::TransactionLimits open;
+  std::uint32_t default_timeout_s = 60;
   // Finished decisions are recorded in batches, which are flushed at this size or after this delay.
-  std::size_t finish_count = 1'000;
-  std::uint64_t finish_after_ms = 1'000;
+  std::size_t finish_batch_size = 1'000;
+  std::uint64_t finish_batch_delay_ms = 1'000;
   // Memory limit for the commit bitmap of compacted decisions, above which the horizon advances.
   std::size_t committed_bits_bytes = 64u << 20;
   // Number of decisions that a new leader scans in one loop iteration for those to resume.
-  std::size_t resume_at_once = 4'096;
+  std::size_t resume_batch_size = 4'096;
   // Maximum total size of the running sagas.
-  std::size_t saga_bytes_max = 1u << 30;
+  std::size_t max_saga_bytes = 1u << 30;
 };
 
 class TxnService final : public TxnApi {
  public:
   // `leader` must outlive this object.
-  TxnService(const TransactionsOptions& options, LeaderContext& leader);
+  TxnService(const TxnServiceOptions& options, LeaderContext& leader);
 
-  Result<Begun, Problem> begin(std::uint32_t timeout_s) override;
-  txn::Answer enlist(const txn::Enlistment& enlistment) override;
-  txn::Answer vote(const txn::Vote& vote) override;
-  void commit(Commit commit, AnswerDone done) override;
-  void rollback(Rollback rollback, AnswerDone done) override;
-  txn::Answer outcome(const txn::Xid& xid, const std::optional<txn::Preparation>& of,
-                      txn::Asker asker) override;
+  Result<BeginResponse, Error> begin(std::uint32_t timeout_s) override;
+  txn::Response enlist(const txn::Enlistment& enlistment) override;
+  txn::Response vote(const txn::Vote& vote) override;
+  void commit(CommitRequest commit, OutcomeCallback done) override;
+  void rollback(RollbackRequest rollback, OutcomeCallback done) override;
+  txn::Response outcome(const txn::Xid& xid, const std::optional<txn::Preparation>& preparation,
+                        txn::CallerRole role) override;
 
   // Returns the outcome for an observer. Unlike a participant's query, this never causes a rollback.
-  [[nodiscard]] txn::Answer look(const txn::Xid& xid);
+  [[nodiscard]] txn::Response peek_outcome(const txn::Xid& xid);
   // Returns true if the transaction began in this term and can still commit.
   [[nodiscard]] bool is_open(const txn::Xid& xid);
 
   // Sets the callback for when a transaction has committed or rolled back, and all of its known branches have
   // finished.
-  void on_finished(std::function<void(const txn::Xid&)> told) { on_finished_ = std::move(told); }
-  void time_passed() { table_.set_event_time(leader_.clock_ms()); }
-  void session_opened(txn::SessionNumber session);
-  void decided(const txn::Decide& decide);
+  void on_finished(std::function<void(const txn::Xid&)> callback) { on_finished_ = std::move(callback); }
+  void update_time() { table_.set_event_time(leader_.clock_ms()); }
+  void on_session_opened(txn::SessionNumber session);
+  void on_decided(const txn::Decide& decide);
   // Handles a decision that the state machine rejected.
-  void refused(const txn::Xid& xid);
-  void forced(const txn::Force& force);
-  void confirmed(const Delivery::Confirmed& confirmed);
+  void on_decision_rejected(const txn::Xid& xid);
+  void on_forced(const txn::ForceBranch& force);
+  void on_confirmed(const Delivery::Confirmed& on_confirmed);
 
   // Background work (txn_background.cc).
   void tick();
   // Scans a batch of the decisions of earlier terms and resumes the unfinished ones.
-  void resume_some();
+  void resume_batch();
   [[nodiscard]] bool is_resuming() const { return resume_slot_ < leader_.machine.decisions().slots(); }
   // Executes the table's output. Returns the transactions that all participants have now committed.
-  std::vector<txn::Xid> carry_out();
+  std::vector<txn::Xid> process_output();
   [[nodiscard]] bool has_output() const { return table_.has_output(); }
-  void end();
+  void shutdown();
 
-  [[nodiscard]] const TransactionsOptions& options() const { return options_; }
+  [[nodiscard]] const TxnServiceOptions& options() const { return options_; }
   [[nodiscard]] const txn::OpenTransactions& open() const { return table_; }
   struct Counters {
     std::uint64_t committed = 0;
     std::uint64_t rolled_back = 0;
     std::uint64_t unserved = 0;  // rollbacks with a branch that no participant served
-    std::uint64_t only_read = 0;
+    std::uint64_t all_read_only = 0;
     std::uint64_t finished = 0;
     std::uint64_t resumed = 0;
     std::uint64_t votes = 0;
   };
   [[nodiscard]] const Counters& counters() const { return counters_; }
-  [[nodiscard]] sagas::Room& room_for_sagas() { return room_; }
-  [[nodiscard]] const sagas::Room& room_for_sagas() const { return room_; }
+  [[nodiscard]] sagas::Quota& saga_quota() { return saga_quota_; }
+  [[nodiscard]] const sagas::Quota& saga_quota() const { return saga_quota_; }
   [[nodiscard]] std::vector<Limit> limits() const;
-  [[nodiscard]] const DecisionTimes& decision_times() const { return decision_times_; }
-  [[nodiscard]] std::size_t waiting() const { return waiters_.size(); }
+  [[nodiscard]] const DecisionLatency& decision_latency() const { return decision_latency_; }
+  [[nodiscard]] std::size_t waiter_count() const { return waiters_.size(); }
   void check_invariants() const { table_.check_invariants(); }
 
  private:
   // Optional data from a commit or rollback request.
-  struct Told {
+  struct RequestDetails {
     std::string name;
-    std::string why;
+    std::string reason;
     std::vector<sagas::Definition> sagas;
-    std::optional<sagas::StepDecided> step;
+    std::optional<sagas::TransactionalStep> step;
   };
   [[nodiscard]] bool is_overloaded(const txn::Xid& xid, const std::string& resource) const;
   [[nodiscard]] bool is_open_or_new(const txn::Xid& xid) const;
-  void keep_told(const txn::Xid& xid, Told told);
+  void save_details(const txn::Xid& xid, RequestDetails details);
   void propose(txn::Decide decide);
   // Returns `response`, and counts it if it is an overload rejection.
-  [[nodiscard]] txn::Answer counted(const txn::Answer& answer);
+  [[nodiscard]] txn::Response count_if_overloaded(const txn::Response& response);
   void record_finished();
   void advance();
   // Resumes a decision of an earlier term ahead of the scan. Must precede any response about the transaction.
   void resume(const txn::Xid& xid);
   void settle(txn::Settled settled);
 
-  const TransactionsOptions options_;
+  const TxnServiceOptions options_;
   LeaderContext& leader_;
   RecentTransactions& recent_;
   txn::OpenTransactions table_;
-  Waiters waiters_;
+  OutcomeWaiters waiters_;
   std::function<void(const txn::Xid&)> on_finished_ = [](const txn::Xid&) {};
-  sagas::Room room_;
-  std::unordered_map<txn::Xid, Told> told_;  // kept until the decision is proposed or the rollback finishes
+  sagas::Quota saga_quota_;
+  std::unordered_map<txn::Xid, RequestDetails>
+      details_;  // kept until the decision is proposed or the rollback finishes
   Counters counters_;
-  DecisionTimes decision_times_;
+  DecisionLatency decision_latency_;
   // For transactions that begin() creates.
   txn::SessionNumber own_session_;
   std::uint32_t own_sequence_ = 0;

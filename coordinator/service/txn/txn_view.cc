@@ -9,96 +9,100 @@
 namespace vow::services {
 namespace {
 
-using Standing = txn::OpenBranch::Standing;
+using BranchState = txn::OpenBranch::BranchState;
 
-std::string_view name(Standing standing) {
-  switch (standing) {
-    case Standing::enlisted:
+std::string_view name(BranchState state) {
+  switch (state) {
+    case BranchState::enlisted:
       return "enlisted";
-    case Standing::preparing:
+    case BranchState::preparing:
       return "preparing";
-    case Standing::prepared:
+    case BranchState::prepared:
       return "prepared";
-    case Standing::read_only:
+    case BranchState::read_only:
       return "read_only";
-    case Standing::refused:
+    case BranchState::refused:
       return "refused";
-    case Standing::finished:
+    case BranchState::finished:
       return "finished";
   }
   return "?";
 }
 
-TransactionShown begin(const txn::Xid& xid, std::string_view state, txn::Reason reason) {
-  TransactionShown shown;
-  shown.xid = to_string(xid);
-  shown.state = state;
-  shown.reason = reason == txn::Reason::none ? "" : name(reason);
-  shown.begun_ms = number(xid.begin_ms);
-  shown.deadline_ms = number(xid.deadline_ms());
-  return shown;
+TransactionInfo make_info(const txn::Xid& xid, std::string_view state, txn::Reason reason) {
+  TransactionInfo info;
+  info.xid = to_string(xid);
+  info.state = state;
+  info.reason = reason == txn::Reason::none ? "" : name(reason);
+  info.start_time_ms = number(xid.begin_ms);
+  info.deadline_ms = number(xid.deadline_ms());
+  return info;
 }
 
-BranchShown begin(const txn::Preparation& preparation, std::string resource, std::string_view standing) {
-  BranchShown shown;
-  shown.branch = preparation.branch.view();
-  shown.nonce = number(preparation.nonce.value());
-  shown.resource = std::move(resource);
-  shown.standing = standing;
-  return shown;
+BranchInfo make_info(const txn::Preparation& preparation, std::string resource, std::string_view state) {
+  BranchInfo info;
+  info.branch = preparation.branch.view();
+  info.nonce = number(preparation.nonce.value());
+  info.resource = std::move(resource);
+  info.state = state;
+  return info;
 }
-BranchShown begin(const txn::Xid& xid, const txn::OpenBranch& branch) {
-  BranchShown shown = begin(branch.preparation, branch.resource, name(branch.standing));
-  shown.voted_ms = number(branch.voted.ms(xid));
-  shown.confirmed_ms = number(branch.confirmed.ms(xid));
-  return shown;
+BranchInfo make_info(const txn::Xid& xid, const txn::OpenBranch& branch) {
+  BranchInfo info = make_info(branch.preparation, branch.resource, name(branch.state));
+  info.voted_ms = number(branch.voted.ms(xid));
+  info.confirmed_ms = number(branch.confirmed.ms(xid));
+  return info;
 }
 
-std::string seconds(std::int64_t ms) { return fmt::format("{:.1f} s", static_cast<double>(ms) / 1000.0); }
+std::string format_seconds(std::int64_t ms) {
+  return fmt::format("{:.1f} s", static_cast<double>(ms) / 1000.0);
+}
 
 // Describes the branch that blocks a transaction, with the cause if known.
-std::string wait_for_branch(const BranchShown& branch, std::string_view to_do, const Delivery& delivery) {
-  const std::string who = fmt::format("branch {} of {} to {}", branch.branch, branch.resource, to_do);
+std::string describe_blocking_branch(const BranchInfo& branch, std::string_view action,
+                                     const Delivery& delivery) {
+  const std::string subject = fmt::format("branch {} of {} to {}", branch.branch, branch.resource, action);
   if (!branch.last_error.empty() && branch.next_attempt_in_ms == 0 &&
-      delivery.instances_of(branch.resource) > 0)
-    return fmt::format("{}: the last attempt failed ({}); the next retry is in progress", who, branch.last_error);
+      delivery.instance_count(branch.resource) > 0)
+    return fmt::format("{}: the last attempt failed ({}); the next retry is in progress", subject,
+                       branch.last_error);
   if (branch.next_attempt_in_ms > 0) {
-    return fmt::format("{}: attempt {} failed ({}); the next retry is in {}", who, branch.attempts,
-                       branch.last_error, seconds(branch.next_attempt_in_ms));
+    return fmt::format("{}: attempt {} failed ({}); the next retry is in {}", subject, branch.attempts,
+                       branch.last_error, format_seconds(branch.next_attempt_in_ms));
   }
-  if (delivery.instances_of(branch.resource) == 0) {
-    return fmt::format("{}: no process that serves {} is connected", who, branch.resource);
+  if (delivery.instance_count(branch.resource) == 0) {
+    return fmt::format("{}: no process that serves {} is connected", subject, branch.resource);
   }
-  return who;
+  return subject;
 }
 
-std::string wait_of(const TransactionShown& shown, txn::State state, const LeaderContext& leading) {
-  const auto first = [&](std::string_view standing) -> const BranchShown* {
-    for (const BranchShown& branch : shown.branches) {
-      if (branch.standing == standing) return &branch;
+std::string describe_blocker(const TransactionInfo& info, txn::State state, const LeaderContext& leader) {
+  const auto find_branch = [&](std::string_view standing) -> const BranchInfo* {
+    for (const BranchInfo& branch : info.branches) {
+      if (branch.state == standing) return &branch;
     }
     return nullptr;
   };
-  const BranchShown* branch = nullptr;
+  const BranchInfo* branch = nullptr;
   switch (state) {
     case txn::State::open: {
-      const auto now_ms = number(leading.clock_ms());
+      const auto now_ms = number(leader.clock_ms());
       return fmt::format("its initiator to commit or roll back; it times out in {}",
-                         seconds(std::max<std::int64_t>(shown.deadline_ms - now_ms, 0)));
+                         format_seconds(std::max<std::int64_t>(info.deadline_ms - now_ms, 0)));
     }
     case txn::State::preparing:
-      branch = first("preparing");
-      return branch == nullptr ? "" : wait_for_branch(*branch, "prepare and vote", leading.delivery);
+      branch = find_branch("preparing");
+      return branch == nullptr ? "" : describe_blocking_branch(*branch, "prepare and vote", leader.delivery);
     case txn::State::deciding:
       return "a majority of the nodes to persist the decision";
     case txn::State::committing:
-      branch = first("prepared");
-      return branch == nullptr ? "" : wait_for_branch(*branch, "commit", leading.delivery);
+      branch = find_branch("prepared");
+      return branch == nullptr ? "" : describe_blocking_branch(*branch, "commit", leader.delivery);
     case txn::State::rolling_back:
-      branch = first("prepared");
-      if (branch == nullptr) branch = first("enlisted");
-      if (branch == nullptr) branch = first("preparing");
-      return branch == nullptr ? "" : wait_for_branch(*branch, "roll back", leading.delivery);
+      branch = find_branch("prepared");
+      if (branch == nullptr) branch = find_branch("enlisted");
+      if (branch == nullptr) branch = find_branch("preparing");
+      return branch == nullptr ? "" : describe_blocking_branch(*branch, "roll back", leader.delivery);
     case txn::State::rolled_back:
       return "";
   }
@@ -107,76 +111,75 @@ std::string wait_of(const TransactionShown& shown, txn::State state, const Leade
 
 }  // namespace
 
-TransactionShown shown(const txn::Xid& xid, const txn::Transaction& transaction,
-                       const LeaderContext& leading) {
-  TransactionShown shown = begin(xid, name(transaction.state), transaction.reason);
+TransactionInfo to_info(const txn::Xid& xid, const txn::Transaction& transaction,
+                        const LeaderContext& leader) {
+  TransactionInfo info = make_info(xid, name(transaction.state), transaction.reason);
   for (const txn::OpenBranch& branch : transaction.branches) {
-    BranchShown one = begin(xid, branch);
-    if (const auto on_its_way = leading.delivery.progress_of(xid, branch.preparation)) {
-      one.attempts = on_its_way->attempts;
-      one.last_error = on_its_way->last_error;
-      one.next_attempt_in_ms = number(on_its_way->next_attempt_in_ms);
+    BranchInfo entry = make_info(xid, branch);
+    if (const auto progress = leader.delivery.find_progress(xid, branch.preparation)) {
+      entry.attempts = progress->attempts;
+      entry.last_error = progress->last_error;
+      entry.next_attempt_in_ms = number(progress->next_attempt_in_ms);
     }
-    shown.branches.push_back(std::move(one));
+    info.branches.push_back(std::move(entry));
   }
-  shown.decided_ms = number(transaction.decided.ms(xid));
-  shown.waiting_for = wait_of(shown, transaction.state, leading);
-  return shown;
+  info.decided_ms = number(transaction.decided.ms(xid));
+  info.blocked_on = describe_blocker(info, transaction.state, leader);
+  return info;
 }
 
-TransactionShown shown(const RecentTransactions::Ended& ended) {
-  TransactionShown shown = begin(ended.xid, name(ended.answer.verdict), ended.answer.reason);
-  shown.decided_ms = number(ended.decided.ms(ended.xid));
-  shown.ended_ms = number(ended.at_ms);
-  shown.name = ended.name;
-  shown.why = ended.why;
-  for (const txn::OpenBranch& branch : ended.branches) shown.branches.push_back(begin(ended.xid, branch));
-  return shown;
+TransactionInfo to_info(const RecentTransactions::Entry& ended) {
+  TransactionInfo info = make_info(ended.xid, name(ended.response.verdict), ended.response.reason);
+  info.decided_ms = number(ended.decided.ms(ended.xid));
+  info.end_time_ms = number(ended.at_ms);
+  info.name = ended.name;
+  info.message = ended.reason;
+  for (const txn::OpenBranch& branch : ended.branches) info.branches.push_back(make_info(ended.xid, branch));
+  return info;
 }
 
-TransactionShown shown(const txn::Decision& decision, const txn::ResourceNames& resources) {
-  TransactionShown shown = begin(decision.xid, name(txn::Verdict::committed), txn::Reason::none);
-  shown.decided_ms = number(decision.decided_ms);
+TransactionInfo to_info(const txn::Decision& decision, const txn::ResourceNames& resources) {
+  TransactionInfo info = make_info(decision.xid, name(txn::Verdict::committed), txn::Reason::none);
+  info.decided_ms = number(decision.decided_ms);
   for (const txn::DecidedBranch& branch : decision.branches) {
-    const char* const standing = branch.forced ? "forced" : decision.is_finished() ? "finished" : "prepared";
-    shown.branches.push_back(begin(branch.preparation, resources.name(branch.resource), standing));
+    const char* const state = branch.forced ? "forced" : decision.is_finished() ? "finished" : "prepared";
+    info.branches.push_back(make_info(branch.preparation, resources.name(branch.resource_index), state));
   }
-  if (!decision.is_finished())
-    shown.waiting_for = "all branches to confirm; query the leader for details";
-  return shown;
+  if (!decision.is_finished()) info.blocked_on = "all branches to confirm; query the leader for details";
+  return info;
 }
 
-TransactionShown shown(const txn::Decide& decide, const std::string& name) {
-  TransactionShown shown = begin(decide.xid, txn::name(txn::Verdict::committed), txn::Reason::none);
-  shown.name = name;
-  shown.decided_ms = shown.ended_ms = number(decide.stamp_ms);
-  for (const txn::NamedBranch& branch : decide.branches)
-    shown.branches.push_back(begin(branch.preparation, branch.resource, "committed"));
-  return shown;
+TransactionInfo to_info(const txn::Decide& decide, const std::string& name) {
+  TransactionInfo info = make_info(decide.xid, txn::name(txn::Verdict::committed), txn::Reason::none);
+  info.name = name;
+  info.decided_ms = info.end_time_ms = number(decide.timestamp_ms);
+  for (const txn::ProposedBranch& branch : decide.branches)
+    info.branches.push_back(make_info(branch.preparation, branch.resource, "committed"));
+  return info;
 }
 
-TransactionShown shown(const txn::Force& force) {
-  TransactionShown one = begin(force.xid, "", txn::Reason::none);
-  one.ended_ms = number(force.stamp_ms);
-  one.forced.push_back(shown(txn::Forced{.branch = force.branch,
-                                         .committed = force.committed,
-                                         .at_ms = force.stamp_ms,
-                                         .who = force.who,
-                                         .why = force.why}));
-  return one;
+TransactionInfo to_info(const txn::ForceBranch& force) {
+  TransactionInfo entry = make_info(force.xid, "", txn::Reason::none);
+  entry.end_time_ms = number(force.timestamp_ms);
+  entry.forced.push_back(to_info(txn::ForcedBranch{.branch = force.branch,
+                                                   .committed = force.committed,
+                                                   .timestamp_ms = force.timestamp_ms,
+                                                   .operator_name = force.operator_name,
+                                                   .reason = force.reason}));
+  return entry;
 }
 
-wire::Forced shown(const txn::Forced& forced) {
-  wire::Forced shown;
-  shown.branch = forced.branch.view();
-  shown.committed = forced.committed;
-  shown.at_ms = number(forced.at_ms);
-  shown.who = forced.who;
-  shown.why = forced.why;
-  return shown;
+wire::ForcedBranchInfo to_info(const txn::ForcedBranch& forced) {
+  wire::ForcedBranchInfo info;
+  info.branch = forced.branch.view();
+  info.committed = forced.committed;
+  info.at_ms = number(forced.timestamp_ms);
+  info.operator_name = forced.operator_name;
+  info.reason = forced.reason;
+  return info;
 }
 
-std::string distance(std::int64_t ahead_ms) {
+std::string format_skew(std::int64_t ahead_ms) {
   const double seconds = std::abs(static_cast<double>(ahead_ms)) / 1000;
   const auto [amount, unit] = seconds < 7'200     ? std::pair(seconds / 60, "minutes")
                               : seconds < 172'800 ? std::pair(seconds / 3'600, "hours")
@@ -184,8 +187,8 @@ std::string distance(std::int64_t ahead_ms) {
   return fmt::format("{:.1f} {} {}", amount, unit, ahead_ms > 0 ? "ahead of" : "behind");
 }
 
-TransactionShown shown(const txn::Xid& xid, const txn::Answer& answer) {
-  return begin(xid, name(answer.verdict), answer.reason);
+TransactionInfo to_info(const txn::Xid& xid, const txn::Response& response) {
+  return make_info(xid, name(response.verdict), response.reason);
 }
 
 }  // namespace vow::services

@@ -8,21 +8,21 @@
 namespace vow::services {
 
 // Formats a transaction in the leader's table.
-[[nodiscard]] TransactionShown shown(const txn::Xid& xid, const txn::Transaction& transaction,
-                                     const LeaderContext& leading);
+[[nodiscard]] TransactionInfo to_info(const txn::Xid& xid, const txn::Transaction& transaction,
+                                      const LeaderContext& leader);
 // Formats a finished transaction from this node's cache.
-[[nodiscard]] TransactionShown shown(const RecentTransactions::Ended& ended);
+[[nodiscard]] TransactionInfo to_info(const RecentTransactions::Entry& ended);
 // Formats a transaction that is known only from the replicated state.
-[[nodiscard]] TransactionShown shown(const txn::Decision& decision, const txn::ResourceNames& resources);
+[[nodiscard]] TransactionInfo to_info(const txn::Decision& decision, const txn::ResourceNames& resources);
 // Format log records: a commit decision, and a forced branch.
-[[nodiscard]] TransactionShown shown(const txn::Decide& decide, const std::string& name);
-[[nodiscard]] TransactionShown shown(const txn::Force& force);
+[[nodiscard]] TransactionInfo to_info(const txn::Decide& decide, const std::string& name);
+[[nodiscard]] TransactionInfo to_info(const txn::ForceBranch& force);
 // Formats a transaction of which only the outcome is known.
-[[nodiscard]] TransactionShown shown(const txn::Xid& xid, const txn::Answer& answer);
+[[nodiscard]] TransactionInfo to_info(const txn::Xid& xid, const txn::Response& response);
 
-[[nodiscard]] wire::Forced shown(const txn::Forced& forced);
+[[nodiscard]] wire::ForcedBranchInfo to_info(const txn::ForcedBranch& forced);
 
 // Formats a clock skew, e.g. "3.2 days ahead of".
-[[nodiscard]] std::string distance(std::int64_t ahead_ms);
+[[nodiscard]] std::string format_skew(std::int64_t ahead_ms);
 
 }  // namespace vow::services

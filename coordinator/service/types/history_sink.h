@@ -18,27 +18,29 @@
 
 namespace vow::services {
 
-class History {
+class HistorySink {
  public:
-  virtual ~History() = default;
+  virtual ~HistorySink() = default;
 
   // Records an applied command. `bytes` is its encoding in the log.
   virtual void applied(Index, std::uint64_t /*at_ms*/, const machine::Command&, std::string_view /*bytes*/) {}
-  virtual void ended(Index, const RecentSagas::Ended&) {}
+  virtual void ended(Index, const RecentSagas::Finished&) {}
   // Records a gap: a snapshot advanced the state to this index.
   virtual void skipped_to(Index, std::uint64_t /*at_ms*/) {}
 
   // Leader only.
-  virtual void rolled_back(const RecentTransactions::Ended&) {}
-  virtual void attempted(const sagas::SagaId&, const std::string& /*name*/, const wire::AttemptShown&) {}
+  virtual void rolled_back(const RecentTransactions::Entry&) {}
+  virtual void attempted(const sagas::SagaId&, const std::string& /*name*/, const wire::AttemptInfo&) {}
 
   // `done` is called on the loop.
-  virtual void search(const wire::SearchHistory&, HistoryDone done) { done(wire::History()); }
+  virtual void search(const wire::SearchHistoryRequest&, HistoryCallback done) {
+    done(wire::SearchHistoryResponse());
+  }
 
   // Returns a sink that discards everything.
-  [[nodiscard]] static History& none() {
-    static History nothing;
-    return nothing;
+  [[nodiscard]] static HistorySink& none() {
+    static HistorySink null_sink;
+    return null_sink;
   }
 };
 

@@ -4,25 +4,25 @@
 
 namespace vow::services {
 
-std::string words_of(const Limit& limit) {
-  if (limit.standing() == Limit::Standing::reached)
+std::string describe_usage(const Limit& limit) {
+  if (limit.level() == Limit::Level::reached)
     return fmt::format("limit {} reached: {} in use; further requests are rejected", limit.setting,
                        limit.used);
   return fmt::format("{} of {} in use ({}); requests are rejected at the limit", limit.used, limit.max,
                      limit.setting);
 }
 
-std::vector<std::string> LimitWatch::look(const std::vector<Limit>& limits, std::uint64_t now_ms) {
-  constexpr std::uint64_t away_ms = 60'000;
-  std::vector<std::string> news;
+std::vector<std::string> LimitMonitor::check(const std::vector<Limit>& limits, std::uint64_t now_ms) {
+  constexpr std::uint64_t cooldown_ms = 60'000;
+  std::vector<std::string> warnings;
   for (const Limit& limit : limits) {
-    Notice& told = notices_[limit.setting];
-    const bool is_away = limit.standing() < told.standing;
-    if (limit.standing() > told.standing) news.push_back(words_of(limit));
-    if (is_away && now_ms < told.since_ms + away_ms) continue;
-    told = {limit.standing(), now_ms};
+    Notice& notice = notices_[limit.setting];
+    const bool is_lower = limit.level() < notice.level;
+    if (limit.level() > notice.level) warnings.push_back(describe_usage(limit));
+    if (is_lower && now_ms < notice.since_ms + cooldown_ms) continue;
+    notice = {limit.level(), now_ms};
   }
-  return news;
+  return warnings;
 }
 
 }  // namespace vow::services

@@ -11,31 +11,31 @@
 namespace vow::services {
 
 struct Limit {
-  enum class Standing : std::uint8_t { far, near, reached };
+  enum class Level : std::uint8_t { normal, near, reached };
 
   std::string_view setting;  // name of the configuration setting
   std::size_t used = 0;
   std::size_t max = 1;
 
-  [[nodiscard]] Standing standing() const {
-    if (used >= max) return Standing::reached;
-    return used >= max - max / 5 ? Standing::near : Standing::far;
+  [[nodiscard]] Level level() const {
+    if (used >= max) return Level::reached;
+    return used >= max - max / 5 ? Level::near : Level::normal;
   }
-  [[nodiscard]] double share() const { return static_cast<double>(used) / static_cast<double>(max); }
+  [[nodiscard]] double ratio() const { return static_cast<double>(used) / static_cast<double>(max); }
 };
 
 // Returns a human-readable description of the limit's usage.
-[[nodiscard]] std::string words_of(const Limit& limit);
+[[nodiscard]] std::string describe_usage(const Limit& limit);
 
-class LimitWatch {
+class LimitMonitor {
  public:
   // Returns warnings for limits that are newly near or reached. A warning is repeated only after usage has
   // stayed lower for a minute.
-  [[nodiscard]] std::vector<std::string> look(const std::vector<Limit>& limits, std::uint64_t now_ms);
+  [[nodiscard]] std::vector<std::string> check(const std::vector<Limit>& limits, std::uint64_t now_ms);
 
  private:
   struct Notice {
-    Limit::Standing standing = Limit::Standing::far;
+    Limit::Level level = Limit::Level::normal;
     std::uint64_t since_ms = 0;  // last time usage was at this level
   };
   std::map<std::string_view, Notice> notices_;

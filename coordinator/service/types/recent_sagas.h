@@ -11,25 +11,25 @@ namespace vow::services {
 
 class RecentSagas {
  public:
-  struct Ended : sagas::Sagas::Running {
+  struct Finished : sagas::SagaTable::Entry {
     std::uint64_t at_ms = 0;
   };
-  static constexpr std::size_t count_max = 10'000;
-  static constexpr std::size_t bytes_max = 64u << 20;
+  static constexpr std::size_t max_count = 10'000;
+  static constexpr std::size_t max_bytes = 64u << 20;
 
-  void add(const sagas::Sagas::Running& ended, std::uint64_t at_ms) {
-    bytes_ += ended.saga.bytes();
-    ended_.push_front(Ended{ended, at_ms});
-    while (ended_.size() > count_max || bytes_ > bytes_max) {
-      bytes_ -= ended_.back().saga.bytes();
-      ended_.pop_back();
+  void add(const sagas::SagaTable::Entry& finished, std::uint64_t at_ms) {
+    bytes_ += finished.saga.bytes();
+    entries_.push_front(Finished{finished, at_ms});
+    while (entries_.size() > max_count || bytes_ > max_bytes) {
+      bytes_ -= entries_.back().saga.bytes();
+      entries_.pop_back();
     }
   }
   // Returns the sagas, newest first.
-  [[nodiscard]] const std::deque<Ended>& all() const { return ended_; }
+  [[nodiscard]] const std::deque<Finished>& all() const { return entries_; }
 
  private:
-  std::deque<Ended> ended_;
+  std::deque<Finished> entries_;
   std::size_t bytes_ = 0;
 };
 

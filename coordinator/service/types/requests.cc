@@ -2,21 +2,21 @@
 
 namespace vow::services {
 
-std::string_view name(Problem::Code code) {
+std::string_view name(Error::Code code) {
   switch (code) {
-    case Problem::Code::ask_leader:
-      return "ask_leader";
-    case Problem::Code::not_ready:
+    case Error::Code::not_leader:
+      return "not_leader";
+    case Error::Code::not_ready:
       return "not_ready";
-    case Problem::Code::overloaded:
+    case Error::Code::overloaded:
       return "overloaded";
-    case Problem::Code::invalid:
+    case Error::Code::invalid:
       return "invalid";
-    case Problem::Code::no_session:
+    case Error::Code::no_session:
       return "no_session";
-    case Problem::Code::not_found:
+    case Error::Code::not_found:
       return "not_found";
-    case Problem::Code::unknown:
+    case Error::Code::unknown:
       return "unknown";
   }
   return "unknown";

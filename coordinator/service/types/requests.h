@@ -22,9 +22,9 @@ namespace vow::services {
 
 // The failure of a request. (Transaction outcomes use txn::Response instead.) The request had no effect,
 // unless the code is `unknown`.
-struct Problem {
+struct Error {
   enum class Code : std::uint8_t {
-    ask_leader = 1,  // another node is the leader; see `leader`
+    not_leader = 1,  // another node is the leader; see `leader`
     not_ready = 2,   // no leader yet, or the leader is starting; retry soon
     overloaded = 3,  // a limit is reached; retry later
     invalid = 4,     // see `message`
@@ -33,75 +33,75 @@ struct Problem {
     unknown = 7,  // proposed, and may or may not take effect
   };
   Code code = Code::invalid;
-  std::string what;
+  std::string message;
   std::string leader;  // the client address of the leader, if it is known
 };
-using Code = Problem::Code;
+using Code = Error::Code;
 [[nodiscard]] std::string_view name(Code code);
-[[nodiscard]] inline Failure<Problem> reject(Code code, std::string what) {
-  return {{code, std::move(what), {}}};
+[[nodiscard]] inline Failure<Error> reject(Code code, std::string message) {
+  return {{code, std::move(message), {}}};
 }
 
 // A resource that a client's process serves.
-struct Served {
+struct ServedResource {
   std::string resource;
   std::uint32_t weight = 1;  // for the weighted policy
 };
 
-struct OpenSession {
-  std::string process;         // for display, e.g. "payments/7f3a@host"
-  std::vector<Served> serves;  // empty if the client only initiates transactions
-  std::uint64_t owner = 0;     // saga owner ID: random, and shared by all sessions of the process
+struct OpenSessionRequest {
+  std::string process;                    // for display, e.g. "payments/7f3a@host"
+  std::vector<ServedResource> resources;  // empty if the client only initiates transactions
+  std::uint64_t owner = 0;                // saga owner ID: random, and shared by all sessions of the process
 };
 
 // The parameters that a client needs to generate xids locally.
-struct SessionOpened {
+struct OpenSessionResponse {
   txn::SessionNumber session;
-  std::uint32_t cell = 0;
+  std::uint32_t cluster_id = 0;
   std::uint32_t incarnation = 0;
   Term term;
   std::uint64_t clock_ms = 0;          // current time of the leader's term clock
   std::uint32_t expires_after_ms = 0;  // without a heartbeat
-  std::uint32_t timeout_s_max = 0;
+  std::uint32_t max_timeout_s = 0;
 };
 
-struct Begun {
+struct BeginResponse {
   txn::Xid xid;
 };
 
-template <class Answer>
-using Done = std::function<void(Result<Answer, Problem>)>;
-using HistoryDone = Done<wire::History>;
-using wire::SagaStands;
-using SagaStandsDone = Done<SagaStands>;
+template <class Response>
+using Callback = std::function<void(Result<Response, Error>)>;
+using HistoryCallback = Callback<wire::SearchHistoryResponse>;
+using wire::SagaStatus;
+using SagaStatusCallback = Callback<SagaStatus>;
 
 // The result of a command. A command without a report is retried; see delivery.h for saga steps.
 struct Report {
   txn::Xid xid;
   WorkKey key;
   txn::Action action = txn::Action::commit;
-  bool done = false;       // the result is durable
+  bool completed = false;  // the result is durable
   std::string error;       // set on failure
-  bool elsewhere = false;  // on failure: this instance cannot execute the command, so another should
+  bool reassign = false;   // on failure: this instance cannot execute the command, so another should
   bool refused = false;    // saga step only: failed permanently and had no effect
   std::string output{};    // result of a completed step
 };
 
-struct Poll {
+struct PollRequest {
   txn::SessionNumber session;
-  std::uint32_t commands_max = 1000;
-  std::uint32_t wait_ms = 20'000;  // maximum wait for the first command
-  std::uint64_t over = 0;  // 0 if the closing of the connection is not reported
+  std::uint32_t max_commands = 1000;
+  std::uint32_t wait_ms = 20'000;   // maximum wait for the first command
+  std::uint64_t connection_id = 0;  // 0 if the closing of the connection is not reported
 };
 
 // The details that a participant needs to execute or compensate a saga step.
-struct StepToDo {
+struct StepTask {
   std::string saga;
   std::string name;
   std::string input;        // JSON
   bool may_refuse = false;  // a refusal guarantees that the step has no effect
-  bool may_be_undone = false;
-  bool by_hand = false;  // compensation only: an operator executed the step
+  bool compensable = false;
+  bool manual = false;  // compensation only: an operator executed the step
   std::optional<std::string>
       output{};  // compensation only: the step's output, if its completion is replicated
 };
@@ -112,19 +112,19 @@ struct Command {
   WorkKey key;
   std::string resource;  // for a saga step, its call, e.g. "hotels/book"
   std::uint32_t attempt = 1;
-  std::optional<StepToDo> step{};
+  std::optional<StepTask> step{};
 };
 
-struct Polled {
+struct PollResponse {
   std::uint64_t clock_ms = 0;
   Term term;
   std::vector<Command> commands;
 };
-using PollDone = Done<Polled>;
+using PollCallback = Callback<PollResponse>;
 
-struct Commit {
+struct CommitRequest {
   txn::Xid xid;
-  std::vector<txn::Preparation> named;
+  std::vector<txn::Preparation> preparations;
   // Maximum wait for all branches to confirm. With 0, responds as soon as the transaction is decided.
   std::uint32_t wait_finished_ms = 0;
   // Sagas that start if and only if the transaction commits.
@@ -132,29 +132,29 @@ struct Commit {
   std::string name{};  // for display
   // Set if the transaction executes or compensates a saga step. It then commits only if the saga still needs
   // that step.
-  std::optional<sagas::StepDecided> step{};
+  std::optional<sagas::TransactionalStep> step{};
 };
 
-struct Rollback {
+struct RollbackRequest {
   txn::Xid xid;
   // Maximum wait for all branches to roll back.
   std::uint32_t wait_finished_ms = 0;
   // For display.
   std::string name{};
-  std::string why{};
+  std::string reason{};
 };
-using AnswerDone = std::function<void(const txn::Answer&)>;
+using OutcomeCallback = std::function<void(const txn::Response&)>;
 
 // The display types are defined in thrift/client.thrift.
-using wire::BranchShown;
-using wire::ResourceShown;
-using wire::SagaShown;
-using wire::SessionShown;
-using wire::TransactionShown;
+using wire::BranchInfo;
+using wire::ResourceInfo;
+using wire::SagaInfo;
+using wire::SessionInfo;
+using wire::TransactionInfo;
 // Converts to Thrift's signed integer. All values are far below 2^63.
 template <class Number>
-[[nodiscard]] constexpr std::int64_t number(Number of) {
-  return static_cast<std::int64_t>(of);
+[[nodiscard]] constexpr std::int64_t number(Number value) {
+  return static_cast<std::int64_t>(value);
 }
 
 struct SagaFilter {
@@ -193,9 +193,9 @@ struct Check {
 
 using MemberAddresses = machine::MemberAddresses;
 
-struct OperatorWord {
-  std::string who;
-  std::string why;
+struct AuditInfo {
+  std::string operator_name;
+  std::string reason;
 };
 
 }  // namespace vow::services

@@ -15,7 +15,7 @@ struct StepKey {
   std::uint16_t step = 0;
   std::uint32_t attempt = 0;
   bool compensates = false;
-  bool was_done = false;  // for a compensation: the completion of the step is replicated
+  bool was_completed = false;  // for a compensation: the completion of the step is replicated
 
   bool operator==(const StepKey&) const = default;
 };

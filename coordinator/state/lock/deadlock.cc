@@ -14,49 +14,51 @@ namespace vow::locks {
 namespace {
 
 // Bounds the work per request. An undetected deadlock lasts until one of the callers times out.
-constexpr std::size_t steps_max = 2'000;
+constexpr std::size_t max_steps = 2'000;
 
-bool is_holding(const Acquire& caller, const Entry& holder) {
-  if (caller.transaction && caller.transaction == holder.transaction) return true;
-  return caller.request.lease == holder.request.lease &&
-         std::ranges::find(caller.holding, holder.request.number) != caller.holding.end();
+bool caller_holds(const AcquireLock& caller, const Entry& holder) {
+  if (caller.xid && caller.xid == holder.xid) return true;
+  return caller.request.lease_id == holder.request.lease_id &&
+         std::ranges::find(caller.held_request_ids, holder.request.request_id) !=
+             caller.held_request_ids.end();
 }
 
 }  // namespace
 
-std::vector<const Entry*> Locks::awaited_by(const Entry& holder, std::size_t& steps_left) const {
-  std::vector<const Entry*> all;
+std::vector<const Entry*> LockTable::awaited_locks(const Entry& holder, std::size_t& remaining_steps) const {
+  std::vector<const Entry*> result;
   const auto collect = [&](const auto& index, const auto& key) {
-    for (auto at = index.lower_bound({key, {}}); at != index.end() && at->first == key && steps_left > 0;
-         ++at) {
-      --steps_left;
-      if (const Entry* const other = find(at->second); !other->is_held() && is_holding(*other, holder))
-        all.push_back(other);
+    for (auto it = index.lower_bound({key, {}}); it != index.end() && it->first == key && remaining_steps > 0;
+         ++it) {
+      --remaining_steps;
+      if (const Entry* const other = find(it->second); !other->is_held() && caller_holds(*other, holder))
+        result.push_back(other);
     }
   };
-  collect(waiting_with_locks_, holder.request.lease);
-  if (holder.transaction) collect(by_transaction_, *holder.transaction);
-  return all;
+  collect(waiting_with_locks_, holder.request.lease_id);
+  if (holder.xid) collect(by_transaction_, *holder.xid);
+  return result;
 }
 
-std::vector<std::string> Locks::cycle_of(const Acquire& acquire) const {
-  if ((acquire.holding.empty() && !acquire.transaction) || VOW_INJECTED_BUG(lock_deadlock_unseen)) return {};
-  std::map<std::string_view, std::string_view> reached_from{{acquire.name, {}}};
-  std::size_t steps_left = steps_max;
-  for (std::deque<std::string_view> next{acquire.name}; !next.empty(); next.pop_front()) {
-    for (const auto& [place, slot] : queues_.find(next.front())->second) {
+std::vector<std::string> LockTable::find_cycle(const AcquireLock& acquire) const {
+  if ((acquire.held_request_ids.empty() && !acquire.xid) || VOW_INJECTED_BUG(lock_deadlock_undetected))
+    return {};
+  std::map<std::string_view, std::string_view> predecessors{{acquire.name, {}}};
+  std::size_t remaining_steps = max_steps;
+  for (std::deque<std::string_view> frontier{acquire.name}; !frontier.empty(); frontier.pop_front()) {
+    for (const auto& [position, slot] : queues_.find(frontier.front())->second) {
       const Entry& holder = *entries_.at(slot);
       if (!holder.is_held()) break;
-      if (is_holding(acquire, holder)) {
+      if (caller_holds(acquire, holder)) {
         std::vector<std::string> cycle;
-        for (std::string_view name = holder.name; !name.empty(); name = reached_from.at(name))
+        for (std::string_view name = holder.name; !name.empty(); name = predecessors.at(name))
           cycle.emplace_back(name);
         std::ranges::reverse(cycle);
         return cycle;
       }
-      if (steps_left-- == 0) return {};
-      for (const Entry* awaited : awaited_by(holder, steps_left)) {
-        if (reached_from.emplace(awaited->name, holder.name).second) next.emplace_back(awaited->name);
+      if (remaining_steps-- == 0) return {};
+      for (const Entry* awaited : awaited_locks(holder, remaining_steps)) {
+        if (predecessors.emplace(awaited->name, holder.name).second) frontier.emplace_back(awaited->name);
       }
     }
   }

@@ -4,34 +4,35 @@
 
 namespace vow::locks {
 
-Leases::Leases(const Locks& locks, std::uint64_t now_ms) {
+LeaseTracker::LeaseTracker(const LockTable& locks, std::uint64_t now_ms) {
   for (std::size_t slot = 0; slot < locks.leases().slots(); ++slot) {
     if (const Lease* const lease = locks.leases().at(slot))
-      opened(*lease, VOW_INJECTED_BUG(lease_cut_short_by_new_leader) ? 0 : now_ms);
+      add(*lease, VOW_INJECTED_BUG(new_leader_shortens_lease) ? 0 : now_ms);
   }
 }
 
-void Leases::opened(const Lease& lease, std::uint64_t now_ms) {
-  const std::uint64_t until_ms = now_ms + with_margin(lease.ttl_ms);
-  until_ms_.emplace(lease.id, until_ms);
-  due_.emplace(until_ms, lease.id);
+void LeaseTracker::add(const Lease& lease, std::uint64_t now_ms) {
+  const std::uint64_t expiry_ms = now_ms + with_margin(lease.ttl_ms);
+  expiry_ms_.emplace(lease.lease_id, expiry_ms);
+  expiry_queue_.emplace(expiry_ms, lease.lease_id);
 }
 
-bool Leases::ended(LeaseId lease) {
-  const auto running = until_ms_.extract(lease);
-  if (!running.empty()) due_.erase({running.mapped(), lease});
-  return !running.empty();
+bool LeaseTracker::remove(LeaseId lease) {
+  const auto node = expiry_ms_.extract(lease);
+  if (!node.empty()) expiry_queue_.erase({node.mapped(), lease});
+  return !node.empty();
 }
 
-bool Leases::renew(const Lease& lease, std::uint64_t now_ms) {
-  if (!ended(lease.id)) return false;
-  opened(lease, now_ms);
+bool LeaseTracker::renew(const Lease& lease, std::uint64_t now_ms) {
+  if (!remove(lease.lease_id)) return false;
+  add(lease, now_ms);
   return true;
 }
 
-std::vector<LeaseId> Leases::take_expired(std::uint64_t now_ms) {
+std::vector<LeaseId> LeaseTracker::take_expired(std::uint64_t now_ms) {
   std::vector<LeaseId> expired;
-  while (!due_.empty() && due_.begin()->first <= now_ms) ended(expired.emplace_back(due_.begin()->second));
+  while (!expiry_queue_.empty() && expiry_queue_.begin()->first <= now_ms)
+    remove(expired.emplace_back(expiry_queue_.begin()->second));
   return expired;
 }
 

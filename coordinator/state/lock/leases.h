@@ -24,22 +24,22 @@ namespace vow::locks {
 // Returns the time after which the holder must have noticed that its lease was not renewed.
 [[nodiscard]] constexpr std::uint64_t with_margin(std::uint32_t ttl_ms) { return ttl_ms + ttl_ms / 10; }
 
-class Leases {
+class LeaseTracker {
  public:
   // Starts every lease in `locks` with its full TTL.
-  Leases(const Locks& locks, std::uint64_t now_ms);
+  LeaseTracker(const LockTable& locks, std::uint64_t now_ms);
 
-  void opened(const Lease& lease, std::uint64_t now_ms);
+  void add(const Lease& lease, std::uint64_t now_ms);
   // Stops tracking the lease. Returns whether it was tracked.
-  bool ended(LeaseId lease);
+  bool remove(LeaseId lease);
   // Returns false if the lease has expired.
   [[nodiscard]] bool renew(const Lease& lease, std::uint64_t now_ms);
   // Removes and returns the expired leases.
   [[nodiscard]] std::vector<LeaseId> take_expired(std::uint64_t now_ms);
 
  private:
-  std::map<LeaseId, std::uint64_t> until_ms_;
-  std::set<std::pair<std::uint64_t, LeaseId>> due_;
+  std::map<LeaseId, std::uint64_t> expiry_ms_;
+  std::set<std::pair<std::uint64_t, LeaseId>> expiry_queue_;
 };
 
 }  // namespace vow::locks

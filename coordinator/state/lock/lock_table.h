@@ -30,40 +30,40 @@
 namespace vow::locks {
 
 // A request in the queue of its lock.
-struct Entry : Acquire {
-  std::uint64_t place = 0;  // increases with each request
-  std::uint64_t token = 0;  // the fencing token; 0 while waiting
-  std::string revoked{};    // empty unless revoked
+struct Entry : AcquireLock {
+  std::uint64_t position = 0;       // increases with each request
+  std::uint64_t token = 0;          // the fencing token; 0 while waiting
+  std::string revocation_reason{};  // empty unless revoked
 
   [[nodiscard]] bool is_held() const { return token != 0; }
-  [[nodiscard]] bool is_held_by_transaction() const { return is_held() && transaction; }
+  [[nodiscard]] bool is_held_by_transaction() const { return is_held() && xid; }
 };
 
 struct Lease {
-  LeaseId id;
+  LeaseId lease_id;
   std::uint32_t ttl_ms = 0;
   std::string process;
-  UsedNumbers used{};
+  SequenceSet used_request_ids{};
 };
 
 // The result of applying a command.
 struct Effect {
   enum class Kind : std::uint8_t {
-    nothing,   // the command is a duplicate or obsolete
-    done,
+    ignored,  // the command is a duplicate or obsolete
+    applied,
     no_lease,  // the lease has ended, or was never opened
     busy,      // the lock is held, and the request does not wait
     deadlock,  // the request would wait for its own caller
   };
-  Kind kind = Kind::nothing;
+  Kind kind = Kind::ignored;
   LeaseId opened{};
   std::vector<Request> changed{};    // requests that were granted, revoked or removed
   std::vector<std::string> cycle{};  // for deadlock: a holder of each lock waits for the next one
 };
 
-class Locks {
+class LockTable {
  public:
-  using Entries = Pages<Entry, 16>;
+  using Entries = PagedArray<Entry, 16>;
   using Queue = std::map<std::uint64_t, Entries::Slot>;  // keyed by position
   using Queues = std::map<std::string, Queue, std::less<>>;
 
@@ -73,21 +73,21 @@ class Locks {
   [[nodiscard]] const Entry* find(const Request& request) const;
   [[nodiscard]] const Lease* find(LeaseId lease) const;
   // Returns the first holder of the lock, or null if it is free.
-  [[nodiscard]] const Entry* holder_of(std::string_view name) const;
-  [[nodiscard]] std::vector<Request> requests_of(const txn::Xid& transaction) const;
-  [[nodiscard]] std::vector<std::uint64_t> revoked_of(LeaseId lease) const;
-  [[nodiscard]] std::size_t count_of(LeaseId lease) const;
-  [[nodiscard]] std::size_t held() const { return held_; }
+  [[nodiscard]] const Entry* first_holder(std::string_view name) const;
+  [[nodiscard]] std::vector<Request> transaction_requests(const txn::Xid& transaction) const;
+  [[nodiscard]] std::vector<std::uint64_t> revoked_request_ids(LeaseId lease) const;
+  [[nodiscard]] std::size_t request_count(LeaseId lease) const;
+  [[nodiscard]] std::size_t held_count() const { return held_count_; }
 
   [[nodiscard]] const Queues& queues() const { return queues_; }
   [[nodiscard]] const Entries& entries() const { return entries_; }
-  [[nodiscard]] const Pages<Lease, 16>& leases() const { return leases_; }
+  [[nodiscard]] const PagedArray<Lease, 16>& leases() const { return leases_; }
   [[nodiscard]] std::uint64_t counter() const { return counter_; }
 
   // For snapshots.
   struct Frozen {
     std::uint64_t counter = 0;
-    Pages<Lease, 16>::Frozen leases;
+    PagedArray<Lease, 16>::Frozen leases;
     Entries::Frozen entries;
   };
   [[nodiscard]] Frozen freeze() { return {counter_, leases_.freeze(), entries_.freeze()}; }
@@ -97,21 +97,22 @@ class Locks {
   bool add(Entry entry);
 
  private:
-  Effect take(const OpenLease& open);
-  Effect take(const EndLease& end);
-  Effect take(const Acquire& acquire);
-  Effect take(const Release& release);
-  Effect take(const Revoke& revoke);
-  [[nodiscard]] std::uint64_t draw(std::uint64_t stamp_ms);
+  Effect execute(const OpenLease& open);
+  Effect execute(const EndLease& end);
+  Effect execute(const AcquireLock& acquire);
+  Effect execute(const ReleaseLock& release);
+  Effect execute(const RevokeLock& revoke);
+  [[nodiscard]] std::uint64_t next_counter(std::uint64_t timestamp_ms);
   void remove(Request request, Effect& effect);
   // Grants the lock to the waiters from `from` on, up to the first conflict.
   void grant(const Queue& queue, Queue::const_iterator from, Effect& effect);
   // Returns the locks of the cycle that the request would close by waiting, or an empty list.
-  [[nodiscard]] std::vector<std::string> cycle_of(const Acquire& acquire) const;
-  [[nodiscard]] std::vector<const Entry*> awaited_by(const Entry& holder, std::size_t& steps_left) const;
+  [[nodiscard]] std::vector<std::string> find_cycle(const AcquireLock& acquire) const;
+  [[nodiscard]] std::vector<const Entry*> awaited_locks(const Entry& holder,
+                                                        std::size_t& remaining_steps) const;
 
   std::uint64_t counter_ = 0;  // the latest lease id or request position
-  Pages<Lease, 16> leases_;
+  PagedArray<Lease, 16> leases_;
   Entries entries_;
 
   // Indexes derived from the state above.
@@ -121,7 +122,7 @@ class Locks {
   std::set<std::pair<txn::Xid, Request>> by_transaction_;
   std::set<std::pair<LeaseId, Request>> waiting_with_locks_;  // waiters whose callers hold other locks
   std::set<Request> revoked_;
-  std::size_t held_ = 0;
+  std::size_t held_count_ = 0;
 };
 
 }  // namespace vow::locks

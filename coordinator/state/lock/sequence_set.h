@@ -7,9 +7,9 @@
 
 namespace vow::locks {
 
-struct UsedNumbers {
+struct SequenceSet {
   // Beyond this limit the lowest gap is marked as used. A request that late is rejected, which is safe.
-  static constexpr std::size_t ranges_max = 256;
+  static constexpr std::size_t max_ranges = 256;
 
   struct Range {
     std::uint64_t first = 0;
@@ -18,20 +18,20 @@ struct UsedNumbers {
   std::vector<Range> ranges;  // ascending and not adjacent
 
   // Returns false if the id is already in the set.
-  bool use(std::uint64_t number) {
-    auto at = std::ranges::lower_bound(ranges, number, {}, &Range::last);
-    if (at != ranges.end() && at->first <= number) return false;
-    Range joined{number, number};
-    if (at != ranges.end() && at->first == number + 1) {
-      joined.last = at->last;
-      at = ranges.erase(at);
+  bool insert(std::uint64_t request_id) {
+    auto it = std::ranges::lower_bound(ranges, request_id, {}, &Range::last);
+    if (it != ranges.end() && it->first <= request_id) return false;
+    Range merged{request_id, request_id};
+    if (it != ranges.end() && it->first == request_id + 1) {
+      merged.last = it->last;
+      it = ranges.erase(it);
     }
-    if (at != ranges.begin() && (at - 1)->last + 1 == number) {
-      (at - 1)->last = joined.last;
+    if (it != ranges.begin() && (it - 1)->last + 1 == request_id) {
+      (it - 1)->last = merged.last;
     } else {
-      ranges.insert(at, joined);
+      ranges.insert(it, merged);
     }
-    if (ranges.size() > ranges_max) {
+    if (ranges.size() > max_ranges) {
       ranges[1].first = ranges[0].first;
       ranges.erase(ranges.begin());
     }

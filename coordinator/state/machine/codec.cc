@@ -3,7 +3,7 @@
 namespace vow::machine {
 
 void write_xid(ByteWriter& out, const txn::Xid& xid) {
-  out.u32(xid.cell);
+  out.u32(xid.cluster_id);
   out.u32(xid.incarnation);
   out.u32(xid.term);
   out.u32(xid.timeout_s);
@@ -58,7 +58,7 @@ void Decoder::read(txn::Xid& xid) {
 }
 
 void Decoder::read(txn::BranchName& name) {
-  const auto parsed = txn::BranchName::from(read_binary());
+  const auto parsed = txn::BranchName::parse(read_binary());
   require(parsed.has_value());
   name = *parsed;
 }

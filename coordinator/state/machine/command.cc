@@ -10,9 +10,9 @@
 namespace vow::machine {
 
 // The extension omits the fields that decode_decide() derives from the core.
-void map_fields(auto& codec, Is<sagas::Begin> auto& v) { map_fields(codec, v.definition); }
-void map_fields(auto& codec, Is<sagas::StepDecided> auto& v) {
-  schema::TransactionalStep(codec, v.saga, v.task.step, v.task.compensates, v.output);
+void map_fields(auto& codec, Is<sagas::StartSaga> auto& v) { map_fields(codec, v.definition); }
+void map_fields(auto& codec, Is<sagas::TransactionalStep> auto& v) {
+  schema::TransactionalStep(codec, v.saga, v.task.step, v.task.compensation, v.output);
 }
 void map_fields(auto& codec, Is<Decide> auto& v) { schema::DecideExtension(codec, v.sagas, v.step); }
 
@@ -28,22 +28,22 @@ struct KindOf {
 // The commands that consist of a single Thrift struct.
 constexpr std::tuple struct_commands{
     KindOf<txn::Finish>{CommandKind::finish},
-    KindOf<txn::Advance>{CommandKind::advance_time},
-    KindOf<txn::Force>{CommandKind::force_branch},
-    KindOf<Found>{CommandKind::bootstrap},
-    KindOf<Describe>{CommandKind::update_member},
-    KindOf<txn::SetTime>{CommandKind::reset_time},
-    KindOf<sagas::StepDone>{CommandKind::complete_step},
-    KindOf<sagas::StepUndone>{CommandKind::compensate_step},
-    KindOf<sagas::TurnBack>{CommandKind::abort_saga},
-    KindOf<sagas::Acted>{CommandKind::administer_saga},
+    KindOf<txn::AdvanceTime>{CommandKind::advance_time},
+    KindOf<txn::ForceBranch>{CommandKind::force_branch},
+    KindOf<Bootstrap>{CommandKind::bootstrap},
+    KindOf<UpdateMember>{CommandKind::update_member},
+    KindOf<txn::ResetTime>{CommandKind::reset_time},
+    KindOf<sagas::CompleteStep>{CommandKind::complete_step},
+    KindOf<sagas::CompensateStep>{CommandKind::compensate_step},
+    KindOf<sagas::AbortSaga>{CommandKind::abort_saga},
+    KindOf<sagas::AdministerSaga>{CommandKind::administer_saga},
     KindOf<sagas::AddStep>{CommandKind::add_step},
-    KindOf<sagas::Complete>{CommandKind::close_saga},
+    KindOf<sagas::CloseSaga>{CommandKind::close_saga},
     KindOf<locks::OpenLease>{CommandKind::open_lease},
     KindOf<locks::EndLease>{CommandKind::end_lease},
-    KindOf<locks::Acquire>{CommandKind::acquire_lock},
-    KindOf<locks::Release>{CommandKind::release_lock},
-    KindOf<locks::Revoke>{CommandKind::revoke_lock},
+    KindOf<locks::AcquireLock>{CommandKind::acquire_lock},
+    KindOf<locks::ReleaseLock>{CommandKind::release_lock},
+    KindOf<locks::RevokeLock>{CommandKind::revoke_lock},
 };
 
 // The encoding of a struct without fields. Most decisions have no extension, and bypass Thrift.
@@ -55,11 +55,11 @@ std::string encode_core(const txn::Decide& decide, std::string_view name) {
   ByteWriter out;
   out.reserve(64 + name.size() + 32 * decide.branches.size());  // enough for short resource names
   out.u8(static_cast<std::uint8_t>(CommandKind::decide));
-  out.u64(decide.stamp_ms);
+  out.u64(decide.timestamp_ms);
   write_xid(out, decide.xid);
   out.bytes(name);
   out.fixed(static_cast<std::uint16_t>(decide.branches.size()));
-  for (const txn::NamedBranch& branch : decide.branches) {
+  for (const txn::ProposedBranch& branch : decide.branches) {
     const std::string_view branch_name = branch.preparation.branch.view();
     out.u8(static_cast<std::uint8_t>(branch_name.size()));
     for (const char c : branch_name) out.u8(static_cast<std::uint8_t>(c));
@@ -71,31 +71,31 @@ std::string encode_core(const txn::Decide& decide, std::string_view name) {
 
 bool decode_decide(std::string_view bytes, Decide& decide) {
   ByteReader in(bytes);
-  decide.stamp_ms = in.u64();
+  decide.timestamp_ms = in.u64();
   decide.xid = read_xid(in);
   decide.name = in.bytes();
   const std::size_t branch_count = in.fixed<std::uint16_t>();
-  if (branch_count > in.left()) return false;
+  if (branch_count > in.remaining()) return false;
   decide.branches.resize(branch_count);
-  for (txn::NamedBranch& branch : decide.branches) {
+  for (txn::ProposedBranch& branch : decide.branches) {
     std::string text(in.u8(), '\0');
     for (char& c : text) c = static_cast<char>(in.u8());
-    const auto branch_name = txn::BranchName::from(text);
+    const auto branch_name = txn::BranchName::parse(text);
     if (!branch_name) return false;
     branch.preparation = {*branch_name, txn::Nonce(in.u64())};
     branch.resource = in.bytes();
   }
 
   // A truncated core leaves no bytes, which is not a valid extension.
-  const std::string_view extension = bytes.substr(bytes.size() - in.left());
+  const std::string_view extension = bytes.substr(bytes.size() - in.remaining());
   if (extension == empty_extension) return true;
   if (!decode_struct(extension, decide)) return false;
   std::uint32_t index = 0;
-  for (sagas::Begin& begin : decide.sagas) {
+  for (sagas::StartSaga& begin : decide.sagas) {
     begin.saga = {decide.xid, index++};
-    begin.begun_ms = decide.stamp_ms;
+    begin.start_time_ms = decide.timestamp_ms;
   }
-  if (decide.step) decide.step->by = decide.xid;
+  if (decide.step) decide.step->xid = decide.xid;
   return true;
 }
 
@@ -141,7 +141,7 @@ std::optional<Command> decode(std::string_view bytes) {
   return command;
 }
 
-bool is_describe(std::string_view bytes) {
+bool is_update_member(std::string_view bytes) {
   return bytes.starts_with(static_cast<char>(CommandKind::update_member));
 }
 

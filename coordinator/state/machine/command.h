@@ -18,29 +18,29 @@ namespace vow::machine {
 // Commits a transaction, which may also start sagas or be a step of one.
 struct Decide : txn::Decide {
   std::string name{};  // for display; not part of the state
-  std::vector<sagas::Begin> sagas{};
-  std::optional<sagas::StepDecided> step{};
+  std::vector<sagas::StartSaga> sagas{};
+  std::optional<sagas::TransactionalStep> step{};
   bool operator==(const Decide&) const = default;
 };
 
 // Sets the identity of the cluster. A cluster that starts with several members has it in its first snapshot
 // instead.
-struct Found {
-  std::uint32_t cell = 0;
+struct Bootstrap {
+  std::uint32_t cluster_id = 0;
   std::uint32_t incarnation = 0;
-  bool operator==(const Found&) const = default;
+  bool operator==(const Bootstrap&) const = default;
 };
 
 // Sets the advertised addresses of a member.
-struct Describe {
-  NodeId node;
+struct UpdateMember {
+  NodeId node_id;
   MemberAddresses addresses;
-  bool operator==(const Describe&) const = default;
+  bool operator==(const UpdateMember&) const = default;
 };
 
-using Command = std::variant<Decide, txn::Finish, txn::Advance, txn::Force, Found, Describe, txn::SetTime,
-                             sagas::StepDone, sagas::StepUndone, sagas::TurnBack, sagas::Acted,
-                             sagas::AddStep, sagas::Complete, locks::Record>;
+using Command = std::variant<Decide, txn::Finish, txn::AdvanceTime, txn::ForceBranch, Bootstrap, UpdateMember,
+                             txn::ResetTime, sagas::CompleteStep, sagas::CompensateStep, sagas::AbortSaga,
+                             sagas::AdministerSaga, sagas::AddStep, sagas::CloseSaga, locks::Record>;
 
 [[nodiscard]] std::string encode(const Command& command);
 // Encodes a decision without a name, sagas or a step.
@@ -49,6 +49,6 @@ using Command = std::variant<Decide, txn::Finish, txn::Advance, txn::Force, Foun
 // Returns nothing if the bytes are malformed, or use a command or field that this binary does not know.
 [[nodiscard]] std::optional<Command> decode(std::string_view bytes);
 // Returns whether the bytes encode an UpdateMember, without decoding them.
-[[nodiscard]] bool is_describe(std::string_view bytes);
+[[nodiscard]] bool is_update_member(std::string_view bytes);
 
 }  // namespace vow::machine

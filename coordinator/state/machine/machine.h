@@ -17,24 +17,24 @@ namespace vow::machine {
 
 // The result of a command, for its proposer.
 enum class Effect : std::uint8_t {
-  done,
-  refused,  // a decision for an obsolete saga step; the transaction is rolled back
-  nothing,  // a duplicate, a decision of another term or cluster, or a command whose target does not exist
+  applied,
+  rejected,  // a decision for an obsolete saga step; the transaction is rolled back
+  ignored,   // a duplicate, a decision of another term or cluster, or a command whose target does not exist
 };
 
 class Machine {
  public:
   explicit Machine(const txn::DecisionOptions& options = {}) : decisions_(options) {}
 
-  Effect apply(storage::LogPosition at, const Command& command);
+  Effect apply(storage::LogPosition position, const Command& command);
   // Records that all entries up to `position` are applied, including those without a command.
-  void applied_to(storage::LogPosition at) { applied_ = at; }
+  void set_applied(storage::LogPosition position) { applied_ = position; }
 
   [[nodiscard]] const txn::Decisions& decisions() const { return decisions_; }
-  [[nodiscard]] const sagas::Sagas& sagas() const { return sagas_; }
+  [[nodiscard]] const sagas::SagaTable& sagas() const { return sagas_; }
   // Returns the saga that the last command finished, if any. It is not part of the replicated state.
-  [[nodiscard]] const std::optional<sagas::Sagas::Running>& ended() const { return ended_; }
-  [[nodiscard]] const locks::Locks& locks() const { return locks_; }
+  [[nodiscard]] const std::optional<sagas::SagaTable::Entry>& finished_saga() const { return finished_saga_; }
+  [[nodiscard]] const locks::LockTable& locks() const { return locks_; }
   // Returns the result of the last lock command. It is not part of the replicated state.
   [[nodiscard]] const locks::Effect& lock_effect() const { return lock_effect_; }
   [[nodiscard]] const Members& members() const { return members_; }
@@ -48,22 +48,22 @@ class Machine {
   struct Frozen {
     Members members;
     txn::Decisions::Frozen decisions;
-    sagas::Sagas::Kept::Frozen sagas;
-    locks::Locks::Frozen locks;
+    sagas::SagaTable::Storage::Frozen sagas;
+    locks::LockTable::Frozen locks;
   };
   [[nodiscard]] Frozen freeze() { return {members_, decisions_.freeze(), sagas_.freeze(), locks_.freeze()}; }
   void restore(Members members) { members_ = std::move(members); }
-  [[nodiscard]] txn::Decisions& restoring() { return decisions_; }
-  [[nodiscard]] bool restore(sagas::Sagas::Running one) { return sagas_.restore(std::move(one)); }
-  [[nodiscard]] locks::Locks& restoring_locks() { return locks_; }
+  [[nodiscard]] txn::Decisions& mutable_decisions() { return decisions_; }
+  [[nodiscard]] bool restore(sagas::SagaTable::Entry saga) { return sagas_.restore(std::move(saga)); }
+  [[nodiscard]] locks::LockTable& mutable_locks() { return locks_; }
 
  private:
   storage::LogPosition applied_;
   Members members_;
   txn::Decisions decisions_;
-  sagas::Sagas sagas_;
-  std::optional<sagas::Sagas::Running> ended_;
-  locks::Locks locks_;
+  sagas::SagaTable sagas_;
+  std::optional<sagas::SagaTable::Entry> finished_saga_;
+  locks::LockTable locks_;
   locks::Effect lock_effect_;
 };
 

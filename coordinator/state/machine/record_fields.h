@@ -10,116 +10,124 @@
 
 namespace vow::machine {
 
-void map_fields(auto& codec, Is<Found> auto& v) { schema::Bootstrap(codec, v.cell, v.incarnation); }
-void map_fields(auto& codec, Is<Describe> auto& v) {
-  schema::UpdateMember(codec, v.node, v.addresses.peer, v.addresses.client, v.addresses.http,
+void map_fields(auto& codec, Is<Bootstrap> auto& v) { schema::Bootstrap(codec, v.cluster_id, v.incarnation); }
+void map_fields(auto& codec, Is<UpdateMember> auto& v) {
+  schema::UpdateMember(codec, v.node_id, v.addresses.peer, v.addresses.client, v.addresses.http,
                        v.addresses.name);
 }
-void map_fields(auto& codec, Is<txn::Finish> auto& v) { schema::Finish(codec, v.stamp_ms, v.xids); }
-void map_fields(auto& codec, Is<txn::Advance> auto& v) {
-  schema::AdvanceTime(codec, v.stamp_ms, v.horizon_ms);
+void map_fields(auto& codec, Is<txn::Finish> auto& v) { schema::Finish(codec, v.timestamp_ms, v.xids); }
+void map_fields(auto& codec, Is<txn::AdvanceTime> auto& v) {
+  schema::AdvanceTime(codec, v.timestamp_ms, v.horizon_ms);
 }
-void map_fields(auto& codec, Is<txn::SetTime> auto& v) { schema::ResetTime(codec, v.stamp_ms); }
-void map_fields(auto& codec, Is<txn::Force> auto& v) {
-  schema::ForceBranch(codec, v.stamp_ms, v.xid, v.branch, v.committed, v.who, v.why);
+void map_fields(auto& codec, Is<txn::ResetTime> auto& v) { schema::ResetTime(codec, v.timestamp_ms); }
+void map_fields(auto& codec, Is<txn::ForceBranch> auto& v) {
+  schema::ForceBranch(codec, v.timestamp_ms, v.xid, v.branch, v.committed, v.operator_name, v.reason);
 }
 void map_fields(auto& codec, Is<txn::TimeReset> auto& v) {
-  schema::TimeReset(codec, v.before, v.at_ms, v.horizon_ms);
+  schema::TimeReset(codec, v.term, v.time_ms, v.previous_horizon_ms);
 }
 void map_fields(auto& codec, Is<txn::DecidedBranch> auto& v) {
-  schema::DecidedBranch(codec, v.preparation.branch, v.preparation.nonce, v.resource, v.forced);
+  schema::DecidedBranch(codec, v.preparation.branch, v.preparation.nonce, v.resource_index, v.forced);
 }
 void map_fields(auto& codec, Is<txn::Decision> auto& v) {
-  schema::Decision(codec, v.xid, v.decided_ms, v.finished_nth, v.branches);
+  schema::Decision(codec, v.xid, v.decided_ms, v.finish_order, v.branches);
 }
 void map_fields(auto& codec, Is<txn::CommittedBits::Chunk> auto& v) {
-  schema::CommitBitmap(codec, v.incarnation, v.term, v.session, v.nth, v.last_deadline_ms, v.bits);
+  schema::CommitBitmap(codec, v.incarnation, v.term, v.session, v.index, v.max_deadline_ms, v.bits);
 }
 
-void map_fields(auto& codec, Is<sagas::SagaId> auto& v) { schema::SagaId(codec, v.xid, v.nth); }
-void map_fields(auto& codec, Is<sagas::Retry> auto& v) {
-  schema::RetryPolicy(codec, v.attempts, v.first_pause_ms, v.longest_pause_ms);
+void map_fields(auto& codec, Is<sagas::SagaId> auto& v) { schema::SagaId(codec, v.xid, v.index); }
+void map_fields(auto& codec, Is<sagas::RetryPolicy> auto& v) {
+  schema::RetryPolicy(codec, v.max_attempts, v.initial_backoff_ms, v.max_backoff_ms);
 }
 void map_fields(auto& codec, Is<sagas::Step> auto& v) {
-  schema::StepDefinition(codec, v.name, v.call, v.compensate, v.input, v.after, v.is_pivot, v.retry);
+  schema::StepDefinition(codec, v.name, v.call, v.compensation, v.input, v.dependencies, v.pivot,
+                         v.retry_policy);
 }
 void map_fields(auto& codec, Is<sagas::Definition> auto& v) {
   schema::SagaDefinition(codec, v.name, v.input, v.steps, v.timeout_ms, v.owner);
   for (std::size_t i = 0; i < v.steps.size(); ++i) {
-    for (const std::size_t dependency : v.steps[i].after) codec.require(dependency < i);
+    for (const std::size_t dependency : v.steps[i].dependencies) codec.require(dependency < i);
   }
 }
-void map_fields(auto& codec, Is<sagas::StepDone> auto& v) {
-  schema::CompleteStep(codec, v.saga, v.step, v.output, v.by_transaction);
+void map_fields(auto& codec, Is<sagas::CompleteStep> auto& v) {
+  schema::CompleteStep(codec, v.saga, v.step, v.output, v.transactional);
 }
-void map_fields(auto& codec, Is<sagas::StepUndone> auto& v) {
-  schema::CompensateStep(codec, v.saga, v.step, v.was_done, v.by_transaction);
+void map_fields(auto& codec, Is<sagas::CompensateStep> auto& v) {
+  schema::CompensateStep(codec, v.saga, v.step, v.was_completed, v.transactional);
 }
-void map_fields(auto& codec, Is<sagas::Reason> auto& v) { schema::AbortReason(codec, v.refused, v.text); }
-void map_fields(auto& codec, Is<sagas::TurnBack> auto& v) {
-  schema::AbortSaga(codec, v.saga, v.why, v.judged_in);
+void map_fields(auto& codec, Is<sagas::AbortReason> auto& v) {
+  schema::AbortReason(codec, v.refused_step, v.message);
 }
-void map_fields(auto& codec, Is<sagas::Act> auto& v) {
-  schema::AdminAction(codec, v.kind, v.step, v.output, v.undoes, v.who, v.why, v.at_ms);
+void map_fields(auto& codec, Is<sagas::AbortSaga> auto& v) {
+  schema::AbortSaga(codec, v.saga, v.reason, v.leader_term);
 }
-void map_fields(auto& codec, Is<sagas::Acted> auto& v) { schema::AdministerSaga(codec, v.saga, v.act); }
-void map_fields(auto& codec, Is<sagas::AddStep> auto& v) { schema::AddStep(codec, v.saga, v.place, v.step); }
-void map_fields(auto& codec, Is<sagas::Complete> auto& v) { schema::CloseSaga(codec, v.saga); }
-void map_fields(auto& codec, Is<sagas::Saga::Transaction> auto& v) {
-  schema::StepTransaction(codec, v.xid, v.undoes);
+void map_fields(auto& codec, Is<sagas::AdminAction> auto& v) {
+  schema::AdminAction(codec, v.kind, v.step, v.output, v.compensation, v.operator_name, v.reason,
+                      v.timestamp_ms);
 }
-void map_fields(auto& codec, Is<sagas::Saga::Standing> auto& v) {
-  schema::StepStatus(codec, v.state, v.output, v.by_hand, v.transaction);
+void map_fields(auto& codec, Is<sagas::AdministerSaga> auto& v) {
+  schema::AdministerSaga(codec, v.saga, v.action);
+}
+void map_fields(auto& codec, Is<sagas::AddStep> auto& v) { schema::AddStep(codec, v.saga, v.index, v.step); }
+void map_fields(auto& codec, Is<sagas::CloseSaga> auto& v) { schema::CloseSaga(codec, v.saga); }
+void map_fields(auto& codec, Is<sagas::Saga::StepTransaction> auto& v) {
+  schema::StepTransaction(codec, v.xid, v.compensation);
+}
+void map_fields(auto& codec, Is<sagas::Saga::StepStatus> auto& v) {
+  schema::StepStatus(codec, v.state, v.output, v.manual, v.transaction);
 }
 
 void map_fields(auto& codec, Is<locks::OpenLease> auto& v) {
-  schema::OpenLease(codec, v.stamp_ms, v.ttl_ms, v.process);
+  schema::OpenLease(codec, v.timestamp_ms, v.ttl_ms, v.process);
 }
-void map_fields(auto& codec, Is<locks::EndLease> auto& v) { schema::EndLease(codec, v.lease, v.expired_in); }
-void map_fields(auto& codec, Is<locks::Acquire> auto& v) {
-  schema::AcquireLock(codec, v.stamp_ms, v.request.lease, v.request.number, v.name, v.shared, v.queues,
-                      v.holding, v.transaction, v.owner, v.note);
+void map_fields(auto& codec, Is<locks::EndLease> auto& v) {
+  schema::EndLease(codec, v.lease_id, v.expired_term);
 }
-void map_fields(auto& codec, Is<locks::Release> auto& v) {
-  schema::ReleaseLock(codec, v.request.lease, v.request.number, v.by_leader);
+void map_fields(auto& codec, Is<locks::AcquireLock> auto& v) {
+  schema::AcquireLock(codec, v.timestamp_ms, v.request.lease_id, v.request.request_id, v.name, v.shared,
+                      v.wait, v.held_request_ids, v.xid, v.owner, v.note);
 }
-void map_fields(auto& codec, Is<locks::Revoke> auto& v) {
+void map_fields(auto& codec, Is<locks::ReleaseLock> auto& v) {
+  schema::ReleaseLock(codec, v.request.lease_id, v.request.request_id, v.by_leader);
+}
+void map_fields(auto& codec, Is<locks::RevokeLock> auto& v) {
   schema::RevokeLock(codec, v.name, v.token, v.reason);
 }
-void map_fields(auto& codec, Is<locks::UsedNumbers::Range> auto& v) {
+void map_fields(auto& codec, Is<locks::SequenceSet::Range> auto& v) {
   schema::RequestIdRange(codec, v.first, v.last);
 }
 void map_fields(auto& codec, Is<locks::Lease> auto& v) {
-  schema::Lease(codec, v.id, v.ttl_ms, v.process, v.used.ranges);
+  schema::Lease(codec, v.lease_id, v.ttl_ms, v.process, v.used_request_ids.ranges);
 }
 template <Is<locks::Entry> Entry>
 void map_fields(auto& codec, Entry& v) {
-  std::conditional_t<std::is_const_v<Entry>, const locks::Acquire, locks::Acquire>& request = v;
-  schema::LockRequest(codec, request, v.place, v.token, v.revoked);
+  std::conditional_t<std::is_const_v<Entry>, const locks::AcquireLock, locks::AcquireLock>& request = v;
+  schema::LockRequest(codec, request, v.position, v.token, v.revocation_reason);
 }
 
 // A saga guards its invariants, so it is written through its accessors and read through a DecodedSaga.
-inline void map_fields(Encoder& codec, const sagas::Sagas::Running& v) {
-  schema::Saga(codec, v.id, v.saga.definition(), v.saga.begun_ms(), v.saga.state(), v.saga.steps(),
-               v.saga.reason(), v.saga.acts(), v.saga.is_paused(), v.saga.is_open());
+inline void map_fields(Encoder& codec, const sagas::SagaTable::Entry& v) {
+  schema::Saga(codec, v.id, v.saga.definition(), v.saga.start_time_ms(), v.saga.state(), v.saga.steps(),
+               v.saga.abort_reason(), v.saga.actions(), v.saga.is_paused(), v.saga.is_open());
 }
 
 struct DecodedSaga {
-  std::optional<sagas::Sagas::Running> running;  // present after successful decoding
+  std::optional<sagas::SagaTable::Entry> running;  // present after successful decoding
 };
 
 inline void map_fields(Decoder& codec, DecodedSaga& v) {
   sagas::SagaId id;
   sagas::Definition definition;
-  std::uint64_t started_ms = 0;
+  std::uint64_t start_time_ms = 0;
   sagas::State state{};
-  std::vector<sagas::Saga::Standing> steps;
-  std::optional<sagas::Reason> reason;
-  std::vector<sagas::Act> actions;
+  std::vector<sagas::Saga::StepStatus> steps;
+  std::optional<sagas::AbortReason> reason;
+  std::vector<sagas::AdminAction> actions;
   bool paused = false;
   bool open = false;
-  schema::Saga(codec, id, definition, started_ms, state, steps, reason, actions, paused, open);
-  sagas::Saga saga(std::move(definition), started_ms);
+  schema::Saga(codec, id, definition, start_time_ms, state, steps, reason, actions, paused, open);
+  sagas::Saga saga(std::move(definition), start_time_ms);
   Decoder::require(
       saga.restore(state, std::move(steps), std::move(reason), std::move(actions), paused, open));
   v.running = {id, std::move(saga)};

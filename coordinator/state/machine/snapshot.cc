@@ -12,25 +12,26 @@ using schema::ChunkKind;
 constexpr std::size_t target_chunk_bytes = 256u << 10;
 
 struct SnapshotHeader {
-  txn::Decisions::Head decisions;
-  std::vector<Describe> members{};
-  std::vector<txn::Force> forced{};  // decisions.forced, as a list
+  txn::Decisions::Header decisions;
+  std::vector<UpdateMember> members{};
+  std::vector<txn::ForceBranch> forced{};  // decisions.forced, as a list
   std::uint64_t lock_counter = 0;
 };
 
 void map_fields(auto& codec, Is<SnapshotHeader> auto& v) {
   auto& head = v.decisions;
-  schema::SnapshotHeader(codec, head.cell, head.incarnations, v.members, head.grace_ms, head.horizon_ms,
-                         head.time_ms, head.resets, head.finished_count, head.resources, v.forced,
-                         v.lock_counter);
+  schema::SnapshotHeader(codec, head.cluster_id, head.incarnations, v.members, head.grace_period_ms,
+                         head.horizon_ms, head.time_ms, head.time_resets, head.finished_count, head.resources,
+                         v.forced, v.lock_counter);
 }
 
 std::string encode_header(Machine::Frozen& state) {
-  SnapshotHeader header{.decisions = std::move(state.decisions.head), .lock_counter = state.locks.counter};
+  SnapshotHeader header{.decisions = std::move(state.decisions.header), .lock_counter = state.locks.counter};
   for (const auto& [node, addresses] : state.members) header.members.push_back({node, addresses});
   for (const auto& [xid, branches] : header.decisions.forced) {
-    for (const txn::Forced& forced : branches)
-      header.forced.push_back({forced.at_ms, xid, forced.branch, forced.committed, forced.who, forced.why});
+    for (const txn::ForcedBranch& forced : branches)
+      header.forced.push_back(
+          {forced.timestamp_ms, xid, forced.branch, forced.committed, forced.operator_name, forced.reason});
   }
   return encode_struct(header, {static_cast<char>(ChunkKind::header)});
 }
@@ -57,7 +58,7 @@ bool restore_each(std::string_view bytes, auto restore) {
 
 }  // namespace
 
-std::optional<std::string> SnapshotWriter::next_piece() {
+std::optional<std::string> SnapshotWriter::next_chunk() {
   if (!std::exchange(header_written_, true)) return encode_header(frozen_);
   auto chunk = encode_chunk(ChunkKind::decisions, frozen_.decisions.decisions, next_slots_[0]);
   if (!chunk) chunk = encode_chunk(ChunkKind::commit_bitmaps, frozen_.decisions.bits, next_slots_[1]);
@@ -67,15 +68,13 @@ std::optional<std::string> SnapshotWriter::next_piece() {
   return chunk;
 }
 
-bool SnapshotReader::take(std::string_view chunk) {
+bool SnapshotReader::add_chunk(std::string_view chunk) {
   if (chunk.empty()) return false;
   const auto kind = static_cast<ChunkKind>(chunk.front());
   // The header comes first, and only once.
   if (has_header_ == (kind == ChunkKind::header)) return false;
   const std::string_view bytes = chunk.substr(1);
-  const auto add_to_locks = [this](auto record) {
-    return machine_->restoring_locks().add(std::move(record));
-  };
+  const auto add_to_locks = [this](auto record) { return machine_->mutable_locks().add(std::move(record)); };
   switch (kind) {
     case ChunkKind::header:
       return restore_header(bytes);
@@ -84,12 +83,12 @@ bool SnapshotReader::take(std::string_view chunk) {
           bytes, [this](txn::Decision decision) { return restore_decision(std::move(decision)); });
     case ChunkKind::commit_bitmaps:
       return restore_each<txn::CommittedBits::Chunk>(bytes, [this](const txn::CommittedBits::Chunk& bitmap) {
-        machine_->restoring().restore(bitmap);
+        machine_->mutable_decisions().restore(bitmap);
         return true;
       });
     case ChunkKind::sagas:
       return restore_each<DecodedSaga>(bytes, [this](DecodedSaga decoded) {
-        return !decoded.running->saga.has_ended() && machine_->restore(*std::move(decoded.running));
+        return !decoded.running->saga.is_finished() && machine_->restore(*std::move(decoded.running));
       });
     case ChunkKind::leases:
       return restore_each<locks::Lease>(bytes, add_to_locks);
@@ -103,31 +102,31 @@ bool SnapshotReader::restore_header(std::string_view bytes) {
   SnapshotHeader header;
   if (!decode_struct(bytes, header)) return false;
   Members members;
-  for (const Describe& member : header.members) members[member.node] = member.addresses;
-  for (const txn::Force& force : header.forced)
+  for (const UpdateMember& member : header.members) members[member.node_id] = member.addresses;
+  for (const txn::ForceBranch& force : header.forced)
     header.decisions.forced[force.xid].push_back(
-        {force.branch, force.committed, force.stamp_ms, force.who, force.why});
+        {force.branch, force.committed, force.timestamp_ms, force.operator_name, force.reason});
   resources_ = header.decisions.resources;
   machine_->restore(std::move(members));
-  machine_->restoring().restore(std::move(header.decisions));
-  machine_->restoring_locks().restore_counter(header.lock_counter);
+  machine_->mutable_decisions().restore(std::move(header.decisions));
+  machine_->mutable_locks().restore_counter(header.lock_counter);
   has_header_ = true;
   return true;
 }
 
 bool SnapshotReader::restore_decision(txn::Decision decision) {
   for (const txn::DecidedBranch& branch : decision.branches) {
-    const auto index = static_cast<std::size_t>(branch.resource);
+    const auto index = static_cast<std::size_t>(branch.resource_index);
     if (index >= resources_.size() || resources_[index].empty()) return false;
   }
   if (machine_->decisions().find(decision.xid) != nullptr) return false;
-  machine_->restoring().restore(std::move(decision));
+  machine_->mutable_decisions().restore(std::move(decision));
   return true;
 }
 
 std::unique_ptr<Machine> SnapshotReader::finish() {
   VOW_CHECK(has_header_, "the snapshot has no header");
-  machine_->restoring().restored();
+  machine_->mutable_decisions().finish_restore();
   return std::move(machine_);
 }
 

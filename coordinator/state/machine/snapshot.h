@@ -20,7 +20,7 @@ class SnapshotWriter {
  public:
   explicit SnapshotWriter(Machine::Frozen frozen) : frozen_(std::move(frozen)) {}
   // Returns the next chunk, or nothing after the last one.
-  [[nodiscard]] std::optional<std::string> next_piece();
+  [[nodiscard]] std::optional<std::string> next_chunk();
 
  private:
   Machine::Frozen frozen_;
@@ -33,7 +33,7 @@ class SnapshotReader {
   explicit SnapshotReader(const txn::DecisionOptions& options)
       : machine_(std::make_unique<Machine>(options)) {}
   // Adds the next chunk to the state. Returns false if it is malformed or inconsistent with earlier chunks.
-  [[nodiscard]] bool take(std::string_view chunk);
+  [[nodiscard]] bool add_chunk(std::string_view chunk);
   // Returns the restored machine. Call it after the last chunk.
   [[nodiscard]] std::unique_ptr<Machine> finish();
 

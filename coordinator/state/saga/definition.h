@@ -11,28 +11,28 @@
 namespace vow::sagas {
 
 // The retry policy for attempts that end in an error.
-struct Retry {
-  std::uint32_t attempts = 10;  // in total; unlimited for compensations and from the pivot on
-  std::uint64_t first_pause_ms = 100;
-  std::uint64_t longest_pause_ms = 60'000;
+struct RetryPolicy {
+  std::uint32_t max_attempts = 10;  // in total; unlimited for compensations and from the pivot on
+  std::uint64_t initial_backoff_ms = 100;
+  std::uint64_t max_backoff_ms = 60'000;
 
-  bool operator==(const Retry&) const = default;
+  bool operator==(const RetryPolicy&) const = default;
 };
 
 struct Step {
   std::string name;
-  std::string call;                       // "hotels/book" or "POST http://flights/book"
-  std::optional<std::string> compensate;  // empty: the step has no effect; nullopt: it is never compensated
-  std::string input;                      // JSON
-  std::vector<std::size_t> after;         // indexes of the steps that must complete first
-  bool is_pivot = false;                  // the saga cannot abort once this step has completed
-  Retry retry;
+  std::string call;                         // "hotels/book" or "POST http://flights/book"
+  std::optional<std::string> compensation;  // empty: the step has no effect; nullopt: it is never compensated
+  std::string input;                        // JSON
+  std::vector<std::size_t> dependencies;    // indexes of the steps that must complete first
+  bool pivot = false;                       // the saga cannot abort once this step has completed
+  RetryPolicy retry_policy;
 
   bool operator==(const Step&) const = default;
 };
 
 // Returns whether the call is an HTTP request, as opposed to a step that a service registered with the SDK.
-[[nodiscard]] bool is_by_http(std::string_view call);
+[[nodiscard]] bool is_http_call(std::string_view call);
 
 struct Definition {
   std::string name;
@@ -49,17 +49,17 @@ struct Definition {
 
 // Sorts the steps topologically, otherwise preserving their order. Returns false, without changing anything,
 // if the dependencies form a cycle. All dependency indexes must be valid.
-[[nodiscard]] bool put_in_order(std::vector<Step>& steps);
+[[nodiscard]] bool sort_steps(std::vector<Step>& steps);
 
 // Returns, for each step, whether `target` depends on it transitively. The steps must be sorted.
-[[nodiscard]] std::vector<bool> steps_before(const std::vector<Step>& steps, std::size_t one);
+[[nodiscard]] std::vector<bool> ancestors(const std::vector<Step>& steps, std::size_t target);
 
-inline constexpr std::size_t steps_max = 200;
+inline constexpr std::size_t max_steps = 200;
 // Parsing and reference checks stop after this many errors.
-inline constexpr std::size_t mistakes_max = 20;
+inline constexpr std::size_t max_errors = 20;
 
 // Validates the definition and returns one message per error. On success the steps are sorted, and SDK steps
 // before the pivot have their default compensation.
-[[nodiscard]] std::vector<std::string> check(Definition& definition);
+[[nodiscard]] std::vector<std::string> validate(Definition& definition);
 
 }  // namespace vow::sagas

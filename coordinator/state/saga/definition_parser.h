@@ -23,11 +23,11 @@
 namespace vow::sagas {
 
 // Limit on the size of a definition, including its inputs.
-inline constexpr std::size_t list_bytes_max = 256 * 1024;
+inline constexpr std::size_t max_definition_bytes = 256 * 1024;
 
 // Returns the validated definition, or its errors with their locations. `owner` sets Definition::owner; a
 // saga with an owner starts without steps.
-[[nodiscard]] Result<Definition, std::vector<std::string>> read_list(const Poco::JSON::Object& from,
-                                                                     std::uint64_t owner = 0);
+[[nodiscard]] Result<Definition, std::vector<std::string>> parse_definition(const Poco::JSON::Object& source,
+                                                                            std::uint64_t owner = 0);
 
 }  // namespace vow::sagas

@@ -19,40 +19,41 @@ using json::Array, json::Object;
 using Var = json::Value;
 
 // Does not escape this file.
-struct NotFound {
-  std::string why;
+struct ReferenceError {
+  std::string message;
 };
 
-std::vector<std::string> words_of(std::string_view path) {
-  std::vector<std::string> words;
-  for (std::size_t from = 0; from <= path.size();) {
-    const std::size_t dot = std::min(path.find('.', from), path.size());
-    words.emplace_back(path.substr(from, dot - from));
-    from = dot + 1;
+std::vector<std::string> split_path(std::string_view path) {
+  std::vector<std::string> segments;
+  for (std::size_t start = 0; start <= path.size();) {
+    const std::size_t dot = std::min(path.find('.', start), path.size());
+    segments.emplace_back(path.substr(start, dot - start));
+    start = dot + 1;
   }
-  return words;
+  return segments;
 }
 
 // Follows the path `segments` from `value`, starting at index `start`.
-Var find(Var value, const std::vector<std::string>& words, std::size_t from, const std::string& reference) {
-  for (std::size_t i = from; i < words.size(); ++i) {
-    const std::string& word = words[i];
-    if (value.type() == typeid(Object) && value.extract<Object>()->has(word)) {
-      value = value.extract<Object>()->get(word);
+Var find(Var value, const std::vector<std::string>& segments, std::size_t start,
+         const std::string& reference) {
+  for (std::size_t i = start; i < segments.size(); ++i) {
+    const std::string& segment = segments[i];
+    if (value.type() == typeid(Object) && value.extract<Object>()->has(segment)) {
+      value = value.extract<Object>()->get(segment);
       continue;
     }
-    const std::optional<std::uint64_t> nth = parse_number(word);
-    if (nth && value.type() == typeid(Array) && *nth < value.extract<Array>()->size()) {
-      value = value.extract<Array>()->get(static_cast<unsigned>(*nth));
+    const std::optional<std::uint64_t> index = parse_number(segment);
+    if (index && value.type() == typeid(Array) && *index < value.extract<Array>()->size()) {
+      value = value.extract<Array>()->get(static_cast<unsigned>(*index));
       continue;
     }
-    throw NotFound{fmt::format("cannot resolve {}: {} not found", quoted(reference), quoted(word))};
+    throw ReferenceError{fmt::format("cannot resolve {}: {} not found", quoted(reference), quoted(segment))};
   }
   return value;
 }
 
 // Parses JSON, and treats anything else as a plain string.
-Var value_of(const std::string& text) {
+Var parse_or_string(const std::string& text) {
   if (auto value = json::parse_value(text)) return *value;
   return text.empty() ? Var() : Var(text);
 }
@@ -60,26 +61,26 @@ Var value_of(const std::string& text) {
 using Lookup = std::function<Var(const std::string& reference)>;
 
 // Returns a copy with its references replaced.
-Var resolved(const Var& value, const Lookup& look_up) {
+Var substitute(const Var& value, const Lookup& lookup) {
   if (value.type() == typeid(std::string)) {
     const std::string& text = value.extract<std::string>();
-    if (text.starts_with("$.")) return look_up(text);
+    if (text.starts_with("$.")) return lookup(text);
     return text.starts_with("$$") ? Var(text.substr(1)) : value;
   }
   if (value.type() == typeid(Object)) {
     Object copy = new Poco::JSON::Object;
-    for (const auto& [name, member] : *value.extract<Object>()) copy->set(name, resolved(member, look_up));
+    for (const auto& [name, member] : *value.extract<Object>()) copy->set(name, substitute(member, lookup));
     return copy;
   }
   if (value.type() == typeid(Array)) {
     Array copy = new Poco::JSON::Array;
-    for (const Var& element : *value.extract<Array>()) copy->add(resolved(element, look_up));
+    for (const Var& element : *value.extract<Array>()) copy->add(substitute(element, lookup));
     return copy;
   }
   return value;
 }
 
-std::optional<std::size_t> place_of(const std::vector<Step>& steps, const std::string& name) {
+std::optional<std::size_t> find_step(const std::vector<Step>& steps, const std::string& name) {
   for (std::size_t i = 0; i < steps.size(); ++i) {
     if (steps[i].name == name) return i;
   }
@@ -90,78 +91,78 @@ std::optional<std::size_t> place_of(const std::vector<Step>& steps, const std::s
 // times.
 class Budget {
  public:
-  Var spend(Var on) {
-    const std::size_t bytes = json::print(on).size();
-    if (bytes > left_)
-      throw NotFound{fmt::format("the referenced values exceed {} bytes", referred_bytes_max)};
-    left_ -= bytes;
-    return on;
+  Var spend(Var value) {
+    const std::size_t bytes = json::print(value).size();
+    if (bytes > remaining_)
+      throw ReferenceError{fmt::format("the referenced values exceed {} bytes", max_referenced_bytes)};
+    remaining_ -= bytes;
+    return value;
   }
 
  private:
-  std::size_t left_ = referred_bytes_max;
+  std::size_t remaining_ = max_referenced_bytes;
 };
 
-Var input_of_step(const Saga& saga, std::size_t step) {
+Var step_input(const Saga& saga, std::size_t step) {
   const std::vector<Step>& steps = saga.definition().steps;
   // The owner of a dynamic saga already has the earlier outputs, so its inputs contain no references.
-  if (saga.definition().owner != 0) return value_of(steps[step].input);
-  std::optional<Var> given;  // parsed on first use
+  if (saga.definition().owner != 0) return parse_or_string(steps[step].input);
+  std::optional<Var> saga_input;  // parsed on first use
   std::map<std::size_t, Var> outputs;
   Budget budget;
-  return resolved(value_of(steps[step].input), [&](const std::string& reference) {
-    const std::vector<std::string> words = words_of(std::string_view(reference).substr(2));
-    if (words[0] == "input") {
-      if (!given) given = value_of(saga.definition().input);
-      return budget.spend(find(*given, words, 1, reference));
+  return substitute(parse_or_string(steps[step].input), [&](const std::string& reference) {
+    const std::vector<std::string> segments = split_path(std::string_view(reference).substr(2));
+    if (segments[0] == "input") {
+      if (!saga_input) saga_input = parse_or_string(saga.definition().input);
+      return budget.spend(find(*saga_input, segments, 1, reference));
     }
-    const auto from = words.size() > 1 ? place_of(steps, words[1]) : std::nullopt;
-    if (!from) throw NotFound{fmt::format("{} refers to an unknown step", quoted(reference))};
-    const auto [output, is_new] = outputs.try_emplace(*from);
-    if (is_new) output->second = value_of(saga.output_of(*from));
-    return budget.spend(find(output->second, words, 2, reference));
+    const auto source = segments.size() > 1 ? find_step(steps, segments[1]) : std::nullopt;
+    if (!source) throw ReferenceError{fmt::format("{} refers to an unknown step", quoted(reference))};
+    const auto [output, is_new] = outputs.try_emplace(*source);
+    if (is_new) output->second = parse_or_string(saga.step_output(*source));
+    return budget.spend(find(output->second, segments, 2, reference));
   });
 }
 
 }  // namespace
 
-Result<std::string, std::string> input_of(const Saga& saga, const Task& task) {
+Result<std::string, std::string> resolve_input(const Saga& saga, const Task& task) {
   try {
-    const Var input = input_of_step(saga, task.step);
-    if (!task.compensates) return json::print(input);
-    Object both = new Poco::JSON::Object(Poco::JSON_PRESERVE_KEY_ORDER);
-    both->set("input", input);
-    both->set("output", value_of(saga.output_of(task.step)));
-    return json::print(both);
-  } catch (const NotFound& problem) {
-    return Failure{problem.why};
+    const Var input = step_input(saga, task.step);
+    if (!task.compensation) return json::print(input);
+    Object payload = new Poco::JSON::Object(Poco::JSON_PRESERVE_KEY_ORDER);
+    payload->set("input", input);
+    payload->set("output", parse_or_string(saga.step_output(task.step)));
+    return json::print(payload);
+  } catch (const ReferenceError& error) {
+    return Failure{error.message};
   }
 }
 
 std::vector<std::string> check_references(const Definition& definition, std::size_t step) {
-  std::vector<std::string> mistakes;
+  std::vector<std::string> errors;
   const std::vector<Step>& steps = definition.steps;
-  const Var given = value_of(definition.input);
+  const Var saga_input = parse_or_string(definition.input);
   Budget budget;
-  (void)resolved(value_of(steps[step].input), [&](const std::string& reference) {
-    const std::vector<std::string> words = words_of(std::string_view(reference).substr(2));
+  (void)substitute(parse_or_string(steps[step].input), [&](const std::string& reference) {
+    const std::vector<std::string> segments = split_path(std::string_view(reference).substr(2));
     try {
-      if (mistakes.size() >= mistakes_max) return Var();
-      if (words[0] == "input") return budget.spend(find(given, words, 1, reference));
-      if (words[0] != "steps" || words.size() < 2)
-        throw NotFound{
+      if (errors.size() >= max_errors) return Var();
+      if (segments[0] == "input") return budget.spend(find(saga_input, segments, 1, reference));
+      if (segments[0] != "steps" || segments.size() < 2)
+        throw ReferenceError{
             fmt::format("{} must start with \"$.input\" or \"$.steps.NAME\"", quoted(reference))};
-      const std::optional<std::size_t> from = place_of(steps, words[1]);
-      if (!from) throw NotFound{fmt::format("{} refers to an unknown step", quoted(reference))};
-      if (!steps_before(steps, step)[*from])
-        throw NotFound{fmt::format("{} refers to step {}, which is not a dependency", quoted(reference),
-                                   quoted(words[1]))};
-    } catch (const NotFound& problem) {
-      mistakes.push_back(fmt::format("step {}: {}", quoted(steps[step].name), problem.why));
+      const std::optional<std::size_t> source = find_step(steps, segments[1]);
+      if (!source) throw ReferenceError{fmt::format("{} refers to an unknown step", quoted(reference))};
+      if (!ancestors(steps, step)[*source])
+        throw ReferenceError{fmt::format("{} refers to step {}, which is not a dependency", quoted(reference),
+                                         quoted(segments[1]))};
+    } catch (const ReferenceError& error) {
+      errors.push_back(fmt::format("step {}: {}", quoted(steps[step].name), error.message));
     }
     return Var();
   });
-  return mistakes;
+  return errors;
 }
 
 }  // namespace vow::sagas

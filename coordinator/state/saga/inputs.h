@@ -15,11 +15,11 @@
 
 namespace vow::sagas {
 
-inline constexpr std::size_t referred_bytes_max = 256 * 1024;
+inline constexpr std::size_t max_referenced_bytes = 256 * 1024;
 
 // Returns the JSON to send for the task, or an error that names the unresolved reference. A compensation
 // receives both the input and the output of its step.
-[[nodiscard]] Result<std::string, std::string> input_of(const Saga& saga, const Task& task);
+[[nodiscard]] Result<std::string, std::string> resolve_input(const Saga& saga, const Task& task);
 
 // Returns the reference errors that can be detected before the saga starts. A reference must resolve in the
 // saga's input, or name a step on which this step depends.

@@ -8,53 +8,54 @@ namespace vow::sagas {
 namespace {
 
 // Scanning this many takes about a millisecond.
-constexpr std::size_t looked_at_once = 4'096;
+constexpr std::size_t sagas_per_scan = 4'096;
 
 }  // namespace
 
-std::string_view service_of(std::string_view call) {
+std::string_view service_name(std::string_view call) {
   const std::size_t scheme = call.find("://");
-  const std::size_t from = scheme == std::string_view::npos ? 0 : scheme + 3;
-  return call.substr(from, call.find_first_of("/?#", from) - from);
+  const std::size_t start = scheme == std::string_view::npos ? 0 : scheme + 3;
+  return call.substr(start, call.find_first_of("/?#", start) - start);
 }
 
-void Room::look_round(const Sagas& all) {
-  for (std::size_t n = 0; n < looked_at_once && next_slot_ < all.slots(); ++n, ++next_slot_) {
-    const Sagas::Running* const running = all.at(next_slot_);
+void Quota::scan(const SagaTable& table) {
+  for (std::size_t n = 0; n < sagas_per_scan && next_slot_ < table.slots(); ++n, ++next_slot_) {
+    const SagaTable::Entry* const running = table.at(next_slot_);
     if (running == nullptr) continue;
     const std::size_t bytes = running->saga.bytes();
-    counting_.clients[{running->id.xid.term, running->id.xid.session}] += bytes;
+    pending_usage_.clients[{running->id.xid.term, running->id.xid.session}] += bytes;
     const std::vector<Task> tasks = running->saga.tasks();
     if (tasks.empty()) continue;
     const Step& step = running->saga.definition().steps[tasks.front().step];
-    counting_.services[std::string(service_of(step.call))] += bytes;
+    pending_usage_.services[std::string(service_name(step.call))] += bytes;
   }
-  if (next_slot_ < all.slots()) return;
+  if (next_slot_ < table.slots()) return;
   next_slot_ = 0;
-  counted_ = std::exchange(counting_, {});
-  std::erase_if(refused_, [](const auto& each) { return !each.second; });
-  for (auto& [service, is_refused] : refused_) is_refused = false;
+  usage_ = std::exchange(pending_usage_, {});
+  std::erase_if(rejected_, [](const auto& entry) { return !entry.second; });
+  for (auto& [service, is_rejected] : rejected_) is_rejected = false;
 }
 
-template <class By>
-bool Room::is_used_up(const By& by, const typename By::key_type& whose, const Sagas& all) const {
-  const auto at = by.find(whose);
-  return at != by.end() && at->second >= bytes_max_ - std::min(all.bytes(), bytes_max_);
+template <class UsageMap>
+bool Quota::is_exhausted(const UsageMap& usage, const typename UsageMap::key_type& key,
+                         const SagaTable& table) const {
+  const auto it = usage.find(key);
+  return it != usage.end() && it->second >= max_bytes_ - std::min(table.bytes(), max_bytes_);
 }
 
-bool Room::refuses(const std::vector<Definition>& wanted, const txn::Xid& with, const Sagas& all) {
-  if (is_full(all) || is_used_up(counted_.clients, Client(with.term, with.session), all)) return true;
-  for (const Definition& each : wanted) {
-    for (const Step& step : each.steps) {
-      const std::string service(service_of(step.call));
-      if (!is_used_up(counted_.services, service, all)) continue;
-      const auto [at, is_new] = refused_.try_emplace(service);
-      at->second = true;
+bool Quota::rejects(const std::vector<Definition>& definitions, const txn::Xid& xid, const SagaTable& table) {
+  if (is_full(table) || is_exhausted(usage_.clients, Client(xid.term, xid.session), table)) return true;
+  for (const Definition& entry : definitions) {
+    for (const Step& step : entry.steps) {
+      const std::string service(service_name(step.call));
+      if (!is_exhausted(usage_.services, service, table)) continue;
+      const auto [it, is_new] = rejected_.try_emplace(service);
+      it->second = true;
       if (is_new)
-        news_.push_back(fmt::format(
-            "sagas waiting for {} use {} of {} bytes (sagas.bytes_max); new sagas that call this service "
+        warnings_.push_back(fmt::format(
+            "sagas waiting for {} use {} of {} bytes (sagas.max_bytes); new sagas that call this service "
             "are rejected until it makes progress",
-            service, counted_.services.at(service), bytes_max_));
+            service, usage_.services.at(service), max_bytes_));
       return true;
     }
   }

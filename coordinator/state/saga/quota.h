@@ -17,42 +17,44 @@
 namespace vow::sagas {
 
 // Returns the service of a call: "hotels" for "hotels/book", "flights:80" for "POST http://flights:80/book".
-[[nodiscard]] std::string_view service_of(std::string_view call);
+[[nodiscard]] std::string_view service_name(std::string_view call);
 
-class Room {
+class Quota {
  public:
-  explicit Room(std::size_t bytes_max) : bytes_max_(bytes_max) {}
+  explicit Quota(std::size_t max_bytes) : max_bytes_(max_bytes) {}
 
   // Scans the next part of the table. Must be called periodically.
-  void look_round(const Sagas& all);
+  void scan(const SagaTable& table);
   // Returns whether no saga may start or grow.
-  [[nodiscard]] bool is_full(const Sagas& all) const { return all.bytes() >= bytes_max_; }
+  [[nodiscard]] bool is_full(const SagaTable& table) const { return table.bytes() >= max_bytes_; }
   // Returns whether the transaction `xid` must not start these sagas now.
-  [[nodiscard]] bool refuses(const std::vector<Definition>& wanted, const txn::Xid& with, const Sagas& all);
+  [[nodiscard]] bool rejects(const std::vector<Definition>& definitions, const txn::Xid& xid,
+                             const SagaTable& table);
 
   // Returns the size of the sagas that wait for each service, as of the last scan.
   [[nodiscard]] const std::map<std::string, std::size_t, std::less<>>& by_service() const {
-    return counted_.services;
+    return usage_.services;
   }
   // Returns a warning for each service that has newly exceeded its quota.
-  [[nodiscard]] std::vector<std::string> take_news() { return std::exchange(news_, {}); }
+  [[nodiscard]] std::vector<std::string> take_warnings() { return std::exchange(warnings_, {}); }
 
  private:
   using Client = std::pair<std::uint32_t, std::uint32_t>;  // term and session
-  struct Use {
+  struct Usage {
     std::map<std::string, std::size_t, std::less<>> services;
     std::map<Client, std::size_t> clients;
   };
-  template <class By>
-  [[nodiscard]] bool is_used_up(const By& by, const typename By::key_type& whose, const Sagas& all) const;
+  template <class UsageMap>
+  [[nodiscard]] bool is_exhausted(const UsageMap& usage, const typename UsageMap::key_type& key,
+                                  const SagaTable& table) const;
 
-  const std::size_t bytes_max_;
-  Use counted_;
-  Use counting_;
+  const std::size_t max_bytes_;
+  Usage usage_;
+  Usage pending_usage_;
   std::size_t next_slot_ = 0;
   // By service; false if no saga was rejected since the last scan ended.
-  std::map<std::string, bool> refused_;
-  std::vector<std::string> news_;
+  std::map<std::string, bool> rejected_;
+  std::vector<std::string> warnings_;
 };
 
 }  // namespace vow::sagas

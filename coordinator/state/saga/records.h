@@ -16,12 +16,12 @@
 
 namespace vow::sagas {
 
-inline constexpr std::uint32_t sagas_of_transaction_max = 16;
+inline constexpr std::uint32_t max_sagas_per_transaction = 16;
 
 // A saga starts with the commit decision of a transaction, which may start several.
 struct SagaId {
   txn::Xid xid;
-  std::uint32_t nth = 0;
+  std::uint32_t index = 0;
 
   auto operator<=>(const SagaId&) const = default;
 };
@@ -32,72 +32,73 @@ struct SagaId {
 // Participants identify a step by a branch name in the saga's transaction: "-0_12" is step 12 of the first
 // saga.
 struct StepName {
-  std::uint32_t nth_saga = 0;
+  std::uint32_t saga_index = 0;
   std::size_t step = 0;
 };
-[[nodiscard]] txn::BranchName branch_of(const StepName& step);
-[[nodiscard]] StepName step_named(const txn::BranchName& branch);
+[[nodiscard]] txn::BranchName to_branch_name(const StepName& step);
+[[nodiscard]] StepName parse_step_name(const txn::BranchName& branch);
 
 // Applied only with the first decision of its transaction, since the saga may have finished before a
 // duplicate.
-struct Begin {
+struct StartSaga {
   SagaId saga;
   Definition definition;
-  std::uint64_t begun_ms = 0;
-  bool operator==(const Begin&) const = default;
+  std::uint64_t start_time_ms = 0;
+  bool operator==(const StartSaga&) const = default;
 };
-struct StepDone {
+struct CompleteStep {
   SagaId saga;
   std::size_t step = 0;
   std::string output;
-  bool by_transaction = false;  // all branches of the step's transaction have committed; must match the step
-  bool operator==(const StepDone&) const = default;
+  bool transactional = false;  // all branches of the step's transaction have committed; must match the step
+  bool operator==(const CompleteStep&) const = default;
 };
-struct StepUndone {
+struct CompensateStep {
   SagaId saga;
   std::size_t step = 0;
   // As recorded when the compensation started; the step may have completed since.
-  bool was_done = false;
-  bool by_transaction = false;  // as in CompleteStep
-  bool operator==(const StepUndone&) const = default;
+  bool was_completed = false;
+  bool transactional = false;  // as in CompleteStep
+  bool operator==(const CompensateStep&) const = default;
 };
 // A task that a transaction executes. It is part of the decision, which takes effect only if the saga accepts
 // the task.
-struct StepDecided {
+struct TransactionalStep {
   SagaId saga;
   Task task;
   std::string output;
-  txn::Xid by;
-  bool operator==(const StepDecided&) const = default;
+  txn::Xid xid;
+  bool operator==(const TransactionalStep&) const = default;
 };
-struct TurnBack {
+struct AbortSaga {
   SagaId saga;
-  Reason why;
+  AbortReason reason;
   // Set if the leader relied on its own clock or memory. The command then applies only in that term, because
   // a later leader may know more. Unset for a refusal, which stays valid.
-  std::optional<Term> judged_in;
-  bool operator==(const TurnBack&) const = default;
+  std::optional<Term> leader_term;
+  bool operator==(const AbortSaga&) const = default;
 };
 
 // Appends a step to a dynamic saga. It is ignored as a duplicate unless the saga has exactly `index` steps.
 struct AddStep {
   SagaId saga;
-  std::size_t place = 0;
+  std::size_t index = 0;
   Step step;
   bool operator==(const AddStep&) const = default;
 };
 // Records that the owner will add no more steps.
-struct Complete {
+struct CloseSaga {
   SagaId saga;
-  bool operator==(const Complete&) const = default;
+  bool operator==(const CloseSaga&) const = default;
 };
 
-struct Acted {
+struct AdministerSaga {
   SagaId saga;
-  Act act;
-  bool operator==(const Acted&) const = default;
+  AdminAction action;
+  bool operator==(const AdministerSaga&) const = default;
 };
 
-using Record = std::variant<Begin, StepDone, StepUndone, TurnBack, Acted, AddStep, Complete, StepDecided>;
+using Record = std::variant<StartSaga, CompleteStep, CompensateStep, AbortSaga, AdministerSaga, AddStep,
+                            CloseSaga, TransactionalStep>;
 
 }  // namespace vow::sagas

@@ -7,13 +7,13 @@
 #include "coordinator/common/base/check.h"
 
 namespace vow::sagas {
-const char* name(State of) {
-  switch (of) {
+const char* name(State state) {
+  switch (state) {
     case State::running:
       return "running";
     case State::compensating:
       return "compensating";
-    case State::done:
+    case State::completed:
       return "completed";
     case State::compensated:
       return "compensated";
@@ -23,90 +23,91 @@ const char* name(State of) {
   return "";
 }
 
-const char* name(Act::Kind of) {
-  switch (of) {
-    case Act::Kind::pause:
+const char* name(AdminAction::Kind kind) {
+  switch (kind) {
+    case AdminAction::Kind::pause:
       return "pause";
-    case Act::Kind::resume:
+    case AdminAction::Kind::resume:
       return "resume";
-    case Act::Kind::turn_back:
-      return "turn_back";
-    case Act::Kind::skip:
+    case AdminAction::Kind::abort:
+      return "abort";
+    case AdminAction::Kind::skip:
       return "skip";
-    case Act::Kind::force:
+    case AdminAction::Kind::force:
       return "force";
   }
   return "";
 }
 
-Saga::Saga(Definition definition, std::uint64_t begun_ms)
+Saga::Saga(Definition definition, std::uint64_t start_time_ms)
     : definition_(std::move(definition)),
-      begun_ms_(begun_ms),
+      start_time_ms_(start_time_ms),
       steps_(definition_.steps.size()),
       is_open_(definition_.owner != 0) {
   for (std::size_t i = 0; i < definition_.steps.size(); ++i) {
-    for (const std::size_t place : definition_.steps[i].after)
-      VOW_CHECK(place < i, "step {} of {} precedes one of its dependencies", i,
-                definition_.name);
-    if (definition_.steps[i].is_pivot) pivot_ = i;
+    for (const std::size_t index : definition_.steps[i].dependencies)
+      VOW_CHECK(index < i, "step {} of {} precedes one of its dependencies", i, definition_.name);
+    if (definition_.steps[i].pivot) pivot_ = i;
   }
 }
 
 std::size_t Saga::bytes() const {
-  std::size_t bytes = definition_.bytes() + (reason_ ? reason_->text.size() : 0);
-  for (const Standing& each : steps_) bytes += each.output.size();
-  for (const Act& each : acts_) bytes += each.who.size() + each.why.size();
+  std::size_t bytes = definition_.bytes() + (abort_reason_ ? abort_reason_->message.size() : 0);
+  for (const StepStatus& entry : steps_) bytes += entry.output.size();
+  for (const AdminAction& entry : actions_) bytes += entry.operator_name.size() + entry.reason.size();
   return bytes;
 }
 
-bool Saga::may_have_begun(std::size_t step) const {
-  const auto& after = definition_.steps[step].after;
-  return VOW_INJECTED_BUG(saga_does_not_wait_for_steps) ||
+bool Saga::may_have_started(std::size_t step) const {
+  const auto& after = definition_.steps[step].dependencies;
+  return VOW_INJECTED_BUG(saga_ignores_dependencies) ||
          std::all_of(after.begin(), after.end(),
-                     [&](std::size_t place) { return steps_[place].state == StepState::done; });
+                     [&](std::size_t index) { return steps_[index].state == StepState::completed; });
 }
 
-bool Saga::may_be_at_work(std::size_t step) const {
-  return state_ == State::running && steps_.at(step).state == StepState::waiting && may_have_begun(step);
+bool Saga::may_be_running(std::size_t step) const {
+  return state_ == State::running && steps_.at(step).state == StepState::waiting && may_have_started(step);
 }
 
-bool Saga::may_turn_back() const {
-  const bool pivot_may_have_begun = pivot_ && may_have_begun(*pivot_);
-  return state_ == State::running && (!pivot_may_have_begun || VOW_INJECTED_BUG(saga_turns_back_after_pivot));
+bool Saga::can_abort() const {
+  const bool pivot_may_have_started = pivot_ && may_have_started(*pivot_);
+  return state_ == State::running && (!pivot_may_have_started || VOW_INJECTED_BUG(saga_aborts_after_pivot));
 }
 
 bool Saga::may_refuse(std::size_t step) const {
-  return may_be_at_work(step) && !steps_[step].transaction && (step == pivot_ || may_turn_back());
+  return may_be_running(step) && !steps_[step].transaction && (step == pivot_ || can_abort());
 }
 
-bool Saga::decided(const Task& task, const txn::Xid& by, std::string output) {
-  Standing& is = steps_.at(task.step);
-  const bool is_wanted = task.compensates ? state_ == State::compensating && is.state == StepState::done
-                                          : may_be_at_work(task.step) || is.state == StepState::doubtful;
-  if (!is_wanted || is.transaction || is_by_http(definition_.steps[task.step].call)) return false;
-  is.transaction = {by, task.compensates};
-  if (!task.compensates) is.output = std::move(output);
+bool Saga::attach_transaction(const Task& task, const txn::Xid& xid, std::string output) {
+  StepStatus& status = steps_.at(task.step);
+  const bool is_needed = task.compensation
+                             ? state_ == State::compensating && status.state == StepState::completed
+                             : may_be_running(task.step) || status.state == StepState::in_doubt;
+  if (!is_needed || status.transaction || is_http_call(definition_.steps[task.step].call)) return false;
+  status.transaction = {xid, task.compensation};
+  if (!task.compensation) status.output = std::move(output);
   return true;
 }
 
-std::optional<txn::Xid> Saga::transaction_of(const Task& task) const {
-  const auto& by = steps_.at(task.step).transaction;
-  return by && by->undoes == task.compensates ? std::optional(by->xid) : std::nullopt;
+std::optional<txn::Xid> Saga::pending_transaction(const Task& task) const {
+  const auto& transaction = steps_.at(task.step).transaction;
+  return transaction && transaction->compensation == task.compensation ? std::optional(transaction->xid)
+                                                                       : std::nullopt;
 }
 
-bool Saga::done(std::size_t step, std::string output) {
-  Standing& is = steps_.at(step);
-  if (!may_be_at_work(step) && is.state != StepState::doubtful) return false;
-  is = {StepState::done, std::move(output)};
-  end_if_complete();
+bool Saga::complete_step(std::size_t step, std::string output) {
+  StepStatus& status = steps_.at(step);
+  if (!may_be_running(step) && status.state != StepState::in_doubt) return false;
+  status = {StepState::completed, std::move(output)};
+  maybe_finish();
   return true;
 }
 
-bool Saga::add(Step step) {
+bool Saga::add_step(Step step) {
   if (!is_open()) return false;
-  step.after.clear();
-  if (!steps_.empty()) step.after = {steps_.size() - 1};
-  if (step.is_pivot) {
+  step.dependencies.clear();
+  if (!steps_.empty()) step.dependencies = {steps_.size() - 1};
+  if (step.pivot) {
     pivot_ = steps_.size();
     is_open_ = false;
   }
@@ -115,122 +116,128 @@ bool Saga::add(Step step) {
   return true;
 }
 
-bool Saga::complete() {
+bool Saga::close() {
   if (!is_open()) return false;
   is_open_ = false;
-  end_if_complete();
+  maybe_finish();
   return true;
 }
 
-bool Saga::turn_back(Reason why) {
-  if (state_ == State::compensating && why.refused && steps_.at(*why.refused).state == StepState::doubtful)
-    return undone(*why.refused);
-  if (why.refused ? !may_refuse(*why.refused) : !may_turn_back()) return false;
-  std::vector<std::size_t> at_work;
+bool Saga::abort(AbortReason reason) {
+  if (state_ == State::compensating && reason.refused_step &&
+      steps_.at(*reason.refused_step).state == StepState::in_doubt)
+    return compensate_step(*reason.refused_step);
+  if (reason.refused_step ? !may_refuse(*reason.refused_step) : !can_abort()) return false;
+  std::vector<std::size_t> in_flight;
   for (std::size_t i = 0; i < steps_.size(); ++i) {
-    if (steps_[i].state == StepState::waiting && i != why.refused && may_have_begun(i)) at_work.push_back(i);
+    if (steps_[i].state == StepState::waiting && i != reason.refused_step && may_have_started(i))
+      in_flight.push_back(i);
   }
-  if (!VOW_INJECTED_BUG(saga_forgets_steps_at_work)) {
-    for (const std::size_t step : at_work) steps_[step].state = StepState::doubtful;
+  if (!VOW_INJECTED_BUG(saga_skips_running_steps)) {
+    for (const std::size_t step : in_flight) steps_[step].state = StepState::in_doubt;
   }
   for (std::size_t i = 0; i < steps_.size(); ++i) {
-    const bool has_no_effect = definition_.steps[i].compensate.value_or("").empty();
-    if (has_no_effect && may_have_effect(i)) steps_[i].state = StepState::undone;
+    const bool has_no_effect = definition_.steps[i].compensation.value_or("").empty();
+    if (has_no_effect && may_have_effect(i)) steps_[i].state = StepState::compensated;
   }
   state_ = State::compensating;
-  reason_ = std::move(why);
-  end_if_complete();
+  abort_reason_ = std::move(reason);
+  maybe_finish();
   return true;
 }
 
-bool Saga::undone(std::size_t step) {
-  if (state_ != State::compensating || !may_have_effect(step) || transaction_of({step, false})) return false;
-  steps_[step].state = StepState::undone;
+bool Saga::compensate_step(std::size_t step) {
+  if (state_ != State::compensating || !may_have_effect(step) || pending_transaction({step, false}))
+    return false;
+  steps_[step].state = StepState::compensated;
   steps_[step].transaction.reset();
-  end_if_complete();
+  maybe_finish();
   return true;
 }
 
-bool Saga::act(Act by_operator) {
-  if (!take_effect(by_operator)) return false;
-  by_operator.output.clear();  // the step holds the output
-  acts_.push_back(std::move(by_operator));
-  if (acts_.size() > acts_max) acts_.erase(acts_.begin());
+bool Saga::apply_action(AdminAction action) {
+  if (!execute_action(action)) return false;
+  action.output.clear();  // the step holds the output
+  actions_.push_back(std::move(action));
+  if (actions_.size() > max_actions) actions_.erase(actions_.begin());
   return true;
 }
 
-bool Saga::take_effect(const Act& by_operator) {
-  switch (by_operator.kind) {
-    case Act::Kind::pause:
+bool Saga::execute_action(const AdminAction& action) {
+  switch (action.kind) {
+    case AdminAction::Kind::pause:
       return !std::exchange(is_paused_, true);
-    case Act::Kind::resume:
+    case AdminAction::Kind::resume:
       return std::exchange(is_paused_, false);
-    case Act::Kind::turn_back:
-      return turn_back({.refused = {}, .text = by_operator.who + " aborted the saga: " + by_operator.why});
-    case Act::Kind::skip:
-      if (by_operator.step >= steps_.size()) return false;
+    case AdminAction::Kind::abort:
+      return abort(
+          {.refused_step = {}, .message = action.operator_name + " aborted the saga: " + action.reason});
+    case AdminAction::Kind::skip:
+      if (action.step >= steps_.size()) return false;
       // The step's transaction has committed, and determines its result.
-      if (steps_[by_operator.step].transaction) return false;
+      if (steps_[action.step].transaction) return false;
       // The action must state that it skips a compensation, in case the saga aborted in the meantime.
-      if (by_operator.undoes != (state_ == State::compensating)) return false;
-      if (by_operator.undoes) return undone(by_operator.step);
-      if (!done(by_operator.step, by_operator.output)) return false;
-      steps_[by_operator.step].by_hand = true;
+      if (action.compensation != (state_ == State::compensating)) return false;
+      if (action.compensation) return compensate_step(action.step);
+      if (!complete_step(action.step, action.output)) return false;
+      steps_[action.step].manual = true;
       return true;
-    case Act::Kind::force:
+    case AdminAction::Kind::force:
       state_ = State::forced;
       return true;
   }
   return false;
 }
 
-void Saga::end_if_complete() {
+void Saga::maybe_finish() {
   if (state_ == State::running) {
-    const bool is_done = std::all_of(steps_.begin(), steps_.end(),
-                                     [](const Standing& each) { return each.state == StepState::done; });
-    if (is_done && !is_open_) state_ = State::done;
+    const bool all_completed = std::all_of(steps_.begin(), steps_.end(), [](const StepStatus& entry) {
+      return entry.state == StepState::completed;
+    });
+    if (all_completed && !is_open_) state_ = State::completed;
   } else if (state_ == State::compensating) {
-    bool is_left = false;
+    bool has_remaining = false;
     for (std::size_t i = 0; i < steps_.size(); ++i)
-      is_left = is_left || (may_have_effect(i) && !(VOW_INJECTED_BUG(saga_ends_in_doubt) &&
-                                                    steps_[i].state == StepState::doubtful));
-    if (!is_left) state_ = State::compensated;
+      has_remaining = has_remaining || (may_have_effect(i) && !(VOW_INJECTED_BUG(saga_ends_in_doubt) &&
+                                                                steps_[i].state == StepState::in_doubt));
+    if (!has_remaining) state_ = State::compensated;
   }
 }
 
-bool Saga::restore(State state, std::vector<Standing> steps, std::optional<Reason> reason,
-                   std::vector<Act> acts, bool is_paused, bool is_open) {
-  if (steps.size() != steps_.size() || (reason && reason->refused && *reason->refused >= steps.size()))
+bool Saga::restore(State state, std::vector<StepStatus> steps, std::optional<AbortReason> reason,
+                   std::vector<AdminAction> actions, bool is_paused, bool is_open) {
+  if (steps.size() != steps_.size() ||
+      (reason && reason->refused_step && *reason->refused_step >= steps.size()))
     return false;
   state_ = state;
   steps_ = std::move(steps);
-  reason_ = std::move(reason);
-  acts_ = std::move(acts);
+  abort_reason_ = std::move(reason);
+  actions_ = std::move(actions);
   is_paused_ = is_paused;
   is_open_ = is_open;
   return true;
 }
 
 std::vector<Task> Saga::tasks() const {
-  std::vector<Task> all;
+  std::vector<Task> result;
   if (state_ == State::running) {
     for (std::size_t i = 0; i < steps_.size(); ++i) {
-      if (steps_[i].state == StepState::waiting && may_have_begun(i)) all.push_back({i, false});
+      if (steps_[i].state == StepState::waiting && may_have_started(i)) result.push_back({i, false});
     }
   }
-  if (state_ != State::compensating) return all;
+  if (state_ != State::compensating) return result;
   // A step is blocked while a dependent step still needs compensation.
   std::vector<bool> is_blocked(steps_.size());
   for (std::size_t i = steps_.size(); i-- > 0;) {
     if (!may_have_effect(i) && !is_blocked[i]) continue;
-    for (const std::size_t place : definition_.steps[i].after) is_blocked[place] = true;
+    for (const std::size_t index : definition_.steps[i].dependencies) is_blocked[index] = true;
   }
   for (std::size_t i = 0; i < steps_.size(); ++i) {
     // A step whose transaction has committed must finish phase two before it is compensated.
-    if (may_have_effect(i) && (!is_blocked[i] || VOW_INJECTED_BUG(saga_undoes_in_any_order)))
-      all.push_back({i, !transaction_of({i, false})});
+    if (may_have_effect(i) && (!is_blocked[i] || VOW_INJECTED_BUG(saga_compensates_out_of_order)))
+      result.push_back({i, !pending_transaction({i, false})});
   }
-  return all;
+  return result;
 }
 
 }  // namespace vow::sagas

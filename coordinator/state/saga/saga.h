@@ -40,44 +40,44 @@
 
 namespace vow::sagas {
 
-enum class State : std::uint8_t { running, compensating, done, compensated, forced };
-[[nodiscard]] const char* name(State of);
+enum class State : std::uint8_t { running, compensating, completed, compensated, forced };
+[[nodiscard]] const char* name(State state);
 
-enum class StepState : std::uint8_t { waiting, done, doubtful, undone };
+enum class StepState : std::uint8_t { waiting, completed, in_doubt, compensated };
 
 // The cause of an abort.
-struct Reason {
-  std::optional<std::size_t> refused;  // if set, this step was refused and has no effect
-  std::string text;
+struct AbortReason {
+  std::optional<std::size_t> refused_step;  // if set, this step was refused and has no effect
+  std::string message;
 
-  bool operator==(const Reason&) const = default;
+  bool operator==(const AbortReason&) const = default;
 };
 
 // An operator's action on a saga.
-struct Act {
+struct AdminAction {
   enum class Kind : std::uint8_t {
     pause = 1,  // starts no new attempts until resumed; the deadline still applies
     resume = 2,
-    turn_back = 3,  // if the saga can still abort
-    skip = 4,       // marks a step completed with this output, or compensated if the saga has aborted
-    force = 5,      // ends the saga in its current state
+    abort = 3,  // if the saga can still abort
+    skip = 4,   // marks a step completed with this output, or compensated if the saga has aborted
+    force = 5,  // ends the saga in its current state
   };
   Kind kind = Kind::pause;
-  std::size_t step = 0;  // for skip
-  std::string output{};  // for skip
-  bool undoes = false;   // for skip: the step is marked compensated
-  std::string who{};
-  std::string why{};
-  std::uint64_t at_ms = 0;
+  std::size_t step = 0;       // for skip
+  std::string output{};       // for skip
+  bool compensation = false;  // for skip: the step is marked compensated
+  std::string operator_name{};
+  std::string reason{};
+  std::uint64_t timestamp_ms = 0;
 
-  bool operator==(const Act&) const = default;
+  bool operator==(const AdminAction&) const = default;
 };
-[[nodiscard]] const char* name(Act::Kind of);
+[[nodiscard]] const char* name(AdminAction::Kind kind);
 
 // The execution or the compensation of a step.
 struct Task {
   std::size_t step = 0;
-  bool compensates = false;
+  bool compensation = false;
 
   auto operator<=>(const Task&) const = default;
 };
@@ -86,88 +86,88 @@ class Saga {
  public:
   // A committed transaction that executes or compensates the step. The task completes once all of its
   // branches have confirmed.
-  struct Transaction {
+  struct StepTransaction {
     txn::Xid xid;
-    bool undoes = false;
-    bool operator==(const Transaction&) const = default;
+    bool compensation = false;
+    bool operator==(const StepTransaction&) const = default;
   };
-  struct Standing {
+  struct StepStatus {
     StepState state = StepState::waiting;
     std::string output;
-    bool by_hand = false;  // an operator completed the step, so the participant may have no record of it
-    std::optional<Transaction> transaction{};
-    bool operator==(const Standing&) const = default;
+    bool manual = false;  // an operator completed the step, so the participant may have no record of it
+    std::optional<StepTransaction> transaction{};
+    bool operator==(const StepStatus&) const = default;
   };
 
   // The definition must have passed validate().
-  Saga(Definition definition, std::uint64_t begun_ms);
+  Saga(Definition definition, std::uint64_t start_time_ms);
 
   // Each mutator returns false, and changes nothing, if its command is a duplicate or obsolete.
-  bool done(std::size_t step, std::string output);
-  bool undone(std::size_t step);
+  bool complete_step(std::size_t step, std::string output);
+  bool compensate_step(std::size_t step);
   // Attaches a transaction that is being decided to the task. Returns false if the transaction must not
   // commit, because another one has or the task is obsolete.
-  bool decided(const Task& task, const txn::Xid& by, std::string output);
+  bool attach_transaction(const Task& task, const txn::Xid& xid, std::string output);
   // Appends a step that depends on the previous one.
-  bool add(Step step);
+  bool add_step(Step step);
   // Records that no more steps will be added.
-  bool complete();
+  bool close();
   // Aborts the saga. If it has already aborted, a refusal still records that the step has no effect.
-  bool turn_back(Reason why);
+  bool abort(AbortReason reason);
 
-  bool act(Act by_operator);
+  bool apply_action(AdminAction action);
 
   [[nodiscard]] State state() const { return state_; }
-  [[nodiscard]] bool has_ended() const { return state_ != State::running && state_ != State::compensating; }
+  [[nodiscard]] bool is_finished() const { return state_ != State::running && state_ != State::compensating; }
   [[nodiscard]] bool is_paused() const { return is_paused_; }
   // Returns whether the owner may still add steps.
   [[nodiscard]] bool is_open() const { return is_open_ && state_ == State::running; }
   // Returns the last `max_actions` actions that took effect, oldest first.
-  [[nodiscard]] const std::vector<Act>& acts() const { return acts_; }
-  static constexpr std::size_t acts_max = 50;
+  [[nodiscard]] const std::vector<AdminAction>& actions() const { return actions_; }
+  static constexpr std::size_t max_actions = 50;
   // Returns the tasks that may be attempted now, ordered by step. Earlier leaders may have attempted them.
   [[nodiscard]] std::vector<Task> tasks() const;
   // Returns whether abort() would take effect for a reason other than a refusal.
-  [[nodiscard]] bool may_turn_back() const;
+  [[nodiscard]] bool can_abort() const;
 
   [[nodiscard]] const Definition& definition() const { return definition_; }
   // Returns the approximate size of the saga, for quotas.
   [[nodiscard]] std::size_t bytes() const;
-  [[nodiscard]] std::uint64_t begun_ms() const { return begun_ms_; }
-  [[nodiscard]] std::uint64_t deadline_ms() const { return begun_ms_ + definition_.timeout_ms; }
+  [[nodiscard]] std::uint64_t start_time_ms() const { return start_time_ms_; }
+  [[nodiscard]] std::uint64_t deadline_ms() const { return start_time_ms_ + definition_.timeout_ms; }
   // Adjusts the start time after the replicated time was set back.
-  void time_was_set(std::uint64_t now_ms) { begun_ms_ = std::min(begun_ms_, now_ms); }
-  [[nodiscard]] StepState state_of(std::size_t step) const { return steps_[step].state; }
+  void reset_time(std::uint64_t now_ms) { start_time_ms_ = std::min(start_time_ms_, now_ms); }
+  [[nodiscard]] StepState step_state(std::size_t step) const { return steps_[step].state; }
   // Returns the task's committed transaction, until all of its branches have confirmed.
-  [[nodiscard]] std::optional<txn::Xid> transaction_of(const Task& task) const;
+  [[nodiscard]] std::optional<txn::Xid> pending_transaction(const Task& task) const;
   // Returns the step's output, which is empty if unknown.
-  [[nodiscard]] const std::string& output_of(std::size_t step) const { return steps_[step].output; }
-  [[nodiscard]] const std::optional<Reason>& reason() const { return reason_; }
-  [[nodiscard]] const std::vector<Standing>& steps() const { return steps_; }
+  [[nodiscard]] const std::string& step_output(std::size_t step) const { return steps_[step].output; }
+  [[nodiscard]] const std::optional<AbortReason>& abort_reason() const { return abort_reason_; }
+  [[nodiscard]] const std::vector<StepStatus>& steps() const { return steps_; }
 
   // Restores the state from a snapshot or a history entry. Returns false if it does not match the definition.
-  [[nodiscard]] bool restore(State state, std::vector<Standing> steps, std::optional<Reason> reason,
-                             std::vector<Act> acts, bool is_paused, bool is_open);
+  [[nodiscard]] bool restore(State state, std::vector<StepStatus> steps, std::optional<AbortReason> reason,
+                             std::vector<AdminAction> actions, bool is_paused, bool is_open);
   bool operator==(const Saga&) const = default;
   // Returns whether a refusal of this step aborts the saga. After the pivot a refusal is an ordinary error.
   [[nodiscard]] bool may_refuse(std::size_t step) const;
 
  private:
-  [[nodiscard]] bool may_have_begun(std::size_t step) const;
-  [[nodiscard]] bool may_be_at_work(std::size_t step) const;
+  [[nodiscard]] bool may_have_started(std::size_t step) const;
+  [[nodiscard]] bool may_be_running(std::size_t step) const;
   [[nodiscard]] bool may_have_effect(std::size_t step) const {
-    return steps_[step].state == StepState::done || steps_[step].state == StepState::doubtful;
+    return steps_[step].state == StepState::completed || steps_[step].state == StepState::in_doubt;
   }
-  void end_if_complete();
-  [[nodiscard]] bool take_effect(const Act& by_operator);
+  void maybe_finish();
+  [[nodiscard]] bool execute_action(const AdminAction& action);
 
   Definition definition_;
   std::optional<std::size_t> pivot_;
-  std::uint64_t begun_ms_;
+  std::uint64_t start_time_ms_;
   State state_ = State::running;
-  std::vector<Standing> steps_;
-  std::optional<Reason> reason_;  // set once the saga has aborted
-  std::vector<Act> acts_;
+  std::vector<StepStatus> steps_;
+  std::optional<AbortReason> abort_reason_;  // set once the saga has aborted
+  std::vector<AdminAction> actions_;
   bool is_paused_ = false;
   bool is_open_ = false;
 };

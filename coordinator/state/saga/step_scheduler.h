@@ -33,7 +33,7 @@ namespace vow::sagas {
 struct Attempt {
   SagaId saga;
   Task task;
-  std::uint32_t nth = 1;  // counted by this leader
+  std::uint32_t number = 1;  // counted by this leader
   // Whether the participant may refuse, which promises that the step will never take effect.
   bool may_refuse = false;
   // The number of refusals that were not allowed. A refusal is final for its idempotency key, so each one
@@ -41,28 +41,28 @@ struct Attempt {
   std::uint32_t refusals = 0;
   // The committed transaction that executes the task. No call is sent: the result arrives when all of its
   // branches have confirmed.
-  std::optional<txn::Xid> awaits{};
-  bool was_done = false;  // for a compensation: the step is recorded as completed
+  std::optional<txn::Xid> awaited_xid{};
+  bool was_completed = false;  // for a compensation: the step is recorded as completed
 };
 
-struct Answer {
+struct AttemptResult {
   enum class Kind : std::uint8_t {
-    done,     // `text` is the output
-    refused,  // no attempt at the step has taken or will take effect; `text` is the reason
-    not_yet,  // still in progress; retry later
-    error,    // the step may have taken effect; `text` is the error
+    completed,  // `text` is the output
+    refused,    // no attempt at the step has taken or will take effect; `text` is the reason
+    pending,    // still in progress; retry later
+    error,      // the step may have taken effect; `text` is the error
   };
-  Kind kind = Kind::done;
+  Kind kind = Kind::completed;
   std::string text;
 };
 
-[[nodiscard]] std::string_view name(Answer::Kind kind);
+[[nodiscard]] std::string_view name(AttemptResult::Kind kind);
 
-class Attempts {
+class StepScheduler {
  public:
   // Longer messages are truncated. A longer output is dropped, because the step has completed regardless.
-  static constexpr std::size_t words_max = 500;
-  static constexpr std::size_t output_max = 64 * 1024;
+  static constexpr std::size_t max_message_bytes = 500;
+  static constexpr std::size_t max_output_bytes = 64 * 1024;
 
   struct Output {
     std::vector<Attempt> attempts;  // to be sent
@@ -70,35 +70,35 @@ class Attempts {
   };
 
   // `table` is the table to which the commands are applied.
-  Attempts(const Sagas& of, Term own_term, Random random)
-      : sagas_(of), own_term_(own_term), random_(random) {}
+  StepScheduler(const SagaTable& table, Term own_term, Random random)
+      : sagas_(table), own_term_(own_term), random_(random) {}
 
   // Starts or updates the scheduling of a saga. A new leader calls it for every saga, in batches if there are
   // many.
-  void take_up(const SagaId& saga, std::uint64_t now_ms);
+  void schedule(const SagaId& saga, std::uint64_t now_ms);
   // Must be called after each applied command.
   void applied(const Record& record, std::uint64_t now_ms);
-  [[nodiscard]] bool has(const SagaId& saga) const { return running_.contains(saga); }
+  [[nodiscard]] bool contains(const SagaId& saga) const { return running_.contains(saga); }
   // Proposes to abort the saga, which takes effect only if it still can.
-  void give_up(const SagaId& saga, std::string why) { turn_back(saga, std::move(why)); }
+  void request_abort(const SagaId& saga, std::string reason) { abort(saga, std::move(reason)); }
   // Starts the tasks that are in backoff immediately. Returns false if there are none.
   bool retry(const SagaId& saga, std::uint64_t now_ms);
   // Reports the result of an attempt. Every attempt needs one eventually, even if only a timeout. Returns the
   // attempt's start time, or nullopt if the result is obsolete.
-  std::optional<std::uint64_t> answered(const Attempt& attempt, Answer answer, std::uint64_t now_ms);
+  std::optional<std::uint64_t> on_result(const Attempt& attempt, AttemptResult result, std::uint64_t now_ms);
   // Processes the deadlines and attempts that are due.
-  void pass(std::uint64_t now_ms);
+  void tick(std::uint64_t now_ms);
   // Returns the time at which tick() next has work, if any.
   [[nodiscard]] std::optional<std::uint64_t> next_ms() const;
   [[nodiscard]] Output take_output() { return std::exchange(output_, {}); }
   [[nodiscard]] bool has_output() const { return !output_.attempts.empty() || !output_.records.empty(); }
   // An attempt that awaits its result. If the saga has aborted or is paused, the attempt is no longer needed:
   // the caller may report `pending` instead of sending it.
-  struct AtWork {
+  struct InFlight {
     Attempt attempt;
-    bool is_wanted = true;
+    bool is_needed = true;
   };
-  [[nodiscard]] std::vector<AtWork> at_work(const SagaId& saga) const;
+  [[nodiscard]] std::vector<InFlight> in_flight(const SagaId& saga) const;
 
   // The progress of a runnable task.
   struct Progress {
@@ -107,52 +107,53 @@ class Attempts {
     std::uint32_t errors = 0;
     std::string last_error;
     std::optional<std::uint64_t> next_ms;  // unset if the task is running or its result is proposed
-    std::uint64_t begun_ms = 0;            // start of the current attempt, if next_ms is unset
+    std::uint64_t start_time_ms = 0;       // start of the current attempt, if next_ms is unset
   };
-  [[nodiscard]] std::vector<Progress> progress_of(const SagaId& saga) const;
-  static constexpr std::uint32_t several_errors = 3;
-  static constexpr std::size_t named_max = 1'000;
+  [[nodiscard]] std::vector<Progress> progress(const SagaId& saga) const;
+  static constexpr std::uint32_t repeated_error_threshold = 3;
+  static constexpr std::size_t max_listed_sagas = 1'000;
   // Counts of the tasks whose last attempt failed. Computing them scans all sagas.
-  struct Failing {
+  struct FailureCounts {
     std::size_t steps = 0;
     std::size_t compensations = 0;
-    std::vector<SagaId> again;  // the oldest sagas with a task that failed several times in a row
+    std::vector<SagaId>
+        repeatedly_failing;  // the oldest sagas with a task that failed several times in a row
   };
-  [[nodiscard]] Failing failing() const;
+  [[nodiscard]] FailureCounts failure_counts() const;
 
  private:
-  enum class Phase : std::uint8_t { planned, at_work, proposed };
-  struct Trial {
-    Phase phase = Phase::planned;
+  enum class Phase : std::uint8_t { scheduled, running, proposed };
+  struct TaskState {
+    Phase phase = Phase::scheduled;
     std::uint64_t due_ms = 0;  // once the attempt has started: its start time
-    std::uint32_t nth = 0;
-    std::uint32_t pauses = 0;  // determines the backoff
-    std::uint32_t errors = 0;  // since the last `pending` result
+    std::uint32_t attempt_number = 0;
+    std::uint32_t backoffs = 0;  // determines the backoff
+    std::uint32_t errors = 0;    // since the last `pending` result
     std::uint32_t refusals = 0;
-    bool was_done = false;  // as in the current attempt
+    bool was_completed = false;  // as in the current attempt
     std::string last_error;
   };
-  struct Running {
-    std::map<Task, Trial> trials;
+  struct SagaState {
+    std::map<Task, TaskState> task_states;
     // A task may become runnable again while an earlier result is in flight, so attempt numbers are not
     // reused.
-    std::map<Task, std::uint32_t> last_nth;
-    bool is_turning_back = false;  // an abort was proposed
+    std::map<Task, std::uint32_t> last_attempt;
+    bool abort_proposed = false;  // an abort was proposed
     std::uint64_t deadline_ms = 0;
   };
   using Due = std::pair<std::uint64_t, SagaId>;
 
-  void plan(const SagaId& saga, Trial& trial, std::uint64_t due_ms);
-  void pause(const Saga& saga, const Attempt& attempt, Trial& trial, std::uint64_t now_ms);
-  void failed(const Saga& saga, const Attempt& attempt, Trial& trial, const std::string& why,
-              std::uint64_t now_ms);
-  void turn_back(const SagaId& saga, std::string why);
-  void begin(const SagaId& id, const Saga& saga, const Task& task, Trial& trial);
+  void schedule_task(const SagaId& saga, TaskState& state, std::uint64_t due_ms);
+  void back_off(const Saga& saga, const Attempt& attempt, TaskState& state, std::uint64_t now_ms);
+  void on_error(const Saga& saga, const Attempt& attempt, TaskState& state, const std::string& reason,
+                std::uint64_t now_ms);
+  void abort(const SagaId& saga, std::string reason);
+  void start_attempt(const SagaId& id, const Saga& saga, const Task& task, TaskState& state);
 
-  const Sagas& sagas_;
+  const SagaTable& sagas_;
   const Term own_term_;
   Random random_;
-  std::map<SagaId, Running> running_;
+  std::map<SagaId, SagaState> running_;
   std::set<Due> due_;        // when each saga's scheduled tasks are due
   std::set<Due> deadlines_;  // only sagas that can still abort
   Output output_;

@@ -9,59 +9,59 @@
 namespace vow::txn {
 namespace {
 
-using Standing = OpenBranch::Standing;
+using Standing = OpenBranch::BranchState;
 
 // An enlisted branch has no nonce until it votes, so the commit request lists it without one.
-bool is_named_by(const OpenBranch& branch, const Preparation& named) {
-  if (branch.preparation.branch != named.branch) return false;
-  if (branch.enlistment != 0 && named.nonce.is_zero()) return true;
-  return branch.preparation.nonce == named.nonce && !branch.awaits_vote();
+bool matches_preparation(const OpenBranch& branch, const Preparation& listed) {
+  if (branch.preparation.branch != listed.branch) return false;
+  if (branch.enlistment != 0 && listed.nonce.is_zero()) return true;
+  return branch.preparation.nonce == listed.nonce && !branch.awaits_vote();
 }
 
 // Checks that every listed preparation exists and that every branch with work is listed.
-Reason compare(const Transaction& transaction, const std::vector<Preparation>& named) {
+Reason compare_branches(const Transaction& transaction, const std::vector<Preparation>& listed) {
   const auto& branches = transaction.branches;
   if (VOW_INJECTED_BUG(compares_count_not_set)) {
-    return named.size() == branches.size() ? Reason::none : Reason::vote_missing;
+    return listed.size() == branches.size() ? Reason::none : Reason::vote_missing;
   }
-  for (const Preparation& one : named) {
-    const auto is_it = [&](const OpenBranch& branch) { return is_named_by(branch, one); };
-    if (std::none_of(branches.begin(), branches.end(), is_it)) return Reason::vote_missing;
+  for (const Preparation& entry : listed) {
+    const auto matches = [&](const OpenBranch& branch) { return matches_preparation(branch, entry); };
+    if (std::none_of(branches.begin(), branches.end(), matches)) return Reason::vote_missing;
   }
   for (const OpenBranch& branch : branches) {
-    const auto names_it = [&](const Preparation& one) { return is_named_by(branch, one); };
-    if (branch.holds_work() && std::none_of(named.begin(), named.end(), names_it))
-      return Reason::vote_not_named;
+    const auto matches = [&](const Preparation& entry) { return matches_preparation(branch, entry); };
+    if (branch.has_work() && std::none_of(listed.begin(), listed.end(), matches))
+      return Reason::vote_not_listed;
   }
   return Reason::none;
 }
 
 // Returns whether a decision that includes the transaction's branches may be applied soon.
-bool is_ending(State state) { return state == State::preparing || state == State::deciding; }
+bool is_finalizing(State state) { return state == State::preparing || state == State::deciding; }
 
 }  // namespace
 
-Answer OpenTransactions::commit(const Xid& xid, std::vector<Preparation> named, std::uint64_t now_ms,
-                                bool is_of_saga) {
-  if (const auto known = known_of(xid, std::nullopt)) return *known;
+Response OpenTransactions::commit(const Xid& xid, std::vector<Preparation> listed, std::uint64_t now_ms,
+                                  bool involves_saga) {
+  if (const auto known = known_response(xid, std::nullopt)) return *known;
   Transaction* transaction = table_.find(xid);
   if (transaction == nullptr) {
-    if (is_past(xid, now_ms)) return {Verdict::rolled_back, Reason::past_deadline};
-    if (const auto objection = this->objection(xid, now_ms)) return *objection;
-    if (!named.empty() || !is_of_saga)
-      return mark(xid, named.empty() ? Reason::only_read : Reason::vote_missing, now_ms);
+    if (is_expired(xid, now_ms)) return {Verdict::rolled_back, Reason::deadline_exceeded};
+    if (const auto rejection = this->check_admission(xid, now_ms)) return *rejection;
+    if (!listed.empty() || !involves_saga)
+      return add_tombstone(xid, listed.empty() ? Reason::all_read_only : Reason::vote_missing, now_ms);
     transaction = &add(xid, State::open);
   }
-  if (is_past(xid, now_ms)) return abort(xid, *transaction, Reason::past_deadline);
+  if (is_expired(xid, now_ms)) return abort(xid, *transaction, Reason::deadline_exceeded);
 
-  const Reason difference = compare(*transaction, named);
+  const Reason mismatch = compare_branches(*transaction, listed);
   if (transaction->state == State::preparing) {
-    if (difference != Reason::none) return {Verdict::invalid, Reason::names_differ};
+    if (mismatch != Reason::none) return {Verdict::invalid, Reason::commit_mismatch};
     return {Verdict::pending};
   }
-  if (difference != Reason::none) return abort(xid, *transaction, difference);
-  if (has_too_many_names(*transaction)) return {Verdict::overloaded, Reason::too_many_resources};
-  transaction->is_of_saga = is_of_saga;
+  if (mismatch != Reason::none) return abort(xid, *transaction, mismatch);
+  if (exceeds_resource_limit(*transaction)) return {Verdict::overloaded, Reason::too_many_resources};
+  transaction->involves_saga = involves_saga;
   if (transaction->awaits_votes()) {
     prepare(xid, *transaction);
     return {Verdict::pending};
@@ -69,29 +69,28 @@ Answer OpenTransactions::commit(const Xid& xid, std::vector<Preparation> named, 
   return decide(xid, *transaction, now_ms);
 }
 
-Answer OpenTransactions::decide(const Xid& xid, Transaction& transaction, std::uint64_t now_ms) {
-  Decide decide{.stamp_ms = now_ms, .xid = xid, .branches = {}};
+Response OpenTransactions::decide(const Xid& xid, Transaction& transaction, std::uint64_t now_ms) {
+  Decide decide{.timestamp_ms = now_ms, .xid = xid, .branches = {}};
   decide.branches.reserve(transaction.branches.size());
   for (const OpenBranch& branch : transaction.branches) {
-    if (branch.standing == Standing::prepared)
-      decide.branches.push_back({branch.preparation, branch.resource});
+    if (branch.state == Standing::prepared) decide.branches.push_back({branch.preparation, branch.resource});
   }
-  if (decide.branches.empty() && !transaction.is_of_saga) {
-    transaction.reason = Reason::only_read;
-    move(xid, transaction, State::rolled_back);
+  if (decide.branches.empty() && !transaction.involves_saga) {
+    transaction.reason = Reason::all_read_only;
+    set_state(xid, transaction, State::rolled_back);
     settle(xid, transaction, {Verdict::nothing_to_commit}, transaction.branches);
     return {Verdict::nothing_to_commit};
   }
-  move(xid, transaction, State::deciding);
-  output_.propose.push_back(std::move(decide));
+  set_state(xid, transaction, State::deciding);
+  output_.proposals.push_back(std::move(decide));
   return {Verdict::pending};
 }
 
 void OpenTransactions::prepare(const Xid& xid, Transaction& transaction) {
-  move(xid, transaction, State::preparing);
+  set_state(xid, transaction, State::preparing);
   for (OpenBranch& branch : transaction.branches) {
-    if (branch.standing != Standing::enlisted) continue;
-    branch.standing = Standing::preparing;
+    if (branch.state != Standing::enlisted) continue;
+    branch.state = Standing::preparing;
     instruct(Action::prepare, xid, branch);
   }
 }
@@ -100,20 +99,20 @@ void OpenTransactions::decided(const Xid& xid) {
   Transaction* transaction = table_.find(xid);
   VOW_CHECK(transaction != nullptr && transaction->state == State::deciding,
             "applied a decision for {} that this leader did not propose", to_string(xid));
-  move(xid, *transaction, State::committing);
+  set_state(xid, *transaction, State::committing);
   transaction->decided = {xid, event_ms_};
   for (const OpenBranch& branch : transaction->branches) {
-    if (branch.standing == Standing::prepared) instruct(Action::commit, xid, branch);
+    if (branch.state == Standing::prepared) instruct(Action::commit, xid, branch);
   }
   settle(xid, *transaction, {Verdict::committed, Reason::none, transaction->unfinished()});
   if (transaction->unfinished() == 0) finish_if_done(xid, *transaction);
 }
 
-void OpenTransactions::refused(const Xid& xid) {
+void OpenTransactions::decision_rejected(const Xid& xid) {
   Transaction* transaction = table_.find(xid);
   VOW_CHECK(transaction != nullptr && transaction->state == State::deciding,
             "rejected a decision for {} that this leader did not propose", to_string(xid));
-  abort(xid, *transaction, Reason::step_not_wanted);
+  abort(xid, *transaction, Reason::step_obsolete);
 }
 
 void OpenTransactions::resume(const Decision& decision) {
@@ -122,58 +121,58 @@ void OpenTransactions::resume(const Decision& decision) {
   transaction.decided = {decision.xid, decision.decided_ms};
   for (const DecidedBranch& branch : decision.branches) {
     transaction.branches.push_back({.preparation = branch.preparation,
-                                    .resource = decisions_.resources().name(branch.resource),
+                                    .resource = decisions_.resources().name(branch.resource_index),
                                     .session = SessionNumber(),
                                     .enlistment = 0,
-                                    .standing = branch.forced ? Standing::finished : Standing::prepared});
+                                    .state = branch.forced ? Standing::finished : Standing::prepared});
     if (!branch.forced) instruct(Action::commit, decision.xid, transaction.branches.back());
   }
   finish_if_done(decision.xid, transaction);
 }
 
-Answer OpenTransactions::rollback(const Xid& xid, std::uint64_t now_ms) {
-  if (const auto known = known_of(xid, std::nullopt)) {
+Response OpenTransactions::rollback(const Xid& xid, std::uint64_t now_ms) {
+  if (const auto known = known_response(xid, std::nullopt)) {
     Transaction* transaction = table_.find(xid);
     if (VOW_INJECTED_BUG(aborts_deciding_by_rollback) && transaction != nullptr &&
         transaction->state == State::deciding)
-      return abort(xid, *transaction, Reason::asked);
+      return abort(xid, *transaction, Reason::requested);
     return *known;
   }
-  if (Transaction* transaction = table_.find(xid)) return abort(xid, *transaction, Reason::asked);
-  return mark(xid, Reason::asked, now_ms);
+  if (Transaction* transaction = table_.find(xid)) return abort(xid, *transaction, Reason::requested);
+  return add_tombstone(xid, Reason::requested, now_ms);
 }
 
-Answer OpenTransactions::outcome(const Xid& xid, const std::optional<Preparation>& of, Asker asker,
-                                 std::uint64_t now_ms) {
-  if (const auto known = known_of(xid, of)) return *known;
-  const bool settles = asker == Asker::involved || VOW_INJECTED_BUG(watcher_marks);
+Response OpenTransactions::outcome(const Xid& xid, const std::optional<Preparation>& preparation,
+                                   CallerRole role, std::uint64_t now_ms) {
+  if (const auto known = known_response(xid, preparation)) return *known;
+  const bool settles = role == CallerRole::involved || VOW_INJECTED_BUG(watcher_creates_tombstone);
   Transaction* transaction = table_.find(xid);
   if (transaction == nullptr) {
-    if (settles) return mark(xid, Reason::outcome_asked, now_ms);
-    if (is_past(xid, now_ms)) return {Verdict::rolled_back, Reason::past_deadline};
+    if (settles) return add_tombstone(xid, Reason::outcome_queried, now_ms);
+    if (is_expired(xid, now_ms)) return {Verdict::rolled_back, Reason::deadline_exceeded};
     return {Verdict::open};
   }
-  if (settles && is_past(xid, now_ms)) return abort(xid, *transaction, Reason::past_deadline);
+  if (settles && is_expired(xid, now_ms)) return abort(xid, *transaction, Reason::deadline_exceeded);
   return {Verdict::open};
 }
 
-Answer OpenTransactions::abort(const Xid& xid, Transaction& transaction, Reason reason) {
+Response OpenTransactions::abort(const Xid& xid, Transaction& transaction, Reason reason) {
   VOW_CHECK(transaction.state == State::open || transaction.state == State::preparing ||
-                reason == Reason::step_not_wanted || VOW_INJECTED_BUG(aborts_deciding_by_deadline) ||
+                reason == Reason::step_obsolete || VOW_INJECTED_BUG(aborts_deciding_by_deadline) ||
                 VOW_INJECTED_BUG(aborts_deciding_by_rollback),
             "cannot abort {} in state {}", to_string(xid), name(transaction.state));
   transaction.reason = reason;
   transaction.decided = {xid, event_ms_};
   for (const OpenBranch& branch : transaction.branches) {
-    if (branch.holds_work()) instruct(Action::rollback, xid, branch);
+    if (branch.has_work()) instruct(Action::rollback, xid, branch);
   }
   const std::uint32_t unfinished = transaction.unfinished();
-  move(xid, transaction, unfinished == 0 ? State::rolled_back : State::rolling_back);
-  const Answer answer{Verdict::rolled_back, reason, unfinished};
+  set_state(xid, transaction, unfinished == 0 ? State::rolled_back : State::rolling_back);
+  const Response response{Verdict::rolled_back, reason, unfinished};
   // A tombstone does not need its branches.
-  settle(xid, transaction, answer,
+  settle(xid, transaction, response,
          unfinished == 0 ? std::optional(std::move(transaction.branches)) : std::nullopt);
-  return answer;
+  return response;
 }
 
 void OpenTransactions::confirm(const Xid& xid, const Preparation& preparation, Action action) {
@@ -183,8 +182,8 @@ void OpenTransactions::confirm(const Xid& xid, const Preparation& preparation, A
                         (transaction->state == State::rolling_back && action == Action::rollback);
   if (!expected) return;
   for (OpenBranch& branch : transaction->branches) {
-    if (branch.preparation != preparation || !branch.holds_work()) continue;
-    branch.standing = Standing::finished;
+    if (branch.preparation != preparation || !branch.has_work()) continue;
+    branch.state = Standing::finished;
     branch.confirmed = {xid, event_ms_};
     return finish_if_done(xid, *transaction);
   }
@@ -192,84 +191,85 @@ void OpenTransactions::confirm(const Xid& xid, const Preparation& preparation, A
 
 void OpenTransactions::force(const Xid& xid, const BranchName& name) {
   Transaction* transaction = table_.find(xid);
-  const bool ending = transaction != nullptr &&
-                      (transaction->state == State::committing || transaction->state == State::rolling_back);
-  if (!ending) return;
+  const bool in_phase_two = transaction != nullptr && (transaction->state == State::committing ||
+                                                       transaction->state == State::rolling_back);
+  if (!in_phase_two) return;
   for (OpenBranch& branch : transaction->branches) {
-    if (branch.preparation.branch == name && branch.holds_work()) branch.standing = Standing::finished;
+    if (branch.preparation.branch == name && branch.has_work()) branch.state = Standing::finished;
   }
   finish_if_done(xid, *transaction);
 }
 
 void OpenTransactions::finish_if_done(const Xid& xid, Transaction& transaction) {
-  if (transaction.unfinished() > 0 && !VOW_INJECTED_BUG(decision_forgotten_with_branch_open)) return;
+  if (transaction.unfinished() > 0 && !VOW_INJECTED_BUG(decision_finished_with_branch_open)) return;
   if (transaction.state == State::committing) {
     output_.finished.push_back(xid);
     settle(xid, transaction, {Verdict::committed}, std::move(transaction.branches));
     return erase(xid, transaction);
   }
-  move(xid, transaction, State::rolled_back);
+  set_state(xid, transaction, State::rolled_back);
   settle(xid, transaction, {Verdict::rolled_back, transaction.reason}, std::move(transaction.branches));
   // If tick() has already processed the deadline, it will not drop this tombstone.
-  if (xid.deadline_ms() / due_step_ms + 1 <= due_through_) erase(xid, transaction);
+  if (xid.deadline_ms() / bucket_ms + 1 <= last_bucket_) erase(xid, transaction);
 }
 
 void OpenTransactions::tick(std::uint64_t now_ms) {
-  constexpr std::size_t at_once = 20'000;
-  std::size_t looked_at = 0;
-  while (!due_.empty() && due_.begin()->first * due_step_ms <= now_ms && looked_at < at_once) {
-    const auto due = due_.extract(due_.begin());
-    due_through_ = std::max(due_through_, due.key());
-    looked_at += due.mapped().size();
+  constexpr std::size_t max_per_tick = 20'000;
+  std::size_t processed = 0;
+  while (!deadline_buckets_.empty() && deadline_buckets_.begin()->first * bucket_ms <= now_ms &&
+         processed < max_per_tick) {
+    const auto due = deadline_buckets_.extract(deadline_buckets_.begin());
+    last_bucket_ = std::max(last_bucket_, due.key());
+    processed += due.mapped().size();
     for (const Xid& xid : due.mapped()) {
-      if (Transaction* transaction = table_.find(xid)) notice_deadline(xid, *transaction);
+      if (Transaction* transaction = table_.find(xid)) handle_deadline(xid, *transaction);
     }
   }
-  bound_marks(now_ms);
+  update_watermarks(now_ms);
 }
 
-void OpenTransactions::notice_deadline(const Xid& xid, Transaction& transaction) {
+void OpenTransactions::handle_deadline(const Xid& xid, Transaction& transaction) {
   const bool is_undecided =
       transaction.state == State::open || transaction.state == State::preparing ||
       (transaction.state == State::deciding && VOW_INJECTED_BUG(aborts_deciding_by_deadline));
-  if (is_undecided) abort(xid, transaction, Reason::past_deadline);
+  if (is_undecided) abort(xid, transaction, Reason::deadline_exceeded);
   if (transaction.state == State::rolled_back) erase(xid, transaction);
 }
 
 void OpenTransactions::instruct(Action action, const Xid& xid, const OpenBranch& branch) {
-  output_.instruct.push_back({action, xid, branch.preparation, branch.resource, branch.session});
+  output_.instructions.push_back({action, xid, branch.preparation, branch.resource, branch.session});
 }
 
-void OpenTransactions::settle(const Xid& xid, const Transaction& transaction, const Answer& answer,
+void OpenTransactions::settle(const Xid& xid, const Transaction& transaction, const Response& response,
                               std::optional<std::vector<OpenBranch>> finished) {
   const bool is_finished = finished.has_value();
-  output_.settled.push_back({xid, answer, is_finished,
+  output_.settled.push_back({xid, response, is_finished,
                              std::move(finished).value_or(std::vector<OpenBranch>()), transaction.decided});
 }
 
-void OpenTransactions::move(const Xid& xid, Transaction& transaction, State to) {
-  if (is_ending(transaction.state)) branches_ending_ -= transaction.branches.size();
-  if (is_ending(to)) branches_ending_ += transaction.branches.size();
-  count_in(xid, to);
-  count_out(xid, transaction.state);
+void OpenTransactions::set_state(const Xid& xid, Transaction& transaction, State to) {
+  if (is_finalizing(transaction.state)) finalizing_branches_ -= transaction.branches.size();
+  if (is_finalizing(to)) finalizing_branches_ += transaction.branches.size();
+  increment_counts(xid, to);
+  decrement_counts(xid, transaction.state);
   transaction.state = to;
 }
 
 void OpenTransactions::erase(const Xid& xid, Transaction& transaction) {
-  count_out(xid, transaction.state);
+  decrement_counts(xid, transaction.state);
   table_.erase(xid);
 }
 
 std::uint32_t Transaction::unfinished() const {
   return static_cast<std::uint32_t>(
-      std::count_if(branches.begin(), branches.end(), [](const OpenBranch& b) { return b.holds_work(); }));
+      std::count_if(branches.begin(), branches.end(), [](const OpenBranch& b) { return b.has_work(); }));
 }
 
 bool Transaction::awaits_votes() const {
   return std::any_of(branches.begin(), branches.end(), [](const OpenBranch& b) { return b.awaits_vote(); });
 }
 
-bool Transaction::names(const Preparation& preparation) const {
+bool Transaction::includes(const Preparation& preparation) const {
   return std::any_of(branches.begin(), branches.end(),
                      [&](const OpenBranch& branch) { return branch.preparation == preparation; });
 }
@@ -300,27 +300,28 @@ std::string_view name(Action action) {
       return "commit";
     case Action::rollback:
       return "rollback";
-    case Action::do_step:
-      return "do_step";
-    case Action::undo_step:
-      return "undo_step";
+    case Action::execute_step:
+      return "execute_step";
+    case Action::compensate_step:
+      return "compensate_step";
   }
   return "?";
 }
 
 void OpenTransactions::check_invariants() const {
   std::array<std::size_t, 6> counted{};
-  std::unordered_map<std::uint32_t, OfSession> sessions;
-  std::size_t branches_ending = 0;
+  std::unordered_map<std::uint32_t, SessionCounts> sessions;
+  std::size_t finalizing_branches = 0;
   table_.for_each([&](const Xid& xid, const Transaction& transaction) {
     ++counted[static_cast<std::size_t>(transaction.state)];
-    const bool is_mark = transaction.state == State::rolling_back || transaction.state == State::rolled_back;
-    if (xid.decided_in() == own_term_) {
-      OfSession& session = sessions[xid.session];
+    const bool is_tombstone =
+        transaction.state == State::rolling_back || transaction.state == State::rolled_back;
+    if (xid.deciding_term() == own_term_) {
+      SessionCounts& session = sessions[xid.session];
       const bool is_committing = transaction.state == State::committing;
-      ++(is_mark ? session.marks : is_committing ? session.committing : session.undecided);
+      ++(is_tombstone ? session.tombstones : is_committing ? session.committing : session.undecided);
     }
-    if (is_ending(transaction.state)) branches_ending += transaction.branches.size();
+    if (is_finalizing(transaction.state)) finalizing_branches += transaction.branches.size();
     const bool decided = decisions_.find(xid) != nullptr || decisions_.has_bit(xid);
     switch (transaction.state) {
       case State::open:
@@ -329,12 +330,12 @@ void OpenTransactions::check_invariants() const {
       case State::rolled_back:
         VOW_CHECK(!decided, "{} is {} on the leader but has a commit decision", to_string(xid),
                   name(transaction.state));
-        VOW_CHECK(xid.decided_in() == own_term_, "{} is {} in term {}", to_string(xid),
+        VOW_CHECK(xid.deciding_term() == own_term_, "{} is {} in term {}", to_string(xid),
                   name(transaction.state), own_term_.value());
         break;
       case State::deciding:
         VOW_CHECK(!transaction.awaits_votes(), "{} is deciding with a vote outstanding", to_string(xid));
-        VOW_CHECK(transaction.unfinished() > 0 || transaction.is_of_saga,
+        VOW_CHECK(transaction.unfinished() > 0 || transaction.involves_saga,
                   "{} is deciding with nothing to commit", to_string(xid));
         break;
       case State::committing:
@@ -346,9 +347,9 @@ void OpenTransactions::check_invariants() const {
               "{} is rolled_back but has unfinished branches", to_string(xid));
   });
   VOW_CHECK(counted == counts_, "state counters do not match the {} transactions", table_.size());
-  VOW_CHECK(branches_ending == branches_ending_,
-            "{} branches are preparing or deciding, but the counter is {}", branches_ending,
-            branches_ending_);
+  VOW_CHECK(finalizing_branches == finalizing_branches_,
+            "{} branches are preparing or deciding, but the counter is {}", finalizing_branches,
+            finalizing_branches_);
   VOW_CHECK(sessions == sessions_, "the counters of {} sessions do not match the table", sessions_.size());
 }
 

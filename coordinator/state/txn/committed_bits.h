@@ -21,50 +21,50 @@ class CommittedBits {
     std::uint32_t incarnation = 0;
     std::uint32_t term = 0;
     std::uint32_t session = 0;
-    std::uint32_t nth = 0;               // covers sequence numbers from index * chunk_bits
-    std::uint64_t last_deadline_ms = 0;  // among the transactions in this chunk
+    std::uint32_t index = 0;            // covers sequence numbers from index * chunk_bits
+    std::uint64_t max_deadline_ms = 0;  // among the transactions in this chunk
     std::array<std::uint64_t, chunk_bits / 64> bits{};
   };
 
   void set(const Xid& xid) { set(xid, xid.deadline_ms()); }
   // Sets the bit with an explicit expiry time, which a time reset can make earlier than the deadline.
-  void set(const Xid& xid, std::uint64_t past_ms);
-  [[nodiscard]] bool has(const Xid& xid) const;
+  void set(const Xid& xid, std::uint64_t expiry_ms);
+  [[nodiscard]] bool contains(const Xid& xid) const;
   // Lowers the expiry time of every chunk to at most `ms`.
-  void past_from(std::uint64_t ms);
+  void cap_expiry(std::uint64_t ms);
   // Drops the chunks whose deadlines are all before the horizon.
   void drop_before(std::uint64_t horizon_ms);
 
   [[nodiscard]] std::size_t bytes() const { return chunks_.size() * sizeof(Chunk); }
   // Returns the first full minute after the deadlines of the older half of the chunks. The horizon moves
   // there when the bitmaps exceed their budget. Takes at most one step per minute of deadlines.
-  [[nodiscard]] std::uint64_t past_older_half_ms() const;
+  [[nodiscard]] std::uint64_t median_expiry_ms() const;
   // Returns a digest that is independent of the order in which bits were set.
   [[nodiscard]] std::uint64_t digest() const;
 
-  [[nodiscard]] Pages<Chunk>::Frozen freeze() { return chunks_.freeze(); }
+  [[nodiscard]] PagedArray<Chunk>::Frozen freeze() { return chunks_.freeze(); }
   // Adds a chunk from a snapshot.
   void restore(const Chunk& chunk);
 
  private:
   struct Key {
     std::uint64_t generation = 0;  // incarnation and term
-    std::uint64_t place = 0;       // session and chunk
+    std::uint64_t position = 0;    // session and chunk
     bool operator==(const Key&) const = default;
   };
   struct KeyHash {
     std::size_t operator()(const Key& key) const noexcept {
-      return (key.generation * 0x9e3779b97f4a7c15ull ^ key.place) * 0xbf58476d1ce4e5b9ull >> 7;
+      return (key.generation * 0x9e3779b97f4a7c15ull ^ key.position) * 0xbf58476d1ce4e5b9ull >> 7;
     }
   };
-  static Key key_of(const Xid& xid);
-  void count(std::uint64_t last_deadline_ms) { ++by_minute_[last_deadline_ms / minute_ms]; }
-  void discount(std::uint64_t last_deadline_ms);
+  static Key make_key(const Xid& xid);
+  void add_to_histogram(std::uint64_t max_deadline_ms) { ++by_minute_[max_deadline_ms / minute_ms]; }
+  void remove_from_histogram(std::uint64_t max_deadline_ms);
 
   static constexpr std::uint64_t minute_ms = 60'000;
 
-  Pages<Chunk> chunks_;
-  std::unordered_map<Key, Pages<Chunk>::Slot, KeyHash> index_;
+  PagedArray<Chunk> chunks_;
+  std::unordered_map<Key, PagedArray<Chunk>::Slot, KeyHash> index_;
   std::map<std::uint64_t, std::size_t> by_minute_;  // chunk count by the minute of max_deadline_ms
 };
 

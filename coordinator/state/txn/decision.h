@@ -12,18 +12,18 @@
 namespace vow::txn {
 
 // A branch in a proposed decision.
-struct NamedBranch {
+struct ProposedBranch {
   Preparation preparation;
   std::string resource;
 
-  bool operator==(const NamedBranch&) const = default;
+  bool operator==(const ProposedBranch&) const = default;
 };
 
 // The command that commits a transaction with exactly these branches.
 struct Decide {
-  std::uint64_t stamp_ms = 0;  // the leader's term clock
+  std::uint64_t timestamp_ms = 0;  // the leader's term clock
   Xid xid;
-  std::vector<NamedBranch> branches;
+  std::vector<ProposedBranch> branches;
 
   bool operator==(const Decide&) const = default;
 };
@@ -31,44 +31,44 @@ struct Decide {
 // Records that all branches of these transactions have confirmed. It is proposed lazily: losing it only
 // causes phase-two commands to be repeated.
 struct Finish {
-  std::uint64_t stamp_ms = 0;
+  std::uint64_t timestamp_ms = 0;
   std::vector<Xid> xids;
 
   bool operator==(const Finish&) const = default;
 };
 
 // Advances the replicated time, which drops expired decisions, and raises the horizon.
-struct Advance {
-  std::uint64_t stamp_ms = 0;
+struct AdvanceTime {
+  std::uint64_t timestamp_ms = 0;
   std::uint64_t horizon_ms = 0;
 
-  bool operator==(const Advance&) const = default;
+  bool operator==(const AdvanceTime&) const = default;
 };
 
 // Sets the replicated time back after earlier leaders wrote wrong timestamps. It is the first command of its
 // term, and precedes every transaction of that term.
-struct SetTime {
-  std::uint64_t stamp_ms = 0;
+struct ResetTime {
+  std::uint64_t timestamp_ms = 0;
 
-  bool operator==(const SetTime&) const = default;
+  bool operator==(const ResetTime&) const = default;
 };
 
 // Records that an operator finished a branch manually. It neither adds nor changes a decision.
-struct Force {
-  std::uint64_t stamp_ms = 0;
+struct ForceBranch {
+  std::uint64_t timestamp_ms = 0;
   Xid xid;
   BranchName branch;
   bool committed = false;  // the outcome of the branch, as stated by the operator
-  std::string who;
-  std::string why;
+  std::string operator_name;
+  std::string reason;
 
-  bool operator==(const Force&) const = default;
+  bool operator==(const ForceBranch&) const = default;
 };
 
 // A branch of an applied decision.
 struct DecidedBranch {
   Preparation preparation;
-  ResourceNumber resource{};
+  ResourceNumber resource_index{};
   bool forced = false;
 };
 
@@ -77,11 +77,11 @@ struct DecidedBranch {
 struct Decision {
   Xid xid;
   std::uint64_t decided_ms = 0;
-  Few<DecidedBranch, 3> branches;
-  std::uint64_t finished_nth = 0;  // 0 until all branches have confirmed
+  SmallVector<DecidedBranch, 3> branches;
+  std::uint64_t finish_order = 0;  // 0 until all branches have confirmed
 
-  [[nodiscard]] bool is_finished() const { return finished_nth != 0; }
-  [[nodiscard]] bool names(const Preparation& preparation) const {
+  [[nodiscard]] bool is_finished() const { return finish_order != 0; }
+  [[nodiscard]] bool includes(const Preparation& preparation) const {
     for (const DecidedBranch& branch : branches) {
       if (branch.preparation == preparation) return true;
     }

@@ -37,49 +37,51 @@ namespace vow::txn {
 struct DecisionOptions {
   // Time after its deadline for which a finished decision retains its preparations. The value is part of the
   // replicated state.
-  std::uint64_t grace_ms = 60'000;
+  std::uint64_t grace_period_ms = 60'000;
 };
 
 // A branch that an operator finished manually.
-struct Forced {
+struct ForcedBranch {
   BranchName branch;
   bool committed = false;
-  std::uint64_t at_ms = 0;
-  std::string who;
-  std::string why;
+  std::uint64_t timestamp_ms = 0;
+  std::string operator_name;
+  std::string reason;
 
-  bool operator==(const Forced&) const = default;
+  bool operator==(const ForcedBranch&) const = default;
 };
 
 class Decisions {
  public:
   explicit Decisions(const DecisionOptions& options = {}) : options_(options) {}
 
-  enum class Taken : std::uint8_t {
-    now,
-    before,   // the xid already has a decision
-    ignored,  // wrong cluster, incarnation or term
+  enum class DecideResult : std::uint8_t {
+    applied,
+    duplicate,  // the xid already has a decision
+    ignored,    // wrong cluster, incarnation or term
   };
 
   // Sets the identity of the cluster when it is bootstrapped or restored.
-  void found(std::uint32_t cell, std::uint32_t incarnation);
+  void bootstrap(std::uint32_t cluster_id, std::uint32_t incarnation);
 
-  Taken decide(const Decide& decide, Term entry_term);
+  DecideResult decide(const Decide& decide, Term entry_term);
   // Returns the result that decide() would have, without changing the state.
-  [[nodiscard]] Taken would_take(const Xid& xid, Term entry_term) const;
+  [[nodiscard]] DecideResult check_decide(const Xid& xid, Term entry_term) const;
   void finish(const Finish& finish);
-  void advance(const Advance& advance);
-  void set_time(const SetTime& set, Term entry_term);
+  void advance(const AdvanceTime& advance);
+  void reset_time(const ResetTime& reset, Term entry_term);
   // Returns false if the decision or the branch does not exist.
-  bool force(const Force& force);
+  bool force(const ForceBranch& force);
 
   [[nodiscard]] const Decision* find(const Xid& xid) const;
   // Returns whether the decision was compacted to a bit.
-  [[nodiscard]] bool has_bit(const Xid& xid) const { return bits_.has(xid); }
-  [[nodiscard]] const std::vector<Forced>* forced(const Xid& xid) const;
+  [[nodiscard]] bool has_bit(const Xid& xid) const { return bits_.contains(xid); }
+  [[nodiscard]] const std::vector<ForcedBranch>* forced(const Xid& xid) const;
 
-  [[nodiscard]] bool is_ours(const Xid& xid) const { return xid.cell == cell_ && adopted(xid.incarnation); }
-  [[nodiscard]] std::uint32_t cell() const { return cell_; }
+  [[nodiscard]] bool is_local(const Xid& xid) const {
+    return xid.cluster_id == cluster_id_ && is_adopted(xid.incarnation);
+  }
+  [[nodiscard]] std::uint32_t cluster_id() const { return cluster_id_; }
   // Returns the incarnation for new transactions.
   [[nodiscard]] std::uint32_t incarnation() const { return incarnations_.empty() ? 0 : incarnations_.back(); }
   [[nodiscard]] std::uint64_t horizon_ms() const { return horizon_ms_; }
@@ -90,16 +92,16 @@ class Decisions {
   [[nodiscard]] std::uint64_t time_ms() const { return time_ms_; }
   [[nodiscard]] std::size_t size() const { return decisions_.size(); }
   // Returns the number of decisions from the session that began `xid`.
-  [[nodiscard]] std::size_t size_of_session(const Xid& xid) const {
+  [[nodiscard]] std::size_t session_size(const Xid& xid) const {
     const auto session = by_session_.find(session_of(xid));
     return session == by_session_.end() ? 0 : session->second;
   }
   [[nodiscard]] std::size_t unfinished() const { return unfinished_; }
   [[nodiscard]] std::size_t bit_bytes() const { return bits_.bytes(); }
   // Returns a higher horizon if the bitmaps exceed the budget and the horizon can rise.
-  [[nodiscard]] std::optional<std::uint64_t> wanted_horizon(std::size_t budget_bytes) const;
+  [[nodiscard]] std::optional<std::uint64_t> proposed_horizon(std::size_t budget_bytes) const;
   // Returns how many AdvanceTime commands are needed to drop all expired decisions, up to `limit`.
-  [[nodiscard]] std::size_t advances_due(std::uint64_t now_ms, std::size_t at_most) const;
+  [[nodiscard]] std::size_t advances_due(std::uint64_t now_ms, std::size_t limit) const;
   [[nodiscard]] bool has_droppable(std::uint64_t now_ms) const { return advances_due(now_ms, 1) > 0; }
   [[nodiscard]] const ResourceNames& resources() const { return resources_; }
 
@@ -112,49 +114,49 @@ class Decisions {
   void check_invariants() const;
 
   // The snapshot state other than decisions and bitmaps.
-  struct Head {
-    std::uint32_t cell = 0;
+  struct Header {
+    std::uint32_t cluster_id = 0;
     std::vector<std::uint32_t> incarnations;
-    std::uint64_t grace_ms = 0;
+    std::uint64_t grace_period_ms = 0;
     std::uint64_t horizon_ms = 0;
     std::uint64_t time_ms = 0;
     std::uint64_t finished_count = 0;
     std::vector<std::string> resources;  // indexed by number; unused numbers are empty
-    std::map<Xid, std::vector<Forced>> forced;
-    std::vector<TimeReset> resets;
+    std::map<Xid, std::vector<ForcedBranch>> forced;
+    std::vector<TimeReset> time_resets;
   };
   struct Frozen {
-    Head head;
-    Pages<Decision>::Frozen decisions;
-    Pages<CommittedBits::Chunk>::Frozen bits;
+    Header header;
+    PagedArray<Decision>::Frozen decisions;
+    PagedArray<CommittedBits::Chunk>::Frozen bits;
   };
   [[nodiscard]] Frozen freeze();
   // Restores an empty instance: first the header, then decisions and chunks in any order, then
   // finish_restore().
-  void restore(Head head);
+  void restore(Header header);
   void restore(Decision decision);
   void restore(const CommittedBits::Chunk& chunk) { bits_.restore(chunk); }
-  void restored();
+  void finish_restore();
 
  private:
-  using Slot = Pages<Decision>::Slot;
+  using Slot = PagedArray<Decision>::Slot;
 
-  [[nodiscard]] Slot slot_of(const Xid& xid) const {
+  [[nodiscard]] Slot find_slot(const Xid& xid) const {
     return index_.find(std::hash<Xid>{}(xid), [&](Slot slot) { return decisions_.at(slot)->xid == xid; });
   }
   [[nodiscard]] static SessionNumber session_of(const Xid& xid) {
-    return session_number(xid.decided_in(), xid.session);
+    return session_number(xid.deciding_term(), xid.session);
   }
-  [[nodiscard]] bool adopted(std::uint32_t incarnation) const;
-  void pass(std::uint64_t stamp_ms);
+  [[nodiscard]] bool is_adopted(std::uint32_t incarnation) const;
+  void observe_time(std::uint64_t timestamp_ms);
   // Returns the first second in which the decision may be dropped.
   [[nodiscard]] std::uint64_t drop_second(const Xid& xid) const;
-  void drop_some(std::size_t at_most);
+  void drop_expired(std::size_t limit);
   void drop(Slot slot);
-  void plan_drops();
+  void rebuild_drop_queue();
 
   DecisionOptions options_;
-  std::uint32_t cell_ = 0;
+  std::uint32_t cluster_id_ = 0;
   std::vector<std::uint32_t> incarnations_;
   std::uint64_t horizon_ms_ = 0;
   std::uint64_t time_ms_ = 0;
@@ -163,14 +165,14 @@ class Decisions {
   std::size_t unfinished_ = 0;
   ResourceNames resources_;
   std::vector<std::string> restoring_resources_;  // indexed by the snapshot's numbers
-  Pages<Decision> decisions_;
+  PagedArray<Decision> decisions_;
   SlotIndex index_;  // maps xids to slots of decisions_
   std::unordered_map<SessionNumber, std::size_t> by_session_;
-  std::map<Xid, std::vector<Forced>> forced_;
+  std::map<Xid, std::vector<ForcedBranch>> forced_;
   CommittedBits bits_;
   // Finished decisions, keyed by drop_second(). Each queue is in finish order, so that all replicas drop the
   // same decisions for the same command.
-  std::map<std::uint64_t, std::deque<Slot>> to_drop_;
+  std::map<std::uint64_t, std::deque<Slot>> drop_queue_;
 };
 
 }  // namespace vow::txn

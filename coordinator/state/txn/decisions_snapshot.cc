@@ -11,31 +11,31 @@ namespace vow::txn {
 
 Decisions::Frozen Decisions::freeze() {
   Frozen frozen;
-  frozen.head = {.cell = cell_,
-                 .incarnations = incarnations_,
-                 .grace_ms = options_.grace_ms,
-                 .horizon_ms = horizon_ms_,
-                 .time_ms = time_ms_,
-                 .finished_count = finished_count_,
-                 .resources = resources_.all(),
-                 .forced = forced_,
-                 .resets = resets_.all()};
+  frozen.header = {.cluster_id = cluster_id_,
+                   .incarnations = incarnations_,
+                   .grace_period_ms = options_.grace_period_ms,
+                   .horizon_ms = horizon_ms_,
+                   .time_ms = time_ms_,
+                   .finished_count = finished_count_,
+                   .resources = resources_.all(),
+                   .forced = forced_,
+                   .time_resets = resets_.all()};
   frozen.decisions = decisions_.freeze();
   frozen.bits = bits_.freeze();
   return frozen;
 }
 
-void Decisions::restore(Head head) {
+void Decisions::restore(Header header) {
   VOW_CHECK(decisions_.size() == 0, "cannot restore over {} existing decisions", decisions_.size());
-  cell_ = head.cell;
-  incarnations_ = std::move(head.incarnations);
-  options_.grace_ms = head.grace_ms;
-  horizon_ms_ = head.horizon_ms;
-  time_ms_ = head.time_ms;
-  finished_count_ = head.finished_count;
-  restoring_resources_ = std::move(head.resources);
-  forced_ = std::move(head.forced);
-  for (const TimeReset& reset : head.resets) resets_.add(reset);
+  cluster_id_ = header.cluster_id;
+  incarnations_ = std::move(header.incarnations);
+  options_.grace_period_ms = header.grace_period_ms;
+  horizon_ms_ = header.horizon_ms;
+  time_ms_ = header.time_ms;
+  finished_count_ = header.finished_count;
+  restoring_resources_ = std::move(header.resources);
+  forced_ = std::move(header.forced);
+  for (const TimeReset& reset : header.time_resets) resets_.add(reset);
 }
 
 void Decisions::restore(Decision decision) {
@@ -43,70 +43,74 @@ void Decisions::restore(Decision decision) {
   unfinished_ += decision.is_finished() ? 0 : 1;
   ++by_session_[session_of(xid)];
   for (DecidedBranch& branch : decision.branches)
-    branch.resource = resources_.acquire(restoring_resources_.at(static_cast<std::size_t>(branch.resource)));
+    branch.resource_index =
+        resources_.acquire(restoring_resources_.at(static_cast<std::size_t>(branch.resource_index)));
   VOW_CHECK(find(xid) == nullptr, "duplicate decision for {}", to_string(xid));
   index_.insert(std::hash<Xid>{}(xid), decisions_.insert(std::move(decision)));
 }
 
-void Decisions::restored() {
+void Decisions::finish_restore() {
   restoring_resources_ = {};
-  plan_drops();
+  rebuild_drop_queue();
 }
 
-void Decisions::plan_drops() {
-  to_drop_.clear();
+void Decisions::rebuild_drop_queue() {
+  drop_queue_.clear();
   std::vector<std::pair<std::uint64_t, Slot>> finished;
   for (std::size_t slot = 0; slot < decisions_.slots(); ++slot) {
     const Decision* decision = decisions_.at(slot);
     if (decision == nullptr || !decision->is_finished()) continue;
-    finished.emplace_back(decision->finished_nth, static_cast<Slot>(slot));
+    finished.emplace_back(decision->finish_order, static_cast<Slot>(slot));
   }
   std::sort(finished.begin(), finished.end());
-  for (const auto& [nth, slot] : finished) to_drop_[drop_second(decisions_.at(slot)->xid)].push_back(slot);
+  for (const auto& [index, slot] : finished)
+    drop_queue_[drop_second(decisions_.at(slot)->xid)].push_back(slot);
 }
 
 std::uint64_t Decisions::digest() const {
-  ByteWriter head;
-  head.u32(cell_);
-  for (const std::uint32_t incarnation : incarnations_) head.u32(incarnation);
-  for (const std::uint64_t number : {options_.grace_ms, horizon_ms_, time_ms_, finished_count_})
-    head.u64(number);
-  for (const auto& [xid, words] : forced_) {
-    head.bytes(to_string(xid));
-    for (const Forced& forced : words) {
-      head.bytes(forced.branch.view());
-      head.u8(forced.committed ? 1 : 0);
-      head.u64(forced.at_ms);
-      head.bytes(forced.who);
-      head.bytes(forced.why);
+  ByteWriter header;
+  header.u32(cluster_id_);
+  for (const std::uint32_t incarnation : incarnations_) header.u32(incarnation);
+  for (const std::uint64_t number : {options_.grace_period_ms, horizon_ms_, time_ms_, finished_count_})
+    header.u64(number);
+  for (const auto& [xid, branches] : forced_) {
+    header.bytes(to_string(xid));
+    for (const ForcedBranch& forced : branches) {
+      header.bytes(forced.branch.view());
+      header.u8(forced.committed ? 1 : 0);
+      header.u64(forced.timestamp_ms);
+      header.bytes(forced.operator_name);
+      header.bytes(forced.reason);
     }
   }
   for (const TimeReset& reset : resets_.all()) {
-    for (const std::uint64_t number : {reset.before.value(), reset.at_ms, reset.horizon_ms}) head.u64(number);
+    for (const std::uint64_t number : {reset.term.value(), reset.time_ms, reset.previous_horizon_ms})
+      header.u64(number);
   }
   // A sum is independent of slot order, which differs on a replica that was restored from a snapshot.
-  std::uint64_t sum = checksum(head.view()) + bits_.digest();
+  std::uint64_t sum = checksum(header.view()) + bits_.digest();
   for (std::size_t slot = 0; slot < decisions_.slots(); ++slot) {
     const Decision* decision = decisions_.at(slot);
     if (decision == nullptr) continue;
-    ByteWriter one;
-    one.bytes(to_string(decision->xid));
-    one.u64(decision->decided_ms);
-    one.u64(decision->finished_nth);
+    ByteWriter writer;
+    writer.bytes(to_string(decision->xid));
+    writer.u64(decision->decided_ms);
+    writer.u64(decision->finish_order);
     for (const DecidedBranch& branch : decision->branches) {
-      one.bytes(branch.preparation.branch.view());
-      one.u64(branch.preparation.nonce.value());
-      one.bytes(resources_.name(branch.resource));
-      one.u8(branch.forced ? 1 : 0);
+      writer.bytes(branch.preparation.branch.view());
+      writer.u64(branch.preparation.nonce.value());
+      writer.bytes(resources_.name(branch.resource_index));
+      writer.u8(branch.forced ? 1 : 0);
     }
-    sum += checksum(one.view());
+    sum += checksum(writer.view());
   }
   return sum;
 }
 
 void Decisions::check_invariants() const {
   VOW_CHECK(horizon_ms_ <= time_ms_, "the horizon {} is after the time {}", horizon_ms_, time_ms_);
-  VOW_CHECK(index_.size() == decisions_.size(), "the index has {} entries for {} decisions", index_.size(), decisions_.size());
+  VOW_CHECK(index_.size() == decisions_.size(), "the index has {} entries for {} decisions", index_.size(),
+            decisions_.size());
   std::size_t unfinished = 0;
   std::size_t finished = 0;
   std::set<std::string> resources;
@@ -114,20 +118,23 @@ void Decisions::check_invariants() const {
   for (std::size_t slot = 0; slot < decisions_.slots(); ++slot) {
     const Decision* decision = decisions_.at(slot);
     if (decision == nullptr) continue;
-    VOW_CHECK(slot_of(decision->xid) == slot, "{} is indexed under the wrong slot", to_string(decision->xid));
-    VOW_CHECK(!bits_.has(decision->xid), "{} has both a decision and a bit", to_string(decision->xid));
+    VOW_CHECK(find_slot(decision->xid) == slot, "{} is indexed under the wrong slot",
+              to_string(decision->xid));
+    VOW_CHECK(!bits_.contains(decision->xid), "{} has both a decision and a bit", to_string(decision->xid));
     ++(decision->is_finished() ? finished : unfinished);
     ++by_session[session_of(decision->xid)];
-    for (const DecidedBranch& branch : decision->branches) resources.insert(resources_.name(branch.resource));
+    for (const DecidedBranch& branch : decision->branches)
+      resources.insert(resources_.name(branch.resource_index));
   }
   VOW_CHECK(resources.size() == resources_.size(), "{} resources are referenced, but {} names are interned",
             resources.size(), resources_.size());
-  VOW_CHECK(by_session == by_session_, "the decision counters of {} sessions are wrong",
-            by_session_.size());
-  VOW_CHECK(unfinished == unfinished_, "{} decisions are unfinished, but the counter is {}", unfinished, unfinished_);
+  VOW_CHECK(by_session == by_session_, "the decision counters of {} sessions are wrong", by_session_.size());
+  VOW_CHECK(unfinished == unfinished_, "{} decisions are unfinished, but the counter is {}", unfinished,
+            unfinished_);
   std::size_t to_drop = 0;
-  for (const auto& [second, slots] : to_drop_) to_drop += slots.size();
-  VOW_CHECK(to_drop == finished, "{} decisions are finished, but {} are queued for dropping", finished, to_drop);
+  for (const auto& [second, slots] : drop_queue_) to_drop += slots.size();
+  VOW_CHECK(to_drop == finished, "{} decisions are finished, but {} are queued for dropping", finished,
+            to_drop);
 }
 
 }  // namespace vow::txn

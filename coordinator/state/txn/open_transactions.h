@@ -77,9 +77,15 @@ struct Enlistment {
 };
 
 // The action of a command to a participant. Saga steps are delivered in the same way as phase two.
-enum class Action : std::uint8_t { prepare = 1, commit = 2, rollback = 3, do_step = 4, undo_step = 5 };
+enum class Action : std::uint8_t {
+  prepare = 1,
+  commit = 2,
+  rollback = 3,
+  execute_step = 4,
+  compensate_step = 5
+};
 [[nodiscard]] std::string_view name(Action action);
-[[nodiscard]] constexpr bool is_of_saga(Action action) { return action >= Action::do_step; }
+[[nodiscard]] constexpr bool is_saga_action(Action action) { return action >= Action::execute_step; }
 
 struct Instruction {
   Action action = Action::commit;
@@ -90,44 +96,44 @@ struct Instruction {
 };
 
 // The role of a caller that queries an outcome.
-enum class Asker : std::uint8_t {
+enum class CallerRole : std::uint8_t {
   involved,  // a prepared branch, or the initiator while finishing; aborts an unseen transaction
   watcher,   // any other caller; the query has no effect
 };
 
-struct OpenOptions {
+struct TransactionLimits {
   // The next four limits are shared among sessions; see session_quota().
-  std::size_t open_max = 200'000;           // open, preparing, deciding
-  std::size_t marks_max = 1'000'000;        // rolling_back, rolled_back
-  std::size_t decisions_max = 20'000'000;   // retained decisions, including finished ones
-  std::size_t undelivered_max = 4'000'000;  // committing
-  std::size_t branches_max = 256;
-  std::size_t resources_max = 65'536;
-  std::uint32_t timeout_s_max = 24 * 3600;
-  std::uint64_t ahead_ms_max = 5'000;  // how far in the future a begin time may be
+  std::size_t max_open = 200'000;           // open, preparing, deciding
+  std::size_t max_tombstones = 1'000'000;   // rolling_back, rolled_back
+  std::size_t max_decisions = 20'000'000;   // retained decisions, including finished ones
+  std::size_t max_undelivered = 4'000'000;  // committing
+  std::size_t max_branches = 256;
+  std::size_t max_resources = 65'536;
+  std::uint32_t max_timeout_s = 24 * 3600;
+  std::uint64_t max_clock_skew_ms = 5'000;  // how far in the future a begin time may be
   // Time after its deadline for which a rollback waits for a process that can execute it.
-  std::uint64_t unserved_ms_max = 60'000;
+  std::uint64_t unserved_timeout_ms = 60'000;
 };
 
 // The time of a transaction event, for display. It is stored as an offset from the begin time to save space.
 class EventTime {
  public:
   EventTime() = default;
-  EventTime(const Xid& of, std::uint64_t now_ms)
-      : after_ms_(static_cast<std::uint32_t>(
-            std::min<std::uint64_t>(now_ms - std::min(now_ms, of.begin_ms), unknown))) {}
+  EventTime(const Xid& xid, std::uint64_t now_ms)
+      : offset_ms_(static_cast<std::uint32_t>(
+            std::min<std::uint64_t>(now_ms - std::min(now_ms, xid.begin_ms), unknown))) {}
   // Returns 0 if the time is unknown.
-  [[nodiscard]] std::uint64_t ms(const Xid& of) const {
-    return after_ms_ == unknown ? 0 : of.begin_ms + after_ms_;
+  [[nodiscard]] std::uint64_t ms(const Xid& xid) const {
+    return offset_ms_ == unknown ? 0 : xid.begin_ms + offset_ms_;
   }
 
  private:
   static constexpr std::uint32_t unknown = ~std::uint32_t{0};
-  std::uint32_t after_ms_ = unknown;
+  std::uint32_t offset_ms_ = unknown;
 };
 
 struct OpenBranch {
-  enum class Standing : std::uint8_t {
+  enum class BranchState : std::uint8_t {
     enlisted,   // shared by several calls; has not voted yet
     preparing,  // enlisted, and was sent a prepare command
     prepared,
@@ -139,21 +145,21 @@ struct OpenBranch {
   std::string resource;
   SessionNumber session;
   std::uint64_t enlistment = 0;
-  Standing standing = Standing::prepared;
+  BranchState state = BranchState::prepared;
   EventTime voted{};
   EventTime confirmed{};
 
   [[nodiscard]] bool awaits_vote() const {
-    return standing == Standing::enlisted || standing == Standing::preparing;
+    return state == BranchState::enlisted || state == BranchState::preparing;
   }
   // Returns whether the branch has work that must be committed or rolled back.
-  [[nodiscard]] bool holds_work() const { return awaits_vote() || standing == Standing::prepared; }
+  [[nodiscard]] bool has_work() const { return awaits_vote() || state == BranchState::prepared; }
 };
 
 // Notification that a transaction has an outcome, or that its last branch has finished.
 struct Settled {
   Xid xid;
-  Answer answer;
+  Response response;
   bool finished = false;                  // no further confirmation is expected
   std::vector<OpenBranch> branches = {};  // set only if finished
   EventTime decided{};
@@ -162,26 +168,26 @@ struct Settled {
 struct Transaction {
   State state = State::open;
   Reason reason = Reason::none;  // set in rolling_back and rolled_back
-  bool is_of_saga = false;  // starts sagas or is a saga step, so it needs a decision even without branches
+  bool involves_saga = false;  // starts sagas or is a saga step, so it needs a decision even without branches
   EventTime decided{};
   std::vector<OpenBranch> branches;
 
   void clear() {
     state = State::open;
     reason = Reason::none;
-    is_of_saga = false;
+    involves_saga = false;
     decided = {};
     branches.clear();
   }
   // Returns the number of branches that have yet to confirm the outcome.
   [[nodiscard]] std::uint32_t unfinished() const;
-  [[nodiscard]] bool names(const Preparation& preparation) const;
+  [[nodiscard]] bool includes(const Preparation& preparation) const;
   [[nodiscard]] bool awaits_votes() const;
 };
 
 class OpenTransactions {
  public:
-  OpenTransactions(const OpenOptions& options, Term own_term, const Decisions& decisions)
+  OpenTransactions(const TransactionLimits& options, Term own_term, const Decisions& decisions)
       : options_(options), own_term_(own_term), decisions_(decisions) {}
 
   // Sets the time of subsequent events. It is used only for display.
@@ -189,20 +195,20 @@ class OpenTransactions {
 
   // These calls respond immediately. commit() returns `pending` while the decision is in flight, and a
   // Settled reports the outcome later. `now_ms` comes from the term clock.
-  [[nodiscard]] Answer vote(const Vote& vote, std::uint64_t now_ms);
-  [[nodiscard]] Answer enlist(const Enlistment& enlistment, std::uint64_t now_ms);
-  [[nodiscard]] Answer commit(const Xid& xid, std::vector<Preparation> named, std::uint64_t now_ms,
-                              bool is_of_saga = false);
-  [[nodiscard]] Answer rollback(const Xid& xid, std::uint64_t now_ms);
+  [[nodiscard]] Response vote(const Vote& vote, std::uint64_t now_ms);
+  [[nodiscard]] Response enlist(const Enlistment& enlistment, std::uint64_t now_ms);
+  [[nodiscard]] Response commit(const Xid& xid, std::vector<Preparation> listed, std::uint64_t now_ms,
+                                bool involves_saga = false);
+  [[nodiscard]] Response rollback(const Xid& xid, std::uint64_t now_ms);
   // Returns the outcome of a transaction, or of one of its preparations.
-  [[nodiscard]] Answer outcome(const Xid& xid, const std::optional<Preparation>& of, Asker asker,
-                               std::uint64_t now_ms);
+  [[nodiscard]] Response outcome(const Xid& xid, const std::optional<Preparation>& preparation,
+                                 CallerRole role, std::uint64_t now_ms);
   // Records that a branch has durably committed or rolled back. Ignores duplicate and unknown confirmations.
   void confirm(const Xid& xid, const Preparation& preparation, Action action);
   // Starts phase two after the proposed Decide was applied.
   void decided(const Xid& xid);
   // Rolls back a transaction whose proposed Decide was rejected by the state machine.
-  void refused(const Xid& xid);
+  void decision_rejected(const Xid& xid);
   // Resumes phase two for an unfinished decision of an earlier term.
   void resume(const Decision& decision);
   // Treats a branch as confirmed after a ForceBranch command was applied.
@@ -213,17 +219,17 @@ class OpenTransactions {
   // covered by an abort watermark, and rollbacks long past their deadline that no process can execute. A
   // process that returns with such a branch queries the outcome, which then needs no tombstone.
   using IsReachable = std::function<bool(const OpenBranch&)>;
-  void look_round(std::uint64_t now_ms, const IsReachable& is_reachable);
+  void sweep(std::uint64_t now_ms, const IsReachable& is_reachable);
   // Records that all sessions of this term up to `last` have been opened.
-  void sessions_opened(SessionNumber last) { last_session_ = nth_of(last); }
+  void sessions_opened(SessionNumber last) { last_session_ = session_index(last); }
 
   struct Output {
-    std::vector<Decide> propose;  // to be proposed immediately
-    std::vector<Instruction> instruct;
+    std::vector<Decide> proposals;  // to be proposed immediately
+    std::vector<Instruction> instructions;
     std::vector<Settled> settled;
     std::vector<Xid> finished;  // to be included in a later Finish command
     [[nodiscard]] bool empty() const {
-      return propose.empty() && instruct.empty() && settled.empty() && finished.empty();
+      return proposals.empty() && instructions.empty() && settled.empty() && finished.empty();
     }
   };
   [[nodiscard]] Output take_output() { return std::exchange(output_, {}); }
@@ -234,87 +240,90 @@ class OpenTransactions {
   [[nodiscard]] std::size_t undecided() const {
     return count(State::open) + count(State::preparing) + count(State::deciding);
   }
-  [[nodiscard]] std::size_t marks() const { return count(State::rolling_back) + count(State::rolled_back); }
+  [[nodiscard]] std::size_t tombstones() const {
+    return count(State::rolling_back) + count(State::rolled_back);
+  }
   // Returns whether the transaction began at or before its session's abort watermark. This does not determine
   // the outcome of a transaction that is in the table.
-  [[nodiscard]] bool is_ended_with_session(const Xid& xid) const;
+  [[nodiscard]] bool is_below_watermark(const Xid& xid) const;
   [[nodiscard]] std::size_t size() const { return table_.size(); }
   // Listings read the table one page at a time.
-  [[nodiscard]] std::size_t parts() const { return table_.parts(); }
-  template <class Each>  // (Xid, Transaction)
-  void for_each_in(std::size_t part, Each each) const {
-    table_.for_each_in(part, each);
+  [[nodiscard]] std::size_t page_count() const { return table_.page_count(); }
+  template <class Visitor>  // (Xid, Transaction)
+  void for_each_in_page(std::size_t page, Visitor visit) const {
+    table_.for_each_in_page(page, visit);
   }
   [[nodiscard]] Term own_term() const { return own_term_; }
   void check_invariants() const;
 
   // Returns a rejection if the xid cannot exist yet: its begin time is in the future or its session is
   // unknown.
-  [[nodiscard]] std::optional<Answer> untimely(const Xid& xid, std::uint64_t now_ms) const;
+  [[nodiscard]] std::optional<Response> check_issued(const Xid& xid, std::uint64_t now_ms) const;
 
  private:
   // Returns a rejection if a new transaction or resource is invalid or exceeds a limit.
-  [[nodiscard]] std::optional<Answer> objection(const Xid& xid, std::uint64_t now_ms) const;
-  [[nodiscard]] std::optional<Answer> objection(const std::string& resource) const;
+  [[nodiscard]] std::optional<Response> check_admission(const Xid& xid, std::uint64_t now_ms) const;
+  [[nodiscard]] std::optional<Response> check_admission(const std::string& resource) const;
   // Returns how much of a limit one session may use: the amount that remains free, but at least an equal
   // share.
-  [[nodiscard]] std::size_t share_of(std::size_t max, std::size_t used) const;
+  [[nodiscard]] std::size_t session_quota(std::size_t max, std::size_t used) const;
   // Returns whether the transaction's decision would exceed the limit on resource names.
-  [[nodiscard]] bool has_too_many_names(const Transaction& transaction) const;
+  [[nodiscard]] bool exceeds_resource_limit(const Transaction& transaction) const;
   // Returns whether a proposed or applied decision includes the work of this enlistment.
-  [[nodiscard]] bool is_settled_with(const Enlistment& enlistment) const;
+  [[nodiscard]] bool is_in_decision(const Enlistment& enlistment) const;
   // Returns the response if it is independent of the caller: the outcome is final or pending, or another node
   // must be queried. Returns nullopt for open and unseen transactions.
-  [[nodiscard]] std::optional<Answer> known_of(const Xid& xid, const std::optional<Preparation>& of) const;
-  [[nodiscard]] Answer of_decision(const Xid& xid, const Decision* decision,
-                                   const std::optional<Preparation>& of) const;
-  [[nodiscard]] static bool is_past(const Xid& xid, std::uint64_t now_ms) {
+  [[nodiscard]] std::optional<Response> known_response(const Xid& xid,
+                                                       const std::optional<Preparation>& preparation) const;
+  [[nodiscard]] Response response_from_decision(const Xid& xid, const Decision* decision,
+                                                const std::optional<Preparation>& preparation) const;
+  [[nodiscard]] static bool is_expired(const Xid& xid, std::uint64_t now_ms) {
     return now_ms >= xid.deadline_ms();
   }
 
   Transaction& add(const Xid& xid, State state);
-  void move(const Xid& xid, Transaction& transaction, State to);
+  void set_state(const Xid& xid, Transaction& transaction, State to);
   void erase(const Xid& xid, Transaction& transaction);
-  void count_in(const Xid& xid, State state);
-  void count_out(const Xid& xid, State state);
-  void notice_deadline(const Xid& xid, Transaction& transaction);
-  void bound_marks(std::uint64_t now_ms);
-  [[nodiscard]] bool is_due(const Xid& xid, const Transaction& transaction, std::uint64_t now_ms,
-                            const IsReachable& is_reachable) const;
-  Answer mark(const Xid& xid, Reason reason, std::uint64_t now_ms);
-  Answer vote_again(const Vote& vote, Transaction& transaction, OpenBranch& branch, std::uint64_t now_ms);
-  void vote_first(const Vote& vote, Transaction& transaction) const;
-  Answer abort(const Xid& xid, Transaction& transaction, Reason reason);
-  Answer decide(const Xid& xid, Transaction& transaction, std::uint64_t now_ms);
+  void increment_counts(const Xid& xid, State state);
+  void decrement_counts(const Xid& xid, State state);
+  void handle_deadline(const Xid& xid, Transaction& transaction);
+  void update_watermarks(std::uint64_t now_ms);
+  [[nodiscard]] bool needs_sweep(const Xid& xid, const Transaction& transaction, std::uint64_t now_ms,
+                                 const IsReachable& is_reachable) const;
+  Response add_tombstone(const Xid& xid, Reason reason, std::uint64_t now_ms);
+  Response update_vote(const Vote& vote, Transaction& transaction, OpenBranch& branch, std::uint64_t now_ms);
+  void add_vote(const Vote& vote, Transaction& transaction) const;
+  Response abort(const Xid& xid, Transaction& transaction, Reason reason);
+  Response decide(const Xid& xid, Transaction& transaction, std::uint64_t now_ms);
   void prepare(const Xid& xid, Transaction& transaction);
   void instruct(Action action, const Xid& xid, const OpenBranch& branch);
   void finish_if_done(const Xid& xid, Transaction& transaction);
-  void settle(const Xid& xid, const Transaction& transaction, const Answer& answer,
+  void settle(const Xid& xid, const Transaction& transaction, const Response& response,
               std::optional<std::vector<OpenBranch>> finished = {});
 
-  OpenOptions options_;
+  TransactionLimits options_;
   Term own_term_;
   const Decisions& decisions_;
   std::uint32_t last_session_ = 0;
   std::uint64_t event_ms_ = 0;
   SlotMap<Xid, Transaction> table_;
   std::array<std::size_t, 6> counts_{};
-  std::size_t branches_ending_ = 0;  // branches of transactions in preparing or deciding
-  struct OfSession {
+  std::size_t finalizing_branches_ = 0;  // branches of transactions in preparing or deciding
+  struct SessionCounts {
     std::size_t undecided = 0;
-    std::size_t marks = 0;
+    std::size_t tombstones = 0;
     std::size_t committing = 0;
-    bool operator==(const OfSession&) const = default;
+    bool operator==(const SessionCounts&) const = default;
   };
-  std::unordered_map<std::uint32_t, OfSession> sessions_;              // only sessions with a nonzero counter
-  std::unordered_map<std::uint32_t, std::uint64_t> ended_through_ms_;  // by session
+  std::unordered_map<std::uint32_t, SessionCounts> sessions_;  // only sessions with a nonzero counter
+  std::unordered_map<std::uint32_t, std::uint64_t> abort_watermarks_ms_;  // by session
   // Transactions by deadline, in buckets of bucket_ms. Each is in the bucket after its deadline and stays
   // there even if it finishes earlier, so long timeouts are left to sweep().
-  static constexpr std::uint64_t due_step_ms = 64;
-  static constexpr std::uint32_t due_timeout_s_max = 900;
-  std::map<std::uint64_t, std::vector<Xid>> due_;
-  std::uint64_t due_through_ = 0;  // the last bucket processed
-  std::size_t next_part_ = 0;      // the page that sweep() scanned last
+  static constexpr std::uint64_t bucket_ms = 64;
+  static constexpr std::uint32_t max_bucketed_timeout_s = 900;
+  std::map<std::uint64_t, std::vector<Xid>> deadline_buckets_;
+  std::uint64_t last_bucket_ = 0;  // the last bucket processed
+  std::size_t sweep_page_ = 0;     // the page that sweep() scanned last
   Output output_;
 };
 

@@ -6,66 +6,67 @@
 namespace vow::txn {
 namespace {
 
-Known known_as(State state) {
+Status to_status(State state) {
   switch (state) {
     case State::open:
     case State::preparing:
-      return Known::open;
+      return Status::open;
     case State::deciding:
-      return Known::deciding;
+      return Status::deciding;
     case State::committing:
-      return Known::committed;
+      return Status::committed;
     case State::rolling_back:
     case State::rolled_back:
-      return Known::aborting;
+      return Status::rolling_back;
   }
-  return Known::open;
+  return Status::open;
 }
 
 }  // namespace
 
 Resolution resolve(const Xid& xid, const Decisions& decisions, Term last_applied,
-                   const OpenTransactions* leading) {
-  if (decisions.cell() == 0) return {Known::ask_leader};
-  if (!decisions.is_ours(xid) && !VOW_INJECTED_BUG(answers_for_other_cell)) return {Known::not_ours};
-  const bool decides = leading != nullptr && xid.decided_in() == leading->own_term();
+                   const OpenTransactions* leader) {
+  if (decisions.cluster_id() == 0) return {Status::not_leader};
+  if (!decisions.is_local(xid) && !VOW_INJECTED_BUG(resolves_foreign_xid)) return {Status::wrong_cluster};
+  const bool leads_term = leader != nullptr && xid.deciding_term() == leader->own_term();
   // No other node can have decided a transaction that this leader has not. This check comes first because it
   // is the common case.
-  const Transaction* transaction = decides ? leading->find(xid) : nullptr;
+  const Transaction* transaction = leads_term ? leader->find(xid) : nullptr;
   if (transaction != nullptr && transaction->state != State::committing)
-    return {known_as(transaction->state)};
+    return {to_status(transaction->state)};
 
-  if (const Decision* decision = decisions.find(xid)) return {Known::committed, decision};
+  if (const Decision* decision = decisions.find(xid)) return {Status::committed, decision};
   VOW_CHECK(transaction == nullptr, "{} is committing without a decision", to_string(xid));
-  if (decisions.has_bit(xid)) return {Known::committed};
+  if (decisions.has_bit(xid)) return {Status::committed};
   // A follower may not yet have applied the ResetTime command of a term, which lowers the horizon.
-  const bool knows_horizon = decides || xid.decided_in() < last_applied;
-  if (knows_horizon && decisions.is_beyond_horizon(xid)) return {Known::forgotten};
-  if (xid.decided_in() < last_applied) return {Known::rolled_back};
-  if (VOW_INJECTED_BUG(answers_for_later_term) && xid.decided_in() > last_applied)
-    return {Known::rolled_back};
-  if (!decides) return {Known::ask_leader};
-  const bool is_ended = leading->is_ended_with_session(xid) && !VOW_INJECTED_BUG(ended_sessions_go_on);
-  return {is_ended ? Known::ended_with_session : Known::unseen};
+  const bool knows_horizon = leads_term || xid.deciding_term() < last_applied;
+  if (knows_horizon && decisions.is_beyond_horizon(xid)) return {Status::forgotten};
+  if (xid.deciding_term() < last_applied) return {Status::rolled_back};
+  if (VOW_INJECTED_BUG(resolves_later_term) && xid.deciding_term() > last_applied)
+    return {Status::rolled_back};
+  if (!leads_term) return {Status::not_leader};
+  const bool below_watermark = leader->is_below_watermark(xid) && !VOW_INJECTED_BUG(ended_session_commits);
+  return {below_watermark ? Status::below_watermark : Status::unseen};
 }
 
-Answer answer_without_leading(const Xid& xid, const std::optional<Preparation>& of,
-                              const Decisions& decisions, Term last_applied) {
+Response follower_response(const Xid& xid, const std::optional<Preparation>& preparation,
+                           const Decisions& decisions, Term last_applied) {
   const Resolution resolution = resolve(xid, decisions, last_applied, nullptr);
-  switch (resolution.known) {
-    case Known::not_ours:
-      return {Verdict::not_ours};
-    case Known::forgotten:
+  switch (resolution.status) {
+    case Status::wrong_cluster:
+      return {Verdict::wrong_cluster};
+    case Status::forgotten:
       return {Verdict::forgotten};
-    case Known::rolled_back:
-      return {Verdict::rolled_back, Reason::earlier_term};
-    case Known::committed:
-      if (!of) return {Verdict::committed};
-      if (resolution.decision == nullptr) return {Verdict::forgotten, Reason::only_bit_left};
-      if (!resolution.decision->names(*of)) return {Verdict::rolled_back, Reason::another_preparation};
+    case Status::rolled_back:
+      return {Verdict::rolled_back, Reason::leader_changed};
+    case Status::committed:
+      if (!preparation) return {Verdict::committed};
+      if (resolution.decision == nullptr) return {Verdict::forgotten, Reason::decision_compacted};
+      if (!resolution.decision->includes(*preparation))
+        return {Verdict::rolled_back, Reason::preparation_mismatch};
       return {Verdict::committed};
     default:
-      return {Verdict::ask_leader};
+      return {Verdict::not_leader};
   }
 }
 

@@ -21,31 +21,31 @@
 
 namespace vow::txn {
 
-enum class Known : std::uint8_t {
-  not_ours,
+enum class Status : std::uint8_t {
+  wrong_cluster,
   committed,
   rolled_back,
   forgotten,
   open,  // or preparing
   deciding,
-  aborting,  // rolling_back or rolled_back in this term
-  ended_with_session,
+  rolling_back,  // rolling_back or rolled_back in this term
+  below_watermark,
   unseen,
-  ask_leader,
+  not_leader,
 };
 
 struct Resolution {
-  Known known = Known::ask_leader;
+  Status status = Status::not_leader;
   const Decision* decision = nullptr;  // set if committed, unless the decision was compacted to a bit
 };
 
 // `leader` is this node's table if it is the leader and has applied an entry of its own term, or else null.
 [[nodiscard]] Resolution resolve(const Xid& xid, const Decisions& decisions, Term last_applied,
-                                 const OpenTransactions* leading);
+                                 const OpenTransactions* leader);
 
 // Returns a follower's response for a transaction or one of its preparations. Followers report only final
 // outcomes.
-[[nodiscard]] Answer answer_without_leading(const Xid& xid, const std::optional<Preparation>& of,
-                                            const Decisions& decisions, Term last_applied);
+[[nodiscard]] Response follower_response(const Xid& xid, const std::optional<Preparation>& preparation,
+                                         const Decisions& decisions, Term last_applied);
 
 }  // namespace vow::txn

@@ -19,54 +19,54 @@ class ResourceNames {
  public:
   // Adds a reference to the name and returns its number.
   ResourceNumber acquire(const std::string& name) {
-    const auto [at, is_new] = numbers_.try_emplace(name, ResourceNumber());
-    if (is_new) at->second = take_free(name);
-    ++used(at->second).mentions;
-    return at->second;
+    const auto [it, is_new] = numbers_.try_emplace(name, ResourceNumber());
+    if (is_new) it->second = allocate(name);
+    ++entry(it->second).references;
+    return it->second;
   }
   // Removes a reference.
   void release(ResourceNumber number) {
-    Used& resource = used(number);
-    VOW_CHECK(resource.mentions > 0, "resource {} has no references", static_cast<std::size_t>(number));
-    if (--resource.mentions > 0) return;
+    Entry& resource = entry(number);
+    VOW_CHECK(resource.references > 0, "resource {} has no references", static_cast<std::size_t>(number));
+    if (--resource.references > 0) return;
     numbers_.erase(resource.name);
     resource.name.clear();
     free_.push_back(number);
   }
   [[nodiscard]] const std::string& name(ResourceNumber number) const {
-    const auto nth = static_cast<std::size_t>(number);
-    VOW_CHECK(nth < names_.size() && names_[nth].mentions > 0, "unknown resource number {}", nth);
-    return names_[nth].name;
+    const auto index = static_cast<std::size_t>(number);
+    VOW_CHECK(index < names_.size() && names_[index].references > 0, "unknown resource number {}", index);
+    return names_[index].name;
   }
-  [[nodiscard]] bool knows(const std::string& name) const { return numbers_.contains(name); }
+  [[nodiscard]] bool contains(const std::string& name) const { return numbers_.contains(name); }
   [[nodiscard]] std::size_t size() const { return numbers_.size(); }
   // Returns the names indexed by number. Unused numbers have an empty name.
   [[nodiscard]] std::vector<std::string> all() const {
     std::vector<std::string> names;
     names.reserve(names_.size());
-    for (const Used& each : names_) names.push_back(each.name);
+    for (const Entry& resource : names_) names.push_back(resource.name);
     return names;
   }
 
  private:
-  struct Used {
+  struct Entry {
     std::string name;
-    std::uint64_t mentions = 0;
+    std::uint64_t references = 0;
   };
 
-  [[nodiscard]] Used& used(ResourceNumber number) { return names_[static_cast<std::size_t>(number)]; }
-  [[nodiscard]] ResourceNumber take_free(const std::string& name) {
+  [[nodiscard]] Entry& entry(ResourceNumber number) { return names_[static_cast<std::size_t>(number)]; }
+  [[nodiscard]] ResourceNumber allocate(const std::string& name) {
     if (free_.empty()) {
       names_.emplace_back();
       free_.push_back(static_cast<ResourceNumber>(names_.size() - 1));
     }
     const ResourceNumber number = free_.back();
     free_.pop_back();
-    used(number).name = name;
+    entry(number).name = name;
     return number;
   }
 
-  std::vector<Used> names_;
+  std::vector<Entry> names_;
   std::vector<ResourceNumber> free_;
   std::unordered_map<std::string, ResourceNumber> numbers_;
 };

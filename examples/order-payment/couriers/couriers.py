@@ -50,7 +50,7 @@ class Steps:
             executed = db.execute("SELECT 1 FROM step WHERE id = ? AND status = 200", (step,)).fetchone()
             if executed or manual:  # a step that an operator completed manually has no row here
                 work(db)
-            refusal = json.dumps({"error": "the step was compensated"})
+            refusal = json.dumps({"reason": "the step was compensated"})
             db.execute("INSERT OR REPLACE INTO step VALUES (?, 409, ?)", (step, refusal))
             return 200, {}
 
@@ -59,7 +59,7 @@ def reserve(order):
     def work(db):
         courier = COURIERS.get(order["to"])
         if courier is None:
-            return 409, {"error": "no courier serves " + order["to"]}
+            return 409, {"reason": "no courier serves " + order["to"]}
         db.execute("INSERT INTO reservation VALUES (?, ?)", (order["order"], courier))
         return 200, {"courier": courier}
 
@@ -93,7 +93,7 @@ class Couriers(BaseHTTPRequestHandler):
             self.respond(*self.steps.execute(self.headers["idempotency-key"], send(body)))
         else:  # rebuild the idempotency key of the step to compensate
             step = self.headers["vow-saga"] + "/" + self.headers["vow-step"]
-            self.respond(*self.steps.compensate(step, "vow-by-hand" in self.headers, cancel(body)))
+            self.respond(*self.steps.compensate(step, "vow-manual" in self.headers, cancel(body)))
 
     def do_GET(self):
         with self.steps.database() as db:

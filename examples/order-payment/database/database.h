@@ -23,12 +23,12 @@ using Values = std::vector<Value>;
 using Rows = std::vector<std::vector<std::string>>;
 
 // A connection bound to one transaction. Valid only until the transaction's function returns.
-class Statements {
+class Connection {
  public:
-  virtual ~Statements() = default;
+  virtual ~Connection() = default;
   // Returns the number of affected rows.
-  virtual std::size_t change(const std::string& sql, const Values& values) = 0;
-  virtual Rows ask(const std::string& sql, const Values& values) = 0;
+  virtual std::size_t execute(const std::string& sql, const Values& values) = 0;
+  virtual Rows query(const std::string& sql, const Values& values) = 0;
 };
 
 // Thread-safe.
@@ -37,17 +37,18 @@ class Database {
   virtual ~Database() = default;
 
   // Enlists this database in `tx`. The statements commit or roll back with the transaction.
-  [[nodiscard]] virtual std::unique_ptr<Statements> in(vow::tx& tx) = 0;
+  [[nodiscard]] virtual std::unique_ptr<Connection> enlist(vow::tx& tx) = 0;
   // Throws vow::lock_lost if the caller no longer holds the lock. Call it before any statement.
-  virtual void fence(vow::tx& tx, const vow::lock& held) = 0;
+  virtual void fence(vow::tx& tx, const vow::lock& lock) = 0;
 
   // Registers a try-confirm-cancel action, which holds no row locks for the duration of the transaction:
   // `try_step` commits immediately, and `confirm` or `cancel` runs once the outcome is known. Both receive
   // the `payload` left by `try_step`.
-  using Step = std::function<void(Statements& db, const vow::branch_info& about, std::string& bytes)>;
-  [[nodiscard]] virtual vow::action tcc(const std::string& name, Step attempt, Step confirm, Step cancel) = 0;
+  using Step = std::function<void(Connection& db, const vow::branch_info& branch, std::string& payload)>;
+  [[nodiscard]] virtual vow::action tcc(const std::string& name, Step try_step, Step confirm,
+                                        Step cancel) = 0;
   // Registers a saga step, which saga definitions refer to as "<database name>/<name>".
-  virtual void saga_step(const std::string& name, Step work, Step undo) = 0;
+  virtual void saga_step(const std::string& name, Step work, Step compensate) = 0;
 };
 
 // Opens a database, registers it as the resource `name`, and executes `schema`. Example URLs:
@@ -56,14 +57,14 @@ class Database {
 //   postgresql://user:password@host:5432/orders
 //   mysql://user:password@host:3306/orders
 [[nodiscard]] std::unique_ptr<Database> open_database(vow::client& client, const std::string& name,
-                                                      const std::string& url, const std::string& tables);
+                                                      const std::string& url, const std::string& schema);
 
 // The backends of open_database().
 [[nodiscard]] std::unique_ptr<Database> open_sqlite(vow::client& client, const std::string& name,
-                                                    const std::string& path, const std::string& tables);
+                                                    const std::string& path, const std::string& schema);
 [[nodiscard]] std::unique_ptr<Database> open_postgres(vow::client& client, const std::string& name,
-                                                      const std::string& url, const std::string& tables);
+                                                      const std::string& url, const std::string& schema);
 [[nodiscard]] std::unique_ptr<Database> open_mysql(vow::client& client, const std::string& name,
-                                                   const std::string& url, const std::string& tables);
+                                                   const std::string& url, const std::string& schema);
 
 }  // namespace shop

@@ -8,95 +8,95 @@
 namespace shop {
 namespace {
 
-class MysqlStatements final : public Statements {
+class MysqlConnection final : public Connection {
  public:
-  explicit MysqlStatements(MYSQL* on) : on_(on) {}
+  explicit MysqlConnection(MYSQL* connection) : connection_(connection) {}
 
-  std::size_t change(const std::string& sql, const Values& values) override {
-    (void)vow::mysql::run(on_, filled(sql, values));
-    return static_cast<std::size_t>(mysql_affected_rows(on_));
+  std::size_t execute(const std::string& sql, const Values& values) override {
+    (void)vow::mysql::run(connection_, interpolate(sql, values));
+    return static_cast<std::size_t>(mysql_affected_rows(connection_));
   }
-  Rows ask(const std::string& sql, const Values& values) override {
-    return vow::mysql::run(on_, filled(sql, values));
+  Rows query(const std::string& sql, const Values& values) override {
+    return vow::mysql::run(connection_, interpolate(sql, values));
   }
 
  private:
-  [[nodiscard]] std::string filled(const std::string& sql, const Values& values) const {
+  [[nodiscard]] std::string interpolate(const std::string& sql, const Values& values) const {
     std::string text;
     std::size_t next = 0;
     for (const char c : sql) {
       if (c == '?') {
-        text += quoted(values.at(next++));
+        text += quote(values.at(next++));
       } else {
         text += c;
       }
     }
     return text;
   }
-  [[nodiscard]] std::string quoted(const Value& value) const {
+  [[nodiscard]] std::string quote(const Value& value) const {
     if (const auto* number = std::get_if<std::int64_t>(&value)) return std::to_string(*number);
     const auto& text = std::get<std::string>(value);
-    std::string safe(2 * text.size() + 1, '\0');
-    safe.resize(
-        mysql_real_escape_string(on_, safe.data(), text.data(), static_cast<unsigned long>(text.size())));
-    return "'" + safe + "'";
+    std::string escaped(2 * text.size() + 1, '\0');
+    escaped.resize(mysql_real_escape_string(connection_, escaped.data(), text.data(),
+                                            static_cast<unsigned long>(text.size())));
+    return "'" + escaped + "'";
   }
 
-  MYSQL* on_;
+  MYSQL* connection_;
 };
 
 class MysqlDatabase final : public Database {
  public:
-  MysqlDatabase(vow::client& client, const std::string& name, const vow::mysql::parameters& where)
-      : resource_(client, name, vow::mysql::connect_to(where)) {}
+  MysqlDatabase(vow::client& client, const std::string& name, const vow::mysql::parameters& parameters)
+      : resource_(client, name, vow::mysql::connect_to(parameters)) {}
 
-  std::unique_ptr<Statements> in(vow::tx& tx) override {
-    return std::make_unique<MysqlStatements>(resource_.enlist(tx));
+  std::unique_ptr<Connection> enlist(vow::tx& tx) override {
+    return std::make_unique<MysqlConnection>(resource_.enlist(tx));
   }
-  void fence(vow::tx& tx, const vow::lock& held) override { resource_.fence(tx, held); }
-  vow::action tcc(const std::string& name, Step attempt, Step confirm, Step cancel) override {
-    return resource_.tcc(name, on_mysql(std::move(attempt)), on_mysql(std::move(confirm)),
-                         on_mysql(std::move(cancel)));
+  void fence(vow::tx& tx, const vow::lock& lock) override { resource_.fence(tx, lock); }
+  vow::action tcc(const std::string& name, Step try_step, Step confirm, Step cancel) override {
+    return resource_.tcc(name, adapt(std::move(try_step)), adapt(std::move(confirm)),
+                         adapt(std::move(cancel)));
   }
-  void saga_step(const std::string& name, Step work, Step undo) override {
-    resource_.saga_step(name, on_mysql(std::move(work)), on_mysql(std::move(undo)));
+  void saga_step(const std::string& name, Step work, Step compensate) override {
+    resource_.saga_step(name, adapt(std::move(work)), adapt(std::move(compensate)));
   }
 
  private:
-  static vow::mysql::resource::step on_mysql(Step step) {
-    return [step = std::move(step)](MYSQL* db, const vow::branch_info& about, std::string& bytes) {
-      MysqlStatements statements(db);
-      step(statements, about, bytes);
+  static vow::mysql::resource::step adapt(Step step) {
+    return [step = std::move(step)](MYSQL* db, const vow::branch_info& branch, std::string& payload) {
+      MysqlConnection connection(db);
+      step(connection, branch, payload);
     };
   }
 
   vow::mysql::resource resource_;
 };
 
-vow::mysql::parameters parameters_of(const std::string& url) {
+vow::mysql::parameters parse_url(const std::string& url) {
   const Poco::URI uri(url);
   const std::string login = uri.getUserInfo();
   const auto colon = login.find(':');
-  vow::mysql::parameters where;
-  where.host = uri.getHost();
-  if (uri.getPort() != 0) where.port = uri.getPort();
-  where.user = login.substr(0, colon);
-  if (colon != std::string::npos) where.password = login.substr(colon + 1);
-  where.database = uri.getPath().substr(uri.getPath().starts_with('/') ? 1 : 0);
-  return where;
+  vow::mysql::parameters parameters;
+  parameters.host = uri.getHost();
+  if (uri.getPort() != 0) parameters.port = uri.getPort();
+  parameters.user = login.substr(0, colon);
+  if (colon != std::string::npos) parameters.password = login.substr(colon + 1);
+  parameters.database = uri.getPath().substr(uri.getPath().starts_with('/') ? 1 : 0);
+  return parameters;
 }
 
 }  // namespace
 
 std::unique_ptr<Database> open_mysql(vow::client& client, const std::string& name, const std::string& url,
-                                     const std::string& tables) {
-  const vow::mysql::parameters where = parameters_of(url);
+                                     const std::string& schema) {
+  const vow::mysql::parameters parameters = parse_url(url);
   {
-    const std::unique_ptr<MYSQL, decltype(&mysql_close)> connection(vow::mysql::connect_to(where)(),
+    const std::unique_ptr<MYSQL, decltype(&mysql_close)> connection(vow::mysql::connect_to(parameters)(),
                                                                     mysql_close);
-    (void)vow::mysql::run(connection.get(), tables);
+    (void)vow::mysql::run(connection.get(), schema);
   }
-  return std::make_unique<MysqlDatabase>(client, name, where);
+  return std::make_unique<MysqlDatabase>(client, name, parameters);
 }
 
 }  // namespace shop

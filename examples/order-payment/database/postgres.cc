@@ -6,18 +6,18 @@
 namespace shop {
 namespace {
 
-class PostgresStatements final : public Statements {
+class PostgresConnection final : public Connection {
  public:
-  explicit PostgresStatements(pqxx::transaction_base& on) : on_(on) {}
+  explicit PostgresConnection(pqxx::transaction_base& transaction) : transaction_(transaction) {}
 
-  std::size_t change(const std::string& sql, const Values& values) override {
+  std::size_t execute(const std::string& sql, const Values& values) override {
     return static_cast<std::size_t>(run(sql, values).affected_rows());
   }
-  Rows ask(const std::string& sql, const Values& values) override {
+  Rows query(const std::string& sql, const Values& values) override {
     Rows rows;
     for (const auto& row : run(sql, values)) {
-      auto& cells = rows.emplace_back();
-      for (const auto& cell : row) cells.emplace_back(cell.is_null() ? "" : cell.c_str());
+      auto& fields = rows.emplace_back();
+      for (const auto& field : row) fields.emplace_back(field.is_null() ? "" : field.c_str());
     }
     return rows;
   }
@@ -29,15 +29,15 @@ class PostgresStatements final : public Statements {
     std::size_t next = 0;
     for (const char c : sql) {
       if (c == '?') {
-        text += std::visit([&](const auto& value) { return on_.quote(value); }, values.at(next++));
+        text += std::visit([&](const auto& value) { return transaction_.quote(value); }, values.at(next++));
       } else {
         text += c;
       }
     }
-    return on_.exec(text);
+    return transaction_.exec(text);
   }
 
-  pqxx::transaction_base& on_;
+  pqxx::transaction_base& transaction_;
 };
 
 class PostgresDatabase final : public Database {
@@ -45,25 +45,25 @@ class PostgresDatabase final : public Database {
   PostgresDatabase(vow::client& client, const std::string& name, const std::string& url)
       : resource_(client, name, [url] { return std::make_unique<pqxx::connection>(url); }) {}
 
-  std::unique_ptr<Statements> in(vow::tx& tx) override {
-    return std::make_unique<PostgresStatements>(resource_.enlist(tx));
+  std::unique_ptr<Connection> enlist(vow::tx& tx) override {
+    return std::make_unique<PostgresConnection>(resource_.enlist(tx));
   }
-  void fence(vow::tx& tx, const vow::lock& held) override { resource_.fence(tx, held); }
-  vow::action tcc(const std::string& name, Step attempt, Step confirm, Step cancel) override {
-    return resource_.tcc(name, on_postgres(std::move(attempt)), on_postgres(std::move(confirm)),
-                         on_postgres(std::move(cancel)));
+  void fence(vow::tx& tx, const vow::lock& lock) override { resource_.fence(tx, lock); }
+  vow::action tcc(const std::string& name, Step try_step, Step confirm, Step cancel) override {
+    return resource_.tcc(name, adapt(std::move(try_step)), adapt(std::move(confirm)),
+                         adapt(std::move(cancel)));
   }
-  void saga_step(const std::string& name, Step work, Step undo) override {
-    resource_.saga_step(name, on_postgres(std::move(work)), on_postgres(std::move(undo)));
+  void saga_step(const std::string& name, Step work, Step compensate) override {
+    resource_.saga_step(name, adapt(std::move(work)), adapt(std::move(compensate)));
   }
 
  private:
-  static vow::postgres::resource::step on_postgres(Step step) {
-    return
-        [step = std::move(step)](pqxx::dbtransaction& db, const vow::branch_info& about, std::string& bytes) {
-          PostgresStatements statements(db);
-          step(statements, about, bytes);
-        };
+  static vow::postgres::resource::step adapt(Step step) {
+    return [step = std::move(step)](pqxx::dbtransaction& db, const vow::branch_info& branch,
+                                    std::string& payload) {
+      PostgresConnection connection(db);
+      step(connection, branch, payload);
+    };
   }
 
   vow::postgres::resource resource_;
@@ -72,10 +72,10 @@ class PostgresDatabase final : public Database {
 }  // namespace
 
 std::unique_ptr<Database> open_postgres(vow::client& client, const std::string& name, const std::string& url,
-                                        const std::string& tables) {
+                                        const std::string& schema) {
   {
     pqxx::connection connection(url);
-    pqxx::nontransaction(connection).exec(tables);
+    pqxx::nontransaction(connection).exec(schema);
   }
   return std::make_unique<PostgresDatabase>(client, name, url);
 }

@@ -18,11 +18,11 @@ namespace {
 
 using Poco::Net::HTTPResponse;
 
-void answer_problem(Response& response, Status status, const std::string& detail) {
+void respond_error(Response& response, Status status, const std::string& detail) {
   if (response.sent()) return;
-  Poco::JSON::Object problem;
-  problem.set("detail", detail);
-  answer(response, status, problem);
+  Poco::JSON::Object body;
+  body.set("detail", detail);
+  respond(response, status, body);
 }
 
 class RoutesHandler final : public Poco::Net::HTTPRequestHandler {
@@ -31,11 +31,13 @@ class RoutesHandler final : public Poco::Net::HTTPRequestHandler {
   void handleRequest(Request& request, Response& response) override {
     try {
       routes_.handle(request, response);
-    } catch (const BadRequest& why) {
-      answer_problem(response, HTTPResponse::HTTP_BAD_REQUEST, why.what());
-    } catch (const std::exception& why) {
-      std::fprintf(stderr, "%s %s: %s\n", request.getMethod().c_str(), request.getURI().c_str(), why.what());
-      answer_problem(response, HTTPResponse::HTTP_INTERNAL_SERVER_ERROR, "internal error; see the service log");
+    } catch (const BadRequest& error) {
+      respond_error(response, HTTPResponse::HTTP_BAD_REQUEST, error.what());
+    } catch (const std::exception& error) {
+      std::fprintf(stderr, "%s %s: %s\n", request.getMethod().c_str(), request.getURI().c_str(),
+                   error.what());
+      respond_error(response, HTTPResponse::HTTP_INTERNAL_SERVER_ERROR,
+                    "internal error; see the service log");
     }
   }
 
@@ -54,7 +56,7 @@ class RoutesFactory final : public Poco::Net::HTTPRequestHandlerFactory {
   const Routes& routes_;
 };
 
-sigset_t signals_that_end() {
+sigset_t shutdown_signals() {
   sigset_t set;
   sigemptyset(&set);
   sigaddset(&set, SIGTERM);
@@ -65,80 +67,80 @@ sigset_t signals_that_end() {
 }  // namespace
 
 Body::Body(Request& request) {
-  std::string text;
-  Poco::StreamCopier::copyToString(request.stream(), text);
+  std::string get_string;
+  Poco::StreamCopier::copyToString(request.stream(), get_string);
   try {
-    object_ = Poco::JSON::Parser().parse(text).extract<Poco::JSON::Object::Ptr>();
+    object_ = Poco::JSON::Parser().parse(get_string).extract<Poco::JSON::Object::Ptr>();
   } catch (const Poco::Exception&) {
     throw BadRequest("the request body must be a JSON object");
   }
 }
 
-std::string Body::text(const std::string& key) const {
-  const auto is = object_->get(key);
-  if (!is.isString()) throw BadRequest("'" + key + "' must be a string");
-  return is.toString();
+std::string Body::get_string(const std::string& key) const {
+  const auto value = object_->get(key);
+  if (!value.isString()) throw BadRequest("'" + key + "' must be a string");
+  return value.toString();
 }
 
-std::int64_t Body::count(const std::string& key) const {
-  const auto is = object_->get(key);
-  const bool is_count = is.isInteger() && is.convert<std::int64_t>() >= 0;
-  if (!is_count) throw BadRequest("'" + key + "' must be a non-negative integer");
-  return is.convert<std::int64_t>();
+std::int64_t Body::get_unsigned(const std::string& key) const {
+  const auto value = object_->get(key);
+  const bool is_valid = value.isInteger() && value.convert<std::int64_t>() >= 0;
+  if (!is_valid) throw BadRequest("'" + key + "' must be a non-negative integer");
+  return value.convert<std::int64_t>();
 }
 
-std::string text_of(const Poco::JSON::Object& object) {
+std::string to_json(const Poco::JSON::Object& object) {
   std::ostringstream text;
   object.stringify(text);
   return text.str();
 }
 
-void answer(Response& response, Status status, const Poco::JSON::Object& body) {
+void respond(Response& response, Status status, const Poco::JSON::Object& body) {
   response.setStatusAndReason(status);
   response.setContentType("application/json");
-  const std::string text = text_of(body);
+  const std::string text = to_json(body);
   response.sendBuffer(text.data(), text.size());
 }
 
 void Routes::handle(Request& request, Response& response) const {
   const std::string path = Poco::URI(request.getURI()).getPath();
-  for (const Route& route : all_) {
-    const bool fits = route.path.ends_with('/') ? path.starts_with(route.path) : path == route.path;
-    if (!fits || request.getMethod() != route.method) continue;
+  for (const Route& route : routes_) {
+    const bool matches = route.path.ends_with('/') ? path.starts_with(route.path) : path == route.path;
+    if (!matches || request.getMethod() != route.method) continue;
     return route.handler(request, response, path.substr(route.path.size()));
   }
-  const bool is_alive = path == "/health";
+  const bool is_health_check = path == "/health";
   Poco::JSON::Object body;
-  body.set("detail", is_alive ? "ok" : "no route for " + path);
-  answer(response, is_alive ? HTTPResponse::HTTP_OK : HTTPResponse::HTTP_NOT_FOUND, body);
+  body.set("detail", is_health_check ? "ok" : "no route for " + path);
+  respond(response, is_health_check ? HTTPResponse::HTTP_OK : HTTPResponse::HTTP_NOT_FOUND, body);
 }
 
 // Blocks the signals before any other thread starts, so that all threads inherit the mask.
 int run_service(const std::function<void()>& service) {
-  const sigset_t ends = signals_that_end();
-  pthread_sigmask(SIG_BLOCK, &ends, nullptr);
+  const sigset_t signals = shutdown_signals();
+  pthread_sigmask(SIG_BLOCK, &signals, nullptr);
   try {
     service();
     return 0;
-  } catch (const Poco::Exception& why) {
-    std::fprintf(stderr, "%s\n", why.displayText().c_str());
-  } catch (const std::exception& why) {
-    std::fprintf(stderr, "%s\n", why.what());
+  } catch (const Poco::Exception& error) {
+    std::fprintf(stderr, "%s\n", error.displayText().c_str());
+  } catch (const std::exception& error) {
+    std::fprintf(stderr, "%s\n", error.what());
   }
   return 1;
 }
 
 void serve_until_stopped(const std::string& name, const std::string& address, const Routes& routes) {
-  Poco::Net::HTTPServerParams::Ptr how = new Poco::Net::HTTPServerParams;
-  how->setMaxThreads(64);
+  Poco::Net::HTTPServerParams::Ptr params = new Poco::Net::HTTPServerParams;
+  params->setMaxThreads(64);
   Poco::ThreadPool threads(4, 64);
   Poco::Net::HTTPServer server(new RoutesFactory(routes), threads,
-                               Poco::Net::ServerSocket(Poco::Net::SocketAddress(address)), how);
+                               Poco::Net::ServerSocket(Poco::Net::SocketAddress(address)), params);
   server.start();
   std::fprintf(stderr, "%s listening on %s\n", name.c_str(), server.socket().address().toString().c_str());
-  const sigset_t ends = signals_that_end();
+  const sigset_t signals = shutdown_signals();
   int signal = 0;
-  sigwait(&ends, &signal);
+  sigwait(&signals, &signal);
   server.stopAll(false);
   threads.joinAll();
 }

@@ -26,17 +26,17 @@ struct BadRequest : std::runtime_error {
 class Body {
  public:
   explicit Body(Request& request);
-  [[nodiscard]] std::string text(const std::string& key) const;
+  [[nodiscard]] std::string get_string(const std::string& key) const;
   // Returns a non-negative integer.
-  [[nodiscard]] std::int64_t count(const std::string& key) const;
+  [[nodiscard]] std::int64_t get_unsigned(const std::string& key) const;
   [[nodiscard]] const Poco::JSON::Object& json() const { return *object_; }
 
  private:
   Poco::JSON::Object::Ptr object_;
 };
 
-void answer(Response& response, Status status, const Poco::JSON::Object& body = Poco::JSON::Object());
-[[nodiscard]] std::string text_of(const Poco::JSON::Object& object);
+void respond(Response& response, Status status, const Poco::JSON::Object& body = Poco::JSON::Object());
+[[nodiscard]] std::string to_json(const Poco::JSON::Object& object);
 
 class Routes {
  public:
@@ -44,7 +44,7 @@ class Routes {
   // "/accounts/".
   using Handler = std::function<void(Request& request, Response& response, const std::string& name)>;
   void add(const std::string& method, const std::string& path, Handler handler) {
-    all_.push_back({method, path, std::move(handler)});
+    routes_.push_back({method, path, std::move(handler)});
   }
   // Dispatches the request. GET /health is built in and returns 200.
   void handle(Request& request, Response& response) const;
@@ -55,7 +55,7 @@ class Routes {
     std::string path;
     Handler handler;
   };
-  std::vector<Route> all_;
+  std::vector<Route> routes_;
 };
 
 // Runs `service`, prints any exception, and returns the exit status for main(). SIGTERM and SIGINT are

@@ -17,7 +17,7 @@ namespace {
 
 using Poco::Net::HTTPResponse;
 
-constexpr const char* tables =
+constexpr const char* schema =
     "CREATE TABLE IF NOT EXISTS item(name VARCHAR(64) PRIMARY KEY, quantity BIGINT NOT NULL, "
     "price_cents BIGINT NOT NULL)";
 
@@ -27,41 +27,43 @@ class Inventory {
 
   void put(shop::Request& request, shop::Response& response, const std::string& name) {
     const shop::Body body(request);
-    const std::int64_t pieces = body.count("quantity");
-    const std::int64_t coins = body.count("price_cents");
+    const std::int64_t quantity = body.get_unsigned("quantity");
+    const std::int64_t price_cents = body.get_unsigned("price_cents");
     client_.run("put-item", [&](vow::tx& tx) {
-      const auto db = items_.in(tx);
-      db->change("DELETE FROM item WHERE name = ?", {name});
-      db->change("INSERT INTO item(name, quantity, price_cents) VALUES (?, ?, ?)", {name, pieces, coins});
+      const auto db = items_.enlist(tx);
+      db->execute("DELETE FROM item WHERE name = ?", {name});
+      db->execute("INSERT INTO item(name, quantity, price_cents) VALUES (?, ?, ?)",
+                  {name, quantity, price_cents});
     });
-    shop::answer(response, HTTPResponse::HTTP_OK, body.json());
+    shop::respond(response, HTTPResponse::HTTP_OK, body.json());
   }
 
   void get(shop::Request&, shop::Response& response, const std::string& name) {
     const auto rows = client_.run("get-item", [&](vow::tx& tx) {
-      return items_.in(tx)->ask("SELECT quantity, price_cents FROM item WHERE name = ?", {name});
+      return items_.enlist(tx)->query("SELECT quantity, price_cents FROM item WHERE name = ?", {name});
     });
-    if (rows.empty()) return shop::answer(response, HTTPResponse::HTTP_NOT_FOUND);
+    if (rows.empty()) return shop::respond(response, HTTPResponse::HTTP_NOT_FOUND);
     Poco::JSON::Object body;
     body.set("quantity", std::stoll(rows[0][0]));
     body.set("price_cents", std::stoll(rows[0][1]));
-    shop::answer(response, HTTPResponse::HTTP_OK, body);
+    shop::respond(response, HTTPResponse::HTTP_OK, body);
   }
 
-  void take(shop::Request& request, shop::Response& response, const std::string&) {
+  void allocate(shop::Request& request, shop::Response& response, const std::string&) {
     const shop::Body body(request);
-    const std::string item = body.text("item");
-    const std::int64_t pieces = body.count("quantity");
+    const std::string item = body.get_string("item");
+    const std::int64_t quantity = body.get_unsigned("quantity");
     response.setContentType("application/json");
     vow::poco::serve(client_, "allocate-stock", request, response, [&](vow::tx& tx) {
-      const auto db = items_.in(tx);
-      const std::size_t taken = db->change(
-          "UPDATE item SET quantity = quantity - ? WHERE name = ? AND quantity >= ?", {pieces, item, pieces});
-      if (taken == 0) throw vow::poco::refusal(HTTPResponse::HTTP_CONFLICT, item + " is out of stock");
-      const auto rows = db->ask("SELECT price_cents FROM item WHERE name = ?", {item});
-      Poco::JSON::Object took;
-      took.set("amount", pieces * std::stoll(rows.at(0).at(0)));
-      return shop::text_of(took);
+      const auto db = items_.enlist(tx);
+      const std::size_t updated =
+          db->execute("UPDATE item SET quantity = quantity - ? WHERE name = ? AND quantity >= ?",
+                      {quantity, item, quantity});
+      if (updated == 0) throw vow::poco::http_error(HTTPResponse::HTTP_CONFLICT, item + " is out of stock");
+      const auto rows = db->query("SELECT price_cents FROM item WHERE name = ?", {item});
+      Poco::JSON::Object result;
+      result.set("amount", quantity * std::stoll(rows.at(0).at(0)));
+      return shop::to_json(result);
     });
   }
 
@@ -76,12 +78,12 @@ int main() {
   return shop::run_service([] {
     vow::client client(shop::client_options());
     const auto items =
-        shop::open_database(client, "inventory-db", shop::setting("DATABASE", "sqlite:inventory.db"), tables);
+        shop::open_database(client, "inventory-db", shop::setting("DATABASE", "sqlite:inventory.db"), schema);
     Inventory inventory(client, *items);
     shop::Routes routes;
     routes.add("PUT", "/items/", std::bind_front(&Inventory::put, &inventory));
     routes.add("GET", "/items/", std::bind_front(&Inventory::get, &inventory));
-    routes.add("POST", "/allocations", std::bind_front(&Inventory::take, &inventory));
+    routes.add("POST", "/allocations", std::bind_front(&Inventory::allocate, &inventory));
     shop::serve_until_stopped("inventory", shop::setting("LISTEN", "127.0.0.1:7501"), routes);
   });
 }

@@ -30,12 +30,12 @@ namespace {
 using Poco::Net::HTTPRequest;
 using Poco::Net::HTTPResponse;
 
-constexpr const char* tables =
+constexpr const char* schema =
     "CREATE TABLE IF NOT EXISTS purchase(id VARCHAR(64) PRIMARY KEY, customer VARCHAR(64) NOT NULL, "
     "item VARCHAR(64) NOT NULL, quantity BIGINT NOT NULL, amount BIGINT NOT NULL, courier VARCHAR(64))";
 
 // Returns the definition of the delivery saga. `couriers` is the base URL of the couriers service.
-std::string delivery_by(const std::string& couriers) {
+std::string delivery_saga(const std::string& couriers) {
   return R"({"name": "delivery", "steps": [
     {"name": "courier", "call": "POST )" +
          couriers + R"(/reservations", "compensate": "POST )" + couriers +
@@ -58,8 +58,8 @@ class Service {
     Poco::Net::HTTPClientSession session(url_.getHost(), url_.getPort());
     session.setTimeout(Poco::Timespan(5, 0));
     const HTTPRequest request(HTTPRequest::HTTP_POST, path, HTTPRequest::HTTP_1_1);
-    const auto answer = vow::poco::send(tx, session, request, shop::text_of(body));
-    return Poco::JSON::Parser().parse(answer.body).extract<Poco::JSON::Object::Ptr>();
+    const auto response = vow::poco::send(tx, session, request, shop::to_json(body));
+    return Poco::JSON::Parser().parse(response.body).extract<Poco::JSON::Object::Ptr>();
   }
 
  private:
@@ -70,17 +70,17 @@ struct Order {
   std::string id;
   std::string customer;
   std::string item;
-  std::int64_t pieces = 0;
-  std::int64_t coins = 0;
+  std::int64_t quantity = 0;
+  std::int64_t amount = 0;
   bool is_new = true;
   std::string deliver_to{};  // empty if the customer picks the order up
   std::string courier{};     // set by the delivery saga
 
-  [[nodiscard]] static Order of(const shop::Body& body) {
-    return {.id = body.text("id"),
-            .customer = body.text("customer"),
-            .item = body.text("item"),
-            .pieces = body.count("quantity"),
+  [[nodiscard]] static Order from_json(const shop::Body& body) {
+    return {.id = body.get_string("id"),
+            .customer = body.get_string("customer"),
+            .item = body.get_string("item"),
+            .quantity = body.get_unsigned("quantity"),
             .deliver_to = body.json().optValue<std::string>("deliver_to", "")};
   }
   [[nodiscard]] Poco::JSON::Object json() const {
@@ -88,8 +88,8 @@ struct Order {
     body.set("id", id);
     body.set("customer", customer);
     body.set("item", item);
-    body.set("quantity", pieces);
-    body.set("amount", coins);
+    body.set("quantity", quantity);
+    body.set("amount", amount);
     if (!courier.empty()) body.set("courier", courier);
     return body;
   }
@@ -98,93 +98,96 @@ struct Order {
 class Orders {
  public:
   Orders(vow::client& client, shop::Database& purchases, Service inventory, Service payments,
-         std::string delivery, vow::run_options how)
+         std::string delivery, vow::run_options options)
       : client_(client),
         purchases_(purchases),
         inventory_(std::move(inventory)),
         payments_(std::move(payments)),
         delivery_(std::move(delivery)),
-        how_(std::move(how)) {
-    purchases_.saga_step("assign-courier", &Orders::note_delivery, &Orders::forget_delivery);
+        options_(std::move(options)) {
+    purchases_.saga_step("assign-courier", &Orders::assign_courier, &Orders::unassign_courier);
   }
 
   void post(shop::Request& request, shop::Response& response, const std::string&) {
-    const Order wanted = Order::of(shop::Body(request));
+    const Order order = Order::from_json(shop::Body(request));
     try {
-      const Order booked = client_.run("place-order", how_, [&](vow::tx& tx) { return place(tx, wanted); });
-      shop::answer(response, booked.is_new ? HTTPResponse::HTTP_CREATED : HTTPResponse::HTTP_OK,
-                   booked.json());
-    } catch (const vow::poco::bad_status& why) {
-      const bool is_refused = why.status() == HTTPResponse::HTTP_PAYMENT_REQUIRED ||
-                              (why.status() == HTTPResponse::HTTP_CONFLICT && !why.retryable());
-      const shop::Status status = is_refused ? why.status() : HTTPResponse::HTTP_SERVICE_UNAVAILABLE;
-      answer_not_done(response, status, why, vow::poco::statement_in(why.got().response, why.got().body).why);
-    } catch (const vow::outcome_unknown& why) {
-      answer_not_done(response, HTTPResponse::HTTP_ACCEPTED, why, why.what());
-    } catch (const vow::error& why) {
-      answer_not_done(response, HTTPResponse::HTTP_SERVICE_UNAVAILABLE, why, why.what());
+      const Order placed =
+          client_.run("place-order", options_, [&](vow::tx& tx) { return place(tx, order); });
+      shop::respond(response, placed.is_new ? HTTPResponse::HTTP_CREATED : HTTPResponse::HTTP_OK,
+                    placed.json());
+    } catch (const vow::poco::bad_status& error) {
+      const bool is_rejected = error.status() == HTTPResponse::HTTP_PAYMENT_REQUIRED ||
+                               (error.status() == HTTPResponse::HTTP_CONFLICT && !error.retryable());
+      const shop::Status status = is_rejected ? error.status() : HTTPResponse::HTTP_SERVICE_UNAVAILABLE;
+      respond_error(response, status, error,
+                    vow::poco::parse_error_response(error.response().head, error.response().body).message);
+    } catch (const vow::outcome_unknown& error) {
+      respond_error(response, HTTPResponse::HTTP_ACCEPTED, error, error.what());
+    } catch (const vow::error& error) {
+      respond_error(response, HTTPResponse::HTTP_SERVICE_UNAVAILABLE, error, error.what());
     }
   }
 
   void get(shop::Request&, shop::Response& response, const std::string& id) {
-    const auto found = client_.run("get-order", [&](vow::tx& tx) { return find(*purchases_.in(tx), id); });
-    if (!found) return shop::answer(response, HTTPResponse::HTTP_NOT_FOUND);
-    shop::answer(response, HTTPResponse::HTTP_OK, found->json());
+    const auto found =
+        client_.run("get-order", [&](vow::tx& tx) { return find(*purchases_.enlist(tx), id); });
+    if (!found) return shop::respond(response, HTTPResponse::HTTP_NOT_FOUND);
+    shop::respond(response, HTTPResponse::HTTP_OK, found->json());
   }
 
  private:
   // Calls the other services before writing, so that a rejection leaves nothing to roll back here.
   Order place(vow::tx& tx, Order order) {
-    if (const auto before = find(*purchases_.in(tx), order.id)) return *before;
-    Poco::JSON::Object taking;
-    taking.set("item", order.item);
-    taking.set("quantity", order.pieces);
-    order.coins = inventory_.post(tx, "/allocations", taking)->getValue<std::int64_t>("amount");
+    if (const auto existing = find(*purchases_.enlist(tx), order.id)) return *existing;
+    Poco::JSON::Object allocation;
+    allocation.set("item", order.item);
+    allocation.set("quantity", order.quantity);
+    order.amount = inventory_.post(tx, "/allocations", allocation)->getValue<std::int64_t>("amount");
     Poco::JSON::Object charge;
     charge.set("owner", order.customer);
-    charge.set("amount", order.coins);
+    charge.set("amount", order.amount);
     (void)payments_.post(tx, "/charges", charge);
-    purchases_.in(tx)->change(
+    purchases_.enlist(tx)->execute(
         "INSERT INTO purchase(id, customer, item, quantity, amount) VALUES (?, ?, ?, ?, ?)",
-        {order.id, order.customer, order.item, order.pieces, order.coins});
+        {order.id, order.customer, order.item, order.quantity, order.amount});
     if (!order.deliver_to.empty()) {
       Poco::JSON::Object delivery;
       delivery.set("order", order.id);
       delivery.set("to", order.deliver_to);
       delivery.set("customer", order.customer);
-      tx.then(delivery_, shop::text_of(delivery));
+      tx.then(delivery_, shop::to_json(delivery));
     }
     return order;
   }
 
-  static void note_delivery(shop::Statements& db, const vow::branch_info& about, std::string&) {
-    const auto input = Poco::JSON::Parser().parse(about.input).extract<Poco::JSON::Array::Ptr>();
+  static void assign_courier(shop::Connection& db, const vow::branch_info& step, std::string&) {
+    const auto input = Poco::JSON::Parser().parse(step.input).extract<Poco::JSON::Array::Ptr>();
     if (input->getElement<std::string>(1) == "nowhere") throw vow::refused("invalid delivery address");
     const std::string id = input->getElement<std::string>(0);
-    if (db.change("UPDATE purchase SET courier = ? WHERE id = ?", {input->getElement<std::string>(2), id}) ==
+    if (db.execute("UPDATE purchase SET courier = ? WHERE id = ?", {input->getElement<std::string>(2), id}) ==
         0)
       throw std::runtime_error("unknown order " + id);
   }
-  static void forget_delivery(shop::Statements& db, const vow::branch_info& about, std::string&) {
-    const auto input = Poco::JSON::Parser().parse(about.input).extract<Poco::JSON::Array::Ptr>();
-    db.change("UPDATE purchase SET courier = NULL WHERE id = ?", {input->getElement<std::string>(0)});
+  static void unassign_courier(shop::Connection& db, const vow::branch_info& step, std::string&) {
+    const auto input = Poco::JSON::Parser().parse(step.input).extract<Poco::JSON::Array::Ptr>();
+    db.execute("UPDATE purchase SET courier = NULL WHERE id = ?", {input->getElement<std::string>(0)});
   }
 
-  [[nodiscard]] static std::optional<Order> find(shop::Statements& in, const std::string& id) {
-    const auto rows = in.ask(
+  [[nodiscard]] static std::optional<Order> find(shop::Connection& db, const std::string& id) {
+    const auto rows = db.query(
         "SELECT customer, item, quantity, amount, COALESCE(courier, '') FROM purchase WHERE id = ?", {id});
     if (rows.empty()) return std::nullopt;
     return Order{id,    rows[0][0], rows[0][1], std::stoll(rows[0][2]), std::stoll(rows[0][3]),
                  false, "",         rows[0][4]};
   }
 
-  static void answer_not_done(shop::Response& response, shop::Status status, const vow::error& why,
-                              const std::string& detail) {
-    Poco::JSON::Object problem;
-    problem.set("code", why.code());
-    problem.set("detail", detail);
-    problem.set("xid", why.xid());
-    shop::answer(response, status, problem);
+  static void respond_error(shop::Response& response, shop::Status status, const vow::error& error,
+                            const std::string& detail) {
+    Poco::JSON::Object body;
+    body.set("code", error.code());
+    body.set("detail", detail);
+    body.set("xid", error.xid());
+    shop::respond(response, status, body);
   }
 
   vow::client& client_;
@@ -192,7 +195,7 @@ class Orders {
   const Service inventory_;
   const Service payments_;
   const std::string delivery_;  // saga definition
-  const vow::run_options how_;
+  const vow::run_options options_;
 };
 
 }  // namespace
@@ -201,11 +204,11 @@ int main() {
   return shop::run_service([] {
     vow::client client(shop::client_options());
     const auto purchases =
-        shop::open_database(client, "orders-db", shop::setting("DATABASE", "sqlite:orders.db"), tables);
+        shop::open_database(client, "orders-db", shop::setting("DATABASE", "sqlite:orders.db"), schema);
     const auto timeout = std::chrono::seconds(std::stoi(shop::setting("ORDER_TIMEOUT_S", "10")));
     Orders orders(client, *purchases, Service(shop::setting("INVENTORY", "http://127.0.0.1:7501")),
                   Service(shop::setting("PAYMENTS", "http://127.0.0.1:7502")),
-                  delivery_by(shop::setting("COURIERS", "http://127.0.0.1:7503")), {.timeout = timeout});
+                  delivery_saga(shop::setting("COURIERS", "http://127.0.0.1:7503")), {.timeout = timeout});
     shop::Routes routes;
     routes.add("POST", "/orders", std::bind_front(&Orders::post, &orders));
     routes.add("GET", "/orders/", std::bind_front(&Orders::get, &orders));

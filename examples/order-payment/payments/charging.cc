@@ -7,18 +7,19 @@
 namespace shop {
 namespace {
 
-void refuse(const std::string& owner, std::int64_t coins) {
-  throw vow::poco::refusal(Poco::Net::HTTPResponse::HTTP_PAYMENT_REQUIRED,
-                           owner + " has insufficient funds for a charge of " + std::to_string(coins) + " cents");
+void throw_insufficient_funds(const std::string& owner, std::int64_t amount) {
+  throw vow::poco::http_error(
+      Poco::Net::HTTPResponse::HTTP_PAYMENT_REQUIRED,
+      owner + " has insufficient funds for a charge of " + std::to_string(amount) + " cents");
 }
 
-class ByTheDatabase final : public Charging {
+class XaCharger final : public Charger {
  public:
-  explicit ByTheDatabase(Database& accounts) : accounts_(accounts) {}
-  void charge(vow::tx& tx, const std::string& owner, std::int64_t coins) override {
-    const std::size_t charged = accounts_.in(tx)->change(
-        "UPDATE account SET balance = balance - ? WHERE owner = ? AND balance >= ?", {coins, owner, coins});
-    if (charged == 0) refuse(owner, coins);
+  explicit XaCharger(Database& accounts) : accounts_(accounts) {}
+  void charge(vow::tx& tx, const std::string& owner, std::int64_t amount) override {
+    const std::size_t charged = accounts_.enlist(tx)->execute(
+        "UPDATE account SET balance = balance - ? WHERE owner = ? AND balance >= ?", {amount, owner, amount});
+    if (charged == 0) throw_insufficient_funds(owner, amount);
   }
 
  private:
@@ -27,38 +28,38 @@ class ByTheDatabase final : public Charging {
 
 // The payload that the try step passes to confirm or cancel, serialized as "<amount> <owner>".
 struct Reservation {
-  std::int64_t coins;
+  std::int64_t amount;
   std::string owner;
 
-  [[nodiscard]] std::string text() const { return std::to_string(coins) + ' ' + owner; }
-  [[nodiscard]] static Reservation of(const std::string& text) {
-    const auto space = text.find(' ');
-    return {std::stoll(text.substr(0, space)), text.substr(space + 1)};
+  [[nodiscard]] std::string serialize() const { return std::to_string(amount) + ' ' + owner; }
+  [[nodiscard]] static Reservation parse(const std::string& serialize) {
+    const auto space = serialize.find(' ');
+    return {std::stoll(serialize.substr(0, space)), serialize.substr(space + 1)};
   }
 };
 
-void reserve(Statements& db, const vow::branch_info&, std::string& bytes) {
-  const auto [coins, owner] = Reservation::of(bytes);
-  const std::size_t reserved = db.change(
+void reserve(Connection& db, const vow::branch_info&, std::string& payload) {
+  const auto [amount, owner] = Reservation::parse(payload);
+  const std::size_t reserved = db.execute(
       "UPDATE account SET balance = balance - ?, reserved = reserved + ? WHERE owner = ? AND balance >= ?",
-      {coins, coins, owner, coins});
-  if (reserved == 0) refuse(owner, coins);
+      {amount, amount, owner, amount});
+  if (reserved == 0) throw_insufficient_funds(owner, amount);
 }
-void spend(Statements& db, const vow::branch_info&, std::string& bytes) {
-  const auto [coins, owner] = Reservation::of(bytes);
-  db.change("UPDATE account SET reserved = reserved - ? WHERE owner = ?", {coins, owner});
+void capture(Connection& db, const vow::branch_info&, std::string& payload) {
+  const auto [amount, owner] = Reservation::parse(payload);
+  db.execute("UPDATE account SET reserved = reserved - ? WHERE owner = ?", {amount, owner});
 }
-void give_back(Statements& db, const vow::branch_info&, std::string& bytes) {
-  const auto [coins, owner] = Reservation::of(bytes);
-  db.change("UPDATE account SET balance = balance + ?, reserved = reserved - ? WHERE owner = ?",
-            {coins, coins, owner});
+void release(Connection& db, const vow::branch_info&, std::string& payload) {
+  const auto [amount, owner] = Reservation::parse(payload);
+  db.execute("UPDATE account SET balance = balance + ?, reserved = reserved - ? WHERE owner = ?",
+             {amount, amount, owner});
 }
 
-class ByReservation final : public Charging {
+class TccCharger final : public Charger {
  public:
-  explicit ByReservation(Database& accounts) : reserve_(accounts.tcc("charge", reserve, spend, give_back)) {}
-  void charge(vow::tx& tx, const std::string& owner, std::int64_t coins) override {
-    reserve_(tx, Reservation{coins, owner}.text());
+  explicit TccCharger(Database& accounts) : reserve_(accounts.tcc("charge", reserve, capture, release)) {}
+  void charge(vow::tx& tx, const std::string& owner, std::int64_t amount) override {
+    reserve_(tx, Reservation{amount, owner}.serialize());
   }
 
  private:
@@ -67,9 +68,9 @@ class ByReservation final : public Charging {
 
 }  // namespace
 
-std::unique_ptr<Charging> charging_by(const std::string& mode, Database& accounts) {
-  if (mode == "xa") return std::make_unique<ByTheDatabase>(accounts);
-  if (mode == "reservations") return std::make_unique<ByReservation>(accounts);
+std::unique_ptr<Charger> make_charger(const std::string& mode, Database& accounts) {
+  if (mode == "xa") return std::make_unique<XaCharger>(accounts);
+  if (mode == "reservations") return std::make_unique<TccCharger>(accounts);
   throw std::invalid_argument("invalid CHARGES '" + mode + "': expected xa or reservations");
 }
 

@@ -15,13 +15,13 @@
 
 namespace shop {
 
-class Charging {
+class Charger {
  public:
-  virtual ~Charging() = default;
+  virtual ~Charger() = default;
   // Throws vow::poco::refusal if the balance is insufficient.
-  virtual void charge(vow::tx& tx, const std::string& owner, std::int64_t coins) = 0;
+  virtual void charge(vow::tx& tx, const std::string& owner, std::int64_t amount) = 0;
 };
 
-[[nodiscard]] std::unique_ptr<Charging> charging_by(const std::string& mode, Database& accounts);
+[[nodiscard]] std::unique_ptr<Charger> make_charger(const std::string& mode, Database& accounts);
 
 }  // namespace shop

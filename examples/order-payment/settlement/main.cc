@@ -18,36 +18,37 @@ namespace {
 
 using std::chrono::milliseconds;
 
-constexpr const char* tables =
+constexpr const char* schema =
     "CREATE TABLE IF NOT EXISTS settlement(amount BIGINT NOT NULL, token BIGINT NOT NULL)";
 
-void say(const std::string& line) { std::fprintf(stderr, "%s\n", line.c_str()); }
+void log_line(const std::string& line) { std::fprintf(stderr, "%s\n", line.c_str()); }
 
-std::int64_t coins_in(shop::Statements& db, const std::string& table) {
-  return std::stoll(db.ask("SELECT COALESCE(SUM(amount), 0) FROM " + table, {})[0][0]);
+std::int64_t sum_amounts(shop::Connection& db, const std::string& table) {
+  return std::stoll(db.query("SELECT COALESCE(SUM(amount), 0) FROM " + table, {})[0][0]);
 }
 
 // Runs until vow::lock_lost is thrown. The settled total is cached, which is correct only while no other
 // process settles; the fence guarantees that.
-void settle_nightly(vow::client& client, shop::Database& orders, const vow::lock& held, milliseconds night) {
+void settle_nightly(vow::client& client, shop::Database& orders, const vow::lock& lock,
+                    milliseconds interval) {
   std::int64_t settled = client.run("read-settled", [&](vow::tx& tx) {
-    orders.fence(tx, held);
-    return coins_in(*orders.in(tx), "settlement");
+    orders.fence(tx, lock);
+    return sum_amounts(*orders.enlist(tx), "settlement");
   });
   while (true) {
     const std::int64_t due = client.run("settle", [&](vow::tx& tx) {
-      orders.fence(tx, held);
-      const auto db = orders.in(tx);
-      const std::int64_t coins = coins_in(*db, "purchase") - settled;
-      db->change("INSERT INTO settlement(amount, token) VALUES (?, ?)",
-                 {coins, static_cast<std::int64_t>(held.token())});
-      return coins;
+      orders.fence(tx, lock);
+      const auto db = orders.enlist(tx);
+      const std::int64_t amount = sum_amounts(*db, "purchase") - settled;
+      db->execute("INSERT INTO settlement(amount, token) VALUES (?, ?)",
+                  {amount, static_cast<std::int64_t>(lock.token())});
+      return amount;
     });
     settled += due;
-    say("settled " + std::to_string(due) + " cents");
+    log_line("settled " + std::to_string(due) + " cents");
     std::mutex mutex;
-    std::unique_lock asleep(mutex);
-    std::condition_variable_any().wait_for(asleep, held.lost(), night, [] { return false; });
+    std::unique_lock guard(mutex);
+    std::condition_variable_any().wait_for(guard, lock.lost(), interval, [] { return false; });
   }
 }
 
@@ -55,20 +56,20 @@ void settle_nightly(vow::client& client, shop::Database& orders, const vow::lock
 
 int main() try {
   vow::client_options options = shop::client_options();
-  options.lease = milliseconds(std::stoll(shop::setting("LEASE_MS", "10000")));
-  const milliseconds night(std::stoll(shop::setting("INTERVAL_MS", "86400000")));
+  options.lease_ttl = milliseconds(std::stoll(shop::setting("LEASE_MS", "10000")));
+  const milliseconds interval(std::stoll(shop::setting("INTERVAL_MS", "86400000")));
   vow::client client(options);
   const auto orders =
-      shop::open_database(client, "orders-db", shop::setting("DATABASE", "sqlite:orders.db"), tables);
+      shop::open_database(client, "orders-db", shop::setting("DATABASE", "sqlite:orders.db"), schema);
   while (true) {
     try {
-      say("waiting for the lock");
-      settle_nightly(client, *orders, client.lock("settlement", {.wait = milliseconds::max()}), night);
-    } catch (const vow::lock_lost& why) {
-      say(why.what());
+      log_line("waiting for the lock");
+      settle_nightly(client, *orders, client.lock("settlement", {.wait = milliseconds::max()}), interval);
+    } catch (const vow::lock_lost& error) {
+      log_line(error.what());
     }
   }
-} catch (const std::exception& why) {
-  say(why.what());
+} catch (const std::exception& error) {
+  log_line(error.what());
   return 1;
 }

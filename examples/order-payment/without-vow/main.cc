@@ -24,171 +24,173 @@ using Poco::Net::HTTPRequest;
 using Poco::Net::HTTPResponse;
 
 // A SQLite database in autocommit mode. Thread-safe.
-class File {
+class SqliteFile {
  public:
-  File(const std::string& url, const char* tables) {
-    if (sqlite3_open(url.substr(url.find(':') + 1).c_str(), &on_) != SQLITE_OK) fail();
-    sqlite3_busy_timeout(on_, 10'000);
+  SqliteFile(const std::string& url, const char* schema) {
+    if (sqlite3_open(url.substr(url.find(':') + 1).c_str(), &connection_) != SQLITE_OK) fail();
+    sqlite3_busy_timeout(connection_, 10'000);
     run("PRAGMA journal_mode = WAL");
     run("PRAGMA synchronous = FULL");
-    run(tables);
+    run(schema);
   }
-  ~File() { sqlite3_close(on_); }
-  File(const File&) = delete;
-  File& operator=(const File&) = delete;
+  ~SqliteFile() { sqlite3_close(connection_); }
+  SqliteFile(const SqliteFile&) = delete;
+  SqliteFile& operator=(const SqliteFile&) = delete;
 
   // Binds `params` to ?1, ?2, ... and returns the number of affected rows.
-  int change(const std::string& sql, const std::vector<std::string>& texts) {
+  int execute(const std::string& sql, const std::vector<std::string>& params) {
     const std::lock_guard lock(mutex_);
-    (void)ask_locked(sql, texts);
-    return sqlite3_changes(on_);
+    (void)query_locked(sql, params);
+    return sqlite3_changes(connection_);
   }
   // Returns the first column of the first row, or an empty string if there are no rows.
-  std::string ask(const std::string& sql, const std::vector<std::string>& texts) {
+  std::string query(const std::string& sql, const std::vector<std::string>& params) {
     const std::lock_guard lock(mutex_);
-    return ask_locked(sql, texts);
+    return query_locked(sql, params);
   }
 
  private:
   void run(const char* sql) {
-    if (sqlite3_exec(on_, sql, nullptr, nullptr, nullptr) != SQLITE_OK) fail();
+    if (sqlite3_exec(connection_, sql, nullptr, nullptr, nullptr) != SQLITE_OK) fail();
   }
-  [[noreturn]] void fail() const { throw std::runtime_error(sqlite3_errmsg(on_)); }
-  std::string ask_locked(const std::string& sql, const std::vector<std::string>& texts) {
+  [[noreturn]] void fail() const { throw std::runtime_error(sqlite3_errmsg(connection_)); }
+  std::string query_locked(const std::string& sql, const std::vector<std::string>& params) {
     sqlite3_stmt* compiled = nullptr;
-    if (sqlite3_prepare_v2(on_, sql.c_str(), -1, &compiled, nullptr) != SQLITE_OK) fail();
+    if (sqlite3_prepare_v2(connection_, sql.c_str(), -1, &compiled, nullptr) != SQLITE_OK) fail();
     const std::unique_ptr<sqlite3_stmt, decltype(&sqlite3_finalize)> statement(compiled, sqlite3_finalize);
-    for (std::size_t i = 0; i < texts.size(); ++i)
-      sqlite3_bind_text(compiled, static_cast<int>(i) + 1, texts[i].c_str(), -1, SQLITE_TRANSIENT);
+    for (std::size_t i = 0; i < params.size(); ++i)
+      sqlite3_bind_text(compiled, static_cast<int>(i) + 1, params[i].c_str(), -1, SQLITE_TRANSIENT);
     const int result = sqlite3_step(compiled);
     if (result == SQLITE_DONE) return {};
     if (result != SQLITE_ROW) fail();
     return reinterpret_cast<const char*>(sqlite3_column_text(compiled, 0));
   }
 
-  sqlite3* on_ = nullptr;
+  sqlite3* connection_ = nullptr;
   std::mutex mutex_;  // guards the connection
 };
 
-Poco::JSON::Object pair(const std::string& key, std::int64_t value) {
+Poco::JSON::Object json_object(const std::string& key, std::int64_t value) {
   Poco::JSON::Object body;
   body.set(key, value);
   return body;
 }
 
 void run_inventory(const std::string& database, const std::string& listen) {
-  File items(database,
-             "CREATE TABLE IF NOT EXISTS item(name TEXT PRIMARY KEY, quantity INTEGER NOT NULL, "
-             "price_cents INTEGER NOT NULL)");
+  SqliteFile items(database,
+                   "CREATE TABLE IF NOT EXISTS item(name TEXT PRIMARY KEY, quantity INTEGER NOT NULL, "
+                   "price_cents INTEGER NOT NULL)");
   shop::Routes routes;
   routes.add("PUT", "/items/", [&](auto& request, auto& response, const std::string& name) {
     const shop::Body body(request);
-    items.change("INSERT OR REPLACE INTO item VALUES (?1, CAST(?2 AS INTEGER), CAST(?3 AS INTEGER))",
-                 {name, std::to_string(body.count("quantity")), std::to_string(body.count("price_cents"))});
-    shop::answer(response, HTTPResponse::HTTP_OK, body.json());
+    items.execute("INSERT OR REPLACE INTO item VALUES (?1, CAST(?2 AS INTEGER), CAST(?3 AS INTEGER))",
+                  {name, std::to_string(body.get_unsigned("quantity")),
+                   std::to_string(body.get_unsigned("price_cents"))});
+    shop::respond(response, HTTPResponse::HTTP_OK, body.json());
   });
   routes.add("POST", "/allocations", [&](auto& request, auto& response, const std::string&) {
     const shop::Body body(request);
-    const std::string pieces = std::to_string(body.count("quantity"));
-    const bool is_taken =
-        items.change("UPDATE item SET quantity = quantity - ?1 WHERE name = ?2 AND quantity >= CAST(?1 AS INTEGER)",
-                     {pieces, body.text("item")}) > 0;
-    if (!is_taken) return shop::answer(response, HTTPResponse::HTTP_CONFLICT);
-    const std::string coins =
-        items.ask("SELECT price_cents * ?1 FROM item WHERE name = ?2", {pieces, body.text("item")});
-    shop::answer(response, HTTPResponse::HTTP_OK, pair("amount", std::stoll(coins)));
+    const std::string quantity = std::to_string(body.get_unsigned("quantity"));
+    const bool is_allocated =
+        items.execute(
+            "UPDATE item SET quantity = quantity - ?1 WHERE name = ?2 AND quantity >= CAST(?1 AS INTEGER)",
+            {quantity, body.get_string("item")}) > 0;
+    if (!is_allocated) return shop::respond(response, HTTPResponse::HTTP_CONFLICT);
+    const std::string amount =
+        items.query("SELECT price_cents * ?1 FROM item WHERE name = ?2", {quantity, body.get_string("item")});
+    shop::respond(response, HTTPResponse::HTTP_OK, json_object("amount", std::stoll(amount)));
   });
   routes.add("POST", "/returns", [&](auto& request, auto& response, const std::string&) {
     const shop::Body body(request);
-    items.change("UPDATE item SET quantity = quantity + ?1 WHERE name = ?2",
-                 {std::to_string(body.count("quantity")), body.text("item")});
-    shop::answer(response, HTTPResponse::HTTP_OK, body.json());
+    items.execute("UPDATE item SET quantity = quantity + ?1 WHERE name = ?2",
+                  {std::to_string(body.get_unsigned("quantity")), body.get_string("item")});
+    shop::respond(response, HTTPResponse::HTTP_OK, body.json());
   });
   shop::serve_until_stopped("inventory", listen, routes);
 }
 
 void run_payments(const std::string& database, const std::string& listen) {
-  File accounts(
+  SqliteFile accounts(
       database,
       "CREATE TABLE IF NOT EXISTS account(owner TEXT PRIMARY KEY, balance INTEGER NOT NULL, reserved INTEGER "
       "NOT NULL)");
   shop::Routes routes;
   routes.add("PUT", "/accounts/", [&](auto& request, auto& response, const std::string& owner) {
     const shop::Body body(request);
-    accounts.change("INSERT OR REPLACE INTO account VALUES (?1, CAST(?2 AS INTEGER), 0)",
-                    {owner, std::to_string(body.count("balance"))});
-    shop::answer(response, HTTPResponse::HTTP_OK, body.json());
+    accounts.execute("INSERT OR REPLACE INTO account VALUES (?1, CAST(?2 AS INTEGER), 0)",
+                     {owner, std::to_string(body.get_unsigned("balance"))});
+    shop::respond(response, HTTPResponse::HTTP_OK, body.json());
   });
   routes.add("GET", "/accounts/", [&](auto&, auto& response, const std::string& owner) {
-    const std::string coins = accounts.ask("SELECT balance FROM account WHERE owner = ?1", {owner});
-    shop::answer(response, HTTPResponse::HTTP_OK, pair("balance", std::stoll(coins)));
+    const std::string balance = accounts.query("SELECT balance FROM account WHERE owner = ?1", {owner});
+    shop::respond(response, HTTPResponse::HTTP_OK, json_object("balance", std::stoll(balance)));
   });
   routes.add("POST", "/charges", [&](auto& request, auto& response, const std::string&) {
     const shop::Body body(request);
     const bool is_charged =
-        accounts.change(
+        accounts.execute(
             "UPDATE account SET balance = balance - ?1 WHERE owner = ?2 AND balance >= CAST(?1 AS INTEGER)",
-            {std::to_string(body.count("amount")), body.text("owner")}) > 0;
-    shop::answer(response, is_charged ? HTTPResponse::HTTP_OK : HTTPResponse::HTTP_PAYMENT_REQUIRED,
-                 body.json());
+            {std::to_string(body.get_unsigned("amount")), body.get_string("owner")}) > 0;
+    shop::respond(response, is_charged ? HTTPResponse::HTTP_OK : HTTPResponse::HTTP_PAYMENT_REQUIRED,
+                  body.json());
   });
   shop::serve_until_stopped("payments", listen, routes);
 }
 
-struct Answer {
+struct Reply {
   shop::Status status;
   std::string body;
 };
 
-Answer post(const std::string& url, const std::string& path, const Poco::JSON::Object& body) {
-  const Poco::URI to(url);
-  Poco::Net::HTTPClientSession session(to.getHost(), to.getPort());
+Reply post(const std::string& url, const std::string& path, const Poco::JSON::Object& body) {
+  const Poco::URI uri(url);
+  Poco::Net::HTTPClientSession session(uri.getHost(), uri.getPort());
   session.setTimeout(Poco::Timespan(3, 0));
   HTTPRequest request(HTTPRequest::HTTP_POST, path, HTTPRequest::HTTP_1_1);
-  const std::string text = shop::text_of(body);
+  const std::string text = shop::to_json(body);
   request.setContentLength(static_cast<std::streamsize>(text.size()));
   session.sendRequest(request) << text;
   HTTPResponse response;
-  Answer got{};
-  Poco::StreamCopier::copyToString(session.receiveResponse(response), got.body);
-  got.status = response.getStatus();
-  return got;
+  Reply reply{};
+  Poco::StreamCopier::copyToString(session.receiveResponse(response), reply.body);
+  reply.status = response.getStatus();
+  return reply;
 }
 
 void run_orders(const std::string& database, const std::string& listen) {
   const std::string inventory = shop::setting("INVENTORY", "http://127.0.0.1:7501");
   const std::string payments = shop::setting("PAYMENTS", "http://127.0.0.1:7502");
-  File purchases(
+  SqliteFile purchases(
       database,
       "CREATE TABLE IF NOT EXISTS purchase(id TEXT PRIMARY KEY, customer TEXT NOT NULL, item TEXT NOT NULL, "
       "quantity INTEGER NOT NULL, amount INTEGER NOT NULL)");
   shop::Routes routes;
   routes.add("POST", "/orders", [&](auto& request, auto& response, const std::string&) {
     const shop::Body body(request);
-    const std::string id = body.text("id");
-    if (!purchases.ask("SELECT id FROM purchase WHERE id = ?1", {id}).empty())
-      return shop::answer(response, HTTPResponse::HTTP_OK, body.json());
-    const Answer taken = post(inventory, "/allocations", body.json());
-    if (taken.status != HTTPResponse::HTTP_OK) return shop::answer(response, taken.status);
-    auto charge = *Poco::JSON::Parser().parse(taken.body).template extract<Poco::JSON::Object::Ptr>();
-    charge.set("owner", body.text("customer"));
-    const Answer charged = post(payments, "/charges", charge);
+    const std::string id = body.get_string("id");
+    if (!purchases.query("SELECT id FROM purchase WHERE id = ?1", {id}).empty())
+      return shop::respond(response, HTTPResponse::HTTP_OK, body.json());
+    const Reply allocated = post(inventory, "/allocations", body.json());
+    if (allocated.status != HTTPResponse::HTTP_OK) return shop::respond(response, allocated.status);
+    auto charge = *Poco::JSON::Parser().parse(allocated.body).template extract<Poco::JSON::Object::Ptr>();
+    charge.set("owner", body.get_string("customer"));
+    const Reply charged = post(payments, "/charges", charge);
     if (charged.status != HTTPResponse::HTTP_OK) {
       (void)post(inventory, "/returns", body.json());
-      return shop::answer(response, charged.status);
+      return shop::respond(response, charged.status);
     }
-    purchases.change("INSERT INTO purchase VALUES (?1, ?2, ?3, CAST(?4 AS INTEGER), CAST(?5 AS INTEGER))",
-                     {id, body.text("customer"), body.text("item"), std::to_string(body.count("quantity")),
-                      charge.get("amount").toString()});
-    shop::answer(response, HTTPResponse::HTTP_CREATED, body.json());
+    purchases.execute("INSERT INTO purchase VALUES (?1, ?2, ?3, CAST(?4 AS INTEGER), CAST(?5 AS INTEGER))",
+                      {id, body.get_string("customer"), body.get_string("item"),
+                       std::to_string(body.get_unsigned("quantity")), charge.get("amount").toString()});
+    shop::respond(response, HTTPResponse::HTTP_CREATED, body.json());
   });
   shop::serve_until_stopped("orders", listen, routes);
 }
 
 }  // namespace
 
-int main(int count, char** arguments) {
-  const std::string role = count > 1 ? arguments[1] : "";
+int main(int argc, char** argv) {
+  const std::string role = argc > 1 ? argv[1] : "";
   return shop::run_service([&] {
     const std::string database = shop::setting("DATABASE", "sqlite:" + role + ".db");
     const std::string listen = shop::setting("LISTEN", "127.0.0.1:0");

@@ -13,20 +13,20 @@
 
 namespace vow {
 
-std::string_view name(severity of) {
-  return std::array{"error", "warning", "info"}.at(static_cast<std::size_t>(of));
+std::string_view name(severity level) {
+  return std::array{"error", "warning", "info"}.at(static_cast<std::size_t>(level));
 }
 
-std::vector<finding> doctor(resource& of) { return of.database_->examine(); }
+std::vector<finding> doctor(resource& target) { return target.database_->diagnose(); }
 
-std::string to_text(std::vector<finding> found) {
-  if (found.empty()) return "no problems found\n";
-  std::stable_sort(found.begin(), found.end(),
-                   [](const finding& one, const finding& other) { return one.how < other.how; });
+std::string to_string(std::vector<finding> findings) {
+  if (findings.empty()) return "no problems found\n";
+  std::stable_sort(findings.begin(), findings.end(),
+                   [](const finding& a, const finding& b) { return a.level < b.level; });
   std::string text;
-  for (const finding& each : found) {
-    text += std::string(name(each.how)) + " " + each.code + ": " + each.what + "\n";
-    text += "    " + each.remedy + "\n";
+  for (const finding& item : findings) {
+    text += std::string(name(item.level)) + " " + item.code + ": " + item.message + "\n";
+    text += "    " + item.remedy + "\n";
   }
   return text;
 }
@@ -37,47 +37,48 @@ namespace {
 constexpr std::array columns{"xid",   "branch",  "nonce",      "kind",    "action",
                              "state", "payload", "created_at", "deadline"};
 
-std::string missing_in(const std::vector<std::string>& there) {
+std::string missing_columns(const std::vector<std::string>& present) {
   std::string missing;
-  for (const char* each : columns) {
-    if (std::find(there.begin(), there.end(), each) != there.end()) continue;
-    missing += (missing.empty() ? "" : ", ") + std::string(each);
+  for (const char* item : columns) {
+    if (std::find(present.begin(), present.end(), item) != present.end()) continue;
+    missing += (missing.empty() ? "" : ", ") + std::string(item);
   }
   return missing;
 }
 
 }  // namespace
 
-std::vector<finding> check_table(const table_facts& seen, const std::string& code) {
-  const std::string how = seen.statement.empty() ? "run `vow doctor --fix`" : "run: " + seen.statement;
-  if (!seen.exists && seen.may_be_made)
-    return {{severity::tells, code, "there is no table vow_branch yet; it is created on first use",
-             "no action is needed; to create it now, " + how}};
-  if (!seen.exists)
-    return {{severity::warns, code,
+std::vector<finding> check_table(const table_info& table, const std::string& code) {
+  const std::string fix = table.statement.empty() ? "run `vow doctor --fix`" : "run: " + table.statement;
+  if (!table.exists && table.can_create)
+    return {{severity::info, code, "there is no table vow_branch yet; it is created on first use",
+             "no action is needed; to create it now, " + fix}};
+  if (!table.exists)
+    return {{severity::warning, code,
              "there is no table vow_branch, and this user cannot create it: actions (tcc, hooks) fail",
-             "as the owner of the database, " + how}};
-  if (const std::string missing = missing_in(seen.columns); !missing.empty())
-    return {{severity::blocks, code,
+             "as the owner of the database, " + fix}};
+  if (const std::string missing = missing_columns(table.columns); !missing.empty())
+    return {{severity::error, code,
              "the table vow_branch has no " + missing + ": it belongs to another version or application",
-             "rename it if it is not Vow's. If it is, check that all its branches are finished and drop it; then " +
-                 how}};
-  if (!seen.may_be_used)
-    return {
-        {severity::blocks, code, "this user cannot read and write the table vow_branch",
-         "as its owner, run: grant select, insert, update, delete on vow_branch to the connecting user"}};
+             "rename it if it is not Vow's. If it is, check that all its branches are finished and drop it; "
+             "then " +
+                 fix}};
+  if (!table.can_access)
+    return {{severity::error, code, "this user cannot read and write the table vow_branch",
+             "as its owner, run: grant select, insert, update, delete on vow_branch to the connecting user"}};
   return {};
 }
 
-void check_versions(const sql::answer& tables, const std::string& column, std::vector<finding>& into) {
+void check_versions(const sql::query_result& tables, const std::string& column,
+                    std::vector<finding>& findings) {
   std::vector<std::string> without;
   for (const auto& row : tables.rows) {
     if (!sql::is_true(row.at(1))) without.push_back(sql::text(row.at(0)));
   }
   if (without.empty() || without.size() == tables.rows.size()) return;
   std::ranges::sort(without);
-  into.push_back(
-      {severity::tells, "VOW-5166",
+  findings.push_back(
+      {severity::info, "VOW-5166",
        fmt::format("expect() and advance() cannot be used on tables without the column {}: {}", column,
                    fmt::join(without, ", ")),
        "where they are needed, run: alter table ... add " + column + " bigint not null default 0"});

@@ -16,39 +16,40 @@
 namespace vow::mysql {
 
 // Thread-safe.
-class sightings {
+class branch_ages {
  public:
   using instant = std::chrono::steady_clock::time_point;
 
   // Returns the listed branches with their ages. `listed` must be complete: other branches are forgotten.
-  [[nodiscard]] std::vector<database::found> see(const std::vector<preparation>& listed, instant now) {
+  [[nodiscard]] std::vector<database::prepared_branch> observe(const std::vector<preparation>& listed,
+                                                               instant now) {
     const std::lock_guard lock(mutex_);
-    std::map<std::string, instant> still;
-    std::vector<database::found> seen;
-    for (const preparation& which : listed) {
-      const auto known = first_.find(which.name());
-      const instant since = known == first_.end() ? now : known->second;
-      still.emplace(which.name(), since);
-      seen.push_back({which, std::chrono::duration_cast<std::chrono::milliseconds>(now - since)});
+    std::map<std::string, instant> current;
+    std::vector<database::prepared_branch> seen;
+    for (const preparation& id : listed) {
+      const auto known = first_seen_.find(id.name());
+      const instant since = known == first_seen_.end() ? now : known->second;
+      current.emplace(id.name(), since);
+      seen.push_back({id, std::chrono::duration_cast<std::chrono::milliseconds>(now - since)});
     }
-    first_ = std::move(still);
+    first_seen_ = std::move(current);
     return seen;
   }
 
   // Returns when the branch was first seen, or nullopt if it is not tracked.
-  [[nodiscard]] std::optional<instant> first(const preparation& which) {
+  [[nodiscard]] std::optional<instant> first_seen(const preparation& id) {
     const std::lock_guard lock(mutex_);
-    const auto known = first_.find(which.name());
-    return known == first_.end() ? std::nullopt : std::optional(known->second);
+    const auto known = first_seen_.find(id.name());
+    return known == first_seen_.end() ? std::nullopt : std::optional(known->second);
   }
-  void forget(const preparation& which) {
+  void forget(const preparation& id) {
     const std::lock_guard lock(mutex_);
-    first_.erase(which.name());
+    first_seen_.erase(id.name());
   }
 
  private:
   std::mutex mutex_;  // guards first_seen_
-  std::map<std::string, instant> first_;
+  std::map<std::string, instant> first_seen_;
 };
 
 }  // namespace vow::mysql

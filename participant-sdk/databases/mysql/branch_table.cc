@@ -13,25 +13,25 @@
 
 namespace vow::mysql {
 
-std::string table_in(const std::string& database) {
-  return database.empty() ? "vow_branch" : sql::in_quotes(database, '`') + ".vow_branch";
+std::string qualified_table(const std::string& database) {
+  return database.empty() ? "vow_branch" : sql::sql_quote(database, '`') + ".vow_branch";
 }
 
 namespace {
 
 // Returns a statement runner whose errors name the branch and omit the SQL, which contains the payload.
-sql::run_function runs_for(const preparation& as, session& on) {
-  return [&as, &on](const std::string& sql) {
-    sql::answer all;
-    if (const auto problem = on.try_run(sql, &all))
-      throw failure(*problem, "accessing vow_branch for " + as.name(), as.xid);
-    return all;
+sql::run_function make_runner(const preparation& id, session& conn) {
+  return [&id, &conn](const std::string& sql) {
+    sql::query_result result;
+    if (const auto problem = conn.try_run(sql, &result))
+      throw to_error(*problem, "accessing vow_branch for " + id.name(), id.xid);
+    return result;
   };
 }
 
 // Returns the table's storage engine, or an empty string if the table is missing or invisible to this user.
-std::string engine(session& on, const std::string& table) {
-  const auto found = on.run(
+std::string engine(session& conn, const std::string& table) {
+  const auto found = conn.run(
       "SELECT engine FROM information_schema.tables WHERE table_schema=DATABASE() AND "
       "table_name='" +
       table + "'");
@@ -39,80 +39,85 @@ std::string engine(session& on, const std::string& table) {
 }
 
 // Any error from COMMIT leaves the outcome unknown.
-void commit(session& on, const preparation& as) {
-  const auto problem = on.try_run("RELEASE SAVEPOINT vow_work");
-  if (problem && problem->number == number::no_such_savepoint) throw failures::ended_by_its_work(as);
-  if (problem) throw failure(*problem, "finishing the local transaction of " + as.name(), as.xid);
-  if (const auto doubt = on.try_run("COMMIT")) throw failures::local_commit_in_doubt(as, doubt->words);
+void commit(session& conn, const preparation& id) {
+  const auto problem = conn.try_run("RELEASE SAVEPOINT vow_work");
+  if (problem && problem->code == code::no_such_savepoint) throw failures::ended_by_application(id);
+  if (problem) throw to_error(*problem, "finishing the local transaction of " + id.name(), id.xid);
+  if (const auto commit_error = conn.try_run("COMMIT"))
+    throw failures::local_commit_in_doubt(id, commit_error->message);
 }
 
 // Checks for the table first, because a user with access to it may lack the CREATE privilege.
-void make_table(session& on, const std::string& name, std::string_view statement) {
-  if (engine(on, name).empty()) on.run(std::string(statement));
-  if (const std::string is = engine(on, name); is != "InnoDB") throw failures::wrong_engine(name, is, name);
+void create_if_missing(session& conn, const std::string& name, std::string_view statement) {
+  if (engine(conn, name).empty()) conn.run(std::string(statement));
+  if (const std::string actual = engine(conn, name); actual != "InnoDB")
+    throw failures::wrong_engine(name, actual, name);
 }
 
 }  // namespace
 
 // Uses an unpooled connection, because the caller's branch may hold the last pooled one. Names are VARBINARY
 // so that no collation treats distinct names as equal.
-std::string server::make_fence_table() {
-  const auto on = fresh();
-  make_table(*on, "vow_fence",
-             "CREATE TABLE IF NOT EXISTS vow_fence (name VARBINARY(200) PRIMARY KEY, token BIGINT NOT NULL, "
-             "uses BIGINT NOT NULL DEFAULT 0) ENGINE=InnoDB");
-  return on->home() + ".vow_fence";
+std::string server::create_fence_table() {
+  const auto conn = open_unpooled();
+  create_if_missing(
+      *conn, "vow_fence",
+      "CREATE TABLE IF NOT EXISTS vow_fence (name VARBINARY(200) PRIMARY KEY, token BIGINT NOT NULL, "
+      "uses BIGINT NOT NULL DEFAULT 0) ENGINE=InnoDB");
+  return conn->initial_database() + ".vow_fence";
 }
 
-void record_book::make() {
-  server::lease on = in_.take();
-  make_table(*on, "vow_branch", table_sql);
-  give_back(std::move(on));
-  is_there_ = true;
+void record_store::create_table() {
+  server::lease conn = server_.acquire();
+  create_if_missing(*conn, "vow_branch", table_sql);
+  release_session(std::move(conn));
+  table_exists_ = true;
 }
 
-void record_book::look_for_table() {
-  server::lease on = in_.take();
-  is_there_ = engine(*on, "vow_branch") == "InnoDB";
-  give_back(std::move(on));
+void record_store::detect_table() {
+  server::lease conn = server_.acquire();
+  table_exists_ = engine(*conn, "vow_branch") == "InnoDB";
+  release_session(std::move(conn));
 }
 
-void record_book::transact(const preparation& as, const transaction& work) {
-  server::lease on = in_.take();
-  const sdk::AtExit end([&] { give_back(std::move(on)); });  // rolls back uncommitted work
-  for (const char* each : {"SET SESSION autocommit=0", "SAVEPOINT vow_work"}) on->run(each);
-  const auto ask = [&](const row_request& about) {
+void record_store::transact(const preparation& id, const transaction& work) {
+  server::lease conn = server_.acquire();
+  const sdk::ScopeExit end([&] { release_session(std::move(conn)); });  // rolls back uncommitted work
+  for (const char* statement : {"SET SESSION autocommit=0", "SAVEPOINT vow_work"}) conn->run(statement);
+  const auto access_row = [&](const row_request& request) {
     try {
-      return answer_row(*on, in_.how().version_column, about);
-    } catch (const sql::failure& why) {
-      if (is_passing(why.about())) throw failure(why.about(), "accessing a row of " + about.table, as.xid);
+      return execute_row_request(*conn, server_.config().version_column, request);
+    } catch (const sql::failure& cause) {
+      if (is_retryable(cause.info()))
+        throw to_error(cause.info(), "accessing a row of " + request.table, id.xid);
       throw;
     }
   };
   try {
-    sql::record_rows table(runs_for(as, *on), dialect, table_in(on->home()), ask);
-    work(on->connection().begin_work(), table);
-    commit(*on, as);
+    sql::record_rows table(make_runner(id, *conn), dialect, qualified_table(conn->initial_database()),
+                           access_row);
+    work(conn->connection().begin_work(), table);
+    commit(*conn, id);
   } catch (const error&) {
     throw;
   } catch (const refused&) {  // regardless of the connection's last error
     throw;
-  } catch (const std::exception& why) {
+  } catch (const std::exception& cause) {
     // Report transient database errors as retryable; rethrow the application's other exceptions.
-    const sql::problem said = on->connection().problem_of(why);
-    if (!is_passing(said)) throw;
-    throw failure(said, "the local transaction of " + as.name() + " (" + why.what() + ")", as.xid);
+    const sql::error_info info = conn->connection().describe_error(cause);
+    if (!is_retryable(info)) throw;
+    throw to_error(info, "the local transaction of " + id.name() + " (" + cause.what() + ")", id.xid);
   }
 }
 
-void record_book::with_table(const std::string& doing, const table_use& use) {
-  server::lease on = in_.take();
+void record_store::with_table(const std::string& operation, const table_use& use) {
+  server::lease conn = server_.acquire();
   try {
-    use([&](const std::string& sql) { return on->connection().run(sql); });
-  } catch (const sql::failure& why) {
-    if (why.about().number != number::no_such_table) throw failure(why.about(), doing);
+    use([&](const std::string& sql) { return conn->connection().run(sql); });
+  } catch (const sql::failure& cause) {
+    if (cause.info().code != code::no_such_table) throw to_error(cause.info(), operation);
   }
-  give_back(std::move(on));
+  release_session(std::move(conn));
 }
 
 }  // namespace vow::mysql

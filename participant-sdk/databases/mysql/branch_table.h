@@ -22,17 +22,18 @@ class server;
 extern const sql::dialect dialect;
 
 // Returns the table name qualified with `database`, since the application may change the default database.
-[[nodiscard]] std::string table_in(const std::string& database);
+[[nodiscard]] std::string qualified_table(const std::string& database);
 
 // Thread-safe. The table is in the connections' initial database.
-class record_book final : public sql::book {
+class record_store final : public sql::store {
  public:
-  record_book(server& in, std::chrono::milliseconds retention) : book(dialect, retention), in_(in) {}
+  record_store(server& owner, std::chrono::milliseconds retention)
+      : store(dialect, retention), server_(owner) {}
 
-  void make() override;
-  void look_for_table() override;
-  [[nodiscard]] bool is_there() const override { return is_there_; }
-  void transact(const preparation& as, const transaction& work) override;
+  void create_table() override;
+  void detect_table() override;
+  [[nodiscard]] bool table_exists() const override { return table_exists_; }
+  void transact(const preparation& id, const transaction& work) override;
 
   static constexpr std::string_view table_sql =
       "CREATE TABLE IF NOT EXISTS vow_branch ("
@@ -46,10 +47,10 @@ class record_book final : public sql::book {
       "PRIMARY KEY (xid,branch),KEY vow_branch_state (state,created_at)) ENGINE=InnoDB";
 
  private:
-  void with_table(const std::string& doing, const table_use& use) override;
+  void with_table(const std::string& operation, const table_use& use) override;
 
-  server& in_;
-  std::atomic<bool> is_there_{false};
+  server& server_;
+  std::atomic<bool> table_exists_{false};
 };
 
 }  // namespace vow::mysql

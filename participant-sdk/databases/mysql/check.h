@@ -15,16 +15,17 @@ namespace vow::mysql {
 
 using settings = std::map<std::string, std::string>;
 // Checks the global variables. `version` is the result of VERSION().
-[[nodiscard]] std::vector<finding> judge(const settings& all, const std::string& version,
-                                         const options& with = {});
+[[nodiscard]] std::vector<finding> check_settings(const settings& variables, const std::string& version,
+                                                  const options& opts = {});
 
 // Checks the settings, privileges and tables. `conn` must use the same database and user as the branches.
 // Throws if the server does not respond.
-[[nodiscard]] std::vector<finding> check(session& on, const options& with = {});
+[[nodiscard]] std::vector<finding> check(session& conn, const options& opts = {});
 // Runs check(), and also checks the vow_branch table and the version columns.
-[[nodiscard]] std::vector<finding> examine(session& on, const options& with = {});
+[[nodiscard]] std::vector<finding> diagnose(session& conn, const options& opts = {});
 
 // Throws for the first error finding that is not in options::ignored_findings.
-void refuse_unusable(const std::vector<finding>& found, const options& with, const std::string& database);
+void throw_if_unusable(const std::vector<finding>& findings, const options& opts,
+                       const std::string& database);
 
 }  // namespace vow::mysql

@@ -8,7 +8,7 @@
 namespace vow::mysql {
 namespace {
 
-bool is_lost(unsigned error) {
+bool is_connection_lost(unsigned error) {
   switch (error) {
     case 1053:  // server shutdown
     case 1152:  // connection aborted
@@ -28,7 +28,7 @@ bool is_lost(unsigned error) {
     case 2012:
     case 2013:  // connection lost or timed out during a statement
     case 2026:  // TLS
-    case number::answer_unreadable:
+    case code::malformed_packet:
     case 2055:
     case 4031:  // idle timeout
       return true;
@@ -37,41 +37,40 @@ bool is_lost(unsigned error) {
   }
 }
 
-struct meaning {
+struct error_class {
   std::string_view code;
-  std::string_view why;
-  std::string_view hint;
+  std::string_view description;
+  std::string_view remedy;
   bool retryable;
 };
 
-meaning meaning_of(unsigned error) {
-  if (is_lost(error)) {
+error_class classify(unsigned error) {
+  if (is_connection_lost(error)) {
     return {"VOW-5230", "the connection to the database was lost",
             "if this recurs, check the server's log and the network", true};
   }
   switch (error) {
-    case number::lock_wait_timeout:
-    case number::xa_timeout:
+    case code::lock_wait_timeout:
+    case code::xa_timeout:
       return {"VOW-5231", "timed out waiting for a lock held by another transaction",
               "if this recurs, shorten the conflicting transactions", true};
-    case number::changed_since_read:
+    case code::changed_since_read:
       return {"VOW-5232", "another transaction changed a row after this one read it", "", true};
-    case number::deadlock:
-    case number::xa_deadlock:
-      return {"VOW-5232",
-              "the database rolled back this transaction as a deadlock victim",
+    case code::deadlock:
+    case code::xa_deadlock:
+      return {"VOW-5232", "the database rolled back this transaction as a deadlock victim",
               "lock rows in a consistent order", true};
-    case number::xa_rolled_back:
+    case code::xa_rolled_back:
       return {"VOW-5233", "the database rolled back the branch", "", true};
-    case number::xa_wrong_state:
+    case code::xa_wrong_state:
       return {"VOW-5240",
               "the statement would begin or end a transaction: DDL, BEGIN, COMMIT, ROLLBACK, LOCK TABLES and "
               "similar statements cannot be part of a branch",
               "run it outside the transaction", false};
-    case number::out_of_sync:
+    case code::out_of_sync:
       return {"VOW-5241", "an earlier statement has unfetched rows",
               "fetch or free each result before the next statement, and before the transaction ends", false};
-    case number::too_many_connections:
+    case code::too_many_connections:
     case 1203:  // per-user limit
     case 1226:
       return {"VOW-5234", "the server has too many connections",
@@ -79,44 +78,47 @@ meaning meaning_of(unsigned error) {
     case 1290:  // read_only, among others
     case 1792:
     case 1836:
-      return {"VOW-5242", "the server is read-only",
-              "connect to the primary, or turn off read_only", false};
+      return {"VOW-5242", "the server is read-only", "connect to the primary, or turn off read_only", false};
     case 1021:
     case 1114:
       return {"VOW-5243", "the server's disk or table is full", "free disk space on the server", false};
-    case number::access_denied:
+    case code::access_denied:
     case 1044:
     case 1045:
     case 1142:
     case 1698:
-      return {"VOW-5244", "access denied",
-              "check the user name, password and privileges (vow doctor)", false};
+      return {"VOW-5244", "access denied", "check the user name, password and privileges (vow doctor)",
+              false};
     default:
       return {"VOW-5249", "the database rejected the statement", "see the server's message", false};
   }
 }
 
 // A custom driver may report a lost connection without an error number.
-meaning meaning_of(const sql::problem& why) {
+error_class classify(const sql::error_info& cause) {
   constexpr unsigned lost = 2013;
-  return meaning_of(why.connection_lost ? lost : why.number);
+  return classify(cause.connection_lost ? lost : cause.code);
 }
 
 }  // namespace
 
-bool is_lost(const sql::problem& why) { return why.connection_lost || is_lost(why.number); }
-bool is_passing(const sql::problem& why) { return meaning_of(why).retryable; }
+bool is_connection_lost(const sql::error_info& cause) {
+  return cause.connection_lost || is_connection_lost(cause.code);
+}
+bool is_retryable(const sql::error_info& cause) { return classify(cause).retryable; }
 
-error failure(const sql::problem& why, const std::string& doing, std::string xid) {
-  const meaning means = meaning_of(why);
-  return error({.code = std::string(means.code),
-                .what = doing + " failed: " + std::string(means.why) + " (" + std::to_string(why.number) +
-                        ": " + why.words + ")",
-                .hint = std::string(means.hint),
+error to_error(const sql::error_info& cause, const std::string& operation, std::string xid) {
+  const error_class kind = classify(cause);
+  return error({.code = std::string(kind.code),
+                .message = operation + " failed: " + std::string(kind.description) + " (" +
+                           std::to_string(cause.code) + ": " + cause.message + ")",
+                .remedy = std::string(kind.remedy),
                 .xid = std::move(xid),
-                .retryable = means.retryable});
+                .retryable = kind.retryable});
 }
 
-void throw_failed(const sql::problem& why, const std::string& doing) { throw failure(why, doing); }
+void throw_error(const sql::error_info& cause, const std::string& operation) {
+  throw to_error(cause, operation);
+}
 
 }  // namespace vow::mysql

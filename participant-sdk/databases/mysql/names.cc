@@ -5,34 +5,34 @@
 
 namespace vow::mysql {
 
-std::string xa_name(const preparation& of) {
-  sql::must_be_sound(of);
-  return "'" + of.name() + "',''," + std::to_string(format_id);
+std::string xa_name(const preparation& id) {
+  sql::validate_name(id);
+  return "'" + id.name() + "',''," + std::to_string(format_id);
 }
 
-std::string lock_name(const preparation& of) { return "vow." + of.xid + "." + of.branch; }
+std::string lock_name(const preparation& id) { return "vow." + id.xid + "." + id.branch; }
 
-bool take_lock(session& on, const std::string& name, std::chrono::milliseconds wait) {
+bool acquire_lock(session& conn, const std::string& name, std::chrono::milliseconds wait) {
   const auto seconds = std::chrono::ceil<std::chrono::seconds>(wait).count();
-  const auto answer = on.run("SELECT GET_LOCK('" + name + "'," + std::to_string(seconds) + ")");
-  return answer.rows.at(0).at(0) == "1";
+  const auto result = conn.run("SELECT GET_LOCK('" + name + "'," + std::to_string(seconds) + ")");
+  return result.rows.at(0).at(0) == "1";
 }
 
-void release_lock(session& on, const std::string& name) {
-  (void)on.try_run("DO RELEASE_LOCK('" + name + "')");  // on failure, the lock ends with the session
+void release_lock(session& conn, const std::string& name) {
+  (void)conn.try_run("DO RELEASE_LOCK('" + name + "')");  // on failure, the lock ends with the session
 }
 
-std::string lock_holder(session& on, const std::string& name) {
-  return sql::text(on.run("SELECT IS_USED_LOCK('" + name + "')").rows.at(0).at(0));
+std::string lock_holder(session& conn, const std::string& name) {
+  return sql::text(conn.run("SELECT IS_USED_LOCK('" + name + "')").rows.at(0).at(0));
 }
 
-std::vector<preparation> prepared_in(session& on) {
+std::vector<preparation> list_prepared_branches(session& conn) {
   std::vector<preparation> found;
-  for (const auto& row : on.run("XA RECOVER").rows) {
-    preparation which;
-    const bool is_ours = row.at(0) == std::to_string(format_id) && row.at(2) == "0" &&
-                         preparation::parse(sql::text(row.at(3)), which);
-    if (is_ours) found.push_back(which);
+  for (const auto& row : conn.run("XA RECOVER").rows) {
+    preparation id;
+    const bool is_vow_branch = row.at(0) == std::to_string(format_id) && row.at(2) == "0" &&
+                               preparation::parse(sql::text(row.at(3)), id);
+    if (is_vow_branch) found.push_back(id);
   }
   return found;
 }

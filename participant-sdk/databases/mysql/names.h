@@ -20,18 +20,18 @@ namespace vow::mysql {
 inline constexpr long format_id = 0x766f77;
 
 // Returns the ID in XA syntax. Throws if it is malformed; valid ones need no escaping.
-[[nodiscard]] std::string xa_name(const preparation& of);
+[[nodiscard]] std::string xa_name(const preparation& id);
 // Returns the lock name shared by all preparations of a branch: at most 55 characters (MySQL allows 64).
-[[nodiscard]] std::string lock_name(const preparation& of);
+[[nodiscard]] std::string lock_name(const preparation& id);
 
 // Acquires a named lock, held until it is released or the session ends. Returns false if another session
 // still holds it after `wait`.
-[[nodiscard]] bool take_lock(session& on, const std::string& name, std::chrono::milliseconds wait);
-void release_lock(session& on, const std::string& name);
+[[nodiscard]] bool acquire_lock(session& conn, const std::string& name, std::chrono::milliseconds wait);
+void release_lock(session& conn, const std::string& name);
 // Returns the ID of the session that holds the lock, or an empty string if it is free.
-[[nodiscard]] std::string lock_holder(session& on, const std::string& name);
+[[nodiscard]] std::string lock_holder(session& conn, const std::string& name);
 
 // Returns all of Vow's prepared branches on the server, including those still attached to a session.
-[[nodiscard]] std::vector<preparation> prepared_in(session& on);
+[[nodiscard]] std::vector<preparation> list_prepared_branches(session& conn);
 
 }  // namespace vow::mysql

@@ -10,69 +10,72 @@
 
 namespace vow::mysql {
 
-std::string verb(ending how) { return how == ending::commit ? "XA COMMIT" : "XA ROLLBACK"; }
+std::string xa_statement(xa_decision decision) {
+  return decision == xa_decision::commit ? "XA COMMIT" : "XA ROLLBACK";
+}
 
-error not_ended(const sql::problem& said, const preparation& which, ending how) {
-  const error why = failure(said, verb(how) + " of " + which.name(), which.xid);
-  return error({.code = why.code(),
-                .what = verb(how) + " of " + which.name() + " failed (" + std::to_string(said.number) + ": " +
-                        said.words + "); the branch may still be prepared",
-                .hint = "Vow retries automatically" + (why.hint().empty() ? "" : "; " + why.hint()),
-                .xid = which.xid,
+error phase_two_error(const sql::error_info& info, const preparation& id, xa_decision decision) {
+  const error cause = to_error(info, xa_statement(decision) + " of " + id.name(), id.xid);
+  return error({.code = cause.code(),
+                .message = xa_statement(decision) + " of " + id.name() + " failed (" +
+                           std::to_string(info.code) + ": " + info.message +
+                           "); the branch may still be prepared",
+                .remedy = "Vow retries automatically" + (cause.remedy().empty() ? "" : "; " + cause.remedy()),
+                .xid = id.xid,
                 .retryable = true,
                 .outcome = outcome::unknown});
 }
 
-bool is_listed(session& on, const preparation& which) {
-  const std::vector<preparation> all = prepared_in(on);
-  return std::find(all.begin(), all.end(), which) != all.end();
+bool is_listed(session& conn, const preparation& id) {
+  const std::vector<preparation> prepared = list_prepared_branches(conn);
+  return std::find(prepared.begin(), prepared.end(), id) != prepared.end();
 }
 
 namespace {
 
-error held_by_another(const preparation& which, ending how, const std::string& holder) {
-  return failures::held_by_another(which, verb(how),
-                                   holder.empty() ? "an unknown server session"
-                                                  : "server session " + holder);
+error attached_error(const preparation& id, xa_decision decision, const std::string& holder) {
+  return failures::attached_to_session(
+      id, xa_statement(decision), holder.empty() ? "an unknown server session" : "server session " + holder);
 }
 
 // Returns nullopt if the branch is finished, or the error if a lost connection left it unknown.
-std::optional<sql::problem> try_to_end(server& at, const preparation& which, ending how,
-                                       const std::string& prepared_on) {
-  const std::string name = xa_name(which);
-  const auto fresh = at.fresh();
-  session& on = *fresh;
+std::optional<sql::error_info> try_finish(server& owner, const preparation& id, xa_decision decision,
+                                          const std::string& prepared_on) {
+  const std::string name = xa_name(id);
+  const auto fresh = owner.open_unpooled();
+  session& conn = *fresh;
   // While this lock is held, no other Vow session runs, prepares or finishes the branch.
-  if (!take_lock(on, lock_name(which), at.how().release_wait)) {
-    throw held_by_another(which, how, lock_holder(on, lock_name(which)));
+  if (!acquire_lock(conn, lock_name(id), owner.config().release_timeout)) {
+    throw attached_error(id, decision, lock_holder(conn, lock_name(id)));
   }
-  if (!on.server().detaches_at_prepare) wait_for_release(on, which, at.released());
-  const auto problem = on.try_run(verb(how) + " " + name);
-  if (!problem || problem->number == number::xa_rolled_back) return std::nullopt;
-  if (mysql::is_lost(*problem)) return problem;
-  if (problem->number != number::xa_unknown) throw not_ended(*problem, which, how);
-  if (is_listed(on, which)) {
-    at.released().forget(which);
-    throw held_by_another(which, how, {});
+  if (!conn.server().detaches_at_prepare) wait_for_release(conn, id, owner.released());
+  const auto problem = conn.try_run(xa_statement(decision) + " " + name);
+  if (!problem || problem->code == code::xa_rolled_back) return std::nullopt;
+  if (mysql::is_connection_lost(*problem)) return problem;
+  if (problem->code != code::xa_unknown) throw phase_two_error(*problem, id, decision);
+  if (is_listed(conn, id)) {
+    owner.released().forget(id);
+    throw attached_error(id, decision, {});
   }
-  const bool is_there =
-      prepared_on.empty() ? at.is_same_server(on.server().identity) : prepared_on == on.server().identity;
-  if (how == ending::rollback || is_there) return std::nullopt;
-  throw failures::other_server(which, prepared_on.empty() ? "unknown" : prepared_on, on.server().identity);
+  const bool is_original_server = prepared_on.empty() ? owner.is_same_server(conn.server().identity)
+                                                      : prepared_on == conn.server().identity;
+  if (decision == xa_decision::rollback || is_original_server) return std::nullopt;
+  throw failures::server_changed(id, prepared_on.empty() ? "unknown" : prepared_on, conn.server().identity);
 }
 
 }  // namespace
 
-void end_by_name(server& at, const preparation& which, ending how, const std::string& prepared_on) {
-  const auto until = std::chrono::steady_clock::now() + at.how().release_wait;
-  auto lost = try_to_end(at, which, how, prepared_on);
+void finish_by_name(server& owner, const preparation& id, xa_decision decision,
+                    const std::string& prepared_on) {
+  const auto until = std::chrono::steady_clock::now() + owner.config().release_timeout;
+  auto lost = try_finish(owner, id, decision, prepared_on);
   while (lost) {
-    if (std::chrono::steady_clock::now() >= until) throw not_ended(*lost, which, how);
+    if (std::chrono::steady_clock::now() >= until) throw phase_two_error(*lost, id, decision);
     try {
-      lost = try_to_end(at, which, how, prepared_on);
-    } catch (const error& why) {
-      if (why.outcome() == outcome::unknown) throw;
-      throw not_ended(*lost, which, how);  // the earlier attempt may have succeeded
+      lost = try_finish(owner, id, decision, prepared_on);
+    } catch (const error& cause) {
+      if (cause.outcome() == outcome::unknown) throw;
+      throw phase_two_error(*lost, id, decision);  // the earlier attempt may have succeeded
     }
   }
 }

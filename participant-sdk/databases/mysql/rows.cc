@@ -8,30 +8,32 @@ const sql::dialect dialect{
     .now = "(TIMESTAMPDIFF(MICROSECOND,'1970-01-01',UTC_TIMESTAMP(3)) DIV 1000)",
     .text = "_utf8mb4 X'{}'",
     .bytes = "X'{}'",
-    .text_of = "HEX(CONVERT({} USING utf8mb4))",
-    .bytes_of = "HEX({})",
-    .from_no_table = " FROM DUAL",
+    .text_to_hex = "HEX(CONVERT({} USING utf8mb4))",
+    .bytes_to_hex = "HEX({})",
+    .from_dual = " FROM DUAL",
     // The update locks an existing row exclusively, like find(). INSERT IGNORE would take a shared lock, and
     // two transactions that share it could not update the row. LAST_INSERT_ID reveals that the row existed;
     // the affected row count does not if the connection uses CLIENT_FOUND_ROWS.
-    .unless_there = "ON DUPLICATE KEY UPDATE state=IF(LAST_INSERT_ID(1),{}.state,NULL)",
+    .on_conflict_ignore = "ON DUPLICATE KEY UPDATE state=IF(LAST_INSERT_ID(1),{}.state,NULL)",
     .quote = '`',
-    .literal = [](const column_value& of) { return sql::with(dialect.text, sql::in_hex(of.text())); },
-    .locking = " for update",
+    .literal =
+        [](const column_value& value) { return sql::substitute(dialect.text, sql::to_hex(value.text())); },
+    .exclusive_lock = " for update",
     // MariaDB releases shared locks at prepare, so reads take exclusive locks too.
-    .keeping = " for update",
+    .shared_lock = " for update",
     // Always modify the row: after a crash, a prepared branch keeps locks only on the rows that it changed.
-    .raising = "on duplicate key update token = greatest(token, values(token)), uses = uses + 1"};
+    .fence_upsert = "on duplicate key update token = greatest(token, values(token)), uses = uses + 1"};
 
-bool answer_row(session& on, const std::string& version_column, const row_request& about) {
-  sql::answer found;
-  auto problem = on.try_run(sql::statement_for(about, dialect, version_column), &found);
+bool execute_row_request(session& conn, const std::string& version_column, const row_request& request) {
+  sql::query_result found;
+  auto problem = conn.try_run(sql::statement_for(request, dialect, version_column), &found);
   // The affected row count does not distinguish a higher token from an equal one.
-  if (!problem && about.is == row_request::kind::fence)
-    return answer_row(on, "token", {row_request::kind::expect, about.table, about.key, about.version});
-  if (!problem) return found.changed > 0 || !found.rows.empty();
-  const bool is_too_slow = problem->number == 1969 || problem->number == 3024;  // MariaDB, MySQL
-  if (is_too_slow) problem->number = number::lock_wait_timeout;
+  if (!problem && request.operation == row_request::kind::fence)
+    return execute_row_request(conn, "token",
+                               {row_request::kind::expect, request.table, request.key, request.version});
+  if (!problem) return found.affected_rows > 0 || !found.rows.empty();
+  const bool is_statement_timeout = problem->code == 1969 || problem->code == 3024;  // MariaDB, MySQL
+  if (is_statement_timeout) problem->code = code::lock_wait_timeout;
   throw sql::failure(*problem);
 }
 

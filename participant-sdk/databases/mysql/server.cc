@@ -17,57 +17,57 @@
 
 namespace vow::mysql {
 
-std::unique_ptr<database> open(sql::connect_function connect, options with) {
-  auto made = std::make_unique<server>(std::move(connect), std::move(with));
-  const auto first = made->fresh();
-  refuse_unusable(check(*first, made->how()), made->how(), first->home());
+std::unique_ptr<database> open(sql::connect_function connect, options opts) {
+  auto created = std::make_unique<server>(std::move(connect), std::move(opts));
+  const auto first = created->open_unpooled();
+  throw_if_unusable(check(*first, created->config()), created->config(), first->initial_database());
   // Branches on MySQL write to vow_branch; see xa_branch::keep_locks().
   if (first->server().detaches_at_prepare) {
-    made->records()->make();
+    created->records()->create_table();
     for (const char* use : {"INSERT INTO vow_branch SELECT * FROM vow_branch WHERE 1 = 0",
                             "DELETE FROM vow_branch WHERE 1 = 0"})
       first->run(use);
   } else {
-    made->records()->look_for_table();
+    created->records()->detect_table();
   }
-  return made;
+  return created;
 }
 
-server::server(sql::connect_function connect, options with)
+server::server(sql::connect_function connect, options opts)
     : connect_(std::move(connect)),
-      options_(std::move(with)),
+      options_(std::move(opts)),
       sessions_(
-          options_.connections_max, options_.keep_connections, [this] { return open(); },
+          options_.max_connections, options_.keep_connections, [this] { return open(); },
           [this] {
-            return failures::none_free(options_.connections_max, options_.connection_wait.count());
+            return failures::pool_exhausted(options_.max_connections, options_.connection_timeout.count());
           }) {}
 
 // Converts any exception from the application's connect function to vow::error.
-std::unique_ptr<sql::connection> server::connected() const {
+std::unique_ptr<sql::connection> server::call_connect() const {
   try {
     return connect_();
   } catch (const error&) {
     throw;
-  } catch (const std::exception& why) {
-    throw failure({.sqlstate = {}, .words = sdk::without_retry_advice(why), .connection_lost = true},
-                  "connecting");
+  } catch (const std::exception& cause) {
+    throw to_error({.sqlstate = {}, .message = sdk::without_retry_advice(cause), .connection_lost = true},
+                   "connecting");
   }
 }
 
 std::unique_ptr<session> server::open() {
-  auto made = std::make_unique<session>(connected());
+  auto created = std::make_unique<session>(call_connect());
   const std::lock_guard lock(mutex_);
-  if (first_server_.empty()) first_server_ = made->server().identity;
-  is_mariadb_ = made->server().is_mariadb;
-  return made;
+  if (first_server_.empty()) first_server_ = created->server().identity;
+  is_mariadb_ = created->server().is_mariadb;
+  return created;
 }
 
-std::shared_ptr<session> server::fresh() {
-  auto made = open();
-  made->run(setup(*made, instant::max()));
-  return {made.release(), [is_lent = !options_.keep_connections](session* used) {
+std::shared_ptr<session> server::open_unpooled() {
+  auto created = open();
+  created->run(setup_sql(*created, instant::max()));
+  return {created.release(), [is_borrowed = !options_.keep_connections](session* used) {
             const std::unique_ptr<session> last(used);
-            if (is_lent && last->renew()) last->hand_back();
+            if (is_borrowed && last->reset()) last->release_to_pool();
           }};
 }
 
@@ -76,89 +76,91 @@ bool server::is_same_server(const std::string& identity) const {
   return first_server_.empty() || first_server_ == identity;
 }
 
-std::string server::setup(const session& on, instant deadline, const std::string& condition,
-                          sql::isolation level) const {
-  auto wait = options_.lock_wait;
+std::string server::setup_sql(const session& conn, instant deadline, const std::string& condition,
+                              sql::isolation level) const {
+  auto wait = options_.lock_timeout;
   if (deadline != instant::max()) {
-    const auto left = deadline - std::chrono::steady_clock::now();
-    wait = std::min(wait, std::chrono::duration_cast<std::chrono::milliseconds>(left));
+    const auto remaining = deadline - std::chrono::steady_clock::now();
+    wait = std::min(wait, std::chrono::duration_cast<std::chrono::milliseconds>(remaining));
   }
   const auto seconds = std::max<std::int64_t>(1, std::chrono::ceil<std::chrono::seconds>(wait).count());
-  const std::string isolated = on.isolated(level);
+  const std::string isolated = conn.isolation_assignment(level);
   return fmt::format(
       "SET SESSION autocommit=1,{3}{4}"
       "innodb_lock_wait_timeout={0},lock_wait_timeout={0},wait_timeout={1}+9223372036854775807*(NOT({2}))",
-      seconds, options_.silence_max.count(), condition, isolated, isolated.empty() ? "" : ",");
+      seconds, options_.idle_timeout.count(), condition, isolated, isolated.empty() ? "" : ",");
 }
 
-server::lease server::take(instant deadline) {
-  lease on = sessions_.take(std::chrono::steady_clock::now() + options_.connection_wait);
-  while (on.is_reused() && on->try_run(setup(*on, deadline, on->is_at_home()))) on.replace();
-  if (!on.is_reused()) on->run(setup(*on, deadline));
-  return on;
+server::lease server::acquire(instant deadline) {
+  lease conn = sessions_.acquire(std::chrono::steady_clock::now() + options_.connection_timeout);
+  while (conn.is_reused() && conn->try_run(setup_sql(*conn, deadline, conn->unchanged_condition())))
+    conn.replace();
+  if (!conn.is_reused()) conn->run(setup_sql(*conn, deadline));
+  return conn;
 }
 
-server::lease server::take_with_lock(const std::string& lock, instant deadline, bool& has_lock,
-                                     const std::string& then, const std::stop_token& stop) {
+server::lease server::acquire_with_lock(const std::string& lock, instant deadline, bool& has_lock,
+                                        const std::string& next_statement, const std::stop_token& stop) {
   // Branches leave spare connections for the action callbacks that they may wait for.
-  lease on =
-      sessions_.take(std::chrono::steady_clock::now() + options_.connection_wait, sessions_.reserve(), stop);
-  while (on.is_reused()) {
-    const std::string is_at_home = on->is_at_home();
-    const std::string has_got = is_at_home + " AND COALESCE(GET_LOCK('" + lock + "',0),0)=1";
-    has_lock = !on->try_run(setup(*on, deadline, has_got, options_.isolation), then);
-    if (has_lock) return on;
-    if (!on->try_run(setup(*on, deadline, is_at_home, options_.isolation)))
+  lease conn = sessions_.acquire(std::chrono::steady_clock::now() + options_.connection_timeout,
+                                 sessions_.reserve(), stop);
+  while (conn.is_reused()) {
+    const std::string is_unchanged = conn->unchanged_condition();
+    const std::string lock_condition = is_unchanged + " AND COALESCE(GET_LOCK('" + lock + "',0),0)=1";
+    has_lock = !conn->try_run(setup_sql(*conn, deadline, lock_condition, options_.isolation), next_statement);
+    if (has_lock) return conn;
+    if (!conn->try_run(setup_sql(*conn, deadline, is_unchanged, options_.isolation)))
       break;  // another session holds the lock, or the next statement failed
-    on.replace();
+    conn.replace();
   }
-  if (!on.is_reused()) on->run(setup(*on, deadline, "1", options_.isolation));
-  has_lock = take_lock(*on, lock, std::chrono::seconds(0));
-  if (has_lock) on->run(then);
-  return on;
+  if (!conn.is_reused()) conn->run(setup_sql(*conn, deadline, "1", options_.isolation));
+  has_lock = acquire_lock(*conn, lock, std::chrono::seconds(0));
+  if (has_lock) conn->run(next_statement);
+  return conn;
 }
 
-void give_back(server::lease on) {
-  if (on->renew()) on.give_back();
+void release_session(server::lease conn) {
+  if (conn->reset()) conn.release();
 }
 
 // The session holds the branch's lock until the branch finishes or the session ends. It takes the lock before
 // listing prepared branches: a branch that is unlisted while no other session holds its lock is not prepared
 // and never will be.
-std::unique_ptr<branch> server::begin(const beginning& how) {
-  const std::string start = "XA START " + xa_name(how.as);  // throws if the name is malformed
-  bool is_alone = false;
-  lease on = take_with_lock(lock_name(how.as), how.deadline, is_alone, how.may_be_repeated ? "DO 0" : start,
-                            how.gives_way);
+std::unique_ptr<branch> server::begin(const begin_request& request) {
+  const std::string start = "XA START " + xa_name(request.id);  // throws if the name is malformed
+  bool has_lock = false;
+  lease conn = acquire_with_lock(lock_name(request.id), request.deadline, has_lock,
+                                 request.may_be_repeated ? "DO 0" : start, request.cancellation);
   std::vector<preparation> prepared;
-  if (how.may_be_repeated) prepared = prepared_in(*on);
-  const auto found = std::find_if(prepared.begin(), prepared.end(), [&](const preparation& each) {
-    return each.xid == how.as.xid && each.branch == how.as.branch;
+  if (request.may_be_repeated) prepared = list_prepared_branches(*conn);
+  const auto found = std::find_if(prepared.begin(), prepared.end(), [&](const preparation& item) {
+    return item.xid == request.id.xid && item.branch == request.id.branch;
   });
-  if (found == prepared.end() && is_alone) {
-    if (how.may_be_repeated) on->run(start);
-    return std::make_unique<xa_branch>(*this, std::move(on), how.as);
+  if (found == prepared.end() && has_lock) {
+    if (request.may_be_repeated) conn->run(start);
+    return std::make_unique<xa_branch>(*this, std::move(conn), request.id);
   }
-  give_back(std::move(on));
-  if (found == prepared.end()) throw failures::repeated(how.as, "active in another session");
-  throw already_prepared(failures::repeated(how.as, "already prepared as " + found->name()).about(), *found);
+  release_session(std::move(conn));
+  if (found == prepared.end()) throw failures::duplicate_request(request.id, "active in another session");
+  throw already_prepared(
+      failures::duplicate_request(request.id, "already prepared as " + found->name()).info(), *found);
 }
 
-void server::commit_prepared(const preparation& which) { end_by_name(*this, which, ending::commit); }
-void server::rollback_prepared(const preparation& which) { end_by_name(*this, which, ending::rollback); }
+void server::commit_prepared(const preparation& id) { finish_by_name(*this, id, xa_decision::commit); }
+void server::rollback_prepared(const preparation& id) { finish_by_name(*this, id, xa_decision::rollback); }
 
-std::vector<database::found> server::list_prepared() {
-  const std::vector<preparation> prepared = prepared_in(*fresh());
-  return seen_.see(prepared, std::chrono::steady_clock::now());
+std::vector<database::prepared_branch> server::list_prepared() {
+  const std::vector<preparation> prepared = list_prepared_branches(*open_unpooled());
+  return ages_.observe(prepared, std::chrono::steady_clock::now());
 }
 
-bool server::alone(const std::function<void()>& task) {
-  const auto on = fresh();
+bool server::try_run_exclusive(const std::function<void()>& task) {
+  const auto conn = open_unpooled();
   // Hash the database name, because MySQL limits lock names to 64 characters.
-  const std::string lock = "vow.recovery." + std::to_string(sql::hash_of(on->home()));
-  if (!take_lock(*on, lock, std::chrono::seconds(0))) return false;
+  const std::string lock = "vow.recovery." + std::to_string(sql::fnv1a(conn->initial_database()));
+  if (!acquire_lock(*conn, lock, std::chrono::seconds(0))) return false;
   // Release the lock explicitly: the server takes a while to notice a closed session.
-  const sdk::AtExit release([&] { release_lock(*on, lock); });
+  const sdk::ScopeExit release([&] { release_lock(*conn, lock); });
   task();
   return true;
 }
@@ -166,9 +168,9 @@ bool server::alone(const std::function<void()>& task) {
 // MariaDB reports lock waits in a cached table that is never refreshed while it is polled every few
 // milliseconds. Instead, any long-running statement counts as blocked while the server has at least one row
 // lock wait.
-std::vector<std::int64_t> server::waiting(const std::vector<std::int64_t>& sessions,
-                                          std::chrono::milliseconds at_least) {
-  const char* const question =
+std::vector<std::int64_t> server::blocked_sessions(const std::vector<std::int64_t>& sessions,
+                                                   std::chrono::milliseconds min_wait) {
+  const char* const query =
       is_mariadb_
           ? "SELECT id FROM information_schema.processlist WHERE id IN ({}) AND command = 'Query' AND "
             "time_ms > {} AND (SELECT variable_value FROM information_schema.global_status WHERE "
@@ -178,11 +180,13 @@ std::vector<std::int64_t> server::waiting(const std::vector<std::int64_t>& sessi
             "performance_schema.events_statements_current s ON s.thread_id = t.thread_id "
             "WHERE t.processlist_id IN ({}) AND s.timer_wait > {}000000000";
   return sql::numbers(
-      beside_.run(fmt::format(fmt::runtime(question), fmt::join(sessions, ","), at_least.count())));
+      side_connection_.run(fmt::format(fmt::runtime(query), fmt::join(sessions, ","), min_wait.count())));
 }
 
-void server::interrupt(std::int64_t session) { (void)beside_.run(fmt::format("KILL QUERY {}", session)); }
+void server::interrupt(std::int64_t session) {
+  (void)side_connection_.run(fmt::format("KILL QUERY {}", session));
+}
 
-std::vector<finding> server::examine() { return mysql::examine(*fresh(), options_); }
+std::vector<finding> server::diagnose() { return mysql::diagnose(*open_unpooled(), options_); }
 
 }  // namespace vow::mysql

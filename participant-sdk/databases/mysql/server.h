@@ -30,70 +30,73 @@ class server final : public database {
   using lease = sql::pool<session>::lease;
   using instant = std::chrono::steady_clock::time_point;
 
-  server(sql::connect_function connect, options with);
+  server(sql::connect_function connect, options opts);
 
   // If the request is a retry, the original may still be running or may have prepared the branch. The retry
   // must neither repeat the work nor block on rows that the original has locked.
-  [[nodiscard]] std::unique_ptr<branch> begin(const beginning& how) override;
-  void commit_prepared(const preparation& which) override;
-  void rollback_prepared(const preparation& which) override;
+  [[nodiscard]] std::unique_ptr<branch> begin(const begin_request& request) override;
+  void commit_prepared(const preparation& id) override;
+  void rollback_prepared(const preparation& id) override;
   // Lists the branches of the whole server, because XA RECOVER does not report the database.
-  [[nodiscard]] std::vector<found> list_prepared() override;
+  [[nodiscard]] std::vector<prepared_branch> list_prepared() override;
   // Holds the lock on a dedicated connection, so that it is released if the process dies.
-  bool alone(const std::function<void()>& task) override;
-  [[nodiscard]] record::book* records() override { return &records_; }
-  [[nodiscard]] std::string make_fence_table() override;
-  [[nodiscard]] std::vector<std::int64_t> waiting(const std::vector<std::int64_t>& sessions,
-                                                  std::chrono::milliseconds at_least) override;
+  bool try_run_exclusive(const std::function<void()>& task) override;
+  [[nodiscard]] record::store* records() override { return &records_; }
+  [[nodiscard]] std::string create_fence_table() override;
+  [[nodiscard]] std::vector<std::int64_t> blocked_sessions(const std::vector<std::int64_t>& sessions,
+                                                           std::chrono::milliseconds min_wait) override;
   void interrupt(std::int64_t session) override;
-  [[nodiscard]] std::vector<finding> examine() override;
+  [[nodiscard]] std::vector<finding> diagnose() override;
 
   // The remaining methods are internal to the adapter.
 
-  [[nodiscard]] const options& how() const { return options_; }
+  [[nodiscard]] const options& config() const { return options_; }
   // Returns a live session, configured for a transaction that expires at `deadline`. Waits up to
   // options::connection_timeout.
-  [[nodiscard]] lease take(instant deadline = instant::max());
+  [[nodiscard]] lease acquire(instant deadline = instant::max());
   // Returns a session without waiting or configuring it, for a single statement. Throws if none is free.
-  [[nodiscard]] lease take_free() { return sessions_.take(std::chrono::steady_clock::now()); }
+  [[nodiscard]] lease acquire_nowait() { return sessions_.acquire(std::chrono::steady_clock::now()); }
   // Like acquire(), but also tries to take the named lock without waiting, and sets `has_lock` accordingly.
   // Runs `next_statement` if the lock was taken. Usually needs one round trip.
-  [[nodiscard]] lease take_with_lock(const std::string& lock, instant deadline, bool& has_lock,
-                                     const std::string& then = "DO 0", const std::stop_token& stop = {});
+  [[nodiscard]] lease acquire_with_lock(const std::string& lock, instant deadline, bool& has_lock,
+                                        const std::string& next_statement = "DO 0",
+                                        const std::stop_token& stop = {});
   // Opens a connection outside the pool, so that phase two can proceed while prepared branches hold all
   // pooled connections. After use it is closed, or returned to the application's pool.
-  [[nodiscard]] std::shared_ptr<session> fresh();
+  [[nodiscard]] std::shared_ptr<session> open_unpooled();
 
-  [[nodiscard]] sightings& released() { return released_; }
+  [[nodiscard]] branch_ages& released() { return released_; }
   // Returns true if `identity` matches the first server that this object connected to.
   [[nodiscard]] bool is_same_server(const std::string& identity) const;
-  [[nodiscard]] std::size_t lent() const { return sessions_.leased(); }
+  [[nodiscard]] std::size_t leased() const { return sessions_.leased(); }
   [[nodiscard]] std::size_t idle() const { return sessions_.idle(); }
 
  private:
-  [[nodiscard]] std::unique_ptr<sql::connection> connected() const;
+  [[nodiscard]] std::unique_ptr<sql::connection> call_connect() const;
   [[nodiscard]] std::unique_ptr<session> open();
   // Returns the statement that configures a session. It fails with a numeric overflow unless `condition`
   // holds. `condition` must never be NULL.
-  [[nodiscard]] std::string setup(const session& on, instant deadline, const std::string& condition = "1",
-                                  sql::isolation level = sql::isolation::read_committed) const;
+  [[nodiscard]] std::string setup_sql(const session& conn, instant deadline,
+                                      const std::string& condition = "1",
+                                      sql::isolation level = sql::isolation::read_committed) const;
 
   const sql::connect_function connect_;
   const options options_;
-  sightings released_;  // see release.h
-  sightings seen_;
+  branch_ages released_;  // see release.h
+  branch_ages ages_;
   mutable std::mutex mutex_;
   std::string first_server_;  // guarded by mutex_
   std::atomic<bool> is_mariadb_{false};
   sql::pool<session> sessions_;
-  sql::side_connection beside_{connect_, &is_lost, "DO 0"};
-  record_book records_{*this, options_.retention};
+  sql::side_connection side_connection_{connect_, &is_connection_lost, "DO 0"};
+  record_store records_{*this, options_.retention};
 };
 
 // Executes a row request; defined in rows.cc. Throws sql::failure.
-[[nodiscard]] bool answer_row(session& on, const std::string& version_column, const row_request& about);
+[[nodiscard]] bool execute_row_request(session& conn, const std::string& version_column,
+                                       const row_request& request);
 
 // Resets the session and returns it to the pool, or closes it if the reset fails.
-void give_back(server::lease on);
+void release_session(server::lease conn);
 
 }  // namespace vow::mysql

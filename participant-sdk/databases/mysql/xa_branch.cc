@@ -12,223 +12,225 @@
 
 namespace vow::mysql {
 
-std::optional<bool> has_changed_anything(session& on, const std::string& nonce) {
-  sql::answer seen;
+std::optional<bool> has_changed_anything(session& conn, const std::string& nonce) {
+  sql::query_result result;
   const auto problem =
-      on.try_run("SELECT trx_rows_modified, trx_lock_structs, trx_query LIKE '%" + nonce +
-                     "%' FROM information_schema.innodb_trx WHERE trx_mysql_thread_id = CONNECTION_ID()",
-                 &seen);
-  if (problem || seen.rows.size() != 1 || seen.rows[0].at(2) != "1") return std::nullopt;
-  return seen.rows[0][0] != "0" || seen.rows[0][1] != "0";
+      conn.try_run("SELECT trx_rows_modified, trx_lock_structs, trx_query LIKE '%" + nonce +
+                       "%' FROM information_schema.innodb_trx WHERE trx_mysql_thread_id = CONNECTION_ID()",
+                   &result);
+  if (problem || result.rows.size() != 1 || result.rows[0].at(2) != "1") return std::nullopt;
+  return result.rows[0][0] != "0" || result.rows[0][1] != "0";
 }
 
-xa_branch::xa_branch(server& from, server::lease on, const preparation& as)
-    : from_(from),
-      lease_(std::move(on)),
-      is_(as),
-      name_(xa_name(as)),
+xa_branch::xa_branch(server& owner, server::lease conn, const preparation& id)
+    : owner_(owner),
+      lease_(std::move(conn)),
+      id_(id),
+      name_(xa_name(id)),
       server_((*lease_)->server()),
-      handle_(this->on().connection().begin_work()) {}
+      handle_(this->current_session().connection().begin_work()) {}
 
 void* xa_branch::handle() {
-  if (state_ != state::working) throw not_now("cannot run statements");
+  if (state_ != state::active) throw state_error("cannot run statements");
   return handle_;
 }
 
-bool xa_branch::ask(const row_request& about) {
-  if (state_ != state::working) throw not_now("cannot lock rows");
-  return answer_row(on(), from_.how().version_column, about);
+bool xa_branch::access_row(const row_request& request) {
+  if (state_ != state::active) throw state_error("cannot lock rows");
+  return execute_row_request(current_session(), owner_.config().version_column, request);
 }
 
-void xa_branch::keep_session() {
-  server::lease on = std::move(*lease_);
+void xa_branch::release_connection() {
+  server::lease conn = std::move(*lease_);
   lease_.reset();
-  give_back(std::move(on));
+  release_session(std::move(conn));
 }
 
 // Returns false if the server cannot confirm that the branch is read-only.
-bool xa_branch::has_only_read() {
-  return from_.how().find_read_only && has_changed_anything(on(), is_.name()) == false;
+bool xa_branch::is_read_only() {
+  return owner_.config().detect_read_only && has_changed_anything(current_session(), id_.name()) == false;
 }
 
 // MySQL releases all locks of a branch that is prepared without changes, and offers no reliable way to detect
 // that case. Every branch therefore inserts and deletes a row.
 void xa_branch::keep_locks() {
-  const std::string table = table_in(on().home());
-  for (const std::string& each :
-       {fmt::format("INSERT INTO {} VALUES ('{}','{}',{},'','','',NULL,0,0)", table, is_.xid, is_.branch,
-                    is_.nonce),
-        fmt::format("DELETE FROM {} WHERE xid = '{}' AND branch = '{}'", table, is_.xid, is_.branch)}) {
-    const auto problem = on().try_run(each);
+  const std::string table = qualified_table(current_session().initial_database());
+  for (const std::string& statement :
+       {fmt::format("INSERT INTO {} VALUES ('{}','{}',{},'','','',NULL,0,0)", table, id_.xid, id_.branch,
+                    id_.nonce),
+        fmt::format("DELETE FROM {} WHERE xid = '{}' AND branch = '{}'", table, id_.xid, id_.branch)}) {
+    const auto problem = current_session().try_run(statement);
     if (!problem) continue;
-    (void)on().try_run("XA END " + name_);
-    throw give_up(*problem, "the marker write");
+    (void)current_session().try_run("XA END " + name_);
+    throw abort_with(*problem, "the marker write");
   }
 }
 
-ballot xa_branch::prepare() {
-  if (state_ != state::working) throw not_now("cannot prepare");
-  const bool has_changed = on().connection().has_just_changed_rows();
-  if (!has_changed && has_only_read()) {
-    if (const auto problem = on().try_run("XA END " + name_)) throw give_up(*problem, "XA END");
-    roll_back_here();
-    return ballot::read_only;
+prepare_result xa_branch::prepare() {
+  if (state_ != state::active) throw state_error("cannot prepare");
+  const bool has_changed = current_session().connection().last_statement_changed_rows();
+  if (!has_changed && is_read_only()) {
+    if (const auto problem = current_session().try_run("XA END " + name_))
+      throw abort_with(*problem, "XA END");
+    rollback_unprepared();
+    return prepare_result::read_only;
   }
   if (server_.detaches_at_prepare) keep_locks();
-  if (const auto problem = on().try_run("XA END " + name_, "XA PREPARE " + name_)) {
-    if (is_lost(*problem)) return find_out_whether_prepared(*problem);
-    throw give_up(*problem, "XA PREPARE");
+  if (const auto problem = current_session().try_run("XA END " + name_, "XA PREPARE " + name_)) {
+    if (is_connection_lost(*problem)) return resolve_prepare(*problem);
+    throw abort_with(*problem, "XA PREPARE");
   }
   state_ = state::prepared;
   if (server_.detaches_at_prepare) {
     state_ = state::detached;
-    keep_session();
+    release_connection();
   }
-  return ballot::prepared;
+  return prepare_result::prepared;
 }
 
-void xa_branch::commit_alone(const preparation& recorded_as) {
-  if (state_ != state::working) throw not_now("cannot commit");
-  if (!on().connection().has_just_changed_rows() && has_only_read()) return rollback();
-  std::optional<sql::problem> problem;
+void xa_branch::commit_one_phase(const preparation& record_id) {
+  if (state_ != state::active) throw state_error("cannot commit");
+  if (!current_session().connection().last_statement_changed_rows() && is_read_only()) return rollback();
+  std::optional<sql::error_info> error_info;
   const auto run = [&](const std::string& sql) {
-    sql::answer all;
-    problem = on().try_run(sql, &all);
-    if (problem) throw sql::failure(*problem);
-    return all;
+    sql::query_result result;
+    error_info = current_session().try_run(sql, &result);
+    if (error_info) throw sql::failure(*error_info);
+    return result;
   };
   try {
-    sql::record_rows table(run, dialect, table_in(on().home()));
-    const bool is_in_time = table.add({recorded_as, record::kind::alone, {}, record::state::committed, {}});
+    sql::record_rows table(run, dialect, qualified_table(current_session().initial_database()));
+    const bool is_in_time = table.add({record_id, record::kind::one_phase, {}, record::state::committed, {}});
     if (!is_in_time) {
       rollback();
-      throw failures::too_late(is_, "be committed");
+      throw failures::deadline_passed(id_, "be committed");
     }
     run("XA END " + name_);
-  } catch (const sql::failure& why) {
-    throw give_up(why.about(), "the one-phase commit");
+  } catch (const sql::failure& cause) {
+    throw abort_with(cause.info(), "the one-phase commit");
   }
-  if (const auto doubt = on().try_run("XA COMMIT " + name_ + " ONE PHASE"))
-    return settle_alone(recorded_as, *doubt);
-  be_over(ending::commit);
-  keep_session();
+  if (const auto commit_error = current_session().try_run("XA COMMIT " + name_ + " ONE PHASE"))
+    return resolve_one_phase(record_id, *commit_error);
+  set_finished(xa_decision::commit);
+  release_connection();
 }
 
 void xa_branch::commit() {
-  if (state_ == state::over && ended_by_ == ending::commit) return;
-  if (state_ != state::prepared && state_ != state::detached) throw not_now("cannot commit");
-  end(ending::commit);
+  if (state_ == state::finished && decision_ == xa_decision::commit) return;
+  if (state_ != state::prepared && state_ != state::detached) throw state_error("cannot commit");
+  finish(xa_decision::commit);
 }
 
 void xa_branch::rollback() {
-  if (state_ == state::over && ended_by_ == ending::rollback) return;
-  if (state_ == state::over) throw not_now("cannot roll back");
-  if (state_ == state::working) {
-    (void)on().try_run("XA END " + name_);
-    roll_back_here();
+  if (state_ == state::finished && decision_ == xa_decision::rollback) return;
+  if (state_ == state::finished) throw state_error("cannot roll back");
+  if (state_ == state::active) {
+    (void)current_session().try_run("XA END " + name_);
+    rollback_unprepared();
   } else {
-    end(ending::rollback);
+    finish(xa_decision::rollback);
   }
 }
 
-bool xa_branch::is_transient(const std::exception& why) const {
-  if (const auto* known = dynamic_cast<const error*>(&why)) return known->retryable();
-  if (const auto* said = dynamic_cast<const sql::failure*>(&why)) return is_passing(said->about());
-  return state_ == state::working && is_passing(on().connection().problem_of(why));
+bool xa_branch::is_transient(const std::exception& cause) const {
+  if (const auto* known = dynamic_cast<const error*>(&cause)) return known->retryable();
+  if (const auto* info = dynamic_cast<const sql::failure*>(&cause)) return is_retryable(info->info());
+  return state_ == state::active && is_retryable(current_session().connection().describe_error(cause));
 }
 
 // Finishes a detached branch on any pooled session. Returns false if its state remains unknown.
-bool xa_branch::has_ended_anywhere(ending how) {
+bool xa_branch::try_finish_pooled(xa_decision decision) {
   try {
     // Do not wait for a session: those in use may be blocked on this branch.
-    server::lease on = from_.take_free();
-    const auto problem = on->try_run(verb(how) + " " + name_);
-    if (!problem || !is_lost(*problem)) give_back(std::move(on));
+    server::lease conn = owner_.acquire_nowait();
+    const auto problem = conn->try_run(xa_statement(decision) + " " + name_);
+    if (!problem || !is_connection_lost(*problem)) release_session(std::move(conn));
     return !problem;
   } catch (const error&) {
     return false;
   }
 }
 
-void xa_branch::end(ending how) {
+void xa_branch::finish(xa_decision decision) {
   if (state_ == state::prepared) {
-    const auto problem = on().try_run(verb(how) + " " + name_);
+    const auto problem = current_session().try_run(xa_statement(decision) + " " + name_);
     if (!problem) {
-      be_over(how);
-      return keep_session();
+      set_finished(decision);
+      return release_connection();
     }
-    if (!is_lost(*problem) && problem->number != number::xa_unknown) throw not_ended(*problem, is_, how);
+    if (!is_connection_lost(*problem) && problem->code != code::xa_unknown)
+      throw phase_two_error(*problem, id_, decision);
     lease_.reset();
     state_ = state::detached;
   }
-  if (server_.detaches_at_prepare && state_ == state::detached && has_ended_anywhere(how))
-    return be_over(how);
-  end_by_name(from_, is_, how, server_.identity);
-  be_over(how);
+  if (server_.detaches_at_prepare && state_ == state::detached && try_finish_pooled(decision))
+    return set_finished(decision);
+  finish_by_name(owner_, id_, decision, server_.identity);
+  set_finished(decision);
 }
 
 // Any error from COMMIT leaves the outcome unknown, so close the session and consult vow_branch.
-void xa_branch::settle_alone(const preparation& recorded_as, const sql::problem& said) {
-  const error why = failure(said, "XA COMMIT of " + is_.name(), is_.xid);
+void xa_branch::resolve_one_phase(const preparation& record_id, const sql::error_info& info) {
+  const error cause = to_error(info, "XA COMMIT of " + id_.name(), id_.xid);
   lease_.reset();
-  be_over(ending::rollback);
-  const auto until = std::chrono::steady_clock::now() + from_.how().release_wait;
-  const outcome came_to = record::settle_alone(*from_.records(), recorded_as, until);
-  if (came_to == outcome::unknown)
-    throw failures::alone_in_doubt(recorded_as, sdk::without_retry_advice(why));
-  if (came_to == outcome::rolled_back) throw why;
-  be_over(ending::commit);
+  set_finished(xa_decision::rollback);
+  const auto until = std::chrono::steady_clock::now() + owner_.config().release_timeout;
+  const outcome result = record::resolve_one_phase(*owner_.records(), record_id, until);
+  if (result == outcome::unknown)
+    throw failures::one_phase_in_doubt(record_id, sdk::without_retry_advice(cause));
+  if (result == outcome::rolled_back) throw cause;
+  set_finished(xa_decision::commit);
 }
 
-void xa_branch::roll_back_here() {
-  const bool is_confirmed = !on().try_run("XA ROLLBACK " + name_);
-  be_over(ending::rollback);
-  is_confirmed ? keep_session() : lease_.reset();
+void xa_branch::rollback_unprepared() {
+  const bool is_confirmed = !current_session().try_run("XA ROLLBACK " + name_);
+  set_finished(xa_decision::rollback);
+  is_confirmed ? release_connection() : lease_.reset();
 }
 
-error xa_branch::give_up(const sql::problem& said, const std::string& doing) {
-  error why = failure(said, doing + " of " + is_.name(), is_.xid);
+error xa_branch::abort_with(const sql::error_info& info, const std::string& operation) {
+  error cause = to_error(info, operation + " of " + id_.name(), id_.xid);
   // The server has already rolled back the work, usually after a deadlock, and expects XA ROLLBACK.
-  const bool is_rolled_back = said.words.find("ROLLBACK ONLY") != std::string::npos;
+  const bool is_rolled_back = info.message.find("ROLLBACK ONLY") != std::string::npos;
   if (is_rolled_back) {
-    sql::problem as_such = said;
-    as_such.number = number::xa_rolled_back;
-    why = failure(as_such, doing + " of " + is_.name(), is_.xid);
-  } else if (said.number == number::xa_wrong_state || said.number == number::xa_unknown) {
-    why = failures::left_the_branch(is_, doing, said.number, said.words);
+    sql::error_info rollback_info = info;
+    rollback_info.code = code::xa_rolled_back;
+    cause = to_error(rollback_info, operation + " of " + id_.name(), id_.xid);
+  } else if (info.code == code::xa_wrong_state || info.code == code::xa_unknown) {
+    cause = failures::session_left_branch(id_, operation, info.code, info.message);
   }
-  roll_back_here();
-  return why;
+  rollback_unprepared();
+  return cause;
 }
 
-ballot xa_branch::find_out_whether_prepared(const sql::problem& said) {
-  const error why = failure(said, "XA PREPARE of " + is_.name(), is_.xid);
+prepare_result xa_branch::resolve_prepare(const sql::error_info& info) {
+  const error cause = to_error(info, "XA PREPARE of " + id_.name(), id_.xid);
   lease_.reset();
-  state_ = state::doubtful;
+  state_ = state::in_doubt;
   try {
-    const auto another = from_.fresh();
-    const bool has_ended = take_lock(*another, lock_name(is_), from_.how().release_wait);
-    if (has_ended && another->server().identity == server_.identity) {
-      if (is_listed(*another, is_)) {
+    const auto other = owner_.open_unpooled();
+    const bool session_ended = acquire_lock(*other, lock_name(id_), owner_.config().release_timeout);
+    if (session_ended && other->server().identity == server_.identity) {
+      if (is_listed(*other, id_)) {
         state_ = state::detached;
-        return ballot::prepared;
+        return prepare_result::prepared;
       }
-      be_over(ending::rollback);
+      set_finished(xa_decision::rollback);
     }
   } catch (const error&) {  // the branch stays in doubt
   }
-  if (state_ == state::over) throw why;
-  throw failures::preparing_in_doubt(is_, sdk::without_retry_advice(why));
+  if (state_ == state::finished) throw cause;
+  throw failures::prepare_in_doubt(id_, sdk::without_retry_advice(cause));
 }
 
-void xa_branch::be_over(ending how) {
-  state_ = state::over;
-  ended_by_ = how;
+void xa_branch::set_finished(xa_decision decision) {
+  state_ = state::finished;
+  decision_ = decision;
 }
 
-error xa_branch::not_now(const std::string& what) const {
-  static constexpr const char* said[] = {"active", "prepared", "prepared", "in doubt", "finished"};
-  return failures::not_now(is_, said[static_cast<int>(state_)], what);
+error xa_branch::state_error(const std::string& detail) const {
+  static constexpr const char* state_names[] = {"active", "prepared", "prepared", "in doubt", "finished"};
+  return failures::wrong_state(id_, state_names[static_cast<int>(state_)], detail);
 }
 
 }  // namespace vow::mysql

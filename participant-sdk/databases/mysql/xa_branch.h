@@ -41,53 +41,53 @@ namespace vow::mysql {
 // Returns whether the session's transaction has written or locked anything in InnoDB, or nullopt if that is
 // unknown. The server responds from a cache that may be 100 ms old, or older while others read it. A fresh
 // result is recognized because it contains this statement with its `nonce`, so a nonce must never be reused.
-[[nodiscard]] std::optional<bool> has_changed_anything(session& on, const std::string& nonce);
+[[nodiscard]] std::optional<bool> has_changed_anything(session& conn, const std::string& nonce);
 
 class xa_branch final : public branch {
  public:
   // `conn` must hold the branch's lock and have run XA START.
-  xa_branch(server& from, server::lease on, const preparation& as);
+  xa_branch(server& owner, server::lease conn, const preparation& id);
 
   // Valid until prepare(). The server rejects BEGIN, COMMIT, ROLLBACK and DDL in the branch.
   [[nodiscard]] void* handle() override;
-  [[nodiscard]] std::int64_t session_number() const override { return lease_ ? (*lease_)->number() : 0; }
-  [[nodiscard]] bool ask(const row_request& about) override;
-  [[nodiscard]] ballot prepare() override;
+  [[nodiscard]] std::int64_t session_id() const override { return lease_ ? (*lease_)->id() : 0; }
+  [[nodiscard]] bool access_row(const row_request& request) override;
+  [[nodiscard]] prepare_result prepare() override;
   // One-phase commit requires vow_branch, whose row records the outcome.
-  [[nodiscard]] bool can_commit_alone() const override { return from_.records()->is_there(); }
-  void commit_alone(const preparation& recorded_as) override;
+  [[nodiscard]] bool can_commit_one_phase() const override { return owner_.records()->table_exists(); }
+  void commit_one_phase(const preparation& record_id) override;
   void commit() override;
   void rollback() override;
-  [[nodiscard]] bool is_transient(const std::exception& why) const override;
+  [[nodiscard]] bool is_transient(const std::exception& cause) const override;
 
   // Returns the session. Valid only while the branch is active or prepared.
-  [[nodiscard]] session& on() const { return **lease_; }
+  [[nodiscard]] session& current_session() const { return **lease_; }
 
  private:
-  enum class state : std::uint8_t { working, prepared, detached, doubtful, over };
+  enum class state : std::uint8_t { active, prepared, detached, in_doubt, finished };
 
-  [[nodiscard]] bool has_only_read();
+  [[nodiscard]] bool is_read_only();
   void keep_locks();
-  [[nodiscard]] bool has_ended_anywhere(ending how);
-  void end(ending how);
-  void settle_alone(const preparation& recorded_as, const sql::problem& said);
+  [[nodiscard]] bool try_finish_pooled(xa_decision decision);
+  void finish(xa_decision decision);
+  void resolve_one_phase(const preparation& record_id, const sql::error_info& info);
   // Rolls back an unprepared branch. Closes the session if the server does not confirm it.
-  void roll_back_here();
+  void rollback_unprepared();
   // Rolls back the branch and returns the error to throw.
-  [[nodiscard]] error give_up(const sql::problem& said, const std::string& doing);
-  [[nodiscard]] ballot find_out_whether_prepared(const sql::problem& said);
-  void be_over(ending how);
-  void keep_session();
-  [[nodiscard]] error not_now(const std::string& what) const;
+  [[nodiscard]] error abort_with(const sql::error_info& info, const std::string& operation);
+  [[nodiscard]] prepare_result resolve_prepare(const sql::error_info& info);
+  void set_finished(xa_decision decision);
+  void release_connection();
+  [[nodiscard]] error state_error(const std::string& detail) const;
 
-  server& from_;
+  server& owner_;
   std::optional<server::lease> lease_;  // set while active or prepared
-  const preparation is_;
+  const preparation id_;
   const std::string name_;
-  const server_facts server_;
+  const server_info server_;
   void* handle_ = nullptr;
-  state state_ = state::working;
-  ending ended_by_ = ending::rollback;
+  state state_ = state::active;
+  xa_decision decision_ = xa_decision::rollback;
 };
 
 }  // namespace vow::mysql

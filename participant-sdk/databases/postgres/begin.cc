@@ -13,14 +13,14 @@ namespace vow::postgres {
 namespace {
 
 // Returns the name prefix shared by all preparations of a branch.
-std::string prefix_of(const preparation& as) { return "vow." + as.xid + '.' + as.branch + '.'; }
+std::string prefix_of(const preparation& id) { return "vow." + id.xid + '.' + id.branch + '.'; }
 
 // A hash collision between two branches only causes a retryable error.
-std::int64_t lock_named(const std::string& name) { return static_cast<std::int64_t>(sql::hash_of(name)); }
+std::int64_t lock_key(const std::string& name) { return static_cast<std::int64_t>(sql::fnv1a(name)); }
 
 // Returns an SQL condition on pg_locks that matches the named lock.
 std::string is_lock(const std::string& name) {
-  return fmt::format("(objsubid = 1 and classid::bigint << 32 | objid::bigint = {})", lock_named(name));
+  return fmt::format("(objsubid = 1 and classid::bigint << 32 | objid::bigint = {})", lock_key(name));
 }
 
 std::string begin_sql(isolation level, std::chrono::milliseconds lock_timeout) {
@@ -32,61 +32,61 @@ std::string begin_sql(isolation level, std::chrono::milliseconds lock_timeout) {
                      std::max<std::int64_t>(1, lock_timeout.count()));
 }
 
-std::string guard_sql(const preparation& as) {
-  const std::string prefix = prefix_of(as);
+std::string guard_sql(const preparation& id) {
+  const std::string prefix = prefix_of(id);
   return fmt::format(
       "with guard as (select pg_try_advisory_xact_lock({}) and pg_try_advisory_xact_lock({}) as got) "
       "select set_config('{}', '{}', true), guard.got, "
       "(select gid from pg_catalog.pg_prepared_xacts where guard.got is not null and database = "
       "current_database() "
       "and left(gid, {}) = '{}' order by prepared limit 1) from guard",
-      lock_named(prefix), lock_named(as.name()), mark, as.name(), prefix.size(), prefix);
+      lock_key(prefix), lock_key(id.name()), marker_setting, id.name(), prefix.size(), prefix);
 }
 
 }  // namespace
 
-void begin_on(server& in, sql::pool<session>::lease& on, const preparation& as,
-              std::chrono::milliseconds lock_timeout, bool may_be_repeated) {
+void begin_transaction(server& owner, sql::pool<session>::lease& conn, const preparation& id,
+                       std::chrono::milliseconds lock_timeout, bool may_be_repeated) {
   for (;;) {
     try {
-      const std::string first = begin_sql(in.how().isolation, lock_timeout) + on->work_role();
+      const std::string first = begin_sql(owner.config().isolation, lock_timeout) + conn->work_role_sql();
       if (!may_be_repeated) {
-        on->run(fmt::format("{}set local {} = '{}'", first, mark, as.name()));
+        conn->run(fmt::format("{}set local {} = '{}'", first, marker_setting, id.name()));
         return;
       }
-      const auto row = on->run(first + guard_sql(as)).rows.at(0);
-      preparation there;
-      const bool is_there = row[2] && preparation::parse(*row[2], there);
-      if (!is_there && sql::is_true(row[1])) return;
-      roll_back(on);
-      if (is_there) throw already_prepared(failures::there_already(there).about(), there);
-      throw failures::another_is_at_it(as);
-    } catch (const sql::failure& why) {
-      const sql::problem said = on->problem_of(why);
-      if (!on.is_reused() || !is_lost(said))
-        throw failures::not_begun.retryable_if(is_passing(said))(as, said.words);
+      const auto row = conn->run(first + guard_sql(id)).rows.at(0);
+      preparation existing;
+      const bool exists = row[2] && preparation::parse(*row[2], existing);
+      if (!exists && sql::is_true(row[1])) return;
+      rollback_and_release(conn);
+      if (exists) throw already_prepared(failures::duplicate_prepared(existing).info(), existing);
+      throw failures::duplicate_active(id);
+    } catch (const sql::failure& cause) {
+      const sql::error_info info = conn->describe_error(cause);
+      if (!conn.is_reused() || !is_connection_lost(info))
+        throw failures::begin_failed.retryable_if(is_retryable(info))(id, info.message);
     }
-    in.replace_dead(on);  // the connection died while idle, so nothing ran on it
+    owner.replace_dead(conn);  // the connection died while idle, so nothing ran on it
   }
 }
 
-void roll_back(sql::pool<session>::lease& on) noexcept {
+void rollback_and_release(sql::pool<session>::lease& conn) noexcept {
   try {
-    on->end_work();
-    on->renew();
-    on.give_back();
+    conn->end_work();
+    conn->reset();
+    conn.release();
   } catch (const std::exception&) {
     // Closing the session rolls back the work instead.
   }
 }
 
-std::string is_other_lock(const preparation& as) {
-  return fmt::format("not ({} or {})", is_lock(prefix_of(as)), is_lock(as.name()));
+std::string is_other_lock(const preparation& id) {
+  return fmt::format("not ({} or {})", is_lock(prefix_of(id)), is_lock(id.name()));
 }
 
-std::string request_has_its_lock(const preparation& as) {
+std::string request_lock_is_held(const preparation& id) {
   return fmt::format("exists (select from pg_catalog.pg_locks where locktype = 'advisory' and {})",
-                     is_lock(as.name()));
+                     is_lock(id.name()));
 }
 
 }  // namespace vow::postgres

@@ -25,18 +25,18 @@ namespace vow::postgres {
 class server;
 
 // Begins the transaction on `conn`. If `may_be_repeated` is set, throws on a duplicate.
-void begin_on(server& in, sql::pool<session>::lease& on, const preparation& as,
-              std::chrono::milliseconds lock_timeout, bool may_be_repeated);
+void begin_transaction(server& owner, sql::pool<session>::lease& conn, const preparation& id,
+                       std::chrono::milliseconds lock_timeout, bool may_be_repeated);
 
 // Rolls back the transaction, resets the session and returns it to the pool.
-void roll_back(sql::pool<session>::lease& on) noexcept;
+void rollback_and_release(sql::pool<session>::lease& conn) noexcept;
 
 // Name of a transaction-local setting. It disappears if the application ends the transaction itself.
-inline constexpr const char* mark = "vow.branch";
+inline constexpr const char* marker_setting = "vow.branch";
 
 // Returns an SQL condition on a row of pg_locks that holds for all locks except the two above.
-[[nodiscard]] std::string is_other_lock(const preparation& as);
+[[nodiscard]] std::string is_other_lock(const preparation& id);
 // Returns an SQL condition that holds while the request's lock is held.
-[[nodiscard]] std::string request_has_its_lock(const preparation& as);
+[[nodiscard]] std::string request_lock_is_held(const preparation& id);
 
 }  // namespace vow::postgres

@@ -13,21 +13,22 @@ namespace vow::postgres {
 namespace {
 
 // Must never change: all SDK versions share this lock.
-constexpr std::int64_t making_lock = 0x766f772e'6d616b65;  // "vow.make"
+constexpr std::int64_t create_table_lock = 0x766f772e'6d616b65;  // "vow.make"
 
-error not_done(const preparation& as, const sql::problem& why) {
-  return failures::not_done.retryable_if(is_lost(why) || is_passing(why))(as, why.words);
+error local_transaction_error(const preparation& id, const sql::error_info& cause) {
+  return failures::local_transaction_failed.retryable_if(is_connection_lost(cause) || is_retryable(cause))(
+      id, cause.message);
 }
 
-void commit(session& on, const preparation& as) {
-  const auto found = on.run(fmt::format("select current_setting('{}', true)", mark));
-  if (sql::text(found.rows.at(0)[0]) != as.name()) throw failures::ended_by_its_work(as);
+void commit(session& conn, const preparation& id) {
+  const auto found = conn.run(fmt::format("select current_setting('{}', true)", marker_setting));
+  if (sql::text(found.rows.at(0)[0]) != id.name()) throw failures::ended_by_application(id);
   try {
-    on.run("set constraints all immediate; " + on.all_as_new() + "; commit");
-  } catch (const sql::failure& why) {
-    const sql::problem said = on.problem_of(why);
-    if (leaves_doubt(said)) throw failures::local_commit_in_doubt(as, said.words);
-    throw not_done(as, said);
+    conn.run("set constraints all immediate; " + conn.full_reset_sql() + "; commit");
+  } catch (const sql::failure& cause) {
+    const sql::error_info info = conn.describe_error(cause);
+    if (is_outcome_unknown(info)) throw failures::local_commit_in_doubt(id, info.message);
+    throw local_transaction_error(id, info);
   }
 }
 
@@ -35,18 +36,19 @@ void commit(session& on, const preparation& as) {
 
 // Checks for the table first, because a role with access to it may lack the CREATE privilege. The lock is
 // needed because concurrent CREATE TABLE statements can fail despite IF NOT EXISTS.
-void make_table(session& on, std::string_view name, std::string_view statement) {
-  if (!sql::is_true(on.run(fmt::format("select to_regclass('{}') is not null", name)).rows.at(0)[0]))
-    on.run(fmt::format("select pg_advisory_xact_lock({}); {}", making_lock, statement));
+void create_if_missing(session& conn, std::string_view name, std::string_view statement) {
+  if (!sql::is_true(conn.run(fmt::format("select to_regclass('{}') is not null", name)).rows.at(0)[0]))
+    conn.run(fmt::format("select pg_advisory_xact_lock({}); {}", create_table_lock, statement));
 }
 
-void record_book::make() {
-  in_.reading("creating the table vow_branch", [](session& on) { make_table(on, "vow_branch", table_sql); });
-  look_for_table();
+void record_store::create_table() {
+  server_.with_session("creating the table vow_branch",
+                       [](session& conn) { create_if_missing(conn, "vow_branch", table_sql); });
+  detect_table();
 }
 
-void record_book::look_for_table() {
-  const sql::answer found = in_.read("looking up the table vow_branch", R"(
+void record_store::detect_table() {
+  const sql::query_result found = server_.read("looking up the table vow_branch", R"(
       select quote_ident(nspname) || '.vow_branch' from pg_catalog.pg_class t
         join pg_catalog.pg_namespace n on n.oid = relnamespace
        where t.oid = to_regclass('vow_branch') and has_table_privilege(t.oid, 'select')
@@ -56,50 +58,51 @@ void record_book::look_for_table() {
   table_ = found.rows.empty() ? std::string() : sql::text(found.rows[0][0]);
 }
 
-std::string record_book::table() const {
+std::string record_store::table() const {
   const std::lock_guard lock(mutex_);
   return table_;
 }
 
-void record_book::transact(const preparation& as, const transaction& work) {
-  server::lease on = in_.take(server::purpose::step);
-  begin_on(in_, on, as, in_.how().lock_timeout, false);
+void record_store::transact(const preparation& id, const transaction& work) {
+  server::lease conn = server_.acquire(server::purpose::step);
+  begin_transaction(server_, conn, id, server_.config().lock_timeout, false);
   bool is_committed = false;
-  const sdk::AtExit end([&] { is_committed ? on.give_back() : roll_back(on); });
+  const sdk::ScopeExit end([&] { is_committed ? conn.release() : rollback_and_release(conn); });
   // The application may have changed the role.
-  const auto run = [&](const std::string& sql) { return on->run_as_login(sql); };
-  const auto ask = [&](const row_request& about) {
+  const auto run = [&](const std::string& sql) { return conn->run_as_login(sql); };
+  const auto access_row = [&](const row_request& request) {
     try {
-      return in_.ask(*on, about);
-    } catch (const sql::failure& why) {
-      const sql::problem said = on->problem_of(why);
-      if (is_lost(said) || is_passing(said)) throw not_done(as, said);
+      return server_.execute_row_request(*conn, request);
+    } catch (const sql::failure& cause) {
+      const sql::error_info info = conn->describe_error(cause);
+      if (is_connection_lost(info) || is_retryable(info)) throw local_transaction_error(id, info);
       throw;
     }
   };
   try {
-    sql::record_rows rows(run, dialect, is_there() ? table() : "vow_branch", ask);
-    work(on->begin_work(), rows);
-    commit(*on, as);
-    on->end_work();
+    sql::record_rows rows(run, dialect, table_exists() ? table() : "vow_branch", access_row);
+    work(conn->begin_work(), rows);
+    commit(*conn, id);
+    conn->end_work();
     is_committed = true;
   } catch (const error&) {
     throw;
-  } catch (const std::exception& why) {
+  } catch (const std::exception& cause) {
     // Report transient database errors as retryable; rethrow the application's other exceptions.
-    const sql::problem said = on->problem_of(why);
-    const bool is_ours = dynamic_cast<const sql::failure*>(&why) != nullptr;
-    if (is_ours || is_lost(said) || is_passing(said)) throw not_done(as, said);
+    const sql::error_info info = conn->describe_error(cause);
+    const bool is_sdk_statement = dynamic_cast<const sql::failure*>(&cause) != nullptr;
+    if (is_sdk_statement || is_connection_lost(info) || is_retryable(info))
+      throw local_transaction_error(id, info);
     throw;
   }
 }
 
-void record_book::with_table(const std::string& doing, const table_use& use) {
-  in_.reading(doing, [&](session& on) {
+void record_store::with_table(const std::string& operation, const table_use& use) {
+  server_.with_session(operation, [&](session& conn) {
     try {
-      use([&](const std::string& sql) { return on.run(sql); });
-    } catch (const sql::failure& why) {
-      if (why.about().sqlstate != "42P01") throw;
+      use([&](const std::string& sql) { return conn.run(sql); });
+    } catch (const sql::failure& cause) {
+      if (cause.info().sqlstate != "42P01") throw;
     }
   });
 }

@@ -15,17 +15,18 @@ class session;
 extern const sql::dialect dialect;
 
 // Runs `statement` unless the table exists.
-void make_table(session& on, std::string_view name, std::string_view statement);
+void create_if_missing(session& conn, std::string_view name, std::string_view statement);
 
 // Thread-safe. The table is located through the session's search_path.
-class record_book final : public sql::book {
+class record_store final : public sql::store {
  public:
-  record_book(server& in, std::chrono::milliseconds retention) : book(dialect, retention), in_(in) {}
+  record_store(server& owner, std::chrono::milliseconds retention)
+      : store(dialect, retention), server_(owner) {}
 
-  void make() override;
-  void look_for_table() override;
-  [[nodiscard]] bool is_there() const override { return !table().empty(); }
-  void transact(const preparation& as, const transaction& work) override;
+  void create_table() override;
+  void detect_table() override;
+  [[nodiscard]] bool table_exists() const override { return !table().empty(); }
+  void transact(const preparation& id, const transaction& work) override;
 
   // Returns the schema-qualified name, since the application may change search_path. Returns an empty string
   // if the table is missing or inaccessible.
@@ -38,9 +39,9 @@ class record_book final : public sql::book {
       "create index if not exists vow_branch_state on vow_branch (state, created_at)";
 
  private:
-  void with_table(const std::string& doing, const table_use& use) override;
+  void with_table(const std::string& operation, const table_use& use) override;
 
-  server& in_;
+  server& server_;
   mutable std::mutex mutex_;
   std::string table_;  // guarded by mutex_
 };

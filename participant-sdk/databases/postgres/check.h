@@ -12,14 +12,14 @@ namespace vow::postgres {
 
 // Checks the server's configuration. `second` is another connection from the same source, used to detect a
 // pooler in transaction mode.
-[[nodiscard]] std::vector<finding> check(sql::connection& on, const options& allowed = {},
-                                         sql::connection* beside = nullptr);
+[[nodiscard]] std::vector<finding> check(sql::connection& conn, const options& opts = {},
+                                         sql::connection* second = nullptr);
 // Like the overload above, but opens and releases its own connections.
-[[nodiscard]] std::vector<finding> check(const sql::connect_function& connect, const options& allowed = {});
+[[nodiscard]] std::vector<finding> check(const sql::connect_function& connect, const options& opts = {});
 // Runs check(), and also checks the owners of prepared branches, vow_branch and the version columns.
-[[nodiscard]] std::vector<finding> examine(const sql::connect_function& connect, const options& how = {});
+[[nodiscard]] std::vector<finding> diagnose(const sql::connect_function& connect, const options& opts = {});
 
 // Throws if any finding is an error.
-void refuse_if_unfit(const std::vector<finding>& found);
+void throw_if_unusable(const std::vector<finding>& found);
 
 }  // namespace vow::postgres

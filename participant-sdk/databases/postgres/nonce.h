@@ -20,22 +20,22 @@
 
 namespace vow::postgres {
 
-[[nodiscard]] inline std::uint64_t nonce_of(const identity& at, std::int64_t number) {
-  return at.tag() << 32 | static_cast<std::uint32_t>(number);
+[[nodiscard]] inline std::uint64_t make_nonce(const identity& origin, std::int64_t txid) {
+  return origin.tag() << 32 | static_cast<std::uint32_t>(txid);
 }
 
-[[nodiscard]] inline bool was_prepared_at(const identity& at, const preparation& which) {
-  return which.nonce >> 32 == at.tag();
+[[nodiscard]] inline bool was_prepared_at(const identity& origin, const preparation& id) {
+  return id.nonce >> 32 == origin.tag();
 }
 
 // Returns an SQL expression that yields 'committed', 'aborted', 'in progress', or NULL if the status is
 // unknown. It expands the low 32 bits to the transaction ID nearest to the current one.
-[[nodiscard]] inline std::string status_sql(const preparation& which) {
+[[nodiscard]] inline std::string status_sql(const preparation& id) {
   return fmt::format(
       "(select case when number between 1 and next - 1 then txid_status(number) end from "
       "txid_snapshot_xmax(txid_current_snapshot()) as next, "
       "lateral (select next + (({} - next + 2147483648) & 4294967295) - 2147483648 as number) as whole)",
-      static_cast<std::uint32_t>(which.nonce));
+      static_cast<std::uint32_t>(id.nonce));
 }
 
 }  // namespace vow::postgres

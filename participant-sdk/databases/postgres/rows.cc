@@ -9,9 +9,9 @@ namespace {
 
 // Returns an untyped literal, which the server coerces to the column's type. Quotes and backslashes are
 // hex-escaped, so the literal is safe under any client encoding and server setting.
-std::string literal(const column_value& of) {
+std::string literal(const column_value& value) {
   std::string text = "E'";
-  for (const char c : of.text()) {
+  for (const char c : value.text()) {
     if (c == '\'' || c == '\\' || c == '\0') {
       text += fmt::format("\\x{:02x}", static_cast<unsigned>(c));
     } else {
@@ -23,8 +23,8 @@ std::string literal(const column_value& of) {
 
 // Describes the transaction that locks the row, using the row's xmax. Returns an empty string if the holder
 // is unknown, as with shared locks.
-std::string holder_of(server& in, const row_request& about) {
-  const std::string asked = fmt::format(
+std::string holder_of(server& owner, const row_request& request) {
+  const std::string query = fmt::format(
       R"(with by as (select xmax::text as number from {} limit 1)
          select coalesce(
            (select format('%s, prepared %s s ago', gid, extract(epoch from clock_timestamp() - prepared)::int)
@@ -33,11 +33,11 @@ std::string holder_of(server& in, const row_request& about) {
                           coalesce(nullif(application_name, ''), usename),
                           extract(epoch from clock_timestamp() - xact_start)::int)
               from pg_catalog.pg_stat_activity, by where backend_xid::text = number)))",
-      sql::place_of(about, dialect));
+      sql::from_clause(request, dialect));
   try {
-    server::lease on = in.take_spare();
-    const sql::answer found = on->run(asked);
-    on.give_back();
+    server::lease conn = owner.acquire_spare();
+    const sql::query_result found = conn->run(query);
+    conn.release();
     return found.rows.empty() ? std::string() : sql::text(found.rows[0][0]);
   } catch (const std::exception&) {
     return {};  // best effort: the lock timeout is reported without the holder
@@ -49,41 +49,42 @@ std::string holder_of(server& in, const row_request& about) {
 const sql::dialect dialect{.now = "(extract(epoch from clock_timestamp()) * 1000)::bigint",
                            .text = "convert_from(decode('{}', 'hex'), 'UTF8')",
                            .bytes = "decode('{}', 'hex')",
-                           .text_of = "encode(convert_to({}, 'UTF8'), 'hex')",
-                           .bytes_of = "encode({}, 'hex')",
-                           .unless_there = "on conflict do nothing",
+                           .text_to_hex = "encode(convert_to({}, 'UTF8'), 'hex')",
+                           .bytes_to_hex = "encode({}, 'hex')",
+                           .on_conflict_ignore = "on conflict do nothing",
                            .quote = '"',
                            .literal = literal,
-                           .locking = " for update",
-                           .keeping = " for share"};
+                           .exclusive_lock = " for update",
+                           .shared_lock = " for share"};
 
-bool server::ask(session& on, const row_request& about) {
+bool server::execute_row_request(session& conn, const row_request& request) {
   try {
-    const sql::answer found = on.run(sql::statement_for(about, dialect, options_.version_column));
-    return found.changed > 0 || !found.rows.empty();
-  } catch (const sql::failure& why) {
-    sql::problem said = why.about();
-    const bool is_held =
-        said.sqlstate == "55P03" || said.sqlstate == "57014";  // lock_timeout or statement_timeout
-    if (!is_held) throw;
-    said.sqlstate = "55P03";
-    if (const std::string by = holder_of(*this, about); !by.empty())
-      said.words = trimmed(said.words) + ", held by " + by;
-    throw sql::failure(said);
+    const sql::query_result found = conn.run(sql::statement_for(request, dialect, options_.version_column));
+    return found.affected_rows > 0 || !found.rows.empty();
+  } catch (const sql::failure& cause) {
+    sql::error_info info = cause.info();
+    const bool is_timeout =
+        info.sqlstate == "55P03" || info.sqlstate == "57014";  // lock_timeout or statement_timeout
+    if (!is_timeout) throw;
+    info.sqlstate = "55P03";
+    if (const std::string holder = holder_of(*this, request); !holder.empty())
+      info.message = trimmed(info.message) + ", held by " + holder;
+    throw sql::failure(info);
   }
 }
 
-std::string server::make_fence_table() {
+std::string server::create_fence_table() {
   std::string name;
-  reading("creating the table vow_fence", [&](session& on) {
+  with_session("creating the table vow_fence", [&](session& conn) {
     // Fence checks run under the application's role.
     const std::string role =
-        sql::text(on.run(on.work_role() + "; select quote_ident(current_user)").rows.at(0)[0]);
-    make_table(on, "vow_fence",
-               "create table if not exists vow_fence (name text primary key, token bigint not null); grant "
-               "select, insert, update on vow_fence to " +
-                   role);
-    const auto found = on.run(
+        sql::text(conn.run(conn.work_role_sql() + "; select quote_ident(current_user)").rows.at(0)[0]);
+    create_if_missing(
+        conn, "vow_fence",
+        "create table if not exists vow_fence (name text primary key, token bigint not null); grant "
+        "select, insert, update on vow_fence to " +
+            role);
+    const auto found = conn.run(
         "select nspname from pg_catalog.pg_class t join pg_catalog.pg_namespace n on n.oid = relnamespace "
         "where t.oid = to_regclass('vow_fence')");
     name = sql::text(found.rows.at(0)[0]) + ".vow_fence";

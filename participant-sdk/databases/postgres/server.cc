@@ -20,158 +20,167 @@ namespace {
 // Must never change: all SDK versions share this lock.
 constexpr std::int64_t recovery_lock = 0x766f772e'72656376;  // "vow.recv"
 
-std::string verb(bool commits) { return commits ? "commit prepared" : "rollback prepared"; }
+std::string phase_two_statement(bool is_commit) {
+  return is_commit ? "commit prepared" : "rollback prepared";
+}
 
 // Handles a prepared transaction that the server did not find. Returns an error unless the branch already has
 // the requested outcome. A branch lost in a failover counts as rolled back.
-std::optional<error> problem_if_gone(session& on, bool commits, const preparation& which,
-                                     const identity* home) {
-  const auto status = on.run("select " + status_sql(which)).rows.at(0)[0];
-  const identity at = on.identity_now();
-  const bool is_there = home != nullptr ? *home == at : was_prepared_at(at, which);
-  if (is_there && status == (commits ? "aborted" : "committed"))
-    return failures::ended_otherwise(which, verb(commits), commits ? "rolled back" : "committed");
-  if (!commits || (is_there && status == "committed")) return std::nullopt;
-  return failures::end_unknown(
-      which, is_there ? "the server no longer knows its outcome"
-                      : "it was not prepared on the current server (" + at.text() + ")");
+std::optional<error> check_missing_branch(session& conn, bool is_commit, const preparation& id,
+                                          const identity* origin) {
+  const auto status = conn.run("select " + status_sql(id)).rows.at(0)[0];
+  const identity current = conn.current_identity();
+  const bool is_origin = origin != nullptr ? *origin == current : was_prepared_at(current, id);
+  if (is_origin && status == (is_commit ? "aborted" : "committed"))
+    return failures::outcome_mismatch(id, phase_two_statement(is_commit),
+                                      is_commit ? "rolled back" : "committed");
+  if (!is_commit || (is_origin && status == "committed")) return std::nullopt;
+  return failures::branch_missing(
+      id, is_origin ? "the server no longer knows its outcome"
+                    : "it was not prepared on the current server (" + current.text() + ")");
 }
 
 }  // namespace
 
-std::unique_ptr<database> open(sql::connect_function connect, options how) {
-  refuse_if_unfit(check(connect, how));
-  auto made = std::make_unique<server>(std::move(connect), std::move(how));
-  made->records()->look_for_table();
-  return made;
+std::unique_ptr<database> open(sql::connect_function connect, options opts) {
+  throw_if_unusable(check(connect, opts));
+  auto created = std::make_unique<server>(std::move(connect), std::move(opts));
+  created->records()->detect_table();
+  return created;
 }
 
-server::server(sql::connect_function connect, options how)
+server::server(sql::connect_function connect, options opts)
     : connect_(std::move(connect)),
-      options_(std::move(how)),
+      options_(std::move(opts)),
       sessions_(
-          options_.connections_max, options_.keep_connections, [this] { return open(); },
-          [this] { return failures::no_connection_free(options_.connections_max); }) {}
+          options_.max_connections, options_.keep_connections, [this] { return open(); },
+          [this] { return failures::pool_exhausted(options_.max_connections); }) {}
 
 std::unique_ptr<session> server::open() const {
   try {
-    auto made = std::make_unique<session>(connect_(), options_);
+    auto created = std::make_unique<session>(connect_(), options_);
     // A session on a standby would survive promotion and tag its branches with the wrong timeline.
-    if (made->identity().timeline == 0) throw std::runtime_error("the server is a standby");
-    return made;
-  } catch (const std::exception& why) {
-    throw failures::not_connected(trimmed(why.what()));
+    if (created->identity().timeline == 0) throw std::runtime_error("the server is a standby");
+    return created;
+  } catch (const std::exception& cause) {
+    throw failures::connect_failed(trimmed(cause.what()));
   }
 }
 
-server::lease server::take(purpose of, const std::stop_token& stop) {
+server::lease server::acquire(purpose priority, const std::stop_token& stop) {
   const auto until = std::chrono::steady_clock::now() + options_.connection_timeout;
-  return sessions_.take(until, static_cast<std::size_t>(of) * sessions_.reserve(), stop);
+  return sessions_.acquire(until, static_cast<std::size_t>(priority) * sessions_.reserve(), stop);
 }
 
-void server::replace_dead(lease& one) {
+void server::replace_dead(lease& conn) {
   sessions_.drop_idle();
-  one.replace();
+  conn.replace();
 }
 
-std::unique_ptr<branch> server::begin(const beginning& how) {
-  const auto left =
-      std::chrono::duration_cast<std::chrono::milliseconds>(how.deadline - std::chrono::steady_clock::now());
-  lease on = take(purpose::work, how.gives_way);
-  begin_on(*this, on, how.as, std::min(left, options_.lock_timeout), how.may_be_repeated);
-  return std::make_unique<xa_branch>(*this, how, std::move(on));
+std::unique_ptr<branch> server::begin(const begin_request& request) {
+  const auto remaining = std::chrono::duration_cast<std::chrono::milliseconds>(
+      request.deadline - std::chrono::steady_clock::now());
+  lease conn = acquire(purpose::work, request.cancellation);
+  begin_transaction(*this, conn, request.id, std::min(remaining, options_.lock_timeout),
+                    request.may_be_repeated);
+  return std::make_unique<xa_branch>(*this, request, std::move(conn));
 }
 
-void server::end(bool commits, const preparation& which, const identity* home) {
-  const auto until = std::chrono::steady_clock::now() + options_.doubt_timeout;
+void server::finish(bool is_commit, const preparation& id, const identity* origin) {
+  const auto until = std::chrono::steady_clock::now() + options_.in_doubt_timeout;
   for (;;) {
     std::string problem;
     try {
-      lease on = take(until);
-      if (try_to_end(on, commits, which, home, problem)) return;
-    } catch (const error& why) {
-      if (!why.retryable()) throw;
-      problem = sdk::without_retry_advice(why);
+      lease conn = acquire(until);
+      if (try_finish(conn, is_commit, id, origin, problem)) return;
+    } catch (const error& cause) {
+      if (!cause.retryable()) throw;
+      problem = sdk::without_retry_advice(cause);
     }
-    if (std::chrono::steady_clock::now() >= until) throw failures::not_ended(which, verb(commits), problem);
-    std::this_thread::sleep_for(retry_pause);
+    if (std::chrono::steady_clock::now() >= until)
+      throw failures::phase_two_failed(id, phase_two_statement(is_commit), problem);
+    std::this_thread::sleep_for(retry_backoff);
   }
 }
 
-bool server::try_to_end(lease& on, bool commits, const preparation& which, const identity* home,
+bool server::try_finish(lease& conn, bool is_commit, const preparation& id, const identity* origin,
                         std::string& problem) {
   try {
-    std::optional<error> wrong;
+    std::optional<error> mismatch;
     try {
-      on->run(verb(commits) + " '" + which.name() + "'");
-    } catch (const sql::failure& why) {
-      if (why.about().sqlstate != "42704") throw;
-      wrong = problem_if_gone(*on, commits, which, home);
+      conn->run(phase_two_statement(is_commit) + " '" + id.name() + "'");
+    } catch (const sql::failure& cause) {
+      if (cause.info().sqlstate != "42704") throw;
+      mismatch = check_missing_branch(*conn, is_commit, id, origin);
     }
-    on.give_back();
-    if (wrong) throw *wrong;
+    conn.release();
+    if (mismatch) throw *mismatch;
     return true;
-  } catch (const sql::failure& why) {
-    const sql::problem said = on->problem_of(why);
-    problem = said.words;
-    if (is_lost(said)) return false;
-    on.give_back();
-    if (said.sqlstate == "42501") throw failures::not_permitted(which, verb(commits), said.words);
-    if (said.sqlstate == "0A000") throw failures::wrong_database(which, verb(commits), said.words);
-    const bool is_being_ended = said.sqlstate == "55000";  // by a concurrent session
-    if (!is_being_ended && !is_passing(said)) throw failures::not_ended(which, verb(commits), said.words);
+  } catch (const sql::failure& cause) {
+    const sql::error_info info = conn->describe_error(cause);
+    problem = info.message;
+    if (is_connection_lost(info)) return false;
+    conn.release();
+    if (info.sqlstate == "42501")
+      throw failures::not_permitted(id, phase_two_statement(is_commit), info.message);
+    if (info.sqlstate == "0A000")
+      throw failures::wrong_database(id, phase_two_statement(is_commit), info.message);
+    const bool is_busy = info.sqlstate == "55000";  // by a concurrent session
+    if (!is_busy && !is_retryable(info))
+      throw failures::phase_two_failed(id, phase_two_statement(is_commit), info.message);
     return false;
   }
 }
 
-void server::reading(const std::string& doing, const std::function<void(session& on)>& read) {
-  for (lease on = take();; replace_dead(on)) {
+void server::with_session(const std::string& operation, const std::function<void(session& conn)>& read) {
+  for (lease conn = acquire();; replace_dead(conn)) {
     try {
-      read(*on);
-      return on.give_back();
-    } catch (const std::exception& why) {
-      const sql::problem said = on->problem_of(why);
-      if (!on.is_reused() || !is_lost(said)) throw failures::not_readable(doing, said.words);
+      read(*conn);
+      return conn.release();
+    } catch (const std::exception& cause) {
+      const sql::error_info info = conn->describe_error(cause);
+      if (!conn.is_reused() || !is_connection_lost(info))
+        throw failures::query_failed(operation, info.message);
     }
   }
 }
 
-sql::answer server::read(const std::string& doing, const std::string& query) {
-  sql::answer found;
-  reading(doing, [&](session& on) { found = on.run(query); });
+sql::query_result server::read(const std::string& operation, const std::string& query) {
+  sql::query_result found;
+  with_session(operation, [&](session& conn) { found = conn.run(query); });
   return found;
 }
 
 // Uses statement_timestamp() because clock_timestamp() would differ for each row.
-std::vector<database::found> server::list_prepared() {
-  const sql::answer listed = read("listing prepared transactions", R"(
+std::vector<database::prepared_branch> server::list_prepared() {
+  const sql::query_result listed = read("listing prepared transactions", R"(
       select gid, greatest(0, extract(epoch from statement_timestamp() - prepared) * 1000)::bigint
         from pg_catalog.pg_prepared_xacts
        where database = current_database() and left(gid, 4) = 'vow.' order by prepared)");
-  std::vector<found> all;
+  std::vector<prepared_branch> branches;
   for (const auto& row : listed.rows) {
-    if (preparation which; preparation::parse(sql::text(row[0]), which))
-      all.push_back({which, std::chrono::milliseconds(sql::number(row[1]))});
+    if (preparation id; preparation::parse(sql::text(row[0]), id))
+      branches.push_back({id, std::chrono::milliseconds(sql::number(row[1]))});
   }
-  return all;
+  return branches;
 }
 
-bool server::alone(const std::function<void()>& task) {
-  const std::unique_ptr<session> own = open();
+bool server::try_run_exclusive(const std::function<void()>& task) {
+  const std::unique_ptr<session> conn = open();
   try {
-    const auto got = own->run(fmt::format("select pg_try_advisory_lock({})", recovery_lock));
-    if (!sql::is_true(got.rows.at(0)[0])) {
-      own->hand_back();
+    const auto result = conn->run(fmt::format("select pg_try_advisory_lock({})", recovery_lock));
+    if (!sql::is_true(result.rows.at(0)[0])) {
+      conn->release_to_pool();
       return false;
     }
-  } catch (const sql::failure& why) {
-    throw failures::not_readable("acquiring the recovery lock", own->problem_of(why).words);
+  } catch (const sql::failure& cause) {
+    throw failures::query_failed("acquiring the recovery lock", conn->describe_error(cause).message);
   }
   // Release the lock explicitly: the server takes a while to notice a closed session.
-  const sdk::AtExit release([&] {
+  const sdk::ScopeExit release([&] {
     try {
-      own->run(fmt::format("select pg_advisory_unlock({})", recovery_lock));
-      own->hand_back();
+      conn->run(fmt::format("select pg_advisory_unlock({})", recovery_lock));
+      conn->release_to_pool();
     } catch (const std::exception&) {  // the lock ends with the session
     }
   });
@@ -179,18 +188,18 @@ bool server::alone(const std::function<void()>& task) {
   return true;
 }
 
-std::vector<std::int64_t> server::waiting(const std::vector<std::int64_t>& sessions,
-                                          std::chrono::milliseconds at_least) {
-  return sql::numbers(beside_.run(fmt::format(
+std::vector<std::int64_t> server::blocked_sessions(const std::vector<std::int64_t>& sessions,
+                                                   std::chrono::milliseconds min_wait) {
+  return sql::numbers(side_connection_.run(fmt::format(
       "select pid from pg_catalog.pg_stat_activity where wait_event_type = 'Lock' and pid in ({}) and "
       "query_start < clock_timestamp() - interval '{} ms'",
-      fmt::join(sessions, ","), at_least.count())));
+      fmt::join(sessions, ","), min_wait.count())));
 }
 
 void server::interrupt(std::int64_t session) {
-  (void)beside_.run(fmt::format("select pg_cancel_backend({})", session));
+  (void)side_connection_.run(fmt::format("select pg_cancel_backend({})", session));
 }
 
-std::vector<finding> server::examine() { return postgres::examine(connect_, options_); }
+std::vector<finding> server::diagnose() { return postgres::diagnose(connect_, options_); }
 
 }  // namespace vow::postgres

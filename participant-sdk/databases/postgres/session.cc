@@ -11,7 +11,7 @@ namespace {
 
 // Every branch runs this query, so each session prepares it once, unless it is borrowed or behind a
 // transaction pooler.
-constexpr const char* inspection =
+constexpr const char* inspect_sql =
     "select pg_catalog.current_setting('vow.branch', true), "
     "pg_catalog.current_setting('transaction_isolation') = 'serializable', "
     "pg_catalog.txid_current_if_assigned(), session_user::text || '/' || pg_catalog.current_setting('role'), "
@@ -19,7 +19,7 @@ constexpr const char* inspection =
 
 // Captures the role and settings left by the connect function, then reverts to the login role. The role that
 // prepares a transaction owns it, and all processes must use the same owner.
-constexpr const char* introduction = R"(
+constexpr const char* init_sql = R"(
     select set_config('vow.user', quote_literal(session_user), false),
            set_config('vow.role', quote_literal(current_setting('role')), false),
            set_config('vow.was', session_user::text || '/' || current_setting('role'), false),
@@ -43,109 +43,110 @@ constexpr const char* introduction = R"(
 constexpr const char* timeline =
     "case when pg_is_in_recovery() then '0' else left(pg_walfile_name(pg_current_wal_insert_lsn()), 8) end";
 
-constexpr const char* own_role = "set session authorization default; reset role; ";
+constexpr const char* login_role_sql = "set session authorization default; reset role; ";
 
 }  // namespace
 
-session::session(std::unique_ptr<sql::connection> on, const options& how)
-    : connection_(std::move(on)), may_plan_(how.keep_connections && !how.allow_transaction_pooler) {
-  const auto row = run(fmt::format(introduction, timeline)).rows.at(0);
+session::session(std::unique_ptr<sql::connection> conn, const options& opts)
+    : connection_(std::move(conn)),
+      use_prepared_statements_(opts.keep_connections && !opts.allow_transaction_pooler) {
+  const auto row = run(fmt::format(init_sql, timeline)).rows.at(0);
   process_ = {sql::number(row[0]), sql::text(row[1])};
   identity_ = {static_cast<std::uint64_t>(sql::number(row[2])), std::stoull(sql::text(row[3]), nullptr, 16),
                std::stoull(sql::text(row[4]))};
   role_ = sql::text(row[7]);
   std::string to_role;
   if (row[7] != row[8]) {
-    const auto set = [&](const char* how_long) {
-      return fmt::format("set {0}session authorization {1}; set {0}role {2}; ", how_long, sql::text(row[9]),
+    const auto set = [&](const char* scope) {
+      return fmt::format("set {0}session authorization {1}; set {0}role {2}; ", scope, sql::text(row[9]),
                          sql::text(row[10]));
     };
     work_role_ = set("local ");
     to_role = set("");
   }
   std::string set_before = "reset all; " + sql::text(row[11]);
-  // Keep synchronous_commit at least `on`, regardless of later server or user settings.
-  const std::string rest = (how.session_sql.empty() ? "" : how.session_sql + "; ") +
+  // Keep synchronous_commit at least `conn`, regardless of later server or user settings.
+  const std::string rest = (opts.session_sql.empty() ? "" : opts.session_sql + "; ") +
                            "set synchronous_commit = " + sql::text(row[6]);
-  if (!how.session_sql.empty() || !to_role.empty()) {
+  if (!opts.session_sql.empty() || !to_role.empty()) {
     try {
       run(set_before + rest);
     } catch (const sql::failure&) {
       // The login role may lack permission for settings that the other role made.
-      set_before = "reset all; " + to_role + sql::text(row[11]) + own_role;
+      set_before = "reset all; " + to_role + sql::text(row[11]) + login_role_sql;
       run(set_before + rest);
     }
   }
   settings_ = set_before + rest;
-  at_last_ = (how.session_sql.empty() ? "" : set_before) + to_role;
-  if (row[5] != row[6]) at_last_ += "set synchronous_commit = " + sql::text(row[5]);
-  if (may_plan_) run(std::string("prepare \"vow.inspect\" as ") + inspection);
+  release_sql_ = (opts.session_sql.empty() ? "" : set_before) + to_role;
+  if (row[5] != row[6]) release_sql_ += "set synchronous_commit = " + sql::text(row[5]);
+  if (use_prepared_statements_) run(std::string("prepare \"vow.inspect\" as ") + inspect_sql);
 }
 
-identity session::identity_now() {
+identity session::current_identity() {
   const std::string now = sql::text(run(fmt::format("select {}", timeline)).rows.at(0)[0]);
   return {identity_.system, std::stoull(now, nullptr, 16), identity_.database};
 }
 
-sql::problem session::problem_of(const std::exception& why) const {
-  const auto* known = dynamic_cast<const sql::failure*>(&why);
-  sql::problem is = known != nullptr ? known->about() : connection_->problem_of(why);
-  is.words = trimmed(std::move(is.words));
-  return is;
+sql::error_info session::describe_error(const std::exception& cause) const {
+  const auto* known = dynamic_cast<const sql::failure*>(&cause);
+  sql::error_info info = known != nullptr ? known->info() : connection_->describe_error(cause);
+  info.message = trimmed(std::move(info.message));
+  return info;
 }
 
-session::end_of_work session::inspect() {
+session::transaction_state session::inspect() {
   const auto row = run(std::string("set constraints all immediate; ") +
-                       (may_plan_ ? "execute \"vow.inspect\"" : inspection))
+                       (use_prepared_statements_ ? "execute \"vow.inspect\"" : inspect_sql))
                        .rows.at(0);
   has_other_role_ = sql::text(row[3]) != role_;
   return {sql::text(row[0]), sql::is_true(row[1]),
           row[2] ? std::optional(sql::number(row[2])) : std::nullopt};
 }
 
-void session::renew() { run("rollback; " + all_as_new()); }
+void session::reset() { run("rollback; " + full_reset_sql()); }
 
-std::string session::all_as_new() const {
-  return own_role +
+std::string session::full_reset_sql() const {
+  return login_role_sql +
          ("close all; unlisten *; select pg_advisory_unlock_all(); discard temp; discard sequences; " +
           settings_);
 }
 
-std::string session::as_new() const { return (has_other_role_ ? own_role : "") + settings_; }
+std::string session::prepare_reset_sql() const { return (has_other_role_ ? login_role_sql : "") + settings_; }
 
-sql::answer session::run_as_login(const std::string& sql) {
-  sql::answer all = run(own_role + sql);
+sql::query_result session::run_as_login(const std::string& sql) {
+  sql::query_result result = run(login_role_sql + sql);
   if (!work_role_.empty()) run(work_role_);
-  return all;
+  return result;
 }
 
-void session::hand_back() noexcept {
+void session::release_to_pool() noexcept {
   try {
-    if (!at_last_.empty()) run(at_last_);
-    connection_->hand_back();
+    if (!release_sql_.empty()) run(release_sql_);
+    connection_->release_to_pool();
   } catch (const std::exception&) {
     // The connection is closed instead.
   }
 }
 
-std::string trimmed(std::string words) {
-  while (!words.empty() && (words.back() == '\n' || words.back() == ' ')) words.pop_back();
-  return words;
+std::string trimmed(std::string message) {
+  while (!message.empty() && (message.back() == '\n' || message.back() == ' ')) message.pop_back();
+  return message;
 }
 
-bool is_lost(const sql::problem& why) {
-  return why.connection_lost || why.sqlstate.starts_with("08") || why.sqlstate.starts_with("57P") ||
-         why.sqlstate == "40003";
+bool is_connection_lost(const sql::error_info& cause) {
+  return cause.connection_lost || cause.sqlstate.starts_with("08") || cause.sqlstate.starts_with("57P") ||
+         cause.sqlstate == "40003";
 }
 
-bool leaves_doubt(const sql::problem& why) {
-  return is_lost(why) || why.sqlstate.empty() || why.sqlstate.starts_with("57");
+bool is_outcome_unknown(const sql::error_info& cause) {
+  return is_connection_lost(cause) || cause.sqlstate.empty() || cause.sqlstate.starts_with("57");
 }
 
-bool is_passing(const sql::problem& why) {
+bool is_retryable(const sql::error_info& cause) {
   for (const char* kind : {"08", "40", "53", "57", "58"})
-    if (why.sqlstate.starts_with(kind)) return true;
-  return why.sqlstate == "55P03";
+    if (cause.sqlstate.starts_with(kind)) return true;
+  return cause.sqlstate == "55P03";
 }
 
 }  // namespace vow::postgres

@@ -30,74 +30,74 @@ struct identity {
 
 // The backend process of a session. PIDs are reused, but PID and start time together are unique.
 struct server_process {
-  std::int64_t number = 0;
-  std::string began;  // empty if this role may not read it; then only the PID is compared
+  std::int64_t pid = 0;
+  std::string start_time;  // empty if this role may not read it; then only the PID is compared
 };
 
 // Not thread-safe.
 class session {
  public:
-  session(std::unique_ptr<sql::connection> on, const options& how);
+  session(std::unique_ptr<sql::connection> conn, const options& opts);
 
   [[nodiscard]] const server_process& process() const { return process_; }
   [[nodiscard]] const vow::postgres::identity& identity() const { return identity_; }
   // Queries the current identity. Behind a transaction pooler, a connection can survive a failover.
-  [[nodiscard]] vow::postgres::identity identity_now();
+  [[nodiscard]] vow::postgres::identity current_identity();
 
   // Throws sql::failure.
-  sql::answer run(const std::string& sql) { return connection_->run(sql); }
+  sql::query_result run(const std::string& sql) { return connection_->run(sql); }
   // Returns the application's handle, valid until end_work().
   [[nodiscard]] void* begin_work() { return connection_->begin_work(); }
   void end_work() { connection_->end_work(); }
   // Returns the database error behind an exception thrown by run() or by the application's work.
-  [[nodiscard]] sql::problem problem_of(const std::exception& why) const;
+  [[nodiscard]] sql::error_info describe_error(const std::exception& cause) const;
 
   // State of the transaction after the application's work.
-  struct end_of_work {
-    std::string mark;  // see begin.h
+  struct transaction_state {
+    std::string marker;  // see begin.h
     bool is_serializable = false;
-    std::optional<std::int64_t> number;  // nullopt if nothing was written
+    std::optional<std::int64_t> txid;  // nullopt if nothing was written
   };
   // Returns the transaction's state. Checks deferred constraints first, under the application's role and
   // settings, because their triggers may write.
-  [[nodiscard]] end_of_work inspect();
+  [[nodiscard]] transaction_state inspect();
 
   // Rolls back any open transaction and clears the session state that the application left. Keeps prepared
   // statements, because libpqxx relies on them.
-  void renew();
+  void reset();
   // Returns SQL that resets as much as possible inside a transaction about to be prepared. This includes the
   // role, because the preparing role owns the transaction. Call inspect() first.
-  [[nodiscard]] std::string as_new() const;
+  [[nodiscard]] std::string prepare_reset_sql() const;
   // Returns SQL that resets all session state inside a transaction about to be committed.
-  [[nodiscard]] std::string all_as_new() const;
+  [[nodiscard]] std::string full_reset_sql() const;
   // Returns SQL that switches a transaction to the role set by the connect function, or an empty string if
   // that is the login role.
-  [[nodiscard]] const std::string& work_role() const { return work_role_; }
+  [[nodiscard]] const std::string& work_role_sql() const { return work_role_; }
   // Runs one of Vow's statements under the login role, then restores the application's role.
-  sql::answer run_as_login(const std::string& sql);
+  sql::query_result run_as_login(const std::string& sql);
   // Returns a clean connection to the application's pool. Must be the last call.
-  void hand_back() noexcept;
+  void release_to_pool() noexcept;
 
  private:
   const std::unique_ptr<sql::connection> connection_;
-  const bool may_plan_;
+  const bool use_prepared_statements_;
   std::string settings_;  // SQL that restores the connection's settings
   std::string role_;      // the login role
   std::string work_role_;
-  std::string at_last_;          // SQL that undoes Vow's own settings before release
+  std::string release_sql_;      // SQL that undoes Vow's own settings before release
   bool has_other_role_ = false;  // set by inspect()
   server_process process_;
   vow::postgres::identity identity_;
 };
 
 // Removes trailing spaces and newlines from an error message.
-[[nodiscard]] std::string trimmed(std::string words);
+[[nodiscard]] std::string trimmed(std::string message);
 // Returns true if the connection is unusable. The running statement may or may not have taken effect.
-[[nodiscard]] bool is_lost(const sql::problem& why);
+[[nodiscard]] bool is_connection_lost(const sql::error_info& cause);
 // Returns true if a COMMIT or PREPARE may have taken effect despite this error. For example, a cancellation
 // can arrive after the statement has completed.
-[[nodiscard]] bool leaves_doubt(const sql::problem& why);
+[[nodiscard]] bool is_outcome_unknown(const sql::error_info& cause);
 // Returns true if the same work may succeed in a new transaction.
-[[nodiscard]] bool is_passing(const sql::problem& why);
+[[nodiscard]] bool is_retryable(const sql::error_info& cause);
 
 }  // namespace vow::postgres

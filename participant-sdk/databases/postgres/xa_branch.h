@@ -34,48 +34,48 @@ namespace vow::postgres {
 class xa_branch final : public branch {
  public:
   // `conn` must be inside the branch's transaction; see begin.h.
-  xa_branch(server& on, const beginning& how, server::lease begun);
+  xa_branch(server& owner, const begin_request& request, server::lease conn);
 
   [[nodiscard]] void* handle() override;
   // Behind a transaction pooler, the backend may be reassigned to another client.
-  [[nodiscard]] std::int64_t session_number() const override {
-    return server_.how().allow_transaction_pooler ? 0 : process_.number;
+  [[nodiscard]] std::int64_t session_id() const override {
+    return server_.config().allow_transaction_pooler ? 0 : process_.pid;
   }
-  [[nodiscard]] bool ask(const row_request& about) override;
-  [[nodiscard]] ballot prepare() override;
-  [[nodiscard]] preparation prepared_as(const preparation&) const override { return as_; }
+  [[nodiscard]] bool access_row(const row_request& request) override;
+  [[nodiscard]] prepare_result prepare() override;
+  [[nodiscard]] preparation prepared_id(const preparation&) const override { return id_; }
   // One-phase commit requires vow_branch, whose row records the outcome.
-  [[nodiscard]] bool can_commit_alone() const override { return server_.records()->is_there(); }
-  void commit_alone(const preparation& recorded_as) override;
+  [[nodiscard]] bool can_commit_one_phase() const override { return server_.records()->table_exists(); }
+  void commit_one_phase(const preparation& record_id) override;
   void commit() override;
   void rollback() override;
-  [[nodiscard]] bool is_transient(const std::exception& why) const override;
+  [[nodiscard]] bool is_transient(const std::exception& cause) const override;
 
  private:
-  enum class state : std::uint8_t { working, prepared, in_doubt, ended };
+  enum class state : std::uint8_t { active, prepared, in_doubt, finished };
 
   // Ends the application's work. Returns false if the branch was read-only, in which case it is finished.
   [[nodiscard]] bool finish_work();
-  [[nodiscard]] std::optional<std::int64_t> number_if_locked();
-  void resolve_alone(const preparation& recorded_as, const std::string& problem);
+  [[nodiscard]] std::optional<std::int64_t> txid_if_locked();
+  void resolve_one_phase(const preparation& record_id, const std::string& problem);
   // Queries whether an in-doubt branch is prepared. Returns nullopt while the server may still be preparing
   // it. Throws if the server does not respond.
   [[nodiscard]] std::optional<bool> is_prepared() const;
-  [[nodiscard]] ballot resolve_doubt(const std::string& problem);
-  [[noreturn]] void throw_refusal(const sql::problem& why) const;
+  [[nodiscard]] prepare_result resolve_prepare(const std::string& problem);
+  [[noreturn]] void throw_prepare_error(const sql::error_info& cause) const;
   // Returns the session, which must already be reset, to the pool.
-  void give_back();
+  void release_connection();
   // Closes the session and returns the database error behind `cause`.
-  [[nodiscard]] sql::problem let_go(const std::exception& why);
+  [[nodiscard]] sql::error_info close_session(const std::exception& cause);
 
   server& server_;
-  const preparation begun_as_;
+  const preparation initial_id_;
   const bool may_be_repeated_;
-  preparation as_;  // gets the nonce of nonce.h once the transaction has an ID
-  state state_ = state::working;
+  preparation id_;  // gets the nonce of nonce.h once the transaction has an ID
+  state state_ = state::active;
   std::optional<server::lease> lease_;  // set while active
   void* handle_ = nullptr;              // set while active
-  const identity home_;
+  const identity origin_;
   const server_process process_;  // backend that runs the transaction
 };
 

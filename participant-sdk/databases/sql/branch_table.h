@@ -16,57 +16,59 @@
 namespace vow::sql {
 
 // Throws misuse if the name is malformed. Valid names need no SQL escaping.
-void must_be_sound(const preparation& which);
+void validate_name(const preparation& id);
 
 // Function that runs a statement. Its exceptions propagate to the caller.
-using run_function = std::function<answer(const std::string& sql)>;
+using run_function = std::function<query_result(const std::string& sql)>;
 
 // Implementation of record::rows for PostgreSQL, MariaDB and MySQL.
 class record_rows final : public record::rows {
  public:
-  using ask_function = std::function<bool(const row_request& about)>;
+  using access_function = std::function<bool(const row_request& request)>;
   // `table` may be qualified with a schema or database.
-  record_rows(run_function run, const dialect& in, std::string table, ask_function ask = {})
-      : run_(std::move(run)), in_(in), table_(std::move(table)), ask_(std::move(ask)) {}
+  record_rows(run_function run, const dialect& syntax, std::string table, access_function access = {})
+      : run_(std::move(run)), dialect_(syntax), table_(std::move(table)), access_(std::move(access)) {}
 
-  [[nodiscard]] bool add(const record::row& one) override;
-  [[nodiscard]] std::optional<record::row> find(const preparation& which) override;
-  void change(const preparation& which, record::state to, std::string_view payload) override;
-  [[nodiscard]] bool ask(const row_request& about) override { return ask_(about); }
+  [[nodiscard]] bool add(const record::row& entry) override;
+  [[nodiscard]] std::optional<record::row> find(const preparation& id) override;
+  void update(const preparation& id, record::state new_state, std::string_view payload) override;
+  [[nodiscard]] bool access_row(const row_request& request) override { return access_(request); }
 
  private:
   const run_function run_;
-  const dialect& in_;
+  const dialect& dialect_;
   const std::string table_;
-  const ask_function ask_;
+  const access_function access_;
 };
 
 // Implements record::store::list() for the rows that match `condition`.
-[[nodiscard]] std::vector<record::book::listed> list_records(const run_function& run, const dialect& in,
-                                                             std::string_view condition, bool have_ended,
-                                                             std::size_t at_most);
+[[nodiscard]] std::vector<record::store::row_summary> list_records(const run_function& run,
+                                                                   const dialect& syntax,
+                                                                   std::string_view condition, bool finished,
+                                                                   std::size_t limit);
 
-class book : public record::book {
+class store : public record::store {
  public:
-  book(const dialect& in, std::chrono::milliseconds retention) : dialect_(in), retention_(retention) {}
+  store(const dialect& syntax, std::chrono::milliseconds retention)
+      : dialect_(syntax), retention_(retention) {}
 
-  [[nodiscard]] std::vector<listed> list(bool have_ended, std::size_t at_most) final;
-  [[nodiscard]] bool says_committed(const std::string& xid) final;
-  [[nodiscard]] std::vector<std::string> old_sagas(const std::string& after, std::size_t at_most) final;
-  void sagas_have_ended(const std::vector<std::string>& xids) final;
+  [[nodiscard]] std::vector<row_summary> list(bool finished, std::size_t limit) final;
+  [[nodiscard]] bool has_committed_branch(const std::string& xid) final;
+  [[nodiscard]] std::vector<std::string> list_old_sagas(const std::string& after, std::size_t limit) final;
+  void mark_sagas_finished(const std::vector<std::string>& xids) final;
   // Removes up to 10,000 rows. Finds them without locking and then deletes by primary key: a single DELETE
   // along the state index could deadlock with transactions that update a row's state.
-  void clean() override;
+  void remove_expired() override;
 
  protected:
   // with_table() calls `use` outside a transaction, possibly more than once. A missing table is a no-op.
   using table_use = std::function<void(const run_function& run)>;
-  virtual void with_table(const std::string& doing, const table_use& use) = 0;
+  virtual void with_table(const std::string& operation, const table_use& use) = 0;
 
  private:
   // Returns the time before which rows have expired. It is passed as a constant, because calling the clock in
   // a condition would prevent the use of the index.
-  [[nodiscard]] std::int64_t retained_since(const run_function& run) const;
+  [[nodiscard]] std::int64_t retention_cutoff(const run_function& run) const;
   [[nodiscard]] std::string literal(std::string_view text) const;
 
   const dialect& dialect_;

@@ -15,30 +15,30 @@ struct dialect {
   std::string_view text;
   std::string_view bytes{};
   // Expressions that encode the column `{}` as hexadecimal digits.
-  std::string_view text_of{};
-  std::string_view bytes_of{};
-  std::string_view from_no_table{};  // FROM clause of a SELECT without a table
+  std::string_view text_to_hex{};
+  std::string_view bytes_to_hex{};
+  std::string_view from_dual{};  // FROM clause of a SELECT without a table
   // Suffix that makes an INSERT into the table `{}` a no-op if the row exists. The result's last_insert_id is
   // 0 if the row was inserted.
-  std::string_view unless_there{};
+  std::string_view on_conflict_ignore{};
 
   char quote;  // identifier quote
-  std::string (*literal)(const column_value& of);
-  std::string_view locking{};  // SELECT suffix that locks rows for writing
-  std::string_view keeping{};  // SELECT suffix that prevents changes to the rows
+  std::string (*literal)(const column_value& value);
+  std::string_view exclusive_lock{};  // SELECT suffix that locks rows for writing
+  std::string_view shared_lock{};     // SELECT suffix that prevents changes to the rows
   // Suffix of an INSERT into vow_fence that locks an existing row and keeps the higher token.
-  std::string_view raising =
+  std::string_view fence_upsert =
       "on conflict (name) do update set token = excluded.token where vow_fence.token <= excluded.token";
 };
 
 // Returns `pattern` with `{}` replaced by `argument`.
-[[nodiscard]] std::string with(std::string_view words, std::string_view part);
+[[nodiscard]] std::string substitute(std::string_view pattern, std::string_view argument);
 
 // Returns the statement for a row request. It returns or updates the row if one matches. Identifiers are
 // quoted and values are escaped, so a request cannot inject SQL.
-[[nodiscard]] std::string statement_for(const row_request& about, const dialect& in,
+[[nodiscard]] std::string statement_for(const row_request& request, const dialect& syntax,
                                         const std::string& version_column);
 // Returns "<table> where <key condition>", for use after FROM.
-[[nodiscard]] std::string place_of(const row_request& about, const dialect& in);
+[[nodiscard]] std::string from_clause(const row_request& request, const dialect& syntax);
 
 }  // namespace vow::sql

@@ -33,14 +33,14 @@ class pool {
   using time_point = std::chrono::steady_clock::time_point;
 
   // `exhausted_error` creates the error that acquire() throws on timeout.
-  pool(std::size_t sessions_max, bool keeps_idle, std::function<std::unique_ptr<Session>()> open,
-       std::function<error()> none_free)
-      : sessions_max_(sessions_max),
+  pool(std::size_t max_sessions, bool keeps_idle, std::function<std::unique_ptr<Session>()> open,
+       std::function<error()> exhausted_error)
+      : max_sessions_(max_sessions),
         keeps_idle_(keeps_idle),
         open_(std::move(open)),
-        none_free_(std::move(none_free)) {}
+        exhausted_error_(std::move(exhausted_error)) {}
   ~pool() {
-    for (auto& each : idle_) close(std::move(each));
+    for (auto& session : idle_) close(std::move(session));
   }
   pool(const pool&) = delete;
   pool& operator=(const pool&) = delete;
@@ -48,15 +48,15 @@ class pool {
   // Exclusive use of one session. Not thread-safe.
   class lease {
    public:
-    lease(lease&& from) noexcept
-        : pool_(std::exchange(from.pool_, nullptr)),
-          session_(std::move(from.session_)),
-          is_reused_(from.is_reused_) {}
+    lease(lease&& other) noexcept
+        : pool_(std::exchange(other.pool_, nullptr)),
+          session_(std::move(other.session_)),
+          is_reused_(other.is_reused_) {}
     lease& operator=(lease&&) = delete;
     ~lease() {
       if (pool_ == nullptr) return;
       pool_->close(std::move(session_));
-      pool_->free_place();
+      pool_->free_slot();
     }
 
     Session& operator*() const { return *session_; }
@@ -71,15 +71,15 @@ class pool {
       if (!is_reused_) session_ = pool_->open_();
     }
     // Returns the session to the pool. The session must have been reset.
-    void give_back() {
-      pool* const to = std::exchange(pool_, nullptr);
-      to->keep(std::move(session_));
-      to->free_place();
+    void release() {
+      pool* const owner = std::exchange(pool_, nullptr);
+      owner->recycle(std::move(session_));
+      owner->free_slot();
     }
 
    private:
     friend class pool;
-    explicit lease(pool& of) : pool_(&of) {}
+    explicit lease(pool& owner) : pool_(&owner) {}
 
     pool* pool_;
     std::unique_ptr<Session> session_;
@@ -88,25 +88,25 @@ class pool {
 
   // Waits for a session until `until`. Callers that may block, or acquire a second session, pass `headroom`
   // to leave that many slots free for the operations that they depend on.
-  [[nodiscard]] lease take(time_point until, std::size_t leaves_free = 0, const std::stop_token& stop = {}) {
+  [[nodiscard]] lease acquire(time_point until, std::size_t headroom = 0, const std::stop_token& stop = {}) {
     {
       std::unique_lock lock(mutex_);
-      const auto has_place = [&] { return leased_ + leaves_free < sessions_max_; };
-      if (!has_place() && !place_free_.wait_until(lock, stop, until, has_place)) throw none_free_();
+      const auto has_slot = [&] { return leased_ + headroom < max_sessions_; };
+      if (!has_slot() && !slot_freed_.wait_until(lock, stop, until, has_slot)) throw exhausted_error_();
       ++leased_;
     }
-    lease place(*this);
-    place.replace();
-    return place;
+    lease slot(*this);
+    slot.replace();
+    return slot;
   }
 
   // Returns the unit of headroom: an eighth of the pool, enough for phase two to keep up.
   [[nodiscard]] std::size_t reserve() const {
-    return sessions_max_ < 4 ? 0 : std::max<std::size_t>(1, sessions_max_ / 8);
+    return max_sessions_ < 4 ? 0 : std::max<std::size_t>(1, max_sessions_ / 8);
   }
   // Closes all idle sessions. Called after one of them is found dead.
   void drop_idle() {
-    while (auto one = take_idle()) close(std::move(one));
+    while (auto session = take_idle()) close(std::move(session));
   }
   [[nodiscard]] std::size_t idle() const {
     const std::lock_guard lock(mutex_);
@@ -125,31 +125,31 @@ class pool {
     idle_.pop_back();
     return last;
   }
-  void keep(std::unique_ptr<Session> one) {
-    if (owner_ != ::getpid()) return close(std::move(one));
-    if (!keeps_idle_) return one->hand_back();
+  void recycle(std::unique_ptr<Session> session) {
+    if (owner_ != ::getpid()) return close(std::move(session));
+    if (!keeps_idle_) return session->release_to_pool();
     const std::lock_guard lock(mutex_);
-    idle_.push_back(std::move(one));
+    idle_.push_back(std::move(session));
   }
-  void free_place() {
+  void free_slot() {
     {
       const std::lock_guard lock(mutex_);
       --leased_;
     }
-    place_free_.notify_all();  // waiters differ in the headroom that they need
+    slot_freed_.notify_all();  // waiters differ in the headroom that they need
   }
   // After fork(), the child leaks the session, because closing it would end the parent's session.
-  void close(std::unique_ptr<Session> one) const {
-    if (owner_ != ::getpid()) (void)one.release();
+  void close(std::unique_ptr<Session> session) const {
+    if (owner_ != ::getpid()) (void)session.release();
   }
 
-  const std::size_t sessions_max_;
+  const std::size_t max_sessions_;
   const bool keeps_idle_;
   const std::function<std::unique_ptr<Session>()> open_;
-  const std::function<error()> none_free_;
+  const std::function<error()> exhausted_error_;
   const ::pid_t owner_ = ::getpid();
   mutable std::mutex mutex_;  // guards the members below
-  std::condition_variable_any place_free_;
+  std::condition_variable_any slot_freed_;
   std::vector<std::unique_ptr<Session>> idle_;
   std::size_t leased_ = 0;
 };

@@ -21,14 +21,14 @@ namespace vow::sql {
 }
 
 // Returns the first column as integers.
-[[nodiscard]] inline std::vector<std::int64_t> numbers(const answer& of) {
-  std::vector<std::int64_t> all;
-  for (const auto& row : of.rows) all.push_back(number(row.at(0)));
-  return all;
+[[nodiscard]] inline std::vector<std::int64_t> numbers(const query_result& result) {
+  std::vector<std::int64_t> output;
+  for (const auto& row : result.rows) output.push_back(number(row.at(0)));
+  return output;
 }
 
 // Returns two hexadecimal digits for each byte.
-[[nodiscard]] inline std::string in_hex(std::string_view bytes) {
+[[nodiscard]] inline std::string to_hex(std::string_view bytes) {
   constexpr std::string_view digits = "0123456789abcdef";
   std::string text;
   for (const char c : bytes) {
@@ -39,17 +39,16 @@ namespace vow::sql {
 }
 
 // Returns the FNV-1a hash. Must never change: all SDK versions must agree. `seed` chains calls.
-[[nodiscard]] inline std::uint64_t hash_of(std::string_view bytes,
-                                           std::uint64_t before = 0xcbf29ce484222325) {
-  for (const char c : bytes) before = (before ^ static_cast<unsigned char>(c)) * 0x100000001b3;
-  return before;
+[[nodiscard]] inline std::uint64_t fnv1a(std::string_view bytes, std::uint64_t seed = 0xcbf29ce484222325) {
+  for (const char c : bytes) seed = (seed ^ static_cast<unsigned char>(c)) * 0x100000001b3;
+  return seed;
 }
 
 // Quotes an identifier or string for SQL, doubling any embedded quotes.
-[[nodiscard]] inline std::string in_quotes(std::string_view name, char by = '"') {
-  std::string all(1, by);
-  for (const char c : name) all.append(c == by ? 2 : 1, c);
-  return all + by;
+[[nodiscard]] inline std::string sql_quote(std::string_view name, char quote = '"') {
+  std::string output(1, quote);
+  for (const char c : name) output.append(c == quote ? 2 : 1, c);
+  return output + quote;
 }
 
 }  // namespace vow::sql

@@ -9,109 +9,111 @@ namespace vow::sqlite {
 
 const functions* api = nullptr;
 
-void use(const functions& of) {
-  static const functions first = of;  // copied, because the application may unload the library that owns the table
+void bind_library(const functions& library) {
+  static const functions first =
+      library;  // copied, because the application may unload the library that owns the table
   static const bool is_set = (api = &first, true);
-  if (!is_set || first.open_v2 != of.open_v2) throw failures::two_copies();
+  if (!is_set || first.open_v2 != library.open_v2) throw failures::two_copies();
 }
 
 engine_error::engine_error(sqlite3* database, int result)
     : std::runtime_error(api->errmsg(database)), code(result & 0xff) {}
 
-value value::of(sqlite3_value* from) {
-  value is{.type = api->value_type(from)};
-  if (is.type == SQLITE_INTEGER) is.integer = api->value_int64(from);
-  if (is.type == SQLITE_FLOAT) is.real = api->value_double(from);
-  if (is.type == SQLITE_TEXT || is.type == SQLITE_BLOB) {
-    const void* data = is.type == SQLITE_TEXT ? api->value_text(from) : api->value_blob(from);
-    const auto size = static_cast<std::size_t>(api->value_bytes(from));
-    if (data == nullptr && (is.type == SQLITE_TEXT || size > 0)) throw std::bad_alloc();
-    if (size > 0) is.bytes.assign(static_cast<const char*>(data), size);
+value value::from_sqlite(sqlite3_value* source) {
+  value decoded{.type = api->value_type(source)};
+  if (decoded.type == SQLITE_INTEGER) decoded.integer = api->value_int64(source);
+  if (decoded.type == SQLITE_FLOAT) decoded.real = api->value_double(source);
+  if (decoded.type == SQLITE_TEXT || decoded.type == SQLITE_BLOB) {
+    const void* data = decoded.type == SQLITE_TEXT ? api->value_text(source) : api->value_blob(source);
+    const auto size = static_cast<std::size_t>(api->value_bytes(source));
+    if (data == nullptr && (decoded.type == SQLITE_TEXT || size > 0)) throw std::bad_alloc();
+    if (size > 0) decoded.bytes.assign(static_cast<const char*>(data), size);
   }
-  return is;
+  return decoded;
 }
 
 namespace {
 
-sqlite3_stmt* compiled(sqlite3* database, std::string_view sql, unsigned how) {
-  sqlite3_stmt* is = nullptr;
-  const int result = api->prepare_v3(database, sql.data(), static_cast<int>(sql.size()), how, &is, nullptr);
+sqlite3_stmt* compile(sqlite3* database, std::string_view sql, unsigned flags) {
+  sqlite3_stmt* stmt = nullptr;
+  const int result =
+      api->prepare_v3(database, sql.data(), static_cast<int>(sql.size()), flags, &stmt, nullptr);
   if (result != SQLITE_OK) throw engine_error(database, result);
-  return is;
+  return stmt;
 }
 
 }  // namespace
 
-sqlite3_stmt* engine::take(std::string_view sql) {
-  const auto at = kept_.find(std::string(sql));
-  if (at == kept_.end() || at->second == nullptr) return compiled(on_, sql, SQLITE_PREPARE_PERSISTENT);
-  return std::exchange(at->second, nullptr);
+sqlite3_stmt* engine::acquire(std::string_view sql) {
+  const auto it = cache_.find(std::string(sql));
+  if (it == cache_.end() || it->second == nullptr) return compile(conn_, sql, SQLITE_PREPARE_PERSISTENT);
+  return std::exchange(it->second, nullptr);
 }
 
-void engine::give_back(sqlite3_stmt* one) noexcept {
-  api->reset(one);
-  api->clear_bindings(one);
+void engine::release(sqlite3_stmt* stmt) noexcept {
+  api->reset(stmt);
+  api->clear_bindings(stmt);
   try {
-    const bool has_room = kept_.size() < kept_max;
-    const auto at = has_room ? kept_.try_emplace(api->sql(one)).first : kept_.find(api->sql(one));
-    if (at != kept_.end() && at->second == nullptr) std::swap(at->second, one);
+    const bool has_capacity = cache_.size() < max_cached;
+    const auto it = has_capacity ? cache_.try_emplace(api->sql(stmt)).first : cache_.find(api->sql(stmt));
+    if (it != cache_.end() && it->second == nullptr) std::swap(it->second, stmt);
   } catch (...) {
     // The statement is recompiled on its next use.
   }
-  api->finalize(one);
+  api->finalize(stmt);
 }
 
-void engine::forget() noexcept {
-  for (const auto& [sql, one] : kept_) api->finalize(one);
-  kept_.clear();
+void engine::clear_cache() noexcept {
+  for (const auto& [sql, stmt] : cache_) api->finalize(stmt);
+  cache_.clear();
 }
 
 statement::statement(sqlite3* database, std::string_view sql)
-    : database_(database), is_(compiled(database, sql, 0)) {}
+    : database_(database), stmt_(compile(database, sql, 0)) {}
 
 statement::~statement() {
-  if (kept_by_ == nullptr) {
-    api->finalize(is_);
+  if (cache_owner_ == nullptr) {
+    api->finalize(stmt_);
   } else {
-    kept_by_->give_back(is_);
+    cache_owner_->release(stmt_);
   }
 }
 
-statement& statement::bind(int at, std::int64_t integer) {
-  return checked(api->bind_int64(is_, at, integer));
+statement& statement::bind(int index, std::int64_t integer) {
+  return checked(api->bind_int64(stmt_, index, integer));
 }
 
-statement& statement::bind(int at, std::string_view text) {
-  return checked(api->bind_text64(is_, at, text.data(), text.size(), SQLITE_TRANSIENT, SQLITE_UTF8));
+statement& statement::bind(int index, std::string_view text) {
+  return checked(api->bind_text64(stmt_, index, text.data(), text.size(), SQLITE_TRANSIENT, SQLITE_UTF8));
 }
 
-statement& statement::bind(int at, const value& of) {
-  switch (of.type) {
+statement& statement::bind(int index, const value& cell) {
+  switch (cell.type) {
     case SQLITE_INTEGER:
-      return bind(at, of.integer);
+      return bind(index, cell.integer);
     case SQLITE_FLOAT:
-      return checked(api->bind_double(is_, at, of.real));
+      return checked(api->bind_double(stmt_, index, cell.real));
     case SQLITE_TEXT:
-      return bind(at, std::string_view(of.bytes));
+      return bind(index, std::string_view(cell.bytes));
     case SQLITE_BLOB:
-      return bind_blob(at, of.bytes);
+      return bind_blob(index, cell.bytes);
     default:
-      return checked(api->bind_null(is_, at));
+      return checked(api->bind_null(stmt_, index));
   }
 }
 
-statement& statement::bind_blob(int at, std::string_view bytes) {
-  if (bytes.empty()) return checked(api->bind_zeroblob(is_, at, 0));
-  return checked(api->bind_blob64(is_, at, bytes.data(), bytes.size(), SQLITE_TRANSIENT));
+statement& statement::bind_blob(int index, std::string_view bytes) {
+  if (bytes.empty()) return checked(api->bind_zeroblob(stmt_, index, 0));
+  return checked(api->bind_blob64(stmt_, index, bytes.data(), bytes.size(), SQLITE_TRANSIENT));
 }
 
-statement& statement::bind_all(const row& values, int from) {
-  for (const value& each : values) bind(from++, each);
+statement& statement::bind_all(const row& values, int first_index) {
+  for (const value& item : values) bind(first_index++, item);
   return *this;
 }
 
 bool statement::step() {
-  const int result = api->step(is_);
+  const int result = api->step(stmt_);
   if (result == SQLITE_ROW) return true;
   if (result == SQLITE_DONE) return false;
   throw engine_error(database_, result);
@@ -120,21 +122,22 @@ bool statement::step() {
 void statement::run() {
   while (step()) {
   }
-  api->reset(is_);
+  api->reset(stmt_);
 }
 
-int statement::try_run() { return api->step(is_); }
-void statement::reset() { api->reset(is_); }
+int statement::try_run() { return api->step(stmt_); }
+void statement::reset() { api->reset(stmt_); }
 
-std::int64_t statement::integer(int at) const { return api->column_int64(is_, at); }
-bool statement::is_null(int at) const { return api->column_type(is_, at) == SQLITE_NULL; }
-std::string statement::text(int at) const { return bytes(api->column_text(is_, at), at); }
-std::string statement::blob(int at) const { return bytes(api->column_blob(is_, at), at); }
+std::int64_t statement::integer(int index) const { return api->column_int64(stmt_, index); }
+bool statement::is_null(int index) const { return api->column_type(stmt_, index) == SQLITE_NULL; }
+std::string statement::text(int index) const { return bytes(api->column_text(stmt_, index), index); }
+std::string statement::blob(int index) const { return bytes(api->column_blob(stmt_, index), index); }
 
-row statement::whole() const {
-  row is;
-  for (int i = 0; i < api->column_count(is_); ++i) is.push_back(value::of(api->column_value(is_, i)));
-  return is;
+row statement::current_row() const {
+  row cells;
+  for (int i = 0; i < api->column_count(stmt_); ++i)
+    cells.push_back(value::from_sqlite(api->column_value(stmt_, i)));
+  return cells;
 }
 
 statement& statement::checked(int result) {
@@ -142,19 +145,19 @@ statement& statement::checked(int result) {
   return *this;
 }
 
-std::string statement::bytes(const void* data, int at) const {
+std::string statement::bytes(const void* data, int index) const {
   if (data == nullptr) return {};
-  return {static_cast<const char*>(data), static_cast<std::size_t>(api->column_bytes(is_, at))};
+  return {static_cast<const char*>(data), static_cast<std::size_t>(api->column_bytes(stmt_, index))};
 }
 
-sql::answer answer_to(sqlite3* database, const std::string& sql) {
-  sql::answer all;
-  for (statement asked(database, sql); asked.step();) {
-    auto& cells = all.rows.emplace_back();
-    for (int i = 0; i < asked.columns(); ++i)
-      cells.push_back(asked.is_null(i) ? std::nullopt : std::optional(asked.text(i)));
+sql::query_result query_all(sqlite3* database, const std::string& sql) {
+  sql::query_result result;
+  for (statement stmt(database, sql); stmt.step();) {
+    auto& cells = result.rows.emplace_back();
+    for (int i = 0; i < stmt.columns(); ++i)
+      cells.push_back(stmt.is_null(i) ? std::nullopt : std::optional(stmt.text(i)));
   }
-  return all;
+  return result;
 }
 
 void execute(sqlite3* database, const std::string& sql) {
@@ -162,9 +165,10 @@ void execute(sqlite3* database, const std::string& sql) {
   if (result != SQLITE_OK) throw engine_error(database, result);
 }
 
-void reset_statements(sqlite3* on) {
-  for (sqlite3_stmt* each = api->next_stmt(on, nullptr); each != nullptr; each = api->next_stmt(on, each)) {
-    if (api->stmt_busy(each) != 0) api->reset(each);
+void reset_statements(sqlite3* conn) {
+  for (sqlite3_stmt* item = api->next_stmt(conn, nullptr); item != nullptr;
+       item = api->next_stmt(conn, item)) {
+    if (api->stmt_busy(item) != 0) api->reset(item);
   }
 }
 

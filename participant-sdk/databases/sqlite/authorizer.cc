@@ -10,11 +10,11 @@ namespace {
 
 bool is_one_of(std::string_view name, const auto& names) {
   return std::any_of(names.begin(), names.end(),
-                     [&](const char* each) { return api->stricmp(std::string(name).c_str(), each) == 0; });
+                     [&](const char* item) { return api->stricmp(std::string(name).c_str(), item) == 0; });
 }
 
 // Allows read-only pragmas, and defer_foreign_keys, whose effect ends with the transaction.
-bool may_ask(const char* pragma, const char* argument) {
+bool is_allowed_pragma(const char* pragma, const char* argument) {
   constexpr std::array always{"table_info",    "table_xinfo",     "table_list",       "index_list",
                               "index_info",    "index_xinfo",     "foreign_key_list", "foreign_key_check",
                               "quick_check",   "integrity_check", "function_list",    "collation_list",
@@ -27,22 +27,24 @@ bool may_ask(const char* pragma, const char* argument) {
   return is_one_of(pragma, always) || (argument == nullptr && is_one_of(pragma, without_argument));
 }
 
-std::string write_refusal(const tables& known, const std::string& name, const char* in) {
+std::string write_rejection_reason(const tables& schema, const std::string& name, const char* db_name) {
   if (name == "sqlite_master" || name == "sqlite_temp_master") return "it changes the schema";
-  if (in != nullptr && std::string_view(in) != "main") {
-    return "it writes to " + std::string(in) + "." + name + ": only the main database is supported";
+  if (db_name != nullptr && std::string_view(db_name) != "main") {
+    return "it writes to " + std::string(db_name) + "." + name + ": only the main database is supported";
   }
-  if (is_ours(name)) return "it writes to " + name + ", which belongs to Vow";
-  if (is_of_sqlite(name)) return "it writes to " + name + ", which belongs to SQLite";
-  if (known.is_view(name)) return {};
-  const table* of = known.find(name);
-  if (of == nullptr) return "it writes to " + name + ", whose changes cannot be tracked";
-  return of->refusal.empty() ? std::string() : "it writes to " + name + ": " + of->refusal;
+  if (is_vow_object(name)) return "it writes to " + name + ", which belongs to Vow";
+  if (is_sqlite_object(name)) return "it writes to " + name + ", which belongs to SQLite";
+  if (schema.is_view(name)) return {};
+  const table* target = schema.find(name);
+  if (target == nullptr) return "it writes to " + name + ", whose changes cannot be tracked";
+  return target->rejection_reason.empty() ? std::string()
+                                          : "it writes to " + name + ": " + target->rejection_reason;
 }
 
 }  // namespace
 
-std::string refusal(const tables& known, int action, const char* first, const char* second, const char* in) {
+std::string rejection_reason(const tables& schema, int action, const char* first, const char* second,
+                             const char* db_name) {
   const std::string name = first == nullptr ? "" : first;
   switch (action) {
     case SQLITE_SELECT:
@@ -53,13 +55,14 @@ std::string refusal(const tables& known, int action, const char* first, const ch
     case SQLITE_INSERT:
     case SQLITE_UPDATE:
     case SQLITE_DELETE:
-      return write_refusal(known, name, in);
+      return write_rejection_reason(schema, name, db_name);
     case SQLITE_SAVEPOINT:
-      return second != nullptr && is_ours(second) ? "savepoint names starting with vow_ are reserved" : std::string();
+      return second != nullptr && is_vow_object(second) ? "savepoint names starting with vow_ are reserved"
+                                                        : std::string();
     case SQLITE_TRANSACTION:
       return name + " is not allowed: Vow controls the transaction";
     case SQLITE_PRAGMA:
-      return may_ask(first, second) ? std::string() : "PRAGMA " + name + " changes settings";
+      return is_allowed_pragma(first, second) ? std::string() : "PRAGMA " + name + " changes settings";
     case SQLITE_ATTACH:
     case SQLITE_DETACH:
       return "it attaches or detaches a database: only the main database is supported";

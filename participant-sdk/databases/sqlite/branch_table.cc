@@ -6,20 +6,20 @@ const vow::sql::dialect vow::sqlite::dialect{
     .now = "CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)",
     .text = "CAST(x'{}' AS TEXT)",
     .quote = '`',  // SQLite treats an unknown double-quoted name as a string
-    .literal = [](const vow::column_value& of) {
-      return of.is_number() ? of.text() : in_quotes(of.text(), '\'');
+    .literal = [](const vow::column_value& literal_value) {
+      return literal_value.is_number() ? literal_value.text() : sql_quote(literal_value.text(), '\'');
     }};
 
 namespace vow::sqlite::records {
 namespace {
 
-std::optional<record::row> row_in(statement& asked) {
-  if (!asked.step()) return {};
-  return record::row{{asked.text(0), asked.text(1), static_cast<std::uint64_t>(asked.integer(2))},
-                     record::kind_of(asked.text(3)),
-                     asked.text(4),
-                     record::state_of(asked.text(5)),
-                     asked.blob(6)};
+std::optional<record::row> read_row(statement& stmt) {
+  if (!stmt.step()) return {};
+  return record::row{{stmt.text(0), stmt.text(1), static_cast<std::uint64_t>(stmt.integer(2))},
+                     record::parse_kind(stmt.text(3)),
+                     stmt.text(4),
+                     record::parse_state(stmt.text(5)),
+                     stmt.blob(6)};
 }
 
 std::string select_where(std::string_view condition) {
@@ -29,14 +29,14 @@ std::string select_where(std::string_view condition) {
 
 }  // namespace
 
-bool exist(engine& database) {
-  return integer_of(database,
-                    "SELECT count(*) FROM main.sqlite_schema WHERE type = 'table' AND name = 'vow_branch'") >
-         0;
+bool table_exists(engine& database) {
+  return query_integer(
+             database,
+             "SELECT count(*) FROM main.sqlite_schema WHERE type = 'table' AND name = 'vow_branch'") > 0;
 }
 
-void make(engine& database) {
-  if (exist(database)) return;
+void create_table(engine& database) {
+  if (table_exists(database)) return;
   execute(database,
           "CREATE TABLE main.vow_branch(xid TEXT NOT NULL, branch TEXT NOT NULL, nonce INTEGER NOT NULL, "
           "kind TEXT NOT NULL, action TEXT NOT NULL, state TEXT NOT NULL, payload BLOB, "
@@ -46,58 +46,58 @@ void make(engine& database) {
           "CREATE INDEX main.vow_branch_state ON vow_branch(state, created_at)");
 }
 
-std::optional<record::row> find(engine& database, const preparation& which) {
-  statement asked(database, select_where("xid = ?1 AND branch = ?2"));
-  return row_in(asked.bind(1, which.xid).bind(2, which.branch));
+std::optional<record::row> find(engine& database, const preparation& id) {
+  statement stmt(database, select_where("xid = ?1 AND branch = ?2"));
+  return read_row(stmt.bind(1, id.xid).bind(2, id.branch));
 }
 
 std::optional<record::row> holder(engine& database) {
-  statement asked(database, select_where("state = 'prepared' AND kind = 'xa'"));
-  return row_in(asked);
+  statement stmt(database, select_where("state = 'prepared' AND kind = 'xa'"));
+  return read_row(stmt);
 }
 
-std::string says_who_holds(const preparation& holder) {
+std::string describe_holder(const preparation& holder) {
   return holder.name() + ", which is prepared and waits for the outcome of its transaction";
 }
 
-bool add(engine& database, const record::row& one) {
-  statement put(
+bool add(engine& database, const record::row& entry) {
+  statement stmt(
       database,
       fmt::format("INSERT OR IGNORE INTO main.vow_branch(xid, branch, nonce, kind, action, state, payload, "
                   "created_at, deadline) SELECT ?1, ?2, ?3, ?4, ?5, ?6, ?7, {0}, ?8 WHERE ?9 OR {0} < ?8",
                   dialect.now));
-  put.bind(1, one.which.xid).bind(2, one.which.branch).bind(3, static_cast<std::int64_t>(one.which.nonce));
-  put.bind(4, name(one.kind)).bind(5, one.action).bind(6, name(one.state));
-  if (!one.payload.empty()) put.bind_blob(7, one.payload);
-  put.bind(8, record::deadline_ms_of(one.which)).bind(9, std::int64_t{one.although_late}).run();
+  stmt.bind(1, entry.id.xid).bind(2, entry.id.branch).bind(3, static_cast<std::int64_t>(entry.id.nonce));
+  stmt.bind(4, name(entry.kind)).bind(5, entry.action).bind(6, name(entry.state));
+  if (!entry.payload.empty()) stmt.bind_blob(7, entry.payload);
+  stmt.bind(8, record::row_deadline_ms(entry.id)).bind(9, std::int64_t{entry.ignore_deadline}).run();
   return api->changes(database) > 0;
 }
 
-void change(engine& database, const preparation& which, record::state to, std::string_view payload) {
-  statement put(database, fmt::format("UPDATE main.vow_branch SET state = ?1, payload = ?2, created_at = {} "
-                                      "WHERE xid = ?3 AND branch = ?4",
-                                      dialect.now));
-  if (!payload.empty()) put.bind_blob(2, payload);
-  put.bind(1, name(to)).bind(3, which.xid).bind(4, which.branch).run();
+void update(engine& database, const preparation& id, record::state new_state, std::string_view payload) {
+  statement stmt(database, fmt::format("UPDATE main.vow_branch SET state = ?1, payload = ?2, created_at = {} "
+                                       "WHERE xid = ?3 AND branch = ?4",
+                                       dialect.now));
+  if (!payload.empty()) stmt.bind_blob(2, payload);
+  stmt.bind(1, name(new_state)).bind(3, id.xid).bind(4, id.branch).run();
 }
 
 bool is_past_deadline(engine& database, const std::string& xid) {
-  return integer_of(database, fmt::format("SELECT {}", dialect.now)) >= record::deadline_ms_of(xid);
+  return query_integer(database, fmt::format("SELECT {}", dialect.now)) >= record::row_deadline_ms(xid);
 }
 
-std::vector<record::book::listed> list(engine& database, bool have_ended, std::size_t at_most) {
-  if (!exist(database)) return {};
-  const auto run = [&](const std::string& sql) { return answer_to(database, sql); };
-  return sql::list_records(run, dialect, "kind <> 'step'", have_ended, at_most);
+std::vector<record::store::row_summary> list(engine& database, bool finished, std::size_t limit) {
+  if (!table_exists(database)) return {};
+  const auto run = [&](const std::string& sql) { return query_all(database, sql); };
+  return sql::list_records(run, dialect, "kind <> 'step'", finished, limit);
 }
 
-int clean(engine& database, std::chrono::milliseconds retention) {
+int remove_expired(engine& database, std::chrono::milliseconds retention) {
   statement remove(
       database,
       fmt::format(
           "DELETE FROM main.vow_branch WHERE rowid IN (SELECT rowid FROM main.vow_branch WHERE state IN "
           "('committed', 'cancelled') AND created_at < {0} - ?1 AND deadline < {0} - ?1 LIMIT {1})",
-          dialect.now, clean_max));
+          dialect.now, max_removed));
   remove.bind(1, std::int64_t{retention.count()}).run();
   return api->changes(database);
 }

@@ -29,26 +29,27 @@ extern const sql::dialect dialect;
 
 namespace records {
 
-[[nodiscard]] bool exist(engine& database);
+[[nodiscard]] bool table_exists(engine& database);
 // Creates the table if it is missing, within the open transaction.
-void make(engine& database);
+void create_table(engine& database);
 // Returns the prepared branch that holds the database, if any.
 [[nodiscard]] std::optional<record::row> holder(engine& database);
-[[nodiscard]] std::string says_who_holds(const preparation& holder);
+[[nodiscard]] std::string describe_holder(const preparation& holder);
 
 // See record::rows.
-[[nodiscard]] bool add(engine& database, const record::row& one);
-[[nodiscard]] std::optional<record::row> find(engine& database, const preparation& which);
-void change(engine& database, const preparation& which, record::state to, std::string_view payload = {});
+[[nodiscard]] bool add(engine& database, const record::row& entry);
+[[nodiscard]] std::optional<record::row> find(engine& database, const preparation& id);
+void update(engine& database, const preparation& id, record::state new_state, std::string_view payload = {});
 [[nodiscard]] bool is_past_deadline(engine& database, const std::string& xid);
 
 // Like record::store::list(), but includes rows of kind "xa".
-[[nodiscard]] std::vector<record::book::listed> list(engine& database, bool have_ended, std::size_t at_most);
+[[nodiscard]] std::vector<record::store::row_summary> list(engine& database, bool finished,
+                                                           std::size_t limit);
 
 // remove_expired() deletes rows of any kind that finished more than `retention` ago, and returns their
 // number. It deletes at most this many, to keep the write lock short.
-inline constexpr int clean_max = 1'000;
-int clean(engine& database, std::chrono::milliseconds retention);
+inline constexpr int max_removed = 1'000;
+int remove_expired(engine& database, std::chrono::milliseconds retention);
 
 }  // namespace records
 

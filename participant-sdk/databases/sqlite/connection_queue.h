@@ -19,92 +19,93 @@
 
 namespace vow::sqlite {
 
-class line {
+class connection_queue {
  public:
   using clock = std::chrono::steady_clock;
 
   // `poll_interval` is how often the head checks whether another process has finished the branch.
-  explicit line(std::chrono::milliseconds look_every = std::chrono::milliseconds(10))
-      : look_every_(look_every) {}
+  explicit connection_queue(std::chrono::milliseconds poll_interval = std::chrono::milliseconds(10))
+      : poll_interval_(poll_interval) {}
 
   // A thread's position in the queue.
-  class place {
+  class ticket {
    public:
-    explicit place(line& in) : in_(in) {
-      const std::lock_guard lock(in_.mutex_);
-      in_.places_.push_back(this);
+    explicit ticket(connection_queue& queue) : queue_(queue) {
+      const std::lock_guard lock(queue_.mutex_);
+      queue_.tickets_.push_back(this);
     }
-    ~place() {
-      const std::lock_guard lock(in_.mutex_);
-      in_.places_.erase(std::find(in_.places_.begin(), in_.places_.end(), this));
-      if (!in_.places_.empty()) in_.places_.front()->is_first_.notify_one();
+    ~ticket() {
+      const std::lock_guard lock(queue_.mutex_);
+      queue_.tickets_.erase(std::find(queue_.tickets_.begin(), queue_.tickets_.end(), this));
+      if (!queue_.tickets_.empty()) queue_.tickets_.front()->is_first_.notify_one();
     }
-    place(const place&) = delete;
-    place& operator=(const place&) = delete;
+    ticket(const ticket&) = delete;
+    ticket& operator=(const ticket&) = delete;
 
     // Acquires the connection. Returns false on timeout or cancellation.
-    [[nodiscard]] bool take(clock::time_point until, const std::stop_token& stop = {}) {
-      std::unique_lock lock(in_.mutex_);
-      if (!is_first_.wait_until(lock, stop, until, [&] { return in_.places_.front() == this; })) return false;
-      while (in_.is_in_use() || in_.is_held_until_looked_at()) {
+    [[nodiscard]] bool acquire(clock::time_point until, const std::stop_token& stop = {}) {
+      std::unique_lock lock(queue_.mutex_);
+      if (!is_first_.wait_until(lock, stop, until, [&] { return queue_.tickets_.front() == this; }))
+        return false;
+      while (queue_.is_in_use() || queue_.is_presumed_held()) {
         if (clock::now() >= until || stop.stop_requested()) return false;
-        const bool was_in_use = in_.is_in_use();
-        in_.is_free_.wait_until(lock, stop, was_in_use ? until : std::min(until, in_.look_at_), [&] {
-          return was_in_use ? !in_.is_in_use() : !in_.is_held_until_looked_at();
+        const bool was_in_use = queue_.is_in_use();
+        queue_.is_free_.wait_until(lock, stop, was_in_use ? until : std::min(until, queue_.next_poll_), [&] {
+          return was_in_use ? !queue_.is_in_use() : !queue_.is_presumed_held();
         });
       }
-      in_.is_taken_ = true;
+      queue_.is_taken_ = true;
       return true;
     }
 
    private:
-    line& in_;
+    connection_queue& queue_;
     std::condition_variable_any is_first_;
   };
 
   // Acquires the connection ahead of the queue. Returns false on timeout.
-  [[nodiscard]] bool take_between(clock::time_point until) {
+  [[nodiscard]] bool acquire_priority(clock::time_point until) {
     std::unique_lock lock(mutex_);
-    ++between_;
-    const bool is_mine = is_free_.wait_until(lock, until, [&] { return !is_taken_; });
-    --between_;
-    if (is_mine) is_taken_ = true;  // otherwise the current user's release() wakes the head
-    return is_mine;
+    ++priority_waiters_;
+    const bool acquired = is_free_.wait_until(lock, until, [&] { return !is_taken_; });
+    --priority_waiters_;
+    if (acquired) is_taken_ = true;  // otherwise the current user's release() wakes the head
+    return acquired;
   }
-  void give_back() {
+  void release() {
     const std::lock_guard lock(mutex_);
     is_taken_ = false;
     is_free_.notify_all();  // the head of the queue and the priority waiters
   }
 
-  void is_held(std::string by) {
+  void set_holder(std::string holder) {
     const std::lock_guard lock(mutex_);
-    holder_ = std::move(by);
-    look_at_ = clock::now() + look_every_;
+    holder_ = std::move(holder);
+    next_poll_ = clock::now() + poll_interval_;
   }
-  void may_be_free() {
+  void clear_holder() {
     const std::lock_guard lock(mutex_);
     holder_.clear();
     is_free_.notify_all();
   }
   // Describes why the connection is unavailable, for error messages.
-  [[nodiscard]] std::string obstacle() {
+  [[nodiscard]] std::string wait_reason() {
     const std::lock_guard lock(mutex_);
     return holder_.empty() ? "another branch of this process is active in it" : "it is held by " + holder_;
   }
 
  private:
-  [[nodiscard]] bool is_in_use() const { return is_taken_ || between_ > 0; }
-  [[nodiscard]] bool is_held_until_looked_at() const { return !holder_.empty() && clock::now() < look_at_; }
+  [[nodiscard]] bool is_in_use() const { return is_taken_ || priority_waiters_ > 0; }
+  [[nodiscard]] bool is_presumed_held() const { return !holder_.empty() && clock::now() < next_poll_; }
 
-  const std::chrono::milliseconds look_every_;
+  const std::chrono::milliseconds poll_interval_;
   std::mutex mutex_;  // guards the members below
   std::condition_variable_any is_free_;
   bool is_taken_ = false;
-  int between_ = 0;     // threads in acquire_priority()
-  std::string holder_;  // last known holder; empty if none
-  clock::time_point look_at_;
-  std::deque<place*> places_;
+  int priority_waiters_ = 0;  // threads in acquire_priority()
+  std::string holder_;        // last known holder; empty if none
+  clock::time_point next_poll_;
+  std::deque<ticket*> tickets_;
 };
 
 }  // namespace vow::sqlite

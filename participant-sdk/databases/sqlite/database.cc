@@ -18,27 +18,27 @@ struct database::Registry {
   std::map<const sqlite3*, const database*> by_connection;
 };
 
-database::Registry& database::all() {
-  static Registry all;
-  return all;
+database::Registry& database::registry() {
+  static Registry instance;
+  return instance;
 }
 
-const database* database::of(const sqlite3* connection) {
-  const std::lock_guard lock(all().mutex);
-  const auto at = all().by_connection.find(connection);
-  return at == all().by_connection.end() ? nullptr : at->second;
+const database* database::find(const sqlite3* connection) {
+  const std::lock_guard lock(registry().mutex);
+  const auto it = registry().by_connection.find(connection);
+  return it == registry().by_connection.end() ? nullptr : it->second;
 }
 
-database::database(std::string path, options how) : path_(std::move(path)), how_(std::move(how)) {
+database::database(std::string path, options opts) : path_(std::move(path)), options_(std::move(opts)) {
   try {
     open();
     claim();
-    set_up();
+    configure();
     install_hooks();
-  } catch (const engine_error& why) {
-    const std::string said = why.what();
+  } catch (const engine_error& cause) {
+    const std::string message = cause.what();
     close();
-    throw failures::cannot_use(path_, said);
+    throw failures::cannot_use(path_, message);
   } catch (...) {
     close();
     throw;
@@ -47,7 +47,7 @@ database::database(std::string path, options how) : path_(std::move(path)), how_
 
 // After fork(), the child must not close the connection: that would checkpoint the parent's file.
 database::~database() {
-  if (is_of_this_process()) {
+  if (is_owner_process()) {
     close();
   } else {
     (void)engine_.release();
@@ -58,42 +58,42 @@ database::~database() {
 void database::close() noexcept {
   if (connection_ == nullptr) return;
   engine_.reset();
-  if (how_.connection && !has_hooks_) {  // the hooks may belong to another resource
+  if (options_.connection && !has_hooks_) {  // the hooks may belong to another resource
     connection_ = nullptr;
-    const std::lock_guard lock(all().mutex);
-    if (claimed_) all().files.erase(identity_);
+    const std::lock_guard lock(registry().mutex);
+    if (claimed_) registry().files.erase(identity_);
     return;
   }
   api->set_authorizer(connection_, nullptr, nullptr);
   api->preupdate_hook(connection_, nullptr, nullptr);
-  if (how_.connection) {
+  if (options_.connection) {
     api->commit_hook(connection_, nullptr, nullptr);
   } else {
     api->commit_hook(
         connection_, [](void*) { return 1; }, nullptr);
     api->close_v2(connection_);
   }
-  const std::lock_guard lock(all().mutex);
-  all().by_connection.erase(std::exchange(connection_, nullptr));
-  if (claimed_) all().files.erase(identity_);
+  const std::lock_guard lock(registry().mutex);
+  registry().by_connection.erase(std::exchange(connection_, nullptr));
+  if (claimed_) registry().files.erase(identity_);
 }
 
-void database::refuse(const std::vector<finding>& found) const {
-  for (const finding& each : found) {
-    if (each.how != severity::blocks || (each.code == "VOW-5153" && how_.may_lose_on_power_failure)) continue;
-    throw misuse({each.code, path_ + " is misconfigured: " + each.what, each.remedy, {}});
+void database::throw_if_unusable(const std::vector<finding>& found) const {
+  for (const finding& item : found) {
+    if (item.level != severity::error || (item.code == "VOW-5153" && options_.allow_non_durable)) continue;
+    throw misuse({item.code, path_ + " is misconfigured: " + item.message, item.remedy, {}});
   }
 }
 
 void database::open() {
-  refuse(check_library());
-  connection_ = how_.connection.get();
+  throw_if_unusable(check_library());
+  connection_ = options_.connection.get();
   const int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_FULLMUTEX;
   const int result =
-      connection_ != nullptr ? SQLITE_OK : api->open_v2(path_.c_str(), &connection_, flags, how_.vfs);
+      connection_ != nullptr ? SQLITE_OK : api->open_v2(path_.c_str(), &connection_, flags, options_.vfs);
   if (connection_ == nullptr) throw std::bad_alloc();
   if (result != SQLITE_OK) throw engine_error(connection_, result);
-  api->busy_timeout(connection_, static_cast<int>(how_.wait_max.count()));
+  api->busy_timeout(connection_, static_cast<int>(options_.lock_timeout.count()));
   engine_ = std::make_unique<engine>(connection_);
 }
 
@@ -101,145 +101,150 @@ void database::claim() {
   struct stat status {};
   if (::stat(path_.c_str(), &status) != 0) return;  // not on the default file system
   identity_ = {status.st_dev, status.st_ino};
-  const std::lock_guard lock(all().mutex);
-  claimed_ = all().files.insert(identity_).second;
+  const std::lock_guard lock(registry().mutex);
+  claimed_ = registry().files.insert(identity_).second;
   if (!claimed_) throw failures::opened_twice(path_);
 }
 
-void database::set_up() {
+void database::configure() {
   execute(connection_, "PRAGMA synchronous = FULL");
-  if (how_.on_open) how_.on_open(connection_);
-  const std::string mode = text_of(connection_, "PRAGMA journal_mode = WAL");
+  if (options_.on_open) options_.on_open(connection_);
+  const std::string mode = query_text(connection_, "PRAGMA journal_mode = WAL");
   if (mode != "wal") throw failures::no_wal(path_, mode);
-  refuse(check_settings(*engine_));
-  foreign_keys_ = integer_of(connection_, "PRAGMA foreign_keys") != 0;
+  throw_if_unusable(check_settings(*engine_));
+  foreign_keys_ = query_integer(connection_, "PRAGMA foreign_keys") != 0;
 }
 
 void database::install_hooks() {
   has_hooks_ = true;
   {
-    const std::lock_guard lock(all().mutex);
-    all().by_connection.emplace(connection_, this);
+    const std::lock_guard lock(registry().mutex);
+    registry().by_connection.emplace(connection_, this);
   }
   api->set_authorizer(connection_, &database::authorize, this);
-  if (set_hooks() != hooks{}) throw failures::hook_in_the_way(path_);
+  if (set_hooks() != hooks{}) throw failures::hook_conflict(path_);
 }
 
 void database::check_hooks(const std::string& xid) {
-  if (set_hooks() != hooks{this, this}) throw failures::hook_in_the_way(xid, path_);
+  if (set_hooks() != hooks{this, this}) throw failures::hook_conflict(xid, path_);
 }
 
 database::hooks database::set_hooks() {
   // The hook stays installed: a statement compiled without it could truncate a table unnoticed.
-  void* const before_changes = api->preupdate_hook(
+  void* const previous_preupdate = api->preupdate_hook(
       connection_,
-      [](void* self, sqlite3* on, int operation, char const* in, char const* name, sqlite3_int64 from,
-         sqlite3_int64 to) {
-        auto& is = *static_cast<database*>(self);
-        if (!is.works_as_vow() && is.noting_ != nullptr) is.noting_->note(on, operation, in, name, from, to);
+      [](void* self, sqlite3* conn, int operation, char const* db_name, char const* name,
+         sqlite3_int64 old_rowid, sqlite3_int64 new_rowid) {
+        auto& db = *static_cast<database*>(self);
+        if (!db.is_adapter_thread() && db.writes_ != nullptr)
+          db.writes_->record_change(conn, operation, db_name, name, old_rowid, new_rowid);
       },
       this);
-  void* const at_commits = api->commit_hook(
-      connection_, [](void* self) { return static_cast<database*>(self)->works_as_vow() ? 0 : 1; }, this);
-  return {before_changes, at_commits};
+  void* const previous_commit = api->commit_hook(
+      connection_, [](void* self) { return static_cast<database*>(self)->is_adapter_thread() ? 0 : 1; },
+      this);
+  return {previous_preupdate, previous_commit};
 }
 
-int database::authorize(void* self, int action, const char* first, const char* second, const char* in,
+int database::authorize(void* self, int action, const char* first, const char* second, const char* db_name,
                         const char*) noexcept {
-  auto& is = *static_cast<database*>(self);
-  if (is.works_as_vow()) return SQLITE_OK;
+  auto& db = *static_cast<database*>(self);
+  if (db.is_adapter_thread()) return SQLITE_OK;
   try {
-    is.refusal_ = !is.is_at_work_ ? "no branch is active on this connection"
-                                  : sqlite::refusal(is.tables_, action, first, second, in);
-    return is.refusal_.empty() ? SQLITE_OK : SQLITE_DENY;
+    db.rejection_reason_ = !db.is_active_
+                               ? "no branch is active on this connection"
+                               : sqlite::rejection_reason(db.tables_, action, first, second, db_name);
+    return db.rejection_reason_.empty() ? SQLITE_OK : SQLITE_DENY;
   } catch (...) {
     return SQLITE_DENY;
   }
 }
 
 void database::check_process() const {
-  if (!is_of_this_process()) throw failures::opened_before_fork(path_);
+  if (!is_owner_process()) throw failures::opened_before_fork(path_);
 }
 
-database::turn::turn(database& of, line::place& as, clock::time_point until, const std::string& xid,
-                     const std::stop_token& stop)
-    : of_(of) {
-  of.check_process();
-  if (!as.take(until, stop)) throw failures::busy(xid, of.path_, of.waiting_.obstacle());
+database::lease::lease(database& db, connection_queue::ticket& ticket, clock::time_point until,
+                       const std::string& xid, const std::stop_token& stop)
+    : db_(db) {
+  db.check_process();
+  if (!ticket.acquire(until, stop)) throw failures::busy(xid, db.path_, db.queue_.wait_reason());
 }
 
-database::turn::turn(database& of, clock::time_point until, const std::string& xid) : of_(of) {
-  of.check_process();
-  if (!of.waiting_.take_between(std::min(until, clock::now() + of.how_.wait_max)))
-    throw failures::busy(xid, of.path_, of.waiting_.obstacle());
+database::lease::lease(database& db, clock::time_point until, const std::string& xid) : db_(db) {
+  db.check_process();
+  if (!db.queue_.acquire_priority(std::min(until, clock::now() + db.options_.lock_timeout)))
+    throw failures::busy(xid, db.path_, db.queue_.wait_reason());
 }
 
-void database::give_back() {
-  noting_ = nullptr;
-  is_at_work_ = false;
+void database::release() {
+  writes_ = nullptr;
+  is_active_ = false;
   {
     const std::lock_guard lock(mutex_);
-    branch_of_.clear();
+    active_xid_.clear();
   }
-  waiting_.give_back();
+  queue_.release();
 }
 
 std::vector<finding> check_library() {
-  std::vector<finding> into;
+  std::vector<finding> findings;
   if (api->compileoption_used("ENABLE_PREUPDATE_HOOK") == 0 || api->libversion_number() < 3'037'000) {
-    into.push_back(
-        {severity::blocks, "VOW-5150",
+    findings.push_back(
+        {severity::error, "VOW-5150",
          std::string("SQLite ") + api->libversion() + " cannot report which rows a statement changes",
          "link SQLite 3.37 or later, compiled with SQLITE_ENABLE_PREUPDATE_HOOK"});
   }
   if (api->threadsafe() == 0) {
-    into.push_back({severity::blocks, "VOW-5150", "SQLite is compiled without SQLITE_THREADSAFE",
-                    "link a thread-safe build: phase two runs on the client's threads"});
+    findings.push_back({severity::error, "VOW-5150", "SQLite is compiled without SQLITE_THREADSAFE",
+                        "link a thread-safe build: phase two runs on the client's threads"});
   }
   if (api->libversion_number() < 3'051'003) {
-    into.push_back(
-        {severity::warns, "VOW-5160",
+    findings.push_back(
+        {severity::warning, "VOW-5160",
          std::string("SQLite ") + api->libversion() +
              " can corrupt a database in WAL mode that several connections write to or checkpoint",
          "use SQLite 3.51.3 or later; until then open the file from one process with one connection"});
   }
-  return into;
+  return findings;
 }
 
-std::vector<finding> check_settings(engine& on) {
-  std::vector<finding> into;
-  const std::string mode = text_of(on, "PRAGMA main.journal_mode");
+std::vector<finding> check_settings(engine& conn) {
+  std::vector<finding> findings;
+  const std::string mode = query_text(conn, "PRAGMA main.journal_mode");
   if (mode != "wal") {
-    into.push_back({severity::tells, "VOW-5152", "the journal is in mode " + mode,
-                    "no action is needed: opening the resource switches it to WAL permanently"});
+    findings.push_back({severity::info, "VOW-5152", "the journal is in mode " + mode,
+                        "no action is needed: opening the resource switches it to WAL permanently"});
   }
-  if (integer_of(on, "PRAGMA main.synchronous") < 2) {
-    into.push_back({severity::blocks, "VOW-5153",
-                    "PRAGMA synchronous is below FULL: a power failure could lose prepared branches",
-                    "set it to FULL or EXTRA in on_open, or accept the risk with allow_non_durable"});
+  if (query_integer(conn, "PRAGMA main.synchronous") < 2) {
+    findings.push_back({severity::error, "VOW-5153",
+                        "PRAGMA synchronous is below FULL: a power failure could lose prepared branches",
+                        "set it to FULL or EXTRA in on_open, or accept the risk with allow_non_durable"});
   }
-  const std::string encoding = text_of(on, "PRAGMA encoding");
+  const std::string encoding = query_text(conn, "PRAGMA encoding");
   if (encoding != "UTF-8") {
-    into.push_back({severity::blocks, "VOW-5154", "the text encoding is " + encoding,
-                    "copy the data into a database created with PRAGMA encoding = 'UTF-8'"});
+    findings.push_back({severity::error, "VOW-5154", "the text encoding is " + encoding,
+                        "copy the data into a database created with PRAGMA encoding = 'UTF-8'"});
   }
-  if (integer_of(on, "SELECT count(*) FROM temp.sqlite_schema") > 0) {
-    into.push_back({severity::blocks, "VOW-5155", "the connection has temporary tables, views or triggers",
-                    "create them on another connection: temporary triggers would fire again at the commit"});
+  if (query_integer(conn, "SELECT count(*) FROM temp.sqlite_schema") > 0) {
+    findings.push_back(
+        {severity::error, "VOW-5155", "the connection has temporary tables, views or triggers",
+         "create them on another connection: temporary triggers would fire again at the commit"});
   }
-  return into;
+  return findings;
 }
 
-bool database::ask(const row_request& about) const {
+bool database::execute_row_request(const row_request& request) const {
   try {
-    statement asked(connection_, sql::statement_for(about, dialect, how_.version_column));
-    const bool is_there = asked.step();
-    const bool changes = about.is == row_request::kind::advance || about.is == row_request::kind::fence;
+    statement stmt(connection_, sql::statement_for(request, dialect, options_.version_column));
+    const bool is_there = stmt.step();
+    const bool changes =
+        request.operation == row_request::kind::advance || request.operation == row_request::kind::fence;
     return changes ? api->changes(connection_) > 0 : is_there;
-  } catch (const engine_error& why) {
-    if (why.code != SQLITE_ERROR && why.code != SQLITE_AUTH) throw;  // not caused by the request
-    const bool is_refused = why.code == SQLITE_AUTH && !refusal_.empty();
-    throw sql::failure({.sqlstate = {}, .words = is_refused ? refusal_ : why.what()});
+  } catch (const engine_error& cause) {
+    if (cause.code != SQLITE_ERROR && cause.code != SQLITE_AUTH) throw;  // not caused by the request
+    const bool is_refused = cause.code == SQLITE_AUTH && !rejection_reason_.empty();
+    throw sql::failure({.sqlstate = {}, .message = is_refused ? rejection_reason_ : cause.what()});
   }
 }
 

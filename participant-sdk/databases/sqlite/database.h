@@ -35,108 +35,108 @@ namespace vow::sqlite {
 
 class database {
  public:
-  using clock = line::clock;
+  using clock = connection_queue::clock;
 
-  explicit database(std::string path, options how = {});
+  explicit database(std::string path, options opts = {});
   ~database();
   database(const database&) = delete;
   database& operator=(const database&) = delete;
 
   [[nodiscard]] const std::string& path() const { return path_; }
-  [[nodiscard]] const options& how() const { return how_; }
+  [[nodiscard]] const options& config() const { return options_; }
 
   // Exclusive use of the connection for the lifetime of this object. The constructors throw on timeout.
-  class turn {
+  class lease {
    public:
     // Waits in the queue to begin work. Stops waiting if `stop` is requested.
-    turn(database& of, line::place& as, clock::time_point until, const std::string& xid,
-         const std::stop_token& stop);
+    lease(database& db, connection_queue::ticket& ticket, clock::time_point until, const std::string& xid,
+          const std::stop_token& stop);
     // Acquires the connection with priority, for the adapter's own operations.
-    turn(database& of, clock::time_point until, const std::string& xid);
-    ~turn() { of_.give_back(); }
-    turn(const turn&) = delete;
-    turn& operator=(const turn&) = delete;
-    [[nodiscard]] sqlite3* connection() const { return of_.connection_; }
-    [[nodiscard]] engine& on() const { return *of_.engine_; }
+    lease(database& db, clock::time_point until, const std::string& xid);
+    ~lease() { db_.release(); }
+    lease(const lease&) = delete;
+    lease& operator=(const lease&) = delete;
+    [[nodiscard]] sqlite3* connection() const { return db_.connection_; }
+    [[nodiscard]] engine& cached() const { return *db_.engine_; }
 
    private:
-    database& of_;
+    database& db_;
   };
 
   // The following methods require a lease.
 
-  [[nodiscard]] tables& known() { return tables_; }
+  [[nodiscard]] tables& schema() { return tables_; }
   [[nodiscard]] bool foreign_keys() const { return foreign_keys_; }
   // Runs `work` as the adapter, bypassing the authorizer and the hooks.
   template <class Work>
-  auto as_vow(Work&& work) {
-    const std::thread::id before = as_vow_.exchange(std::this_thread::get_id());
-    const sdk::AtExit restore([&] { as_vow_ = before; });
+  auto as_adapter(Work&& work) {
+    const std::thread::id previous = adapter_thread_.exchange(std::this_thread::get_id());
+    const sdk::ScopeExit restore([&] { adapter_thread_ = previous; });
     return work();
   }
   // Allows the application's statements for transaction `xid`. Records the keys that they modify in `writes`,
   // unless it is null.
-  void begin_work(const std::string& xid, touched* noting) {
-    is_at_work_ = true;
-    noting_ = noting;
-    refusal_.clear();
+  void begin_work(const std::string& xid, write_set* writes) {
+    is_active_ = true;
+    writes_ = writes;
+    rejection_reason_.clear();
     xid_ = xid;
     const std::lock_guard lock(mutex_);
-    if (noting != nullptr) branch_of_ = xid;
+    if (writes != nullptr) active_xid_ = xid;
   }
 
   // Executes a row request. The row is implicitly locked, since there are no other writers. Throws
   // sql::failure if the request is invalid, and engine_error for other failures.
-  [[nodiscard]] bool ask(const row_request& about) const;
+  [[nodiscard]] bool execute_row_request(const row_request& request) const;
   // Throws if the application has replaced a hook, since changes may then have gone unrecorded.
   void check_hooks(const std::string& xid);
 
   // Returns the reason why the authorizer last rejected a statement.
-  [[nodiscard]] const std::string& refusal() const { return refusal_; }
+  [[nodiscard]] const std::string& rejection_reason() const { return rejection_reason_; }
   // Returns the current or most recent transaction.
   [[nodiscard]] const std::string& xid() const { return xid_; }
 
   // The following members do not require a lease.
 
   // Returns the database that owns `connection`, or null.
-  [[nodiscard]] static const database* of(const sqlite3* connection);
+  [[nodiscard]] static const database* find(const sqlite3* connection);
   // Returns false in a child process after fork(), which must not use the connection.
-  [[nodiscard]] bool is_of_this_process() const { return ::getpid() == process_; }
+  [[nodiscard]] bool is_owner_process() const { return ::getpid() == process_; }
 
   // Returns true if a branch of the transaction is active.
   [[nodiscard]] bool has_branch_of(const std::string& xid) {
     const std::lock_guard lock(mutex_);
-    return branch_of_ == xid;
+    return active_xid_ == xid;
   }
   // Returns the queue of threads waiting to begin work.
-  [[nodiscard]] line& waiting() { return waiting_; }
+  [[nodiscard]] connection_queue& queue() { return queue_; }
   // Requests that the next writer create vow_fence first. This is deferred because there is only one
   // connection and a branch must not change the schema.
   std::atomic<bool> wants_fence_table{false};
 
  private:
-  void refuse(const std::vector<finding>& found) const;
+  void throw_if_unusable(const std::vector<finding>& found) const;
   void open();
-  void set_up();
+  void configure();
   void install_hooks();
   // set_hooks() returns the user data of the previous preupdate and commit hooks.
   using hooks = std::pair<void*, void*>;
   hooks set_hooks();
   void close() noexcept;
   void claim();
-  void give_back();
+  void release();
   void check_process() const;
-  [[nodiscard]] bool works_as_vow() const { return as_vow_ == std::this_thread::get_id(); }
+  [[nodiscard]] bool is_adapter_thread() const { return adapter_thread_ == std::this_thread::get_id(); }
 
-  static int authorize(void* self, int action, const char* first, const char* second, const char* in,
+  static int authorize(void* self, int action, const char* first, const char* second, const char* db_name,
                        const char* inner) noexcept;
 
   using identity = std::pair<dev_t, ino_t>;
   struct Registry;
-  static Registry& all();
+  static Registry& registry();
 
   const std::string path_;
-  const options how_;
+  const options options_;
   const pid_t process_ = ::getpid();
   sqlite3* connection_ = nullptr;
   std::unique_ptr<engine> engine_;  // wraps connection_
@@ -145,21 +145,21 @@ class database {
   bool has_hooks_ = false;
   bool foreign_keys_ = false;
 
-  line waiting_;
-  std::mutex mutex_;       // guards active_xid_
-  std::string branch_of_;  // transaction of the active branch; empty if none
+  connection_queue queue_;
+  std::mutex mutex_;        // guards active_xid_
+  std::string active_xid_;  // transaction of the active branch; empty if none
 
   // Accessed only by the holder of the lease.
   tables tables_;
-  std::atomic<std::thread::id> as_vow_{};  // the thread inside as_adapter(), if any
-  bool is_at_work_ = false;
-  touched* noting_ = nullptr;
-  std::string refusal_;
+  std::atomic<std::thread::id> adapter_thread_{};  // the thread inside as_adapter(), if any
+  bool is_active_ = false;
+  write_set* writes_ = nullptr;
+  std::string rejection_reason_;
   std::string xid_;
 };
 
 // A resource fails to start if either of these returns an error finding.
 [[nodiscard]] std::vector<finding> check_library();
-[[nodiscard]] std::vector<finding> check_settings(engine& on);
+[[nodiscard]] std::vector<finding> check_settings(engine& conn);
 
 }  // namespace vow::sqlite

@@ -20,17 +20,17 @@ namespace vow::sqlite {
 
 class encoder {
  public:
-  void number(std::uint64_t is);
-  void string(std::string_view is);
-  void add(const value& is);
-  void add(const row& is);
+  void number(std::uint64_t input);
+  void string(std::string_view input);
+  void add(const value& input);
+  void add(const row& input);
   [[nodiscard]] std::string take() { return std::move(text_); }
 
  private:
   std::string text_;
 };
 
-[[nodiscard]] std::string encoded(const row& is);
+[[nodiscard]] std::string encoded(const row& input);
 
 // Reads the output of an encoder. Throws std::runtime_error on malformed input.
 class decoder {
@@ -39,8 +39,8 @@ class decoder {
 
   std::uint64_t number();
   std::string string() { return std::string(raw(number())); }
-  value one();
-  row whole_row();
+  value read_value();
+  row read_row();
   [[nodiscard]] bool at_end() const { return text_.empty(); }
 
  private:

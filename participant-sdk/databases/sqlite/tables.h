@@ -14,8 +14,8 @@
 namespace vow::sqlite {
 
 // These return true if a table, index or trigger belongs to Vow or to SQLite, respectively.
-[[nodiscard]] bool is_ours(std::string_view name);
-[[nodiscard]] bool is_of_sqlite(std::string_view name);
+[[nodiscard]] bool is_vow_object(std::string_view name);
+[[nodiscard]] bool is_sqlite_object(std::string_view name);
 
 struct table {
   std::string name;
@@ -23,8 +23,8 @@ struct table {
   std::vector<std::string> key;      // an unshadowed alias of the rowid, or the primary key
   std::vector<int> key_columns;      // column indexes of the key if WITHOUT ROWID, else empty
   std::vector<std::string> columns;  // insertable columns: neither generated nor part of `key`
-  std::string refusal;               // why branches cannot write to the table; empty if they can
-  bool refers = false;               // whether the table has foreign keys
+  std::string rejection_reason;      // why branches cannot write to the table; empty if they can
+  bool has_foreign_keys = false;     // whether the table has foreign keys
   std::size_t guards = 0;            // number of guard triggers (xa/guard_triggers.h)
 
   // Returns false for virtual tables and their shadow tables.
@@ -36,7 +36,7 @@ struct table {
   [[nodiscard]] std::string erase() const;
   // Returns an INSERT OR ABORT, so that the table's conflict clauses cannot silently replace a row.
   [[nodiscard]] std::string insert() const;
-  [[nodiscard]] std::string by_key() const;
+  [[nodiscard]] std::string where_key() const;
 };
 
 class tables {
@@ -58,7 +58,7 @@ class tables {
   std::map<std::string, table> by_name_;
   std::set<std::string> views_;
   bool has_rules_ = false;
-  std::int64_t seen_ = -1;  // schema version at the last refresh()
+  std::int64_t schema_version_ = -1;  // schema version at the last refresh()
 };
 
 }  // namespace vow::sqlite

@@ -12,23 +12,23 @@
 
 namespace vow::sqlite {
 
-class touched {
+class write_set {
  public:
   // Encoded keys per table. Ordered, so that the encoding is deterministic.
   using keys = std::map<std::string, std::set<std::string>>;
 
-  explicit touched(const tables& of) : tables_(of) {}
+  explicit write_set(const tables& schema) : tables_(schema) {}
 
   // Records a change; called by the preupdate hook. Exceptions must not pass through SQLite, so
   // recorded_keys() rethrows them.
-  void note(sqlite3* database, int operation, const char* in, const char* name, sqlite3_int64 old_rowid,
-            sqlite3_int64 new_rowid) noexcept;
-  [[nodiscard]] const keys& taken() const;
+  void record_change(sqlite3* database, int operation, const char* db_name, const char* name,
+                     sqlite3_int64 old_rowid, sqlite3_int64 new_rowid) noexcept;
+  [[nodiscard]] const keys& recorded_keys() const;
 
  private:
   const tables& tables_;
   keys keys_;
-  std::exception_ptr failed_;
+  std::exception_ptr error_;
 };
 
 }  // namespace vow::sqlite

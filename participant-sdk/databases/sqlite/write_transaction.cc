@@ -9,87 +9,89 @@ namespace vow::sqlite {
 namespace {
 
 // SQLite's busy wait cannot be interrupted, so it is done in slices of this length.
-constexpr std::int64_t at_once_ms = 20;
+constexpr std::int64_t busy_slice_ms = 20;
 
 }  // namespace
 
-writing::writing(database& in, clock::time_point until, const std::string& xid, const look& first,
-                 touched* noting, const std::stop_token& stop)
-    : in_(in) {
-  until = std::min(until, clock::now() + in.how().wait_max);
-  line::place place(in.waiting());
+write_transaction::write_transaction(database& db, clock::time_point until, const std::string& xid,
+                                     const holder_check& check_holder, write_set* writes,
+                                     const std::stop_token& stop)
+    : db_(db) {
+  until = std::min(until, clock::now() + db.config().lock_timeout);
+  connection_queue::ticket place(db.queue());
   for (;;) {
-    turn_ = std::make_unique<database::turn>(in, place, until, xid, stop);
+    lease_ = std::make_unique<database::lease>(db, place, until, xid, stop);
     std::string holder;
     try {
-      holder = in.as_vow([&] { return try_to_begin(until, first); });
-    } catch (const engine_error& why) {
-      if (!why.is_busy()) {
-        undo();
-        throw failures::not_prepared(xid, in.path(), why.what());
+      holder = db.as_adapter([&] { return try_begin(until, check_holder); });
+    } catch (const engine_error& cause) {
+      if (!cause.is_busy()) {
+        rollback();
+        throw failures::prepare_failed(xid, db.path(), cause.what());
       }
       holder = "another process that is writing to it";
     } catch (...) {
-      undo();
+      rollback();
       throw;
     }
-    in.waiting().is_held(holder);
+    db.queue().set_holder(holder);
     if (holder.empty()) break;
-    undo();  // phase two of that branch needs the connection
+    rollback();  // phase two of that branch needs the connection
   }
-  in.begin_work(xid, noting);
+  db.begin_work(xid, writes);
 }
 
-writing::~writing() { undo(); }
+write_transaction::~write_transaction() { rollback(); }
 
-std::string writing::try_to_begin(clock::time_point until, const look& first) {
+std::string write_transaction::try_begin(clock::time_point until, const holder_check& check_holder) {
   reset_statements(connection());
-  const auto left = std::chrono::ceil<std::chrono::milliseconds>(until - clock::now());
-  api->busy_timeout(connection(), static_cast<int>(std::clamp<std::int64_t>(left.count(), 0, at_once_ms)));
-  statement begin(on(), "BEGIN IMMEDIATE");
+  const auto remaining = std::chrono::ceil<std::chrono::milliseconds>(until - clock::now());
+  api->busy_timeout(connection(),
+                    static_cast<int>(std::clamp<std::int64_t>(remaining.count(), 0, busy_slice_ms)));
+  statement begin(cached(), "BEGIN IMMEDIATE");
   const int result = begin.try_run();
-  api->busy_timeout(connection(), static_cast<int>(in_.how().wait_max.count()));
+  api->busy_timeout(connection(), static_cast<int>(db_.config().lock_timeout.count()));
   if (result != SQLITE_DONE) throw engine_error(connection(), result);
-  if (in_.wants_fence_table) {
+  if (db_.wants_fence_table) {
     execute(connection(),
             "CREATE TABLE IF NOT EXISTS main.vow_fence(name TEXT PRIMARY KEY NOT NULL, token INTEGER NOT "
             "NULL); COMMIT");
-    in_.wants_fence_table = false;
-    return try_to_begin(until, first);
+    db_.wants_fence_table = false;
+    return try_begin(until, check_holder);
   }
-  in_.known().refresh(on());  // before the callback can create vow_branch
-  return first(on());
+  db_.schema().refresh(cached());  // before the callback can create vow_branch
+  return check_holder(cached());
 }
 
 // Checks deferred foreign keys, because prepare rolls back the work before SQLite would check them.
-void writing::finish_work(const std::string& xid) const {
+void write_transaction::finish_work(const std::string& xid) const {
   reset_statements(connection());
-  in_.check_hooks(xid);
-  if (api->get_autocommit(connection()) != 0) throw failures::rolled_back_by_sqlite(xid, in_.path());
+  db_.check_hooks(xid);
+  if (api->get_autocommit(connection()) != 0) throw failures::rolled_back_by_sqlite(xid, db_.path());
   int violations = 0;
   int highest = 0;
   api->db_status(connection(), SQLITE_DBSTATUS_DEFERRED_FKS, &violations, &highest, 0);
-  if (violations != 0) throw failures::dangling_keys(xid, in_.path());
+  if (violations != 0) throw failures::dangling_keys(xid, db_.path());
 }
 
-std::optional<std::string> writing::commit() const {
+std::optional<std::string> write_transaction::commit() const {
   const int result = api->exec(connection(), "COMMIT", nullptr, nullptr, nullptr);
   if (result == SQLITE_OK) return std::nullopt;
-  const engine_error why(connection(), result);
-  if (api->get_autocommit(connection()) == 0) throw why;
-  return in_.path() + ": " + why.what();
+  const engine_error cause(connection(), result);
+  if (api->get_autocommit(connection()) == 0) throw cause;
+  return db_.path() + ": " + cause.what();
 }
 
-void writing::undo() noexcept {
-  if (!turn_) return;
-  if (!in_.is_of_this_process()) return (void)turn_.release();
-  in_.as_vow([&] {
+void write_transaction::rollback() noexcept {
+  if (!lease_) return;
+  if (!db_.is_owner_process()) return (void)lease_.release();
+  db_.as_adapter([&] {
     reset_statements(connection());
     if (api->get_autocommit(connection()) == 0) {
       api->exec(connection(), "ROLLBACK", nullptr, nullptr, nullptr);
     }
   });
-  turn_.reset();
+  lease_.reset();
 }
 
 }  // namespace vow::sqlite

@@ -15,24 +15,24 @@
 
 namespace vow::sqlite {
 
-class writing {
+class write_transaction {
  public:
   using clock = database::clock;
   // Callback that runs first in the transaction. Returns a description of the branch that holds the database,
   // in which case the transaction waits and restarts, or an empty string to proceed.
-  using look = std::function<std::string(engine& on)>;
+  using holder_check = std::function<std::string(engine& conn)>;
 
   // Waits for the connection and for the branch that holds the database, until options::lock_timeout expires,
   // `until` passes or `stop` is requested. Records modified keys in `writes`, unless it is null.
-  writing(database& in, clock::time_point until, const std::string& xid, const look& first, touched* noting,
-          const std::stop_token& stop = {});
+  write_transaction(database& db, clock::time_point until, const std::string& xid,
+                    const holder_check& check_holder, write_set* writes, const std::stop_token& stop = {});
   // Rolls back unless committed.
-  ~writing();
-  writing(const writing&) = delete;
-  writing& operator=(const writing&) = delete;
+  ~write_transaction();
+  write_transaction(const write_transaction&) = delete;
+  write_transaction& operator=(const write_transaction&) = delete;
 
-  [[nodiscard]] sqlite3* connection() const { return turn_->connection(); }
-  [[nodiscard]] engine& on() const { return turn_->on(); }
+  [[nodiscard]] sqlite3* connection() const { return lease_->connection(); }
+  [[nodiscard]] engine& cached() const { return lease_->cached(); }
   // Ends the application's statements. Throws if the transaction can no longer commit.
   void finish_work(const std::string& xid) const;
   // Returns nullopt on success, or SQLite's message if the outcome is unknown. Throws engine_error if the
@@ -41,11 +41,11 @@ class writing {
 
  private:
   // Returns a description of the database's holder, or an empty string if the transaction has begun.
-  [[nodiscard]] std::string try_to_begin(clock::time_point until, const look& first);
-  void undo() noexcept;
+  [[nodiscard]] std::string try_begin(clock::time_point until, const holder_check& check_holder);
+  void rollback() noexcept;
 
-  database& in_;
-  std::unique_ptr<database::turn> turn_;
+  database& db_;
+  std::unique_ptr<database::lease> lease_;
 };
 
 }  // namespace vow::sqlite

@@ -39,8 +39,8 @@ namespace vow {
 class resource;
 class tx;
 namespace sdk {
-struct known_action;
-struct Step;
+struct ActionDefinition;
+struct CallbackContext;
 }  // namespace sdk
 
 /// The context passed to an action's callbacks.
@@ -55,7 +55,7 @@ struct branch_info {
 
   /// Internal. Null if the callback does not run in a database.
   /// @private
-  const sdk::Step* step = nullptr;
+  const sdk::CallbackContext* step = nullptr;
 };
 
 /// The exception that a saga step throws for a business failure, such as "sold out". It aborts the saga. Any
@@ -67,20 +67,21 @@ class VOW_EXPORT refused : public std::runtime_error {
 };
 
 /// A callback of an action whose effects are outside the database.
-using hook = std::function<void(const branch_info&, std::string& bytes)>;
+using hook = std::function<void(const branch_info&, std::string& payload)>;
 
 /// A handle to a registered action. It is copyable and must not outlive its resource.
 class VOW_EXPORT action {
  public:
   /// @private
-  action(resource& on, std::shared_ptr<const sdk::known_action> is) : on_(&on), is_(std::move(is)) {}
+  action(resource& owner, std::shared_ptr<const sdk::ActionDefinition> definition)
+      : resource_(&owner), definition_(std::move(definition)) {}
 
   /// Performs the action as part of `txn`. Each call creates a new branch.
-  void operator()(tx& in, std::string_view bytes = {}) const;
+  void operator()(tx& txn, std::string_view payload = {}) const;
 
  private:
-  resource* on_;
-  std::shared_ptr<const sdk::known_action> is_;
+  resource* resource_;
+  std::shared_ptr<const sdk::ActionDefinition> definition_;
 };
 
 }  // namespace vow

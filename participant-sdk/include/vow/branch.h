@@ -42,7 +42,7 @@ struct VOW_EXPORT preparation {
   /// Returns the name used in databases: "vow.<xid>.<branch>.<nonce>", at most 64 ASCII characters.
   [[nodiscard]] std::string name() const;
   /// Parses a result of name() into `out`. Returns false if `name` is malformed.
-  [[nodiscard]] static bool parse(std::string_view name, preparation& into);
+  [[nodiscard]] static bool parse(std::string_view name, preparation& out);
   /// Returns true if the branch is stored as a row of vow_branch (record.h) instead of being prepared.
   [[nodiscard]] bool is_recorded() const { return branch.starts_with('-'); }
   /// Returns true if this identifies a step of a saga that the transaction started, such as "-0_12".
@@ -56,16 +56,17 @@ struct VOW_EXPORT preparation {
 class VOW_EXPORT already_prepared : public error {
  public:
   /// Constructs the error for the earlier preparation `existing`.
-  already_prepared(facts about, preparation which) : error(std::move(about)), which_(std::move(which)) {}
+  already_prepared(details info, preparation existing)
+      : error(std::move(info)), existing_(std::move(existing)) {}
   /// Returns the earlier preparation.
-  [[nodiscard]] const preparation& which() const noexcept { return which_; }
+  [[nodiscard]] const preparation& existing() const noexcept { return existing_; }
 
  private:
-  preparation which_;
+  preparation existing_;
 };
 
 /// Result of branch::prepare(). A branch that cannot prepare throws instead.
-enum class ballot : std::uint8_t {
+enum class prepare_result : std::uint8_t {
   prepared,
   /// The branch wrote and locked nothing. It is finished and needs no phase two.
   read_only,
@@ -84,21 +85,21 @@ class VOW_EXPORT branch {
   [[nodiscard]] virtual void* handle() { return nullptr; }
   /// Returns the ID of the session that runs the application's statements, for database::blocked_sessions().
   /// Returns 0 to exclude the branch from deadlock detection.
-  [[nodiscard]] virtual std::int64_t session_number() const { return 0; }
+  [[nodiscard]] virtual std::int64_t session_id() const { return 0; }
   /// Locks a row, or checks or advances its version. Returns false if the row is missing or has a different
   /// version. Throws sql::failure on a database error, or misuse if the database does not support rows. Locks
   /// must be held until the transaction finishes, even if the branch changes nothing.
-  [[nodiscard]] virtual bool ask(const row_request& about);
+  [[nodiscard]] virtual bool access_row(const row_request& request);
   /// Prepares the branch. Throws if that fails; the work is then rolled back, by recovery if necessary.
-  [[nodiscard]] virtual ballot prepare() = 0;
+  [[nodiscard]] virtual prepare_result prepare() = 0;
   /// Returns the ID under which prepare() stored the branch. The adapter may change the nonce.
-  [[nodiscard]] virtual preparation prepared_as(const preparation& begun_as) const { return begun_as; }
+  [[nodiscard]] virtual preparation prepared_id(const preparation& initial_id) const { return initial_id; }
   /// Returns true if the branch supports commit_one_phase(). Called only for an unprepared branch that is the
   /// sole branch of its transaction.
-  [[nodiscard]] virtual bool can_commit_alone() const { return false; }
+  [[nodiscard]] virtual bool can_commit_one_phase() const { return false; }
   /// Commits without prepare() or the coordinator, and records the commit under `record_id`. Throws
   /// outcome_unknown if the outcome is uncertain. Any other exception means that the work was rolled back.
-  virtual void commit_alone(const preparation& recorded_as);
+  virtual void commit_one_phase(const preparation& record_id);
   /// Commits a prepared branch. May be retried after an exception.
   virtual void commit() = 0;
   /// Rolls back the branch, whether or not it is prepared. May be retried after an exception.
@@ -108,20 +109,20 @@ class VOW_EXPORT branch {
   [[nodiscard]] virtual bool is_transient(const std::exception&) const { return false; }
 
   /// Keeps `object` alive as long as the branch, because an abandoned transaction may outlive its resource.
-  void keep(std::shared_ptr<const void> what) { kept_ = std::move(what); }
+  void keep_alive(std::shared_ptr<const void> object) { keep_alive_ = std::move(object); }
   /// Internal callback, invoked once with the branch's outcome, or with nullopt if it was read-only.
   /// @private
-  using end_call = std::function<void(std::optional<bool> is_committed)>;
+  using completion_callback = std::function<void(std::optional<bool> is_committed)>;
   /// @private
-  void when_ended(end_call call) { when_ended_.push_back(std::move(call)); }
+  void on_completion(completion_callback callback) { callbacks_.push_back(std::move(callback)); }
   /// @private
-  void has_ended(std::optional<bool> is_committed) {
-    for (const auto& call : std::exchange(when_ended_, {})) call(is_committed);
+  void notify_completion(std::optional<bool> is_committed) {
+    for (const auto& callback : std::exchange(callbacks_, {})) callback(is_committed);
   }
 
  private:
-  std::vector<end_call> when_ended_;
-  std::shared_ptr<const void> kept_;
+  std::vector<completion_callback> callbacks_;
+  std::shared_ptr<const void> keep_alive_;
 };
 
 }  // namespace vow

@@ -34,18 +34,18 @@ using headers = std::map<std::string, std::string>;
 class VOW_EXPORT call {
  public:
   /// @private
-  call(std::shared_ptr<sdk::transaction> of, std::uint32_t nth, std::string context)
-      : transaction_(std::move(of)), nth_(nth), context_(std::move(context)) {}
+  call(std::shared_ptr<sdk::transaction> owner, std::uint32_t index, std::string context)
+      : transaction_(std::move(owner)), index_(index), context_(std::move(context)) {}
 
   /// Returns the headers to send with the request.
   [[nodiscard]] vow::headers headers() const { return {{std::string(context_header), context_}}; }
   /// Completes the call with the headers of a successful response. Header names are case-insensitive. Throws
   /// if the `vow-branches` header is missing or malformed.
-  void answered(const vow::headers& with);
+  void complete(const vow::headers& response_headers);
 
  private:
   std::shared_ptr<sdk::transaction> transaction_;
-  std::uint32_t nth_;
+  std::uint32_t index_;
   std::string context_;
 };
 
@@ -55,7 +55,7 @@ struct reply {
   /// The handler's return value. A duplicate request receives the same value.
   std::string body;
   /// True if the request was a duplicate and the handler did not run again.
-  bool repeated = false;
+  bool replayed = false;
 };
 
 }  // namespace vow

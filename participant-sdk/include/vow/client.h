@@ -39,14 +39,14 @@
 namespace vow {
 
 namespace sdk {
-class client_core;
+class client_impl;
 class Probe;
 }  // namespace sdk
 
 /// Options for connecting to the coordinator and for the client's background work.
 struct VOW_EXPORT client_options {
   /// Addresses ("host:port") of cluster members. The client discovers the leader through any of them.
-  std::vector<std::string> coordinators{"127.0.0.1:7400"};
+  std::vector<std::string> endpoints{"127.0.0.1:7400"};
   /// The process name shown by `vow participants`. Defaults to the program name, process id and host.
   std::string process;
   /// The number of threads per resource that execute the coordinator's commands.
@@ -59,7 +59,7 @@ struct VOW_EXPORT client_options {
   std::chrono::milliseconds recovery_age{3'000};
   /// The TTL of the lease for named locks, from 100 ms to 10 minutes. The process loses its locks if it
   /// cannot reach the cluster for this long. If it dies, its locks are released after 1.1 times the TTL.
-  std::chrono::milliseconds lease{10'000};
+  std::chrono::milliseconds lease_ttl{10'000};
   log_handler log;
   /// Set only by vow::testing. Creates the probe through which a test controls the client.
   /// @private
@@ -94,22 +94,22 @@ class result {
  public:
   using value_type = std::conditional_t<std::is_void_v<T>, std::monostate, T>;
   /// Constructs a successful result.
-  result(value_type value) : is_(std::move(value)) {}
+  result(value_type value) : storage_(std::move(value)) {}
   /// Constructs a failed result.
-  result(vow::error why) : is_(std::move(why)) {}
+  result(vow::error failure) : storage_(std::move(failure)) {}
   /// Returns whether the result holds a value.
-  [[nodiscard]] bool ok() const { return is_.index() == 0; }
+  [[nodiscard]] bool ok() const { return storage_.index() == 0; }
   /// Same as ok().
   explicit operator bool() const { return ok(); }
   /// Returns the error. Requires `!ok()`.
-  [[nodiscard]] const vow::error& error() const { return std::get<1>(is_); }
+  [[nodiscard]] const vow::error& error() const { return std::get<1>(storage_); }
   /// Returns the value. Requires `ok()`.
-  [[nodiscard]] value_type& value() { return std::get<0>(is_); }
+  [[nodiscard]] value_type& value() { return std::get<0>(storage_); }
   /// Returns the value. Requires `ok()`.
-  [[nodiscard]] const value_type& value() const { return std::get<0>(is_); }
+  [[nodiscard]] const value_type& value() const { return std::get<0>(storage_); }
 
  private:
-  std::variant<value_type, vow::error> is_;
+  std::variant<value_type, vow::error> storage_;
 };
 
 /// A connection to a cluster. Thread-safe. The client runs background threads, so a child process must create
@@ -133,11 +133,11 @@ class VOW_EXPORT client {
       -> std::invoke_result_t<Body&, tx&> {
     using value = std::invoke_result_t<Body&, tx&>;
     if constexpr (std::is_void_v<value>) {
-      run_erased(name, options, [&](tx& in) { body(in); });
+      run_erased(name, options, [&](tx& txn) { body(txn); });
     } else {
-      std::optional<value> kept;
-      run_erased(name, options, [&](tx& in) { kept.emplace(body(in)); });
-      return *std::move(kept);
+      std::optional<value> returned;
+      run_erased(name, options, [&](tx& txn) { returned.emplace(body(txn)); });
+      return *std::move(returned);
     }
   }
   /// Same as run() with default options.
@@ -156,8 +156,8 @@ class VOW_EXPORT client {
       } else {
         return run(name, options, std::forward<Body>(body));
       }
-    } catch (const vow::error& why) {
-      return why;
+    } catch (const vow::error& failure) {
+      return failure;
     }
   }
 
@@ -167,18 +167,19 @@ class VOW_EXPORT client {
   [[nodiscard]] tx begin(std::string_view name, const run_options& options = run_options{});
   /// Commits a transaction from begin(). Throws the same errors as run(). The transaction cannot be used
   /// afterwards, regardless of the outcome.
-  void commit(tx& of);
+  void commit(tx& txn);
   /// Rolls back a transaction from begin(); see commit().
-  void rollback(tx& of);
+  void rollback(tx& txn);
   /// Runs commit() on a client thread, then calls `callback` there once, with null on success or the
   /// exception on failure. `callback` must not throw.
-  void commit_async(tx of, std::function<void(std::exception_ptr problem)> done);
+  void commit_async(tx txn, std::function<void(std::exception_ptr failure)> callback);
 
   /// Executes run() on a client thread, then calls `callback` there once, with null on success or the
   /// exception on failure. Up to 64 transactions run concurrently. `callback` must not throw, and the
   /// resources that `body` uses must exist until it has been called.
   void run_async(std::string name, std::function<void(tx&)> body,
-                 std::function<void(std::exception_ptr problem)> done, run_options options = run_options{});
+                 std::function<void(std::exception_ptr failure)> callback,
+                 run_options options = run_options{});
 
   /// Runs `body` as a saga (see saga.h) and returns the saga's id once it has completed. `name` consists of 1
   /// to 64 letters, digits, '-' and '_'. If `body` throws or a step fails permanently, the completed steps
@@ -191,8 +192,8 @@ class VOW_EXPORT client {
                    const std::function<void(vow::saga&)>& body);
   /// Waits for a saga from saga() or tx::then() to finish and returns its state. After `timeout`, returns the
   /// current state.
-  [[nodiscard]] saga_end wait_for_saga(const std::string& id, std::chrono::milliseconds timeout,
-                                       std::stop_token stop = {});
+  [[nodiscard]] saga_state wait_for_saga(const std::string& id, std::chrono::milliseconds timeout,
+                                         std::stop_token stop = {});
 
   /// Acquires a named lock (see lock.h). Waiters are served in FIFO order. `name` has 1 to 200 bytes and no
   /// control characters. Locks are not reentrant: a second request waits for the first, even in the same
@@ -219,14 +220,14 @@ class VOW_EXPORT client {
   [[nodiscard]] reply serve(std::string_view name, const headers& request, Body&& body,
                             const run_options& options = run_options{}) {
     if constexpr (std::is_void_v<std::invoke_result_t<Body&, tx&>>) {
-      const auto silent = [&](tx& in) {
-        body(in);
+      const auto with_empty_result = [&](tx& txn) {
+        body(txn);
         return std::string();
       };
-      return serve_erased(name, request, silent, options);
+      return serve_erased(name, request, with_empty_result, options);
     } else {
       return serve_erased(
-          name, request, [&](tx& in) -> std::string { return body(in); }, options);
+          name, request, [&](tx& txn) -> std::string { return body(txn); }, options);
     }
   }
 
@@ -235,14 +236,14 @@ class VOW_EXPORT client {
                                   std::stop_token stop = {});
 
   /// @private
-  [[nodiscard]] const std::shared_ptr<sdk::client_core>& core() const { return core_; }
+  [[nodiscard]] const std::shared_ptr<sdk::client_impl>& core() const { return core_; }
 
  private:
   void run_erased(std::string_view name, const run_options& options, const std::function<void(tx&)>& body);
   [[nodiscard]] reply serve_erased(std::string_view name, const headers& request,
                                    const std::function<std::string(tx&)>& body, const run_options& options);
 
-  std::shared_ptr<sdk::client_core> core_;
+  std::shared_ptr<sdk::client_impl> core_;
 };
 
 }  // namespace vow

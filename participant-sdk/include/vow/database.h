@@ -18,15 +18,15 @@
 namespace vow {
 
 /// Parameters of database::begin().
-struct beginning {
-  preparation as;                                  ///< ID of the new branch.
+struct begin_request {
+  preparation id;                                  ///< ID of the new branch.
   std::chrono::steady_clock::time_point deadline;  ///< Deadline of the transaction.
   /// Whether this may be a retry of a request that any process has already received. For a duplicate, begin()
   /// throws already_prepared, or a retryable error if the first request is still running.
   bool may_be_repeated = false;
   /// Signaled when the transaction is chosen as a deadlock victim. begin() must then stop waiting for a
   /// connection or for the database, and may throw any exception.
-  std::stop_token gives_way{};
+  std::stop_token cancellation{};
 };
 
 /// A database as used by this process. Thread-safe. Outlives its branches.
@@ -38,43 +38,42 @@ class VOW_EXPORT database {
   virtual ~database() = default;
 
   /// Begins a branch. Its changes are invisible to other transactions until it commits.
-  [[nodiscard]] virtual std::unique_ptr<branch> begin(const beginning& how) = 0;
+  [[nodiscard]] virtual std::unique_ptr<branch> begin(const begin_request& request) = 0;
 
   /// Commits a prepared branch for which this process has no branch object. Idempotent. Returns once the
   /// commit is durable. Throws if the commit fails or its outcome is unknown.
-  virtual void commit_prepared(const preparation& which) = 0;
+  virtual void commit_prepared(const preparation& id) = 0;
   /// Rolls back a prepared branch; see commit_prepared(). Does not throw if no such branch is prepared.
-  virtual void rollback_prepared(const preparation& which) = 0;
+  virtual void rollback_prepared(const preparation& id) = 0;
 
   /// A branch that is prepared in the database, and the time since it was prepared.
-  struct found {
-    preparation which;
+  struct prepared_branch {
+    preparation id;
     std::chrono::milliseconds age{0};
   };
   /// Lists the branches that any process has prepared in this database.
-  [[nodiscard]] virtual std::vector<found> list_prepared() = 0;
+  [[nodiscard]] virtual std::vector<prepared_branch> list_prepared() = 0;
   /// Runs `task` under a lock that excludes all other callers on this database, in any process. Returns false
   /// without running `task` if the lock is taken.
-  virtual bool alone(const std::function<void()>& task) = 0;
+  virtual bool try_run_exclusive(const std::function<void()>& task) = 0;
   /// Returns the store for the vow_branch table, or null if the adapter does not support actions.
-  [[nodiscard]] virtual record::book* records() { return nullptr; }
+  [[nodiscard]] virtual record::store* records() { return nullptr; }
   /// Creates the vow_fence table (see resource::fence()) if it is missing. Returns its name.
-  [[nodiscard]] virtual std::string make_fence_table();
-
+  [[nodiscard]] virtual std::string create_fence_table();
 
   /// Returns those of `sessions` (see branch::session_id()) that have waited at least `min_wait` for another
   /// transaction's lock. Used to detect deadlocks that span databases, which no single database can see.
-  [[nodiscard]] virtual std::vector<std::int64_t> waiting(const std::vector<std::int64_t>& sessions,
-                                                          std::chrono::milliseconds at_least) {
+  [[nodiscard]] virtual std::vector<std::int64_t> blocked_sessions(const std::vector<std::int64_t>& sessions,
+                                                                   std::chrono::milliseconds min_wait) {
     (void)sessions;
-    (void)at_least;
+    (void)min_wait;
     return {};
   }
   /// Cancels the statement that the session is running, if any.
   virtual void interrupt(std::int64_t session) { (void)session; }
 
   /// Returns the findings that doctor() reports for this database.
-  [[nodiscard]] virtual std::vector<finding> examine() { return {}; }
+  [[nodiscard]] virtual std::vector<finding> diagnose() { return {}; }
 };
 
 }  // namespace vow

@@ -25,32 +25,32 @@ namespace vow {
 class VOW_EXPORT error : public std::runtime_error {
  public:
   /// The fields from which what() is formatted.
-  struct facts {
-    std::string code;  ///< "VOW-2103"
-    std::string what;  ///< the failed operation and its cause
-    std::string hint;  ///< the suggested fix
-    std::string xid;   ///< the transaction id, or empty
+  struct details {
+    std::string code;     ///< "VOW-2103"
+    std::string message;  ///< the failed operation and its cause
+    std::string remedy;   ///< the suggested fix
+    std::string xid;      ///< the transaction id, or empty
     bool retryable = false;
     vow::outcome outcome = vow::outcome::rolled_back;
   };
   /// Constructs the error and formats its what() message.
-  explicit error(facts about);
+  explicit error(details fields);
 
   /// Returns the error code, such as "VOW-2103".
-  [[nodiscard]] const std::string& code() const noexcept { return facts_->code; }
+  [[nodiscard]] const std::string& code() const noexcept { return details_->code; }
   /// Returns the suggested remedy.
-  [[nodiscard]] const std::string& hint() const noexcept { return facts_->hint; }
+  [[nodiscard]] const std::string& remedy() const noexcept { return details_->remedy; }
   /// Returns the transaction id, or an empty string if there is none.
-  [[nodiscard]] const std::string& xid() const noexcept { return facts_->xid; }
+  [[nodiscard]] const std::string& xid() const noexcept { return details_->xid; }
   /// Returns whether the same work may succeed in a new transaction.
-  [[nodiscard]] bool retryable() const noexcept { return facts_->retryable; }
+  [[nodiscard]] bool retryable() const noexcept { return details_->retryable; }
   /// Returns the outcome of the transaction, or of the branch that the error concerns.
-  [[nodiscard]] vow::outcome outcome() const noexcept { return facts_->outcome; }
+  [[nodiscard]] vow::outcome outcome() const noexcept { return details_->outcome; }
   /// Returns all fields of the error.
-  [[nodiscard]] const facts& about() const noexcept { return *facts_; }
+  [[nodiscard]] const details& info() const noexcept { return *details_; }
 
  private:
-  std::shared_ptr<const facts> facts_;  // shared, because exceptions are copied when thrown
+  std::shared_ptr<const details> details_;  // shared, because exceptions are copied when thrown
 };
 
 /// The transaction is definitely rolled back, and none of its changes will persist.

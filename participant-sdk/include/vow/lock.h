@@ -77,7 +77,7 @@ class VOW_EXPORT lock {
   void release() noexcept;
 
   /// @private
-  [[nodiscard]] const sdk::HeldLock& inside() const { return *held_; }
+  [[nodiscard]] const sdk::HeldLock& impl() const { return *held_; }
 
  private:
   std::unique_ptr<sdk::HeldLock> held_;

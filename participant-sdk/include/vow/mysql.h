@@ -41,32 +41,32 @@ namespace vow::mysql {
 class handle {
  public:
   /// Takes ownership of the connection.
-  handle(MYSQL* own) : is_(own, [](MYSQL* one) { ::mysql_close(one); }) {}
+  handle(MYSQL* owned) : conn_(owned, [](MYSQL* conn) { ::mysql_close(conn); }) {}
   /// Borrows a connection from the application's pool (see options::keep_connections); the deleter returns
   /// it. Vow shuts down the socket of a connection that is unfit for reuse, so the pool must validate
   /// connections, for example with mysql_ping().
-  handle(std::shared_ptr<MYSQL> lent) : is_(std::move(lent)), is_lent_(true) {}
+  handle(std::shared_ptr<MYSQL> borrowed) : conn_(std::move(borrowed)), is_borrowed_(true) {}
 
   /// Returns false if constructed from a null pointer.
-  [[nodiscard]] bool is_open() const { return is_ != nullptr; }
+  [[nodiscard]] bool is_open() const { return conn_ != nullptr; }
 
  private:
   friend class connection;
-  std::shared_ptr<MYSQL> is_;
-  bool is_lent_ = false;
+  std::shared_ptr<MYSQL> conn_;
+  bool is_borrowed_ = false;
 };
 
 /// Implementation of sql::connection for the MariaDB and MySQL C API.
 class connection final : public sql::connection {
  public:
   /// Wraps the connection and disables automatic reconnection on it.
-  explicit connection(handle on) : on_(std::move(on)), handle_(on_.is_.get()) {
+  explicit connection(handle conn) : owner_(std::move(conn)), handle_(owner_.conn_.get()) {
     ::mysql_get_option(handle_, MYSQL_OPT_RECONNECT, &reconnects_);
     const char off = 0;
     ::mysql_options(handle_, MYSQL_OPT_RECONNECT, &off);
   }
   ~connection() override {
-    if (!on_.is_lent_ || !on_.is_) return;
+    if (!owner_.is_borrowed_ || !owner_.conn_) return;
     ::mysql_options(handle_, MYSQL_OPT_RECONNECT, &reconnects_);
 #ifdef MARIADB_BASE_VERSION
     (void)::shutdown(::mysql_get_socket(handle_), SHUT_RDWR);
@@ -77,48 +77,50 @@ class connection final : public sql::connection {
   /// Returns the driver's connection.
   [[nodiscard]] MYSQL* get() const { return handle_; }
 
-  sql::answer run(const std::string& sql) override { return answer_to(handle_, sql); }
+  sql::query_result run(const std::string& sql) override { return execute(handle_, sql); }
   void* begin_work() override { return handle_; }
   /// Returns the connection's last error, since the C API throws no exceptions of its own.
-  [[nodiscard]] sql::problem problem_of(const std::exception&) const override { return problem_on(handle_); }
-  [[nodiscard]] std::int64_t number() const override {
+  [[nodiscard]] sql::error_info describe_error(const std::exception&) const override {
+    return last_error(handle_);
+  }
+  [[nodiscard]] std::int64_t session_id() const override {
     return static_cast<std::int64_t>(::mysql_thread_id(handle_));
   }
   bool reset() override { return ::mysql_reset_connection(handle_) == 0; }
-  void hand_back() override {
+  void release_to_pool() override {
     ::mysql_options(handle_, MYSQL_OPT_RECONNECT, &reconnects_);
-    on_.is_.reset();
+    owner_.conn_.reset();
   }
-  [[nodiscard]] bool has_just_changed_rows() const override {
+  [[nodiscard]] bool last_statement_changed_rows() const override {
     const std::uint64_t changed = ::mysql_affected_rows(handle_);
     return ::mysql_field_count(handle_) == 0 && changed != 0 && changed != ~std::uint64_t{0};
   }
 
   /// Runs a statement on any connection. Throws sql::failure.
-  [[nodiscard]] static sql::answer answer_to(MYSQL* on, const std::string& sql) {
-    if (::mysql_real_query(on, sql.data(), static_cast<unsigned long>(sql.size())) != 0)
-      throw sql::failure(problem_on(on));
-    const std::unique_ptr<MYSQL_RES, void (*)(MYSQL_RES*)> result(::mysql_store_result(on),
+  [[nodiscard]] static sql::query_result execute(MYSQL* conn, const std::string& sql) {
+    if (::mysql_real_query(conn, sql.data(), static_cast<unsigned long>(sql.size())) != 0)
+      throw sql::failure(last_error(conn));
+    const std::unique_ptr<MYSQL_RES, void (*)(MYSQL_RES*)> result(::mysql_store_result(conn),
                                                                   ::mysql_free_result);
-    if (result == nullptr && ::mysql_field_count(on) != 0) throw sql::failure(problem_on(on));
-    if (result == nullptr) return {{}, ::mysql_affected_rows(on), ::mysql_insert_id(on)};
-    sql::answer all;
+    if (result == nullptr && ::mysql_field_count(conn) != 0) throw sql::failure(last_error(conn));
+    if (result == nullptr) return {{}, ::mysql_affected_rows(conn), ::mysql_insert_id(conn)};
+    sql::query_result output;
     while (const MYSQL_ROW row = ::mysql_fetch_row(result.get())) {
       const unsigned long* const lengths = ::mysql_fetch_lengths(result.get());
-      auto& cells = all.rows.emplace_back(::mysql_num_fields(result.get()));
+      auto& cells = output.rows.emplace_back(::mysql_num_fields(result.get()));
       for (std::size_t i = 0; i < cells.size(); ++i) {
         if (row[i] != nullptr) cells[i].emplace(row[i], lengths[i]);
       }
     }
-    return all;
+    return output;
   }
   /// Returns the last error on a connection.
-  [[nodiscard]] static sql::problem problem_on(MYSQL* on) {
-    return {::mysql_sqlstate(on), ::mysql_errno(on), ::mysql_error(on)};
+  [[nodiscard]] static sql::error_info last_error(MYSQL* conn) {
+    return {::mysql_sqlstate(conn), ::mysql_errno(conn), ::mysql_error(conn)};
   }
 
  private:
-  handle on_;
+  handle owner_;
   MYSQL* const handle_;
   char reconnects_ = 0;  // the application's original setting
 };
@@ -138,67 +140,67 @@ struct parameters {
 
 /// Function that returns an open connection or throws. Must be thread-safe. The time zone, SQL mode,
 /// character set and key checks that it sets apply to every branch.
-using connector = std::function<handle()>;
+using connect_function = std::function<handle()>;
 
 /// Returns a connect function that uses the given settings.
-[[nodiscard]] inline std::function<MYSQL*()> connect_to(parameters where) {
-  return [where = std::move(where)] {
+[[nodiscard]] inline std::function<MYSQL*()> connect_to(parameters params) {
+  return [params = std::move(params)] {
     std::unique_ptr<MYSQL, void (*)(MYSQL*)> handle(::mysql_init(nullptr), ::mysql_close);
-    const auto set = [&](mysql_option which, std::chrono::seconds time) {
+    const auto set = [&](mysql_option option, std::chrono::seconds time) {
       const auto seconds = static_cast<unsigned>(time.count());
-      ::mysql_options(handle.get(), which, &seconds);
+      ::mysql_options(handle.get(), option, &seconds);
     };
-    set(MYSQL_OPT_CONNECT_TIMEOUT, where.connect_timeout);
-    set(MYSQL_OPT_READ_TIMEOUT, where.statement_timeout);
-    set(MYSQL_OPT_WRITE_TIMEOUT, where.statement_timeout);
-    const bool by_socket = !where.socket.empty();
+    set(MYSQL_OPT_CONNECT_TIMEOUT, params.connect_timeout);
+    set(MYSQL_OPT_READ_TIMEOUT, params.statement_timeout);
+    set(MYSQL_OPT_WRITE_TIMEOUT, params.statement_timeout);
+    const bool by_socket = !params.socket.empty();
     const MYSQL* const is_connected = ::mysql_real_connect(
-        handle.get(), by_socket ? nullptr : where.host.c_str(), where.user.c_str(), where.password.c_str(),
-        where.database.empty() ? nullptr : where.database.c_str(), where.port,
-        by_socket ? where.socket.c_str() : nullptr, 0);
+        handle.get(), by_socket ? nullptr : params.host.c_str(), params.user.c_str(), params.password.c_str(),
+        params.database.empty() ? nullptr : params.database.c_str(), params.port,
+        by_socket ? params.socket.c_str() : nullptr, 0);
     if (is_connected == nullptr) {
-      throw_failed(
-          connection::problem_on(handle.get()),
-          "connecting to " + (by_socket ? where.socket : where.host + ":" + std::to_string(where.port)));
+      throw_error(
+          connection::last_error(handle.get()),
+          "connecting to " + (by_socket ? params.socket : params.host + ":" + std::to_string(params.port)));
     }
     return handle.release();
   };
 }
 
 /// Adapts a connect function for open().
-[[nodiscard]] inline sql::connect_function connections(connector connect) {
+[[nodiscard]] inline sql::connect_function adapt(connect_function connect) {
   // Must run once, before any thread connects.
   static const int ready = ::mysql_library_init(0, nullptr, nullptr);
   (void)ready;
   return [connect = std::move(connect)]() -> std::unique_ptr<sql::connection> {
-    handle on = connect();
-    return on.is_open() ? std::make_unique<connection>(std::move(on)) : nullptr;
+    handle conn = connect();
+    return conn.is_open() ? std::make_unique<connection>(std::move(conn)) : nullptr;
   };
 }
 
 /// A MariaDB or MySQL database. Thread-safe, but the connections that enlist() returns are not. Do not close
 /// them.
-class resource final : public resource_of<MYSQL*> {
+class resource final : public basic_resource<MYSQL*> {
  public:
   /// Connects to the database. Throws if it is unreachable or misconfigured; run `vow doctor` for details.
-  resource(client& of, std::string name, connector connect, options with = {})
-      : resource_of(of, std::move(name), open(connections(std::move(connect)), std::move(with))) {}
+  resource(client& owner, std::string name, connect_function connect, options opts = {})
+      : basic_resource(owner, std::move(name), open(adapt(std::move(connect)), std::move(opts))) {}
 };
 
 using rows = std::vector<std::vector<std::string>>;  ///< Result rows. NULL is returned as an empty string.
 
 /// Runs a statement and returns all its rows. Throws vow::error.
-inline rows run(MYSQL* on, const std::string& sql) {
-  rows all;
+inline rows run(MYSQL* conn, const std::string& sql) {
+  rows output;
   try {
-    for (auto& row : connection::answer_to(on, sql).rows) {
-      auto& cells = all.emplace_back();
+    for (auto& row : connection::execute(conn, sql).rows) {
+      auto& cells = output.emplace_back();
       for (auto& cell : row) cells.push_back(std::move(cell).value_or(""));
     }
-  } catch (const sql::failure& why) {
-    throw_failed(why.about(), "\"" + sql.substr(0, 200) + "\"");
+  } catch (const sql::failure& cause) {
+    throw_error(cause.info(), "\"" + sql.substr(0, 200) + "\"");
   }
-  return all;
+  return output;
 }
 
 }  // namespace vow::mysql

@@ -19,7 +19,7 @@ enum class outcome : std::uint8_t {
   unknown,
 };
 /// Returns the name of the outcome.
-[[nodiscard]] VOW_EXPORT std::string_view name(outcome of);
+[[nodiscard]] VOW_EXPORT std::string_view name(outcome value);
 
 /// The mechanism that prepares a branch.
 enum class mode : std::uint8_t {

@@ -46,11 +46,11 @@ class work final : public pqxx::dbtransaction {
  public:
 #if PQXX_VERSION_MAJOR < 7
   /// Attaches to the connection on which the branch runs.
-  explicit work(pqxx::connection& on) : namedclass("vow::postgres::work"), dbtransaction(on) { Begin(); }
+  explicit work(pqxx::connection& conn) : namedclass("vow::postgres::work"), dbtransaction(conn) { Begin(); }
   ~work() override { End(); }
 #else
   /// Attaches to the connection on which the branch runs.
-  explicit work(pqxx::connection& on) : dbtransaction(on) { register_transaction(); }
+  explicit work(pqxx::connection& conn) : dbtransaction(conn) { register_transaction(); }
   ~work() override { close(); }
 #endif
 
@@ -69,96 +69,100 @@ class work final : public pqxx::dbtransaction {
 class connection final : public sql::connection {
  public:
   /// Wraps the connection and disables automatic reconnection on it.
-  explicit connection(std::shared_ptr<pqxx::connection> on) : on_(std::move(on)) { may_reconnect(false); }
+  explicit connection(std::shared_ptr<pqxx::connection> conn) : conn_(std::move(conn)) {
+    allow_reconnect(false);
+  }
   ~connection() override {
     work_.reset();
-    if (!on_) return;
+    if (!conn_) return;
 #if PQXX_VERSION_MAJOR < 7
-    on_->disconnect();
-    may_reconnect(true);
+    conn_->disconnect();
+    allow_reconnect(true);
 #else
-    on_->close();
+    conn_->close();
 #endif
   }
 
-  sql::answer run(const std::string& sql) override {
+  sql::query_result run(const std::string& sql) override {
     try {
-      return work_ ? answer_of(work_->exec(sql)) : answer_of(pqxx::nontransaction(*on_).exec(sql));
-    } catch (const std::exception& why) {
-      throw sql::failure(problem_of(why));
+      return work_ ? convert(work_->exec(sql)) : convert(pqxx::nontransaction(*conn_).exec(sql));
+    } catch (const std::exception& cause) {
+      throw sql::failure(describe_error(cause));
     }
   }
   void* begin_work() override {
-    pqxx::dbtransaction* const handle = &work_.emplace(*on_);
+    pqxx::dbtransaction* const handle = &work_.emplace(*conn_);
     return handle;
   }
   void end_work() override { work_.reset(); }
-  [[nodiscard]] sql::problem problem_of(const std::exception& thrown) const override {
+  [[nodiscard]] sql::error_info describe_error(const std::exception& thrown) const override {
     const bool is_lost = dynamic_cast<const pqxx::broken_connection*>(&thrown) != nullptr;
-    return {sqlstate_of(thrown), 0, thrown.what(), is_lost || !on_->is_open()};
+    return {sqlstate_of(thrown), 0, thrown.what(), is_lost || !conn_->is_open()};
   }
-  [[nodiscard]] std::int64_t number() const override { return on_->backendpid(); }
-  void hand_back() override {
-    may_reconnect(true);
-    on_.reset();
+  [[nodiscard]] std::int64_t session_id() const override { return conn_->backendpid(); }
+  void release_to_pool() override {
+    allow_reconnect(true);
+    conn_.reset();
   }
 
  private:
   // libpqxx 6 reconnects automatically by default.
-  void may_reconnect([[maybe_unused]] bool may) {
+  void allow_reconnect([[maybe_unused]] bool allow) {
 #if PQXX_VERSION_MAJOR < 7
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wdeprecated-declarations"
-    on_->inhibit_reactivation(!may);
+    conn_->inhibit_reactivation(!allow);
 #pragma GCC diagnostic pop
 #endif
   }
-  [[nodiscard]] static sql::answer answer_of(const pqxx::result& from) {
-    sql::answer all;
-    all.changed = static_cast<std::uint64_t>(from.affected_rows());
-    for (const auto& row : from) {
-      auto& cells = all.rows.emplace_back();
+  [[nodiscard]] static sql::query_result convert(const pqxx::result& source) {
+    sql::query_result output;
+    output.affected_rows = static_cast<std::uint64_t>(source.affected_rows());
+    for (const auto& row : source) {
+      auto& cells = output.rows.emplace_back();
       for (const auto& field : row)
         cells.push_back(field.is_null() ? std::nullopt : std::optional<std::string>(field.c_str()));
     }
-    return all;
+    return output;
   }
   [[nodiscard]] static std::string sqlstate_of(const std::exception& thrown) {
-    const auto* said = dynamic_cast<const pqxx::sql_error*>(&thrown);
-    if (said != nullptr && !said->sqlstate().empty()) return said->sqlstate();
+    const auto* sql_failure = dynamic_cast<const pqxx::sql_error*>(&thrown);
+    if (sql_failure != nullptr && !sql_failure->sqlstate().empty()) return sql_failure->sqlstate();
     // libpqxx 6 omits the SQLSTATE for some exception types, and some do not derive from sql_error.
-    const auto is = [&]<class Type>(const Type*) { return dynamic_cast<const Type*>(&thrown) != nullptr; };
-    if (is(static_cast<const pqxx::deadlock_detected*>(nullptr))) return "40P01";
-    if (is(static_cast<const pqxx::serialization_failure*>(nullptr))) return "40001";
-    if (is(static_cast<const pqxx::statement_completion_unknown*>(nullptr))) return "40003";
-    if (is(static_cast<const pqxx::transaction_rollback*>(nullptr))) return "40000";
-    if (is(static_cast<const pqxx::insufficient_privilege*>(nullptr))) return "42501";
-    if (is(static_cast<const pqxx::feature_not_supported*>(nullptr))) return "0A000";
-    if (is(static_cast<const pqxx::disk_full*>(nullptr))) return "53100";
-    if (is(static_cast<const pqxx::out_of_memory*>(nullptr))) return "53200";
-    if (is(static_cast<const pqxx::insufficient_resources*>(nullptr))) return "53000";
+    const auto has_type = [&]<class Type>(const Type*) {
+      return dynamic_cast<const Type*>(&thrown) != nullptr;
+    };
+    if (has_type(static_cast<const pqxx::deadlock_detected*>(nullptr))) return "40P01";
+    if (has_type(static_cast<const pqxx::serialization_failure*>(nullptr))) return "40001";
+    if (has_type(static_cast<const pqxx::statement_completion_unknown*>(nullptr))) return "40003";
+    if (has_type(static_cast<const pqxx::transaction_rollback*>(nullptr))) return "40000";
+    if (has_type(static_cast<const pqxx::insufficient_privilege*>(nullptr))) return "42501";
+    if (has_type(static_cast<const pqxx::feature_not_supported*>(nullptr))) return "0A000";
+    if (has_type(static_cast<const pqxx::disk_full*>(nullptr))) return "53100";
+    if (has_type(static_cast<const pqxx::out_of_memory*>(nullptr))) return "53200";
+    if (has_type(static_cast<const pqxx::insufficient_resources*>(nullptr))) return "53000";
     return {};
   }
 
-  std::shared_ptr<pqxx::connection> on_;
+  std::shared_ptr<pqxx::connection> conn_;
   std::optional<work> work_;
 };
 
 /// Adapts a connect function for open().
-[[nodiscard]] inline sql::connect_function connections(connect_function connect) {
+[[nodiscard]] inline sql::connect_function adapt(connect_function connect) {
   return [connect = std::move(connect)] {
-    auto on = connect();
-    if (on == nullptr) throw pqxx::broken_connection("the connect function returned null");
-    return std::make_unique<connection>(std::move(on));
+    auto conn = connect();
+    if (conn == nullptr) throw pqxx::broken_connection("the connect function returned null");
+    return std::make_unique<connection>(std::move(conn));
   };
 }
 
 /// A PostgreSQL database. Thread-safe, but the object that enlist() returns is not.
-class resource final : public resource_of<pqxx::dbtransaction&> {
+class resource final : public basic_resource<pqxx::dbtransaction&> {
  public:
   /// Connects to the database. Throws if it is unreachable or misconfigured; run `vow doctor` for details.
-  resource(client& of, std::string name, connect_function connect, options how = {})
-      : resource_of(of, std::move(name), open(connections(std::move(connect)), std::move(how))) {}
+  resource(client& owner, std::string name, connect_function connect, options opts = {})
+      : basic_resource(owner, std::move(name), open(adapt(std::move(connect)), std::move(opts))) {}
 };
 
 }  // namespace vow::postgres

@@ -46,33 +46,33 @@
 namespace vow::record {
 
 /// Kind of a row; see the file comment.
-enum class kind : std::uint8_t { tcc, hooks, alone, step, xa };
+enum class kind : std::uint8_t { tcc, hooks, one_phase, step, xa };
 /// State of a row; see the file comment.
 enum class state : std::uint8_t { attempting, prepared, committed, cancelled };
 /// Returns the name under which the kind is stored.
-[[nodiscard]] VOW_EXPORT std::string_view name(kind of);
+[[nodiscard]] VOW_EXPORT std::string_view name(kind value);
 /// Returns the name under which the state is stored.
-[[nodiscard]] VOW_EXPORT std::string_view name(state of);
+[[nodiscard]] VOW_EXPORT std::string_view name(state value);
 /// Parses the name of a kind. Returns `hooks` for an unknown name.
-[[nodiscard]] VOW_EXPORT kind kind_of(std::string_view name);
+[[nodiscard]] VOW_EXPORT kind parse_kind(std::string_view name);
 /// Parses the name of a state. Returns `cancelled` for an unknown name.
-[[nodiscard]] VOW_EXPORT state state_of(std::string_view name);
+[[nodiscard]] VOW_EXPORT state parse_state(std::string_view name);
 
 /// The row of one branch.
 struct row {
-  preparation which;
+  preparation id;
   record::kind kind = kind::tcc;
   std::string action;
   record::state state = state::prepared;
   std::string payload;
-  bool although_late = false;  ///< Lets rows::add() insert the row after the deadline.
+  bool ignore_deadline = false;  ///< Lets rows::add() insert the row after the deadline.
 };
 
 /// Returns the deadline of a transaction in Unix milliseconds.
-[[nodiscard]] VOW_EXPORT std::int64_t deadline_ms_of(std::string_view xid);
+[[nodiscard]] VOW_EXPORT std::int64_t row_deadline_ms(std::string_view xid);
 /// Returns the deadline for a new row: that of its transaction, or `running_saga_deadline` for a saga step.
-[[nodiscard]] VOW_EXPORT std::int64_t deadline_ms_of(const preparation& which);
-inline constexpr std::int64_t saga_runs = 253'402'300'800'000;  ///< The year 10000.
+[[nodiscard]] VOW_EXPORT std::int64_t row_deadline_ms(const preparation& id);
+inline constexpr std::int64_t running_saga_deadline = 253'402'300'800'000;  ///< The year 10000.
 
 /// Access to the table within one local transaction.
 class VOW_EXPORT rows {
@@ -85,64 +85,64 @@ class VOW_EXPORT rows {
   /// Inserts a row. Returns false and changes nothing if the branch already has a row, or if the
   /// transaction's deadline has passed by the database's clock (see row::ignore_deadline). Waits up to the
   /// lock timeout for a concurrent insert of the same branch.
-  [[nodiscard]] virtual bool add(const row& one) = 0;
+  [[nodiscard]] virtual bool add(const row& entry) = 0;
   /// Locks and returns the row of a branch, or returns nullopt if there is none.
-  [[nodiscard]] virtual std::optional<row> find(const preparation& which) = 0;
+  [[nodiscard]] virtual std::optional<row> find(const preparation& id) = 0;
   /// Sets the state and payload of a row that this transaction has found or added.
-  virtual void change(const preparation& which, state to, std::string_view payload) = 0;
+  virtual void update(const preparation& id, state new_state, std::string_view payload) = 0;
   /// Performs branch::access_row() in this local transaction. Throws sql::failure if the request is invalid,
   /// and vow::error for other failures.
-  [[nodiscard]] virtual bool ask(const row_request& about);
+  [[nodiscard]] virtual bool access_row(const row_request& request);
 };
 
 /// Access to the table from outside a transaction.
-class VOW_EXPORT book {
+class VOW_EXPORT store {
  public:
-  book() = default;
-  book(const book&) = delete;
-  book& operator=(const book&) = delete;
-  virtual ~book() = default;
+  store() = default;
+  store(const store&) = delete;
+  store& operator=(const store&) = delete;
+  virtual ~store() = default;
 
   /// Creates the table if it is missing.
-  virtual void make() = 0;
+  virtual void create_table() = 0;
   /// Checks whether the table exists, and caches the result for table_exists(). One-phase commit needs it.
-  virtual void look_for_table() {}
+  virtual void detect_table() {}
   /// Returns whether the table is known to exist.
-  [[nodiscard]] virtual bool is_there() const { return false; }
+  [[nodiscard]] virtual bool table_exists() const { return false; }
   /// Body of a local transaction. `handle` is the driver object for the application's callbacks.
   using transaction = std::function<void(void* handle, rows& table)>;
   /// Runs `work` in one local transaction and commits it. If `work` throws, rolls back and rethrows.
-  virtual void transact(const preparation& as, const transaction& work) = 0;
+  virtual void transact(const preparation& id, const transaction& work) = 0;
 
   /// Summary of a row, as returned by list().
-  struct listed {
-    preparation which;
+  struct row_summary {
+    preparation id;
     std::string kind;
     record::state state = record::state::prepared;
     std::chrono::milliseconds age{0};
   };
   /// Returns up to `limit` unfinished rows, oldest first, or, if `finished` is set, finished rows, newest
   /// first. Omits saga steps.
-  [[nodiscard]] virtual std::vector<listed> list(bool have_ended, std::size_t at_most) = 0;
+  [[nodiscard]] virtual std::vector<row_summary> list(bool finished, std::size_t limit) = 0;
   /// Returns true if the table has a committed branch of the transaction.
-  [[nodiscard]] virtual bool says_committed(const std::string& /*xid*/) { return false; }
+  [[nodiscard]] virtual bool has_committed_branch(const std::string& /*xid*/) { return false; }
   /// Returns, in ascending order, up to `limit` xids greater than `after` whose saga steps are older than the
   /// retention period. Sagas may run for days, so these rows may be removed only once the coordinator no
   /// longer knows the saga.
-  [[nodiscard]] virtual std::vector<std::string> old_sagas(const std::string& /*after*/,
-                                                           std::size_t /*at_most*/) {
+  [[nodiscard]] virtual std::vector<std::string> list_old_sagas(const std::string& /*after*/,
+                                                                std::size_t /*at_most*/) {
     return {};
   }
   /// Marks the sagas as finished, so that their rows expire like those of any transaction past its deadline.
-  virtual void sagas_have_ended(const std::vector<std::string>& /*xids*/) {}
+  virtual void mark_sagas_finished(const std::vector<std::string>& /*xids*/) {}
   /// Removes finished rows whose retention period has expired.
-  virtual void clean() = 0;
+  virtual void remove_expired() = 0;
 };
 
 /// Returns the outcome of a one-phase commit. If the branch has no row, ensures that it can never commit.
-[[nodiscard]] VOW_EXPORT outcome settle_alone(book& in, const preparation& as);
+[[nodiscard]] VOW_EXPORT outcome resolve_one_phase(store& records, const preparation& id);
 /// Like the overload above, but retries. Returns `unknown` if no attempt succeeds by `until`.
-[[nodiscard]] VOW_EXPORT outcome settle_alone(book& in, const preparation& as,
-                                              std::chrono::steady_clock::time_point until);
+[[nodiscard]] VOW_EXPORT outcome resolve_one_phase(store& records, const preparation& id,
+                                                   std::chrono::steady_clock::time_point until);
 
 }  // namespace vow::record

@@ -26,8 +26,8 @@ class lock;
 class tx;
 namespace sdk {
 class Actions;
-class client_core;
-enum class Runs : std::uint8_t;
+class client_impl;
+enum class StepMode : std::uint8_t;
 class transaction;
 }  // namespace sdk
 
@@ -35,9 +35,9 @@ class transaction;
 class VOW_EXPORT row_scope {
  public:
   /// Constructs the scope of a transaction.
-  row_scope(tx& of);
+  row_scope(tx& txn);
   /// Constructs the scope of an action's callback.
-  row_scope(const branch_info& of) : step_(&of) {}
+  row_scope(const branch_info& info) : step_(&info) {}
 
  private:
   friend class resource;
@@ -51,9 +51,9 @@ class VOW_EXPORT resource {
  public:
   /// Registers a database. `name` has 1 to 64 characters and must be the same in all processes that serve the
   /// resource.
-  resource(client& of, std::string name, std::unique_ptr<database> in);
+  resource(client& owner, std::string name, std::unique_ptr<database> db);
   /// Registers a service without a database. It can run saga steps but cannot be enlisted in transactions.
-  resource(client& of, const std::string& name);
+  resource(client& owner, const std::string& name);
   /// Unregisters the resource and waits until the client no longer uses it.
   virtual ~resource();
   resource(const resource&) = delete;
@@ -63,7 +63,7 @@ class VOW_EXPORT resource {
   [[nodiscard]] const std::string& name() const { return name_; }
 
   /// Returns this resource's branch of `txn`. The first call begins the branch.
-  [[nodiscard]] branch& branch_in(tx& of);
+  [[nodiscard]] branch& branch_for(tx& txn);
 
   // The row operations below protect read-modify-write sequences; single SQL statements do not need them.
   // `key` identifies one row of `table`. They throw conflict, or a retryable rolled_back on a lock timeout,
@@ -71,25 +71,27 @@ class VOW_EXPORT resource {
   // with its local transaction.
 
   /// Locks a row exclusively until the transaction finishes. Returns false if the row does not exist.
-  [[nodiscard]] bool lock(row_scope in, const std::string& table, const row_key& key);
+  [[nodiscard]] bool lock(row_scope scope, const std::string& table, const row_key& key);
   /// Locks several rows in key order, which prevents deadlocks between callers. Returns the number of rows
   /// that exist.
-  std::size_t lock_all(row_scope in, const std::string& table, std::vector<row_key> keys);
+  std::size_t lock_all(row_scope scope, const std::string& table, std::vector<row_key> keys);
   /// Makes the commit depend on a row that was read without a lock and is not written: the row must still
   /// have `version`. The row is checked and locked just before prepare, or immediately in an action's
   /// callback.
-  void expect(row_scope in, const std::string& table, const row_key& key, const column_value& version);
+  void expect_version(row_scope scope, const std::string& table, const row_key& key,
+                      const column_value& version);
   /// Increments the integer version of a row that the caller writes. Throws conflict if the row no longer has
   /// `version`.
-  void advance(row_scope in, const std::string& table, const row_key& key, const column_value& version);
+  void advance_version(row_scope scope, const std::string& table, const row_key& key,
+                       const column_value& version);
 
   /// Checks a named lock's fencing token in the database. Throws lock_lost if a later holder has already
   /// fenced this database; otherwise blocks later holders in fence() until this transaction finishes. Call it
   /// before the first read in each database that the lock protects. The first call creates the table
   /// vow_fence if necessary.
-  void fence(tx& in, const vow::lock& held);
+  void fence(tx& txn, const vow::lock& held);
   /// Same as above, for a service that received the lock's name and token from the holder.
-  void fence(tx& in, const std::string& lock_name, std::uint64_t token);
+  void fence(tx& txn, const std::string& lock_name, std::uint64_t token);
 
   /// Registers an action with effects outside the database, which stores only the action's state. Call it at
   /// startup. Throws misuse if the database does not support actions.
@@ -103,34 +105,34 @@ class VOW_EXPORT resource {
   /// compensation, so make both callbacks idempotent by branch_info::id(). Both get the same id, so add a
   /// suffix in `compensate` before using it as another service's idempotency key. If the saga is aborted
   /// before the step's result is known, `compensate` receives an empty `payload`.
-  void saga_step(std::string of_name, hook work, hook undo = {});
-  using transaction_step = std::function<void(tx& in, const branch_info& about, std::string& bytes)>;
+  void saga_step(std::string step_name, hook execute, hook compensate = {});
+  using transaction_step = std::function<void(tx& txn, const branch_info& info, std::string& payload)>;
   /// Registers a saga step whose callbacks each run as a distributed transaction. Each may be attempted
   /// several times but commits only once. The next step starts after all databases have committed. Register
   /// it on whichever of its resources is destroyed first, because that destructor waits for the running step.
-  void saga_transaction(std::string of_name, transaction_step work, transaction_step undo = {});
+  void saga_transaction(std::string step_name, transaction_step execute, transaction_step compensate = {});
 
  protected:
   /// A type-erased action callback. `handle` points to the database driver's handle.
-  using raw_step = std::function<void(void* handle, const branch_info&, std::string& bytes)>;
+  using raw_step = std::function<void(void* handle, const branch_info&, std::string& payload)>;
   /// Registers a TCC action.
-  [[nodiscard]] action tcc_of(std::string name, raw_step attempt, raw_step confirm, raw_step cancel);
+  [[nodiscard]] action add_tcc(std::string name, raw_step on_try, raw_step on_confirm, raw_step on_cancel);
   /// Registers a saga step that runs in this database.
-  void saga_step_of(std::string name, raw_step work, raw_step undo);
+  void add_saga_step(std::string name, raw_step execute, raw_step compensate);
 
  private:
-  [[nodiscard]] bool ask(row_scope in, const row_request& about);
-  void rely_on(row_scope in, const row_request& about);
+  [[nodiscard]] bool access_row(row_scope scope, const row_request& request);
+  void require_version(row_scope scope, const row_request& request);
   friend class action;
   friend class sdk::transaction;
-  friend std::vector<finding> doctor(resource& of);
+  friend std::vector<finding> doctor(resource& target);
   [[nodiscard]] sdk::Actions& actions();
-  [[nodiscard]] std::shared_ptr<const void> what_branches_use() const;
-  [[nodiscard]] action add(record::kind kind, std::string name, raw_step attempt, raw_step confirm,
-                           raw_step cancel);
-  void add_step(sdk::Runs runs, std::string name, raw_step work, raw_step undo);
+  [[nodiscard]] std::shared_ptr<const void> branch_dependencies() const;
+  [[nodiscard]] action add(record::kind kind, std::string name, raw_step on_try, raw_step on_confirm,
+                           raw_step on_cancel);
+  void add_step(sdk::StepMode step_mode, std::string name, raw_step execute, raw_step compensate);
 
-  std::shared_ptr<sdk::client_core> core_;
+  std::shared_ptr<sdk::client_impl> core_;
   const std::string name_;
   std::shared_ptr<database> database_;
   std::mutex fence_mutex_;
@@ -142,38 +144,38 @@ class VOW_EXPORT resource {
 
 /// A resource that exposes its driver's native `Handle`: pqxx::dbtransaction&, MYSQL* or sqlite3*.
 template <class Handle>
-class resource_of : public resource {
+class basic_resource : public resource {
  public:
   using resource::resource;
 
   /// Enlists the database in `txn` and returns the branch's handle. Repeated calls return the same handle,
   /// which is valid until the transaction's body returns.
-  [[nodiscard]] Handle enlist(tx& in) { return handle_of(branch_in(in).handle()); }
+  [[nodiscard]] Handle enlist(tx& txn) { return cast_handle(branch_for(txn).handle()); }
 
-  using step = std::function<void(Handle db, const branch_info& about, std::string& bytes)>;
+  using step = std::function<void(Handle db, const branch_info& info, std::string& payload)>;
   /// Registers a TCC action in this database (see action.h). Call it at startup.
-  [[nodiscard]] action tcc(std::string of_name, step attempt, step confirm, step cancel) {
-    return tcc_of(std::move(of_name), erased(std::move(attempt)), erased(std::move(confirm)),
-                  erased(std::move(cancel)));
+  [[nodiscard]] action tcc(std::string action_name, step on_try, step on_confirm, step on_cancel) {
+    return add_tcc(std::move(action_name), erase_type(std::move(on_try)), erase_type(std::move(on_confirm)),
+                   erase_type(std::move(on_cancel)));
   }
   /// Registers a saga step that runs in this database. It commits in one local transaction with its barrier
   /// row, so it takes effect exactly once.
-  void saga_step(std::string of_name, step work, step undo = {}) {
-    saga_step_of(std::move(of_name), erased(std::move(work)), erased(std::move(undo)));
+  void saga_step(std::string step_name, step execute, step compensate = {}) {
+    add_saga_step(std::move(step_name), erase_type(std::move(execute)), erase_type(std::move(compensate)));
   }
 
  private:
-  [[nodiscard]] static Handle handle_of(void* is) {
+  [[nodiscard]] static Handle cast_handle(void* raw) {
     if constexpr (std::is_reference_v<Handle>) {
-      return *static_cast<std::remove_reference_t<Handle>*>(is);
+      return *static_cast<std::remove_reference_t<Handle>*>(raw);
     } else {
-      return static_cast<Handle>(is);
+      return static_cast<Handle>(raw);
     }
   }
-  [[nodiscard]] static raw_step erased(step of) {
-    if (!of) return {};
-    return [of = std::move(of)](void* handle, const branch_info& about, std::string& bytes) {
-      of(handle_of(handle), about, bytes);
+  [[nodiscard]] static raw_step erase_type(step callback) {
+    if (!callback) return {};
+    return [callback = std::move(callback)](void* handle, const branch_info& info, std::string& payload) {
+      callback(cast_handle(handle), info, payload);
     };
   }
 };

@@ -10,17 +10,17 @@ namespace vow {
 /// A retry policy with exponential backoff.
 struct retry {
   /// The total number of attempts. The default spans several seconds, enough for a database restart.
-  std::uint32_t attempts = 12;
-  std::chrono::milliseconds first_wait{10};
-  std::chrono::milliseconds longest_wait{2'000};
+  std::uint32_t max_attempts = 12;
+  std::chrono::milliseconds initial_backoff{10};
+  std::chrono::milliseconds max_backoff{2'000};
 
   /// Returns a policy with a single attempt.
-  [[nodiscard]] static constexpr retry never() { return {.attempts = 1}; }
+  [[nodiscard]] static constexpr retry never() { return {.max_attempts = 1}; }
   /// Returns a policy whose backoff doubles after each attempt. Jitter shortens each delay by up to half.
   [[nodiscard]] static constexpr retry exponential(
-      std::uint32_t attempts, std::chrono::milliseconds first_wait = std::chrono::milliseconds(20),
-      std::chrono::milliseconds longest_wait = std::chrono::milliseconds(2'000)) {
-    return {attempts, first_wait, longest_wait};
+      std::uint32_t max_attempts, std::chrono::milliseconds initial_backoff = std::chrono::milliseconds(20),
+      std::chrono::milliseconds max_backoff = std::chrono::milliseconds(2'000)) {
+    return {max_attempts, initial_backoff, max_backoff};
   }
 };
 

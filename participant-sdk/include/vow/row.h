@@ -42,18 +42,18 @@ using row_key = std::map<std::string, column_value>;
 struct row_request {
   /// The operation on the row.
   enum class kind : std::uint8_t {
-    lock,     ///< takes an exclusive lock until the transaction finishes
-    keep,     ///< takes a shared lock until the transaction finishes
-    expect,   ///< takes a shared lock if the row has `version`
-    advance,  ///< increments the version if the row has `version`
-    fence,  ///< locks or inserts the row and sets its token to `version`, unless the token is greater
+    lock,         ///< takes an exclusive lock until the transaction finishes
+    lock_shared,  ///< takes a shared lock until the transaction finishes
+    expect,       ///< takes a shared lock if the row has `version`
+    advance,      ///< increments the version if the row has `version`
+    fence,        ///< locks or inserts the row and sets its token to `version`, unless the token is greater
   };
-  kind is = kind::lock;
+  kind operation = kind::lock;
   std::string table;  ///< may be schema-qualified, as in "shop.account"
   row_key key;
   column_value version = 0;  ///< used by expect, advance and fence
   /// Returns whether the operation checks the row's version.
-  [[nodiscard]] bool has_version() const { return is == kind::expect || is == kind::advance; }
+  [[nodiscard]] bool has_version() const { return operation == kind::expect || operation == kind::advance; }
 };
 
 }  // namespace vow

@@ -58,7 +58,7 @@ class VOW_EXPORT saga {
   /// Executes a step, with retries, and returns its JSON output. `input` is JSON; empty means null. A
   /// repeated name, as in a loop, gets a numeric suffix. Throws saga_aborted if the step was refused or ran
   /// out of attempts, the saga timed out, or an operator aborted it.
-  std::string step(const std::string& name, const saga_call& by, std::string input = {});
+  std::string step(const std::string& name, const saga_call& target, std::string input = {});
   /// Returns the saga's id, for `vow saga show` and client::wait_for_saga().
   [[nodiscard]] const std::string& id() const;
 
@@ -67,16 +67,16 @@ class VOW_EXPORT saga {
 };
 
 /// The state of a saga.
-enum class saga_end : std::uint8_t {
-  running,  ///< executing its steps
-  undoing,  ///< aborted, and compensating its completed steps
-  done,
-  undone,
+enum class saga_state : std::uint8_t {
+  running,       ///< executing its steps
+  compensating,  ///< aborted, and compensating its completed steps
+  completed,
+  compensated,
   forced,  ///< terminated by an operator without further steps
 };
 
 /// The saga was aborted. Its completed steps have been or will be compensated.
-class VOW_EXPORT saga_undone : public error {
+class VOW_EXPORT saga_aborted : public error {
   using error::error;
 };
 

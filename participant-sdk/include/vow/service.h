@@ -19,44 +19,45 @@
 namespace vow::service {
 
 /// The default retry policy for one request within a transaction.
-inline constexpr vow::retry sent_thrice =
+inline constexpr vow::retry default_retry =
     vow::retry::exponential(3, std::chrono::milliseconds(50), std::chrono::milliseconds(1'000));
 
 /// The retry state of one request, limited by a policy and by the transaction's deadline.
-class VOW_EXPORT sendings {
+class VOW_EXPORT request_retrier {
  public:
   /// Constructs the retrier. `target` identifies the service in error messages, such as "POST
   /// http://payments:8080/pay".
-  sendings(const tx& in, std::string where, const retry& how)
-      : in_(in), where_(std::move(where)), how_(how) {}
+  request_retrier(const tx& txn, std::string target, const retry& policy)
+      : txn_(txn), target_(std::move(target)), policy_(policy) {}
 
   /// Returns the positive time until the transaction's deadline. Throws rolled_back if the deadline has
   /// passed.
   [[nodiscard]] std::chrono::milliseconds time_left() const;
   /// Records an attempt that got no response because of `cause`, and sleeps for the backoff. Throws
   /// rolled_back if no attempts or time remain.
-  void lost(const std::string& problem);
+  void wait_before_retry(const std::string& cause);
 
  private:
-  [[noreturn]] void give_up(const std::string& problem) const;
+  [[noreturn]] void give_up(const std::string& cause) const;
 
-  const tx in_;
-  const std::string where_;
-  const retry how_;
-  std::uint32_t lost_ = 0;
+  const tx txn_;
+  const std::string target_;
+  const retry policy_;
+  std::uint32_t failures_ = 0;
 };
 
 /// The error that a service returns to its caller.
-struct statement {
+struct error_response {
   std::string code;  ///< such as "VOW-5213"; empty if the error is not from Vow
-  std::string why;
-  std::string hint;
+  std::string message;
+  std::string remedy;
   bool retryable = false;  ///< whether a new transaction may succeed
 };
 /// Converts an error to the form that a service sends to its caller.
-[[nodiscard]] VOW_EXPORT statement statement_of(const error& why);
+[[nodiscard]] VOW_EXPORT error_response to_error_response(const error& failure);
 
 /// Converts a service's error response to the details of the exception that the caller throws.
-[[nodiscard]] VOW_EXPORT error::facts not_done(const tx& in, const std::string& where, const statement& said);
+[[nodiscard]] VOW_EXPORT error::details call_failure(const tx& txn, const std::string& target,
+                                                     const error_response& response);
 
 }  // namespace vow::service

@@ -19,20 +19,20 @@
 namespace vow::sql {
 
 /// Isolation level of a branch in its database.
-enum class isolation : std::uint8_t { as_the_server_has_it, read_committed, repeatable_read, serializable };
+enum class isolation : std::uint8_t { server_default, read_committed, repeatable_read, serializable };
 
 /// Result of a statement. NULL values are nullopt.
-struct answer {
+struct query_result {
   std::vector<std::vector<std::optional<std::string>>> rows;
-  std::uint64_t changed = 0;      ///< Number of rows changed.
-  std::uint64_t inserted_id = 0;  ///< MySQL's LAST_INSERT_ID; 0 in other databases.
+  std::uint64_t affected_rows = 0;   ///< Number of rows changed.
+  std::uint64_t last_insert_id = 0;  ///< MySQL's LAST_INSERT_ID; 0 in other databases.
 };
 
 /// Error reported by a database or its driver.
-struct problem {
+struct error_info {
   std::string sqlstate;          ///< Empty if the driver does not provide it.
-  unsigned number = 0;           ///< Vendor error code, or 0 if there is none.
-  std::string words;             ///< Error message.
+  unsigned code = 0;             ///< Vendor error code, or 0 if there is none.
+  std::string message;           ///< Error message.
   bool connection_lost = false;  ///< The connection is unusable; the statement may have taken effect.
 };
 
@@ -40,12 +40,12 @@ struct problem {
 class VOW_EXPORT failure : public std::runtime_error {
  public:
   /// Constructs an exception whose what() is the database's message.
-  explicit failure(problem about) : runtime_error(about.words), about_(std::move(about)) {}
+  explicit failure(error_info info) : runtime_error(info.message), info_(std::move(info)) {}
   /// Returns the database's error.
-  [[nodiscard]] const problem& about() const noexcept { return about_; }
+  [[nodiscard]] const error_info& info() const noexcept { return info_; }
 
  private:
-  problem about_;
+  error_info info_;
 };
 
 /// A connection to a database server. Not thread-safe. The destructor closes it unless release_to_pool() was
@@ -60,22 +60,22 @@ class VOW_EXPORT connection {
 
   /// Runs a statement, or several separated by semicolons if the database allows that, and returns the last
   /// result. Throws `failure`.
-  virtual answer run(const std::string& sql) = 0;
+  virtual query_result run(const std::string& sql) = 0;
   /// Returns a pointer to the driver object that the application uses. It is valid until end_work().
   virtual void* begin_work() = 0;
   /// Invalidates the pointer that begin_work() returned.
   virtual void end_work() {}
   /// Returns the database error behind an exception that the application's work threw.
-  [[nodiscard]] virtual problem problem_of(const std::exception& thrown) const = 0;
+  [[nodiscard]] virtual error_info describe_error(const std::exception& thrown) const = 0;
   /// Returns the session ID that the server sent in its handshake.
-  [[nodiscard]] virtual std::int64_t number() const = 0;
+  [[nodiscard]] virtual std::int64_t session_id() const = 0;
   /// Resets the session state. Returns false if the reset fails or the driver does not support it.
   virtual bool reset() { return false; }
   /// Releases the connection for reuse by the application's pool. Called last, and only if the session is in
   /// the state in which the connect function returned it.
-  virtual void hand_back() {}
+  virtual void release_to_pool() {}
   /// Returns true if the last statement is known to have changed rows. Does not query the server.
-  [[nodiscard]] virtual bool has_just_changed_rows() const { return false; }
+  [[nodiscard]] virtual bool last_statement_changed_rows() const { return false; }
 };
 
 /// Function that opens a connection or takes one from a pool. Must be thread-safe and must not return null.

@@ -29,34 +29,34 @@ namespace vow::sqlite {
 
 /// A SQLite database file. A process may have only one resource per file. Thread-safe. Do not close the
 /// connection that enlist() returns.
-class resource final : public resource_of<sqlite3*> {
+class resource final : public basic_resource<sqlite3*> {
  public:
   /// Opens the database file at `path`.
-  resource(client& of, std::string name, std::string path, options how = {})
-      : resource_of(of, std::move(name), open(linked, std::move(path), std::move(how))) {}
+  resource(client& owner, std::string name, std::string path, options opts = {})
+      : basic_resource(owner, std::move(name), open(linked, std::move(path), std::move(opts))) {}
   /// Uses an existing connection, such as that of a SQLiteCpp database. While the resource exists, the
   /// application may use the connection only after enlist(). The connection must have no preupdate or commit
   /// hook, and any authorizer on it is replaced.
-  resource(client& of, std::string name, std::shared_ptr<sqlite3> on, options how = {})
-      : resource(of, std::move(name), path_of(on.get()), with(on, std::move(how))) {}
+  resource(client& owner, std::string name, std::shared_ptr<sqlite3> conn, options opts = {})
+      : resource(owner, std::move(name), path_of(conn.get()), with_connection(conn, std::move(opts))) {}
 
  private:
-  [[nodiscard]] static std::string path_of(sqlite3* on) {
-    const char* const path = sqlite3_db_filename(on, "main");
+  [[nodiscard]] static std::string path_of(sqlite3* conn) {
+    const char* const path = sqlite3_db_filename(conn, "main");
     return path == nullptr ? "" : path;
   }
-  [[nodiscard]] static options with(const std::shared_ptr<sqlite3>& on, options how) {
-    how.connection = on;
-    return how;
+  [[nodiscard]] static options with_connection(const std::shared_ptr<sqlite3>& conn, options opts) {
+    opts.connection = conn;
+    return opts;
   }
 };
 
 /// Runs statements like sqlite3_exec(). Throws vow::error, with the reason for any rejection.
-inline void run(sqlite3* on, const std::string& sql) {
-  const int result = sqlite3_exec(on, sql.c_str(), nullptr, nullptr, nullptr);
+inline void run(sqlite3* conn, const std::string& sql) {
+  const int result = sqlite3_exec(conn, sql.c_str(), nullptr, nullptr, nullptr);
   if (result == SQLITE_OK) return;
-  const char* const path = sqlite3_db_filename(on, "main");
-  throw_failed(on, result & 0xff, sqlite3_errmsg(on), path == nullptr ? "" : path);
+  const char* const path = sqlite3_db_filename(conn, "main");
+  throw_error(conn, result & 0xff, sqlite3_errmsg(conn), path == nullptr ? "" : path);
 }
 
 }  // namespace vow::sqlite

@@ -16,10 +16,10 @@ enum class step : std::uint8_t {
   vote,         ///< the branch's vote is sent to the coordinator
   commit,       ///< the commit request is sent to the coordinator
   decide,       ///< the coordinator's decision arrives
-  end,          ///< a prepared branch is committed or rolled back in its database
+  finish,       ///< a prepared branch is committed or rolled back in its database
   acknowledge,  ///< the finished branch is reported to the coordinator
 };
 /// Returns the name of the step.
-[[nodiscard]] VOW_EXPORT std::string_view name(step of);
+[[nodiscard]] VOW_EXPORT std::string_view name(step value);
 
 }  // namespace vow

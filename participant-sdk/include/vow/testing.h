@@ -48,33 +48,33 @@ enum class request : std::uint8_t {
   release_lock
 };
 /// Returns the name of the request.
-[[nodiscard]] std::string_view name(request of);
+[[nodiscard]] std::string_view name(request value);
 
 /// The selector for the client and the step or request that a fault affects. An empty field matches
 /// everything.
-struct where {
+struct fault_filter {
   std::string process{};   ///< the name passed to cluster::options()
   std::string resource{};  ///< applies only to the steps of a branch
   std::uint32_t nth = 1;   ///< triggers on the nth match from now
 };
 
 /// The coordinator's view of a branch.
-struct branch_seen {
+struct branch_status {
   std::string resource;
-  std::string standing;  ///< such as "prepared" or "finished"
+  std::string state;  ///< such as "prepared" or "finished"
 };
 
 /// The coordinator's view of a transaction.
-struct transaction_seen {
+struct transaction_status {
   std::string xid;
   /// "open", "preparing", "deciding", "committing", "committed", "rolling_back" or "rolled_back".
   std::string state;
   vow::outcome outcome = vow::outcome::unknown;
-  std::vector<branch_seen> branches;
+  std::vector<branch_status> branches;
 };
 
 /// The exception that settle() throws on timeout. Its message lists the unfinished work.
-class unsettled : public std::runtime_error {
+class settle_timeout : public std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
@@ -99,20 +99,20 @@ class cluster {
   /// Crashes the next client that reaches the step, just before the step. Like a killed process, the client
   /// stops finishing branches, reporting and responding. Requests already sent still arrive, and prepared
   /// branches stay prepared. Destroy its resources as usual before creating new ones for the same databases.
-  void crash_before(step at, const where& which = {});
+  void crash_before(step at, const fault_filter& filter = {});
   /// Same as crash_before(), but after the step.
-  void crash_after(step at, const where& which = {});
+  void crash_after(step at, const fault_filter& filter = {});
 
   /// Drops the next matching request. The client sees an immediate connection failure and cannot tell whether
   /// the request or the response was lost.
-  void drop_request(request what, const where& which = {});
+  void drop_request(request type, const fault_filter& filter = {});
   /// Drops the response to the next matching request; see drop_request().
-  void drop_reply(request what, const where& which = {});
+  void drop_response(request type, const fault_filter& filter = {});
   /// Delays the delivery of the next matching request by `time`.
-  void delay(request what, std::chrono::milliseconds time, const where& which = {});
+  void delay(request type, std::chrono::milliseconds time, const fault_filter& filter = {});
 
   /// Returns the number of injected faults that have not triggered yet.
-  [[nodiscard]] std::size_t faults_left() const;
+  [[nodiscard]] std::size_t pending_faults() const;
 
   /// Stops the coordinator as if it were killed. Only its durable state, such as its decisions, survives.
   void stop();
@@ -123,16 +123,16 @@ class cluster {
 
   /// Advances the clock until all transactions have finished, no client holds a branch, and no database of a
   /// live client has a prepared branch. Call it only when no work is running, because deadlines expire.
-  void settle(std::chrono::milliseconds patience = std::chrono::seconds(10));
+  void settle(std::chrono::milliseconds timeout = std::chrono::seconds(10));
   /// Returns the unfinished transactions, then those that finished since the coordinator started, newest
   /// first. The coordinator must be running.
-  [[nodiscard]] std::vector<transaction_seen> transactions() const;
+  [[nodiscard]] std::vector<transaction_status> transactions() const;
   /// Returns the outcome of a transaction. The coordinator must be running.
   [[nodiscard]] vow::outcome outcome(const std::string& xid) const;
 
  private:
-  class inside;
-  const std::shared_ptr<inside> inside_;
+  class impl;
+  const std::shared_ptr<impl> impl_;
 };
 
 }  // namespace vow::testing

@@ -23,7 +23,7 @@ class transaction;
 class VOW_EXPORT tx {
  public:
   /// @private
-  explicit tx(std::shared_ptr<sdk::transaction> of) : transaction_(std::move(of)) {}
+  explicit tx(std::shared_ptr<sdk::transaction> state) : transaction_(std::move(state)) {}
 
   /// Returns the globally unique, 40-character transaction id. Because the id can be used to query the
   /// outcome later, calling this makes the coordinator decide the transaction even if it uses only one
@@ -35,16 +35,16 @@ class VOW_EXPORT tx {
   /// Registers a callback that runs when the commit begins, before any branch is prepared. It may use
   /// databases, and may throw to roll back. Capture the tx by reference, because a copy would create a
   /// reference cycle.
-  void before_prepare(std::function<void()> work);
+  void before_prepare(std::function<void()> callback);
   /// Registers a best-effort callback that runs after the commit, for example to invalidate a cache. It does
   /// not run if the process exits first or the outcome is unknown; use an action (action.h) for work that
   /// must happen. Exceptions from it are logged.
   ///
   /// In the initiator, the callback runs on the committing thread. In a called service, it runs on a client
   /// thread after the service's branches have finished, and not at all if they were read-only.
-  void after_commit(std::function<void()> work);
+  void after_commit(std::function<void()> callback);
   /// Same as after_commit(), but for a rollback.
-  void after_rollback(std::function<void()> work);
+  void after_rollback(std::function<void()> callback);
 
   /// Starts a saga if and only if this transaction commits, and returns the saga's id for
   /// client::wait_for_saga(). `saga` is the JSON definition (docs/guide/sagas.md). `input` is JSON that the
@@ -61,7 +61,7 @@ class VOW_EXPORT tx {
   [[nodiscard]] vow::call call();
 
   /// @private
-  [[nodiscard]] sdk::transaction& inside() const { return *transaction_; }
+  [[nodiscard]] sdk::transaction& impl() const { return *transaction_; }
 
  private:
   std::shared_ptr<sdk::transaction> transaction_;

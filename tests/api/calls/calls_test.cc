@@ -22,16 +22,16 @@ namespace {
 
 using http::FakeCoordinator;
 
-template <class Own>
-void expect_the_same_words(const std::map<int, const char*>& words) {
-  for (const auto& [number, word] : words) EXPECT_EQ(name(static_cast<Own>(number)), word);
+template <class Internal>
+void expect_same_names(const std::map<int, const char*>& names) {
+  for (const auto& [number, enum_name] : names) EXPECT_EQ(name(static_cast<Internal>(number)), enum_name);
 }
 
 TEST(Interface, EnumNamesMatchInternalTypes) {
-  expect_the_same_words<txn::Verdict>(wire::_Verdict_VALUES_TO_NAMES);
-  expect_the_same_words<txn::Reason>(wire::_Reason_VALUES_TO_NAMES);
-  expect_the_same_words<txn::Action>(wire::_Action_VALUES_TO_NAMES);
-  expect_the_same_words<services::Problem::Code>(wire::_ProblemCode_VALUES_TO_NAMES);
+  expect_same_names<txn::Verdict>(wire::_Verdict_VALUES_TO_NAMES);
+  expect_same_names<txn::Reason>(wire::_Reason_VALUES_TO_NAMES);
+  expect_same_names<txn::Action>(wire::_Action_VALUES_TO_NAMES);
+  expect_same_names<services::Error::Code>(wire::_ProblemCode_VALUES_TO_NAMES);
   const auto& reasons = wire::_Reason_VALUES_TO_NAMES;
   for (int reason = 0; reason < 64; ++reason) {
     const bool is_known =
@@ -42,18 +42,18 @@ TEST(Interface, EnumNamesMatchInternalTypes) {
 
 // Validated values are converted without further checks.
 TEST(Interface, LimitsMatchInternalTypes) {
-  const std::map<std::string_view, std::uint64_t> largest{{"nonce", txn::nonce_max},
-                                                          {"session", txn::session_number_max},
-                                                          {"resource", txn::resource_name_size_max}};
+  const std::map<std::string_view, std::uint64_t> largest{{"nonce", txn::max_nonce},
+                                                          {"session", txn::max_session_number},
+                                                          {"resource", txn::max_resource_name_size}};
   for (const auto& [name, entry] : all_calls()) {
     for (const Field& field : entry.method.request_fields) {
       if (!largest.contains(field.name)) continue;
       EXPECT_EQ(field.max, largest.at(field.name)) << name << ": " << field.name;
     }
   }
-  EXPECT_EQ(fields_of(wire::Preparation())[1].max, txn::nonce_max);
-  EXPECT_EQ(fields_of(wire::Served())[0].max, txn::resource_name_size_max);
-  EXPECT_EQ(fields_of(wire::Commit())[3].count, sagas::sagas_of_transaction_max);
+  EXPECT_EQ(fields_of(wire::Preparation())[1].max, txn::max_nonce);
+  EXPECT_EQ(fields_of(wire::ServedResource())[0].max, txn::max_resource_name_size);
+  EXPECT_EQ(fields_of(wire::CommitRequest())[3].count, sagas::max_sagas_per_transaction);
 }
 
 // After an intended change, run with VOW_REWRITE_DOCS=1 to regenerate the file.
@@ -66,42 +66,42 @@ TEST(Interface, OpenApiDocumentIsCurrent) {
       << "docs/openapi.json is out of date; regenerate it with VOW_REWRITE_DOCS=1";
 }
 
-std::string came_of(const std::shared_ptr<Call>& call, bool on_leader = true) {
+std::string result_of(const std::shared_ptr<Call>& call, bool on_leader = true) {
   FakeCoordinator coordinator;
   coordinator.leading = on_leader;
-  bool is_done = call->is_answered();
-  if (!is_done) call->carry_out(coordinator, [&] { is_done = true; });
+  bool is_done = call->is_complete();
+  if (!is_done) call->execute(coordinator, [&] { is_done = true; });
   EXPECT_TRUE(is_done);
-  if (const auto problem = call->problem()) {
+  if (const auto error = call->error()) {
     // Drop the quoted value, whose form depends on the protocol.
-    return problem->why.substr(0, problem->why.find(", got"));
+    return error->message.substr(0, error->message.find(", got"));
   }
-  return call->answer_as_json();
+  return call->response_json();
 }
 
 template <class Arguments, class Request>
-std::string by_thrift(const char* name, const Request& request, bool on_leader = true) {
+std::string via_thrift(const char* name, const Request& request, bool on_leader = true) {
   const auto buffer = std::make_shared<apache::thrift::transport::TMemoryBuffer>();
   apache::thrift::protocol::TBinaryProtocol bytes(buffer);
   Arguments arguments;
   arguments.request = request;
   arguments.write(&bytes);
-  return came_of(all_calls().at(name).from_thrift(bytes), on_leader);
+  return result_of(all_calls().at(name).from_thrift(bytes), on_leader);
 }
 
 template <class Request>
-std::string by_json(const char* name, const Request& request, bool on_leader = true) {
-  return came_of(all_calls().at(name).from_json(*json::parse_object(to_json(request))), on_leader);
+std::string via_json(const char* name, const Request& request, bool on_leader = true) {
+  return result_of(all_calls().at(name).from_json(*json::parse_object(to_json(request))), on_leader);
 }
 
 // Generates valid, boundary and out-of-range values.
 class Values {
  public:
-  std::string text(std::initializer_list<const char*> all) {
-    return *(all.begin() + static_cast<std::ptrdiff_t>(random_.below(all.size())));
+  std::string text(std::initializer_list<const char*> choices) {
+    return *(choices.begin() + static_cast<std::ptrdiff_t>(random_.below(choices.size())));
   }
-  std::int64_t number(std::initializer_list<std::int64_t> all) {
-    return *(all.begin() + static_cast<std::ptrdiff_t>(random_.below(all.size())));
+  std::int64_t number(std::initializer_list<std::int64_t> choices) {
+    return *(choices.begin() + static_cast<std::ptrdiff_t>(random_.below(choices.size())));
   }
   std::string xid() {
     return random_.below(8) == 0 ? text({"", "x", "\n"}) : to_string(FakeCoordinator::some_xid());
@@ -114,72 +114,73 @@ class Values {
 };
 
 TEST(Calls, ThriftAndJsonGiveSameResults) {
-  Values some;
-  std::map<std::string, int> came;
+  Values values;
+  std::map<std::string, int> results;
   const auto compare = [&](const std::string& thrift, const std::string& json) {
     EXPECT_EQ(thrift, json);
-    ++came[thrift];
+    ++results[thrift];
   };
   for (int round = 0; round < 1'000; ++round) {
     wire::Vote vote;
-    vote.xid = some.xid();
-    vote.branch = some.branch();
-    vote.nonce = some.nonce();
-    vote.resource = some.text({"db", "payments db", "\xc3\xa4", "", "a\nb", "db", "db"});
-    vote.ballot = static_cast<wire::Ballot::type>(some.number({1, 2, 3}));
-    vote.session = some.number({0, 5, (1ll << 56) - 1, 1ll << 56, 7});
-    vote.enlistment = some.number({0, -1, 5});
-    compare(by_thrift<wire::Coordinator_vote_args>("vote", vote), by_json("vote", vote));
-    vote.ballot = static_cast<wire::Ballot::type>(some.number({0, 4}));
-    EXPECT_THAT(by_thrift<wire::Coordinator_vote_args>("vote", vote), ::testing::HasSubstr(": expected "));
+    vote.xid = values.xid();
+    vote.branch = values.branch();
+    vote.nonce = values.nonce();
+    vote.resource = values.text({"db", "payments db", "\xc3\xa4", "", "a\nb", "db", "db"});
+    vote.ballot = static_cast<wire::Ballot::type>(values.number({1, 2, 3}));
+    vote.session = values.number({0, 5, (1ll << 56) - 1, 1ll << 56, 7});
+    vote.enlistment = values.number({0, -1, 5});
+    compare(via_thrift<wire::Coordinator_vote_args>("vote", vote), via_json("vote", vote));
+    vote.ballot = static_cast<wire::Ballot::type>(values.number({0, 4}));
+    EXPECT_THAT(via_thrift<wire::Coordinator_vote_args>("vote", vote), ::testing::HasSubstr(": expected "));
 
     wire::Enlistment enlistment;
     enlistment.xid = vote.xid;
     enlistment.branch = vote.branch;
     enlistment.resource = vote.resource;
     enlistment.session = vote.session;
-    compare(by_thrift<wire::Coordinator_enlist_args>("enlist", enlistment), by_json("enlist", enlistment));
+    compare(via_thrift<wire::Coordinator_enlist_args>("enlist", enlistment), via_json("enlist", enlistment));
 
-    wire::Commit commit;
-    commit.xid = some.xid();
-    for (std::int64_t left = some.number({0, 1, 2}); left > 0; --left) {
-      wire::Preparation& one = commit.preparations.emplace_back();
-      one.branch = some.branch();
-      one.nonce = some.nonce();
+    wire::CommitRequest commit;
+    commit.xid = values.xid();
+    for (std::int64_t left = values.number({0, 1, 2}); left > 0; --left) {
+      wire::Preparation& preparation = commit.preparations.emplace_back();
+      preparation.branch = values.branch();
+      preparation.nonce = values.nonce();
     }
-    commit.wait_finished_ms = static_cast<std::int32_t>(some.number({0, 1, 3'600'000, 3'600'001}));
-    compare(by_thrift<wire::Coordinator_commit_args>("commit", commit), by_json("commit", commit));
+    commit.wait_finished_ms = static_cast<std::int32_t>(values.number({0, 1, 3'600'000, 3'600'001}));
+    compare(via_thrift<wire::Coordinator_commit_args>("commit", commit), via_json("commit", commit));
 
-    wire::Rollback rollback;
+    wire::RollbackRequest rollback;
     rollback.xid = commit.xid;
     rollback.wait_finished_ms = commit.wait_finished_ms;
-    compare(by_thrift<wire::Coordinator_rollback_args>("rollback", rollback), by_json("rollback", rollback));
+    compare(via_thrift<wire::Coordinator_rollback_args>("rollback", rollback),
+            via_json("rollback", rollback));
 
-    wire::Question question;
-    question.xid = some.xid();
-    if (some.number({0, 1}) == 1) question.__set_branch(some.branch());
-    if (some.number({0, 1}) == 1) question.__set_nonce(some.nonce());
-    question.involved = some.number({0, 1}) == 1;
-    compare(by_thrift<wire::Coordinator_outcome_args>("outcome", question), by_json("outcome", question));
+    wire::OutcomeRequest question;
+    question.xid = values.xid();
+    if (values.number({0, 1}) == 1) question.__set_branch(values.branch());
+    if (values.number({0, 1}) == 1) question.__set_nonce(values.nonce());
+    question.involved = values.number({0, 1}) == 1;
+    compare(via_thrift<wire::Coordinator_outcome_args>("outcome", question), via_json("outcome", question));
 
-    wire::Force force;
-    force.xid = some.xid();
-    force.branch = some.branch();
-    force.committed = some.number({0, 1}) == 1;
-    force.who = some.text({"ann", "", "bob"});
-    force.why = some.text({"disk lost", "", "x"});
-    compare(by_thrift<wire::Coordinator_force_args>("force", force), by_json("force", force));
+    wire::ForceRequest force;
+    force.xid = values.xid();
+    force.branch = values.branch();
+    force.committed = values.number({0, 1}) == 1;
+    force.operator_name = values.text({"ann", "", "bob"});
+    force.reason = values.text({"disk lost", "", "x"});
+    compare(via_thrift<wire::Coordinator_force_args>("force", force), via_json("force", force));
   }
-  EXPECT_GT(came.size(), 12u) << "too few distinct results";
+  EXPECT_GT(results.size(), 12u) << "too few distinct results";
 }
 
 // Thrift silently default-initializes a missing field.
 TEST(Calls, RejectMissingRequiredThriftField) {
-  struct Forgetful : wire::Force {
+  struct IncompleteForce : wire::ForceRequest {
     std::uint32_t write(apache::thrift::protocol::TProtocol* to) const {
       to->writeStructBegin("Force");
       for (const auto& [number, text] :
-           {std::pair(1, xid), std::pair(2, branch), std::pair(4, who), std::pair(5, why)}) {
+           {std::pair(1, xid), std::pair(2, branch), std::pair(4, operator_name), std::pair(5, reason)}) {
         to->writeFieldBegin("", apache::thrift::protocol::T_STRING, static_cast<std::int16_t>(number));
         to->writeString(text);
       }
@@ -188,31 +189,31 @@ TEST(Calls, RejectMissingRequiredThriftField) {
     }
   } force;
   force.xid = to_string(FakeCoordinator::some_xid());
-  force.branch = force.who = force.why = "a";
+  force.branch = force.operator_name = force.reason = "a";
   const auto buffer = std::make_shared<apache::thrift::transport::TMemoryBuffer>();
   apache::thrift::protocol::TBinaryProtocol bytes(buffer);
   bytes.writeFieldBegin("request", apache::thrift::protocol::T_STRUCT, 1);
   force.write(&bytes);
   bytes.writeFieldStop();
-  EXPECT_EQ(came_of(all_calls().at("force").from_thrift(bytes)), "committed: expected true or false");
+  EXPECT_EQ(result_of(all_calls().at("force").from_thrift(bytes)), "committed: expected true or false");
 }
 
 TEST(Calls, RejectStepCommitWithOrdinaryBranch) {
-  wire::Commit commit;
+  wire::CommitRequest commit;
   commit.xid = commit.step.xid = to_string(FakeCoordinator::some_xid());
   commit.step.branch = "a";
   commit.__isset.step = true;
-  EXPECT_EQ(by_thrift<wire::Coordinator_commit_args>("commit", commit),
+  EXPECT_EQ(via_thrift<wire::Coordinator_commit_args>("commit", commit),
             "step.branch: expected the branch from a step command");
 }
 
 TEST(Calls, FollowerRejectsLeaderOnlyCalls) {
-  wire::OfLease lease;
+  wire::LeaseRequest lease;
   lease.lease = 1;
-  EXPECT_EQ(by_thrift<wire::Coordinator_close_lease_args>("close_lease", lease, false), "not the leader");
-  EXPECT_EQ(by_json("close_lease", lease, false), "not the leader");
-  EXPECT_EQ(by_json("close_lease", lease, true), "{}");
-  EXPECT_THAT(by_json("list_sessions", wire::Done(), false), ::testing::HasSubstr(R"("is_leader":false)"));
+  EXPECT_EQ(via_thrift<wire::Coordinator_close_lease_args>("close_lease", lease, false), "not the leader");
+  EXPECT_EQ(via_json("close_lease", lease, false), "not the leader");
+  EXPECT_EQ(via_json("close_lease", lease, true), "{}");
+  EXPECT_THAT(via_json("list_sessions", wire::Empty(), false), ::testing::HasSubstr(R"("is_leader":false)"));
 }
 
 TEST(Calls, FollowerIgnoresReportsAndSessionClose) {
@@ -220,22 +221,22 @@ TEST(Calls, FollowerIgnoresReportsAndSessionClose) {
   follower.leading = false;
   follower.on_close_session = [](auto) { ADD_FAILURE() << "a follower has no sessions"; };
   follower.on_report = [](auto, const auto&) { ADD_FAILURE() << "a follower has no sessions"; };
-  wire::Reports reports;
+  wire::ReportRequest reports;
   wire::Report& report = reports.reports.emplace_back();
   report.xid = to_string(FakeCoordinator::some_xid());
   report.preparation.branch = "a";
   report.action = wire::Action::commit;
-  for (const auto& [name, request] :
-       {std::pair("report", to_json(reports)), std::pair("close_session", to_json(wire::CloseSession()))}) {
+  for (const auto& [name, request] : {std::pair("report", to_json(reports)),
+                                      std::pair("close_session", to_json(wire::CloseSessionRequest()))}) {
     const auto call = all_calls().at(name).from_json(*json::parse_object(request));
-    ASSERT_FALSE(call->is_answered()) << call->came_to();
-    call->carry_out(follower, [] {});
-    EXPECT_EQ(call->came_to(), "done");
+    ASSERT_FALSE(call->is_complete()) << call->result_text();
+    call->execute(follower, [] {});
+    EXPECT_EQ(call->result_text(), "done");
   }
 }
 
 services::WorkKey reported_key(const std::string& branch, std::int64_t nonce) {
-  wire::Reports reports;
+  wire::ReportRequest reports;
   reports.reports.emplace_back().preparation.branch = branch;
   reports.reports.back().preparation.nonce = nonce;
   return from_wire(reports)->reports.at(0).key;
@@ -245,7 +246,7 @@ TEST(StepKeys, AreEncodedAsABranchAndANonce) {
   const std::pair<services::StepKey, std::int64_t> cases[] = {
       {{2, 199, 5, false, false}, 20}, {{2, 199, 5, true, false}, 21}, {{2, 199, 5, true, true}, 23}};
   for (const auto& [step, nonce] : cases) {
-    services::Polled polled;
+    services::PollResponse polled;
     polled.commands.emplace_back().key = step;
     const wire::Preparation sent = to_wire(polled).commands.at(0).preparation;
     EXPECT_EQ(sent.branch, "-2_199");

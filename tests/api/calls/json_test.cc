@@ -8,32 +8,32 @@ namespace {
 template <class T>
 T read(const std::string& text) {
   T value;
-  Mistake mistake;
-  EXPECT_TRUE(from_json({}, *json::parse_object(text), value, mistake)) << mistake.text();
+  ValidationError error;
+  EXPECT_TRUE(from_json({}, *json::parse_object(text), value, error)) << error.text();
   return value;
 }
 
 template <class T>
-std::string mistake_in(const std::string& text) {
+std::string validation_error(const std::string& text) {
   T value;
-  Mistake mistake;
-  (void)(from_json({}, *json::parse_object(text), value, mistake) && is_within_limits({}, value, mistake));
-  return mistake.text();
+  ValidationError error;
+  (void)(from_json({}, *json::parse_object(text), value, error) && is_within_limits({}, value, error));
+  return error.text();
 }
 
 TEST(Json, RoundTripsNestedStructs) {
-  wire::TransactionShown shown;
-  shown.xid = "x";
-  shown.branches.resize(2);
-  shown.branches[1].branch = "b";
-  shown.forced.resize(1);
-  wire::Transactions all;
-  all.transactions = {shown, shown};
-  EXPECT_EQ(read<wire::Transactions>(to_json(all)), all);
+  wire::TransactionInfo info;
+  info.xid = "x";
+  info.branches.resize(2);
+  info.branches[1].branch = "b";
+  info.forced.resize(1);
+  wire::ListTransactionsResponse list;
+  list.transactions = {info, info};
+  EXPECT_EQ(read<wire::ListTransactionsResponse>(to_json(list)), list);
 }
 
 TEST(Json, OmitsUnsetOptionalFields) {
-  wire::Member member;
+  wire::MemberInfo member;
   member.node = "1";
   EXPECT_EQ(to_json(member), R"({"node":"1","role":"","peer":"","client":"","http":"","name":""})");
   member.__set_active(true);
@@ -52,30 +52,30 @@ TEST(Json, EncodesLargeNumbersAsStrings) {
 }
 
 TEST(Json, EncodesUnknownEnumeratorAsNumber) {
-  wire::Answer answer;
+  wire::TransactionResponse answer;
   answer.reason = static_cast<wire::Reason::type>(63);
   EXPECT_EQ(to_json(answer), R"({"verdict":"unknown","reason":63,"unfinished":0})");
 }
 
 TEST(Json, ErrorsIncludeFieldPath) {
-  const auto with = [](const std::string& serves) {
-    return mistake_in<wire::OpenSession>(R"({"process":"p","resources":)" + serves + "}");
+  const auto error_for = [](const std::string& resources) {
+    return validation_error<wire::OpenSessionRequest>(R"({"process":"p","resources":)" + resources + "}");
   };
-  EXPECT_EQ(with(R"([{"resource":"a"}])"), "");
-  EXPECT_EQ(with("5"), "resources: expected a list of at most 10000 elements, got 5");
-  EXPECT_EQ(with(R"([{"resource":"a"},null])"), "resources[1]: expected an object, got null");
-  EXPECT_EQ(with(R"([{"resource":"a","weight":0}])"),
+  EXPECT_EQ(error_for(R"([{"resource":"a"}])"), "");
+  EXPECT_EQ(error_for("5"), "resources: expected a list of at most 10000 elements, got 5");
+  EXPECT_EQ(error_for(R"([{"resource":"a"},null])"), "resources[1]: expected an object, got null");
+  EXPECT_EQ(error_for(R"([{"resource":"a","weight":0}])"),
             "resources[0].weight: expected an integer from 1 to 1000000, got 0");
-  EXPECT_EQ(with(R"([{"resource":"a","weight":4294967297}])"),
+  EXPECT_EQ(error_for(R"([{"resource":"a","weight":4294967297}])"),
             "resources[0].weight: expected an integer from 1 to 1000000, got 4294967297");
 }
 
 TEST(Json, ValidatesListElements) {
-  const auto with = [](const std::string& steps) {
-    return mistake_in<wire::OpenSession>(R"({"process":"p","steps":)" + steps + "}");
+  const auto error_for = [](const std::string& steps) {
+    return validation_error<wire::OpenSessionRequest>(R"({"process":"p","steps":)" + steps + "}");
   };
-  EXPECT_EQ(with("[]"), "");
-  EXPECT_EQ(with(R"(["a",""])"),
+  EXPECT_EQ(error_for("[]"), "");
+  EXPECT_EQ(error_for(R"(["a",""])"),
             R"(steps[1]: expected a name of 1 to 1000 bytes without control characters, got "")");
 }
 

@@ -21,15 +21,15 @@ namespace {
 
 using namespace std::chrono_literals;
 
-const std::string change = "UPDATE item SET quantity = quantity + 1 WHERE id = ";
+const std::string update_sql = "UPDATE item SET quantity = quantity + 1 WHERE id = ";
 
 postgres::connect_function connect_to(const std::string& dsn) {
   return [dsn] { return std::make_shared<pqxx::connection>(dsn); };
 }
 
 void run_sql(const std::string& dsn, const std::string& sql) {
-  pqxx::connection on(dsn);
-  pqxx::nontransaction(on).exec(sql);
+  pqxx::connection connection(dsn);
+  pqxx::nontransaction(connection).exec(sql);
 }
 
 // Creates single-branch transactions without a database, in batches of 1,000.
@@ -37,43 +37,44 @@ void flood(std::uint16_t port, std::uint32_t count, bool commits) {
   rpc::Reactor reactor("flood");
   rpc::Channel channel(reactor, {.port = port});
   rpc::Client leader(channel);
-  wire::Begin begin;
+  wire::BeginRequest begin;
   begin.timeout_s = commits ? 60 : 3'600;
   static std::uint32_t sequence = 1'000'000;  // above the numbers that the leader assigns
   for (; count > 0; count -= 1'000) {
     txn::Xid xid = *txn::parse_xid(leader.begin_transaction(begin, 60s)->xid);
     std::vector<wire::Vote> votes(1'000);
-    std::vector<wire::Commit> ends;
-    wire::Reports done;
+    std::vector<wire::CommitRequest> requests;
+    wire::ReportRequest reports;
     for (wire::Vote& vote : votes) {
       xid.sequence = ++sequence;
-      wire::Commit& end = ends.emplace_back();
-      wire::Report& report = done.reports.emplace_back();
-      vote.xid = end.xid = report.xid = to_string(xid);
+      wire::CommitRequest& request = requests.emplace_back();
+      wire::Report& report = reports.reports.emplace_back();
+      vote.xid = request.xid = report.xid = to_string(xid);
       vote.branch = report.preparation.branch = "a";
       vote.nonce = report.preparation.nonce = 1;
       vote.resource = "stock-db";
       vote.ballot = wire::Ballot::prepared;
-      end.preparations = {report.preparation};
-      end.__set_name("purchase");
+      request.preparations = {report.preparation};
+      request.__set_name("purchase");
       report.action = wire::Action::commit;
-      report.done = true;
+      report.completed = true;
     }
-    VOW_CHECK(leader.votes(votes, 60s)->back().verdict == wire::Verdict::taken, "a vote was rejected");
+    VOW_CHECK(leader.votes(votes, 60s)->back().verdict == wire::Verdict::accepted, "a vote was rejected");
     if (!commits) continue;
-    VOW_CHECK(leader.commits(ends, 60s)->back().verdict == wire::Verdict::committed, "a commit was rejected");
-    VOW_CHECK(leader.report(done, 60s).ok(), "a report was rejected");
+    VOW_CHECK(leader.commits(requests, 60s)->back().verdict == wire::Verdict::committed,
+              "a commit was rejected");
+    VOW_CHECK(leader.report(reports, 60s).ok(), "a report was rejected");
   }
 }
 
 class Shop {
  public:
-  std::string carry_out(const std::string& verb, const std::string& rest) {
-    if (verb == "database") return database(rest);
-    if (verb == "begin") return begin(rest);
-    if (verb == "commit") commit(rest);
-    if (verb == "sql") run_sql(server_.dsn(), rest);
-    if (verb == "customers") sell(rest);
+  std::string execute(const std::string& command, const std::string& rest) {
+    if (command == "database") return database(rest);
+    if (command == "begin") return begin(rest);
+    if (command == "commit") commit(rest);
+    if (command == "sql") run_sql(server_.dsn(), rest);
+    if (command == "customers") run_workload(rest);
     return "done";
   }
 
@@ -89,33 +90,33 @@ class Shop {
     open_ = client_.begin("purchase", {.completion_timeout = 100ms});
     // Lock in the same order as the customers: this transaction is not retried if it becomes a deadlock
     // victim.
-    orders_.enlist(*open_).exec(change + row);
-    stock_.enlist(*open_).exec(change + row);
+    orders_.enlist(*open_).exec(update_sql + row);
+    stock_.enlist(*open_).exec(update_sql + row);
     call_ = open_->call();
     return open_->xid() + " " + call_->headers().begin()->second;
   }
-  void commit(const std::string& answer_of_bank) {
-    call_->answered({{std::string(branches_header), answer_of_bank}});
+  void commit(const std::string& bank_branches) {
+    call_->complete({{std::string(branches_header), bank_branches}});
     client_.commit(*open_);
   }
 
   // Workloads: "calm" uses disjoint rows, "hot" one shared row, and "crossed" two databases in opposite
   // order.
-  void sell(const std::string& how) {
-    for (std::jthread& each : customers_) each.request_stop();
+  void run_workload(const std::string& workload) {
+    for (std::jthread& customer : customers_) customer.request_stop();
     customers_.clear();
-    const int count = how == "none" ? 0 : how == "hot" ? 8 : 2;
-    for (int nth = 0; nth < count; ++nth) {
-      const auto purchase = [this, how, nth](tx& in) {
-        const bool is_reversed = how == "crossed" && nth == 1;
+    const int count = workload == "none" ? 0 : workload == "hot" ? 8 : 2;
+    for (int index = 0; index < count; ++index) {
+      const auto purchase = [this, workload, index](tx& transaction) {
+        const bool is_reversed = workload == "crossed" && index == 1;
         postgres::resource& second = is_reversed ? orders_ : stock_;
-        const int wanted = how == "calm" ? nth : 42;
+        const int wanted = workload == "calm" ? index : 42;
         (is_reversed ? stock_ : orders_)
-            .enlist(in)
-            .exec(change + std::to_string(how == "crossed" ? wanted : nth));
-        if (how == "crossed") std::this_thread::sleep_for(30ms);
-        (void)second.lock(in, "item", {{"id", wanted}});
-        second.enlist(in).exec(change + std::to_string(wanted));
+            .enlist(transaction)
+            .exec(update_sql + std::to_string(workload == "crossed" ? wanted : index));
+        if (workload == "crossed") std::this_thread::sleep_for(30ms);
+        (void)second.lock(transaction, "item", {{"id", wanted}});
+        second.enlist(transaction).exec(update_sql + std::to_string(wanted));
         std::this_thread::sleep_for(30ms);
       };
       customers_.emplace_back([this, purchase](const std::stop_token& stop) {
@@ -134,12 +135,13 @@ class Shop {
 };
 
 // Reads a row ID and a context header per line, and responds once the branch is prepared.
-void be_the_bank(const std::string& dsn) {
+void run_bank(const std::string& dsn) {
   client bank;
   postgres::resource accounts(bank, "bank-db", connect_to(dsn));
   for (std::string row, context; std::getline(std::cin >> row >> std::ws, context);) {
-    const reply served = bank.serve("charge", {{std::string(context_header), context}},
-                                    [&](tx& in) { accounts.enlist(in).exec(change + row); });
+    const reply served = bank.serve("charge", {{std::string(context_header), context}}, [&](tx& transaction) {
+      accounts.enlist(transaction).exec(update_sql + row);
+    });
     std::cout << served.headers.at(std::string(branches_header)) << std::endl;
   }
 }
@@ -152,10 +154,10 @@ int main(int count, char** arguments) {
     vow::flood(static_cast<std::uint16_t>(std::stoi(arguments[1])), std::stoul(arguments[2]), true);
     vow::flood(static_cast<std::uint16_t>(std::stoi(arguments[1])), std::stoul(arguments[3]), false);
   } else if (count == 2) {
-    vow::be_the_bank(arguments[1]);
+    vow::run_bank(arguments[1]);
   } else {
     vow::Shop shop;
-    for (std::string verb, rest; std::getline(std::cin >> verb >> std::ws, rest);)
-      std::cout << shop.carry_out(verb, rest) << std::endl;
+    for (std::string command, rest; std::getline(std::cin >> command >> std::ws, rest);)
+      std::cout << shop.execute(command, rest) << std::endl;
   }
 }

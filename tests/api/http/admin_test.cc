@@ -11,75 +11,79 @@ using ::testing::HasSubstr;
 
 const std::string signed_by_ann = R"({"operator_name":"ann","reason":"disk lost"})";
 
-struct Act {
+struct AdminCall {
   std::string method;
   std::string path;
   std::string body;
-  std::string heard;
+  std::string expected;
 };
-const std::vector<Act>& acts() {
+const std::vector<AdminCall>& admin_calls() {
   const std::string xid = to_string(FakeCoordinator::some_xid());
-  static const std::vector<Act> all{
+  static const std::vector<AdminCall> all{
       {"POST", transaction("/retry"), R"({"operator_name":"ann","reason":"disk lost"})", "retry " + xid},
-      {"POST", transaction("/branches/a-1/force"), R"({"committed":true,"operator_name":"ann","reason":"disk lost"})",
+      {"POST", transaction("/branches/a-1/force"),
+       R"({"committed":true,"operator_name":"ann","reason":"disk lost"})",
        "force " + xid + " a-1 committed=true ann: disk lost"},
       {"POST", "/v1/cluster/members",
        R"({"node":"18446744073709551615","peer":"h:1","client":"[::1]:2","operator_name":"ann","reason":"disk lost"})",
        "add 18446744073709551615 peer=h:1 client=[::1]:2 http="},
       {"POST", "/v1/cluster/members/43/promote", signed_by_ann, "promote 43"},
       {"DELETE", "/v1/cluster/members/43", signed_by_ann, "remove 43"},
-      {"POST", "/v1/cluster/transfer", R"({"node":"43","operator_name":"ann","reason":"disk lost"})", "transfer 43"},
+      {"POST", "/v1/cluster/transfer", R"({"node":"43","operator_name":"ann","reason":"disk lost"})",
+       "transfer 43"},
   };
   return all;
 }
 
 TEST(Operators, ActionsAreExecutedAndLogged) {
-  for (const Act& act : acts()) {
+  for (const AdminCall& action : admin_calls()) {
     Options options = test_options();
-    std::vector<std::string> reported;
-    options.on_operator_act = [&](const std::string& line) { reported.push_back(line); };
-    Front front(options);
-    const Reply reply = call(front.port(), act.method, act.path, act.body);
-    EXPECT_EQ(reply.body, "{}\n") << act.heard;
-    front.with(
-        [&](const FakeCoordinator& coordinator) { EXPECT_THAT(coordinator.acts, ElementsAre(act.heard)); });
-    front.stop();
-    EXPECT_THAT(reported, ElementsAre(HasSubstr(" by ann (disk lost): done")));
+    std::vector<std::string> audit_log;
+    options.on_admin_action = [&](const std::string& line) { audit_log.push_back(line); };
+    TestServer server(options);
+    const Reply reply = call(server.port(), action.method, action.path, action.body);
+    EXPECT_EQ(reply.body, "{}\n") << action.expected;
+    server.run_on_loop([&](const FakeCoordinator& coordinator) {
+      EXPECT_THAT(coordinator.admin_actions, ElementsAre(action.expected));
+    });
+    server.stop();
+    EXPECT_THAT(audit_log, ElementsAre(HasSubstr(" by ann (disk lost): done")));
   }
 }
 
 TEST(Operators, RequireNameAndReason) {
-  Front front;
-  for (const Act& act : acts()) {
-    for (const std::string_view without : {R"("operator_name":"ann")", R"("reason":"disk lost")"}) {
-      std::string body = act.body;
-      body.replace(body.find(without), without.size(), R"("operator_name":"")");
-      const Reply reply = call(front.port(), act.method, act.path, body);
-      EXPECT_EQ(reply.status, 400) << act.heard;
-      EXPECT_THAT(reply.problem(), HasSubstr("invalid: "));
+  TestServer server;
+  for (const AdminCall& action : admin_calls()) {
+    for (const std::string_view field : {R"("operator_name":"ann")", R"("reason":"disk lost")"}) {
+      std::string body = action.body;
+      body.replace(body.find(field), field.size(), R"("operator_name":"")");
+      const Reply reply = call(server.port(), action.method, action.path, body);
+      EXPECT_EQ(reply.status, 400) << action.expected;
+      EXPECT_THAT(reply.error(), HasSubstr("invalid: "));
     }
-    EXPECT_EQ(call(front.port(), act.method, act.path).status, 400) << act.heard;
+    EXPECT_EQ(call(server.port(), action.method, action.path).status, 400) << action.expected;
   }
-  front.with([](const FakeCoordinator& coordinator) { EXPECT_THAT(coordinator.acts, ElementsAre()); });
+  server.run_on_loop(
+      [](const FakeCoordinator& coordinator) { EXPECT_THAT(coordinator.admin_actions, ElementsAre()); });
 }
 
 TEST(Operators, ReceiveCoordinatorErrors) {
-  Front front;
-  front.with([](FakeCoordinator& coordinator) {
-    coordinator.act_answer = Failure{
-        services::Problem{.code = services::Problem::Code::not_found, .what = "no such thing", .leader = {}}};
+  TestServer server;
+  server.run_on_loop([](FakeCoordinator& coordinator) {
+    coordinator.admin_result = Failure{
+        services::Error{.code = services::Error::Code::not_found, .message = "no such thing", .leader = {}}};
   });
-  for (const Act& act : acts()) {
-    const Reply reply = call(front.port(), act.method, act.path, act.body);
+  for (const AdminCall& action : admin_calls()) {
+    const Reply reply = call(server.port(), action.method, action.path, action.body);
     EXPECT_EQ(reply.status, 404);
-    EXPECT_EQ(reply.problem(), "not_found: no such thing");
+    EXPECT_EQ(reply.error(), "not_found: no such thing");
   }
 }
 
 TEST(Cluster, LeaderViewIncludesProgress) {
-  Front front;
+  TestServer server;
   EXPECT_EQ(
-      front.get("/v1/cluster").body,
+      server.get("/v1/cluster").body,
       R"({"node":"18000000000000000001","is_leader":true,"leader":"18000000000000000001","term":1,"committed":1,)"
       R"("applied":1,"snapshot":0,"members":[)"
       R"({"node":"43","role":"learner","peer":"10.0.0.2:7401","client":"10.0.0.2:7400",)"
@@ -90,12 +94,12 @@ TEST(Cluster, LeaderViewIncludesProgress) {
 }
 
 TEST(Cluster, FollowerViewOmitsProgress) {
-  Front front;
-  front.with([](FakeCoordinator& coordinator) {
+  TestServer server;
+  server.run_on_loop([](FakeCoordinator& coordinator) {
     coordinator.leading = false;
-    coordinator.lone_node.follow(NodeId(44));
+    coordinator.single_node.follow(NodeId(44));
   });
-  const Reply reply = front.get("/v1/cluster");
+  const Reply reply = server.get("/v1/cluster");
   EXPECT_EQ(reply.member("leader"), "44");
   EXPECT_EQ(reply.member("is_leader"), "false");
   EXPECT_THAT(reply.body, HasSubstr(R"("role":"learner","peer":"10.0.0.2:7401","client":"10.0.0.2:7400",)"

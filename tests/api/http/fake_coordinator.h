@@ -17,54 +17,54 @@ class FakeCoordinator final : public testing::ScriptedCoordinator {
  public:
   template <class Signature>
   using On = std::function<Signature>;
-  using Answer = txn::Answer;
+  using Answer = txn::Response;
   using Xid = txn::Xid;
   template <class T>
-  using Told = Result<T, services::Problem>;
+  using ApiResult = Result<T, services::Error>;
 
   static Xid some_xid();
   static constexpr Answer committed{txn::Verdict::committed, txn::Reason::none, 0};
 
   // Scripted behavior. Modify it only on the loop.
-  On<std::vector<services::TransactionShown>(const services::TransactionFilter&)> on_list;
-  On<std::optional<services::TransactionShown>(Xid)> on_show;
-  std::vector<services::SessionShown> sessions_shown;
-  std::vector<services::ResourceShown> resources_shown;
-  std::vector<services::Metric> metrics_shown;
-  std::vector<services::Check> checks_shown;
-  std::map<NodeId, services::MemberAddresses> members_shown;
+  On<std::vector<services::TransactionInfo>(const services::TransactionFilter&)> on_list;
+  On<std::optional<services::TransactionInfo>(Xid)> on_show;
+  std::vector<services::SessionInfo> session_list;
+  std::vector<services::ResourceInfo> resource_list;
+  std::vector<services::Metric> metric_list;
+  std::vector<services::Check> check_list;
+  std::map<NodeId, services::MemberAddresses> member_addresses;
   bool leading = true;
   // Descriptions of the admin actions received, and the result returned for each.
-  std::vector<std::string> acts;
-  Told<void> act_answer;
-  LoneNode lone_node;
+  std::vector<std::string> admin_actions;
+  ApiResult<void> admin_result;
+  SingleNode single_node;
 
   FakeCoordinator();
 
-  std::vector<services::TransactionShown> list_transactions(
+  std::vector<services::TransactionInfo> list_transactions(
       const services::TransactionFilter& filter) const override {
     return on_list(filter);
   }
-  std::optional<services::TransactionShown> show(const Xid& xid) const override { return on_show(xid); }
-  std::vector<services::SessionShown> list_sessions() const override { return sessions_shown; }
-  std::vector<services::ResourceShown> list_resources() const override { return resources_shown; }
-  const node::Node& node() const override { return lone_node.node(); }
-  bool is_leading() const override { return leading; }
+  std::optional<services::TransactionInfo> show(const Xid& xid) const override { return on_show(xid); }
+  std::vector<services::SessionInfo> list_sessions() const override { return session_list; }
+  std::vector<services::ResourceInfo> list_resources() const override { return resource_list; }
+  const node::Node& node() const override { return single_node.node(); }
+  bool is_leader() const override { return leading; }
   services::MemberAddresses leader() const override {
-    const auto at = members_shown.find(lone_node.node().raft().leadership().leader);
-    return at == members_shown.end() ? services::MemberAddresses() : at->second;
+    const auto it = member_addresses.find(single_node.node().raft().leadership().leader);
+    return it == member_addresses.end() ? services::MemberAddresses() : it->second;
   }
-  std::map<NodeId, services::MemberAddresses> members() const override { return members_shown; }
-  std::vector<services::Metric> metrics() const override { return metrics_shown; }
-  std::vector<services::Check> checks() const override { return checks_shown; }
+  std::map<NodeId, services::MemberAddresses> members() const override { return member_addresses; }
+  std::vector<services::Metric> metrics() const override { return metric_list; }
+  std::vector<services::Check> checks() const override { return check_list; }
 
-  Told<void> retry(const Xid& xid) override;
-  void force(const Xid& xid, txn::BranchName branch, bool is_committed, services::OperatorWord word,
-             services::Done<void> done) override;
-  void add_member(NodeId node, services::MemberAddresses addresses, services::Done<void> done) override;
-  void promote_member(NodeId node, services::Done<void> done) override;
-  void remove_member(NodeId node, services::Done<void> done) override;
-  Told<void> transfer_leadership(NodeId to) override;
+  ApiResult<void> retry(const Xid& xid) override;
+  void force(const Xid& xid, txn::BranchName branch, bool is_committed, services::AuditInfo audit,
+             services::Callback<void> done) override;
+  void add_member(NodeId node, services::MemberAddresses addresses, services::Callback<void> done) override;
+  void promote_member(NodeId node, services::Callback<void> done) override;
+  void remove_member(NodeId node, services::Callback<void> done) override;
+  ApiResult<void> transfer_leadership(NodeId to) override;
 };
 
 // Runs tasks on a real thread.
@@ -74,23 +74,23 @@ class FakeLoop final : public services::Loop {
   ~FakeLoop() override;
 
   bool post(std::function<void(services::Coordinator&)> task) override;
-  void at_turn_end(std::function<void()>) override {}
+  void on_iteration_end(std::function<void()>) override {}
 
   // Runs `task` on the loop and waits for it.
-  void with(const std::function<void(FakeCoordinator&)>& act);
+  void run_on_loop(const std::function<void(FakeCoordinator&)>& task);
   // Blocks the loop for the lifetime of this object.
   class Pause {
    public:
     explicit Pause(FakeLoop& loop);
-    ~Pause() { go_on_.set_value(); }
+    ~Pause() { resume_.set_value(); }
 
    private:
-    std::promise<void> go_on_;
+    std::promise<void> resume_;
   };
   // Returns the number of queued tasks.
-  [[nodiscard]] std::size_t waiting();
+  [[nodiscard]] std::size_t queued();
   // Makes post() fail.
-  void refuse_everything(bool refuses);
+  void set_rejecting(bool rejecting);
 
  private:
   void run();
@@ -99,7 +99,7 @@ class FakeLoop final : public services::Loop {
   std::mutex mutex_;             // guards what follows
   std::condition_variable wake_;
   std::deque<std::function<void(FakeCoordinator&)>> tasks_;
-  bool refuses_ = false;
+  bool rejecting_ = false;
   bool closing_ = false;
   std::thread thread_;
 };

@@ -13,13 +13,14 @@ namespace vow::http {
 [[nodiscard]] inline Options test_options() {
   Options options;
   options.port = 0;
-  options.answer_ms_max = 60'000;
+  options.response_timeout_ms = 60'000;
   return options;
 }
 
-class Front {
+class TestServer {
  public:
-  explicit Front(const Options& options = test_options()) : server_(options, loop), port_(*server_.start()) {}
+  explicit TestServer(const Options& options = test_options())
+      : server_(options, loop), port_(*server_.start()) {}
 
   [[nodiscard]] std::uint16_t port() const { return port_; }
   [[nodiscard]] Reply get(std::string_view target) const { return call(port_, "GET", target); }
@@ -30,13 +31,13 @@ class Front {
     return call(port_, "DELETE", target, body);
   }
   // Waits until `requests` tasks are queued on the paused loop. Returns false on timeout.
-  [[nodiscard]] bool await_waiting(std::size_t requests) {
-    const auto until = std::chrono::steady_clock::now() + std::chrono::seconds(20);
-    while (loop.waiting() < requests && std::chrono::steady_clock::now() < until) std::this_thread::yield();
-    return loop.waiting() == requests;
+  [[nodiscard]] bool await_queued(std::size_t requests) {
+    const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(20);
+    while (loop.queued() < requests && std::chrono::steady_clock::now() < deadline) std::this_thread::yield();
+    return loop.queued() == requests;
   }
   void stop() { server_.stop(); }
-  void with(const std::function<void(FakeCoordinator&)>& act) { loop.with(act); }
+  void run_on_loop(const std::function<void(FakeCoordinator&)>& task) { loop.run_on_loop(task); }
 
   FakeLoop loop;
 

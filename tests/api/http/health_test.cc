@@ -13,47 +13,47 @@ using ::testing::HasSubstr;
 using ::testing::Not;
 
 TEST(Livez, ReportsLoopResponsiveness) {
-  Front front;
-  const Reply alive = front.get("/livez");
+  TestServer server;
+  const Reply alive = server.get("/livez");
   EXPECT_EQ(alive.status, 200);
   EXPECT_EQ(alive.body, "ok\n");
-  const FakeLoop::Pause pause(front.loop);
-  const Reply silent = front.get("/livez");
+  const FakeLoop::Pause pause(server.loop);
+  const Reply silent = server.get("/livez");
   EXPECT_EQ(silent.status, 503);
   EXPECT_EQ(silent.body, "the event loop did not respond within 1000 ms\n");
 }
 
 TEST(Readyz, ListsFailingChecks) {
-  Front front;
-  front.with([](FakeCoordinator& coordinator) {
-    coordinator.checks_shown = {{"leader", true, "node 1 is the leader"}, {"disk", true, "ok"}};
+  TestServer server;
+  server.run_on_loop([](FakeCoordinator& coordinator) {
+    coordinator.check_list = {{"leader", true, "node 1 is the leader"}, {"disk", true, "ok"}};
   });
-  EXPECT_EQ(front.get("/readyz").status, 200);
-  EXPECT_EQ(front.get("/readyz").body, "ready\n");
-  front.with([](FakeCoordinator& coordinator) {
-    coordinator.checks_shown[1] = {"disk", false, "disk is full"};
+  EXPECT_EQ(server.get("/readyz").status, 200);
+  EXPECT_EQ(server.get("/readyz").body, "ready\n");
+  server.run_on_loop([](FakeCoordinator& coordinator) {
+    coordinator.check_list[1] = {"disk", false, "disk is full"};
   });
-  const Reply reply = front.get("/readyz");
+  const Reply reply = server.get("/readyz");
   EXPECT_EQ(reply.status, 503);
   EXPECT_EQ(reply.headers.at("content-type"), "text/plain; charset=utf-8");
   EXPECT_EQ(reply.body, "[not ok] disk: disk is full\nnot ready\n");
 }
 
 TEST(Readyz, ListsAllWhenVerbose) {
-  Front front;
-  front.with([](FakeCoordinator& coordinator) {
-    coordinator.checks_shown = {{"leader", true, "node 1 is the leader"}, {"disk", false, "disk is full"}};
+  TestServer server;
+  server.run_on_loop([](FakeCoordinator& coordinator) {
+    coordinator.check_list = {{"leader", true, "node 1 is the leader"}, {"disk", false, "disk is full"}};
   });
   const std::string all = "[ok] leader: node 1 is the leader\n[not ok] disk: disk is full\nnot ready\n";
-  EXPECT_EQ(front.get("/readyz?verbose").body, all);
-  EXPECT_EQ(front.get("/readyz?verbose=true").body, all);
-  EXPECT_EQ(front.get("/readyz?verbose=false").body, "[not ok] disk: disk is full\nnot ready\n");
+  EXPECT_EQ(server.get("/readyz?verbose").body, all);
+  EXPECT_EQ(server.get("/readyz?verbose=true").body, all);
+  EXPECT_EQ(server.get("/readyz?verbose=false").body, "[not ok] disk: disk is full\nnot ready\n");
 }
 
 TEST(Metrics, IncludeCoordinatorMetrics) {
-  Front front;
-  front.with([](FakeCoordinator& coordinator) {
-    coordinator.metrics_shown = {
+  TestServer server;
+  server.run_on_loop([](FakeCoordinator& coordinator) {
+    coordinator.metric_list = {
         {"vow_transactions_open", "Open transactions.", Metric::Kind::gauge, {{"state", "open"}}, 3},
         {"vow_decide_seconds",
          "Decision latency.",
@@ -65,7 +65,7 @@ TEST(Metrics, IncludeCoordinatorMetrics) {
         {"vow_commits_total", "Commits.", Metric::Kind::counter, {}, 17},
     };
   });
-  const Reply reply = front.get("/metrics");
+  const Reply reply = server.get("/metrics");
   EXPECT_EQ(reply.status, 200);
   EXPECT_EQ(reply.headers.at("content-type"), "text/plain; version=0.0.4; charset=utf-8");
   EXPECT_THAT(reply.body, HasSubstr("# HELP vow_transactions_open Open transactions.\n"
@@ -78,20 +78,20 @@ TEST(Metrics, IncludeCoordinatorMetrics) {
                                     "vow_decide_seconds_bucket{le=\"0.001\"} 4\n"
                                     "vow_decide_seconds_bucket{le=\"+Inf\"} 6\n"));
   EXPECT_THAT(reply.body, HasSubstr("# TYPE vow_commits_total counter\nvow_commits_total 17\n"));
-  EXPECT_THAT(reply.body, HasSubstr("vow_loop_answers 1\n"));
+  EXPECT_THAT(reply.body, HasSubstr("vow_loop_responsive 1\n"));
 }
 
 TEST(Metrics, LabelRequestsByRoute) {
-  Front front;
-  Wire wire(front.port());
-  const auto ask = [&](std::string_view method, std::string_view target) {
+  TestServer server;
+  RawClient wire(server.port());
+  const auto send = [&](std::string_view method, std::string_view target) {
     wire.send(request_text(method, target));
     return wire.read();
   };
-  (void)ask("GET", transaction());
-  (void)ask("GET", "/no/such/path/" + to_string(FakeCoordinator::some_xid()));
-  (void)ask("BREW", "/livez");
-  const Reply reply = ask("GET", "/metrics");
+  (void)send("GET", transaction());
+  (void)send("GET", "/no/such/path/" + to_string(FakeCoordinator::some_xid()));
+  (void)send("BREW", "/livez");
+  const Reply reply = send("GET", "/metrics");
   EXPECT_THAT(
       reply.body,
       HasSubstr(R"(vow_http_requests_total{method="GET",route="/v1/transactions/{xid}",status="404"} 1)"));
@@ -107,12 +107,12 @@ TEST(Metrics, LabelRequestsByRoute) {
 }
 
 TEST(Metrics, AreServedWhileLoopIsBlocked) {
-  Front front;
-  (void)front.get("/livez");
-  const FakeLoop::Pause pause(front.loop);
-  const Reply reply = front.get("/metrics");
+  TestServer server;
+  (void)server.get("/livez");
+  const FakeLoop::Pause pause(server.loop);
+  const Reply reply = server.get("/metrics");
   EXPECT_EQ(reply.status, 200);
-  EXPECT_THAT(reply.body, HasSubstr("vow_loop_answers 0\n"));
+  EXPECT_THAT(reply.body, HasSubstr("vow_loop_responsive 0\n"));
   EXPECT_THAT(reply.body,
               HasSubstr(R"(vow_http_requests_total{method="GET",route="/livez",status="200"} 1)"));
 }

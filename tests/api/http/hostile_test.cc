@@ -11,24 +11,24 @@ using ::testing::AnyOf;
 using ::testing::Eq;
 using ::testing::HasSubstr;
 
-constexpr std::chrono::milliseconds soon{10'000};
+constexpr std::chrono::milliseconds wait_limit{10'000};
 
-Options impatient() {
+Options short_read_timeout() {
   Options options = test_options();
-  options.read_ms_max = 2'000;
+  options.read_timeout_ms = 2'000;
   return options;
 }
 
 // Sends `bytes` followed by EOF and returns the response.
-Reply say(const Front& front, std::string_view bytes) {
-  Wire wire(front.port());
+Reply send_raw(const TestServer& server, std::string_view bytes) {
+  RawClient wire(server.port());
   wire.send(bytes);
   wire.finish();
   return wire.read();
 }
 
 TEST(Hostile, RejectsNonHttpInput) {
-  Front front(impatient());
+  TestServer server(short_read_timeout());
   const std::vector<std::string> garbage{
       "\r\n",
       std::string(4, '\0'),
@@ -46,18 +46,18 @@ TEST(Hostile, RejectsNonHttpInput) {
       "GET /livez HTTP/1.1\r\nX: " + std::string(9'000, 'v') + "\r\n\r\n",
   };
   for (const std::string& bytes : garbage) {
-    EXPECT_THAT(say(front, bytes).status, AnyOf(Eq(0), Eq(400))) << bytes.substr(0, 50);
+    EXPECT_THAT(send_raw(server, bytes).status, AnyOf(Eq(0), Eq(400))) << bytes.substr(0, 50);
   }
   std::string many_headers = "GET /livez HTTP/1.1\r\n";
   for (int i = 0; i < 1000; ++i) many_headers += "H" + std::to_string(i) + ": v\r\n";
-  EXPECT_THAT(say(front, many_headers + "\r\n").status, AnyOf(Eq(0), Eq(400)));
-  EXPECT_EQ(front.get("/livez").status, 200);
+  EXPECT_THAT(send_raw(server, many_headers + "\r\n").status, AnyOf(Eq(0), Eq(400)));
+  EXPECT_EQ(server.get("/livez").status, 200);
 }
 
 TEST(Hostile, RejectsAmbiguousFraming) {
-  Front front(impatient());
+  TestServer server(short_read_timeout());
   const std::string post = "POST /v1/transactions HTTP/1.1\r\nHost: x\r\n";
-  const std::vector<std::pair<std::string, std::string>> disputes{
+  const std::vector<std::pair<std::string, std::string>> cases{
       {"Content-Length: 5\r\nContent-Length: 6\r\n\r\n", "Content-Length: specified more than once"},
       {"Content-Length: 5\r\nTransfer-Encoding: chunked\r\n\r\n",
        "expected Content-Length or Transfer-Encoding"},
@@ -66,30 +66,31 @@ TEST(Hostile, RejectsAmbiguousFraming) {
       {"Content-Length: -5\r\n\r\n", "Content-Length: expected a number"},
       {"Content-Length: +5\r\n\r\n", "Content-Length: expected a number"},
       {"Content-Length: 0x5\r\n\r\n", "Content-Length: expected a number"},
-      {"Transfer-Encoding: chunked\r\nTransfer-Encoding: x\r\n\r\n", "Transfer-Encoding: specified more than once"},
+      {"Transfer-Encoding: chunked\r\nTransfer-Encoding: x\r\n\r\n",
+       "Transfer-Encoding: specified more than once"},
       {"Content-Length: 99999999999999999999\r\n\r\n", ""},
   };
-  for (const auto& [headers, sentence] : disputes) {
-    Wire wire(front.port());
+  for (const auto& [headers, message] : cases) {
+    RawClient wire(server.port());
     // The pipelined second request must not be served.
     wire.send(post + headers + "{}   " + request_text("GET", "/livez"));
     const Reply reply = wire.read();
     EXPECT_EQ(reply.status, 400) << headers;
-    EXPECT_THAT(reply.problem(), HasSubstr(sentence));
+    EXPECT_THAT(reply.error(), HasSubstr(message));
     EXPECT_EQ(wire.read().status, 0) << headers;
   }
 }
 
 TEST(Hostile, RejectsTruncatedBody) {
-  Front front(impatient());
+  TestServer server(short_read_timeout());
   const Reply reply =
-      say(front, "POST /v1/transactions HTTP/1.1\r\nContent-Length: 20\r\n\r\n{\"timeout_s\":1}");
+      send_raw(server, "POST /v1/transactions HTTP/1.1\r\nContent-Length: 20\r\n\r\n{\"timeout_s\":1}");
   EXPECT_EQ(reply.status, 400);
-  EXPECT_EQ(reply.problem(), "invalid: the body ended after 15 bytes, but Content-Length is 20");
+  EXPECT_EQ(reply.error(), "invalid: the body ended after 15 bytes, but Content-Length is 20");
 }
 
 TEST(Hostile, RejectsInvalidJson) {
-  Front front(impatient());
+  TestServer server(short_read_timeout());
   const std::vector<std::string> bodies{
       "{",
       "}",
@@ -130,7 +131,7 @@ TEST(Hostile, RejectsInvalidJson) {
       "{\"\":1}",
   };
   for (const std::string& body : bodies) {
-    const Reply reply = front.post("/v1/transactions", body);
+    const Reply reply = server.post("/v1/transactions", body);
     EXPECT_EQ(reply.status, 400) << body.substr(0, 60);
     EXPECT_EQ(reply.member("code"), "invalid");
     EXPECT_GT(reply.member("message").size(), 20u);
@@ -139,21 +140,21 @@ TEST(Hostile, RejectsInvalidJson) {
 }
 
 TEST(Hostile, RejectsOversizedLists) {
-  Front front(impatient());
+  TestServer server(short_read_timeout());
   std::string list;
   for (int i = 0; i < 10'001; ++i) list += std::string(i == 0 ? "" : ",") + R"({"branch":"a","nonce":1})";
-  const Reply reply = front.post(transaction("/commit"), "{\"preparations\":[" + list + "]}");
+  const Reply reply = server.post(transaction("/commit"), "{\"preparations\":[" + list + "]}");
   EXPECT_EQ(reply.status, 400);
-  EXPECT_EQ(reply.problem(),
+  EXPECT_EQ(reply.error(),
             "invalid: preparations: expected a list of at most 10000 elements, got 10001 elements");
 }
 
 TEST(Hostile, EscapesTargetsInErrors) {
-  Front front(impatient());
+  TestServer server(short_read_timeout());
   for (const std::string_view target :
        {"/%00", "/%ff%fe", "/a%0d%0aX:%20y", "/%22%5c", "/v1/transactions/%2e%2e/outcome",
         "/v1/transactions?state=%00%22%0a", "/?%=%", "/%", "/%4", "/v1?a&&b&=c"}) {
-    const Reply reply = front.get(target);
+    const Reply reply = server.get(target);
     EXPECT_THAT(reply.status, AnyOf(Eq(400), Eq(404))) << target;
     EXPECT_EQ(reply.headers.count("x"), 0u);
     EXPECT_FALSE(reply.member("message").empty());  // valid JSON, hence valid UTF-8
@@ -162,9 +163,9 @@ TEST(Hostile, EscapesTargetsInErrors) {
 
 // Valid requests with bytes changed, removed or duplicated.
 TEST(Hostile, SurvivesMutatedRequests) {
-  Front front(impatient());
+  TestServer server(short_read_timeout());
   Random random(20'240'601);
-  const std::vector<std::string> whole{
+  const std::vector<std::string> valid{
       request_text("POST", transaction("/votes"),
                    R"({"branch":"a","nonce":1,"resource":"db","ballot":"prepared","session":3})"),
       request_text("POST", "/v1/sessions", R"({"process":"p","resources":[{"resource":"a","weight":3}]})"),
@@ -174,8 +175,8 @@ TEST(Hostile, SurvivesMutatedRequests) {
   };
   std::map<int, int> statuses;
   for (int round = 0; round < 3000; ++round) {
-    std::string bytes = whole[random.below(whole.size())];
-    for (std::uint64_t spoilt = random.between(1, 4); spoilt > 0; --spoilt) {
+    std::string bytes = valid[random.below(valid.size())];
+    for (std::uint64_t mutations = random.between(1, 4); mutations > 0; --mutations) {
       const std::size_t at = random.below(bytes.size());
       switch (random.below(4)) {
         case 0:
@@ -192,30 +193,31 @@ TEST(Hostile, SurvivesMutatedRequests) {
           break;
       }
     }
-    ++statuses[say(front, bytes).status];
+    ++statuses[send_raw(server, bytes).status];
   }
   EXPECT_GT(statuses[200], 0);
   EXPECT_GT(statuses[400], 1000);
   EXPECT_EQ(statuses[500], 0);
-  EXPECT_EQ(front.get("/livez").status, 200);
+  EXPECT_EQ(server.get("/livez").status, 200);
 }
 
 TEST(Hostile, ReleasesAbortedConnections) {
-  Front front(impatient());
-  const std::string whole = request_text("POST", "/v1/transactions", R"({"timeout_s":1})");
-  for (std::size_t cut = 0; cut <= whole.size(); ++cut) {
-    Wire wire(front.port());
-    wire.send(whole.substr(0, cut));
+  TestServer server(short_read_timeout());
+  const std::string valid = request_text("POST", "/v1/transactions", R"({"timeout_s":1})");
+  for (std::size_t cut = 0; cut <= valid.size(); ++cut) {
+    RawClient wire(server.port());
+    wire.send(valid.substr(0, cut));
   }
   // Only the /metrics request itself may remain.
-  const auto is_left = [](const std::string& figures) {
-    return figures.find("vow_http_connections 1\n") != std::string::npos &&
-           figures.find("vow_http_requests_in_progress 1\n") != std::string::npos;
+  const auto is_drained = [](const std::string& metrics) {
+    return metrics.find("vow_http_connections 1\n") != std::string::npos &&
+           metrics.find("vow_http_requests_in_progress 1\n") != std::string::npos;
   };
-  const auto until = std::chrono::steady_clock::now() + soon;
-  std::string figures = front.get("/metrics").body;
-  while (!is_left(figures) && std::chrono::steady_clock::now() < until) figures = front.get("/metrics").body;
-  EXPECT_THAT(figures, HasSubstr("vow_http_connections 1\n"));
+  const auto deadline = std::chrono::steady_clock::now() + wait_limit;
+  std::string metrics = server.get("/metrics").body;
+  while (!is_drained(metrics) && std::chrono::steady_clock::now() < deadline)
+    metrics = server.get("/metrics").body;
+  EXPECT_THAT(metrics, HasSubstr("vow_http_connections 1\n"));
 }
 
 }  // namespace

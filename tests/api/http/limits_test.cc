@@ -13,62 +13,62 @@ namespace {
 using std::chrono::milliseconds;
 using ::testing::HasSubstr;
 
-constexpr milliseconds soon{10'000};
+constexpr milliseconds wait_limit{10'000};
 
 Options few_connections() {
   Options options = test_options();
-  options.connections_max = 24;
+  options.max_connections = 24;
   return options;
 }
 
 // Holds polls open without responding.
-class SilentPolls {
+class HeldPolls {
  public:
-  explicit SilentPolls(Front& front) : front_(front) {
-    front.with([this](FakeCoordinator& coordinator) {
-      coordinator.on_poll = [this](const auto&, services::PollDone done) {
+  explicit HeldPolls(TestServer& server) : server_(server) {
+    server.run_on_loop([this](FakeCoordinator& coordinator) {
+      coordinator.on_poll = [this](const auto&, services::PollCallback done) {
         waiting_.push_back(std::move(done));
       };
     });
   }
-  ~SilentPolls() {
-    front_.with([this](FakeCoordinator& coordinator) {
-      coordinator.on_poll = [](const auto&, const auto& done) { done(services::Polled{}); };
+  ~HeldPolls() {
+    server_.run_on_loop([this](FakeCoordinator& coordinator) {
+      coordinator.on_poll = [](const auto&, const auto& done) { done(services::PollResponse{}); };
       waiting_.clear();
     });
   }
   void await(std::size_t count) {
     for (std::size_t now = 0; now < count;) {
-      front_.with([&](FakeCoordinator&) { now = waiting_.size(); });
+      server_.run_on_loop([&](FakeCoordinator&) { now = waiting_.size(); });
       std::this_thread::yield();
     }
   }
 
  private:
-  Front& front_;
-  std::vector<services::PollDone> waiting_;  // loop only
+  TestServer& server_;
+  std::vector<services::PollCallback> waiting_;  // loop only
 };
 
-std::string a_poll() { return request_text("POST", "/v1/sessions/1/poll", R"({"wait_ms":60000})"); }
+std::string poll_request() { return request_text("POST", "/v1/sessions/1/poll", R"({"wait_ms":60000})"); }
 
 TEST(Limits, LongPollsAndSlowClientsDoNotDelayOthers) {
   constexpr std::size_t polls_open = 5'000;
   constexpr std::size_t half_open = 1'000;
   Options options = test_options();
-  options.read_ms_max = 120'000;
-  Front front(options);
-  SilentPolls polls(front);
-  std::deque<Wire> wires;
-  for (std::size_t i = 0; i < polls_open; ++i) wires.emplace_back(front.port()).send(a_poll());
+  options.read_timeout_ms = 120'000;
+  TestServer server(options);
+  HeldPolls polls(server);
+  std::deque<RawClient> wires;
+  for (std::size_t i = 0; i < polls_open; ++i) wires.emplace_back(server.port()).send(poll_request());
   for (std::size_t i = 0; i < half_open; ++i)
-    wires.emplace_back(front.port()).send("GET /livez HTTP/1.1\r\n");
+    wires.emplace_back(server.port()).send("GET /livez HTTP/1.1\r\n");
   polls.await(polls_open);
-  EXPECT_THAT(front.get("/metrics").body, HasSubstr("vow_http_requests_in_progress 5001\n"));
+  EXPECT_THAT(server.get("/metrics").body, HasSubstr("vow_http_requests_in_progress 5001\n"));
   std::vector<double> ms;
   for (int i = 0; i < 200; ++i) {
-    const auto begun = std::chrono::steady_clock::now();
-    EXPECT_EQ(front.get("/livez").status, 200);
-    ms.push_back(std::chrono::duration<double, std::milli>(std::chrono::steady_clock::now() - begun).count());
+    const auto start = std::chrono::steady_clock::now();
+    EXPECT_EQ(server.get("/livez").status, 200);
+    ms.push_back(std::chrono::duration<double, std::milli>(std::chrono::steady_clock::now() - start).count());
   }
   std::sort(ms.begin(), ms.end());
   RecordProperty("p50_ms", std::to_string(ms[100]));
@@ -77,133 +77,133 @@ TEST(Limits, LongPollsAndSlowClientsDoNotDelayOthers) {
 }
 
 TEST(Limits, ServesPipelinedRequests) {
-  constexpr int at_once = 100;
-  Front front;
+  constexpr int pipelined = 100;
+  TestServer server;
   std::string many;
-  for (int i = 0; i < at_once; ++i) many += request_text("GET", "/nowhere");
+  for (int i = 0; i < pipelined; ++i) many += request_text("GET", "/nowhere");
   for (int round = 0; round < 100; ++round) {
-    Wire wire(front.port());
+    RawClient wire(server.port());
     wire.send(many);
     wire.send(request_text("GET", "/livez"));  // requires the loop
-    for (int i = 0; i < at_once; ++i) ASSERT_EQ(wire.read().status, 404) << i;
+    for (int i = 0; i < pipelined; ++i) ASSERT_EQ(wire.read().status, 404) << i;
     ASSERT_EQ(wire.read().status, 200) << "round " << round;
   }
 }
 
 TEST(Limits, ServesMetricsWhileLoopIsBlocked) {
-  Front front(few_connections());
-  const FakeLoop::Pause pause(front.loop);
-  EXPECT_THAT(front.get("/metrics").body, HasSubstr("vow_loop_answers 0\n"));
+  TestServer server(few_connections());
+  const FakeLoop::Pause pause(server.loop);
+  EXPECT_THAT(server.get("/metrics").body, HasSubstr("vow_loop_responsive 0\n"));
 }
 
 TEST(Limits, LongPollEndsOnDisconnect) {
-  Front front(few_connections());
-  SilentPolls polls(front);
+  TestServer server(few_connections());
+  HeldPolls polls(server);
   const auto in_progress = [&](std::string_view count) {
-    return front.get("/metrics").body.find(fmt::format("vow_http_requests_in_progress {}\n", count)) !=
+    return server.get("/metrics").body.find(fmt::format("vow_http_requests_in_progress {}\n", count)) !=
            std::string::npos;
   };
   {
-    Wire first(front.port());
-    Wire second(front.port());
-    first.send(a_poll());
-    second.send(a_poll());
+    RawClient first(server.port());
+    RawClient second(server.port());
+    first.send(poll_request());
+    second.send(poll_request());
     polls.await(2);
     EXPECT_TRUE(in_progress("3"));
   }
-  const auto until = std::chrono::steady_clock::now() + soon;
-  while (!in_progress("1") && std::chrono::steady_clock::now() < until) std::this_thread::yield();
+  const auto deadline = std::chrono::steady_clock::now() + wait_limit;
+  while (!in_progress("1") && std::chrono::steady_clock::now() < deadline) std::this_thread::yield();
   EXPECT_TRUE(in_progress("1")) << "only the /metrics request should remain";
 }
 
 TEST(Limits, IncompleteRequestTimesOut) {
   Options options = few_connections();
-  options.read_ms_max = 200;
-  Front front(options);
-  for (const std::string_view begun : {"", "GET /livez HT", "GET /livez HTTP/1.1\r\nHost: x\r\nX-Slow: y",
+  options.read_timeout_ms = 200;
+  TestServer server(options);
+  for (const std::string_view start : {"", "GET /livez HT", "GET /livez HTTP/1.1\r\nHost: x\r\nX-Slow: y",
                                        "POST /v1/sessions HTTP/1.1\r\nContent-Length: 9\r\n\r\n{\"pro"}) {
-    Wire wire(front.port());
-    wire.send(begun);
+    RawClient wire(server.port());
+    wire.send(start);
     const Reply reply = wire.read();
-    EXPECT_EQ(reply.status, 408) << begun;
-    EXPECT_EQ(reply.problem(), "invalid: timed out after 200 ms while reading the request");
-    EXPECT_TRUE(wire.is_closed(soon));
+    EXPECT_EQ(reply.status, 408) << start;
+    EXPECT_EQ(reply.error(), "invalid: timed out after 200 ms while reading the request");
+    EXPECT_TRUE(wire.is_closed(wait_limit));
   }
 }
 
 TEST(Limits, TrickledBytesDoNotExtendDeadline) {
   Options options = few_connections();
-  options.read_ms_max = 200;
-  Front front(options);
-  Wire wire(front.port());
+  options.read_timeout_ms = 200;
+  TestServer server(options);
+  RawClient wire(server.port());
   wire.send("GET /livez HTTP/1.1\r\n");
-  const auto begun = std::chrono::steady_clock::now();
+  const auto start = std::chrono::steady_clock::now();
   while (!wire.is_closed(milliseconds(20)) && wire.send("X-Drip: 1\r\n")) {
-    if (wire.has_something()) break;
+    if (wire.has_data()) break;
   }
   EXPECT_EQ(wire.read().status, 408);
-  EXPECT_LT(std::chrono::steady_clock::now() - begun, soon);
+  EXPECT_LT(std::chrono::steady_clock::now() - start, wait_limit);
 }
 
 TEST(Limits, ClosesIdleConnections) {
   Options options = few_connections();
-  options.idle_ms_max = 100;
-  Front front(options);
-  Wire wire(front.port());
+  options.idle_timeout_ms = 100;
+  TestServer server(options);
+  RawClient wire(server.port());
   wire.send(request_text("GET", "/livez"));
   EXPECT_EQ(wire.read().status, 200);
-  EXPECT_TRUE(wire.is_closed(soon));
+  EXPECT_TRUE(wire.is_closed(wait_limit));
 }
 
 TEST(Limits, ClosesClientsThatDoNotRead) {
   Options options = few_connections();
-  options.write_ms_max = 200;
-  Front front(options);
-  front.with([](FakeCoordinator& coordinator) {
+  options.write_timeout_ms = 200;
+  TestServer server(options);
+  server.run_on_loop([](FakeCoordinator& coordinator) {
     coordinator.on_list = [](const auto&) {
-      std::vector<services::TransactionShown> many(1'000);
-      for (auto& each : many) each.waiting_for = std::string(1'000, 'x');
+      std::vector<services::TransactionInfo> many(1'000);
+      for (auto& item : many) item.blocked_on = std::string(1'000, 'x');
       return many;
     };
   });
-  Wire wire(front.port(), 4096);
+  RawClient wire(server.port(), 4096);
   wire.send(request_text("GET", "/v1/transactions?limit=1000"));
   const std::string cut_off = "vow_http_connections_dropped_total{reason=\"slow\"} 1\n";
-  const auto until = std::chrono::steady_clock::now() + soon;
-  std::string figures;
-  while (figures.find(cut_off) == std::string::npos && std::chrono::steady_clock::now() < until) {
-    figures = front.get("/metrics").body;
+  const auto deadline = std::chrono::steady_clock::now() + wait_limit;
+  std::string metrics;
+  while (metrics.find(cut_off) == std::string::npos && std::chrono::steady_clock::now() < deadline) {
+    metrics = server.get("/metrics").body;
   }
-  EXPECT_THAT(figures, HasSubstr(cut_off));
+  EXPECT_THAT(metrics, HasSubstr(cut_off));
 }
 
 TEST(Limits, EvictsSlowClients) {
-  Front front(few_connections());
-  std::deque<Wire> slow;
+  TestServer server(few_connections());
+  std::deque<RawClient> slow;
   for (int i = 0; i < 40; ++i) {
-    slow.emplace_back(front.port()).send("GET /livez HTTP/1.1\r\n");
-    EXPECT_EQ(front.get("/livez").status, 200) << i;
+    slow.emplace_back(server.port()).send("GET /livez HTTP/1.1\r\n");
+    EXPECT_EQ(server.get("/livez").status, 200) << i;
   }
   const Reply first = slow.front().read();
   EXPECT_EQ(first.status, 503);
-  EXPECT_EQ(first.problem(), "overloaded: too many connections; retry later");
+  EXPECT_EQ(first.error(), "overloaded: too many connections; retry later");
   EXPECT_FALSE(slow.back().is_closed(milliseconds(0)));
 }
 
 TEST(Limits, EvictsIdleConnectionsFirst) {
-  Front front(few_connections());
-  SilentPolls polls(front);
-  Wire busy(front.port());
-  busy.send(a_poll());
-  Wire reading(front.port());
+  TestServer server(few_connections());
+  HeldPolls polls(server);
+  RawClient busy(server.port());
+  busy.send(poll_request());
+  RawClient reading(server.port());
   reading.send("GET /livez HTTP/1.1\r\n");
-  std::deque<Wire> idle;
+  std::deque<RawClient> idle;
   for (int i = 0; i < 22; ++i) {
-    idle.emplace_back(front.port()).send(request_text("GET", "/livez"));
+    idle.emplace_back(server.port()).send(request_text("GET", "/livez"));
     EXPECT_EQ(idle.back().read().status, 200);
   }
-  for (int i = 0; i < 5; ++i) EXPECT_EQ(front.get("/livez").status, 200);
-  EXPECT_TRUE(idle.front().is_closed(soon)) << "the oldest idle connection";
+  for (int i = 0; i < 5; ++i) EXPECT_EQ(server.get("/livez").status, 200);
+  EXPECT_TRUE(idle.front().is_closed(wait_limit)) << "the oldest idle connection";
   EXPECT_FALSE(busy.is_closed(milliseconds(0)));
   reading.send("\r\n");
   EXPECT_EQ(reading.read().status, 200);
@@ -211,36 +211,36 @@ TEST(Limits, EvictsIdleConnectionsFirst) {
 
 TEST(Limits, RejectsConnectionsWhenNoneIsEvictable) {
   Options options = few_connections();
-  options.connections_max = 12;
-  Front front(options);
-  const FakeLoop::Pause pause(front.loop);
-  std::deque<Wire> wires;
-  for (int i = 0; i < 12; ++i) wires.emplace_back(front.port()).send(request_text("GET", "/v1/cluster"));
-  ASSERT_TRUE(front.await_waiting(12));
-  Wire one_more(front.port());
-  EXPECT_TRUE(one_more.is_closed(soon));
-  for (Wire& wire : wires) EXPECT_FALSE(wire.is_closed(milliseconds(0)));
+  options.max_connections = 12;
+  TestServer server(options);
+  const FakeLoop::Pause pause(server.loop);
+  std::deque<RawClient> wires;
+  for (int i = 0; i < 12; ++i) wires.emplace_back(server.port()).send(request_text("GET", "/v1/cluster"));
+  ASSERT_TRUE(server.await_queued(12));
+  RawClient one_more(server.port());
+  EXPECT_TRUE(one_more.is_closed(wait_limit));
+  for (RawClient& wire : wires) EXPECT_FALSE(wire.is_closed(milliseconds(0)));
 }
 
 TEST(Limits, RejectsConnectionsAtDescriptorLimit) {
   Options options = few_connections();
-  options.descriptors_max = 0;
+  options.max_descriptors = 0;
   std::vector<std::string> lines;  // written by the server thread, read after it stops
   options.log = [&](const std::string& line) { lines.push_back(line); };
-  Front front(options);
-  for (int i = 0; i < 3; ++i) EXPECT_TRUE(Wire(front.port()).is_closed(soon));
-  front.stop();
+  TestServer server(options);
+  for (int i = 0; i < 3; ++i) EXPECT_TRUE(RawClient(server.port()).is_closed(wait_limit));
+  server.stop();
   EXPECT_THAT(lines, ::testing::ElementsAre(HasSubstr("too many open files")));
 }
 
 TEST(Limits, EvictsIdleConnectionsAtDescriptorLimit) {
   Options options = few_connections();
-  options.connections_max = 1'000;
-  options.descriptors_max = 100;
-  Front front(options);
-  std::deque<Wire> idle;
+  options.max_connections = 1'000;
+  options.max_descriptors = 100;
+  TestServer server(options);
+  std::deque<RawClient> idle;
   for (int i = 0; i < 200; ++i) {
-    idle.emplace_back(front.port()).send(request_text("GET", "/livez"));
+    idle.emplace_back(server.port()).send(request_text("GET", "/livez"));
     ASSERT_EQ(idle.back().read().status, 200) << i;
   }
 }
@@ -248,71 +248,72 @@ TEST(Limits, EvictsIdleConnectionsAtDescriptorLimit) {
 TEST(Limits, MetricsIncludeProcessMetrics) {
   Options options = few_connections();
   options.process_metrics = [] {
-    return std::vector<services::Metric>{{"vow_open_files_max", "help", {}, {}, 7}};
+    return std::vector<services::Metric>{{"vow_max_open_files", "help", {}, {}, 7}};
   };
-  Front front(options);
-  EXPECT_THAT(front.get("/metrics").body, HasSubstr("vow_open_files_max 7\n"));
+  TestServer server(options);
+  EXPECT_THAT(server.get("/metrics").body, HasSubstr("vow_max_open_files 7\n"));
 }
 
 TEST(Limits, RejectsOversizedBodyEarly) {
   Options options = few_connections();
-  options.body_bytes_max = 1000;
-  Front front(options);
-  const std::string sentence = "invalid: the request body exceeds the limit of 1000 bytes";
-  const Reply declared = front.post("/v1/transactions", std::string(1001, ' '));
+  options.max_body_bytes = 1000;
+  TestServer server(options);
+  const std::string message = "invalid: the request body exceeds the limit of 1000 bytes";
+  const Reply declared = server.post("/v1/transactions", std::string(1001, ' '));
   EXPECT_EQ(declared.status, 413);
-  EXPECT_EQ(declared.problem(), sentence);
-  EXPECT_EQ(front.post("/v1/transactions", std::string(985, ' ') + R"({"timeout_s":1})").status, 200);
+  EXPECT_EQ(declared.error(), message);
+  EXPECT_EQ(server.post("/v1/transactions", std::string(985, ' ') + R"({"timeout_s":1})").status, 200);
 
   // A client that sends the whole body before reading also gets the response.
-  Wire busy(front.port());
+  RawClient busy(server.port());
   EXPECT_TRUE(busy.send(request_text("POST", "/v1/transactions", std::string(4'000'000, ' '))));
   EXPECT_EQ(busy.read().status, 413);
 
-  Wire waiting(front.port());
+  RawClient waiting(server.port());
   waiting.send("POST /v1/transactions HTTP/1.1\r\nContent-Length: 99999999\r\nExpect: 100-continue\r\n\r\n");
   EXPECT_EQ(waiting.read().status, 413);
 
-  Wire chunked(front.port());
+  RawClient chunked(server.port());
   chunked.send("POST /v1/transactions HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n400\r\n" +
                std::string(1024, ' ') + "\r\n0\r\n\r\n");
   EXPECT_EQ(chunked.read().status, 413);
 }
 
 TEST(Limits, ShutdownRespondsToWaitingClients) {
-  Front front(few_connections());
-  SilentPolls polls(front);
-  Wire polling(front.port());
-  polling.send(a_poll());
+  TestServer server(few_connections());
+  HeldPolls polls(server);
+  RawClient polling(server.port());
+  polling.send(poll_request());
   polls.await(1);
-  Wire committing(front.port());
-  std::promise<void> asked;
-  front.with([&](FakeCoordinator& coordinator) {
-    coordinator.on_commit = [&](const auto&, const auto&) { asked.set_value(); };
+  RawClient committing(server.port());
+  std::promise<void> requested;
+  server.run_on_loop([&](FakeCoordinator& coordinator) {
+    coordinator.on_commit = [&](const auto&, const auto&) { requested.set_value(); };
   });
   committing.send(request_text("POST", transaction("/commit"), R"({"preparations":[]})"));
-  asked.get_future().wait();
-  Wire idle(front.port());
-  const auto begun = std::chrono::steady_clock::now();
-  front.stop();
-  EXPECT_LT(std::chrono::steady_clock::now() - begun, milliseconds(4000));
+  requested.get_future().wait();
+  RawClient idle(server.port());
+  const auto start = std::chrono::steady_clock::now();
+  server.stop();
+  EXPECT_LT(std::chrono::steady_clock::now() - start, milliseconds(4000));
   const Reply poll = polling.read();
   EXPECT_EQ(poll.status, 503);
-  EXPECT_THAT(poll.problem(), HasSubstr("not_ready: this node is shutting down"));
+  EXPECT_THAT(poll.error(), HasSubstr("not_ready: this node is shutting down"));
   const Reply commit = committing.read();
   EXPECT_EQ(commit.status, 500);
-  EXPECT_THAT(commit.problem(),
+  EXPECT_THAT(commit.error(),
               HasSubstr("unknown: this node is shutting down; the request may still take effect"));
 }
 
 TEST(Server, ReportsListenFailure) {
-  Front front;
+  TestServer server;
   FakeLoop loop;
   Options options = test_options();
-  options.port = front.port();
-  const auto taken = Server(options, loop).start();
-  ASSERT_FALSE(taken.ok());
-  EXPECT_THAT(taken.error(), HasSubstr("cannot listen for HTTP on 127.0.0.1:" + std::to_string(front.port())));
+  options.port = server.port();
+  const auto result = Server(options, loop).start();
+  ASSERT_FALSE(result.ok());
+  EXPECT_THAT(result.error(),
+              HasSubstr("cannot listen for HTTP on 127.0.0.1:" + std::to_string(server.port())));
   options.address = "no address";
   EXPECT_FALSE(Server(options, loop).start().ok());
 }

@@ -9,75 +9,75 @@ namespace {
 
 using ::testing::ElementsAre;
 
-constexpr std::size_t body_max = 100;
-const std::string three =
+constexpr std::size_t max_body = 100;
+const std::string three_requests =
     "POST /a HTTP/1.1\r\nContent-Length: 3\r\n\r\nabc"
     "GET /b HTTP/1.1\r\nHost: x\r\n\r\n"
     "POST /c HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nde\r\n1;x=y\r\nf\r\n0\r\n\r\n";
 
-std::vector<std::string> all_in(RequestReader& reader) {
+std::vector<std::string> parse_all(RequestParser& reader) {
   std::vector<std::string> all;
   while (const auto incoming = reader.next())
     all.push_back(incoming->request ? incoming->request->target + " " + incoming->request->body : "refused");
   return all;
 }
 
-TEST(RequestReader, ParsesPipelinedRequests) {
-  RequestReader reader(body_max);
-  reader.feed(three);
-  EXPECT_THAT(all_in(reader), ElementsAre("/a abc", "/b ", "/c def"));
+TEST(RequestParser, ParsesPipelinedRequests) {
+  RequestParser reader(max_body);
+  reader.feed(three_requests);
+  EXPECT_THAT(parse_all(reader), ElementsAre("/a abc", "/b ", "/c def"));
   EXPECT_FALSE(reader.has_begun());
 }
 
-TEST(RequestReader, ReassemblesFragments) {
-  for (std::size_t size = 1; size < three.size(); ++size) {
-    RequestReader reader(body_max);
+TEST(RequestParser, ReassemblesFragments) {
+  for (std::size_t size = 1; size < three_requests.size(); ++size) {
+    RequestParser reader(max_body);
     std::vector<std::string> all;
-    for (std::size_t at = 0; at < three.size(); at += size) {
-      reader.feed(std::string_view(three).substr(at, size));
-      for (std::string& each : all_in(reader)) all.push_back(std::move(each));
+    for (std::size_t offset = 0; offset < three_requests.size(); offset += size) {
+      reader.feed(std::string_view(three_requests).substr(offset, size));
+      for (std::string& item : parse_all(reader)) all.push_back(std::move(item));
     }
     EXPECT_THAT(all, ElementsAre("/a abc", "/b ", "/c def")) << "pieces of " << size;
   }
 }
 
-TEST(RequestReader, SendsContinueOnce) {
-  RequestReader reader(body_max);
+TEST(RequestParser, SendsContinueOnce) {
+  RequestParser reader(max_body);
   reader.feed("POST /a HTTP/1.1\r\nContent-Length: 3\r\nExpect: 100-continue\r\n\r\n");
   EXPECT_FALSE(reader.next());
   EXPECT_TRUE(reader.wants_continue());
   EXPECT_FALSE(reader.wants_continue());
 }
 
-TEST(RequestReader, RejectsOversizedBodyEarly) {
+TEST(RequestParser, RejectsOversizedBodyEarly) {
   for (const char* body : {"Content-Length: 101\r\n\r\n", "Transfer-Encoding: chunked\r\n\r\n65\r\n",
                            "Transfer-Encoding: chunked\r\n\r\nffffffffffffffff\r\n"}) {
-    RequestReader reader(body_max);
+    RequestParser reader(max_body);
     reader.feed(std::string("POST /a HTTP/1.1\r\n") + body);
-    const auto refused = reader.next();
-    ASSERT_TRUE(refused && !refused->request) << body;
-    EXPECT_EQ(refused->refusal.status, 413) << body;
+    const auto result = reader.next();
+    ASSERT_TRUE(result && !result->request) << body;
+    EXPECT_EQ(result->error.status, 413) << body;
   }
 }
 
-TEST(RequestReader, RejectsAmbiguousHeaders) {
+TEST(RequestParser, RejectsAmbiguousHeaders) {
   for (const char* lines : {"Host: x\n\nGET /b HTTP/1.1", "X: a\r\rContent-Length: 60", "no header",
                             " folded: x", "Content-Length: =?utf-8?Q?5?="}) {
-    RequestReader reader(body_max);
+    RequestParser reader(max_body);
     reader.feed(std::string("GET /a HTTP/1.1\r\nHost: x\r\n") + lines + "\r\n\r\n");
-    const auto refused = reader.next();
-    ASSERT_TRUE(refused && !refused->request) << lines;
-    EXPECT_EQ(refused->refusal.status, 400) << lines;
+    const auto result = reader.next();
+    ASSERT_TRUE(result && !result->request) << lines;
+    EXPECT_EQ(result->error.status, 400) << lines;
   }
 }
 
-TEST(RequestReader, RejectsMalformedChunks) {
+TEST(RequestParser, RejectsMalformedChunks) {
   for (const char* chunks : {"x\r\n", "-1\r\n", "2\r\nabc\r\n", " 2\r\nab\r\n", "0\r\nX: y\r\n\r\n"}) {
-    RequestReader reader(body_max);
+    RequestParser reader(max_body);
     reader.feed(std::string("POST /a HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n") + chunks);
-    const auto refused = reader.next();
-    ASSERT_TRUE(refused && !refused->request) << chunks;
-    EXPECT_EQ(refused->refusal.status, 400) << chunks;
+    const auto result = reader.next();
+    ASSERT_TRUE(result && !result->request) << chunks;
+    EXPECT_EQ(result->error.status, 400) << chunks;
   }
 }
 

@@ -9,43 +9,45 @@ namespace {
 
 using ::testing::HasSubstr;
 
-const std::string a_vote = R"({"branch":"a","nonce":1,"resource":"db","ballot":"prepared"})";
+const std::string valid_vote = R"({"branch":"a","nonce":1,"resource":"db","ballot":"prepared"})";
 
-std::string with(std::string body, std::string_view old_text, std::string_view new_text) {
+std::string replaced(std::string body, std::string_view old_text, std::string_view new_text) {
   return body.replace(body.find(old_text), old_text.size(), new_text);
 }
 
-struct Wrong {
+struct InvalidCase {
   std::string name;
   std::string method;
   std::string target;
   std::string body;
-  std::string sentence;
+  std::string message;
 };
 
-void PrintTo(const Wrong& wrong, std::ostream* out) { *out << wrong.method << " " << wrong.target; }
-
-class WrongRequest : public ::testing::TestWithParam<Wrong> {};
-
-TEST_P(WrongRequest, ReturnsDescriptiveError) {
-  Front front;
-  const Reply reply = call(front.port(), GetParam().method, GetParam().target, GetParam().body);
-  EXPECT_EQ(reply.status, 400) << reply.body;
-  EXPECT_EQ(reply.problem(), "invalid: " + GetParam().sentence);
+void PrintTo(const InvalidCase& test_case, std::ostream* out) {
+  *out << test_case.method << " " << test_case.target;
 }
 
-std::vector<Wrong> wrong_votes() {
+class WrongRequest : public ::testing::TestWithParam<InvalidCase> {};
+
+TEST_P(WrongRequest, ReturnsDescriptiveError) {
+  TestServer server;
+  const Reply reply = call(server.port(), GetParam().method, GetParam().target, GetParam().body);
+  EXPECT_EQ(reply.status, 400) << reply.body;
+  EXPECT_EQ(reply.error(), "invalid: " + GetParam().message);
+}
+
+std::vector<InvalidCase> invalid_votes() {
   const std::string votes = transaction("/votes");
   const std::string nonces = "an integer from 1 to 1099511627775";
   const auto nonce = [&](std::string_view value) {
-    return with(a_vote, ":1,", ":" + std::string(value) + ",");
+    return replaced(valid_vote, ":1,", ":" + std::string(value) + ",");
   };
   return {
-      {"missing", "POST", votes, with(a_vote, R"("nonce":1,)", ""),
+      {"missing", "POST", votes, replaced(valid_vote, R"("nonce":1,)", ""),
        "nonce: expected " + nonces + ", got nothing: the field is missing"},
-      {"misspelt", "POST", votes, with(a_vote, "\"branch\":\"a\"", R"("branch":"a","sesion":1)"),
+      {"misspelt", "POST", votes, replaced(valid_vote, "\"branch\":\"a\"", R"("branch":"a","sesion":1)"),
        "unknown field \"sesion\"; did you mean \"session\"?"},
-      {"strange", "POST", votes, with(a_vote, "\"branch\":\"a\"", R"("branch":"a","colour":1)"),
+      {"strange", "POST", votes, replaced(valid_vote, "\"branch\":\"a\"", R"("branch":"a","colour":1)"),
        "unknown field \"colour\"; expected one of: xid, branch, nonce, resource, ballot, session, "
        "enlistment"},
       {"null", "POST", votes, nonce("null"), "nonce: expected " + nonces + ", got null"},
@@ -64,27 +66,27 @@ std::vector<Wrong> wrong_votes() {
        "nonce: expected " + nonces + ", got 1099511627776"},
       {"two_to_the_64", "POST", votes, nonce("18446744073709551617"),
        "the number \"18446744073709551617\" in the body is out of range"},
-      {"no_choice", "POST", votes, with(a_vote, "\"prepared\"", "\"yes\""),
+      {"no_choice", "POST", votes, replaced(valid_vote, "\"prepared\"", "\"yes\""),
        "ballot: expected one of prepared, read_only, refused, got \"yes\""},
-      {"bad_branch", "POST", votes, with(a_vote, "\"a\"", "\"A B\""),
+      {"bad_branch", "POST", votes, replaced(valid_vote, "\"a\"", "\"A B\""),
        "branch: expected a branch name of 1 to 10 characters from a-z, 0-9, _ and -, got \"A B\""},
-      {"empty_text", "POST", votes, with(a_vote, "\"db\"", "\"\""),
+      {"empty_text", "POST", votes, replaced(valid_vote, "\"db\"", "\"\""),
        "resource: expected a name of 1 to 64 bytes without control characters, got \"\""},
-      {"long_text", "POST", votes, with(a_vote, "\"db\"", "\"" + std::string(65, 'x') + "\""),
+      {"long_text", "POST", votes, replaced(valid_vote, "\"db\"", "\"" + std::string(65, 'x') + "\""),
        "resource: expected a name of 1 to 64 bytes without control characters, got \"" +
            std::string(60, 'x') + "…\""},
-      {"twice", "POST", votes, with(a_vote, "\"branch\":\"a\"", R"("branch":"a","branch":"b")"),
+      {"twice", "POST", votes, replaced(valid_vote, "\"branch\":\"a\"", R"("branch":"a","branch":"b")"),
        "the body is not a valid JSON object: duplicate field \"branch\""},
-      {"bad_xid", "POST", "/v1/transactions/nonsense/votes", a_vote,
+      {"bad_xid", "POST", "/v1/transactions/nonsense/votes", valid_vote,
        "xid: expected a transaction ID of 40 characters from 0-9 and a-v, got "
        "\"nonsense\""},
-      {"parameter", "POST", votes + "?colour=1", a_vote,
+      {"parameter", "POST", votes + "?colour=1", valid_vote,
        "unknown field \"colour\"; expected one of: xid, branch, nonce, resource, ballot, session, "
        "enlistment"},
   };
 }
 
-std::vector<Wrong> others() {
+std::vector<InvalidCase> other_invalid_requests() {
   const std::string member = R"({"node":"1","peer":"h:1","operator_name":"a","reason":"b"})";
   return {
       {"no_object", "POST", "/v1/transactions", "[1]",
@@ -120,15 +122,16 @@ std::vector<Wrong> others() {
       {"body_of_get", "GET", "/v1/cluster", R"({"x":1})", "unknown field \"x\"; none is expected here"},
       {"long_wait", "POST", "/v1/sessions/1/poll", R"({"wait_ms":3600001})",
        "wait_ms: expected an integer from 0 to 3600000, got 3600001"},
-      {"node_as_number", "POST", "/v1/cluster/members", with(member, "\"1\"", "1"),
+      {"node_as_number", "POST", "/v1/cluster/members", replaced(member, "\"1\"", "1"),
        "node: expected a node ID (a positive decimal number as a string), got 1"},
-      {"node_0", "POST", "/v1/cluster/members", with(member, "\"1\"", "\"0\""),
+      {"node_0", "POST", "/v1/cluster/members", replaced(member, "\"1\"", "\"0\""),
        "node: expected a node ID (a positive decimal number as a string), got \"0\""},
-      {"address", "POST", "/v1/cluster/members", with(member, "h:1", "h"),
+      {"address", "POST", "/v1/cluster/members", replaced(member, "h:1", "h"),
        "peer: expected a host:port address of at most 300 bytes, got \"h\""},
-      {"address_port", "POST", "/v1/cluster/members", with(member, "h:1", "h:65536"),
+      {"address_port", "POST", "/v1/cluster/members", replaced(member, "h:1", "h:65536"),
        "peer: expected a host:port address of at most 300 bytes, got \"h:65536\""},
-      {"address_too_long", "POST", "/v1/cluster/members", with(member, "h:1", std::string(299, 'h') + ":1"),
+      {"address_too_long", "POST", "/v1/cluster/members",
+       replaced(member, "h:1", std::string(299, 'h') + ":1"),
        "peer: expected a host:port address of at most 300 bytes, got \"" + std::string(60, 'h') + "…\""},
       {"field_in_query", "POST", "/v1/transactions?timeout_s=1", "",
        "\"timeout_s\": must be in the body, not in the query"},
@@ -137,52 +140,53 @@ std::vector<Wrong> others() {
   };
 }
 
-std::string name_of(const ::testing::TestParamInfo<Wrong>& info) { return info.param.name; }
-INSTANTIATE_TEST_SUITE_P(Votes, WrongRequest, ::testing::ValuesIn(wrong_votes()), name_of);
-INSTANTIATE_TEST_SUITE_P(Others, WrongRequest, ::testing::ValuesIn(others()), name_of);
+std::string name_of(const ::testing::TestParamInfo<InvalidCase>& info) { return info.param.name; }
+INSTANTIATE_TEST_SUITE_P(Votes, WrongRequest, ::testing::ValuesIn(invalid_votes()), name_of);
+INSTANTIATE_TEST_SUITE_P(Others, WrongRequest, ::testing::ValuesIn(other_invalid_requests()), name_of);
 
 TEST(Requests, WrongMethodListsAllowedMethods) {
-  Front front;
-  const Reply reply = front.remove("/v1/transactions");
+  TestServer server;
+  const Reply reply = server.remove("/v1/transactions");
   EXPECT_EQ(reply.status, 405);
   EXPECT_EQ(reply.headers.at("allow"), "GET, POST");
-  EXPECT_EQ(reply.problem(), "invalid: \"/v1/transactions\" does not support \"DELETE\"; allowed methods: GET, POST");
+  EXPECT_EQ(reply.error(),
+            "invalid: \"/v1/transactions\" does not support \"DELETE\"; allowed methods: GET, POST");
 }
 
 TEST(Requests, ServeOnlyConsoleFiles) {
-  Front front;
+  TestServer server;
   for (const std::string_view path : {"/", "/console/main.js"})
-    EXPECT_EQ(front.get(path).status, 200) << path;
+    EXPECT_EQ(server.get(path).status, 200) << path;
   for (const std::string_view path : {"/console/README.md", "/console/..%2fconsole%2fmain.js"})
-    EXPECT_EQ(front.get(path).status, 404) << path;
+    EXPECT_EQ(server.get(path).status, 404) << path;
 }
 
 TEST(Requests, UnknownPathReturns404) {
-  Front front;
+  TestServer server;
   for (const std::string_view path :
        {"/console", "//", "/v1", "/v1/", "/livez/", "/v1/transactions/", "/v2/cluster"}) {
-    const Reply reply = front.get(path);
+    const Reply reply = server.get(path);
     if (path == "/v1/transactions/") {
       EXPECT_EQ(reply.status, 400) << path;  // an empty xid
       continue;
     }
     EXPECT_EQ(reply.status, 404) << path;
-    EXPECT_THAT(reply.problem(), HasSubstr("see /v1/openapi.json"));
+    EXPECT_THAT(reply.error(), HasSubstr("see /v1/openapi.json"));
   }
 }
 
 TEST(Requests, RejectInvalidSessionId) {
-  Front front;
+  TestServer server;
   for (const std::string_view session : {"-1", "x", "99999999999999999999", "1.0", "%31x"}) {
-    const Reply reply = front.post("/v1/sessions/" + std::string(session) + "/poll");
+    const Reply reply = server.post("/v1/sessions/" + std::string(session) + "/poll");
     EXPECT_EQ(reply.status, 400) << session;
-    EXPECT_THAT(reply.problem(), HasSubstr("session: expected an integer from 0 to "));
+    EXPECT_THAT(reply.error(), HasSubstr("session: expected an integer from 0 to "));
   }
 }
 
 TEST(Requests, HeadOmitsBody) {
-  Front front;
-  Wire wire(front.port());
+  TestServer server;
+  RawClient wire(server.port());
   wire.send("HEAD /livez HTTP/1.1\r\nHost: x\r\n\r\n");
   const Reply head = wire.read(true);
   EXPECT_EQ(head.status, 200);
@@ -192,8 +196,8 @@ TEST(Requests, HeadOmitsBody) {
 }
 
 TEST(Requests, SupportPipelining) {
-  Front front;
-  Wire wire(front.port());
+  TestServer server;
+  RawClient wire(server.port());
   const std::string begin = request_text("POST", "/v1/transactions", R"({"timeout_s":1})");
   wire.send(begin + request_text("GET", "/livez") + begin);
   EXPECT_EQ(wire.read().status, 200);
@@ -202,8 +206,8 @@ TEST(Requests, SupportPipelining) {
 }
 
 TEST(Requests, SupportChunkedEncoding) {
-  Front front;
-  Wire wire(front.port());
+  TestServer server;
+  RawClient wire(server.port());
   wire.send("POST /v1/transactions HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n");
   wire.send("5\r\n{\"tim\r\n");
   wire.send("b\r\neout_s\": 1}\r\n0\r\n\r\n");
@@ -213,8 +217,8 @@ TEST(Requests, SupportChunkedEncoding) {
 }
 
 TEST(Requests, SupportExpectContinue) {
-  Front front;
-  Wire wire(front.port());
+  TestServer server;
+  RawClient wire(server.port());
   wire.send(
       "POST /v1/transactions HTTP/1.1\r\nHost: x\r\nContent-Length: 15\r\nExpect: 100-continue\r\n\r\n");
   wire.send(R"({"timeout_s":1})");
@@ -222,9 +226,9 @@ TEST(Requests, SupportExpectContinue) {
 }
 
 TEST(Requests, RejectCrossOriginWrites) {
-  Front front;
+  TestServer server;
   const auto from = [&](std::string_view method, std::string_view origin) {
-    Wire wire(front.port());
+    RawClient wire(server.port());
     wire.send(request_text(method, method == "GET" ? "/v1/cluster" : "/v1/transactions",
                            method == "GET" ? "" : R"({"timeout_s":1})",
                            "Origin: " + std::string(origin) + "\r\n"));

@@ -12,7 +12,7 @@ namespace vow::http {
 namespace {
 
 const std::string some_preparation = R"({"branch":"a-1","nonce":1})";
-const std::string word = R"("operator_name":"ann","reason":"disk lost")";
+const std::string audit_fields = R"("operator_name":"ann","reason":"disk lost")";
 
 // A request that uses every field and parameter of an operation.
 struct Example {
@@ -40,22 +40,23 @@ const std::map<std::string, Example>& examples() {
       {"POST " + x + "/rollback",
        {transaction("/rollback"), R"({"wait_finished_ms":1,"name":"order","reason":"w"})"}},
       {"GET " + x + "/outcome", {transaction("/outcome?branch=a&nonce=1&involved=true"), ""}},
-      {"POST " + x + "/retry", {transaction("/retry"), "{" + word + "}"}},
+      {"POST " + x + "/retry", {transaction("/retry"), "{" + audit_fields + "}"}},
       {"POST " + x + "/branches/{branch}/force",
-       {transaction("/branches/a/force"), R"({"committed":true,)" + word + "}"}},
+       {transaction("/branches/a/force"), R"({"committed":true,)" + audit_fields + "}"}},
       {"GET /v1/sessions", {"/v1/sessions", ""}},
       {"POST /v1/sessions",
        {"/v1/sessions",
         R"({"process":"p","resources":[{"resource":"db","weight":2},{"resource":"b"}],"steps":["b/c"],"owner":"5"})"}},
       {"DELETE /v1/sessions/{session}", {"/v1/sessions/1", ""}},
-      {"POST /v1/sessions/{session}/poll", {"/v1/sessions/1/poll", R"({"commands_max":1,"wait_ms":1})"}},
+      {"POST /v1/sessions/{session}/poll", {"/v1/sessions/1/poll", R"({"max_commands":1,"wait_ms":1})"}},
       {"POST /v1/sessions/{session}/reports",
        {"/v1/sessions/1/reports",
         R"({"reports":[{"xid":")" + xid + R"(","preparation":)" + some_preparation +
             R"(,"action":"commit","completed":false,"error":"e","reassign":true,"refused":true,"output":{"a":1}}]})"}},
       {"POST /v1/sessions/{session}/waits",
        {"/v1/sessions/1/waits",
-        R"({"waits":[{"xid":")" + xid + R"(","begun_ms":1,"works_in":["a","b"],"waits_in":"c"}]})"}},
+        R"({"waits":[{"xid":")" + xid +
+            R"(","start_time_ms":1,"held_resources":["a","b"],"awaited_resource":"c"}]})"}},
       {"POST /v1/sagas/running", {"/v1/sagas/running", R"({"xids":[")" + xid + R"("]})"}},
       {"GET /v1/history",
        {"/v1/history?id=" + xid +
@@ -70,7 +71,7 @@ const std::map<std::string, Example>& examples() {
       {"GET /v1/sagas/{saga}", {"/v1/sagas/" + xid + ".1", ""}},
       {"POST /v1/sagas/{saga}/actions",
        {"/v1/sagas/" + xid + "/actions",
-        R"({"action":"skip","step":"a","output":{"b":null},"compensated":false,)" + word + "}"}},
+        R"({"action":"skip","step":"a","output":{"b":null},"compensated":false,)" + audit_fields + "}"}},
       {"POST /v1/leases", {"/v1/leases", R"({"process":"p","ttl_ms":500})"}},
       {"POST /v1/leases/{lease}/renew", {"/v1/leases/1/renew", ""}},
       {"DELETE /v1/leases/{lease}", {"/v1/leases/1", ""}},
@@ -80,28 +81,30 @@ const std::map<std::string, Example>& examples() {
             R"(","owner":"o","note":"n"})"}},
       {"DELETE /v1/leases/{lease}/locks/{number}", {"/v1/leases/1/locks/2", ""}},
       {"GET /v1/locks", {"/v1/locks?prefix=a&limit=3", ""}},
-      {"POST /v1/locks/revoke", {"/v1/locks/revoke", R"({"name":"a/b","token":7,)" + word + "}"}},
+      {"POST /v1/locks/revoke", {"/v1/locks/revoke", R"({"name":"a/b","token":7,)" + audit_fields + "}"}},
       {"GET /v1/status", {"/v1/status?after=1f&wait_ms=1", ""}},
       {"GET /v1/samples", {"/v1/samples?since_ms=1", ""}},
       {"GET /v1/resources", {"/v1/resources", ""}},
       {"GET /v1/cluster", {"/v1/cluster", ""}},
       {"GET /v1/cluster/versions", {"/v1/cluster/versions", ""}},
       {"POST /v1/cluster/members",
-       {"/v1/cluster/members", R"({"node":"44","peer":"h:1","client":"h:2","http":"h:3",)" + word + "}"}},
-      {"POST /v1/cluster/members/{node}/promote", {"/v1/cluster/members/43/promote", "{" + word + "}"}},
-      {"DELETE /v1/cluster/members/{node}", {"/v1/cluster/members/43", "{" + word + "}"}},
-      {"POST /v1/cluster/transfer", {"/v1/cluster/transfer", R"({"node":"43",)" + word + "}"}},
+       {"/v1/cluster/members",
+        R"({"node":"44","peer":"h:1","client":"h:2","http":"h:3",)" + audit_fields + "}"}},
+      {"POST /v1/cluster/members/{node}/promote",
+       {"/v1/cluster/members/43/promote", "{" + audit_fields + "}"}},
+      {"DELETE /v1/cluster/members/{node}", {"/v1/cluster/members/43", "{" + audit_fields + "}"}},
+      {"POST /v1/cluster/transfer", {"/v1/cluster/transfer", R"({"node":"43",)" + audit_fields + "}"}},
   };
   return all;
 }
 
 TEST(Routes, AcceptAllFields) {
-  Front front;
-  front.with([](FakeCoordinator& coordinator) {
+  TestServer server;
+  server.run_on_loop([](FakeCoordinator& coordinator) {
     coordinator.on_show = [](const auto& xid) {
-      services::TransactionShown shown;
-      shown.xid = to_string(xid);
-      return std::optional(shown);
+      services::TransactionInfo info;
+      info.xid = to_string(xid);
+      return std::optional(info);
     };
   });
   std::size_t offered = 0;
@@ -113,18 +116,18 @@ TEST(Routes, AcceptAllFields) {
     ASSERT_TRUE(examples().contains(operation)) << "missing example for " << operation;
     const Example& example = examples().at(operation);
     for (const api::Field& field : method.request_fields) {
-      const bool is_said = (example.path + operation + example.body).find(field.name) != std::string::npos;
-      EXPECT_TRUE(is_said) << operation << ": the example has no " << field.name;
+      const bool is_present = (example.path + operation + example.body).find(field.name) != std::string::npos;
+      EXPECT_TRUE(is_present) << operation << ": the example has no " << field.name;
     }
-    const Reply reply = call(front.port(), std::string(method.verb), example.path, example.body);
+    const Reply reply = call(server.port(), std::string(method.verb), example.path, example.body);
     EXPECT_EQ(reply.status, 200) << operation << ": " << reply.body;
   }
   EXPECT_EQ(offered, examples().size());
 }
 
 TEST(Routes, ServeOpenApiDocument) {
-  Front front;
-  EXPECT_EQ(front.get("/v1/openapi.json").body, api::openapi);
+  TestServer server;
+  EXPECT_EQ(server.get("/v1/openapi.json").body, api::openapi);
 }
 
 }  // namespace

@@ -8,12 +8,12 @@
 
 namespace vow::http {
 
-class LoneNode {
+class SingleNode {
  public:
   static constexpr NodeId self{18'000'000'000'000'000'001u};
   static constexpr NodeId learner{43};
 
-  LoneNode() {
+  SingleNode() {
     while (!node_.raft().status().ready) {
       node_.tick();
       settle();
@@ -32,7 +32,7 @@ class LoneNode {
   }
 
  private:
-  struct Nowhere final : node::Transport {
+  struct NullTransport final : node::Transport {
     void send(node::PeerMessage) override {}
   };
   struct InstantDisk final : node::Disk {
@@ -46,21 +46,21 @@ class LoneNode {
     options.raft.self = self;
     return options;
   }
-  static raft::Restored restored() {
-    raft::Restored restored;
+  static raft::RecoveredState restored() {
+    raft::RecoveredState restored;
     restored.configuration = {.voters = {self}, .learners = {learner}};
     return restored;
   }
   void settle() {
     for (;;) {
-      node_.turn();
+      node_.process();
       if (disk_.written.empty()) return;
       node_.disk_event(node::LogWritten{disk_.written.back()});
       disk_.written.clear();
     }
   }
 
-  Nowhere transport_;
+  NullTransport transport_;
   InstantDisk disk_;
   node::JournalMachine machine_;
   node::Node node_{options(), restored(), {transport_, disk_, machine_}, Random(1)};

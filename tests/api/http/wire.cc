@@ -16,7 +16,7 @@
 namespace vow::http {
 namespace {
 
-constexpr std::chrono::milliseconds patience{20'000};
+constexpr std::chrono::milliseconds read_timeout{20'000};
 
 }  // namespace
 
@@ -25,16 +25,16 @@ Poco::JSON::Object::Ptr Reply::json() const {
   return parser.parse(body).extract<Poco::JSON::Object::Ptr>();
 }
 
-std::string Reply::problem() const { return fmt::format("{}: {}", member("code"), member("message")); }
+std::string Reply::error() const { return fmt::format("{}: {}", member("code"), member("message")); }
 
 std::string Reply::member(const std::string& name) const {
   const auto value = json()->get(name);
   return value.isEmpty() ? "(none)" : value.convert<std::string>();
 }
 
-Wire::Wire(std::uint16_t port, int receive_bytes)
+RawClient::RawClient(std::uint16_t port, int receive_bytes)
     : socket_(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)) {
-  if (receive_bytes > 0) testing::leave_little_room(socket_, receive_bytes);
+  if (receive_bytes > 0) testing::shrink_receive_buffer(socket_, receive_bytes);
   sockaddr_in address{};
   address.sin_family = AF_INET;
   address.sin_port = htons(port);
@@ -45,9 +45,9 @@ Wire::Wire(std::uint16_t port, int receive_bytes)
   }
 }
 
-Wire::~Wire() { ::close(socket_); }
+RawClient::~RawClient() { ::close(socket_); }
 
-bool Wire::send(std::string_view bytes) {
+bool RawClient::send(std::string_view bytes) {
   while (!bytes.empty()) {
     const ssize_t sent = ::send(socket_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
     if (sent <= 0) return false;
@@ -56,30 +56,30 @@ bool Wire::send(std::string_view bytes) {
   return true;
 }
 
-void Wire::finish() { ::shutdown(socket_, SHUT_WR); }
+void RawClient::finish() { ::shutdown(socket_, SHUT_WR); }
 
-bool Wire::receive(std::chrono::milliseconds within) {
-  pollfd wanted{.fd = socket_, .events = POLLIN, .revents = 0};
-  if (::poll(&wanted, 1, static_cast<int>(within.count())) <= 0) return false;
+bool RawClient::receive(std::chrono::milliseconds timeout) {
+  pollfd descriptor{.fd = socket_, .events = POLLIN, .revents = 0};
+  if (::poll(&descriptor, 1, static_cast<int>(timeout.count())) <= 0) return false;
   char block[65'536];
-  const ssize_t got = ::recv(socket_, block, sizeof block, 0);
-  if (got <= 0) return false;
-  received_.append(block, static_cast<std::size_t>(got));
+  const ssize_t size = ::recv(socket_, block, sizeof block, 0);
+  if (size <= 0) return false;
+  received_.append(block, static_cast<std::size_t>(size));
   return true;
 }
 
-std::optional<std::string> Wire::take_until(std::string_view end) {
+std::optional<std::string> RawClient::take_until(std::string_view end) {
   for (;;) {
-    if (const auto at = received_.find(end); at != std::string::npos) {
-      std::string taken = received_.substr(0, at);
-      received_.erase(0, at + end.size());
+    if (const auto position = received_.find(end); position != std::string::npos) {
+      std::string taken = received_.substr(0, position);
+      received_.erase(0, position + end.size());
       return taken;
     }
-    if (!receive(patience)) return std::nullopt;
+    if (!receive(read_timeout)) return std::nullopt;
   }
 }
 
-Reply Wire::read(bool is_head) {
+Reply RawClient::read(bool is_head) {
   Reply reply;
   const auto status_line = take_until("\r\n");
   if (!status_line) return reply;
@@ -91,21 +91,21 @@ Reply Wire::read(bool is_head) {
   if (reply.status == 100) return read(is_head);
   if (is_head) return reply;
   const std::size_t size = std::stoul(reply.headers.at("content-length"));
-  while (received_.size() < size && receive(patience)) {
+  while (received_.size() < size && receive(read_timeout)) {
   }
   reply.body = received_.substr(0, size);
   received_.erase(0, size);
   return reply;
 }
 
-bool Wire::is_closed(std::chrono::milliseconds within) {
-  pollfd wanted{.fd = socket_, .events = POLLIN, .revents = 0};
-  if (::poll(&wanted, 1, static_cast<int>(within.count())) <= 0) return false;
+bool RawClient::is_closed(std::chrono::milliseconds timeout) {
+  pollfd descriptor{.fd = socket_, .events = POLLIN, .revents = 0};
+  if (::poll(&descriptor, 1, static_cast<int>(timeout.count())) <= 0) return false;
   char byte = 0;
   return ::recv(socket_, &byte, 1, MSG_PEEK) <= 0;
 }
 
-bool Wire::has_something() {
+bool RawClient::has_data() {
   char byte = 0;
   return ::recv(socket_, &byte, 1, MSG_PEEK | MSG_DONTWAIT) > 0;
 }
@@ -117,7 +117,7 @@ std::string request_text(std::string_view method, std::string_view target, std::
 }
 
 Reply call(std::uint16_t port, std::string_view method, std::string_view target, std::string_view body) {
-  Wire wire(port);
+  RawClient wire(port);
   wire.send(request_text(method, target, body));
   return wire.read(method == "HEAD");
 }

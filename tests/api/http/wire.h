@@ -19,18 +19,18 @@ struct Reply {
 
   [[nodiscard]] Poco::JSON::Object::Ptr json() const;
   // Returns "code: message" of an error response.
-  [[nodiscard]] std::string problem() const;
+  [[nodiscard]] std::string error() const;
   // Returns a string or number member of the body as a string.
   [[nodiscard]] std::string member(const std::string& name) const;
 };
 
-class Wire {
+class RawClient {
  public:
   // A nonzero `receive_bytes` shrinks the receive buffer, to simulate a client that does not read.
-  explicit Wire(std::uint16_t port, int receive_bytes = 0);
-  ~Wire();
-  Wire(const Wire&) = delete;
-  Wire& operator=(const Wire&) = delete;
+  explicit RawClient(std::uint16_t port, int receive_bytes = 0);
+  ~RawClient();
+  RawClient(const RawClient&) = delete;
+  RawClient& operator=(const RawClient&) = delete;
 
   // Returns false if the server has closed the connection.
   bool send(std::string_view bytes);
@@ -38,13 +38,13 @@ class Wire {
   void finish();
   [[nodiscard]] Reply read(bool is_head = false);
   // Returns true if the server closes the connection within the timeout without sending data.
-  [[nodiscard]] bool is_closed(std::chrono::milliseconds within);
+  [[nodiscard]] bool is_closed(std::chrono::milliseconds timeout);
   // Returns true if data is available to read.
-  [[nodiscard]] bool has_something();
+  [[nodiscard]] bool has_data();
 
  private:
   // Returns false on EOF or timeout.
-  bool receive(std::chrono::milliseconds within);
+  bool receive(std::chrono::milliseconds timeout);
   [[nodiscard]] std::optional<std::string> take_until(std::string_view end);
 
   int socket_;

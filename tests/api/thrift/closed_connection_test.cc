@@ -18,21 +18,22 @@ using ::testing::Not;
 using ::testing::UnorderedElementsAre;
 
 TEST(ClosedConnection, DisconnectsItsSessions) {
-  Served served;
-  std::vector<std::uint64_t> over;
+  TestServer served;
+  std::vector<std::uint64_t> connections;
   std::promise<std::pair<txn::SessionNumber, std::uint64_t>> cut_off;
   std::promise<void> has_both;
-  served.coordinator.on_poll = [&](const services::Poll& poll, const services::PollDone&) {  // never responds
-    over.push_back(poll.over);
-    if (over.size() == 2) has_both.set_value();
+  served.coordinator.on_poll = [&](const services::PollRequest& poll,
+                                   const services::PollCallback&) {  // never responds
+    connections.push_back(poll.connection_id);
+    if (connections.size() == 2) has_both.set_value();
   };
-  served.coordinator.on_cut_off = [&](txn::SessionNumber session, std::uint64_t which) {
-    if (session == txn::SessionNumber(13)) cut_off.set_value({session, which});
+  served.coordinator.on_cut_off = [&](txn::SessionNumber session, std::uint64_t connection) {
+    if (session == txn::SessionNumber(13)) cut_off.set_value({session, connection});
   };
   served.start();
-  wire::Poll poll;
+  wire::PollRequest poll;
   poll.session = 12;
-  poll.commands_max = 10;
+  poll.max_commands = 10;
   poll.wait_ms = 20'000;
   served.client->poll(poll, 20s, [](const auto&) {});
   {
@@ -42,30 +43,30 @@ TEST(ClosedConnection, DisconnectsItsSessions) {
     other.poll(poll, 20s, [](const auto&) {});
     ASSERT_EQ(has_both.get_future().wait_for(5s), std::future_status::ready);
   }
-  auto told = cut_off.get_future();
-  ASSERT_EQ(told.wait_for(5s), std::future_status::ready);
-  const auto [session, which] = told.get();
+  auto notified = cut_off.get_future();
+  ASSERT_EQ(notified.wait_for(5s), std::future_status::ready);
+  const auto [session, connection] = notified.get();
   EXPECT_EQ(session, txn::SessionNumber(13));
-  EXPECT_THAT(over, UnorderedElementsAre(which, Ne(which)));
-  EXPECT_THAT(over, Not(Contains(0u)));
+  EXPECT_THAT(connections, UnorderedElementsAre(connection, Ne(connection)));
+  EXPECT_THAT(connections, Not(Contains(0u)));
 }
 
 TEST(ClosedConnection, DisconnectFollowsLastPoll) {
-  Served served;
-  std::vector<std::string> heard;
-  std::promise<void> is_over;
-  served.coordinator.on_poll = [&](const services::Poll& poll, const services::PollDone&) {
-    heard.push_back("poll of " + std::to_string(poll.session.value()));
+  TestServer served;
+  std::vector<std::string> events;
+  std::promise<void> finished;
+  served.coordinator.on_poll = [&](const services::PollRequest& poll, const services::PollCallback&) {
+    events.push_back("poll of " + std::to_string(poll.session.value()));
   };
   served.coordinator.on_cut_off = [&](txn::SessionNumber session, std::uint64_t) {
-    heard.push_back("end of " + std::to_string(session.value()));
-    is_over.set_value();
+    events.push_back("end of " + std::to_string(session.value()));
+    finished.set_value();
   };
   served.start();
   RawSocket::connect(served.port)
-      .send(a_poll(1, 14) + framed("no message"));  // the malformed frame closes the connection
-  ASSERT_EQ(is_over.get_future().wait_for(5s), std::future_status::ready);
-  EXPECT_THAT(heard, ElementsAre("poll of 14", "end of 14"));
+      .send(poll_frame(1, 14) + framed("no message"));  // the malformed frame closes the connection
+  ASSERT_EQ(finished.get_future().wait_for(5s), std::future_status::ready);
+  EXPECT_THAT(events, ElementsAre("poll of 14", "end of 14"));
 }
 
 }  // namespace

@@ -21,8 +21,8 @@ using ::testing::HasSubstr;
 
 class RealNode : public ::testing::Test {
  protected:
-  const vow::testing::TemporaryDirectory directory_{vow::testing::TemporaryDirectory::In::memory};
-  vow::testing::CellInProcess cluster_{1, directory_.path()};
+  const vow::testing::TemporaryDirectory directory_{vow::testing::TemporaryDirectory::Location::memory};
+  vow::testing::InProcessCluster cluster_{1, directory_.path()};
   const std::string client_ = cluster_.addresses().at(0);
   const std::string http_ = cluster_.leader().http_address();
 };
@@ -36,16 +36,16 @@ TEST_F(RealNode, EitherPortLeadsToBoth) {
 }
 
 TEST_F(RealNode, RollbackThroughTheClientPortRecordsOperatorAndReason) {
-  wire::Begin begin;
+  wire::BeginRequest begin;
   begin.timeout_s = 60;
   const std::string begun =
       Client({*parse_node_addresses(client_)}).call("cannot begin", calls::begin_transaction, begin)->xid;
   const Environment environment{{"VOW_ENDPOINTS", "vow://127.0.0.1:1," + client_}};
-  const Said said = vow_says({"tx", "rollback", begun, "--reason", "stuck"}, environment);
-  EXPECT_EQ(said.out, "Transaction " + begun + " is rolled back.\n") << said.err;
-  EXPECT_THAT(vow_says({"tx", "show", "…" + begun.substr(28)}, environment).out,
-              HasSubstr("stuck (operator " + who_am_i()));
-  EXPECT_THAT(vow_says({"tx", "rollback", begun.substr(28), "--reason", "again"}, environment).out,
+  const CliResult result = run_vow({"tx", "rollback", begun, "--reason", "stuck"}, environment);
+  EXPECT_EQ(result.out, "Transaction " + begun + " is rolled back.\n") << result.err;
+  EXPECT_THAT(run_vow({"tx", "show", "…" + begun.substr(28)}, environment).out,
+              HasSubstr("stuck (operator " + operator_identity()));
+  EXPECT_THAT(run_vow({"tx", "rollback", begun.substr(28), "--reason", "again"}, environment).out,
               HasSubstr("was already rolled back"));
 }
 
@@ -53,18 +53,18 @@ TEST_F(RealNode, SagaIsFoundByItsAbbreviation) {
   const Environment environment{{"VOW_ENDPOINTS", http_}};
   const std::string file = directory_.path() + "/trip.json";
   std::ofstream(file) << R"({"name": "trip", "steps": [{"name": "a", "call": "hotels/book"}]})";
-  const Said started = vow_says({"saga", "start", file, "--input", "[1]", "-o", "json"}, environment);
+  const CliResult started = run_vow({"saga", "start", file, "--input", "[1]", "-o", "json"}, environment);
   ASSERT_EQ(started.exit, Exit::ok) << started.err;
   const std::string saga = Json::parse(started.out).text("saga");
-  const Said paused = vow_says({"saga", "pause", "…" + saga.substr(28), "--reason", "x"}, environment);
+  const CliResult paused = run_vow({"saga", "pause", "…" + saga.substr(28), "--reason", "x"}, environment);
   EXPECT_THAT(paused.out, HasSubstr(saga)) << paused.err;
-  EXPECT_THAT(vow_says({"saga", "show", saga.substr(28)}, environment).out,
+  EXPECT_THAT(run_vow({"saga", "show", saga.substr(28)}, environment).out,
               AllOf(HasSubstr("Saga " + saga + ": trip"), HasSubstr("vow saga resume")));
 }
 
 TEST(SdkEndpoints, UsesClientPortsAndExplainsAnHttpOnlyValue) {
   ::setenv("VOW_ENDPOINTS", "a, b:1, vow://c:7480, http://d:2, e:7480, [::1]", 1);
-  EXPECT_THAT(client_options::from_env().coordinators, ElementsAre("a:7400", "b:1", "c:7480", "[::1]:7400"));
+  EXPECT_THAT(client_options::from_env().endpoints, ElementsAre("a:7400", "b:1", "c:7480", "[::1]:7400"));
   ::setenv("VOW_ENDPOINTS", "http://a:7480,b:7480", 1);
   EXPECT_THAT([] { (void)client_options::from_env(); },
               ::testing::ThrowsMessage<error>(HasSubstr("set VOW_ENDPOINTS=vow://a:7400,vow://b:7400")));

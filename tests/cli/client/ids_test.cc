@@ -8,45 +8,46 @@ const std::string open_xid = "00000000000000000002000000000000000000a1";
 const std::string old_xid = "00000000000000000001000000000000000000a1";  // of an earlier term
 const std::string console_form = "…" + open_xid.substr(28);
 
-class Abbreviations : public Verbs {
+class Abbreviations : public Subcommands {
  protected:
   Abbreviations() {
-    wire::Transactions list;
-    list.leading = true;
-    node_.answer("GET", "/v1/transactions?limit=10000&unfinished=true&after=" + open_xid, api::to_json(list));
-    wire::TransactionShown& open = list.transactions.emplace_back();
+    wire::ListTransactionsResponse list;
+    list.is_leader = true;
+    node_.set_response("GET", "/v1/transactions?limit=10000&unfinished=true&after=" + open_xid,
+                       api::to_json(list));
+    wire::TransactionInfo& open = list.transactions.emplace_back();
     open.xid = open_xid;
     open.state = "open";
-    node_.answer("GET", "/v1/transactions?limit=10000", api::to_json(list));
-    node_.answer("GET", "/v1/transactions?limit=10000&unfinished=true", api::to_json(list));
-    node_.answer("GET", "/v1/transactions/" + open_xid, api::to_json(open));
-    node_.answer("POST", "/v1/transactions/" + open_xid + "/retry", "{}");
+    node_.set_response("GET", "/v1/transactions?limit=10000", api::to_json(list));
+    node_.set_response("GET", "/v1/transactions?limit=10000&unfinished=true", api::to_json(list));
+    node_.set_response("GET", "/v1/transactions/" + open_xid, api::to_json(open));
+    node_.set_response("POST", "/v1/transactions/" + open_xid + "/retry", "{}");
   }
   void serve_history(const std::vector<std::string>& xids) {
-    wire::History history;
-    for (const std::string& each : xids) history.transactions.emplace_back().xid = each;
-    node_.answer("GET", "/v1/history?kind=transaction&limit=10000", api::to_json(history));
+    wire::SearchHistoryResponse history;
+    for (const std::string& id : xids) history.transactions.emplace_back().xid = id;
+    node_.set_response("GET", "/v1/history?kind=transaction&limit=10000", api::to_json(history));
   }
 };
 
 TEST_F(Abbreviations, UniqueSuffixIsAccepted) {
   serve_history({xid});
-  for (const std::string& given : {console_form, std::string("...00a1"), std::string("00a1")})
-    EXPECT_THAT(say({"tx", "retry", given, "--reason", "x"}).out, HasSubstr(open_xid)) << given;
-  EXPECT_THAT(say({"tx", "show", "00b1"}).err, HasSubstr("no recent transaction"));
+  for (const std::string& input : {console_form, std::string("...00a1"), std::string("00a1")})
+    EXPECT_THAT(run_cli({"tx", "retry", input, "--reason", "x"}).out, HasSubstr(open_xid)) << input;
+  EXPECT_THAT(run_cli({"tx", "show", "00b1"}).err, HasSubstr("no recent transaction"));
 }
 
 TEST_F(Abbreviations, AmbiguousSuffixListsTheCandidates) {
   serve_history({old_xid});
-  const Said said = say({"tx", "retry", console_form, "--reason", "x"});
-  EXPECT_EQ(said.exit, Exit::error);
-  EXPECT_THAT(said.err, AllOf(HasSubstr("ambiguous"), HasSubstr(open_xid), HasSubstr(old_xid)));
+  const CliResult result = run_cli({"tx", "retry", console_form, "--reason", "x"});
+  EXPECT_EQ(result.exit, Exit::error);
+  EXPECT_THAT(result.err, AllOf(HasSubstr("ambiguous"), HasSubstr(open_xid), HasSubstr(old_xid)));
   EXPECT_THAT(node_.changes(), IsEmpty());
 }
 
 TEST_F(Abbreviations, IncompleteSearchSufficesOnlyForQueries) {
-  EXPECT_THAT(say({"tx", "show", console_form}).out, HasSubstr("Transaction " + open_xid));
-  EXPECT_THAT(say({"tx", "retry", console_form, "--reason", "x"}).err,
+  EXPECT_THAT(run_cli({"tx", "show", console_form}).out, HasSubstr("Transaction " + open_xid));
+  EXPECT_THAT(run_cli({"tx", "retry", console_form, "--reason", "x"}).err,
               AllOf(HasSubstr("incomplete"), HasSubstr(open_xid)));
   EXPECT_THAT(node_.changes(), IsEmpty());
 }

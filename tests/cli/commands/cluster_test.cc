@@ -20,64 +20,66 @@ std::string cluster_of_three(const std::string& second_is_active,
          learner_is_active + "}]}";
 }
 
-TEST_F(Verbs, StatusShowsMembersAndLeader) {
-  node_.answer("GET", "/v1/cluster", cluster_of_three("true"));
-  const Said said = say({"cluster", "status"});
-  EXPECT_EQ(said.exit, Exit::ok);
-  EXPECT_THAT(said.out,
-              AllOf(ContainsRegex("2 +node-b +follower +b:7401 +b:7400 +30 +yes\n"),
-                    HasSubstr("Leader: 1. Term: 4. Commit index: 120. Snapshot index: 100.\n")));
+TEST_F(Subcommands, StatusShowsMembersAndLeader) {
+  node_.set_response("GET", "/v1/cluster", cluster_of_three("true"));
+  const CliResult result = run_cli({"cluster", "status"});
+  EXPECT_EQ(result.exit, Exit::ok);
+  EXPECT_THAT(result.out, AllOf(ContainsRegex("2 +node-b +follower +b:7401 +b:7400 +30 +yes\n"),
+                                HasSubstr("Leader: 1. Term: 4. Commit index: 120. Snapshot index: 100.\n")));
 }
 
-TEST_F(Verbs, StatusIsDegradedIfVoterIsUnreachable) {
-  node_.answer("GET", "/v1/cluster", cluster_of_three("false"));
-  const Said said = say({"cluster", "status"});
-  EXPECT_EQ(said.exit, Exit::degraded);
-  EXPECT_THAT(said.out, AllOf(HasSubstr("Member node-b (2) is unreachable from the leader (voter)."),
-                              HasSubstr("loses quorum if one more voter fails")));
-  EXPECT_EQ(say({"cluster", "status", "-o", "json"}).exit, Exit::degraded);
+TEST_F(Subcommands, StatusIsDegradedIfVoterIsUnreachable) {
+  node_.set_response("GET", "/v1/cluster", cluster_of_three("false"));
+  const CliResult result = run_cli({"cluster", "status"});
+  EXPECT_EQ(result.exit, Exit::degraded);
+  EXPECT_THAT(result.out, AllOf(HasSubstr("Member node-b (2) is unreachable from the leader (voter)."),
+                                HasSubstr("loses quorum if one more voter fails")));
+  EXPECT_EQ(run_cli({"cluster", "status", "-o", "json"}).exit, Exit::degraded);
 }
 
-TEST_F(Verbs, UnreachableLearnerDoesNotAffectQuorum) {
-  node_.answer("GET", "/v1/cluster", cluster_of_three("true", "false"));
-  const Said said = say({"cluster", "status"});
-  EXPECT_EQ(said.exit, Exit::degraded);
-  EXPECT_THAT(said.out, AllOf(HasSubstr("Member 4 is unreachable from the leader (learner)."), Not(HasSubstr("voter fail"))));
+TEST_F(Subcommands, UnreachableLearnerDoesNotAffectQuorum) {
+  node_.set_response("GET", "/v1/cluster", cluster_of_three("true", "false"));
+  const CliResult result = run_cli({"cluster", "status"});
+  EXPECT_EQ(result.exit, Exit::degraded);
+  EXPECT_THAT(result.out, AllOf(HasSubstr("Member 4 is unreachable from the leader (learner)."),
+                                Not(HasSubstr("voter fail"))));
 }
 
-TEST_F(Verbs, StatusIsDegradedWithoutLeader) {
-  node_.answer(
+TEST_F(Subcommands, StatusIsDegradedWithoutLeader) {
+  node_.set_response(
       "GET", "/v1/cluster",
       R"({"node":"1","is_leader":false,"leader":"","term":4,"committed":1,"applied":1,"snapshot":0,"members":[]})");
-  const Said said = say({"cluster", "status"});
-  EXPECT_EQ(said.exit, Exit::degraded);
-  EXPECT_THAT(said.out, HasSubstr("No leader"));
+  const CliResult result = run_cli({"cluster", "status"});
+  EXPECT_EQ(result.exit, Exit::degraded);
+  EXPECT_THAT(result.out, HasSubstr("No leader"));
 }
 
-TEST_F(Verbs, VersionsAreDegradedWhileTheyDiffer) {
-  const auto members = [](const std::string& of_second) {
-    return R"({"records":1,"members":[{"node":"1","records":2},{"node":"2","records":)" + of_second + "}]}";
+TEST_F(Subcommands, VersionsAreDegradedWhileTheyDiffer) {
+  const auto members = [](const std::string& second_version) {
+    return R"({"records":1,"members":[{"node":"1","records":2},{"node":"2","records":)" + second_version +
+           "}]}";
   };
-  node_.answer("GET", "/v1/cluster/versions", members("2"));
-  EXPECT_EQ(say({"cluster", "versions"}).exit, Exit::ok);
-  node_.answer("GET", "/v1/cluster/versions", members("1"));
-  const Said said = say({"cluster", "versions"});
-  EXPECT_EQ(said.exit, Exit::degraded);
-  EXPECT_THAT(said.out, AllOf(ContainsRegex("2 +1\n"), HasSubstr("writes record version 1"),
-                              HasSubstr("takes effect when all members are upgraded.")));
+  node_.set_response("GET", "/v1/cluster/versions", members("2"));
+  EXPECT_EQ(run_cli({"cluster", "versions"}).exit, Exit::ok);
+  node_.set_response("GET", "/v1/cluster/versions", members("1"));
+  const CliResult result = run_cli({"cluster", "versions"});
+  EXPECT_EQ(result.exit, Exit::degraded);
+  EXPECT_THAT(result.out, AllOf(ContainsRegex("2 +1\n"), HasSubstr("writes record version 1"),
+                                HasSubstr("takes effect when all members are upgraded.")));
 }
 
-TEST_F(Verbs, MembersAreChangedByTheirIds) {
-  node_.answer("POST", "/v1/cluster/members", "{}");
-  node_.answer("POST", "/v1/cluster/members/18446744073709551615/promote", "{}");
-  node_.answer("DELETE", "/v1/cluster/members/7", "{}");
-  node_.answer("POST", "/v1/cluster/transfer", "{}");
+TEST_F(Subcommands, MembersAreChangedByTheirIds) {
+  node_.set_response("POST", "/v1/cluster/members", "{}");
+  node_.set_response("POST", "/v1/cluster/members/18446744073709551615/promote", "{}");
+  node_.set_response("DELETE", "/v1/cluster/members/7", "{}");
+  node_.set_response("POST", "/v1/cluster/transfer", "{}");
   EXPECT_EQ(
-      say({"cluster", "add", "7", "--peer", "d:1", "--client", "d:2", "--http", "d:3", "--reason", "x"}).exit,
+      run_cli({"cluster", "add", "7", "--peer", "d:1", "--client", "d:2", "--http", "d:3", "--reason", "x"})
+          .exit,
       Exit::ok);
-  EXPECT_EQ(say({"cluster", "promote", "18446744073709551615", "--reason", "x"}).exit, Exit::ok);
-  EXPECT_EQ(say({"cluster", "remove", "7", "--reason", "x"}).exit, Exit::ok);
-  EXPECT_EQ(say({"cluster", "transfer-leadership", "7", "--reason", "x"}).exit, Exit::ok);
+  EXPECT_EQ(run_cli({"cluster", "promote", "18446744073709551615", "--reason", "x"}).exit, Exit::ok);
+  EXPECT_EQ(run_cli({"cluster", "remove", "7", "--reason", "x"}).exit, Exit::ok);
+  EXPECT_EQ(run_cli({"cluster", "transfer-leadership", "7", "--reason", "x"}).exit, Exit::ok);
   ASSERT_THAT(node_.changes(), SizeIs(4));
   const Json added = Json::parse(node_.changes()[0].body);
   EXPECT_EQ(added.text("node"), "7");
@@ -87,49 +89,52 @@ TEST_F(Verbs, MembersAreChangedByTheirIds) {
 }
 
 // The command that a new node logs must work as printed, apart from the address placeholders.
-TEST_F(Verbs, LoggedAddCommandIsValid) {
-  node_.answer("POST", "/v1/cluster/members", "{}");
-  const std::string advice = discovery::how_to_add(NodeId(7), "d:1");
+TEST_F(Subcommands, LoggedAddCommandIsValid) {
+  node_.set_response("POST", "/v1/cluster/members", "{}");
+  const std::string advice = discovery::add_member_command(NodeId(7), "d:1");
   const std::size_t begin = advice.find("`vow ") + 5;
   std::istringstream words(advice.substr(begin, advice.find('`', begin) - begin));
   std::vector<std::string> arguments;
   for (std::string word; words >> word;) arguments.push_back(word == "HOST:PORT" ? "d:2" : word);
-  const Said said = say(arguments);
-  EXPECT_EQ(said.exit, Exit::ok) << said.err;
+  const CliResult result = run_cli(arguments);
+  EXPECT_EQ(result.exit, Exit::ok) << result.err;
   ASSERT_THAT(node_.changes(), SizeIs(1));
   EXPECT_EQ(Json::parse(node_.changes()[0].body).text("peer"), "d:1");
 }
 
-TEST_F(Verbs, RejectsInvalidNodeIdOrAddress) {
+TEST_F(Subcommands, RejectsInvalidNodeIdOrAddress) {
   for (const char* node : {"a", "0", "-1", "18446744073709551616"})
-    EXPECT_EQ(say({"cluster", "promote", "--reason", "x", "--", node}).exit, Exit::error) << node;
+    EXPECT_EQ(run_cli({"cluster", "promote", "--reason", "x", "--", node}).exit, Exit::error) << node;
   EXPECT_EQ(
-      say({"cluster", "add", "7", "--peer", "d", "--client", "d:2", "--http", "d:3", "--reason", "x"}).exit,
+      run_cli({"cluster", "add", "7", "--peer", "d", "--client", "d:2", "--http", "d:3", "--reason", "x"})
+          .exit,
       Exit::error);
   EXPECT_THAT(node_.changes(), IsEmpty());
 }
 
-TEST_F(Verbs, MembersAreListedRegardlessOfHealth) {
-  node_.answer("GET", "/v1/cluster", cluster_of_three("false"));
-  const Said said = say({"cluster", "members"});
-  EXPECT_EQ(said.exit, Exit::ok);
-  EXPECT_THAT(said.out, ContainsRegex("2 +node-b +follower"));
+TEST_F(Subcommands, MembersAreListedRegardlessOfHealth) {
+  node_.set_response("GET", "/v1/cluster", cluster_of_three("false"));
+  const CliResult result = run_cli({"cluster", "members"});
+  EXPECT_EQ(result.exit, Exit::ok);
+  EXPECT_THAT(result.out, ContainsRegex("2 +node-b +follower"));
 }
 
-TEST_F(Verbs, MemberIsFoundByName) {
-  node_.answer("GET", "/v1/cluster", cluster_of_three("true"));
-  node_.answer("DELETE", "/v1/cluster/members/2", "{}");
-  EXPECT_THAT(say({"cluster", "remove", "node-b", "--reason", "x"}).out,
+TEST_F(Subcommands, MemberIsFoundByName) {
+  node_.set_response("GET", "/v1/cluster", cluster_of_three("true"));
+  node_.set_response("DELETE", "/v1/cluster/members/2", "{}");
+  EXPECT_THAT(run_cli({"cluster", "remove", "node-b", "--reason", "x"}).out,
               HasSubstr("Node node-b (2) removed"));
   for (const char* unknown : {"node-", ""})
-    EXPECT_THAT(say({"cluster", "remove", unknown, "--reason", "x"}).err, HasSubstr("no member has"));
+    EXPECT_THAT(run_cli({"cluster", "remove", unknown, "--reason", "x"}).err, HasSubstr("no member has"));
   EXPECT_THAT(node_.changes(), SizeIs(1));
 }
 
-TEST_F(Verbs, DuplicateMemberNameIsAmbiguous) {
+TEST_F(Subcommands, DuplicateMemberNameIsAmbiguous) {
   std::string cluster = cluster_of_three("true");
-  node_.answer("GET", "/v1/cluster", cluster.insert(cluster.find(R"("node":"3")"), R"("name":"node-b",)"));
-  EXPECT_THAT(say({"cluster", "remove", "node-b", "--reason", "x"}).err, HasSubstr("node-b (2), node-b (3)"));
+  node_.set_response("GET", "/v1/cluster",
+                     cluster.insert(cluster.find(R"("node":"3")"), R"("name":"node-b",)"));
+  EXPECT_THAT(run_cli({"cluster", "remove", "node-b", "--reason", "x"}).err,
+              HasSubstr("node-b (2), node-b (3)"));
   EXPECT_THAT(node_.changes(), IsEmpty());
 }
 

@@ -22,12 +22,12 @@ using ::testing::SizeIs;
 
 inline const std::string xid = "0000000000000000000000000000000000000001";
 
-class Verbs : public ::testing::Test {
+class Subcommands : public ::testing::Test {
  protected:
-  Verbs() { node_.lead(); }
+  Subcommands() { node_.act_as_leader(); }
 
-  Said say(std::vector<std::string> arguments) {
-    return vow_says(std::move(arguments), {{"VOW_ENDPOINTS", "http://" + node_.address()}});
+  CliResult run_cli(std::vector<std::string> arguments) {
+    return run_vow(std::move(arguments), {{"VOW_ENDPOINTS", "http://" + node_.address()}});
   }
 
   ScriptedNode node_;

@@ -20,50 +20,50 @@ using ::testing::ContainsRegex;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 
-constexpr rpc::CallTimeout call_max{10'000};
+constexpr rpc::CallTimeout call_timeout{10'000};
 
-class HistoryOfACell : public ::testing::Test {
+class ClusterHistory : public ::testing::Test {
  protected:
   // Runs the command against the current leader.
-  Said say(const std::vector<std::string>& arguments) {
-    return vow_says(arguments, {{"VOW_ENDPOINTS", cell_.leader().http_address()}});
+  CliResult run_cli(const std::vector<std::string>& arguments) {
+    return run_vow(arguments, {{"VOW_ENDPOINTS", cluster_.leader().http_address()}});
   }
-  Said say_until_all_is_well(const std::vector<std::string>& arguments) {
+  CliResult run_until_ok(const std::vector<std::string>& arguments) {
     const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(20);
     while (true) {
-      Said said = say(arguments);
-      if (said.exit == Exit::ok || std::chrono::steady_clock::now() > end) return said;
+      CliResult result = run_cli(arguments);
+      if (result.exit == Exit::ok || std::chrono::steady_clock::now() > end) return result;
       std::this_thread::sleep_for(std::chrono::milliseconds(20));
     }
   }
-  template <class Ask>
-  wire::Answer ask(const Ask& ask) {
+  template <class Call>
+  wire::TransactionResponse call_leader(const Call& ask) {
     rpc::Reactor reactor;
-    rpc::Channel channel(reactor, {.port = cell_.leader_port()});
+    rpc::Channel channel(reactor, {.port = cluster_.leader_port()});
     rpc::Client client(channel);
     return ask(client);
   }
   static std::string begin(rpc::Client& client) {
-    wire::Begin begin;
+    wire::BeginRequest begin;
     begin.timeout_s = 60;
-    return client.begin_transaction(begin, call_max)->xid;
+    return client.begin_transaction(begin, call_timeout)->xid;
   }
   std::string rolled_back() {
     std::string xid;
-    const wire::Answer answer = ask([&](rpc::Client& client) {
+    const wire::TransactionResponse response = call_leader([&](rpc::Client& client) {
       xid = begin(client);
-      wire::Rollback rollback;
+      wire::RollbackRequest rollback;
       rollback.xid = xid;
       rollback.__set_name("order");
-      rollback.__set_why("out of stock");
-      return *client.rollback(rollback, call_max);
+      rollback.__set_reason("out of stock");
+      return *client.rollback(rollback, call_timeout);
     });
-    EXPECT_EQ(answer.verdict, wire::Verdict::rolled_back);
+    EXPECT_EQ(response.verdict, wire::Verdict::rolled_back);
     return xid;
   }
   std::string committed() {
     std::string xid;
-    const wire::Answer answer = ask([&](rpc::Client& client) {
+    const wire::TransactionResponse response = call_leader([&](rpc::Client& client) {
       xid = begin(client);
       wire::Vote vote;
       vote.xid = xid;
@@ -71,53 +71,56 @@ class HistoryOfACell : public ::testing::Test {
       vote.nonce = 7;
       vote.resource = "unserved";
       vote.ballot = wire::Ballot::prepared;
-      EXPECT_EQ(client.vote(vote, call_max)->verdict, wire::Verdict::taken);
-      wire::Commit commit;
+      EXPECT_EQ(client.vote(vote, call_timeout)->verdict, wire::Verdict::accepted);
+      wire::CommitRequest commit;
       commit.xid = xid;
       commit.__set_name("refund");
       commit.preparations.emplace_back().branch = "a";
       commit.preparations.back().nonce = 7;
-      return *client.commit(commit, call_max);
+      return *client.commit(commit, call_timeout);
     });
-    EXPECT_EQ(answer.verdict, wire::Verdict::committed);
+    EXPECT_EQ(response.verdict, wire::Verdict::committed);
     return xid;
   }
 
-  const vow::testing::TemporaryDirectory directory_{vow::testing::TemporaryDirectory::In::memory};
+  const vow::testing::TemporaryDirectory directory_{vow::testing::TemporaryDirectory::Location::memory};
   // A long election timeout prevents elections on a busy machine.
-  vow::testing::CellInProcess cell_{3, directory_.path(),
-                                    [](auto& config) { config.raft.election_ticks = 60; }};
+  vow::testing::InProcessCluster cluster_{3, directory_.path(),
+                                          [](auto& config) { config.raft.election_ticks = 60; }};
 };
 
-TEST_F(HistoryOfACell, SuppliesTheNamesOfCommittedTransactions) {
-  ASSERT_EQ(say_until_all_is_well({"cluster", "versions"}).exit, Exit::ok);
+TEST_F(ClusterHistory, SuppliesTheNamesOfCommittedTransactions) {
+  ASSERT_EQ(run_until_ok({"cluster", "versions"}).exit, Exit::ok);
   const std::string first = committed();
   const std::string second = committed();
-  EXPECT_THAT(say({"tx", "list"}).out,
+  EXPECT_THAT(run_cli({"tx", "list"}).out,
               AllOf(ContainsRegex(first + " +refund +committing"), ContainsRegex(second + " +refund")));
-  EXPECT_THAT(say({"tx", "show", first}).out, HasSubstr(first + ": refund\n"));
+  EXPECT_THAT(run_cli({"tx", "show", first}).out, HasSubstr(first + ": refund\n"));
 }
 
-TEST_F(HistoryOfACell, SurvivesLeaderChange) {
-  ASSERT_EQ(say_until_all_is_well({"cluster", "versions"}).exit, Exit::ok);
-  const std::string undone = rolled_back();
-  const std::string done = committed();
-  const auto why = AllOf(HasSubstr(undone + ": order\n"), HasSubstr("Message: out of stock\n"));
-  EXPECT_THAT(say({"tx", "show", undone}).out, why);
+TEST_F(ClusterHistory, SurvivesLeaderChange) {
+  ASSERT_EQ(run_until_ok({"cluster", "versions"}).exit, Exit::ok);
+  const std::string rolled_back_xid = rolled_back();
+  const std::string committed_xid = committed();
+  const auto shows_message =
+      AllOf(HasSubstr(rolled_back_xid + ": order\n"), HasSubstr("Message: out of stock\n"));
+  EXPECT_THAT(run_cli({"tx", "show", rolled_back_xid}).out, shows_message);
 
-  const std::size_t first = cell_.stop_leader();
-  const Said without = say({"history"});
-  EXPECT_THAT(without.out, ContainsRegex("transaction +" + done + " +refund +committed"));
-  EXPECT_THAT(without.err, HasSubstr("results may omit rollbacks from its terms as leader"));
-  EXPECT_EQ(without.exit, Exit::degraded);
+  const std::size_t first = cluster_.stop_leader();
+  const CliResult degraded = run_cli({"history"});
+  EXPECT_THAT(degraded.out, ContainsRegex("transaction +" + committed_xid + " +refund +committed"));
+  EXPECT_THAT(degraded.err, HasSubstr("results may omit rollbacks from its terms as leader"));
+  EXPECT_EQ(degraded.exit, Exit::degraded);
 
-  cell_.start(first);
+  cluster_.start(first);
   // Retries until the other members learn the node's new address.
-  const Said all = say_until_all_is_well({"history", "--name", "order"});
-  EXPECT_THAT(all.out, ContainsRegex("transaction +" + undone + " +order +rolled_back +out of stock"));
-  EXPECT_THAT(all.err, IsEmpty());
-  EXPECT_EQ(all.exit, Exit::ok);
-  EXPECT_THAT(say({"tx", "show", undone}).out, why) << "regardless of the current leader";
+  const CliResult recovered = run_until_ok({"history", "--name", "order"});
+  EXPECT_THAT(recovered.out,
+              ContainsRegex("transaction +" + rolled_back_xid + " +order +rolled_back +out of stock"));
+  EXPECT_THAT(recovered.err, IsEmpty());
+  EXPECT_EQ(recovered.exit, Exit::ok);
+  EXPECT_THAT(run_cli({"tx", "show", rolled_back_xid}).out, shows_message)
+      << "regardless of the current leader";
 }
 
 }  // namespace

@@ -16,60 +16,60 @@ using ::testing::IsEmpty;
 using ::testing::Pair;
 using ::testing::SizeIs;
 
-server::ServeConfig config_of(const std::vector<Given>& given) {
-  const auto effective = resolve(given);
+server::ServeConfig resolve_config(const std::vector<RawSetting>& settings) {
+  const auto effective = resolve(settings);
   EXPECT_TRUE(effective.ok()) << (effective.ok() ? "" : to_string(effective.error().front()));
   return effective.ok() ? effective->config : server::ServeConfig{};
 }
 
 // Returns all errors as they are printed.
-std::string refusal_of(const std::vector<Given>& given) {
-  const auto effective = resolve(given);
+std::string resolve_errors(const std::vector<RawSetting>& settings) {
+  const auto effective = resolve(settings);
   if (effective.ok()) return "(accepted)";
   std::string text;
-  for (const Complaint& complaint : effective.error()) text += to_string(complaint) + "\n";
+  for (const Diagnostic& diagnostic : effective.error()) text += to_string(diagnostic) + "\n";
   return text;
 }
 
-Setting setting_of(const std::vector<Given>& given, const std::string& key) {
-  const auto effective = resolve(given);
+Setting find_setting(const std::vector<RawSetting>& settings, const std::string& key) {
+  const auto effective = resolve(settings);
   for (const Setting& setting : effective->settings) {
     if (setting.key == key) return setting;
   }
   return {};
 }
 
-const Given in_file{"client.threads", "3", "vow.toml:7"};
-const Given in_variable{"client.threads", "4", "VOW_CLIENT_THREADS"};
-const Given in_flag{"client.threads", "5", "--client.threads"};
+const RawSetting in_file{"client.threads", "3", "vow.toml:7"};
+const RawSetting in_variable{"client.threads", "4", "VOW_CLIENT_THREADS"};
+const RawSetting in_flag{"client.threads", "5", "--client.threads"};
 
 TEST(Config, PrecedenceIsFlagVariableFileDefault) {
-  EXPECT_EQ(config_of({}).client.threads, 2u);
-  EXPECT_EQ(config_of({in_file}).client.threads, 3u);
-  EXPECT_EQ(config_of({in_file, in_variable}).client.threads, 4u);
-  EXPECT_EQ(config_of({in_file, in_variable, in_flag}).client.threads, 5u);
+  EXPECT_EQ(resolve_config({}).client.threads, 2u);
+  EXPECT_EQ(resolve_config({in_file}).client.threads, 3u);
+  EXPECT_EQ(resolve_config({in_file, in_variable}).client.threads, 4u);
+  EXPECT_EQ(resolve_config({in_file, in_variable, in_flag}).client.threads, 5u);
 }
 
 TEST(Config, RecordsOriginOfEachValue) {
-  EXPECT_EQ(setting_of({}, "client.threads").origin, "default");
-  EXPECT_EQ(setting_of({in_file}, "client.threads").origin, "vow.toml:7");
-  EXPECT_EQ(setting_of({in_file, in_variable}, "client.threads").origin, "VOW_CLIENT_THREADS");
+  EXPECT_EQ(find_setting({}, "client.threads").origin, "default");
+  EXPECT_EQ(find_setting({in_file}, "client.threads").origin, "vow.toml:7");
+  EXPECT_EQ(find_setting({in_file, in_variable}, "client.threads").origin, "VOW_CLIENT_THREADS");
   EXPECT_THAT(resolve({})->settings, SizeIs(config_keys().size()));
 }
 
 TEST(Config, DefaultsAreValidAndListenOnLoopback) {
-  const server::ServeConfig config = config_of({});
+  const server::ServeConfig config = resolve_config({});
   EXPECT_EQ(config.client.listen, (Endpoint{"127.0.0.1", 7400}));
   EXPECT_EQ(config.peer.listen, (Endpoint{"127.0.0.1", 7401}));
   EXPECT_EQ(config.http.listen, (Endpoint{"127.0.0.1", 7480}));
-  EXPECT_EQ(config.transactions.timeout_max_ms, 24u * 3600 * 1000);
+  EXPECT_EQ(config.transactions.max_timeout_ms, 24u * 3600 * 1000);
   EXPECT_EQ(config.memory.committed_bits_bytes, 64u << 20);
   EXPECT_THAT(config.cluster.initial, IsEmpty());
 }
 
 TEST(Config, AdvertiseDefaultsToListenAddress) {
-  EXPECT_EQ(config_of({{"peer.listen", "10.0.0.1:1", "f:1"}}).peer.advertise, (Endpoint{"10.0.0.1", 1}));
-  EXPECT_EQ(config_of({{"peer.advertise", "a:2", "f:1"}}).peer.advertise, (Endpoint{"a", 2}));
+  EXPECT_EQ(resolve_config({{"peer.listen", "10.0.0.1:1", "f:1"}}).peer.advertise, (Endpoint{"10.0.0.1", 1}));
+  EXPECT_EQ(resolve_config({{"peer.advertise", "a:2", "f:1"}}).peer.advertise, (Endpoint{"a", 2}));
 }
 
 TEST(Config, EveryKeyHasDistinctField) {
@@ -85,23 +85,23 @@ TEST(Config, EveryKeyHasDistinctField) {
 
 TEST(Config, SuggestsNearestKey) {
   EXPECT_THAT(
-      refusal_of({{"client.lisen", "a:1", "vow.toml:3"}}),
+      resolve_errors({{"client.lisen", "a:1", "vow.toml:3"}}),
       AllOf(HasSubstr("client.lisen"), HasSubstr("(vow.toml:3)"), HasSubstr("Did you mean client.listen?")));
 }
 
 TEST(Config, InvalidValueErrorHasKeyOriginAndRange) {
-  EXPECT_THAT(refusal_of({{"client.threads", "65", "VOW_CLIENT_THREADS"}}),
+  EXPECT_THAT(resolve_errors({{"client.threads", "65", "VOW_CLIENT_THREADS"}}),
               AllOf(HasSubstr("client.threads"), HasSubstr("'65'"), HasSubstr("(VOW_CLIENT_THREADS)"),
                     HasSubstr("1 to 64")));
-  EXPECT_THAT(refusal_of({{"raft.tick", "50", "vow.toml:1"}}), HasSubstr("250ms"));
-  EXPECT_THAT(refusal_of({{"delivery.default_policy", "fastest", "f:1"}}), HasSubstr("least_latency"));
-  EXPECT_THAT(refusal_of({{"cluster.join", "yes", "f:1"}}), HasSubstr("true or false"));
-  EXPECT_THAT(refusal_of({{"client.listen", "", "f:1"}}), HasSubstr("an address"));
+  EXPECT_THAT(resolve_errors({{"raft.tick", "50", "vow.toml:1"}}), HasSubstr("250ms"));
+  EXPECT_THAT(resolve_errors({{"delivery.default_policy", "fastest", "f:1"}}), HasSubstr("least_latency"));
+  EXPECT_THAT(resolve_errors({{"cluster.join", "yes", "f:1"}}), HasSubstr("true or false"));
+  EXPECT_THAT(resolve_errors({{"client.listen", "", "f:1"}}), HasSubstr("an address"));
 }
 
 TEST(Config, BoundsAreInclusive) {
-  EXPECT_EQ(config_of({{"client.threads", "64", "f:1"}}).client.threads, 64u);
-  EXPECT_EQ(config_of({{"client.threads", "1", "f:1"}}).client.threads, 1u);
+  EXPECT_EQ(resolve_config({{"client.threads", "64", "f:1"}}).client.threads, 64u);
+  EXPECT_EQ(resolve_config({{"client.threads", "1", "f:1"}}).client.threads, 1u);
 }
 
 TEST(Config, ReportsAllErrors) {
@@ -111,60 +111,62 @@ TEST(Config, ReportsAllErrors) {
 }
 
 TEST(Config, SupportsPerResourcePolicy) {
-  const server::ServeConfig config = config_of({{"delivery.policy.payments-db", "weighted", "f:1"}});
-  EXPECT_EQ(config.delivery.policy, "round_robin");
-  EXPECT_THAT(config.delivery.policy_of, ElementsAre(Pair("payments-db", "weighted")));
-  EXPECT_THAT(refusal_of({{"delivery.policy.payments-db", "fair", "f:1"}}),
+  const server::ServeConfig config = resolve_config({{"delivery.policy.payments-db", "weighted", "f:1"}});
+  EXPECT_EQ(config.delivery.default_policy, "round_robin");
+  EXPECT_THAT(config.delivery.resource_policies, ElementsAre(Pair("payments-db", "weighted")));
+  EXPECT_THAT(resolve_errors({{"delivery.policy.payments-db", "fair", "f:1"}}),
               HasSubstr("payments-db value 'fair'"));
 }
 
 TEST(Config, InitialMembersMustIncludeSelf) {
-  const Given initial{"cluster.initial", "a:7401,b:7401,c:7401", "f:1"};
-  EXPECT_THAT(refusal_of({initial}), HasSubstr("does not include this node"));
-  EXPECT_THAT(config_of({initial, {"peer.advertise", "b:7401", "f:2"}}).cluster.initial, SizeIs(3));
+  const RawSetting initial{"cluster.initial", "a:7401,b:7401,c:7401", "f:1"};
+  EXPECT_THAT(resolve_errors({initial}), HasSubstr("does not include this node"));
+  EXPECT_THAT(resolve_config({initial, {"peer.advertise", "b:7401", "f:2"}}).cluster.initial, SizeIs(3));
 }
 
 TEST(Config, WildcardListenRequiresAdvertise) {
-  const Given join{"cluster.join", "true", "f:1"};
-  const Given everywhere{"http.listen", "0.0.0.0:7480", "f:2"};
-  EXPECT_THAT(refusal_of({join, everywhere}), HasSubstr("http.advertise is not set"));
-  EXPECT_TRUE(resolve({join, everywhere, {"http.advertise", "a:7480", "f:3"}}).ok());
-  EXPECT_TRUE(resolve({everywhere}).ok()) << "a single node needs no advertised address";
+  const RawSetting join{"cluster.join", "true", "f:1"};
+  const RawSetting wildcard{"http.listen", "0.0.0.0:7480", "f:2"};
+  EXPECT_THAT(resolve_errors({join, wildcard}), HasSubstr("http.advertise is not set"));
+  EXPECT_TRUE(resolve({join, wildcard, {"http.advertise", "a:7480", "f:3"}}).ok());
+  EXPECT_TRUE(resolve({wildcard}).ok()) << "a single node needs no advertised address";
 }
 
 TEST(Config, LimitsTheLengthOfTheNodeName) {
   EXPECT_TRUE(resolve({{"node.name", std::string(128, 'n'), "f:1"}}).ok());
-  EXPECT_THAT(refusal_of({{"node.name", std::string(129, 'n'), "f:1"}}), HasSubstr("node.name is 129 bytes"));
+  EXPECT_THAT(resolve_errors({{"node.name", std::string(129, 'n'), "f:1"}}),
+              HasSubstr("node.name is 129 bytes"));
 }
 
 TEST(Config, RejectsConflictingSettings) {
-  EXPECT_THAT(refusal_of({{"raft.heartbeat_ticks", "5", "f:1"}}), HasSubstr("raft.election_ticks"));
-  EXPECT_THAT(refusal_of({{"transactions.timeout_max", "30s", "f:1"}}), HasSubstr("default_timeout"));
-  EXPECT_THAT(refusal_of({{"cluster.join", "true", "f:1"}, {"cluster.initial", "127.0.0.1:7401", "f:2"}}),
+  EXPECT_THAT(resolve_errors({{"raft.heartbeat_ticks", "5", "f:1"}}), HasSubstr("raft.election_ticks"));
+  EXPECT_THAT(resolve_errors({{"transactions.max_timeout", "30s", "f:1"}}), HasSubstr("default_timeout"));
+  EXPECT_THAT(resolve_errors({{"cluster.join", "true", "f:1"}, {"cluster.initial", "127.0.0.1:7401", "f:2"}}),
               HasSubstr("mutually exclusive"));
 }
 
 TEST(Variables, AreNamedAfterTheirKeys) {
-  const ParsedFile parsed = given_by({{"VOW_CLIENT_LISTEN", "a:1"}, {"PATH", "/bin"}});
-  EXPECT_THAT(parsed.given, ElementsAre(Given{"client.listen", "a:1", "VOW_CLIENT_LISTEN"}));
-  EXPECT_THAT(parsed.complaints, IsEmpty());
+  const ParsedSettings parsed = settings_from_environment({{"VOW_CLIENT_LISTEN", "a:1"}, {"PATH", "/bin"}});
+  EXPECT_THAT(parsed.settings, ElementsAre(RawSetting{"client.listen", "a:1", "VOW_CLIENT_LISTEN"}));
+  EXPECT_THAT(parsed.errors, IsEmpty());
 }
 
 TEST(Variables, RejectsLikelyTypos) {
-  EXPECT_THAT(given_by({{"VOW_CLIENT_LISTNE", "a:1"}}).complaints, SizeIs(1));
-  EXPECT_THAT(given_by({{"VOW_NODE_DTA", "/x"}}).complaints.at(0).todo, HasSubstr("VOW_NODE_DATA"));
-  EXPECT_THAT(given_by({{"VOW_CLEINT_THREADS", "2"}}).complaints, SizeIs(1));
+  EXPECT_THAT(settings_from_environment({{"VOW_CLIENT_LISTNE", "a:1"}}).errors, SizeIs(1));
+  EXPECT_THAT(settings_from_environment({{"VOW_NODE_DTA", "/x"}}).errors.at(0).remedy,
+              HasSubstr("VOW_NODE_DATA"));
+  EXPECT_THAT(settings_from_environment({{"VOW_CLEINT_THREADS", "2"}}).errors, SizeIs(1));
 }
 
 TEST(Variables, IgnoresUnrelatedVariables) {
-  EXPECT_THAT(given_by({{"VOW_ENDPOINTS", "a:1"},
-                        {"VOW_SERVICE_HOST", "10.0.0.1"},
-                        {"VOW_CLIENT_SERVICE_HOST", "10.0.0.1"},
-                        {"VOW_CLIENT_SERVICE_PORT", "7400"},
-                        {"VOW_CLIENT_PORT", "tcp://10.0.0.1:7400"},
-                        {"VOW_CLIENT_PORT_7400_TCP_ADDR", "10.0.0.1"},
-                        {"VOW_REWRITE_DOCS", "1"}})
-                  .complaints,
+  EXPECT_THAT(settings_from_environment({{"VOW_ENDPOINTS", "a:1"},
+                                         {"VOW_SERVICE_HOST", "10.0.0.1"},
+                                         {"VOW_CLIENT_SERVICE_HOST", "10.0.0.1"},
+                                         {"VOW_CLIENT_SERVICE_PORT", "7400"},
+                                         {"VOW_CLIENT_PORT", "tcp://10.0.0.1:7400"},
+                                         {"VOW_CLIENT_PORT_7400_TCP_ADDR", "10.0.0.1"},
+                                         {"VOW_REWRITE_DOCS", "1"}})
+                  .errors,
               IsEmpty());
 }
 

@@ -18,16 +18,16 @@ using ::testing::IsEmpty;
 using ::testing::Not;
 
 // Returns the SDK error codes in the files under `directory`, which is relative to the repository root.
-std::set<std::string> codes_in(const std::string& folder) {
+std::set<std::string> codes_in(const std::string& directory) {
   const std::regex code("VOW-5[0-2][0-9]{2}");
   std::set<std::string> codes;
-  for (const auto& file : std::filesystem::recursive_directory_iterator(folder)) {
+  for (const auto& file : std::filesystem::recursive_directory_iterator(directory)) {
     if (!file.is_regular_file()) continue;
     std::ostringstream text;
     text << std::ifstream(file.path()).rdbuf();
     const std::string content = text.str();
-    for (std::sregex_iterator each(content.begin(), content.end(), code), end; each != end; ++each)
-      codes.insert(each->str());
+    for (std::sregex_iterator match(content.begin(), content.end(), code), end; match != end; ++match)
+      codes.insert(match->str());
   }
   return codes;
 }
@@ -39,7 +39,7 @@ TEST(Explain, EveryReasonHasACode) {
     const auto reason = static_cast<txn::Reason>(number);
     if (txn::name(reason) == txn::name(txn::Reason::none)) continue;
     ++reasons;
-    const Explanation* entry = find_explanation(code_of(reason));
+    const Explanation* entry = find_explanation(error_code(reason));
     ASSERT_NE(entry, nullptr) << txn::name(reason);
     EXPECT_EQ(entry->name, txn::name(reason));
   }
@@ -47,11 +47,11 @@ TEST(Explain, EveryReasonHasACode) {
 }
 
 TEST(Explain, EveryApiErrorHasACode) {
-  for (int number = 1; number <= static_cast<int>(services::Problem::Code::unknown); ++number) {
-    const auto problem = static_cast<services::Problem::Code>(number);
-    const Explanation* entry = find_explanation(code_of(problem));
-    ASSERT_NE(entry, nullptr) << services::name(problem);
-    EXPECT_EQ(entry->name, services::name(problem));
+  for (int number = 1; number <= static_cast<int>(services::Error::Code::unknown); ++number) {
+    const auto api_code = static_cast<services::Error::Code>(number);
+    const Explanation* entry = find_explanation(error_code(api_code));
+    ASSERT_NE(entry, nullptr) << services::name(api_code);
+    EXPECT_EQ(entry->name, services::name(api_code));
   }
 }
 
@@ -63,18 +63,18 @@ TEST(Explain, EveryCodeOfTheParticipantSdkIsExplained) {
 }
 
 TEST(Explain, OrdinaryVerdictsHaveNoCode) {
-  EXPECT_EQ(code_of(txn::Verdict::committed), "");
-  EXPECT_EQ(code_of(txn::Verdict::forgotten), "VOW-2004");
+  EXPECT_EQ(error_code(txn::Verdict::committed), "");
+  EXPECT_EQ(error_code(txn::Verdict::forgotten), "VOW-2004");
 }
 
 TEST(Explain, CodesAreUniqueAndSorted) {
   std::string_view last;
-  for (const Explanation& each : explanations()) {
-    EXPECT_LT(last, each.code);
-    last = each.code;
-    EXPECT_THAT(each.meaning, Not(IsEmpty())) << each.code;
-    EXPECT_THAT(each.why, Not(IsEmpty())) << each.code;
-    EXPECT_THAT(each.todo, Not(IsEmpty())) << each.code;
+  for (const Explanation& entry : explanations()) {
+    EXPECT_LT(last, entry.code);
+    last = entry.code;
+    EXPECT_THAT(entry.summary, Not(IsEmpty())) << entry.code;
+    EXPECT_THAT(entry.cause, Not(IsEmpty())) << entry.code;
+    EXPECT_THAT(entry.remedy, Not(IsEmpty())) << entry.code;
   }
 }
 
@@ -95,11 +95,11 @@ const std::regex& rerun_advice() {
 
 // A saga step can be a whole transaction, so every code of the SDK can be reported for work that Vow retries.
 TEST(Explain, SdkEntriesNeverAdviseUnconditionalRerun) {
-  for (const Explanation& each : explanations()) {
-    if (!each.code.starts_with("VOW-5") || each.todo.starts_with("Do not run")) continue;
-    EXPECT_FALSE(std::regex_search(std::string(each.todo), rerun_advice())) << each.code;
+  for (const Explanation& entry : explanations()) {
+    if (!entry.code.starts_with("VOW-5") || entry.remedy.starts_with("Do not run")) continue;
+    EXPECT_FALSE(std::regex_search(std::string(entry.remedy), rerun_advice())) << entry.code;
   }
-  EXPECT_THAT(find_explanation("VOW-5230")->advice(),
+  EXPECT_THAT(find_explanation("VOW-5230")->full_remedy(),
               ::testing::HasSubstr("phase two, recovery or a saga step, do not"));
 }
 

@@ -16,28 +16,28 @@ using ::testing::AllOf;
 using ::testing::HasSubstr;
 using ::testing::Not;
 
-struct Shown {
+struct Fields {
   std::string state = "open";
   std::string reason{};
-  std::string waiting_for{};
+  std::string blocked_on{};
   std::string branches{};
   std::string forced{};
 };
 
-wire::TransactionShown transaction_of(const Shown& shown) {
+wire::TransactionInfo make_transaction(const Fields& fields) {
   const json::Object object =
-      parse_json(R"({"xid":"xid0","name":"","message":"","ended_ms":0,"state":")" + shown.state +
-                 R"(","reason":")" + shown.reason + R"(","waiting_for":")" + shown.waiting_for +
-                 R"(","begun_ms":10000,"deadline_ms":70000,"branches":[)" + shown.branches +
-                 R"(],"forced":[)" + shown.forced + "]}");
-  wire::TransactionShown parsed;
-  api::Mistake mistake;
-  EXPECT_TRUE(api::from_json({}, object, parsed, mistake)) << mistake.text();
+      parse_json(R"({"xid":"xid0","name":"","message":"","end_time_ms":0,"state":")" + fields.state +
+                 R"(","reason":")" + fields.reason + R"(","blocked_on":")" + fields.blocked_on +
+                 R"(","start_time_ms":10000,"deadline_ms":70000,"branches":[)" + fields.branches +
+                 R"(],"forced":[)" + fields.forced + "]}");
+  wire::TransactionInfo parsed;
+  api::ValidationError parse_error;
+  EXPECT_TRUE(api::from_json({}, object, parsed, parse_error)) << parse_error.text();
   return parsed;
 }
 
-std::string words_of(const Shown& shown, std::uint64_t now_ms = 22'000) {
-  return describe(transaction_of(shown), now_ms, /*colour=*/false);
+std::string render(const Fields& fields, std::uint64_t now_ms = 22'000) {
+  return describe(make_transaction(fields), now_ms, /*colour=*/false);
 }
 
 const std::string failing_branch =
@@ -45,11 +45,11 @@ const std::string failing_branch =
         "last_error":"connection refused","next_attempt_in_ms":2000})";
 
 TEST(Describe, FormatsFailingTransaction) {
-  EXPECT_EQ(words_of({.state = "committing",
-                      .reason = "",
-                      .waiting_for = "branch b1 of payments-db to commit: attempt 3 failed",
-                      .branches = failing_branch,
-                      .forced = ""}),
+  EXPECT_EQ(render({.state = "committing",
+                    .reason = "",
+                    .blocked_on = "branch b1 of payments-db to commit: attempt 3 failed",
+                    .branches = failing_branch,
+                    .forced = ""}),
             "Transaction xid0\n"
             "State: committing (the commit is final; not all branches have confirmed it)\n"
             "Started 12s ago; deadline in 48s.\n"
@@ -68,57 +68,58 @@ TEST(Describe, DescribesEveryState) {
   int number = 0;
   for (; name(static_cast<txn::State>(number)) != "?"; ++number) {
     const std::string state(name(static_cast<txn::State>(number)));
-    EXPECT_THAT(words_of({.state = state}), Not(HasSubstr("State: " + state + "\n")));
+    EXPECT_THAT(render({.state = state}), Not(HasSubstr("State: " + state + "\n")));
   }
   EXPECT_GE(number, 6);
   for (const auto verdict : {txn::Verdict::rolled_back, txn::Verdict::nothing_to_commit,
                              txn::Verdict::forgotten, txn::Verdict::unknown})
-    EXPECT_THAT(words_of({.state = std::string(name(verdict))}),
+    EXPECT_THAT(render({.state = std::string(name(verdict))}),
                 Not(HasSubstr("State: " + std::string(name(verdict)) + "\n")));
-  EXPECT_THAT(words_of({.state = "of_a_later_version"}), HasSubstr("State: of_a_later_version\n"));
+  EXPECT_THAT(render({.state = "of_a_later_version"}), HasSubstr("State: of_a_later_version\n"));
 }
 
 TEST(Describe, DistinguishesRollingBackFromRolledBack) {
-  EXPECT_THAT(words_of({.state = "rolling_back"}), HasSubstr("not all branches have confirmed"));
-  EXPECT_THAT(words_of({.state = "rolled_back"}), HasSubstr("State: rolled_back (final)"));
+  EXPECT_THAT(render({.state = "rolling_back"}), HasSubstr("not all branches have confirmed"));
+  EXPECT_THAT(render({.state = "rolled_back"}), HasSubstr("State: rolled_back (final)"));
 }
 
 TEST(Describe, ExplainsTheReason) {
-  EXPECT_THAT(words_of({.state = "rolled_back", .reason = "vote_refused"}),
+  EXPECT_THAT(render({.state = "rolled_back", .reason = "vote_refused"}),
               AllOf(HasSubstr("A branch voted against the commit."), HasSubstr("vow explain VOW-2103")));
-  EXPECT_THAT(words_of({.state = "rolled_back", .reason = "of_a_later_version"}),
+  EXPECT_THAT(render({.state = "rolled_back", .reason = "of_a_later_version"}),
               HasSubstr("of_a_later_version"));
 }
 
 TEST(Describe, SuggestsResolvingWithDecidedOutcome) {
-  EXPECT_THAT(words_of({.state = "rolling_back", .branches = failing_branch}), HasSubstr("b1 --rolled-back"));
-  EXPECT_THAT(words_of({.state = "open", .branches = failing_branch}), Not(HasSubstr("vow tx resolve")));
+  EXPECT_THAT(render({.state = "rolling_back", .branches = failing_branch}), HasSubstr("b1 --rolled-back"));
+  EXPECT_THAT(render({.state = "open", .branches = failing_branch}), Not(HasSubstr("vow tx resolve")));
 }
 
 TEST(Describe, ShowsForcedBranches) {
   EXPECT_THAT(
-      words_of(
+      render(
           {.state = "committed",
-           .forced = R"({"branch":"b1","committed":false,"at_ms":12000,"operator_name":"ann@ops","reason":"disk lost"})"}),
+           .forced =
+               R"({"branch":"b1","committed":false,"at_ms":12000,"operator_name":"ann@ops","reason":"disk lost"})"}),
       HasSubstr("Branch b1 was resolved by ann@ops as rolled back 10s ago: disk lost\n"));
 }
 
 TEST(Describe, ToleratesClockSkew) {
-  EXPECT_THAT(words_of({}, 9'000), HasSubstr("Started just now; deadline in 1m 1s."));
-  EXPECT_THAT(words_of({}, 75'000), HasSubstr("deadline passed 5.0s ago."));
+  EXPECT_THAT(render({}, 9'000), HasSubstr("Started just now; deadline in 1m 1s."));
+  EXPECT_THAT(render({}, 75'000), HasSubstr("deadline passed 5.0s ago."));
 }
 
 TEST(Describe, StripsControlCharacters) {
-  EXPECT_THAT(words_of({.waiting_for = R"(\u001b[2J\nmore)"}), HasSubstr("Blocked on:  [2J more\n"));
+  EXPECT_THAT(render({.blocked_on = R"(\u001b[2J\nmore)"}), HasSubstr("Blocked on:  [2J more\n"));
 }
 
 TEST(IsFinished, RequiresDecisionAndNoBlocker) {
-  EXPECT_FALSE(is_over(transaction_of({.state = "open"})));
-  EXPECT_FALSE(is_over(transaction_of({.state = "committing"})));
-  EXPECT_FALSE(is_over(transaction_of({.state = "rolling_back"})));
-  EXPECT_FALSE(is_over(transaction_of({.state = "committed", .waiting_for = "the leader"})));
-  EXPECT_TRUE(is_over(transaction_of({.state = "committed"})));
-  EXPECT_TRUE(is_over(transaction_of({.state = "rolled_back"})));
+  EXPECT_FALSE(is_finished(make_transaction({.state = "open"})));
+  EXPECT_FALSE(is_finished(make_transaction({.state = "committing"})));
+  EXPECT_FALSE(is_finished(make_transaction({.state = "rolling_back"})));
+  EXPECT_FALSE(is_finished(make_transaction({.state = "committed", .blocked_on = "the leader"})));
+  EXPECT_TRUE(is_finished(make_transaction({.state = "committed"})));
+  EXPECT_TRUE(is_finished(make_transaction({.state = "rolled_back"})));
 }
 
 TEST(Table, AlignsColumnsByCharacters) {

@@ -21,8 +21,8 @@ TEST(DatabaseUrls, PassesPostgresUrlToLibpq) {
        {"postgresql://vow@db.example:5433/shop?sslmode=require", "postgres:///shop?host=/run/postgresql"}) {
     const DatabaseUrl url = parsed(text);
     EXPECT_EQ(url.kind, DatabaseUrl::Kind::postgres);
-    EXPECT_EQ(url.whole, text);
-    EXPECT_EQ(url.shown, text);
+    EXPECT_EQ(url.connection_uri, text);
+    EXPECT_EQ(url.redacted, text);
   }
 }
 
@@ -55,23 +55,23 @@ TEST(DatabaseUrls, RedactsPasswords) {
         "mysql://vow:s3cret:@db/shop?socket=/a@b", "postgresql://vow@db/shop?password=s3cret&sslmode=require",
         "postgresql://vow:s3c@s3cret@db/shop"}) {
     const DatabaseUrl url = parsed(text);
-    EXPECT_THAT(url.shown, Not(HasSubstr("s3c"))) << text;
-    EXPECT_THAT(url.shown, HasSubstr("vow@db/shop")) << text;
+    EXPECT_THAT(url.redacted, Not(HasSubstr("s3c"))) << text;
+    EXPECT_THAT(url.redacted, HasSubstr("vow@db/shop")) << text;
   }
 }
 
 TEST(DatabaseUrls, ReportsMalformedUrls) {
-  const auto problem = [](const std::string& text) {
+  const auto parse_error = [](const std::string& text) {
     const auto url = parse_database_url(text);
     return url.ok() ? std::string() : url.error();
   };
-  EXPECT_THAT(problem("mysql://db/shop"), HasSubstr("no user"));
-  EXPECT_THAT(problem("mysql://clerk@db"), HasSubstr("no database"));
-  EXPECT_THAT(problem("mysql://clerk@db/shop?charset=utf8"), HasSubstr("charset"));
-  EXPECT_THAT(problem("mysql://clerk@db:many/shop"), HasSubstr("malformed URL"));
-  EXPECT_THAT(problem("sqlite:"), HasSubstr("no file"));
-  EXPECT_THAT(problem("oracle://db/shop"), HasSubstr("must begin with postgresql://"));
-  EXPECT_THAT(problem(""), HasSubstr("must begin with"));
+  EXPECT_THAT(parse_error("mysql://db/shop"), HasSubstr("no user"));
+  EXPECT_THAT(parse_error("mysql://clerk@db"), HasSubstr("no database"));
+  EXPECT_THAT(parse_error("mysql://clerk@db/shop?charset=utf8"), HasSubstr("charset"));
+  EXPECT_THAT(parse_error("mysql://clerk@db:many/shop"), HasSubstr("malformed URL"));
+  EXPECT_THAT(parse_error("sqlite:"), HasSubstr("no file"));
+  EXPECT_THAT(parse_error("oracle://db/shop"), HasSubstr("must begin with postgresql://"));
+  EXPECT_THAT(parse_error(""), HasSubstr("must begin with"));
 }
 
 }  // namespace

@@ -12,52 +12,54 @@ namespace vow::cli {
 namespace {
 
 // A missing verdict is a compile error.
-Outcome outcome_by(txn::Verdict verdict) {
+Outcome expected_outcome(txn::Verdict verdict) {
   switch (verdict) {
     case txn::Verdict::committed:
       return Outcome::committed;
     case txn::Verdict::rolled_back:
     case txn::Verdict::nothing_to_commit:
       return Outcome::rolled_back;
-    case txn::Verdict::taken:
+    case txn::Verdict::accepted:
     case txn::Verdict::pending:
     case txn::Verdict::open:
       return Outcome::open;
-    case txn::Verdict::not_ours:
-      return Outcome::not_ours;
+    case txn::Verdict::wrong_cluster:
+      return Outcome::wrong_cluster;
     case txn::Verdict::forgotten:
     case txn::Verdict::unknown:
-    case txn::Verdict::ask_leader:
+    case txn::Verdict::not_leader:
     case txn::Verdict::overloaded:
     case txn::Verdict::invalid:
       break;
   }
-  return Outcome::not_known;
+  return Outcome::unknown;
 }
 
 TEST(OutcomeQuerier, MapsOnlyFinalVerdictsToFinalOutcomes) {
-  rpc::Served served;
+  rpc::TestServer served;
   std::atomic<txn::Verdict> verdict{txn::Verdict::committed};
-  served.coordinator.on_outcome = [&](const auto&, const auto&, auto) { return txn::Answer{verdict.load()}; };
+  served.coordinator.on_outcome = [&](const auto&, const auto&, auto) {
+    return txn::Response{verdict.load()};
+  };
   served.start();
-  CellAsked cell({{"127.0.0.1", served.port}}, std::chrono::milliseconds(1));
+  OutcomeQuerier querier({{"127.0.0.1", served.port}}, std::chrono::milliseconds(1));
   for (int number = 1; number < 100; ++number) {
     verdict = static_cast<txn::Verdict>(number);
     // name() returns "unknown" for values that are not verdicts.
     if (name(verdict.load()) == "unknown" && verdict != txn::Verdict::unknown) continue;
-    const std::vector<Outcome> outcomes = cell.outcomes({CellOfTests::of_cell(7)});
-    EXPECT_EQ(outcomes.at(0), outcome_by(verdict)) << name(verdict.load());
+    const std::vector<Outcome> outcomes = querier.outcomes({TestCluster::foreign_preparation(7)});
+    EXPECT_EQ(outcomes.at(0), expected_outcome(verdict)) << name(verdict.load());
   }
 }
 
 TEST(OutcomeQuerier, RecognizesCompactedCommit) {
-  rpc::Served served;
+  rpc::TestServer served;
   served.coordinator.on_outcome = [&](const auto&, const auto&, auto) {
-    return txn::Answer{txn::Verdict::forgotten, txn::Reason::only_bit_left};
+    return txn::Response{txn::Verdict::forgotten, txn::Reason::decision_compacted};
   };
   served.start();
-  CellAsked cell({{"127.0.0.1", served.port}}, std::chrono::milliseconds(1));
-  EXPECT_EQ(cell.outcomes({CellOfTests::of_cell(7)}).at(0), Outcome::transaction_committed);
+  OutcomeQuerier querier({{"127.0.0.1", served.port}}, std::chrono::milliseconds(1));
+  EXPECT_EQ(querier.outcomes({TestCluster::foreign_preparation(7)}).at(0), Outcome::transaction_committed);
 }
 
 }  // namespace

@@ -9,31 +9,31 @@
 namespace vow::peers {
 namespace {
 
-std::string normal(std::string_view text) {
+std::string canonical(std::string_view text) {
   const auto address = parse_peer_address(text);
   return address.ok() ? to_string(*address) : address.error();
 }
 
 TEST(PeerAddress, Canonicalizes) {
-  EXPECT_EQ(normal("node-b:7401"), "node-b:7401");
-  EXPECT_EQ(normal("node-b"), "node-b:7401");
-  EXPECT_EQ(normal(" Node-B.Example.ORG:9000\t"), "node-b.example.org:9000");
-  EXPECT_EQ(normal("10.0.0.1:1"), "10.0.0.1:1");
-  EXPECT_EQ(normal("[::1]"), "[::1]:7401");
-  EXPECT_EQ(normal("[FE80::1]:65535"), "[fe80::1]:65535");
+  EXPECT_EQ(canonical("node-b:7401"), "node-b:7401");
+  EXPECT_EQ(canonical("node-b"), "node-b:7401");
+  EXPECT_EQ(canonical(" Node-B.Example.ORG:9000\t"), "node-b.example.org:9000");
+  EXPECT_EQ(canonical("10.0.0.1:1"), "10.0.0.1:1");
+  EXPECT_EQ(canonical("[::1]"), "[::1]:7401");
+  EXPECT_EQ(canonical("[FE80::1]:65535"), "[fe80::1]:65535");
 }
 
 TEST(PeerAddress, ReportsInvalidAddresses) {
   using ::testing::HasSubstr;
-  EXPECT_THAT(normal(""), HasSubstr("invalid peer address '': missing host; use host:port"));
-  EXPECT_THAT(normal(":7401"), HasSubstr("missing host"));
-  EXPECT_THAT(normal("a b:7401"), HasSubstr("' ' is not allowed"));
-  EXPECT_THAT(normal("http://a:7401"), HasSubstr("invalid peer address"));
-  EXPECT_THAT(normal("[::1"), HasSubstr("missing ']'"));
-  EXPECT_THAT(normal("fe80::1"), HasSubstr("an IPv6 address must be in brackets"));
+  EXPECT_THAT(canonical(""), HasSubstr("invalid peer address '': missing host; use host:port"));
+  EXPECT_THAT(canonical(":7401"), HasSubstr("missing host"));
+  EXPECT_THAT(canonical("a b:7401"), HasSubstr("' ' is not allowed"));
+  EXPECT_THAT(canonical("http://a:7401"), HasSubstr("invalid peer address"));
+  EXPECT_THAT(canonical("[::1"), HasSubstr("missing ']'"));
+  EXPECT_THAT(canonical("fe80::1"), HasSubstr("an IPv6 address must be in brackets"));
   for (const char* port : {"a:", "a:0", "a:65536", "a:74o1", "a:-1", "[::1]x", "[::1]:"})
-    EXPECT_THAT(normal(port), HasSubstr("port must be a number from 1 to 65535")) << port;
-  EXPECT_THAT(normal(std::string(254, 'a')), HasSubstr("too long"));
+    EXPECT_THAT(canonical(port), HasSubstr("port must be a number from 1 to 65535")) << port;
+  EXPECT_THAT(canonical(std::string(254, 'a')), HasSubstr("too long"));
 }
 
 TEST(PeerAddress, ListIsSortedAndDeduplicated) {

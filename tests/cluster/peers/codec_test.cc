@@ -11,27 +11,27 @@ namespace {
 
 using node::PeerMessage;
 
-const FrameHeader header{CellId(7), NodeId(1), NodeId(2), "a:7401"};
+const FrameHeader header{ClusterId(7), NodeId(1), NodeId(2), "a:7401"};
 
-std::string frame_of(const std::vector<PeerMessage>& messages) {
+std::string encode_frame(const std::vector<PeerMessage>& messages) {
   FrameWriter writer(header);
   for (const PeerMessage& message : messages) writer.add(message);
   EXPECT_EQ(writer.messages(), messages.size());
   return writer.take();
 }
 
-struct WhatIsRead {
+struct DecodedFrame {
   bool opened = false;
-  bool damaged = false;
+  bool corrupt = false;
   std::vector<PeerMessage> messages;
 };
-WhatIsRead read(std::string_view frame) {
-  WhatIsRead result;
+DecodedFrame read(std::string_view frame) {
+  DecodedFrame result;
   auto reader = FrameReader::open(frame);
   if (!reader) return result;
   result.opened = true;
   while (auto message = reader->next()) result.messages.push_back(*std::move(message));
-  result.damaged = reader->damaged();
+  result.corrupt = reader->is_corrupt();
   return result;
 }
 
@@ -41,7 +41,7 @@ TEST(PeerCodec, RoundTripsEveryMessageKind) {
     std::vector<PeerMessage> messages;
     for (std::size_t kind = 0; kind < message_kinds; ++kind)
       messages.push_back(random_message(random, kind, header.from, header.to));
-    const std::string frame = frame_of(messages);
+    const std::string frame = encode_frame(messages);
     auto reader = FrameReader::open(frame);
     ASSERT_TRUE(reader.ok()) << reader.error();
     EXPECT_EQ(reader->header(), header);
@@ -51,7 +51,7 @@ TEST(PeerCodec, RoundTripsEveryMessageKind) {
       EXPECT_TRUE(same(*read, message)) << "kind " << message.index();
     }
     EXPECT_FALSE(reader->next());
-    EXPECT_FALSE(reader->damaged());
+    EXPECT_FALSE(reader->is_corrupt());
   }
 }
 
@@ -59,17 +59,17 @@ TEST(PeerCodec, PredictsEncodedSize) {
   Random random(2);
   for (std::size_t kind = 0; kind < message_kinds; ++kind) {
     const PeerMessage message = random_message(random, kind, header.from, header.to);
-    EXPECT_EQ(frame_of({message}).size(), frame_of({}).size() + encoded_size(message));
+    EXPECT_EQ(encode_frame({message}).size(), encode_frame({}).size() + encoded_size(message));
   }
 }
 
 // Checks that a corrupt frame yields only an unmodified prefix of the sent messages.
-void expect_no_forgery(const std::string& damaged, const std::vector<PeerMessage>& sent,
+void expect_no_forgery(const std::string& corrupt, const std::vector<PeerMessage>& sent,
                        bool whole_messages) {
-  const WhatIsRead result = read(damaged);
+  const DecodedFrame result = read(corrupt);
   ASSERT_LT(result.messages.size(), sent.size());
   for (std::size_t i = 0; i < result.messages.size(); ++i) ASSERT_TRUE(same(result.messages[i], sent[i]));
-  ASSERT_TRUE(!result.opened || result.damaged || whole_messages);
+  ASSERT_TRUE(!result.opened || result.corrupt || whole_messages);
 }
 
 TEST(PeerCodec, DetectsEveryBitFlip) {
@@ -77,11 +77,11 @@ TEST(PeerCodec, DetectsEveryBitFlip) {
   for (std::size_t kind = 0; kind < message_kinds; ++kind) {
     const std::vector<PeerMessage> sent = {random_message(random, 6, header.from, header.to),
                                            random_message(random, kind, header.from, header.to)};
-    const std::string frame = frame_of(sent);
+    const std::string frame = encode_frame(sent);
     for (std::size_t bit = 0; bit < 8 * frame.size(); ++bit) {
-      std::string damaged = frame;
-      damaged[bit / 8] = static_cast<char>(damaged[bit / 8] ^ (1 << bit % 8));
-      ASSERT_NO_FATAL_FAILURE(expect_no_forgery(damaged, sent, false)) << "kind " << kind << ", bit " << bit;
+      std::string corrupt = frame;
+      corrupt[bit / 8] = static_cast<char>(corrupt[bit / 8] ^ (1 << bit % 8));
+      ASSERT_NO_FATAL_FAILURE(expect_no_forgery(corrupt, sent, false)) << "kind " << kind << ", bit " << bit;
     }
   }
 }
@@ -90,52 +90,52 @@ TEST(PeerCodec, DetectsTruncation) {
   Random random(4);
   for (std::size_t kind = 0; kind < message_kinds; ++kind) {
     const std::vector<PeerMessage> sent = {random_message(random, kind, header.from, header.to)};
-    const std::string frame = frame_of(sent);
+    const std::string frame = encode_frame(sent);
     for (std::size_t size = 0; size < frame.size(); ++size) {
-      const bool at_a_boundary = size == frame_of({}).size();
+      const bool at_a_boundary = size == encode_frame({}).size();
       ASSERT_NO_FATAL_FAILURE(expect_no_forgery(frame.substr(0, size), sent, at_a_boundary));
     }
-    EXPECT_TRUE(read(frame + "x").damaged) << "trailing bytes";
+    EXPECT_TRUE(read(frame + "x").corrupt) << "trailing bytes";
   }
 }
 
 TEST(PeerCodec, EncodesProcessIdAndConfirmedFlag) {
   const PeerMessage message = raft::Message{header.from, header.to, Term(3), raft::TimeoutNow{}};
   for (const bool confirmed : {false, true}) {
-    FrameHeader said = header;
-    said.process = 0x123456789abcdef0;
-    said.confirmed = confirmed;
-    said.name = "node-1";
-    FrameWriter writer(said);
+    FrameHeader sent_header = header;
+    sent_header.process_id = 0x123456789abcdef0;
+    sent_header.confirmed = confirmed;
+    sent_header.name = "node-1";
+    FrameWriter writer(sent_header);
     writer.add(message);
     const std::string frame = writer.take();
     auto reader = FrameReader::open(frame);
     ASSERT_TRUE(reader.ok());
-    EXPECT_EQ(reader->header(), said);
+    EXPECT_EQ(reader->header(), sent_header);
     EXPECT_TRUE(reader->next());
     EXPECT_FALSE(reader->next());
-    EXPECT_FALSE(reader->damaged());
+    EXPECT_FALSE(reader->is_corrupt());
     for (std::size_t bit = 0; bit < 8 * frame.size(); ++bit) {
-      std::string damaged = frame;
-      damaged[bit / 8] = static_cast<char>(damaged[bit / 8] ^ (1 << bit % 8));
-      ASSERT_NO_FATAL_FAILURE(expect_no_forgery(damaged, {message}, false)) << "bit " << bit;
+      std::string corrupt = frame;
+      corrupt[bit / 8] = static_cast<char>(corrupt[bit / 8] ^ (1 << bit % 8));
+      ASSERT_NO_FATAL_FAILURE(expect_no_forgery(corrupt, {message}, false)) << "bit " << bit;
     }
   }
 }
 
 TEST(PeerCodec, BindsMessagesToTheirFrame) {
   const PeerMessage message = raft::Message{header.from, header.to, Term(3), raft::TimeoutNow{}};
-  const std::string frame = frame_of({message});
-  const std::size_t header_size = frame_of({}).size();
+  const std::string frame = encode_frame({message});
+  const std::size_t header_size = encode_frame({}).size();
   FrameHeader other = header;
   other.to = NodeId(3);
-  FrameWriter elsewhere(other);
-  EXPECT_TRUE(read(elsewhere.take() + frame.substr(header_size)).damaged);
+  FrameWriter other_writer(other);
+  EXPECT_TRUE(read(other_writer.take() + frame.substr(header_size)).corrupt);
 }
 
 // Builds a frame with one message and valid checksums.
 std::string frame_with(std::uint8_t kind, std::string_view body) {
-  const std::string head = frame_of({});
+  const std::string head = encode_frame({});
   ByteWriter out;
   out.u32(static_cast<std::uint32_t>(body.size()));
   out.u8(kind);
@@ -147,11 +147,11 @@ std::string frame_with(std::uint8_t kind, std::string_view body) {
 
 // To an older version, the header extension is a message of an unknown kind.
 TEST(PeerCodec, EncodesProcessIdAsSkippableMessage) {
-  FrameHeader said = header;
-  said.process = 77;
-  const std::string frame = FrameWriter(said).take();
+  FrameHeader sent_header = header;
+  sent_header.process_id = 77;
+  const std::string frame = FrameWriter(sent_header).take();
   constexpr std::uint8_t process_kind = 13;
-  EXPECT_EQ(frame, frame_with(process_kind, std::string_view(frame).substr(frame_of({}).size() + 5, 9)));
+  EXPECT_EQ(frame, frame_with(process_kind, std::string_view(frame).substr(encode_frame({}).size() + 5, 9)));
 }
 
 TEST(PeerCodec, SkipsUnknownKinds) {
@@ -159,7 +159,7 @@ TEST(PeerCodec, SkipsUnknownKinds) {
   auto reader = FrameReader::open(frame);
   ASSERT_TRUE(reader.ok());
   EXPECT_FALSE(reader->next());
-  EXPECT_FALSE(reader->damaged());
+  EXPECT_FALSE(reader->is_corrupt());
   EXPECT_EQ(reader->skipped(), 1U);
 }
 
@@ -167,31 +167,31 @@ TEST(PeerCodec, RejectsImpossibleEntryCount) {
   ByteWriter body;
   for (int i = 0; i < 4; ++i) body.u64(1);  // term, previous position, commit
   body.u32(0xffffffff);
-  EXPECT_TRUE(read(frame_with(5, body.view())).damaged);
+  EXPECT_TRUE(read(frame_with(5, body.view())).corrupt);
 }
 
 TEST(PeerCodec, RejectsInvalidFields) {
   ByteWriter granted;
   granted.u64(1);
   granted.u8(2);
-  EXPECT_TRUE(read(frame_with(4, granted.view())).damaged) << "neither true nor false";
+  EXPECT_TRUE(read(frame_with(4, granted.view())).corrupt) << "neither true nor false";
   ByteWriter longer;
   longer.u64(1);
   longer.u8(1);
-  EXPECT_FALSE(read(frame_with(4, longer.view())).damaged);
+  EXPECT_FALSE(read(frame_with(4, longer.view())).corrupt);
   longer.u8(0);
-  EXPECT_TRUE(read(frame_with(4, longer.view())).damaged) << "trailing byte";
+  EXPECT_TRUE(read(frame_with(4, longer.view())).corrupt) << "trailing byte";
   ByteWriter entries;
   for (int i = 0; i < 4; ++i) entries.u64(1);
   entries.u32(1);
   entries.u64(1);
   entries.u8(9);
   entries.bytes("payload");
-  EXPECT_TRUE(read(frame_with(5, entries.view())).damaged) << "invalid entry kind";
+  EXPECT_TRUE(read(frame_with(5, entries.view())).corrupt) << "invalid entry kind";
 }
 
 TEST(PeerCodec, RejectsUnknownFrameVersion) {
-  std::string frame = frame_of({});
+  std::string frame = encode_frame({});
   frame[0] = 2;
   const std::size_t covered = frame.size() - 8;
   ByteWriter sum;

@@ -18,10 +18,10 @@
 
 namespace vow::peers {
 
-inline constexpr std::chrono::seconds patience{60};
+inline constexpr std::chrono::seconds wait_timeout{60};
 
 // A monitor for waiting on state that other threads change.
-class Awaited {
+class Monitor {
  public:
   // Runs `change` under the lock and wakes the waiters.
   template <class Change>
@@ -35,7 +35,7 @@ class Awaited {
   // Waits until `condition` holds, and returns false on timeout. Also polls, to notice changes made without
   // the lock.
   [[nodiscard]] bool wait(const std::function<bool()>& condition) {
-    const auto end = std::chrono::steady_clock::now() + patience;
+    const auto end = std::chrono::steady_clock::now() + wait_timeout;
     std::unique_lock lock(mutex_);
     while (!condition()) {
       if (std::chrono::steady_clock::now() >= end) return false;
@@ -53,27 +53,27 @@ class PeerHost {
  public:
   struct Options {
     NodeId id;
-    CellId cell = CellId(7);
+    ClusterId cluster_id = ClusterId(7);
     std::uint16_t port = 0;  // 0 selects a free port, which stays reserved after destruction
     PeerLinkOptions link = {};
-    bool tells_address = true;
-    std::uint64_t process = 0;  // 0 emulates a version without process ids
+    bool advertises_address = true;
+    std::uint64_t process_id = 0;  // 0 emulates a version without process ids
   };
 
   explicit PeerHost(const Options& options)
       : service(std::make_shared<PeerService>(
-            options.id, [this](const std::string& line) { log(line); }, options.process)),
+            options.id, [this](const std::string& line) { log(line); }, options.process_id)),
         server_(server_options(options.port), service) {
     const auto started = server_.start();
     EXPECT_TRUE(started.ok()) << started.error();
     port = started.ok() ? *started : 0;
     PeerLinks::Options link_options;
     link_options.self = options.id;
-    link_options.cell = options.cell;
-    if (options.tells_address) link_options.address = address();
+    link_options.cluster_id = options.cluster_id;
+    if (options.advertises_address) link_options.address = address();
     link_options.link = options.link;
     link_options.seed = options.id.value();
-    link_options.process = options.process;
+    link_options.process_id = options.process_id;
     link_options.log = [this](const std::string& line) { log(line); };
     link_options.alarm = link_options.log;
     links = std::make_unique<PeerLinks>(std::move(link_options));
@@ -88,36 +88,36 @@ class PeerHost {
   // Starts delivery, collecting messages in `received` or passing them to `deliver`.
   void listen() {
     listen([this](std::vector<node::PeerMessage> messages) {
-      awaited.change([&] {
+      monitor.change([&] {
         for (node::PeerMessage& message : messages) received.push_back(std::move(message));
       });
       return true;
     });
   }
-  void listen(PeerService::Deliver take) { service->start_delivery(*links, std::move(take)); }
+  void listen(PeerService::Deliver deliver) { service->start_delivery(*links, std::move(deliver)); }
 
   [[nodiscard]] std::string address() const { return "127.0.0.1:" + std::to_string(port); }
-  [[nodiscard]] PeerFigures figures(NodeId peer) const { return links->figures().at(peer); }
-  [[nodiscard]] bool wait(const std::function<bool()>& condition) { return awaited.wait(condition); }
+  [[nodiscard]] PeerStats stats(NodeId peer) const { return links->stats().at(peer); }
+  [[nodiscard]] bool wait(const std::function<bool()>& condition) { return monitor.wait(condition); }
   [[nodiscard]] bool wait_connected(NodeId peer) {
-    return wait([&] { return figures(peer).connected; });
+    return wait([&] { return stats(peer).connected; });
   }
   // Waits until exactly `expected` log lines contain `text`.
-  [[nodiscard]] bool wait_for_lines(const std::string& text, std::size_t wanted = 1) {
+  [[nodiscard]] bool wait_for_lines(const std::string& text, std::size_t expected = 1) {
     return wait([&] {
       std::size_t count = 0;
       for (const std::string& line : lines) count += line.find(text) != std::string::npos ? 1 : 0;
-      return count == wanted;
+      return count == expected;
     });
   }
 
   [[nodiscard]] std::size_t count_lines() {
     std::size_t count = 0;
-    awaited.change([&] { count = lines.size(); });
+    monitor.change([&] { count = lines.size(); });
     return count;
   }
 
-  Awaited awaited;  // guards the next two members
+  Monitor monitor;  // guards the next two members
   std::vector<node::PeerMessage> received;
   std::vector<std::string> lines;
 
@@ -132,14 +132,14 @@ class PeerHost {
     return options;
   }
   void log(const std::string& line) {
-    awaited.change([&] { lines.push_back(line); });
+    monitor.change([&] { lines.push_back(line); });
   }
 
   net::Server server_;
 };
 
-inline raft::Message heartbeat(NodeId from, NodeId to, std::uint64_t nth) {
-  return {from, to, Term(1), raft::Heartbeat{Index(), nth}};
+inline raft::Message heartbeat(NodeId from, NodeId to, std::uint64_t index) {
+  return {from, to, Term(1), raft::Heartbeat{Index(), index}};
 }
 // Returns the heartbeat's round, or 0 if the message is not a heartbeat.
 inline std::uint64_t heartbeat_number(const node::PeerMessage& message) {

@@ -39,11 +39,11 @@ struct Voter {
 class World {
  public:
   World(std::uint64_t seed, std::size_t voters) : random_(seed), voters_(voters) {
-    for (Voter& voter : voters_) voter.member.look_at(address_of(0));
+    for (Voter& voter : voters_) voter.member.set_known_address(host_address(0));
     start(0);
   }
 
-  void happen() {
+  void random_event() {
     const std::size_t host = random_.below(hosts);
     switch (random_.below(12)) {
       case 0:
@@ -53,7 +53,7 @@ class World {
       case 3:
         return kill(host);
       case 4:
-        if (Process* process = at(host)) process->paused = !process->paused;
+        if (Process* process_id = process_on(host)) process_id->paused = !process_id->paused;
         return;
       case 5:  // the host disappears, so connections time out instead of being refused
         vanished_[host] = !vanished_[host];
@@ -68,7 +68,7 @@ class World {
       case 8: {  // restart a voter, which retains only the replicated address
         Voter& voter = voters_[random_.below(voters_.size())];
         voter.member = PeerIdentity({});
-        return voter.member.look_at(address_of(voter.host));
+        return voter.member.set_known_address(host_address(voter.host));
       }
       default:
         return;
@@ -78,7 +78,7 @@ class World {
     for (bool& side : host_sides_) side = false;
     for (Voter& voter : voters_) voter.side = false;
   }
-  void pass(std::uint64_t ms) {
+  void advance(std::uint64_t ms) {
     for (const std::uint64_t end = now_ + ms; now_ < end;) step();
   }
   // Heals the network and leaves exactly one running process.
@@ -88,92 +88,95 @@ class World {
     if (processes_.empty()) start(random_.below(hosts));
     processes_[0].paused = false;
   }
-  [[nodiscard]] bool all_take_the_one() const {
-    return processes_.size() == 1 && taken_by_ == voters_.size();
+  [[nodiscard]] bool all_accept_survivor() const {
+    return processes_.size() == 1 && accepted_by_ == voters_.size();
   }
   [[nodiscard]] std::uint64_t moves() const { return moves_; }
-  [[nodiscard]] std::uint64_t refusals() const { return refusals_; }
+  [[nodiscard]] std::uint64_t rejections() const { return rejections_; }
 
  private:
   static constexpr std::size_t hosts = 3;
-  static std::string address_of(std::size_t host) { return "host-" + std::to_string(host); }
+  static std::string host_address(std::size_t host) { return "host-" + std::to_string(host); }
 
-  Process* at(std::size_t host) {
+  Process* process_on(std::size_t host) {
     const auto found = std::find_if(processes_.begin(), processes_.end(),
-                                    [&](const Process& process) { return process.host == host; });
+                                    [&](const Process& process_id) { return process_id.host == host; });
     return found == processes_.end() ? nullptr : &*found;
   }
   void kill(std::size_t host) {
-    std::erase_if(processes_, [&](const Process& process) { return process.host == host; });
+    std::erase_if(processes_, [&](const Process& process_id) { return process_id.host == host; });
   }
   // Starts a process. A restart and a copied disk are indistinguishable.
   void start(std::size_t host) {
-    if (at(host) != nullptr) return;
+    if (process_on(host) != nullptr) return;
     vanished_[host] = false;
     processes_.push_back({.number = random_.next(), .host = host});
   }
   // Probes the peer's address and reports the result to `identity`.
-  void ask(PeerIdentity& identity, bool side) {
+  void probe(PeerIdentity& identity, bool side) {
     const auto host = static_cast<std::size_t>(identity.address().back() - '0');
-    const Process* process = at(host);
+    const Process* process_id = process_on(host);
     if (host_sides_[host] != side || vanished_[host])
-      return identity.unanswered(identity.address(), Silence::unreachable, now_);
-    if (process == nullptr) return identity.unanswered(identity.address(), Silence::refused, now_);
-    if (process->paused) return identity.unanswered(identity.address(), Silence::paused, now_);
-    identity.answered(identity.address(), process->number, now_);
+      return identity.on_probe_failure(identity.address(), ProbeFailure::unreachable, now_);
+    if (process_id == nullptr)
+      return identity.on_probe_failure(identity.address(), ProbeFailure::refused, now_);
+    if (process_id->paused) return identity.on_probe_failure(identity.address(), ProbeFailure::paused, now_);
+    identity.on_response(identity.address(), process_id->number, now_);
   }
 
   void step() {
     now_ += step_ms;
     for (Voter& voter : voters_) {
-      if (random_.chance(0.5)) ask(voter.member, voter.side);
+      if (random_.chance(0.5)) probe(voter.member, voter.side);
     }
     // Collect the processes whose votes count. A voter without the latest record cannot win an election.
-    std::set<std::uint64_t> heard;
-    std::set<std::uint64_t> refused;
-    for (Process& process : processes_) {
-      if (process.paused) continue;
-      std::size_t greeted_by = 0;
-      taken_by_ = 0;
+    std::set<std::uint64_t> counted;
+    std::set<std::uint64_t> rejected;
+    for (Process& process_id : processes_) {
+      if (process_id.paused) continue;
+      std::size_t admitted_by = 0;
+      accepted_by_ = 0;
       for (Voter& voter : voters_) {
-        if (voter.side != host_sides_[process.host]) continue;
-        const Decision word = voter.member.heard(
-            {.process = process.number, .address = address_of(process.host), .confirmed = process.confirmed},
-            now_);
-        taken_by_ += word == Decision::take ? 1 : 0;
-        greeted_by += word == Decision::take || word == Decision::greet ? 1 : 0;
-        if (word == Decision::take && voter.record == records_) heard.insert(process.number);
-        if (word == Decision::refuse) refused.insert(process.number);
+        if (voter.side != host_sides_[process_id.host]) continue;
+        const Decision decision = voter.member.on_frame({.process_id = process_id.number,
+                                                         .address = host_address(process_id.host),
+                                                         .confirmed = process_id.confirmed},
+                                                        now_);
+        accepted_by_ += decision == Decision::accept ? 1 : 0;
+        admitted_by += decision == Decision::accept || decision == Decision::handshake ? 1 : 0;
+        if (decision == Decision::accept && voter.record == records_) counted.insert(process_id.number);
+        if (decision == Decision::reject) rejected.insert(process_id.number);
       }
-      process.confirmed = greeted_by == voters_.size();
+      process_id.confirmed = admitted_by == voters_.size();
     }
-    ASSERT_LE(heard.size(), 1U) << "two processes can vote";
-    refusals_ += refused.size();
-    std::erase_if(processes_, [&](const Process& process) { return refused.contains(process.number); });
-    for (const bool side : {false, true}) lead(side);
+    ASSERT_LE(counted.size(), 1U) << "two processes can vote";
+    rejections_ += rejected.size();
+    std::erase_if(processes_,
+                  [&](const Process& process_id) { return rejected.contains(process_id.number); });
+    for (const bool side : {false, true}) run_leader(side);
   }
 
   // A side that has a quorum without the member elects a leader, which replicates the member's new address.
-  void lead(bool side) {
-    const auto is_here = [&](const Voter& voter) { return voter.side == side; };
-    const auto count = static_cast<std::size_t>(std::count_if(voters_.begin(), voters_.end(), is_here));
+  void run_leader(bool side) {
+    const auto is_on_side = [&](const Voter& voter) { return voter.side == side; };
+    const auto count = static_cast<std::size_t>(std::count_if(voters_.begin(), voters_.end(), is_on_side));
     if (count < (voters_.size() + 1) / 2 + 1) return;
     const Voter& leader = *std::find_if(voters_.begin(), voters_.end(), [&](const Voter& voter) {
-      return is_here(voter) && voter.record == records_;
+      return is_on_side(voter) && voter.record == records_;
     });
     std::size_t host = leader.host;
-    for (const Process& process : processes_) {
-      if (leader.member.process() == process.number) host = process.host;
+    for (const Process& process_id : processes_) {
+      if (leader.member.process_id() == process_id.number) host = process_id.host;
     }
     if (host != leader.host) {
       ++records_;
       ++moves_;
     }
     for (Voter& voter : voters_) {
-      if (!is_here(voter) || voter.record == records_) continue;
+      if (!is_on_side(voter) || voter.record == records_) continue;
       voter.host = host;
       voter.record = records_;
-      voter.member.look_at(address_of(host));
+      voter.member.set_known_address(host_address(host));
     }
   }
 
@@ -181,35 +184,35 @@ class World {
   std::uint64_t now_ = 1'000'000;
   std::vector<Voter> voters_;
   std::vector<Process> processes_;
-  std::size_t taken_by_ = 0;   // voters that accepted the last process
-  std::uint64_t records_ = 0;  // number of replicated address changes
+  std::size_t accepted_by_ = 0;  // voters that accepted the last process
+  std::uint64_t records_ = 0;    // number of replicated address changes
   bool vanished_[hosts] = {};
   bool host_sides_[hosts] = {};
   std::uint64_t moves_ = 0;
-  std::uint64_t refusals_ = 0;
+  std::uint64_t rejections_ = 0;
 };
 
 TEST(PeerIdentitySchedules, AcceptsAtMostOneProcessAndConverges) {
   std::uint64_t moves = 0;
-  std::uint64_t refusals = 0;
+  std::uint64_t rejections = 0;
   for (std::uint64_t seed = 1; seed <= 300; ++seed) {
     Random random(seed);
     World world(seed, seed % 2 == 0 ? 2 : 4);
     for (int i = 0; i < 40; ++i) {
-      world.happen();
-      world.pass(random.chance(0.05) ? random.below(400'000) : random.below(15'000));
+      world.random_event();
+      world.advance(random.chance(0.05) ? random.below(400'000) : random.below(15'000));
       ASSERT_FALSE(HasFatalFailure()) << "seed " << seed;
     }
     world.leave_one();
-    world.pass(10'000);  // a process rejected while there were two is restarted
+    world.advance(10'000);  // a process rejected while there were two is restarted
     world.leave_one();
-    world.pass(PeerIdentityOptions().paused_ms + 30'000);
-    ASSERT_TRUE(world.all_take_the_one()) << "seed " << seed;
+    world.advance(PeerIdentityOptions().paused_ms + 30'000);
+    ASSERT_TRUE(world.all_accept_survivor()) << "seed " << seed;
     moves += world.moves();
-    refusals += world.refusals();
+    rejections += world.rejections();
   }
   EXPECT_GT(moves, 100U);
-  EXPECT_GT(refusals, 100U);
+  EXPECT_GT(rejections, 100U);
 }
 
 }  // namespace

@@ -9,11 +9,11 @@ namespace {
 using Decision = PeerIdentity::Decision;
 
 const PeerIdentityOptions options;
-const std::string home = "c:7401";
-const std::string elsewhere = "d:7401";
-const Claimant original{.process = 1000, .address = home};
-const Claimant restarted{.process = 1001, .address = home};
-const Claimant copy{.process = 2000, .address = elsewhere};
+const std::string home_address = "c:7401";
+const std::string other_address = "d:7401";
+const Claimant original{.process_id = 1000, .address = home_address};
+const Claimant restarted{.process_id = 1001, .address = home_address};
+const Claimant copy{.process_id = 2000, .address = other_address};
 
 Claimant confirmed(Claimant claimant) {
   claimant.confirmed = true;
@@ -23,19 +23,19 @@ Claimant confirmed(Claimant claimant) {
 class PeerIdentityTest : public ::testing::Test {
  protected:
   PeerIdentityTest() {
-    peer.look_at(home);
-    answers(original);
-    EXPECT_EQ(heard(original), Decision::take);
+    peer.set_known_address(home_address);
+    respond_as(original);
+    EXPECT_EQ(receive_frame(original), Decision::accept);
   }
 
-  Decision heard(const Claimant& claimant) { return peer.heard(claimant, now); }
+  Decision receive_frame(const Claimant& claimant) { return peer.on_frame(claimant, now); }
   // Makes the claimant respond to a new probe of the current address.
-  void answers(const Claimant& claimant) { peer.answered(peer.address(), claimant.process, ++now); }
+  void respond_as(const Claimant& claimant) { peer.on_response(peer.address(), claimant.process_id, ++now); }
   // Lets probes fail for `ms`, while the claimant keeps sending frames that must not be accepted.
-  void silent_for(std::uint64_t ms, Silence silence, const Claimant& claimant) {
+  void fail_probes_for(std::uint64_t ms, ProbeFailure failure, const Claimant& claimant) {
     for (const std::uint64_t end = now + ms; now < end; now += 100) {
-      peer.unanswered(home, silence, now);
-      ASSERT_EQ(heard(claimant), Decision::wait);
+      peer.on_probe_failure(home_address, failure, now);
+      ASSERT_EQ(receive_frame(claimant), Decision::wait);
     }
   }
 
@@ -44,117 +44,117 @@ class PeerIdentityTest : public ::testing::Test {
 };
 
 TEST_F(PeerIdentityTest, AcceptsRestartAfterItResponds) {
-  EXPECT_EQ(heard(restarted), Decision::wait);
-  answers(restarted);
-  EXPECT_EQ(heard(restarted), Decision::take);
-  EXPECT_EQ(heard(original), Decision::wait) << "a delayed frame";
+  EXPECT_EQ(receive_frame(restarted), Decision::wait);
+  respond_as(restarted);
+  EXPECT_EQ(receive_frame(restarted), Decision::accept);
+  EXPECT_EQ(receive_frame(original), Decision::wait) << "a delayed frame";
 }
 
 TEST_F(PeerIdentityTest, RejectsCopyAfterOriginalResponds) {
-  EXPECT_EQ(heard(copy), Decision::wait) << "the original may have exited since its last response";
-  peer.answered(home, original.process, now);  // same millisecond, so the order is unknown
-  EXPECT_EQ(heard(copy), Decision::wait);
-  answers(original);
-  EXPECT_EQ(heard(copy), Decision::refuse);
-  EXPECT_EQ(heard(confirmed(copy)), Decision::refuse);
-  EXPECT_EQ(heard(original), Decision::take);
-  EXPECT_EQ(peer.address(), home);
+  EXPECT_EQ(receive_frame(copy), Decision::wait) << "the original may have exited since its last response";
+  peer.on_response(home_address, original.process_id, now);  // same millisecond, so the order is unknown
+  EXPECT_EQ(receive_frame(copy), Decision::wait);
+  respond_as(original);
+  EXPECT_EQ(receive_frame(copy), Decision::reject);
+  EXPECT_EQ(receive_frame(confirmed(copy)), Decision::reject);
+  EXPECT_EQ(receive_frame(original), Decision::accept);
+  EXPECT_EQ(peer.address(), home_address);
 }
 
 TEST_F(PeerIdentityTest, RejectsCopyThatAdvertisesOriginalAddress) {
-  const Claimant with_its_settings{.process = 2000, .address = home};
-  EXPECT_EQ(heard(with_its_settings), Decision::wait);
-  answers(original);
-  EXPECT_EQ(heard(with_its_settings), Decision::refuse);
+  const Claimant same_address_copy{.process_id = 2000, .address = home_address};
+  EXPECT_EQ(receive_frame(same_address_copy), Decision::wait);
+  respond_as(original);
+  EXPECT_EQ(receive_frame(same_address_copy), Decision::reject);
 }
 
 TEST_F(PeerIdentityTest, AcceptsConfirmedMoveFromAbandonedAddress) {
-  for (const Silence silence : {Silence::refused, Silence::unreachable}) {
-    peer.look_at(home);
-    answers(original);
-    silent_for(options.deserted_ms, silence, copy);
-    EXPECT_EQ(peer.address(), home);
-    EXPECT_EQ(heard(copy), Decision::wait);
-    ASSERT_EQ(peer.address(), elsewhere);
-    answers(copy);
-    EXPECT_EQ(heard(copy), Decision::greet);
-    EXPECT_EQ(heard(confirmed(copy)), Decision::take);
+  for (const ProbeFailure failure : {ProbeFailure::refused, ProbeFailure::unreachable}) {
+    peer.set_known_address(home_address);
+    respond_as(original);
+    fail_probes_for(options.abandoned_ms, failure, copy);
+    EXPECT_EQ(peer.address(), home_address);
+    EXPECT_EQ(receive_frame(copy), Decision::wait);
+    ASSERT_EQ(peer.address(), other_address);
+    respond_as(copy);
+    EXPECT_EQ(receive_frame(copy), Decision::handshake);
+    EXPECT_EQ(receive_frame(confirmed(copy)), Decision::accept);
     // The original was only partitioned or paused, and returns.
-    EXPECT_EQ(heard(original), Decision::wait);
-    answers(copy);
-    EXPECT_EQ(heard(original), Decision::refuse);
+    EXPECT_EQ(receive_frame(original), Decision::wait);
+    respond_as(copy);
+    EXPECT_EQ(receive_frame(original), Decision::reject);
   }
 }
 
 TEST_F(PeerIdentityTest, AcceptsReplicatedMoveWithoutConfirmation) {
-  silent_for(options.deserted_ms + 100, Silence::refused, copy);
-  answers(copy);
-  EXPECT_EQ(heard(copy), Decision::greet);
-  peer.look_at(elsewhere);
-  EXPECT_EQ(heard(copy), Decision::take);
+  fail_probes_for(options.abandoned_ms + 100, ProbeFailure::refused, copy);
+  respond_as(copy);
+  EXPECT_EQ(receive_frame(copy), Decision::handshake);
+  peer.set_known_address(other_address);
+  EXPECT_EQ(receive_frame(copy), Decision::accept);
 }
 
 TEST_F(PeerIdentityTest, PrefersKnownAddressToUnconfirmedMove) {
-  silent_for(options.deserted_ms + 100, Silence::refused, copy);
-  answers(copy);
-  EXPECT_EQ(heard({.process = 3000, .address = "e:7401"}), Decision::wait);
-  answers(copy);
-  EXPECT_EQ(heard({.process = 3000, .address = "e:7401"}), Decision::wait)
+  fail_probes_for(options.abandoned_ms + 100, ProbeFailure::refused, copy);
+  respond_as(copy);
+  EXPECT_EQ(receive_frame({.process_id = 3000, .address = "e:7401"}), Decision::wait);
+  respond_as(copy);
+  EXPECT_EQ(receive_frame({.process_id = 3000, .address = "e:7401"}), Decision::wait)
       << "other members may have chosen that process";
-  EXPECT_EQ(peer.address(), elsewhere);
-  EXPECT_EQ(heard(restarted), Decision::wait);
-  EXPECT_EQ(peer.address(), home);
+  EXPECT_EQ(peer.address(), other_address);
+  EXPECT_EQ(receive_frame(restarted), Decision::wait);
+  EXPECT_EQ(peer.address(), home_address);
 }
 
 TEST_F(PeerIdentityTest, PausedProcessRemainsMemberForMinutes) {
-  silent_for(options.paused_ms - 1'000, Silence::paused, copy);
-  EXPECT_EQ(peer.address(), home);
-  answers(original);
-  EXPECT_EQ(heard(original), Decision::take);
-  EXPECT_EQ(heard(copy), Decision::refuse);
+  fail_probes_for(options.paused_ms - 1'000, ProbeFailure::paused, copy);
+  EXPECT_EQ(peer.address(), home_address);
+  respond_as(original);
+  EXPECT_EQ(receive_frame(original), Decision::accept);
+  EXPECT_EQ(receive_frame(copy), Decision::reject);
 }
 
 TEST_F(PeerIdentityTest, PausedProcessIsEventuallyReplaced) {
-  silent_for(options.paused_ms + 100, Silence::paused, copy);
-  EXPECT_EQ(peer.address(), elsewhere);
+  fail_probes_for(options.paused_ms + 100, ProbeFailure::paused, copy);
+  EXPECT_EQ(peer.address(), other_address);
 }
 
 TEST_F(PeerIdentityTest, SlowRestartWinsOverCopy) {
-  silent_for(options.deserted_ms - 1'000, Silence::refused, copy);
-  EXPECT_EQ(heard(restarted), Decision::wait);
-  answers(restarted);
-  EXPECT_EQ(heard(restarted), Decision::take);
-  EXPECT_EQ(heard(copy), Decision::refuse);
+  fail_probes_for(options.abandoned_ms - 1'000, ProbeFailure::refused, copy);
+  EXPECT_EQ(receive_frame(restarted), Decision::wait);
+  respond_as(restarted);
+  EXPECT_EQ(receive_frame(restarted), Decision::accept);
+  EXPECT_EQ(receive_frame(copy), Decision::reject);
 }
 
 TEST_F(PeerIdentityTest, KeepsProcessWhenAdvertisedAddressIsReplicated) {
-  const Claimant renamed{.process = original.process, .address = "c.example:7401"};
-  EXPECT_EQ(heard(renamed), Decision::take);
-  peer.look_at(renamed.address);
-  EXPECT_EQ(heard(renamed), Decision::take);
-  peer.look_at(elsewhere);
-  EXPECT_EQ(heard(renamed), Decision::wait) << "the cluster lists a different address";
+  const Claimant renamed{.process_id = original.process_id, .address = "c.example:7401"};
+  EXPECT_EQ(receive_frame(renamed), Decision::accept);
+  peer.set_known_address(renamed.address);
+  EXPECT_EQ(receive_frame(renamed), Decision::accept);
+  peer.set_known_address(other_address);
+  EXPECT_EQ(receive_frame(renamed), Decision::wait) << "the cluster lists a different address";
 }
 
 TEST_F(PeerIdentityTest, IgnoresResultsForPreviousAddress) {
-  peer.look_at(elsewhere);
-  peer.answered(home, original.process, ++now);
-  EXPECT_FALSE(peer.process());
-  peer.unanswered(home, Silence::refused, now);
+  peer.set_known_address(other_address);
+  peer.on_response(home_address, original.process_id, ++now);
+  EXPECT_FALSE(peer.process_id());
+  peer.on_probe_failure(home_address, ProbeFailure::refused, now);
   EXPECT_FALSE(peer.is_closed(now + options.closed_ms));
 }
 
 TEST_F(PeerIdentityTest, AcceptsVersionWithoutProcessId) {
-  const Claimant older{.process = 0, .address = home};
-  PeerIdentity its(options);
-  its.look_at(home);
-  EXPECT_EQ(its.heard(older, now), Decision::take);
-  its.answered(home, 0, now);
-  EXPECT_EQ(its.heard(older, now), Decision::take);
+  const Claimant older{.process_id = 0, .address = home_address};
+  PeerIdentity identity(options);
+  identity.set_known_address(home_address);
+  EXPECT_EQ(identity.on_frame(older, now), Decision::accept);
+  identity.on_response(home_address, 0, now);
+  EXPECT_EQ(identity.on_frame(older, now), Decision::accept);
   // The peer is upgraded and restarted.
-  EXPECT_EQ(its.heard(restarted, now), Decision::wait);
-  its.answered(home, restarted.process, now + 1);
-  EXPECT_EQ(its.heard(restarted, now), Decision::take);
+  EXPECT_EQ(identity.on_frame(restarted, now), Decision::wait);
+  identity.on_response(home_address, restarted.process_id, now + 1);
+  EXPECT_EQ(identity.on_frame(restarted, now), Decision::accept);
 }
 
 }  // namespace

@@ -25,15 +25,15 @@ class LoadedHost {
  public:
   LoadedHost(NodeId id, std::uint16_t port) : host({.id = id, .port = port}) {
     host.listen([this](std::vector<node::PeerMessage> messages) {
-      host.awaited.change([&] {
-        for (const node::PeerMessage& message : messages) take(message);
+      host.monitor.change([&] {
+        for (const node::PeerMessage& message : messages) handle(message);
       });
       return true;
     });
   }
 
   // Handles a message, acknowledging each snapshot chunk as a real node does.
-  void take(const node::PeerMessage& message) {
+  void handle(const node::PeerMessage& message) {
     const NodeId from = node::sender(message);
     if (const auto* chunk = std::get_if<node::SnapshotChunk>(&message)) {
       if (chunk->offset != snapshot.size()) return;
@@ -43,16 +43,16 @@ class LoadedHost {
       acknowledged = ack->offset;
     } else {
       const std::uint64_t number = heartbeat_number(message);
-      if (number <= last_heard[from]) ++out_of_order;
-      last_heard[from] = number;
-      ++heard;
+      if (number <= last_received[from]) ++out_of_order;
+      last_received[from] = number;
+      ++received_count;
     }
   }
 
   PeerHost host;
   // Guarded by host.monitor.
-  std::map<NodeId, std::uint64_t> last_heard;
-  std::uint64_t heard = 0;
+  std::map<NodeId, std::uint64_t> last_received;
+  std::uint64_t received_count = 0;
   std::uint64_t out_of_order = 0;
   std::string snapshot;
   std::uint64_t acknowledged = 0;
@@ -65,10 +65,10 @@ class PeerLoad : public ::testing::Test {
 
   void SetUp() override {
     for (std::size_t i = 0; i < nodes; ++i) start(i, 0);
-    meet();
+    connect_all();
   }
   void start(std::size_t i, std::uint16_t port) { hosts_[i] = std::make_unique<LoadedHost>(id(i), port); }
-  void meet() {
+  void connect_all() {
     std::map<NodeId, std::string> all;
     for (std::size_t i = 0; i < nodes; ++i) all.emplace(id(i), host(i).address());
     for (std::size_t i = 0; i < nodes; ++i) host(i).links->set_peers(all);
@@ -82,14 +82,14 @@ class PeerLoad : public ::testing::Test {
 
   // Sends `count` heartbeats, with a window small enough for the queue.
   void send(std::size_t from, std::size_t to, std::uint64_t count) {
-    constexpr std::uint64_t ahead_max = 8'000;
+    constexpr std::uint64_t window = 8'000;
     for (std::uint64_t sent = 0; sent < count;) {
-      std::uint64_t heard = 0;
+      std::uint64_t received_count = 0;
       ASSERT_TRUE(host(to).wait([&] {
-        heard = hosts_[to]->last_heard[id(from)];
-        return sent < heard + ahead_max;
+        received_count = hosts_[to]->last_received[id(from)];
+        return sent < received_count + window;
       }));
-      for (; sent < count && sent < heard + ahead_max; ++sent)
+      for (; sent < count && sent < received_count + window; ++sent)
         host(from).links->send(heartbeat(id(from), id(to), sent + 1));
     }
   }
@@ -112,7 +112,7 @@ class PeerLoad : public ::testing::Test {
 };
 
 TEST_F(PeerLoad, DeliversMillionMessagesAndSnapshotInOrder) {
-  constexpr std::uint64_t each_way = 1'000'000 / (nodes * (nodes - 1)) + 1;
+  constexpr std::uint64_t per_link = 1'000'000 / (nodes * (nodes - 1)) + 1;
   Random random(1);
   std::string snapshot;
   while (snapshot.size() < 64u << 20) snapshot += random_bytes(random, 1u << 20);
@@ -122,7 +122,7 @@ TEST_F(PeerLoad, DeliversMillionMessagesAndSnapshotInOrder) {
   std::vector<std::thread> senders;
   for (std::size_t from = 0; from < nodes; ++from) {
     for (std::size_t to = 0; to < nodes; ++to) {
-      if (from != to) senders.emplace_back([this, from, to] { send(from, to, each_way); });
+      if (from != to) senders.emplace_back([this, from, to] { send(from, to, per_link); });
     }
   }
   senders.emplace_back([&] {
@@ -131,17 +131,17 @@ TEST_F(PeerLoad, DeliversMillionMessagesAndSnapshotInOrder) {
   });
   for (std::thread& sender : senders) sender.join();
   for (std::size_t to = 0; to < nodes; ++to)
-    ASSERT_TRUE(host(to).wait([&] { return hosts_[to]->heard == each_way * (nodes - 1); }));
+    ASSERT_TRUE(host(to).wait([&] { return hosts_[to]->received_count == per_link * (nodes - 1); }));
   RecordProperty("messages_ms", static_cast<int>(ms_since(begin)));
   RecordProperty("snapshot_ms", static_cast<int>(snapshot_ms));
 
   EXPECT_TRUE(hosts_[1]->snapshot == snapshot);
   for (std::size_t from = 0; from < nodes; ++from) {
     EXPECT_EQ(hosts_[from]->out_of_order, 0U);
-    for (const auto& [to, figures] : host(from).links->figures()) {
-      EXPECT_EQ(figures.messages_dropped + figures.messages_lost, 0U);
-      EXPECT_EQ(figures.connects, 1U);
-      EXPECT_LT(figures.frames_sent, each_way / 4) << "messages share frames when there are many";
+    for (const auto& [to, stats] : host(from).links->stats()) {
+      EXPECT_EQ(stats.messages_dropped + stats.messages_lost, 0U);
+      EXPECT_EQ(stats.connects, 1U);
+      EXPECT_LT(stats.frames_sent, per_link / 4) << "messages share frames when there are many";
     }
   }
 }
@@ -152,18 +152,18 @@ TEST_F(PeerLoad, RestartedNodeDoesNotAffectOtherLinks) {
   std::thread unaffected([this] { send(0, 1, count); });
   for (int round = 0; round < 5; ++round) {
     hosts_[2].reset();
-    ASSERT_TRUE(host(0).wait([&] { return !host(0).figures(id(2)).connected; }));
+    ASSERT_TRUE(host(0).wait([&] { return !host(0).stats(id(2)).connected; }));
     for (std::uint64_t i = 1; i <= 1000; ++i) host(0).links->send(heartbeat(id(0), id(2), i));
     start(2, port);
-    meet();
+    connect_all();
     host(0).links->send(heartbeat(id(0), id(2), 1'000'000));
-    ASSERT_TRUE(host(2).wait([&] { return hosts_[2]->last_heard[id(0)] == 1'000'000; }));
+    ASSERT_TRUE(host(2).wait([&] { return hosts_[2]->last_received[id(0)] == 1'000'000; }));
   }
   unaffected.join();
-  ASSERT_TRUE(host(1).wait([&] { return hosts_[1]->last_heard[id(0)] == count; }));
-  EXPECT_EQ(hosts_[1]->heard, count);
-  EXPECT_EQ(host(0).figures(id(1)).connects, 1U);
-  EXPECT_GE(host(0).figures(id(2)).connects, 6U);
+  ASSERT_TRUE(host(1).wait([&] { return hosts_[1]->last_received[id(0)] == count; }));
+  EXPECT_EQ(hosts_[1]->received_count, count);
+  EXPECT_EQ(host(0).stats(id(1)).connects, 1U);
+  EXPECT_GE(host(0).stats(id(2)).connects, 6U);
 }
 
 }  // namespace

@@ -81,13 +81,13 @@ inline node::PeerMessage random_message(Random& random, std::size_t kind, NodeId
 namespace equality {
 
 inline bool equal(const raft::PreVoteRequest& x, const raft::PreVoteRequest& y) {
-  return x.term_wanted == y.term_wanted && x.last == y.last;
+  return x.next_term == y.next_term && x.last == y.last;
 }
 inline bool equal(const raft::PreVoteReply& x, const raft::PreVoteReply& y) {
-  return x.term_wanted == y.term_wanted && x.granted == y.granted;
+  return x.next_term == y.next_term && x.granted == y.granted;
 }
 inline bool equal(const raft::VoteRequest& x, const raft::VoteRequest& y) {
-  return x.last == y.last && x.by_transfer == y.by_transfer;
+  return x.last == y.last && x.is_transfer == y.is_transfer;
 }
 inline bool equal(const raft::VoteReply& x, const raft::VoteReply& y) { return x.granted == y.granted; }
 inline bool equal(const raft::Append& x, const raft::Append& y) {

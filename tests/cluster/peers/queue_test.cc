@@ -16,31 +16,31 @@ using ::testing::IsEmpty;
 const NodeId from(1);
 const NodeId to(2);
 
-PeerMessage heartbeat(std::uint64_t nth) {
-  return raft::Message{from, to, Term(1), raft::Heartbeat{Index(), nth}};
+PeerMessage heartbeat(std::uint64_t index) {
+  return raft::Message{from, to, Term(1), raft::Heartbeat{Index(), index}};
 }
-PeerMessage append(std::uint64_t nth, std::size_t bytes = 10) {
-  raft::Append body{.prev = {Index(nth), Term(1)}, .entries = {}, .commit = {}};
+PeerMessage append(std::uint64_t index, std::size_t bytes = 10) {
+  raft::Append body{.prev = {Index(index), Term(1)}, .entries = {}, .commit = {}};
   body.entries.push_back(
-      {Index(nth + 1), Term(1), storage::EntryKind::command, Payload(std::string(bytes, 'x'))});
+      {Index(index + 1), Term(1), storage::EntryKind::command, Payload(std::string(bytes, 'x'))});
   return raft::Message{from, to, Term(1), std::move(body)};
 }
-PeerMessage chunk(std::uint64_t nth, std::size_t bytes = 10) {
-  return node::SnapshotChunk{from, to, Term(1), {}, nth, Payload(std::string(bytes, 'x'))};
+PeerMessage chunk(std::uint64_t index, std::size_t bytes = 10) {
+  return node::SnapshotChunk{from, to, Term(1), {}, index, Payload(std::string(bytes, 'x'))};
 }
 
 // Returns a label such as "heartbeat 1", "append 2" or "chunk 3".
 std::string name(const PeerMessage& message) {
-  if (const auto* piece = std::get_if<node::SnapshotChunk>(&message))
-    return "chunk " + std::to_string(piece->offset);
+  if (const auto* snapshot_chunk = std::get_if<node::SnapshotChunk>(&message))
+    return "chunk " + std::to_string(snapshot_chunk->offset);
   const auto& body = std::get<raft::Message>(message).body;
   if (const auto* entries = std::get_if<raft::Append>(&body))
     return "append " + to_string(entries->prev.index);
   return "heartbeat " + std::to_string(std::get<raft::Heartbeat>(body).round);
 }
-std::vector<std::string> take(PeerQueue& queue, std::size_t bytes_max = 1u << 20, bool with_chunk = true) {
+std::vector<std::string> take(PeerQueue& queue, std::size_t max_bytes = 1u << 20, bool with_chunk = true) {
   std::vector<std::string> names;
-  for (const PeerMessage& message : queue.take(bytes_max, with_chunk).messages)
+  for (const PeerMessage& message : queue.take(max_bytes, with_chunk).messages)
     names.push_back(name(message));
   return names;
 }
@@ -95,7 +95,7 @@ TEST(PeerQueue, ReportsBatchSize) {
 }
 
 TEST(PeerQueue, DropsQueuedMessagesWhenFull) {
-  PeerQueue queue = online({.messages_max = 4, .bytes_max = 1u << 20, .offline_messages_max = 2});
+  PeerQueue queue = online({.max_messages = 4, .max_bytes = 1u << 20, .max_offline_messages = 2});
   queue.push(heartbeat(1));
   queue.push(append(1));
   queue.push(append(2));
@@ -106,7 +106,7 @@ TEST(PeerQueue, DropsQueuedMessagesWhenFull) {
 }
 
 TEST(PeerQueue, IsBoundedInBytes) {
-  PeerQueue queue = online({.messages_max = 100, .bytes_max = 10'000, .offline_messages_max = 2});
+  PeerQueue queue = online({.max_messages = 100, .max_bytes = 10'000, .max_offline_messages = 2});
   for (std::uint64_t i = 1; i <= 100; ++i) {
     queue.push(append(i, 3000));
     ASSERT_LE(queue.bytes(), 10'000U);
@@ -116,14 +116,14 @@ TEST(PeerQueue, IsBoundedInBytes) {
 }
 
 TEST(PeerQueue, DropsSmallMessagesAsLastResort) {
-  PeerQueue queue = online({.messages_max = 3, .bytes_max = 1u << 20, .offline_messages_max = 2});
+  PeerQueue queue = online({.max_messages = 3, .max_bytes = 1u << 20, .max_offline_messages = 2});
   for (std::uint64_t i = 1; i <= 4; ++i) queue.push(heartbeat(i));
   EXPECT_THAT(take(queue), ElementsAre("heartbeat 4"));
   EXPECT_EQ(queue.dropped(), 3U);
 }
 
 TEST(PeerQueue, KeepsNewestSmallMessagesWhileOffline) {
-  PeerQueue queue({.messages_max = 100, .bytes_max = 1u << 20, .offline_messages_max = 2});
+  PeerQueue queue({.max_messages = 100, .max_bytes = 1u << 20, .max_offline_messages = 2});
   queue.push(append(1));
   queue.push(chunk(1));
   for (std::uint64_t i = 1; i <= 5; ++i) queue.push(heartbeat(i));
@@ -132,7 +132,7 @@ TEST(PeerQueue, KeepsNewestSmallMessagesWhileOffline) {
 }
 
 TEST(PeerQueue, DropsAppendsAndChunksOnDisconnect) {
-  PeerQueue queue = online({.messages_max = 100, .bytes_max = 1u << 20, .offline_messages_max = 2});
+  PeerQueue queue = online({.max_messages = 100, .max_bytes = 1u << 20, .max_offline_messages = 2});
   for (std::uint64_t i = 1; i <= 3; ++i) {
     queue.push(heartbeat(i));
     queue.push(append(i));
@@ -144,8 +144,8 @@ TEST(PeerQueue, DropsAppendsAndChunksOnDisconnect) {
 }
 
 TEST(PeerQueue, DropsOversizedMessage) {
-  PeerQueue queue = online({.messages_max = 100, .bytes_max = 1u << 30, .offline_messages_max = 2});
-  queue.push(append(1, peer_message_bytes_max));
+  PeerQueue queue = online({.max_messages = 100, .max_bytes = 1u << 30, .max_offline_messages = 2});
+  queue.push(append(1, max_peer_message_bytes));
   EXPECT_EQ(queue.dropped(), 1U);
   EXPECT_THAT(take(queue), IsEmpty());
 }

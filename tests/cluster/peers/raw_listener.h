@@ -18,8 +18,8 @@ namespace vow::peers {
 
 class RawListener {
  public:
-  explicit RawListener(std::string says = "")
-      : says_(std::move(says)), socket_(::socket(AF_INET, SOCK_STREAM, 0)) {
+  explicit RawListener(std::string greeting = "")
+      : greeting_(std::move(greeting)), socket_(::socket(AF_INET, SOCK_STREAM, 0)) {
     sockaddr_in address{};
     address.sin_family = AF_INET;
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
@@ -34,7 +34,7 @@ class RawListener {
   ~RawListener() {
     closing_ = true;
     thread_.join();
-    for (const int each : accepted_) ::close(each);
+    for (const int fd : accepted_) ::close(fd);
     ::close(socket_);
   }
   RawListener(const RawListener&) = delete;
@@ -50,11 +50,11 @@ class RawListener {
       const int accepted = ::accept(socket_, nullptr, nullptr);
       if (accepted < 0) continue;
       accepted_.push_back(accepted);
-      if (!says_.empty()) (void)::send(accepted, says_.data(), says_.size(), MSG_NOSIGNAL);
+      if (!greeting_.empty()) (void)::send(accepted, greeting_.data(), greeting_.size(), MSG_NOSIGNAL);
     }
   }
 
-  const std::string says_;
+  const std::string greeting_;
   const int socket_;
   std::uint16_t port_ = 0;
   std::atomic<bool> closing_ = false;

@@ -14,7 +14,7 @@ class PeerPort : public ::testing::Test {
   template <class Arguments>
   std::optional<rpc::CallFailure::Kind> call(std::string_view method, const Arguments& arguments) {
     std::optional<rpc::CallFailure::Kind> failure;
-    channel_.call_and_wait(rpc::CallFrame::encode(method, arguments), patience,
+    channel_.call_and_wait(rpc::CallFrame::encode(method, arguments), wait_timeout,
                            [&](const rpc::CallOutcome& outcome) {
                              if (outcome.failure != nullptr) failure = outcome.failure->kind;
                            });
@@ -23,23 +23,23 @@ class PeerPort : public ::testing::Test {
 
   PeerHost host_{{.id = NodeId(1)}};
   rpc::Reactor reactor_;
-  rpc::Channel channel_{reactor_, {.port = host_.port, .frame_bytes_max = 2 * peer_frame_bytes_max}};
+  rpc::Channel channel_{reactor_, {.port = host_.port, .max_frame_bytes = 2 * max_peer_frame_bytes}};
 };
 
 TEST_F(PeerPort, RejectsAnUnknownMethodAndKeepsTheConnection) {
   const wire::peer::Peer_discover_args none;
-  EXPECT_EQ(call("gossip", none), rpc::CallFailure::Kind::refused);
+  EXPECT_EQ(call("gossip", none), rpc::CallFailure::Kind::rejected);
   EXPECT_EQ(call("discover", none), std::nullopt);
-  EXPECT_EQ(channel_.figures().connects, 1u);
+  EXPECT_EQ(channel_.stats().connects, 1u);
 }
 
 TEST_F(PeerPort, ClosesTheConnectionOnAFrameAboveTheLimit) {
   wire::peer::Peer_deliver_args arguments;
-  arguments.frame.resize(peer_frame_bytes_max);
+  arguments.frame.resize(max_peer_frame_bytes);
   EXPECT_EQ(call("deliver", arguments), std::nullopt);
-  arguments.frame.resize(peer_frame_bytes_max + 1);
-  EXPECT_EQ(call("deliver", arguments), rpc::CallFailure::Kind::unanswered);
-  EXPECT_EQ(host_.service->figures().frames, 1u);
+  arguments.frame.resize(max_peer_frame_bytes + 1);
+  EXPECT_EQ(call("deliver", arguments), rpc::CallFailure::Kind::no_response);
+  EXPECT_EQ(host_.service->stats().frames, 1u);
 }
 
 }  // namespace

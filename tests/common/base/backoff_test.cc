@@ -10,19 +10,19 @@ namespace {
 TEST(Backoff, DoublesUpToCapWithJitter) {
   const BackoffOptions options{.first_ms = 50, .cap_ms = 30'000};
   Random random(1);
-  std::uint64_t longest_ms = 50;
+  std::uint64_t limit_ms = 50;
   for (std::uint32_t failures = 1; failures <= 255; ++failures) {
-    std::uint64_t least = ~std::uint64_t{0};
-    std::uint64_t most = 0;
+    std::uint64_t min_ms = ~std::uint64_t{0};
+    std::uint64_t max_ms = 0;
     for (int i = 0; i < 200; ++i) {
-      const std::uint64_t drawn = backoff_ms(options, failures, random);
-      least = std::min(least, drawn);
-      most = std::max(most, drawn);
+      const std::uint64_t delay_ms = backoff_ms(options, failures, random);
+      min_ms = std::min(min_ms, delay_ms);
+      max_ms = std::max(max_ms, delay_ms);
     }
-    EXPECT_GE(least, longest_ms / 2) << failures;
-    EXPECT_LE(most, longest_ms) << failures;
-    EXPECT_GT(most, least) << "delays must be jittered";
-    longest_ms = std::min<std::uint64_t>(longest_ms * 2, 30'000);
+    EXPECT_GE(min_ms, limit_ms / 2) << failures;
+    EXPECT_LE(max_ms, limit_ms) << failures;
+    EXPECT_GT(max_ms, min_ms) << "delays must be jittered";
+    limit_ms = std::min<std::uint64_t>(limit_ms * 2, 30'000);
   }
 }
 

@@ -14,17 +14,17 @@ namespace {
 using Slot = SlotIndex::Slot;
 
 // A key with few distinct hashes, which causes long probe sequences.
-struct Crowded {
+struct CollidingKey {
   std::uint32_t number = 0;
-  bool operator==(const Crowded&) const = default;
+  bool operator==(const CollidingKey&) const = default;
 };
 
 }  // namespace
 }  // namespace vow
 
 template <>
-struct std::hash<vow::Crowded> {
-  std::size_t operator()(const vow::Crowded& key) const noexcept {
+struct std::hash<vow::CollidingKey> {
+  std::size_t operator()(const vow::CollidingKey& key) const noexcept {
     return std::uint64_t{key.number % 3} << 40 | key.number % 7;
   }
 };
@@ -45,9 +45,9 @@ TEST(SlotIndex, FindsRemainingSlotsAfterErase) {
   SlotIndex index;
   const auto hash = [](Slot slot) { return std::size_t{62 + slot % 5}; };
   for (Slot slot = 0; slot < 40; ++slot) index.insert(hash(slot), slot);
-  for (Slot gone = 0; gone < 40; gone += 2) index.erase(hash(gone), gone);
+  for (Slot erased = 0; erased < 40; erased += 2) index.erase(hash(erased), erased);
   for (Slot slot = 0; slot < 40; ++slot) {
-    const Slot found = index.find(hash(slot), [&](Slot at) { return at == slot; });
+    const Slot found = index.find(hash(slot), [&](Slot candidate) { return candidate == slot; });
     EXPECT_EQ(found, slot % 2 == 0 ? SlotIndex::no_slot : slot);
   }
   EXPECT_EQ(index.size(), 20u);
@@ -60,7 +60,7 @@ TEST(SlotIndexDeathTest, RejectsEraseOfAbsentSlot) {
 }
 
 TEST(SlotMap, MatchesStdMap) {
-  SlotMap<Crowded, std::string> map;
+  SlotMap<CollidingKey, std::string> map;
   std::map<std::uint32_t, std::string> model;
   Random random(1);
   for (std::uint32_t step = 0; step < 20'000; ++step) {
@@ -70,21 +70,21 @@ TEST(SlotMap, MatchesStdMap) {
     } else {
       map[{number}] = model[number] = std::to_string(step);
     }
-    const auto asked = static_cast<std::uint32_t>(random.below(300));
-    const std::string* found = map.find({asked});
-    ASSERT_EQ(found != nullptr, model.contains(asked)) << asked << " in step " << step;
+    const auto probe = static_cast<std::uint32_t>(random.below(300));
+    const std::string* found = map.find({probe});
+    ASSERT_EQ(found != nullptr, model.contains(probe)) << probe << " in step " << step;
     if (found != nullptr) {
-      EXPECT_EQ(*found, model[asked]);
+      EXPECT_EQ(*found, model[probe]);
     }
   }
   EXPECT_EQ(map.size(), model.size());
-  std::map<std::uint32_t, std::string> walked;
-  map.for_each([&](const Crowded& key, const std::string& value) { walked[key.number] = value; });
-  EXPECT_EQ(walked, model);
+  std::map<std::uint32_t, std::string> visited;
+  map.for_each([&](const CollidingKey& key, const std::string& value) { visited[key.number] = value; });
+  EXPECT_EQ(visited, model);
 }
 
 TEST(SlotMap, ValueAddressesAreStable) {
-  SlotMap<Crowded, std::string> map;
+  SlotMap<CollidingKey, std::string> map;
   std::string& first = map[{1}];
   first = "first";
   for (std::uint32_t i = 2; i < 2'000; ++i) map[{i}] = "another";
@@ -93,7 +93,7 @@ TEST(SlotMap, ValueAddressesAreStable) {
 }
 
 TEST(SlotMap, ReusedSlotIsCleared) {
-  SlotMap<Crowded, std::string> map;
+  SlotMap<CollidingKey, std::string> map;
   map[{1}] = "first";
   map.erase({1});
   EXPECT_EQ(map[{2}], "");

@@ -11,7 +11,7 @@ namespace {
 
 using ::testing::ElementsAre;
 using ::testing::ElementsAreArray;
-using List = Few<int, 3>;
+using List = SmallVector<int, 3>;
 
 List up_to(int last) {
   List list;

@@ -46,12 +46,12 @@ TEST(Units, RoundTrips) {
 }
 
 TEST(Units, HumanizesDurations) {
-  EXPECT_EQ(about(999), "999ms");
-  EXPECT_EQ(about(3450), "3.5s");
-  EXPECT_EQ(about(59'900), "59s");
-  EXPECT_EQ(about(130'000), "2m 10s");
-  EXPECT_EQ(about(7'500'000), "2h 5m");
-  EXPECT_EQ(about(200'000'000), "2d 7h");
+  EXPECT_EQ(humanize_duration(999), "999ms");
+  EXPECT_EQ(humanize_duration(3450), "3.5s");
+  EXPECT_EQ(humanize_duration(59'900), "59s");
+  EXPECT_EQ(humanize_duration(130'000), "2m 10s");
+  EXPECT_EQ(humanize_duration(7'500'000), "2h 5m");
+  EXPECT_EQ(humanize_duration(200'000'000), "2d 7h");
 }
 
 TEST(Endpoints, ParsesHostAndPort) {
@@ -85,9 +85,9 @@ TEST(NodeAddresses, MalformedElementIsRejected) {
 }
 
 TEST(EditDistance, CountsCharacterEdits) {
-  EXPECT_EQ(edits_between("lisen", "listen"), 1u);
-  EXPECT_EQ(edits_between("", "abc"), 3u);
-  EXPECT_EQ(edits_between("kitten", "sitting"), 3u);
+  EXPECT_EQ(edit_distance("lisen", "listen"), 1u);
+  EXPECT_EQ(edit_distance("", "abc"), 3u);
+  EXPECT_EQ(edit_distance("kitten", "sitting"), 3u);
 }
 
 }  // namespace

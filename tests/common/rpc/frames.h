@@ -9,8 +9,8 @@
 
 namespace vow::rpc {
 
-inline std::string a_ping(std::int32_t seqid = 1) {
-  const wire::Done nothing;
+inline std::string ping_frame(std::int32_t seqid = 1) {
+  const wire::Empty nothing;
   wire::Coordinator_ping_pargs args;
   args.request = &nothing;
   CallFrame& frame = CallFrame::encode("ping", args);
@@ -18,8 +18,8 @@ inline std::string a_ping(std::int32_t seqid = 1) {
   return std::string(frame.bytes());
 }
 
-inline std::string a_poll(std::int32_t seqid = 1, std::int64_t session = 0) {
-  wire::Poll poll;
+inline std::string poll_frame(std::int32_t seqid = 1, std::int64_t session = 0) {
+  wire::PollRequest poll;
   poll.session = session;
   wire::Coordinator_poll_pargs args;
   args.request = &poll;
@@ -37,7 +37,7 @@ inline std::string framed(const std::string& message) {
 }
 
 // Returns a frame header without a body.
-inline std::string declared(std::uint32_t bytes) {
+inline std::string frame_header(std::uint32_t bytes) {
   std::string out(4, '\0');
   net::store_u32(out.data(), bytes);
   return out;
@@ -56,10 +56,10 @@ inline std::string crafted_call(const std::string& method, const std::string& bo
 }
 
 // Returns the header of a list of structs in field 1, without elements.
-inline std::string list_head(std::uint32_t elements) {
+inline std::string list_header(std::uint32_t elements) {
   using apache::thrift::protocol::T_LIST;
   using apache::thrift::protocol::T_STRUCT;
-  return std::string{T_LIST, 0, 1, T_STRUCT} + declared(elements);
+  return std::string{T_LIST, 0, 1, T_STRUCT} + frame_header(elements);
 }
 
 }  // namespace vow::rpc

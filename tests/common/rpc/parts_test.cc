@@ -18,26 +18,26 @@ namespace {
 
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
-using Status = net::FrameCutter::Status;
+using Status = net::FrameReader::Status;
 
-net::Bytes bytes_of(const std::string& text) {
+net::Bytes as_bytes(const std::string& text) {
   return {reinterpret_cast<const std::uint8_t*>(text.data()), text.size()};
 }
 
-class Cutting : public ::testing::Test {
+class FrameReaderTest : public ::testing::Test {
  protected:
   Status feed(const std::string& bytes) {
-    return cutter_.feed(bytes_of(bytes), [this](net::Bytes message) {
+    return frame_reader_.feed(as_bytes(bytes), [this](net::Bytes message) {
       messages_.emplace_back(reinterpret_cast<const char*>(message.data()), message.size());
-      return messages_.size() < take_;
+      return messages_.size() < stop_after_;
     });
   }
-  net::FrameCutter cutter_{1000};
+  net::FrameReader frame_reader_{1000};
   std::vector<std::string> messages_;
-  std::size_t take_ = SIZE_MAX;
+  std::size_t stop_after_ = SIZE_MAX;
 };
 
-TEST_F(Cutting, ReassemblesFragmentedFrames) {
+TEST_F(FrameReaderTest, ReassemblesFragmentedFrames) {
   Random random(7);
   std::string stream;
   std::vector<std::string> sent;
@@ -47,46 +47,46 @@ TEST_F(Cutting, ReassemblesFragmentedFrames) {
   }
   while (!stream.empty()) {
     const std::size_t piece = std::min<std::size_t>(stream.size(), random.between(1, 700));
-    EXPECT_EQ(feed(stream.substr(0, piece)), Status::fed);
+    EXPECT_EQ(feed(stream.substr(0, piece)), Status::ok);
     stream.erase(0, piece);
   }
   EXPECT_EQ(messages_, sent);
-  EXPECT_EQ(cutter_.kept(), 0u);
+  EXPECT_EQ(frame_reader_.buffered(), 0u);
 }
 
-TEST_F(Cutting, BuffersUndeliveredFrames) {
-  take_ = 1;
+TEST_F(FrameReaderTest, BuffersUndeliveredFrames) {
+  stop_after_ = 1;
   EXPECT_EQ(feed(framed("one") + framed("two") + framed("three")), Status::stopped);
   EXPECT_THAT(messages_, ElementsAre("one"));
-  take_ = 2;
+  stop_after_ = 2;
   EXPECT_EQ(feed(""), Status::stopped);
-  take_ = SIZE_MAX;
-  EXPECT_EQ(feed(""), Status::fed);
+  stop_after_ = SIZE_MAX;
+  EXPECT_EQ(feed(""), Status::ok);
   EXPECT_THAT(messages_, ElementsAre("one", "two", "three"));
 }
 
-TEST_F(Cutting, DoesNotAllocateForDeclaredLength) {
-  net::FrameCutter cutter(1u << 30);
-  const auto none = [](net::Bytes) { return true; };
-  EXPECT_EQ(cutter.feed(bytes_of(std::string("\x3f\xff\xff\xff", 4)), none), Status::fed);
-  EXPECT_LT(cutter.capacity(), 64u);
-  EXPECT_EQ(cutter.feed(bytes_of(std::string(1000, 'x')), none), Status::fed);
-  EXPECT_LT(cutter.capacity(), 4096u);
+TEST_F(FrameReaderTest, DoesNotAllocateForDeclaredLength) {
+  net::FrameReader frame_reader(1u << 30);
+  const auto ignore = [](net::Bytes) { return true; };
+  EXPECT_EQ(frame_reader.feed(as_bytes(std::string("\x3f\xff\xff\xff", 4)), ignore), Status::ok);
+  EXPECT_LT(frame_reader.capacity(), 64u);
+  EXPECT_EQ(frame_reader.feed(as_bytes(std::string(1000, 'x')), ignore), Status::ok);
+  EXPECT_LT(frame_reader.capacity(), 4096u);
 }
 
-TEST_F(Cutting, RejectsOversizedAndEmptyFrames) {
-  EXPECT_EQ(feed(framed(std::string(1000, 'x'))), Status::fed);
+TEST_F(FrameReaderTest, RejectsOversizedAndEmptyFrames) {
+  EXPECT_EQ(feed(framed(std::string(1000, 'x'))), Status::ok);
   EXPECT_EQ(feed(std::string("\x00\x00\x03\xe9", 4)), Status::too_large);
-  net::FrameCutter other(1000);
-  EXPECT_EQ(other.feed(bytes_of(std::string("\xff\xff\xff\xff", 4)), [](net::Bytes) { return true; }),
+  net::FrameReader other(1000);
+  EXPECT_EQ(other.feed(as_bytes(std::string("\xff\xff\xff\xff", 4)), [](net::Bytes) { return true; }),
             Status::too_large);
-  net::FrameCutter third(1000);
-  EXPECT_EQ(third.feed(bytes_of(std::string(4, '\0')), [](net::Bytes) { return true; }), Status::empty);
+  net::FrameReader third(1000);
+  EXPECT_EQ(third.feed(as_bytes(std::string(4, '\0')), [](net::Bytes) { return true; }), Status::empty);
 }
 
 namespace protocol = apache::thrift::protocol;
 
-std::string a_call(const wire::Vote& vote) {
+std::string encode_vote(const wire::Vote& vote) {
   std::string out;
   wire::Coordinator_vote_pargs args;
   args.request = &vote;
@@ -95,12 +95,12 @@ std::string a_call(const wire::Vote& vote) {
 }
 
 std::string read_vote(net::MessageReader& reader, const std::string& message, wire::Vote& to) {
-  const auto head = reader.begin(bytes_of(message));
-  if (!head) return "no message";
+  const auto header = reader.begin(as_bytes(message));
+  if (!header) return "no message";
   wire::Coordinator_vote_args args;
-  std::string why = reader.read(args);
+  std::string reason = reader.read(args);
   to = args.request;
-  return why;
+  return reason;
 }
 
 TEST(Messages, RoundTrip) {
@@ -109,12 +109,12 @@ TEST(Messages, RoundTrip) {
   vote.nonce = 12345678901;
   net::MessageReader reader({});
   for (int i = 0; i < 3; ++i) {
-    const std::string message = a_call(vote);
-    const auto head = reader.begin(bytes_of(message));
-    ASSERT_TRUE(head.has_value());
-    EXPECT_EQ(head->name, "vote");
-    EXPECT_EQ(head->seqid, 41);
-    EXPECT_EQ(head->type, protocol::T_CALL);
+    const std::string message = encode_vote(vote);
+    const auto header = reader.begin(as_bytes(message));
+    ASSERT_TRUE(header.has_value());
+    EXPECT_EQ(header->name, "vote");
+    EXPECT_EQ(header->seqid, 41);
+    EXPECT_EQ(header->type, protocol::T_CALL);
     wire::Vote read;
     EXPECT_EQ(read_vote(reader, message, read), "");
     EXPECT_EQ(read, vote);
@@ -124,7 +124,7 @@ TEST(Messages, RoundTrip) {
 TEST(Messages, RejectsTruncationAndTrailingBytes) {
   wire::Vote vote;
   vote.xid = "an xid";
-  const std::string whole = a_call(vote);
+  const std::string whole = encode_vote(vote);
   net::MessageReader reader({});
   wire::Vote read;
   for (std::size_t size = 0; size < whole.size(); ++size)
@@ -137,17 +137,17 @@ TEST(Messages, SurvivesEveryByteMutation) {
   wire::Vote vote;
   vote.xid = "an xid";
   vote.resource = "db";
-  const std::string whole = a_call(vote);
+  const std::string whole = encode_vote(vote);
   net::MessageReader reader({});
   wire::Vote read;
-  std::size_t refused = 0;
-  for (std::size_t at = 0; at < whole.size(); ++at)
+  std::size_t rejected = 0;
+  for (std::size_t offset = 0; offset < whole.size(); ++offset)
     for (int bits = 1; bits < 256; ++bits) {
       std::string changed = whole;
-      changed[at] = static_cast<char>(changed[at] ^ bits);
-      if (!read_vote(reader, changed, read).empty()) ++refused;
+      changed[offset] = static_cast<char>(changed[offset] ^ bits);
+      if (!read_vote(reader, changed, read).empty()) ++rejected;
     }
-  EXPECT_GT(refused, 0u);
+  EXPECT_GT(rejected, 0u);
 }
 
 // Returns a `votes` call with raw argument bytes.
@@ -164,7 +164,7 @@ std::string crafted(const std::string& body) {
   return out;
 }
 
-std::string list_head(char element, std::uint32_t size, char field = 1) {
+std::string list_header(char element, std::uint32_t size, char field = 1) {
   std::string out{protocol::T_LIST, '\0', field, element};
   out.append(4, '\0');
   net::store_u32(out.data() + out.size() - 4, size);
@@ -172,27 +172,28 @@ std::string list_head(char element, std::uint32_t size, char field = 1) {
 }
 
 template <class Args>
-std::string why_refused(net::MessageReader& reader, const std::string& message) {
-  if (!reader.begin(bytes_of(message))) return "no message";
+std::string decode_error(net::MessageReader& reader, const std::string& message) {
+  if (!reader.begin(as_bytes(message))) return "no message";
   Args args;
   return reader.read(args);
 }
 
 TEST(Messages, RejectsMoreElementsThanBytes) {
-  net::MessageReader reader({.string_bytes_max = 1000, .container_elements_max = 100'000'000});
-  const auto why = [&](const std::string& body) {
-    return why_refused<wire::Coordinator_votes_args>(reader, crafted(body));
+  net::MessageReader reader({.max_string_bytes = 1000, .max_container_elements = 100'000'000});
+  const auto reason = [&](const std::string& body) {
+    return decode_error<wire::Coordinator_votes_args>(reader, crafted(body));
   };
   // The list header is rejected before any element is allocated.
-  EXPECT_THAT(why(list_head(protocol::T_STRUCT, 100'000'000)), HasSubstr("size limit"));
-  EXPECT_THAT(why(list_head(protocol::T_STRUCT, 20)), HasSubstr("size limit"));  // 8 bytes are left
-  EXPECT_NE(why(list_head(protocol::T_STRUCT, 0xffffffff)), "");
+  EXPECT_THAT(reason(list_header(protocol::T_STRUCT, 100'000'000)), HasSubstr("size limit"));
+  EXPECT_THAT(reason(list_header(protocol::T_STRUCT, 20)), HasSubstr("size limit"));  // 8 bytes are left
+  EXPECT_NE(reason(list_header(protocol::T_STRUCT, 0xffffffff)), "");
   // The same applies to unknown fields, which are skipped.
-  EXPECT_NE(why(list_head(protocol::T_STOP, 100'000'000, 9)), "");
-  EXPECT_NE(why(list_head(protocol::T_I64, 0x20000000, 9)), "");
-  EXPECT_NE(why(std::string{protocol::T_MAP, 0, 9, protocol::T_STOP, protocol::T_STOP, 0x7f, 0, 0, 0}), "");
-  EXPECT_NE(why(std::string{protocol::T_SET, 0, 9, protocol::T_STOP, 0x7f, 0, 0, 0}), "");
-  EXPECT_EQ(why(list_head(protocol::T_STRUCT, 2) + std::string(3, '\0')), "");
+  EXPECT_NE(reason(list_header(protocol::T_STOP, 100'000'000, 9)), "");
+  EXPECT_NE(reason(list_header(protocol::T_I64, 0x20000000, 9)), "");
+  EXPECT_NE(reason(std::string{protocol::T_MAP, 0, 9, protocol::T_STOP, protocol::T_STOP, 0x7f, 0, 0, 0}),
+            "");
+  EXPECT_NE(reason(std::string{protocol::T_SET, 0, 9, protocol::T_STOP, 0x7f, 0, 0, 0}), "");
+  EXPECT_EQ(reason(list_header(protocol::T_STRUCT, 2) + std::string(3, '\0')), "");
 }
 
 TEST(Messages, ReaderIsReusableIndefinitely) {
@@ -200,35 +201,35 @@ TEST(Messages, ReaderIsReusableIndefinitely) {
   wire::Vote vote;
   wire::Vote read;
   vote.xid = std::string(60'000, 'x');
-  const std::string message = a_call(vote);
+  const std::string message = encode_vote(vote);
   for (int i = 0; i < 2000; ++i) ASSERT_EQ(read_vote(reader, message, read), "") << i;  // 120 MB
 }
 
 TEST(Messages, EnforcesContainerLimit) {
-  net::MessageReader reader({.string_bytes_max = 1000, .container_elements_max = 10});
+  net::MessageReader reader({.max_string_bytes = 1000, .max_container_elements = 10});
   const auto votes = [](char count) {
-    return crafted(list_head(protocol::T_STRUCT, static_cast<std::uint32_t>(count)) +
+    return crafted(list_header(protocol::T_STRUCT, static_cast<std::uint32_t>(count)) +
                    std::string(static_cast<std::size_t>(count) + 1, '\0'));
   };
-  EXPECT_EQ(why_refused<wire::Coordinator_votes_args>(reader, votes(10)), "");
-  EXPECT_NE(why_refused<wire::Coordinator_votes_args>(reader, votes(11)), "");
+  EXPECT_EQ(decode_error<wire::Coordinator_votes_args>(reader, votes(10)), "");
+  EXPECT_NE(decode_error<wire::Coordinator_votes_args>(reader, votes(11)), "");
 }
 
 TEST(Messages, EnforcesStringLimit) {
-  net::MessageReader reader({.string_bytes_max = 1000, .container_elements_max = 10});
+  net::MessageReader reader({.max_string_bytes = 1000, .max_container_elements = 10});
   wire::Vote vote;
   wire::Vote read;
   vote.xid = std::string(1000, 'x');
-  EXPECT_EQ(read_vote(reader, a_call(vote), read), "");
+  EXPECT_EQ(read_vote(reader, encode_vote(vote), read), "");
   vote.xid += 'x';
-  EXPECT_NE(read_vote(reader, a_call(vote), read), "");
+  EXPECT_NE(read_vote(reader, encode_vote(vote), read), "");
 }
 
 TEST(Messages, EnforcesNestingLimit) {
   net::MessageReader reader({});
   std::string nested;
   for (int i = 0; i < 100'000; ++i) nested += std::string{protocol::T_STRUCT, 0, 9};
-  EXPECT_NE(why_refused<wire::Coordinator_votes_args>(reader, crafted(nested)), "");
+  EXPECT_NE(decode_error<wire::Coordinator_votes_args>(reader, crafted(nested)), "");
 }
 
 TEST(PendingCalls, TakesEachCallOnce) {

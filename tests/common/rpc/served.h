@@ -22,7 +22,7 @@ namespace vow::rpc {
 using namespace std::chrono_literals;  // NOLINT(google-build-using-namespace): used throughout the tests
 
 // A thread-safe collector of log lines.
-class Lines {
+class LogLines {
  public:
   void add(std::string line) {
     const std::lock_guard lock(mutex_);
@@ -38,16 +38,16 @@ class Lines {
   std::vector<std::string> lines_;
 };
 
-class Served {
+class TestServer {
  public:
-  explicit Served(net::ServerOptions options = {}, HandlerOptions handler = {},
-                  std::size_t tasks_max = 65'536)
-      : loop(coordinator, tasks_max) {
+  explicit TestServer(net::ServerOptions options = {}, HandlerOptions handler = {},
+                      std::size_t max_tasks = 65'536)
+      : loop(coordinator, max_tasks) {
     options.log = [this](std::string line) { lines.add(std::move(line)); };
     server =
         std::make_unique<net::Server>(options, std::make_shared<Handler>(handler, loop, options.io_threads));
   }
-  ~Served() {
+  ~TestServer() {
     if (server) server->stop();
     loop.stop();
   }
@@ -63,7 +63,7 @@ class Served {
   }
 
   testing::ScriptedCoordinator coordinator;
-  Lines lines;
+  LogLines lines;
   testing::ThreadLoop loop;
   std::unique_ptr<net::Server> server;
   std::uint16_t port = 0;
@@ -72,9 +72,9 @@ class Served {
   std::unique_ptr<Client> client;
 };
 
-inline txn::Xid some_xid(std::uint32_t sequence = 1) {
+inline txn::Xid sample_xid(std::uint32_t sequence = 1) {
   txn::Xid xid;
-  xid.cell = 7;
+  xid.cluster_id = 7;
   xid.incarnation = 3;
   xid.term = 2;
   xid.timeout_s = 30;
@@ -84,9 +84,9 @@ inline txn::Xid some_xid(std::uint32_t sequence = 1) {
   return xid;
 }
 
-inline wire::Vote some_vote(std::uint32_t sequence = 1) {
+inline wire::Vote sample_vote(std::uint32_t sequence = 1) {
   wire::Vote vote;
-  vote.xid = txn::to_string(some_xid(sequence));
+  vote.xid = txn::to_string(sample_xid(sequence));
   vote.branch = "pay-1";
   vote.nonce = 99;
   vote.resource = "payments-db";
@@ -95,16 +95,16 @@ inline wire::Vote some_vote(std::uint32_t sequence = 1) {
   return vote;
 }
 
-inline wire::Begin some_begin() {
-  wire::Begin begin;
+inline wire::BeginRequest sample_begin() {
+  wire::BeginRequest begin;
   begin.timeout_s = 30;
   return begin;
 }
 
-inline wire::Preparation some_preparation() {
+inline wire::Preparation sample_preparation() {
   wire::Preparation preparation;
-  preparation.branch = some_vote().branch;
-  preparation.nonce = some_vote().nonce;
+  preparation.branch = sample_vote().branch;
+  preparation.nonce = sample_vote().nonce;
   return preparation;
 }
 

@@ -16,41 +16,42 @@ namespace {
 using namespace std::chrono_literals;
 
 const std::string some_xid =
-    txn::to_string(txn::Xid{.cell = 7, .incarnation = 1, .term = 2, .timeout_s = 60, .sequence = 9});
+    txn::to_string(txn::Xid{.cluster_id = 7, .incarnation = 1, .term = 2, .timeout_s = 60, .sequence = 9});
 
 TEST(Preparation, NameFitsDatabaseLimit) {
-  const preparation longest{some_xid, "0123456789", txn::nonce_max};
+  const preparation longest{some_xid, "0123456789", txn::max_nonce};
   EXPECT_EQ(longest.name().size(), 64u);
   EXPECT_EQ(longest.name(), "vow." + some_xid + ".0123456789.vvvvvvvv");
 }
 
 TEST(Preparation, ParsesOwnName) {
-  for (const std::uint64_t nonce : {std::uint64_t{1}, std::uint64_t{12'345'678'901}, txn::nonce_max}) {
+  for (const std::uint64_t nonce : {std::uint64_t{1}, std::uint64_t{12'345'678'901}, txn::max_nonce}) {
     const preparation original{some_xid, "a-b_9", nonce};
-    preparation read;
-    ASSERT_TRUE(preparation::parse(original.name(), read));
-    EXPECT_EQ(read, original);
+    preparation parsed;
+    ASSERT_TRUE(preparation::parse(original.name(), parsed));
+    EXPECT_EQ(parsed, original);
   }
 }
 
 TEST(Preparation, RejectsForeignNames) {
-  const std::string good = preparation{some_xid, "a", 1}.name();
-  preparation read;
-  ASSERT_TRUE(preparation::parse(good, read));
-  EXPECT_FALSE(preparation::parse("", read));
-  EXPECT_FALSE(preparation::parse("xa-4711", read));
-  EXPECT_FALSE(preparation::parse("Vow" + good.substr(3), read));
-  EXPECT_FALSE(preparation::parse(good + "0", read));
-  EXPECT_FALSE(preparation::parse(preparation({some_xid, "a", 0}).name(), read)) << "0 is not a valid nonce";
-  EXPECT_FALSE(preparation::parse(preparation({std::string(40, 'z'), "a", 1}).name(), read));
-  EXPECT_FALSE(preparation::parse(preparation({some_xid, "", 1}).name(), read));
-  EXPECT_FALSE(preparation::parse(preparation({some_xid, "A", 1}).name(), read));
-  for (std::size_t size = 0; size < good.size(); ++size)
-    EXPECT_FALSE(preparation::parse(good.substr(0, size), read));
-  for (std::size_t dot = good.find('.'); dot != std::string::npos; dot = good.find('.', dot + 1)) {
-    std::string other = good;
+  const std::string valid = preparation{some_xid, "a", 1}.name();
+  preparation parsed;
+  ASSERT_TRUE(preparation::parse(valid, parsed));
+  EXPECT_FALSE(preparation::parse("", parsed));
+  EXPECT_FALSE(preparation::parse("xa-4711", parsed));
+  EXPECT_FALSE(preparation::parse("Vow" + valid.substr(3), parsed));
+  EXPECT_FALSE(preparation::parse(valid + "0", parsed));
+  EXPECT_FALSE(preparation::parse(preparation({some_xid, "a", 0}).name(), parsed))
+      << "0 is not a valid nonce";
+  EXPECT_FALSE(preparation::parse(preparation({std::string(40, 'z'), "a", 1}).name(), parsed));
+  EXPECT_FALSE(preparation::parse(preparation({some_xid, "", 1}).name(), parsed));
+  EXPECT_FALSE(preparation::parse(preparation({some_xid, "A", 1}).name(), parsed));
+  for (std::size_t size = 0; size < valid.size(); ++size)
+    EXPECT_FALSE(preparation::parse(valid.substr(0, size), parsed));
+  for (std::size_t dot = valid.find('.'); dot != std::string::npos; dot = valid.find('.', dot + 1)) {
+    std::string other = valid;
     other[dot] = '-';
-    EXPECT_FALSE(preparation::parse(other, read)) << other;
+    EXPECT_FALSE(preparation::parse(other, parsed)) << other;
   }
 }
 
@@ -60,7 +61,7 @@ TEST(Paths, DependOnlyOnCallAndResource) {
        {root_path, call_path(root_path, 1), call_path(root_path, 2), call_path(call_path(root_path, 1), 1)}) {
     for (const char* resource : {"stock-db", "orders-db"}) {
       const std::string name = branch_name(path, resource);
-      EXPECT_TRUE(txn::BranchName::from(name).has_value()) << name;
+      EXPECT_TRUE(txn::BranchName::parse(name).has_value()) << name;
       EXPECT_EQ(name, branch_name(path, resource));
       names.insert(name);
     }
@@ -68,38 +69,38 @@ TEST(Paths, DependOnlyOnCallAndResource) {
   EXPECT_EQ(names.size(), 8u);
 }
 
-class MinterTest : public ::testing::Test {
+class XidGeneratorTest : public ::testing::Test {
  protected:
-  const Minter::Instant begin_{std::chrono::hours(1)};
-  Minter minter_{{.cell = 7,
-                  .incarnation = 3,
-                  .term = Term(2),
-                  .number = txn::session_number(Term(2), 5),
-                  .timeout_s_max = 100},
-                 1'000'000,
-                 begin_};
+  const XidGenerator::Instant start_{std::chrono::hours(1)};
+  XidGenerator generator_{{.cluster_id = 7,
+                           .incarnation = 3,
+                           .term = Term(2),
+                           .number = txn::session_number(Term(2), 5),
+                           .max_timeout_s = 100},
+                          1'000'000,
+                          start_};
 };
 
-TEST_F(MinterTest, GeneratesUniqueXids) {
-  const auto first = minter_.next(1s, begin_);
-  const auto second = minter_.next(1s, begin_);
+TEST_F(XidGeneratorTest, GeneratesUniqueXids) {
+  const auto first = generator_.next(1s, start_);
+  const auto second = generator_.next(1s, start_);
   EXPECT_EQ(first->session, 5u);
   EXPECT_EQ(first->term, 2u);
   EXPECT_NE(first, second);
 }
 
-TEST_F(MinterTest, ExtrapolatesLeaderClock) {
-  EXPECT_EQ(minter_.next(1s, begin_ + 250ms)->begin_ms, 1'000'250u);
-  minter_.clock(1'000'300, begin_ + 260ms);
-  EXPECT_EQ(minter_.next(1s, begin_ + 270ms)->begin_ms, 1'000'310u);
-  minter_.clock(900'000, begin_ + 280ms);
-  EXPECT_EQ(minter_.next(1s, begin_ + 280ms)->begin_ms, 1'000'320u) << "the clock must be monotonic";
+TEST_F(XidGeneratorTest, ExtrapolatesLeaderClock) {
+  EXPECT_EQ(generator_.next(1s, start_ + 250ms)->begin_ms, 1'000'250u);
+  generator_.update_clock(1'000'300, start_ + 260ms);
+  EXPECT_EQ(generator_.next(1s, start_ + 270ms)->begin_ms, 1'000'310u);
+  generator_.update_clock(900'000, start_ + 280ms);
+  EXPECT_EQ(generator_.next(1s, start_ + 280ms)->begin_ms, 1'000'320u) << "the clock must be monotonic";
 }
 
-TEST_F(MinterTest, RoundsUpAndCapsTimeout) {
-  EXPECT_EQ(minter_.next(1ms, begin_)->timeout_s, 1u);
-  EXPECT_EQ(minter_.next(1'001ms, begin_)->timeout_s, 2u);
-  EXPECT_EQ(minter_.next(1h, begin_)->timeout_s, 100u);
+TEST_F(XidGeneratorTest, RoundsUpAndCapsTimeout) {
+  EXPECT_EQ(generator_.next(1ms, start_)->timeout_s, 1u);
+  EXPECT_EQ(generator_.next(1'001ms, start_)->timeout_s, 2u);
+  EXPECT_EQ(generator_.next(1h, start_)->timeout_s, 100u);
 }
 
 }  // namespace

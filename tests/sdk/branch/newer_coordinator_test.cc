@@ -9,45 +9,45 @@ namespace {
 
 TEST(NewerCoordinator, RejectsUnknownCommand) {
   const auto unknown = static_cast<txn::Action>(9);
-  rpc::Served served;
-  bool serves = false;  // accessed only on the event loop, like command_sent
-  bool is_asked = false;
-  served.coordinator.on_open_session = [&](const services::OpenSession& request) {
-    serves = !request.serves.empty();
-    is_asked = false;  // a command sent on an abandoned session is lost
-    return services::SessionOpened{.session = txn::session_number(Term(2), 5),
-                                   .cell = 7,
-                                   .incarnation = 3,
-                                   .term = Term(2),
-                                   .clock_ms = 1'700'000'000'000,
-                                   .expires_after_ms = 30'000,
-                                   .timeout_s_max = 3'600};
+  rpc::TestServer server;
+  bool has_resources = false;  // accessed only on the event loop, like command_sent
+  bool command_sent = false;
+  server.coordinator.on_open_session = [&](const services::OpenSessionRequest& request) {
+    has_resources = !request.resources.empty();
+    command_sent = false;  // a command sent on an abandoned session is lost
+    return services::OpenSessionResponse{.session = txn::session_number(Term(2), 5),
+                                         .cluster_id = 7,
+                                         .incarnation = 3,
+                                         .term = Term(2),
+                                         .clock_ms = 1'700'000'000'000,
+                                         .expires_after_ms = 30'000,
+                                         .max_timeout_s = 3'600};
   };
-  served.coordinator.on_poll = [&](const auto&, const services::PollDone& done) {
-    if (!serves || std::exchange(is_asked, true)) return;  // leave the poll pending
-    const txn::Preparation prepared{*txn::BranchName::from("a"), txn::Nonce(9)};
-    const txn::Preparation shared{*txn::BranchName::from("b"), {}};
-    done(services::Polled{.clock_ms = 1'700'000'000'000,
-                          .term = Term(2),
-                          .commands = {{unknown, rpc::some_xid(), prepared, "stock-db", 1},
-                                       {unknown, rpc::some_xid(), shared, "stock-db", 1}}});
+  server.coordinator.on_poll = [&](const auto&, const services::PollCallback& done) {
+    if (!has_resources || std::exchange(command_sent, true)) return;  // leave the poll pending
+    const txn::Preparation prepared{*txn::BranchName::parse("a"), txn::Nonce(9)};
+    const txn::Preparation shared{*txn::BranchName::parse("b"), {}};
+    done(services::PollResponse{.clock_ms = 1'700'000'000'000,
+                                .term = Term(2),
+                                .commands = {{unknown, rpc::sample_xid(), prepared, "stock-db", 1},
+                                             {unknown, rpc::sample_xid(), shared, "stock-db", 1}}});
   };
-  served.start();
-  std::atomic<int> refusals = 0;
-  Shelf shelf(Shelf::Ages::as_they_are);
-  const std::string name = preparation{to_string(rpc::some_xid()), "a", 9}.name();
-  shelf.prepare(name, {{"thing", 1}});
+  server.start();
+  std::atomic<int> rejections = 0;
+  FakeStore store(FakeStore::Ages::actual);
+  const std::string name = preparation{to_string(rpc::sample_xid()), "a", 9}.name();
+  store.prepare(name, {{"thing", 1}});
   {
     client_options options;
-    options.coordinators = {"127.0.0.1:" + std::to_string(served.port)};
+    options.endpoints = {"127.0.0.1:" + std::to_string(server.port)};
     options.log = [&](log_level, std::string_view line) {
-      if (line.find("unsupported command (action 9)") != std::string_view::npos) ++refusals;
+      if (line.find("unsupported command (action 9)") != std::string_view::npos) ++rejections;
     };
     client process(options);
-    const ShelfResource stock(process, "stock-db", shelf);
-    EXPECT_TRUE(eventually([&] { return refusals >= 2; }));
+    const FakeResource stock(process, "stock-db", store);
+    EXPECT_TRUE(eventually([&] { return rejections >= 2; }));
   }
-  EXPECT_EQ(shelf.prepared(), 1u) << "the branch must stay prepared";
+  EXPECT_EQ(store.prepared(), 1u) << "the branch must stay prepared";
 }
 
 }  // namespace

@@ -13,55 +13,56 @@
 namespace vow::sdk {
 namespace {
 
-using EndedByThemselves = World;
+using LocallyFinishedBranches = ClusterFixture;
 
-TEST_F(EndedByThemselves, AreReportedWithoutDatabaseLookup) {
-  Shelf shelf;
-  std::atomic<int> ends = 0;
-  shelf.fails([&](Shelf::Step step, const std::string&) { ends += step == Shelf::Step::commit ? 1 : 0; });
-  client with(options());
-  ShelfResource on(with, "shelf", shelf);
+TEST_F(LocallyFinishedBranches, AreReportedWithoutDatabaseLookup) {
+  FakeStore store;
+  std::atomic<int> commits = 0;
+  store.set_fault_hook(
+      [&](FakeStore::Step step, const std::string&) { commits += step == FakeStore::Step::commit ? 1 : 0; });
+  client app(options());
+  FakeResource stock(app, "shelf", store);
   constexpr int threads = 4;
-  constexpr int each = 50;
-  std::vector<std::thread> working;
+  constexpr int per_thread = 50;
+  std::vector<std::thread> workers;
   for (int i = 0; i < threads; ++i) {
-    working.emplace_back([&] {
-      for (int n = 0; n < each; ++n) with.run("add", [&](tx& in) { on.in(in).add("pens", 1); });
+    workers.emplace_back([&] {
+      for (int n = 0; n < per_thread; ++n) app.run("add", [&](tx& txn) { stock.enlist(txn).add("pens", 1); });
     });
   }
-  for (std::thread& one : working) one.join();
+  for (std::thread& worker : workers) worker.join();
   EXPECT_TRUE(eventually([&] { return unfinished() == 0; }));
-  EXPECT_EQ(shelf.stock("pens"), threads * each);
-  EXPECT_EQ(ends, threads * each);
+  EXPECT_EQ(store.stock("pens"), threads * per_thread);
+  EXPECT_EQ(commits, threads * per_thread);
 }
 
-TEST_F(EndedByThemselves, AreReportedBeforeShutdown) {
-  Shelf one;
-  Shelf other;
+TEST_F(LocallyFinishedBranches, AreReportedBeforeShutdown) {
+  FakeStore first_store;
+  FakeStore second_store;
   {
-    client with(options());
-    ShelfResource in_one(with, "one", one);
-    ShelfResource in_other(with, "other", other);
+    client app(options());
+    FakeResource first_db(app, "one", first_store);
+    FakeResource second_db(app, "other", second_store);
     for (int n = 0; n < 10; ++n) {
-      with.run("add", [&](tx& in) {
-        in_one.in(in).add("pens", 1);
-        in_other.in(in).add("pens", 1);
+      app.run("add", [&](tx& txn) {
+        first_db.enlist(txn).add("pens", 1);
+        second_db.enlist(txn).add("pens", 1);
       });
     }
   }
   EXPECT_TRUE(eventually([&] { return unfinished() == 0; }));
 }
 
-TEST(EndedBranches, RemembersOutcomesUpToLimit) {
-  EndedBranches ended;
-  ended.add("first", wire::Action::commit);
-  EXPECT_TRUE(ended.has("first", wire::Action::commit));
-  EXPECT_FALSE(ended.has("first", wire::Action::rollback));
-  EXPECT_FALSE(ended.has("second", wire::Action::commit));
-  for (std::size_t i = 0; i < EndedBranches::kept_max; ++i)
-    ended.add(std::to_string(i), wire::Action::rollback);
-  EXPECT_FALSE(ended.has("first", wire::Action::commit));
-  EXPECT_TRUE(ended.has("0", wire::Action::rollback));
+TEST(RecentBranches, RemembersOutcomesUpToLimit) {
+  RecentBranches recent;
+  recent.add("first", wire::Action::commit);
+  EXPECT_TRUE(recent.contains("first", wire::Action::commit));
+  EXPECT_FALSE(recent.contains("first", wire::Action::rollback));
+  EXPECT_FALSE(recent.contains("second", wire::Action::commit));
+  for (std::size_t i = 0; i < RecentBranches::capacity; ++i)
+    recent.add(std::to_string(i), wire::Action::rollback);
+  EXPECT_FALSE(recent.contains("first", wire::Action::commit));
+  EXPECT_TRUE(recent.contains("0", wire::Action::rollback));
 }
 
 }  // namespace

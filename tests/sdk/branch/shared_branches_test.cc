@@ -12,219 +12,224 @@ namespace vow::sdk {
 namespace {
 
 using namespace std::chrono_literals;
-using Step = Shelf::Step;
+using Step = FakeStore::Step;
 
-class ShareTest : public World {
+class ShareTest : public ClusterFixture {
  protected:
   ShareTest() {
     connect(shop_);
     connect(payments_);
   }
   // Debits the account. Stores the transaction's running total in `total`, unless that is null.
-  reply pay(client& service, ShelfResource& accounts, const headers& request, int* so_far = nullptr) {
-    const auto work = [&](tx& in) {
-      accounts.in(in).add("money", -10);
-      if (so_far != nullptr) *so_far = accounts.in(in).added("money");
+  reply pay(client& service, FakeResource& accounts, const headers& request, int* total = nullptr) {
+    const auto work = [&](tx& txn) {
+      accounts.enlist(txn).add("money", -10);
+      if (total != nullptr) *total = accounts.enlist(txn).added("money");
     };
     return service.serve("pay", request, work, {.share = true});
   }
-  void order(tx& in, int* so_far = nullptr) {
-    call paying = in.call();
-    paying.answered(pay(payments_, accounts_, paying.headers(), so_far).headers);
+  void order(tx& txn, int* total = nullptr) {
+    call payment_call = txn.call();
+    payment_call.complete(pay(payments_, accounts_, payment_call.headers(), total).headers);
   }
-  void expect_money(int amount) {
-    EXPECT_TRUE(eventually([&] { return account_shelf_.prepared() == 0 && ShelfBranch::alive == 0; }));
-    EXPECT_EQ(account_shelf_.stock("money"), amount);
+  void expect_balance(int amount) {
+    EXPECT_TRUE(eventually([&] { return account_store_.prepared() == 0 && FakeBranch::alive == 0; }));
+    EXPECT_EQ(account_store_.stock("money"), amount);
     EXPECT_TRUE(eventually([&] { return unfinished() == 0; }));
   }
 
-  Shelf account_shelf_;
+  FakeStore account_store_;
   client shop_{options("shop")};
   client payments_{options("payments")};
-  ShelfResource accounts_{payments_, "accounts-db", account_shelf_};
+  FakeResource accounts_{payments_, "accounts-db", account_store_};
 };
 
 TEST_F(ShareTest, CallSeesEarlierWrites) {
-  int so_far = 0;
-  shop_.run("order", [&](tx& in) {
-    order(in, &so_far);
-    EXPECT_EQ(so_far, -10);
-    order(in, &so_far);
-    EXPECT_EQ(so_far, -20);
-    EXPECT_EQ(account_shelf_.prepared(), 0u) << "a shared branch is prepared only at commit";
+  int total = 0;
+  shop_.run("order", [&](tx& txn) {
+    order(txn, &total);
+    EXPECT_EQ(total, -10);
+    order(txn, &total);
+    EXPECT_EQ(total, -20);
+    EXPECT_EQ(account_store_.prepared(), 0u) << "a shared branch is prepared only at commit";
   });
-  expect_money(-20);
+  expect_balance(-20);
 }
 
 TEST_F(ShareTest, CommitsSequentialTransactions) {
   for (int i = 0; i < 50; ++i) {
-    shop_.run("order", [&](tx& in) {
-      order(in);
-      order(in);
+    shop_.run("order", [&](tx& txn) {
+      order(txn);
+      order(txn);
     });
   }
-  expect_money(-1'000);
+  expect_balance(-1'000);
 }
 
 TEST_F(ShareTest, HasNoEffectOnInitiator) {
-  payments_.run("pay", {.share = true}, [&](tx& in) { accounts_.in(in).add("money", -10); });
-  expect_money(-10);
+  payments_.run("pay", {.share = true}, [&](tx& txn) { accounts_.enlist(txn).add("money", -10); });
+  expect_balance(-10);
 }
 
 TEST_F(ShareTest, DeduplicatesRetriedCall) {
-  shop_.run("order", [&](tx& in) {
-    call paying = in.call();
-    const reply first = pay(payments_, accounts_, paying.headers());
-    const reply second = pay(payments_, accounts_, paying.headers());
-    EXPECT_TRUE(second.repeated);
+  shop_.run("order", [&](tx& txn) {
+    call payment_call = txn.call();
+    const reply first = pay(payments_, accounts_, payment_call.headers());
+    const reply second = pay(payments_, accounts_, payment_call.headers());
+    EXPECT_TRUE(second.replayed);
     EXPECT_EQ(first.headers, second.headers);
-    paying.answered(second.headers);
+    payment_call.complete(second.headers);
   });
-  expect_money(-10);
+  expect_balance(-10);
 }
 
 TEST_F(ShareTest, RollsBackIfCallerThrows) {
   EXPECT_THROW(shop_.run("order",
-                         [&](tx& in) {
-                           order(in);
+                         [&](tx& txn) {
+                           order(txn);
                            throw std::logic_error("application error");
                          }),
                std::logic_error);
-  expect_money(0);
+  expect_balance(0);
 }
 
 TEST_F(ShareTest, RejectsCallAfterRollback) {
-  tx in = shop_.begin("order");
-  const std::string xid = in.xid();
-  const headers late = in.call().headers();
-  shop_.rollback(in);
+  tx txn = shop_.begin("order");
+  const std::string xid = txn.xid();
+  const headers late = txn.call().headers();
+  shop_.rollback(txn);
   ASSERT_EQ(shop_.wait(xid, 30s), outcome::rolled_back);
   EXPECT_THROW((void)pay(payments_, accounts_, late), rolled_back);
-  expect_money(0);
+  expect_balance(0);
 }
 
 TEST_F(ShareTest, RollsBackIfLaterCallThrows) {
   EXPECT_THROW(shop_.run("order",
-                         [&](tx& in) {
-                           order(in);
-                           account_shelf_.fails([](Step step, const std::string&) {
+                         [&](tx& txn) {
+                           order(txn);
+                           account_store_.set_fault_hook([](Step step, const std::string&) {
                              if (step == Step::work) throw std::logic_error("no such account");
                            });
-                           order(in);
+                           order(txn);
                          }),
                std::logic_error);
-  expect_money(0);
+  expect_balance(0);
 }
 
 TEST_F(ShareTest, RollsBackIfCallerIgnoresFailedCall) {
   int attempts = 0;
-  EXPECT_THROW(shop_.run("order", {.retry = retry::never()},
-                         [&](tx& in) {
-                           ++attempts;
-                           order(in);
-                           account_shelf_.fails([](Step step, const std::string&) {
-                             if (step == Step::work) throw std::logic_error("no such account");
-                           });
-                           call paying = in.call();
-                           EXPECT_THROW((void)pay(payments_, accounts_, paying.headers()), std::logic_error);
-                           paying.answered({{std::string(branches_header), "1"}});  // falsely reports no branches
-                         }),
-               rolled_back);
-  expect_money(0);
+  EXPECT_THROW(
+      shop_.run(
+          "order", {.retry = retry::never()},
+          [&](tx& txn) {
+            ++attempts;
+            order(txn);
+            account_store_.set_fault_hook([](Step step, const std::string&) {
+              if (step == Step::work) throw std::logic_error("no such account");
+            });
+            call payment_call = txn.call();
+            EXPECT_THROW((void)pay(payments_, accounts_, payment_call.headers()), std::logic_error);
+            payment_call.complete({{std::string(branches_header), "1"}});  // falsely reports no branches
+          }),
+      rolled_back);
+  expect_balance(0);
 }
 
 TEST_F(ShareTest, RollsBackIfPrepareFails) {
-  account_shelf_.fails([](Step step, const std::string&) {
+  account_store_.set_fault_hook([](Step step, const std::string&) {
     if (step == Step::prepare) throw std::runtime_error("disk full");
   });
-  EXPECT_THROW(shop_.run("order", {.retry = retry::never()}, [&](tx& in) { order(in); }), rolled_back);
-  expect_money(0);
+  EXPECT_THROW(shop_.run("order", {.retry = retry::never()}, [&](tx& txn) { order(txn); }), rolled_back);
+  expect_balance(0);
 }
 
 TEST_F(ShareTest, RollsBackIfLaterCallReachesAnotherInstance) {
   client other{options("payments, another instance")};
-  ShelfResource accounts{other, "accounts-db", account_shelf_};
+  FakeResource accounts{other, "accounts-db", account_store_};
   EXPECT_THROW(shop_.run("order", {.retry = retry::never()},
-                         [&](tx& in) {
-                           order(in);
-                           call paying = in.call();
-                           paying.answered(pay(other, accounts, paying.headers()).headers);
+                         [&](tx& txn) {
+                           order(txn);
+                           call payment_call = txn.call();
+                           payment_call.complete(pay(other, accounts, payment_call.headers()).headers);
                          }),
                rolled_back);
-  expect_money(0);
+  expect_balance(0);
 }
 
 TEST_F(ShareTest, RollsBackIfInstanceExitsBeforeCommit) {
   auto passing = std::make_unique<client>(options("payments, passing"));
-  auto accounts = std::make_unique<ShelfResource>(*passing, "passing-db", account_shelf_);
+  auto accounts = std::make_unique<FakeResource>(*passing, "passing-db", account_store_);
   EXPECT_THROW(shop_.run("order", {.timeout = 2s, .retry = retry::never()},
-                         [&](tx& in) {
-                           call paying = in.call();
-                           paying.answered(pay(*passing, *accounts, paying.headers()).headers);
+                         [&](tx& txn) {
+                           call payment_call = txn.call();
+                           payment_call.complete(pay(*passing, *accounts, payment_call.headers()).headers);
                            accounts.reset();
                            passing.reset();
                          }),
                rolled_back);
-  EXPECT_EQ(account_shelf_.stock("money"), 0);
-  EXPECT_EQ(ShelfBranch::alive, 0);
+  EXPECT_EQ(account_store_.stock("money"), 0);
+  EXPECT_EQ(FakeBranch::alive, 0);
 }
 
 TEST_F(ShareTest, RollsBackAtDeadlineWithoutCoordinator) {
   EXPECT_THROW(shop_.run("order", {.timeout = 3s},
-                         [&](tx& in) {
-                           order(in);
-                           cell_.stop(0);
+                         [&](tx& txn) {
+                           order(txn);
+                           cluster_.stop(0);
                            throw std::logic_error("application error");
                          }),
                std::logic_error);
-  EXPECT_TRUE(eventually([] { return ShelfBranch::alive == 0; }));
-  EXPECT_EQ(account_shelf_.stock("money"), 0);
+  EXPECT_TRUE(eventually([] { return FakeBranch::alive == 0; }));
+  EXPECT_EQ(account_store_.stock("money"), 0);
 }
 
 TEST_F(ShareTest, RollsBackImmediatelyOnLeaderChange) {
-  client_options patient = options("patient");
-  patient.recovery_interval = std::chrono::hours(1);
-  client bank(patient);
-  ShelfResource accounts(bank, "bank-db", account_shelf_);
-  ASSERT_TRUE(eventually([&] { return account_shelf_.looks > 0; })) << "the initial recovery scan did not run";
-  const auto place = [&](tx& in) {
-    call paying = in.call();
-    paying.answered(pay(bank, accounts, paying.headers()).headers);
-    cell_.stop(0);
-    cell_.start(0);
-    EXPECT_TRUE(eventually([] { return ShelfBranch::alive == 0; })) << "the branch was not rolled back before its deadline";
+  client_options no_recovery = options("patient");
+  no_recovery.recovery_interval = std::chrono::hours(1);
+  client bank(no_recovery);
+  FakeResource accounts(bank, "bank-db", account_store_);
+  ASSERT_TRUE(eventually([&] { return account_store_.scans > 0; }))
+      << "the initial recovery scan did not run";
+  const auto place_order = [&](tx& txn) {
+    call payment_call = txn.call();
+    payment_call.complete(pay(bank, accounts, payment_call.headers()).headers);
+    cluster_.stop(0);
+    cluster_.start(0);
+    EXPECT_TRUE(eventually([] { return FakeBranch::alive == 0; }))
+        << "the branch was not rolled back before its deadline";
   };
-  EXPECT_THROW(shop_.run("order", {.retry = retry::never()}, place), rolled_back);
-  EXPECT_EQ(account_shelf_.stock("money"), 0);
+  EXPECT_THROW(shop_.run("order", {.retry = retry::never()}, place_order), rolled_back);
+  EXPECT_EQ(account_store_.stock("money"), 0);
 }
 
 // The instance has a new session by the time of the rollback, so the coordinator does not know which instance
 // holds the branch.
 TEST_F(ShareTest, RollsBackIfCommandReachesAnotherInstance) {
   client other{options("payments, another instance")};
-  ShelfResource accounts{other, "accounts-db", account_shelf_};
+  FakeResource accounts{other, "accounts-db", account_store_};
   for (int i = 0; i < 4; ++i) {  // commands go to instances round-robin
-    std::optional<ShelfResource> more;
+    std::optional<FakeResource> extra;
     EXPECT_THROW(shop_.run("order",
-                           [&](tx& in) {
-                             order(in);
-                             more.emplace(payments_, "more-db", account_shelf_);
+                           [&](tx& txn) {
+                             order(txn);
+                             extra.emplace(payments_, "more-db", account_store_);
                              std::this_thread::sleep_for(100ms);
                              throw std::logic_error("application error");
                            }),
                  std::logic_error);
-    EXPECT_TRUE(eventually([] { return ShelfBranch::alive == 0; })) << "the branch was not rolled back before its deadline";
+    EXPECT_TRUE(eventually([] { return FakeBranch::alive == 0; }))
+        << "the branch was not rolled back before its deadline";
   }
-  EXPECT_EQ(account_shelf_.stock("money"), 0);
+  EXPECT_EQ(account_store_.stock("money"), 0);
 }
 
 TEST_F(ShareTest, AllowsReadOnlyBranch) {
-  shop_.run("look", [&](tx& in) {
-    call looking = in.call();
-    const auto work = [&](tx& within) { (void)accounts_.in(within); };
-    looking.answered(payments_.serve("look", looking.headers(), work, {.share = true}).headers);
+  shop_.run("look", [&](tx& txn) {
+    call read_call = txn.call();
+    const auto work = [&](tx& sub_txn) { (void)accounts_.enlist(sub_txn); };
+    read_call.complete(payments_.serve("look", read_call.headers(), work, {.share = true}).headers);
   });
-  expect_money(0);
+  expect_balance(0);
 }
 
 }  // namespace

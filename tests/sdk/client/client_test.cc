@@ -16,57 +16,57 @@ namespace {
 
 using namespace std::chrono_literals;
 using ::testing::HasSubstr;
-using Step = Shelf::Step;
+using Step = FakeStore::Step;
 
-class ClientTest : public World {
+class ClientTest : public ClusterFixture {
  protected:
   // Moves one item between the resources.
-  static void move(ShelfResource& from, ShelfResource& to, tx& in) {
-    from.in(in).add("thing", -1);
-    to.in(in).add("thing", 1);
+  static void move(FakeResource& from, FakeResource& to, tx& txn) {
+    from.enlist(txn).add("thing", -1);
+    to.enlist(txn).add("thing", 1);
   }
 
-  Shelf stock_shelf_;
-  Shelf order_shelf_;
+  FakeStore stock_store_;
+  FakeStore order_store_;
 };
 
 class OneClient : public ClientTest {
  protected:
   OneClient() { connect(client_); }
   void expect_moved(int times) {
-    EXPECT_EQ(stock_shelf_.stock("thing"), -times);
-    EXPECT_EQ(order_shelf_.stock("thing"), times);
-    EXPECT_EQ(stock_shelf_.prepared() + order_shelf_.prepared(), 0u);
+    EXPECT_EQ(stock_store_.stock("thing"), -times);
+    EXPECT_EQ(order_store_.stock("thing"), times);
+    EXPECT_EQ(stock_store_.prepared() + order_store_.prepared(), 0u);
   }
 
   client client_{options()};
-  ShelfResource stock_{client_, "stock-db", stock_shelf_};
-  ShelfResource orders_{client_, "orders-db", order_shelf_};
+  FakeResource stock_{client_, "stock-db", stock_store_};
+  FakeResource orders_{client_, "orders-db", order_store_};
 };
 
 // A stop request prevents new work, but the caller still needs the outcome of a commit in flight.
 TEST_F(OneClient, AwaitsInFlightCommitWhenStopped) {
   for (int i = 0; i < 20; ++i) {
     std::stop_source stop;
-    order_shelf_.fails([&](Step step, const std::string&) {
+    order_store_.set_fault_hook([&](Step step, const std::string&) {
       if (step == Step::prepare) stop.request_stop();
     });
-    client_.run("move", {.stop = stop.get_token()}, [&](tx& in) { move(stock_, orders_, in); });
+    client_.run("move", {.stop = stop.get_token()}, [&](tx& txn) { move(stock_, orders_, txn); });
   }
-  order_shelf_.fails({});
+  order_store_.set_fault_hook({});
   expect_moved(20);
 }
 
 TEST_F(OneClient, CommitsBothOrNeither) {
-  const int answer = client_.run("move", [&](tx& in) {
-    move(stock_, orders_, in);
+  const int value = client_.run("move", [&](tx& txn) {
+    move(stock_, orders_, txn);
     return 7;
   });
-  EXPECT_EQ(answer, 7);
+  EXPECT_EQ(value, 7);
   expect_moved(1);
   EXPECT_THROW(client_.run("move",
-                           [&](tx& in) {
-                             move(stock_, orders_, in);
+                           [&](tx& txn) {
+                             move(stock_, orders_, txn);
                              throw std::logic_error("application error");
                            }),
                std::logic_error);
@@ -74,52 +74,52 @@ TEST_F(OneClient, CommitsBothOrNeither) {
 }
 
 TEST_F(OneClient, ReportsFinishedBranches) {
-  for (int i = 0; i < 100; ++i) client_.run("move", [&](tx& in) { move(stock_, orders_, in); });
+  for (int i = 0; i < 100; ++i) client_.run("move", [&](tx& txn) { move(stock_, orders_, txn); });
   expect_moved(100);
   EXPECT_TRUE(eventually([&] { return unfinished() == 0; }));
 }
 
 TEST_F(OneClient, SkipsCoordinatorIfNothingWasWritten) {
-  client_.run("look", [&](tx& in) { (void)stock_.in(in); });
+  client_.run("look", [&](tx& txn) { (void)stock_.enlist(txn); });
   client_.run("nothing", [](tx&) {});
-  EXPECT_EQ(cell_.figures().votes, 0u);
+  EXPECT_EQ(cluster_.stats().votes, 0u);
 }
 
 TEST_F(OneClient, CommitsAlongsideReadOnlyBranch) {
-  client_.run("take", [&](tx& in) {
-    (void)orders_.in(in);
-    stock_.in(in).add("thing", -1);
+  client_.run("take", [&](tx& txn) {
+    (void)orders_.enlist(txn);
+    stock_.enlist(txn).add("thing", -1);
   });
-  EXPECT_EQ(stock_shelf_.stock("thing"), -1);
-  EXPECT_EQ(cell_.figures().votes, 1u);
+  EXPECT_EQ(stock_store_.stock("thing"), -1);
+  EXPECT_EQ(cluster_.stats().votes, 1u);
 }
 
 TEST_F(OneClient, RollsBackIfPrepareFails) {
-  order_shelf_.fails([](Step step, const std::string&) {
+  order_store_.set_fault_hook([](Step step, const std::string&) {
     if (step == Step::prepare) throw std::runtime_error("disk full");
   });
-  EXPECT_THROW(client_.run("move", [&](tx& in) { move(stock_, orders_, in); }), std::runtime_error);
+  EXPECT_THROW(client_.run("move", [&](tx& txn) { move(stock_, orders_, txn); }), std::runtime_error);
   expect_moved(0);
 }
 
 TEST_F(OneClient, RetriesTransientErrors) {
   std::atomic<int> deadlocks{2};
-  order_shelf_.fails([&](Step step, const std::string&) {
+  order_store_.set_fault_hook([&](Step step, const std::string&) {
     if (step == Step::work && deadlocks-- > 0) throw std::runtime_error("deadlock");
   });
   int attempts = 0;
-  client_.run("move", [&](tx& in) {
+  client_.run("move", [&](tx& txn) {
     ++attempts;
-    move(stock_, orders_, in);
+    move(stock_, orders_, txn);
   });
   EXPECT_EQ(attempts, 3);
   expect_moved(1);
 
   deadlocks = 100;
   attempts = 0;
-  const auto last = client_.try_run("move", {.retry = retry::exponential(4, 1ms)}, [&](tx& in) {
+  const auto last = client_.try_run("move", {.retry = retry::exponential(4, 1ms)}, [&](tx& txn) {
     ++attempts;
-    move(stock_, orders_, in);
+    move(stock_, orders_, txn);
   });
   EXPECT_EQ(attempts, 4);
   EXPECT_TRUE(!last.ok() && last.error().retryable()) << "driver errors must be wrapped in vow::error";
@@ -128,103 +128,103 @@ TEST_F(OneClient, RetriesTransientErrors) {
 
 TEST_F(OneClient, RetriesPhaseTwoInBackground) {
   std::atomic<bool> down{true};
-  order_shelf_.fails([&](Step step, const std::string&) {
+  order_store_.set_fault_hook([&](Step step, const std::string&) {
     if (step == Step::commit && down) throw std::runtime_error("the database is down");
   });
-  client_.run("move", [&](tx& in) { move(stock_, orders_, in); });
-  EXPECT_EQ(stock_shelf_.stock("thing"), -1);
-  EXPECT_EQ(order_shelf_.prepared(), 1u);
+  client_.run("move", [&](tx& txn) { move(stock_, orders_, txn); });
+  EXPECT_EQ(stock_store_.stock("thing"), -1);
+  EXPECT_EQ(order_store_.prepared(), 1u);
   down = false;
-  EXPECT_TRUE(eventually([&] { return order_shelf_.prepared() == 0; }));
+  EXPECT_TRUE(eventually([&] { return order_store_.prepared() == 0; }));
   expect_moved(1);
   EXPECT_TRUE(eventually([&] { return unfinished() == 0; }));
 }
 
 TEST_F(OneClient, KeepsBranchesPreparedWhileOutcomeIsUnknown) {
   std::size_t stopped = 0;
-  order_shelf_.fails([&](Step step, const std::string&) {
-    if (step == Step::prepare) stopped = cell_.stop_leader();
+  order_store_.set_fault_hook([&](Step step, const std::string&) {
+    if (step == Step::prepare) stopped = cluster_.stop_leader();
   });
   const auto result = client_.try_run("move", {.timeout = 2s, .outcome_timeout = 50ms},
-                                      [&](tx& in) { move(stock_, orders_, in); });
+                                      [&](tx& txn) { move(stock_, orders_, txn); });
   ASSERT_FALSE(result.ok());
   EXPECT_EQ(result.error().code(), "VOW-2008");
   EXPECT_EQ(result.error().outcome(), outcome::unknown);
   EXPECT_FALSE(result.error().retryable());
-  EXPECT_EQ(stock_shelf_.prepared() + order_shelf_.prepared(), 2u);
+  EXPECT_EQ(stock_store_.prepared() + order_store_.prepared(), 2u);
 
-  order_shelf_.fails({});
-  cell_.start(stopped);
-  EXPECT_TRUE(eventually([&] { return stock_shelf_.prepared() + order_shelf_.prepared() == 0; }));
+  order_store_.set_fault_hook({});
+  cluster_.start(stopped);
+  EXPECT_TRUE(eventually([&] { return stock_store_.prepared() + order_store_.prepared() == 0; }));
   EXPECT_EQ(client_.wait(result.error().xid(), 5s), outcome::rolled_back);
   expect_moved(0);
 }
 
 TEST_F(OneClient, RollsBackPreparedBranchWithoutVote) {
   std::string xid;
-  client_.run("look", [&](tx& in) { xid = in.xid(); });
-  stock_shelf_.prepare(preparation{xid, "b", 1}.name(), {{"thing", 1'000}});
-  EXPECT_TRUE(eventually([&] { return stock_shelf_.prepared() == 0; }));
+  client_.run("look", [&](tx& txn) { xid = txn.xid(); });
+  stock_store_.prepare(preparation{xid, "b", 1}.name(), {{"thing", 1'000}});
+  EXPECT_TRUE(eventually([&] { return stock_store_.prepared() == 0; }));
   EXPECT_EQ(client_.wait(xid, 5s), outcome::rolled_back);
   expect_moved(0);
 }
 
 TEST_F(OneClient, RecoversDatabasesIndependently) {
   std::string xid;
-  client_.run("look", [&](tx& in) { xid = in.xid(); });
+  client_.run("look", [&](tx& txn) { xid = txn.xid(); });
   std::atomic<bool> hangs{true};
   std::atomic<int> waiting{0};
-  stock_shelf_.fails([&](Step step, const std::string&) {
+  stock_store_.set_fault_hook([&](Step step, const std::string&) {
     if (step != Step::rollback) return;
     ++waiting;
     while (hangs) std::this_thread::sleep_for(1ms);
   });
-  stock_shelf_.prepare(preparation{xid, "b", 1}.name(), {{"thing", 1'000}});
+  stock_store_.prepare(preparation{xid, "b", 1}.name(), {{"thing", 1'000}});
   EXPECT_TRUE(eventually([&] { return waiting > 0; }));
-  order_shelf_.prepare(preparation{xid, "c", 1}.name(), {{"thing", 1'000}});
-  EXPECT_TRUE(eventually([&] { return order_shelf_.prepared() == 0; }));
+  order_store_.prepare(preparation{xid, "c", 1}.name(), {{"thing", 1'000}});
+  EXPECT_TRUE(eventually([&] { return order_store_.prepared() == 0; }));
   hangs = false;
-  EXPECT_TRUE(eventually([&] { return stock_shelf_.prepared() == 0; }));
+  EXPECT_TRUE(eventually([&] { return stock_store_.prepared() == 0; }));
 }
 
 // A process that restarts right after a crash must not wait a full recovery interval.
 TEST_F(OneClient, RescansAtStartupForYoungBranches) {
   std::string xid;
-  client_.run("look", [&](tx& in) { xid = in.xid(); });
-  Shelf left(Shelf::Ages::as_they_are);
-  left.prepare(preparation{xid, "b", 1}.name(), {{"thing", 1'000}});
-  client_options seldom = options("seldom");
-  seldom.recovery_interval = std::chrono::hours(1);
-  seldom.recovery_age = std::chrono::seconds(1);
-  client again(seldom);
-  connect(again);
-  const ShelfResource found(again, "left-db", left);
-  EXPECT_TRUE(eventually([&] { return left.prepared() == 0; }));
+  client_.run("look", [&](tx& txn) { xid = txn.xid(); });
+  FakeStore orphan_store(FakeStore::Ages::actual);
+  orphan_store.prepare(preparation{xid, "b", 1}.name(), {{"thing", 1'000}});
+  client_options rare_recovery = options("seldom");
+  rare_recovery.recovery_interval = std::chrono::hours(1);
+  rare_recovery.recovery_age = std::chrono::seconds(1);
+  client restarted(rare_recovery);
+  connect(restarted);
+  const FakeResource recovered(restarted, "left-db", orphan_store);
+  EXPECT_TRUE(eventually([&] { return orphan_store.prepared() == 0; }));
 }
 
 TEST_F(OneClient, PreparesAndCommitsInParallel) {
-  std::barrier<> both(2);
-  for (Shelf* shelf : {&stock_shelf_, &order_shelf_}) {
-    shelf->fails([&both](Step step, const std::string&) {
-      if (step == Step::prepare || step == Step::commit) both.arrive_and_wait();
+  std::barrier<> barrier(2);
+  for (FakeStore* store : {&stock_store_, &order_store_}) {
+    store->set_fault_hook([&barrier](Step step, const std::string&) {
+      if (step == Step::prepare || step == Step::commit) barrier.arrive_and_wait();
     });
   }
-  client_.run("move", [&](tx& in) { move(stock_, orders_, in); });  // hangs unless both run in parallel
+  client_.run("move", [&](tx& txn) { move(stock_, orders_, txn); });  // hangs unless both run in parallel
   expect_moved(1);
 }
 
 TEST_F(OneClient, RecoverySkipsBranchBeingPrepared) {
-  order_shelf_.fails([this](Step step, const std::string&) {
+  order_store_.set_fault_hook([this](Step step, const std::string&) {
     if (step != Step::prepared) return;
     // Recovery sees the branch as an hour old. It has processed the branch once the second scan from now
     // starts.
-    const int before = order_shelf_.looks;
-    EXPECT_TRUE(eventually([&] { return order_shelf_.looks > before + 1; }));
+    const int before = order_store_.scans;
+    EXPECT_TRUE(eventually([&] { return order_store_.scans > before + 1; }));
   });
   int times = 0;
-  client_.run("move", [&](tx& in) {
+  client_.run("move", [&](tx& txn) {
     ++times;
-    move(stock_, orders_, in);
+    move(stock_, orders_, txn);
   });
   EXPECT_EQ(times, 1);
   expect_moved(1);
@@ -232,9 +232,9 @@ TEST_F(OneClient, RecoverySkipsBranchBeingPrepared) {
 
 TEST_F(OneClient, WaitReturnsOutcome) {
   std::string committed;
-  client_.run("move", [&](tx& in) {
-    committed = in.xid();
-    move(stock_, orders_, in);
+  client_.run("move", [&](tx& txn) {
+    committed = txn.xid();
+    move(stock_, orders_, txn);
   });
   EXPECT_EQ(client_.wait(committed, 5s), outcome::committed);
 }
@@ -242,26 +242,26 @@ TEST_F(OneClient, WaitReturnsOutcome) {
 // The coordinator presumes that an unknown transaction is rolled back. A transaction whose xid the
 // application has read must therefore not use one-phase commit.
 TEST_F(OneClient, NeverMisreportsOnePhaseCommit) {
-  stock_shelf_.commits_alone = true;
-  client elsewhere(options("elsewhere"));
-  client_.run("take", [&](tx& in) { stock_.in(in).add("thing", -1); });
-  ASSERT_NE(stock_shelf_.last_alone(), "") << "one-phase commit was not used";
-  EXPECT_EQ(elsewhere.wait(stock_shelf_.last_alone(), 50ms), outcome::unknown);
+  stock_store_.supports_one_phase = true;
+  client observer(options("elsewhere"));
+  client_.run("take", [&](tx& txn) { stock_.enlist(txn).add("thing", -1); });
+  ASSERT_NE(stock_store_.last_one_phase_xid(), "") << "one-phase commit was not used";
+  EXPECT_EQ(observer.wait(stock_store_.last_one_phase_xid(), 50ms), outcome::unknown);
 
-  stock_shelf_.recorded_alone("");
+  stock_store_.set_last_one_phase_xid("");
   std::string xid;
-  client_.run("take", [&](tx& in) {
-    xid = in.xid();
-    stock_.in(in).add("thing", -1);
+  client_.run("take", [&](tx& txn) {
+    xid = txn.xid();
+    stock_.enlist(txn).add("thing", -1);
   });
-  EXPECT_EQ(stock_shelf_.last_alone(), "");
-  EXPECT_EQ(elsewhere.wait(xid, 5s), outcome::committed);
+  EXPECT_EQ(stock_store_.last_one_phase_xid(), "");
+  EXPECT_EQ(observer.wait(xid, 5s), outcome::committed);
 }
 
 TEST_F(OneClient, RejectsWorkAfterDeadline) {
-  const auto result = client_.try_run("slow", {.timeout = 2s, .retry = retry::never()}, [&](tx& in) {
-    eventually([&] { return std::chrono::steady_clock::now() > in.deadline(); });
-    move(stock_, orders_, in);
+  const auto result = client_.try_run("slow", {.timeout = 2s, .retry = retry::never()}, [&](tx& txn) {
+    eventually([&] { return std::chrono::steady_clock::now() > txn.deadline(); });
+    move(stock_, orders_, txn);
   });
   ASSERT_FALSE(result.ok());
   EXPECT_EQ(result.error().code(), "VOW-5006");
@@ -274,7 +274,7 @@ TEST_F(OneClient, SupportsConcurrentThreads) {
   std::vector<std::thread> threads;
   for (int i = 0; i < 16; ++i) {
     threads.emplace_back([&] {
-      for (int n = 0; n < 50; ++n) client_.run("move", [&](tx& in) { move(stock_, orders_, in); });
+      for (int n = 0; n < 50; ++n) client_.run("move", [&](tx& txn) { move(stock_, orders_, txn); });
     });
   }
   for (std::thread& thread : threads) thread.join();
@@ -286,28 +286,28 @@ TEST_F(OneClient, SurvivesLeaderChanges) {
   std::atomic<int> moved{0};
   std::thread mover([&] {
     while (!stopping) {
-      client_.run("move", [&](tx& in) { move(stock_, orders_, in); });
+      client_.run("move", [&](tx& txn) { move(stock_, orders_, txn); });
       ++moved;
     }
   });
   for (int i = 0; i < 3; ++i) {
     const int before = moved;
     ASSERT_TRUE(eventually([&] { return moved > before + 10; }));
-    const std::size_t stopped = cell_.stop_leader();
-    cell_.start(stopped);
+    const std::size_t stopped = cluster_.stop_leader();
+    cluster_.start(stopped);
   }
   stopping = true;
   mover.join();
-  EXPECT_TRUE(eventually([&] { return stock_shelf_.prepared() + order_shelf_.prepared() == 0; }));
+  EXPECT_TRUE(eventually([&] { return stock_store_.prepared() + order_store_.prepared() == 0; }));
   expect_moved(moved);
   EXPECT_TRUE(eventually([&] { return unfinished() == 0; }));
 }
 
 // Single-database and read-only transactions do not need the coordinator.
 TEST_F(OneClient, RunsLocalTransactionsWithoutCoordinator) {
-  stock_shelf_.commits_alone = order_shelf_.commits_alone = true;
-  const std::size_t stopped = cell_.stop_leader();
-  const auto has_noticed = [&] {
+  stock_store_.supports_one_phase = order_store_.supports_one_phase = true;
+  const std::size_t stopped = cluster_.stop_leader();
+  const auto is_unavailable = [&] {
     try {
       (void)client_.begin("see", {.timeout = 20ms});
     } catch (const unavailable&) {
@@ -315,137 +315,137 @@ TEST_F(OneClient, RunsLocalTransactionsWithoutCoordinator) {
     }
     return false;
   };
-  ASSERT_TRUE(eventually(has_noticed));
+  ASSERT_TRUE(eventually(is_unavailable));
   int attempts = 0;
-  const auto take = [&](tx& in) {
+  const auto take = [&](tx& txn) {
     ++attempts;
-    stock_.in(in).add("thing", -1);
+    stock_.enlist(txn).add("thing", -1);
   };
   client_.run("take", take);
   client_.run("take", take);
   EXPECT_EQ(attempts, 2);
-  EXPECT_EQ(stock_shelf_.stock("thing"), -2);
-  client_.run("look", [&](tx& in) { (void)orders_.in(in); });
+  EXPECT_EQ(stock_store_.stock("thing"), -2);
+  client_.run("look", [&](tx& txn) { (void)orders_.enlist(txn); });
 
   // A transaction that needs the coordinator waits for it and is retried with an xid that the coordinator
   // knows.
   const auto result = client_.try_run("move", {.timeout = 300ms, .retry = retry::never()},
-                                      [&](tx& in) { move(stock_, orders_, in); });
+                                      [&](tx& txn) { move(stock_, orders_, txn); });
   ASSERT_FALSE(result.ok());
   EXPECT_EQ(result.error().code(), "VOW-5001");
   // This holds even if the application swallows the error from the second database, because it would have
   // written there if a coordinator had been available.
-  const auto go_on = [&](tx& in) {
-    stock_.in(in).add("thing", -1);
+  const auto ignore_error = [&](tx& txn) {
+    stock_.enlist(txn).add("thing", -1);
     try {
-      orders_.in(in).add("thing", 1);
+      orders_.enlist(txn).add("thing", 1);
     } catch (...) {
     }
   };
-  EXPECT_FALSE(client_.try_run("move", {.timeout = 300ms, .retry = retry::never()}, go_on).ok());
-  EXPECT_EQ(stock_shelf_.stock("thing"), -2);
-  EXPECT_EQ(stock_shelf_.prepared() + order_shelf_.prepared(), 0u);
-  cell_.start(stopped);
-  client_.run("move", [&](tx& in) { move(stock_, orders_, in); });
-  EXPECT_EQ(stock_shelf_.stock("thing"), -3);
-  EXPECT_EQ(order_shelf_.stock("thing"), 1);
+  EXPECT_FALSE(client_.try_run("move", {.timeout = 300ms, .retry = retry::never()}, ignore_error).ok());
+  EXPECT_EQ(stock_store_.stock("thing"), -2);
+  EXPECT_EQ(stock_store_.prepared() + order_store_.prepared(), 0u);
+  cluster_.start(stopped);
+  client_.run("move", [&](tx& txn) { move(stock_, orders_, txn); });
+  EXPECT_EQ(stock_store_.stock("thing"), -3);
+  EXPECT_EQ(order_store_.stock("thing"), 1);
 }
 
 TEST_F(OneClient, RejectsDuplicateResourceName) {
-  EXPECT_THROW(ShelfResource(client_, "stock-db", stock_shelf_), misuse);
+  EXPECT_THROW(FakeResource(client_, "stock-db", stock_store_), misuse);
 }
 
 TEST_F(ClientTest, ReportsUnreachableCoordinator) {
-  auto nowhere = options();
-  nowhere.coordinators = {"127.0.0.1:1"};
-  client lonely(nowhere);
-  std::string why;
+  auto unreachable = options();
+  unreachable.endpoints = {"127.0.0.1:1"};
+  client isolated(unreachable);
+  std::string message;
   EXPECT_TRUE(eventually([&] {
-    const auto result =
-        lonely.try_run("move", {.timeout = 100ms, .retry = retry::never()}, [](tx& in) { (void)in.call(); });
+    const auto result = isolated.try_run("move", {.timeout = 100ms, .retry = retry::never()},
+                                         [](tx& txn) { (void)txn.call(); });
     EXPECT_EQ(result.error().code(), "VOW-5001");
-    why = result.error().what();
-    return why.find("127.0.0.1:1") != std::string::npos;
-  })) << why;
+    message = result.error().what();
+    return message.find("127.0.0.1:1") != std::string::npos;
+  })) << message;
 }
 
 TEST_F(ClientTest, RecoversBranchesOfPreviousProcess) {
   // The transaction commits, but the process exits before phase two succeeds.
   {
     client first(options());
-    ShelfResource stock(first, "stock-db", stock_shelf_);
-    ShelfResource orders(first, "orders-db", order_shelf_);
-    for (Shelf* shelf : {&stock_shelf_, &order_shelf_}) {
-      shelf->fails([](Step step, const std::string&) {
+    FakeResource stock(first, "stock-db", stock_store_);
+    FakeResource orders(first, "orders-db", order_store_);
+    for (FakeStore* store : {&stock_store_, &order_store_}) {
+      store->set_fault_hook([](Step step, const std::string&) {
         if (step == Step::commit) throw std::runtime_error("this process is about to die");
       });
     }
-    first.run("move", [&](tx& in) { move(stock, orders, in); });
+    first.run("move", [&](tx& txn) { move(stock, orders, txn); });
   }
   // Add a branch of another cluster, which recovery must ignore.
-  stock_shelf_.fails({});
-  order_shelf_.fails({});
-  const std::size_t left = stock_shelf_.prepared() + order_shelf_.prepared();
-  EXPECT_EQ(left, 2u);
-  stock_shelf_.prepare(preparation{std::string(40, '0'), "b", 1}.name(), {{"thing", 1'000}});
+  stock_store_.set_fault_hook({});
+  order_store_.set_fault_hook({});
+  const std::size_t orphans = stock_store_.prepared() + order_store_.prepared();
+  EXPECT_EQ(orphans, 2u);
+  stock_store_.prepare(preparation{std::string(40, '0'), "b", 1}.name(), {{"thing", 1'000}});
 
   client second(options());
-  ShelfResource stock(second, "stock-db", stock_shelf_);
-  ShelfResource orders(second, "orders-db", order_shelf_);
-  EXPECT_TRUE(eventually([&] { return stock_shelf_.prepared() == 1 && order_shelf_.prepared() == 0; }));
-  EXPECT_EQ(stock_shelf_.stock("thing"), -1);
-  EXPECT_EQ(order_shelf_.stock("thing"), 1);
+  FakeResource stock(second, "stock-db", stock_store_);
+  FakeResource orders(second, "orders-db", order_store_);
+  EXPECT_TRUE(eventually([&] { return stock_store_.prepared() == 1 && order_store_.prepared() == 0; }));
+  EXPECT_EQ(stock_store_.stock("thing"), -1);
+  EXPECT_EQ(order_store_.stock("thing"), 1);
 }
 
 TEST_F(ClientTest, ReleasesBranchesWithTheirResource) {
   client client(options());
-  stock_shelf_.fails([](Step step, const std::string&) {
+  stock_store_.set_fault_hook([](Step step, const std::string&) {
     if (step == Step::commit) throw std::runtime_error("the database is down");
   });
-  auto one = std::make_unique<ShelfResource>(client, "stock-db", stock_shelf_);
-  client.run("take", [&](tx& in) { one->in(in).add("thing", -1); });
-  EXPECT_EQ(ShelfBranch::alive, 1);
-  one.reset();
-  EXPECT_EQ(ShelfBranch::alive, 0);
-  EXPECT_EQ(stock_shelf_.prepared(), 1u);
+  auto stock = std::make_unique<FakeResource>(client, "stock-db", stock_store_);
+  client.run("take", [&](tx& txn) { stock->enlist(txn).add("thing", -1); });
+  EXPECT_EQ(FakeBranch::alive, 1);
+  stock.reset();
+  EXPECT_EQ(FakeBranch::alive, 0);
+  EXPECT_EQ(stock_store_.prepared(), 1u);
 }
 
 TEST_F(ClientTest, ReportsRollbackWhenOverloaded) {
-  testing::CellInProcess full(1, directory_.path() + "/full",
-                              [](server::ServeConfig& config) { config.transactions.open_max = 1; });
-  auto there = options();
-  there.coordinators = full.addresses();
-  client client(there);
-  ShelfResource stock(client, "stock-db", stock_shelf_);
+  testing::InProcessCluster full(1, directory_.path() + "/full",
+                                 [](server::ServeConfig& config) { config.transactions.max_open = 1; });
+  auto full_options = options();
+  full_options.endpoints = full.addresses();
+  client client(full_options);
+  FakeResource stock(client, "stock-db", stock_store_);
   // Another transaction takes the only slot, so this one is rejected and its rollback is certain.
-  const auto result = client.try_run("take", {.retry = retry::never()}, [&](tx& in) {
-    stock.in(in).add("thing", -1);
+  const auto result = client.try_run("take", {.retry = retry::never()}, [&](tx& txn) {
+    stock.enlist(txn).add("thing", -1);
     full.on_loop([&](services::Coordinator& coordinator) {
       txn::Vote vote;
       vote.xid = coordinator.transactions().begin(60).value().xid;
-      vote.preparation = {*txn::BranchName::from("b"), txn::Nonce(1)};
+      vote.preparation = {*txn::BranchName::parse("b"), txn::Nonce(1)};
       vote.resource = "elsewhere";
-      EXPECT_EQ(coordinator.transactions().vote(vote).verdict, txn::Verdict::taken);
+      EXPECT_EQ(coordinator.transactions().vote(vote).verdict, txn::Verdict::accepted);
     });
   });
   ASSERT_FALSE(result.ok());
   EXPECT_EQ(result.error().code(), "VOW-2130") << result.error().what();
-  EXPECT_NE(std::string(result.error().what()).find("transactions.open_max"), std::string::npos);
+  EXPECT_NE(std::string(result.error().what()).find("transactions.max_open"), std::string::npos);
   EXPECT_EQ(result.error().outcome(), outcome::rolled_back);
   EXPECT_TRUE(result.error().retryable());
-  EXPECT_EQ(stock_shelf_.prepared(), 0u);
+  EXPECT_EQ(stock_store_.prepared(), 0u);
 }
 
 TEST(Failures, OnlyRollbackVerdictMeansRolledBack) {
   for (int verdict = 2; verdict <= 12; ++verdict) {
-    wire::Answer answer;
-    answer.verdict = static_cast<wire::Verdict::type>(verdict);
+    wire::TransactionResponse response;
+    response.verdict = static_cast<wire::Verdict::type>(verdict);
     try {
-      throw_verdict(answer, "xid", "name");
-    } catch (const error& why) {
-      const bool is_final = answer.verdict == wire::Verdict::rolled_back;
-      EXPECT_EQ(why.outcome(), is_final ? outcome::rolled_back : outcome::unknown) << verdict;
-      EXPECT_TRUE(is_final || !why.retryable()) << verdict;
+      throw_verdict(response, "xid", "name");
+    } catch (const error& e) {
+      const bool is_final = response.verdict == wire::Verdict::rolled_back;
+      EXPECT_EQ(e.outcome(), is_final ? outcome::rolled_back : outcome::unknown) << verdict;
+      EXPECT_TRUE(is_final || !e.retryable()) << verdict;
     }
   }
 }
@@ -453,31 +453,31 @@ TEST(Failures, OnlyRollbackVerdictMeansRolledBack) {
 // The connection belongs to the parent, which may still be using it.
 TEST_F(ClientTest, ForkedChildDoesNotFinishParentTransaction) {
   client parent(options());
-  ShelfResource stock(parent, "stock-db", stock_shelf_);
-  tx in = parent.begin("take");
-  stock.in(in).add("thing", -1);
+  FakeResource stock(parent, "stock-db", stock_store_);
+  tx txn = parent.begin("take");
+  stock.enlist(txn).add("thing", -1);
   EXPECT_EXIT(
       {
-        stock_shelf_.fails([](Step, const std::string&) { std::_Exit(1); });
-        const bool is_refused = [&] {
+        stock_store_.set_fault_hook([](Step, const std::string&) { std::_Exit(1); });
+        const bool is_rejected = [&] {
           try {
-            parent.commit(in);
+            parent.commit(txn);
             return false;
           } catch (const misuse&) {
             return true;
           }
         }();
-        parent.rollback(in);
-        std::_Exit(is_refused ? 0 : 2);
+        parent.rollback(txn);
+        std::_Exit(is_rejected ? 0 : 2);
       },
       ::testing::ExitedWithCode(0), "");
-  parent.commit(in);
-  EXPECT_EQ(stock_shelf_.stock("thing"), -1);
+  parent.commit(txn);
+  EXPECT_EQ(stock_store_.stock("thing"), -1);
 }
 
 TEST_F(ClientTest, RejectsUseInForkedChild) {
   auto parent = std::make_unique<client>(options());
-  auto stock = std::make_unique<ShelfResource>(*parent, "stock-db", stock_shelf_);
+  auto stock = std::make_unique<FakeResource>(*parent, "stock-db", stock_store_);
   EXPECT_EXIT(
       {
         const auto result = parent->try_run("move", run_options{}, [](tx&) {});

@@ -18,40 +18,40 @@
 namespace vow::sdk {
 
 // The fake database's durable state, which outlives its clients.
-class Shelf {
+class FakeStore {
  public:
   // The age reported for prepared branches: always an hour, so that recovery considers them immediately even
   // while they are in use, or the actual age.
-  enum class Ages : std::uint8_t { an_hour, as_they_are };
-  explicit Shelf(Ages ages = Ages::an_hour) : ages_(ages) {}
+  enum class Ages : std::uint8_t { one_hour, actual };
+  explicit FakeStore(Ages ages = Ages::one_hour) : ages_(ages) {}
 
   // Number of times that the prepared branches were listed.
-  mutable std::atomic<int> looks{0};
+  mutable std::atomic<int> scans{0};
   // Whether branches support one-phase commit.
-  std::atomic<bool> commits_alone{false};
+  std::atomic<bool> supports_one_phase{false};
   // Returns the xid of the last one-phase commit.
-  [[nodiscard]] std::string last_alone() const {
+  [[nodiscard]] std::string last_one_phase_xid() const {
     const std::lock_guard lock(mutex_);
-    return last_alone_;
+    return last_one_phase_xid_;
   }
-  void recorded_alone(const std::string& xid) {
+  void set_last_one_phase_xid(const std::string& xid) {
     const std::lock_guard lock(mutex_);
-    last_alone_ = xid;
+    last_one_phase_xid_ = xid;
   }
 
   enum class Step : std::uint8_t { work, prepare, prepared, commit, rollback };
   // Hook that runs before each step and prevents it by throwing. Step::prepared runs after the branch is
   // durable.
-  using Fault = std::function<void(Step step, const std::string& name)>;
+  using FaultHook = std::function<void(Step step, const std::string& name)>;
 
-  void fails(Fault fault) {
+  void set_fault_hook(FaultHook fault) {
     const std::lock_guard lock(mutex_);
     fault_ = std::move(fault);
   }
-  [[nodiscard]] int stock(const std::string& thing) const {
+  [[nodiscard]] int stock(const std::string& key) const {
     const std::lock_guard lock(mutex_);
-    const auto at = stock_.find(thing);
-    return at == stock_.end() ? 0 : at->second;
+    const auto it = stock_.find(key);
+    return it == stock_.end() ? 0 : it->second;
   }
   [[nodiscard]] std::size_t prepared() const {
     const std::lock_guard lock(mutex_);
@@ -60,7 +60,7 @@ class Shelf {
 
   using Changes = std::map<std::string, int>;
   void step(Step step, const std::string& name) {
-    Fault fault;
+    FaultHook fault;
     {
       const std::lock_guard lock(mutex_);
       fault = fault_;
@@ -76,114 +76,116 @@ class Shelf {
     step(Step::prepared, name);
   }
   // Commits or rolls back a prepared branch. Returns false if the branch does not exist.
-  bool end(const std::string& name, bool committed) {
+  bool finish(const std::string& name, bool committed) {
     step(committed ? Step::commit : Step::rollback, name);
     const std::lock_guard lock(mutex_);
-    const auto at = prepared_.find(name);
-    if (at == prepared_.end()) return false;
+    const auto it = prepared_.find(name);
+    if (it == prepared_.end()) return false;
     if (committed) {
-      for (const auto& [thing, change] : at->second.changes) stock_[thing] += change;
+      for (const auto& [key, change] : it->second.changes) stock_[key] += change;
     }
-    prepared_.erase(at);
+    prepared_.erase(it);
     return true;
   }
   // Returns the age of each prepared branch by name.
   [[nodiscard]] std::map<std::string, std::chrono::milliseconds> ages() const {
-    ++looks;
+    ++scans;
     const std::lock_guard lock(mutex_);
-    std::map<std::string, std::chrono::milliseconds> all;
+    std::map<std::string, std::chrono::milliseconds> result;
     for (const auto& [name, prepared] : prepared_) {
-      const auto age = std::chrono::duration_cast<std::chrono::milliseconds>(Clock::now() - prepared.at);
-      all[name] = ages_ == Ages::an_hour ? std::chrono::hours(1) : age;
+      const auto age =
+          std::chrono::duration_cast<std::chrono::milliseconds>(Clock::now() - prepared.prepare_time);
+      result[name] = ages_ == Ages::one_hour ? std::chrono::hours(1) : age;
     }
-    return all;
+    return result;
   }
 
  private:
   using Clock = std::chrono::steady_clock;
   struct Prepared {
     Changes changes;
-    Clock::time_point at;
+    Clock::time_point prepare_time;
   };
 
   const Ages ages_;
   mutable std::mutex mutex_;  // guards the members below
-  Fault fault_;
-  std::string last_alone_;
+  FaultHook fault_;
+  std::string last_one_phase_xid_;
   std::map<std::string, int> stock_;
   std::map<std::string, Prepared> prepared_;
 };
 
-class ShelfBranch final : public branch {
+class FakeBranch final : public branch {
  public:
-  ShelfBranch(Shelf& on, const preparation& as) : on_(on), as_(as) { ++alive; }
-  ~ShelfBranch() override { --alive; }
+  FakeBranch(FakeStore& store, const preparation& id) : store_(store), id_(id) { ++alive; }
+  ~FakeBranch() override { --alive; }
   static inline std::atomic<int> alive{0};
 
-  void add(const std::string& thing, int change) {
-    on_.step(Shelf::Step::work, as_.name());
-    changes_[thing] += change;
+  void add(const std::string& key, int change) {
+    store_.step(FakeStore::Step::work, id_.name());
+    changes_[key] += change;
   }
-  [[nodiscard]] int added(const std::string& thing) { return changes_[thing]; }
-  ballot prepare() override {
-    if (changes_.empty()) return ballot::read_only;
-    on_.prepare(as_.name(), changes_);
-    return ballot::prepared;
+  [[nodiscard]] int added(const std::string& key) { return changes_[key]; }
+  prepare_result prepare() override {
+    if (changes_.empty()) return prepare_result::read_only;
+    store_.prepare(id_.name(), changes_);
+    return prepare_result::prepared;
   }
-  [[nodiscard]] bool can_commit_alone() const override { return on_.commits_alone; }
-  void commit_alone(const preparation& recorded_as) override {
-    on_.recorded_alone(recorded_as.xid);
-    on_.prepare(as_.name(), changes_);
+  [[nodiscard]] bool can_commit_one_phase() const override { return store_.supports_one_phase; }
+  void commit_one_phase(const preparation& record_id) override {
+    store_.set_last_one_phase_xid(record_id.xid);
+    store_.prepare(id_.name(), changes_);
     commit();
   }
   void commit() override {
-    if (!on_.end(as_.name(), true)) throw std::runtime_error("cannot commit: the branch is not prepared");
+    if (!store_.finish(id_.name(), true))
+      throw std::runtime_error("cannot commit: the branch is not prepared");
   }
-  void rollback() override { (void)on_.end(as_.name(), false); }
-  [[nodiscard]] bool is_transient(const std::exception& what) const override {
-    return std::string(what.what()) == "deadlock";
+  void rollback() override { (void)store_.finish(id_.name(), false); }
+  [[nodiscard]] bool is_transient(const std::exception& e) const override {
+    return std::string(e.what()) == "deadlock";
   }
 
  private:
-  Shelf& on_;
-  const preparation as_;
-  Shelf::Changes changes_;
+  FakeStore& store_;
+  const preparation id_;
+  FakeStore::Changes changes_;
 };
 
-class ShelfDatabase final : public database {
+class FakeDatabase final : public database {
  public:
-  explicit ShelfDatabase(Shelf& on) : on_(on) { ++alive; }
-  ~ShelfDatabase() override { --alive; }
+  explicit FakeDatabase(FakeStore& store) : store_(store) { ++alive; }
+  ~FakeDatabase() override { --alive; }
   static inline std::atomic<int> alive{0};
 
-  std::unique_ptr<branch> begin(const beginning& how) override {
-    return std::make_unique<ShelfBranch>(on_, how.as);
+  std::unique_ptr<branch> begin(const begin_request& request) override {
+    return std::make_unique<FakeBranch>(store_, request.id);
   }
-  void commit_prepared(const preparation& which) override { (void)on_.end(which.name(), true); }
-  void rollback_prepared(const preparation& which) override { (void)on_.end(which.name(), false); }
-  std::vector<found> list_prepared() override {
-    std::vector<found> all;
-    for (const auto& [name, age] : on_.ages()) {
-      preparation which;
-      if (preparation::parse(name, which)) all.push_back({which, age});
+  void commit_prepared(const preparation& id) override { (void)store_.finish(id.name(), true); }
+  void rollback_prepared(const preparation& id) override { (void)store_.finish(id.name(), false); }
+  std::vector<prepared_branch> list_prepared() override {
+    std::vector<prepared_branch> result;
+    for (const auto& [name, age] : store_.ages()) {
+      preparation id;
+      if (preparation::parse(name, id)) result.push_back({id, age});
     }
-    return all;
+    return result;
   }
-  bool alone(const std::function<void()>& task) override {
+  bool try_run_exclusive(const std::function<void()>& task) override {
     task();
     return true;
   }
 
  private:
-  Shelf& on_;
+  FakeStore& store_;
 };
 
-class ShelfResource final : public resource {
+class FakeResource final : public resource {
  public:
-  ShelfResource(client& of, std::string name, Shelf& on)
-      : resource(of, std::move(name), std::make_unique<ShelfDatabase>(on)) {}
+  FakeResource(client& owner, std::string name, FakeStore& store)
+      : resource(owner, std::move(name), std::make_unique<FakeDatabase>(store)) {}
 
-  ShelfBranch& in(tx& transaction) { return static_cast<ShelfBranch&>(branch_in(transaction)); }
+  FakeBranch& enlist(tx& transaction) { return static_cast<FakeBranch&>(branch_for(transaction)); }
 };
 
 }  // namespace vow::sdk

@@ -17,13 +17,13 @@
 
 namespace vow::sdk {
 
-class World : public ::testing::Test {
+class ClusterFixture : public ::testing::Test {
  protected:
   client_options options(const std::string& process = "the test") {
     client_options options;
-    options.coordinators = cell_.addresses();
+    options.endpoints = cluster_.addresses();
     options.process = process;
-    options.lease = std::chrono::minutes(10);
+    options.lease_ttl = std::chrono::minutes(10);
     options.recovery_interval = std::chrono::milliseconds(50);
     options.log = [](log_level level, std::string_view message) {
       if (level >= log_level::warning) std::printf("%s\n", std::string(message).c_str());
@@ -31,11 +31,11 @@ class World : public ::testing::Test {
     return options;
   }
   // Blocks until the client has a session, so that connecting does not count against later deadlines.
-  static void connect(client& of) { (void)of.begin("connect"); }
-  std::uint64_t unfinished() { return cell_.figures().unfinished; }
+  static void connect(client& app) { (void)app.begin("connect"); }
+  std::uint64_t unfinished() { return cluster_.stats().unfinished; }
 
-  testing::TemporaryDirectory directory_{testing::TemporaryDirectory::In::memory};
-  testing::CellInProcess cell_{1, directory_.path()};
+  testing::TemporaryDirectory directory_{testing::TemporaryDirectory::Location::memory};
+  testing::InProcessCluster cluster_{1, directory_.path()};
 };
 
 }  // namespace vow::sdk

@@ -29,45 +29,49 @@ class SlowResponseProbe final : public Probe {
   }
   [[nodiscard]] int renewals() const { return renewals_; }
 
-  void begin(Probed& client) override { client_ = &client; }
+  void begin(ProbeTarget& client) override { client_ = &client; }
   void end() override {}
   void reached(step, Edge, const std::string&) override {}
   void check_alive() override {}
-  [[nodiscard]] std::chrono::nanoseconds ahead() const override { return std::chrono::seconds(ahead_s_); }
-  [[nodiscard]] std::chrono::milliseconds aged(std::chrono::milliseconds age) const override { return age; }
-  [[nodiscard]] std::unique_ptr<Gate> before(rpc::Caller& to) override {
-    return std::make_unique<SlowGate>(*this, to);
+  [[nodiscard]] std::chrono::nanoseconds offset() const override { return std::chrono::seconds(ahead_s_); }
+  [[nodiscard]] std::chrono::milliseconds adjust_age(std::chrono::milliseconds age) const override {
+    return age;
+  }
+  [[nodiscard]] std::unique_ptr<Interceptor> intercept(rpc::Caller& target) override {
+    return std::make_unique<SlowGate>(*this, target);
   }
 
  private:
-  class SlowGate final : public Gate {
+  class SlowGate final : public Interceptor {
    public:
-    SlowGate(SlowResponseProbe& probe, rpc::Caller& to) : probe_(probe), to_(to) {}
+    SlowGate(SlowResponseProbe& probe, rpc::Caller& target) : probe_(probe), target_(target) {}
 
-    void call(rpc::CallFrame& frame, rpc::CallTimeout timeout, rpc::CallDone done) override {
+    void call(rpc::CallFrame& frame, rpc::CallTimeout timeout, rpc::CallCallback done) override {
       const bool is_renewal = frame.method() == "renew_lease";
       if (is_renewal) ++probe_.renewals_;
       if (frame.method() == probe_.slow_method_ && !probe_.has_delayed_.exchange(true)) {
-        to_.call(frame, timeout, [&probe = probe_, done = std::move(done)](const rpc::CallOutcome& outcome) {
-          probe.ahead_s_ += response_delay.count();
-          done(outcome);
-        });
+        target_.call(frame, timeout,
+                     [&probe = probe_, done = std::move(done)](const rpc::CallOutcome& outcome) {
+                       probe.ahead_s_ += response_delay.count();
+                       done(outcome);
+                     });
       } else if (!is_renewal) {
-        to_.call(frame, timeout, std::move(done));
+        target_.call(frame, timeout, std::move(done));
       }
     }
-    void call_and_wait(rpc::CallFrame& frame, rpc::CallTimeout timeout, const rpc::CallDone& done) override {
-      to_.call_and_wait(frame, timeout, done);
+    void call_and_wait(rpc::CallFrame& frame, rpc::CallTimeout timeout,
+                       const rpc::CallCallback& done) override {
+      target_.call_and_wait(frame, timeout, done);
     }
     void close() override {}
 
    private:
     SlowResponseProbe& probe_;
-    rpc::Caller& to_;
+    rpc::Caller& target_;
   };
 
   const std::string slow_method_;
-  Probed* client_ = nullptr;
+  ProbeTarget* client_ = nullptr;
   std::atomic<std::int64_t> ahead_s_{0};
   std::atomic<int> renewals_{0};
   std::atomic<bool> has_delayed_{false};
@@ -78,7 +82,7 @@ class LeaseTiming : public ::testing::Test {
   client_options with_slow(const std::string& method) {
     probe_ = std::make_shared<SlowResponseProbe>(method);
     client_options options = cluster_.options();
-    options.lease = lease_ttl;
+    options.lease_ttl = lease_ttl;
     options.call_timeout = 30s;
     options.probe = [this](const std::string&) { return probe_; };
     return options;
@@ -100,7 +104,7 @@ class LeaseTiming : public ::testing::Test {
 TEST_F(LeaseTiming, CountsNewLeaseFromRequest) {
   client holder(with_slow("open_lease"));
   const lock held = holder.lock("job", {.wait = 1h});
-  ASSERT_EQ(probe_->ahead(), response_delay);
+  ASSERT_EQ(probe_->offset(), response_delay);
   expect_lost_after(held, lease_ttl - response_delay);
 }
 
@@ -109,7 +113,7 @@ TEST_F(LeaseTiming, RenewsAfterFifthOfTtlAndCountsFromRequest) {
   client holder(with_slow("renew_lease"));
   const lock held = holder.lock("job");
   probe_->advance(interval);
-  ASSERT_TRUE(eventually([&] { return probe_->ahead() == interval + response_delay; }));
+  ASSERT_TRUE(eventually([&] { return probe_->offset() == interval + response_delay; }));
 
   // The second renewal shows that the response to the first one has been processed.
   probe_->advance(interval - response_delay);

@@ -20,14 +20,14 @@ class NamedLocks : public ::testing::Test {
  protected:
   // The leases are long enough to expire only when the test advances the clock.
   client_options options(const std::string& process, std::chrono::milliseconds lease) {
-    client_options all = cluster_.options(process);
-    all.lease = lease;
-    all.call_timeout = 30s;
-    return all;
+    client_options result = cluster_.options(process);
+    result.lease_ttl = lease;
+    result.call_timeout = 30s;
+    return result;
   }
   bool is_free(const std::string& name) { return bob_.try_lock(name).has_value(); }
   // Waits until an exclusive request is queued for a lock that is held in shared mode.
-  bool comes_to_be_awaited(const std::string& name) {
+  bool wait_for_waiter(const std::string& name) {
     return eventually([&] { return !bob_.try_lock(name, {.shared = true}); });
   }
 
@@ -41,7 +41,7 @@ TEST_F(NamedLocks, GrantsLockToWaiterOnRelease) {
   EXPECT_EQ(bob_.lock("job", {.shared = true}).token(), first.token());
   auto second =
       std::async([&] { return bob_.lock("job", {.wait = std::chrono::milliseconds::max()}).token(); });
-  EXPECT_TRUE(comes_to_be_awaited("job"));
+  EXPECT_TRUE(wait_for_waiter("job"));
   first.release();
   EXPECT_FALSE(first.is_held());
   EXPECT_TRUE(first.lost().stop_requested());
@@ -62,7 +62,7 @@ TEST_F(NamedLocks, StopWithdrawsRequest) {
   std::jthread waiter([&](const std::stop_token& stop) {
     EXPECT_THROW((void)bob_.lock("job", {.stop = stop}), unavailable);
   });
-  EXPECT_TRUE(comes_to_be_awaited("job"));
+  EXPECT_TRUE(wait_for_waiter("job"));
   waiter = {};
   held.release();
   EXPECT_TRUE(is_free("job"));
@@ -73,7 +73,7 @@ TEST_F(NamedLocks, RejectsReentryAndDeadlock) {
   const lock b = bob_.lock("b");
   EXPECT_FALSE(bob_.try_lock("b"));
   const auto waiter = std::async([&] { (void)bob_.lock("a", {.holding = {&b}}); });
-  EXPECT_TRUE(comes_to_be_awaited("a"));
+  EXPECT_TRUE(wait_for_waiter("a"));
   EXPECT_THAT(
       [&] { (void)ann_.lock("b", {.holding = {&a}}); },
       ThrowsMessage<deadlock>(HasSubstr("the lock 'b', whose holder waits for 'a', which the caller holds")));
@@ -85,22 +85,22 @@ TEST_F(NamedLocks, RejectsInvalidName) {
 }
 
 TEST_F(NamedLocks, SurvivesLostMessagesAndRestart) {
-  cluster_.drop_reply(request::acquire_lock);
+  cluster_.drop_response(request::acquire_lock);
   lock held = ann_.lock("job");
   cluster_.restart();
-  cluster_.drop_reply(request::acquire_lock);
+  cluster_.drop_response(request::acquire_lock);
   EXPECT_FALSE(is_free("job"));
   EXPECT_TRUE(held.is_held());
   cluster_.drop_request(request::release_lock, {.process = "ann"});
   held.release();
   EXPECT_TRUE(eventually([&] { return is_free("job"); }));
-  EXPECT_EQ(cluster_.faults_left(), 0u);
+  EXPECT_EQ(cluster_.pending_faults(), 0u);
 }
 
 TEST_F(NamedLocks, RetriesReleaseAfterOutage) {
-  client_options impatient = options("cat", 600s);
-  impatient.call_timeout = 2s;
-  client cat(impatient);
+  client_options short_timeout = options("cat", 600s);
+  short_timeout.call_timeout = 2s;
+  client cat(short_timeout);
   lock held = cat.lock("job");
   cluster_.stop();
   held.release();
@@ -133,72 +133,72 @@ TEST_F(NamedLocks, ExpiresDuringOutage) {
 TEST_F(NamedLocks, ResubmitsRequestIfLeaseExpiresWhileWaiting) {
   lock held = bob_.lock("job", {.shared = true});
   auto waiter = std::async([&] { return ann_.lock("job", {.wait = 1h}).is_held(); });
-  EXPECT_TRUE(comes_to_be_awaited("job"));
+  EXPECT_TRUE(wait_for_waiter("job"));
   cluster_.advance(450s);
   held.release();
   EXPECT_TRUE(waiter.get());
 }
 
 TEST_F(NamedLocks, TransactionReleasesLocksOnAnyOutcome) {
-  Shelf shelf(Shelf::Ages::as_they_are);
-  shelf.commits_alone = true;
-  ShelfResource stock(ann_, "stock", shelf);
+  FakeStore store(FakeStore::Ages::actual);
+  store.supports_one_phase = true;
+  FakeResource stock(ann_, "stock", store);
   for (const bool writes : {false, true}) {
     for (const bool commits : {false, true}) {
-      tx one = ann_.begin("one");
-      EXPECT_EQ(one.lock("job"), one.lock("job"));
-      if (writes) stock.in(one).add("tea", 1);
+      tx txn = ann_.begin("one");
+      EXPECT_EQ(txn.lock("job"), txn.lock("job"));
+      if (writes) stock.enlist(txn).add("tea", 1);
       EXPECT_FALSE(is_free("job"));
-      commits ? ann_.commit(one) : ann_.rollback(one);
+      commits ? ann_.commit(txn) : ann_.rollback(txn);
       EXPECT_TRUE(eventually([&] { return is_free("job"); })) << writes << commits;
     }
   }
-  EXPECT_EQ(shelf.stock("tea"), 1);
+  EXPECT_EQ(store.stock("tea"), 1);
 }
 
 TEST_F(NamedLocks, TransactionHoldsLocksUntilLocalRollback) {
-  Shelf shelf;
-  ShelfResource stock(ann_, "stock", shelf);
-  tx one = ann_.begin("one");
-  one.lock("job");
-  stock.in(one).add("tea", 1);
-  (void)one.call();
-  int refusals = 0;
+  FakeStore store;
+  FakeResource stock(ann_, "stock", store);
+  tx txn = ann_.begin("one");
+  txn.lock("job");
+  stock.enlist(txn).add("tea", 1);
+  (void)txn.call();
+  int rejections = 0;
   // The second request is ordered after any release caused by an earlier call on this connection.
-  shelf.fails([&](Shelf::Step, const std::string&) {
-    for (int times = 0; times < 2; ++times) refusals += ann_.try_lock("job") ? 0 : 1;
+  store.set_fault_hook([&](FakeStore::Step, const std::string&) {
+    for (int i = 0; i < 2; ++i) rejections += ann_.try_lock("job") ? 0 : 1;
   });
-  ann_.rollback(one);
-  EXPECT_EQ(refusals, 2);
+  ann_.rollback(txn);
+  EXPECT_EQ(rejections, 2);
 }
 
 TEST_F(NamedLocks, TransactionRollsBackIfLockIsLost) {
-  Shelf shelf(Shelf::Ages::as_they_are);
-  shelf.commits_alone = true;
-  ShelfResource stock(ann_, "stock", shelf);
+  FakeStore store(FakeStore::Ages::actual);
+  store.supports_one_phase = true;
+  FakeResource stock(ann_, "stock", store);
   for (const bool writes : {false, true}) {
-    tx one = ann_.begin("one");
-    one.lock("job");
-    if (writes) stock.in(one).add("tea", 1);
+    tx txn = ann_.begin("one");
+    txn.lock("job");
+    if (writes) stock.enlist(txn).add("tea", 1);
     cluster_.restart();
     const lock other = bob_.lock("job");
-    EXPECT_THROW(ann_.commit(one), rolled_back);
+    EXPECT_THROW(ann_.commit(txn), rolled_back);
   }
-  EXPECT_EQ(shelf.stock("tea"), 0);
+  EXPECT_EQ(store.stock("tea"), 0);
 }
 
 TEST_F(NamedLocks, DeadlockVictimIsRetried) {
   std::atomic<int> attempts{0};
-  const auto both = [&](const char* first, const char* second) {
-    ann_.run("both", [&](tx& in) {
-      in.lock(first);
+  const auto lock_both = [&](const char* first, const char* second) {
+    ann_.run("both", [&](tx& txn) {
+      txn.lock(first);
       ++attempts;
       EXPECT_TRUE(eventually([&] { return attempts >= 2; }));
-      in.lock(second);
+      txn.lock(second);
     });
   };
-  auto other = std::async(both, "a", "b");
-  both("b", "a");
+  auto other = std::async(lock_both, "a", "b");
+  lock_both("b", "a");
   other.get();
   EXPECT_EQ(attempts, 3);
 }

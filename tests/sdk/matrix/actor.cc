@@ -23,45 +23,47 @@
 namespace vow::sdk {
 namespace {
 
-std::mutex saying;
+std::mutex output_mutex;
 
-void say(const std::string& line) {
-  const std::lock_guard lock(saying);
+void print_line(const std::string& line) {
+  const std::lock_guard lock(output_mutex);
   std::cout << line << std::endl;
 }
 
-std::set<std::string> words_of(const std::string& text) {
-  std::set<std::string> words;
-  std::stringstream in(text);
-  for (std::string word; std::getline(in, word, ',');) words.insert(word);
-  return words;
+std::set<std::string> split_commas(const std::string& text) {
+  std::set<std::string> args;
+  std::stringstream stream(text);
+  for (std::string arg; std::getline(stream, arg, ',');) args.insert(arg);
+  return args;
 }
 
 // A probe that pauses once at each of the given points.
-class StoppingProbe final : public Probe {
+class PausingProbe final : public Probe {
  public:
-  explicit StoppingProbe(std::set<std::string> points) : points_(std::move(points)) {}
-  void begin(Probed&) override {}
+  explicit PausingProbe(std::set<std::string> points) : points_(std::move(points)) {}
+  void begin(ProbeTarget&) override {}
   void end() override {}
-  void reached(step at, Edge edge, const std::string&) override {
-    const std::string point = (edge == Edge::before ? "before " : "after ") + std::string(name(at));
+  void reached(step current, Edge edge, const std::string&) override {
+    const std::string point = (edge == Edge::before ? "before " : "after ") + std::string(name(current));
     const std::lock_guard lock(mutex_);
     if (points_.erase(point) == 0) return;
-    say("at " + point);
-    std::string go;
-    std::getline(std::cin, go);
+    print_line("at " + point);
+    std::string input;
+    std::getline(std::cin, input);
   }
   void check_alive() override {}
-  [[nodiscard]] std::chrono::nanoseconds ahead() const override { return {}; }
-  [[nodiscard]] std::chrono::milliseconds aged(std::chrono::milliseconds age) const override { return age; }
-  [[nodiscard]] std::unique_ptr<Gate> before(rpc::Caller&) override { return nullptr; }
+  [[nodiscard]] std::chrono::nanoseconds offset() const override { return {}; }
+  [[nodiscard]] std::chrono::milliseconds adjust_age(std::chrono::milliseconds age) const override {
+    return age;
+  }
+  [[nodiscard]] std::unique_ptr<Interceptor> intercept(rpc::Caller&) override { return nullptr; }
 
  private:
   std::mutex mutex_;
   std::set<std::string> points_;
 };
 
-sockaddr_un address_of(const std::string& path) {
+sockaddr_un unix_address(const std::string& path) {
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
   std::strncpy(address.sun_path, path.c_str(), sizeof(address.sun_path) - 1);
@@ -69,111 +71,112 @@ sockaddr_un address_of(const std::string& path) {
 }
 
 // Sends one request and returns the response, or an empty string if there was none.
-std::string ask(const std::string& path, const std::string& request) {
-  const int line = ::socket(AF_UNIX, SOCK_STREAM, 0);
-  const sockaddr_un address = address_of(path);
-  std::string answer;
-  if (::connect(line, reinterpret_cast<const sockaddr*>(&address), sizeof(address)) == 0 &&
-      ::send(line, request.data(), request.size(), MSG_NOSIGNAL) == static_cast<ssize_t>(request.size())) {
+std::string send_request(const std::string& path, const std::string& request) {
+  const int fd = ::socket(AF_UNIX, SOCK_STREAM, 0);
+  const sockaddr_un address = unix_address(path);
+  std::string response;
+  if (::connect(fd, reinterpret_cast<const sockaddr*>(&address), sizeof(address)) == 0 &&
+      ::send(fd, request.data(), request.size(), MSG_NOSIGNAL) == static_cast<ssize_t>(request.size())) {
     char buffer[4'096];
-    const ssize_t size = ::recv(line, buffer, sizeof(buffer), 0);
-    if (size > 0) answer.assign(buffer, static_cast<std::size_t>(size));
+    const ssize_t size = ::recv(fd, buffer, sizeof(buffer), 0);
+    if (size > 0) response.assign(buffer, static_cast<std::size_t>(size));
   }
-  ::close(line);
-  return answer;
+  ::close(fd);
+  return response;
 }
 
-int initiate(client& mine, Place& here, const std::string& participant, int number) {
+int initiate(client& app, EffectWriter& writer, const std::string& participant, int number) {
   run_options options;
   options.timeout = std::chrono::seconds(3);
   options.retry = retry::never();
   options.outcome_timeout = std::chrono::seconds(20);
   options.completion_timeout = std::chrono::seconds(1);
   try {
-    mine.run("effect", options, [&](tx& in) {
-      here.leave(in, number);
-      call there = in.call();
-      const std::string answer = ask(participant, there.headers().at(std::string(context_header)));
-      if (answer.empty()) throw std::runtime_error("the participant did not respond");
-      there.answered({{std::string(branches_header), answer}});
+    app.run("effect", options, [&](tx& stdin_pipe) {
+      writer.write(stdin_pipe, number);
+      call remote_call = stdin_pipe.call();
+      const std::string response =
+          send_request(participant, remote_call.headers().at(std::string(context_header)));
+      if (response.empty()) throw std::runtime_error("the participant did not respond");
+      remote_call.complete({{std::string(branches_header), response}});
     });
-    say("committed");
+    print_line("committed");
   } catch (const outcome_unknown&) {
-    say("unknown");
+    print_line("unknown");
   } catch (const rolled_back&) {
-    say("rolled back");
-  } catch (const std::exception& why) {
-    std::fprintf(stderr, "%d: %s\n", number, why.what());
-    say("failed");
+    print_line("rolled back");
+  } catch (const std::exception& e) {
+    std::fprintf(stderr, "%d: %s\n", number, e.what());
+    print_line("failed");
   }
-  std::string until_killed;
-  while (std::getline(std::cin, until_killed)) {
+  std::string ignored;
+  while (std::getline(std::cin, ignored)) {
   }
   return 0;
 }
 
-int participate(client& mine, Place& here, const std::string& path, int number) {
-  const int listening = ::socket(AF_UNIX, SOCK_STREAM, 0);
-  const sockaddr_un address = address_of(path);
+int participate(client& app, EffectWriter& writer, const std::string& path, int number) {
+  const int listen_fd = ::socket(AF_UNIX, SOCK_STREAM, 0);
+  const sockaddr_un address = unix_address(path);
   ::unlink(path.c_str());
-  if (::bind(listening, reinterpret_cast<const sockaddr*>(&address), sizeof(address)) != 0 ||
-      ::listen(listening, 4) != 0)
+  if (::bind(listen_fd, reinterpret_cast<const sockaddr*>(&address), sizeof(address)) != 0 ||
+      ::listen(listen_fd, 4) != 0)
     return 1;
-  say("ready");
+  print_line("ready");
   while (true) {
-    const int line = ::accept(listening, nullptr, nullptr);
+    const int fd = ::accept(listen_fd, nullptr, nullptr);
     char buffer[4'096];
-    const ssize_t size = ::recv(line, buffer, sizeof(buffer), 0);
+    const ssize_t size = ::recv(fd, buffer, sizeof(buffer), 0);
     if (size > 0) {
       try {
         const std::string context(buffer, static_cast<std::size_t>(size));
-        const reply made = mine.serve("effect", {{std::string(context_header), context}},
-                                      [&](tx& in) { here.leave(in, number); });
-        const std::string& branches = made.headers.at(std::string(branches_header));
-        (void)::send(line, branches.data(), branches.size(), MSG_NOSIGNAL);
-      } catch (const std::exception& why) {
-        std::fprintf(stderr, "%d: %s\n", number, why.what());
+        const reply response = app.serve("effect", {{std::string(context_header), context}},
+                                         [&](tx& stdin_pipe) { writer.write(stdin_pipe, number); });
+        const std::string& branches = response.headers.at(std::string(branches_header));
+        (void)::send(fd, branches.data(), branches.size(), MSG_NOSIGNAL);
+      } catch (const std::exception& e) {
+        std::fprintf(stderr, "%d: %s\n", number, e.what());
       }
     }
-    ::close(line);
+    ::close(fd);
   }
 }
 
 }  // namespace
 }  // namespace vow::sdk
 
-int main(int count, char** words) {
+int main(int argc, char** argv) {
   using namespace vow::sdk;
-  if (count != 12) return 2;
+  if (argc != 12) return 2;
   vow::client_options options;
-  options.coordinators.clear();
-  std::stringstream addresses(words[2]);
-  for (std::string one; std::getline(addresses, one, ',');) options.coordinators.push_back(one);
-  options.process = std::string(words[1]) + ' ' + words[10];
+  options.endpoints.clear();
+  std::stringstream addresses(argv[2]);
+  for (std::string endpoint; std::getline(addresses, endpoint, ',');) options.endpoints.push_back(endpoint);
+  options.process = std::string(argv[1]) + ' ' + argv[10];
   options.call_timeout = std::chrono::milliseconds(500);
   options.recovery_interval = std::chrono::milliseconds(200);
   options.recovery_age = std::chrono::milliseconds(400);
   if (std::getenv("VOW_ACTOR_LOG") != nullptr) {
     options.log = [&](vow::log_level, std::string_view message) {
-      std::fprintf(stderr, "%s %s: %s\n", words[1], words[10], std::string(message).c_str());
+      std::fprintf(stderr, "%s %s: %s\n", argv[1], argv[10], std::string(message).c_str());
     };
   }
-  options.probe = [&](const std::string&) { return std::make_shared<StoppingProbe>(words_of(words[11])); };
+  options.probe = [&](const std::string&) { return std::make_shared<PausingProbe>(split_commas(argv[11])); };
   try {
-    vow::client mine(options);
-    const auto here = open_place(mine, {words[3], words[4], words[5], words[6], words[7], words[8]});
-    const int number = std::stoi(words[10]);
-    if (std::string(words[1]) == "participant") return participate(mine, *here, words[9], number);
-    say("ready");
+    vow::client app(options);
+    const auto writer = open_writer(app, {argv[3], argv[4], argv[5], argv[6], argv[7], argv[8]});
+    const int number = std::stoi(argv[10]);
+    if (std::string(argv[1]) == "participant") return participate(app, *writer, argv[9], number);
+    print_line("ready");
     if (number == 0) {  // replaces a killed process and only runs recovery
-      std::string until_killed;
-      while (std::getline(std::cin, until_killed)) {
+      std::string ignored;
+      while (std::getline(std::cin, ignored)) {
       }
       return 0;
     }
-    return initiate(mine, *here, words[9], number);
-  } catch (const std::exception& why) {
-    std::fprintf(stderr, "%s: %s\n", words[1], why.what());
+    return initiate(app, *writer, argv[9], number);
+  } catch (const std::exception& e) {
+    std::fprintf(stderr, "%s: %s\n", argv[1], e.what());
     return 1;
   }
 }

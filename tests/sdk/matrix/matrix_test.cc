@@ -37,7 +37,7 @@ struct Point {
 };
 
 struct Kill {
-  Point at;
+  Point point;
   Victim victim;
 };
 
@@ -46,76 +46,76 @@ struct Case {
   std::vector<Kill> kills;
 };
 
-std::string describe(const Case& of) {
-  std::string text = of.mode;
-  for (const Kill& kill : of.kills) {
-    text += std::string(", ") + (kill.at.side == Side::initiator ? "initiator " : "participant ") +
-            kill.at.step + ": kill " + victim_names[static_cast<int>(kill.victim)];
+std::string describe(const Case& test_case) {
+  std::string text = test_case.mode;
+  for (const Kill& kill : test_case.kills) {
+    text += std::string(", ") + (kill.point.side == Side::initiator ? "initiator " : "participant ") +
+            kill.point.step + ": kill " + victim_names[static_cast<int>(kill.victim)];
   }
   return text;
 }
 
 std::vector<Point> all_points() {
-  std::vector<Point> all;
+  std::vector<Point> result;
   for (const char* step : {"enlist", "prepare", "vote", "commit", "decide", "finish", "acknowledge"}) {
     for (const char* edge : {"before ", "after "}) {
-      all.push_back({Side::initiator, std::string(edge) + step});
-      const bool asks_to_commit = std::string(step) == "commit" || std::string(step) == "decide";
-      if (!asks_to_commit) all.push_back({Side::participant, std::string(edge) + step});
+      result.push_back({Side::initiator, std::string(edge) + step});
+      const bool initiator_only = std::string(step) == "commit" || std::string(step) == "decide";
+      if (!initiator_only) result.push_back({Side::participant, std::string(edge) + step});
     }
   }
-  return all;
+  return result;
 }
 
-std::vector<Case> all_cases(bool has_server, bool everything) {
+std::vector<Case> all_cases(bool has_server, bool exhaustive) {
   const std::vector<Point> points = all_points();
   const std::size_t victims = has_server ? 4 : 3;
-  std::vector<Case> all;
+  std::vector<Case> result;
   const auto kill = [&](std::size_t point, std::size_t victim) {
     return Kill{points[point % points.size()], static_cast<Victim>(victim % victims)};
   };
   for (std::size_t p = 0; p < points.size(); ++p) {
     for (std::size_t v = 0; v < victims; ++v) {
       for (std::size_t m = 0; m < modes.size(); ++m) {
-        const bool is_chosen = (p + v) % 3 == 0 && (p / 3 + v) % 3 == m;
-        if (everything || is_chosen) all.push_back({modes[m], {kill(p, v)}});
+        const bool selected = (p + v) % 3 == 0 && (p / 3 + v) % 3 == m;
+        if (exhaustive || selected) result.push_back({modes[m], {kill(p, v)}});
       }
     }
     // Add cases with a second kill at a later step.
-    for (std::size_t further = 1; further < points.size(); ++further) {
-      const bool is_chosen = p % 2 == 0 && further == 1 + p % 5;
-      if (!is_chosen && !(everything && further % 5 == p % 5)) continue;
-      all.push_back(
-          {modes[(p + further) % 3], {kill(p, p + further), kill(p + further, p + 2 * further + 1)}});
+    for (std::size_t offset = 1; offset < points.size(); ++offset) {
+      const bool selected = p % 2 == 0 && offset == 1 + p % 5;
+      if (!selected && !(exhaustive && offset % 5 == p % 5)) continue;
+      result.push_back(
+          {modes[(p + offset) % 3], {kill(p, p + offset), kill(p + offset, p + 2 * offset + 1)}});
     }
   }
-  return all;
+  return result;
 }
 
 class Matrix : public ::testing::TestWithParam<std::tuple<std::string, std::string>> {
  protected:
-  using Words = std::vector<std::string>;
+  using Args = std::vector<std::string>;
 
-  std::unique_ptr<Actor> start(Side side, const Case& of, int number) {
-    const PlaceOptions how = stage_->place(side, of.mode);
+  std::unique_ptr<Actor> start(Side side, const Case& test_case, int number) {
+    const WriterOptions config = env_->writer_options(side, test_case.mode);
     std::string points;
-    for (const Kill& kill : of.kills) {
-      if (kill.at.side == side) points += (points.empty() ? "" : ",") + kill.at.step;
+    for (const Kill& kill : test_case.kills) {
+      if (kill.point.side == side) points += (points.empty() ? "" : ",") + kill.point.step;
     }
-    const bool serves = side == Side::participant && number != 0;
-    auto actor = std::make_unique<Actor>(Words{VOW_ACTOR, serves ? "participant" : "initiator",
-                                               stage_->coordinators(), how.database, how.mode, how.address,
-                                               how.schema, how.directory, how.resource, stage_->socket(),
-                                               std::to_string(number), number == 0 ? "" : points});
-    if (!hears(*actor, "ready")) throw std::runtime_error("the actor did not start");
+    const bool is_participant = side == Side::participant && number != 0;
+    auto actor = std::make_unique<Actor>(
+        Args{VOW_ACTOR, is_participant ? "participant" : "initiator", env_->endpoints(), config.database,
+             config.mode, config.address, config.schema, config.directory, config.resource, env_->socket(),
+             std::to_string(number), number == 0 ? "" : points});
+    if (!expect_line(*actor, "ready")) throw std::runtime_error("the actor did not start");
     return actor;
   }
-  static bool hears(Actor& actor, const std::string& wanted) {
-    const auto until = Clock::now() + 30s;
-    while (Clock::now() < until) {
-      if (const auto line = actor.heard()) return *line == wanted;
-      pollfd voice{actor.voice(), POLLIN, 0};
-      ::poll(&voice, 1, 1'000);
+  static bool expect_line(Actor& actor, const std::string& expected) {
+    const auto deadline = Clock::now() + 30s;
+    while (Clock::now() < deadline) {
+      if (const auto line = actor.read_line()) return *line == expected;
+      pollfd output{actor.output_fd(), POLLIN, 0};
+      ::poll(&output, 1, 1'000);
     }
     return false;
   }
@@ -127,56 +127,56 @@ class Matrix : public ::testing::TestWithParam<std::tuple<std::string, std::stri
       case Victim::participant:
         return participant_->kill();
       case Victim::leader:
-        return stage_->kill_leader();
+        return env_->kill_leader();
       case Victim::database:
-        return stage_->kill_database();
+        return env_->kill_database();
     }
   }
   // Performs the kills planned for the point that `actor` has reached, then resumes the actor.
-  void at_point(Actor& who, Side side, const std::string& step, const Case& of) {
-    for (const Kill& each : of.kills) {
-      if (each.at.side != side || each.at.step != step) continue;
-      kill(each.victim);
+  void handle_point(Actor& actor, Side side, const std::string& step, const Case& test_case) {
+    for (const Kill& planned : test_case.kills) {
+      if (planned.point.side != side || planned.point.step != step) continue;
+      kill(planned.victim);
       ++kills_;
     }
-    if (who.is_alive()) who.go_on();
+    if (actor.is_alive()) actor.resume();
   }
   // Runs the case and returns the outcome printed by the initiator, or an empty string if it was killed.
-  std::string play(const Case& of) {
-    const auto until = Clock::now() + 60s;
-    while (Clock::now() < until) {
+  std::string drive(const Case& test_case) {
+    const auto deadline = Clock::now() + 60s;
+    while (Clock::now() < deadline) {
       for (const Side side : {Side::initiator, Side::participant}) {
-        Actor& who = side == Side::initiator ? *initiator_ : *participant_;
-        while (const auto line = who.heard()) {
+        Actor& actor = side == Side::initiator ? *initiator_ : *participant_;
+        while (const auto line = actor.read_line()) {
           if (!line->starts_with("at ")) return *line;
-          at_point(who, side, line->substr(3), of);
+          handle_point(actor, side, line->substr(3), test_case);
         }
       }
       if (!initiator_->is_alive()) return {};
-      pollfd voices[] = {{initiator_->voice(), POLLIN, 0}, {participant_->voice(), POLLIN, 0}};
-      ::poll(voices, participant_->is_alive() ? 2 : 1, 100);
+      pollfd outputs[] = {{initiator_->output_fd(), POLLIN, 0}, {participant_->output_fd(), POLLIN, 0}};
+      ::poll(outputs, participant_->is_alive() ? 2 : 1, 100);
     }
     ADD_FAILURE() << "the initiator timed out";
     return {};
   }
   // Restarts stopped servers and replaces killed actors.
-  void mend(const Case& of) {
-    stage_->heal();
-    if (!initiator_->is_alive()) initiator_ = start(Side::initiator, of, 0);
-    if (!participant_->is_alive()) participant_ = start(Side::participant, of, 0);
+  void recover(const Case& test_case) {
+    env_->heal();
+    if (!initiator_->is_alive()) initiator_ = start(Side::initiator, test_case, 0);
+    if (!participant_->is_alive()) participant_ = start(Side::participant, test_case, 0);
   }
-  bool comes_to_rest(const Case& of) {
-    const auto until = Clock::now() + 30s;
-    while (Clock::now() < until) {
+  bool wait_until_settled(const Case& test_case) {
+    const auto deadline = Clock::now() + 30s;
+    while (Clock::now() < deadline) {
       // Phase two may still reach pause points.
-      for (Actor* who : {initiator_.get(), participant_.get()}) {
-        while (const auto line = who->heard()) {
-          const Side side = who == initiator_.get() ? Side::initiator : Side::participant;
-          if (line->starts_with("at ")) at_point(*who, side, line->substr(3), of);
+      for (Actor* actor : {initiator_.get(), participant_.get()}) {
+        while (const auto line = actor->read_line()) {
+          const Side side = actor == initiator_.get() ? Side::initiator : Side::participant;
+          if (line->starts_with("at ")) handle_point(*actor, side, line->substr(3), test_case);
         }
       }
-      mend(of);
-      if (stage_->leftovers() == 0 && stage_->unfinished() == 0) return true;
+      recover(test_case);
+      if (env_->leftovers() == 0 && env_->unfinished() == 0) return true;
       ::poll(nullptr, 0, 20);
     }
     return false;
@@ -184,30 +184,30 @@ class Matrix : public ::testing::TestWithParam<std::tuple<std::string, std::stri
 
   // Runs and verifies one case. Returns false if nothing was killed, which happens when a slow transaction
   // times out before it reaches the kill point.
-  bool run(const Case& of) {
-    SCOPED_TRACE(describe(of));
+  bool run(const Case& test_case) {
+    SCOPED_TRACE(describe(test_case));
     const int number = ++number_;
     kills_ = 0;
-    participant_ = start(Side::participant, of, number);
-    initiator_ = start(Side::initiator, of, number);
-    const std::string said = play(of);
-    mend(of);
-    EXPECT_TRUE(comes_to_rest(of)) << stage_->leftovers() << " leftovers, " << stage_->unfinished()
-                                   << " unfinished";
-    const int here = stage_->effects(Side::initiator, number);
-    const int there = stage_->effects(Side::participant, number);
-    EXPECT_EQ(here, there) << said;
-    EXPECT_LE(here, 1);
-    if (said == "committed") {
-      EXPECT_EQ(here, 1);
+    participant_ = start(Side::participant, test_case, number);
+    initiator_ = start(Side::initiator, test_case, number);
+    const std::string reported = drive(test_case);
+    recover(test_case);
+    EXPECT_TRUE(wait_until_settled(test_case))
+        << env_->leftovers() << " leftovers, " << env_->unfinished() << " unfinished";
+    const int initiator_effects = env_->effects(Side::initiator, number);
+    const int participant_effects = env_->effects(Side::participant, number);
+    EXPECT_EQ(initiator_effects, participant_effects) << reported;
+    EXPECT_LE(initiator_effects, 1);
+    if (reported == "committed") {
+      EXPECT_EQ(initiator_effects, 1);
     }
-    if (said == "rolled back") {
-      EXPECT_EQ(here, 0);
+    if (reported == "rolled back") {
+      EXPECT_EQ(initiator_effects, 0);
     }
-    if (of.kills.size() == 1) {
+    if (test_case.kills.size() == 1) {
       EXPECT_LE(kills_, 1);
     }
-    committed_ += here;
+    committed_ += initiator_effects;
     initiator_.reset();
     participant_.reset();
     return kills_ > 0;
@@ -216,7 +216,7 @@ class Matrix : public ::testing::TestWithParam<std::tuple<std::string, std::stri
   static inline int number_ = 0;
   const std::string database_ = std::get<0>(GetParam());
   const std::string mode_ = std::get<1>(GetParam());
-  const std::unique_ptr<Stage> stage_ = Stage::make(database_);
+  const std::unique_ptr<MatrixEnv> env_ = MatrixEnv::make(database_);
   std::unique_ptr<Actor> initiator_;
   std::unique_ptr<Actor> participant_;
   int kills_ = 0;
@@ -224,22 +224,22 @@ class Matrix : public ::testing::TestWithParam<std::tuple<std::string, std::stri
 };
 
 TEST_P(Matrix, StaysAtomicUnderCrashes) {
-  const bool everything = std::getenv("VOW_MATRIX") != nullptr;
-  std::vector<Case> cases = all_cases(database_ != "sqlite", everything);
-  std::erase_if(cases, [&](const Case& each) { return each.mode != mode_; });
-  const char* const only = std::getenv("VOW_MATRIX_CASE");  // substring of the description
-  for (const Case& each : cases) {
-    if (only != nullptr && describe(each).find(only) == std::string::npos) continue;
-    const auto began = Clock::now();
-    bool has_come = false;
-    for (int plays = 0; plays < 5 && !has_come; ++plays) has_come = run(each);
-    EXPECT_TRUE(has_come) << "the kill point was not reached: " << describe(each);
-    std::printf("%4lld ms  %s\n", static_cast<long long>((Clock::now() - began) / 1ms),
-                describe(each).c_str());
+  const bool exhaustive = std::getenv("VOW_MATRIX") != nullptr;
+  std::vector<Case> cases = all_cases(database_ != "sqlite", exhaustive);
+  std::erase_if(cases, [&](const Case& test_case) { return test_case.mode != mode_; });
+  const char* const filter = std::getenv("VOW_MATRIX_CASE");  // substring of the description
+  for (const Case& test_case : cases) {
+    if (filter != nullptr && describe(test_case).find(filter) == std::string::npos) continue;
+    const auto start_time = Clock::now();
+    bool reached = false;
+    for (int tries = 0; tries < 5 && !reached; ++tries) reached = run(test_case);
+    EXPECT_TRUE(reached) << "the kill point was not reached: " << describe(test_case);
+    std::printf("%4lld ms  %s\n", static_cast<long long>((Clock::now() - start_time) / 1ms),
+                describe(test_case).c_str());
     std::fflush(stdout);
     if (HasFatalFailure()) break;
   }
-  if (only != nullptr) return;
+  if (filter != nullptr) return;
   EXPECT_GT(committed_, 0) << "no case committed";
   EXPECT_LT(committed_, static_cast<int>(cases.size())) << "every case committed";
 }
@@ -247,7 +247,9 @@ TEST_P(Matrix, StaysAtomicUnderCrashes) {
 INSTANTIATE_TEST_SUITE_P(Databases, Matrix,
                          ::testing::Combine(::testing::Values("postgres", "mysql", "sqlite"),
                                             ::testing::ValuesIn(modes)),
-                         [](const auto& of) { return std::get<0>(of.param) + "_" + std::get<1>(of.param); });
+                         [](const auto& param_info) {
+                           return std::get<0>(param_info.param) + "_" + std::get<1>(param_info.param);
+                         });
 
 }  // namespace
 }  // namespace vow::sdk

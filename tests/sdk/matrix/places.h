@@ -14,7 +14,7 @@
 
 namespace vow::sdk {
 
-struct PlaceOptions {
+struct WriterOptions {
   std::string database;   // "postgres", "mysql" or "sqlite"
   std::string mode;       // "xa", "tcc" or "hooks"
   std::string address;    // connection string, socket path or file path
@@ -23,15 +23,15 @@ struct PlaceOptions {
   std::string resource;
 };
 
-class Place {
+class EffectWriter {
  public:
-  virtual ~Place() = default;
+  virtual ~EffectWriter() = default;
   // Writes the effect with the given number as part of `txn`.
-  virtual void leave(tx& in, int number) = 0;
+  virtual void write(tx& txn, int number) = 0;
 };
 
 // Returns a hooks action that uses files as its external effect. Each hook is idempotent.
-inline action effect_outside(resource& on, const std::string& directory) {
+inline action file_action(resource& target, const std::string& directory) {
   const auto file = [directory](const std::string& number, const char* state) {
     return std::filesystem::path(directory) / (number + state);
   };
@@ -45,64 +45,64 @@ inline action effect_outside(resource& on, const std::string& directory) {
   const auto rollback = [file](const branch_info&, std::string& number) {
     std::filesystem::remove(file(number, ".tried"));
   };
-  return on.hooks("effect", prepare, commit, rollback);
+  return target.hooks("effect", prepare, commit, rollback);
 }
 
 // `Resource` is an adapter's resource type. `Run` executes a statement on the handle that enlist() returns
 // and actions receive.
 template <class Resource, class Run>
-class PlaceIn final : public Place {
+class DatabaseWriter final : public EffectWriter {
  public:
-  PlaceIn(std::unique_ptr<Resource> on, const PlaceOptions& how, Run run)
-      : on_(std::move(on)), run_(run), is_xa_(how.mode == "xa") {
-    const auto saying = [run](const std::string& before, const std::string& after) {
-      return [=](auto&& db, const branch_info&, std::string& number) { run(db, before + number + after); };
+  DatabaseWriter(std::unique_ptr<Resource> target, const WriterOptions& config, Run run)
+      : target_(std::move(target)), run_(run), is_xa_(config.mode == "xa") {
+    const auto statement = [run](const std::string& prefix, const std::string& suffix) {
+      return [=](auto&& db, const branch_info&, std::string& number) { run(db, prefix + number + suffix); };
     };
-    if (how.mode == "tcc") {
+    if (config.mode == "tcc") {
       action_ = std::make_unique<action>(
-          on_->tcc("effect", saying("INSERT INTO effect (number, state) VALUES (", ", 'tried')"),
-                   saying("UPDATE effect SET state = 'done' WHERE number = ", ""),
-                   saying("DELETE FROM effect WHERE number = ", "")));
-    } else if (how.mode == "hooks") {
-      action_ = std::make_unique<action>(effect_outside(*on_, how.directory));
+          target_->tcc("effect", statement("INSERT INTO effect (number, state) VALUES (", ", 'tried')"),
+                       statement("UPDATE effect SET state = 'done' WHERE number = ", ""),
+                       statement("DELETE FROM effect WHERE number = ", "")));
+    } else if (config.mode == "hooks") {
+      action_ = std::make_unique<action>(file_action(*target_, config.directory));
     }
   }
-  void leave(tx& in, int number) override {
+  void write(tx& txn, int number) override {
     const std::string text = std::to_string(number);
     if (is_xa_) {
-      run_(on_->enlist(in), "INSERT INTO effect (number, state) VALUES (" + text + ", 'done')");
+      run_(target_->enlist(txn), "INSERT INTO effect (number, state) VALUES (" + text + ", 'done')");
     } else {
-      (*action_)(in, text);
+      (*action_)(txn, text);
     }
   }
 
  private:
-  const std::unique_ptr<Resource> on_;
+  const std::unique_ptr<Resource> target_;
   const Run run_;
   const bool is_xa_;
   std::unique_ptr<action> action_;
 };
 
-inline std::unique_ptr<Place> open_place(client& of, const PlaceOptions& how) {
-  const auto make = [&]<class Resource, class Run>(std::unique_ptr<Resource> on, Run run) {
-    return std::make_unique<PlaceIn<Resource, Run>>(std::move(on), how, run);
+inline std::unique_ptr<EffectWriter> open_writer(client& owner, const WriterOptions& config) {
+  const auto make = [&]<class Resource, class Run>(std::unique_ptr<Resource> target, Run run) {
+    return std::make_unique<DatabaseWriter<Resource, Run>>(std::move(target), config, run);
   };
-  if (how.database == "postgres") {
-    const auto connect = [dsn = how.address] { return std::make_unique<pqxx::connection>(dsn); };
+  if (config.database == "postgres") {
+    const auto connect = [dsn = config.address] { return std::make_unique<pqxx::connection>(dsn); };
     postgres::options options;
-    options.allow_forgetful_server = true;  // these tests do not simulate power loss
-    return make(std::make_unique<postgres::resource>(of, how.resource, connect, options),
+    options.allow_non_durable = true;  // these tests do not simulate power loss
+    return make(std::make_unique<postgres::resource>(owner, config.resource, connect, options),
                 [](pqxx::transaction_base& db, const std::string& sql) { db.exec(sql); });
   }
-  if (how.database == "mysql") {
-    mysql::parameters where;
-    where.socket = how.address;
-    where.user = "root";
-    where.database = how.schema;
-    return make(std::make_unique<mysql::resource>(of, how.resource, mysql::connect_to(where)),
+  if (config.database == "mysql") {
+    mysql::parameters params;
+    params.socket = config.address;
+    params.user = "root";
+    params.database = config.schema;
+    return make(std::make_unique<mysql::resource>(owner, config.resource, mysql::connect_to(params)),
                 [](MYSQL* db, const std::string& sql) { mysql::run(db, sql); });
   }
-  return make(std::make_unique<sqlite::resource>(of, how.resource, how.address),
+  return make(std::make_unique<sqlite::resource>(owner, config.resource, config.address),
               [](sqlite3* db, const std::string& sql) { sqlite::run(db, sql); });
 }
 

@@ -18,13 +18,13 @@ namespace vow::sdk {
 
 enum class Side : std::uint8_t { initiator, participant };
 
-class Stage {
+class MatrixEnv {
  public:
-  explicit Stage(const std::string& database);
-  virtual ~Stage() = default;
+  explicit MatrixEnv(const std::string& database);
+  virtual ~MatrixEnv() = default;
 
-  [[nodiscard]] PlaceOptions place(Side side, const std::string& mode) const;
-  [[nodiscard]] std::string coordinators() const;
+  [[nodiscard]] WriterOptions writer_options(Side side, const std::string& mode) const;
+  [[nodiscard]] std::string endpoints() const;
   [[nodiscard]] std::string socket() const { return directory_.path() + "/participant"; }
 
   void kill_leader();
@@ -36,26 +36,26 @@ class Stage {
   [[nodiscard]] int effects(Side side, int number) const;
   // Returns the number of prepared branches and tentative effects on both sides.
   [[nodiscard]] int leftovers() const;
-  [[nodiscard]] std::uint64_t unfinished() { return cell_.figures().unfinished; }
+  [[nodiscard]] std::uint64_t unfinished() { return cluster_.stats().unfinished; }
 
-  static std::unique_ptr<Stage> make(const std::string& database);
+  static std::unique_ptr<MatrixEnv> make(const std::string& database);
 
  protected:
   // Runs `sql` on a separate connection to the side's database and returns its integer result.
-  [[nodiscard]] virtual int ask(Side side, const std::string& sql) const = 0;
+  [[nodiscard]] virtual int query_int(Side side, const std::string& sql) const = 0;
   [[nodiscard]] virtual int prepared(Side side) const = 0;
   [[nodiscard]] virtual bool has_records(Side side) const = 0;
   [[nodiscard]] virtual std::string address(Side side) const = 0;
   [[nodiscard]] virtual std::string schema(Side) const { return "-"; }
-  [[nodiscard]] std::string effects_of(Side side) const {
+  [[nodiscard]] std::string effects_dir(Side side) const {
     return directory_.path() + (side == Side::initiator ? "/here" : "/there");
   }
 
-  testing::TemporaryDirectory directory_{testing::TemporaryDirectory::In::memory};
+  testing::TemporaryDirectory directory_{testing::TemporaryDirectory::Location::memory};
 
  private:
   const std::string database_;
-  testing::CellInProcess cell_{3, directory_.path()};
+  testing::InProcessCluster cluster_{3, directory_.path()};
   std::optional<std::size_t> stopped_;
 };
 

@@ -11,7 +11,7 @@ namespace vow::sdk {
 namespace {
 
 const std::string xid =
-    txn::to_string(txn::Xid{.cell = 7, .incarnation = 1, .term = 2, .timeout_s = 60, .sequence = 9});
+    txn::to_string(txn::Xid{.cluster_id = 7, .incarnation = 1, .term = 2, .timeout_s = 60, .sequence = 9});
 
 TEST(Context, RoundTrips) {
   for (const Path path : {root_path, call_path(root_path, 1), ~Path{0}}) {
@@ -27,56 +27,56 @@ TEST(Context, RoundTripsArbitraryResourceNames) {
     const Context context{xid, 1, 1'700'000'000'000, names};
     EXPECT_EQ(parse_context(encode(context)), context);
   }
-  const std::string good = encode(Context{xid, 1});
+  const std::string valid = encode(Context{xid, 1});
   for (const char* text :
        {".", ".x.a", ".1", ".1.a,", ".1.,a", ".1.%", ".1.%4", ".1.%zz", ".99999999999999999999.a"})
-    EXPECT_EQ(parse_context(good + text), std::nullopt) << text;
-  EXPECT_EQ(parse_context(good + ".1." + std::string(65, 'a')), std::nullopt);
+    EXPECT_EQ(parse_context(valid + text), std::nullopt) << text;
+  EXPECT_EQ(parse_context(valid + ".1." + std::string(65, 'a')), std::nullopt);
 }
 
 TEST(Context, HeaderNameIsCaseInsensitive) {
   EXPECT_TRUE(is_header("@AZ[az", "@az[az"));
-  EXPECT_EQ(context_of({{"Vow-Context", encode(Context{xid, 1})}}), (Context{xid, 1}));
-  EXPECT_EQ(context_of({{"vow-contexts", encode(Context{xid, 1})}}), std::nullopt);
+  EXPECT_EQ(find_context({{"Vow-Context", encode(Context{xid, 1})}}), (Context{xid, 1}));
+  EXPECT_EQ(find_context({{"vow-contexts", encode(Context{xid, 1})}}), std::nullopt);
 }
 
 TEST(Context, IsFoundAmongOtherHeaders) {
-  EXPECT_EQ(context_of({{"accept", "*/*"}, {"vow-context", encode(Context{xid, 1})}, {"x-id", "7"}}),
+  EXPECT_EQ(find_context({{"accept", "*/*"}, {"vow-context", encode(Context{xid, 1})}, {"x-id", "7"}}),
             (Context{xid, 1}));
 }
 
 TEST(Context, EnforcesLimits) {
-  const Context largest{xid, 1, txn::Xid::begin_ms_max, std::vector(resources_max, std::string(64, 'a'))};
+  const Context largest{xid, 1, txn::Xid::max_begin_ms, std::vector(max_resources, std::string(64, 'a'))};
   EXPECT_EQ(parse_context(encode(largest)), largest);
   EXPECT_EQ(parse_context(encode(largest) + ",b"), std::nullopt);
-  Context more = largest;
-  more.works_in.emplace_back("b");
-  EXPECT_EQ(encode(more), encode(largest)) << "encode() must truncate to what the parser accepts";
-  ++more.begun_ms;
-  EXPECT_EQ(parse_context(encode(more)), std::nullopt);
+  Context oversized = largest;
+  oversized.held_resources.emplace_back("b");
+  EXPECT_EQ(encode(oversized), encode(largest)) << "encode() must truncate to what the parser accepts";
+  ++oversized.start_time_ms;
+  EXPECT_EQ(parse_context(encode(oversized)), std::nullopt);
 }
 
 TEST(Context, RejectsOtherVersionOrFormat) {
-  const std::string good = encode(Context{xid, 1});
-  EXPECT_EQ(parse_context("2" + good.substr(1)), std::nullopt);
-  EXPECT_EQ(parse_context(good + "0"), std::nullopt);
-  for (std::size_t size = 0; size < good.size(); ++size)
-    EXPECT_EQ(parse_context(good.substr(0, size)), std::nullopt);
+  const std::string valid = encode(Context{xid, 1});
+  EXPECT_EQ(parse_context("2" + valid.substr(1)), std::nullopt);
+  EXPECT_EQ(parse_context(valid + "0"), std::nullopt);
+  for (std::size_t size = 0; size < valid.size(); ++size)
+    EXPECT_EQ(parse_context(valid.substr(0, size)), std::nullopt);
 }
 
 TEST(Branches, RoundTrip) {
   for (std::size_t count = 0; count < 5; ++count) {
     std::vector<preparation> branches;
     for (std::size_t i = 0; i < count; ++i)
-      branches.push_back({xid, "b" + std::to_string(i), txn::nonce_max - i});
+      branches.push_back({xid, "b" + std::to_string(i), txn::max_nonce - i});
     EXPECT_EQ(parse_branches(encode(branches), xid), branches);
   }
 }
 
 TEST(Branches, AreLimitedToOneThousand) {
-  const std::vector<preparation> most(1'000, {xid, "b", 1});
-  EXPECT_EQ(parse_branches(encode(most), xid), most);
-  EXPECT_EQ(parse_branches(encode(most) + ",1.b.1", xid), std::nullopt);
+  const std::vector<preparation> largest(1'000, {xid, "b", 1});
+  EXPECT_EQ(parse_branches(encode(largest), xid), largest);
+  EXPECT_EQ(parse_branches(encode(largest) + ",1.b.1", xid), std::nullopt);
 }
 
 TEST(Branches, AllowZeroNonceForSharedBranch) {

@@ -29,12 +29,12 @@ TEST(StepIdentity, CompensationSharesStepIdButIsNotDeduplicated) {
   resource hotels(service, "hotels");
   hotels.saga_step("book", record("book "), record("cancel "));
 
-  const std::string saga = service.run("trip", [](tx& in) {
-    return in.then(R"({"name": "trip", "steps": [
+  const std::string saga = service.run("trip", [](tx& txn) {
+    return txn.then(R"({"name": "trip", "steps": [
       {"name": "first", "call": "hotels/book", "input": 1, "retry": {"initial_backoff": "1ms"}},
       {"name": "second", "call": "hotels/book", "input": 2}]})");
   });
-  ASSERT_EQ(service.wait_for_saga(saga, std::chrono::seconds(20)), saga_end::undone);
+  ASSERT_EQ(service.wait_for_saga(saga, std::chrono::seconds(20)), saga_state::compensated);
   const std::lock_guard lock(mutex);
   const std::string id = calls.at(0).second;
   EXPECT_THAT(calls, ElementsAre(Pair("book 1", id), Pair("book 1", id), Pair("book 2", ::testing::Ne(id)),

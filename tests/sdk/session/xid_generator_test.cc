@@ -8,37 +8,37 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr std::uint64_t now_ms = 1'800'000'000'000;
-const Minter::Session session{.cell = 7,
-                              .incarnation = 1,
-                              .term = Term(5),
-                              .number = txn::session_number(Term(5), 3),
-                              .timeout_s_max = 60};
+const XidGenerator::Session session{.cluster_id = 7,
+                                    .incarnation = 1,
+                                    .term = Term(5),
+                                    .number = txn::session_number(Term(5), 3),
+                                    .max_timeout_s = 60};
 
 // Invalid session parameters from a coordinator must not crash the process.
-TEST(Minter, RejectsOutOfRangeSession) {
-  EXPECT_TRUE(Minter::is_possible(session, now_ms));
-  EXPECT_FALSE(Minter::is_possible(session, 38'300'000'000'000)) << "the year 3183";
-  const auto possible = [](auto change) {
-    Minter::Session other = session;
+TEST(XidGenerator, RejectsOutOfRangeSession) {
+  EXPECT_TRUE(XidGenerator::is_valid(session, now_ms));
+  EXPECT_FALSE(XidGenerator::is_valid(session, 38'300'000'000'000)) << "the year 3183";
+  const auto is_valid_after = [](auto change) {
+    XidGenerator::Session other = session;
     change(other);
-    return Minter::is_possible(other, now_ms);
+    return XidGenerator::is_valid(other, now_ms);
   };
-  EXPECT_FALSE(possible([](auto& s) { s.incarnation = 1u << 24; }));
-  EXPECT_FALSE(possible([](auto& s) { s.term = Term(1u << 28); }));
-  EXPECT_FALSE(possible([](auto& s) { s.term = Term(6); })) << "the session belongs to another term";
-  EXPECT_FALSE(possible([](auto& s) { s.number = txn::session_number(Term(5), 0); }));
-  EXPECT_FALSE(possible([](auto& s) { s.timeout_s_max = 0; }));
-  EXPECT_FALSE(possible([](auto& s) { s.timeout_s_max = 1u << 18; }));
+  EXPECT_FALSE(is_valid_after([](auto& s) { s.incarnation = 1u << 24; }));
+  EXPECT_FALSE(is_valid_after([](auto& s) { s.term = Term(1u << 28); }));
+  EXPECT_FALSE(is_valid_after([](auto& s) { s.term = Term(6); })) << "the session belongs to another term";
+  EXPECT_FALSE(is_valid_after([](auto& s) { s.number = txn::session_number(Term(5), 0); }));
+  EXPECT_FALSE(is_valid_after([](auto& s) { s.max_timeout_s = 0; }));
+  EXPECT_FALSE(is_valid_after([](auto& s) { s.max_timeout_s = 1u << 18; }));
 }
 
-TEST(Minter, IgnoresOutOfRangeClock) {
-  const Minter::Instant now{};
-  Minter minter(session, now_ms, now);
-  minter.clock(now_ms + 500, now);
-  EXPECT_EQ(minter.next(30s, now)->begin_ms, now_ms + 500);
-  minter.clock(38'300'000'000'000, now);
-  EXPECT_EQ(minter.next(30s, now)->begin_ms, now_ms + 500);
-  EXPECT_EQ(to_string(*minter.next(30s, now)).size(), txn::Xid::text_size);
+TEST(XidGenerator, IgnoresOutOfRangeClock) {
+  const XidGenerator::Instant now{};
+  XidGenerator generator(session, now_ms, now);
+  generator.update_clock(now_ms + 500, now);
+  EXPECT_EQ(generator.next(30s, now)->begin_ms, now_ms + 500);
+  generator.update_clock(38'300'000'000'000, now);
+  EXPECT_EQ(generator.next(30s, now)->begin_ms, now_ms + 500);
+  EXPECT_EQ(to_string(*generator.next(30s, now)).size(), txn::Xid::text_size);
 }
 
 }  // namespace

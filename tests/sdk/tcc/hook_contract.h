@@ -7,80 +7,82 @@ namespace vow::sdk {
 
 class HookContract : public ActionsContract {
  protected:
-  known_action hook() {
-    const auto noting = [this](const char* what) {
-      return [this, what](void*, const branch_info&, std::string& bytes) { said_ += what + bytes + ' '; };
+  ActionDefinition hook() {
+    const auto tracing = [this](const char* prefix) {
+      return [this, prefix](void*, const branch_info&, std::string& payload) {
+        trace_ += prefix + payload + ' ';
+      };
     };
     return {.name = "take",
             .kind = record::kind::hooks,
-            .attempt = noting("prepare:"),
-            .confirm = noting("commit:"),
-            .cancel = noting("rollback:")};
+            .on_try = tracing("prepare:"),
+            .on_confirm = tracing("commit:"),
+            .on_cancel = tracing("rollback:")};
   }
-  std::string said_;
+  std::string trace_;
 };
 
 TEST_P(HookContract, DefersPrepareHookUntilCommit) {
   (void)actions_.add(hook());
-  const auto made = attempt(branch(), "x");
-  EXPECT_EQ(said_, "");
-  EXPECT_EQ(ledger_->state_of(branch()), "");
-  EXPECT_EQ(made->prepare(), ballot::prepared);
-  EXPECT_EQ(ledger_->state_of(branch()), "prepared");
-  made->commit();
-  made->commit();
-  EXPECT_EQ(said_, "prepare:x commit:x ");
-  EXPECT_EQ(ledger_->state_of(branch()), "committed");
+  const auto active = begin_action(branch(), "x");
+  EXPECT_EQ(trace_, "");
+  EXPECT_EQ(ledger_->row_state(branch()), "");
+  EXPECT_EQ(active->prepare(), prepare_result::prepared);
+  EXPECT_EQ(ledger_->row_state(branch()), "prepared");
+  active->commit();
+  active->commit();
+  EXPECT_EQ(trace_, "prepare:x commit:x ");
+  EXPECT_EQ(ledger_->row_state(branch()), "committed");
 }
 
 TEST_P(HookContract, SkipsRollbackHookBeforePrepare) {
   (void)actions_.add(hook());
-  attempt(branch())->rollback();
-  EXPECT_EQ(said_, "");
+  begin_action(branch())->rollback();
+  EXPECT_EQ(trace_, "");
   actions_.rollback(branch());
-  EXPECT_EQ(said_, "");
-  EXPECT_EQ(code_of([&] { return attempt(branch())->prepare(); }), "VOW-5013");
+  EXPECT_EQ(trace_, "");
+  EXPECT_EQ(error_code([&] { return begin_action(branch())->prepare(); }), "VOW-5013");
 }
 
 // Fault 18: after a failed prepare, the state of the external effect is unknown.
 TEST_P(HookContract, RollsBackIfPrepareThrows) {
-  known_action breaking = hook();
-  breaking.attempt = [&](void*, const branch_info&, std::string&) {
-    said_ += "half ";
+  ActionDefinition failing = hook();
+  failing.on_try = [&](void*, const branch_info&, std::string&) {
+    trace_ += "half ";
     throw std::runtime_error("connection lost");
   };
-  (void)actions_.add(std::move(breaking));
-  const auto made = attempt(branch());
-  EXPECT_THROW((void)made->prepare(), std::runtime_error);
-  EXPECT_EQ(ledger_->state_of(branch()), "attempting");
-  made->rollback();
-  EXPECT_EQ(said_, "half rollback: ");
-  EXPECT_EQ(ledger_->state_of(branch()), "cancelled");
+  (void)actions_.add(std::move(failing));
+  const auto active = begin_action(branch());
+  EXPECT_THROW((void)active->prepare(), std::runtime_error);
+  EXPECT_EQ(ledger_->row_state(branch()), "attempting");
+  active->rollback();
+  EXPECT_EQ(trace_, "half rollback: ");
+  EXPECT_EQ(ledger_->row_state(branch()), "cancelled");
 }
 
 TEST_P(HookContract, RepeatsRollbackThatOvertookPrepare) {
-  known_action slow = hook();
-  slow.attempt = [&](void*, const branch_info&, std::string&) {
+  ActionDefinition slow = hook();
+  slow.on_try = [&](void*, const branch_info&, std::string&) {
     actions_.rollback(branch());  // as another process would after the deadline
-    said_ += "prepared ";
+    trace_ += "prepared ";
   };
   (void)actions_.add(std::move(slow));
-  const auto made = attempt(branch(), "x");
-  EXPECT_EQ(code_of([&] { return made->prepare(); }), "VOW-5013");
-  made->rollback();
-  EXPECT_EQ(said_, "rollback:x prepared rollback:x ");
-  EXPECT_EQ(ledger_->state_of(branch()), "cancelled");
+  const auto active = begin_action(branch(), "x");
+  EXPECT_EQ(error_code([&] { return active->prepare(); }), "VOW-5013");
+  active->rollback();
+  EXPECT_EQ(trace_, "rollback:x prepared rollback:x ");
+  EXPECT_EQ(ledger_->row_state(branch()), "cancelled");
 }
 
 TEST_P(HookContract, PreparesOnceDespiteRetry) {
   (void)actions_.add(hook());
-  const auto first = attempt(branch(1));
-  const auto second = attempt(branch(2));
-  EXPECT_EQ(first->prepare(), ballot::prepared);
-  EXPECT_EQ(code_of([&] { return second->prepare(); }), "VOW-5012");
+  const auto first = begin_action(branch(1));
+  const auto second = begin_action(branch(2));
+  EXPECT_EQ(first->prepare(), prepare_result::prepared);
+  EXPECT_EQ(error_code([&] { return second->prepare(); }), "VOW-5012");
   second->rollback();
-  EXPECT_EQ(said_, "prepare: ");
-  EXPECT_EQ(ledger_->state_of(branch(1)), "prepared");
+  EXPECT_EQ(trace_, "prepare: ");
+  EXPECT_EQ(ledger_->row_state(branch(1)), "prepared");
 }
 
 }  // namespace vow::sdk

@@ -15,70 +15,70 @@ namespace vow::testing {
 namespace {
 
 using namespace std::chrono_literals;
-using sdk::Shelf;
-using sdk::ShelfResource;
+using sdk::FakeResource;
+using sdk::FakeStore;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
-using Machine = std::chrono::steady_clock;
+using SteadyClock = std::chrono::steady_clock;
 
 class ClusterTest : public ::testing::Test {
  protected:
-  static std::string take(client& by, ShelfResource& from) {
+  static std::string take(client& app, FakeResource& from) {
     std::string xid;
-    by.run("take", [&](tx& in) {
-      xid = in.xid();
-      from.in(in).add("thing", -1);
+    app.run("take", [&](tx& txn) {
+      xid = txn.xid();
+      from.enlist(txn).add("thing", -1);
     });
     return xid;
   }
 
-  Shelf shelf_{Shelf::Ages::as_they_are};
+  FakeStore store_{FakeStore::Ages::actual};
   cluster cluster_;
 };
 
 TEST_F(ClusterTest, StartsQuickly) {
-  auto fastest = Machine::duration::max();  // best of several runs, in case the machine is busy
+  auto fastest = SteadyClock::duration::max();  // best of several runs, in case the machine is busy
   for (int i = 0; i < 20 && fastest >= 200ms; ++i) {
-    const auto begun = Machine::now();
+    const auto start_time = SteadyClock::now();
     const cluster another;
-    fastest = std::min(fastest, Machine::now() - begun);
+    fastest = std::min(fastest, SteadyClock::now() - start_time);
   }
   EXPECT_LT(fastest, 200ms);
 }
 
 TEST_F(ClusterTest, ListsCommittedTransaction) {
   client client(cluster_.options());
-  ShelfResource stock(client, "stock-db", shelf_);
+  FakeResource stock(client, "stock-db", store_);
   const std::string xid = take(client, stock);
-  EXPECT_EQ(shelf_.stock("thing"), -1);
+  EXPECT_EQ(store_.stock("thing"), -1);
   EXPECT_EQ(cluster_.outcome(xid), outcome::committed);
 
   cluster_.settle();
-  const auto all = cluster_.transactions();
-  ASSERT_EQ(all.size(), 1u);
-  EXPECT_EQ(all[0].xid, xid);
-  EXPECT_EQ(all[0].state, "committed");
-  EXPECT_EQ(all[0].outcome, outcome::committed);
-  ASSERT_EQ(all[0].branches.size(), 1u);
-  EXPECT_EQ(all[0].branches[0].resource, "stock-db");
-  EXPECT_EQ(all[0].branches[0].standing, "finished");
+  const auto listed = cluster_.transactions();
+  ASSERT_EQ(listed.size(), 1u);
+  EXPECT_EQ(listed[0].xid, xid);
+  EXPECT_EQ(listed[0].state, "committed");
+  EXPECT_EQ(listed[0].outcome, outcome::committed);
+  ASSERT_EQ(listed[0].branches.size(), 1u);
+  EXPECT_EQ(listed[0].branches[0].resource, "stock-db");
+  EXPECT_EQ(listed[0].branches[0].state, "finished");
 }
 
 TEST_F(ClusterTest, ClustersAreIndependent) {
   cluster another;
   client client(cluster_.options());
-  ShelfResource stock(client, "stock-db", shelf_);
+  FakeResource stock(client, "stock-db", store_);
   const std::string xid = take(client, stock);
   EXPECT_EQ(another.outcome(xid), outcome::unknown);
   EXPECT_TRUE(another.transactions().empty());
   another.stop();
   take(client, stock);
-  EXPECT_EQ(shelf_.stock("thing"), -2);
+  EXPECT_EQ(store_.stock("thing"), -2);
 }
 
 TEST_F(ClusterTest, KeepsDecisionsAcrossRestart) {
   client client(cluster_.options());
-  ShelfResource stock(client, "stock-db", shelf_);
+  FakeResource stock(client, "stock-db", store_);
   const std::string before = take(client, stock);
   cluster_.restart();
   const std::string after = take(client, stock);
@@ -88,80 +88,80 @@ TEST_F(ClusterTest, KeepsDecisionsAcrossRestart) {
 
 TEST_F(ClusterTest, RollsBackUndecidedTransactionOnRestart) {
   client client(cluster_.options());
-  ShelfResource stock(client, "stock-db", shelf_);
+  FakeResource stock(client, "stock-db", store_);
   std::string first;
-  const auto result = client.try_run("take", {.retry = retry::never()}, [&](tx& in) {
-    first = in.xid();
-    stock.in(in).add("thing", -1);
+  const auto result = client.try_run("take", {.retry = retry::never()}, [&](tx& txn) {
+    first = txn.xid();
+    stock.enlist(txn).add("thing", -1);
     cluster_.restart();
   });
   EXPECT_FALSE(result.ok());
   EXPECT_EQ(cluster_.outcome(first), outcome::rolled_back);
   cluster_.settle();
-  EXPECT_EQ(shelf_.stock("thing"), 0);
+  EXPECT_EQ(store_.stock("thing"), 0);
 }
 
 TEST_F(ClusterTest, IsUnavailableWhileStopped) {
   client client(cluster_.options());
-  ShelfResource stock(client, "stock-db", shelf_);
+  FakeResource stock(client, "stock-db", store_);
   cluster_.stop();
   EXPECT_THROW((void)cluster_.transactions(), std::logic_error);
   const auto result = client.try_run("take", {.timeout = 50ms, .outcome_timeout = 50ms},
-                                     [&](tx& in) { stock.in(in).add("thing", -1); });
+                                     [&](tx& txn) { stock.enlist(txn).add("thing", -1); });
   EXPECT_FALSE(result.ok());
 
   cluster_.start();
   take(client, stock);
   cluster_.settle();
-  EXPECT_EQ(shelf_.stock("thing"), -1);
-  EXPECT_EQ(shelf_.prepared(), 0u);
+  EXPECT_EQ(store_.stock("thing"), -1);
+  EXPECT_EQ(store_.prepared(), 0u);
 }
 
 TEST_F(ClusterTest, SettleTimeoutListsPendingWork) {
   client client(cluster_.options());
-  ShelfResource stock(client, "stock-db", shelf_);
-  shelf_.fails([](Shelf::Step step, const std::string&) {
-    if (step == Shelf::Step::commit) throw std::runtime_error("the database is down");
+  FakeResource stock(client, "stock-db", store_);
+  store_.set_fault_hook([](FakeStore::Step step, const std::string&) {
+    if (step == FakeStore::Step::commit) throw std::runtime_error("the database is down");
   });
   const std::string xid = take(client, stock);
-  const auto why_not = [&]() -> std::string {
+  const auto settle_error = [&]() -> std::string {
     try {
       cluster_.settle(100ms);
       return "settled despite a prepared branch";
-    } catch (const unsettled& why) {
-      return why.what();
+    } catch (const settle_timeout& e) {
+      return e.what();
     }
   };
   // The first commit attempt may still be in flight.
-  std::string why;
+  std::string message;
   EXPECT_TRUE(eventually([&] {
-    why = why_not();
-    return why.find("the database is down") != std::string::npos;
+    message = settle_error();
+    return message.find("the database is down") != std::string::npos;
   }));
-  EXPECT_THAT(why, AllOf(HasSubstr(xid), HasSubstr("committing"), HasSubstr("the database is down")));
-  shelf_.fails({});
+  EXPECT_THAT(message, AllOf(HasSubstr(xid), HasSubstr("committing"), HasSubstr("the database is down")));
+  store_.set_fault_hook({});
   cluster_.settle();
-  EXPECT_EQ(shelf_.prepared(), 0u);
+  EXPECT_EQ(store_.prepared(), 0u);
 }
 
 TEST_F(ClusterTest, SettleDoesNotAdvanceTimeWhenIdle) {
   client client(cluster_.options());
-  ShelfResource stock(client, "stock-db", shelf_);
-  client.run("take", {.timeout = 2s}, [&](tx& in) {
+  FakeResource stock(client, "stock-db", store_);
+  client.run("take", {.timeout = 2s}, [&](tx& txn) {
     cluster_.settle();
-    stock.in(in).add("thing", -1);
+    stock.enlist(txn).add("thing", -1);
   });
-  EXPECT_EQ(shelf_.stock("thing"), -1);
+  EXPECT_EQ(store_.stock("thing"), -1);
 }
 
 TEST_F(ClusterTest, MayBeDestroyedBeforeClients) {
   auto cluster = std::make_unique<testing::cluster>();
   client client(cluster->options());
-  ShelfResource stock(client, "stock-db", shelf_);
+  FakeResource stock(client, "stock-db", store_);
   take(client, stock);
   cluster.reset();
   const auto result = client.try_run("take", {.timeout = 50ms, .outcome_timeout = 50ms},
-                                     [&](tx& in) { stock.in(in).add("thing", -1); });
+                                     [&](tx& txn) { stock.enlist(txn).add("thing", -1); });
   EXPECT_FALSE(result.ok());
 }
 

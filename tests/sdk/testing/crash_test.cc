@@ -19,64 +19,65 @@ namespace vow::testing {
 namespace {
 
 using namespace std::chrono_literals;
-using sdk::Shelf;
-using sdk::ShelfBranch;
-using sdk::ShelfResource;
+using sdk::FakeBranch;
+using sdk::FakeResource;
+using sdk::FakeStore;
 
 static_assert(!std::is_base_of_v<std::exception, crashed>, "application handlers must not catch a crash");
 
 // A process with two databases that outlive it.
 struct Service {
-  Service(const client_options& options, Shelf& stock_shelf, Shelf& order_shelf)
-      : client(options), stock(client, "stock-db", stock_shelf), orders(client, "orders-db", order_shelf) {}
+  Service(const client_options& options, FakeStore& stock_store, FakeStore& order_store)
+      : client(options), stock(client, "stock-db", stock_store), orders(client, "orders-db", order_store) {}
 
   void move() {
-    client.run("move", [&](tx& in) {
+    client.run("move", [&](tx& txn) {
       ++attempts;
-      stock.in(in).add("thing", -1);
-      orders.in(in).add("thing", 1);
+      stock.enlist(txn).add("thing", -1);
+      orders.enlist(txn).add("thing", 1);
     });
   }
 
   std::atomic<int> attempts{0};
   vow::client client;
-  ShelfResource stock;
-  ShelfResource orders;
+  FakeResource stock;
+  FakeResource orders;
 };
 
 class CrashTest : public ::testing::Test {
  protected:
   std::unique_ptr<Service> service(const std::string& process = "shop") {
-    return std::make_unique<Service>(cluster_.options(process), stock_shelf_, order_shelf_);
+    return std::make_unique<Service>(cluster_.options(process), stock_store_, order_store_);
   }
   // Settles the cluster and expects `count` items to have moved.
-  void expect_moved(int things) {
+  void expect_moved(int count) {
     cluster_.settle();
-    EXPECT_EQ(stock_shelf_.prepared() + order_shelf_.prepared(), 0u);
-    EXPECT_EQ(stock_shelf_.stock("thing"), -things);
-    EXPECT_EQ(order_shelf_.stock("thing"), things);
-    EXPECT_EQ(cluster_.faults_left(), 0u);
+    EXPECT_EQ(stock_store_.prepared() + order_store_.prepared(), 0u);
+    EXPECT_EQ(stock_store_.stock("thing"), -count);
+    EXPECT_EQ(order_store_.stock("thing"), count);
+    EXPECT_EQ(cluster_.pending_faults(), 0u);
   }
 
-  Shelf stock_shelf_{Shelf::Ages::as_they_are};
-  Shelf order_shelf_{Shelf::Ages::as_they_are};
+  FakeStore stock_store_{FakeStore::Ages::actual};
+  FakeStore order_store_{FakeStore::Ages::actual};
   cluster cluster_;
 };
 
 TEST_F(CrashTest, OnePhaseCommitIsAtomic) {
-  stock_shelf_.commits_alone = true;
+  stock_store_.supports_one_phase = true;
   const auto take_one = [&] {
     const auto shop = service();
-    EXPECT_THROW(shop->client.run("take", [&](tx& in) { shop->stock.in(in).add("thing", -1); }), crashed);
+    EXPECT_THROW(shop->client.run("take", [&](tx& txn) { shop->stock.enlist(txn).add("thing", -1); }),
+                 crashed);
   };
-  cluster_.crash_before(step::end);
+  cluster_.crash_before(step::finish);
   take_one();
-  EXPECT_EQ(stock_shelf_.stock("thing"), 0);
-  cluster_.crash_after(step::end);
+  EXPECT_EQ(stock_store_.stock("thing"), 0);
+  cluster_.crash_after(step::finish);
   take_one();
-  EXPECT_EQ(stock_shelf_.stock("thing"), -1);
-  EXPECT_EQ(stock_shelf_.prepared(), 0u);
-  EXPECT_EQ(cluster_.faults_left(), 0u);
+  EXPECT_EQ(stock_store_.stock("thing"), -1);
+  EXPECT_EQ(stock_store_.prepared(), 0u);
+  EXPECT_EQ(cluster_.pending_faults(), 0u);
 }
 
 TEST_F(CrashTest, ReportsProcessAndStep) {
@@ -85,9 +86,9 @@ TEST_F(CrashTest, ReportsProcessAndStep) {
   try {
     shop->move();
     FAIL() << "expected a crash";
-  } catch (const crashed& dead) {
-    EXPECT_EQ(dead.process, "shop");
-    EXPECT_EQ(dead.at, step::prepare);
+  } catch (const crashed& crash) {
+    EXPECT_EQ(crash.process, "shop");
+    EXPECT_EQ(crash.at, step::prepare);
   }
   EXPECT_EQ(shop->attempts, 1) << "a crashed process must not retry";
 }
@@ -96,24 +97,24 @@ TEST_F(CrashTest, NextProcessRecoversPreparedBranches) {
   cluster_.crash_after(step::prepare, {.nth = 2});
   auto shop = service();
   EXPECT_THROW(shop->move(), crashed);
-  EXPECT_EQ(stock_shelf_.prepared() + order_shelf_.prepared(), 2u);
-  EXPECT_EQ(ShelfBranch::alive, 0) << "connections must be closed";
+  EXPECT_EQ(stock_store_.prepared() + order_store_.prepared(), 2u);
+  EXPECT_EQ(FakeBranch::alive, 0) << "connections must be closed";
   shop.reset();
-  EXPECT_EQ(stock_shelf_.prepared() + order_shelf_.prepared(), 2u) << "a crashed process must not roll back";
+  EXPECT_EQ(stock_store_.prepared() + order_store_.prepared(), 2u) << "a crashed process must not roll back";
   shop = service();
   expect_moved(0);
 }
 
 TEST_F(CrashTest, LosesUnpreparedWork) {
   cluster_.crash_after(step::enlist, {.resource = "orders-db"});
-  std::atomic<int> undone{0};
-  stock_shelf_.fails([&](Shelf::Step step, const std::string&) {
-    if (step == Shelf::Step::rollback) ++undone;
+  std::atomic<int> rollbacks{0};
+  stock_store_.set_fault_hook([&](FakeStore::Step step, const std::string&) {
+    if (step == FakeStore::Step::rollback) ++rollbacks;
   });
   auto shop = service();
   EXPECT_THROW(shop->move(), crashed);
-  EXPECT_EQ(ShelfBranch::alive, 0) << "connections must be closed";
-  EXPECT_EQ(undone, 0) << "a crashed process must not use its databases";
+  EXPECT_EQ(FakeBranch::alive, 0) << "connections must be closed";
+  EXPECT_EQ(rollbacks, 0) << "a crashed process must not use its databases";
   expect_moved(0);
 }
 
@@ -123,7 +124,7 @@ TEST_F(CrashTest, DeliversRequestsSentBeforeCrash) {
   EXPECT_THROW(shop->move(), crashed);
   ASSERT_EQ(cluster_.transactions().size(), 1u);
   EXPECT_EQ(cluster_.transactions()[0].outcome, outcome::committed) << cluster_.transactions()[0].state;
-  EXPECT_EQ(stock_shelf_.prepared() + order_shelf_.prepared(), 2u);
+  EXPECT_EQ(stock_store_.prepared() + order_store_.prepared(), 2u);
   shop = nullptr;
   shop = service();
   expect_moved(1);
@@ -133,10 +134,10 @@ TEST_F(CrashTest, SendsNothingAfterCrash) {
   cluster_.crash_before(step::acknowledge, {.resource = "orders-db"});
   auto shop = service();
   EXPECT_THROW(shop->move(), crashed);
-  EXPECT_EQ(order_shelf_.stock("thing"), 1) << "the branch is committed but not acknowledged";
-  const auto all = cluster_.transactions();
-  ASSERT_EQ(all.size(), 1u);
-  EXPECT_EQ(all[0].state, "committing");
+  EXPECT_EQ(order_store_.stock("thing"), 1) << "the branch is committed but not acknowledged";
+  const auto listed = cluster_.transactions();
+  ASSERT_EQ(listed.size(), 1u);
+  EXPECT_EQ(listed[0].state, "committing");
   shop = nullptr;
   shop = service();
   expect_moved(1);
@@ -184,42 +185,42 @@ TEST_F(CrashTest, FailsAllLaterCalls) {
 TEST_F(CrashTest, StopsAllThreads) {
   cluster_.crash_after(step::prepare, {.nth = 50});
   auto shop = service();
-  std::atomic<int> dead{0};
+  std::atomic<int> crashed_threads{0};
   std::vector<std::thread> threads;
   for (int i = 0; i < 8; ++i) {
     threads.emplace_back([&] {
       try {
         while (true) shop->move();
       } catch (const crashed&) {
-        ++dead;
+        ++crashed_threads;
       }
     });
   }
   for (std::thread& thread : threads) thread.join();
-  EXPECT_EQ(dead, 8);
+  EXPECT_EQ(crashed_threads, 8);
   shop = nullptr;
   shop = service();
   cluster_.settle();
-  EXPECT_EQ(stock_shelf_.prepared() + order_shelf_.prepared(), 0u);
-  EXPECT_EQ(stock_shelf_.stock("thing") + order_shelf_.stock("thing"), 0);
+  EXPECT_EQ(stock_store_.prepared() + order_store_.prepared(), 0u);
+  EXPECT_EQ(stock_store_.stock("thing") + order_store_.stock("thing"), 0);
 }
 
 TEST_F(CrashTest, TriggersOnPhaseTwoThreads) {
   std::atomic<bool> down{true};
-  order_shelf_.fails([&](Shelf::Step step, const std::string&) {
-    if (step == Shelf::Step::commit && down) throw std::runtime_error("the database is down");
+  order_store_.set_fault_hook([&](FakeStore::Step step, const std::string&) {
+    if (step == FakeStore::Step::commit && down) throw std::runtime_error("the database is down");
   });
   auto shop = service();
   shop->move();
-  EXPECT_EQ(order_shelf_.prepared(), 1u);
-  cluster_.crash_before(step::end, {.resource = "orders-db"});
+  EXPECT_EQ(order_store_.prepared(), 1u);
+  cluster_.crash_before(step::finish, {.resource = "orders-db"});
   // The command is eventually resent. Keep the database down until then, because the first attempt may still
   // be in flight.
   EXPECT_TRUE(eventually([&] {
     cluster_.advance(1s);
-    return cluster_.faults_left() == 0;
+    return cluster_.pending_faults() == 0;
   }));
-  EXPECT_EQ(order_shelf_.prepared(), 1u);
+  EXPECT_EQ(order_store_.prepared(), 1u);
   EXPECT_THROW(shop->move(), crashed);
   down = false;
   shop = nullptr;
@@ -229,69 +230,70 @@ TEST_F(CrashTest, TriggersOnPhaseTwoThreads) {
 
 TEST_F(CrashTest, CrashBeforeVoteLeavesUnregisteredBranch) {
   client payments(cluster_.options("payments")), shop(cluster_.options("shop"));
-  ShelfResource accounts(payments, "accounts-db", order_shelf_);
+  FakeResource accounts(payments, "accounts-db", order_store_);
   cluster_.crash_before(step::vote, {.process = "payments"});
-  tx in = shop.begin("order");
-  const auto pay = [&](tx& part) { accounts.in(part).add("money", -10); };
-  EXPECT_THROW((void)payments.serve("pay", in.call().headers(), pay), crashed);
-  EXPECT_EQ(order_shelf_.prepared(), 1u);
-  for (const transaction_seen& each : cluster_.transactions()) EXPECT_TRUE(each.branches.empty());
+  tx txn = shop.begin("order");
+  const auto pay = [&](tx& sub_txn) { accounts.enlist(sub_txn).add("money", -10); };
+  EXPECT_THROW((void)payments.serve("pay", txn.call().headers(), pay), crashed);
+  EXPECT_EQ(order_store_.prepared(), 1u);
+  for (const transaction_status& item : cluster_.transactions()) EXPECT_TRUE(item.branches.empty());
 }
 
 TEST_F(CrashTest, ServiceCrashRollsBackCaller) {
   auto payments = std::make_unique<client>(cluster_.options("payments"));
-  auto accounts = std::make_unique<ShelfResource>(*payments, "accounts-db", order_shelf_);
+  auto accounts = std::make_unique<FakeResource>(*payments, "accounts-db", order_store_);
   client shop(cluster_.options("shop"));
-  ShelfResource orders(shop, "orders-db", stock_shelf_);
+  FakeResource orders(shop, "orders-db", stock_store_);
   cluster_.crash_after(step::vote, {.process = "payments"});
-  const auto order = [&](tx& in) {
-    orders.in(in).add("order", 1);
-    call paying = in.call();
+  const auto order = [&](tx& txn) {
+    orders.enlist(txn).add("order", 1);
+    call payment_call = txn.call();
     try {
-      paying.answered(
-          payments->serve("pay", paying.headers(), [&](tx& part) { accounts->in(part).add("money", -10); })
-              .headers);
+      payment_call.complete(payments
+                                ->serve("pay", payment_call.headers(),
+                                        [&](tx& sub_txn) { accounts->enlist(sub_txn).add("money", -10); })
+                                .headers);
     } catch (const crashed&) {
       throw std::runtime_error("no response");  // as an HTTP client would
     }
   };
   EXPECT_THROW(shop.run("order", order), std::runtime_error);
-  EXPECT_EQ(order_shelf_.prepared(), 1u);
+  EXPECT_EQ(order_store_.prepared(), 1u);
   accounts.reset();
   payments.reset();
-  client again(cluster_.options("payments"));
-  ShelfResource accounts_again(again, "accounts-db", order_shelf_);
+  client restarted(cluster_.options("payments"));
+  FakeResource restarted_accounts(restarted, "accounts-db", order_store_);
   cluster_.settle();
-  EXPECT_EQ(order_shelf_.prepared(), 0u);
-  EXPECT_EQ(order_shelf_.stock("money"), 0);
-  EXPECT_EQ(stock_shelf_.stock("order"), 0);
+  EXPECT_EQ(order_store_.prepared(), 0u);
+  EXPECT_EQ(order_store_.stock("money"), 0);
+  EXPECT_EQ(stock_store_.stock("order"), 0);
 }
 
 TEST_F(CrashTest, TriggersOnSharedBranchPrepare) {
   auto payments = std::make_unique<client>(cluster_.options("payments"));
-  auto accounts = std::make_unique<ShelfResource>(*payments, "accounts-db", order_shelf_);
+  auto accounts = std::make_unique<FakeResource>(*payments, "accounts-db", order_store_);
   client shop(cluster_.options("shop"));
   cluster_.crash_after(step::prepare, {.process = "payments"});
-  auto ordered = std::async(std::launch::async, [&] {
-    return shop.try_run("order", {.retry = retry::never()}, [&](tx& in) {
-      call paying = in.call();
-      const auto pay = [&](tx& part) { accounts->in(part).add("money", -10); };
-      paying.answered(payments->serve("pay", paying.headers(), pay, {.share = true}).headers);
+  auto order_result = std::async(std::launch::async, [&] {
+    return shop.try_run("order", {.retry = retry::never()}, [&](tx& txn) {
+      call payment_call = txn.call();
+      const auto pay = [&](tx& sub_txn) { accounts->enlist(sub_txn).add("money", -10); };
+      payment_call.complete(payments->serve("pay", payment_call.headers(), pay, {.share = true}).headers);
     });
   });
-  EXPECT_TRUE(eventually([&] { return order_shelf_.prepared() == 1; }));
+  EXPECT_TRUE(eventually([&] { return order_store_.prepared() == 1; }));
   EXPECT_TRUE(eventually([&] {
     cluster_.advance(1s);
-    return ordered.wait_for(0s) == std::future_status::ready;
+    return order_result.wait_for(0s) == std::future_status::ready;
   })) << "the transaction did not time out";
-  EXPECT_FALSE(ordered.get().ok());
+  EXPECT_FALSE(order_result.get().ok());
   accounts.reset();
   payments.reset();
-  client again(cluster_.options("payments"));
-  ShelfResource accounts_again(again, "accounts-db", order_shelf_);
+  client restarted(cluster_.options("payments"));
+  FakeResource restarted_accounts(restarted, "accounts-db", order_store_);
   cluster_.settle();
-  EXPECT_EQ(order_shelf_.prepared(), 0u);
-  EXPECT_EQ(order_shelf_.stock("money"), 0);
+  EXPECT_EQ(order_store_.prepared(), 0u);
+  EXPECT_EQ(order_store_.stock("money"), 0);
 }
 
 }  // namespace

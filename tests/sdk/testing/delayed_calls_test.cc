@@ -18,61 +18,64 @@ namespace {
 using namespace std::chrono_literals;
 
 // Stalls the caller right after it receives the response to open_session.
-class HoldingGate final : public sdk::Gate {
+class StallingGate final : public sdk::Interceptor {
  public:
-  HoldingGate(std::unique_ptr<sdk::Gate> before, std::function<void()>& hold)
-      : before_(std::move(before)), hold_(hold) {}
-  void call(rpc::CallFrame& frame, rpc::CallTimeout timeout, rpc::CallDone done) override {
-    before_->call(frame, timeout, std::move(done));
+  StallingGate(std::unique_ptr<sdk::Interceptor> inner, std::function<void()>& stall)
+      : inner_(std::move(inner)), stall_(stall) {}
+  void call(rpc::CallFrame& frame, rpc::CallTimeout timeout, rpc::CallCallback done) override {
+    inner_->call(frame, timeout, std::move(done));
   }
-  void call_and_wait(rpc::CallFrame& frame, rpc::CallTimeout timeout, const rpc::CallDone& done) override {
-    const bool opens = frame.method() == "open_session";
-    before_->call_and_wait(frame, timeout, done);
-    if (opens && hold_) std::exchange(hold_, nullptr)();
+  void call_and_wait(rpc::CallFrame& frame, rpc::CallTimeout timeout,
+                     const rpc::CallCallback& done) override {
+    const bool is_open_session = frame.method() == "open_session";
+    inner_->call_and_wait(frame, timeout, done);
+    if (is_open_session && stall_) std::exchange(stall_, nullptr)();
   }
-  void close() override { before_->close(); }
+  void close() override { inner_->close(); }
 
  private:
-  const std::unique_ptr<sdk::Gate> before_;
-  std::function<void()>& hold_;
+  const std::unique_ptr<sdk::Interceptor> inner_;
+  std::function<void()>& stall_;
 };
 
 // Wraps the test kit's probe and adds a StallingGate.
-class HoldingProbe final : public sdk::Probe {
+class StallingProbe final : public sdk::Probe {
  public:
-  HoldingProbe(std::shared_ptr<sdk::Probe> of, std::function<void()> hold)
-      : of_(std::move(of)), hold_(std::move(hold)) {}
-  void begin(sdk::Probed& client) override { of_->begin(client); }
-  void end() override { of_->end(); }
-  void reached(step at, sdk::Edge edge, const std::string& on) override { of_->reached(at, edge, on); }
-  void check_alive() override { of_->check_alive(); }
-  [[nodiscard]] std::chrono::nanoseconds ahead() const override { return of_->ahead(); }
-  [[nodiscard]] std::chrono::milliseconds aged(std::chrono::milliseconds age) const override {
-    return of_->aged(age);
+  StallingProbe(std::shared_ptr<sdk::Probe> inner, std::function<void()> stall)
+      : inner_(std::move(inner)), stall_(std::move(stall)) {}
+  void begin(sdk::ProbeTarget& client) override { inner_->begin(client); }
+  void end() override { inner_->end(); }
+  void reached(step current, sdk::Edge edge, const std::string& resource_name) override {
+    inner_->reached(current, edge, resource_name);
   }
-  [[nodiscard]] std::unique_ptr<sdk::Gate> before(rpc::Caller& to) override {
-    return std::make_unique<HoldingGate>(of_->before(to), hold_);
+  void check_alive() override { inner_->check_alive(); }
+  [[nodiscard]] std::chrono::nanoseconds offset() const override { return inner_->offset(); }
+  [[nodiscard]] std::chrono::milliseconds adjust_age(std::chrono::milliseconds age) const override {
+    return inner_->adjust_age(age);
+  }
+  [[nodiscard]] std::unique_ptr<sdk::Interceptor> intercept(rpc::Caller& target) override {
+    return std::make_unique<StallingGate>(inner_->intercept(target), stall_);
   }
 
  private:
-  const std::shared_ptr<sdk::Probe> of_;
-  std::function<void()> hold_;  // runs once
+  const std::shared_ptr<sdk::Probe> inner_;
+  std::function<void()> stall_;  // runs once
 };
 
 TEST(StalledClient, ReopensSessionIfClockIsStale) {
-  sdk::Shelf shelf(sdk::Shelf::Ages::as_they_are);
+  sdk::FakeStore store(sdk::FakeStore::Ages::actual);
   cluster cluster;
   client_options options = cluster.options();
-  options.probe = [&, of = options.probe](const std::string& name) {
-    return std::make_shared<HoldingProbe>(of(name), [&] { cluster.advance(1h); });
+  options.probe = [&, inner = options.probe](const std::string& name) {
+    return std::make_shared<StallingProbe>(inner(name), [&] { cluster.advance(1h); });
   };
   client client(options);
-  sdk::ShelfResource stock(client, "stock-db", shelf);
+  sdk::FakeResource stock(client, "stock-db", store);
   (void)client.begin("wait for a session", {.timeout = 24h});
   int attempts = 0;
-  client.run("take", {.timeout = 60s}, [&](tx& in) {
+  client.run("take", {.timeout = 60s}, [&](tx& txn) {
     ++attempts;
-    stock.in(in).add("thing", -1);
+    stock.enlist(txn).add("thing", -1);
   });
   EXPECT_EQ(attempts, 1) << "a new transaction must not start past its deadline";
 }

@@ -6,7 +6,7 @@
 
 namespace {
 
-std::string content(const std::string& path) {
+std::string read_file(const std::string& path) {
   std::ifstream file(path);
   EXPECT_TRUE(file.good()) << path;
   std::ostringstream text;
@@ -15,9 +15,9 @@ std::string content(const std::string& path) {
 }
 
 TEST(Docs, ContainExampleVerbatim) {
-  const std::string example = content("tests/sdk/testing/example_test.cc");
+  const std::string example = read_file("tests/sdk/testing/example_test.cc");
   ASSERT_FALSE(example.empty());
-  EXPECT_NE(content("docs/testing.md").find("```cpp\n" + example + "```\n"), std::string::npos)
+  EXPECT_NE(read_file("docs/testing.md").find("```cpp\n" + example + "```\n"), std::string::npos)
       << "docs/testing.md should show tests/sdk/testing/example_test.cc";
 }
 

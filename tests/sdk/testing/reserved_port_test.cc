@@ -10,7 +10,7 @@ namespace vow::testing {
 namespace {
 
 // Binds an ordinary socket to the port. Returns the errno, or 0 on success.
-int error_of_taking(std::uint16_t port) {
+int bind_error(std::uint16_t port) {
   const net::Socket other(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
   sockaddr_in address{};
   address.sin_family = AF_INET;
@@ -19,11 +19,11 @@ int error_of_taking(std::uint16_t port) {
   return ::bind(other.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0 ? 0 : errno;
 }
 
-TEST(HeldPort, StaysReservedWhileServerIsStopped) {
-  const HeldPort port;
+TEST(ReservedPort, StaysReservedWhileServerIsStopped) {
+  const ReservedPort port;
   for (int start = 0; start < 2; ++start) {
-    EXPECT_EQ(error_of_taking(port.number()), EADDRINUSE);
-    const auto server = net::listen_at("127.0.0.1", port.number());
+    EXPECT_EQ(bind_error(port.number()), EADDRINUSE);
+    const auto server = net::listen_tcp("127.0.0.1", port.number());
     EXPECT_TRUE(server.ok()) << server.error();
   }
 }

@@ -12,56 +12,56 @@ namespace vow::sdk {
 namespace {
 
 using namespace std::chrono_literals;
-using Step = Shelf::Step;
+using Step = FakeStore::Step;
 
-class BeginTest : public World {
+class BeginTest : public ClusterFixture {
  protected:
   tx work() {
-    tx in = client_->begin("move");
-    stock_->in(in).add("thing", -1);
-    orders_->in(in).add("thing", 1);
-    return in;
+    tx txn = client_->begin("move");
+    stock_->enlist(txn).add("thing", -1);
+    orders_->enlist(txn).add("thing", 1);
+    return txn;
   }
-  std::future<std::exception_ptr> commit_async(tx in) {
-    auto ended = std::make_shared<std::promise<std::exception_ptr>>();
-    client_->commit_async(std::move(in), [ended](std::exception_ptr problem) { ended->set_value(problem); });
-    return ended->get_future();
+  std::future<std::exception_ptr> commit_async(tx txn) {
+    auto result = std::make_shared<std::promise<std::exception_ptr>>();
+    client_->commit_async(std::move(txn),
+                          [result](std::exception_ptr failure) { result->set_value(failure); });
+    return result->get_future();
   }
-  static std::string words_of(const std::exception_ptr& problem) {
+  static std::string error_message(const std::exception_ptr& failure) {
     try {
-      if (problem) std::rethrow_exception(problem);
+      if (failure) std::rethrow_exception(failure);
       return "";
-    } catch (const std::exception& why) {
-      return why.what();
+    } catch (const std::exception& e) {
+      return e.what();
     }
   }
   void expect_moved(int times) {
-    EXPECT_TRUE(eventually([&] { return ShelfBranch::alive == 0; }));
-    EXPECT_EQ(stock_shelf_.stock("thing"), -times);
-    EXPECT_EQ(order_shelf_.stock("thing"), times);
-    EXPECT_EQ(stock_shelf_.prepared() + order_shelf_.prepared(), 0u);
+    EXPECT_TRUE(eventually([&] { return FakeBranch::alive == 0; }));
+    EXPECT_EQ(stock_store_.stock("thing"), -times);
+    EXPECT_EQ(order_store_.stock("thing"), times);
+    EXPECT_EQ(stock_store_.prepared() + order_store_.prepared(), 0u);
   }
 
-  Shelf stock_shelf_;
-  Shelf order_shelf_;
+  FakeStore stock_store_;
+  FakeStore order_store_;
   std::unique_ptr<client> client_ = std::make_unique<client>(options());
-  std::unique_ptr<ShelfResource> stock_ = std::make_unique<ShelfResource>(*client_, "stock-db", stock_shelf_);
-  std::unique_ptr<ShelfResource> orders_ =
-      std::make_unique<ShelfResource>(*client_, "orders-db", order_shelf_);
+  std::unique_ptr<FakeResource> stock_ = std::make_unique<FakeResource>(*client_, "stock-db", stock_store_);
+  std::unique_ptr<FakeResource> orders_ = std::make_unique<FakeResource>(*client_, "orders-db", order_store_);
 };
 
 TEST_F(BeginTest, CommitsExplicitly) {
-  tx in = work();
-  EXPECT_EQ(stock_shelf_.stock("thing"), 0);
-  client_->commit(in);
+  tx txn = work();
+  EXPECT_EQ(stock_store_.stock("thing"), 0);
+  client_->commit(txn);
   expect_moved(1);
-  EXPECT_THROW(client_->commit(in), misuse) << "the transaction is already finished";
+  EXPECT_THROW(client_->commit(txn), misuse) << "the transaction is already finished";
   expect_moved(1);
 }
 
 TEST_F(BeginTest, RollsBackExplicitly) {
-  tx in = work();
-  client_->rollback(in);
+  tx txn = work();
+  client_->rollback(txn);
   expect_moved(0);
 }
 
@@ -71,58 +71,58 @@ TEST_F(BeginTest, RollsBackOnDestruction) {
 }
 
 TEST_F(BeginTest, DestructorDoesNotWaitForDatabase) {
-  std::promise<void> go;
-  const auto allowed = go.get_future().share();
-  stock_shelf_.fails([&](Step step, const std::string&) {
-    if (step == Step::rollback) allowed.wait();
+  std::promise<void> release;
+  const auto released = release.get_future().share();
+  stock_store_.set_fault_hook([&](Step step, const std::string&) {
+    if (step == Step::rollback) released.wait();
   });
   { const tx dropped = work(); }
-  go.set_value();  // reached only if the destructor did not block
+  release.set_value();  // reached only if the destructor did not block
   expect_moved(0);
 }
 
 TEST_F(BeginTest, DroppedTransactionMayOutliveResource) {
-  std::promise<void> go;
-  const auto allowed = go.get_future().share();
+  std::promise<void> release;
+  const auto released = release.get_future().share();
   std::atomic<int> databases{0};
-  stock_shelf_.fails([&](Step step, const std::string&) {
+  stock_store_.set_fault_hook([&](Step step, const std::string&) {
     if (step != Step::rollback) return;
-    allowed.wait();
-    databases = ShelfDatabase::alive.load();
+    released.wait();
+    databases = FakeDatabase::alive.load();
   });
   { const tx dropped = work(); }
   stock_.reset();
   orders_.reset();
-  go.set_value();
+  release.set_value();
   expect_moved(0);
   EXPECT_GE(databases, 1) << "the branch was rolled back in a database that was destroyed";
 }
 
 TEST_F(BeginTest, CommitsAsyncOnAnotherThread) {
-  const auto here = std::this_thread::get_id();
-  std::promise<std::thread::id> there;
-  client_->commit_async(work(), [&](std::exception_ptr problem) {
-    EXPECT_EQ(problem, nullptr);
-    there.set_value(std::this_thread::get_id());
+  const auto caller_thread = std::this_thread::get_id();
+  std::promise<std::thread::id> callback_thread;
+  client_->commit_async(work(), [&](std::exception_ptr failure) {
+    EXPECT_EQ(failure, nullptr);
+    callback_thread.set_value(std::this_thread::get_id());
   });
-  EXPECT_NE(there.get_future().get(), here);
+  EXPECT_NE(callback_thread.get_future().get(), caller_thread);
   expect_moved(1);
 }
 
 TEST_F(BeginTest, CommitsManyConcurrently) {
-  std::vector<std::future<std::exception_ptr>> all;
-  for (int i = 0; i < 100; ++i) all.push_back(commit_async(work()));
-  for (auto& each : all) EXPECT_EQ(words_of(each.get()), "");
+  std::vector<std::future<std::exception_ptr>> futures;
+  for (int i = 0; i < 100; ++i) futures.push_back(commit_async(work()));
+  for (auto& item : futures) EXPECT_EQ(error_message(item.get()), "");
   expect_moved(100);
 }
 
 TEST_F(BeginTest, CommitAsyncReportsError) {
-  order_shelf_.fails([](Step step, const std::string&) {
+  order_store_.set_fault_hook([](Step step, const std::string&) {
     if (step == Step::prepare) throw std::runtime_error("disk full");
   });
-  const std::exception_ptr problem = commit_async(work()).get();
-  ASSERT_NE(problem, nullptr);
-  EXPECT_THROW(std::rethrow_exception(problem), std::runtime_error);
+  const std::exception_ptr failure = commit_async(work()).get();
+  ASSERT_NE(failure, nullptr);
+  EXPECT_THROW(std::rethrow_exception(failure), std::runtime_error);
   expect_moved(0);
 }
 
@@ -131,29 +131,29 @@ TEST_F(BeginTest, DestructorWaitsForAsyncRuns) {
   std::atomic<int> done = 0;
   std::atomic<int> runs = 0;
   for (int i = 0; i < 100; ++i) {
-    const auto move = [&](tx& in) {
+    const auto move = [&](tx& txn) {
       if (++runs <= 10)
-        throw rolled_back({.code = "T", .what = "once more", .hint = {}, .xid = {}, .retryable = true});
-      stock_->in(in).add("thing", -1);
-      orders_->in(in).add("thing", 1);
+        throw rolled_back({.code = "T", .message = "once more", .remedy = {}, .xid = {}, .retryable = true});
+      stock_->enlist(txn).add("thing", -1);
+      orders_->enlist(txn).add("thing", 1);
     };
-    client_->run_async("move", move, [&](std::exception_ptr problem) {
-      EXPECT_EQ(words_of(problem), "");
+    client_->run_async("move", move, [&](std::exception_ptr failure) {
+      EXPECT_EQ(error_message(failure), "");
       ++done;
     });
   }
   client_.reset();
   EXPECT_EQ(done, 100);
   EXPECT_EQ(runs, 110);
-  EXPECT_EQ(order_shelf_.stock("thing"), 100);
+  EXPECT_EQ(order_store_.stock("thing"), 100);
 }
 
 TEST_F(BeginTest, RunAsyncReportsError) {
-  std::promise<std::string> told;
+  std::promise<std::string> message;
   client_->run_async(
       "fail", [](tx&) { throw std::logic_error("no"); },
-      [&](std::exception_ptr problem) { told.set_value(words_of(problem)); });
-  EXPECT_EQ(told.get_future().get(), "no");
+      [&](std::exception_ptr failure) { message.set_value(error_message(failure)); });
+  EXPECT_EQ(message.get_future().get(), "no");
 }
 
 }  // namespace

@@ -15,107 +15,107 @@ namespace {
 using ::testing::ElementsAre;
 using ::testing::IsEmpty;
 
-class Afterwards : public World {
+class CompletionCallbacks : public ClusterFixture {
  protected:
-  Afterwards() {
+  CompletionCallbacks() {
     connect(shop_);
     connect(payments_);
   }
-  void note(tx& in, const std::string& who) {
-    in.after_commit([this, who] { said_.push_back(who + " committed"); });
-    in.after_rollback([this, who] { said_.push_back(who + " rolled back"); });
+  void add_callbacks(tx& txn, const std::string& label) {
+    txn.after_commit([this, label] { events_.push_back(label + " committed"); });
+    txn.after_rollback([this, label] { events_.push_back(label + " rolled back"); });
   }
   // Calls another process, which registers its own callbacks.
-  void pay(tx& in, const run_options& options = {}) {
-    call paying = in.call();
-    const auto work = [&](tx& part) {
-      accounts_.in(part).add("money", -10);
-      part.after_commit([this] { ++parts_committed_; });
-      part.after_rollback([this] { ++parts_rolled_back_; });
+  void pay(tx& txn, const run_options& options = {}) {
+    call payment_call = txn.call();
+    const auto work = [&](tx& sub_txn) {
+      accounts_.enlist(sub_txn).add("money", -10);
+      sub_txn.after_commit([this] { ++remote_commits_; });
+      sub_txn.after_rollback([this] { ++remote_rollbacks_; });
     };
-    paying.answered(payments_.serve("pay", paying.headers(), work, options).headers);
+    payment_call.complete(payments_.serve("pay", payment_call.headers(), work, options).headers);
   }
 
-  Shelf order_shelf_;
-  Shelf account_shelf_;
+  FakeStore order_store_;
+  FakeStore account_store_;
   client shop_{options("shop")};
   client payments_{options("payments")};
-  ShelfResource orders_{shop_, "orders-db", order_shelf_};
-  ShelfResource accounts_{payments_, "accounts-db", account_shelf_};
-  std::vector<std::string> said_;
-  std::atomic<int> parts_committed_{0};
-  std::atomic<int> parts_rolled_back_{0};
+  FakeResource orders_{shop_, "orders-db", order_store_};
+  FakeResource accounts_{payments_, "accounts-db", account_store_};
+  std::vector<std::string> events_;
+  std::atomic<int> remote_commits_{0};
+  std::atomic<int> remote_rollbacks_{0};
 };
 
-TEST_F(Afterwards, RunOnceForActualOutcome) {
-  shop_.run("order", [&](tx& in) {
-    orders_.in(in).add("order", 1);
-    note(in, "it");
-    EXPECT_THAT(said_, IsEmpty());
+TEST_F(CompletionCallbacks, RunOnceForActualOutcome) {
+  shop_.run("order", [&](tx& txn) {
+    orders_.enlist(txn).add("order", 1);
+    add_callbacks(txn, "it");
+    EXPECT_THAT(events_, IsEmpty());
   });
-  EXPECT_THAT(said_, ElementsAre("it committed"));
-  const auto fails = [&](tx& in) {
-    note(in, "another");
+  EXPECT_THAT(events_, ElementsAre("it committed"));
+  const auto failing = [&](tx& txn) {
+    add_callbacks(txn, "another");
     throw std::logic_error("application error");
   };
-  EXPECT_THROW(shop_.run("order", fails), std::logic_error);
-  EXPECT_THAT(said_, ElementsAre("it committed", "another rolled back"));
+  EXPECT_THROW(shop_.run("order", failing), std::logic_error);
+  EXPECT_THAT(events_, ElementsAre("it committed", "another rolled back"));
 }
 
-TEST_F(Afterwards, AreScopedToOneAttempt) {
+TEST_F(CompletionCallbacks, AreScopedToOneAttempt) {
   int attempts = 0;
-  shop_.run("order", [&](tx& in) {
-    orders_.in(in).add("order", 1);
-    note(in, std::to_string(++attempts));
+  shop_.run("order", [&](tx& txn) {
+    orders_.enlist(txn).add("order", 1);
+    add_callbacks(txn, std::to_string(++attempts));
     if (attempts == 1) throw std::runtime_error("deadlock");
   });
-  EXPECT_THAT(said_, ElementsAre("1 rolled back", "2 committed"));
+  EXPECT_THAT(events_, ElementsAre("1 rolled back", "2 committed"));
 }
 
-TEST_F(Afterwards, IgnoreCallbackExceptions) {
-  shop_.run("order", [&](tx& in) {
-    orders_.in(in).add("order", 1);
-    in.after_commit([] { throw std::runtime_error("no cache"); });
-    in.after_commit([] { throw 5; });
-    note(in, "it");
+TEST_F(CompletionCallbacks, IgnoreCallbackExceptions) {
+  shop_.run("order", [&](tx& txn) {
+    orders_.enlist(txn).add("order", 1);
+    txn.after_commit([] { throw std::runtime_error("no cache"); });
+    txn.after_commit([] { throw 5; });
+    add_callbacks(txn, "it");
   });
-  EXPECT_EQ(order_shelf_.stock("order"), 1);
-  EXPECT_THAT(said_, ElementsAre("it committed"));
+  EXPECT_EQ(order_store_.stock("order"), 1);
+  EXPECT_THAT(events_, ElementsAre("it committed"));
 }
 
-TEST_F(Afterwards, BeforePrepareRunsInsideTransaction) {
-  shop_.run("order", [&](tx& in) {
-    in.before_prepare([&] {
-      orders_.in(in).add("order", 1);
-      in.before_prepare([&] { orders_.in(in).add("order", 10); });
+TEST_F(CompletionCallbacks, BeforePrepareRunsInsideTransaction) {
+  shop_.run("order", [&](tx& txn) {
+    txn.before_prepare([&] {
+      orders_.enlist(txn).add("order", 1);
+      txn.before_prepare([&] { orders_.enlist(txn).add("order", 10); });
     });
   });
-  EXPECT_EQ(order_shelf_.stock("order"), 11);
-  const auto refuses = [&](tx& in) {
-    orders_.in(in).add("order", 1);
-    in.before_prepare([] { throw std::logic_error("too many"); });
+  EXPECT_EQ(order_store_.stock("order"), 11);
+  const auto rejecting = [&](tx& txn) {
+    orders_.enlist(txn).add("order", 1);
+    txn.before_prepare([] { throw std::logic_error("too many"); });
   };
-  EXPECT_THROW(shop_.run("order", refuses), std::logic_error);
-  EXPECT_EQ(order_shelf_.stock("order"), 11);
+  EXPECT_THROW(shop_.run("order", rejecting), std::logic_error);
+  EXPECT_EQ(order_store_.stock("order"), 11);
 }
 
 // Covers both separate and shared branches.
-TEST_F(Afterwards, RunInCalledService) {
+TEST_F(CompletionCallbacks, RunInCalledService) {
   int rounds = 0;
   for (const bool share : {false, true}) {
     ++rounds;
-    const run_options how{.share = share};
-    shop_.run("order", [&](tx& in) { pay(in, how); });
-    EXPECT_TRUE(eventually([&] { return parts_committed_ == rounds; }));
-    const auto fails = [&](tx& in) {
-      pay(in, how);
+    const run_options opts{.share = share};
+    shop_.run("order", [&](tx& txn) { pay(txn, opts); });
+    EXPECT_TRUE(eventually([&] { return remote_commits_ == rounds; }));
+    const auto failing = [&](tx& txn) {
+      pay(txn, opts);
       throw std::logic_error("application error");
     };
-    EXPECT_THROW(shop_.run("order", fails), std::logic_error);
-    EXPECT_TRUE(eventually([&] { return parts_rolled_back_ == rounds; }));
+    EXPECT_THROW(shop_.run("order", failing), std::logic_error);
+    EXPECT_TRUE(eventually([&] { return remote_rollbacks_ == rounds; }));
   }
-  EXPECT_EQ(parts_committed_, 2);
-  EXPECT_EQ(account_shelf_.stock("money"), -20);
+  EXPECT_EQ(remote_commits_, 2);
+  EXPECT_EQ(account_store_.stock("money"), -20);
 }
 
 }  // namespace

@@ -7,7 +7,7 @@
 namespace vow::services {
 namespace {
 
-using machine::Describe;
+using machine::UpdateMember;
 
 storage::Entry entry(std::uint64_t index, const std::vector<machine::Command>& commands) {
   std::vector<Payload> payloads;
@@ -23,14 +23,14 @@ TEST(Replica, FindsAddressesInTheLogBeforeTheyAreApplied) {
   const NodeId b(2);
   const NodeId c(3);
   Replica replica;
-  replica.found({7, 1}, {{a, {"a:1", "", ""}}, {b, {"b:1", "", ""}}, {c, {"c:1", "", ""}}});
-  raft::Restored restored;
+  replica.initialize({7, 1}, {{a, {"a:1", "", ""}}, {b, {"b:1", "", ""}}, {c, {"c:1", "", ""}}});
+  raft::RecoveredState restored;
   restored.snapshot = {.index = Index(5), .term = Term(1)};
-  restored.entries = {entry(5, {Describe{a, {"older:1", "", ""}}}),
-                      entry(6, {machine::Found{7, 1}, Describe{b, {"b:2", "", ""}}}),
+  restored.entries = {entry(5, {UpdateMember{a, {"older:1", "", ""}}}),
+                      entry(6, {machine::Bootstrap{7, 1}, UpdateMember{b, {"b:2", "", ""}}}),
                       {.index = Index(7), .term = Term(1), .kind = storage::EntryKind::empty, .payload = {}},
-                      entry(8, {Describe{b, {"b:3", "", ""}}})};
-  const machine::Members members = replica.members_in(restored);
+                      entry(8, {UpdateMember{b, {"b:3", "", ""}}})};
+  const machine::Members members = replica.latest_members(restored);
   EXPECT_EQ(members.at(a).peer, "a:1");
   EXPECT_EQ(members.at(b).peer, "b:3");
   EXPECT_EQ(members.at(c).peer, "c:1");
@@ -39,14 +39,14 @@ TEST(Replica, FindsAddressesInTheLogBeforeTheyAreApplied) {
 
 TEST(Replica, ReportsIndexOfAdoptedSnapshot) {
   Replica other;
-  other.found({7, 1}, {});
+  other.initialize({7, 1}, {});
   Replica replica;
   std::vector<Index> adopted;
   replica.on_adopted([&] { adopted.push_back(replica.machine().applied().index); });
   replica.applied_to({Index(3), Term(1)});
   auto loader = replica.begin_load();
   const auto frozen = other.freeze();
-  while (const auto chunk = frozen->next_chunk()) ASSERT_TRUE(loader->take(*chunk));
+  while (const auto chunk = frozen->next_chunk()) ASSERT_TRUE(loader->add_chunk(*chunk));
   replica.adopt(std::move(loader));
   replica.applied_to({Index(9), Term(1)});
   replica.applied_to({Index(10), Term(1)});

@@ -4,25 +4,24 @@
 namespace vow::services {
 namespace {
 
-
 TEST_F(DeliveryTest, CommandHasAllFields) {
   open(1);
-  instruct(commit_of(5, 1));
-  const auto handed = commands(1);
-  ASSERT_EQ(handed.size(), 1u);
-  EXPECT_EQ(handed[0].action, txn::Action::commit);
-  EXPECT_EQ(handed[0].xid, xid_of(5));
-  EXPECT_EQ(handed[0].key, preparation_of("a"));
-  EXPECT_EQ(handed[0].resource, "stock");
-  EXPECT_EQ(handed[0].attempt, 1u);
+  enqueue(make_commit(5, 1));
+  const auto received = commands(1);
+  ASSERT_EQ(received.size(), 1u);
+  EXPECT_EQ(received[0].action, txn::Action::commit);
+  EXPECT_EQ(received[0].xid, make_xid(5));
+  EXPECT_EQ(received[0].key, make_preparation("a"));
+  EXPECT_EQ(received[0].resource, "stock");
+  EXPECT_EQ(received[0].attempt, 1u);
 }
 
 TEST_F(DeliveryTest, HoldsPollUntilCommandArrives) {
   open(1);
   const PollToken token = poll(1);
   EXPECT_TRUE(take().polls.empty());
-  instruct(commit_of(5, 1));
-  instruct(commit_of(6, 1));
+  enqueue(make_commit(5, 1));
+  enqueue(make_commit(6, 1));
   const auto output = take();
   ASSERT_EQ(output.polls.size(), 1u);
   EXPECT_EQ(output.polls[0].token, token);
@@ -32,13 +31,13 @@ TEST_F(DeliveryTest, HoldsPollUntilCommandArrives) {
 TEST_F(DeliveryTest, PollTimesOutEmpty) {
   open(1);
   const PollToken token = poll(1, 10, 300);
-  pass(299);
+  advance(299);
   EXPECT_TRUE(take().polls.empty());
-  pass(1);
+  advance(1);
   const auto output = take();
   ASSERT_EQ(output.polls.size(), 1u);
   EXPECT_EQ(output.polls[0].token, token);
-  EXPECT_EQ(output.polls[0].how, End::commands);
+  EXPECT_EQ(output.polls[0].status, Status::commands);
   EXPECT_TRUE(output.polls[0].commands.empty());
 }
 
@@ -50,7 +49,7 @@ TEST_F(DeliveryTest, SecondPollCompletesFirst) {
   ASSERT_EQ(output.polls.size(), 1u);
   EXPECT_EQ(output.polls[0].token, first);
   EXPECT_TRUE(output.polls[0].commands.empty());
-  instruct(commit_of(5, 1));
+  enqueue(make_commit(5, 1));
   output = take();
   ASSERT_EQ(output.polls.size(), 1u);
   EXPECT_EQ(output.polls[0].token, second);
@@ -61,177 +60,176 @@ TEST_F(DeliveryTest, RejectsPollOfUnknownSession) {
   const auto output = take();
   ASSERT_EQ(output.polls.size(), 1u);
   EXPECT_EQ(output.polls[0].token, token);
-  EXPECT_EQ(output.polls[0].how, End::no_session);
+  EXPECT_EQ(output.polls[0].status, Status::no_session);
 }
 
 TEST_F(DeliveryTest, RespectsPollBatchSize) {
   open(1);
-  for (std::uint32_t i = 1; i <= 5; ++i) instruct(commit_of(i, 1));
+  for (std::uint32_t i = 1; i <= 5; ++i) enqueue(make_commit(i, 1));
   EXPECT_EQ(sequences(1, 3), (Sequences{1, 2, 3}));
   EXPECT_EQ(sequences(1, 3), (Sequences{4, 5}));
 }
 
 TEST_F(DeliveryTest, RespectsInFlightLimit) {
-  options.in_flight_max = 2;
+  options.max_in_flight = 2;
   restart();
   open(1);
-  for (std::uint32_t i = 1; i <= 3; ++i) instruct(commit_of(i, 1));
-  const auto handed = commands(1);
-  EXPECT_EQ(handed.size(), 2u);
+  for (std::uint32_t i = 1; i <= 3; ++i) enqueue(make_commit(i, 1));
+  const auto received = commands(1);
+  EXPECT_EQ(received.size(), 2u);
   EXPECT_EQ(sequences(1), Sequences{}) << "nothing until it reports";
-  report(1, done(handed[0]));
+  report(1, success_report(received[0]));
   const auto output = take();
   ASSERT_EQ(output.polls.size(), 1u) << "the poll that is held gets the third";
-  EXPECT_EQ(output.polls[0].commands.at(0).xid, xid_of(3));
+  EXPECT_EQ(output.polls[0].commands.at(0).xid, make_xid(3));
 }
-
 
 TEST_F(DeliveryTest, ConfirmsOnce) {
   open(1);
-  instruct(commit_of(5, 1));
+  enqueue(make_commit(5, 1));
   const Command command = commands(1).at(0);
-  report(1, done(command));
-  report(1, done(command));
+  report(1, success_report(command));
+  report(1, success_report(command));
   EXPECT_EQ(take().confirmed,
-            (std::vector<Delivery::Confirmed>{{xid_of(5), preparation_of("a"), txn::Action::commit}}));
+            (std::vector<Delivery::Confirmed>{{make_xid(5), make_preparation("a"), txn::Action::commit}}));
   EXPECT_EQ(delivery->undelivered(), 0u);
-  EXPECT_EQ(stock().done, 1u);
+  EXPECT_EQ(stock().completed, 1u);
 }
 
 TEST_F(DeliveryTest, AcceptsSuccessFromAnySession) {
-  instruct(commit_of(5));
+  enqueue(make_commit(5));
   open(1);
-  report(8, done({txn::Action::commit, xid_of(5), preparation_of("a"), "stock", 1}));
+  report(8, success_report({txn::Action::commit, make_xid(5), make_preparation("a"), "stock", 1}));
   EXPECT_EQ(take().confirmed.size(), 1u) << "an initiator may finish its own branches without a command";
 }
 
 TEST_F(DeliveryTest, RetriesAfterReportTimeout) {
   open(1);
-  instruct(commit_of(5, 1));
+  enqueue(make_commit(5, 1));
   EXPECT_EQ(commands(1).at(0).attempt, 1u);
-  pass(options.report_timeout_ms - 1);
+  advance(options.report_timeout_ms - 1);
   EXPECT_EQ(sequences(1), Sequences{});
-  pass(10);
-  const auto again = commands(1);
-  ASSERT_EQ(again.size(), 1u);
-  EXPECT_EQ(again[0].attempt, 2u);
+  advance(10);
+  const auto retried = commands(1);
+  ASSERT_EQ(retried.size(), 1u);
+  EXPECT_EQ(retried[0].attempt, 2u);
   EXPECT_NE(progress(5).last_error.find("did not report within 5000 ms"), std::string::npos);
 }
 
 TEST_F(DeliveryTest, AcceptsLateSuccess) {
   open(1);
   open(2);
-  instruct(commit_of(5, 1));
+  enqueue(make_commit(5, 1));
   const Command first = commands(1).at(0);
-  pass(options.report_timeout_ms);
+  advance(options.report_timeout_ms);
   EXPECT_EQ(sequences(2), Sequences{5}) << "the other instance gets it";
-  report(1, done(first));
+  report(1, success_report(first));
   EXPECT_EQ(take().confirmed.size(), 1u);
 }
 
 TEST_F(DeliveryTest, IgnoresLateFailure) {
   open(1);
   open(2);
-  instruct(commit_of(5, 1));
+  enqueue(make_commit(5, 1));
   const Command first = commands(1).at(0);
-  pass(options.report_timeout_ms);
+  advance(options.report_timeout_ms);
   EXPECT_EQ(sequences(2), Sequences{5});
-  report(1, failed(first, "too late"));
-  EXPECT_EQ(progress(5).place, Place::in_flight);
+  report(1, failure_report(first, "too late"));
+  EXPECT_EQ(progress(5).state, CommandState::in_flight);
   EXPECT_EQ(progress(5).session, txn::SessionNumber(2));
 }
 
 TEST_F(DeliveryTest, EnqueueIsIdempotent) {
   open(1);
-  instruct(commit_of(5, 1));
+  enqueue(make_commit(5, 1));
   (void)commands(1);
-  instruct(commit_of(5, 1));
+  enqueue(make_commit(5, 1));
   EXPECT_EQ(sequences(1), Sequences{});
   EXPECT_EQ(delivery->undelivered(), 1u);
 }
 
 TEST_F(DeliveryTest, DistinguishesPreparationsOfBranch) {
   open(1);
-  txn::Instruction other = commit_of(5, 1);
-  other.preparation = preparation_of("a", 8);
+  txn::Instruction other = make_commit(5, 1);
+  other.preparation = make_preparation("a", 8);
   other.action = txn::Action::rollback;
-  instruct(commit_of(5, 1));
-  instruct(other);
-  const auto handed = commands(1);
-  ASSERT_EQ(handed.size(), 2u);
-  report(1, done(handed[1]));
-  EXPECT_EQ(take().confirmed,
-            (std::vector<Delivery::Confirmed>{{xid_of(5), preparation_of("a", 8), txn::Action::rollback}}));
-  EXPECT_EQ(progress(5).place, Place::in_flight);
+  enqueue(make_commit(5, 1));
+  enqueue(other);
+  const auto received = commands(1);
+  ASSERT_EQ(received.size(), 2u);
+  report(1, success_report(received[1]));
+  EXPECT_EQ(
+      take().confirmed,
+      (std::vector<Delivery::Confirmed>{{make_xid(5), make_preparation("a", 8), txn::Action::rollback}}));
+  EXPECT_EQ(progress(5).state, CommandState::in_flight);
 }
 
-
-txn::Instruction prepare_of(std::uint32_t sequence, std::uint64_t voter) {
-  return {txn::Action::prepare, xid_of(sequence), preparation_of("a", 0), "stock", txn::SessionNumber(voter)};
+txn::Instruction make_prepare(std::uint32_t sequence, std::uint64_t voter) {
+  return {txn::Action::prepare, make_xid(sequence), make_preparation("a", 0), "stock",
+          txn::SessionNumber(voter)};
 }
 
 TEST_F(DeliveryTest, CommitReplacesPrepare) {
   open(1);
-  instruct(prepare_of(5, 1));
+  enqueue(make_prepare(5, 1));
   const Command prepare = commands(1).at(0);
-  instruct(commit_of(5, 1));
+  enqueue(make_commit(5, 1));
   EXPECT_EQ(delivery->undelivered(), 1u) << "same branch with a new nonce";
-  report(1, done(prepare));
+  report(1, success_report(prepare));
   EXPECT_TRUE(take().confirmed.empty()) << "a prepare report does not confirm a commit";
   EXPECT_EQ(commands(1).at(0).action, txn::Action::commit);
 }
 
 TEST_F(DeliveryTest, RollbackReplacesPrepare) {
   open(1);
-  instruct(prepare_of(5, 1));
+  enqueue(make_prepare(5, 1));
   const Command prepare = commands(1).at(0);
-  txn::Instruction rollback = prepare_of(5, 1);
+  txn::Instruction rollback = make_prepare(5, 1);
   rollback.action = txn::Action::rollback;
-  instruct(rollback);
-  report(1, done(prepare));
+  enqueue(rollback);
+  report(1, success_report(prepare));
   EXPECT_TRUE(take().confirmed.empty()) << "same preparation, other action";
   const Command command = commands(1).at(0);
   EXPECT_EQ(command.action, txn::Action::rollback);
-  report(1, done(command));
+  report(1, success_report(command));
   EXPECT_EQ(take().confirmed.at(0).action, txn::Action::rollback);
 }
 
 TEST_F(DeliveryTest, CommitNeverBecomesRollback) {
   make_checks_throw();
-  instruct(commit_of(5));
-  txn::Instruction rollback = commit_of(5);
+  enqueue(make_commit(5));
+  txn::Instruction rollback = make_commit(5);
   rollback.action = txn::Action::rollback;
-  EXPECT_THROW(instruct(rollback), CheckFailed);
+  EXPECT_THROW(enqueue(rollback), CheckFailed);
 }
-
 
 TEST_F(DeliveryTest, CancelsCommandsInEveryState) {
   open(1);
-  for (std::uint32_t i = 1; i <= 4; ++i) instruct(commit_of(i, 1));
+  for (std::uint32_t i = 1; i <= 4; ++i) enqueue(make_commit(i, 1));
   (void)commands(1, 1);
   const Command second = commands(1, 1).at(0);
-  report(1, failed(second, "no"));
-  txn::Instruction waiting = commit_of(5);
+  report(1, failure_report(second, "no"));
+  txn::Instruction waiting = make_commit(5);
   waiting.resource = "mail";
-  instruct(waiting);
+  enqueue(waiting);
   for (std::uint32_t i = 1; i <= 5; ++i) {
-    delivery->forget(xid_of(i));
+    delivery->cancel(make_xid(i));
     delivery->check_invariants();
   }
   EXPECT_EQ(delivery->undelivered(), 0u);
-  pass(60'000);
-  report(1, done(second));
+  advance(60'000);
+  report(1, success_report(second));
   EXPECT_TRUE(take().confirmed.empty());
 }
 
 TEST_F(DeliveryTest, CancelsSingleBranch) {
-  instruct(commit_of(5));
-  txn::Instruction other = commit_of(5);
-  other.preparation = preparation_of("b");
-  instruct(other);
-  delivery->forget(xid_of(5), preparation_of("a").branch);
-  EXPECT_FALSE(delivery->progress_of(xid_of(5), preparation_of("a")).has_value());
-  EXPECT_TRUE(delivery->progress_of(xid_of(5), preparation_of("b")).has_value());
+  enqueue(make_commit(5));
+  txn::Instruction other = make_commit(5);
+  other.preparation = make_preparation("b");
+  enqueue(other);
+  delivery->cancel(make_xid(5), make_preparation("a").branch);
+  EXPECT_FALSE(delivery->find_progress(make_xid(5), make_preparation("a")).has_value());
+  EXPECT_TRUE(delivery->find_progress(make_xid(5), make_preparation("b")).has_value());
 }
 
 TEST_F(DeliveryTest, ClosingSessionCompletesPoll) {
@@ -241,20 +239,20 @@ TEST_F(DeliveryTest, ClosingSessionCompletesPoll) {
   const auto output = take();
   ASSERT_EQ(output.polls.size(), 1u);
   EXPECT_EQ(output.polls[0].token, token);
-  EXPECT_EQ(output.polls[0].how, End::ended);
+  EXPECT_EQ(output.polls[0].status, Status::ended);
 }
 
 TEST_F(DeliveryTest, ShutdownCompletesPolls) {
   open(1);
   open(2);
   const PollToken token = poll(2);
-  instruct(commit_of(5, 1));
+  enqueue(make_commit(5, 1));
   (void)delivery->take_output();
-  delivery->end();
+  delivery->shutdown();
   const auto output = take();
   ASSERT_EQ(output.polls.size(), 1u);
   EXPECT_EQ(output.polls[0].token, token);
-  EXPECT_EQ(output.polls[0].how, End::ended);
+  EXPECT_EQ(output.polls[0].status, Status::ended);
   EXPECT_EQ(delivery->undelivered(), 0u);
   EXPECT_EQ(delivery->session_count(), 0u);
 }

@@ -11,8 +11,8 @@ namespace {
 bool is_caught() {
   for (std::uint64_t seed = 1; seed <= 30; ++seed) {
     try {
-      DeliveryWorld world(seed);
-      world.disturb(800);
+      DeliverySimulation world(seed);
+      world.run_random_steps(800);
       world.settle();
     } catch (const CheckFailed&) {
       return true;
@@ -34,8 +34,8 @@ TEST_P(DeliveryInjectedBug, IsCaught) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Bugs, DeliveryInjectedBug,
-                         ::testing::Values("cut_off_unheard", "overdue_reports_awaited",
-                                           "report_of_another_action_counts"),
+                         ::testing::Values("disconnect_ignored", "report_timeout_ignored",
+                                           "report_action_ignored"),
                          [](const auto& bug) { return std::string(bug.param); });
 
 }  // namespace

@@ -21,12 +21,12 @@ class BalancingTest : public ::testing::Test {
   }
   // Counts the picks of each session, without changing any load.
   std::map<std::uint64_t, int> picks(Balancer& balancer, int count) {
-    std::map<std::uint64_t, int> counted;
-    for (int i = 0; i < count; ++i) ++counted[pick(balancer, static_cast<std::uint32_t>(i))];
-    return counted;
+    std::map<std::uint64_t, int> counts;
+    for (int i = 0; i < count; ++i) ++counts[pick(balancer, static_cast<std::uint32_t>(i))];
+    return counts;
   }
   std::uint64_t pick(Balancer& balancer, std::uint32_t sequence) {
-    return instances[balancer.pick(instances, xid_of(sequence))].session.value();
+    return instances[balancer.pick(instances, make_xid(sequence))].session.value();
   }
   std::unique_ptr<Balancer> make(Policy policy) { return make_balancer(policy, Random(7)); }
 
@@ -57,10 +57,10 @@ TEST_F(BalancingTest, RoundRobinContinuesAfterRemoval) {
 TEST_F(BalancingTest, WeightedIsProportional) {
   instances_with_weights({1, 3, 0});
   const auto balancer = make(Policy::weighted);
-  const Counts counted = picks(*balancer, 40'000);
-  EXPECT_NEAR(counted.at(1), 10'000, 500);
-  EXPECT_NEAR(counted.at(2), 30'000, 500);
-  EXPECT_FALSE(counted.contains(3)) << "weight 0 is never picked";
+  const Counts counts = picks(*balancer, 40'000);
+  EXPECT_NEAR(counts.at(1), 10'000, 500);
+  EXPECT_NEAR(counts.at(2), 30'000, 500);
+  EXPECT_FALSE(counts.contains(3)) << "weight 0 is never picked";
 }
 
 TEST_F(BalancingTest, AllZeroWeightsAreUniform) {
@@ -98,11 +98,11 @@ TEST_F(BalancingTest, LeastLatencyAccountsForQueue) {
 
 TEST_F(BalancingTest, LatencyIsMovingAverage) {
   Load load;
-  for (int i = 0; i < 50; ++i) load.took(80);
+  for (int i = 0; i < 50; ++i) load.record_latency(80);
   EXPECT_NEAR(load.latency_ms, 80, 1);
-  load.took(8'000);
+  load.record_latency(8'000);
   EXPECT_LT(load.latency_ms, 1'100) << "an outlier is smoothed";
-  for (int i = 0; i < 50; ++i) load.took(4);
+  for (int i = 0; i < 50; ++i) load.record_latency(4);
   EXPECT_NEAR(load.latency_ms, 4, 2);
 }
 
@@ -132,17 +132,17 @@ TEST_F(BalancingTest, ConsistentHashIsStableAcrossSessions) {
   const auto balancer = make(Policy::consistent_hash);
   std::vector<std::uint64_t> before;
   for (std::uint32_t i = 0; i < 1'000; ++i) {
-    before.push_back(instances[balancer->pick(instances, xid_of(i))].process);
+    before.push_back(instances[balancer->pick(instances, make_xid(i))].process_hash);
   }
   for (Instance& instance : instances) instance.session = instance.session + 10;
   for (std::uint32_t i = 0; i < 1'000; ++i) {
-    EXPECT_EQ(instances[balancer->pick(instances, xid_of(i))].process, before[i]);
+    EXPECT_EQ(instances[balancer->pick(instances, make_xid(i))].process_hash, before[i]);
   }
 }
 
 TEST_F(BalancingTest, ConsistentHashSplitsAmongEqualNames) {
   instances_with_weights({1, 1});
-  instances[1].process = instances[0].process;
+  instances[1].process_hash = instances[0].process_hash;
   const auto balancer = make(Policy::consistent_hash);
   EXPECT_NEAR(picks(*balancer, 10'000).at(1), 5'000, 300);
 }
@@ -150,9 +150,9 @@ TEST_F(BalancingTest, ConsistentHashSplitsAmongEqualNames) {
 TEST(PolicyNames, RoundTrip) {
   for (const Policy policy : {Policy::round_robin, Policy::weighted, Policy::random,
                               Policy::least_outstanding, Policy::consistent_hash, Policy::least_latency}) {
-    EXPECT_EQ(policy_named(name(policy)), policy);
+    EXPECT_EQ(parse_policy(name(policy)), policy);
   }
-  EXPECT_EQ(policy_named("fastest"), std::nullopt);
+  EXPECT_EQ(parse_policy("fastest"), std::nullopt);
 }
 
 }  // namespace

@@ -9,27 +9,27 @@ namespace {
 
 TEST(DeliveryModel, EventuallyConfirmsAllCommands) {
   make_checks_throw();
-  DeliveryWorld::Seen seen;
+  DeliverySimulation::Coverage coverage;
   for (std::uint64_t seed = 1; seed <= 200; ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
-    DeliveryWorld world(seed);
-    world.disturb(800);
+    DeliverySimulation world(seed);
+    world.run_random_steps(800);
     world.settle();
-    seen.confirmed += world.seen().confirmed;
-    seen.repeated += world.seen().repeated;
-    seen.overdue += world.seen().overdue;
-    seen.expired += world.seen().expired;
-    seen.cut_off += world.seen().cut_off;
-    seen.superseded += world.seen().superseded;
-    seen.waited += world.seen().waited;
+    coverage.confirmed += world.coverage().confirmed;
+    coverage.repeated += world.coverage().repeated;
+    coverage.overdue += world.coverage().overdue;
+    coverage.expired += world.coverage().expired;
+    coverage.disconnect += world.coverage().disconnect;
+    coverage.superseded += world.coverage().superseded;
+    coverage.waited += world.coverage().waited;
   }
-  EXPECT_GT(seen.confirmed, 10'000u);
-  EXPECT_GT(seen.repeated, 10'000u);
-  EXPECT_GT(seen.overdue, 1'000u);
-  EXPECT_GT(seen.expired, 500u);
-  EXPECT_GT(seen.superseded, 1'000u);
-  EXPECT_GT(seen.waited, 10'000u);
-  EXPECT_GT(seen.cut_off, 200u);
+  EXPECT_GT(coverage.confirmed, 10'000u);
+  EXPECT_GT(coverage.repeated, 10'000u);
+  EXPECT_GT(coverage.overdue, 1'000u);
+  EXPECT_GT(coverage.expired, 500u);
+  EXPECT_GT(coverage.superseded, 1'000u);
+  EXPECT_GT(coverage.waited, 10'000u);
+  EXPECT_GT(coverage.disconnect, 200u);
 }
 
 }  // namespace

@@ -6,18 +6,17 @@ namespace {
 
 using DeliveryChoice = DeliveryTest;
 
-
 TEST_F(DeliveryChoice, PrefersVoter) {
   for (const std::uint64_t session : {1, 2, 3}) open(session);
-  for (std::uint32_t i = 1; i <= 10; ++i) instruct(commit_of(i, 2));
+  for (std::uint32_t i = 1; i <= 10; ++i) enqueue(make_commit(i, 2));
   EXPECT_EQ(commands(2).size(), 10u);
 }
 
 TEST_F(DeliveryChoice, FallsBackWhenVoterCloses) {
   open(1);
   open(2);
-  instruct(commit_of(5, 1));
-  instruct(commit_of(6, 1));
+  enqueue(make_commit(5, 1));
+  enqueue(make_commit(6, 1));
   EXPECT_EQ(sequences(1, 1), Sequences{5});
   delivery->close(txn::SessionNumber(1), now);
   EXPECT_EQ(sequences(2), (Sequences{5, 6})) << "in-flight commands first, then queued ones";
@@ -27,9 +26,9 @@ TEST_F(DeliveryChoice, ReassignsOrphansByPolicy) {
   options.policy = Policy::weighted;
   restart();
   open(1);
-  delivery->open(txn::SessionNumber(2), {.process = "drained", .serves = {{"stock", 0}}}, now);
+  delivery->open(txn::SessionNumber(2), {.process = "drained", .resources = {{"stock", 0}}}, now);
   open(3);
-  for (std::uint32_t i = 1; i <= 20; ++i) instruct(commit_of(i, 1));
+  for (std::uint32_t i = 1; i <= 20; ++i) enqueue(make_commit(i, 1));
   delivery->close(txn::SessionNumber(1), now);
   EXPECT_EQ(commands(3).size(), 20u);
 }
@@ -37,29 +36,29 @@ TEST_F(DeliveryChoice, ReassignsOrphansByPolicy) {
 TEST_F(DeliveryChoice, FirstReassignmentIsImmediate) {
   open(1);
   open(2);
-  instruct(commit_of(5, 1));
-  report(1, elsewhere(commands(1).at(0)));
+  enqueue(make_commit(5, 1));
+  report(1, reassign_report(commands(1).at(0)));
   EXPECT_EQ(sequences(2), Sequences{5});
 }
 
 TEST_F(DeliveryChoice, SecondReassignmentBacksOff) {
   open(1);
   open(2);
-  instruct(commit_of(5, 1));
-  report(1, elsewhere(commands(1).at(0)));
-  report(2, elsewhere(commands(2).at(0)));
-  EXPECT_EQ(progress(5).place, Place::backing_off);
+  enqueue(make_commit(5, 1));
+  report(1, reassign_report(commands(1).at(0)));
+  report(2, reassign_report(commands(2).at(0)));
+  EXPECT_EQ(progress(5).state, CommandState::backing_off);
 }
 
 TEST_F(DeliveryChoice, AbandonsFailingVoter) {
   open(1);
   open(2);
-  instruct(commit_of(5, 1));
-  for (std::uint32_t n = 1; n <= options.voter_failures_max; ++n) {
-    const auto handed = commands(1);
-    ASSERT_EQ(handed.size(), 1u) << "attempt " << n;
-    report(1, failed(handed[0], "its database is down"));
-    pass(1'000);
+  enqueue(make_commit(5, 1));
+  for (std::uint32_t n = 1; n <= options.max_voter_failures; ++n) {
+    const auto received = commands(1);
+    ASSERT_EQ(received.size(), 1u) << "attempt " << n;
+    report(1, failure_report(received[0], "its database is down"));
+    advance(1'000);
   }
   EXPECT_EQ(sequences(1), Sequences{});
   EXPECT_EQ(sequences(2), Sequences{5});
@@ -69,13 +68,13 @@ TEST_F(DeliveryChoice, RetriesRotateThroughInstances) {
   options.policies["stock"] = Policy::consistent_hash;
   restart();
   for (std::uint64_t session = 1; session <= 5; ++session) open(session);
-  instruct(commit_of(5));
+  enqueue(make_commit(5));
   std::map<std::uint64_t, int> tried;
   for (int n = 0; n < 5; ++n) {
     const std::uint64_t session = progress(5).session.value();
     ++tried[session];
-    report(session, failed(commands(session).at(0), "no"));
-    pass(2'000);
+    report(session, failure_report(commands(session).at(0), "no"));
+    advance(2'000);
   }
   EXPECT_EQ(tried.size(), 5u);
 }
@@ -86,37 +85,37 @@ TEST_F(DeliveryChoice, ResourcePolicyOverridesDefault) {
   restart();
   open(1, {"stock", "mail"});
   open(2, {"stock", "mail"});
-  txn::Instruction mail = commit_of(1, 1);
+  txn::Instruction mail = make_commit(1, 1);
   mail.resource = "mail";
-  instruct(mail);
-  instruct(commit_of(2));
-  instruct(commit_of(3));
-  mail = commit_of(4);
+  enqueue(mail);
+  enqueue(make_commit(2));
+  enqueue(make_commit(3));
+  mail = make_commit(4);
   mail.resource = "mail";
   EXPECT_EQ(delivery->sessions(now).at(0).queued, 2u);
   EXPECT_EQ(delivery->sessions(now).at(1).queued, 1u);
-  instruct(mail);
+  enqueue(mail);
   EXPECT_EQ(delivery->sessions(now).at(1).queued, 2u) << "least outstanding";
 }
 
 TEST_F(DeliveryChoice, OverflowWaitsForCapacity) {
-  options.assigned_max = 2;
+  options.max_assigned = 2;
   restart();
   open(1);
-  for (std::uint32_t i = 1; i <= 4; ++i) instruct(commit_of(i, 1));
-  EXPECT_EQ(progress(3).place, Place::waiting);
+  for (std::uint32_t i = 1; i <= 4; ++i) enqueue(make_commit(i, 1));
+  EXPECT_EQ(progress(3).state, CommandState::waiting);
   open(2);
   EXPECT_EQ(sequences(2), (Sequences{3, 4}));
   EXPECT_EQ(sequences(1), (Sequences{1, 2}));
 }
 
 TEST_F(DeliveryChoice, ReportFreesCapacity) {
-  options.assigned_max = 2;
+  options.max_assigned = 2;
   restart();
   open(1);
-  for (std::uint32_t i = 1; i <= 4; ++i) instruct(commit_of(i, 1));
-  const auto handed = commands(1);
-  report(1, done(handed.at(0)));
+  for (std::uint32_t i = 1; i <= 4; ++i) enqueue(make_commit(i, 1));
+  const auto received = commands(1);
+  report(1, success_report(received.at(0)));
   (void)take();
   EXPECT_EQ(sequences(1), Sequences{3});
 }
@@ -124,32 +123,31 @@ TEST_F(DeliveryChoice, ReportFreesCapacity) {
 TEST_F(DeliveryChoice, ReassignsFromSlowSession) {
   open(1);
   open(2);
-  for (std::uint32_t i = 1; i <= 4; ++i) instruct(commit_of(i, 1));
+  for (std::uint32_t i = 1; i <= 4; ++i) enqueue(make_commit(i, 1));
   EXPECT_EQ(sequences(1, 1), Sequences{1});
   poll(1, 0, 60'000);
-  pass(options.queued_ms_max - 1);
+  advance(options.max_queued_ms - 1);
   EXPECT_EQ(progress(2).session, txn::SessionNumber(1));
   poll(2);
-  pass(1);
+  advance(1);
   EXPECT_EQ(sequences(2), (Sequences{1, 2, 3, 4})) << "the first was in flight and timed out";
 }
 
 TEST_F(DeliveryChoice, KeepsCommandWithoutAlternative) {
   open(1);
-  instruct(commit_of(5, 1));
+  enqueue(make_commit(5, 1));
   for (int n = 0; n < 10; ++n) {
     poll(1, 0, 10'000);
-    pass(10'000);
+    advance(10'000);
   }
   EXPECT_EQ(sequences(1), Sequences{5});
 }
 
-
 TEST_F(DeliveryChoice, WaitsForFirstInstance) {
-  instruct(commit_of(5));
-  instruct(commit_of(6, 44));
-  EXPECT_EQ(progress(5).place, Place::waiting);
-  pass(100'000);
+  enqueue(make_commit(5));
+  enqueue(make_commit(6, 44));
+  EXPECT_EQ(progress(5).state, CommandState::waiting);
+  advance(100'000);
   EXPECT_EQ(stock().backlog, 2u);
   EXPECT_EQ(stock().oldest_ms, 100'000u);
   open(1);
@@ -157,15 +155,15 @@ TEST_F(DeliveryChoice, WaitsForFirstInstance) {
 }
 
 TEST_F(DeliveryChoice, ReportsFullBacklog) {
-  options.backlog_max = 3;
+  options.max_backlog = 3;
   restart();
-  instruct(commit_of(1));
-  instruct(commit_of(2));
+  enqueue(make_commit(1));
+  enqueue(make_commit(2));
   EXPECT_FALSE(delivery->is_overloaded("stock"));
-  instruct(commit_of(3));
+  enqueue(make_commit(3));
   EXPECT_TRUE(delivery->is_overloaded("stock"));
   EXPECT_FALSE(delivery->is_overloaded("mail"));
-  delivery->forget(xid_of(2));
+  delivery->cancel(make_xid(2));
   EXPECT_FALSE(delivery->is_overloaded("stock"));
 }
 

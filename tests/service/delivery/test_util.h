@@ -8,8 +8,8 @@
 
 namespace vow::services {
 
-inline txn::Xid xid_of(std::uint32_t sequence) {
-  return {.cell = 1,
+inline txn::Xid make_xid(std::uint32_t sequence) {
+  return {.cluster_id = 1,
           .incarnation = 1,
           .term = 1,
           .timeout_s = 60,
@@ -18,34 +18,34 @@ inline txn::Xid xid_of(std::uint32_t sequence) {
           .sequence = sequence};
 }
 
-inline txn::Preparation preparation_of(std::string_view branch, std::uint64_t nonce = 7) {
-  return {txn::BranchName::from(branch).value(), txn::Nonce(nonce)};
+inline txn::Preparation make_preparation(std::string_view branch, std::uint64_t nonce = 7) {
+  return {txn::BranchName::parse(branch).value(), txn::Nonce(nonce)};
 }
 
 // Returns a commit for branch "a" of transaction `sequence` on the resource "stock".
-inline txn::Instruction commit_of(std::uint32_t sequence, std::uint64_t voter = 0) {
-  return {txn::Action::commit, xid_of(sequence), preparation_of("a"), "stock", txn::SessionNumber(voter)};
+inline txn::Instruction make_commit(std::uint32_t sequence, std::uint64_t voter = 0) {
+  return {txn::Action::commit, make_xid(sequence), make_preparation("a"), "stock", txn::SessionNumber(voter)};
 }
 
-inline Report done(const Command& command) {
+inline Report success_report(const Command& command) {
   Report report;
   report.xid = command.xid;
   report.key = command.key;
   report.action = command.action;
-  report.done = true;
+  report.completed = true;
   return report;
 }
 
-inline Report failed(const Command& command, std::string error) {
-  Report report = done(command);
-  report.done = false;
+inline Report failure_report(const Command& command, std::string error) {
+  Report report = success_report(command);
+  report.completed = false;
   report.error = std::move(error);
   return report;
 }
 
-inline Report elsewhere(const Command& command) {
-  Report report = failed(command, "not my connection");
-  report.elsewhere = true;
+inline Report reassign_report(const Command& command) {
+  Report report = failure_report(command, "not my connection");
+  report.reassign = true;
   return report;
 }
 

@@ -13,7 +13,7 @@ class WheelTest : public ::testing::Test {
     txn::Xid xid;
     xid.sequence = ++sequence;
     const Slot slot = table.add(xid, {});
-    table[slot].when_ms = when_ms;
+    table[slot].state_time_ms = when_ms;
     wheel.add(table, slot);
     return slot;
   }
@@ -21,15 +21,15 @@ class WheelTest : public ::testing::Test {
     std::vector<Slot> due;
     wheel.advance(table, now_ms, [&](Slot slot) {
       due.push_back(slot);
-      return due.size() < due_max;
+      return due.size() < max_due;
     });
     return due;
   }
 
-  std::size_t due_max = 1'000;
+  std::size_t max_due = 1'000;
   std::uint32_t sequence = 0;
-  UndeliveredTable table;
-  BackoffWheel wheel{1'000};
+  PendingCommandTable table;
+  TimerWheel wheel{1'000};
 };
 
 TEST_F(WheelTest, ExpiresWithinOneBucket) {
@@ -37,7 +37,7 @@ TEST_F(WheelTest, ExpiresWithinOneBucket) {
   for (std::uint64_t now = 0; now < 500; ++now) EXPECT_TRUE(due_at(now).empty()) << now;
   std::uint64_t now = 500;
   while (due_at(now).empty()) ++now;
-  EXPECT_LT(now, 500 + BackoffWheel::step_ms);
+  EXPECT_LT(now, 500 + TimerWheel::bucket_ms);
   EXPECT_EQ(wheel.size(), 0u);
   (void)slot;
 }
@@ -60,7 +60,7 @@ TEST_F(WheelTest, HandlesLongGap) {
 
 TEST_F(WheelTest, ResumesAfterCallbackStops) {
   const std::vector<Slot> added{add(100), add(100), add(200), add(300)};
-  due_max = 1;
+  max_due = 1;
   for (const Slot slot : added) EXPECT_EQ(due_at(500), std::vector{slot});
   EXPECT_TRUE(due_at(500).empty());
 }
@@ -71,7 +71,7 @@ TEST_F(WheelTest, CallbackCanReschedule) {
   for (std::uint64_t now = 0; now < 10'000; now += 10) {
     wheel.advance(table, now, [&](Slot slot) {
       ++times;
-      table[slot].when_ms = now + 1'000;
+      table[slot].state_time_ms = now + 1'000;
       wheel.add(table, slot);
       return true;
     });

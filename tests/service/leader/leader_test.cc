@@ -13,20 +13,20 @@ TEST_F(NodeCoordinatorTest, RestartRollsBackOpenAndResumesDecided) {
   node.turn();
 
   node.restart();
-  EXPECT_EQ(outcome(open), Verdict::ask_leader) << "before it has an entry of its own term";
-  node.until_it_leads();
+  EXPECT_EQ(outcome(open), Verdict::not_leader) << "before it has an entry of its own term";
+  node.run_until_leader();
   EXPECT_EQ(outcome(open), Verdict::rolled_back);
   EXPECT_EQ(outcome(decided), Verdict::committed);
 
   const auto session = open_session({{"a", 1}, {"b", 1}});
-  const Polled polled = poll(session);
+  const PollResponse polled = poll(session);
   ASSERT_EQ(polled.commands.size(), 2u);
   for (const Command& command : polled.commands) {
     EXPECT_EQ(command.xid, decided);
     EXPECT_EQ(command.action, txn::Action::commit);
     report_done(session, command);
   }
-  node.pass(2'000);
+  node.advance(2'000);
   EXPECT_EQ(coordinator().machine().decisions().unfinished(), 0u);
 }
 
@@ -41,17 +41,17 @@ class NewLeaderTest : public NodeCoordinatorTest {
     }
     node.turn();
     node.restart();
-    node.until_it_leads();
-    EXPECT_TRUE(coordinator().leading()->transactions().is_resuming());
-    EXPECT_EQ(coordinator().leading()->transactions().open().find(decided), nullptr);
-    answers.clear();
+    node.run_until_leader();
+    EXPECT_TRUE(coordinator().leader_state()->transactions().is_resuming());
+    EXPECT_EQ(coordinator().leader_state()->transactions().open().find(decided), nullptr);
+    responses.clear();
   }
   static CoordinatorOptions one_by_one() {
     CoordinatorOptions one_by_one = options();
-    one_by_one.leader.transactions.resume_at_once = 1;
+    one_by_one.leader.transactions.resume_batch_size = 1;
     return one_by_one;
   }
-  static constexpr txn::Answer committed_and_not_done{Verdict::committed, txn::Reason::none, 2};
+  static constexpr txn::Response committed_unfinished{Verdict::committed, txn::Reason::none, 2};
 
   txn::Xid decided;
 };
@@ -59,99 +59,101 @@ class NewLeaderTest : public NodeCoordinatorTest {
 TEST_F(NewLeaderTest, RepeatedCommitWaitsForAllBranches) {
   commit(decided, 10'000);
   node.turn();
-  EXPECT_TRUE(answers.empty());
+  EXPECT_TRUE(responses.empty());
   const auto session = open_session({{"a", 1}, {"b", 1}});
   for (const Command& command : poll(session).commands)
     if (command.xid == decided) report_done(session, command);
   node.turn();
-  ASSERT_EQ(answers.size(), 1u);
-  EXPECT_EQ(answers[0], txn::Answer{Verdict::committed});
+  ASSERT_EQ(responses.size(), 1u);
+  EXPECT_EQ(responses[0], txn::Response{Verdict::committed});
 }
 
 TEST_F(NewLeaderTest, RollbackReportsUnfinishedBranches) {
   roll_back(decided);
-  ASSERT_EQ(answers.size(), 1u);
-  EXPECT_EQ(answers[0], committed_and_not_done);
+  ASSERT_EQ(responses.size(), 1u);
+  EXPECT_EQ(responses[0], committed_unfinished);
 }
 
 TEST_F(NewLeaderTest, OutcomeReportsUnfinishedBranches) {
-  EXPECT_EQ(coordinator().transactions().outcome(decided, std::nullopt, txn::Asker::watcher),
-            committed_and_not_done);
+  EXPECT_EQ(coordinator().transactions().outcome(decided, std::nullopt, txn::CallerRole::watcher),
+            committed_unfinished);
 }
 
 TEST_F(NodeCoordinatorTest, SessionExpiresSoonAfterDisconnect) {
   const auto session = open_session({{"a", 1}});
-  coordinator().sessions().poll({.session = session, .over = 77}, [](const Result<Polled, Problem>&) {});
-  node.pass(5'000);
+  coordinator().sessions().poll({.session = session, .connection_id = 77},
+                                [](const Result<PollResponse, Error>&) {});
+  node.advance(5'000);
   ASSERT_EQ(coordinator().status().list_sessions().size(), 1u);
-  coordinator().sessions().cut_off(session, 76);
-  node.pass(2'000);
+  coordinator().sessions().on_disconnect(session, 76);
+  node.advance(2'000);
   ASSERT_EQ(coordinator().status().list_sessions().size(), 1u) << "it was another connection";
-  coordinator().sessions().cut_off(session, 77);
-  node.pass(1'100);
+  coordinator().sessions().on_disconnect(session, 77);
+  node.advance(1'100);
   EXPECT_TRUE(coordinator().status().list_sessions().empty());
 }
 
 TEST_F(NodeCoordinatorTest, PendingDecisionIsUnknownAfterStepDown) {
   const txn::Xid xid = begin_with_votes();
-  node.set_disk_works(false);
+  node.set_disk_available(false);
   commit(xid);
   node.turn();
-  node.node().disk_event(node::LogRefused{"full"});
+  node.node().disk_event(node::LogFull{"full"});
   node.turn();
-  EXPECT_FALSE(coordinator().is_leading());
-  ASSERT_EQ(answers.size(), 1u);
-  EXPECT_EQ(answers[0].verdict, Verdict::unknown);
+  EXPECT_FALSE(coordinator().is_leader());
+  ASSERT_EQ(responses.size(), 1u);
+  EXPECT_EQ(responses[0].verdict, Verdict::unknown);
 }
 
 TEST_F(NodeCoordinatorTest, FollowerRedirectsWaitingCommit) {
   const txn::Xid xid = begin_with_votes();
   commit(xid);
   node.turn();
-  node.node().disk_event(node::LogRefused{"full"});
+  node.node().disk_event(node::LogFull{"full"});
   node.turn();
-  ASSERT_FALSE(coordinator().is_leading());
-  answers.clear();
+  ASSERT_FALSE(coordinator().is_leader());
+  responses.clear();
   commit(xid);
   commit(xid, 10'000);
-  ASSERT_EQ(answers.size(), 2u);
-  EXPECT_EQ(answers[0].verdict, Verdict::committed);
-  EXPECT_EQ(answers[1].verdict, Verdict::ask_leader);
+  ASSERT_EQ(responses.size(), 2u);
+  EXPECT_EQ(responses[0].verdict, Verdict::committed);
+  EXPECT_EQ(responses[1].verdict, Verdict::not_leader);
 }
 
 TEST_F(NodeCoordinatorTest, StepDownCompletesWaitersWithOutcome) {
   commit(begin_with_votes(), 10'000);
   roll_back(begin_with_votes(), 10'000);
   node.turn();
-  EXPECT_TRUE(answers.empty());
-  node.node().disk_event(node::LogRefused{"full"});
+  EXPECT_TRUE(responses.empty());
+  node.node().disk_event(node::LogFull{"full"});
   node.turn();
-  EXPECT_THAT(answers,
-              ::testing::UnorderedElementsAre(txn::Answer{Verdict::committed, txn::Reason::none, 2},
-                                              txn::Answer{Verdict::rolled_back, txn::Reason::asked, 2}));
+  EXPECT_THAT(responses, ::testing::UnorderedElementsAre(
+                             txn::Response{Verdict::committed, txn::Reason::none, 2},
+                             txn::Response{Verdict::rolled_back, txn::Reason::requested, 2}));
 }
 
 TEST_F(NodeCoordinatorTest, RetriesDecisionRejectedByFullLog) {
-  node.set_disk_works(false);
-  const txn::Force large{0, begin(), *txn::BranchName::from("a"), true, "ann", std::string(1'000'000, 'x')};
-  for (std::size_t bytes = 0; bytes <= limits::uncommitted_bytes_max; bytes += large.why.size())
+  node.set_disk_available(false);
+  const txn::ForceBranch large{0,    begin(), *txn::BranchName::parse("a"),
+                               true, "ann",   std::string(1'000'000, 'x')};
+  for (std::size_t bytes = 0; bytes <= limits::max_uncommitted_bytes; bytes += large.reason.size())
     node.node().submit(Payload(machine::encode(large)), [](const node::CommandResult&) {});
   node.turn();
   commit(begin_with_votes());
   node.turn();
-  node.set_disk_works(true);
-  EXPECT_TRUE(answers.empty()) << "the proposal was rejected";
-  node.pass(50);
-  ASSERT_EQ(answers.size(), 1u);
-  EXPECT_EQ(answers[0].verdict, Verdict::committed);
+  node.set_disk_available(true);
+  EXPECT_TRUE(responses.empty()) << "the proposal was rejected";
+  node.advance(50);
+  ASSERT_EQ(responses.size(), 1u);
+  EXPECT_EQ(responses[0].verdict, Verdict::committed);
 }
 
 TEST_F(NodeCoordinatorTest, IgnoresSessionOfEarlierTerm) {
   const auto earlier = open_session();
   node.restart();
-  node.until_it_leads();
-  const auto present = open_session();
-  ASSERT_EQ(txn::nth_of(earlier), txn::nth_of(present));
+  node.run_until_leader();
+  const auto current = open_session();
+  ASSERT_EQ(txn::session_index(earlier), txn::session_index(current));
   coordinator().sessions().close_session(earlier);
   EXPECT_EQ(coordinator().status().list_sessions().size(), 1u);
 }
@@ -159,24 +161,24 @@ TEST_F(NodeCoordinatorTest, IgnoresSessionOfEarlierTerm) {
 TEST_F(NodeCoordinatorTest, WallClockJumpDoesNotMoveDeadlines) {
   const txn::Xid xid = begin_with_votes();
   node.jump_wall_clock(3'600'000);
-  node.pass(1'000);
+  node.advance(1'000);
   EXPECT_EQ(outcome(xid), Verdict::open);
   node.jump_wall_clock(-7'200'000);
-  node.pass(1'000);
+  node.advance(1'000);
   EXPECT_EQ(outcome(xid), Verdict::open);
-  EXPECT_TRUE(coordinator().leading()->clock_is_off());
-  node.pass(29'000);
+  EXPECT_TRUE(coordinator().leader_state()->clock_has_drifted());
+  node.advance(29'000);
   EXPECT_EQ(outcome(xid), Verdict::rolled_back);
 }
 
 TEST_F(NodeCoordinatorTest, TermClockNeverPrecedesLog) {
   commit(begin_with_votes());
   node.turn();
-  const std::uint64_t then = coordinator().leading()->clock_ms();
+  const std::uint64_t before = coordinator().leader_state()->clock_ms();
   node.jump_wall_clock(-600'000);
   node.restart();
-  node.until_it_leads();
-  EXPECT_GE(coordinator().leading()->clock_ms(), then);
+  node.run_until_leader();
+  EXPECT_GE(coordinator().leader_state()->clock_ms(), before);
 }
 
 }  // namespace

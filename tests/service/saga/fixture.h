@@ -10,84 +10,89 @@
 namespace vow::services {
 
 // Records HTTP step requests, so that a test can respond to them.
-struct Services : StepCaller {
-  void call(StepRequest request, std::function<void(sagas::Answer)> done) override {
+struct FakeHttpClient : HttpStepClient {
+  void call(StepRequest request, std::function<void(sagas::AttemptResult)> done) override {
     requests.emplace_back(std::move(request), std::move(done));
   }
-  std::vector<std::pair<StepRequest, std::function<void(sagas::Answer)>>> requests;
+  std::vector<std::pair<StepRequest, std::function<void(sagas::AttemptResult)>>> requests;
 };
 
-class DrivenSagas : protected Services, public NodeCoordinatorTest {
+class SagaServiceTest : protected FakeHttpClient, public NodeCoordinatorTest {
  protected:
-  DrivenSagas() : NodeCoordinatorTest(with(*this)) {}
-  static CoordinatorOptions with(Services& services) {
-    CoordinatorOptions all = options();
-    all.leader.step_caller = &services;
-    all.leader.requests_at_once_max = 2;
-    return all;
+  SagaServiceTest() : NodeCoordinatorTest(options_with(*this)) {}
+  static CoordinatorOptions options_with(FakeHttpClient& client) {
+    CoordinatorOptions result = options();
+    result.leader.http_step_client = &client;
+    result.leader.max_concurrent_requests = 2;
+    return result;
   }
 
-  sagas::SagaId start(const std::string& steps, std::vector<txn::Preparation> with = {},
+  sagas::SagaId start(const std::string& steps, std::vector<txn::Preparation> branches = {},
                       std::optional<txn::Xid> xid = {}) {
     const std::string list = R"({"name": "trip", "steps": [)" + steps + "]}";
     const sagas::SagaId id{xid ? *xid : begin(), 0};
     coordinator().transactions().commit(
-        {id.xid, std::move(with), 0, {*sagas::read_list(**json::parse_object(list))}},
-        [this](const txn::Answer& answer) { answers.push_back(answer); });
+        {id.xid, std::move(branches), 0, {*sagas::parse_definition(**json::parse_object(list))}},
+        [this](const txn::Response& response) { responses.push_back(response); });
     node.turn();
-    EXPECT_EQ(answers.back().verdict, Verdict::committed);
+    EXPECT_EQ(responses.back().verdict, Verdict::committed);
     return id;
   }
-  wire::SagaShown shown(const sagas::SagaId& id) { return coordinator().status().show(id).value(); }
+  wire::SagaInfo show(const sagas::SagaId& id) { return coordinator().status().show(id).value(); }
   static Report done(std::string output = {}) {
     Report report;
-    report.done = true;
+    report.completed = true;
     report.output = std::move(output);
     return report;
   }
-  static Report failed(std::string why, bool refused = false) {
+  static Report failed(std::string error, bool refused = false) {
     Report report;
-    report.error = std::move(why);
+    report.error = std::move(error);
     report.refused = refused;
     return report;
   }
-  void report(txn::SessionNumber session, const Command& command, Report as) {
-    as.xid = command.xid;
-    as.key = command.key;
-    as.action = command.action;
-    coordinator().sessions().report(session, as);
+  void report(txn::SessionNumber session, const Command& command, Report result) {
+    result.xid = command.xid;
+    result.key = command.key;
+    result.action = command.action;
+    coordinator().sessions().report(session, result);
     node.turn();
   }
   // Executes the command as a transaction with one branch.
-  txn::Answer commit_step(txn::SessionNumber session, const Command& command, const txn::Xid& by) {
-    const txn::Preparation branch{*txn::BranchName::from("b"), txn::Nonce(7)};
-    EXPECT_EQ(coordinator().transactions().vote({by, branch, "db", txn::Ballot::prepared, session}).verdict,
-              Verdict::taken);
-    Commit commit{by, {branch}};
-    const bool undoes = command.action == txn::Action::undo_step;
+  txn::Response commit_step(txn::SessionNumber session, const Command& command, const txn::Xid& xid) {
+    const txn::Preparation branch{*txn::BranchName::parse("b"), txn::Nonce(7)};
+    EXPECT_EQ(coordinator().transactions().vote({xid, branch, "db", txn::Ballot::prepared, session}).verdict,
+              Verdict::accepted);
+    CommitRequest commit{xid, {branch}};
+    const bool is_compensation = command.action == txn::Action::compensate_step;
     const StepKey& key = command.key.step();
-    commit.step = {{command.xid, key.saga}, {key.step, undoes}, R"("committed")", by};
-    coordinator().transactions().commit(commit,
-                                        [this](const txn::Answer& answer) { answers.push_back(answer); });
+    commit.step = {{command.xid, key.saga}, {key.step, is_compensation}, R"("committed")", xid};
+    coordinator().transactions().commit(
+        commit, [this](const txn::Response& response) { responses.push_back(response); });
     node.turn();
-    return answers.back();
+    return responses.back();
   }
   // Formats each command, e.g. "do hotel [7]".
-  std::vector<std::string> told(const Polled& polled) {
-    std::vector<std::string> all;
-    for (const Command& each : polled.commands)
-      all.push_back(fmt::format("{} {} {}", each.action == txn::Action::do_step ? "do" : "undo",
-                                each.step->name, each.step->input));
-    return all;
+  std::vector<std::string> describe(const PollResponse& polled) {
+    std::vector<std::string> result;
+    for (const Command& command : polled.commands)
+      result.push_back(fmt::format("{} {} {}", command.action == txn::Action::execute_step ? "do" : "undo",
+                                   command.step->name, command.step->input));
+    return result;
   }
-  std::string act(const sagas::SagaId& id, sagas::Act::Kind kind, const std::string& step = {},
-                  bool undoes = false) {
-    std::string said = "nothing";
-    coordinator().admin().act(
-        id, {.kind = kind, .output = "7", .undoes = undoes, .who = "ann", .why = "a test"}, step,
-        [&](const Result<void, Problem>& result) { said = result ? "done" : result.error().what; });
+  std::string manage(const sagas::SagaId& id, sagas::AdminAction::Kind kind, const std::string& step = {},
+                     bool is_compensation = false) {
+    std::string message = "nothing";
+    coordinator().admin().manage_saga(
+        id,
+        {.kind = kind,
+         .output = "7",
+         .compensation = is_compensation,
+         .operator_name = "ann",
+         .reason = "a test"},
+        step, [&](const Result<void, Error>& result) { message = result ? "done" : result.error().message; });
     node.turn();
-    return said;
+    return message;
   }
 };
 

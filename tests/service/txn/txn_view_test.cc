@@ -7,19 +7,19 @@ namespace {
 using ::testing::HasSubstr;
 
 TEST_F(NodeCoordinatorTest, MeasuresDecisionLatency) {
-  node.set_disk_works(false);
+  node.set_disk_available(false);
   commit(begin_with_votes());
   node.turn();
-  node.pass(100);
+  node.advance(100);
   commit(begin_with_votes());
   node.turn();
-  node.pass(100);
-  node.set_disk_works(true);
+  node.advance(100);
+  node.set_disk_available(true);
   commit(begin_with_votes());
   node.turn();
   const auto all = coordinator().status().metrics();
-  const auto times = std::find_if(all.begin(), all.end(), [](const Metric& each) {
-    return each.name == "vow_decision_duration_seconds";
+  const auto times = std::find_if(all.begin(), all.end(), [](const Metric& metric) {
+    return metric.name == "vow_decision_duration_seconds";
   });
   ASSERT_NE(times, all.end());
   EXPECT_DOUBLE_EQ(times->value, 0.3);
@@ -36,29 +36,29 @@ TEST_F(NodeCoordinatorTest, MeasuresDecisionLatency) {
 
 TEST_F(NodeCoordinatorTest, ExportsReadinessChecks) {
   const auto ok = [&](const std::string& check) {
-    for (const Metric& each : coordinator().status().metrics())
-      if (each.name == "vow_check_ok" && each.labels.at("check") == check) return each.value;
+    for (const Metric& metric : coordinator().status().metrics())
+      if (metric.name == "vow_check_ok" && metric.labels.at("check") == check) return metric.value;
     return -1.0;
   };
   EXPECT_EQ(ok("clock"), 1);
   EXPECT_EQ(ok("serving"), 1);
   node.jump_wall_clock(60'000);
-  node.pass(50);
+  node.advance(50);
   EXPECT_EQ(ok("clock"), 0);
   EXPECT_EQ(ok("serving"), 1);
 }
 
 TEST_F(NodeCoordinatorTest, ExportsOnlyLargestBacklogs) {
-  std::vector<Served> serves;
+  std::vector<ServedResource> serves;
   for (int i = 0; i < 1'100; ++i) serves.push_back({"r" + std::to_string(i), 1});
   const auto session = open_session(std::move(serves));
   commit(begin_with_votes(session));
   node.turn();
   double resources = 0;
   std::map<std::string, double> backlogs;
-  for (const Metric& each : coordinator().status().metrics()) {
-    if (each.name == "vow_resource_backlog") backlogs[each.labels.at("resource")] = each.value;
-    if (each.name == "vow_resources") resources = each.value;
+  for (const Metric& metric : coordinator().status().metrics()) {
+    if (metric.name == "vow_resource_backlog") backlogs[metric.labels.at("resource")] = metric.value;
+    if (metric.name == "vow_resources") resources = metric.value;
   }
   EXPECT_EQ(resources, 1'102);
   EXPECT_EQ(backlogs.size(), 1'000u);
@@ -69,7 +69,7 @@ TEST_F(NodeCoordinatorTest, ExportsOnlyLargestBacklogs) {
 TEST_F(NodeCoordinatorTest, IsNotReadyWhileItsDiskIsFull) {
   const auto disk = [&] { return coordinator().status().checks().at(0); };
   EXPECT_TRUE(disk().ok);
-  node.node().disk_event(node::LogRefused{"full"});
+  node.node().disk_event(node::LogFull{"full"});
   node.turn();
   EXPECT_EQ(disk().name, "disk");
   EXPECT_FALSE(disk().ok);
@@ -77,28 +77,28 @@ TEST_F(NodeCoordinatorTest, IsNotReadyWhileItsDiskIsFull) {
 }
 
 TEST_F(NodeCoordinatorTest, ReportsDurationOfDiskStall) {
-  std::vector<Check> told;
-  coordinator().status().on_disk_changed([&](const Check& disk) { told.push_back(disk); });
+  std::vector<Check> results;
+  coordinator().status().on_disk_changed([&](const Check& disk) { results.push_back(disk); });
   const auto disk = [&] { return coordinator().status().checks().at(0); };
-  node.pass(10'000);
-  node.set_disk_works(false);
+  node.advance(10'000);
+  node.set_disk_available(false);
   commit(begin_with_votes());
   node.turn();
-  node.pass(1'000);
+  node.advance(1'000);
   EXPECT_TRUE(disk().ok) << "a slow disk may take so long";
-  node.pass(2'000);
+  node.advance(2'000);
   EXPECT_FALSE(disk().ok);
   EXPECT_THAT(disk().detail, HasSubstr("waited for 3.0 s"));
-  EXPECT_TRUE(coordinator().is_leading()) << "there is no other node";
-  ASSERT_EQ(told.size(), 1u);
-  EXPECT_THAT(told[0].detail, HasSubstr("waited for 2.0 s"));
+  EXPECT_TRUE(coordinator().is_leader()) << "there is no other node";
+  ASSERT_EQ(results.size(), 1u);
+  EXPECT_THAT(results[0].detail, HasSubstr("waited for 2.0 s"));
 
-  node.set_disk_works(true);
-  EXPECT_EQ(answers.size(), 1u);
+  node.set_disk_available(true);
+  EXPECT_EQ(responses.size(), 1u);
   EXPECT_TRUE(disk().ok);
-  node.pass(100);
-  ASSERT_EQ(told.size(), 2u);
-  EXPECT_TRUE(told[1].ok);
+  node.advance(100);
+  ASSERT_EQ(results.size(), 2u);
+  EXPECT_TRUE(results[1].ok);
 }
 
 TEST_F(NodeCoordinatorTest, ShowsWhatBlocksTransaction) {
@@ -106,10 +106,10 @@ TEST_F(NodeCoordinatorTest, ShowsWhatBlocksTransaction) {
   EXPECT_EQ(coordinator().status().show(xid)->state, "open");
   commit(xid);
   node.turn();
-  const auto shown = coordinator().status().show(xid);
-  ASSERT_TRUE(shown.has_value());
-  EXPECT_EQ(shown->state, "committing");
-  EXPECT_EQ(shown->waiting_for, "branch a of a to commit: no process that serves a is connected");
+  const auto info = coordinator().status().show(xid);
+  ASSERT_TRUE(info.has_value());
+  EXPECT_EQ(info->state, "committing");
+  EXPECT_EQ(info->blocked_on, "branch a of a to commit: no process that serves a is connected");
   EXPECT_EQ(
       coordinator().status().list_transactions({.state = "committing", .resource = "", .limit = 10}).size(),
       1u);
@@ -122,41 +122,40 @@ TEST_F(NodeCoordinatorTest, ShowsWhatBlocksTransaction) {
 TEST_F(NodeCoordinatorTest, ShowsClientVisibleSessionNumbers) {
   const txn::SessionNumber session = open_session({{"a", 3}});
   ASSERT_EQ(coordinator().status().list_sessions().size(), 1u);
-  const SessionShown shown = coordinator().status().list_sessions().at(0);
-  EXPECT_EQ(shown.session, static_cast<std::int64_t>(session.value()));
-  ASSERT_EQ(shown.serves.size(), 1u);
-  EXPECT_EQ(shown.serves[0].resource, "a");
-  EXPECT_EQ(shown.serves[0].weight, 3);
+  const SessionInfo info = coordinator().status().list_sessions().at(0);
+  EXPECT_EQ(info.session, static_cast<std::int64_t>(session.value()));
+  ASSERT_EQ(info.resources.size(), 1u);
+  EXPECT_EQ(info.resources[0].resource, "a");
+  EXPECT_EQ(info.resources[0].weight, 3);
 }
 
 TEST_F(NodeCoordinatorTest, ShowsRollbackReason) {
   const txn::Xid xid = begin();
   EXPECT_EQ(vote(xid, "a", {}, txn::Ballot::refused), Verdict::rolled_back);
-  node.pass(40'000);
-  const auto shown = coordinator().status().show(xid);
-  ASSERT_TRUE(shown.has_value());
-  EXPECT_EQ(shown->state, "rolled_back");
-  EXPECT_EQ(shown->reason, "vote_refused");
+  node.advance(40'000);
+  const auto info = coordinator().status().show(xid);
+  ASSERT_TRUE(info.has_value());
+  EXPECT_EQ(info->state, "rolled_back");
+  EXPECT_EQ(info->reason, "vote_refused");
 }
 
 TEST_F(NodeCoordinatorTest, RejectsPromotionOfLaggingLearner) {
   constexpr NodeId newcomer(92);
   node.set_absent(newcomer);
-  std::vector<Result<void, Problem>> told;
-  const auto done = [&](const Result<void, Problem>& result) { told.push_back(result); };
+  std::vector<Result<void, Error>> results;
+  const auto done = [&](const Result<void, Error>& result) { results.push_back(result); };
   coordinator().admin().add_member(newcomer, {}, done);
   node.turn();
   coordinator().admin().promote_member(newcomer, done);
   node.turn();
-  ASSERT_EQ(told.size(), 2u);
-  EXPECT_TRUE(told[0].ok());
-  ASSERT_FALSE(told[1].ok());
-  EXPECT_EQ(told[1].error().what, "node 92 has not caught up yet; `vow cluster status` shows its progress");
+  ASSERT_EQ(results.size(), 2u);
+  EXPECT_TRUE(results[0].ok());
+  ASSERT_FALSE(results[1].ok());
+  EXPECT_EQ(results[1].error().message,
+            "node 92 has not caught up yet; `vow cluster status` shows its progress");
 }
 
-TEST_F(NodeCoordinatorTest, PublishesOwnAddress) {
-  EXPECT_EQ(coordinator().leader().client, "client:1");
-}
+TEST_F(NodeCoordinatorTest, PublishesOwnAddress) { EXPECT_EQ(coordinator().leader().client, "client:1"); }
 
 TEST_F(NodeCoordinatorTest, IsReadyWhenAllChecksPass) {
   for (const Check& check : coordinator().status().checks())

@@ -9,9 +9,9 @@ class ResourceLimitTest : public NodeCoordinatorTest {
  protected:
   ResourceLimitTest() : NodeCoordinatorTest(few_resources()) {}
   static CoordinatorOptions few_resources() {
-    CoordinatorOptions with = options();
-    with.leader.transactions.open.resources_max = 3;
-    return with;
+    CoordinatorOptions config = options();
+    config.leader.transactions.open.max_resources = 3;
+    return config;
   }
 };
 
@@ -20,15 +20,15 @@ TEST_F(ResourceLimitTest, AcceptsKnownResourcesAtLimit) {
   EXPECT_TRUE(coordinator().sessions().open_session({"another instance", {{"a", 1}}}).ok());
   EXPECT_TRUE(coordinator().sessions().open_session({"an initiator", {}}).ok());
   EXPECT_FALSE(coordinator().sessions().open_session({"a newcomer", {{"d", 1}}}).ok());
-  EXPECT_EQ(refused("transactions.resources_max"), 1);
+  EXPECT_EQ(rejection_count("transactions.max_resources"), 1);
 }
 
 TEST_F(ResourceLimitTest, RejectsSessionOverLimit) {
   (void)open_session({{"a", 1}, {"b", 1}});
-  const auto refused = coordinator().sessions().open_session({"test", {{"a", 1}, {"c", 1}, {"d", 1}}});
-  ASSERT_FALSE(refused.ok());
-  EXPECT_EQ(refused.error().code, Problem::Code::overloaded);
-  EXPECT_NE(refused.error().what.find("transactions.resources_max"), std::string::npos);
+  const auto result = coordinator().sessions().open_session({"test", {{"a", 1}, {"c", 1}, {"d", 1}}});
+  ASSERT_FALSE(result.ok());
+  EXPECT_EQ(result.error().code, Error::Code::overloaded);
+  EXPECT_NE(result.error().message.find("transactions.max_resources"), std::string::npos);
   (void)open_session({{"a", 1}, {"b", 1}, {"c", 1}});
   (void)open_session({{"a", 1}, {"b", 1}, {"c", 1}});
 }
@@ -36,14 +36,14 @@ TEST_F(ResourceLimitTest, RejectsSessionOverLimit) {
 TEST_F(NodeCoordinatorTest, FullBacklogRejectsVotesButServesOutcomes) {
   const txn::Xid earlier = begin_with_votes();
   node.restart();
-  node.until_it_leads();
+  node.run_until_leader();
   // Undelivered commands fill the backlog of "a" up to its limit.
-  for (std::size_t i = 0; i < backlog_max; ++i) commit(begin_with_votes());
+  for (std::size_t i = 0; i < max_backlog; ++i) commit(begin_with_votes());
   node.turn();
   EXPECT_EQ(vote(begin(), "a"), Verdict::overloaded);
-  EXPECT_EQ(vote(begin(), "c"), Verdict::taken) << "of a resource that keeps up";
+  EXPECT_EQ(vote(begin(), "c"), Verdict::accepted) << "of a resource that keeps up";
   EXPECT_EQ(vote(earlier, "a"), Verdict::rolled_back) << "of an earlier term";
-  EXPECT_EQ(refused("delivery.backlog_max"), 1);
+  EXPECT_EQ(rejection_count("delivery.max_backlog"), 1);
 }
 
 class LimitsTest : public NodeCoordinatorTest {
@@ -51,29 +51,29 @@ class LimitsTest : public NodeCoordinatorTest {
   LimitsTest() : NodeCoordinatorTest(limited()) {}
   static CoordinatorOptions limited() {
     CoordinatorOptions limited = options();
-    limited.leader.transactions.open.open_max = 10;
-    limited.leader.sessions_max = 1;
+    limited.leader.transactions.open.max_open = 10;
+    limited.leader.max_sessions = 1;
     return limited;
   }
 };
 
 TEST_F(LimitsTest, CountsRejectionsByLimit) {
-  for (int i = 0; i < 5; ++i) EXPECT_EQ(vote(begin(), "a"), Verdict::taken);
+  for (int i = 0; i < 5; ++i) EXPECT_EQ(vote(begin(), "a"), Verdict::accepted);
   EXPECT_EQ(vote(begin(), "a"), Verdict::overloaded);
-  EXPECT_EQ(coordinator().transactions().enlist({begin(), *txn::BranchName::from("a"), "a", {}, 11}).reason,
+  EXPECT_EQ(coordinator().transactions().enlist({begin(), *txn::BranchName::parse("a"), "a", {}, 11}).reason,
             txn::Reason::too_many_open);
   commit(begin());
-  EXPECT_EQ(refused("transactions.open_max"), 3);
+  EXPECT_EQ(rejection_count("transactions.max_open"), 3);
   (void)open_session();
   EXPECT_FALSE(coordinator().sessions().open_session({"one more", {}}).ok());
-  EXPECT_EQ(refused("sessions.max"), 1);
-  EXPECT_EQ(refused("delivery.backlog_max"), 0);
+  EXPECT_EQ(rejection_count("sessions.max"), 1);
+  EXPECT_EQ(rejection_count("delivery.max_backlog"), 0);
 }
 
 TEST_F(LimitsTest, WarnsOnceWhenNearAndOnceWhenReached) {
   std::vector<std::string> warnings;
-  coordinator().on_warning([&](const std::string& words) { warnings.push_back(words); });
-  const auto room = [&] {
+  coordinator().on_warning([&](const std::string& warning) { warnings.push_back(warning); });
+  const auto capacity = [&] {
     const auto all = coordinator().status().checks();
     return *std::find_if(all.begin(), all.end(), [](const Check& check) { return check.name == "capacity"; });
   };
@@ -81,42 +81,42 @@ TEST_F(LimitsTest, WarnsOnceWhenNearAndOnceWhenReached) {
   const auto open = [&](std::uint32_t session) {
     txn::Xid xid = begin();
     xid.session = session;
-    EXPECT_EQ(vote(xid, "a"), Verdict::taken);
-    node.pass(100);
+    EXPECT_EQ(vote(xid, "a"), Verdict::accepted);
+    node.advance(100);
   };
   for (int i = 0; i < 10; ++i) coordinator().sessions().close_session(open_session());
   for (std::uint32_t i = 2; i < 9; ++i) open(i);
   EXPECT_THAT(warnings, ::testing::IsEmpty());
-  EXPECT_EQ(room().detail, "usage is well below all limits");
+  EXPECT_EQ(capacity().detail, "usage is well below all limits");
   open(9);
   EXPECT_THAT(warnings, ::testing::ElementsAre(
-                            "8 of 10 in use (transactions.open_max); requests are rejected at the limit"));
-  EXPECT_TRUE(room().ok);
-  EXPECT_EQ(room().detail, warnings.at(0));
-  EXPECT_EQ(findings_of(coordinator().status(), {}).at(0).what, warnings.at(0) + ".");
-  EXPECT_FALSE(findings_of(coordinator().status(), {}).at(0).critical);
+                            "8 of 10 in use (transactions.max_open); requests are rejected at the limit"));
+  EXPECT_TRUE(capacity().ok);
+  EXPECT_EQ(capacity().detail, warnings.at(0));
+  EXPECT_EQ(diagnose(coordinator().status(), {}).at(0).message, warnings.at(0) + ".");
+  EXPECT_FALSE(diagnose(coordinator().status(), {}).at(0).critical);
   open(10);
   open(11);
   EXPECT_EQ(warnings.size(), 2u);
-  EXPECT_FALSE(room().ok);
-  EXPECT_TRUE(findings_of(coordinator().status(), {}).at(0).critical);
-  EXPECT_EQ(room().detail,
-            "limit transactions.open_max reached: 10 in use; further requests are rejected");
+  EXPECT_FALSE(capacity().ok);
+  EXPECT_TRUE(diagnose(coordinator().status(), {}).at(0).critical);
+  EXPECT_EQ(capacity().detail,
+            "limit transactions.max_open reached: 10 in use; further requests are rejected");
 }
 
 TEST(LimitMonitor, RepeatsWarningOnlyAfterCooldown) {
-  LimitWatch watch;
-  const auto told = [&](std::size_t used, std::uint64_t now_s) {
-    return watch.look({{"sessions.max", used, 100}}, now_s * 1'000).size();
+  LimitMonitor monitor;
+  const auto warning_count = [&](std::size_t used, std::uint64_t now_s) {
+    return monitor.check({{"sessions.max", used, 100}}, now_s * 1'000).size();
   };
-  EXPECT_EQ(told(79, 0), 0u);
-  EXPECT_EQ(told(80, 1), 1u);
-  EXPECT_EQ(told(70, 2), 0u);
-  EXPECT_EQ(told(85, 50), 0u);
-  EXPECT_EQ(told(100, 51), 1u) << "that is worse";
-  EXPECT_EQ(told(70, 52), 0u);
-  EXPECT_EQ(told(70, 111), 0u);
-  EXPECT_EQ(told(80, 112), 1u);
+  EXPECT_EQ(warning_count(79, 0), 0u);
+  EXPECT_EQ(warning_count(80, 1), 1u);
+  EXPECT_EQ(warning_count(70, 2), 0u);
+  EXPECT_EQ(warning_count(85, 50), 0u);
+  EXPECT_EQ(warning_count(100, 51), 1u) << "that is worse";
+  EXPECT_EQ(warning_count(70, 52), 0u);
+  EXPECT_EQ(warning_count(70, 111), 0u);
+  EXPECT_EQ(warning_count(80, 112), 1u);
 }
 
 }  // namespace

@@ -8,8 +8,8 @@
 namespace vow::sim::coordinator {
 namespace {
 
+using services::Error;
 using services::NodeCoordinator;
-using services::Problem;
 
 // In the simulator, a node's client address is its id.
 NodeId node_at(const std::string& address) {
@@ -23,188 +23,192 @@ NodeId node_at(const std::string& address) {
 BranchKey key_of(const services::Command& command) {
   if (!command.key.is_step()) return {command.xid, command.key.preparation()};
   const services::StepKey& step = command.key.step();
-  return {command.xid, {sagas::branch_of({step.saga, step.step}), txn::Nonce(1)}};
+  return {command.xid, {sagas::to_branch_name({step.saga, step.step}), txn::Nonce(1)}};
 }
 
 template <class T>
-void Client::ask(NodeId to, Time patience, Request<T> request, std::function<void(std::optional<T>)> done) {
-  using Told = Reply<T>;
-  const auto at_node = [this, to, request = std::move(request)](std::function<void(Told)> reply) {
+void Client::send_request(NodeId to, Time timeout, Request<T> request,
+                          std::function<void(std::optional<T>)> done) {
+  using Response = Reply<T>;
+  const auto at_node = [this, to, request = std::move(request)](std::function<void(Response)> reply) {
     Host* host = cluster_.host(to);
     if (host == nullptr) return;
     host->call([host, request, reply = std::move(reply)](node::Node&) {
-      auto& coordinator = dynamic_cast<CellProgram&>(host->program()).coordinator();
+      auto& coordinator = dynamic_cast<CoordinatorProgram&>(host->program()).coordinator();
       const auto respond = [&coordinator, reply](T value) {
-        reply({std::move(value), node_at(coordinator.leader().client), coordinator.is_leading()});
+        reply({std::move(value), node_at(coordinator.leader().client), coordinator.is_leader()});
       };
       // The simulator bypasses the API layer. Of its calls, those that can return a Problem are `leader_only`.
-      if constexpr (std::is_convertible_v<Failure<Problem>, T>) {
-        if (!coordinator.is_leading()) return respond(Failure{coordinator.not_leading()});
+      if constexpr (std::is_convertible_v<Failure<Error>, T>) {
+        if (!coordinator.is_leader()) return respond(Failure{coordinator.not_leader_error()});
       }
       request(coordinator, respond);
     });
   };
-  call<Told>(to, patience, at_node, [this, to, done = std::move(done)](std::optional<Told> told) {
-    if (!told) {
-      if (contact_ == to) look_elsewhere();
+  call<Response>(to, timeout, at_node, [this, to, done = std::move(done)](std::optional<Response> response) {
+    if (!response) {
+      if (leader_ == to) forget_leader();
       return done(std::nullopt);
     }
-    if (told->leads)
-      contact_ = to;
-    else if (!told->leader.is_zero())
-      contact_ = told->leader;
-    done(std::move(told->value));
+    if (response->is_leader)
+      leader_ = to;
+    else if (!response->leader.is_zero())
+      leader_ = response->leader;
+    done(std::move(response->value));
   });
 }
 
 // Instantiations for LockClient.
-template void Client::ask(NodeId, Time, Request<Result<wire::Lease, Problem>>,
-                          std::function<void(std::optional<Result<wire::Lease, Problem>>)>);
-template void Client::ask(NodeId, Time, Request<Result<wire::LockAnswer, Problem>>,
-                          std::function<void(std::optional<Result<wire::LockAnswer, Problem>>)>);
-template void Client::ask(NodeId, Time, Request<Result<wire::Done, Problem>>,
-                          std::function<void(std::optional<Result<wire::Done, Problem>>)>);
+template void Client::send_request(NodeId, Time, Request<Result<wire::Lease, Error>>,
+                                   std::function<void(std::optional<Result<wire::Lease, Error>>)>);
+template void Client::send_request(
+    NodeId, Time, Request<Result<wire::AcquireLockResponse, Error>>,
+    std::function<void(std::optional<Result<wire::AcquireLockResponse, Error>>)>);
+template void Client::send_request(NodeId, Time, Request<Result<wire::Done, Error>>,
+                                   std::function<void(std::optional<Result<wire::Done, Error>>)>);
 
-void Client::ask_about(NodeId to, Time patience, Request<txn::Answer> request, Answered done) {
-  ask<txn::Answer>(to, patience, std::move(request),
-                   [this, to, done = std::move(done)](const std::optional<txn::Answer>& answer) {
-                     const bool lost =
-                         answer && answer->verdict == txn::Verdict::ask_leader && contact_ == to;
-                     if (lost) look_elsewhere();
-                     done(answer);
-                   });
+void Client::send_txn_request(NodeId to, Time timeout, Request<txn::Response> request, ResponseHandler done) {
+  send_request<txn::Response>(
+      to, timeout, std::move(request),
+      [this, to, done = std::move(done)](const std::optional<txn::Response>& response) {
+        const bool not_leader = response && response->verdict == txn::Verdict::not_leader && leader_ == to;
+        if (not_leader) forget_leader();
+        done(response);
+      });
 }
 
-void Client::vote(const txn::Vote& vote, Answered done) {
-  const NodeId to = somebody();
-  ask_about(
-      to, habits_.patience,
-      [this, to, vote](NodeCoordinator& coordinator, const std::function<void(txn::Answer)>& reply) {
-        const txn::Answer answer = coordinator.transactions().vote(vote);
-        checker_.told(to, vote.xid, vote.preparation, answer);
-        reply(answer);
+void Client::vote(const txn::Vote& vote, ResponseHandler done) {
+  const NodeId to = pick_target();
+  send_txn_request(
+      to, timeouts_.request,
+      [this, to, vote](NodeCoordinator& coordinator, const std::function<void(txn::Response)>& reply) {
+        const txn::Response response = coordinator.transactions().vote(vote);
+        checker_.check_response(to, vote.xid, vote.preparation, response);
+        reply(response);
       },
       std::move(done));
 }
 
-void Client::enlist(const txn::Enlistment& enlistment, Answered done) {
-  const NodeId to = somebody();
-  ask_about(
-      to, habits_.patience,
-      [this, to, enlistment](NodeCoordinator& coordinator, const std::function<void(txn::Answer)>& reply) {
-        const txn::Answer answer = coordinator.transactions().enlist(enlistment);
-        checker_.told_enlisting(to, enlistment.xid, answer);
-        reply(answer);
+void Client::enlist(const txn::Enlistment& enlistment, ResponseHandler done) {
+  const NodeId to = pick_target();
+  send_txn_request(
+      to, timeouts_.request,
+      [this, to, enlistment](NodeCoordinator& coordinator, const std::function<void(txn::Response)>& reply) {
+        const txn::Response response = coordinator.transactions().enlist(enlistment);
+        checker_.check_enlist_response(to, enlistment.xid, response);
+        reply(response);
       },
       std::move(done));
 }
 
-void Client::commit(const services::Commit& commit, Time patience, Answered done) {
-  const NodeId to = somebody();
-  ask_about(
-      to, patience,
-      [this, to, commit](NodeCoordinator& coordinator, std::function<void(txn::Answer)> reply) {
+void Client::commit(const services::CommitRequest& commit, Time timeout, ResponseHandler done) {
+  const NodeId to = pick_target();
+  send_txn_request(
+      to, timeout,
+      [this, to, commit](NodeCoordinator& coordinator, std::function<void(txn::Response)> reply) {
         const bool waits = commit.wait_finished_ms > 0;
-        if (coordinator.is_leading() && coordinator.leading()->transactions().is_resuming())
-          world_.happened(Rare::commit_before_all_taken_up);
-        coordinator.transactions().commit(
-            commit, [this, to, waits, xid = commit.xid, reply = std::move(reply)](const txn::Answer& answer) {
-              checker_.told(to, xid, std::nullopt, answer);
-              if (waits && answer == txn::Answer{txn::Verdict::committed}) checker_.told_all_done(to, xid);
-              reply(answer);
-            });
+        if (coordinator.is_leader() && coordinator.leader_state()->transactions().is_resuming())
+          world_.record_event(Rare::commit_while_resuming);
+        coordinator.transactions().commit(commit, [this, to, waits, xid = commit.xid,
+                                                   reply = std::move(reply)](const txn::Response& response) {
+          checker_.check_response(to, xid, std::nullopt, response);
+          if (waits && response == txn::Response{txn::Verdict::committed}) checker_.check_finished(to, xid);
+          reply(response);
+        });
       },
       std::move(done));
 }
 
-void Client::roll_back(const txn::Xid& xid, std::uint32_t wait_ms, Answered done) {
-  const NodeId to = somebody();
-  ask_about(
-      to, habits_.patience,
-      [this, to, xid, wait_ms](NodeCoordinator& coordinator, std::function<void(txn::Answer)> reply) {
+void Client::roll_back(const txn::Xid& xid, std::uint32_t wait_ms, ResponseHandler done) {
+  const NodeId to = pick_target();
+  send_txn_request(
+      to, timeouts_.request,
+      [this, to, xid, wait_ms](NodeCoordinator& coordinator, std::function<void(txn::Response)> reply) {
         coordinator.transactions().rollback(
-            {xid, wait_ms}, [this, to, xid, reply = std::move(reply)](const txn::Answer& answer) {
-              checker_.told(to, xid, std::nullopt, answer);
-              reply(answer);
+            {xid, wait_ms}, [this, to, xid, reply = std::move(reply)](const txn::Response& response) {
+              checker_.check_response(to, xid, std::nullopt, response);
+              reply(response);
             });
       },
       std::move(done));
 }
 
-void Client::ask_outcome(NodeId at, const txn::Xid& xid, const std::optional<txn::Preparation>& of,
-                         txn::Asker asker, Answered done) {
-  ask_about(
-      at, habits_.patience,
-      [this, at, xid, of, asker](NodeCoordinator& coordinator,
-                                 const std::function<void(txn::Answer)>& reply) {
-        if (asker == txn::Asker::involved) checker_.asked_involved(xid);
-        const txn::Answer answer = coordinator.transactions().outcome(xid, of, asker);
-        checker_.told(at, xid, of, answer);
-        reply(answer);
+void Client::query_outcome(NodeId node, const txn::Xid& xid,
+                           const std::optional<txn::Preparation>& preparation, txn::CallerRole asker,
+                           ResponseHandler done) {
+  send_txn_request(
+      node, timeouts_.request,
+      [this, node, xid, preparation, asker](NodeCoordinator& coordinator,
+                                            const std::function<void(txn::Response)>& reply) {
+        if (asker == txn::CallerRole::involved) checker_.record_involved_query(xid);
+        const txn::Response response = coordinator.transactions().outcome(xid, preparation, asker);
+        checker_.check_response(node, xid, preparation, response);
+        reply(response);
       },
       std::move(done));
 }
 
 void Client::begin_transaction(std::uint32_t timeout_s, std::function<void(std::optional<txn::Xid>)> done) {
-  using Begun = Result<services::Begun, Problem>;
-  ask<Begun>(
-      contact(), habits_.patience,
-      [timeout_s](NodeCoordinator& coordinator, const std::function<void(Begun)>& reply) {
+  using BeginResult = Result<services::BeginResponse, Error>;
+  send_request<BeginResult>(
+      presumed_leader(), timeouts_.request,
+      [timeout_s](NodeCoordinator& coordinator, const std::function<void(BeginResult)>& reply) {
         reply(coordinator.transactions().begin(timeout_s));
       },
-      [done = std::move(done)](const std::optional<Begun>& begun) {
-        done(begun && begun->ok() ? std::optional(begun->value().xid) : std::nullopt);
+      [done = std::move(done)](const std::optional<BeginResult>& result) {
+        done(result && result->ok() ? std::optional(result->value().xid) : std::nullopt);
       });
 }
 
 void Client::report(const std::vector<services::Report>& reports) {
   if (!session_) return;
   const txn::SessionNumber number = session_->session;
-  ask<bool>(
-      contact(), habits_.patience,
+  send_request<bool>(
+      presumed_leader(), timeouts_.request,
       [number, reports](NodeCoordinator& coordinator, const std::function<void(bool)>& reply) {
-        if (coordinator.is_leading()) {
-          for (const services::Report& each : reports) coordinator.sessions().report(number, each);
+        if (coordinator.is_leader()) {
+          for (const services::Report& item : reports) coordinator.sessions().report(number, item);
         }
         reply(true);
       },
       [](const std::optional<bool>&) {});
 }
 
-void Client::ask_about_saga(const SagaRequest& request, SagaHeard done) {
-  using Stands = Result<services::SagaStands, Problem>;
-  ask<Stands>(
-      contact(), 4 * habits_.patience,
-      [request](NodeCoordinator& coordinator, const std::function<void(Stands)>& reply) {
+void Client::send_saga_request(const SagaRequest& request, SagaStatusHandler done) {
+  using StatusResult = Result<services::SagaStatus, Error>;
+  send_request<StatusResult>(
+      presumed_leader(), 4 * timeouts_.request,
+      [request](NodeCoordinator& coordinator, const std::function<void(StatusResult)>& reply) {
         request(coordinator, reply);
       },
-      [done = std::move(done)](const std::optional<Stands>& stands) {
-        if (stands && stands->ok()) return done(stands->value());
-        const bool has_ended = stands && stands->error().code == Problem::Code::not_found;
-        done(has_ended ? std::optional(services::SagaStands()) : std::nullopt);
+      [done = std::move(done)](const std::optional<StatusResult>& status) {
+        if (status && status->ok()) return done(status->value());
+        const bool has_ended = status && status->error().code == Error::Code::not_found;
+        done(has_ended ? std::optional(services::SagaStatus()) : std::nullopt);
       });
 }
 
-void Client::add_step(const sagas::AddStep& step, SagaHeard done) {
-  const auto wait_ms = static_cast<std::uint32_t>(2 * habits_.patience / millisecond);
-  ask_about_saga(
-      [step, wait_ms](NodeCoordinator& coordinator, services::SagaStandsDone reply) {
+void Client::add_step(const sagas::AddStep& step, SagaStatusHandler done) {
+  const auto wait_ms = static_cast<std::uint32_t>(2 * timeouts_.request / millisecond);
+  send_saga_request(
+      [step, wait_ms](NodeCoordinator& coordinator, services::SagaStatusCallback reply) {
         coordinator.sagas().add_step(step, wait_ms, std::move(reply));
       },
       std::move(done));
 }
 
-void Client::end_saga(const sagas::SagaId& saga, const std::optional<std::string>& undo, SagaHeard done) {
-  ask_about_saga(
-      [saga, undo](NodeCoordinator& coordinator, services::SagaStandsDone reply) {
-        coordinator.sagas().end_saga(saga, undo, std::move(reply));
+void Client::end_saga(const sagas::SagaId& saga, const std::optional<std::string>& abort_reason,
+                      SagaStatusHandler done) {
+  send_saga_request(
+      [saga, abort_reason](NodeCoordinator& coordinator, services::SagaStatusCallback reply) {
+        coordinator.sagas().end_saga(saga, abort_reason, std::move(reply));
       },
       std::move(done));
 }
 
-NodeId Client::contact() {
-  if (contact_.is_zero()) contact_ = any_node();
-  return contact_;
+NodeId Client::presumed_leader() {
+  if (leader_.is_zero()) leader_ = any_node();
+  return leader_;
 }
 
 NodeId Client::any_node() {
@@ -212,29 +216,29 @@ NodeId Client::any_node() {
   return hosts.empty() ? NodeId() : hosts[random_.below(hosts.size())]->id();
 }
 
-void Client::keep_session(std::vector<services::Served> serves) {
-  serves_ = std::move(serves);
+void Client::keep_session(std::vector<services::ServedResource> resources) {
+  resources_ = std::move(resources);
   owner_ = random_.next() | 1;
   open_session();
 }
 
 void Client::open_session() {
-  using Opened = Result<services::SessionOpened, Problem>;
+  using OpenResult = Result<services::OpenSessionResponse, Error>;
   session_.reset();
-  const NodeId to = contact();
-  ask<Opened>(
-      to, habits_.patience,
-      [request = services::OpenSession{name(), serves_, owner_}](NodeCoordinator& coordinator,
-                                                                 const std::function<void(Opened)>& reply) {
+  const NodeId to = presumed_leader();
+  send_request<OpenResult>(
+      to, timeouts_.request,
+      [request = services::OpenSessionRequest{name(), resources_, owner_}](
+          NodeCoordinator& coordinator, const std::function<void(OpenResult)>& reply) {
         reply(coordinator.sessions().open_session(request));
       },
-      [this, to](const std::optional<Opened>& opened) {
-        if (!opened || !opened->ok()) {
-          if (contact_ == to) look_elsewhere();
-          return after(around(random_, habits_.retry), [this] { open_session(); });
+      [this, to](const std::optional<OpenResult>& result) {
+        if (!result || !result->ok()) {
+          if (leader_ == to) forget_leader();
+          return after(jitter(random_, timeouts_.backoff), [this] { open_session(); });
         }
-        session_ = opened->value();
-        learn_clock(session_->clock_ms);
+        session_ = result->value();
+        update_clock(session_->clock_ms);
         world_.trace.line("{} has session {} of term {}", name(), session_->session.value(),
                           session_->term.value());
         poll();
@@ -242,40 +246,40 @@ void Client::open_session() {
 }
 
 void Client::poll() {
-  const services::Poll poll{.session = session_->session,
-                            .commands_max = 1 + static_cast<std::uint32_t>(random_.below(20)),
-                            .wait_ms = habits_.poll_wait_ms};
-  using Polled = Result<services::Polled, Problem>;
-  ask<Polled>(
-      contact(), habits_.poll_wait_ms * millisecond + habits_.patience,
-      [this, poll](NodeCoordinator& coordinator, std::function<void(Polled)> reply) {
-        coordinator.sessions().poll(poll, [this, reply = std::move(reply)](Polled polled) {
-          if (polled.ok()) {
-            for (const services::Command& each : polled->commands)
-              checker_.commanded(key_of(each), each.action);
+  const services::PollRequest poll{.session = session_->session,
+                                   .max_commands = 1 + static_cast<std::uint32_t>(random_.below(20)),
+                                   .wait_ms = timeouts_.poll_wait_ms};
+  using PollResult = Result<services::PollResponse, Error>;
+  send_request<PollResult>(
+      presumed_leader(), timeouts_.poll_wait_ms * millisecond + timeouts_.request,
+      [this, poll](NodeCoordinator& coordinator, std::function<void(PollResult)> reply) {
+        coordinator.sessions().poll(poll, [this, reply = std::move(reply)](PollResult result) {
+          if (result.ok()) {
+            for (const services::Command& item : result->commands)
+              checker_.check_command(key_of(item), item.action);
           }
-          reply(std::move(polled));
+          reply(std::move(result));
         });
       },
-      [this](const std::optional<Polled>& answer) { polled(answer); });
+      [this](const std::optional<PollResult>& response) { handle_poll(response); });
 }
 
 // Polls again after a timeout. The session is lost only if the poll is rejected or the response comes from
 // another term, in which the session number belongs to a different client.
-void Client::polled(const std::optional<Result<services::Polled, Problem>>& polled) {
-  if (polled && !polled->ok()) {
-    world_.happened(Rare::session_lost);
-    return after(around(random_, habits_.retry), [this] { open_session(); });
+void Client::handle_poll(const std::optional<Result<services::PollResponse, Error>>& result) {
+  if (result && !result->ok()) {
+    world_.record_event(Rare::session_lost);
+    return after(jitter(random_, timeouts_.backoff), [this] { open_session(); });
   }
-  if (polled) {
-    learn_clock(polled->value().clock_ms);
-    for (const services::Command& command : polled->value().commands) commanded(command);
-    if (polled->value().term != session_->term) return open_session();
+  if (result) {
+    update_clock(result->value().clock_ms);
+    for (const services::Command& command : result->value().commands) on_command(command);
+    if (result->value().term != session_->term) return open_session();
   }
   after(random_.below(millisecond), [this] { poll(); });
 }
 
-void Client::learn_clock(std::uint64_t clock_ms) {
+void Client::update_clock(std::uint64_t clock_ms) {
   clock_ms_ = clock_ms;
   clock_at_ms_ = monotonic_ms();
 }
@@ -284,10 +288,10 @@ std::uint64_t Client::leader_clock_ms() const {
   return clock_ms_ == 0 ? 0 : clock_ms_ + (monotonic_ms() - clock_at_ms_);
 }
 
-void Client::crashed() {
+void Client::on_crash() {
   session_.reset();
   clock_ms_ = 0;
-  contact_ = NodeId();
+  leader_ = NodeId();
 }
 
 }  // namespace vow::sim::coordinator

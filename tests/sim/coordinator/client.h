@@ -20,66 +20,67 @@ namespace vow::sim::coordinator {
 
 class Client : public Process {
  public:
-  struct Surroundings {
+  struct Environment {
     World& world;
     Wire& wire;
     Cluster& cluster;
     OutcomeChecker& checker;
   };
-  struct Habits {
-    Time patience = 0;  // for a response
-    Time retry = 0;
+  struct Timeouts {
+    Time request = 0;  // for a response
+    Time backoff = 0;
     std::uint32_t poll_wait_ms = 0;
   };
 
-  Client(const Surroundings& around, NodeId id, std::string name, const Habits& habits, Random random)
-      : Process(around.world, around.wire, id, std::move(name), random),
-        cluster_(around.cluster),
-        checker_(around.checker),
-        habits_(habits) {}
+  Client(const Environment& env, NodeId id, std::string name, const Timeouts& timeouts, Random random)
+      : Process(env.world, env.wire, id, std::move(name), random),
+        cluster_(env.cluster),
+        checker_(env.checker),
+        timeouts_(timeouts) {}
 
  protected:
-  using Answered = std::function<void(const std::optional<txn::Answer>&)>;
+  using ResponseHandler = std::function<void(const std::optional<txn::Response>&)>;
   template <class T>
   using Request = std::function<void(services::NodeCoordinator&, std::function<void(T)>)>;
 
   template <class T>
-  void ask(NodeId to, Time patience, Request<T> request, std::function<void(std::optional<T>)> done);
-  void vote(const txn::Vote& vote, Answered done);
-  void enlist(const txn::Enlistment& enlistment, Answered done);
-  void commit(const services::Commit& commit, Time patience, Answered done);
-  void roll_back(const txn::Xid& xid, std::uint32_t wait_ms, Answered done);
-  void ask_outcome(NodeId at, const txn::Xid& xid, const std::optional<txn::Preparation>& of,
-                   txn::Asker asker, Answered done);
+  void send_request(NodeId to, Time timeout, Request<T> request, std::function<void(std::optional<T>)> done);
+  void vote(const txn::Vote& vote, ResponseHandler done);
+  void enlist(const txn::Enlistment& enlistment, ResponseHandler done);
+  void commit(const services::CommitRequest& commit, Time timeout, ResponseHandler done);
+  void roll_back(const txn::Xid& xid, std::uint32_t wait_ms, ResponseHandler done);
+  void query_outcome(NodeId node, const txn::Xid& xid, const std::optional<txn::Preparation>& preparation,
+                     txn::CallerRole asker, ResponseHandler done);
   void begin_transaction(std::uint32_t timeout_s, std::function<void(std::optional<txn::Xid>)> done);
   void report(const std::vector<services::Report>& reports);
   // Receives the status of a dynamic saga, or nullopt if the request failed.
-  using SagaHeard = std::function<void(const std::optional<services::SagaStands>&)>;
-  void add_step(const sagas::AddStep& step, SagaHeard done);
-  void end_saga(const sagas::SagaId& saga, const std::optional<std::string>& undo, SagaHeard done);
+  using SagaStatusHandler = std::function<void(const std::optional<services::SagaStatus>&)>;
+  void add_step(const sagas::AddStep& step, SagaStatusHandler done);
+  void end_saga(const sagas::SagaId& saga, const std::optional<std::string>& abort_reason,
+                SagaStatusHandler done);
 
   // Maintains a session with the current leader and polls it for commands.
-  void keep_session(std::vector<services::Served> serves);
-  [[nodiscard]] const std::optional<services::SessionOpened>& session() const { return session_; }
+  void keep_session(std::vector<services::ServedResource> resources);
+  [[nodiscard]] const std::optional<services::OpenSessionResponse>& session() const { return session_; }
   // Returns an estimate of the leader's term clock, or 0 if it is unknown.
   [[nodiscard]] std::uint64_t leader_clock_ms() const;
   // Returns the presumed leader.
-  [[nodiscard]] NodeId contact();
+  [[nodiscard]] NodeId presumed_leader();
   // Returns the presumed leader, or occasionally a random node.
-  [[nodiscard]] NodeId somebody() { return random_.chance(0.03) ? any_node() : contact(); }
+  [[nodiscard]] NodeId pick_target() { return random_.chance(0.03) ? any_node() : presumed_leader(); }
   [[nodiscard]] NodeId any_node();
   // Forgets the presumed leader, so that the next request goes to a random node.
-  void look_elsewhere() { contact_ = NodeId(); }
-  void turn_to(NodeId leader) { contact_ = leader; }
+  void forget_leader() { leader_ = NodeId(); }
+  void set_leader(NodeId leader) { leader_ = leader; }
 
-  virtual void commanded(const services::Command& /*command*/) {}
+  virtual void on_command(const services::Command& /*command*/) {}
   // Returns the id by which the leader tracks whether this process is alive.
   [[nodiscard]] std::uint64_t owner() const { return owner_; }
-  void crashed() override;
+  void on_crash() override;
 
   Cluster& cluster_;
   OutcomeChecker& checker_;
-  const Habits habits_;
+  const Timeouts timeouts_;
 
  private:
   // A response with the responding node's view of the leadership.
@@ -87,25 +88,25 @@ class Client : public Process {
   struct Reply {
     T value;
     NodeId leader;
-    bool leads = false;
+    bool is_leader = false;
   };
 
-  void ask_about(NodeId to, Time patience, Request<txn::Answer> request, Answered done);
+  void send_txn_request(NodeId to, Time timeout, Request<txn::Response> request, ResponseHandler done);
   void open_session();
   void poll();
-  void polled(const std::optional<Result<services::Polled, services::Problem>>& polled);
-  void learn_clock(std::uint64_t clock_ms);
+  void handle_poll(const std::optional<Result<services::PollResponse, services::Error>>& result);
+  void update_clock(std::uint64_t clock_ms);
 
   // A finished saga is reported with an empty state.
-  using SagaRequest = std::function<void(services::NodeCoordinator&, services::SagaStandsDone)>;
-  void ask_about_saga(const SagaRequest& request, SagaHeard done);
+  using SagaRequest = std::function<void(services::NodeCoordinator&, services::SagaStatusCallback)>;
+  void send_saga_request(const SagaRequest& request, SagaStatusHandler done);
 
   std::uint64_t owner_ = 0;
-  std::vector<services::Served> serves_;
-  std::optional<services::SessionOpened> session_;
+  std::vector<services::ServedResource> resources_;
+  std::optional<services::OpenSessionResponse> session_;
   std::uint64_t clock_ms_ = 0;
   std::uint64_t clock_at_ms_ = 0;
-  NodeId contact_;
+  NodeId leader_;
 };
 
 // Returns the database row that a command refers to. All attempts at a saga step share one row.

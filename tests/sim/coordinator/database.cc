@@ -9,38 +9,38 @@ void Database::prepare(const BranchKey& key, const Row& row, std::function<void(
 }
 
 bool Database::commit(const BranchKey& key, std::function<void()> durable) {
-  const auto at = visible_.find(key);
-  if (at == visible_.end()) return false;
-  checker_.branch_ends(key, true, at->second.standing == Standing::rolled_back);
-  Row row = at->second;
-  row.standing = Standing::committed;
+  const auto it = visible_.find(key);
+  if (it == visible_.end()) return false;
+  checker_.check_branch_outcome(key, true, it->second.state == RowState::rolled_back);
+  Row row = it->second;
+  row.state = RowState::committed;
   write(key, row, std::move(durable));
   return true;
 }
 
 bool Database::roll_back(const BranchKey& key, std::function<void()> durable) {
-  const auto at = visible_.find(key);
-  if (at == visible_.end()) return false;
-  checker_.branch_ends(key, false, at->second.standing == Standing::committed);
-  Row row = at->second;
-  row.standing = Standing::rolled_back;
+  const auto it = visible_.find(key);
+  if (it == visible_.end()) return false;
+  checker_.check_branch_outcome(key, false, it->second.state == RowState::committed);
+  Row row = it->second;
+  row.state = RowState::rolled_back;
   write(key, row, std::move(durable));
   return true;
 }
 
 void Database::settle_step(const BranchKey& key, bool has_effect, std::function<void()> durable) {
   Row row;
-  row.standing = has_effect ? Standing::committed : Standing::rolled_back;
+  row.state = has_effect ? RowState::committed : RowState::rolled_back;
   write(key, row, std::move(durable));
 }
 
 // Group commit: writes that arrive during a sync share the next one.
 Time Database::next_sync_end() {
   const Time now = world_.clock.now();
-  const Time took = options_.sync_min + random_.below(options_.sync_spread + 1);
+  const Time latency = options_.min_sync + random_.below(options_.sync_spread + 1);
   if (now >= sync_ends_) sync_ends_ = next_sync_ends_;
-  if (now >= sync_ends_) return sync_ends_ = next_sync_ends_ = now + took;
-  if (next_sync_ends_ == sync_ends_) next_sync_ends_ = sync_ends_ + took;
+  if (now >= sync_ends_) return sync_ends_ = next_sync_ends_ = now + latency;
+  if (next_sync_ends_ == sync_ends_) next_sync_ends_ = sync_ends_ + latency;
   return next_sync_ends_;
 }
 
@@ -52,8 +52,8 @@ void Database::write(const BranchKey& key, const Row& row, std::function<void()>
     --unsynced_;
     durable_[key] = row;
     if (key.preparation.branch.is_saga_step()) {
-      checker_.sagas().settled(key, row.standing == Standing::committed);
-    } else if (row.standing == Standing::committed) {
+      checker_.sagas().record_effect(key, row.state == RowState::committed);
+    } else if (row.state == RowState::committed) {
       checker_.durably_committed(key);
       vacuum(key);
     }
@@ -66,23 +66,23 @@ void Database::vacuum(const BranchKey& key) {
   if (options_.vacuum_after == 0) return;
   world_.clock.after(options_.vacuum_after, [this, key] {
     const Row* row = find(key);
-    if (row == nullptr || row->standing != Standing::committed) return;
+    if (row == nullptr || row->state != RowState::committed) return;
     visible_.erase(key);
     durable_.erase(key);
   });
 }
 
 const Row* Database::find(const BranchKey& key) const {
-  const auto at = visible_.find(key);
-  return at == visible_.end() ? nullptr : &at->second;
+  const auto it = visible_.find(key);
+  return it == visible_.end() ? nullptr : &it->second;
 }
 
 const BranchKey* Database::find_branch(const txn::Xid& xid, const txn::BranchName& branch) const {
   const BranchKey* found = nullptr;
-  for (auto at = visible_.lower_bound({xid, {branch, txn::Nonce()}});
-       at != visible_.end() && at->first.xid == xid && at->first.preparation.branch == branch; ++at) {
-    if (at->second.standing == Standing::rolled_back) continue;
-    if (found == nullptr || visible_.at(*found).since < at->second.since) found = &at->first;
+  for (auto it = visible_.lower_bound({xid, {branch, txn::Nonce()}});
+       it != visible_.end() && it->first.xid == xid && it->first.preparation.branch == branch; ++it) {
+    if (it->second.state == RowState::rolled_back) continue;
+    if (found == nullptr || visible_.at(*found).since < it->second.since) found = &it->first;
   }
   return found;
 }
@@ -90,7 +90,7 @@ const BranchKey* Database::find_branch(const txn::Xid& xid, const txn::BranchNam
 std::vector<BranchKey> Database::prepared() const {
   std::vector<BranchKey> keys;
   for (const auto& [key, row] : visible_) {
-    if (row.standing == Standing::prepared) keys.push_back(key);
+    if (row.state == RowState::prepared) keys.push_back(key);
   }
   return keys;
 }
@@ -98,17 +98,17 @@ std::vector<BranchKey> Database::prepared() const {
 void Database::crash() {
   ++epoch_;
   sync_ends_ = next_sync_ends_ = world_.clock.now();
-  if (unsynced_ > 0) world_.happened(Rare::database_lost_write);
+  if (unsynced_ > 0) world_.record_event(Rare::database_lost_write);
   unsynced_ = 0;
   visible_ = durable_;
 }
 
 void Database::force(const BranchKey& key, bool committed) {
   stuck_.erase(key);
-  const auto at = visible_.find(key);
-  if (at == visible_.end() || at->second.standing != Standing::prepared) return;
-  at->second.standing = committed ? Standing::committed : Standing::rolled_back;
-  durable_[key] = at->second;
+  const auto it = visible_.find(key);
+  if (it == visible_.end() || it->second.state != RowState::prepared) return;
+  it->second.state = committed ? RowState::committed : RowState::rolled_back;
+  durable_[key] = it->second;
 }
 
 }  // namespace vow::sim::coordinator

@@ -22,10 +22,10 @@
 
 namespace vow::sim::coordinator {
 
-enum class Standing : std::uint8_t { prepared, committed, rolled_back };
+enum class RowState : std::uint8_t { prepared, committed, rolled_back };
 
 struct Row {
-  Standing standing = Standing::prepared;
+  RowState state = RowState::prepared;
   std::uint64_t enlistment = 0;  // the enlistment that prepared the row, or 0
   NodeId owner;                  // the process that prepared the row
   Time since = 0;
@@ -34,7 +34,7 @@ struct Row {
 class Database {
  public:
   struct Options {
-    Time sync_min = 0;
+    Time min_sync = 0;
     Time sync_spread = 0;
     Time vacuum_after = 0;  // 0 disables vacuum
   };
@@ -67,7 +67,7 @@ class Database {
   [[nodiscard]] const std::string& resource() const { return resource_; }
 
   // Prevents a branch from finishing until repair() or force().
-  void get_stuck(const BranchKey& key) { stuck_.insert(key); }
+  void set_stuck(const BranchKey& key) { stuck_.insert(key); }
   [[nodiscard]] bool is_stuck(const BranchKey& key) const { return stuck_.contains(key); }
   [[nodiscard]] const std::set<BranchKey>& stuck() const { return stuck_; }
   void repair() { stuck_.clear(); }

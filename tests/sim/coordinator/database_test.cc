@@ -17,14 +17,14 @@ class DatabaseTest : public ::testing::Test {
  protected:
   DatabaseTest() { checker.applying({Index(1), test::term}, test::decide(xid_of(), {preparation("a")})); }
   void prepare(const BranchKey& key) {
-    database.prepare(key, Row{Standing::prepared, 0, NodeId(1), world.clock.now()}, {});
+    database.prepare(key, Row{RowState::prepared, 0, NodeId(1), world.clock.now()}, {});
   }
-  void pass(Time time) { world.clock.run_until(world.clock.now() + time); }
+  void advance(Time time) { world.clock.run_until(world.clock.now() + time); }
 
   World world{draw_options(1), nullptr};
-  OutcomeChecker checker{world, test::cell};
+  OutcomeChecker checker{world, test::identity};
   Database database{
-      world, checker, "r", {.sync_min = 10, .sync_spread = 0, .vacuum_after = second}, Random(1)};
+      world, checker, "r", {.min_sync = 10, .sync_spread = 0, .vacuum_after = second}, Random(1)};
 };
 
 TEST_F(DatabaseTest, WriteIsVisibleBeforeItIsDurable) {
@@ -32,7 +32,7 @@ TEST_F(DatabaseTest, WriteIsVisibleBeforeItIsDurable) {
   database.prepare(key_of("a"), {}, [&] { durable = true; });
   EXPECT_THAT(database.prepared(), ElementsAre(key_of("a")));
   EXPECT_FALSE(durable);
-  pass(10);
+  advance(10);
   EXPECT_TRUE(durable);
 }
 
@@ -40,31 +40,31 @@ TEST_F(DatabaseTest, GroupsWritesIntoNextSync) {
   std::vector<Time> durable;
   const auto note = [&] { durable.push_back(world.clock.now()); };
   database.prepare(key_of("a"), {}, note);
-  pass(5);
+  advance(5);
   database.prepare(key_of("b"), {}, note);
-  pass(1);
+  advance(1);
   database.prepare(key_of("c"), {}, note);
-  pass(8);
+  advance(8);
   database.prepare(key_of("d"), {}, note);
-  pass(second);
+  advance(second);
   EXPECT_THAT(durable, ElementsAre(10, 20, 20, 30));
 }
 
 TEST_F(DatabaseTest, CrashLosesUnsyncedPrepare) {
   bool durable = false;
   database.prepare(key_of("a"), {}, [&] { durable = true; });
-  pass(9);
+  advance(9);
   database.crash();
-  pass(second);
+  advance(second);
   EXPECT_FALSE(durable);
   EXPECT_THAT(database.prepared(), IsEmpty());
 }
 
 TEST_F(DatabaseTest, CrashRevertsUnsyncedCommit) {
   prepare(key_of("a"));
-  pass(10);
+  advance(10);
   EXPECT_TRUE(database.commit(key_of("a"), {}));
-  EXPECT_EQ(database.find(key_of("a"))->standing, Standing::committed);
+  EXPECT_EQ(database.find(key_of("a"))->state, RowState::committed);
   database.crash();
   EXPECT_THAT(database.prepared(), ElementsAre(key_of("a")));
   EXPECT_FALSE(checker.is_durably_committed(key_of("a")));
@@ -73,9 +73,9 @@ TEST_F(DatabaseTest, CrashRevertsUnsyncedCommit) {
 TEST_F(DatabaseTest, CrashKeepsDurableCommit) {
   prepare(key_of("a"));
   EXPECT_TRUE(database.commit(key_of("a"), {}));
-  pass(20);
+  advance(20);
   database.crash();
-  EXPECT_EQ(database.find(key_of("a"))->standing, Standing::committed);
+  EXPECT_EQ(database.find(key_of("a"))->state, RowState::committed);
   EXPECT_TRUE(checker.is_durably_committed(key_of("a")));
 }
 
@@ -88,14 +88,14 @@ TEST_F(DatabaseTest, CrashClosesConnections) {
 TEST_F(DatabaseTest, VacuumsCommittedRows) {
   prepare(key_of("a"));
   EXPECT_TRUE(database.commit(key_of("a"), {}));
-  pass(2 * second);
+  advance(2 * second);
   EXPECT_EQ(database.find(key_of("a")), nullptr);
   EXPECT_FALSE(database.commit(key_of("the row was vacuumed"), {})) << "nothing is found";
 }
 
 TEST_F(DatabaseTest, FindsLatestLivePreparation) {
   prepare(key_of("b", 1));
-  pass(second);
+  advance(second);
   prepare(key_of("b", 2));
   ASSERT_NE(database.find_branch(xid_of(), preparation("b").branch), nullptr);
   EXPECT_EQ(*database.find_branch(xid_of(), preparation("b").branch), key_of("b", 2));
@@ -106,9 +106,9 @@ TEST_F(DatabaseTest, FindsLatestLivePreparation) {
 
 TEST_F(DatabaseTest, ForceOverridesDecision) {
   prepare(key_of("a"));
-  database.get_stuck(key_of("a"));
+  database.set_stuck(key_of("a"));
   database.force(key_of("a"), false);
-  EXPECT_EQ(database.find(key_of("a"))->standing, Standing::rolled_back);
+  EXPECT_EQ(database.find(key_of("a"))->state, RowState::rolled_back);
   EXPECT_FALSE(database.is_stuck(key_of("a")));
 }
 

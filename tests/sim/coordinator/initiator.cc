@@ -12,116 +12,118 @@ namespace vow::sim::coordinator {
 using txn::Verdict;
 using Kind = WorkRequest::Kind;
 
-void Initiator::started() {
+void Initiator::on_start() {
   keep_session({});
-  next(random_.below(manners_.think + 1));
+  schedule_next(random_.below(behavior_.think_time + 1));
 }
 
-void Initiator::crashed() {
-  Client::crashed();
-  now_ = {};
-  ++turn_;
+void Initiator::on_crash() {
+  Client::on_crash();
+  current_ = {};
+  ++serial_;
 }
 
 void Initiator::finish_with(std::uint64_t transactions) {
   finishing_ = true;
-  owed_ = transactions;
+  remaining_ = transactions;
 }
 
-bool Initiator::gives_up() { return !finishing_ && random_.chance(manners_.give_up); }
+bool Initiator::should_abandon() { return !finishing_ && random_.chance(behavior_.abandon); }
 
-void Initiator::next(Time delay) {
+void Initiator::schedule_next(Time delay) {
   after(delay, [this] { begin(); });
 }
 
 // With a session, the initiator generates xids locally.
 void Initiator::begin() {
-  if (is_through()) return;
-  ++turn_;
-  now_ = {};
+  if (is_finished()) return;
+  ++serial_;
+  current_ = {};
   const std::uint32_t timeout_s =
-      finishing_ ? 10 : 1 + static_cast<std::uint32_t>(random_.below(manners_.timeout_s_max));
-  if (random_.chance(manners_.begin_by_call)) {
+      finishing_ ? 10 : 1 + static_cast<std::uint32_t>(random_.below(behavior_.max_timeout_s));
+  if (random_.chance(behavior_.begin_by_call)) {
     return begin_transaction(timeout_s, [this](const std::optional<txn::Xid>& xid) {
-      if (!xid) return next(around(random_, habits_.retry));
-      world_.happened(Rare::begun_by_call);
-      begun(*xid);
+      if (!xid) return schedule_next(jitter(random_, timeouts_.backoff));
+      world_.record_event(Rare::begun_by_request);
+      start_calls(*xid);
     });
   }
-  if (!session()) return next(around(random_, habits_.retry));
-  const std::pair from(session()->term, session()->session);
-  if (sequence_of_ != from) sequence_ = 0;
-  sequence_of_ = from;
+  if (!session()) return schedule_next(jitter(random_, timeouts_.backoff));
+  const std::pair session_id(session()->term, session()->session);
+  if (sequence_session_ != session_id) sequence_ = 0;
+  sequence_session_ = session_id;
   txn::Xid xid;
-  xid.cell = session()->cell;
+  xid.cluster_id = session()->cluster_id;
   xid.incarnation = session()->incarnation;
   xid.term = static_cast<std::uint32_t>(session()->term.value());
   xid.begin_ms = leader_clock_ms();
   xid.timeout_s = timeout_s;
-  xid.session = txn::nth_of(session()->session);
+  xid.session = txn::session_index(session()->session);
   xid.sequence = ++sequence_;
-  begun(xid);
+  start_calls(xid);
 }
 
-void Initiator::begun(const txn::Xid& xid) {
+void Initiator::start_calls(const txn::Xid& xid) {
   ++world_.counters.transactions;
-  business_.begun.push_back(xid);
-  now_.xid = xid;
-  now_.is_hasty = !finishing_ && random_.chance(manners_.haste);
+  registry_.transactions.push_back(xid);
+  current_.xid = xid;
+  current_.commits_early = !finishing_ && random_.chance(behavior_.early_commit);
   const std::size_t count = random_.chance(0.1) ? 1 : random_.between(2, 4);
   world_.trace.line("{} begins {}, with {} branches", name(), brief(xid), count);
-  for (std::size_t nth = 0; nth < count; ++nth) {
-    Participant* to = business_.participants[random_.below(business_.participants.size())];
-    now_.calls.push_back({.request = draw_request(xid, nth),
-                          .to = to,
-                          .tries = 0,
-                          .ended = false,
-                          .abandoned = false,
-                          .reply = {}});
+  for (std::size_t index = 0; index < count; ++index) {
+    Participant* to = registry_.participants[random_.below(registry_.participants.size())];
+    current_.calls.push_back({.request = draw_request(xid, index),
+                              .to = to,
+                              .attempts = 0,
+                              .handle_outcome = false,
+                              .abandoned = false,
+                              .reply = {}});
   }
-  while (now_.sagas.size() < 3 && random_.chance(manners_.sagas)) {
-    now_.sagas.push_back(draw_saga());
-    now_.programs.emplace_back();
+  while (current_.sagas.size() < 3 && random_.chance(behavior_.sagas)) {
+    current_.sagas.push_back(draw_saga());
+    current_.dynamic_steps.emplace_back();
     if (!random_.chance(0.3)) continue;
-    now_.sagas.back().owner = owner();
-    now_.sagas.back().timeout_ms = random_.between(5'000, 40'000);  // the owner may crash before it completes the saga
-    now_.programs.back() = std::exchange(now_.sagas.back().steps, {});
+    current_.sagas.back().owner = owner();
+    current_.sagas.back().timeout_ms =
+        random_.between(5'000, 40'000);  // the owner may crash before it completes the saga
+    current_.dynamic_steps.back() = std::exchange(current_.sagas.back().steps, {});
   }
-  for (std::size_t nth = 0; nth < count; ++nth) make_call(turn_, nth);
+  for (std::size_t index = 0; index < count; ++index) make_call(serial_, index);
 }
 
 sagas::Definition Initiator::draw_saga() {
-  sagas::Definition drawn{
+  sagas::Definition definition{
       .name = "drawn", .input = {}, .steps = {}, .timeout_ms = random_.between(200, 20'000)};
   const std::size_t count = random_.between(1, 4);
   const std::size_t pivot = random_.below(count * 2);  // often out of range: no pivot
-  for (std::size_t nth = 0; nth < count; ++nth) {
-    Participant* const at = business_.participants[random_.below(business_.participants.size())];
-    sagas::Step step{.name = fmt::format("s{}", nth),
-                     .call = at->database().resource() + (random_.chance(0.3) ? "/transaction" : "/step"),
-                     .compensate = {},
-                     .input = {},
-                     .after = {},
-                     .is_pivot = nth == pivot,
-                     .retry = {.attempts = static_cast<std::uint32_t>(random_.between(1, 6)),
-                               .first_pause_ms = random_.between(1, 100),
-                               .longest_pause_ms = 1'000}};
-    if (pivot >= count && random_.chance(0.1)) step.compensate = "";
+  for (std::size_t index = 0; index < count; ++index) {
+    Participant* const participant = registry_.participants[random_.below(registry_.participants.size())];
+    sagas::Step step{
+        .name = fmt::format("s{}", index),
+        .call = participant->database().resource() + (random_.chance(0.3) ? "/transaction" : "/step"),
+        .compensation = {},
+        .input = {},
+        .dependencies = {},
+        .pivot = index == pivot,
+        .retry_policy = {.max_attempts = static_cast<std::uint32_t>(random_.between(1, 6)),
+                         .initial_backoff_ms = random_.between(1, 100),
+                         .max_backoff_ms = 1'000}};
+    if (pivot >= count && random_.chance(0.1)) step.compensation = "";
     // A step runs after or in parallel with the previous one. With a pivot, all steps are sequential.
-    if (nth > 0 && (pivot < count || random_.chance(0.6))) step.after = {nth - 1};
-    drawn.steps.push_back(std::move(step));
+    if (index > 0 && (pivot < count || random_.chance(0.6))) step.dependencies = {index - 1};
+    definition.steps.push_back(std::move(step));
   }
-  const auto mistakes = sagas::check(drawn);
-  VOW_CHECK(mistakes.empty(), "{}", mistakes[0]);
-  return drawn;
+  const auto errors = sagas::validate(definition);
+  VOW_CHECK(errors.empty(), "{}", errors[0]);
+  return definition;
 }
 
-WorkRequest Initiator::draw_request(const txn::Xid& xid, std::size_t nth) {
-  WorkRequest request{.xid = xid, .branch = *txn::BranchName::from(fmt::format("b{}", nth))};
-  request.early_reply = random_.chance(manners_.early_reply);
+WorkRequest Initiator::draw_request(const txn::Xid& xid, std::size_t index) {
+  WorkRequest request{.xid = xid, .branch = *txn::BranchName::parse(fmt::format("b{}", index))};
+  request.early_reply = random_.chance(behavior_.early_reply);
   if (finishing_) return request;
   const std::uint64_t kind = random_.below(100);
-  if (random_.chance(manners_.shared))
+  if (random_.chance(behavior_.shared))
     request.kind = Kind::shared;
   else if (kind < 15)
     request.kind = Kind::reads_only;
@@ -134,41 +136,41 @@ WorkRequest Initiator::draw_request(const txn::Xid& xid, std::size_t nth) {
 Participant* Initiator::another_instance(Participant* known) {
   if (!random_.chance(0.4)) return known;
   std::vector<Participant*> instances;
-  for (Participant* each : business_.participants) {
-    if (&each->database() == &known->database()) instances.push_back(each);
+  for (Participant* participant : registry_.participants) {
+    if (&participant->database() == &known->database()) instances.push_back(participant);
   }
   return instances[random_.below(instances.size())];
 }
 
-void Initiator::make_call(std::uint64_t turn, std::size_t nth) {
-  if (turn != turn_ || now_.calls[nth].ended) return;
-  Call& call = now_.calls[nth];
-  if (++call.tries > 1) call.to = another_instance(call.to);
-  send_call(call, [this, turn, nth](const std::optional<WorkReply>& reply) {
-    if (turn != turn_ || now_.calls[nth].ended) return;
-    Call& answered = now_.calls[nth];
+void Initiator::make_call(std::uint64_t serial, std::size_t index) {
+  if (serial != serial_ || current_.calls[index].handle_outcome) return;
+  Call& call = current_.calls[index];
+  if (++call.attempts > 1) call.to = another_instance(call.to);
+  send_call(call, [this, serial, index](const std::optional<WorkReply>& reply) {
+    if (serial != serial_ || current_.calls[index].handle_outcome) return;
+    Call& current_call = current_.calls[index];
     if (reply) {
-      answered.ended = true;
-      answered.reply = *reply;
+      current_call.handle_outcome = true;
+      current_call.reply = *reply;
       return call_ended();
     }
-    world_.happened(Rare::work_unanswered);
-    if (answered.tries >= 3) {
-      answered.ended = true;
+    world_.record_event(Rare::work_timed_out);
+    if (current_call.attempts >= 3) {
+      current_call.handle_outcome = true;
       return call_ended();
     }
-    make_call(turn, nth);
+    make_call(serial, index);
   });
-  if (finishing_ || call.tries > 1 || !random_.chance(manners_.repeat_late)) return;
+  if (finishing_ || call.attempts > 1 || !random_.chance(behavior_.repeat_late)) return;
   Call copy = call;
   copy.to = another_instance(call.to);
   const Time late = copy.request.kind == Kind::shared ? 300 * millisecond : 2 * second;
-  after(around(random_, late), [this, copy] { send_call(copy, [](const std::optional<WorkReply>&) {}); });
+  after(jitter(random_, late), [this, copy] { send_call(copy, [](const std::optional<WorkReply>&) {}); });
 }
 
 void Initiator::send_call(const Call& call, std::function<void(std::optional<WorkReply>)> done) {
   Process::call<WorkReply>(
-      call.to->id(), manners_.call_patience,
+      call.to->id(), behavior_.call_timeout,
       [to = call.to, request = call.request](const std::function<void(WorkReply)>& reply) {
         to->receive([to, request, reply] { to->work(request, reply); });
       },
@@ -178,142 +180,145 @@ void Initiator::send_call(const Call& call, std::function<void(std::optional<Wor
 // Some initiators do not wait for the last call, and commit the branches that they know of.
 void Initiator::call_ended() {
   std::vector<Call*> missing;
-  for (Call& call : now_.calls) {
-    if (!call.ended) missing.push_back(&call);
+  for (Call& call : current_.calls) {
+    if (!call.handle_outcome) missing.push_back(&call);
   }
-  if (missing.size() == 1 && now_.is_hasty) {
-    world_.happened(Rare::call_not_waited_for);
-    missing.front()->ended = missing.front()->abandoned = true;
+  if (missing.size() == 1 && current_.commits_early) {
+    world_.record_event(Rare::call_not_waited_for);
+    missing.front()->handle_outcome = missing.front()->abandoned = true;
     missing.clear();
   }
-  if (missing.empty()) all_ended();
+  if (missing.empty()) all_calls_ended();
 }
 
 // A call without a reply may have left an unknown branch, so the transaction is rolled back.
-void Initiator::all_ended() {
-  if (gives_up()) {
-    world_.happened(Rare::initiator_gave_up);
-    return over();
+void Initiator::all_calls_ended() {
+  if (should_abandon()) {
+    world_.record_event(Rare::initiator_abandoned);
+    return finish_transaction();
   }
-  for (const Call& call : now_.calls) {
-    if (!call.reply.done && !call.abandoned) now_.wants_rollback = true;
-    if (call.reply.done && !call.reply.reads_only) now_.named.push_back(call.reply.preparation);
+  for (const Call& call : current_.calls) {
+    if (!call.reply.done && !call.abandoned) current_.wants_rollback = true;
+    if (call.reply.done && !call.reply.reads_only) current_.listed.push_back(call.reply.preparation);
   }
-  if (!finishing_ && random_.chance(0.05)) now_.wants_rollback = true;
-  if (!finishing_ && !now_.named.empty() && random_.chance(manners_.misname)) {
-    now_.misnamed = true;
-    world_.happened(Rare::commit_misnames);
-    const txn::Preparation stranger{*txn::BranchName::from("stranger"), txn::Nonce(1)};
-    now_.named.pop_back();
-    if (random_.chance(0.5)) now_.named.push_back(stranger);
+  if (!finishing_ && random_.chance(0.05)) current_.wants_rollback = true;
+  if (!finishing_ && !current_.listed.empty() && random_.chance(behavior_.wrong_list)) {
+    current_.has_wrong_list = true;
+    world_.record_event(Rare::commit_with_wrong_list);
+    const txn::Preparation unknown_branch{*txn::BranchName::parse("stranger"), txn::Nonce(1)};
+    current_.listed.pop_back();
+    if (random_.chance(0.5)) current_.listed.push_back(unknown_branch);
   }
-  const Time dithers = finishing_ ? 0 : random_.below(manners_.dither + 1);
-  after(dithers, [this, turn = turn_] { ask_for_end(turn); });
+  const Time delay = finishing_ ? 0 : random_.below(behavior_.commit_delay + 1);
+  after(delay, [this, serial = serial_] { request_completion(serial); });
 }
 
-void Initiator::ask_for_end(std::uint64_t turn) {
-  if (turn != turn_) return;
-  if (gives_up()) {
-    world_.happened(Rare::initiator_gave_up);
-    return over();
+void Initiator::request_completion(std::uint64_t serial) {
+  if (serial != serial_) return;
+  if (should_abandon()) {
+    world_.record_event(Rare::initiator_abandoned);
+    return finish_transaction();
   }
-  ++now_.tries;
-  const auto heard = [this, turn](const std::optional<txn::Answer>& answer) {
-    if (turn == turn_) ended(answer);
+  ++current_.attempts;
+  const auto on_response = [this, serial](const std::optional<txn::Response>& response) {
+    if (serial == serial_) handle_outcome(response);
   };
-  if (now_.wants_rollback) return roll_back(now_.xid, random_.chance(0.3) ? 500 : 0, heard);
-  if (now_.tries > 1 && random_.chance(0.1))
-    return ask_outcome(somebody(), now_.xid, std::nullopt, txn::Asker::involved, heard);
-  const std::uint32_t wait_ms = random_.chance(0.6) ? manners_.wait_finished_ms : 0;
-  std::vector<txn::Preparation> named = now_.named;
-  for (const Call& call : now_.calls) {
-    if (call.reply.reads_only) named.push_back(call.reply.preparation);
+  if (current_.wants_rollback) return roll_back(current_.xid, random_.chance(0.3) ? 500 : 0, on_response);
+  if (current_.attempts > 1 && random_.chance(0.1))
+    return query_outcome(pick_target(), current_.xid, std::nullopt, txn::CallerRole::involved, on_response);
+  const std::uint32_t wait_ms = random_.chance(0.6) ? behavior_.wait_finished_ms : 0;
+  std::vector<txn::Preparation> listed = current_.listed;
+  for (const Call& call : current_.calls) {
+    if (call.reply.reads_only) listed.push_back(call.reply.preparation);
   }
-  commit({now_.xid, std::move(named), wait_ms, now_.sagas}, habits_.patience + wait_ms * millisecond, heard);
+  commit({current_.xid, std::move(listed), wait_ms, current_.sagas},
+         timeouts_.request + wait_ms * millisecond, on_response);
 }
 
-void Initiator::ask_again_at(NodeId leader) {
+void Initiator::retry_at(NodeId leader) {
   receive([this, leader] {
-    if (now_.tries == 0 || !random_.chance(0.7)) return;
-    turn_to(leader);
-    wire_.hurry();
-    ask_for_end(turn_);
+    if (current_.attempts == 0 || !random_.chance(0.7)) return;
+    set_leader(leader);
+    wire_.skip_next_delay();
+    request_completion(serial_);
   });
 }
 
-void Initiator::ended(const std::optional<txn::Answer>& answer) {
-  const Verdict verdict = answer ? answer->verdict : Verdict::unknown;
-  if (now_.tries > 1 && answer) world_.happened(Rare::end_asked_again);
-  if (now_.in_doubt && verdict == Verdict::committed) world_.happened(Rare::commit_in_doubt_committed);
-  if (now_.in_doubt && verdict == Verdict::rolled_back) world_.happened(Rare::commit_in_doubt_rolled_back);
-  if (verdict == Verdict::unknown && !now_.wants_rollback) now_.in_doubt = true;
+void Initiator::handle_outcome(const std::optional<txn::Response>& response) {
+  const Verdict verdict = response ? response->verdict : Verdict::unknown;
+  if (current_.attempts > 1 && response) world_.record_event(Rare::completion_retried);
+  if (current_.in_doubt && verdict == Verdict::committed)
+    world_.record_event(Rare::commit_in_doubt_committed);
+  if (current_.in_doubt && verdict == Verdict::rolled_back)
+    world_.record_event(Rare::commit_in_doubt_rolled_back);
+  if (verdict == Verdict::unknown && !current_.wants_rollback) current_.in_doubt = true;
   switch (verdict) {
     case Verdict::committed:
-      if (now_.wants_rollback) {
-        world_.happened(Rare::rollback_found_committed);
+      if (current_.wants_rollback) {
+        world_.record_event(Rare::rollback_found_committed);
       } else {
-        checker_.acknowledged(now_.xid, now_.named);
-        begin_programs();
+        checker_.check_acknowledged(current_.xid, current_.listed);
+        start_dynamic_sagas();
       }
-      return over();
+      return finish_transaction();
     case Verdict::rolled_back:
-      if (!now_.wants_rollback && answer->reason == txn::Reason::past_deadline)
-        world_.happened(Rare::commit_past_deadline);
+      if (!current_.wants_rollback && response->reason == txn::Reason::deadline_exceeded)
+        world_.record_event(Rare::commit_past_deadline);
       [[fallthrough]];
     case Verdict::nothing_to_commit:
     case Verdict::forgotten:
       ++world_.counters.transactions_rolled_back;
-      return over();
+      return finish_transaction();
     case Verdict::invalid:
-      now_.wants_rollback = true;
+      current_.wants_rollback = true;
       break;
     case Verdict::overloaded:
-      world_.happened(Rare::overloaded);
+      world_.record_event(Rare::overloaded);
       break;
     default:
       break;
   }
   // The initiator may switch to a rollback, although the commit may already be decided.
-  if (!now_.wants_rollback && random_.chance(manners_.impatience)) now_.wants_rollback = true;
-  after(around(random_, habits_.retry), [this, turn = turn_] { ask_for_end(turn); });
+  if (!current_.wants_rollback && random_.chance(behavior_.rollback_in_doubt)) current_.wants_rollback = true;
+  after(jitter(random_, timeouts_.backoff), [this, serial = serial_] { request_completion(serial); });
 }
 
-void Initiator::begin_programs() {
-  for (std::uint32_t nth = 0; nth < now_.sagas.size(); ++nth) {
-    if (now_.sagas[nth].owner != 0)
-      go_on_with(std::make_shared<SagaProgram>(
-          SagaProgram{.saga = {now_.xid, nth}, .steps = now_.programs[nth], .next = 0}));
+void Initiator::start_dynamic_sagas() {
+  for (std::uint32_t index = 0; index < current_.sagas.size(); ++index) {
+    if (current_.sagas[index].owner != 0)
+      continue_saga(std::make_shared<DynamicSaga>(DynamicSaga{
+          .saga = {current_.xid, index}, .steps = current_.dynamic_steps[index], .schedule_next = 0}));
   }
 }
 
-void Initiator::go_on_with(const std::shared_ptr<SagaProgram>& program) {
-  const auto again = [this, program] {
-    after(around(random_, habits_.retry), [this, program] { go_on_with(program); });
+void Initiator::continue_saga(const std::shared_ptr<DynamicSaga>& dynamic) {
+  const auto retry_later = [this, dynamic] {
+    after(jitter(random_, timeouts_.backoff), [this, dynamic] { continue_saga(dynamic); });
   };
-  const bool is_through = program->next > 0 && program->steps[program->next - 1].is_pivot;
-  if (is_through) return;
-  const bool has_more = program->next < program->steps.size();
+  const bool after_pivot = dynamic->schedule_next > 0 && dynamic->steps[dynamic->schedule_next - 1].pivot;
+  if (after_pivot) return;
+  const bool has_more = dynamic->schedule_next < dynamic->steps.size();
   const bool throws = random_.chance(0.1);
   if (throws || !has_more) {
-    return end_saga(program->saga, throws ? std::optional("it has thrown") : std::nullopt,
-                    [again](const auto& stands) {
-                      if (!stands || stands->state == "running") again();
+    return end_saga(dynamic->saga, throws ? std::optional("it has thrown") : std::nullopt,
+                    [retry_later](const auto& status) {
+                      if (!status || status->state == "running") retry_later();
                     });
   }
-  add_step({program->saga, program->next, program->steps[program->next]},
-           [this, program, again](const auto& stands) {
-             if (!stands) return again();
-             if (stands->state != "running") return;
-             if (stands->__isset.output) ++program->next;
-             again();
+  add_step({dynamic->saga, dynamic->schedule_next, dynamic->steps[dynamic->schedule_next]},
+           [this, dynamic, retry_later](const auto& status) {
+             if (!status) return retry_later();
+             if (status->state != "running") return;
+             if (status->__isset.output) ++dynamic->schedule_next;
+             retry_later();
            });
 }
 
-void Initiator::over() {
-  ++turn_;
-  now_ = {};
-  if (owed_ > 0) --owed_;
-  if (!is_through()) next(around(random_, finishing_ ? 20 * millisecond : manners_.think));
+void Initiator::finish_transaction() {
+  ++serial_;
+  current_ = {};
+  if (remaining_ > 0) --remaining_;
+  if (!is_finished()) schedule_next(jitter(random_, finishing_ ? 20 * millisecond : behavior_.think_time));
 }
 
 }  // namespace vow::sim::coordinator

@@ -9,8 +9,8 @@
 namespace vow::sim::coordinator {
 namespace {
 
-std::string named(const locks::Request& request) {
-  return fmt::format("request {} of lease {}", request.number, request.lease.value());
+std::string describe_request(const locks::Request& request) {
+  return fmt::format("request {} of lease {}", request.request_id, request.lease_id.value());
 }
 
 }  // namespace
@@ -25,61 +25,66 @@ void LockChecker::applying(storage::LogPosition at, std::string_view command) {
   const auto* const record = std::get_if<locks::Record>(&*decoded);
   if (record == nullptr) return;
 
-  const bool is_done = replica_.apply(*record, at.term).kind == locks::Effect::Kind::done;
-  if (const auto* const release = std::get_if<locks::Release>(record)) seen_.insert(release->request);
-  if (const auto* const acquire = std::get_if<locks::Acquire>(record)) {
+  const bool is_done = replica_.apply(*record, at.term).kind == locks::Effect::Kind::applied;
+  if (const auto* const release = std::get_if<locks::ReleaseLock>(record)) seen_.insert(release->request);
+  if (const auto* const acquire = std::get_if<locks::AcquireLock>(record)) {
     if (!seen_.insert(acquire->request).second && is_done)
-      throw Violation("a lock request takes effect once", named(acquire->request) + " was applied again");
+      throw Violation("a lock request takes effect once",
+                      describe_request(acquire->request) + " was applied again");
     if (is_done) locks_[acquire->name].queue.push_back({*acquire});
   }
   for (auto& [name, lock] : locks_) check(name, lock);
-  check_beliefs();
+  check_holders();
 }
 
 void LockChecker::check(const std::string& name, Lock& lock) {
-  std::erase_if(lock.queue, [&](const locks::Entry& each) {
-    if (replica_.find(each.request) != nullptr) return false;
-    if (each.is_held_by_transaction()) check_released(*each.transaction);
+  std::erase_if(lock.queue, [&](const locks::Entry& entry) {
+    if (replica_.find(entry.request) != nullptr) return false;
+    if (entry.is_held_by_transaction()) check_released(*entry.xid);
     return true;
   });
   bool all_share = true;
-  for (locks::Entry& each : lock.queue) {
-    const bool is_first = &each == &lock.queue.front();
-    all_share = all_share && each.shared;
-    const std::uint64_t token = replica_.find(each.request)->token;
+  for (locks::Entry& entry : lock.queue) {
+    const bool is_first = &entry == &lock.queue.front();
+    all_share = all_share && entry.shared;
+    const std::uint64_t token = replica_.find(entry.request)->token;
     if ((token != 0) != (is_first || all_share))
-      throw Violation("a lock is held by the head of its queue and the shared requests that directly follow a shared head",
-                      fmt::format("{} {} {}", named(each.request), token != 0 ? "holds" : "waits for", name));
-    if (std::exchange(each.token, token) == token) continue;
-    world_.happened(is_first ? Rare::lock_granted : Rare::lock_shared);
-    if (each.shared ? token < lock.last_token : token <= lock.last_token)
-      throw Violation("fencing tokens increase monotonically", fmt::format("{} went from {} to {}", name, lock.last_token, token));
+      throw Violation(
+          "a lock is held by the head of its queue and the shared requests that directly follow a shared "
+          "head",
+          fmt::format("{} {} {}", describe_request(entry.request), token != 0 ? "holds" : "waits for", name));
+    if (std::exchange(entry.token, token) == token) continue;
+    world_.record_event(is_first ? Rare::lock_granted : Rare::lock_shared);
+    if (entry.shared ? token < lock.last_token : token <= lock.last_token)
+      throw Violation("fencing tokens increase monotonically",
+                      fmt::format("{} went from {} to {}", name, lock.last_token, token));
     lock.last_token = token;
   }
 }
 
 void LockChecker::check_released(const txn::Xid& xid) {
-  world_.happened(Rare::lock_released_with_transaction);
-  if (outcomes_.decision(xid) != nullptr) return outcomes_.told_all_done(NodeId(), xid);
-  outcomes_.said_rolled_back("the release of its lock", xid, std::nullopt);
+  world_.record_event(Rare::lock_released_with_transaction);
+  if (outcomes_.decision(xid) != nullptr) return outcomes_.check_finished(NodeId(), xid);
+  outcomes_.record_rollback("the release of its lock", xid, std::nullopt);
 }
 
-void LockChecker::check_beliefs() const {
-  if (world_.options.suffers(Chaos::clock_jump)) return;
+void LockChecker::check_holders() const {
+  if (world_.options.has_fault(Chaos::clock_jump)) return;
   for (const auto& believed : processes_) {
-    for (const locks::Request& each : believed()) {
-      const locks::Entry* const entry = replica_.find(each);
+    for (const locks::Request& request : believed()) {
+      const locks::Entry* const entry = replica_.find(request);
       if (entry == nullptr || !entry->is_held())
-        throw Violation("a process that believes it holds a lock does hold it", named(each) + " is not held");
+        throw Violation("a process that believes it holds a lock does hold it",
+                        describe_request(request) + " is not held");
     }
   }
 }
 
-void LockChecker::check_renewal(Term when_sent, Term answered_in) {
-  if (answered_in >= when_sent) return;
-  throw Violation(
-      "a deposed leader does not renew leases",
-      fmt::format("the leader of term {} renewed a lease in term {}", answered_in.value(), when_sent.value()));
+void LockChecker::check_renewal(Term term_when_sent, Term response_term) {
+  if (response_term >= term_when_sent) return;
+  throw Violation("a deposed leader does not renew leases",
+                  fmt::format("the leader of term {} renewed a lease in term {}", response_term.value(),
+                              term_when_sent.value()));
 }
 
 std::uint64_t LockChecker::read(const std::string& name, std::uint64_t token) {
@@ -90,7 +95,7 @@ std::uint64_t LockChecker::read(const std::string& name, std::uint64_t token) {
 
 void LockChecker::write(const std::string& name, std::uint64_t token, std::uint64_t value) {
   Lock& lock = locks_[name];
-  if (token < lock.fence) return world_.happened(Rare::lock_write_fenced_off);
+  if (token < lock.fence) return world_.record_event(Rare::lock_write_fenced);
   if (value != ++lock.counter)
     throw Violation(
         "no write commits after one with a newer token",

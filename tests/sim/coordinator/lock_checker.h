@@ -30,10 +30,10 @@ class LockChecker {
   void add_process(std::function<std::vector<locks::Request>()> believed) {
     processes_.push_back(std::move(believed));
   }
-  void check_beliefs() const;
+  void check_holders() const;
   // Returns the highest term of an applied command.
   [[nodiscard]] Term term() const { return term_; }
-  static void check_renewal(Term when_sent, Term answered_in);
+  static void check_renewal(Term term_when_sent, Term response_term);
 
   // Access a database with one counter per lock. Both check the fencing token first.
   [[nodiscard]] std::uint64_t read(const std::string& name, std::uint64_t token);
@@ -54,7 +54,7 @@ class LockChecker {
   Index applied_;
   Term term_;
   std::uint64_t applied_in_event_ = 0;
-  locks::Locks replica_;
+  locks::LockTable replica_;
   std::map<std::string, Lock> locks_;
   std::set<locks::Request> seen_;
   std::vector<std::function<std::vector<locks::Request>()>> processes_;

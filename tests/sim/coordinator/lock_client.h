@@ -12,49 +12,52 @@
 
 namespace vow::sim::coordinator {
 
-class Locker final : public Client {
+class LockClient final : public Client {
  public:
-  Locker(const Surroundings& around, NodeId id, std::string name, const Habits& habits, LockChecker& checker,
-         const Business& business, Random random);
+  LockClient(const Environment& env, NodeId id, std::string name, const Timeouts& timeouts,
+             LockChecker& checker, const Registry& registry, Random random);
 
   // Starts the final phase: two more rounds, in which no wait is abandoned.
   void finish() { rounds_left_ = 2; }
-  [[nodiscard]] bool is_through() const { return rounds_left_ == 0; }
+  [[nodiscard]] bool is_finished() const { return rounds_left_ == 0; }
 
  private:
-  struct Held {
-    wire::AcquireLock request;
+  struct HeldLock {
+    wire::AcquireLockRequest request;
     std::uint64_t token = 0;
     std::uint64_t read = 0;
   };
 
-  void started() override { begin_round(); }
-  void crashed() override;
+  void on_start() override { begin_round(); }
+  void on_crash() override;
 
   // Sends a lock request. `done` receives nullopt unless a leader executed it.
-  template <class Asked, class Answer>
-  void send(void (services::LockApi::*call)(const Asked&, services::Done<Answer>), Asked request, auto done);
+  template <class RequestType, class ResponseType>
+  void send(void (services::LockApi::*call)(const RequestType&, services::Callback<ResponseType>),
+            RequestType request, auto done);
   [[nodiscard]] std::uint64_t now_ms() const { return own_clock_.now().monotonic_ms; }
-  [[nodiscard]] bool has(std::int64_t lease) const { return lease == lease_ && now_ms() < until_ms_; }
+  [[nodiscard]] bool is_lease_valid(std::int64_t lease) const {
+    return lease == lease_ && now_ms() < lease_expiry_ms_;
+  }
   void open_lease();
   void renew(std::int64_t lease);
-  [[nodiscard]] wire::AcquireLock draw_request();
+  [[nodiscard]] wire::AcquireLockRequest draw_request();
   void begin_round();
-  void meddle();
-  void acquire(const wire::AcquireLock& request);
+  void send_extra_requests();
+  void acquire(const wire::AcquireLockRequest& request);
   void end_round();
-  void release(const wire::AcquireLock& request);
+  void release(const wire::AcquireLockRequest& request);
 
   LockChecker& locks_;
-  const Business& business_;
+  const Registry& registry_;
   MachineClock own_clock_;  // drifts within the tolerance of leases
   std::optional<std::uint32_t> rounds_left_;
   std::int32_t ttl_ms_ = 0;
   std::int64_t lease_ = 0;
-  std::uint64_t until_ms_ = 0;
+  std::uint64_t lease_expiry_ms_ = 0;
   std::int64_t last_number_ = 0;
   std::set<std::int64_t> revoked_;
-  std::vector<Held> held_;
+  std::vector<HeldLock> held_;
 };
 
 }  // namespace vow::sim::coordinator

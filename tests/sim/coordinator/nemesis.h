@@ -10,37 +10,37 @@
 
 namespace vow::sim::coordinator {
 
-class CellNemesis {
+class ClientNemesis {
  public:
   struct Victims {
     std::vector<Client*> processes;
     std::vector<Database*> databases;
   };
 
-  CellNemesis(const Scenario::Stage& stage, Victims victims, Random random)
-      : world_(stage.world),
-        network_(stage.network),
-        cluster_(stage.cluster),
+  ClientNemesis(const Scenario::Context& context, Victims victims, Random random)
+      : world_(context.world),
+        network_(context.network),
+        cluster_(context.cluster),
         victims_(std::move(victims)),
         random_(random) {}
 
-  void begin();
+  void start();
   // Ends all faults and restarts every process.
   void heal_all();
 
  private:
-  using Act = void (CellNemesis::*)();
+  using Injector = void (ClientNemesis::*)();
 
-  void again(Chaos chaos, Time mean, Act act);
+  void schedule(Chaos chaos, Time mean, Injector inject);
   void crash();
   void crash_with_leader();
   void pause();
-  void cut_off();
+  void partition();
   void crash_database();
   void drift();
   void jump_wall();
-  void misdate(const std::vector<Host*>& hosts);
-  void leap();
+  void jump_years(const std::vector<Host*>& hosts);
+  void skip_time();
   [[nodiscard]] Client& any_process() {
     return *victims_.processes[random_.below(victims_.processes.size())];
   }
@@ -50,7 +50,7 @@ class CellNemesis {
   Cluster& cluster_;
   const Victims victims_;
   Random random_;
-  bool over_ = false;
+  bool stopped_ = false;
 };
 
 }  // namespace vow::sim::coordinator

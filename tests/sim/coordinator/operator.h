@@ -12,26 +12,26 @@ class NodeCoordinator;
 
 namespace vow::sim::coordinator {
 
-class CellOperator {
+class TransactionOperator {
  public:
-  CellOperator(const Scenario::Stage& stage, OutcomeChecker& checker, std::vector<Database*> databases,
-               Random random)
-      : world_(stage.world),
-        cluster_(stage.cluster),
+  TransactionOperator(const Scenario::Context& context, OutcomeChecker& checker,
+                      std::vector<Database*> databases, Random random)
+      : world_(context.world),
+        cluster_(context.cluster),
         checker_(checker),
         databases_(std::move(databases)),
         random_(random) {}
 
-  void begin() { again(); }
+  void start() { schedule_next(); }
   // Stops forcing branches, and repairs the stuck ones.
   void settle();
 
  private:
-  void again();
-  void look_after_stuck();
+  void schedule_next();
+  void force_stuck_branches();
   void force(Database& database, const BranchKey& key);
-  void forced(services::NodeCoordinator& coordinator, Database& database, const BranchKey& key,
-              bool committed);
+  void on_forced(services::NodeCoordinator& coordinator, Database& database, const BranchKey& key,
+                 bool committed);
   void retry_one();
 
   World& world_;

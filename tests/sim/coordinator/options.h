@@ -7,21 +7,21 @@
 
 namespace vow::sim::coordinator {
 
-struct CellOptions {
+struct ScenarioOptions {
   txn::DecisionOptions decisions;
   services::CoordinatorOptions coordinator;
   std::size_t resources = 0;
-  std::size_t instances_max = 0;  // per resource
+  std::size_t max_instances = 0;  // per resource
   std::size_t initiators = 0;
-  std::size_t lockers = 0;
+  std::size_t lock_clients = 0;
   Wire::Options wire;
-  Client::Habits habits;
-  Participant::Manners participant;
-  Initiator::Manners initiator;
+  Client::Timeouts timeouts;
+  Participant::Behavior participant;
+  Initiator::Behavior initiator;
   Database::Options database;
-  Time watch = 0;
+  Time watch_interval = 0;
 };
 
-[[nodiscard]] CellOptions draw_cell_options(const Options& options);
+[[nodiscard]] ScenarioOptions draw_scenario_options(const Options& options);
 
 }  // namespace vow::sim::coordinator

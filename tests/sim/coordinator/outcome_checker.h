@@ -31,10 +31,11 @@ namespace vow::sim::coordinator {
 
 class OutcomeChecker {
  public:
-  OutcomeChecker(World& world, machine::Found cell) : world_(world), cell_(cell), sagas_(world) {}
+  OutcomeChecker(World& world, machine::Bootstrap identity)
+      : world_(world), identity_(identity), sagas_(world) {}
   [[nodiscard]] SagaChecker& sagas() { return sagas_; }
 
-  struct Decided {
+  struct DecisionRecord {
     Index at;
     std::vector<txn::Preparation> branches;
     bool finished = false;
@@ -45,30 +46,30 @@ class OutcomeChecker {
 
   // Checks a node's response about the transaction or one preparation, whether or not the response is
   // delivered.
-  void told(NodeId node, const txn::Xid& xid, const std::optional<txn::Preparation>& of,
-            const txn::Answer& answer);
+  void check_response(NodeId node, const txn::Xid& xid, const std::optional<txn::Preparation>& preparation,
+                      const txn::Response& response);
   // Records that the transaction or preparation must never commit. `source` describes the reason.
-  void said_rolled_back(const std::string& who, const txn::Xid& xid,
-                        const std::optional<txn::Preparation>& of);
+  void record_rollback(const std::string& source, const txn::Xid& xid,
+                       const std::optional<txn::Preparation>& preparation);
   // Checks the response to an enlistment, which implies less about the transaction.
-  void told_enlisting(NodeId node, const txn::Xid& xid, const txn::Answer& answer);
+  void check_enlist_response(NodeId node, const txn::Xid& xid, const txn::Response& response);
   // Records an outcome query by a party to the transaction, which may roll it back.
-  void asked_involved(const txn::Xid& xid) { involved_.insert(xid); }
-  void commanded(const BranchKey& key, txn::Action action);
+  void record_involved_query(const txn::Xid& xid) { involved_.insert(xid); }
+  void check_command(const BranchKey& key, txn::Action action);
 
   // Called before a database finishes a prepared branch. `ended_otherwise` is true if the branch already has
   // the opposite outcome.
-  void branch_ends(const BranchKey& key, bool committed, bool ended_otherwise);
+  void check_branch_outcome(const BranchKey& key, bool committed, bool ended_otherwise);
   void durably_committed(const BranchKey& key) { durable_.insert(key); }
   [[nodiscard]] bool is_durably_committed(const BranchKey& key) const { return durable_.contains(key); }
 
   // Checks a `committed` response against the preparations that the initiator listed.
-  void acknowledged(const txn::Xid& xid, const std::vector<txn::Preparation>& named) const;
+  void check_acknowledged(const txn::Xid& xid, const std::vector<txn::Preparation>& listed) const;
   // Checks a response which claims that phase two is complete.
-  void told_all_done(NodeId node, const txn::Xid& xid) const;
+  void check_finished(NodeId node, const txn::Xid& xid) const;
 
-  [[nodiscard]] const Decided* decision(const txn::Xid& xid) const;
-  [[nodiscard]] const std::map<txn::Xid, Decided>& decisions() const { return decisions_; }
+  [[nodiscard]] const DecisionRecord* decision(const txn::Xid& xid) const;
+  [[nodiscard]] const std::map<txn::Xid, DecisionRecord>& decisions() const { return decisions_; }
   [[nodiscard]] bool is_forced(const txn::Xid& xid, const txn::BranchName& branch) const {
     return forced_.contains({xid, branch});
   }
@@ -77,32 +78,33 @@ class OutcomeChecker {
 
  private:
   // The source of a final report of a rollback.
-  struct Said {
-    std::string by;
+  struct RollbackReport {
+    std::string source;
   };
 
   // Returns true if this is the transaction's first valid decision.
   [[nodiscard]] bool is_first(storage::LogPosition at, const txn::Decide& decide) const;
-  void step_done(const machine::Command& command, const txn::Xid& by);
+  void check_step_transaction(const machine::Command& command, const txn::Xid& xid);
   // Records a decision. Returns false if it is a duplicate or invalid.
-  bool decided(storage::LogPosition at, const txn::Decide& decide);
-  void finished(const txn::Finish& finish);
-  void said_committed(const std::string& who, const txn::Xid& xid, const std::optional<txn::Preparation>& of);
+  bool record_decision(storage::LogPosition at, const txn::Decide& decide);
+  void record_finish(const txn::Finish& finish);
+  void check_committed(const std::string& source, const txn::Xid& xid,
+                       const std::optional<txn::Preparation>& preparation);
 
-  void said_forgotten(const std::string& who, const txn::Xid& xid, txn::Reason reason) const;
+  void check_forgotten(const std::string& source, const txn::Xid& xid, txn::Reason reason) const;
 
   World& world_;
-  const machine::Found cell_;
+  const machine::Bootstrap identity_;
   SagaChecker sagas_;
   Index applied_;  // the last entry that any replica has started to apply
-  std::map<txn::Xid, Decided> decisions_;
+  std::map<txn::Xid, DecisionRecord> decisions_;
   std::set<std::pair<txn::Xid, txn::BranchName>> forced_;
-  std::map<txn::Xid, Said> rolled_back_;
-  std::map<BranchKey, Said> preparations_rolled_back_;
+  std::map<txn::Xid, RollbackReport> rolled_back_;
+  std::map<BranchKey, RollbackReport> preparations_rolled_back_;
   std::set<txn::Xid> involved_;
   std::set<BranchKey> durable_;
   std::uint64_t horizon_ms_ = 0;
-  Term past_before_;  // transactions of earlier terms count as expired, regardless of their deadlines
+  Term expired_before_;  // transactions of earlier terms count as expired, regardless of their deadlines
 };
 
 }  // namespace vow::sim::coordinator

@@ -37,13 +37,13 @@ struct WorkReply {
 
 class Participant final : public Client {
  public:
-  struct Manners {
-    Time work = 0;
+  struct Behavior {
+    Time work_time = 0;
     // Age at which a prepared branch is queried; the next six fields are probabilities.
-    Time in_doubt = 0;
-    double prepare_again = 0;  // a duplicate request is treated as a new one
-    double ask_instead = 0;    // after a vote times out, also queries the outcome
-    double change_mind = 0;    // a repeated vote changes to `refused`
+    Time in_doubt_timeout = 0;
+    double prepare_again = 0;        // a duplicate request is treated as a new one
+    double query_after_timeout = 0;  // after a vote times out, also queries the outcome
+    double change_vote = 0;          // a repeated vote changes to `refused`
     double fail_command = 0;
     double get_stuck = 0;
     double crash_prepared = 0;  // crashes right after prepare
@@ -51,18 +51,18 @@ class Participant final : public Client {
     Rare policy = Rare::policy_round_robin;  // coverage event of the delivery policy in use
   };
 
-  Participant(const Surroundings& around, NodeId id, std::string name, const Habits& habits,
-              const Manners& manners, Database& database, Random random)
-      : Client(around, id, std::move(name), habits, random), manners_(manners), database_(database) {}
+  Participant(const Environment& env, NodeId id, std::string name, const Timeouts& timeouts,
+              const Behavior& behavior, Database& database, Random random)
+      : Client(env, id, std::move(name), timeouts, random), behavior_(behavior), database_(database) {}
 
   // Handles a request. `reply` is called on completion, which may never happen.
   void work(const WorkRequest& request, std::function<void(WorkReply)> reply);
 
   [[nodiscard]] Database& database() { return database_; }
   // Describes a branch in progress, or returns nullopt if there is none.
-  [[nodiscard]] std::optional<std::string> busy_with() const;
+  [[nodiscard]] std::optional<std::string> pending_work() const;
   // Stops the participant's own fault injection.
-  void behave() { behaves_ = true; }
+  void disable_faults() { faults_disabled_ = true; }
 
  private:
   enum class Stage : std::uint8_t {
@@ -74,7 +74,7 @@ class Participant final : public Client {
     voted,
   };
   // The in-memory state of one attempt at a branch.
-  struct Held {
+  struct Branch {
     WorkRequest request;
     Stage stage = Stage::working;
     txn::Nonce nonce;
@@ -82,57 +82,58 @@ class Participant final : public Client {
     std::uint64_t epoch = 0;  // database epoch of the connection
     std::uint32_t votes_sent = 0;
     bool refusing = false;
-    std::optional<services::Command> told_to_prepare;  // acknowledged when the vote is accepted
+    std::optional<services::Command> prepare_command;  // acknowledged when the vote is accepted
     std::vector<std::function<void(WorkReply)>> waiting;
   };
   using Attempt = std::uint64_t;
 
-  void started() override;
-  void crashed() override;
-  void commanded(const services::Command& command) override;
+  void on_start() override;
+  void on_crash() override;
+  void on_command(const services::Command& command) override;
 
   // Phase one (participant.cc).
-  [[nodiscard]] bool answer_from_earlier(const WorkRequest& request,
-                                         const std::function<void(WorkReply)>& reply);
-  [[nodiscard]] Held* find(Attempt attempt);
-  [[nodiscard]] Attempt attempt_at(const txn::Xid& xid, const txn::BranchName& branch) const;
-  void worked(Attempt attempt);
-  void enlist_until_taken(Attempt attempt);
+  [[nodiscard]] bool handle_duplicate(const WorkRequest& request,
+                                      const std::function<void(WorkReply)>& reply);
+  [[nodiscard]] Branch* find(Attempt attempt);
+  [[nodiscard]] Attempt find_attempt(const txn::Xid& xid, const txn::BranchName& branch) const;
+  void finish_work(Attempt attempt);
+  void enlist_with_retry(Attempt attempt);
   void prepare(Attempt attempt);
-  void recover(const BranchKey& key, const std::optional<services::Command>& told_to_prepare);
-  void die();
-  void vote_until_answered(Attempt attempt);
-  void vote_answered(Attempt attempt, const std::optional<txn::Answer>& answer);
-  [[nodiscard]] bool misread(const BranchKey& key, const std::optional<txn::Answer>& answer);
-  void reply(Held& held, bool done);
+  void recover(const BranchKey& key, const std::optional<services::Command>& prepare_command);
+  void crash_and_restart();
+  void vote_with_retry(Attempt attempt);
+  void handle_vote_response(Attempt attempt, const std::optional<txn::Response>& response);
+  [[nodiscard]] bool maybe_roll_back_wrongly(const BranchKey& key,
+                                             const std::optional<txn::Response>& response);
+  void reply(Branch& branch_state, bool done);
   void drop(Attempt attempt, bool done);
-  void end_what_is_over();
-  void enlist_again();
-  [[nodiscard]] bool is_past(const txn::Xid& xid) const;
+  void drop_stale_branches();
+  void repeat_enlistments();
+  [[nodiscard]] bool is_expired(const txn::Xid& xid) const;
 
   // Phase two and in-doubt resolution (participant_phase_two.cc).
-  void carry_out(const services::Command& command);
+  void execute(const services::Command& command);
   // Saga steps (participant_sagas.cc).
-  void carry_out_step(const services::Command& command);
-  void do_as_transaction(const services::Command& command);
+  void execute_step(const services::Command& command);
+  void execute_as_transaction(const services::Command& command);
   void commit_step(const services::Command& command, const txn::Xid& xid,
-                   const std::vector<txn::Preparation>& named);
+                   const std::vector<txn::Preparation>& listed);
   void prepare_on_command(const services::Command& command);
-  void tell(const services::Command& command, bool done, bool elsewhere = false);
-  void doubt();
-  [[nodiscard]] bool vote_once_more(const BranchKey& key);
-  void ask_about(const BranchKey& key);
-  void outcome_known(const BranchKey& key, const std::optional<txn::Answer>& answer);
+  void report_result(const services::Command& command, bool done, bool reassign = false);
+  void schedule_resolution();
+  [[nodiscard]] bool maybe_repeat_vote(const BranchKey& key);
+  void resolve(const BranchKey& key);
+  void handle_outcome(const BranchKey& key, const std::optional<txn::Response>& response);
   void finish(const BranchKey& key, bool committed);
   // Drops the in-memory state of a branch whose outcome is being written to the database.
-  void let_go(const BranchKey& key);
+  void release(const BranchKey& key);
 
-  const Manners manners_;
+  const Behavior behavior_;
   Database& database_;
-  bool behaves_ = false;
-  std::map<Attempt, Held> held_;
+  bool faults_disabled_ = false;
+  std::map<Attempt, Branch> branches_;
   Attempt next_attempt_ = 1;
-  std::set<BranchKey> asking_;
+  std::set<BranchKey> resolving_;
 };
 
 }  // namespace vow::sim::coordinator

@@ -10,117 +10,117 @@ namespace vow::sim::coordinator {
 using txn::Action;
 using txn::Verdict;
 
-void Participant::commanded(const services::Command& command) {
+void Participant::on_command(const services::Command& command) {
   world_.trace.line("{} receives {} {}", name(), txn::name(command.action), brief(key_of(command)));
-  world_.happened(manners_.policy);
-  if (command.attempt > 1) world_.happened(Rare::command_repeated);
-  const bool is_step = is_of_saga(command.action);
+  world_.record_event(behavior_.policy);
+  if (command.attempt > 1) world_.record_event(Rare::command_repeated);
+  const bool is_step = is_saga_action(command.action);
   const std::string served = command.resource.substr(0, command.resource.find('/'));
   if (served != database_.resource() || is_step != (served != command.resource)) {
     throw Violation("a participant receives commands only for its own resources",
                     fmt::format("{} received {} {} for {}", name(), txn::name(command.action),
                                 brief(key_of(command)), command.resource));
   }
-  if (!behaves_ && random_.chance(manners_.fail_command)) {
-    world_.happened(Rare::command_failed);
-    return tell(command, false, random_.chance(0.3));
+  if (!faults_disabled_ && random_.chance(behavior_.fail_command)) {
+    world_.record_event(Rare::command_failed);
+    return report_result(command, false, random_.chance(0.3));
   }
-  if (!behaves_ && random_.chance(0.02)) return;
-  is_step ? carry_out_step(command) : carry_out(command);
+  if (!faults_disabled_ && random_.chance(0.02)) return;
+  is_step ? execute_step(command) : execute(command);
 }
 
-void Participant::carry_out(const services::Command& command) {
+void Participant::execute(const services::Command& command) {
   if (command.action == Action::prepare) return prepare_on_command(command);
   BranchKey key = key_of(command);
   // An enlisted branch may have prepared without the coordinator's knowledge.
   const BranchKey* unvoted = database_.find_branch(key.xid, key.preparation.branch);
   if (key.preparation.nonce.is_zero() && unvoted != nullptr) key = *unvoted;
   if (database_.is_stuck(key)) {
-    world_.happened(Rare::branch_stuck);
-    return tell(command, false);
+    world_.record_event(Rare::branch_stuck);
+    return report_result(command, false);
   }
-  let_go(key);
-  const auto done = mine([this, command] { tell(command, true); });
+  release(key);
+  const auto done = guard([this, command] { report_result(command, true); });
   const bool commits = command.action == Action::commit;
   const bool found = commits ? database_.commit(key, done) : database_.roll_back(key, done);
-  if (found && VOW_INJECTED_BUG(acknowledges_before_durable)) return tell(command, true);
+  if (found && VOW_INJECTED_BUG(acknowledges_before_durable)) return report_result(command, true);
   if (found) return;
   // A missing row means that the commit was already done and vacuumed, or that there is nothing to roll back.
-  if (commits) world_.happened(Rare::commit_found_nothing);
-  tell(command, true);
+  if (commits) world_.record_event(Rare::commit_after_vacuum);
+  report_result(command, true);
 }
 
 void Participant::prepare_on_command(const services::Command& command) {
-  const Attempt attempt = attempt_at(command.xid, command.key.preparation().branch);
-  if (Held* held = find(attempt); held != nullptr && held->enlistment != 0) {
-    world_.happened(Rare::prepared_on_command);
-    held->told_to_prepare = command;
-    const bool works = held->stage == Stage::enlisting || held->stage == Stage::enlisted;
-    if (works && held->epoch != database_.epoch()) return drop(attempt, false);
-    if (works) prepare(attempt);
+  const Attempt attempt = find_attempt(command.xid, command.key.preparation().branch);
+  if (Branch* branch_state = find(attempt); branch_state != nullptr && branch_state->enlistment != 0) {
+    world_.record_event(Rare::prepared_on_command);
+    branch_state->prepare_command = command;
+    const bool is_active = branch_state->stage == Stage::enlisting || branch_state->stage == Stage::enlisted;
+    if (is_active && branch_state->epoch != database_.epoch()) return drop(attempt, false);
+    if (is_active) prepare(attempt);
     return;
   }
   const BranchKey* row = database_.find_branch(command.xid, command.key.preparation().branch);
-  if (row == nullptr || database_.find(*row)->enlistment == 0) return tell(command, false, true);
+  if (row == nullptr || database_.find(*row)->enlistment == 0) return report_result(command, false, true);
   recover(*row, command);
 }
 
-void Participant::tell(const services::Command& command, bool done, bool elsewhere) {
+void Participant::report_result(const services::Command& command, bool done, bool reassign) {
   report({{.xid = command.xid,
            .key = command.key,
            .action = command.action,
-           .done = done,
+           .completed = done,
            .error = done ? "" : "it did not work",
-           .elsewhere = elsewhere}});
+           .reassign = reassign}});
 }
 
 // Periodically resolves the branches that any instance prepared some time ago.
-void Participant::doubt() {
-  after(around(random_, manners_.in_doubt), [this] {
-    end_what_is_over();
-    enlist_again();
+void Participant::schedule_resolution() {
+  after(jitter(random_, behavior_.in_doubt_timeout), [this] {
+    drop_stale_branches();
+    repeat_enlistments();
     for (const BranchKey& key : database_.prepared()) {
-      if (world_.clock.now() < database_.find(key)->since + manners_.in_doubt) continue;
-      if (!vote_once_more(key)) ask_about(key);
+      if (world_.clock.now() < database_.find(key)->since + behavior_.in_doubt_timeout) continue;
+      if (!maybe_repeat_vote(key)) resolve(key);
     }
-    doubt();
+    schedule_resolution();
   });
 }
 
 // Randomly repeats the vote, whose response also carries the outcome. Returns true if it did.
-bool Participant::vote_once_more(const BranchKey& key) {
-  const Attempt attempt = attempt_at(key.xid, key.preparation.branch);
-  Held* held = find(attempt);
-  const bool has_voted =
-      held != nullptr && held->stage == Stage::voted && held->nonce == key.preparation.nonce;
+bool Participant::maybe_repeat_vote(const BranchKey& key) {
+  const Attempt attempt = find_attempt(key.xid, key.preparation.branch);
+  Branch* branch_state = find(attempt);
+  const bool has_voted = branch_state != nullptr && branch_state->stage == Stage::voted &&
+                         branch_state->nonce == key.preparation.nonce;
   if (!has_voted || !random_.chance(0.4)) return false;
-  held->stage = Stage::voting;
-  vote_until_answered(attempt);
+  branch_state->stage = Stage::voting;
+  vote_with_retry(attempt);
   return true;
 }
 
-void Participant::ask_about(const BranchKey& key) {
-  if (database_.is_stuck(key) || !asking_.insert(key).second) return;
-  world_.happened(Rare::asked_in_doubt);
-  ask_outcome(somebody(), key.xid, key.preparation, txn::Asker::involved,
-              [this, key](const std::optional<txn::Answer>& answer) {
-                asking_.erase(key);
-                outcome_known(key, answer);
-              });
+void Participant::resolve(const BranchKey& key) {
+  if (database_.is_stuck(key) || !resolving_.insert(key).second) return;
+  world_.record_event(Rare::in_doubt_queried);
+  query_outcome(pick_target(), key.xid, key.preparation, txn::CallerRole::involved,
+                [this, key](const std::optional<txn::Response>& response) {
+                  resolving_.erase(key);
+                  handle_outcome(key, response);
+                });
 }
 
-void Participant::outcome_known(const BranchKey& key, const std::optional<txn::Answer>& answer) {
-  if (misread(key, answer) || !answer) return;
-  switch (answer->verdict) {
+void Participant::handle_outcome(const BranchKey& key, const std::optional<txn::Response>& response) {
+  if (maybe_roll_back_wrongly(key, response) || !response) return;
+  switch (response->verdict) {
     case Verdict::committed:
-      world_.happened(Rare::doubt_committed);
+      world_.record_event(Rare::in_doubt_committed);
       return finish(key, true);
     case Verdict::rolled_back:
-      world_.happened(Rare::doubt_rolled_back);
+      world_.record_event(Rare::in_doubt_rolled_back);
       return finish(key, false);
     case Verdict::forgotten:
       // The decision was compacted. If it had listed this preparation, it would still be unfinished.
-      world_.happened(Rare::doubt_forgotten);
+      world_.record_event(Rare::in_doubt_forgotten);
       return finish(key, false);
     default:
       return;
@@ -129,17 +129,17 @@ void Participant::outcome_known(const BranchKey& key, const std::optional<txn::A
 
 void Participant::finish(const BranchKey& key, bool committed) {
   const Row* row = database_.find(key);
-  if (row == nullptr || row->standing != Standing::prepared || database_.is_stuck(key)) return;
-  let_go(key);
+  if (row == nullptr || row->state != RowState::prepared || database_.is_stuck(key)) return;
+  release(key);
   (void)(committed ? database_.commit(key, {}) : database_.roll_back(key, {}));
 }
 
-void Participant::let_go(const BranchKey& key) {
-  const Attempt attempt = attempt_at(key.xid, key.preparation.branch);
-  const Held* held = find(attempt);
-  if (held == nullptr) return;
-  const bool is_it = held->nonce == key.preparation.nonce;
-  if (is_it) drop(attempt, held->stage == Stage::voted);
+void Participant::release(const BranchKey& key) {
+  const Attempt attempt = find_attempt(key.xid, key.preparation.branch);
+  const Branch* branch_state = find(attempt);
+  if (branch_state == nullptr) return;
+  const bool matches = branch_state->nonce == key.preparation.nonce;
+  if (matches) drop(attempt, branch_state->stage == Stage::voted);
 }
 
 }  // namespace vow::sim::coordinator

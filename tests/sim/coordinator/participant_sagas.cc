@@ -6,42 +6,42 @@
 
 namespace vow::sim::coordinator {
 
-void Participant::carry_out_step(const services::Command& command) {
-  if (command.resource.ends_with("/transaction")) return do_as_transaction(command);
+void Participant::execute_step(const services::Command& command) {
+  if (command.resource.ends_with("/transaction")) return execute_as_transaction(command);
   const BranchKey key = key_of(command);
   const Row* const row = database_.find(key);
-  const bool is_to_do = command.action == txn::Action::do_step;
-  const auto tell_step = [this, command](bool done, bool refused) {
-    return mine([this, command, done, refused] {
+  const bool is_execute = command.action == txn::Action::execute_step;
+  const auto report_step = [this, command](bool done, bool refused) {
+    return guard([this, command, done, refused] {
       services::Report report{.xid = command.xid,
                               .key = command.key,
                               .action = command.action,
-                              .done = done,
+                              .completed = done,
                               .error = done ? "" : "sold out"};
       report.refused = refused;
       this->report({report});
     });
   };
-  if (is_to_do && row != nullptr) {
-    const bool was_done = row->standing == Standing::committed;
-    world_.happened(was_done ? Rare::step_found_done : Rare::step_came_too_late);
-    return database_.settle_step(key, was_done, tell_step(was_done, !was_done && command.step->may_refuse));
+  if (is_execute && row != nullptr) {
+    const bool was_done = row->state == RowState::committed;
+    world_.record_event(was_done ? Rare::step_already_completed : Rare::step_attempt_too_late);
+    return database_.settle_step(key, was_done, report_step(was_done, !was_done && command.step->may_refuse));
   }
-  if (is_to_do && !behaves_ && random_.chance(0.15)) {
-    if (!command.step->may_refuse) return tell_step(false, false)();
-    return database_.settle_step(key, false, tell_step(false, true));
+  if (is_execute && !faults_disabled_ && random_.chance(0.15)) {
+    if (!command.step->may_refuse) return report_step(false, false)();
+    return database_.settle_step(key, false, report_step(false, true));
   }
-  if (!is_to_do && row == nullptr) world_.happened(Rare::step_undone_unseen);
-  database_.settle_step(key, is_to_do, tell_step(true, false));
+  if (!is_execute && row == nullptr) world_.record_event(Rare::step_compensated_before_start);
+  database_.settle_step(key, is_execute, report_step(true, false));
 }
 
-void Participant::do_as_transaction(const services::Command& command) {
-  const bool undoes = command.action == txn::Action::undo_step;
-  if (undoes && !command.step->output) {
-    world_.happened(Rare::step_undone_unseen);
-    return tell(command, true);
+void Participant::execute_as_transaction(const services::Command& command) {
+  const bool is_compensation = command.action == txn::Action::compensate_step;
+  if (is_compensation && !command.step->output) {
+    world_.record_event(Rare::step_compensated_before_start);
+    return report_result(command, true);
   }
-  if (!undoes && !behaves_ && random_.chance(0.1)) {
+  if (!is_compensation && !faults_disabled_ && random_.chance(0.1)) {
     services::Report refusal;
     refusal.xid = command.xid;
     refusal.key = command.key;
@@ -51,33 +51,37 @@ void Participant::do_as_transaction(const services::Command& command) {
     return report({refusal});
   }
   begin_transaction(10, [this, command](const std::optional<txn::Xid>& xid) {
-    if (!xid) return tell(command, false);
-    const auto named = std::make_shared<std::vector<txn::Preparation>>();
-    const auto worked = [this, command, xid = *xid, named](const WorkReply& reply) {
-      if (!reply.done) return tell(command, false);
-      named->push_back(reply.preparation);
-      if (named->size() == 2) commit_step(command, xid, *named);
+    if (!xid) return report_result(command, false);
+    const auto listed = std::make_shared<std::vector<txn::Preparation>>();
+    const auto on_reply = [this, command, xid = *xid, listed](const WorkReply& reply) {
+      if (!reply.done) return report_result(command, false);
+      listed->push_back(reply.preparation);
+      if (listed->size() == 2) commit_step(command, xid, *listed);
     };
     for (const char* branch : {"one", "two"})
-      work({.xid = *xid, .branch = *txn::BranchName::from(branch)}, worked);
+      work({.xid = *xid, .branch = *txn::BranchName::parse(branch)}, on_reply);
   });
 }
 
 void Participant::commit_step(const services::Command& command, const txn::Xid& xid,
-                              const std::vector<txn::Preparation>& named) {
+                              const std::vector<txn::Preparation>& listed) {
   const services::StepKey& key = command.key.step();
-  services::Commit asked{.xid = xid, .named = named};
-  asked.step = {
-      {command.xid, key.saga}, {key.step, command.action == txn::Action::undo_step}, "\"committed\"", xid};
-  commit(asked, habits_.patience, [this, command, xid, named](const std::optional<txn::Answer>& answer) {
-    const txn::Verdict verdict = answer ? answer->verdict : txn::Verdict::unknown;
-    if (verdict == txn::Verdict::rolled_back && answer->reason == txn::Reason::step_not_wanted)
-      world_.happened(Rare::step_transaction_refused);
-    const bool is_final = verdict == txn::Verdict::committed || verdict == txn::Verdict::rolled_back ||
-                          verdict == txn::Verdict::invalid || verdict == txn::Verdict::forgotten;
-    if (is_final || is_past(xid)) return tell(command, verdict == txn::Verdict::committed);
-    after(around(random_, habits_.retry), [this, command, xid, named] { commit_step(command, xid, named); });
-  });
+  services::CommitRequest request{.xid = xid, .preparations = listed};
+  request.step = {{command.xid, key.saga},
+                  {key.step, command.action == txn::Action::compensate_step},
+                  "\"committed\"",
+                  xid};
+  commit(request, timeouts_.request,
+         [this, command, xid, listed](const std::optional<txn::Response>& response) {
+           const txn::Verdict verdict = response ? response->verdict : txn::Verdict::unknown;
+           if (verdict == txn::Verdict::rolled_back && response->reason == txn::Reason::step_obsolete)
+             world_.record_event(Rare::step_transaction_obsolete);
+           const bool is_final = verdict == txn::Verdict::committed || verdict == txn::Verdict::rolled_back ||
+                                 verdict == txn::Verdict::invalid || verdict == txn::Verdict::forgotten;
+           if (is_final || is_expired(xid)) return report_result(command, verdict == txn::Verdict::committed);
+           after(jitter(random_, timeouts_.backoff),
+                 [this, command, xid, listed] { commit_step(command, xid, listed); });
+         });
 }
 
 }  // namespace vow::sim::coordinator

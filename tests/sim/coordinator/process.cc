@@ -7,9 +7,9 @@ namespace vow::sim::coordinator {
 void Process::start() {
   if (state_ != State::down) return;
   state_ = State::running;
-  ++life_;
+  ++generation_;
   world_.trace.line("{} starts", name_);
-  started();
+  on_start();
 }
 
 void Process::crash() {
@@ -17,9 +17,9 @@ void Process::crash() {
   world_.trace.line("{} crashes", name_);
   ++world_.counters.crashes;
   state_ = State::down;
-  ++life_;
-  held_.clear();
-  crashed();
+  ++generation_;
+  paused_actions_.clear();
+  on_crash();
 }
 
 void Process::pause() {
@@ -32,17 +32,17 @@ void Process::resume() {
   if (state_ != State::paused) return;
   world_.trace.line("{} resumes", name_);
   state_ = State::running;
-  for (const auto& each : std::exchange(held_, {})) each();
+  for (const auto& action : std::exchange(paused_actions_, {})) action();
 }
 
-void Process::receive(std::function<void()> what) {
-  if (state_ == State::running) return what();
-  if (state_ == State::paused) held_.push_back(mine(std::move(what)));
+void Process::receive(std::function<void()> action) {
+  if (state_ == State::running) return action();
+  if (state_ == State::paused) paused_actions_.push_back(guard(std::move(action)));
 }
 
-std::function<void()> Process::mine(std::function<void()> what) {
-  return [this, life = life_, what = std::move(what)] {
-    if (life == life_) receive(what);
+std::function<void()> Process::guard(std::function<void()> action) {
+  return [this, generation = generation_, action = std::move(action)] {
+    if (generation == generation_) receive(action);
   };
 }
 

@@ -45,24 +45,26 @@ class Process {
   [[nodiscard]] MachineClock& clock() { return clock_; }
 
   // Runs `action` in the process. Drops it if the process is down, and queues it if the process is paused.
-  void receive(std::function<void()> what);
+  void receive(std::function<void()> action);
 
  protected:
   // Called after each start.
-  virtual void started() = 0;
+  virtual void on_start() = 0;
   // Called after a crash, to discard the volatile state.
-  virtual void crashed() = 0;
+  virtual void on_crash() = 0;
 
   // Wraps `action` so that it is dropped after a crash and deferred during a pause.
-  [[nodiscard]] std::function<void()> mine(std::function<void()> what);
-  void after(Time delay, std::function<void()> what) { world_.clock.after(delay, mine(std::move(what))); }
+  [[nodiscard]] std::function<void()> guard(std::function<void()> action);
+  void after(Time delay, std::function<void()> action) {
+    world_.clock.after(delay, guard(std::move(action)));
+  }
   [[nodiscard]] std::uint64_t monotonic_ms() const { return clock_.now().monotonic_ms; }
   // Makes a remote call. Unless this process crashes, `done` is called exactly once: with the response, or
   // with nullopt after `timeout`. `request` runs at the receiver for each copy that arrives, and is passed a
   // reply function.
-  template <class Answer>
-  void call(NodeId to, Time patience, std::function<void(std::function<void(Answer)>)> request,
-            std::function<void(std::optional<Answer>)> done);
+  template <class Response>
+  void call(NodeId to, Time timeout, std::function<void(std::function<void(Response)>)> request,
+            std::function<void(std::optional<Response>)> done);
 
   World& world_;
   Wire& wire_;
@@ -75,26 +77,26 @@ class Process {
   const NodeId id_;
   const std::string name_;
   State state_ = State::down;
-  std::uint64_t life_ = 0;
-  std::deque<std::function<void()>> held_;  // actions queued while paused
+  std::uint64_t generation_ = 0;
+  std::deque<std::function<void()>> paused_actions_;  // actions queued while paused
 };
 
-template <class Answer>
-void Process::call(NodeId to, Time patience, std::function<void(std::function<void(Answer)>)> request,
-                   std::function<void(std::optional<Answer>)> done) {
-  const auto waiting = std::make_shared<std::function<void(std::optional<Answer>)>>(std::move(done));
-  const auto end = [waiting](std::optional<Answer> answer) {
-    const auto told = std::exchange(*waiting, nullptr);
-    if (told) told(std::move(answer));
+template <class Response>
+void Process::call(NodeId to, Time timeout, std::function<void(std::function<void(Response)>)> request,
+                   std::function<void(std::optional<Response>)> done) {
+  const auto waiting = std::make_shared<std::function<void(std::optional<Response>)>>(std::move(done));
+  const auto complete = [waiting](std::optional<Response> response) {
+    const auto callback = std::exchange(*waiting, nullptr);
+    if (callback) callback(std::move(response));
   };
-  wire_.carry(id_, to, [this, to, life = life_, end, request = std::move(request)] {
-    request([this, to, life, end](Answer answer) {
-      wire_.carry(to, id_, [this, life, end, answer = std::move(answer)] {
-        if (life == life_) receive([end, answer] { end(answer); });
+  wire_.send(id_, to, [this, to, generation = generation_, complete, request = std::move(request)] {
+    request([this, to, generation, complete](Response response) {
+      wire_.send(to, id_, [this, generation, complete, response = std::move(response)] {
+        if (generation == generation_) receive([complete, response] { complete(response); });
       });
     });
   });
-  after(patience, [end] { end(std::nullopt); });
+  after(timeout, [complete] { complete(std::nullopt); });
 }
 
 }  // namespace vow::sim::coordinator

@@ -11,35 +11,35 @@
 
 namespace vow::sim::coordinator {
 
-class CellProgram final : public Program {
+class CoordinatorProgram final : public Program {
  public:
-  CellProgram(World& world, const txn::DecisionOptions& decisions,
-              const services::CoordinatorOptions& options, Random random)
+  CoordinatorProgram(World& world, const txn::DecisionOptions& decisions,
+                     const services::CoordinatorOptions& options, Random random)
       : world_(world), replica_(decisions), coordinator_(options, replica_, random) {}
 
   [[nodiscard]] services::Replica& machine() override { return replica_; }
   void attach(node::Node& node) override { coordinator_.attach(node); }
-  void wake(txn::Moment now) override { coordinator_.wake(now); }
+  void wake(txn::ClockTime now) override { coordinator_.wake(now); }
   void tick(node::Node& /*node*/) override { coordinator_.tick(); }
-  [[nodiscard]] bool turn(node::Node& node) override;
+  [[nodiscard]] bool run_iteration(node::Node& node) override;
 
   [[nodiscard]] std::uint64_t digest() const override { return replica_.machine().digest(); }
   void check_invariants() const override { coordinator_.check_invariants(); }
 
   [[nodiscard]] services::NodeCoordinator& coordinator() { return coordinator_; }
   // Sets a callback that runs once per term, as soon as this node serves requests as leader.
-  void on_leading(std::function<void(NodeId)> leads) { leads_ = std::move(leads); }
+  void on_leader_ready(std::function<void(NodeId)> callback) { on_leader_ready_ = std::move(callback); }
 
  private:
-  void look_at(const services::Leader& leading, NodeId node);
+  void check_leader(const services::Leader& leader, NodeId node);
 
   World& world_;
-  std::function<void(NodeId)> leads_;
+  std::function<void(NodeId)> on_leader_ready_;
   services::Replica replica_;
   services::NodeCoordinator coordinator_;
-  Term led_;
+  Term led_term_;
   std::uint64_t clock_ms_ = 0;  // last reading in term led_term_
-  bool clock_is_off_ = false;
+  bool clock_skewed_ = false;
 };
 
 }  // namespace vow::sim::coordinator

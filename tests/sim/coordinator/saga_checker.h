@@ -30,11 +30,11 @@ class SagaChecker {
   // is the first decision of its transaction.
   void applying(Term term, const machine::Command& command, bool begins);
   // Applies the decision of a step's transaction. Returns false if the step is obsolete.
-  [[nodiscard]] bool decides(const sagas::StepDecided& step, Term term);
+  [[nodiscard]] bool apply_step_decision(const sagas::TransactionalStep& step, Term term);
   // Returns the transaction that executed or compensated the step in `command`, if any.
   [[nodiscard]] std::optional<txn::Xid> transaction_of(const machine::Command& command) const;
   // Records that a step has durably taken effect, or that it has no effect and never will.
-  void settled(const BranchKey& step, bool has_effect);
+  void record_effect(const BranchKey& step, bool has_effect);
   void check_end() const;
 
  private:
@@ -44,9 +44,9 @@ class SagaChecker {
   }
 
   World& world_;
-  sagas::Sagas sagas_;
-  std::map<sagas::SagaId, sagas::Definition> begun_;
-  std::map<sagas::SagaId, sagas::State> ended_;
+  sagas::SagaTable sagas_;
+  std::map<sagas::SagaId, sagas::Definition> definitions_;
+  std::map<sagas::SagaId, sagas::State> final_states_;
   std::set<std::pair<sagas::SagaId, std::size_t>> effects_;
 };
 

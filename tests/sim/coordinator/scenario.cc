@@ -10,11 +10,11 @@
 namespace vow::sim::coordinator {
 namespace {
 
-constexpr machine::Found identity{.cell = 7, .incarnation = 3};
+constexpr machine::Bootstrap identity{.cluster_id = 7, .incarnation = 3};
 // Client process ids are above all node ids.
 constexpr NodeId first_process{1'000};
 
-Rare rare_of(services::Policy policy) {
+Rare policy_event(services::Policy policy) {
   using services::Policy;
   switch (policy) {
     case Policy::round_robin:
@@ -34,165 +34,167 @@ Rare rare_of(services::Policy policy) {
 }
 
 services::NodeCoordinator& coordinator_of(Host& host) {
-  return dynamic_cast<CellProgram&>(host.program()).coordinator();
+  return dynamic_cast<CoordinatorProgram&>(host.program()).coordinator();
 }
 
 }  // namespace
 
-CellScenario::CellScenario(World& world)
+CoordinatorScenario::CoordinatorScenario(World& world)
     : world_(world),
-      options_(draw_cell_options(world.options)),
+      options_(draw_scenario_options(world.options)),
       checker_(world, identity),
       next_process_(first_process) {}
 
-CellScenario::~CellScenario() = default;
+CoordinatorScenario::~CoordinatorScenario() = default;
 
-std::unique_ptr<Program> CellScenario::make(NodeId node, Random random) {
+std::unique_ptr<Program> CoordinatorScenario::make(NodeId node, Random random) {
   services::CoordinatorOptions options = options_.coordinator;
   options.own_addresses.client = to_string(node);
-  auto program = std::make_unique<CellProgram>(world_, options_.decisions, options, random);
-  program->on_leading([this](NodeId leader) {
-    for (const auto& each : initiators_) each->ask_again_at(leader);
+  auto program = std::make_unique<CoordinatorProgram>(world_, options_.decisions, options, random);
+  program->on_leader_ready([this](NodeId leader) {
+    for (const auto& process : initiators_) process->retry_at(leader);
   });
   return program;
 }
 
-std::unique_ptr<Program> CellScenario::make_beginning(bool founds) {
-  auto program = std::make_unique<CellProgram>(world_, options_.decisions, options_.coordinator, Random(0));
-  if (founds) program->machine().found(identity, {});
+std::unique_ptr<Program> CoordinatorScenario::make_initial(bool is_initial_member) {
+  auto program =
+      std::make_unique<CoordinatorProgram>(world_, options_.decisions, options_.coordinator, Random(0));
+  if (is_initial_member) program->machine().initialize(identity, {});
   return program;
 }
 
-void CellScenario::begin(const Stage& stage) {
-  Random random = stage.random;
-  cluster_ = &stage.cluster;
-  wire_ = std::make_unique<Wire>(world_, stage.network, options_.wire, random.fork());
-  const Client::Surroundings around{world_, *wire_, stage.cluster, checker_};
-  add_participants(around, random);
-  add_initiators(around, random);
-  for (std::size_t nth = 0; nth < options_.lockers; ++nth) {
-    lockers_.push_back(std::make_unique<Locker>(around, next_process_, fmt::format("locker{}", nth),
-                                                options_.habits, lock_checker_, business_, random.fork()));
+void CoordinatorScenario::start(const Context& context) {
+  Random random = context.random;
+  cluster_ = &context.cluster;
+  wire_ = std::make_unique<Wire>(world_, context.network, options_.wire, random.fork());
+  const Client::Environment env{world_, *wire_, context.cluster, checker_};
+  add_participants(env, random);
+  add_initiators(env, random);
+  for (std::size_t index = 0; index < options_.lock_clients; ++index) {
+    lock_clients_.push_back(std::make_unique<LockClient>(env, next_process_, fmt::format("locker{}", index),
+                                                         options_.timeouts, lock_checker_, registry_,
+                                                         random.fork()));
     next_process_ = next_process_.next();
   }
-  watcher_ = std::make_unique<Watcher>(around, next_process_, "watcher", options_.habits, options_.watch,
-                                       business_, random.fork());
+  watcher_ = std::make_unique<Watcher>(env, next_process_, "watcher", options_.timeouts,
+                                       options_.watch_interval, registry_, random.fork());
 
-  CellNemesis::Victims victims;
+  ClientNemesis::Victims victims;
   std::vector<Database*> databases;
-  for (const auto& each : participants_) victims.processes.push_back(each.get());
-  for (const auto& each : initiators_) victims.processes.push_back(each.get());
-  for (const auto& each : lockers_) victims.processes.push_back(each.get());
-  for (const auto& each : databases_) databases.push_back(each.get());
+  for (const auto& process : participants_) victims.processes.push_back(process.get());
+  for (const auto& process : initiators_) victims.processes.push_back(process.get());
+  for (const auto& process : lock_clients_) victims.processes.push_back(process.get());
+  for (const auto& database : databases_) databases.push_back(database.get());
   victims.databases = databases;
   for (Client* process : victims.processes) process->start();
   watcher_->start();
-  nemesis_ = std::make_unique<CellNemesis>(stage, std::move(victims), random.fork());
-  nemesis_->begin();
-  operator_ = std::make_unique<CellOperator>(stage, checker_, std::move(databases), random.fork());
-  operator_->begin();
+  nemesis_ = std::make_unique<ClientNemesis>(context, std::move(victims), random.fork());
+  nemesis_->start();
+  operator_ = std::make_unique<TransactionOperator>(context, checker_, std::move(databases), random.fork());
+  operator_->start();
 }
 
-void CellScenario::add_participants(const Client::Surroundings& around, Random& random) {
-  for (std::size_t nth = 0; nth < options_.resources; ++nth) {
-    const std::string resource = fmt::format("r{}", nth);
+void CoordinatorScenario::add_participants(const Client::Environment& env, Random& random) {
+  for (std::size_t index = 0; index < options_.resources; ++index) {
+    const std::string resource = fmt::format("r{}", index);
     databases_.push_back(
         std::make_unique<Database>(world_, checker_, resource, options_.database, random.fork()));
-    const std::uint64_t instances = random.between(1, options_.instances_max);
+    const std::uint64_t instances = random.between(1, options_.max_instances);
     for (std::uint64_t instance = 0; instance < instances; ++instance) {
-      Participant::Manners manners = options_.participant;
-      manners.policy = rare_of(options_.coordinator.leader.delivery.policy);
-      manners.weight = static_cast<std::uint32_t>(random.between(1, 5));
+      Participant::Behavior behavior = options_.participant;
+      behavior.policy = policy_event(options_.coordinator.leader.delivery.policy);
+      behavior.weight = static_cast<std::uint32_t>(random.between(1, 5));
       participants_.push_back(
-          std::make_unique<Participant>(around, next_process_, fmt::format("{}/{}", resource, instance),
-                                        options_.habits, manners, *databases_.back(), random.fork()));
+          std::make_unique<Participant>(env, next_process_, fmt::format("{}/{}", resource, instance),
+                                        options_.timeouts, behavior, *databases_.back(), random.fork()));
       next_process_ = next_process_.next();
-      business_.participants.push_back(participants_.back().get());
+      registry_.participants.push_back(participants_.back().get());
     }
   }
 }
 
-void CellScenario::add_initiators(const Client::Surroundings& around, Random& random) {
-  for (std::size_t nth = 0; nth < options_.initiators; ++nth) {
-    initiators_.push_back(std::make_unique<Initiator>(around, next_process_, fmt::format("i{}", nth),
-                                                      options_.habits, options_.initiator, business_,
+void CoordinatorScenario::add_initiators(const Client::Environment& env, Random& random) {
+  for (std::size_t index = 0; index < options_.initiators; ++index) {
+    initiators_.push_back(std::make_unique<Initiator>(env, next_process_, fmt::format("i{}", index),
+                                                      options_.timeouts, options_.initiator, registry_,
                                                       random.fork()));
     next_process_ = next_process_.next();
   }
 }
 
-void CellScenario::settle() {
-  for (const auto& each : participants_) each->behave();
-  for (const auto& each : initiators_) each->finish_with(2);
-  for (const auto& each : lockers_) each->finish();
+void CoordinatorScenario::settle() {
+  for (const auto& process : participants_) process->disable_faults();
+  for (const auto& process : initiators_) process->finish_with(2);
+  for (const auto& process : lock_clients_) process->finish();
   operator_->settle();
   nemesis_->heal_all();
 }
 
-std::optional<std::string> CellScenario::what_is_missing() {
-  if (auto missing = what_users_miss()) return missing;
-  if (auto missing = what_leader_misses()) return missing;
-  auto kept = what_is_kept();
-  if (!kept) return what_is_written();
+std::optional<std::string> CoordinatorScenario::pending_work() {
+  if (auto pending = pending_client_work()) return pending;
+  if (auto pending = pending_leader_work()) return pending;
+  auto retained = retained_decisions();
+  if (!retained) return recent_writes();
   // All work is finished, so decisions can be compacted. Several skips are needed if the log's time is ahead
   // of all clocks.
-  if (!leapt_at_ || world_.clock.now() > *leapt_at_ + 5 * second) {
-    leapt_at_ = world_.clock.now();
-    world_.leapt += options_.decisions.grace_ms * millisecond + 60 * second;
+  if (!skipped_at_ || world_.clock.now() > *skipped_at_ + 5 * second) {
+    skipped_at_ = world_.clock.now();
+    world_.skipped_time += options_.decisions.grace_period_ms * millisecond + 60 * second;
     world_.trace.line("time skips past all deadlines");
   }
-  return kept;
+  return retained;
 }
 
-std::optional<std::string> CellScenario::what_users_miss() const {
-  for (const auto& each : lockers_) {
-    if (!each->is_through()) return fmt::format("{} waits for its locks", each->name());
+std::optional<std::string> CoordinatorScenario::pending_client_work() const {
+  for (const auto& process : lock_clients_) {
+    if (!process->is_finished()) return fmt::format("{} waits for its locks", process->name());
   }
-  for (const auto& each : initiators_) {
-    if (!each->is_through()) return fmt::format("{} waits for its transactions", each->name());
+  for (const auto& process : initiators_) {
+    if (!process->is_finished()) return fmt::format("{} waits for its transactions", process->name());
   }
-  for (const auto& each : participants_) {
-    if (auto busy = each->busy_with()) return busy;
+  for (const auto& process : participants_) {
+    if (auto busy = process->pending_work()) return busy;
   }
-  for (const auto& each : databases_) {
-    const auto prepared = each->prepared();
+  for (const auto& database : databases_) {
+    const auto prepared = database->prepared();
     if (!prepared.empty())
-      return fmt::format("{} is prepared in {}", brief(prepared.front()), each->resource());
+      return fmt::format("{} is prepared in {}", brief(prepared.front()), database->resource());
   }
   return std::nullopt;
 }
 
-std::optional<std::string> CellScenario::what_leader_misses() const {
+std::optional<std::string> CoordinatorScenario::pending_leader_work() const {
   Host* leader = cluster_->leader();
-  if (leader == nullptr || !coordinator_of(*leader).is_leading()) return "there is no leader";
-  const services::Leader& leading = *coordinator_of(*leader).leading();
+  if (leader == nullptr || !coordinator_of(*leader).is_leader()) return "there is no leader";
+  const services::Leader& leader_state = *coordinator_of(*leader).leader_state();
   for (const txn::State state : {txn::State::open, txn::State::preparing, txn::State::deciding,
                                  txn::State::committing, txn::State::rolling_back}) {
-    if (leading.transactions().open().count(state) > 0)
-      return fmt::format("{} transactions are {}", leading.transactions().open().count(state),
+    if (leader_state.transactions().open().count(state) > 0)
+      return fmt::format("{} transactions are {}", leader_state.transactions().open().count(state),
                          txn::name(state));
   }
   if (const std::size_t running = coordinator_of(*leader).machine().sagas().size(); running > 0)
     return fmt::format("{} sagas are running", running);
-  const locks::Locks& locks = coordinator_of(*leader).machine().locks();
+  const locks::LockTable& locks = coordinator_of(*leader).machine().locks();
   if (locks.entries().size() + locks.leases().size() > 0) return "locks or leases remain";
-  if (leading.delivery().undelivered() > 0) return "commands are undelivered";
+  if (leader_state.delivery().undelivered() > 0) return "commands are undelivered";
   const std::size_t unfinished = coordinator_of(*leader).machine().decisions().unfinished();
   if (unfinished > 0) return fmt::format("{} decisions are unfinished", unfinished);
   return std::nullopt;
 }
 
-std::optional<std::string> CellScenario::what_is_kept() const {
+std::optional<std::string> CoordinatorScenario::retained_decisions() const {
   for (Host* host : cluster_->running()) {
     if (!cluster_->checker().configuration().is_member(host->id())) continue;
-    const std::size_t kept = coordinator_of(*host).machine().decisions().size();
-    if (kept > 0) return fmt::format("node {} still keeps {} decisions", host->id().value(), kept);
+    const std::size_t retained = coordinator_of(*host).machine().decisions().size();
+    if (retained > 0) return fmt::format("node {} still keeps {} decisions", host->id().value(), retained);
   }
   return std::nullopt;
 }
 
 // An idle cluster must not write to its log.
-std::optional<std::string> CellScenario::what_is_written() {
+std::optional<std::string> CoordinatorScenario::recent_writes() {
   const Index committed = cluster_->checker().committed();
   const Time now = world_.clock.now();
   if (!idle_since_ || idle_since_->second != committed) idle_since_ = {now, committed};
@@ -201,21 +203,23 @@ std::optional<std::string> CellScenario::what_is_written() {
 }
 
 // Queries every node about every transaction, and checks that no earlier outcome is contradicted.
-void CellScenario::check_end() {
+void CoordinatorScenario::check_end() {
   checker_.check_end();
   std::size_t still_known = 0;
   for (Host* host : cluster_->running()) {
     services::NodeCoordinator& coordinator = coordinator_of(*host);
     coordinator.check_invariants();
-    for (const txn::Xid& xid : business_.begun) {
-      const txn::Answer answer = coordinator.transactions().outcome(xid, std::nullopt, txn::Asker::watcher);
-      checker_.told(host->id(), xid, std::nullopt, answer);
-      still_known += answer.verdict == txn::Verdict::committed ? 1 : 0;
-      if (coordinator.is_leading() && answer.verdict == txn::Verdict::ask_leader)
-        throw Violation("the leader resolves every transaction of its cluster", brief(xid) + " is unresolved");
+    for (const txn::Xid& xid : registry_.transactions) {
+      const txn::Response response =
+          coordinator.transactions().outcome(xid, std::nullopt, txn::CallerRole::watcher);
+      checker_.check_response(host->id(), xid, std::nullopt, response);
+      still_known += response.verdict == txn::Verdict::committed ? 1 : 0;
+      if (coordinator.is_leader() && response.verdict == txn::Verdict::not_leader)
+        throw Violation("the leader resolves every transaction of its cluster",
+                        brief(xid) + " is unresolved");
     }
   }
-  if (still_known > 0) world_.happened(Rare::committed_by_bit);
+  if (still_known > 0) world_.record_event(Rare::committed_by_bit);
 }
 
 }  // namespace vow::sim::coordinator

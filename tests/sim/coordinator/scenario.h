@@ -16,49 +16,49 @@
 
 namespace vow::sim::coordinator {
 
-class CellScenario final : public Scenario {
+class CoordinatorScenario final : public Scenario {
  public:
-  explicit CellScenario(World& world);
-  ~CellScenario() override;
+  explicit CoordinatorScenario(World& world);
+  ~CoordinatorScenario() override;
 
   [[nodiscard]] std::unique_ptr<Program> make(NodeId node, Random random) override;
-  [[nodiscard]] std::unique_ptr<Program> make_beginning(bool founds) override;
+  [[nodiscard]] std::unique_ptr<Program> make_initial(bool is_initial_member) override;
   void applying(storage::LogPosition at, std::string_view command) override {
     checker_.applying(at, command);
     lock_checker_.applying(at, command);
   }
   // A digest covers all decisions, so it is too expensive to compute at every index.
-  [[nodiscard]] std::uint64_t compare_every() const override { return 8; }
+  [[nodiscard]] std::uint64_t digest_interval() const override { return 8; }
 
-  void begin(const Stage& stage) override;
+  void start(const Context& context) override;
   void settle() override;
-  [[nodiscard]] std::optional<std::string> what_users_miss() const override;
-  [[nodiscard]] std::optional<std::string> what_is_missing() override;
+  [[nodiscard]] std::optional<std::string> pending_client_work() const override;
+  [[nodiscard]] std::optional<std::string> pending_work() override;
   void check_end() override;
 
  private:
-  void add_participants(const Client::Surroundings& around, Random& random);
-  void add_initiators(const Client::Surroundings& around, Random& random);
-  [[nodiscard]] std::optional<std::string> what_leader_misses() const;
-  [[nodiscard]] std::optional<std::string> what_is_kept() const;
-  [[nodiscard]] std::optional<std::string> what_is_written();
+  void add_participants(const Client::Environment& env, Random& random);
+  void add_initiators(const Client::Environment& env, Random& random);
+  [[nodiscard]] std::optional<std::string> pending_leader_work() const;
+  [[nodiscard]] std::optional<std::string> retained_decisions() const;
+  [[nodiscard]] std::optional<std::string> recent_writes();
 
   World& world_;
-  const CellOptions options_;
+  const ScenarioOptions options_;
   OutcomeChecker checker_;
   LockChecker lock_checker_{world_, checker_};
   Cluster* cluster_ = nullptr;
   std::unique_ptr<Wire> wire_;
-  Business business_;
+  Registry registry_;
   std::vector<std::unique_ptr<Database>> databases_;
   std::vector<std::unique_ptr<Participant>> participants_;
   std::vector<std::unique_ptr<Initiator>> initiators_;
-  std::vector<std::unique_ptr<Locker>> lockers_;
+  std::vector<std::unique_ptr<LockClient>> lock_clients_;
   std::unique_ptr<Watcher> watcher_;
-  std::unique_ptr<CellNemesis> nemesis_;
-  std::unique_ptr<CellOperator> operator_;
+  std::unique_ptr<ClientNemesis> nemesis_;
+  std::unique_ptr<TransactionOperator> operator_;
   NodeId next_process_;
-  std::optional<Time> leapt_at_;  // when time last skipped past all deadlines to trigger compaction
+  std::optional<Time> skipped_at_;  // when time last skipped past all deadlines to trigger compaction
   std::optional<std::pair<Time, Index>> idle_since_;
 };
 

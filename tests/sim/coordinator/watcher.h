@@ -8,17 +8,17 @@ namespace vow::sim::coordinator {
 
 class Watcher final : public Client {
  public:
-  Watcher(const Surroundings& around, NodeId id, std::string name, const Habits& habits, Time pause,
-          const Business& business, Random random)
-      : Client(around, id, std::move(name), habits, random), pause_(pause), business_(business) {}
+  Watcher(const Environment& env, NodeId id, std::string name, const Timeouts& timeouts, Time interval,
+          const Registry& registry, Random random)
+      : Client(env, id, std::move(name), timeouts, random), interval_(interval), registry_(registry) {}
 
  private:
-  void started() override { again(); }
-  void again();
-  void ask();
+  void on_start() override { schedule_query(); }
+  void schedule_query();
+  void query();
 
-  const Time pause_;
-  const Business& business_;
+  const Time interval_;
+  const Registry& registry_;
 };
 
 }  // namespace vow::sim::coordinator

@@ -4,32 +4,32 @@
 
 namespace vow::sim::coordinator {
 
-void Wire::carry(NodeId from, NodeId to, const std::function<void()>& arrive) {
-  const bool at_once = std::exchange(hurries_, false);
+void Wire::send(NodeId from, NodeId to, const std::function<void()>& deliver) {
+  const bool immediately = std::exchange(skip_delay_, false);
   if (!network_.is_healed() && random_.chance(options_.loss)) {
-    world_.happened(Rare::call_lost);
+    world_.record_event(Rare::call_lost);
     return;
   }
-  carry_once(from, to, arrive, at_once);
+  send_copy(from, to, deliver, immediately);
   if (network_.is_healed() || !random_.chance(options_.duplication)) return;
-  world_.happened(Rare::call_duplicated);
-  carry_once(from, to, arrive, false);
+  world_.record_event(Rare::call_duplicated);
+  send_copy(from, to, deliver, false);
 }
 
-void Wire::carry_once(NodeId from, NodeId to, const std::function<void()>& arrive, bool at_once) {
+void Wire::send_copy(NodeId from, NodeId to, const std::function<void()>& deliver, bool immediately) {
   const NetworkOptions& options = world_.options.network;
-  Time delay = options.latency_min + random_.below(options.latency_spread + 1);
+  Time delay = options.min_latency + random_.below(options.latency_spread + 1);
   if (!network_.is_healed() && random_.chance(options_.late)) {
-    world_.happened(Rare::call_late);
-    delay += random_.below(options.late_max);
+    world_.record_event(Rare::call_late);
+    delay += random_.below(options.max_late);
   }
-  if (at_once) delay = 0;
-  world_.clock.after(delay, [this, from, to, arrive] {
-    if (network_.is_cut(from, to)) {
-      world_.happened(Rare::call_cut_off);
+  if (immediately) delay = 0;
+  world_.clock.after(delay, [this, from, to, deliver] {
+    if (network_.is_partitioned(from, to)) {
+      world_.record_event(Rare::call_partitioned);
       return;
     }
-    arrive();
+    deliver();
   });
 }
 

@@ -22,18 +22,18 @@ class Wire {
       : world_(world), network_(network), options_(options), random_(random) {}
 
   // Runs `deliver` at the receiver: possibly late, twice, or never.
-  void carry(NodeId from, NodeId to, const std::function<void()>& arrive);
+  void send(NodeId from, NodeId to, const std::function<void()>& deliver);
   // Delivers the next message without delay, as if it had been sent earlier.
-  void hurry() { hurries_ = true; }
+  void skip_next_delay() { skip_delay_ = true; }
 
  private:
-  void carry_once(NodeId from, NodeId to, const std::function<void()>& arrive, bool at_once);
+  void send_copy(NodeId from, NodeId to, const std::function<void()>& deliver, bool immediately);
 
   World& world_;
   Network& network_;
   const Options options_;
   Random random_;
-  bool hurries_ = false;
+  bool skip_delay_ = false;
 };
 
 }  // namespace vow::sim::coordinator

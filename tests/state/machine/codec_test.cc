@@ -18,7 +18,7 @@ const std::string sample_xid_bytes = "\1\0\0\0\2\0\0\0\3\0\0\0\4\0\0\0\5\0\0\0\0
 
 // AdvanceTime as a later version might extend it.
 struct ExtendedAdvance {
-  txn::Advance advance;
+  txn::AdvanceTime advance;
   std::uint64_t added = 0;
 };
 
@@ -30,12 +30,12 @@ void map_fields(auto& codec, Is<ExtendedAdvance> auto& v) {
 std::vector<std::string> snapshot_chunks(Machine& machine) {
   std::vector<std::string> chunks;
   SnapshotWriter writer(machine.freeze());
-  while (auto chunk = writer.next_piece()) chunks.push_back(*std::move(chunk));
+  while (auto chunk = writer.next_chunk()) chunks.push_back(*std::move(chunk));
   return chunks;
 }
 
 TEST(RecordFormat, DecideIsAFixedCoreAndAnExtension) {
-  Decide decide{{9, sample_xid, {{{*txn::BranchName::from("a"), txn::Nonce(8)}, "db"}}}, "pay"};
+  Decide decide{{9, sample_xid, {{{*txn::BranchName::parse("a"), txn::Nonce(8)}, "db"}}}, "pay"};
   const std::string core =
       "\1\x09\0\0\0\0\0\0\0"s + sample_xid_bytes + "\3\0\0\0pay\1\0"s + "\1a\x08\0\0\0\0\0\0\0\2\0\0\0db"s;
   EXPECT_EQ(encode(decide), core + '\0');
@@ -61,13 +61,13 @@ TEST(RecordFormat, IsStable) {
 
 TEST(RecordFormat, NewReaderAcceptsOldRecord) {
   ExtendedAdvance decoded{{}, 99};
-  ASSERT_TRUE(decode_struct(encode_struct(txn::Advance{1, 2}), decoded));
-  EXPECT_EQ(decoded.advance, (txn::Advance{1, 2}));
+  ASSERT_TRUE(decode_struct(encode_struct(txn::AdvanceTime{1, 2}), decoded));
+  EXPECT_EQ(decoded.advance, (txn::AdvanceTime{1, 2}));
   EXPECT_EQ(decoded.added, 0u);
 }
 
 TEST(RecordFormat, OldReaderAcceptsNewRecordOnlyIfNewFieldIsUnused) {
-  txn::Advance decoded;
+  txn::AdvanceTime decoded;
   EXPECT_TRUE(decode_struct(encode_struct(ExtendedAdvance{{1, 2}, 0}), decoded));
   EXPECT_FALSE(decode_struct(encode_struct(ExtendedAdvance{{1, 2}, 3}), decoded));
 }
@@ -84,11 +84,13 @@ TEST(RecordFormat, RejectsInvalidValues) {
   EXPECT_FALSE(decode("\7\x16\2\x06\2\2\0"s)) << "a repeated field";
   EXPECT_FALSE(decode("\x0d\0"s)) << "a missing required field";
   EXPECT_FALSE(decode("\2\x29\x18\1x\0"s)) << "an xid of one byte";
-  EXPECT_FALSE(decode(encode(txn::Force{1, sample_xid, {}, true, "", ""}))) << "an empty branch name";
+  EXPECT_FALSE(decode(encode(txn::ForceBranch{1, sample_xid, {}, true, "", ""}))) << "an empty branch name";
   for (const int kind : {0, 6})
-    EXPECT_FALSE(decode(encode(sagas::Acted{{}, {.kind = static_cast<sagas::Act::Kind>(kind)}}))) << kind;
+    EXPECT_FALSE(
+        decode(encode(sagas::AdministerSaga{{}, {.kind = static_cast<sagas::AdminAction::Kind>(kind)}})))
+        << kind;
   Decide decide;
-  decide.sagas.emplace_back().definition.steps.emplace_back().after = {0};
+  decide.sagas.emplace_back().definition.steps.emplace_back().dependencies = {0};
   EXPECT_FALSE(decode(encode(decide))) << "a step that depends on itself";
 }
 
@@ -112,10 +114,10 @@ TEST(RecordFormat, SnapshotChunksAreBounded) {
   const std::vector<std::string> chunks = snapshot_chunks(machine);
   ASSERT_GT(chunks.size(), 3u);
   SnapshotReader reader({});
-  ASSERT_TRUE(reader.take(chunks[0]));
+  ASSERT_TRUE(reader.add_chunk(chunks[0]));
   for (std::size_t i = 1; i < chunks.size(); ++i) {
     EXPECT_LT(chunks[i].size(), 257u << 10);
-    ASSERT_TRUE(reader.take(chunks[i]));
+    ASSERT_TRUE(reader.add_chunk(chunks[i]));
   }
   EXPECT_EQ(reader.finish()->decisions().size(), 10'000u);
 }
@@ -123,10 +125,10 @@ TEST(RecordFormat, SnapshotChunksAreBounded) {
 TEST(RecordFormat, RejectsDecisionWithUnknownResource) {
   Machine empty;
   SnapshotReader reader({});
-  ASSERT_TRUE(reader.take(snapshot_chunks(empty).at(0)));
+  ASSERT_TRUE(reader.add_chunk(snapshot_chunks(empty).at(0)));
   txn::Decision decision;
-  decision.branches.push_back({{*txn::BranchName::from("a"), txn::Nonce(1)}});
-  EXPECT_FALSE(reader.take(encode_struct(decision, {static_cast<char>(schema::ChunkKind::decisions)})));
+  decision.branches.push_back({{*txn::BranchName::parse("a"), txn::Nonce(1)}});
+  EXPECT_FALSE(reader.add_chunk(encode_struct(decision, {static_cast<char>(schema::ChunkKind::decisions)})));
 }
 
 }  // namespace

@@ -19,7 +19,7 @@ class Generator {
   explicit Generator(std::uint64_t seed, const Machine* machine = nullptr)
       : random_(seed), machine_(machine), cluster_{between(1, 1'000), between(1, 1'000)} {}
 
-  [[nodiscard]] Found bootstrap() const { return cluster_; }
+  [[nodiscard]] Bootstrap bootstrap() const { return cluster_; }
   // Returns the log position at which to apply the latest command.
   [[nodiscard]] storage::LogPosition position() const { return {Index(1), Term(term_)}; }
 
@@ -28,8 +28,8 @@ class Generator {
     // Most other commands need a decision, a saga or a lock to act on.
     if (random_.chance(0.15)) return make<Decide>();
     if (random_.chance(0.15)) return make<locks::Record>();
-    if (random_.chance(0.1)) return make<sagas::Acted>();
-    if (random_.chance(0.2)) return make<sagas::StepDone>();
+    if (random_.chance(0.1)) return make<sagas::AdministerSaga>();
+    if (random_.chance(0.2)) return make<sagas::CompleteStep>();
     return make<Command>();
   }
 
@@ -45,7 +45,7 @@ class Generator {
   void operator()(const std::string& name, T& field) {
     fill(field);
     if constexpr (std::is_same_v<T, std::uint64_t>) {
-      if (machine_ != nullptr && name.ends_with(".stamp_ms")) field = now_ms_;
+      if (machine_ != nullptr && name.ends_with(".timestamp_ms")) field = now_ms_;
     }
   }
 
@@ -64,7 +64,8 @@ class Generator {
 
   txn::Xid new_xid() {
     sequence_ += between(1, 100);
-    return {cluster_.cell, cluster_.incarnation, term_, between(1, 30), now_ms_, between(1, 3), sequence_};
+    return {
+        cluster_.cluster_id, cluster_.incarnation, term_, between(1, 30), now_ms_, between(1, 3), sequence_};
   }
 
   template <class T>
@@ -83,17 +84,17 @@ class Generator {
     for (char& c : text) c = static_cast<char>(machine_ ? between('a', 'b') : between(0, 255));
   }
   void fill(txn::BranchName& name) {
-    name = *txn::BranchName::from(std::array{"a", "b-1", "0123456789"}[random_.below(3)]);
+    name = *txn::BranchName::parse(std::array{"a", "b-1", "0123456789"}[random_.below(3)]);
   }
   void fill(txn::Xid& xid) {
     const txn::Decision* decision = machine_ ? pick(machine_->decisions()) : nullptr;
     xid = decision ? decision->xid : new_xid();
   }
-  void fill(sagas::Act::Kind& kind) { kind = static_cast<sagas::Act::Kind>(between(1, 5)); }
+  void fill(sagas::AdminAction::Kind& kind) { kind = static_cast<sagas::AdminAction::Kind>(between(1, 5)); }
   void fill(Term& term) { term = Term(random_.chance(0.3) ? 0 : term_); }
   void fill(locks::LeaseId& id) {
     const locks::Lease* lease = machine_ ? pick(machine_->locks().leases()) : nullptr;
-    id = lease ? lease->id : locks::LeaseId(make<std::uint64_t>());
+    id = lease ? lease->lease_id : locks::LeaseId(make<std::uint64_t>());
   }
   template <class Tag>
   void fill(Number<Tag>& number) {
@@ -116,35 +117,36 @@ class Generator {
 
   // adjust() establishes the invariants of a type after its fields were filled independently.
   void adjust(auto&) {}
-  void adjust(txn::NamedBranch& branch) { branch.resource += "db"; }
+  void adjust(txn::ProposedBranch& branch) { branch.resource += "db"; }
   void adjust(txn::Decide& decide) { decide.xid = new_xid(); }
-  void adjust(txn::Advance& advance) { advance.horizon_ms = random_.below(now_ms_); }
-  void adjust(txn::SetTime& set) {
+  void adjust(txn::AdvanceTime& advance) { advance.horizon_ms = random_.below(now_ms_); }
+  void adjust(txn::ResetTime& reset) {
     if (!random_.chance(0.1)) return;
     ++term_;
-    set.stamp_ms = now_ms_ -= random_.below(400'000);
+    reset.timestamp_ms = now_ms_ -= random_.below(400'000);
   }
   void adjust(Decide& decide) {
-    std::uint32_t nth = 0;
-    for (sagas::Begin& begin : decide.sagas) begin = {{decide.xid, nth++}, begin.definition, decide.stamp_ms};
-    if (decide.step) decide.step->by = decide.xid;
+    std::uint32_t index = 0;
+    for (sagas::StartSaga& begin : decide.sagas)
+      begin = {{decide.xid, index++}, begin.definition, decide.timestamp_ms};
+    if (decide.step) decide.step->xid = decide.xid;
   }
   void adjust(sagas::SagaId& id) {
     if (const auto* running = machine_ ? pick(machine_->sagas()) : nullptr) id = running->id;
   }
-  void adjust(sagas::StepDecided& step) {
+  void adjust(sagas::TransactionalStep& step) {
     const sagas::Saga* saga = machine_ ? machine_->sagas().find(step.saga) : nullptr;
     if (saga != nullptr && !saga->tasks().empty()) step.task = saga->tasks().front();
   }
-  void adjust(sagas::Step& step) { step.is_pivot = random_.chance(0.1); }
+  void adjust(sagas::Step& step) { step.pivot = random_.chance(0.1); }
   void adjust(sagas::Definition& definition) {
     for (std::size_t i = 0; i < definition.steps.size(); ++i) {
-      if (i == 0) definition.steps[i].after.clear();
-      for (std::size_t& index : definition.steps[i].after) index %= i;
+      if (i == 0) definition.steps[i].dependencies.clear();
+      for (std::size_t& index : definition.steps[i].dependencies) index %= i;
     }
   }
-  void adjust(locks::Request& request) { request.number += random_.below(5); }
-  void adjust(locks::Revoke& revoke) {
+  void adjust(locks::Request& request) { request.request_id += random_.below(5); }
+  void adjust(locks::RevokeLock& revoke) {
     revoke.reason += ": stuck";  // never empty, because an empty reason means "not revoked"
     const locks::Entry* entry = machine_ ? pick(machine_->locks().entries()) : nullptr;
     if (entry != nullptr) revoke = {entry->name, entry->token, revoke.reason};
@@ -152,7 +154,7 @@ class Generator {
 
   Random random_;
   const Machine* machine_;
-  Found cluster_;
+  Bootstrap cluster_;
   std::uint32_t term_ = 2;
   std::uint32_t sequence_ = 0;
   std::uint64_t now_ms_ = 1'700'000'000'000;

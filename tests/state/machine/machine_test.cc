@@ -9,12 +9,12 @@
 namespace vow::machine {
 namespace {
 
-constexpr std::uint32_t cell = 7;
+constexpr std::uint32_t cluster_id = 7;
 constexpr std::uint32_t incarnation = 3;
 constexpr std::uint32_t term = 2;
 
-txn::Xid xid_of(std::uint32_t sequence, std::uint64_t begin_ms = 1'000'000) {
-  return {.cell = cell,
+txn::Xid make_xid(std::uint32_t sequence, std::uint64_t begin_ms = 1'000'000) {
+  return {.cluster_id = cluster_id,
           .incarnation = incarnation,
           .term = term,
           .timeout_s = 30,
@@ -23,20 +23,20 @@ txn::Xid xid_of(std::uint32_t sequence, std::uint64_t begin_ms = 1'000'000) {
           .sequence = sequence};
 }
 
-txn::Preparation preparation_of(const char* branch, std::uint64_t nonce) {
-  return {*txn::BranchName::from(branch), txn::Nonce(nonce)};
+txn::Preparation make_preparation(const char* branch, std::uint64_t nonce) {
+  return {*txn::BranchName::parse(branch), txn::Nonce(nonce)};
 }
 
-txn::Decide core_of(const txn::Xid& xid) {
+txn::Decide make_core(const txn::Xid& xid) {
   return {xid.begin_ms + 5,
           xid,
-          {{preparation_of("a", xid.sequence + 1), "stock-" + std::to_string(xid.sequence % 50)},
-           {preparation_of("b-1", 9), "money"}}};
+          {{make_preparation("a", xid.sequence + 1), "stock-" + std::to_string(xid.sequence % 50)},
+           {make_preparation("b-1", 9), "money"}}};
 }
 
-Decide decide_of(const txn::Xid& xid) { return {core_of(xid)}; }
+Decide make_decide(const txn::Xid& xid) { return {make_core(xid)}; }
 
-storage::LogPosition at(std::uint64_t index) { return {Index(index), Term(term)}; }
+storage::LogPosition position(std::uint64_t index) { return {Index(index), Term(term)}; }
 
 sagas::Definition trip() {
   sagas::Definition trip{.name = "trip", .input = R"({"city":"Oslo"})", .steps = {}};
@@ -44,27 +44,27 @@ sagas::Definition trip() {
     sagas::Step step;
     step.name = step.call = name;
     step.input = "$.input.city";
-    if (!trip.steps.empty()) step.after = {trip.steps.size() - 1};
-    step.is_pivot = trip.steps.size() == 2;
-    if (!step.is_pivot) step.compensate = "undo";
+    if (!trip.steps.empty()) step.dependencies = {trip.steps.size() - 1};
+    step.pivot = trip.steps.size() == 2;
+    if (!step.pivot) step.compensation = "undo";
     trip.steps.push_back(std::move(step));
   }
   return trip;
 }
 
 // Returns random commands, including some that a correct leader would not propose.
-std::vector<Command> some_commands(Random& random, std::size_t count) {
-  std::vector<Command> commands{Found{cell, incarnation}};
+std::vector<Command> random_commands(Random& random, std::size_t count) {
+  std::vector<Command> commands{Bootstrap{cluster_id, incarnation}};
   std::uint64_t now = 1'000'000;
   for (std::uint32_t i = 0; i < count; ++i) {
     now += random.below(2'000);
-    const auto any = [&] { return xid_of(static_cast<std::uint32_t>(random.below(i + 1)), 1'000'000); };
+    const auto any = [&] { return make_xid(static_cast<std::uint32_t>(random.below(i + 1)), 1'000'000); };
     const auto any_saga = [&] { return sagas::SagaId{any(), static_cast<std::uint32_t>(random.below(2))}; };
     switch (random.below(11)) {
       case 0:
       case 1: {
-        Decide decide = decide_of(xid_of(i, 1'000'000));
-        decide.stamp_ms = now;
+        Decide decide = make_decide(make_xid(i, 1'000'000));
+        decide.timestamp_ms = now;
         commands.push_back(decide);
         break;
       }
@@ -72,40 +72,41 @@ std::vector<Command> some_commands(Random& random, std::size_t count) {
         commands.push_back(txn::Finish{now, {any(), any(), any()}});
         break;
       case 3:
-        commands.push_back(txn::Advance{now, random.below(now)});
+        commands.push_back(txn::AdvanceTime{now, random.below(now)});
         break;
       case 4:
         commands.push_back(
-            txn::Force{now, any(), *txn::BranchName::from("a"), random.chance(0.5), "ann", "gone"});
+            txn::ForceBranch{now, any(), *txn::BranchName::parse("a"), random.chance(0.5), "ann", "gone"});
         break;
       case 5:
-        commands.push_back(Describe{NodeId(random.below(3)), {"p:1", "c:2", std::to_string(i)}});
+        commands.push_back(UpdateMember{NodeId(random.below(3)), {"p:1", "c:2", std::to_string(i)}});
         break;
       case 6:
-        if (random.chance(0.1)) commands.push_back(txn::SetTime{now - random.below(400'000)});
+        if (random.chance(0.1)) commands.push_back(txn::ResetTime{now - random.below(400'000)});
         break;
       case 7: {
-        Decide decide{core_of(xid_of(i, 1'000'000)), random.chance(0.5) ? "order" : "", {}};
+        Decide decide{make_core(make_xid(i, 1'000'000)), random.chance(0.5) ? "order" : "", {}};
         if (random.chance(0.5))
           decide.step = {any_saga(), {random.below(3), random.chance(0.3)}, "7", decide.xid};
-        decide.stamp_ms = now;
-        for (std::uint32_t nth = 0; nth < random.below(3); ++nth)
-          decide.sagas.push_back({{decide.xid, nth}, trip(), now});
+        decide.timestamp_ms = now;
+        for (std::uint32_t index = 0; index < random.below(3); ++index)
+          decide.sagas.push_back({{decide.xid, index}, trip(), now});
         commands.push_back(std::move(decide));
         break;
       }
       case 8:
-        commands.push_back(sagas::StepDone{any_saga(), random.below(3), "\"room 12\"", random.chance(0.5)});
+        commands.push_back(
+            sagas::CompleteStep{any_saga(), random.below(3), "\"room 12\"", random.chance(0.5)});
         break;
       case 9:
         commands.push_back(
-            sagas::StepUndone{any_saga(), random.below(3), random.chance(0.5), random.chance(0.5)});
+            sagas::CompensateStep{any_saga(), random.below(3), random.chance(0.5), random.chance(0.5)});
         break;
       case 10:
         if (random.chance(0.5)) {
-          commands.push_back(sagas::TurnBack{any_saga(), {random.below(3), "sold out"}, {}});
+          commands.push_back(sagas::AbortSaga{any_saga(), {random.below(3), "sold out"}, {}});
         } else {
-          commands.push_back(sagas::TurnBack{any_saga(), {{}, "too late"}, Term(term + random.below(2))});
+          commands.push_back(sagas::AbortSaga{any_saga(), {{}, "too late"}, Term(term + random.below(2))});
         }
         break;
     }
@@ -113,16 +114,16 @@ std::vector<Command> some_commands(Random& random, std::size_t count) {
   return commands;
 }
 
-std::unique_ptr<Machine> through_snapshot(Machine& machine) {
+std::unique_ptr<Machine> restore_from_snapshot(Machine& machine) {
   SnapshotWriter writer(machine.freeze());
   SnapshotReader reader({});
-  while (const auto piece = writer.next_piece()) EXPECT_TRUE(reader.take(*piece));
+  while (const auto chunk = writer.next_chunk()) EXPECT_TRUE(reader.add_chunk(*chunk));
   return reader.finish();
 }
 
 TEST(Commands, RoundTrip) {
   Random random(1);
-  for (const Command& command : some_commands(random, 2'000)) {
+  for (const Command& command : random_commands(random, 2'000)) {
     const auto read = decode(encode(command));
     ASSERT_TRUE(read.has_value());
     EXPECT_EQ(*read, command);
@@ -131,7 +132,7 @@ TEST(Commands, RoundTrip) {
 
 TEST(Commands, RejectTruncatedOrTrailingBytes) {
   Random random(2);
-  for (const Command& command : some_commands(random, 60)) {
+  for (const Command& command : random_commands(random, 60)) {
     const std::string bytes = encode(command);
     for (std::size_t size = 0; size < bytes.size(); ++size)
       EXPECT_FALSE(decode(bytes.substr(0, size)).has_value());
@@ -139,155 +140,154 @@ TEST(Commands, RejectTruncatedOrTrailingBytes) {
   }
 }
 
-TEST(Commands, RejectUnknownKind) {
-  EXPECT_FALSE(decode(std::string("\x63\0\0\0\0", 5)).has_value());
-}
+TEST(Commands, RejectUnknownKind) { EXPECT_FALSE(decode(std::string("\x63\0\0\0\0", 5)).has_value()); }
 
 TEST(Machine, AppliesDecisionOnceAndOnlyInItsTerm) {
   Machine machine;
-  machine.apply(at(1), Found{cell, incarnation});
-  EXPECT_EQ(machine.apply(at(2), decide_of(xid_of(1))), Effect::done);
-  EXPECT_EQ(machine.apply(at(3), decide_of(xid_of(1))), Effect::nothing);
-  EXPECT_EQ(machine.apply({Index(4), Term(term + 1)}, decide_of(xid_of(2))), Effect::nothing);
-  EXPECT_NE(machine.decisions().find(xid_of(1)), nullptr);
-  EXPECT_EQ(machine.decisions().find(xid_of(2)), nullptr);
+  machine.apply(position(1), Bootstrap{cluster_id, incarnation});
+  EXPECT_EQ(machine.apply(position(2), make_decide(make_xid(1))), Effect::applied);
+  EXPECT_EQ(machine.apply(position(3), make_decide(make_xid(1))), Effect::ignored);
+  EXPECT_EQ(machine.apply({Index(4), Term(term + 1)}, make_decide(make_xid(2))), Effect::ignored);
+  EXPECT_NE(machine.decisions().find(make_xid(1)), nullptr);
+  EXPECT_EQ(machine.decisions().find(make_xid(2)), nullptr);
 }
 
 TEST(Machine, StartsSagasOnceWithTheirTransaction) {
   Machine machine;
-  machine.apply(at(1), Found{cell, incarnation});
-  const txn::Xid xid = xid_of(1);
-  const Decide decide{core_of(xid), "order", {{{xid, 0}, trip(), 5}, {{xid, 1}, trip(), 5}}};
-  EXPECT_EQ(machine.apply({Index(2), Term(term + 1)}, decide), Effect::nothing);
+  machine.apply(position(1), Bootstrap{cluster_id, incarnation});
+  const txn::Xid xid = make_xid(1);
+  const Decide decide{make_core(xid), "order", {{{xid, 0}, trip(), 5}, {{xid, 1}, trip(), 5}}};
+  EXPECT_EQ(machine.apply({Index(2), Term(term + 1)}, decide), Effect::ignored);
   EXPECT_EQ(machine.sagas().size(), 0u) << "the transaction is not committed";
-  EXPECT_EQ(machine.apply(at(3), decide), Effect::done);
+  EXPECT_EQ(machine.apply(position(3), decide), Effect::applied);
   EXPECT_EQ(machine.sagas().size(), 2u);
-  EXPECT_EQ(machine.apply(at(4), sagas::TurnBack{{xid, 0}, {std::size_t{0}, "full"}, {}}), Effect::done);
+  EXPECT_EQ(machine.apply(position(4), sagas::AbortSaga{{xid, 0}, {std::size_t{0}, "full"}, {}}),
+            Effect::applied);
   EXPECT_EQ(machine.sagas().size(), 1u) << "the saga had nothing to compensate";
-  EXPECT_EQ(machine.apply(at(5), decide), Effect::nothing);
+  EXPECT_EQ(machine.apply(position(5), decide), Effect::ignored);
   EXPECT_EQ(machine.sagas().size(), 1u);
 }
 
 TEST(Machine, CommitsTransactionalStepOnlyIfNeeded) {
   Machine machine;
-  machine.apply(at(1), Found{cell, incarnation});
-  const sagas::SagaId saga{xid_of(1), 0};
-  machine.apply(at(2), Decide{core_of(saga.xid), "order", {{saga, trip(), 5}}});
-  const auto decide = [&](int nth, sagas::Task task) {
-    const txn::Xid xid = xid_of(nth);
-    return Decide{core_of(xid), "", {}, sagas::StepDecided{saga, task, "7", xid}};
+  machine.apply(position(1), Bootstrap{cluster_id, incarnation});
+  const sagas::SagaId saga{make_xid(1), 0};
+  machine.apply(position(2), Decide{make_core(saga.xid), "order", {{saga, trip(), 5}}});
+  const auto decide = [&](int index, sagas::Task task) {
+    const txn::Xid xid = make_xid(index);
+    return Decide{make_core(xid), "", {}, sagas::TransactionalStep{saga, task, "7", xid}};
   };
-  const sagas::Task doing{0, false};
-  const sagas::Task undoing{0, true};
-  EXPECT_EQ(machine.apply({Index(3), Term(term + 1)}, decide(2, doing)), Effect::nothing)
-      << "wrong term";
-  EXPECT_EQ(machine.apply(at(4), decide(3, undoing)), Effect::refused) << "the saga has not aborted";
-  EXPECT_EQ(machine.apply(at(5), decide(4, doing)), Effect::done);
-  EXPECT_EQ(machine.apply(at(6), decide(4, doing)), Effect::nothing) << "a duplicate";
-  EXPECT_EQ(machine.apply(at(7), decide(5, doing)), Effect::refused) << "another attempt";
-  EXPECT_NE(machine.decisions().find(xid_of(4)), nullptr);
-  for (const int refused : {2, 3, 5})
-    EXPECT_EQ(machine.decisions().find(xid_of(refused)), nullptr) << refused;
-  EXPECT_EQ(machine.sagas().find(saga)->state_of(0), sagas::StepState::waiting)
+  const sagas::Task execution{0, false};
+  const sagas::Task compensation{0, true};
+  EXPECT_EQ(machine.apply({Index(3), Term(term + 1)}, decide(2, execution)), Effect::ignored) << "wrong term";
+  EXPECT_EQ(machine.apply(position(4), decide(3, compensation)), Effect::rejected)
+      << "the saga has not aborted";
+  EXPECT_EQ(machine.apply(position(5), decide(4, execution)), Effect::applied);
+  EXPECT_EQ(machine.apply(position(6), decide(4, execution)), Effect::ignored) << "a duplicate";
+  EXPECT_EQ(machine.apply(position(7), decide(5, execution)), Effect::rejected) << "another attempt";
+  EXPECT_NE(machine.decisions().find(make_xid(4)), nullptr);
+  for (const int rejected : {2, 3, 5})
+    EXPECT_EQ(machine.decisions().find(make_xid(rejected)), nullptr) << rejected;
+  EXPECT_EQ(machine.sagas().find(saga)->step_state(0), sagas::StepState::waiting)
       << "not all databases have confirmed";
-  EXPECT_EQ(machine.apply(at(8), sagas::StepDone{saga, 0, "8"}), Effect::nothing)
+  EXPECT_EQ(machine.apply(position(8), sagas::CompleteStep{saga, 0, "8"}), Effect::ignored)
       << "the proposer did not know of the transaction";
-  machine.apply(at(8), sagas::StepDone{saga, 0, "7", true});
-  machine.apply(at(9), sagas::TurnBack{saga, {std::nullopt, "late"}, Term(term)});
-  EXPECT_EQ(machine.apply(at(10), sagas::StepUndone{saga, 0, false}), Effect::nothing)
+  machine.apply(position(8), sagas::CompleteStep{saga, 0, "7", true});
+  machine.apply(position(9), sagas::AbortSaga{saga, {std::nullopt, "late"}, Term(term)});
+  EXPECT_EQ(machine.apply(position(10), sagas::CompensateStep{saga, 0, false}), Effect::ignored)
       << "the compensation started without knowing that the step completed";
-  EXPECT_EQ(machine.apply(at(10), decide(6, undoing)), Effect::done);
-  EXPECT_EQ(machine.apply(at(11), decide(7, undoing)), Effect::refused);
+  EXPECT_EQ(machine.apply(position(10), decide(6, compensation)), Effect::applied);
+  EXPECT_EQ(machine.apply(position(11), decide(7, compensation)), Effect::rejected);
 }
 
 TEST(Machine, ResetTimeMovesSagaDeadlines) {
   Machine machine;
-  machine.apply(at(1), Found{cell, incarnation});
-  const txn::Xid early = xid_of(1);
-  const txn::Xid late = xid_of(2);
-  machine.apply(at(2), Decide{core_of(early), "", {{{early, 0}, trip(), 1'000}}});
-  machine.apply(at(3), Decide{core_of(late), "", {{{late, 0}, trip(), 900'000'000}}});
+  machine.apply(position(1), Bootstrap{cluster_id, incarnation});
+  const txn::Xid early = make_xid(1);
+  const txn::Xid late = make_xid(2);
+  machine.apply(position(2), Decide{make_core(early), "", {{{early, 0}, trip(), 1'000}}});
+  machine.apply(position(3), Decide{make_core(late), "", {{{late, 0}, trip(), 900'000'000}}});
   const std::uint64_t timeout_ms = trip().timeout_ms;
-  machine.apply({Index(4), Term(term + 1)}, txn::SetTime{5'000});
+  machine.apply({Index(4), Term(term + 1)}, txn::ResetTime{5'000});
   EXPECT_EQ(machine.sagas().find({early, 0})->deadline_ms(), 1'000 + timeout_ms);
   EXPECT_EQ(machine.sagas().find({late, 0})->deadline_ms(), 5'000 + timeout_ms);
 }
 
 TEST(Machine, IgnoresSecondBootstrap) {
   Machine machine;
-  EXPECT_EQ(machine.apply(at(1), Found{cell, incarnation}), Effect::done);
-  EXPECT_EQ(machine.apply(at(2), Found{cell + 1, incarnation}), Effect::nothing);
-  EXPECT_EQ(machine.decisions().cell(), cell);
+  EXPECT_EQ(machine.apply(position(1), Bootstrap{cluster_id, incarnation}), Effect::applied);
+  EXPECT_EQ(machine.apply(position(2), Bootstrap{cluster_id + 1, incarnation}), Effect::ignored);
+  EXPECT_EQ(machine.decisions().cluster_id(), cluster_id);
 }
 
 // The snapshot is taken at a random point, and the remaining commands are applied to it.
 TEST(Machine, SnapshotAndReplayMatchOriginal) {
   for (std::uint64_t seed = 1; seed <= 30; ++seed) {
     Random random(seed);
-    const auto commands = some_commands(random, 400);
+    const auto commands = random_commands(random, 400);
     const std::size_t cut = random.below(commands.size());
-    Machine whole;
+    Machine original;
     std::unique_ptr<Machine> resumed;
     for (std::size_t i = 0; i < commands.size(); ++i) {
-      if (i == cut) resumed = through_snapshot(whole);
-      const Effect effect = whole.apply(at(i + 1), commands[i]);
+      if (i == cut) resumed = restore_from_snapshot(original);
+      const Effect effect = original.apply(position(i + 1), commands[i]);
       if (!resumed) continue;
-      EXPECT_EQ(resumed->apply(at(i + 1), commands[i]), effect);
+      EXPECT_EQ(resumed->apply(position(i + 1), commands[i]), effect);
     }
-    EXPECT_EQ(whole.digest(), resumed->digest()) << "seed " << seed;
+    EXPECT_EQ(original.digest(), resumed->digest()) << "seed " << seed;
     resumed->check_invariants();
   }
 }
 
 TEST(Machine, FrozenStateIsUnaffectedByLaterCommands) {
   Random random(5);
-  const auto commands = some_commands(random, 600);
+  const auto commands = random_commands(random, 600);
   Machine machine;
-  for (std::size_t i = 0; i < 300; ++i) machine.apply(at(i + 1), commands[i]);
-  const std::uint64_t then = machine.digest();
+  for (std::size_t i = 0; i < 300; ++i) machine.apply(position(i + 1), commands[i]);
+  const std::uint64_t frozen_digest = machine.digest();
   SnapshotWriter writer(machine.freeze());
   SnapshotReader reader({});
-  for (std::size_t i = 300; i < commands.size(); ++i) machine.apply(at(i + 1), commands[i]);
-  ASSERT_NE(machine.digest(), then);
-  while (const auto piece = writer.next_piece()) ASSERT_TRUE(reader.take(*piece));
-  EXPECT_EQ(reader.finish()->digest(), then);
+  for (std::size_t i = 300; i < commands.size(); ++i) machine.apply(position(i + 1), commands[i]);
+  ASSERT_NE(machine.digest(), frozen_digest);
+  while (const auto chunk = writer.next_chunk()) ASSERT_TRUE(reader.add_chunk(*chunk));
+  EXPECT_EQ(reader.finish()->digest(), frozen_digest);
 }
 
 TEST(Snapshots, RestoreSparseResourceNumbers) {
   Machine machine;
-  machine.apply(at(1), Found{cell, incarnation});
+  machine.apply(position(1), Bootstrap{cluster_id, incarnation});
   std::vector<txn::Xid> finished;
   for (std::uint32_t i = 0; i < 50; ++i) {
-    machine.apply(at(2), decide_of(xid_of(i)));
-    if (i % 10 != 0) finished.push_back(xid_of(i));
+    machine.apply(position(2), make_decide(make_xid(i)));
+    if (i % 10 != 0) finished.push_back(make_xid(i));
   }
-  machine.apply(at(3), txn::Finish{1'000'000, finished});
-  machine.apply(at(4), txn::Advance{2'000'000, 0});
+  machine.apply(position(3), txn::Finish{1'000'000, finished});
+  machine.apply(position(4), txn::AdvanceTime{2'000'000, 0});
   ASSERT_EQ(machine.decisions().size(), 5u);
-  const auto restored = through_snapshot(machine);
+  const auto restored = restore_from_snapshot(machine);
   EXPECT_EQ(restored->decisions().resources().size(), 6u);
   EXPECT_EQ(restored->digest(), machine.digest());
 }
 
 TEST(Snapshots, RejectInvalidChunks) {
   Machine machine;
-  machine.apply(at(1), Found{cell, incarnation});
-  for (std::uint32_t i = 1; i < 50; ++i) machine.apply(at(i + 1), decide_of(xid_of(i)));
+  machine.apply(position(1), Bootstrap{cluster_id, incarnation});
+  for (std::uint32_t i = 1; i < 50; ++i) machine.apply(position(i + 1), make_decide(make_xid(i)));
   SnapshotWriter writer(machine.freeze());
-  const std::string head = *writer.next_piece();
-  const std::string decisions = *writer.next_piece();
+  const std::string header = *writer.next_chunk();
+  const std::string decisions = *writer.next_chunk();
 
-  EXPECT_FALSE(SnapshotReader({}).take(decisions)) << "before the header";
-  for (std::size_t size = 0; size < head.size(); ++size)
-    EXPECT_FALSE(SnapshotReader({}).take(head.substr(0, size)));
+  EXPECT_FALSE(SnapshotReader({}).add_chunk(decisions)) << "before the header";
+  for (std::size_t size = 0; size < header.size(); ++size)
+    EXPECT_FALSE(SnapshotReader({}).add_chunk(header.substr(0, size)));
   SnapshotReader reader({});
-  ASSERT_TRUE(reader.take(head));
-  EXPECT_FALSE(reader.take(head)) << "a second header";
-  EXPECT_FALSE(reader.take(decisions.substr(0, decisions.size() - 1)));
-  SnapshotReader again({});
-  ASSERT_TRUE(again.take(head));
-  ASSERT_TRUE(again.take(decisions));
-  EXPECT_FALSE(again.take(decisions)) << "the same decisions twice";
+  ASSERT_TRUE(reader.add_chunk(header));
+  EXPECT_FALSE(reader.add_chunk(header)) << "a second header";
+  EXPECT_FALSE(reader.add_chunk(decisions.substr(0, decisions.size() - 1)));
+  SnapshotReader second_reader({});
+  ASSERT_TRUE(second_reader.add_chunk(header));
+  ASSERT_TRUE(second_reader.add_chunk(decisions));
+  EXPECT_FALSE(second_reader.add_chunk(decisions)) << "the same decisions twice";
 }
 
 }  // namespace

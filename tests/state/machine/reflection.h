@@ -29,48 +29,48 @@ void visit_fields(auto& visit, std::string_view type, std::string_view names, au
   }
 
 VOW_REFLECT(txn::Preparation, branch, nonce)
-VOW_REFLECT(txn::NamedBranch, preparation, resource)
-VOW_REFLECT(txn::Decide, stamp_ms, xid, branches)
-VOW_REFLECT(txn::Finish, stamp_ms, xids)
-VOW_REFLECT(txn::Advance, stamp_ms, horizon_ms)
-VOW_REFLECT(txn::SetTime, stamp_ms)
-VOW_REFLECT(txn::Force, stamp_ms, xid, branch, committed, who, why)
-VOW_REFLECT(txn::Forced, branch, committed, at_ms, who, why)
-VOW_REFLECT(txn::DecidedBranch, preparation, resource, forced)
-VOW_REFLECT(txn::Decision, xid, decided_ms, branches, finished_nth)
-VOW_REFLECT(txn::CommittedBits::Chunk, incarnation, term, session, nth, last_deadline_ms, bits)
-VOW_REFLECT(txn::TimeReset, before, at_ms, horizon_ms)
-VOW_REFLECT(txn::Decisions::Head, cell, incarnations, grace_ms, horizon_ms, time_ms, finished_count,
-            resources, forced, resets)
-VOW_REFLECT(sagas::SagaId, xid, nth)
-VOW_REFLECT(sagas::Retry, attempts, first_pause_ms, longest_pause_ms)
-VOW_REFLECT(sagas::Step, name, call, compensate, input, after, is_pivot, retry)
+VOW_REFLECT(txn::ProposedBranch, preparation, resource)
+VOW_REFLECT(txn::Decide, timestamp_ms, xid, branches)
+VOW_REFLECT(txn::Finish, timestamp_ms, xids)
+VOW_REFLECT(txn::AdvanceTime, timestamp_ms, horizon_ms)
+VOW_REFLECT(txn::ResetTime, timestamp_ms)
+VOW_REFLECT(txn::ForceBranch, timestamp_ms, xid, branch, committed, operator_name, reason)
+VOW_REFLECT(txn::ForcedBranch, branch, committed, timestamp_ms, operator_name, reason)
+VOW_REFLECT(txn::DecidedBranch, preparation, resource_index, forced)
+VOW_REFLECT(txn::Decision, xid, decided_ms, branches, finish_order)
+VOW_REFLECT(txn::CommittedBits::Chunk, incarnation, term, session, index, max_deadline_ms, bits)
+VOW_REFLECT(txn::TimeReset, term, time_ms, previous_horizon_ms)
+VOW_REFLECT(txn::Decisions::Header, cluster_id, incarnations, grace_period_ms, horizon_ms, time_ms,
+            finished_count, resources, forced, time_resets)
+VOW_REFLECT(sagas::SagaId, xid, index)
+VOW_REFLECT(sagas::RetryPolicy, max_attempts, initial_backoff_ms, max_backoff_ms)
+VOW_REFLECT(sagas::Step, name, call, compensation, input, dependencies, pivot, retry_policy)
 VOW_REFLECT(sagas::Definition, name, input, steps, timeout_ms, owner)
-VOW_REFLECT(sagas::Reason, refused, text)
-VOW_REFLECT(sagas::Act, kind, step, output, undoes, who, why, at_ms)
-VOW_REFLECT(sagas::Task, step, compensates)
-VOW_REFLECT(sagas::Saga::Transaction, xid, undoes)
-VOW_REFLECT(sagas::Saga::Standing, state, output, by_hand, transaction)
-VOW_REFLECT(sagas::Begin, saga, definition, begun_ms)
-VOW_REFLECT(sagas::StepDone, saga, step, output, by_transaction)
-VOW_REFLECT(sagas::StepUndone, saga, step, was_done, by_transaction)
-VOW_REFLECT(sagas::StepDecided, saga, task, output, by)
-VOW_REFLECT(sagas::TurnBack, saga, why, judged_in)
-VOW_REFLECT(sagas::AddStep, saga, place, step)
-VOW_REFLECT(sagas::Complete, saga)
-VOW_REFLECT(sagas::Acted, saga, act)
-VOW_REFLECT(locks::Request, lease, number)
-VOW_REFLECT(locks::OpenLease, stamp_ms, ttl_ms, process)
-VOW_REFLECT(locks::EndLease, lease, expired_in)
-VOW_REFLECT(locks::Acquire, stamp_ms, request, name, shared, queues, holding, transaction, owner, note)
-VOW_REFLECT(locks::Release, request, by_leader)
-VOW_REFLECT(locks::Revoke, name, token, reason)
-VOW_REFLECT(locks::UsedNumbers::Range, first, last)
-VOW_REFLECT(locks::UsedNumbers, ranges)
-VOW_REFLECT(locks::Lease, id, ttl_ms, process, used)
+VOW_REFLECT(sagas::AbortReason, refused_step, message)
+VOW_REFLECT(sagas::AdminAction, kind, step, output, compensation, operator_name, reason, timestamp_ms)
+VOW_REFLECT(sagas::Task, step, compensation)
+VOW_REFLECT(sagas::Saga::StepTransaction, xid, compensation)
+VOW_REFLECT(sagas::Saga::StepStatus, state, output, manual, transaction)
+VOW_REFLECT(sagas::StartSaga, saga, definition, start_time_ms)
+VOW_REFLECT(sagas::CompleteStep, saga, step, output, transactional)
+VOW_REFLECT(sagas::CompensateStep, saga, step, was_completed, transactional)
+VOW_REFLECT(sagas::TransactionalStep, saga, task, output, xid)
+VOW_REFLECT(sagas::AbortSaga, saga, reason, leader_term)
+VOW_REFLECT(sagas::AddStep, saga, index, step)
+VOW_REFLECT(sagas::CloseSaga, saga)
+VOW_REFLECT(sagas::AdministerSaga, saga, action)
+VOW_REFLECT(locks::Request, lease_id, request_id)
+VOW_REFLECT(locks::OpenLease, timestamp_ms, ttl_ms, process)
+VOW_REFLECT(locks::EndLease, lease_id, expired_term)
+VOW_REFLECT(locks::AcquireLock, timestamp_ms, request, name, shared, wait, held_request_ids, xid, owner, note)
+VOW_REFLECT(locks::ReleaseLock, request, by_leader)
+VOW_REFLECT(locks::RevokeLock, name, token, reason)
+VOW_REFLECT(locks::SequenceSet::Range, first, last)
+VOW_REFLECT(locks::SequenceSet, ranges)
+VOW_REFLECT(locks::Lease, lease_id, ttl_ms, process, used_request_ids)
 VOW_REFLECT(MemberAddresses, peer, client, http, name)
-VOW_REFLECT(Describe, node, addresses)
-VOW_REFLECT(Found, cell, incarnation)
+VOW_REFLECT(UpdateMember, node_id, addresses)
+VOW_REFLECT(Bootstrap, cluster_id, incarnation)
 
 void reflect(auto& visit, Decide& decide) {
   visit_fields(visit, "Decide", "core, name, sagas, step", static_cast<txn::Decide&>(decide), decide.name,
@@ -78,18 +78,19 @@ void reflect(auto& visit, Decide& decide) {
 }
 
 void reflect(auto& visit, locks::Entry& entry) {
-  visit_fields(visit, "locks::Entry", "acquire, position, token, revocation_reason", static_cast<locks::Acquire&>(entry),
-               entry.place, entry.token, entry.revoked);
+  visit_fields(visit, "locks::Entry", "acquire, position, token, revocation_reason",
+               static_cast<locks::AcquireLock&>(entry), entry.position, entry.token, entry.revocation_reason);
 }
 
-void reflect(auto& visit, sagas::Sagas::Running& running) {
+void reflect(auto& visit, sagas::SagaTable::Entry& running) {
   const sagas::Saga& saga = running.saga;
   const auto visit_copies = [&](auto... copies) {
-    visit_fields(visit, "sagas::Saga", "id, definition, begun_ms, state, steps, abort_reason, actions, paused, open",
+    visit_fields(visit, "sagas::Saga",
+                 "id, definition, start_time_ms, state, steps, abort_reason, actions, paused, open",
                  copies...);
   };
-  visit_copies(running.id, saga.definition(), saga.begun_ms(), saga.state(), saga.steps(), saga.reason(),
-               saga.acts(), saga.is_paused(), saga.is_open());
+  visit_copies(running.id, saga.definition(), saga.start_time_ms(), saga.state(), saga.steps(),
+               saga.abort_reason(), saga.actions(), saga.is_paused(), saga.is_open());
 }
 
 // Prints values field by field, and tracks the fields that have taken more than one value.

@@ -24,8 +24,8 @@ std::multiset<std::string> print_state(Machine& machine, Printer& printer) {
   };
   add_table("decisions", state.decisions.decisions, [&](txn::Decision decision) {
     for (txn::DecidedBranch& branch : decision.branches) {
-      const std::string& name = machine.decisions().resources().name(branch.resource);
-      branch.resource = static_cast<txn::ResourceNumber>(std::hash<std::string>()(name));
+      const std::string& name = machine.decisions().resources().name(branch.resource_index);
+      branch.resource_index = static_cast<txn::ResourceNumber>(std::hash<std::string>()(name));
     }
     return decision;
   });
@@ -33,9 +33,9 @@ std::multiset<std::string> print_state(Machine& machine, Printer& printer) {
   add_table("sagas", state.sagas, std::identity());
   add_table("leases", state.locks.leases, std::identity());
   add_table("locks", state.locks.entries, std::identity());
-  std::erase(state.decisions.head.resources, "");
-  std::ranges::sort(state.decisions.head.resources);
-  lines.insert(printer.print(state.decisions.head));
+  std::erase(state.decisions.header.resources, "");
+  std::ranges::sort(state.decisions.header.resources);
+  lines.insert(printer.print(state.decisions.header));
   lines.insert(printer.field("members", state.members));
   lines.insert(printer.field("lock counter", state.locks.counter));
   return lines;
@@ -44,7 +44,7 @@ std::multiset<std::string> print_state(Machine& machine, Printer& printer) {
 std::unique_ptr<Machine> restore_from_snapshot(Machine& machine) {
   SnapshotWriter writer(machine.freeze());
   SnapshotReader reader({});
-  while (const auto chunk = writer.next_piece()) EXPECT_TRUE(reader.take(*chunk));
+  while (const auto chunk = writer.next_chunk()) EXPECT_TRUE(reader.add_chunk(*chunk));
   return reader.finish();
 }
 
@@ -70,7 +70,7 @@ TEST(RoundTrip, PreservesEveryFieldOfTheStateAndItsBehavior) {
   Printer printer;
   for (std::uint64_t seed = 1; seed <= 12; ++seed) {
     SCOPED_TRACE(seed);
-    Machine original({.grace_ms = 1'000 * seed});
+    Machine original({.grace_period_ms = 1'000 * seed});
     Generator generator(seed, &original);
     original.apply(generator.position(), generator.bootstrap());
     std::unique_ptr<Machine> restored = restore_from_snapshot(original);
@@ -78,7 +78,7 @@ TEST(RoundTrip, PreservesEveryFieldOfTheStateAndItsBehavior) {
       const Command command = generator.command();
       ASSERT_EQ(restored->apply(generator.position(), command),
                 original.apply(generator.position(), command));
-      ASSERT_EQ(restored->ended().has_value(), original.ended().has_value());
+      ASSERT_EQ(restored->finished_saga().has_value(), original.finished_saga().has_value());
       if (std::holds_alternative<locks::Record>(command)) {
         ASSERT_EQ(restored->lock_effect().kind, original.lock_effect().kind);
         ASSERT_EQ(restored->lock_effect().changed, original.lock_effect().changed);

@@ -14,18 +14,18 @@ namespace vow::sagas {
 
 // Runs the inputs and compares the output with the file. VOW_REWRITE_SCRIPTS=1 updates the file; review the
 // diff.
-inline void expect_as_written(const std::filesystem::path& file,
-                              const std::function<std::string(const std::string& line)>& outcome_of) {
+inline void expect_golden(const std::filesystem::path& file,
+                          const std::function<std::string(const std::string& line)>& run) {
   std::stringstream text;
   text << std::ifstream(file).rdbuf();
-  std::string now;
+  std::string actual;
   for (std::string line; std::getline(text, line);) {
     if (line.starts_with("  ")) continue;
-    now += line + "\n";
-    if (!line.empty() && !line.starts_with('#')) now += outcome_of(line);
+    actual += line + "\n";
+    if (!line.empty() && !line.starts_with('#')) actual += run(line);
   }
-  if (std::getenv("VOW_REWRITE_SCRIPTS") != nullptr) std::ofstream(file) << now;
-  EXPECT_EQ(text.str(), now) << file;
+  if (std::getenv("VOW_REWRITE_SCRIPTS") != nullptr) std::ofstream(file) << actual;
+  EXPECT_EQ(text.str(), actual) << file;
 }
 
 }  // namespace vow::sagas

@@ -14,11 +14,11 @@ namespace {
 
 const SagaId trip{};
 
-class Story {
+class ScriptRunner {
  public:
   // Executes a script line and returns its output.
-  std::string tell(const std::string& line) {
-    told_.clear();
+  std::string execute(const std::string& line) {
+    output_.clear();
     std::istringstream words(line);
     std::string first;
     words >> first;
@@ -28,26 +28,26 @@ class Story {
       begin(rest);
     } else if (first == "time") {
       now_ms_ += std::stoull(rest);
-      leader_->pass(now_ms_);
+      leader_->tick(now_ms_);
     } else if (line == "new leader") {
-      in_doubt_ = std::exchange(waiting_, {});
+      in_doubt_ = std::exchange(proposed_, {});
       term_ = term_.next();
-      take_over();
+      elect_leader();
     } else if (line == "old proposals arrive") {
-      waiting_ = std::exchange(in_doubt_, {});
+      proposed_ = std::exchange(in_doubt_, {});
     } else if (line == "the log stalls") {
-      log_stands_still_ = true;
+      log_stalled_ = true;
     } else if (line == "the log resumes") {
-      log_stands_still_ = false;
+      log_stalled_ = false;
     } else if (first == "ann") {
-      act(rest);
+      run_operator(rest);
     } else if (first == "owner") {
-      run(rest);
+      run_owner(rest);
     } else {
-      answer(first, rest);
+      report_result(first, rest);
     }
     settle();
-    return told_;
+    return output_;
   }
 
  private:
@@ -56,139 +56,141 @@ class Story {
     sagas_ = {};
     now_ms_ = 0;
     Definition definition{
-        .name = "trip", .input = {}, .steps = steps_of(steps), .timeout_ms = 60'000, .owner = owner};
-    for (Step& step : definition.steps) step.retry.attempts = 3;
-    for (const std::string& mistake : check(definition)) say(mistake);
-    (void)sagas_.apply(Begin{trip, std::move(definition), 0}, term_);
+        .name = "trip", .input = {}, .steps = parse_steps(steps), .timeout_ms = 60'000, .owner = owner};
+    for (Step& step : definition.steps) step.retry_policy.max_attempts = 3;
+    for (const std::string& error : validate(definition)) print(error);
+    (void)sagas_.apply(StartSaga{trip, std::move(definition), 0}, term_);
     in_doubt_.clear();
-    take_over();
+    elect_leader();
   }
-  void take_over() {
+  void elect_leader() {
     leader_.emplace(sagas_, term_, Random(1));
-    leader_->take_up(trip, now_ms_);
+    leader_->schedule(trip, now_ms_);
   }
   // Executes an action of a dynamic saga's owner: "begins", "adds hotel", "adds hotel again", "returns",
   // "throws".
-  void run(const std::string& what) {
-    std::istringstream words(what);
+  void run_owner(const std::string& text_line) {
+    std::istringstream words(text_line);
     std::string verb;
     std::string name;
     words >> verb >> name;
     if (verb == "begins") begin("", 1);
-    if (verb == "returns") waiting_.push_back(Complete{trip});
-    if (verb == "throws") leader_->give_up(trip, "no money");
+    if (verb == "returns") proposed_.push_back(CloseSaga{trip});
+    if (verb == "throws") leader_->request_abort(trip, "no money");
     if (verb != "adds") return;
-    Definition alone{.name = "trip", .input = {}, .steps = steps_of(name), .timeout_ms = 1, .owner = 0};
-    for (const std::string& mistake : check(alone)) say(mistake);
-    const std::size_t place = words >> verb ? place_of(steps(), name) : steps().size();
-    alone.steps[0].retry.attempts = 3;
-    waiting_.push_back(AddStep{trip, place, alone.steps[0]});
+    Definition single{.name = "trip", .input = {}, .steps = parse_steps(name), .timeout_ms = 1, .owner = 0};
+    for (const std::string& error : validate(single)) print(error);
+    const std::size_t index = words >> verb ? step_index(steps(), name) : steps().size();
+    single.steps[0].retry_policy.max_attempts = 3;
+    proposed_.push_back(AddStep{trip, index, single.steps[0]});
   }
   // Executes an action of the operator Ann, such as "pauses it" or "skips flight 7".
-  void act(const std::string& what) {
-    using Kind = Act::Kind;
-    std::istringstream words(what);
+  void run_operator(const std::string& text_line) {
+    using Kind = AdminAction::Kind;
+    std::istringstream words(text_line);
     std::string verb;
-    std::string of;
-    Act act{.kind = Kind::skip, .output = {}, .who = "ann", .why = "a strike"};
-    words >> verb >> of >> act.output;
-    if (verb == "skips") act.step = place_of(steps(), of);
-    if (verb == "pauses") act.kind = Kind::pause;
-    if (verb == "resumes") act.kind = Kind::resume;
-    if (verb == "aborts") act.kind = Kind::turn_back;
-    if (verb == "forces") act.kind = Kind::force;
-    act.output = act.kind == Kind::skip ? act.output : "";
+    std::string step_name;
+    AdminAction action{.kind = Kind::skip, .output = {}, .operator_name = "ann", .reason = "a strike"};
+    words >> verb >> step_name >> action.output;
+    if (verb == "skips") action.step = step_index(steps(), step_name);
+    if (verb == "pauses") action.kind = Kind::pause;
+    if (verb == "resumes") action.kind = Kind::resume;
+    if (verb == "aborts") action.kind = Kind::abort;
+    if (verb == "forces") action.kind = Kind::force;
+    action.output = action.kind == Kind::skip ? action.output : "";
     const Saga* const seen = sagas_.find(trip);
-    act.undoes = seen != nullptr && seen->state() == State::compensating;
-    waiting_.push_back(Acted{trip, std::move(act)});
+    action.compensation = seen != nullptr && seen->state() == State::compensating;
+    proposed_.push_back(AdministerSaga{trip, std::move(action)});
   }
   // Reports a result, such as "hotel completes 7" or "compensate hotel fails down".
-  void answer(std::string name, std::string rest) {
+  void report_result(std::string name, std::string rest) {
     Attempt attempt{.saga = trip, .task = {}};
     if (name == "compensate") {
-      attempt.task.compensates = true;
+      attempt.task.compensation = true;
       std::istringstream words(rest);
       words >> name;
       std::getline(words >> std::ws, rest);
     }
-    attempt.task.step = place_of(steps(), name);
+    attempt.task.step = step_index(steps(), name);
     if (const auto sent = attempts_.find(attempt.task); sent != attempts_.end()) attempt = sent->second;
     const auto space = rest.find(' ');
-    const std::string what = rest.substr(0, space);
+    const std::string verb = rest.substr(0, space);
     const std::string text = space == std::string::npos ? "" : rest.substr(space + 1);
-    const auto kind = what == "completes" ? Answer::Kind::done
-                      : what == "refuses" ? Answer::Kind::refused
-                      : what == "pending" ? Answer::Kind::not_yet
-                                          : Answer::Kind::error;
-    leader_->answered(attempt, {kind, text}, now_ms_);
-    const bool goes_on = kind == Answer::Kind::not_yet || kind == Answer::Kind::error;
-    if (const auto next = leader_->next_ms(); goes_on && next)
-      say(fmt::format("next timer in {} ms", *next - now_ms_));
+    const auto kind = verb == "completes" ? AttemptResult::Kind::completed
+                      : verb == "refuses" ? AttemptResult::Kind::refused
+                      : verb == "pending" ? AttemptResult::Kind::pending
+                                          : AttemptResult::Kind::error;
+    leader_->on_result(attempt, {kind, text}, now_ms_);
+    const bool will_retry = kind == AttemptResult::Kind::pending || kind == AttemptResult::Kind::error;
+    if (const auto next = leader_->next_ms(); will_retry && next)
+      print(fmt::format("next timer in {} ms", *next - now_ms_));
   }
 
   // Applies commands until the scheduler has no more output.
   void settle() {
     for (;;) {
       auto [attempts, records] = leader_->take_output();
-      for (const Attempt& each : attempts) {
-        attempts_.insert_or_assign(each.task, each);
-        say(fmt::format("{} {}, attempt {}", each.task.compensates ? "compensate" : "execute",
-                        steps()[each.task.step].name, each.nth));
+      for (const Attempt& entry : attempts) {
+        attempts_.insert_or_assign(entry.task, entry);
+        print(fmt::format("{} {}, attempt {}", entry.task.compensation ? "compensate" : "execute",
+                          steps()[entry.task.step].name, entry.number));
       }
-      waiting_.insert(waiting_.end(), records.begin(), records.end());
-      if (waiting_.empty() || log_stands_still_) break;
-      for (const Record& each : std::exchange(waiting_, {})) apply(each);
+      proposed_.insert(proposed_.end(), records.begin(), records.end());
+      if (proposed_.empty() || log_stalled_) break;
+      for (const Record& entry : std::exchange(proposed_, {})) apply(entry);
     }
   }
   void apply(const Record& record) {
-    say("record: " + text_of(record));
+    print("record: " + describe(record));
     const Saga* const before = sagas_.find(trip);
-    const State was = before == nullptr ? State::done : before->state();
-    const Sagas::Effect effect = sagas_.apply(record, term_);
-    if (!effect.changed) say("ignored");
-    const State is = effect.ended                   ? effect.ended->state()
-                     : sagas_.find(trip) == nullptr ? was
-                                                    : sagas_.find(trip)->state();
-    if (is != was) say(fmt::format("the saga is {}", name(is)));
+    const State old_state = before == nullptr ? State::completed : before->state();
+    const SagaTable::Effect effect = sagas_.apply(record, term_);
+    if (!effect.changed) print("ignored");
+    const State new_state = effect.finished                ? effect.finished->state()
+                            : sagas_.find(trip) == nullptr ? old_state
+                                                           : sagas_.find(trip)->state();
+    if (new_state != old_state) print(fmt::format("the saga is {}", name(new_state)));
     leader_->applied(record, now_ms_);
   }
-  [[nodiscard]] std::string text_of(const Record& record) const {
-    if (const auto* done = std::get_if<StepDone>(&record))
-      return fmt::format("{} completed{}{}", steps()[done->step].name, done->output.empty() ? "" : ": ",
-                         done->output);
-    if (const auto* undone = std::get_if<StepUndone>(&record))
-      return fmt::format("{} compensated", steps()[undone->step].name);
-    if (const auto* acted = std::get_if<Acted>(&record))
-      return fmt::format("{} by {}: {}", name(acted->act.kind), acted->act.who, acted->act.why);
+  [[nodiscard]] std::string describe(const Record& record) const {
+    if (const auto* completed = std::get_if<CompleteStep>(&record))
+      return fmt::format("{} completed{}{}", steps()[completed->step].name,
+                         completed->output.empty() ? "" : ": ", completed->output);
+    if (const auto* compensated = std::get_if<CompensateStep>(&record))
+      return fmt::format("{} compensated", steps()[compensated->step].name);
+    if (const auto* admin = std::get_if<AdministerSaga>(&record))
+      return fmt::format("{} by {}: {}", name(admin->action.kind), admin->action.operator_name,
+                         admin->action.reason);
     if (const auto* added = std::get_if<AddStep>(&record)) return added->step.name + " added";
-    if (std::holds_alternative<Complete>(record)) return "close";
-    const auto& why = std::get<TurnBack>(record).why;
-    return "abort: " + (why.refused ? steps()[*why.refused].name + " refused: " : "") + why.text;
+    if (std::holds_alternative<CloseSaga>(record)) return "close";
+    const auto& reason = std::get<AbortSaga>(record).reason;
+    return "abort: " + (reason.refused_step ? steps()[*reason.refused_step].name + " refused: " : "") +
+           reason.message;
   }
   [[nodiscard]] const std::vector<Step>& steps() const {
-    if (const Saga* const saga = sagas_.find(trip)) last_ = saga->definition().steps;
-    return last_;
+    if (const Saga* const saga = sagas_.find(trip)) last_steps_ = saga->definition().steps;
+    return last_steps_;
   }
-  void say(const std::string& what) { told_ += "  " + what + "\n"; }
+  void print(const std::string& text_line) { output_ += "  " + text_line + "\n"; }
 
-  Sagas sagas_;
-  std::optional<Attempts> leader_;
+  SagaTable sagas_;
+  std::optional<StepScheduler> leader_;
   std::uint64_t now_ms_ = 0;
   std::map<Task, Attempt> attempts_;  // the latest for each task
   Term term_{1};
-  std::vector<Record> waiting_;
+  std::vector<Record> proposed_;
   std::vector<Record> in_doubt_;  // proposed by an earlier leader
-  bool log_stands_still_ = false;
-  mutable std::vector<Step> last_;
-  std::string told_;
+  bool log_stalled_ = false;
+  mutable std::vector<Step> last_steps_;
+  std::string output_;
 };
 
 TEST(Histories, MatchGoldenFiles) {
-  const std::filesystem::path folder = "tests/state/saga/histories";
+  const std::filesystem::path directory = "tests/state/saga/histories";
   int seen = 0;
-  for (const auto& file : std::filesystem::directory_iterator(folder)) {
-    Story story;
-    expect_as_written(file.path(), [&](const std::string& line) { return story.tell(line); });
+  for (const auto& file : std::filesystem::directory_iterator(directory)) {
+    ScriptRunner runner;
+    expect_golden(file.path(), [&](const std::string& line) { return runner.execute(line); });
     ++seen;
   }
   EXPECT_GT(seen, 0);

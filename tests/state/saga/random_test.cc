@@ -26,88 +26,89 @@ class Participants {
   explicit Participants(Random random) : random_(random) {}
 
   void begin(const SagaId& saga, const Definition& definition) { definitions_.emplace(saga, definition); }
-  void begin_anew(const SagaId& saga, const std::vector<Step>& steps) { definitions_.at(saga).steps = steps; }
-  [[nodiscard]] const std::string& calls(const Attempt& attempt) const {
+  void set_steps(const SagaId& saga, const std::vector<Step>& steps) { definitions_.at(saga).steps = steps; }
+  [[nodiscard]] const std::string& step_call(const Attempt& attempt) const {
     return definitions_.at(attempt.saga).steps[attempt.task.step].call;
   }
   // Handles an attempt. The result may be lost.
-  Answer act(const Attempt& attempt, bool is_calm) {
-    return attempt.task.compensates ? undo(attempt, is_calm) : attempt_step(attempt, is_calm);
+  AttemptResult handle(const Attempt& attempt, bool faults_stopped) {
+    return attempt.task.compensation ? compensate(attempt, faults_stopped)
+                                     : attempt_step(attempt, faults_stopped);
   }
   // Applies a transaction that all of its databases have committed.
-  void carry_out(const StepDecided& decided) {
+  void commit(const TransactionalStep& decided) {
     const auto& steps = definitions_.at(decided.saga).steps;
     const std::size_t step = decided.task.step;
     Row& row = rows_[{decided.saga, step}];
-    const Row before = decided.task.compensates ? Row::done : Row::none;
+    const Row before = decided.task.compensation ? Row::completed : Row::none;
     if (row != before)
       throw Violation(fmt::format("{} is {} twice, or too late", steps[step].name,
-                                  decided.task.compensates ? "compensated" : "executed"));
-    decided.task.compensates ? check_undoing(decided.saga, step) : check_doing(decided.saga, step);
-    row = decided.task.compensates ? Row::undone : Row::done;
+                                  decided.task.compensation ? "compensated" : "executed"));
+    decided.task.compensation ? check_compensation(decided.saga, step) : check_execution(decided.saga, step);
+    row = decided.task.compensation ? Row::compensated : Row::completed;
   }
   // Checks the effects of a finished saga.
   void check_end(const SagaId& saga, State end) const {
     const auto& steps = definitions_.at(saga).steps;
     for (std::size_t i = 0; i < steps.size(); ++i) {
-      const bool is_wanted = end == State::done;
+      const bool is_expected = end == State::completed;
       if (has_no_effect_.contains({saga, i})) continue;
-      const bool is_there = has_effect(saga, i);
-      if (is_there != is_wanted)
+      const bool is_present = has_effect(saga, i);
+      if (is_present != is_expected)
         throw Violation(fmt::format("the saga is {}, and the effect of {} is {}", name(end), steps[i].name,
-                                    is_there ? "present" : "missing"));
+                                    is_present ? "present" : "missing"));
     }
   }
 
  private:
-  enum class Row { none, done, refused, undone };
+  enum class Row { none, completed, refused, compensated };
 
   [[nodiscard]] bool has_effect(const SagaId& saga, std::size_t step) const {
-    const auto at = rows_.find({saga, step});
-    return at != rows_.end() && at->second == Row::done;
+    const auto it = rows_.find({saga, step});
+    return it != rows_.end() && it->second == Row::completed;
   }
-  Answer attempt_step(const Attempt& attempt, bool is_calm) {
+  AttemptResult attempt_step(const Attempt& attempt, bool faults_stopped) {
     Row& row = rows_[{attempt.saga, attempt.task.step}];
-    if (row == Row::done) return {Answer::Kind::done, "again"};
-    if (row != Row::none) return {Answer::Kind::refused, "already refused or compensated"};
-    const std::uint64_t what = is_calm ? 9 : random_.below(12);
-    if (what == 0) return {Answer::Kind::not_yet, ""};
-    if (what <= 2) return {Answer::Kind::error, "the database is down"};
-    if (what <= 4) {
+    if (row == Row::completed) return {AttemptResult::Kind::completed, "again"};
+    if (row != Row::none) return {AttemptResult::Kind::refused, "already refused or compensated"};
+    const std::uint64_t roll = faults_stopped ? 9 : random_.below(12);
+    if (roll == 0) return {AttemptResult::Kind::pending, ""};
+    if (roll <= 2) return {AttemptResult::Kind::error, "the database is down"};
+    if (roll <= 4) {
       if (attempt.may_refuse) row = Row::refused;
-      return {Answer::Kind::refused, "sold out"};
+      return {AttemptResult::Kind::refused, "sold out"};
     }
-    check_doing(attempt.saga, attempt.task.step);
-    row = Row::done;
+    check_execution(attempt.saga, attempt.task.step);
+    row = Row::completed;
     // The step took effect, but the response may be an error.
-    return what == 5 ? Answer{Answer::Kind::error, "the connection was lost"}
-                     : Answer{Answer::Kind::done, "first"};
+    return roll == 5 ? AttemptResult{AttemptResult::Kind::error, "the connection was lost"}
+                     : AttemptResult{AttemptResult::Kind::completed, "first"};
   }
   // A step without effect may run late, because nothing waits for it.
-  void check_doing(const SagaId& saga, std::size_t nth) {
+  void check_execution(const SagaId& saga, std::size_t index) {
     const auto& steps = definitions_.at(saga).steps;
-    if (steps[nth].compensate && steps[nth].compensate->empty()) {
-      has_no_effect_.insert({saga, nth});
+    if (steps[index].compensation && steps[index].compensation->empty()) {
+      has_no_effect_.insert({saga, index});
       return;
     }
-    for (const std::size_t before : steps[nth].after) {
+    for (const std::size_t before : steps[index].dependencies) {
       if (!has_effect(saga, before))
-        throw Violation(fmt::format("{} is executed before {}", steps[nth].name, steps[before].name));
+        throw Violation(fmt::format("{} is executed before {}", steps[index].name, steps[before].name));
     }
   }
-  Answer undo(const Attempt& attempt, bool is_calm) {
-    if (!is_calm && random_.chance(0.3)) return {Answer::Kind::error, "the database is down"};
-    check_undoing(attempt.saga, attempt.task.step);
-    rows_[{attempt.saga, attempt.task.step}] = Row::undone;
-    return {Answer::Kind::done, ""};
+  AttemptResult compensate(const Attempt& attempt, bool faults_stopped) {
+    if (!faults_stopped && random_.chance(0.3)) return {AttemptResult::Kind::error, "the database is down"};
+    check_compensation(attempt.saga, attempt.task.step);
+    rows_[{attempt.saga, attempt.task.step}] = Row::compensated;
+    return {AttemptResult::Kind::completed, ""};
   }
-  void check_undoing(const SagaId& saga, std::size_t nth) const {
+  void check_compensation(const SagaId& saga, std::size_t index) const {
     const auto& steps = definitions_.at(saga).steps;
-    if (!steps[nth].compensate)
-      throw Violation(steps[nth].name + " is compensated but does not precede the pivot");
+    if (!steps[index].compensation)
+      throw Violation(steps[index].name + " is compensated but does not precede the pivot");
     for (std::size_t i = 0; i < steps.size(); ++i) {
-      if (is_before(steps, nth, i) && has_effect(saga, i) && !steps[i].compensate.value_or("").empty())
-        throw Violation(fmt::format("{} is compensated before {}", steps[nth].name, steps[i].name));
+      if (is_before(steps, index, i) && has_effect(saga, i) && !steps[i].compensation.value_or("").empty())
+        throw Violation(fmt::format("{} is compensated before {}", steps[index].name, steps[i].name));
     }
   }
 
@@ -126,27 +127,28 @@ class World {
 
  public:
   explicit World(std::uint64_t seed) : random_(seed), participants_(random_.fork()) {
-    for (std::uint32_t i = 0; i < 3; ++i) begin({.xid = {}, .nth = i});
-    take_over();
+    for (std::uint32_t i = 0; i < 3; ++i) begin({.xid = {}, .index = i});
+    elect_leader();
   }
   void run() {
-    for (std::uint64_t left = random_.below(300); left > 0 && sagas_.size() > 0; --left) step();
+    for (std::uint64_t remaining = random_.below(300); remaining > 0 && sagas_.size() > 0; --remaining)
+      step();
     // Every saga must finish once the faults stop.
-    is_calm_ = true;
+    faults_stopped_ = true;
     for (int i = 0; i < 3'000 && sagas_.size() > 0; ++i) step();
     if (sagas_.size() > 0) throw Violation("a saga did not finish");
     // Late calls must have no effect.
-    for (const Call& each : calls_) {
-      if (!is_transaction(each.attempt)) (void)participants_.act(each.attempt, true);
+    for (const Call& entry : calls_) {
+      if (!is_transaction(entry.attempt)) (void)participants_.handle(entry.attempt, true);
     }
     while (!committed_.empty()) confirm(committed_.begin()->first);
-    for (const auto& [saga, state] : ends_) participants_.check_end(saga, state);
+    for (const auto& [saga, state] : final_states_) participants_.check_end(saga, state);
   }
 
  private:
   static constexpr const char* transaction = "any/transaction";
   [[nodiscard]] bool is_transaction(const Attempt& attempt) const {
-    return participants_.calls(attempt) == transaction;
+    return participants_.step_call(attempt) == transaction;
   }
   void begin(const SagaId& id) {
     Definition definition{.name = "random", .input = {}, .steps = {}};
@@ -156,61 +158,61 @@ class World {
       Step step;
       step.name = fmt::format("s{}", i);
       step.call = random_.chance(0.3) ? transaction : "any/step";
-      step.is_pivot = i == pivot;
-      if (i < pivot || pivot >= count) step.compensate = random_.chance(0.1) ? "" : step.call;
-      step.retry = {.attempts = 3, .first_pause_ms = 10, .longest_pause_ms = 100};
+      step.pivot = i == pivot;
+      if (i < pivot || pivot >= count) step.compensation = random_.chance(0.1) ? "" : step.call;
+      step.retry_policy = {.max_attempts = 3, .initial_backoff_ms = 10, .max_backoff_ms = 100};
       if (i == pivot) {
-        for (std::size_t k = 0; k < i; ++k) step.after.push_back(k);
+        for (std::size_t k = 0; k < i; ++k) step.dependencies.push_back(k);
       } else {
         const std::size_t first = pivot < i ? pivot : 0;
         for (std::size_t k = first; k < i; ++k) {
-          if (random_.chance(0.5) || (k == pivot && pivot < i)) step.after.push_back(k);
+          if (random_.chance(0.5) || (k == pivot && pivot < i)) step.dependencies.push_back(k);
         }
       }
       definition.steps.push_back(std::move(step));
     }
-    const auto mistakes = check(definition);
-    if (!mistakes.empty()) throw std::logic_error(mistakes[0]);
+    const auto errors = validate(definition);
+    if (!errors.empty()) throw std::logic_error(errors[0]);
     participants_.begin(id, definition);
     definition.timeout_ms = random_.between(50, 2'000);
     // A dynamic saga, whose owner adds the steps sequentially.
     if (random_.chance(0.3)) {
       definition.owner = 1;
-      std::vector<Step>& steps = programs_[id] = std::exchange(definition.steps, {});
+      std::vector<Step>& steps = owners_[id] = std::exchange(definition.steps, {});
       const auto last =
-          std::find_if(steps.begin(), steps.end(), [](const Step& each) { return each.is_pivot; });
+          std::find_if(steps.begin(), steps.end(), [](const Step& entry) { return entry.pivot; });
       if (last != steps.end()) steps.erase(last + 1, steps.end());
       for (std::size_t i = 0; i < steps.size(); ++i)
-        steps[i].after = i == 0 ? std::vector<std::size_t>() : std::vector<std::size_t>{i - 1};
-      participants_.begin_anew(id, steps);
+        steps[i].dependencies = i == 0 ? std::vector<std::size_t>() : std::vector<std::size_t>{i - 1};
+      participants_.set_steps(id, steps);
     }
-    (void)sagas_.apply(Begin{id, std::move(definition), 0}, term_);
+    (void)sagas_.apply(StartSaga{id, std::move(definition), 0}, term_);
   }
-  void take_over() {
+  void elect_leader() {
     term_ = term_.next();
     leader_.emplace(sagas_, term_, random_.fork());
     for (std::size_t slot = 0; slot < sagas_.slots(); ++slot) {
-      if (const auto* const running = sagas_.at(slot)) leader_->take_up(running->id, now_ms_);
+      if (const auto* const running = sagas_.at(slot)) leader_->schedule(running->id, now_ms_);
     }
   }
 
   void step() {
     auto [attempts, records] = leader_->take_output();
-    for (const Attempt& each : attempts) calls_.push_back({each, term_, is_transaction(each)});
+    for (const Attempt& entry : attempts) calls_.push_back({entry, term_, is_transaction(entry)});
     log_.insert(log_.end(), records.begin(), records.end());
-    go_on_with_program();
-    switch (random_.below(is_calm_ ? 6 : 8)) {
+    step_owner();
+    switch (random_.below(faults_stopped_ ? 6 : 8)) {
       case 0:
       case 1:
         return deliver_call();
       case 2:
       case 3:
-        return deliver_answer();
+        return deliver_result();
       case 4:
         return apply_next();
       case 5:
         now_ms_ += random_.below(100);
-        return leader_->pass(now_ms_);
+        return leader_->tick(now_ms_);
       case 6:
         if (random_.chance(0.7)) return;
         // Some of the leader's proposals survive it. A command may also be duplicated much later.
@@ -218,118 +220,123 @@ class World {
         old_.insert(old_.end(), log_.begin(), log_.end());
         log_.clear();
         if (!old_.empty() && random_.chance(0.5)) log_.push_back(old_[random_.below(old_.size())]);
-        return take_over();
+        return elect_leader();
       default:
         // The call is lost, and times out.
-        if (calls_.empty() || calls_.front().attempt.awaits) return;
-        answers_.push_back(
-            {{calls_.front().attempt, {Answer::Kind::error, "timed out"}}, calls_.front().term});
+        if (calls_.empty() || calls_.front().attempt.awaited_xid) return;
+        results_.push_back(
+            {{calls_.front().attempt, {AttemptResult::Kind::error, "timed out"}}, calls_.front().term});
         calls_.erase(calls_.begin());
     }
   }
   // An owner adds its next step, repeats the last one, closes the saga or fails.
-  void go_on_with_program() {
-    if (programs_.empty() || !random_.chance(0.08)) return;
-    auto at = programs_.begin();
-    std::advance(at, random_.below(programs_.size()));
-    const auto& [id, steps] = *at;
+  void step_owner() {
+    if (owners_.empty() || !random_.chance(0.08)) return;
+    auto it = owners_.begin();
+    std::advance(it, random_.below(owners_.size()));
+    const auto& [id, steps] = *it;
     const Saga* const saga = sagas_.find(id);
     if (saga == nullptr) return;
-    const std::size_t place = saga->steps().size();
-    if (!is_calm_ && random_.chance(0.05)) return leader_->give_up(id, "the owner threw an exception");
-    if (place > 0 && random_.chance(0.2)) log_.push_back(AddStep{id, place - 1, steps.at(place - 1)});
-    log_.push_back(place < steps.size() ? Record(AddStep{id, place, steps[place]}) : Record(Complete{id}));
+    const std::size_t index = saga->steps().size();
+    if (!faults_stopped_ && random_.chance(0.05))
+      return leader_->request_abort(id, "the owner threw an exception");
+    if (index > 0 && random_.chance(0.2)) log_.push_back(AddStep{id, index - 1, steps.at(index - 1)});
+    log_.push_back(index < steps.size() ? Record(AddStep{id, index, steps[index]}) : Record(CloseSaga{id}));
   }
-  template <class Each>
-  Each take_any(std::vector<Each>& from) {
-    const auto at = from.begin() + static_cast<std::ptrdiff_t>(random_.below(from.size()));
-    Each one = *at;
-    const bool comes_again = !is_calm_ && random_.chance(0.1);
-    if (!comes_again) from.erase(at);
-    return one;
+  template <class T>
+  T take_any(std::vector<T>& from) {
+    const auto it = from.begin() + static_cast<std::ptrdiff_t>(random_.below(from.size()));
+    T item = *it;
+    const bool duplicate = !faults_stopped_ && random_.chance(0.1);
+    if (!duplicate) from.erase(it);
+    return item;
   }
   void deliver_call() {
     if (calls_.empty()) return;
     const Call call = take_any(calls_);
-    answers_.push_back(
-        {{call.attempt, call.is_transaction ? transact(call) : participants_.act(call.attempt, is_calm_)},
+    results_.push_back(
+        {{call.attempt,
+          call.is_transaction ? transact(call) : participants_.handle(call.attempt, faults_stopped_)},
          call.term});
   }
   // The participant runs the step as a transaction. Only the log determines whether it commits.
-  Answer transact(const Call& call) {
-    if (call.attempt.awaits) {
-      confirm(*call.attempt.awaits);
-      return {Answer::Kind::done, "committed"};
+  AttemptResult transact(const Call& call) {
+    if (call.attempt.awaited_xid) {
+      confirm(*call.attempt.awaited_xid);
+      return {AttemptResult::Kind::completed, "committed"};
     }
-    if (call.attempt.task.compensates && !call.attempt.was_done) return {Answer::Kind::done, ""};
-    const std::uint64_t what = is_calm_ ? 9 : random_.below(10);
-    if (what == 0) return {Answer::Kind::error, "the database is down"};
-    if (what == 1) return {Answer::Kind::refused, "sold out"};
-    const txn::Xid by{.term = static_cast<std::uint32_t>(term_.value()), .sequence = ++last_transaction_};
-    log_.push_back(StepDecided{call.attempt.saga, call.attempt.task, "committed", by});
-    return {Answer::Kind::error, "timed out"};
+    if (call.attempt.task.compensation && !call.attempt.was_completed)
+      return {AttemptResult::Kind::completed, ""};
+    const std::uint64_t roll = faults_stopped_ ? 9 : random_.below(10);
+    if (roll == 0) return {AttemptResult::Kind::error, "the database is down"};
+    if (roll == 1) return {AttemptResult::Kind::refused, "sold out"};
+    const txn::Xid xid{.term = static_cast<std::uint32_t>(term_.value()), .sequence = ++last_transaction_};
+    log_.push_back(TransactionalStep{call.attempt.saga, call.attempt.task, "committed", xid});
+    return {AttemptResult::Kind::error, "timed out"};
   }
   void confirm(const txn::Xid& xid) {
     const auto done = committed_.extract(xid);
-    if (!done.empty()) participants_.carry_out(done.mapped());
+    if (!done.empty()) participants_.commit(done.mapped());
   }
   // Mirrors the state machine: only a transaction's first decision applies, and only in its own term.
-  [[nodiscard]] bool is_first(const StepDecided& decided) {
-    return decided.by.term == term_.value() && decided_.insert(decided.by).second;
+  [[nodiscard]] bool is_first(const TransactionalStep& decided) {
+    return decided.xid.term == term_.value() && decided_.insert(decided.xid).second;
   }
   // Every call gets a result, if only a timeout.
-  void deliver_answer() {
-    if (answers_.empty()) return;
-    auto [answer, term] = take_any(answers_);
+  void deliver_result() {
+    if (results_.empty()) return;
+    auto [result, term] = take_any(results_);
     // A later leader may receive the result of an earlier leader's call.
-    if (term != term_ && (answer.first.awaits || answer.second.kind != Answer::Kind::done)) return;
-    if (!is_calm_ && !answer.first.awaits && random_.chance(0.1))
-      answer.second = {Answer::Kind::error, "timed out"};
-    leader_->answered(answer.first, answer.second, now_ms_);
+    if (term != term_ && (result.first.awaited_xid || result.second.kind != AttemptResult::Kind::completed))
+      return;
+    if (!faults_stopped_ && !result.first.awaited_xid && random_.chance(0.1))
+      result.second = {AttemptResult::Kind::error, "timed out"};
+    leader_->on_result(result.first, result.second, now_ms_);
   }
   void apply_next() {
     if (log_.empty()) return;
     const Record record = log_.front();
     log_.pop_front();
     old_.push_back(record);
-    const auto* const decided = std::get_if<StepDecided>(&record);
+    const auto* const decided = std::get_if<TransactionalStep>(&record);
     if (decided != nullptr && !is_first(*decided)) return;
-    const Sagas::Effect effect = sagas_.apply(record, term_);
-    if (decided != nullptr && (effect.changed || VOW_INJECTED_BUG(commits_a_step_twice)))
-      committed_.emplace(decided->by, *decided);
-    if (const auto program = programs_.find(effect.saga); program != programs_.end()) {
+    const SagaTable::Effect effect = sagas_.apply(record, term_);
+    if (decided != nullptr && (effect.changed || VOW_INJECTED_BUG(saga_step_committed_twice)))
+      committed_.emplace(decided->xid, *decided);
+    if (const auto owner = owners_.find(effect.saga); owner != owners_.end()) {
       const Saga* const saga = sagas_.find(effect.saga);
-      if (saga != nullptr && saga->steps().size() > program->second.size())
+      if (saga != nullptr && saga->steps().size() > owner->second.size())
         throw Violation("a step was added twice");
     }
-    const auto* const turn = std::get_if<TurnBack>(&record);
-    if (effect.changed && turn != nullptr && turn->judged_in && turn->judged_in != term_)
+    const auto* const abort_command = std::get_if<AbortSaga>(&record);
+    if (effect.changed && abort_command != nullptr && abort_command->leader_term &&
+        abort_command->leader_term != term_)
       throw Violation("an abort from an earlier term took effect");
-    if (effect.ended) ends_.emplace_back(effect.saga, effect.ended->state());
-    if (effect.ended) participants_.check_end(effect.saga, effect.ended->state());
+    if (effect.finished) final_states_.emplace_back(effect.saga, effect.finished->state());
+    if (effect.finished) participants_.check_end(effect.saga, effect.finished->state());
     leader_->applied(record, now_ms_);
   }
 
   Random random_;
   Participants participants_;
-  Sagas sagas_;
-  std::optional<Attempts> leader_;
-  std::map<SagaId, std::vector<Step>> programs_;  // the steps that each owner will add
+  SagaTable sagas_;
+  std::optional<StepScheduler> leader_;
+  std::map<SagaId, std::vector<Step>> owners_;  // the steps that each owner will add
   Term term_{0};
   std::uint64_t now_ms_ = 0;
-  bool is_calm_ = false;
+  bool faults_stopped_ = false;
   std::vector<Call> calls_;
-  std::vector<std::pair<std::pair<Attempt, Answer>, Term>> answers_;  // with the leader's term
-  std::map<txn::Xid, StepDecided> committed_;  // transactions whose databases have not confirmed
+  std::vector<std::pair<std::pair<Attempt, AttemptResult>, Term>> results_;  // with the leader's term
+  std::map<txn::Xid, TransactionalStep> committed_;  // transactions whose databases have not confirmed
   std::set<txn::Xid> decided_;
   std::uint32_t last_transaction_ = 0;
   std::deque<Record> log_;  // proposed
-  std::vector<std::pair<SagaId, State>> ends_;
+  std::vector<std::pair<SagaId, State>> final_states_;
   std::vector<Record> old_;  // applied, or lost with their leader
 };
 
 // Returns the violation that the seed produces, or an empty string.
-std::string violation_of(std::uint64_t seed) {
+std::string find_violation(std::uint64_t seed) {
   try {
     World(seed).run();
     return {};
@@ -339,27 +346,27 @@ std::string violation_of(std::uint64_t seed) {
 }
 
 TEST(RandomSagas, PreserveGuarantees) {
-  for (std::uint64_t seed = 1; seed <= 1'500; ++seed) ASSERT_EQ(violation_of(seed), "") << "seed " << seed;
+  for (std::uint64_t seed = 1; seed <= 1'500; ++seed) ASSERT_EQ(find_violation(seed), "") << "seed " << seed;
 }
 
-class PlantedInSagas : public ::testing::TestWithParam<const char*> {};
+class SagaInjectedBugs : public ::testing::TestWithParam<const char*> {};
 
-TEST_P(PlantedInSagas, IsDetected) {
+TEST_P(SagaInjectedBugs, IsDetected) {
   bugs::active = GetParam();
   std::string found;
-  for (std::uint64_t seed = 1; seed <= 1'500 && found.empty(); ++seed) found = violation_of(seed);
+  for (std::uint64_t seed = 1; seed <= 1'500 && found.empty(); ++seed) found = find_violation(seed);
   bugs::active = nullptr;
   EXPECT_NE(found, "");
 }
 
-INSTANTIATE_TEST_SUITE_P(Bugs, PlantedInSagas,
-                         ::testing::Values("commits_a_step_twice", "saga_adds_a_step_twice",
-                                           "saga_does_not_wait_for_steps", "saga_believes_an_earlier_leader",
-                                           "saga_ends_in_doubt", "saga_forgets_steps_at_work",
-                                           "saga_gives_up_undoing", "saga_never_asks_again",
-                                           "saga_takes_an_error_for_a_refusal", "saga_turns_back_after_pivot",
-                                           "saga_undoes_in_any_order",
-                                           "saga_waits_for_ever_after_a_late_deadline"),
+INSTANTIATE_TEST_SUITE_P(Bugs, SagaInjectedBugs,
+                         ::testing::Values("saga_step_committed_twice", "saga_step_added_twice",
+                                           "saga_ignores_dependencies", "saga_accepts_stale_abort",
+                                           "saga_ends_in_doubt", "saga_skips_running_steps",
+                                           "saga_abandons_compensation", "saga_never_retries_pending",
+                                           "saga_treats_error_as_refusal", "saga_aborts_after_pivot",
+                                           "saga_compensates_out_of_order",
+                                           "saga_stalls_after_late_deadline"),
                          [](const auto& bug) { return std::string(bug.param); });
 
 }  // namespace

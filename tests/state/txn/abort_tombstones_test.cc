@@ -9,198 +9,201 @@ namespace {
 using namespace test;
 using ::testing::SizeIs;
 
-class AnUnconfirmedRollback : public ::testing::Test {
+class UnconfirmedRollbackTest : public ::testing::Test {
  protected:
-  AnUnconfirmedRollback() {
+  UnconfirmedRollbackTest() {
     (void)leader.vote(prep("a"));
     (void)leader.enlist("b", 11);
     (void)leader.rollback();
     (void)leader.output();
   }
   // Sweeps the whole table.
-  void look_round(std::uint64_t now_ms) {
-    leader.time_is(now_ms);
+  void sweep(std::uint64_t now_ms) {
+    leader.advance_to(now_ms);
     for (int calls = 0; calls < 100; ++calls)
-      leader.table.look_round(
+      leader.table.sweep(
           now_ms, [&](const OpenBranch& branch) { return branch.preparation.branch.view() == served; });
   }
   Leader leader;
-  static constexpr std::uint64_t given_up_ms = deadline_ms + 60'000;
+  static constexpr std::uint64_t drop_time_ms = deadline_ms + 60'000;
   std::string served;
 };
 
-TEST_F(AnUnconfirmedRollback, DroppedOneMinuteAfterDeadlineIfUnserved) {
-  look_round(given_up_ms - 1);
+TEST_F(UnconfirmedRollbackTest, DroppedOneMinuteAfterDeadlineIfUnserved) {
+  sweep(drop_time_ms - 1);
   EXPECT_EQ(leader.state(), "rolling_back");
-  look_round(given_up_ms);
+  sweep(drop_time_ms);
   EXPECT_EQ(leader.state(), "unseen");
   const auto settled = leader.output().settled;
   ASSERT_THAT(settled, SizeIs(1));
   EXPECT_TRUE(settled[0].finished);
-  EXPECT_EQ(settled[0].answer, rolled_back(Reason::asked, 2)) << "the branches remain unfinished";
-  EXPECT_EQ(leader.outcome(prep("a")), rolled_back(Reason::past_deadline)) << "a late query still gets the outcome";
+  EXPECT_EQ(settled[0].response, rolled_back(Reason::requested, 2)) << "the branches remain unfinished";
+  EXPECT_EQ(leader.outcome(prep("a")), rolled_back(Reason::deadline_exceeded))
+      << "a late query still gets the outcome";
 }
 
-TEST_F(AnUnconfirmedRollback, KeptWhileAnyBranchIsServed) {
+TEST_F(UnconfirmedRollbackTest, KeptWhileAnyBranchIsServed) {
   served = "b";
-  look_round(given_up_ms + 1'000 * hour_ms);
+  sweep(drop_time_ms + 1'000 * hour_ms);
   EXPECT_EQ(leader.state(), "rolling_back");
   leader.table.confirm(leader.xid, {branch("b"), Nonce()}, Action::rollback);
-  look_round(given_up_ms + 1'000 * hour_ms);
+  sweep(drop_time_ms + 1'000 * hour_ms);
   EXPECT_EQ(leader.state(), "unseen");
 }
 
 constexpr std::uint32_t day_s = 24 * 3600;
 
-class ASessionWithTooManyMarks : public ::testing::Test {
+class AbortWatermarkTest : public ::testing::Test {
  protected:
-  static constexpr std::size_t marks_max = 100;
-  ASessionWithTooManyMarks() : leader({.marks_max = marks_max}) {}
+  static constexpr std::size_t max_tombstones = 100;
+  AbortWatermarkTest() : leader({.max_tombstones = max_tombstones}) {}
 
-  static Xid made_up(std::uint32_t sequence, std::uint64_t begun_ms, std::uint32_t session = 1) {
-    Xid xid = xid_of(1'000 + sequence);
-    xid.begin_ms = begun_ms;
+  static Xid fabricated_xid(std::uint32_t sequence, std::uint64_t start_time_ms, std::uint32_t session = 1) {
+    Xid xid = make_xid(1'000 + sequence);
+    xid.begin_ms = start_time_ms;
     xid.timeout_s = day_s;
     xid.session = session;
     return xid;
   }
   // Fills more than half of the tombstone capacity.
-  void roll_back_many(std::uint32_t count = marks_max / 2 + 1) {
+  void roll_back_many(std::uint32_t count = max_tombstones / 2 + 1) {
     for (std::uint32_t i = 0; i < count; ++i)
-      ASSERT_EQ(leader.table.rollback(made_up(i, begin_ms), leader.now_ms).verdict, Verdict::rolled_back);
-    leader.time_is(leader.now_ms);
+      ASSERT_EQ(leader.table.rollback(fabricated_xid(i, begin_ms), leader.now_ms).verdict,
+                Verdict::rolled_back);
+    leader.advance_to(leader.now_ms);
   }
-  void look_round() {
+  void sweep() {
     for (int calls = 0; calls < 100; ++calls)
-      leader.table.look_round(leader.now_ms, [](const OpenBranch&) { return false; });
+      leader.table.sweep(leader.now_ms, [](const OpenBranch&) { return false; });
   }
-  Answer vote_in(const Xid& xid) {
-    Vote vote = leader.vote_of(prep("a"), Ballot::prepared);
+  Response vote_in(const Xid& xid) {
+    Vote vote = leader.make_vote(prep("a"), Ballot::prepared);
     vote.xid = xid;
     return leader.table.vote(vote, leader.now_ms);
   }
-  static constexpr Answer ended{Verdict::rolled_back, Reason::too_many_rolled_back};
+  static constexpr Response below_watermark{Verdict::rolled_back, Reason::too_many_tombstones};
 
   Leader leader;
 };
 
-TEST_F(ASessionWithTooManyMarks, RollsBackEarlierTransactions) {
+TEST_F(AbortWatermarkTest, RollsBackEarlierTransactions) {
   roll_back_many();
-  EXPECT_EQ(leader.vote(prep("a")), ended);
-  EXPECT_EQ(leader.enlist("a", 11), ended);
-  EXPECT_EQ(leader.commit({prep("a")}), ended);
-  EXPECT_EQ(leader.rollback(), ended);
-  EXPECT_EQ(leader.outcome(prep("a")), ended);
-  EXPECT_EQ(leader.watch(), ended);
+  EXPECT_EQ(leader.vote(prep("a")), below_watermark);
+  EXPECT_EQ(leader.enlist("a", 11), below_watermark);
+  EXPECT_EQ(leader.commit({prep("a")}), below_watermark);
+  EXPECT_EQ(leader.rollback(), below_watermark);
+  EXPECT_EQ(leader.outcome(prep("a")), below_watermark);
+  EXPECT_EQ(leader.watch(), below_watermark);
   EXPECT_EQ(leader.state(), "unseen") << "no tombstone is needed";
 }
 
-TEST_F(ASessionWithTooManyMarks, NotSetWithinQuota) {
-  roll_back_many(marks_max / 2);
-  EXPECT_EQ(leader.vote(prep("a")), taken);
+TEST_F(AbortWatermarkTest, NotSetWithinQuota) {
+  roll_back_many(max_tombstones / 2);
+  EXPECT_EQ(leader.vote(prep("a")), accepted);
 }
 
-TEST_F(ASessionWithTooManyMarks, SparesVotedAndLaterTransactions) {
+TEST_F(AbortWatermarkTest, SparesVotedAndLaterTransactions) {
   (void)leader.vote(prep("a"));
   roll_back_many();
-  EXPECT_EQ(leader.vote(prep("b")), taken);
+  EXPECT_EQ(leader.vote(prep("b")), accepted);
   EXPECT_EQ(leader.commit({prep("a"), prep("b")}), pending);
   const std::uint64_t later_ms = leader.now_ms + 1;
-  EXPECT_EQ(vote_in(made_up(0, later_ms)), taken);
+  EXPECT_EQ(vote_in(fabricated_xid(0, later_ms)), accepted);
 }
 
-TEST_F(ASessionWithTooManyMarks, SparesOtherSessions) {
+TEST_F(AbortWatermarkTest, SparesOtherSessions) {
   roll_back_many();
-  EXPECT_EQ(vote_in(made_up(0, begin_ms, 2)), taken);
+  EXPECT_EQ(vote_in(fabricated_xid(0, begin_ms, 2)), accepted);
 }
 
-TEST_F(ASessionWithTooManyMarks, ReplacesTombstones) {
+TEST_F(AbortWatermarkTest, ReplacesTombstones) {
   roll_back_many();
-  (void)vote_in(made_up(7'000, leader.now_ms + 1));
-  look_round();
-  EXPECT_EQ(leader.table.marks(), 0u);
+  (void)vote_in(fabricated_xid(7'000, leader.now_ms + 1));
+  sweep();
+  EXPECT_EQ(leader.table.tombstones(), 0u);
   EXPECT_EQ(leader.table.count(State::open), 1u);
-  EXPECT_EQ(vote_in(made_up(0, begin_ms)), ended) << "a rolled-back transaction still cannot commit";
+  EXPECT_EQ(vote_in(fabricated_xid(0, begin_ms)), below_watermark)
+      << "a rolled-back transaction still cannot commit";
 }
 
-TEST_F(ASessionWithTooManyMarks, WaitsAtMostOneMinuteForConfirmation) {
+TEST_F(AbortWatermarkTest, WaitsAtMostOneMinuteForConfirmation) {
   (void)leader.vote(prep("a"));
   (void)leader.rollback();
   roll_back_many();
-  const auto look_round_at = [&](std::uint64_t now_ms) {
-    leader.time_is(now_ms);
+  const auto sweep_at = [&](std::uint64_t now_ms) {
+    leader.advance_to(now_ms);
     for (int calls = 0; calls < 100; ++calls)
-      leader.table.look_round(now_ms, [](const OpenBranch&) { return true; });
+      leader.table.sweep(now_ms, [](const OpenBranch&) { return true; });
   };
-  look_round_at(begin_ms + 59'999);
+  sweep_at(begin_ms + 59'999);
   EXPECT_EQ(leader.state(), "rolling_back");
-  look_round_at(begin_ms + 60'000);
+  sweep_at(begin_ms + 60'000);
   EXPECT_EQ(leader.state(), "unseen") << "the process is reachable but never confirms";
   EXPECT_EQ(leader.outcome(prep("a")).verdict, Verdict::rolled_back);
 }
 
-TEST_F(ASessionWithTooManyMarks, KeptUntilLastPossibleDeadline) {
+TEST_F(AbortWatermarkTest, KeptUntilLastPossibleDeadline) {
   roll_back_many();
-  const Xid last = made_up(7'000, begin_ms);
-  look_round();
+  const Xid last = fabricated_xid(7'000, begin_ms);
+  sweep();
   for (std::uint64_t now_ms = last.deadline_ms() - 200; now_ms < last.deadline_ms() + 200; ++now_ms) {
-    leader.time_is(now_ms);
+    leader.advance_to(now_ms);
     ASSERT_EQ(vote_in(last).verdict, Verdict::rolled_back) << now_ms - last.deadline_ms();
   }
 }
 
-TEST_F(ASessionWithTooManyMarks, BoundsTableDuringBurst) {
-  for (std::uint32_t i = 0; i < 100 * marks_max; ++i)
-    ASSERT_EQ(leader.table.rollback(made_up(i, begin_ms, 1 + i % 3), leader.now_ms).verdict,
+TEST_F(AbortWatermarkTest, BoundsTableDuringBurst) {
+  for (std::uint32_t i = 0; i < 100 * max_tombstones; ++i)
+    ASSERT_EQ(leader.table.rollback(fabricated_xid(i, begin_ms, 1 + i % 3), leader.now_ms).verdict,
               Verdict::rolled_back);
-  EXPECT_LE(leader.table.marks(), marks_max);
-  EXPECT_EQ(vote_in(made_up(7'000, begin_ms, 4)), taken);
-  for (std::uint32_t i = 0; i < 100 * marks_max; ++i)
-    ASSERT_EQ(vote_in(made_up(i, begin_ms, 1 + i % 3)).verdict, Verdict::rolled_back);
+  EXPECT_LE(leader.table.tombstones(), max_tombstones);
+  EXPECT_EQ(vote_in(fabricated_xid(7'000, begin_ms, 4)), accepted);
+  for (std::uint32_t i = 0; i < 100 * max_tombstones; ++i)
+    ASSERT_EQ(vote_in(fabricated_xid(i, begin_ms, 1 + i % 3)).verdict, Verdict::rolled_back);
 }
 
 // Floods the table with rollbacks of fabricated day-long transactions while other sessions commit.
-TEST_F(ASessionWithTooManyMarks, BoundsTableDuringFlood) {
-  for (std::uint32_t i = 0; i < 1'000 * marks_max; ++i) {
-    const Xid one = made_up(i, leader.now_ms);
-    ASSERT_EQ(leader.table.rollback(one, leader.now_ms).verdict, Verdict::rolled_back);
-    ASSERT_LE(leader.table.size(), marks_max);
+TEST_F(AbortWatermarkTest, BoundsTableDuringFlood) {
+  for (std::uint32_t i = 0; i < 1'000 * max_tombstones; ++i) {
+    const Xid xid = fabricated_xid(i, leader.now_ms);
+    ASSERT_EQ(leader.table.rollback(xid, leader.now_ms).verdict, Verdict::rolled_back);
+    ASSERT_LE(leader.table.size(), max_tombstones);
     if (i % 20 != 0) continue;
     (void)leader.output();
-    leader.time_is(leader.now_ms + 500);
-    look_round();
-    leader.xid = made_up(i, leader.now_ms, 2 + i % 7);
+    leader.advance_to(leader.now_ms + 500);
+    sweep();
+    leader.xid = fabricated_xid(i, leader.now_ms, 2 + i % 7);
     leader.decide({prep("a")});
     ASSERT_EQ(leader.state(), "committing");
     leader.confirm(prep("a"), Action::commit);
   }
 }
 
-TEST_F(ASessionWithTooManyMarks, NotSetWhenManySessionsHaveFewTombstones) {
+TEST_F(AbortWatermarkTest, NotSetWhenManySessionsHaveFewTombstones) {
   for (std::uint32_t session = 1; session <= 9; ++session) {
-    for (std::uint32_t i = 0; i < marks_max / 10; ++i)
-      ASSERT_EQ(leader.table.rollback(made_up(i, begin_ms, session), leader.now_ms).verdict,
+    for (std::uint32_t i = 0; i < max_tombstones / 10; ++i)
+      ASSERT_EQ(leader.table.rollback(fabricated_xid(i, begin_ms, session), leader.now_ms).verdict,
                 Verdict::rolled_back);
   }
-  leader.time_is(leader.now_ms);
-  EXPECT_EQ(vote_in(made_up(7'000, begin_ms, 9)), taken);
+  leader.advance_to(leader.now_ms);
+  EXPECT_EQ(vote_in(fabricated_xid(7'000, begin_ms, 9)), accepted);
 }
 
-TEST(AFarDeadline, IsEnforcedBySweep) {
+TEST(DistantDeadline, IsEnforcedBySweep) {
   Leader leader;
   leader.xid.timeout_s = day_s;
   (void)leader.vote(prep("a"));
-  const auto look_round = [&](std::uint64_t now_ms) {
-    leader.time_is(now_ms);
+  const auto sweep = [&](std::uint64_t now_ms) {
+    leader.advance_to(now_ms);
     for (int calls = 0; calls < 100; ++calls)
-      leader.table.look_round(now_ms, [](const OpenBranch&) { return true; });
+      leader.table.sweep(now_ms, [](const OpenBranch&) { return true; });
   };
-  look_round(leader.xid.deadline_ms() - 1);
+  sweep(leader.xid.deadline_ms() - 1);
   EXPECT_EQ(leader.state(), "open");
-  look_round(leader.xid.deadline_ms());
+  sweep(leader.xid.deadline_ms());
   EXPECT_EQ(leader.state(), "rolling_back");
   leader.confirm(prep("a"), Action::rollback);
-  look_round(leader.xid.deadline_ms() + 1);
+  sweep(leader.xid.deadline_ms() + 1);
   EXPECT_EQ(leader.state(), "unseen");
 }
 

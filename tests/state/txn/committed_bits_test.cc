@@ -13,13 +13,13 @@
 namespace vow::txn {
 namespace {
 
-using test::xid_of;
+using test::make_xid;
 
 constexpr std::uint32_t chunk = CommittedBits::chunk_bits;
 
 // Returns xids that often share a chunk, and that vary in every field of the chunk key.
-Xid any_xid(Random& random) {
-  Xid xid = xid_of(static_cast<std::uint32_t>(random.below(3) * chunk + random.below(4) * 300));
+Xid random_xid(Random& random) {
+  Xid xid = make_xid(static_cast<std::uint32_t>(random.below(3) * chunk + random.below(4) * 300));
   xid.incarnation += static_cast<std::uint32_t>(random.below(2));
   xid.term += static_cast<std::uint32_t>(random.below(2));
   xid.session += static_cast<std::uint32_t>(random.below(3));
@@ -28,14 +28,14 @@ Xid any_xid(Random& random) {
   return xid;
 }
 
-std::vector<Xid> some_xids(std::uint64_t seed, std::size_t count) {
+std::vector<Xid> random_xids(std::uint64_t seed, std::size_t count) {
   Random random(seed);
   std::vector<Xid> xids;
-  while (xids.size() < count) xids.push_back(any_xid(random));
+  while (xids.size() < count) xids.push_back(random_xid(random));
   return xids;
 }
 
-CommittedBits bits_of(const std::vector<Xid>& xids) {
+CommittedBits make_bits(const std::vector<Xid>& xids) {
   CommittedBits bits;
   for (const Xid& xid : xids) bits.set(xid);
   return bits;
@@ -46,8 +46,8 @@ TEST(CommittedBits, MatchModel) {
   std::set<Xid> model;
   Random random(1);
   for (int i = 0; i < 4'000; ++i) {
-    const Xid xid = any_xid(random);
-    ASSERT_EQ(bits.has(xid), model.contains(xid)) << to_string(xid);
+    const Xid xid = random_xid(random);
+    ASSERT_EQ(bits.contains(xid), model.contains(xid)) << to_string(xid);
     if (random.chance(0.05)) {
       bits.set(xid);
       model.insert(xid);
@@ -57,18 +57,18 @@ TEST(CommittedBits, MatchModel) {
 }
 
 TEST(CommittedBits, DistinguishChunkBoundaries) {
-  const CommittedBits bits = bits_of({xid_of(chunk - 1), xid_of(Xid::sequence_max)});
-  EXPECT_TRUE(bits.has(xid_of(chunk - 1)));
-  EXPECT_TRUE(bits.has(xid_of(Xid::sequence_max)));
-  EXPECT_FALSE(bits.has(xid_of(chunk)));
-  EXPECT_FALSE(bits.has(xid_of(0)));
+  const CommittedBits bits = make_bits({make_xid(chunk - 1), make_xid(Xid::max_sequence)});
+  EXPECT_TRUE(bits.contains(make_xid(chunk - 1)));
+  EXPECT_TRUE(bits.contains(make_xid(Xid::max_sequence)));
+  EXPECT_FALSE(bits.contains(make_xid(chunk)));
+  EXPECT_FALSE(bits.contains(make_xid(0)));
 }
 
 TEST(CommittedBits, DropWholeChunksBeforeHorizon) {
   Random random(2);
-  const std::vector<Xid> xids = some_xids(3, 200);
+  const std::vector<Xid> xids = random_xids(3, 200);
   for (int i = 0; i < 50; ++i) {
-    CommittedBits bits = bits_of(xids);
+    CommittedBits bits = make_bits(xids);
     const std::uint64_t horizon = test::deadline_ms + random.below(60'000);
     bits.drop_before(horizon);
     for (const Xid& xid : xids) {
@@ -78,44 +78,44 @@ TEST(CommittedBits, DropWholeChunksBeforeHorizon) {
                                 other.sequence / chunk == xid.sequence / chunk;
         return !same_chunk || other.deadline_ms() < horizon;
       });
-      ASSERT_EQ(bits.has(xid), !chunk_is_old);
+      ASSERT_EQ(bits.contains(xid), !chunk_is_old);
     }
   }
 }
 
 TEST(CommittedBits, KeepDeadlineEqualToHorizon) {
-  CommittedBits bits = bits_of({xid_of()});
-  bits.drop_before(xid_of().deadline_ms());
-  EXPECT_TRUE(bits.has(xid_of()));
-  bits.drop_before(xid_of().deadline_ms() + 1);
-  EXPECT_FALSE(bits.has(xid_of()));
+  CommittedBits bits = make_bits({make_xid()});
+  bits.drop_before(make_xid().deadline_ms());
+  EXPECT_TRUE(bits.contains(make_xid()));
+  bits.drop_before(make_xid().deadline_ms() + 1);
+  EXPECT_FALSE(bits.contains(make_xid()));
 }
 
 TEST(CommittedBits, FreeDroppedChunks) {
-  CommittedBits bits = bits_of(some_xids(4, 300));
+  CommittedBits bits = make_bits(random_xids(4, 300));
   EXPECT_GT(bits.bytes(), 0u);
   bits.drop_before(~std::uint64_t{0});
   EXPECT_EQ(bits.bytes(), 0u);
 }
 
 TEST(CommittedBits, MedianExpirySplitsChunksInHalf) {
-  EXPECT_EQ(CommittedBits().past_older_half_ms(), 0u);
+  EXPECT_EQ(CommittedBits().median_expiry_ms(), 0u);
   CommittedBits bits;
   for (std::uint32_t i = 0; i < 10; ++i) {
-    Xid xid = xid_of(i * chunk);
+    Xid xid = make_xid(i * chunk);
     xid.begin_ms += i * 60'000;
     bits.set(xid);
   }
   const std::size_t before = bits.bytes();
-  bits.drop_before(bits.past_older_half_ms());
+  bits.drop_before(bits.median_expiry_ms());
   EXPECT_EQ(bits.bytes(), before / 2);
 }
 
 // Computes the expected value by sorting all chunks.
-std::uint64_t past_older_half_of(const Pages<CommittedBits::Chunk>::Frozen& chunks) {
+std::uint64_t expected_median_expiry(const PagedArray<CommittedBits::Chunk>::Frozen& chunks) {
   std::vector<std::uint64_t> minutes;
   for (std::size_t slot = 0; slot < chunks.slots(); ++slot) {
-    if (const CommittedBits::Chunk* one = chunks.at(slot)) minutes.push_back(one->last_deadline_ms / 60'000);
+    if (const CommittedBits::Chunk* item = chunks.at(slot)) minutes.push_back(item->max_deadline_ms / 60'000);
   }
   std::sort(minutes.begin(), minutes.end());
   return minutes.empty() ? 0 : (minutes[(minutes.size() - 1) / 2] + 1) * 60'000;
@@ -125,19 +125,19 @@ TEST(CommittedBits, MedianExpiryMatchesModel) {
   Random random(8);
   CommittedBits bits;
   for (int i = 0; i < 2'000; ++i) {
-    Xid xid = xid_of(static_cast<std::uint32_t>(random.below(100)) * chunk);
+    Xid xid = make_xid(static_cast<std::uint32_t>(random.below(100)) * chunk);
     xid.begin_ms += static_cast<std::uint64_t>(i) * 3'000 + random.below(600'000);
     bits.set(xid);
-    if (random.chance(0.01)) bits.drop_before(bits.past_older_half_ms());
+    if (random.chance(0.01)) bits.drop_before(bits.median_expiry_ms());
     if (random.chance(0.01)) {
       CommittedBits loaded;
       const auto frozen = bits.freeze();
       for (std::size_t slot = 0; slot < frozen.slots(); ++slot) {
-        if (const CommittedBits::Chunk* one = frozen.at(slot)) loaded.restore(*one);
+        if (const CommittedBits::Chunk* item = frozen.at(slot)) loaded.restore(*item);
       }
       bits = std::move(loaded);
     }
-    ASSERT_EQ(bits.past_older_half_ms(), past_older_half_of(bits.freeze())) << "step " << i;
+    ASSERT_EQ(bits.median_expiry_ms(), expected_median_expiry(bits.freeze())) << "step " << i;
   }
 }
 
@@ -146,42 +146,42 @@ TEST(CommittedBits, MedianExpiryMatchesModel) {
 TEST(CommittedBits, MedianExpiryDoesNotScanChunks) {
   CommittedBits bits;
   for (std::uint32_t i = 0; i < 200'000; ++i) {
-    Xid xid = xid_of(i * chunk);
+    Xid xid = make_xid(i * chunk);
     xid.begin_ms += i;
     bits.set(xid);
   }
-  const auto began = std::chrono::steady_clock::now();
-  for (int i = 0; i < 10'000; ++i) ASSERT_GT(bits.past_older_half_ms(), test::deadline_ms);
-  EXPECT_LT(std::chrono::steady_clock::now() - began, std::chrono::seconds(2));
+  const auto start = std::chrono::steady_clock::now();
+  for (int i = 0; i < 10'000; ++i) ASSERT_GT(bits.median_expiry_ms(), test::deadline_ms);
+  EXPECT_LT(std::chrono::steady_clock::now() - start, std::chrono::seconds(2));
 }
 
 TEST(CommittedBits, DigestIsOrderIndependent) {
-  std::vector<Xid> xids = some_xids(5, 300);
-  const std::uint64_t digest = bits_of(xids).digest();
+  std::vector<Xid> xids = random_xids(5, 300);
+  const std::uint64_t digest = make_bits(xids).digest();
   std::reverse(xids.begin(), xids.end());
-  EXPECT_EQ(bits_of(xids).digest(), digest);
+  EXPECT_EQ(make_bits(xids).digest(), digest);
   std::sort(xids.begin(), xids.end());
-  EXPECT_EQ(bits_of(xids).digest(), digest);
+  EXPECT_EQ(make_bits(xids).digest(), digest);
 }
 
 TEST(CommittedBits, DigestDependsOnEveryBit) {
-  const CommittedBits one = bits_of({xid_of(5)});
-  EXPECT_NE(one.digest(), CommittedBits().digest());
-  EXPECT_NE(one.digest(), bits_of({xid_of(6)}).digest());
-  EXPECT_NE(one.digest(), bits_of({xid_of(5), xid_of(6)}).digest());
+  const CommittedBits item = make_bits({make_xid(5)});
+  EXPECT_NE(item.digest(), CommittedBits().digest());
+  EXPECT_NE(item.digest(), make_bits({make_xid(6)}).digest());
+  EXPECT_NE(item.digest(), make_bits({make_xid(5), make_xid(6)}).digest());
 }
 
 TEST(CommittedBits, SnapshotIgnoresLaterChanges) {
-  const std::vector<Xid> before = some_xids(6, 200);
-  CommittedBits bits = bits_of(before);
+  const std::vector<Xid> before = random_xids(6, 200);
+  CommittedBits bits = make_bits(before);
   const auto frozen = bits.freeze();
-  for (const Xid& xid : some_xids(7, 200)) bits.set(xid);
+  for (const Xid& xid : random_xids(7, 200)) bits.set(xid);
 
   CommittedBits restored;
   for (std::size_t slot = 0; slot < frozen.slots(); ++slot) {
-    if (const CommittedBits::Chunk* one = frozen.at(slot)) restored.restore(*one);
+    if (const CommittedBits::Chunk* item = frozen.at(slot)) restored.restore(*item);
   }
-  EXPECT_EQ(restored.digest(), bits_of(before).digest());
+  EXPECT_EQ(restored.digest(), make_bits(before).digest());
   EXPECT_NE(restored.digest(), bits.digest());
 }
 

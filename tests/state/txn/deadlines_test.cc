@@ -10,28 +10,28 @@ using namespace test;
 using ::testing::IsEmpty;
 using ::testing::SizeIs;
 
-class TheDeadline : public ::testing::Test {
+class DeadlineTest : public ::testing::Test {
  protected:
   Leader leader;
 };
 
-TEST_F(TheDeadline, AbortsOpenTransaction) {
+TEST_F(DeadlineTest, AbortsOpenTransaction) {
   (void)leader.vote(prep("a"));
-  leader.time_is(deadline_ms - 1);
+  leader.advance_to(deadline_ms - 1);
   EXPECT_EQ(leader.state(), "open");
-  leader.time_is(well_past_ms);
+  leader.advance_to(after_deadline_ms);
   EXPECT_EQ(leader.state(), "rolling_back");
   const auto output = leader.output();
-  ASSERT_THAT(output.instruct, SizeIs(1));
-  EXPECT_EQ(output.instruct[0].action, Action::rollback);
+  ASSERT_THAT(output.instructions, SizeIs(1));
+  EXPECT_EQ(output.instructions[0].action, Action::rollback);
   ASSERT_THAT(output.settled, SizeIs(1));
-  EXPECT_EQ(output.settled[0].answer, rolled_back(Reason::past_deadline, 1));
+  EXPECT_EQ(output.settled[0].response, rolled_back(Reason::deadline_exceeded, 1));
 }
 
-TEST_F(TheDeadline, NeverAbortsProposedDecision) {
+TEST_F(DeadlineTest, NeverAbortsProposedDecision) {
   (void)leader.vote(prep("a"));
   (void)leader.commit({prep("a")});
-  leader.time_is(well_past_ms);
+  leader.advance_to(after_deadline_ms);
   EXPECT_EQ(leader.state(), "deciding");
   EXPECT_EQ(leader.commit({prep("a")}), pending);
   EXPECT_EQ(leader.rollback(), pending);
@@ -39,70 +39,71 @@ TEST_F(TheDeadline, NeverAbortsProposedDecision) {
   EXPECT_EQ(leader.outcome(prep("a")), committed(1)) << "a proposed decision can still commit";
 }
 
-TEST_F(TheDeadline, AcceptsCommitJustBeforeDeadline) {
+TEST_F(DeadlineTest, AcceptsCommitJustBeforeDeadline) {
   (void)leader.vote(prep("a"));
-  leader.time_is(deadline_ms - 1);
+  leader.advance_to(deadline_ms - 1);
   EXPECT_EQ(leader.commit({prep("a")}), pending);
 }
 
-TEST_F(TheDeadline, RejectsCommitAtDeadlineBeforeTick) {
+TEST_F(DeadlineTest, RejectsCommitAtDeadlineBeforeTick) {
   (void)leader.vote(prep("a"));
   leader.now_ms = deadline_ms;
-  EXPECT_EQ(leader.commit({prep("a")}), rolled_back(Reason::past_deadline, 1));
+  EXPECT_EQ(leader.commit({prep("a")}), rolled_back(Reason::deadline_exceeded, 1));
 }
 
-TEST_F(TheDeadline, ExpiresManyOverSeveralTicks) {
+TEST_F(DeadlineTest, ExpiresManyOverSeveralTicks) {
   constexpr std::uint32_t many = 50'000;
   for (std::uint32_t i = 1; i <= many; ++i) {
-    Vote vote = leader.vote_of(prep("a"), Ballot::prepared);
-    vote.xid = xid_of(i);
+    Vote vote = leader.make_vote(prep("a"), Ballot::prepared);
+    vote.xid = make_xid(i);
     vote.xid.begin_ms += i;
-    ASSERT_EQ(leader.table.vote(vote, leader.now_ms + i), taken);
+    ASSERT_EQ(leader.table.vote(vote, leader.now_ms + i), accepted);
   }
   std::size_t ticks = 0;
-  for (; leader.table.count(State::open) > 0 && ticks < 100; ++ticks) leader.time_is(deadline_ms + 2 * many);
+  for (; leader.table.count(State::open) > 0 && ticks < 100; ++ticks)
+    leader.advance_to(deadline_ms + 2 * many);
   EXPECT_EQ(leader.table.count(State::rolling_back), many);
   EXPECT_GT(ticks, 1u) << "the work per tick is bounded";
 }
 
-class AMark : public TheDeadline {};
+class TombstoneTest : public DeadlineTest {};
 
-TEST_F(AMark, KeptUntilDeadline) {
+TEST_F(TombstoneTest, KeptUntilDeadline) {
   (void)leader.rollback();
-  leader.time_is(deadline_ms - 1);
+  leader.advance_to(deadline_ms - 1);
   EXPECT_EQ(leader.state(), "rolled_back");
-  leader.time_is(well_past_ms);
+  leader.advance_to(after_deadline_ms);
   EXPECT_EQ(leader.state(), "unseen");
 }
 
-TEST_F(AMark, KeptWhileVoteCouldBeAccepted) {
+TEST_F(TombstoneTest, KeptWhileVoteCouldBeAccepted) {
   (void)leader.rollback();
   // Crosses the deadline buckets one millisecond at a time.
   for (std::uint64_t now_ms = deadline_ms - 200; now_ms < deadline_ms + 200; ++now_ms) {
-    leader.time_is(now_ms);
+    leader.advance_to(now_ms);
     ASSERT_EQ(leader.vote(prep("a")).verdict, Verdict::rolled_back) << now_ms - deadline_ms;
   }
   EXPECT_EQ(leader.state(), "unseen");
 }
 
-TEST_F(AMark, DeadlineRejectsRequestsAfterDrop) {
+TEST_F(TombstoneTest, DeadlineRejectsRequestsAfterDrop) {
   (void)leader.rollback();
-  leader.time_is(well_past_ms);
+  leader.advance_to(after_deadline_ms);
   ASSERT_EQ(leader.state(), "unseen");
-  EXPECT_EQ(leader.vote(prep("a")), rolled_back(Reason::past_deadline));
-  EXPECT_EQ(leader.commit({prep("a")}), rolled_back(Reason::past_deadline));
-  EXPECT_EQ(leader.outcome(prep("a")), rolled_back(Reason::past_deadline));
+  EXPECT_EQ(leader.vote(prep("a")), rolled_back(Reason::deadline_exceeded));
+  EXPECT_EQ(leader.commit({prep("a")}), rolled_back(Reason::deadline_exceeded));
+  EXPECT_EQ(leader.outcome(prep("a")), rolled_back(Reason::deadline_exceeded));
   EXPECT_EQ(leader.state(), "unseen");
 }
 
-TEST_F(AMark, KeptAfterDeadlineUntilConfirmed) {
+TEST_F(TombstoneTest, KeptAfterDeadlineUntilConfirmed) {
   (void)leader.vote(prep("a"));
   (void)leader.vote(prep("b"));
   (void)leader.rollback();
   leader.confirm(prep("a"), Action::rollback);
-  leader.time_is(well_past_ms);
+  leader.advance_to(after_deadline_ms);
   EXPECT_EQ(leader.state(), "rolling_back");
-  EXPECT_EQ(leader.outcome(), rolled_back(Reason::asked, 1));
+  EXPECT_EQ(leader.outcome(), rolled_back(Reason::requested, 1));
   leader.confirm(prep("b"), Action::rollback);
   EXPECT_EQ(leader.state(), "unseen");
   const auto settled = leader.output().settled;
@@ -110,49 +111,49 @@ TEST_F(AMark, KeptAfterDeadlineUntilConfirmed) {
   EXPECT_TRUE(settled.back().finished);
 }
 
-TEST_F(AMark, KeptAfterConfirmationUntilDeadline) {
+TEST_F(TombstoneTest, KeptAfterConfirmationUntilDeadline) {
   (void)leader.vote(prep("a"));
   (void)leader.rollback();
   leader.confirm(prep("a"), Action::rollback);
   EXPECT_EQ(leader.state(), "rolled_back");
-  EXPECT_EQ(leader.vote(prep("a")), rolled_back(Reason::asked));
-  leader.time_is(well_past_ms);
+  EXPECT_EQ(leader.vote(prep("a")), rolled_back(Reason::requested));
+  leader.advance_to(after_deadline_ms);
   EXPECT_EQ(leader.state(), "unseen");
 }
 
-TEST_F(AMark, NotKeptAfterTimeoutWithoutWork) {
+TEST_F(TombstoneTest, NotKeptAfterTimeoutWithoutWork) {
   (void)leader.vote(prep("a"), Ballot::read_only);
-  leader.time_is(well_past_ms);
+  leader.advance_to(after_deadline_ms);
   EXPECT_EQ(leader.state(), "unseen");
   EXPECT_EQ(leader.output().settled.size(), 1u);
 }
 
-TEST_F(AMark, AcceptsOnlyRollbackConfirmations) {
+TEST_F(TombstoneTest, AcceptsOnlyRollbackConfirmations) {
   (void)leader.vote(prep("a"));
   (void)leader.rollback();
   leader.confirm(prep("a"), Action::commit);
   leader.confirm(prep("a", 2), Action::rollback);
-  EXPECT_EQ(leader.outcome(), rolled_back(Reason::asked, 1));
+  EXPECT_EQ(leader.outcome(), rolled_back(Reason::requested, 1));
 }
 
 // Exceeding a limit rejects new transactions and changes nothing else.
 
-Xid other_xid(std::uint32_t nth) { return xid_of(100 + nth); }
+Xid other_xid(std::uint32_t index) { return make_xid(100 + index); }
 
 void fill_with_open(Leader& leader, std::uint32_t count) {
   for (std::uint32_t i = 0; i < count; ++i) {
-    Vote vote = leader.vote_of(prep("a"), Ballot::prepared);
+    Vote vote = leader.make_vote(prep("a"), Ballot::prepared);
     vote.xid = other_xid(i);
     vote.xid.session = 2 + i;
-    ASSERT_EQ(leader.table.vote(vote, leader.now_ms), taken);
+    ASSERT_EQ(leader.table.vote(vote, leader.now_ms), accepted);
   }
 }
-void fill_with_marks(Leader& leader, std::uint32_t count) {
+void fill_with_tombstones(Leader& leader, std::uint32_t count) {
   for (std::uint32_t i = 0; i < count; ++i)
     ASSERT_EQ(leader.table.rollback(other_xid(i), leader.now_ms).verdict, Verdict::rolled_back);
   (void)leader.output();
 }
-void expect_nothing_begins(Leader& leader, Reason limit) {
+void expect_overloaded(Leader& leader, Reason limit) {
   EXPECT_EQ(leader.vote(prep("a")), overloaded(limit));
   EXPECT_EQ(leader.enlist("a", 11), overloaded(limit));
   EXPECT_EQ(leader.commit({prep("a")}), overloaded(limit));
@@ -161,73 +162,73 @@ void expect_nothing_begins(Leader& leader, Reason limit) {
 }
 
 TEST(TooManyOpenTransactions, RejectNewTransactions) {
-  Leader leader({.open_max = 3});
+  Leader leader({.max_open = 3});
   fill_with_open(leader, 3);
-  expect_nothing_begins(leader, Reason::too_many_open);
+  expect_overloaded(leader, Reason::too_many_open);
 }
 
 TEST(TooManyOpenTransactions, DoNotBlockOtherSessions) {
-  Leader leader({.open_max = 10});
+  Leader leader({.max_open = 10});
   for (std::uint32_t i = 0; i < 5; ++i) {
     leader.xid = other_xid(i);
-    ASSERT_EQ(leader.vote(prep("a")), taken);
+    ASSERT_EQ(leader.vote(prep("a")), accepted);
   }
   leader.xid = other_xid(5);
   (void)leader.output();
-  expect_nothing_begins(leader, Reason::too_many_open);
+  expect_overloaded(leader, Reason::too_many_open);
   leader.xid.session = 2;
-  EXPECT_EQ(leader.vote(prep("a")), taken);
+  EXPECT_EQ(leader.vote(prep("a")), accepted);
   leader.xid = other_xid(0);
   (void)leader.rollback();
   leader.xid = other_xid(5);
-  EXPECT_EQ(leader.vote(prep("a")), taken) << "a finished transaction frees capacity";
+  EXPECT_EQ(leader.vote(prep("a")), accepted) << "a finished transaction frees capacity";
 }
 
 TEST(TooManyOpenTransactions, DoNotBlockExistingTransactions) {
-  Leader leader({.open_max = 1});
+  Leader leader({.max_open = 1});
   (void)leader.vote(prep("a"));
-  EXPECT_EQ(leader.vote(prep("b")), taken);
+  EXPECT_EQ(leader.vote(prep("b")), accepted);
   EXPECT_EQ(leader.commit({prep("a"), prep("b")}), pending);
 }
 
 TEST(TooManyOpenTransactions, CountDecidingButNotCommitting) {
-  Leader leader({.open_max = 1});
+  Leader leader({.max_open = 1});
   (void)leader.vote(prep("a"));
   (void)leader.commit({prep("a")});
-  Vote vote = leader.vote_of(prep("a"), Ballot::prepared);
+  Vote vote = leader.make_vote(prep("a"), Ballot::prepared);
   vote.xid = other_xid(0);
   EXPECT_EQ(leader.table.vote(vote, leader.now_ms), overloaded(Reason::too_many_open));
   leader.apply_proposals();
-  EXPECT_EQ(leader.table.vote(vote, leader.now_ms), taken);
+  EXPECT_EQ(leader.table.vote(vote, leader.now_ms), accepted);
 }
 
 TEST(TooManyOpenTransactions, CountPreparing) {
-  Leader leader({.open_max = 1});
+  Leader leader({.max_open = 1});
   (void)leader.enlist("a", 11);
   (void)leader.commit({prep("a", 0)});
   ASSERT_EQ(leader.state(), "preparing");
   leader.xid = other_xid(0);
   (void)leader.output();
-  expect_nothing_begins(leader, Reason::too_many_open);
+  expect_overloaded(leader, Reason::too_many_open);
 }
 
 TEST(TooManyOpenTransactions, DoNotBlockRollback) {
-  Leader leader({.open_max = 1});
+  Leader leader({.max_open = 1});
   fill_with_open(leader, 1);
-  EXPECT_EQ(leader.rollback(), rolled_back(Reason::asked));
+  EXPECT_EQ(leader.rollback(), rolled_back(Reason::requested));
 }
 
-TEST(TooManyMarks, DoNotBlockOtherSessions) {
-  Leader leader({.marks_max = 3});
-  fill_with_marks(leader, 3);
+TEST(TooManyTombstones, DoNotBlockOtherSessions) {
+  Leader leader({.max_tombstones = 3});
+  fill_with_tombstones(leader, 3);
   leader.xid.session = 2;
-  EXPECT_EQ(leader.vote(prep("a")), taken);
+  EXPECT_EQ(leader.vote(prep("a")), accepted);
 }
 
-TEST(TooManyMarks, PreserveOutcomes) {
-  Leader leader({.marks_max = 3});
-  fill_with_marks(leader, 30);
-  EXPECT_LE(leader.table.marks(), 3u);
+TEST(TooManyTombstones, PreserveOutcomes) {
+  Leader leader({.max_tombstones = 3});
+  fill_with_tombstones(leader, 30);
+  EXPECT_LE(leader.table.tombstones(), 3u);
   EXPECT_EQ(leader.rollback().verdict, Verdict::rolled_back);
   EXPECT_EQ(leader.state(), "unseen") << "the session's watermark covers it";
   EXPECT_EQ(leader.vote(prep("a")).verdict, Verdict::rolled_back);
@@ -237,100 +238,100 @@ TEST(TooManyMarks, PreserveOutcomes) {
   }
 }
 
-TEST(TooManyMarks, DoNotBlockRollback) {
-  Leader leader({.marks_max = 1});
+TEST(TooManyTombstones, DoNotBlockRollback) {
+  Leader leader({.max_tombstones = 1});
   (void)leader.vote(prep("a"));
-  fill_with_marks(leader, 1);
-  EXPECT_EQ(leader.rollback(), rolled_back(Reason::asked, 1));
+  fill_with_tombstones(leader, 1);
+  EXPECT_EQ(leader.rollback(), rolled_back(Reason::requested, 1));
 }
 
-TEST(TooManyMarks, ExpireAtDeadline) {
-  Leader leader({.marks_max = 1});
-  fill_with_marks(leader, 1);
-  leader.time_is(well_past_ms);
-  leader.xid.begin_ms = well_past_ms;
-  EXPECT_EQ(leader.vote(prep("a")), taken);
+TEST(TooManyTombstones, ExpireAtDeadline) {
+  Leader leader({.max_tombstones = 1});
+  fill_with_tombstones(leader, 1);
+  leader.advance_to(after_deadline_ms);
+  leader.xid.begin_ms = after_deadline_ms;
+  EXPECT_EQ(leader.vote(prep("a")), accepted);
 }
 
 TEST(TooManyUndeliveredDecisions, RejectNewTransactions) {
-  Leader leader({.undelivered_max = 1});
+  Leader leader({.max_undelivered = 1});
   leader.decide({prep("a")});
   (void)leader.output();
-  leader.xid = xid_of(2);
-  expect_nothing_begins(leader, Reason::too_many_undelivered);
+  leader.xid = make_xid(2);
+  expect_overloaded(leader, Reason::too_many_undelivered);
 }
 
 TEST(TooManyUndeliveredDecisions, BlockOnlyTheirSession) {
-  Leader leader({.undelivered_max = 4});
+  Leader leader({.max_undelivered = 4});
   for (std::uint32_t i = 0; i < 2; ++i) {
     leader.xid = other_xid(i);
     leader.decide({prep("a")});
   }
   (void)leader.output();
-  leader.xid = xid_of();
-  expect_nothing_begins(leader, Reason::too_many_undelivered);
+  leader.xid = make_xid();
+  expect_overloaded(leader, Reason::too_many_undelivered);
   leader.xid.session = 2;
-  EXPECT_EQ(leader.vote(prep("a")), taken);
+  EXPECT_EQ(leader.vote(prep("a")), accepted);
 }
 
 TEST(TooManyDecisions, BlockOnlyTheirSession) {
-  Leader leader({.decisions_max = 4});
+  Leader leader({.max_decisions = 4});
   for (std::uint32_t i = 0; i < 2; ++i) {
     leader.xid = other_xid(i);
     leader.decide({prep("a")});
     leader.confirm(prep("a"), Action::commit);
-    leader.decisions.finish({.stamp_ms = begin_ms, .xids = {leader.xid}});
+    leader.decisions.finish({.timestamp_ms = begin_ms, .xids = {leader.xid}});
   }
   (void)leader.output();
-  leader.xid = xid_of();
-  expect_nothing_begins(leader, Reason::too_many_decisions);
+  leader.xid = make_xid();
+  expect_overloaded(leader, Reason::too_many_decisions);
   leader.xid.session = 2;
-  EXPECT_EQ(leader.vote(prep("a")), taken);
-  leader.decisions.advance({.stamp_ms = deadline_ms + 61'000, .horizon_ms = 0});
-  leader.xid = xid_of();
-  EXPECT_EQ(leader.vote(prep("a")), taken) << "they are dropped";
+  EXPECT_EQ(leader.vote(prep("a")), accepted);
+  leader.decisions.advance({.timestamp_ms = deadline_ms + 61'000, .horizon_ms = 0});
+  leader.xid = make_xid();
+  EXPECT_EQ(leader.vote(prep("a")), accepted) << "they are dropped";
 }
 
 TEST(TooManyBranches, AreRejected) {
-  Leader leader({.branches_max = 2});
+  Leader leader({.max_branches = 2});
   (void)leader.vote(prep("a"));
   (void)leader.vote(prep("b"));
   EXPECT_EQ(leader.vote(prep("c")), invalid(Reason::too_many_branches));
   EXPECT_EQ(leader.enlist("d", 11), invalid(Reason::too_many_branches));
-  EXPECT_EQ(leader.vote(prep("a")), taken) << "a duplicate does not count";
+  EXPECT_EQ(leader.vote(prep("a")), accepted) << "a duplicate does not count";
   EXPECT_EQ(leader.commit({prep("a"), prep("b")}), pending);
 }
 
 TEST(TooManyBranches, MayStillRefuse) {
-  Leader leader({.branches_max = 1});
+  Leader leader({.max_branches = 1});
   (void)leader.vote(prep("a"));
   EXPECT_EQ(leader.vote(prep("b"), Ballot::refused), rolled_back(Reason::vote_refused, 1));
   EXPECT_EQ(leader.table.find(leader.xid)->branches.size(), 1u) << "it is not kept";
 }
 
 TEST(TooManyResources, RejectOnlyNewNames) {
-  Leader leader({.resources_max = 1});
+  Leader leader({.max_resources = 1});
   leader.decide({prep("a")});
-  leader.xid = xid_of(2);
-  EXPECT_EQ(leader.vote(prep("a")), taken);
-  Vote vote = leader.vote_of(prep("b"), Ballot::prepared);
+  leader.xid = make_xid(2);
+  EXPECT_EQ(leader.vote(prep("a")), accepted);
+  Vote vote = leader.make_vote(prep("b"), Ballot::prepared);
   vote.resource = "money";
   EXPECT_EQ(leader.table.vote(vote, leader.now_ms), overloaded(Reason::too_many_resources));
 }
 
 TEST(TooManyResources, AreLimitedAcrossConcurrentTransactions) {
-  Leader leader({.resources_max = 2});
+  Leader leader({.max_resources = 2});
   for (std::uint32_t i = 1; i <= 3; ++i) {
-    leader.xid = xid_of(i);
-    Vote vote = leader.vote_of(prep("a"), Ballot::prepared);
+    leader.xid = make_xid(i);
+    Vote vote = leader.make_vote(prep("a"), Ballot::prepared);
     vote.resource = "pod-" + std::to_string(i);
-    ASSERT_EQ(leader.table.vote(vote, leader.now_ms), taken);
+    ASSERT_EQ(leader.table.vote(vote, leader.now_ms), accepted);
   }
-  leader.xid = xid_of(1);
+  leader.xid = make_xid(1);
   EXPECT_EQ(leader.commit({prep("a")}), pending);
-  leader.xid = xid_of(2);
+  leader.xid = make_xid(2);
   EXPECT_EQ(leader.commit({prep("a")}), pending);
-  leader.xid = xid_of(3);
+  leader.xid = make_xid(3);
   EXPECT_EQ(leader.commit({prep("a")}), overloaded(Reason::too_many_resources));
   leader.apply_proposals();
   EXPECT_EQ(leader.commit({prep("a")}), overloaded(Reason::too_many_resources));

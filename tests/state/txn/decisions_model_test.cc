@@ -16,17 +16,17 @@ namespace {
 
 using namespace test;
 
-struct EntryOfTerm {
+struct DecideEntry {
   Decide decide;
   Term term;
 };
-using Command = std::variant<EntryOfTerm, Finish, Advance, Force>;
+using Command = std::variant<DecideEntry, Finish, AdvanceTime, ForceBranch>;
 
 // A list of records with linear search.
 class Model {
  public:
   void apply(const Command& command) {
-    std::visit([this](const auto& one) { on(one); }, command);
+    std::visit([this](const auto& item) { on(item); }, command);
   }
   [[nodiscard]] const Decide* find(const Xid& xid) const {
     for (const Record& record : records_) {
@@ -51,27 +51,28 @@ class Model {
     bool finished = false;
     bool dropped = false;
   };
-  void on(const EntryOfTerm& entry) {
-    time_ms_ = std::max(time_ms_, entry.decide.stamp_ms);
+  void on(const DecideEntry& entry) {
+    time_ms_ = std::max(time_ms_, entry.decide.timestamp_ms);
     const Xid& xid = entry.decide.xid;
-    const bool counts = xid.cell == cell && xid.incarnation == incarnation && xid.decided_in() == entry.term;
-    if (counts && !committed(xid)) records_.push_back({entry.decide});
+    const bool applies =
+        xid.cluster_id == cluster_id && xid.incarnation == incarnation && xid.deciding_term() == entry.term;
+    if (applies && !committed(xid)) records_.push_back({entry.decide});
   }
   void on(const Finish& finish) {
-    time_ms_ = std::max(time_ms_, finish.stamp_ms);
+    time_ms_ = std::max(time_ms_, finish.timestamp_ms);
     for (Record& record : records_) {
       if (std::count(finish.xids.begin(), finish.xids.end(), record.decide.xid) > 0) record.finished = true;
     }
   }
-  void on(const Advance& advance) {
-    time_ms_ = std::max(time_ms_, advance.stamp_ms);
+  void on(const AdvanceTime& advance) {
+    time_ms_ = std::max(time_ms_, advance.timestamp_ms);
     for (Record& record : records_) {
       if (record.finished && (record.decide.xid.deadline_ms() + 60'000) / 1000 < time_ms_ / 1000)
         record.dropped = true;
     }
     horizon_ms_ = std::max(horizon_ms_, std::min(advance.horizon_ms, time_ms_ - 3'600'000));
   }
-  void on(const Force& force) { time_ms_ = std::max(time_ms_, force.stamp_ms); }
+  void on(const ForceBranch& force) { time_ms_ = std::max(time_ms_, force.timestamp_ms); }
 
   std::vector<Record> records_;
   std::uint64_t time_ms_ = 0;
@@ -79,45 +80,46 @@ class Model {
 };
 
 void apply(Decisions& decisions, const Command& command) {
-  if (const auto* entry = std::get_if<EntryOfTerm>(&command))
+  if (const auto* entry = std::get_if<DecideEntry>(&command))
     (void)decisions.decide(entry->decide, entry->term);
   if (const auto* finish = std::get_if<Finish>(&command)) decisions.finish(*finish);
-  if (const auto* advance = std::get_if<Advance>(&command)) decisions.advance(*advance);
-  if (const auto* force = std::get_if<Force>(&command)) (void)decisions.force(*force);
+  if (const auto* advance = std::get_if<AdvanceTime>(&command)) decisions.advance(*advance);
+  if (const auto* force = std::get_if<ForceBranch>(&command)) (void)decisions.force(*force);
 }
 
 // Generates random commands, including some that a correct leader would not propose.
-class Source {
+class CommandGenerator {
  public:
-  explicit Source(std::uint64_t seed) : random_(seed) {}
+  explicit CommandGenerator(std::uint64_t seed) : random_(seed) {}
 
-  [[nodiscard]] Xid any_xid() {
-    Xid xid = xid_of(static_cast<std::uint32_t>(random_.below(60)));
+  [[nodiscard]] Xid random_xid() {
+    Xid xid = make_xid(static_cast<std::uint32_t>(random_.below(60)));
     xid.session = 1 + static_cast<std::uint32_t>(random_.below(2));
     xid.term = term + static_cast<std::uint32_t>(random_.below(2));
     xid.begin_ms += (xid.sequence * 31 + xid.session + xid.term) % 50 * 60'000;
-    if (random_.chance(0.02)) xid.cell += 1;
+    if (random_.chance(0.02)) xid.cluster_id += 1;
     if (random_.chance(0.02)) xid.incarnation += 1;
     return xid;
   }
   Command next() {
     now_ms_ += random_.below(20'000);
-    const std::uint64_t stamp_ms = now_ms_ - random_.below(5'000);
+    const std::uint64_t timestamp_ms = now_ms_ - random_.below(5'000);
     switch (random_.below(5)) {
       case 0:
       case 1: {
-        std::vector<Preparation> named{prep("a", 1 + random_.below(3))};
-        if (random_.chance(0.5)) named.push_back(prep("b", 1 + random_.below(3)));
-        Decide decide = decide_of(any_xid(), named, stamp_ms);
-        for (NamedBranch& each : decide.branches) each.resource = std::to_string(random_.below(40));
-        return EntryOfTerm{std::move(decide), Term(term + random_.below(2))};
+        std::vector<Preparation> listed{prep("a", 1 + random_.below(3))};
+        if (random_.chance(0.5)) listed.push_back(prep("b", 1 + random_.below(3)));
+        Decide decide = make_decide(random_xid(), listed, timestamp_ms);
+        for (ProposedBranch& entry : decide.branches) entry.resource = std::to_string(random_.below(40));
+        return DecideEntry{std::move(decide), Term(term + random_.below(2))};
       }
       case 2:
-        return Finish{stamp_ms, {any_xid(), any_xid(), any_xid()}};
+        return Finish{timestamp_ms, {random_xid(), random_xid(), random_xid()}};
       case 3:
-        return Advance{stamp_ms, random_.chance(0.3) ? now_ms_ - random_.below(7'200'000) : 0};
+        return AdvanceTime{timestamp_ms, random_.chance(0.3) ? now_ms_ - random_.below(7'200'000) : 0};
       default:
-        return Force{stamp_ms, any_xid(), branch(random_.chance(0.5) ? "a" : "b"), true, "ann", "gone"};
+        return ForceBranch{timestamp_ms, random_xid(), branch(random_.chance(0.5) ? "a" : "b"),
+                           true,         "ann",        "gone"};
     }
   }
   Random& random() { return random_; }
@@ -127,16 +129,16 @@ class Source {
   std::uint64_t now_ms_ = begin_ms;
 };
 
-std::unique_ptr<Decisions> founded() {
+std::unique_ptr<Decisions> bootstrapped() {
   auto decisions = std::make_unique<Decisions>();
-  decisions->found(cell, incarnation);
+  decisions->bootstrap(cluster_id, incarnation);
   return decisions;
 }
 
-std::unique_ptr<Decisions> through_snapshot(Decisions& from) {
+std::unique_ptr<Decisions> restore_from_snapshot(Decisions& from) {
   Decisions::Frozen frozen = from.freeze();
   auto to = std::make_unique<Decisions>();
-  to->restore(std::move(frozen.head));
+  to->restore(std::move(frozen.header));
   // Restore in reverse slot order.
   for (std::size_t slot = frozen.decisions.slots(); slot-- > 0;) {
     if (const Decision* decision = frozen.decisions.at(slot)) to->restore(Decision(*decision));
@@ -144,13 +146,13 @@ std::unique_ptr<Decisions> through_snapshot(Decisions& from) {
   for (std::size_t slot = frozen.bits.slots(); slot-- > 0;) {
     if (const CommittedBits::Chunk* chunk = frozen.bits.at(slot)) to->restore(*chunk);
   }
-  to->restored();
+  to->finish_restore();
   return to;
 }
 
 void expect_same(const Decisions& decisions, const Model& model, const Xid& xid) {
   // Bits are keyed by session and sequence number, so they are meaningless for foreign xids.
-  if (!decisions.is_ours(xid)) {
+  if (!decisions.is_local(xid)) {
     ASSERT_EQ(decisions.find(xid), nullptr);
     return;
   }
@@ -159,7 +161,8 @@ void expect_same(const Decisions& decisions, const Model& model, const Xid& xid)
   ASSERT_EQ(decision != nullptr, expected != nullptr) << to_string(xid);
   if (decision != nullptr) {
     ASSERT_EQ(decision->branches.size(), expected->branches.size());
-    for (const NamedBranch& named : expected->branches) ASSERT_TRUE(decision->names(named.preparation));
+    for (const ProposedBranch& listed : expected->branches)
+      ASSERT_TRUE(decision->includes(listed.preparation));
   } else if (xid.deadline_ms() >= model.horizon_ms()) {
     ASSERT_EQ(decisions.has_bit(xid), model.committed(xid)) << to_string(xid);
   } else if (decisions.has_bit(xid)) {
@@ -167,58 +170,58 @@ void expect_same(const Decisions& decisions, const Model& model, const Xid& xid)
   }
 }
 
-TEST(TheDecisionsAgainstAModel, MatchesDecisions) {
-  std::size_t on_record = 0;
-  std::size_t as_bits = 0;
+TEST(DecisionsModel, MatchesDecisions) {
+  std::size_t retained = 0;
+  std::size_t compacted = 0;
   for (std::uint64_t seed = 1; seed <= 40; ++seed) {
-    Source source(seed);
-    const auto decisions = founded();
+    CommandGenerator generator(seed);
+    const auto decisions = bootstrapped();
     Model model;
     for (int i = 0; i < 400; ++i) {
-      const Command command = source.next();
+      const Command command = generator.next();
       apply(*decisions, command);
       model.apply(command);
       for (int n = 0; n < 5; ++n) {
-        const Xid xid = source.any_xid();
+        const Xid xid = generator.random_xid();
         ASSERT_NO_FATAL_FAILURE(expect_same(*decisions, model, xid)) << "seed " << seed << ", step " << i;
-        on_record += decisions->find(xid) != nullptr ? 1 : 0;
-        as_bits += decisions->has_bit(xid) ? 1 : 0;
+        retained += decisions->find(xid) != nullptr ? 1 : 0;
+        compacted += decisions->has_bit(xid) ? 1 : 0;
       }
       ASSERT_EQ(decisions->unfinished(), model.unfinished());
       ASSERT_EQ(decisions->horizon_ms(), model.horizon_ms());
     }
     decisions->check_invariants();
   }
-  EXPECT_GT(on_record, 1'000u) << "the generator no longer covers this case";
-  EXPECT_GT(as_bits, 1'000u);
+  EXPECT_GT(retained, 1'000u) << "the generator no longer covers this case";
+  EXPECT_GT(compacted, 1'000u);
 }
 
-TEST(ReplicasOfTheDecisions, HaveEqualDigests) {
-  Source source(77);
-  const auto one = founded();
-  const auto other = founded();
+TEST(DecisionReplicas, HaveEqualDigests) {
+  CommandGenerator generator(77);
+  const auto first = bootstrapped();
+  const auto other = bootstrapped();
   int changes = 0;
   for (int i = 0; i < 2'000; ++i) {
-    const Command command = source.next();
-    const std::uint64_t before = one->digest();
-    apply(*one, command);
-    changes += one->digest() != before ? 1 : 0;
+    const Command command = generator.next();
+    const std::uint64_t before = first->digest();
+    apply(*first, command);
+    changes += first->digest() != before ? 1 : 0;
     apply(*other, command);
-    ASSERT_EQ(one->digest(), other->digest());
+    ASSERT_EQ(first->digest(), other->digest());
   }
   EXPECT_GT(changes, 1'000) << "a digest that never changes would be equal too";
 }
 
-TEST(ReplicasOfTheDecisions, ConvergeAfterSnapshot) {
+TEST(DecisionReplicas, ConvergeAfterSnapshot) {
   for (std::uint64_t seed = 1; seed <= 10; ++seed) {
-    Source source(seed);
-    auto applied = founded();
-    auto loaded = founded();
+    CommandGenerator generator(seed);
+    auto applied = bootstrapped();
+    auto loaded = bootstrapped();
     for (int i = 0; i < 400; ++i) {
-      const Command command = source.next();
+      const Command command = generator.next();
       apply(*applied, command);
       apply(*loaded, command);
-      if (source.random().chance(0.05)) loaded = through_snapshot(*loaded);
+      if (generator.random().chance(0.05)) loaded = restore_from_snapshot(*loaded);
       ASSERT_EQ(applied->digest(), loaded->digest()) << "seed " << seed << ", step " << i;
     }
     loaded->check_invariants();
@@ -227,39 +230,39 @@ TEST(ReplicasOfTheDecisions, ConvergeAfterSnapshot) {
   }
 }
 
-TEST(ReplicasOfTheDecisions, DropSameDecisionsAfterSnapshot) {
+TEST(DecisionReplicas, DropSameDecisionsAfterSnapshot) {
   constexpr std::uint32_t many = 9'000;
-  const auto applied = founded();
+  const auto applied = bootstrapped();
   for (std::uint32_t i = 0; i < many; ++i)
-    (void)applied->decide(decide_of(xid_of(i), {prep("a")}), Term(term));
+    (void)applied->decide(make_decide(make_xid(i), {prep("a")}), Term(term));
   for (std::uint32_t i = 0; i < many; ++i)
-    applied->finish({.stamp_ms = begin_ms, .xids = {xid_of(i * 7 % many)}});
-  const auto loaded = through_snapshot(*applied);
+    applied->finish({.timestamp_ms = begin_ms, .xids = {make_xid(i * 7 % many)}});
+  const auto loaded = restore_from_snapshot(*applied);
   const std::uint64_t now_ms = begin_ms + 200'000;
   std::size_t steps = 0;
   for (; applied->has_droppable(now_ms); ++steps) {
-    applied->advance({.stamp_ms = now_ms, .horizon_ms = 0});
-    loaded->advance({.stamp_ms = now_ms, .horizon_ms = 0});
+    applied->advance({.timestamp_ms = now_ms, .horizon_ms = 0});
+    loaded->advance({.timestamp_ms = now_ms, .horizon_ms = 0});
     ASSERT_EQ(applied->digest(), loaded->digest());
   }
   EXPECT_GT(steps, 1u) << "the test needs more than one batch";
   EXPECT_EQ(applied->size(), 0u);
 }
 
-TEST(ASnapshotOfTheDecisions, IgnoresLaterChanges) {
-  const auto decisions = founded();
-  (void)decisions->decide(decide_of(xid_of(1), {prep("a")}), Term(term));
+TEST(DecisionsSnapshot, IgnoresLaterChanges) {
+  const auto decisions = bootstrapped();
+  (void)decisions->decide(make_decide(make_xid(1), {prep("a")}), Term(term));
   const std::uint64_t digest = decisions->digest();
   const Decisions::Frozen frozen = decisions->freeze();
-  (void)decisions->decide(decide_of(xid_of(2), {prep("a")}), Term(term));
-  decisions->finish({.stamp_ms = begin_ms, .xids = {xid_of(1)}});
+  (void)decisions->decide(make_decide(make_xid(2), {prep("a")}), Term(term));
+  decisions->finish({.timestamp_ms = begin_ms, .xids = {make_xid(1)}});
 
   Decisions loaded;
-  loaded.restore(Decisions::Head(frozen.head));
+  loaded.restore(Decisions::Header(frozen.header));
   for (std::size_t slot = 0; slot < frozen.decisions.slots(); ++slot) {
     if (const Decision* decision = frozen.decisions.at(slot)) loaded.restore(Decision(*decision));
   }
-  loaded.restored();
+  loaded.finish_restore();
   EXPECT_EQ(loaded.digest(), digest);
   EXPECT_NE(decisions->digest(), digest);
 }

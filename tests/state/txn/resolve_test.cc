@@ -14,162 +14,164 @@ constexpr Term below(term - 1);
 constexpr Term own(term);
 constexpr Term above(term + 1);
 
-class Resolving : public ::testing::Test {
+class ResolveTest : public ::testing::Test {
  protected:
   // Resolves on the leader of the transaction's term.
-  [[nodiscard]] Known leading() const {
-    return resolve(leader.xid, leader.decisions, own, &leader.table).known;
+  [[nodiscard]] Status on_leader() const {
+    return resolve(leader.xid, leader.decisions, own, &leader.table).status;
   }
   // Resolves on a follower that has applied an entry of the given term.
-  [[nodiscard]] Known following(Term last_applied) const {
-    return resolve(leader.xid, leader.decisions, last_applied, nullptr).known;
+  [[nodiscard]] Status on_follower(Term last_applied) const {
+    return resolve(leader.xid, leader.decisions, last_applied, nullptr).status;
   }
-  [[nodiscard]] Answer told(Term last_applied, std::optional<Preparation> of = std::nullopt) const {
-    return answer_without_leading(leader.xid, of, leader.decisions, last_applied);
+  [[nodiscard]] Response respond(Term last_applied,
+                                 std::optional<Preparation> preparation = std::nullopt) const {
+    return follower_response(leader.xid, preparation, leader.decisions, last_applied);
   }
   void decide() { leader.decide({prep("a")}); }
   void drop() {
     leader.confirm(prep("a"), Action::commit);
-    leader.decisions.finish({.stamp_ms = begin_ms, .xids = {leader.xid}});
-    leader.decisions.advance({.stamp_ms = deadline_ms + 61'000, .horizon_ms = 0});
+    leader.decisions.finish({.timestamp_ms = begin_ms, .xids = {leader.xid}});
+    leader.decisions.advance({.timestamp_ms = deadline_ms + 61'000, .horizon_ms = 0});
   }
   void raise_horizon() {
-    leader.decisions.advance({.stamp_ms = deadline_ms + hour_ms + 1, .horizon_ms = deadline_ms + 1});
+    leader.decisions.advance({.timestamp_ms = deadline_ms + hour_ms + 1, .horizon_ms = deadline_ms + 1});
   }
 
   Leader leader;
 };
 
-TEST_F(Resolving, RedirectsBeforeClusterIdIsKnown) {
+TEST_F(ResolveTest, RedirectsBeforeClusterIdIsKnown) {
   const Decisions none;
-  EXPECT_EQ(resolve(xid_of(), none, above, nullptr).known, Known::ask_leader);
-  EXPECT_EQ(answer_without_leading(xid_of(), std::nullopt, none, above), Answer{Verdict::ask_leader});
+  EXPECT_EQ(resolve(make_xid(), none, above, nullptr).status, Status::not_leader);
+  EXPECT_EQ(follower_response(make_xid(), std::nullopt, none, above), Response{Verdict::not_leader});
 }
 
-TEST_F(Resolving, RejectsOtherCluster) {
-  leader.xid.cell += 1;
-  EXPECT_EQ(leading(), Known::not_ours);
-  EXPECT_EQ(following(above), Known::not_ours);
-  EXPECT_EQ(told(above), Answer{Verdict::not_ours});
+TEST_F(ResolveTest, RejectsOtherCluster) {
+  leader.xid.cluster_id += 1;
+  EXPECT_EQ(on_leader(), Status::wrong_cluster);
+  EXPECT_EQ(on_follower(above), Status::wrong_cluster);
+  EXPECT_EQ(respond(above), Response{Verdict::wrong_cluster});
 }
 
-TEST_F(Resolving, RejectsUnknownIncarnation) {
+TEST_F(ResolveTest, RejectsUnknownIncarnation) {
   leader.xid.incarnation += 1;
-  EXPECT_EQ(leading(), Known::not_ours);
-  EXPECT_EQ(following(above), Known::not_ours);
+  EXPECT_EQ(on_leader(), Status::wrong_cluster);
+  EXPECT_EQ(on_follower(above), Status::wrong_cluster);
 }
 
-TEST_F(Resolving, DecisionIsCommittedOnEveryNode) {
+TEST_F(ResolveTest, DecisionIsCommittedOnEveryNode) {
   decide();
   for (const Term last_applied : {own, above}) {
     const Resolution resolution = resolve(leader.xid, leader.decisions, last_applied, nullptr);
-    EXPECT_EQ(resolution.known, Known::committed);
+    EXPECT_EQ(resolution.status, Status::committed);
     ASSERT_NE(resolution.decision, nullptr);
-    EXPECT_TRUE(resolution.decision->names(prep("a")));
+    EXPECT_TRUE(resolution.decision->includes(prep("a")));
   }
-  EXPECT_EQ(leading(), Known::committed);
+  EXPECT_EQ(on_leader(), Status::committed);
 }
 
-TEST_F(Resolving, BitIsCommittedWithoutPreparations) {
+TEST_F(ResolveTest, BitIsCommittedWithoutPreparations) {
   decide();
   drop();
-  for (const Known known : {leading(), following(own), following(above)}) EXPECT_EQ(known, Known::committed);
+  for (const Status status : {on_leader(), on_follower(own), on_follower(above)})
+    EXPECT_EQ(status, Status::committed);
   EXPECT_EQ(resolve(leader.xid, leader.decisions, above, nullptr).decision, nullptr);
 }
 
-TEST_F(Resolving, UndecidedEarlierTermIsRolledBack) {
-  EXPECT_EQ(following(above), Known::rolled_back);
-  EXPECT_EQ(told(above), rolled_back(Reason::earlier_term));
+TEST_F(ResolveTest, UndecidedEarlierTermIsRolledBack) {
+  EXPECT_EQ(on_follower(above), Status::rolled_back);
+  EXPECT_EQ(respond(above), rolled_back(Reason::leader_changed));
 }
 
-TEST_F(Resolving, ForgottenBeyondHorizon) {
+TEST_F(ResolveTest, ForgottenBeyondHorizon) {
   decide();
   drop();
   raise_horizon();
-  EXPECT_EQ(following(above), Known::forgotten);
-  EXPECT_EQ(following(own), Known::ask_leader) << "a time reset may be in flight";
-  EXPECT_EQ(leading(), Known::forgotten);
-  EXPECT_EQ(told(above), Answer{Verdict::forgotten});
+  EXPECT_EQ(on_follower(above), Status::forgotten);
+  EXPECT_EQ(on_follower(own), Status::not_leader) << "a time reset may be in flight";
+  EXPECT_EQ(on_leader(), Status::forgotten);
+  EXPECT_EQ(respond(above), Response{Verdict::forgotten});
 }
 
-TEST_F(Resolving, NotForgottenAtHorizon) {
-  leader.decisions.advance({.stamp_ms = deadline_ms + hour_ms, .horizon_ms = deadline_ms});
-  EXPECT_EQ(following(above), Known::rolled_back);
+TEST_F(ResolveTest, NotForgottenAtHorizon) {
+  leader.decisions.advance({.timestamp_ms = deadline_ms + hour_ms, .horizon_ms = deadline_ms});
+  EXPECT_EQ(on_follower(above), Status::rolled_back);
 }
 
-TEST_F(Resolving, UnfinishedDecisionIsNeverForgotten) {
+TEST_F(ResolveTest, UnfinishedDecisionIsNeverForgotten) {
   decide();
   raise_horizon();
-  EXPECT_EQ(following(above), Known::committed);
+  EXPECT_EQ(on_follower(above), Status::committed);
 }
 
-TEST_F(Resolving, LeaderReportsTableState) {
-  EXPECT_EQ(leading(), Known::unseen);
+TEST_F(ResolveTest, LeaderReportsTableState) {
+  EXPECT_EQ(on_leader(), Status::unseen);
   (void)leader.vote(prep("a"));
-  EXPECT_EQ(leading(), Known::open);
+  EXPECT_EQ(on_leader(), Status::open);
   (void)leader.commit({prep("a")});
-  EXPECT_EQ(leading(), Known::deciding);
+  EXPECT_EQ(on_leader(), Status::deciding);
 }
 
-TEST_F(Resolving, PreparingIsOpen) {
+TEST_F(ResolveTest, PreparingIsOpen) {
   (void)leader.enlist("a", 11);
   (void)leader.commit({prep("a", 0)});
   ASSERT_EQ(leader.state(), "preparing");
-  EXPECT_EQ(leading(), Known::open);
+  EXPECT_EQ(on_leader(), Status::open);
 }
 
-TEST_F(Resolving, TombstonesAreRollingBack) {
+TEST_F(ResolveTest, TombstonesAreRollingBack) {
   (void)leader.vote(prep("a"));
   (void)leader.rollback();
   ASSERT_EQ(leader.state(), "rolling_back");
-  EXPECT_EQ(leading(), Known::aborting);
+  EXPECT_EQ(on_leader(), Status::rolling_back);
   leader.confirm(prep("a"), Action::rollback);
   ASSERT_EQ(leader.state(), "rolled_back");
-  EXPECT_EQ(leading(), Known::aborting);
+  EXPECT_EQ(on_leader(), Status::rolling_back);
 }
 
-TEST_F(Resolving, FollowerRedirects) {
-  EXPECT_EQ(following(own), Known::ask_leader);
-  EXPECT_EQ(following(below), Known::ask_leader);
-  EXPECT_EQ(told(own), Answer{Verdict::ask_leader});
+TEST_F(ResolveTest, FollowerRedirects) {
+  EXPECT_EQ(on_follower(own), Status::not_leader);
+  EXPECT_EQ(on_follower(below), Status::not_leader);
+  EXPECT_EQ(respond(own), Response{Verdict::not_leader});
 }
 
-TEST_F(Resolving, StaleLeaderRedirects) {
+TEST_F(ResolveTest, StaleLeaderRedirects) {
   leader.xid.term += 1;
-  EXPECT_EQ(leading(), Known::ask_leader);
-  EXPECT_EQ(leader.vote(prep("a")), Answer{Verdict::ask_leader});
+  EXPECT_EQ(on_leader(), Status::not_leader);
+  EXPECT_EQ(leader.vote(prep("a")), Response{Verdict::not_leader});
   EXPECT_EQ(leader.state(), "unseen");
 }
 
-TEST_F(Resolving, LaterLeaderReportsRolledBack) {
+TEST_F(ResolveTest, LaterLeaderReportsRolledBack) {
   leader.xid.term -= 1;
-  EXPECT_EQ(leading(), Known::rolled_back);
-  EXPECT_EQ(leader.vote(prep("a")), rolled_back(Reason::earlier_term));
-  EXPECT_EQ(leader.commit({prep("a")}), rolled_back(Reason::earlier_term));
-  EXPECT_EQ(leader.rollback(), rolled_back(Reason::earlier_term));
-  EXPECT_EQ(leader.outcome(prep("a")), rolled_back(Reason::earlier_term));
-  EXPECT_EQ(leader.enlist("a", 11), rolled_back(Reason::earlier_term));
+  EXPECT_EQ(on_leader(), Status::rolled_back);
+  EXPECT_EQ(leader.vote(prep("a")), rolled_back(Reason::leader_changed));
+  EXPECT_EQ(leader.commit({prep("a")}), rolled_back(Reason::leader_changed));
+  EXPECT_EQ(leader.rollback(), rolled_back(Reason::leader_changed));
+  EXPECT_EQ(leader.outcome(prep("a")), rolled_back(Reason::leader_changed));
+  EXPECT_EQ(leader.enlist("a", 11), rolled_back(Reason::leader_changed));
   EXPECT_EQ(leader.state(), "unseen") << "no tombstone is needed";
 }
 
-TEST_F(Resolving, FollowerCommitsDecidedPreparation) {
+TEST_F(ResolveTest, FollowerCommitsDecidedPreparation) {
   decide();
-  EXPECT_EQ(told(own, prep("a")), committed());
+  EXPECT_EQ(respond(own, prep("a")), committed());
 }
 
-TEST_F(Resolving, FollowerRollsBackOtherPreparation) {
+TEST_F(ResolveTest, FollowerRollsBackOtherPreparation) {
   decide();
-  EXPECT_EQ(told(own, prep("a", 2)), rolled_back(Reason::another_preparation));
-  EXPECT_EQ(told(above, prep("b")), rolled_back(Reason::another_preparation));
+  EXPECT_EQ(respond(own, prep("a", 2)), rolled_back(Reason::preparation_mismatch));
+  EXPECT_EQ(respond(above, prep("b")), rolled_back(Reason::preparation_mismatch));
 }
 
-TEST_F(Resolving, PreparationIsForgottenAfterCompaction) {
+TEST_F(ResolveTest, PreparationIsForgottenAfterCompaction) {
   decide();
   drop();
-  EXPECT_EQ(told(above), committed());
-  EXPECT_EQ(told(above, prep("a")), (Answer{Verdict::forgotten, Reason::only_bit_left}));
+  EXPECT_EQ(respond(above), committed());
+  EXPECT_EQ(respond(above, prep("a")), (Response{Verdict::forgotten, Reason::decision_compacted}));
   EXPECT_EQ(leader.outcome(), committed());
-  EXPECT_EQ(leader.outcome(prep("a")), (Answer{Verdict::forgotten, Reason::only_bit_left}));
+  EXPECT_EQ(leader.outcome(prep("a")), (Response{Verdict::forgotten, Reason::decision_compacted}));
 }
 
 }  // namespace

@@ -12,8 +12,9 @@
 
 namespace vow::txn {
 
-inline void PrintTo(const Answer& answer, std::ostream* out) {
-  *out << name(answer.verdict) << '(' << name(answer.reason) << ", " << answer.unfinished << " unfinished)";
+inline void PrintTo(const Response& response, std::ostream* out) {
+  *out << name(response.verdict) << '(' << name(response.reason) << ", " << response.unfinished
+       << " unfinished)";
 }
 inline void PrintTo(const Preparation& preparation, std::ostream* out) {
   *out << preparation.branch.view() << ':' << preparation.nonce.value();
@@ -22,41 +23,41 @@ inline void PrintTo(const Preparation& preparation, std::ostream* out) {
 namespace test {
 
 inline constexpr std::uint64_t hour_ms = 3'600'000;
-inline constexpr std::uint32_t cell = 7;
+inline constexpr std::uint32_t cluster_id = 7;
 inline constexpr std::uint32_t incarnation = 3;
 inline constexpr std::uint32_t term = 5;
 inline constexpr std::uint64_t begin_ms = 1'700'000'000'000;
 inline constexpr std::uint32_t timeout_s = 30;
 inline constexpr std::uint64_t deadline_ms = begin_ms + timeout_s * 1000;
 // A time by which the deadline's bucket has certainly been processed.
-inline constexpr std::uint64_t well_past_ms = deadline_ms + 1'000;
+inline constexpr std::uint64_t after_deadline_ms = deadline_ms + 1'000;
 
-inline Xid xid_of(std::uint32_t sequence = 1, std::uint32_t of_term = term) {
-  return {.cell = cell,
+inline Xid make_xid(std::uint32_t sequence = 1, std::uint32_t xid_term = term) {
+  return {.cluster_id = cluster_id,
           .incarnation = incarnation,
-          .term = of_term,
+          .term = xid_term,
           .timeout_s = timeout_s,
           .begin_ms = begin_ms,
           .session = 1,
           .sequence = sequence};
 }
 
-inline BranchName branch(std::string_view name) { return *BranchName::from(name); }
+inline BranchName branch(std::string_view name) { return *BranchName::parse(name); }
 inline Preparation prep(std::string_view name, std::uint64_t nonce = 1) {
   return {branch(name), Nonce(nonce)};
 }
 
-inline Decide decide_of(const Xid& xid, const std::vector<Preparation>& preparations,
-                        std::uint64_t stamp_ms = begin_ms) {
-  Decide decide{.stamp_ms = stamp_ms, .xid = xid, .branches = {}};
-  for (const Preparation& one : preparations) decide.branches.push_back({one, "stock"});
+inline Decide make_decide(const Xid& xid, const std::vector<Preparation>& preparations,
+                          std::uint64_t timestamp_ms = begin_ms) {
+  Decide decide{.timestamp_ms = timestamp_ms, .xid = xid, .branches = {}};
+  for (const Preparation& preparation : preparations) decide.branches.push_back({preparation, "stock"});
   return decide;
 }
 
 // The leader of `term`, with its replicated state.
 struct Leader {
-  explicit Leader(const OpenOptions& options = {}) : table(options, Term(term), decisions) {
-    decisions.found(cell, incarnation);
+  explicit Leader(const TransactionLimits& options = {}) : table(options, Term(term), decisions) {
+    decisions.bootstrap(cluster_id, incarnation);
     table.sessions_opened(session_number(Term(term), 9));
   }
   Leader(const Leader&) = delete;
@@ -65,26 +66,30 @@ struct Leader {
     decisions.check_invariants();
   }
 
-  Answer vote(const Preparation& one, Ballot ballot = Ballot::prepared) {
-    return table.vote(vote_of(one, ballot), now_ms);
+  Response vote(const Preparation& preparation, Ballot ballot = Ballot::prepared) {
+    return table.vote(make_vote(preparation, ballot), now_ms);
   }
-  Answer vote_as_enlisted(const Preparation& one, std::uint64_t enlistment,
-                          Ballot ballot = Ballot::prepared) {
-    Vote vote = vote_of(one, ballot);
+  Response vote_as_enlisted(const Preparation& preparation, std::uint64_t enlistment,
+                            Ballot ballot = Ballot::prepared) {
+    Vote vote = make_vote(preparation, ballot);
     vote.enlistment = enlistment;
     return table.vote(vote, now_ms);
   }
-  Answer enlist(std::string_view name, std::uint64_t enlistment) {
+  Response enlist(std::string_view name, std::uint64_t enlistment) {
     return table.enlist({xid, branch(name), "stock", SessionNumber(2), enlistment}, now_ms);
   }
-  Answer commit(std::vector<Preparation> named) { return table.commit(xid, std::move(named), now_ms); }
-  Answer rollback() { return table.rollback(xid, now_ms); }
-  Answer outcome() { return table.outcome(xid, std::nullopt, Asker::involved, now_ms); }
-  Answer outcome(const Preparation& of) { return table.outcome(xid, of, Asker::involved, now_ms); }
-  Answer watch() { return table.outcome(xid, std::nullopt, Asker::watcher, now_ms); }
-  Answer watch(const Preparation& of) { return table.outcome(xid, of, Asker::watcher, now_ms); }
-  void confirm(const Preparation& one, Action action) { table.confirm(xid, one, action); }
-  void time_is(std::uint64_t ms) {
+  Response commit(std::vector<Preparation> listed) { return table.commit(xid, std::move(listed), now_ms); }
+  Response rollback() { return table.rollback(xid, now_ms); }
+  Response outcome() { return table.outcome(xid, std::nullopt, CallerRole::involved, now_ms); }
+  Response outcome(const Preparation& preparation) {
+    return table.outcome(xid, preparation, CallerRole::involved, now_ms);
+  }
+  Response watch() { return table.outcome(xid, std::nullopt, CallerRole::watcher, now_ms); }
+  Response watch(const Preparation& preparation) {
+    return table.outcome(xid, preparation, CallerRole::watcher, now_ms);
+  }
+  void confirm(const Preparation& preparation, Action action) { table.confirm(xid, preparation, action); }
+  void advance_to(std::uint64_t ms) {
     now_ms = ms;
     table.tick(now_ms);
   }
@@ -97,45 +102,46 @@ struct Leader {
   OpenTransactions::Output output() { return table.take_output(); }
   // Applies the proposed decisions.
   void apply_proposals() {
-    for (const Decide& decide : table.take_output().propose) {
-      VOW_CHECK(decisions.decide(decide, Term(term)) == Decisions::Taken::now, "duplicate decision");
+    for (const Decide& decide : table.take_output().proposals) {
+      VOW_CHECK(decisions.decide(decide, Term(term)) == Decisions::DecideResult::applied,
+                "duplicate decision");
       table.decided(decide.xid);
     }
   }
   // Votes for the preparations, commits and applies the decision.
   void decide(const std::vector<Preparation>& preparations) {
-    for (const Preparation& one : preparations) (void)vote(one);
+    for (const Preparation& preparation : preparations) (void)vote(preparation);
     (void)commit(preparations);
     apply_proposals();
   }
 
-  Vote vote_of(const Preparation& one, Ballot ballot) const {
+  Vote make_vote(const Preparation& preparation, Ballot ballot) const {
     return {.xid = xid,
-            .preparation = one,
+            .preparation = preparation,
             .resource = "stock",
             .ballot = ballot,
             .session = SessionNumber(2),
             .enlistment = 0};
   }
 
-  Xid xid = xid_of();
+  Xid xid = make_xid();
   std::uint64_t now_ms = begin_ms + 10;
   Decisions decisions;
   OpenTransactions table;
 };
 
-inline Answer rolled_back(Reason reason, std::uint32_t unfinished = 0) {
+inline Response rolled_back(Reason reason, std::uint32_t unfinished = 0) {
   return {Verdict::rolled_back, reason, unfinished};
 }
-inline Answer invalid(Reason reason) { return {Verdict::invalid, reason}; }
-inline Answer committed(std::uint32_t unfinished = 0) {
+inline Response invalid(Reason reason) { return {Verdict::invalid, reason}; }
+inline Response committed(std::uint32_t unfinished = 0) {
   return {Verdict::committed, Reason::none, unfinished};
 }
-inline constexpr Answer taken{Verdict::taken};
-inline constexpr Answer pending{Verdict::pending};
-inline constexpr Answer open{Verdict::open};
-inline constexpr Answer overloaded(Reason reason) { return {Verdict::overloaded, reason}; }
-inline constexpr Answer nothing_to_commit{Verdict::nothing_to_commit};
+inline constexpr Response accepted{Verdict::accepted};
+inline constexpr Response pending{Verdict::pending};
+inline constexpr Response open{Verdict::open};
+inline constexpr Response overloaded(Reason reason) { return {Verdict::overloaded, reason}; }
+inline constexpr Response nothing_to_commit{Verdict::nothing_to_commit};
 
 }  // namespace test
 }  // namespace vow::txn

@@ -10,242 +10,242 @@ using namespace test;
 using ::testing::IsEmpty;
 using ::testing::SizeIs;
 
-class AVote : public ::testing::Test {
+class VoteTest : public ::testing::Test {
  protected:
   Leader leader;
 };
 
-TEST_F(AVote, OpensTransaction) {
-  EXPECT_EQ(leader.vote(prep("a")), taken);
-  EXPECT_EQ(leader.vote(prep("b")), taken);
+TEST_F(VoteTest, OpensTransaction) {
+  EXPECT_EQ(leader.vote(prep("a")), accepted);
+  EXPECT_EQ(leader.vote(prep("b")), accepted);
   EXPECT_EQ(leader.state(), "open");
   EXPECT_TRUE(leader.output().empty()) << "a vote proposes nothing";
 }
 
-TEST_F(AVote, AcceptsDuplicate) {
+TEST_F(VoteTest, AcceptsDuplicate) {
   for (const Ballot ballot : {Ballot::prepared, Ballot::read_only}) {
-    Leader one;
-    (void)one.vote(prep("a"), ballot);
-    EXPECT_EQ(one.vote(prep("a"), ballot), taken);
-    EXPECT_THAT(one.table.find(one.xid)->branches, SizeIs(1));
+    Leader fresh;
+    (void)fresh.vote(prep("a"), ballot);
+    EXPECT_EQ(fresh.vote(prep("a"), ballot), accepted);
+    EXPECT_THAT(fresh.table.find(fresh.xid)->branches, SizeIs(1));
   }
 }
 
-TEST_F(AVote, AbortsOnNonceMismatch) {
+TEST_F(VoteTest, AbortsOnNonceMismatch) {
   (void)leader.vote(prep("a", 1));
-  EXPECT_EQ(leader.vote(prep("a", 2)), rolled_back(Reason::vote_differs, 1));
+  EXPECT_EQ(leader.vote(prep("a", 2)), rolled_back(Reason::vote_mismatch, 1));
   EXPECT_EQ(leader.commit({prep("a", 1)}).verdict, Verdict::rolled_back);
   EXPECT_EQ(leader.commit({prep("a", 2)}).verdict, Verdict::rolled_back);
 }
 
-TEST_F(AVote, AbortsOnBallotMismatch) {
+TEST_F(VoteTest, AbortsOnBallotMismatch) {
   (void)leader.vote(prep("a"), Ballot::prepared);
-  EXPECT_EQ(leader.vote(prep("a"), Ballot::read_only), rolled_back(Reason::vote_differs, 1));
+  EXPECT_EQ(leader.vote(prep("a"), Ballot::read_only), rolled_back(Reason::vote_mismatch, 1));
   Leader other;
   (void)other.vote(prep("a"), Ballot::read_only);
-  EXPECT_EQ(other.vote(prep("a"), Ballot::prepared), rolled_back(Reason::vote_differs));
+  EXPECT_EQ(other.vote(prep("a"), Ballot::prepared), rolled_back(Reason::vote_mismatch));
   EXPECT_EQ(other.state(), "rolled_back");
 }
 
-TEST_F(AVote, RefusalRollsBackOtherBranches) {
+TEST_F(VoteTest, RefusalRollsBackOtherBranches) {
   (void)leader.vote(prep("a"));
   EXPECT_EQ(leader.vote(prep("b"), Ballot::refused), rolled_back(Reason::vote_refused, 1));
-  const auto instructed = leader.output().instruct;
-  ASSERT_THAT(instructed, SizeIs(1));
-  EXPECT_EQ(instructed[0].action, Action::rollback);
-  EXPECT_EQ(instructed[0].preparation, prep("a"));
+  const auto instructions = leader.output().instructions;
+  ASSERT_THAT(instructions, SizeIs(1));
+  EXPECT_EQ(instructions[0].action, Action::rollback);
+  EXPECT_EQ(instructions[0].preparation, prep("a"));
 }
 
-TEST_F(AVote, RefusalOfUnseenTransactionLeavesTombstone) {
+TEST_F(VoteTest, RefusalOfUnseenTransactionLeavesTombstone) {
   EXPECT_EQ(leader.vote(prep("a"), Ballot::refused), rolled_back(Reason::vote_refused));
   EXPECT_EQ(leader.state(), "rolled_back");
   EXPECT_EQ(leader.vote(prep("b")), rolled_back(Reason::vote_refused));
 }
 
-TEST_F(AVote, RolledBackAfterRefusal) {
+TEST_F(VoteTest, RolledBackAfterRefusal) {
   (void)leader.vote(prep("a"), Ballot::refused);
   EXPECT_EQ(leader.vote(prep("a")).verdict, Verdict::rolled_back);
 }
 
-TEST_F(AVote, RolledBackAfterRollback) {
+TEST_F(VoteTest, RolledBackAfterRollback) {
   (void)leader.rollback();
-  EXPECT_EQ(leader.vote(prep("a")), rolled_back(Reason::asked));
+  EXPECT_EQ(leader.vote(prep("a")), rolled_back(Reason::requested));
 }
 
-TEST_F(AVote, PendingWhileDeciding) {
+TEST_F(VoteTest, PendingWhileDeciding) {
   (void)leader.vote(prep("a"));
   (void)leader.commit({prep("a")});
   EXPECT_EQ(leader.vote(prep("a")), pending);
 }
 
-TEST_F(AVote, OtherNonceIsRolledBackWhileDeciding) {
+TEST_F(VoteTest, OtherNonceIsRolledBackWhileDeciding) {
   (void)leader.vote(prep("a"));
   (void)leader.commit({prep("a")});
-  EXPECT_EQ(leader.vote(prep("a", 2)), rolled_back(Reason::another_preparation));
+  EXPECT_EQ(leader.vote(prep("a", 2)), rolled_back(Reason::preparation_mismatch));
   EXPECT_EQ(leader.state(), "deciding");
 }
 
-TEST_F(AVote, UnlistedBranchIsRolledBackWhileDeciding) {
+TEST_F(VoteTest, UnlistedBranchIsRolledBackWhileDeciding) {
   (void)leader.vote(prep("a"));
   (void)leader.commit({prep("a")});
-  EXPECT_EQ(leader.vote(prep("b")), rolled_back(Reason::another_preparation));
-  EXPECT_EQ(leader.vote(prep("c"), Ballot::refused), rolled_back(Reason::another_preparation));
+  EXPECT_EQ(leader.vote(prep("b")), rolled_back(Reason::preparation_mismatch));
+  EXPECT_EQ(leader.vote(prep("c"), Ballot::refused), rolled_back(Reason::preparation_mismatch));
   EXPECT_EQ(leader.state(), "deciding");
 }
 
-TEST_F(AVote, AcceptsDuplicateReadOnlyWhileDeciding) {
+TEST_F(VoteTest, AcceptsDuplicateReadOnlyWhileDeciding) {
   (void)leader.vote(prep("a"));
   (void)leader.vote(prep("b"), Ballot::read_only);
   (void)leader.commit({prep("a"), prep("b")});
-  EXPECT_EQ(leader.vote(prep("b"), Ballot::read_only), taken);
+  EXPECT_EQ(leader.vote(prep("b"), Ballot::read_only), accepted);
   EXPECT_EQ(leader.state(), "deciding");
 }
 
-TEST_F(AVote, ReportsOutcomeAfterDecision) {
+TEST_F(VoteTest, ReportsOutcomeAfterDecision) {
   leader.decide({prep("a")});
   EXPECT_EQ(leader.vote(prep("a")), committed(1));
-  EXPECT_EQ(leader.vote(prep("a", 2)), rolled_back(Reason::another_preparation));
-  EXPECT_EQ(leader.vote(prep("b")), rolled_back(Reason::another_preparation));
+  EXPECT_EQ(leader.vote(prep("a", 2)), rolled_back(Reason::preparation_mismatch));
+  EXPECT_EQ(leader.vote(prep("b")), rolled_back(Reason::preparation_mismatch));
   EXPECT_EQ(leader.state(), "committing");
 }
 
-TEST_F(AVote, RolledBackAfterDeadlineWithoutTombstone) {
+TEST_F(VoteTest, RolledBackAfterDeadlineWithoutTombstone) {
   leader.now_ms = deadline_ms;
-  EXPECT_EQ(leader.vote(prep("a")), rolled_back(Reason::past_deadline));
-  EXPECT_EQ(leader.vote(prep("b"), Ballot::refused), rolled_back(Reason::past_deadline));
+  EXPECT_EQ(leader.vote(prep("a")), rolled_back(Reason::deadline_exceeded));
+  EXPECT_EQ(leader.vote(prep("b"), Ballot::refused), rolled_back(Reason::deadline_exceeded));
   EXPECT_EQ(leader.state(), "unseen") << "the deadline makes a tombstone unnecessary";
 }
 
-TEST_F(AVote, AbortsOpenTransactionAfterDeadline) {
+TEST_F(VoteTest, AbortsOpenTransactionAfterDeadline) {
   (void)leader.vote(prep("a"));
   leader.now_ms = deadline_ms;
-  EXPECT_EQ(leader.vote(prep("a")), rolled_back(Reason::past_deadline, 1));
+  EXPECT_EQ(leader.vote(prep("a")), rolled_back(Reason::deadline_exceeded, 1));
   EXPECT_EQ(leader.state(), "rolling_back");
 }
 
-TEST_F(AVote, AcceptedJustBeforeDeadline) {
+TEST_F(VoteTest, AcceptedJustBeforeDeadline) {
   leader.now_ms = deadline_ms - 1;
-  EXPECT_EQ(leader.vote(prep("a")), taken);
+  EXPECT_EQ(leader.vote(prep("a")), accepted);
 }
 
-TEST_F(AVote, RejectsBeginTimeInFuture) {
+TEST_F(VoteTest, RejectsBeginTimeInFuture) {
   leader.xid.begin_ms = leader.now_ms + 5'000;
-  EXPECT_EQ(leader.vote(prep("a")), taken);
-  leader.xid = xid_of(2);
+  EXPECT_EQ(leader.vote(prep("a")), accepted);
+  leader.xid = make_xid(2);
   leader.xid.begin_ms = leader.now_ms + 5'001;
-  EXPECT_EQ(leader.vote(prep("a")), invalid(Reason::from_the_future));
-  EXPECT_EQ(leader.commit({prep("a")}), invalid(Reason::from_the_future));
-  EXPECT_EQ(leader.enlist("a", 1), invalid(Reason::from_the_future));
+  EXPECT_EQ(leader.vote(prep("a")), invalid(Reason::begin_time_in_future));
+  EXPECT_EQ(leader.commit({prep("a")}), invalid(Reason::begin_time_in_future));
+  EXPECT_EQ(leader.enlist("a", 1), invalid(Reason::begin_time_in_future));
   EXPECT_EQ(leader.state(), "unseen");
 }
 
-TEST_F(AVote, RejectsExcessiveTimeout) {
-  leader.xid.timeout_s = OpenOptions().timeout_s_max + 1;
+TEST_F(VoteTest, RejectsExcessiveTimeout) {
+  leader.xid.timeout_s = TransactionLimits().max_timeout_s + 1;
   EXPECT_EQ(leader.vote(prep("a")), invalid(Reason::timeout_too_long));
   leader.xid.timeout_s -= 1;
-  EXPECT_EQ(leader.vote(prep("a")), taken);
+  EXPECT_EQ(leader.vote(prep("a")), accepted);
 }
 
-TEST_F(AVote, RejectsUnknownSession) {
+TEST_F(VoteTest, RejectsUnknownSession) {
   for (const std::uint32_t session : {0u, 10u}) {
     leader.xid.session = session;
-    EXPECT_EQ(leader.vote(prep("a")), invalid(Reason::session_unknown)) << session;
+    EXPECT_EQ(leader.vote(prep("a")), invalid(Reason::unknown_session)) << session;
   }
   leader.table.sessions_opened(SessionNumber(10));
-  EXPECT_EQ(leader.vote(prep("a")), taken);
+  EXPECT_EQ(leader.vote(prep("a")), accepted);
 }
 
-class AnEnlistment : public ::testing::Test {
+class EnlistmentTest : public ::testing::Test {
  protected:
   Leader leader;
 };
 
-TEST_F(AnEnlistment, IsIdempotent) {
-  EXPECT_EQ(leader.enlist("s", 11), taken);
-  EXPECT_EQ(leader.enlist("s", 11), taken);
+TEST_F(EnlistmentTest, IsIdempotent) {
+  EXPECT_EQ(leader.enlist("s", 11), accepted);
+  EXPECT_EQ(leader.enlist("s", 11), accepted);
   EXPECT_THAT(leader.table.find(leader.xid)->branches, SizeIs(1));
 }
 
-TEST_F(AnEnlistment, RequiresNumber) { EXPECT_EQ(leader.enlist("s", 0), invalid(Reason::not_enlisted)); }
+TEST_F(EnlistmentTest, RequiresNumber) { EXPECT_EQ(leader.enlist("s", 0), invalid(Reason::not_enlisted)); }
 
-TEST_F(AnEnlistment, AbortsOnNumberMismatch) {
+TEST_F(EnlistmentTest, AbortsOnNumberMismatch) {
   (void)leader.enlist("s", 11);
-  EXPECT_EQ(leader.enlist("s", 12), rolled_back(Reason::enlistment_differs, 1));
+  EXPECT_EQ(leader.enlist("s", 12), rolled_back(Reason::enlistment_mismatch, 1));
 }
 
-TEST_F(AnEnlistment, AbortsIfBranchAlreadyVoted) {
+TEST_F(EnlistmentTest, AbortsIfBranchAlreadyVoted) {
   (void)leader.vote(prep("s"));
-  EXPECT_EQ(leader.enlist("s", 11), rolled_back(Reason::enlistment_differs, 1));
+  EXPECT_EQ(leader.enlist("s", 11), rolled_back(Reason::enlistment_mismatch, 1));
 }
 
-TEST_F(AnEnlistment, AcceptsVoteWithSameNumber) {
+TEST_F(EnlistmentTest, AcceptsVoteWithSameNumber) {
   (void)leader.enlist("s", 11);
-  EXPECT_EQ(leader.vote_as_enlisted(prep("s", 4), 11), taken);
-  EXPECT_EQ(leader.vote_as_enlisted(prep("s", 4), 11), taken) << "a duplicate";
+  EXPECT_EQ(leader.vote_as_enlisted(prep("s", 4), 11), accepted);
+  EXPECT_EQ(leader.vote_as_enlisted(prep("s", 4), 11), accepted) << "a duplicate";
   EXPECT_EQ(leader.commit({prep("s", 4)}), pending);
-  EXPECT_THAT(leader.output().propose, SizeIs(1));
+  EXPECT_THAT(leader.output().proposals, SizeIs(1));
 }
 
-TEST_F(AnEnlistment, AbortsOnVoteFromOtherInstance) {
+TEST_F(EnlistmentTest, AbortsOnVoteFromOtherInstance) {
   (void)leader.enlist("s", 11);
-  EXPECT_EQ(leader.vote_as_enlisted(prep("s", 4), 12).reason, Reason::enlistment_differs);
+  EXPECT_EQ(leader.vote_as_enlisted(prep("s", 4), 12).reason, Reason::enlistment_mismatch);
   Leader other;
   (void)other.enlist("s", 11);
-  EXPECT_EQ(other.vote(prep("s", 4)).reason, Reason::enlistment_differs);
+  EXPECT_EQ(other.vote(prep("s", 4)).reason, Reason::enlistment_mismatch);
 }
 
-TEST_F(AnEnlistment, RejectsVoteForUnknownEnlistment) {
+TEST_F(EnlistmentTest, RejectsVoteForUnknownEnlistment) {
   EXPECT_EQ(leader.vote_as_enlisted(prep("s", 4), 11), invalid(Reason::not_enlisted));
   EXPECT_EQ(leader.state(), "unseen");
 }
 
-TEST_F(AnEnlistment, AcceptsRefusalForUnknownEnlistment) {
+TEST_F(EnlistmentTest, AcceptsRefusalForUnknownEnlistment) {
   EXPECT_EQ(leader.vote_as_enlisted(prep("s", 4), 11, Ballot::refused), rolled_back(Reason::vote_refused));
 }
 
-TEST_F(AnEnlistment, RolledBackAfterDeadline) {
+TEST_F(EnlistmentTest, RolledBackAfterDeadline) {
   leader.now_ms = deadline_ms;
-  EXPECT_EQ(leader.enlist("s", 11), rolled_back(Reason::past_deadline));
+  EXPECT_EQ(leader.enlist("s", 11), rolled_back(Reason::deadline_exceeded));
   EXPECT_EQ(leader.state(), "unseen");
   leader.now_ms = begin_ms;
   (void)leader.vote(prep("a"));
   leader.now_ms = deadline_ms;
-  EXPECT_EQ(leader.enlist("s", 11), rolled_back(Reason::past_deadline, 1));
+  EXPECT_EQ(leader.enlist("s", 11), rolled_back(Reason::deadline_exceeded, 1));
 }
 
-TEST_F(AnEnlistment, RolledBackAfterRollback) {
+TEST_F(EnlistmentTest, RolledBackAfterRollback) {
   (void)leader.rollback();
-  EXPECT_EQ(leader.enlist("s", 11), rolled_back(Reason::asked));
+  EXPECT_EQ(leader.enlist("s", 11), rolled_back(Reason::requested));
 }
 
-TEST_F(AnEnlistment, AcceptsOnlyDuplicatesAfterCommit) {
+TEST_F(EnlistmentTest, AcceptsOnlyDuplicatesAfterCommit) {
   (void)leader.enlist("s", 11);
   (void)leader.commit({prep("s", 0)});
   ASSERT_EQ(leader.state(), "preparing");
-  EXPECT_EQ(leader.enlist("s", 11), taken);
+  EXPECT_EQ(leader.enlist("s", 11), accepted);
   EXPECT_EQ(leader.enlist("t", 12), rolled_back(Reason::voted_after_commit));
   EXPECT_EQ(leader.state(), "preparing") << "the transaction is not aborted";
 
   (void)leader.vote_as_enlisted(prep("s", 4), 11);
   ASSERT_EQ(leader.state(), "deciding");
-  EXPECT_EQ(leader.enlist("s", 11), taken);
+  EXPECT_EQ(leader.enlist("s", 11), accepted);
   EXPECT_EQ(leader.enlist("s", 12), rolled_back(Reason::voted_after_commit));
   EXPECT_EQ(leader.enlist("t", 12), rolled_back(Reason::voted_after_commit));
 
   leader.apply_proposals();
   ASSERT_EQ(leader.state(), "committing");
-  EXPECT_EQ(leader.enlist("s", 11), taken);
+  EXPECT_EQ(leader.enlist("s", 11), accepted);
   EXPECT_EQ(leader.enlist("t", 12), rolled_back(Reason::voted_after_commit));
 
   leader.confirm(prep("s", 4), Action::commit);
   ASSERT_EQ(leader.state(), "unseen") << "only the decision is left";
-  EXPECT_EQ(leader.enlist("s", 11), taken);
+  EXPECT_EQ(leader.enlist("s", 11), accepted);
   EXPECT_EQ(leader.enlist("t", 12), rolled_back(Reason::voted_after_commit));
 }
 
-TEST_F(AnEnlistment, RejectsUnknownSession) {
+TEST_F(EnlistmentTest, RejectsUnknownSession) {
   leader.xid.session = 10;
-  EXPECT_EQ(leader.enlist("s", 11), invalid(Reason::session_unknown));
+  EXPECT_EQ(leader.enlist("s", 11), invalid(Reason::unknown_session));
   EXPECT_EQ(leader.state(), "unseen");
 }
 

@@ -24,18 +24,18 @@ using vow::testing::fault_of;
 using vow::testing::FaultyDisk;
 using vow::testing::TemporaryDirectory;
 
-struct DiskForm {
+struct DiskFactory {
   std::string name;
   std::function<std::unique_ptr<Disk>(const TemporaryDirectory&)> make;
 };
 
-class EveryDisk : public ::testing::TestWithParam<DiskForm> {
+class DiskContract : public ::testing::TestWithParam<DiskFactory> {
  protected:
   TemporaryDirectory directory_;
   std::unique_ptr<Disk> disk_ = GetParam().make(directory_);
 };
 
-TEST_P(EveryDisk, ReadsAreShortOnlyAtEndOfFile) {
+TEST_P(DiskContract, ReadsAreShortOnlyAtEndOfFile) {
   const auto file = create(*disk_, "a");
   ASSERT_TRUE(file->write(0, "hello world").ok());
   ASSERT_TRUE(file->write(6, "there").ok());
@@ -45,13 +45,13 @@ TEST_P(EveryDisk, ReadsAreShortOnlyAtEndOfFile) {
   EXPECT_EQ(file->read(5000, 1).value(), "");
 }
 
-TEST_P(EveryDisk, FillsGapsWithZeros) {
+TEST_P(DiskContract, FillsGapsWithZeros) {
   const auto file = create(*disk_, "a");
   ASSERT_TRUE(file->write(3, "x").ok());
   EXPECT_EQ(file->read(0, 10).value(), std::string("\0\0\0x", 4));
 }
 
-TEST_P(EveryDisk, TruncateShrinksAndExtends) {
+TEST_P(DiskContract, TruncateShrinksAndExtends) {
   const auto file = create(*disk_, "a");
   ASSERT_TRUE(file->write(0, "abcdef").ok());
   ASSERT_TRUE(file->truncate(2).ok());
@@ -60,20 +60,20 @@ TEST_P(EveryDisk, TruncateShrinksAndExtends) {
   EXPECT_EQ(file->read(0, 10).value(), std::string("ab\0\0", 4));
 }
 
-TEST_P(EveryDisk, CreateKeepsExistingContent) {
+TEST_P(DiskContract, CreateKeepsExistingContent) {
   ASSERT_TRUE(create(*disk_, "a")->write(0, "kept").ok());
   create(*disk_, "a");
   EXPECT_EQ(content(*disk_, "a"), "kept");
 }
 
-TEST_P(EveryDisk, ReportsMissingFile) {
-  EXPECT_EQ(fault_of(disk_->open("none", Disk::Open::existing)), Fault::absent);
-  EXPECT_EQ(fault_of(disk_->remove("none")), Fault::absent);
-  EXPECT_EQ(fault_of(disk_->rename("none", "other")), Fault::absent);
+TEST_P(DiskContract, ReportsMissingFile) {
+  EXPECT_EQ(fault_of(disk_->open("none", Disk::OpenMode::existing)), Fault::not_found);
+  EXPECT_EQ(fault_of(disk_->remove("none")), Fault::not_found);
+  EXPECT_EQ(fault_of(disk_->rename("none", "other")), Fault::not_found);
   EXPECT_FALSE(disk_->exists("none").value());
 }
 
-TEST_P(EveryDisk, RenameReplacesTarget) {
+TEST_P(DiskContract, RenameReplacesTarget) {
   ASSERT_TRUE(create(*disk_, "new")->write(0, "new").ok());
   ASSERT_TRUE(create(*disk_, "old")->write(0, "old").ok());
   ASSERT_TRUE(disk_->rename("new", "old").ok());
@@ -83,17 +83,17 @@ TEST_P(EveryDisk, RenameReplacesTarget) {
   EXPECT_THAT(disk_->list().value(), IsEmpty());
 }
 
-TEST_P(EveryDisk, ListsInOrderAndSyncs) {
+TEST_P(DiskContract, ListsInOrderAndSyncs) {
   for (const char* name : {"c", "a", "b"}) ASSERT_TRUE(create(*disk_, name)->sync().ok());
   ASSERT_TRUE(disk_->sync_directory().ok());
   EXPECT_THAT(disk_->list().value(), ElementsAre("a", "b", "c"));
 }
 
-TEST_P(EveryDisk, RemovedFileStaysReadableWhileOpen) {
+TEST_P(DiskContract, RemovedFileStaysReadableWhileOpen) {
   // Includes a large file, whose space is normally freed incrementally.
   for (const std::size_t size : {7u, 5u << 20}) {
     const std::string bytes(size, 'b');
-    const auto file = disk_->open("a", Disk::Open::create).value();
+    const auto file = disk_->open("a", Disk::OpenMode::create).value();
     ASSERT_TRUE(file->write(0, bytes).ok());
     ASSERT_TRUE(disk_->remove("a").ok());
     EXPECT_FALSE(disk_->exists("a").value());
@@ -102,19 +102,19 @@ TEST_P(EveryDisk, RemovedFileStaysReadableWhileOpen) {
   }
 }
 
-TEST_P(EveryDisk, RemovesALargeFile) {
-  ASSERT_TRUE(disk_->open("a", Disk::Open::create).value()->write(0, std::string(5u << 20, 'b')).ok());
+TEST_P(DiskContract, RemovesALargeFile) {
+  ASSERT_TRUE(disk_->open("a", Disk::OpenMode::create).value()->write(0, std::string(5u << 20, 'b')).ok());
   ASSERT_TRUE(disk_->remove("a").ok());
   EXPECT_FALSE(disk_->exists("a").value());
 }
 
 INSTANTIATE_TEST_SUITE_P(
-    Disks, EveryDisk,
+    Disks, DiskContract,
     ::testing::Values(
-        DiskForm{"Memory", [](const auto&) { return std::make_unique<MemoryDisk>(); }},
-        DiskForm{"Posix", [](const auto& d) { return PosixDisk::open_directory(d.path()).value(); }},
-        DiskForm{"Faulty", [](const auto&) { return std::make_unique<FaultyDisk>(Random(1)); }}),
-    [](const auto& form) { return form.param.name; });
+        DiskFactory{"Memory", [](const auto&) { return std::make_unique<MemoryDisk>(); }},
+        DiskFactory{"Posix", [](const auto& d) { return PosixDisk::open_directory(d.path()).value(); }},
+        DiskFactory{"Faulty", [](const auto&) { return std::make_unique<FaultyDisk>(Random(1)); }}),
+    [](const auto& info) { return info.param.name; });
 
 TEST(PosixDisk, LocksDirectory) {
   const TemporaryDirectory directory;
@@ -122,7 +122,7 @@ TEST(PosixDisk, LocksDirectory) {
   ASSERT_TRUE(first.ok());
   const auto second = PosixDisk::open_directory(directory.path());
   ASSERT_FALSE(second.ok());
-  EXPECT_THAT(second.error().what, ::testing::HasSubstr("another process is using this data directory"));
+  EXPECT_THAT(second.error().message, ::testing::HasSubstr("another process is using this data directory"));
   std::move(first).value().reset();
   EXPECT_TRUE(PosixDisk::open_directory(directory.path()).ok());
 }
@@ -131,14 +131,14 @@ TEST(PosixDisk, RemoveKeepsHardLinkIntact) {
   const TemporaryDirectory directory;
   const auto disk = PosixDisk::open_directory(directory.path()).value();
   const std::string bytes(3u << 20, 'b');
-  ASSERT_TRUE(disk->open("a", Disk::Open::create).value()->write(0, bytes).ok());
+  ASSERT_TRUE(disk->open("a", Disk::OpenMode::create).value()->write(0, bytes).ok());
   std::filesystem::create_hard_link(directory.path() + "/a", directory.path() + "/backup");
   ASSERT_TRUE(disk->remove("a").ok());
   EXPECT_EQ(std::filesystem::file_size(directory.path() + "/backup"), bytes.size());
 }
 
 TEST(PosixDisk, ReportsMissingDirectory) {
-  EXPECT_EQ(fault_of(PosixDisk::open_directory("/nonexistent/vow")), Fault::absent);
+  EXPECT_EQ(fault_of(PosixDisk::open_directory("/nonexistent/vow")), Fault::not_found);
 }
 
 TEST(PosixFile, ReportsFullDisk) {
@@ -147,7 +147,7 @@ TEST(PosixFile, ReportsFullDisk) {
   PosixFile file(descriptor, "/dev/full");
   const auto written = file.write(0, "x");
   EXPECT_EQ(fault_of(written), Fault::no_space);
-  EXPECT_THAT(written.error().what, ::testing::HasSubstr("cannot write /dev/full"));
+  EXPECT_THAT(written.error().message, ::testing::HasSubstr("cannot write /dev/full"));
 }
 
 }  // namespace

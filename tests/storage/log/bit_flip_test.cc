@@ -20,7 +20,7 @@ using testing::FaultyDisk;
 constexpr LogGeometry tiny_geometry{.page_bytes = 512, .wal_bytes = 8u << 10};
 
 // A copy of a store's files and their expected content.
-struct Moment {
+struct StoreImage {
   FaultyDisk disk{Random(1)};
   LogModel content;
 };
@@ -33,15 +33,15 @@ LogWrite append(const LogModel& to, std::size_t count, std::size_t bytes) {
 }
 
 // Drives a store into the state that a test needs.
-class Life {
+class StoreBuilder {
  public:
-  Life() {
-    EXPECT_TRUE(medium.create(some_identity).ok());
+  StoreBuilder() {
+    EXPECT_TRUE(medium.create(test_identity).ok());
     write({.hard_state = HardState{Term(3), NodeId(11)}});
   }
-  void write(const LogWrite& what) {
-    ASSERT_TRUE(medium.store().write({&what, 1}).ok());
-    content.carry_out(what);
+  void write(const LogWrite& change) {
+    ASSERT_TRUE(medium.store().write({&change, 1}).ok());
+    content.apply(change);
   }
   void append_and_compact() {
     LogWrite both = append(content, 3, 150);
@@ -49,140 +49,143 @@ class Life {
     write(both);
   }
   void write_until_checkpoint() {
-    const std::uint64_t before = medium.sqlite_store().figures().checkpoints;
-    while (medium.sqlite_store().figures().checkpoints == before) append_and_compact();
+    const std::uint64_t before = medium.sqlite_store().stats().checkpoints;
+    while (medium.sqlite_store().stats().checkpoints == before) append_and_compact();
   }
-  std::unique_ptr<Moment> now() {
-    auto moment = std::make_unique<Moment>();
-    moment->disk.copy_from(medium.disk());
-    moment->content = content;
-    return moment;
+  std::unique_ptr<StoreImage> capture() {
+    auto image = std::make_unique<StoreImage>();
+    image->disk.copy_from(medium.disk());
+    image->content = content;
+    return image;
   }
 
   SqliteMedium medium{1, tiny_geometry};
   LogModel content;
 };
 
-std::unique_ptr<Moment> before_any_checkpoint() {
-  Life life;
-  for (int i = 0; i < 4; ++i) life.append_and_compact();
-  return life.now();
+std::unique_ptr<StoreImage> before_any_checkpoint() {
+  StoreBuilder builder;
+  for (int i = 0; i < 4; ++i) builder.append_and_compact();
+  return builder.capture();
 }
 
 // The database is synced, but the WAL has not been restarted and the next commit is not yet written.
-std::unique_ptr<Moment> right_after_a_checkpoint() {
-  Life life;
-  std::unique_ptr<Moment> moment;
-  life.write_until_checkpoint();
-  life.medium.disk().on_sync([&](const std::string& name) {
-    if (name == log_database_name) moment = life.now();
+std::unique_ptr<StoreImage> after_checkpoint() {
+  StoreBuilder builder;
+  std::unique_ptr<StoreImage> image;
+  builder.write_until_checkpoint();
+  builder.medium.disk().on_sync([&](const std::string& name) {
+    if (name == log_database_name) image = builder.capture();
   });
-  life.write_until_checkpoint();
-  return moment;
+  builder.write_until_checkpoint();
+  return image;
 }
 
 // Frames of an older generation follow those of the current one.
-std::unique_ptr<Moment> write_ahead_log_begun_anew() {
-  Life life;
-  life.write_until_checkpoint();
-  life.append_and_compact();
-  return life.now();
+std::unique_ptr<StoreImage> after_wal_restart() {
+  StoreBuilder builder;
+  builder.write_until_checkpoint();
+  builder.append_and_compact();
+  return builder.capture();
 }
 
 // The database has free pages and garbage rows, and the base lies inside a run.
-std::unique_ptr<Moment> after_a_long_life() {
-  Life life;
-  for (int i = 0; i < 6; ++i) life.write_until_checkpoint();
-  life.write({.truncate_from = Index(life.content.last().index.value() - 3)});
-  return life.now();
+std::unique_ptr<StoreImage> after_many_checkpoints() {
+  StoreBuilder builder;
+  for (int i = 0; i < 6; ++i) builder.write_until_checkpoint();
+  builder.write({.truncate_from = Index(builder.content.last().index.value() - 3)});
+  return builder.capture();
 }
 
-bool refuses(const Error& error) {
-  return error.fault == Fault::damaged || error.fault == Fault::wrong_version ||
+bool is_detected_corruption(const Error& error) {
+  return error.fault == Fault::corrupt || error.fault == Fault::wrong_version ||
          error.fault == Fault::wrong_identity;
 }
 
 // Checks that an undetected bit flip does not surface after further writes, including a checkpoint.
-void expect_unharmed_later(SqliteMedium& medium, const Moment& moment) {
-  LogModel expected = moment.content;
+void expect_intact_after_writes(SqliteMedium& medium, const StoreImage& image) {
+  LogModel expected = image.content;
   for (int i = 0; i < 12; ++i) {
     const LogWrite more = append(expected, 4, 200);
     const auto written = medium.store().write({&more, 1});
     if (!written.ok()) {
-      EXPECT_TRUE(refuses(written.error())) << written.error().what;
+      EXPECT_TRUE(is_detected_corruption(written.error())) << written.error().message;
       return;
     }
-    expected.carry_out(more);
+    expected.apply(more);
   }
   const auto reopened = medium.reopen_after_crash();
   const auto found = reopened.ok() ? observe(medium.store()) : Result<LogModel>(Failure{reopened.error()});
   if (found.ok()) {
     EXPECT_TRUE(*found == expected) << "the content differs after further writes";
   } else {
-    EXPECT_TRUE(refuses(found.error())) << found.error().what;
+    EXPECT_TRUE(is_detected_corruption(found.error())) << found.error().message;
   }
 }
 
-struct Scene {
+struct FlipScenario {
   std::string name;
-  std::unique_ptr<Moment> (*play)();
+  std::unique_ptr<StoreImage> (*build)();
 };
 
-class BitFlip : public ::testing::TestWithParam<Scene> {};
+class BitFlip : public ::testing::TestWithParam<FlipScenario> {};
 
 TEST_P(BitFlip, IsDetectedOrHarmless) {
-  const std::unique_ptr<Moment> moment = GetParam().play();
-  ASSERT_NE(moment, nullptr);
+  const std::unique_ptr<StoreImage> image = GetParam().build();
+  ASSERT_NE(image, nullptr);
   const char* all_bits = std::getenv("VOW_ALL_BITS");
   const bool is_thorough = all_bits != nullptr && std::string_view(all_bits) == "1";
   const std::uint64_t stride = is_thorough ? 1 : 8;
-  const std::uint64_t written_to = is_thorough ? 7 : 101;
-  std::uint64_t refused = 0;
+  const std::uint64_t write_interval = is_thorough ? 7 : 101;
+  std::uint64_t detected = 0;
   std::uint64_t harmless = 0;
   SqliteMedium medium(2);
-  ASSERT_TRUE(medium.open_copy_of(moment->disk, some_identity).ok());
-  ASSERT_EQ(observe(medium.store()).value(), moment->content) << "the content differs before any bit is flipped";
-  for (const std::string& name : moment->disk.names()) {
-    const std::uint64_t bits = moment->disk.peek(name)->size() * 8;
-    for (std::uint64_t at = 0; at < bits; at += stride) {
-      const std::uint64_t bit = is_thorough ? at : at + at / 8 % 8;
-      FaultyDisk harmed{Random(1)};
-      harmed.copy_from(moment->disk);
-      harmed.flip_bit(name, bit);
-      const auto opened = medium.open_copy_of(harmed, some_identity);
+  ASSERT_TRUE(medium.open_copy_of(image->disk, test_identity).ok());
+  ASSERT_EQ(observe(medium.store()).value(), image->content)
+      << "the content differs before any bit is flipped";
+  for (const std::string& name : image->disk.names()) {
+    const std::uint64_t bits = image->disk.peek(name)->size() * 8;
+    for (std::uint64_t pos = 0; pos < bits; pos += stride) {
+      const std::uint64_t bit = is_thorough ? pos : pos + pos / 8 % 8;
+      FaultyDisk corrupted{Random(1)};
+      corrupted.copy_from(image->disk);
+      corrupted.flip_bit(name, bit);
+      const auto opened = medium.open_copy_of(corrupted, test_identity);
       if (!opened.ok()) {
-        ++refused;
-        ASSERT_TRUE(refuses(opened.error())) << name << " bit " << bit << ": " << opened.error().what;
+        ++detected;
+        ASSERT_TRUE(is_detected_corruption(opened.error()))
+            << name << " bit " << bit << ": " << opened.error().message;
         continue;
       }
       ++harmless;
       const auto found = observe(medium.store());
-      ASSERT_TRUE(found.ok()) << name << " bit " << bit << ": " << found.error().what;
-      ASSERT_TRUE(*found == moment->content)
+      ASSERT_TRUE(found.ok()) << name << " bit " << bit << ": " << found.error().message;
+      ASSERT_TRUE(*found == image->content)
           << name << " bit " << bit << ": wrong content returned without an error";
-      if (harmless % written_to == 0) expect_unharmed_later(medium, *moment);
+      if (harmless % write_interval == 0) expect_intact_after_writes(medium, *image);
       ASSERT_FALSE(HasFailure()) << name << " bit " << bit;
     }
   }
-  RecordProperty("detected", std::to_string(refused));
+  RecordProperty("detected", std::to_string(detected));
   RecordProperty("harmless", std::to_string(harmless));
-  EXPECT_GT(refused, 1000u) << "too few flips were detected for a meaningful test";
+  EXPECT_GT(detected, 1000u) << "too few flips were detected for a meaningful test";
   EXPECT_GT(harmless, 100u) << "flips of unused bits should be harmless";
 }
 
 INSTANTIATE_TEST_SUITE_P(States, BitFlip,
-                         ::testing::Values(Scene{"BeforeAnyCheckpoint", before_any_checkpoint},
-                                           Scene{"AfterCheckpoint", right_after_a_checkpoint},
-                                           Scene{"AfterWalRestart", write_ahead_log_begun_anew},
-                                           Scene{"AfterManyCheckpoints", after_a_long_life}),
-                         [](const auto& scene) { return scene.param.name; });
+                         ::testing::Values(FlipScenario{"BeforeAnyCheckpoint", before_any_checkpoint},
+                                           FlipScenario{"AfterCheckpoint", after_checkpoint},
+                                           FlipScenario{"AfterWalRestart", after_wal_restart},
+                                           FlipScenario{"AfterManyCheckpoints", after_many_checkpoints}),
+                         [](const auto& info) { return info.param.name; });
 
 TEST(SqliteLogClosing, WritesNothing) {
-  Life life;
-  life.append_and_compact();
-  const std::uint64_t steps = life.medium.disk().counters().steps;
-  life.medium.close();
-  EXPECT_EQ(life.medium.disk().counters().steps, steps) << "a clean close must leave the same files as kill -9";
+  StoreBuilder builder;
+  builder.append_and_compact();
+  const std::uint64_t steps = builder.medium.disk().counters().steps;
+  builder.medium.close();
+  EXPECT_EQ(builder.medium.disk().counters().steps, steps)
+      << "a clean close must leave the same files as kill -9";
 }
 
 }  // namespace

@@ -38,24 +38,24 @@ class LogMedium {
   virtual void fail_next(Call call) = 0;
   // Simulates a crash after `steps` more modifications of the disk. That write() and all later calls fail
   // until the store is reopened.
-  virtual void die_after(std::uint64_t steps) = 0;
+  virtual void crash_after(std::uint64_t steps) = 0;
   // Returns true once the simulated crash has happened.
-  [[nodiscard]] virtual bool is_dead() const = 0;
+  [[nodiscard]] virtual bool has_crashed() const = 0;
   // Closes the store and flips a random bit in its files. The next call must be reopen_after_crash(). Returns
   // false and does nothing if the implementation has no files.
-  virtual bool close_and_flip_a_bit(Random& random) = 0;
+  virtual bool close_and_flip_bit(Random& random) = 0;
 };
 
-struct LogForm {
+struct LogFactory {
   std::string name;
   std::function<std::unique_ptr<LogMedium>(std::uint64_t seed)> make_medium;
 };
 
-inline std::string name_of_form(const ::testing::TestParamInfo<LogForm>& form) { return form.param.name; }
+inline std::string factory_name(const ::testing::TestParamInfo<LogFactory>& info) { return info.param.name; }
 
-class LogContract : public ::testing::TestWithParam<LogForm> {
+class LogContract : public ::testing::TestWithParam<LogFactory> {
  protected:
-  static constexpr Identity identity_{CellId(7), NodeId(11)};
+  static constexpr Identity identity_{ClusterId(7), NodeId(11)};
 
   // Returns a medium with a new, empty store.
   static std::unique_ptr<LogMedium> new_medium(std::uint64_t seed);

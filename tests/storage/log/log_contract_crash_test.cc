@@ -10,11 +10,11 @@ namespace {
 using ::testing::AnyOf;
 
 // Writes the batch with a crash at `step`. Returns true if that step was reached.
-bool dies_writing(LogMedium& medium, const std::vector<LogWrite>& batch, std::uint64_t step) {
-  medium.die_after(step);
+bool crashes_while_writing(LogMedium& medium, const std::vector<LogWrite>& batch, std::uint64_t step) {
+  medium.crash_after(step);
   const auto written = medium.store().write(batch);
-  EXPECT_EQ(written.ok(), !medium.is_dead()) << "the write must fail if and only if it crashed";
-  return medium.is_dead();
+  EXPECT_EQ(written.ok(), !medium.has_crashed()) << "the write must fail if and only if it crashed";
+  return medium.has_crashed();
 }
 
 Result<void> reopen(LogMedium& medium, Random& random) {
@@ -26,16 +26,16 @@ class History {
  public:
   explicit History(std::uint64_t seed) : random_(seed) {}
 
-  [[nodiscard]] std::vector<LogWrite> next_batch() { return random_batch(random_, now()); }
+  [[nodiscard]] std::vector<LogWrite> next_batch() { return random_batch(random_, current()); }
   void add(const std::vector<LogWrite>& batch) {
-    states_.push_back(now());
-    for (const LogWrite& write : batch) states_.back().carry_out(write);
+    states_.push_back(current());
+    for (const LogWrite& write : batch) states_.back().apply(write);
   }
-  [[nodiscard]] const LogModel& now() const { return states_.back(); }
-  [[nodiscard]] const LogModel& before() const { return states_[states_.size() - 2]; }
+  [[nodiscard]] const LogModel& current() const { return states_.back(); }
+  [[nodiscard]] const LogModel& previous() const { return states_[states_.size() - 2]; }
   // Adopts the state that was recovered after a crash during the last batch.
-  void settle_on(const LogModel& found) {
-    if (found == before()) states_.pop_back();
+  void adopt_recovered(const LogModel& found) {
+    if (found == previous()) states_.pop_back();
   }
   Random& random() { return random_; }
 
@@ -49,7 +49,7 @@ class History {
 TEST_P(LogContract, IsAtomicAtEveryCrashPoint) {
   for (std::uint64_t seed = 0; seed < 6; ++seed) {
     std::uint64_t step = 0;
-    for (bool died = true; died; ++step) {
+    for (bool crashed = true; crashed; ++step) {
       const auto medium = new_medium(seed);
       History history(seed);
       for (int i = 0; i < 5; ++i) {
@@ -59,14 +59,15 @@ TEST_P(LogContract, IsAtomicAtEveryCrashPoint) {
       }
       const auto batch = history.next_batch();
       history.add(batch);
-      died = dies_writing(*medium, batch, step);
+      crashed = crashes_while_writing(*medium, batch, step);
       const auto reopened = reopen(*medium, history.random());
-      ASSERT_TRUE(reopened.ok()) << "seed " << seed << " step " << step << ": " << reopened.error().what;
+      ASSERT_TRUE(reopened.ok()) << "seed " << seed << " step " << step << ": " << reopened.error().message;
       const LogModel found = observe(medium->store()).value();
-      if (died) {
-        ASSERT_THAT(found, AnyOf(history.before(), history.now())) << "seed " << seed << " step " << step;
+      if (crashed) {
+        ASSERT_THAT(found, AnyOf(history.previous(), history.current()))
+            << "seed " << seed << " step " << step;
       } else {
-        ASSERT_EQ(found, history.now()) << "an acknowledged batch was lost; seed " << seed;
+        ASSERT_EQ(found, history.current()) << "an acknowledged batch was lost; seed " << seed;
       }
       ASSERT_LT(step, 10'000u) << "the write never completes";
     }
@@ -75,33 +76,33 @@ TEST_P(LogContract, IsAtomicAtEveryCrashPoint) {
 }
 
 TEST_P(LogContract, MatchesModelOnRandomHistories) {
-  std::uint64_t deaths = 0;
+  std::uint64_t crashes = 0;
   for (std::uint64_t seed = 0; seed < 20; ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
     const auto medium = new_medium(seed);
     History history(seed + 1000);
     Random& random = history.random();
-    for (int turn = 0; turn < 60; ++turn) {
+    for (int iteration = 0; iteration < 60; ++iteration) {
       const auto batch = history.next_batch();
       history.add(batch);
-      if (random.chance(0.25)) medium->die_after(random.below(12));  // in this write or a later one
+      if (random.chance(0.25)) medium->crash_after(random.below(12));  // in this write or a later one
       const auto written = medium->store().write(batch);
-      if (medium->is_dead()) {
-        ++deaths;
+      if (medium->has_crashed()) {
+        ++crashes;
         ASSERT_TRUE(reopen(*medium, random).ok());
         const LogModel found = observe(medium->store()).value();
-        ASSERT_THAT(found, AnyOf(history.before(), history.now()));
-        history.settle_on(found);
+        ASSERT_THAT(found, AnyOf(history.previous(), history.current()));
+        history.adopt_recovered(found);
         continue;
       }
-      ASSERT_TRUE(written.ok()) << written.error().what;
+      ASSERT_TRUE(written.ok()) << written.error().message;
       if (random.chance(0.2)) {
         ASSERT_TRUE(reopen(*medium, random).ok());
       }
-      ASSERT_EQ(observe(medium->store()).value(), history.now());
+      ASSERT_EQ(observe(medium->store()).value(), history.current());
     }
   }
-  EXPECT_GT(deaths, 50u) << "too few crashes for a meaningful test";
+  EXPECT_GT(crashes, 50u) << "too few crashes for a meaningful test";
 }
 
 TEST_P(LogContract, NeverReturnsCorruptEntries) {
@@ -114,14 +115,14 @@ TEST_P(LogContract, NeverReturnsCorruptEntries) {
       history.add(batch);
       ASSERT_TRUE(medium->store().write(batch).ok());
     }
-    if (!medium->close_and_flip_a_bit(history.random())) GTEST_SKIP() << "this implementation has no files";
+    if (!medium->close_and_flip_bit(history.random())) GTEST_SKIP() << "this implementation has no files";
     const auto reopened = medium->reopen_after_crash();
     const auto found = reopened.ok() ? observe(medium->store()) : Result<LogModel>(Failure{reopened.error()});
     if (found.ok()) {
-      EXPECT_EQ(*found, history.now()) << "wrong content returned without an error";
+      EXPECT_EQ(*found, history.current()) << "wrong content returned without an error";
     } else {
-      EXPECT_THAT(found.error().fault, AnyOf(Fault::damaged, Fault::wrong_version, Fault::wrong_identity))
-          << found.error().what;
+      EXPECT_THAT(found.error().fault, AnyOf(Fault::corrupt, Fault::wrong_version, Fault::wrong_identity))
+          << found.error().message;
     }
   }
 }

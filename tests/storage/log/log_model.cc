@@ -22,9 +22,9 @@ LogWrite random_write(Random& random, const LogModel& from) {
     log.base = *write.restart_at;
     log.entries.clear();
   } else if (!log.entries.empty() && random.chance(0.15)) {
-    const std::uint64_t kept = random.below(log.entries.size());
-    write.truncate_from = log.entries[kept].index;
-    log.entries.resize(kept);
+    const std::uint64_t retained = random.below(log.entries.size());
+    write.truncate_from = log.entries[retained].index;
+    log.entries.resize(retained);
   }
   const std::uint64_t appended = random.chance(0.2) ? 0 : random.between(1, 6);
   for (std::uint64_t i = 0; i < appended; ++i) {
@@ -38,7 +38,7 @@ LogWrite random_write(Random& random, const LogModel& from) {
 
 }  // namespace
 
-void LogModel::carry_out(const LogWrite& write) {
+void LogModel::apply(const LogWrite& write) {
   if (write.hard_state) hard_state = *write.hard_state;
   if (write.restart_at) {
     base = *write.restart_at;
@@ -63,15 +63,15 @@ std::ostream& operator<<(std::ostream& out, const LogModel& model) {
 }
 
 Result<LogModel> observe(LogStore& store) {
-  LogModel seen{store.hard_state(), store.base(), {}};
-  while (seen.last().index < store.last().index) {
-    auto entries = store.read(seen.last().index.next(), 10'000);
+  LogModel model{store.hard_state(), store.base(), {}};
+  while (model.last().index < store.last().index) {
+    auto entries = store.read(model.last().index.next(), 10'000);
     if (!entries.ok()) return Failure{entries.error()};
     VOW_CHECK(!entries->empty(), "a read within the log returned no entries");
-    for (Entry& e : *entries) seen.entries.push_back(std::move(e));
+    for (Entry& e : *entries) model.entries.push_back(std::move(e));
   }
-  VOW_CHECK(seen.last() == store.last(), "the last entry does not match last()");
-  return seen;
+  VOW_CHECK(model.last() == store.last(), "the last entry does not match last()");
+  return model;
 }
 
 Entry entry(std::uint64_t index, std::uint64_t term, std::size_t bytes) {
@@ -84,10 +84,10 @@ Entry entry(std::uint64_t index, std::uint64_t term, std::size_t bytes) {
 std::vector<LogWrite> random_batch(Random& random, LogModel from) {
   std::vector<LogWrite> batch;
   if (from.hard_state.term.is_zero()) batch.push_back({.hard_state = HardState{Term(1), NodeId(0)}});
-  if (!batch.empty()) from.carry_out(batch.back());
+  if (!batch.empty()) from.apply(batch.back());
   for (std::uint64_t n = random.between(1, 3); n > 0; --n) {
     batch.push_back(random_write(random, from));
-    from.carry_out(batch.back());
+    from.apply(batch.back());
   }
   return batch;
 }

@@ -15,7 +15,7 @@ struct LogModel {
   std::vector<Entry> entries;
 
   [[nodiscard]] LogPosition last() const { return entries.empty() ? base : entries.back().position(); }
-  void carry_out(const LogWrite& write);
+  void apply(const LogWrite& write);
   bool operator==(const LogModel&) const = default;
 };
 

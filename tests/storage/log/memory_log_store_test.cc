@@ -24,14 +24,14 @@ class MemoryMedium final : public LogMedium {
   Result<void> reopen_after_power_loss() override { return reopen_after_crash(); }
   LogStore& store() override { return *store_; }
   void set_full(bool full) override { store_->set_full(full); }
-  void fail_next(Call) override { store_->fail_write(0, any_fate()); }
-  void die_after(std::uint64_t steps) override { store_->fail_write(steps, any_fate()); }
-  bool is_dead() const override { return store_->is_broken(); }
-  bool close_and_flip_a_bit(Random&) override { return false; }
+  void fail_next(Call) override { store_->fail_write(0, random_outcome()); }
+  void crash_after(std::uint64_t steps) override { store_->fail_write(steps, random_outcome()); }
+  bool has_crashed() const override { return store_->is_broken(); }
+  bool close_and_flip_bit(Random&) override { return false; }
 
  private:
-  MemoryLogStore::Fate any_fate() {
-    return random_.chance(0.5) ? MemoryLogStore::Fate::kept : MemoryLogStore::Fate::lost;
+  MemoryLogStore::WriteOutcome random_outcome() {
+    return random_.chance(0.5) ? MemoryLogStore::WriteOutcome::stored : MemoryLogStore::WriteOutcome::lost;
   }
 
   Random random_;
@@ -39,10 +39,10 @@ class MemoryMedium final : public LogMedium {
 };
 
 INSTANTIATE_TEST_SUITE_P(Memory, LogContract,
-                         ::testing::Values(LogForm{
+                         ::testing::Values(LogFactory{
                              "Reference",
                              [](std::uint64_t seed) { return std::make_unique<MemoryMedium>(seed); }}),
-                         name_of_form);
+                         factory_name);
 
 // Each test violates a rule on a log that has entries 1 to 3 and is compacted to 1.
 class MemoryLogStoreRules : public ::testing::Test {
@@ -55,40 +55,40 @@ class MemoryLogStoreRules : public ::testing::Test {
     EXPECT_TRUE(store_.write(history).ok());
   }
 
-  void expect_refused(LogWrite write) {
+  void expect_check_fails(LogWrite write) {
     EXPECT_THROW((void)store_.write(std::vector<LogWrite>{std::move(write)}), CheckFailed);
   }
 
-  MemoryLogStore store_{Identity{CellId(1), NodeId(1)}};
+  MemoryLogStore store_{Identity{ClusterId(1), NodeId(1)}};
 };
 
 TEST_F(MemoryLogStoreRules, TermsNeverDecrease) {
-  expect_refused({.hard_state = HardState{Term(4), NodeId(1)}});
-  expect_refused({.entries = {entry(4, 4)}});
+  expect_check_fails({.hard_state = HardState{Term(4), NodeId(1)}});
+  expect_check_fails({.entries = {entry(4, 4)}});
 }
 
 TEST_F(MemoryLogStoreRules, VoteNeverChanges) {
-  expect_refused({.hard_state = HardState{Term(5), NodeId(2)}});
-  expect_refused({.hard_state = HardState{Term(5), NodeId(0)}});
+  expect_check_fails({.hard_state = HardState{Term(5), NodeId(2)}});
+  expect_check_fails({.hard_state = HardState{Term(5), NodeId(0)}});
 }
 
 TEST_F(MemoryLogStoreRules, EntriesAreContiguous) {
-  expect_refused({.entries = {entry(5, 5)}});
-  expect_refused({.entries = {entry(3, 5)}});
-  expect_refused({.entries = {entry(4, 5), entry(6, 5)}});
+  expect_check_fails({.entries = {entry(5, 5)}});
+  expect_check_fails({.entries = {entry(3, 5)}});
+  expect_check_fails({.entries = {entry(4, 5), entry(6, 5)}});
 }
 
 TEST_F(MemoryLogStoreRules, CompactedEntriesAreInaccessible) {
-  expect_refused({.truncate_from = Index(1)});
-  expect_refused({.restart_at = LogPosition{Index(0), Term(0)}});
-  expect_refused({.compact_to = LogPosition{Index(0), Term(0)}});
+  expect_check_fails({.truncate_from = Index(1)});
+  expect_check_fails({.restart_at = LogPosition{Index(0), Term(0)}});
+  expect_check_fails({.compact_to = LogPosition{Index(0), Term(0)}});
   EXPECT_THROW((void)store_.read(Index(1), 100), CheckFailed);
 }
 
 TEST_F(MemoryLogStoreRules, PositionsMustBeInLog) {
-  expect_refused({.compact_to = LogPosition{Index(2), Term(5)}});
-  expect_refused({.compact_to = LogPosition{Index(4), Term(5)}});
-  expect_refused({.truncate_from = Index(5)});
+  expect_check_fails({.compact_to = LogPosition{Index(2), Term(5)}});
+  expect_check_fails({.compact_to = LogPosition{Index(4), Term(5)}});
+  expect_check_fails({.truncate_from = Index(5)});
 }
 
 }  // namespace

@@ -11,8 +11,8 @@
 namespace vow::storage {
 namespace {
 
+using testing::DiskFault;
 using testing::FaultyDisk;
-using testing::Trouble;
 
 constexpr int script_length = 24;
 
@@ -35,15 +35,15 @@ class Script {
 
   void run() {
     create();
-    if (is_created_) write_on();
+    if (is_created_) resume();
   }
-  void create() { is_created_ = medium_.create(some_identity).ok(); }
+  void create() { is_created_ = medium_.create(test_identity).ok(); }
   // Runs the rest of the script on an open store.
-  void write_on() {
+  void resume() {
     while (number_ < script_length) {
       const auto batch = script_batch(number_, acknowledged_);
       attempted_ = acknowledged_;
-      for (const LogWrite& write : batch) attempted_.carry_out(write);
+      for (const LogWrite& write : batch) attempted_.apply(write);
       const auto written = medium_.store().write(batch);
       if (!written.ok()) {
         last_error_ = written.error();
@@ -60,19 +60,19 @@ class Script {
   // Expects the acknowledged state, with or without the failed batch.
   void expect_nothing_lost() {
     const auto found = observe(medium_.store());
-    ASSERT_TRUE(found.ok()) << found.error().what;
+    ASSERT_TRUE(found.ok()) << found.error().message;
     ASSERT_THAT(*found, ::testing::AnyOf(acknowledged_, attempted_));
     if (*found == acknowledged_) return;
     acknowledged_ = *found;
     ++number_;
   }
   void expect_to_open(const Result<void>& opened) {
-    if (!is_created_ && !opened.ok() && opened.error().fault == Fault::absent) {
-      const auto created = medium_.create(some_identity);
+    if (!is_created_ && !opened.ok() && opened.error().fault == Fault::not_found) {
+      const auto created = medium_.create(test_identity);
       ASSERT_TRUE(created.ok()) << "remnants of an interrupted creation block a new one: "
-                                << created.error().what;
+                                << created.error().message;
     } else {
-      ASSERT_TRUE(opened.ok()) << opened.error().what;
+      ASSERT_TRUE(opened.ok()) << opened.error().message;
     }
     is_created_ = true;
   }
@@ -86,17 +86,17 @@ class Script {
   Error last_error_;
 };
 
-std::uint64_t steps_of_the_script() {
+std::uint64_t count_script_steps() {
   SqliteMedium medium(1);
   Script script(medium);
   script.run();
   EXPECT_TRUE(script.is_done());
-  EXPECT_GE(medium.sqlite_store().figures().checkpoints, 2u) << "the script is too short";
+  EXPECT_GE(medium.sqlite_store().stats().checkpoints, 2u) << "the script is too short";
   return medium.disk().counters().steps;
 }
 
 TEST(SqliteLogCrash, SurvivesPowerLossAtEveryStep) {
-  const std::uint64_t steps = steps_of_the_script();
+  const std::uint64_t steps = count_script_steps();
   for (std::uint64_t step = 0; step < steps; ++step) {
     for (std::uint64_t seed = 0; seed < 4; ++seed) {
       SCOPED_TRACE("step " + std::to_string(step) + ", seed " + std::to_string(seed));
@@ -107,7 +107,7 @@ TEST(SqliteLogCrash, SurvivesPowerLossAtEveryStep) {
       ASSERT_FALSE(script.is_done());
       script.expect_to_open(medium.reopen_after_power_loss());
       script.expect_nothing_lost();
-      script.write_on();
+      script.resume();
       EXPECT_TRUE(script.is_done());
       script.expect_nothing_lost();
       ASSERT_FALSE(HasFailure());
@@ -117,9 +117,9 @@ TEST(SqliteLogCrash, SurvivesPowerLossAtEveryStep) {
 
 // Creation writes several files and directory entries, each of which may persist independently.
 TEST(SqliteLogCrash, SurvivesPowerLossDuringCreation) {
-  SqliteMedium whole(1);
-  ASSERT_TRUE(whole.create(some_identity).ok());
-  for (std::uint64_t step = 0; step < whole.disk().counters().steps; ++step) {
+  SqliteMedium reference(1);
+  ASSERT_TRUE(reference.create(test_identity).ok());
+  for (std::uint64_t step = 0; step < reference.disk().counters().steps; ++step) {
     for (std::uint64_t seed = 0; seed < 30; ++seed) {
       SCOPED_TRACE("step " + std::to_string(step) + ", seed " + std::to_string(seed));
       SqliteMedium medium(seed + 100 * step);
@@ -135,7 +135,7 @@ TEST(SqliteLogCrash, SurvivesPowerLossDuringCreation) {
 
 // Produces successive torn tails, with crashes during the recoveries between them.
 TEST(SqliteLogCrash, SurvivesRepeatedPowerLoss) {
-  std::uint64_t openings_cut_short = 0;
+  std::uint64_t interrupted_opens = 0;
   for (std::uint64_t seed = 0; seed < 300; ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
     Random random(seed);
@@ -143,7 +143,7 @@ TEST(SqliteLogCrash, SurvivesRepeatedPowerLoss) {
     Script script(medium);
     script.create();
     medium.disk().halt_after(random.below(60));
-    script.write_on();
+    script.resume();
     for (int crash = 0; crash < 12 && !script.is_done(); ++crash) {
       if (random.chance(0.3)) {
         medium.disk().crash_process();
@@ -154,37 +154,36 @@ TEST(SqliteLogCrash, SurvivesRepeatedPowerLoss) {
       medium.disk().halt_after(random.below(40));
       const auto opened = medium.open();
       if (medium.disk().halted()) {
-        ++openings_cut_short;
+        ++interrupted_opens;
         ASSERT_FALSE(opened.ok());
         continue;
       }
       script.expect_to_open(opened);
       script.expect_nothing_lost();
-      script.write_on();
+      script.resume();
       ASSERT_FALSE(HasFailure());
     }
     script.expect_to_open(medium.reopen_after_power_loss());
     script.expect_nothing_lost();
     ASSERT_FALSE(HasFailure());
   }
-  EXPECT_GT(openings_cut_short, 50u) << "too few recoveries were interrupted";
+  EXPECT_GT(interrupted_opens, 50u) << "too few recoveries were interrupted";
 }
 
 TEST(SqliteLogCrash, SurvivesErrorInEveryDiskCall) {
-  for (const Trouble trouble :
-       {Trouble::read_error, Trouble::short_read, Trouble::write_error, Trouble::truncate_error,
-        Trouble::sync_error, Trouble::create_error, Trouble::rename_error, Trouble::remove_error,
-        Trouble::directory_sync_error}) {
-    for (std::uint64_t spared = 0;; ++spared) {
-      SCOPED_TRACE("fault " + std::to_string(static_cast<int>(trouble)) + " after " +
-                   std::to_string(spared));
-      SqliteMedium medium(spared);
+  for (const DiskFault fault :
+       {DiskFault::read_error, DiskFault::short_read, DiskFault::write_error, DiskFault::truncate_error,
+        DiskFault::sync_error, DiskFault::create_error, DiskFault::rename_error, DiskFault::remove_error,
+        DiskFault::directory_sync_error}) {
+    for (std::uint64_t skip = 0;; ++skip) {
+      SCOPED_TRACE("fault " + std::to_string(static_cast<int>(fault)) + " after " + std::to_string(skip));
+      SqliteMedium medium(skip);
       Script script(medium);
-      medium.disk().inject(trouble, spared);
+      medium.disk().inject(fault, skip);
       script.run();
       if (medium.disk().counters().faults == 0) break;  // no calls of this kind remain
       if (!script.is_done()) {
-        EXPECT_EQ(script.last_error().what.empty() ? Fault::failed : script.last_error().fault,
+        EXPECT_EQ(script.last_error().message.empty() ? Fault::failed : script.last_error().fault,
                   Fault::failed);
       }
       medium.disk().heal();
@@ -197,30 +196,30 @@ TEST(SqliteLogCrash, SurvivesErrorInEveryDiskCall) {
 
 TEST(SqliteLogCrash, RecoversFromFullDisk) {
   SqliteMedium first(1);
-  ASSERT_TRUE(first.create(some_identity).ok());
-  const std::uint64_t least = first.disk().bytes_used();
-  std::uint64_t refusals = 0;
-  for (std::uint64_t capacity = least; capacity < least + (24u << 10); capacity += 100) {
+  ASSERT_TRUE(first.create(test_identity).ok());
+  const std::uint64_t min_capacity = first.disk().bytes_used();
+  std::uint64_t failures = 0;
+  for (std::uint64_t capacity = min_capacity; capacity < min_capacity + (24u << 10); capacity += 100) {
     SCOPED_TRACE("capacity " + std::to_string(capacity));
     SqliteMedium medium(capacity);
     Script script(medium);
     medium.disk().set_capacity(capacity);
     script.run();
-    if (!script.is_done() && !script.last_error().what.empty()) {
-      ++refusals;
-      ASSERT_EQ(script.last_error().fault, Fault::no_space) << script.last_error().what;
-      script.write_on();
-      ASSERT_EQ(script.last_error().fault, Fault::no_space) << script.last_error().what;
+    if (!script.is_done() && !script.last_error().message.empty()) {
+      ++failures;
+      ASSERT_EQ(script.last_error().fault, Fault::no_space) << script.last_error().message;
+      script.resume();
+      ASSERT_EQ(script.last_error().fault, Fault::no_space) << script.last_error().message;
       medium.disk().heal();
-      script.write_on();
-      EXPECT_TRUE(script.is_done()) << script.last_error().what;
+      script.resume();
+      EXPECT_TRUE(script.is_done()) << script.last_error().message;
     }
     medium.disk().heal();
     script.expect_to_open(medium.reopen_after_power_loss());
     script.expect_nothing_lost();
     ASSERT_FALSE(HasFailure());
   }
-  EXPECT_GT(refusals, 3u) << "the disk was rarely full";
+  EXPECT_GT(failures, 3u) << "the disk was rarely full";
 }
 
 }  // namespace

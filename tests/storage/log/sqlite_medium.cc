@@ -4,12 +4,12 @@ namespace vow::storage {
 
 Result<void> SqliteMedium::create(Identity identity) {
   identity_ = identity;
-  if (auto done = SqliteLogStore::create(place(), identity, geometry_); !done) return done;
+  if (auto done = SqliteLogStore::create(location(), identity, geometry_); !done) return done;
   return open();
 }
 
 Result<void> SqliteMedium::open() {
-  auto store = SqliteLogStore::open(place(), identity_);
+  auto store = SqliteLogStore::open(location(), identity_);
   if (!store) return Failure{store.error()};
   store_ = std::move(*store);
   return {};
@@ -34,7 +34,7 @@ Result<void> SqliteMedium::reopen_after_power_loss() {
   return open();
 }
 
-bool SqliteMedium::close_and_flip_a_bit(Random& random) {
+bool SqliteMedium::close_and_flip_bit(Random& random) {
   close();
   std::uint64_t bit = random.below(disk_.bytes_used() * 8);
   for (const std::string& name : disk_.names()) {

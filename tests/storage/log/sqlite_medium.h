@@ -11,7 +11,7 @@
 
 namespace vow::storage {
 
-inline constexpr Identity some_identity{CellId(7), NodeId(11)};
+inline constexpr Identity test_identity{ClusterId(7), NodeId(11)};
 inline constexpr LogGeometry small_geometry{.page_bytes = 512, .wal_bytes = 16u << 10};
 
 class SqliteMedium final : public LogMedium {
@@ -27,14 +27,14 @@ class SqliteMedium final : public LogMedium {
   LogStore& store() override { return *store_; }
   void set_full(bool full) override { disk_.set_full(full); }
   void fail_next(Call call) override {
-    disk_.inject(call == Call::sync ? testing::Trouble::sync_error : testing::Trouble::write_error);
+    disk_.inject(call == Call::sync ? testing::DiskFault::sync_error : testing::DiskFault::write_error);
   }
-  void die_after(std::uint64_t steps) override { disk_.halt_after(steps); }
-  bool is_dead() const override { return disk_.halted(); }
-  bool close_and_flip_a_bit(Random& random) override;
+  void crash_after(std::uint64_t steps) override { disk_.halt_after(steps); }
+  bool has_crashed() const override { return disk_.halted(); }
+  bool close_and_flip_bit(Random& random) override;
 
   [[nodiscard]] testing::FaultyDisk& disk() { return disk_; }
-  [[nodiscard]] LogPlace place() { return {disk_, "", vfs_->name()}; }
+  [[nodiscard]] LogLocation location() { return {disk_, "", vfs_->name()}; }
   [[nodiscard]] SqliteLogStore& sqlite_store() { return *store_; }
   void close() { store_.reset(); }
   [[nodiscard]] Result<void> open();

@@ -18,7 +18,7 @@ class WalScanTest : public ::testing::Test {
  protected:
   explicit WalScanTest(const LogGeometry& geometry = small_geometry) : medium_(3, geometry) {}
   void SetUp() override {
-    ASSERT_TRUE(medium_.create({CellId(1), NodeId(1)}).ok());
+    ASSERT_TRUE(medium_.create({ClusterId(1), NodeId(1)}).ok());
     commit(4);
   }
 
@@ -29,15 +29,19 @@ class WalScanTest : public ::testing::Test {
     }
   }
   // Commits until the WAL has been restarted and contains one commit.
-  void commit_past_a_checkpoint() {
-    const std::uint64_t before = medium_.sqlite_store().figures().checkpoints;
-    while (medium_.sqlite_store().figures().checkpoints == before) commit(1);
+  void commit_past_checkpoint() {
+    const std::uint64_t before = medium_.sqlite_store().stats().checkpoints;
+    while (medium_.sqlite_store().stats().checkpoints == before) commit(1);
   }
 
-  std::unique_ptr<File> wal() { return std::move(*medium_.disk().open(log_wal_name, Disk::Open::existing)); }
+  std::unique_ptr<File> wal() {
+    return std::move(*medium_.disk().open(log_wal_name, Disk::OpenMode::existing));
+  }
   Result<WalScan> scan() { return scan_wal(*wal(), small_geometry.page_bytes); }
   void flip(std::uint64_t byte, unsigned bit = 0) { medium_.disk().flip_bit(log_wal_name, byte * 8 + bit); }
-  void overwrite(std::uint64_t at, std::string_view bytes) { ASSERT_TRUE(wal()->write(at, bytes).ok()); }
+  void overwrite(std::uint64_t offset, std::string_view bytes) {
+    ASSERT_TRUE(wal()->write(offset, bytes).ok());
+  }
 
   static std::uint64_t frame_at(std::uint64_t number) { return header_bytes + (number - 1) * frame_bytes; }
   // Returns the numbers of the valid commit frames.
@@ -65,7 +69,7 @@ int frames_recovered_by_sqlite(const FaultyDisk& original) {
 }
 
 TEST_F(WalScanTest, FindsSameEndAsSqlite) {
-  commit_past_a_checkpoint();
+  commit_past_checkpoint();
   commit(2);
   medium_.close();
   FaultyDisk original{Random(1)};
@@ -98,7 +102,7 @@ TEST_F(WalScanTest, HeaderWithoutFramesIsEmpty) {
 }
 
 TEST_F(WalScanTest, IgnoresOlderGeneration) {
-  commit_past_a_checkpoint();
+  commit_past_checkpoint();
   EXPECT_EQ(scan()->commits, 1u);
   EXPECT_FALSE(scan()->has_torn_tail);
 }
@@ -107,7 +111,7 @@ TEST_F(WalScanTest, OneCommitBeyondEndIsTornTail) {
   const auto commits = commit_frames();
   flip(frame_at(commits.back()) + 100);
   const auto scanned = scan();
-  ASSERT_TRUE(scanned.ok()) << scanned.error().what;
+  ASSERT_TRUE(scanned.ok()) << scanned.error().message;
   EXPECT_TRUE(scanned->has_torn_tail);
   EXPECT_EQ(scanned->frames, commits[commits.size() - 2]);
 }
@@ -116,7 +120,7 @@ TEST_F(WalScanTest, TwoCommitsBeyondEndAreCorruption) {
   const auto commits = commit_frames();
   flip(frame_at(commits[commits.size() - 2]) + 100);
   ASSERT_FALSE(scan().ok());
-  EXPECT_EQ(scan().error().fault, Fault::damaged);
+  EXPECT_EQ(scan().error().fault, Fault::corrupt);
 }
 
 // A WAL long enough to contain a frame header that crosses a sector boundary.
@@ -128,7 +132,7 @@ class LongWalScanTest : public WalScanTest {
 // A power loss may persist one sector of a write but not the next, so that a frame header combines an older
 // generation's commit mark with this generation's salts.
 TEST_F(LongWalScanTest, IgnoresCommitThatMayMixGenerations) {
-  const auto crosses_a_sector = [](std::uint64_t number) {
+  const auto crosses_sector = [](std::uint64_t number) {
     return (frame_at(number) + 4) / 512 != (frame_at(number) + 15) / 512;
   };
   commit(25);
@@ -138,12 +142,12 @@ TEST_F(LongWalScanTest, IgnoresCommitThatMayMixGenerations) {
   for (std::uint64_t number = 3; number + 2 < scan()->frames; ++number) {
     FaultyDisk original{Random(1)};
     original.copy_from(medium_.disk());
-    for (const std::uint64_t each : {number, number + 1}) {
-      overwrite(frame_at(each) + 4, commit_mark + salts);
-      flip(frame_at(each) + 30);
+    for (const std::uint64_t frame : {number, number + 1}) {
+      overwrite(frame_at(frame) + 4, commit_mark + salts);
+      flip(frame_at(frame) + 30);
     }
     overwrite(frame_at(number + 2), std::string(wal()->size().value() - frame_at(number + 2), '\0'));
-    if (crosses_a_sector(number) || crosses_a_sector(number + 1)) {
+    if (crosses_sector(number) || crosses_sector(number + 1)) {
       ++crossing;
       EXPECT_TRUE(scan().ok()) << "frame " << number;
     } else {
@@ -168,25 +172,25 @@ TEST_F(WalScanTest, ToleratesBitFlipInSalts) {
 TEST_F(WalScanTest, FramesAfterZeroedHeaderAreCorruption) {
   overwrite(0, std::string(header_bytes, '\0'));
   ASSERT_FALSE(scan().ok());
-  EXPECT_EQ(scan().error().fault, Fault::damaged);
+  EXPECT_EQ(scan().error().fault, Fault::corrupt);
 }
 
 TEST_F(WalScanTest, ListsPagesBehindTornHeader) {
   flip(20);
   const auto scanned = scan();
-  ASSERT_TRUE(scanned.ok()) << scanned.error().what;
+  ASSERT_TRUE(scanned.ok()) << scanned.error().message;
   EXPECT_TRUE(scanned->has_torn_header);
   EXPECT_EQ(scanned->frames, 0u) << "SQLite treats the WAL as empty";
   // The root pages of the two tables appear once each, however many commits wrote them.
-  EXPECT_THAT(scanned->copied, ::testing::ElementsAre(::testing::Field(&WalPage::number, 2u),
-                                                      ::testing::Field(&WalPage::number, 3u)));
+  EXPECT_THAT(scanned->checkpointed_pages, ::testing::ElementsAre(::testing::Field(&WalPage::number, 2u),
+                                                                  ::testing::Field(&WalPage::number, 3u)));
 }
 
 TEST_F(WalScanTest, RepairClearsOnlyTornTail) {
   const auto commits = commit_frames();
   flip(frame_at(commits.back()) + 100);
   const WalScan torn = scan().value();
-  ASSERT_TRUE(settle_wal(*wal(), torn).ok());
+  ASSERT_TRUE(repair_wal(*wal(), torn).ok());
   EXPECT_FALSE(scan()->has_torn_tail);
   EXPECT_EQ(scan()->frames, torn.frames);
   EXPECT_EQ(scan()->size, torn.size);
@@ -194,7 +198,7 @@ TEST_F(WalScanTest, RepairClearsOnlyTornTail) {
 
 TEST_F(WalScanTest, RepairClearsFileWithTornHeader) {
   flip(20);
-  ASSERT_TRUE(settle_wal(*wal(), scan().value()).ok());
+  ASSERT_TRUE(repair_wal(*wal(), scan().value()).ok());
   EXPECT_EQ(wal()->read(0, small_geometry.wal_bytes).value(), std::string(small_geometry.wal_bytes, '\0'));
 }
 

@@ -18,12 +18,12 @@ void SnapshotContract::reopen() {
 
 TEST_P(SnapshotContract, StartsEmpty) {
   EXPECT_EQ(must_have_latest(*store_), std::nullopt);
-  EXPECT_EQ(store_->open(SnapshotId{}).error().fault, Fault::absent);
+  EXPECT_EQ(store_->open(SnapshotId{}).error().fault, Fault::not_found);
 }
 
 TEST_P(SnapshotContract, RoundTripsChunks) {
   const SnapshotMeta meta = must_install(*store_, sample(10));
-  EXPECT_EQ(meta.id.at, sample(10).at);
+  EXPECT_EQ(meta.id.position, sample(10).position);
   EXPECT_EQ(meta.configuration, sample(10).configuration);
   EXPECT_EQ(must_have_latest(*store_), meta);
   EXPECT_EQ(read_back(*store_, meta.id).value(), sample(10));
@@ -33,8 +33,8 @@ TEST_P(SnapshotContract, RoundTripsChunks) {
 }
 
 TEST_P(SnapshotContract, ReaderStaysAtEnd) {
-  const SampleSnapshot nothing{{Index(1), Term(1)}, "", {}};
-  const SnapshotMeta meta = must_install(*store_, nothing);
+  const SampleSnapshot empty{{Index(1), Term(1)}, "", {}};
+  const SnapshotMeta meta = must_install(*store_, empty);
   const auto reader = store_->open(meta.id).value();
   EXPECT_EQ(reader->meta(), meta);
   for (int i = 0; i < 3; ++i) EXPECT_EQ(reader->next().value(), std::nullopt);
@@ -51,36 +51,38 @@ TEST_P(SnapshotContract, RemovesOlderSnapshots) {
   const SnapshotMeta older = must_install(*store_, sample(10));
   const SnapshotMeta newer = must_install(*store_, sample(20));
   EXPECT_EQ(must_have_latest(*store_), newer);
-  EXPECT_EQ(store_->open(older.id).error().fault, Fault::absent);
-  EXPECT_EQ(store_->read_raw(older.id, 0, 1).error().fault, Fault::absent);
+  EXPECT_EQ(store_->open(older.id).error().fault, Fault::not_found);
+  EXPECT_EQ(store_->read_raw(older.id, 0, 1).error().fault, Fault::not_found);
   EXPECT_THAT(disk_->list().value(), SizeIs(1));
 }
 
 TEST_P(SnapshotContract, RetainsSnapshotsInTransfer) {
   const std::string bytes = peer_file(sample(10)).bytes;
   const SnapshotId sent = must_install(*store_, sample(10)).id;
-  store_->keep({std::nullopt});
+  store_->retain({std::nullopt});
   const SnapshotId between = must_install(*store_, sample(20)).id;
-  store_->keep({sent});
+  store_->retain({sent});
   const SnapshotMeta newest = must_install(*store_, sample(30));
   EXPECT_EQ(store_->read_raw(sent, 0, bytes.size()).value(), bytes);
   EXPECT_EQ(must_have_latest(*store_), newest);
-  EXPECT_EQ(store_->read_raw(between, 0, 1).error().fault, Fault::absent) << "this snapshot is not in transfer";
-  EXPECT_EQ(store_->open(sent).error().fault, Fault::absent);
+  EXPECT_EQ(store_->read_raw(between, 0, 1).error().fault, Fault::not_found)
+      << "this snapshot is not in transfer";
+  EXPECT_EQ(store_->open(sent).error().fault, Fault::not_found);
 
-  store_->keep({between});
-  EXPECT_EQ(store_->read_raw(sent, 0, 1).error().fault, Fault::absent);
-  EXPECT_EQ(store_->read_raw(between, 0, 1).error().fault, Fault::absent) << "this snapshot was already removed";
+  store_->retain({between});
+  EXPECT_EQ(store_->read_raw(sent, 0, 1).error().fault, Fault::not_found);
+  EXPECT_EQ(store_->read_raw(between, 0, 1).error().fault, Fault::not_found)
+      << "this snapshot was already removed";
   EXPECT_THAT(disk_->list().value(), SizeIs(1));
 }
 
 TEST_P(SnapshotContract, RetentionEndsAtRestart) {
   const SnapshotId sent = must_install(*store_, sample(10)).id;
-  store_->keep({sent});
+  store_->retain({sent});
   const SnapshotMeta newest = must_install(*store_, sample(20));
   reopen();
   EXPECT_EQ(must_have_latest(*store_), newest);
-  EXPECT_EQ(store_->read_raw(sent, 0, 1).error().fault, Fault::absent);
+  EXPECT_EQ(store_->read_raw(sent, 0, 1).error().fault, Fault::not_found);
   EXPECT_THAT(disk_->list().value(), SizeIs(1));
 }
 
@@ -92,18 +94,18 @@ TEST_P(SnapshotContract, ReaderSurvivesReplacement) {
 }
 
 TEST_P(SnapshotContract, DiscardsUnfinishedSnapshot) {
-  const SnapshotMeta kept = must_install(*store_, sample(10));
+  const SnapshotMeta installed = must_install(*store_, sample(10));
   {
     const auto writer = store_->begin(LogPosition{Index(20), Term(3)}, "").value();
     ASSERT_TRUE(writer->append("never finished").ok());
-    EXPECT_EQ(must_have_latest(*store_), kept);
+    EXPECT_EQ(must_have_latest(*store_), installed);
   }
-  EXPECT_EQ(must_have_latest(*store_), kept);
+  EXPECT_EQ(must_have_latest(*store_), installed);
   EXPECT_THAT(disk_->list().value(), SizeIs(1));
 }
 
 TEST_P(SnapshotContract, OutdatedWriterReturnsNewerSnapshot) {
-  const auto writer = store_->begin(sample(10).at, "").value();
+  const auto writer = store_->begin(sample(10).position, "").value();
   const SnapshotMeta received = send(*store_, peer_file(sample(20)), 1000).value();
   EXPECT_EQ(writer->finish().value(), received);
   EXPECT_EQ(must_have_latest(*store_), received);
@@ -111,10 +113,10 @@ TEST_P(SnapshotContract, OutdatedWriterReturnsNewerSnapshot) {
 
 TEST_P(SnapshotContract, TransfersInChunksOfAnySize) {
   const PeerFile file = peer_file(sample(10));
-  for (const std::size_t piece : {1u, 7u, 512u, 1000u, 100'000u}) {
+  for (const std::size_t chunk_size : {1u, 7u, 512u, 1000u, 100'000u}) {
     const auto disk = GetParam().make_disk();
     const auto receiver = open_store(*disk);
-    const SnapshotMeta meta = send(*receiver, file, piece).value();
+    const SnapshotMeta meta = send(*receiver, file, chunk_size).value();
     EXPECT_EQ(meta.id, file.id);
     EXPECT_EQ(must_have_latest(*receiver), meta);
     EXPECT_EQ(read_back(*receiver, meta.id).value(), sample(10));
@@ -166,7 +168,7 @@ TEST_P(SnapshotContract, DiscardsCorruptReceivedFile) {
   const PeerFile file = peer_file(sample(10));
   PeerFile broken = file;
   broken.bytes[700] ^= 1;
-  const Received dropped = store_->receive(broken.id, 0, broken.bytes).value();
+  const ReceiveProgress dropped = store_->receive(broken.id, 0, broken.bytes).value();
   EXPECT_EQ(dropped.offset, 0u);
   EXPECT_EQ(dropped.installed, std::nullopt);
   EXPECT_EQ(must_have_latest(*store_), std::nullopt);
@@ -176,11 +178,11 @@ TEST_P(SnapshotContract, DiscardsCorruptReceivedFile) {
 TEST_P(SnapshotContract, DiscardsFileThatDoesNotMatchId) {
   const PeerFile file = peer_file(sample(10));
   const std::string longer = file.bytes + "more";
-  for (const SnapshotId& announced : {SnapshotId{file.id.at, file.id.size, file.id.digest + 1},
-                                      SnapshotId{sample(11).at, file.id.size, file.id.digest},
-                                      SnapshotId{file.id.at, file.id.size - 1, file.id.digest},
-                                      SnapshotId{file.id.at, longer.size(), file.id.digest}}) {
-    const Received dropped = store_->receive(announced, 0, longer).value();
+  for (const SnapshotId& announced : {SnapshotId{file.id.position, file.id.size, file.id.digest + 1},
+                                      SnapshotId{sample(11).position, file.id.size, file.id.digest},
+                                      SnapshotId{file.id.position, file.id.size - 1, file.id.digest},
+                                      SnapshotId{file.id.position, longer.size(), file.id.digest}}) {
+    const ReceiveProgress dropped = store_->receive(announced, 0, longer).value();
     EXPECT_EQ(dropped.offset, 0u);
     EXPECT_EQ(dropped.installed, std::nullopt);
     EXPECT_THAT(disk_->list().value(), IsEmpty());

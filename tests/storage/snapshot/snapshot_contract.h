@@ -13,16 +13,16 @@
 
 namespace vow::storage {
 
-struct SnapshotDiskForm {
+struct SnapshotDiskFactory {
   std::string name;
   std::function<std::unique_ptr<Disk>()> make_disk;
 };
 
-inline std::string name_of_disk(const ::testing::TestParamInfo<SnapshotDiskForm>& form) {
-  return form.param.name;
+inline std::string disk_name(const ::testing::TestParamInfo<SnapshotDiskFactory>& info) {
+  return info.param.name;
 }
 
-class SnapshotContract : public ::testing::TestWithParam<SnapshotDiskForm> {
+class SnapshotContract : public ::testing::TestWithParam<SnapshotDiskFactory> {
  protected:
   SnapshotContract();
   // Reopens the store, as after a restart.

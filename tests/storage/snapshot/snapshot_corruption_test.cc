@@ -12,19 +12,19 @@
 namespace vow::storage {
 namespace {
 
+using vow::testing::DiskFault;
 using vow::testing::FaultyDisk;
-using vow::testing::Trouble;
 
 // An installed snapshot whose file the tests modify.
-class SnapshotDamage : public ::testing::Test {
+class SnapshotCorruption : public ::testing::Test {
  protected:
-  [[nodiscard]] std::unique_ptr<File> file() { return disk_.open(name_, Disk::Open::existing).value(); }
+  [[nodiscard]] std::unique_ptr<File> file() { return disk_.open(name_, Disk::OpenMode::existing).value(); }
   void restore() {
     ASSERT_TRUE(file()->truncate(0).ok());
     ASSERT_TRUE(file()->write(0, bytes_).ok());
   }
   // Reopens the store, calls latest(), and reads the whole snapshot.
-  Result<SampleSnapshot> found_by_a_new_process() {
+  Result<SampleSnapshot> read_after_restart() {
     const auto store = open_store(disk_);
     const auto latest = store->latest();
     if (!latest.ok()) return Failure{latest.error()};
@@ -42,82 +42,82 @@ class SnapshotDamage : public ::testing::Test {
   std::string bytes_{*disk_.peek(name_)};
 };
 
-TEST_F(SnapshotDamage, DetectsEveryBitFlip) {
+TEST_F(SnapshotCorruption, DetectsEveryBitFlip) {
   for (std::uint64_t bit = 0; bit < bytes_.size() * 8; ++bit) {
     disk_.flip_bit(name_, bit);
-    const auto found = found_by_a_new_process();
+    const auto found = read_after_restart();
     ASSERT_FALSE(found.ok()) << "bit " << bit;
-    ASSERT_EQ(found.error().fault, Fault::damaged) << "bit " << bit << ": " << found.error().what;
+    ASSERT_EQ(found.error().fault, Fault::corrupt) << "bit " << bit << ": " << found.error().message;
     disk_.flip_bit(name_, bit);
   }
-  EXPECT_EQ(found_by_a_new_process().value(), content_);
+  EXPECT_EQ(read_after_restart().value(), content_);
 }
 
-TEST_F(SnapshotDamage, LatestVerifiesHeaderAndFooter) {
+TEST_F(SnapshotCorruption, LatestVerifiesHeaderAndFooter) {
   const std::size_t header_bytes = 36 + content_.configuration.size() + 8;
   for (std::uint64_t bit = 0; bit < bytes_.size() * 8; ++bit) {
-    const bool is_in_an_end = bit / 8 < header_bytes || bit / 8 >= bytes_.size() - 25;
-    if (!is_in_an_end) continue;
+    const bool is_in_header_or_footer = bit / 8 < header_bytes || bit / 8 >= bytes_.size() - 25;
+    if (!is_in_header_or_footer) continue;
     disk_.flip_bit(name_, bit);
-    ASSERT_EQ(store_->latest().error().fault, Fault::damaged) << "bit " << bit;
-    ASSERT_EQ(store_->open(meta_.id).error().fault, Fault::damaged) << "bit " << bit;
+    ASSERT_EQ(store_->latest().error().fault, Fault::corrupt) << "bit " << bit;
+    ASSERT_EQ(store_->open(meta_.id).error().fault, Fault::corrupt) << "bit " << bit;
     disk_.flip_bit(name_, bit);
   }
 }
 
-TEST_F(SnapshotDamage, DetectsWrongFileSize) {
+TEST_F(SnapshotCorruption, DetectsWrongFileSize) {
   for (std::size_t size = 0; size < bytes_.size(); ++size) {
     ASSERT_TRUE(file()->truncate(size).ok());
-    const auto found = found_by_a_new_process();
+    const auto found = read_after_restart();
     ASSERT_FALSE(found.ok()) << size;
-    ASSERT_EQ(found.error().fault, Fault::damaged) << size;
+    ASSERT_EQ(found.error().fault, Fault::corrupt) << size;
     restore();
   }
   ASSERT_TRUE(file()->write(bytes_.size(), "x").ok());
-  EXPECT_EQ(found_by_a_new_process().error().fault, Fault::damaged);
+  EXPECT_EQ(read_after_restart().error().fault, Fault::corrupt);
 }
 
-TEST_F(SnapshotDamage, DetectsReorderedRecords) {
+TEST_F(SnapshotCorruption, DetectsReorderedRecords) {
   // Swap the records of "first" and "", each of which is intact by itself.
   const std::size_t first = 36 + content_.configuration.size() + 8;
   const std::string a = bytes_.substr(first, 5 + 5 + 8);
   const std::string b = bytes_.substr(first + a.size(), 5 + 8);
   ASSERT_TRUE(file()->write(first, b + a).ok());
-  EXPECT_EQ(found_by_a_new_process().error().fault, Fault::damaged);
+  EXPECT_EQ(read_after_restart().error().fault, Fault::corrupt);
 }
 
-TEST_F(SnapshotDamage, DetectsWrongFileName) {
+TEST_F(SnapshotCorruption, DetectsWrongFileName) {
   SnapshotId other = meta_.id;
   other.digest ^= 1;
   ASSERT_TRUE(disk_.rename(name_, snapshot_names::installed(other)).ok());
-  EXPECT_EQ(open_store(disk_)->latest().error().fault, Fault::damaged);
+  EXPECT_EQ(open_store(disk_)->latest().error().fault, Fault::corrupt);
 }
 
-TEST_F(SnapshotDamage, DetectsMissingFile) {
+TEST_F(SnapshotCorruption, DetectsMissingFile) {
   ASSERT_TRUE(disk_.remove(name_).ok());
-  EXPECT_EQ(store_->latest().error().fault, Fault::damaged);
-  EXPECT_EQ(store_->read_raw(meta_.id, 0, 1).error().fault, Fault::damaged);
+  EXPECT_EQ(store_->latest().error().fault, Fault::corrupt);
+  EXPECT_EQ(store_->read_raw(meta_.id, 0, 1).error().fault, Fault::corrupt);
 }
 
-TEST_F(SnapshotDamage, DetectsEveryShortRead) {
-  std::uint64_t spare = 0;
-  for (std::uint64_t faults = 0;; ++spare, faults = disk_.counters().faults) {
-    disk_.inject(Trouble::short_read, spare);
-    const auto found = found_by_a_new_process();
+TEST_F(SnapshotCorruption, DetectsEveryShortRead) {
+  std::uint64_t skip = 0;
+  for (std::uint64_t faults = 0;; ++skip, faults = disk_.counters().faults) {
+    disk_.inject(DiskFault::short_read, skip);
+    const auto found = read_after_restart();
     if (disk_.counters().faults == faults) break;
-    ASSERT_FALSE(found.ok()) << spare;
-    ASSERT_EQ(found.error().fault, Fault::damaged) << spare;
+    ASSERT_FALSE(found.ok()) << skip;
+    ASSERT_EQ(found.error().fault, Fault::corrupt) << skip;
   }
-  EXPECT_GT(spare, 5u);
+  EXPECT_GT(skip, 5u);
 }
 
-TEST_F(SnapshotDamage, ReadErrorIsNotCorruption) {
-  disk_.inject(Trouble::read_error);
+TEST_F(SnapshotCorruption, ReadErrorIsNotCorruption) {
+  disk_.inject(DiskFault::read_error);
   EXPECT_EQ(store_->latest().error().fault, Fault::failed);
   EXPECT_EQ(must_have_latest(*store_), meta_);
 }
 
-TEST_F(SnapshotDamage, NewerVersionIsNotCorruption) {
+TEST_F(SnapshotCorruption, NewerVersionIsNotCorruption) {
   ByteWriter preamble;
   for (const char c : bytes_.substr(0, 8)) preamble.u8(static_cast<std::uint8_t>(c));
   preamble.u32(2);
@@ -125,26 +125,27 @@ TEST_F(SnapshotDamage, NewerVersionIsNotCorruption) {
   ASSERT_TRUE(file()->write(0, preamble.view()).ok());
   const auto latest = open_store(disk_)->latest();
   EXPECT_EQ(latest.error().fault, Fault::wrong_version);
-  EXPECT_THAT(latest.error().what, ::testing::HasSubstr("format version 2, but this version of Vow supports 1"));
+  EXPECT_THAT(latest.error().message,
+              ::testing::HasSubstr("format version 2, but this version of Vow supports 1"));
 }
 
-TEST_F(SnapshotDamage, RepairedBySameSnapshotFromPeer) {
+TEST_F(SnapshotCorruption, RepairedBySameSnapshotFromPeer) {
   for (const std::uint64_t bit : {0u, 500u, 700u, 1000u}) {
     disk_.flip_bit(name_, bit);
     EXPECT_EQ(send(*store_, PeerFile{meta_.id, bytes_}, 20).value(), meta_);
-    EXPECT_EQ(found_by_a_new_process().value(), content_);
+    EXPECT_EQ(read_after_restart().value(), content_);
   }
 }
 
-TEST_F(SnapshotDamage, RepairedByNewerButNotOlderSnapshot) {
+TEST_F(SnapshotCorruption, RepairedByNewerButNotOlderSnapshot) {
   disk_.flip_bit(name_, 500);
-  EXPECT_EQ(send(*store_, peer_file(sample(9)), 1000).error().fault, Fault::damaged);
-  EXPECT_EQ(install(*store_, sample(9)).error().fault, Fault::damaged);
+  EXPECT_EQ(send(*store_, peer_file(sample(9)), 1000).error().fault, Fault::corrupt);
+  EXPECT_EQ(install(*store_, sample(9)).error().fault, Fault::corrupt);
   const SnapshotMeta newer = send(*store_, peer_file(sample(11)), 1000).value();
   EXPECT_EQ(must_have_latest(*open_store(disk_)), newer);
 }
 
-TEST_F(SnapshotDamage, CorruptPartialFileIsRetransmitted) {
+TEST_F(SnapshotCorruption, CorruptPartialFileIsRetransmitted) {
   const PeerFile file = peer_file(SampleSnapshot{{Index(20), Term(3)}, "m", {"one", "two", "three"}});
   const std::string half = file.bytes.substr(0, file.bytes.size() - 30);
   const std::string partial = snapshot_names::partial(file.id);
@@ -153,7 +154,8 @@ TEST_F(SnapshotDamage, CorruptPartialFileIsRetransmitted) {
     ASSERT_TRUE(open_store(disk)->receive(file.id, 0, half).ok());
     disk.flip_bit(partial, bit);
     const auto restarted = open_store(disk);
-    ASSERT_LE(restarted->receive(file.id, 0, "").value().offset, bit / 8) << "the transfer resumed after corrupt data";
+    ASSERT_LE(restarted->receive(file.id, 0, "").value().offset, bit / 8)
+        << "the transfer resumed after corrupt data";
     ASSERT_EQ(send(*restarted, file, 64).value().id, file.id);
     ASSERT_EQ(restarted->read_raw(file.id, 0, file.id.size).value(), file.bytes);
   }

@@ -9,10 +9,10 @@
 namespace vow::storage {
 namespace {
 
+using vow::testing::DiskFault;
 using vow::testing::FaultyDisk;
-using vow::testing::Trouble;
 
-constexpr std::size_t piece_bytes = 700;
+constexpr std::size_t transfer_chunk_bytes = 700;
 
 // One run: installs the newer snapshot under a fault, then checks the recovered state.
 class Run {
@@ -28,17 +28,17 @@ class Run {
   void install_newer() { acknowledged_ = try_install(); }
 
   // Returns the violated invariant, or an empty string.
-  std::string broken_promise() {
-    if (auto broken = come_back(); !broken.empty()) return broken;
-    if (auto broken = check_latest(); !broken.empty()) return broken;
-    if (auto broken = check_files(); !broken.empty()) return broken;
-    const bool answered_newer = has_newer();
-    ++(answered_newer ? report_.found_newer : report_.kept_older);
+  std::string find_violation() {
+    if (auto violation = restart(); !violation.empty()) return violation;
+    if (auto violation = check_latest(); !violation.empty()) return violation;
+    if (auto violation = check_files(); !violation.empty()) return violation;
+    const bool returned_newer = has_newer();
+    ++(returned_newer ? report_.found_newer : report_.kept_older);
     // A snapshot that latest() returned must survive a later power loss. An undone rename may reappear.
     if (seed_ % 8 >= 4)
-      if (auto broken = lose_power_later(); !broken.empty()) return broken;
-    if (answered_newer && !has_newer()) return "a later power loss lost the snapshot that latest() returned";
-    note_resumption();
+      if (auto violation = lose_power_later(); !violation.empty()) return violation;
+    if (returned_newer && !has_newer()) return "a later power loss lost the snapshot that latest() returned";
+    count_resumption();
     acknowledged_ = try_install();
     if (!acknowledged_) return "the installation could not be repeated";
     return lose_power_later();
@@ -46,12 +46,13 @@ class Run {
 
  private:
   bool try_install() {
-    const auto done = scenario_.receives ? send(*store_, newer_, piece_bytes) : install(*store_, sample(20));
-    return done.ok() && done->id == newer_.id;
+    const auto result =
+        scenario_.receives ? send(*store_, newer_, transfer_chunk_bytes) : install(*store_, sample(20));
+    return result.ok() && result->id == newer_.id;
   }
 
   // Simulates kill -9 or a power loss and reopens the store.
-  std::string come_back() {
+  std::string restart() {
     if (seed_ % 4 == 1) disk_.lose_power(FaultyDisk::PowerLoss::drop_all);
     if (seed_ % 4 >= 2) disk_.lose_power();
     if (seed_ % 4 == 0) disk_.crash_process();
@@ -61,22 +62,22 @@ class Run {
 
   std::string lose_power_later() {
     disk_.lose_power();
-    auto broken = reopen();
-    if (broken.empty()) broken = check_latest();
-    return broken.empty() ? broken : "after a later power loss: " + broken;
+    auto violation = reopen();
+    if (violation.empty()) violation = check_latest();
+    return violation.empty() ? violation : "after a later power loss: " + violation;
   }
 
   std::string reopen() {
     store_.reset();
     auto opened = FileSnapshotStore::open_on(disk_);
-    if (!opened.ok()) return "cannot open the store: " + opened.error().what;
+    if (!opened.ok()) return "cannot open the store: " + opened.error().message;
     store_ = std::move(opened).value();
     return {};
   }
 
   std::string check_latest() {
     const auto latest = store_->latest();
-    if (!latest.ok()) return "latest() failed: " + latest.error().what;
+    if (!latest.ok()) return "latest() failed: " + latest.error().message;
     if (!latest->has_value()) {
       if (older_ || acknowledged_) return "the snapshot was lost";
       return {};
@@ -84,9 +85,10 @@ class Run {
     const SnapshotId id = (*latest)->id;
     const bool is_newer = id == newer_.id;
     if (!is_newer && !(older_ && id == older_->id)) return "latest() returned an unknown snapshot";
-    if (!is_newer && acknowledged_) return "latest() returned the older snapshot after the newer one was acknowledged";
+    if (!is_newer && acknowledged_)
+      return "latest() returned the older snapshot after the newer one was acknowledged";
     const auto content = read_back(*store_, id);
-    if (!content.ok()) return "cannot read the snapshot: " + content.error().what;
+    if (!content.ok()) return "cannot read the snapshot: " + content.error().message;
     if (*content != sample(is_newer ? 20 : 10)) return "the snapshot has the wrong content";
     return {};
   }
@@ -110,7 +112,7 @@ class Run {
     return {};
   }
 
-  void note_resumption() {
+  void count_resumption() {
     if (!scenario_.receives) return;
     const auto received = store_->receive(newer_.id, newer_.id.size, "");
     if (received.ok() && !received->installed && received->offset > 0) ++report_.resumed;
@@ -127,20 +129,20 @@ class Run {
 };
 
 // Injects the fault after more and more calls, until the installation completes before it triggers.
-template <class Plan, class Struck>
-void strike_everywhere(const CrashScenario& scenario, std::uint64_t outcomes, CrashReport& report,
-                       std::string_view what, Plan plan, Struck struck) {
-  for (std::uint64_t spare = 0;; ++spare) {
+template <class Inject, class Triggered>
+void inject_at_every_call(const CrashScenario& scenario, std::uint64_t outcomes, CrashReport& report,
+                          std::string_view label, Inject inject, Triggered triggered) {
+  for (std::uint64_t skip = 0;; ++skip) {
     bool any = false;
     for (std::uint64_t seed = 0; seed < outcomes; ++seed) {
       Run run(scenario, seed, report);
-      plan(run.disk(), spare);
+      inject(run.disk(), skip);
       run.install_newer();
-      any = any || struck(run.disk());
+      any = any || triggered(run.disk());
       ++report.runs;
-      const std::string broken = run.broken_promise();
-      if (broken.empty() || report.violation) continue;
-      report.violation = fmt::format("{} after {} calls, outcome {}: {}", what, spare, seed, broken);
+      const std::string violation = run.find_violation();
+      if (violation.empty() || report.violation) continue;
+      report.violation = fmt::format("{} after {} calls, outcome {}: {}", label, skip, seed, violation);
     }
     if (!any || report.violation) return;
   }
@@ -150,19 +152,19 @@ void strike_everywhere(const CrashScenario& scenario, std::uint64_t outcomes, Cr
 
 CrashReport crash_at_every_step(const CrashScenario& scenario, std::uint64_t outcomes) {
   CrashReport report;
-  strike_everywhere(
+  inject_at_every_call(
       scenario, outcomes, report, "crash",
-      [](FaultyDisk& disk, std::uint64_t spare) { disk.halt_after(spare); },
+      [](FaultyDisk& disk, std::uint64_t skip) { disk.halt_after(skip); },
       [](const FaultyDisk& disk) { return disk.halted(); });
   return report;
 }
 
 CrashReport fail_at_every_call(const CrashScenario& scenario, std::uint64_t outcomes) {
   CrashReport report;
-  for (std::size_t trouble = 0; trouble < vow::testing::trouble_count; ++trouble)
-    strike_everywhere(
-        scenario, outcomes, report, fmt::format("fault {}", trouble),
-        [&](FaultyDisk& disk, std::uint64_t spare) { disk.inject(static_cast<Trouble>(trouble), spare); },
+  for (std::size_t fault = 0; fault < vow::testing::disk_fault_count; ++fault)
+    inject_at_every_call(
+        scenario, outcomes, report, fmt::format("fault {}", fault),
+        [&](FaultyDisk& disk, std::uint64_t skip) { disk.inject(static_cast<DiskFault>(fault), skip); },
         [](const FaultyDisk& disk) { return disk.counters().faults > 0; });
   return report;
 }

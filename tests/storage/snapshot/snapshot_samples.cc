@@ -22,24 +22,24 @@ SampleSnapshot sample(std::uint64_t index, std::uint64_t term) {
 
 std::unique_ptr<FileSnapshotStore> open_store(Disk& disk) {
   auto store = FileSnapshotStore::open_on(disk);
-  VOW_CHECK(store.ok(), "{}", store.error().what);
+  VOW_CHECK(store.ok(), "{}", store.error().message);
   return std::move(store).value();
 }
 
 SnapshotMeta must_install(SnapshotStore& store, const SampleSnapshot& snapshot) {
   auto meta = install(store, snapshot);
-  VOW_CHECK(meta.ok(), "{}", meta.error().what);
+  VOW_CHECK(meta.ok(), "{}", meta.error().message);
   return std::move(meta).value();
 }
 
 std::optional<SnapshotMeta> must_have_latest(SnapshotStore& store) {
   auto meta = store.latest();
-  VOW_CHECK(meta.ok(), "{}", meta.error().what);
+  VOW_CHECK(meta.ok(), "{}", meta.error().message);
   return std::move(meta).value();
 }
 
 Result<SnapshotMeta> install(SnapshotStore& store, const SampleSnapshot& snapshot) {
-  auto writer = store.begin(snapshot.at, snapshot.configuration);
+  auto writer = store.begin(snapshot.position, snapshot.configuration);
   if (!writer.ok()) return Failure{writer.error()};
   for (const std::string& chunk : snapshot.chunks)
     if (auto written = (*writer)->append(chunk); !written.ok()) return Failure{written.error()};
@@ -49,7 +49,7 @@ Result<SnapshotMeta> install(SnapshotStore& store, const SampleSnapshot& snapsho
 Result<SampleSnapshot> read_back(SnapshotStore& store, const SnapshotId& id) {
   auto reader = store.open(id);
   if (!reader.ok()) return Failure{reader.error()};
-  SampleSnapshot found{id.at, (*reader)->meta().configuration, {}};
+  SampleSnapshot found{id.position, (*reader)->meta().configuration, {}};
   for (;;) {
     auto chunk = (*reader)->next();
     if (!chunk.ok()) return Failure{chunk.error()};
@@ -65,11 +65,11 @@ PeerFile peer_file(const SampleSnapshot& snapshot) {
   return {id, store->read_raw(id, 0, id.size).value()};
 }
 
-Result<SnapshotMeta> send(SnapshotStore& receiver, const PeerFile& file, std::size_t piece_bytes) {
+Result<SnapshotMeta> send(SnapshotStore& receiver, const PeerFile& file, std::size_t chunk_bytes) {
   std::uint64_t offset = 0;
   for (;;) {
     auto received =
-        receiver.receive(file.id, offset, std::string_view(file.bytes).substr(offset, piece_bytes));
+        receiver.receive(file.id, offset, std::string_view(file.bytes).substr(offset, chunk_bytes));
     if (!received.ok()) return Failure{received.error()};
     if (received->installed) return *received->installed;
     offset = received->offset;

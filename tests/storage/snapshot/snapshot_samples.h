@@ -11,7 +11,7 @@
 namespace vow::storage {
 
 struct SampleSnapshot {
-  LogPosition at;
+  LogPosition position;
   std::string configuration;
   std::vector<std::string> chunks;
   bool operator==(const SampleSnapshot&) const = default;
@@ -36,6 +36,6 @@ struct PeerFile {
 [[nodiscard]] PeerFile peer_file(const SampleSnapshot& snapshot);
 // Sends the file in chunks, from the offsets that the receiver requests, until it is installed.
 [[nodiscard]] Result<SnapshotMeta> send(SnapshotStore& receiver, const PeerFile& file,
-                                        std::size_t piece_bytes);
+                                        std::size_t chunk_bytes);
 
 }  // namespace vow::storage

@@ -16,15 +16,15 @@ namespace {
 
 using ::testing::ElementsAre;
 using ::testing::IsEmpty;
+using vow::testing::DiskFault;
 using vow::testing::FaultyDisk;
 using vow::testing::TemporaryDirectory;
-using vow::testing::Trouble;
 
 // A PosixDisk that owns its temporary directory.
 class TemporaryDisk final : public Disk {
  public:
-  Result<std::unique_ptr<File>> open(const std::string& name, Open how) override {
-    return disk_->open(name, how);
+  Result<std::unique_ptr<File>> open(const std::string& name, OpenMode mode) override {
+    return disk_->open(name, mode);
   }
   Result<bool> exists(const std::string& name) override { return disk_->exists(name); }
   Result<void> rename(const std::string& from, const std::string& to) override {
@@ -41,10 +41,10 @@ class TemporaryDisk final : public Disk {
 
 INSTANTIATE_TEST_SUITE_P(
     Disks, SnapshotContract,
-    ::testing::Values(SnapshotDiskForm{"Memory", [] { return std::make_unique<MemoryDisk>(); }},
-                      SnapshotDiskForm{"Posix", [] { return std::make_unique<TemporaryDisk>(); }},
-                      SnapshotDiskForm{"Faulty", [] { return std::make_unique<FaultyDisk>(Random(1)); }}),
-    name_of_disk);
+    ::testing::Values(SnapshotDiskFactory{"Memory", [] { return std::make_unique<MemoryDisk>(); }},
+                      SnapshotDiskFactory{"Posix", [] { return std::make_unique<TemporaryDisk>(); }},
+                      SnapshotDiskFactory{"Faulty", [] { return std::make_unique<FaultyDisk>(Random(1)); }}),
+    disk_name);
 
 // Outcomes per crash point: kill -9, loss of all unsynced data, and random partial losses.
 constexpr std::uint64_t outcomes = 100;
@@ -83,18 +83,18 @@ class FileSnapshots : public ::testing::Test {
 };
 
 TEST_F(FileSnapshots, FullDiskLeavesNoTemporaryFile) {
-  const SnapshotMeta kept = must_install(*store_, sample(10));
+  const SnapshotMeta installed = must_install(*store_, sample(10));
   const std::uint64_t used = disk_.bytes_used();
-  for (std::uint64_t room = 0; room <= kept.id.size; room += 100) {
-    disk_.set_capacity(used + room);
-    const auto refused = install(*store_, sample(20));
-    ASSERT_FALSE(refused.ok()) << "in " << room << " bytes";
-    ASSERT_EQ(refused.error().fault, Fault::no_space);
-    ASSERT_EQ(must_have_latest(*store_), kept);
+  for (std::uint64_t free_bytes = 0; free_bytes <= installed.id.size; free_bytes += 100) {
+    disk_.set_capacity(used + free_bytes);
+    const auto result = install(*store_, sample(20));
+    ASSERT_FALSE(result.ok()) << "in " << free_bytes << " bytes";
+    ASSERT_EQ(result.error().fault, Fault::no_space);
+    ASSERT_EQ(must_have_latest(*store_), installed);
     ASSERT_EQ(disk_.bytes_used(), used) << "a temporary file remains";
   }
   disk_.heal();
-  EXPECT_EQ(must_install(*store_, sample(20)).id.at, sample(20).at);
+  EXPECT_EQ(must_install(*store_, sample(20)).id.position, sample(20).position);
 }
 
 TEST_F(FileSnapshots, ResumesReceivingAfterFullDisk) {
@@ -117,7 +117,7 @@ TEST_F(FileSnapshots, OpenRemovesOnlyStrayFiles) {
   for (const std::string& name : {snapshot_names::installed(older), outdated_partial, partial,
                                   std::string(snapshot_names::written_temporary),
                                   std::string(snapshot_names::received_temporary), std::string("log.db")})
-    ASSERT_TRUE(disk_.open(name, Disk::Open::create).value()->write(0, older_bytes).ok());
+    ASSERT_TRUE(disk_.open(name, Disk::OpenMode::create).value()->write(0, older_bytes).ok());
   store_ = open_store(disk_);
   EXPECT_THAT(disk_.names(), ElementsAre("log.db", snapshot_names::installed(newer), partial));
   EXPECT_EQ(must_have_latest(*store_)->id, newer);
@@ -125,8 +125,8 @@ TEST_F(FileSnapshots, OpenRemovesOnlyStrayFiles) {
 
 TEST_F(FileSnapshots, AllowsOneWriterAtATime) {
   make_checks_throw();
-  const auto writer = store_->begin(sample(10).at, "").value();
-  EXPECT_THROW((void)store_->begin(sample(20).at, ""), CheckFailed);
+  const auto writer = store_->begin(sample(10).position, "").value();
+  EXPECT_THROW((void)store_->begin(sample(20).position, ""), CheckFailed);
 }
 
 TEST(SnapshotNames, ParsesOnlyCanonicalNames) {

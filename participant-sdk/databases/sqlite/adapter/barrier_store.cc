@@ -15,96 +15,98 @@ namespace {
 class record_rows final : public record::rows {
  public:
   // `is_held` is true if a branch of the same transaction holds the database.
-  record_rows(database& in, engine& on, bool is_held) : in_(in), on_(on), is_held_(is_held) {}
+  record_rows(database& db, engine& conn, bool is_held) : db_(db), conn_(conn), is_held_(is_held) {}
 
-  bool add(const record::row& one) override {
-    if (would_work(one)) throw failures::own_branch_in_the_way(one.which, in_.path());
-    return in_.as_vow([&] { return records::add(on_, one); });
+  bool add(const record::row& entry) override {
+    if (would_run_callback(entry)) throw failures::blocked_by_own_branch(entry.id, db_.path());
+    return db_.as_adapter([&] { return records::add(conn_, entry); });
   }
-  std::optional<record::row> find(const preparation& which) override {
-    const auto found = in_.as_vow([&] { return records::find(on_, which); });
-    if (found && would_work(*found))
-      throw failures::busy(which, in_.path(), "it is held by a branch of the same transaction");
+  std::optional<record::row> find(const preparation& id) override {
+    const auto found = db_.as_adapter([&] { return records::find(conn_, id); });
+    if (found && would_run_callback(*found))
+      throw failures::busy(id, db_.path(), "it is held by a branch of the same transaction");
     return found;
   }
-  void change(const preparation& which, record::state to, std::string_view payload) override {
-    in_.as_vow([&] { records::change(on_, which, to, payload); });
+  void update(const preparation& id, record::state new_state, std::string_view payload) override {
+    db_.as_adapter([&] { records::update(conn_, id, new_state, payload); });
   }
-  bool ask(const row_request& about) override { return in_.ask(about); }
+  bool access_row(const row_request& request) override { return db_.execute_row_request(request); }
 
  private:
   // Returns true if an application callback would run while that branch holds the database.
-  [[nodiscard]] bool would_work(const record::row& one) const {
-    return is_held_ && one.kind == record::kind::tcc && one.state == record::state::prepared;
+  [[nodiscard]] bool would_run_callback(const record::row& entry) const {
+    return is_held_ && entry.kind == record::kind::tcc && entry.state == record::state::prepared;
   }
 
-  database& in_;
-  engine& on_;
+  database& db_;
+  engine& conn_;
   const bool is_held_;
 };
 
-constexpr const char* not_used = "cannot access the table vow_branch";
+constexpr const char* access_failed = "cannot access the table vow_branch";
 
 // Runs the work, and adds the reason for a rejected statement, which SQLite's error omits.
-void run(const database& in, const record::book::transaction& work, sqlite3* on, record_rows& table,
-         const preparation& as) {
+void run(const database& db, const record::store::transaction& work, sqlite3* conn, record_rows& table,
+         const preparation& id) {
   try {
-    work(on, table);
+    work(conn, table);
   } catch (const vow::error&) {
     throw;
   } catch (const refused&) {
     throw;
   } catch (const std::exception&) {
-    if (in.refusal().empty()) throw;
-    throw failures::not_permitted(as, in.path(), in.refusal());
+    if (db.rejection_reason().empty()) throw;
+    throw failures::not_permitted(id, db.path(), db.rejection_reason());
   }
 }
 
 }  // namespace
 
-void record_book::make() {
-  between_branches(in_, not_used, {}, [](engine& on) {
-    if (records::exist(on)) return;
-    sqlite::transaction all(on);
-    records::make(on);
-    all.commit();
+void record_store::create_table() {
+  between_branches(db_, access_failed, {}, [](engine& conn) {
+    if (records::table_exists(conn)) return;
+    sqlite::transaction txn(conn);
+    records::create_table(conn);
+    txn.commit();
   });
 }
 
-void record_book::transact(const preparation& as, const transaction& work) {
+void record_store::transact(const preparation& id, const transaction& work) {
   // A saga step runs after its transaction has committed, so it can wait for that branch too.
-  const bool is_step = as.is_saga_step();
-  if (!is_step && in_.has_branch_of(as.xid)) throw failures::own_branch_in_the_way(as, in_.path());
+  const bool is_step = id.is_saga_step();
+  if (!is_step && db_.has_branch_of(id.xid)) throw failures::blocked_by_own_branch(id, db_.path());
   try {
     bool is_held = false;
-    const auto look = [&](engine& on) -> std::string {
-      records::make(on);
-      const auto holder = records::holder(on);
-      is_held = !is_step && holder && holder->which.xid == as.xid;
-      return !holder || is_held ? std::string() : records::says_who_holds(holder->which);
+    const auto find_holder = [&](engine& conn) -> std::string {
+      records::create_table(conn);
+      const auto holder = records::holder(conn);
+      is_held = !is_step && holder && holder->id.xid == id.xid;
+      return !holder || is_held ? std::string() : records::describe_holder(holder->id);
     };
-    const writing all(in_, database::clock::time_point::max(), as.xid, look, nullptr);
-    record_rows table(in_, all.on(), is_held);
-    run(in_, work, all.connection(), table, as);
-    in_.as_vow([&] {
-      all.finish_work(as.xid);
-      if (const auto doubt = all.commit()) throw failures::local_commit_in_doubt(as, *doubt);
+    const write_transaction txn(db_, database::clock::time_point::max(), id.xid, find_holder, nullptr);
+    record_rows table(db_, txn.cached(), is_held);
+    run(db_, work, txn.connection(), table, id);
+    db_.as_adapter([&] {
+      txn.finish_work(id.xid);
+      if (const auto commit_error = txn.commit()) throw failures::local_commit_in_doubt(id, *commit_error);
     });
-  } catch (const engine_error& why) {
-    throw failures::action_not_done(as, in_.path(), why.what());
+  } catch (const engine_error& cause) {
+    throw failures::action_failed(id, db_.path(), cause.what());
   }
 }
 
-void record_book::with_table(const std::string&, const table_use& use) {
-  between_branches(in_, not_used, {}, [&](engine& on) {
-    if (records::exist(on)) use([&](const std::string& sql) { return answer_to(on, sql); });
+void record_store::with_table(const std::string&, const table_use& use) {
+  between_branches(db_, access_failed, {}, [&](engine& conn) {
+    if (records::table_exists(conn)) use([&](const std::string& sql) { return query_all(conn, sql); });
   });
 }
 
-void record_book::clean() {
-  for (int nth = 0, removed = records::clean_max; nth < 10 && removed == records::clean_max; ++nth) {
-    between_branches(in_, not_used, {},
-                     [&](engine& on) { removed = records::exist(on) ? records::clean(on, retention_) : 0; });
+void record_store::remove_expired() {
+  for (int batch = 0, removed = records::max_removed; batch < 10 && removed == records::max_removed;
+       ++batch) {
+    between_branches(db_, access_failed, {}, [&](engine& conn) {
+      removed = records::table_exists(conn) ? records::remove_expired(conn, retention_) : 0;
+    });
   }
 }
 

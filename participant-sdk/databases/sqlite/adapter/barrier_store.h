@@ -15,19 +15,19 @@
 namespace vow::sqlite {
 
 // Thread-safe.
-class record_book final : public sql::book {
+class record_store final : public sql::store {
  public:
-  record_book(database& in, std::chrono::milliseconds retention)
-      : book(dialect, retention), in_(in), retention_(retention) {}
+  record_store(database& db, std::chrono::milliseconds retention)
+      : store(dialect, retention), db_(db), retention_(retention) {}
 
-  void make() override;
-  void transact(const preparation& as, const transaction& work) override;
-  void clean() override;
+  void create_table() override;
+  void transact(const preparation& id, const transaction& work) override;
+  void remove_expired() override;
 
  private:
-  void with_table(const std::string& doing, const table_use& use) override;
+  void with_table(const std::string& operation, const table_use& use) override;
 
-  database& in_;
+  database& db_;
   const std::chrono::milliseconds retention_;
 };
 

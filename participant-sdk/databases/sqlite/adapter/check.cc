@@ -14,69 +14,73 @@ namespace vow::sqlite {
 
 namespace {
 
-void check_tables(engine& on, std::vector<finding>& into) {
-  tables all;
-  all.refresh(on);
-  const bool held = records::exist(on) && records::holder(on).has_value();
-  for (const auto& [name, of] : all.all()) {
-    if (!of.refusal.empty()) {
-      into.push_back({severity::warns, "VOW-5159", "branches may not write to " + name + ": " + of.refusal,
-                      "write to it outside Vow transactions, or change the table"});
+void check_tables(engine& conn, std::vector<finding>& findings) {
+  tables schema;
+  schema.refresh(conn);
+  const bool held = records::table_exists(conn) && records::holder(conn).has_value();
+  for (const auto& [name, target] : schema.all()) {
+    if (!target.rejection_reason.empty()) {
+      findings.push_back({severity::warning, "VOW-5159",
+                          "branches may not write to " + name + ": " + target.rejection_reason,
+                          "write to it outside Vow transactions, or change the table"});
     }
-    if (!of.has_rowid()) {
-      into.push_back({severity::tells, "VOW-5159",
-                      name + " is WITHOUT ROWID: its rows are tracked by primary key", "no action is needed"});
+    if (!target.has_rowid()) {
+      findings.push_back({severity::info, "VOW-5159",
+                          name + " is WITHOUT ROWID: its rows are tracked by primary key",
+                          "no action is needed"});
     }
-    if (held && of.can_have_triggers() && of.guards != guards::for_each_table) {
-      into.push_back({severity::warns, "VOW-5162",
-                      name + " has " + std::to_string(of.guards) +
-                          " of its 3 guard triggers: writes are not blocked while a branch is prepared",
-                      "do not write to it until the branch finishes; the next branch creates the triggers"});
+    if (held && target.can_have_triggers() && target.guards != guards::per_table) {
+      findings.push_back(
+          {severity::warning, "VOW-5162",
+           name + " has " + std::to_string(target.guards) +
+               " of its 3 guard triggers: writes are not blocked while a branch is prepared",
+           "do not write to it until the branch finishes; the next branch creates the triggers"});
     }
   }
 }
 
-void check_records(engine& on, std::vector<finding>& into) {
-  sdk::table_facts seen;
-  seen.exists = records::exist(on);
-  statement asked(on, "SELECT name FROM pragma_table_info('vow_branch', 'main')");
-  while (asked.step()) seen.columns.push_back(asked.text(0));
-  for (finding& each : sdk::check_table(seen, "VOW-5163")) into.push_back(std::move(each));
+void check_records(engine& conn, std::vector<finding>& findings) {
+  sdk::table_info table;
+  table.exists = records::table_exists(conn);
+  statement stmt(conn, "SELECT name FROM pragma_table_info('vow_branch', 'main')");
+  while (stmt.step()) table.columns.push_back(stmt.text(0));
+  for (finding& item : sdk::check_table(table, "VOW-5163")) findings.push_back(std::move(item));
 }
 
 // SQLite also creates files in the database's directory.
-void check_file(engine& on, std::vector<finding>& into) {
-  const char* name = api->db_filename(on, "main");
+void check_file(engine& conn, std::vector<finding>& findings) {
+  const char* name = api->db_filename(conn, "main");
   if (name == nullptr || *name == 0) return;
   const std::string path = name;
-  const std::string folder = path.substr(0, path.rfind('/') + 1);
-  if (::access(path.c_str(), R_OK | W_OK) == 0 && ::access(folder.c_str(), W_OK) == 0) return;
-  into.push_back({severity::blocks, "VOW-5151",
-                  "this user cannot write to " + path + " or create files in its directory",
-                  "give the application's user write permission on the file and its directory"});
+  const std::string directory = path.substr(0, path.rfind('/') + 1);
+  if (::access(path.c_str(), R_OK | W_OK) == 0 && ::access(directory.c_str(), W_OK) == 0) return;
+  findings.push_back({severity::error, "VOW-5151",
+                      "this user cannot write to " + path + " or create files in its directory",
+                      "give the application's user write permission on the file and its directory"});
 }
 
 }  // namespace
 
 std::vector<finding> check(sqlite3* connection, const std::string& version_column) {
-  engine on(connection);
-  std::vector<finding> all = check_library();
-  check_file(on, all);
-  for (finding& each : check_settings(on)) all.push_back(std::move(each));
-  const std::size_t before = all.size();
-  check_records(on, all);
-  const bool is_another = all.size() > before && all.back().how == severity::blocks;
-  if (!is_another) check_tables(on, all);
+  engine conn(connection);
+  std::vector<finding> findings = check_library();
+  check_file(conn, findings);
+  for (finding& item : check_settings(conn)) findings.push_back(std::move(item));
+  const std::size_t before = findings.size();
+  check_records(conn, findings);
+  const bool has_wrong_schema = findings.size() > before && findings.back().level == severity::error;
+  if (!has_wrong_schema) check_tables(conn, findings);
   const std::string tables =
       "SELECT t.name, EXISTS (SELECT 1 FROM pragma_table_xinfo(t.name, 'main') WHERE name = {} COLLATE "
       "NOCASE) FROM pragma_table_list t "
       "WHERE schema = 'main' AND type = 'table' AND t.name NOT GLOB 'vow_*' AND t.name NOT GLOB 'sqlite_*'";
-  sdk::check_versions(answer_to(on, sql::with(tables, dialect.literal(version_column))), version_column, all);
-  return all;
+  sdk::check_versions(query_all(conn, sql::substitute(tables, dialect.literal(version_column))),
+                      version_column, findings);
+  return findings;
 }
-std::vector<finding> check(database& in) {
-  const database::turn turn(in, database::clock::time_point::max(), {});
-  return in.as_vow([&] { return check(turn.connection(), in.how().version_column); });
+std::vector<finding> check(database& db) {
+  const database::lease lease(db, database::clock::time_point::max(), {});
+  return db.as_adapter([&] { return check(lease.connection(), db.config().version_column); });
 }
 
 }  // namespace vow::sqlite

@@ -10,7 +10,7 @@ namespace vow::sqlite {
 namespace guards {
 namespace {
 
-constexpr std::array<std::string_view, for_each_table> events{"INSERT", "UPDATE", "DELETE"};
+constexpr std::array<std::string_view, per_table> events{"INSERT", "UPDATE", "DELETE"};
 constexpr std::string_view is_held =
     "EXISTS (SELECT 1 FROM vow_branch WHERE state = 'prepared' AND kind = 'xa')";
 constexpr std::string_view message =
@@ -18,23 +18,22 @@ constexpr std::string_view message =
     "the branch, run: SELECT xid, branch FROM vow_branch WHERE state = ''prepared''";
 
 // Triggers are named by number rather than by table, because they follow a table that is renamed.
-void put(engine& database, const table& on) {
-  statement asked(
-      database,
-      "SELECT name FROM main.sqlite_schema WHERE type = 'trigger' AND tbl_name = ?1 AND name LIKE "
-      "'vow\\_guard\\_%' ESCAPE '\\'");
+void create_triggers(engine& database, const table& target) {
+  statement stmt(database,
+                 "SELECT name FROM main.sqlite_schema WHERE type = 'trigger' AND tbl_name = ?1 AND name LIKE "
+                 "'vow\\_guard\\_%' ESCAPE '\\'");
   std::vector<std::string> old;
-  asked.bind(1, on.name);
-  while (asked.step()) old.push_back(asked.text(0));
-  asked.reset();
-  for (const std::string& name : old) execute(database, "DROP TRIGGER main." + in_quotes(name));
+  stmt.bind(1, target.name);
+  while (stmt.step()) old.push_back(stmt.text(0));
+  stmt.reset();
+  for (const std::string& name : old) execute(database, "DROP TRIGGER main." + sql_quote(name));
   const std::int64_t number =
-      integer_of(database,
-                 "SELECT coalesce(max(CAST(substr(name, 11) AS INTEGER)), 0) + 1 FROM main.sqlite_schema "
-                 "WHERE type = 'trigger' AND name LIKE 'vow\\_guard\\_%' ESCAPE '\\'");
+      query_integer(database,
+                    "SELECT coalesce(max(CAST(substr(name, 11) AS INTEGER)), 0) + 1 FROM main.sqlite_schema "
+                    "WHERE type = 'trigger' AND name LIKE 'vow\\_guard\\_%' ESCAPE '\\'");
   for (const std::string_view event : events) {
     execute(database, "CREATE TRIGGER main.vow_guard_" + std::to_string(number) + "_" + std::string(event) +
-                          " BEFORE " + std::string(event) + " ON " + in_quotes(on.name) + " WHEN " +
+                          " BEFORE " + std::string(event) + " ON " + sql_quote(target.name) + " WHEN " +
                           std::string(is_held) + " BEGIN SELECT RAISE(ABORT, '" + std::string(message) +
                           "'); END");
   }
@@ -43,14 +42,14 @@ void put(engine& database, const table& on) {
 }  // namespace
 
 std::int64_t count(engine& database) {
-  return integer_of(database,
-                    "SELECT count(*) FROM main.sqlite_schema WHERE type = 'trigger' AND name LIKE "
-                    "'vow\\_guard\\_%' ESCAPE '\\'");
+  return query_integer(database,
+                       "SELECT count(*) FROM main.sqlite_schema WHERE type = 'trigger' AND name LIKE "
+                       "'vow\\_guard\\_%' ESCAPE '\\'");
 }
 
-void complete(engine& database, const tables& over) {
-  for (const auto& [name, of] : over.all()) {
-    if (of.can_have_triggers() && of.guards != for_each_table) put(database, of);
+void create_missing(engine& database, const tables& schema) {
+  for (const auto& [name, target] : schema.all()) {
+    if (target.can_have_triggers() && target.guards != per_table) create_triggers(database, target);
   }
 }
 

@@ -18,11 +18,11 @@ namespace vow::sqlite {
 
 namespace guards {
 
-inline constexpr std::size_t for_each_table = 3;  // BEFORE INSERT, UPDATE and DELETE
+inline constexpr std::size_t per_table = 3;  // BEFORE INSERT, UPDATE and DELETE
 
 [[nodiscard]] std::int64_t count(engine& database);
 // Creates any missing triggers. Must be called in the transaction that prepares the branch.
-void complete(engine& database, const tables& over);
+void create_missing(engine& database, const tables& schema);
 
 }  // namespace guards
 

@@ -14,144 +14,145 @@
 
 namespace vow::sqlite {
 
-transaction::transaction(engine& on) : on_(on) { statement(on, "BEGIN IMMEDIATE").run(); }
+transaction::transaction(engine& conn) : conn_(conn) { statement(conn, "BEGIN IMMEDIATE").run(); }
 
 transaction::~transaction() {
-  if (api->get_autocommit(on_) == 0) api->exec(on_, "ROLLBACK", nullptr, nullptr, nullptr);
+  if (api->get_autocommit(conn_) == 0) api->exec(conn_, "ROLLBACK", nullptr, nullptr, nullptr);
 }
 
-void transaction::commit() { statement(on_, "COMMIT").run(); }
+void transaction::commit() { statement(conn_, "COMMIT").run(); }
 
 namespace {
 
 // Disables foreign keys, triggers and CHECK constraints while row images are applied, since they already ran
 // with the original statements. Must be constructed outside a transaction, the only place where foreign keys
 // can be toggled. Forces SQLite to recompile all statements.
-class quiet {
+class rules_disabled {
  public:
-  quiet(engine& on, bool foreign_keys) : on_(on), foreign_keys_(foreign_keys) {
-    execute(on_, "PRAGMA foreign_keys = OFF");
-    execute(on_, "PRAGMA ignore_check_constraints = ON");
-    api->db_config(on_, SQLITE_DBCONFIG_ENABLE_TRIGGER, 0, nullptr);
+  rules_disabled(engine& conn, bool foreign_keys) : conn_(conn), foreign_keys_(foreign_keys) {
+    execute(conn_, "PRAGMA foreign_keys = OFF");
+    execute(conn_, "PRAGMA ignore_check_constraints = ON");
+    api->db_config(conn_, SQLITE_DBCONFIG_ENABLE_TRIGGER, 0, nullptr);
   }
-  ~quiet() {
-    api->db_config(on_, SQLITE_DBCONFIG_ENABLE_TRIGGER, 1, nullptr);
-    api->exec(on_, "PRAGMA ignore_check_constraints = OFF", nullptr, nullptr, nullptr);
-    if (foreign_keys_) api->exec(on_, "PRAGMA foreign_keys = ON", nullptr, nullptr, nullptr);
+  ~rules_disabled() {
+    api->db_config(conn_, SQLITE_DBCONFIG_ENABLE_TRIGGER, 1, nullptr);
+    api->exec(conn_, "PRAGMA ignore_check_constraints = OFF", nullptr, nullptr, nullptr);
+    if (foreign_keys_) api->exec(conn_, "PRAGMA foreign_keys = ON", nullptr, nullptr, nullptr);
   }
-  quiet(const quiet&) = delete;
-  quiet& operator=(const quiet&) = delete;
+  rules_disabled(const rules_disabled&) = delete;
+  rules_disabled& operator=(const rules_disabled&) = delete;
 
  private:
-  engine& on_;
+  engine& conn_;
   const bool foreign_keys_;
 };
 
-void put_in_place(database& in, engine& on, const record::row& is) {
-  const kept_rows kept = kept_rows::decode(is.payload);
-  const std::string changed = keeping::changed_since(on, in.known(), kept);
-  if (!changed.empty()) throw failures::changed_behind(is.which, in.path(), changed);
+void apply_branch(database& db, engine& conn, const record::row& entry) {
+  const row_images images = row_images::decode(entry.payload);
+  const std::string changed = keeping::describe_changes(conn, db.schema(), images);
+  if (!changed.empty()) throw failures::changed_after_prepare(entry.id, db.path(), changed);
   try {
-    keeping::put_in_place(on, in.known(), kept);
-  } catch (const engine_error& why) {
-    if (why.code != SQLITE_CONSTRAINT) throw;
-    throw failures::changed_behind(is.which, in.path(), fmt::format("rows or indexes ({})", why.what()));
+    keeping::apply(conn, db.schema(), images);
+  } catch (const engine_error& cause) {
+    if (cause.code != SQLITE_CONSTRAINT) throw;
+    throw failures::changed_after_prepare(entry.id, db.path(),
+                                          fmt::format("rows or indexes ({})", cause.what()));
   }
   std::uint64_t dangling = 0;
-  for (const kept_rows::of_table& each : kept.tables) {
-    dangling += dangling_references(on, *in.known().find(each.name), each.rows);
+  for (const row_images::table_images& item : images.tables) {
+    dangling += dangling_references(conn, *db.schema().find(item.name), item.rows);
   }
-  if (dangling > kept.dangling)
-    throw failures::changed_behind(is.which, in.path(), "referenced parent rows");
+  if (dangling > images.dangling)
+    throw failures::changed_after_prepare(entry.id, db.path(), "referenced parent rows");
 }
 
-void ending(database& in, const preparation& which, const std::function<void(engine& on)>& work) {
-  between_branches(in, "cannot finish " + which.name(), which.xid, work);
-  in.waiting().may_be_free();
+void run_phase_two(database& db, const preparation& id, const std::function<void(engine& conn)>& work) {
+  between_branches(db, "cannot finish " + id.name(), id.xid, work);
+  db.queue().clear_holder();
 }
 
 // Marks the branch `committed` first, so that the guard triggers allow the writes. Returns false and changes
 // nothing if foreign keys, triggers or CHECK constraints exist and are not disabled.
-bool try_to_commit(database& in, engine& on, const preparation& which, bool is_quiet) {
-  transaction all(on);
-  const auto found = records::exist(on) ? records::find(on, which) : std::nullopt;
-  if (!found) throw failures::not_on_record(which, in.path());
-  if (found->which != which || found->state == record::state::cancelled)
-    throw failures::cannot_commit(which, in.path(), found->which.name(), record::name(found->state));
+bool try_commit(database& db, engine& conn, const preparation& id, bool rules_are_disabled) {
+  transaction txn(conn);
+  const auto found = records::table_exists(conn) ? records::find(conn, id) : std::nullopt;
+  if (!found) throw failures::branch_missing(id, db.path());
+  if (found->id != id || found->state == record::state::cancelled)
+    throw failures::cannot_commit(id, db.path(), found->id.name(), record::name(found->state));
   if (found->state == record::state::committed) return true;
-  in.known().refresh(on);
-  if (in.known().has_rules() && !is_quiet) return false;
-  records::change(on, which, record::state::committed);
-  put_in_place(in, on, *found);
-  all.commit();
+  db.schema().refresh(conn);
+  if (db.schema().has_rules() && !rules_are_disabled) return false;
+  records::update(conn, id, record::state::committed);
+  apply_branch(db, conn, *found);
+  txn.commit();
   return true;
 }
 
 }  // namespace
 
-void between_branches(database& in, const std::string& problem, const std::string& xid,
-                      const std::function<void(engine& on)>& work) {
+void between_branches(database& db, const std::string& problem, const std::string& xid,
+                      const std::function<void(engine& conn)>& work) {
   try {
-    const database::turn turn(in, database::clock::time_point::max(), xid);
-    in.as_vow([&] {
-      reset_statements(turn.on());
-      work(turn.on());
+    const database::lease lease(db, database::clock::time_point::max(), xid);
+    db.as_adapter([&] {
+      reset_statements(lease.cached());
+      work(lease.cached());
     });
   } catch (const rolled_back&) {  // no lease, so the state of prepared branches is unknown
-    throw failures::not_now(xid, problem, in.path(), "a branch of this process is active in it", "");
-  } catch (const engine_error& why) {
-    throw failures::not_now(
-        xid, problem, in.path(), why.what(),
-        why.is_busy() ? "another process is writing to the database; " : "fix the SQLite error; ");
+    throw failures::unavailable(xid, problem, db.path(), "a branch of this process is active in it", "");
+  } catch (const engine_error& cause) {
+    throw failures::unavailable(
+        xid, problem, db.path(), cause.what(),
+        cause.is_busy() ? "another process is writing to the database; " : "fix the SQLite error; ");
   } catch (const vow::error&) {
     throw;
-  } catch (const std::runtime_error& why) {
-    throw failures::unreadable(xid, problem, in.path(), why.what());
+  } catch (const std::runtime_error& cause) {
+    throw failures::unreadable(xid, problem, db.path(), cause.what());
   }
 }
 
-void commit_prepared(database& in, const preparation& which) {
-  ending(in, which, [&](engine& on) {
-    const bool had_no_rules = !in.known().has_rules();  // as of the last refresh
-    if (had_no_rules && try_to_commit(in, on, which, false)) return;
-    const quiet quiet(on, in.foreign_keys());
-    (void)try_to_commit(in, on, which, true);
+void commit_prepared(database& db, const preparation& id) {
+  run_phase_two(db, id, [&](engine& conn) {
+    const bool had_no_rules = !db.schema().has_rules();  // as of the last refresh
+    if (had_no_rules && try_commit(db, conn, id, false)) return;
+    const rules_disabled quiet(conn, db.foreign_keys());
+    (void)try_commit(db, conn, id, true);
   });
 }
 
-void rollback_prepared(database& in, const preparation& which) {
-  ending(in, which, [&](engine& on) {
-    transaction all(on);
-    records::make(on);
-    const auto found = records::find(on, which);
-    if (found && (found->which != which || found->state == record::state::cancelled)) return;
-    if (found && found->state == record::state::committed) throw failures::cannot_roll_back(which);
+void rollback_prepared(database& db, const preparation& id) {
+  run_phase_two(db, id, [&](engine& conn) {
+    transaction txn(conn);
+    records::create_table(conn);
+    const auto found = records::find(conn, id);
+    if (found && (found->id != id || found->state == record::state::cancelled)) return;
+    if (found && found->state == record::state::committed) throw failures::cannot_roll_back(id);
     if (found) {
-      records::change(on, which, record::state::cancelled);
+      records::update(conn, id, record::state::cancelled);
     } else {
       (void)records::add(
-          on, {which, record::kind::xa, {}, record::state::cancelled, {}});  // a no-op after the deadline
+          conn, {id, record::kind::xa, {}, record::state::cancelled, {}});  // a no-op after the deadline
     }
-    all.commit();
+    txn.commit();
   });
 }
 
-std::vector<vow::database::found> list_prepared(database& in) {
-  std::vector<vow::database::found> all;
-  between_branches(in, "cannot list prepared branches", {}, [&](engine& on) {
-    if (!records::exist(on)) return;
-    const auto run = [&](const std::string& sql) { return answer_to(on, sql); };
-    for (const auto& each : sql::list_records(run, dialect, "kind = 'xa'", false, 1))
-      all.push_back({each.which, each.age});
+std::vector<vow::database::prepared_branch> list_prepared(database& db) {
+  std::vector<vow::database::prepared_branch> branches;
+  between_branches(db, "cannot list prepared branches", {}, [&](engine& conn) {
+    if (!records::table_exists(conn)) return;
+    const auto run = [&](const std::string& sql) { return query_all(conn, sql); };
+    for (const auto& item : sql::list_records(run, dialect, "kind = 'xa'", false, 1))
+      branches.push_back({item.id, item.age});
   });
-  return all;
+  return branches;
 }
 
-bool alone(const database& in, const std::function<void()>& task) {
-  const std::string path = in.path() + "-vow-recovery";
+bool run_with_file_lock(const database& db, const std::function<void()>& task) {
+  const std::string path = db.path() + "-vow-recovery";
   const int file = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
   if (file == -1) throw failures::no_lock_file(path);
-  const sdk::AtExit closing([&] { ::close(file); });
+  const sdk::ScopeExit closing([&] { ::close(file); });
   if (::flock(file, LOCK_EX | LOCK_NB) != 0) return false;
   task();
   return true;

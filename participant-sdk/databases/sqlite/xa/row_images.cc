@@ -9,105 +9,107 @@
 
 namespace vow::sqlite {
 
-std::string kept_rows::encode() const {
-  encoder to;
-  to.number(version);
-  to.number(before);
-  to.number(dangling);
-  to.number(tables.size());
-  for (const of_table& each : tables) {
-    to.string(each.name);
-    to.string(each.sql);
-    to.number(each.keys.size());
-    for (const std::string& key : each.keys) to.string(key);
-    to.number(each.rows.size());
-    for (const row& kept : each.rows) to.add(kept);
+std::string row_images::encode() const {
+  encoder out;
+  out.number(version);
+  out.number(before_digest);
+  out.number(dangling);
+  out.number(tables.size());
+  for (const table_images& item : tables) {
+    out.string(item.name);
+    out.string(item.sql);
+    out.number(item.keys.size());
+    for (const std::string& key : item.keys) out.string(key);
+    out.number(item.rows.size());
+    for (const row& image : item.rows) out.add(image);
   }
-  to.number(sequences.size());
-  for (const sequence& each : sequences) {
-    to.number(static_cast<std::uint64_t>(each.rowid));
-    to.string(each.name);
-    to.add(each.last);
+  out.number(sequences.size());
+  for (const sequence& item : sequences) {
+    out.number(static_cast<std::uint64_t>(item.rowid));
+    out.string(item.name);
+    out.add(item.last);
   }
-  return to.take();
+  return out.take();
 }
 
-kept_rows kept_rows::decode(std::string_view payload) {
-  decoder from(payload);
-  if (from.number() != version) throw std::runtime_error("it was written by a newer version of Vow");
-  kept_rows is;
-  is.before = from.number();
-  is.dangling = from.number();
-  for (auto left = from.number(); left > 0; --left) {
-    of_table& each = is.tables.emplace_back();
-    each.name = from.string();
-    each.sql = from.string();
-    for (auto keys = from.number(); keys > 0; --keys) each.keys.push_back(from.string());
-    for (auto rows = from.number(); rows > 0; --rows) each.rows.push_back(from.whole_row());
+row_images row_images::decode(std::string_view payload) {
+  decoder input(payload);
+  if (input.number() != version) throw std::runtime_error("it was written by a newer version of Vow");
+  row_images images;
+  images.before_digest = input.number();
+  images.dangling = input.number();
+  for (auto remaining = input.number(); remaining > 0; --remaining) {
+    table_images& item = images.tables.emplace_back();
+    item.name = input.string();
+    item.sql = input.string();
+    for (auto keys = input.number(); keys > 0; --keys) item.keys.push_back(input.string());
+    for (auto rows = input.number(); rows > 0; --rows) item.rows.push_back(input.read_row());
   }
-  for (auto left = from.number(); left > 0; --left) {
-    sequence& each = is.sequences.emplace_back();
-    each.rowid = static_cast<std::int64_t>(from.number());
-    each.name = from.string();
-    each.last = from.one();
+  for (auto remaining = input.number(); remaining > 0; --remaining) {
+    sequence& item = images.sequences.emplace_back();
+    item.rowid = static_cast<std::int64_t>(input.number());
+    item.name = input.string();
+    item.last = input.read_value();
   }
-  if (!from.at_end()) throw std::runtime_error("the payload has trailing bytes");
-  return is;
+  if (!input.at_end()) throw std::runtime_error("the payload has trailing bytes");
+  return images;
 }
 
 namespace {
 
 // Returns each row once, although several keys may match it if the primary key has a collation.
 template <class Keys>
-std::vector<row> rows_of(engine& database, const table& of, const Keys& keys) {
+std::vector<row> rows_of(engine& database, const table& target, const Keys& keys) {
   std::vector<row> found;
   std::set<std::string> seen;
-  statement asked(database, of.select());
+  statement stmt(database, target.select());
   for (const std::string& key : keys) {
-    asked.bind_all(decoded_row(key));
-    while (asked.step()) {
-      row is = asked.whole();
-      const row by(is.begin(), is.begin() + static_cast<std::ptrdiff_t>(of.key.size()));
-      if (seen.insert(encoded(by)).second) found.push_back(std::move(is));
+    stmt.bind_all(decoded_row(key));
+    while (stmt.step()) {
+      row cells = stmt.current_row();
+      const row key_cells(cells.begin(), cells.begin() + static_cast<std::ptrdiff_t>(target.key.size()));
+      if (seen.insert(encoded(key_cells)).second) found.push_back(std::move(cells));
     }
-    asked.reset();
+    stmt.reset();
   }
   return found;
 }
 
 // Not cryptographic: detects accidental changes only.
-std::uint64_t digest(engine& database, const tables& now, const std::vector<kept_rows::of_table>& of) {
-  std::uint64_t is = sql::hash_of({});
-  for (const kept_rows::of_table& each : of) {
-    is = sql::hash_of(each.name, is);
-    const table* found = now.find(each.name);
+std::uint64_t digest(engine& database, const tables& schema,
+                     const std::vector<row_images::table_images>& images) {
+  std::uint64_t hash = sql::fnv1a({});
+  for (const row_images::table_images& item : images) {
+    hash = sql::fnv1a(item.name, hash);
+    const table* found = schema.find(item.name);
     if (found == nullptr) continue;
-    for (const row& was : rows_of(database, *found, each.keys)) is = sql::hash_of(encoded(was), is);
+    for (const row& before_image : rows_of(database, *found, item.keys))
+      hash = sql::fnv1a(encoded(before_image), hash);
   }
-  return is;
+  return hash;
 }
 
-using sequences = std::map<std::string, kept_rows::sequence>;
+using sequences = std::map<std::string, row_images::sequence>;
 sequences sequences_of(engine& database) {
-  sequences all;
+  sequences result;
   const bool has_any =
-      integer_of(database, "SELECT count(*) FROM main.sqlite_schema WHERE name = 'sqlite_sequence'") > 0;
-  if (!has_any) return all;
-  statement asked(database, "SELECT rowid, name, seq FROM main.sqlite_sequence");
-  while (asked.step()) {
-    const row is = asked.whole();
-    all[is[1].bytes] = {is[0].integer, is[1].bytes, is[2]};
+      query_integer(database, "SELECT count(*) FROM main.sqlite_schema WHERE name = 'sqlite_sequence'") > 0;
+  if (!has_any) return result;
+  statement stmt(database, "SELECT rowid, name, seq FROM main.sqlite_sequence");
+  while (stmt.step()) {
+    const row cells = stmt.current_row();
+    result[cells[1].bytes] = {cells[0].integer, cells[1].bytes, cells[2]};
   }
-  return all;
+  return result;
 }
 
 // Also sets the rowids, to preserve the order of sqlite_sequence.
-void set_sequences(engine& database, const sequences& to) {
-  if (to.empty()) return;
+void set_sequences(engine& database, const sequences& wanted) {
+  if (wanted.empty()) return;
   execute(database, "DELETE FROM main.sqlite_sequence");
   statement insert(database, "INSERT INTO main.sqlite_sequence(rowid, name, seq) VALUES (?1, ?2, ?3)");
-  for (const auto& [name, is] : to) {
-    insert.bind(1, is.rowid).bind(2, name).bind(3, is.last).run();
+  for (const auto& [name, entry] : wanted) {
+    insert.bind(1, entry.rowid).bind(2, name).bind(3, entry.last).run();
   }
 }
 
@@ -115,46 +117,47 @@ void set_sequences(engine& database, const sequences& to) {
 
 namespace keeping {
 
-kept_rows take(engine& database, const tables& now, const touched::keys& keys) {
-  kept_rows is;
-  for (const auto& [name, of_it] : keys) {
-    const table* of = now.find(name);
-    if (of == nullptr) throw std::runtime_error("the table " + name + " no longer exists");
-    is.tables.push_back({name, of->sql, {of_it.begin(), of_it.end()}, rows_of(database, *of, of_it)});
-    is.dangling += dangling_references(database, *of, is.tables.back().rows);
+row_images capture(engine& database, const tables& schema, const write_set::keys& keys) {
+  row_images images;
+  for (const auto& [name, table_keys] : keys) {
+    const table* target = schema.find(name);
+    if (target == nullptr) throw std::runtime_error("the table " + name + " no longer exists");
+    images.tables.push_back(
+        {name, target->sql, {table_keys.begin(), table_keys.end()}, rows_of(database, *target, table_keys)});
+    images.dangling += dangling_references(database, *target, images.tables.back().rows);
   }
-  for (const auto& [name, one] : sequences_of(database)) is.sequences.push_back(one);
-  return is;
+  for (const auto& [name, entry] : sequences_of(database)) images.sequences.push_back(entry);
+  return images;
 }
 
-void compare_with_before(engine& database, const tables& now, kept_rows& is) {
-  is.before = digest(database, now, is.tables);
+void record_before_state(engine& database, const tables& schema, row_images& images) {
+  images.before_digest = digest(database, schema, images.tables);
   const sequences before = sequences_of(database);
-  std::erase_if(is.sequences, [&](const kept_rows::sequence& each) {
-    const auto at = before.find(each.name);
-    return at != before.end() && encoded({at->second.last}) == encoded({each.last});
+  std::erase_if(images.sequences, [&](const row_images::sequence& item) {
+    const auto it = before.find(item.name);
+    return it != before.end() && encoded({it->second.last}) == encoded({item.last});
   });
 }
 
-std::string changed_since(engine& database, const tables& now, const kept_rows& since) {
-  for (const kept_rows::of_table& each : since.tables) {
-    const table* of = now.find(each.name);
-    if (of == nullptr || of->sql != each.sql) return "the table " + each.name;
+std::string describe_changes(engine& database, const tables& schema, const row_images& images) {
+  for (const row_images::table_images& item : images.tables) {
+    const table* target = schema.find(item.name);
+    if (target == nullptr || target->sql != item.sql) return "the table " + item.name;
   }
-  return digest(database, now, since.tables) == since.before ? "" : "modified rows";
+  return digest(database, schema, images.tables) == images.before_digest ? "" : "modified rows";
 }
 
 // Restores the sequences last, because these inserts can advance them where the original UPDATE did not.
-void put_in_place(engine& database, const tables& now, const kept_rows& kept) {
+void apply(engine& database, const tables& schema, const row_images& images) {
   sequences last = sequences_of(database);
-  for (const kept_rows::sequence& each : kept.sequences) last[each.name] = each;
-  for (const kept_rows::of_table& each : kept.tables) {
-    statement erase(database, now.find(each.name)->erase());
-    for (const std::string& key : each.keys) erase.bind_all(decoded_row(key)).run();
+  for (const row_images::sequence& item : images.sequences) last[item.name] = item;
+  for (const row_images::table_images& item : images.tables) {
+    statement erase(database, schema.find(item.name)->erase());
+    for (const std::string& key : item.keys) erase.bind_all(decoded_row(key)).run();
   }
-  for (const kept_rows::of_table& each : kept.tables) {
-    statement insert(database, now.find(each.name)->insert());
-    for (const row& one : each.rows) insert.bind_all(one).run();
+  for (const row_images::table_images& item : images.tables) {
+    statement insert(database, schema.find(item.name)->insert());
+    for (const row& entry : item.rows) insert.bind_all(entry).run();
   }
   if (!(sequences_of(database) == last)) set_sequences(database, last);
 }

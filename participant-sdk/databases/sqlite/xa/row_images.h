@@ -23,8 +23,8 @@
 
 namespace vow::sqlite {
 
-struct kept_rows {
-  struct of_table {
+struct row_images {
+  struct table_images {
     std::string name;
     std::string sql;
     std::vector<std::string> keys;  // encoded keys of the modified rows
@@ -37,27 +37,27 @@ struct kept_rows {
     bool operator==(const sequence&) const = default;
   };
 
-  std::uint64_t before = 0;
+  std::uint64_t before_digest = 0;
   std::uint64_t dangling = 0;
-  std::vector<of_table> tables;
+  std::vector<table_images> tables;
   std::vector<sequence> sequences;
 
   static constexpr std::uint64_t version = 1;
 
   [[nodiscard]] std::string encode() const;
-  [[nodiscard]] static kept_rows decode(std::string_view payload);
+  [[nodiscard]] static row_images decode(std::string_view payload);
 };
 
 namespace keeping {
 
 // Captures the after-images from the open transaction.
-[[nodiscard]] kept_rows take(engine& database, const tables& now, const touched::keys& keys);
+[[nodiscard]] row_images capture(engine& database, const tables& schema, const write_set::keys& keys);
 // Records the digest of the before-images and drops unchanged sequences. Call it after the rollback.
-void compare_with_before(engine& database, const tables& now, kept_rows& is);
+void record_before_state(engine& database, const tables& schema, row_images& images);
 // Describes what has changed since the branch was prepared. Returns an empty string if nothing has.
-[[nodiscard]] std::string changed_since(engine& database, const tables& now, const kept_rows& since);
+[[nodiscard]] std::string describe_changes(engine& database, const tables& schema, const row_images& images);
 // Applies the images. Foreign keys, triggers and CHECK constraints must be disabled, since they already ran.
-void put_in_place(engine& database, const tables& now, const kept_rows& kept);
+void apply(engine& database, const tables& schema, const row_images& images);
 
 }  // namespace keeping
 

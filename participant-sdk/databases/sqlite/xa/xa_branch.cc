@@ -9,96 +9,97 @@
 
 namespace vow::sqlite {
 
-xa_branch::xa_branch(database& in, preparation as, database::clock::time_point until,
+xa_branch::xa_branch(database& db, preparation id, database::clock::time_point until,
                      const std::stop_token& stop)
-    : in_(in), as_(std::move(as)) {
-  writing_.emplace(
-      in_, until, as_.xid, [&](engine& on) { return look(on); }, &touched_, stop);
+    : db_(db), id_(std::move(id)) {
+  transaction_.emplace(
+      db_, until, id_.xid, [&](engine& conn) { return try_start(conn); }, &writes_, stop);
 }
 
-bool xa_branch::ask(const row_request& about) {
-  if (about.is == row_request::kind::fence && in_.known().find(about.table) == nullptr) {
-    in_.wants_fence_table = true;
-    throw failures::no_fence_table(as_, in_.path());
+bool xa_branch::access_row(const row_request& request) {
+  if (request.operation == row_request::kind::fence && db_.schema().find(request.table) == nullptr) {
+    db_.wants_fence_table = true;
+    throw failures::no_fence_table(id_, db_.path());
   }
-  is_relied_on_ = is_relied_on_ || about.is != row_request::kind::advance;
-  return in_.ask(about);
+  holds_locks_ = holds_locks_ || request.operation != row_request::kind::advance;
+  return db_.execute_row_request(request);
 }
 
-std::string xa_branch::look(engine& on) const {
-  records::make(on);
-  check_record(on);
-  if (const auto found = records::holder(on)) return records::says_who_holds(found->which);
-  statement(on, "SAVEPOINT vow_work").run();
+std::string xa_branch::try_start(engine& conn) const {
+  records::create_table(conn);
+  check_record(conn);
+  if (const auto found = records::holder(conn)) return records::describe_holder(found->id);
+  statement(conn, "SAVEPOINT vow_work").run();
   return {};
 }
 
 // Ensures that the work runs only once, even if the request is duplicated.
-void xa_branch::check_record(engine& on) const {
-  const auto found = records::find(on, as_);
+void xa_branch::check_record(engine& conn) const {
+  const auto found = records::find(conn, id_);
   if (found && found->state == record::state::prepared)
-    throw already_prepared(failures::there_already(found->which, in_.path()).about(), found->which);
-  if (found && found->state == record::state::cancelled) throw failures::cancelled_before(as_, in_.path());
-  if (found) throw failures::committed_before(as_);
-  if (records::is_past_deadline(on, as_.xid)) throw failures::begun_too_late(as_, "begin");
+    throw already_prepared(failures::duplicate_prepared(found->id, db_.path()).info(), found->id);
+  if (found && found->state == record::state::cancelled) throw failures::cancelled_before(id_, db_.path());
+  if (found) throw failures::committed_before(id_);
+  if (records::is_past_deadline(conn, id_.xid)) throw failures::begun_too_late(id_, "begin");
 }
 
 // Runs `step`, and releases the connection even if it throws.
-void xa_branch::as_its_end(const std::function<void(engine& on)>& end) {
-  const sdk::AtExit give_up([&] { writing_.reset(); });
+void xa_branch::run_final_step(const std::function<void(engine& conn)>& step) {
+  const sdk::ScopeExit cleanup([&] { transaction_.reset(); });
   try {
-    in_.as_vow([&] { end(writing_->on()); });
+    db_.as_adapter([&] { step(transaction_->cached()); });
   } catch (const vow::error&) {
     throw;
-  } catch (const std::exception& why) {
-    throw failures::not_prepared(as_, in_.path(), why.what());
+  } catch (const std::exception& cause) {
+    throw failures::prepare_failed(id_, db_.path(), cause.what());
   }
 }
 
-ballot xa_branch::prepare() {
-  auto is = ballot::read_only;
-  as_its_end([&](engine& on) { is = keep(on); });
-  is_prepared_ = is == ballot::prepared;
-  return is;
+prepare_result xa_branch::prepare() {
+  auto result = prepare_result::read_only;
+  run_final_step([&](engine& conn) { result = store_images(conn); });
+  is_prepared_ = result == prepare_result::prepared;
+  return result;
 }
 
 // Commits the work and its vow_branch row in one ordinary SQLite transaction.
-void xa_branch::commit_alone(const preparation& recorded_as) {
-  as_its_end([&](engine& on) { commit_here(on, recorded_as); });
+void xa_branch::commit_one_phase(const preparation& record_id) {
+  run_final_step([&](engine& conn) { commit_locally(conn, record_id); });
 }
 
-void xa_branch::commit_here(engine& on, const preparation& recorded_as) {
-  writing_->finish_work(as_.xid);
-  if (touched_.taken().empty()) return;
-  records::clean(on, in_.how().retention);
-  if (!records::add(on, {recorded_as, record::kind::alone, {}, record::state::committed, {}}))
-    throw failures::committed_too_late(recorded_as, "be committed");
-  if (const auto doubt = writing_->commit()) throw failures::alone_in_doubt(recorded_as, *doubt);
+void xa_branch::commit_locally(engine& conn, const preparation& record_id) {
+  transaction_->finish_work(id_.xid);
+  if (writes_.recorded_keys().empty()) return;
+  records::remove_expired(conn, db_.config().retention);
+  if (!records::add(conn, {record_id, record::kind::one_phase, {}, record::state::committed, {}}))
+    throw failures::committed_too_late(record_id, "be committed");
+  if (const auto commit_error = transaction_->commit())
+    throw failures::one_phase_in_doubt(record_id, *commit_error);
 }
 
 // A branch that modified nothing votes read-only, after which other transactions may overwrite the rows that
 // it read. If it requested a lock, it is prepared like any other branch and holds the database.
-ballot xa_branch::keep(engine& on) {
-  writing_->finish_work(as_.xid);
-  kept_rows kept = keeping::take(on, in_.known(), touched_.taken());
-  statement(on, "ROLLBACK TO vow_work").run();
-  statement(on, "RELEASE vow_work").run();
-  keeping::compare_with_before(on, in_.known(), kept);
-  if (!is_relied_on_ && kept.tables.empty() && kept.sequences.empty()) return ballot::read_only;
-  records::clean(on, in_.how().retention);
-  if (!records::add(on, {as_, record::kind::xa, {}, record::state::prepared, kept.encode(), true}))
+prepare_result xa_branch::store_images(engine& conn) {
+  transaction_->finish_work(id_.xid);
+  row_images images = keeping::capture(conn, db_.schema(), writes_.recorded_keys());
+  statement(conn, "ROLLBACK TO vow_work").run();
+  statement(conn, "RELEASE vow_work").run();
+  keeping::record_before_state(conn, db_.schema(), images);
+  if (!holds_locks_ && images.tables.empty() && images.sequences.empty()) return prepare_result::read_only;
+  records::remove_expired(conn, db_.config().retention);
+  if (!records::add(conn, {id_, record::kind::xa, {}, record::state::prepared, images.encode(), true}))
     throw std::runtime_error("cannot insert the branch into vow_branch");
-  guards::complete(on, in_.known());
-  statement(on, "COMMIT").run();
-  in_.waiting().is_held(records::says_who_holds(as_));
-  return ballot::prepared;
+  guards::create_missing(conn, db_.schema());
+  statement(conn, "COMMIT").run();
+  db_.queue().set_holder(records::describe_holder(id_));
+  return prepare_result::prepared;
 }
 
-void xa_branch::commit() { commit_prepared(in_, as_); }
+void xa_branch::commit() { commit_prepared(db_, id_); }
 
 void xa_branch::rollback() {
-  if (is_prepared_) rollback_prepared(in_, as_);
-  writing_.reset();
+  if (is_prepared_) rollback_prepared(db_, id_);
+  transaction_.reset();
 }
 
 }  // namespace vow::sqlite

@@ -27,36 +27,36 @@ class xa_branch final : public vow::branch {
   // Waits for the connection and for the branch that holds the database, until options::lock_timeout expires,
   // `until` passes or `stop` is requested. Throws already_prepared if an earlier request prepared this
   // branch.
-  xa_branch(database& in, preparation as, database::clock::time_point until,
+  xa_branch(database& db, preparation id, database::clock::time_point until,
             const std::stop_token& stop = {});
   ~xa_branch() override = default;
 
   // Returns the connection for the application's statements, valid until prepare() or rollback(). Statements
   // that authorizer.h rejects fail with SQLITE_AUTH.
-  [[nodiscard]] sqlite3* connection() const { return writing_->connection(); }
+  [[nodiscard]] sqlite3* connection() const { return transaction_->connection(); }
   [[nodiscard]] void* handle() override { return connection(); }
-  [[nodiscard]] bool ask(const row_request& about) override;
+  [[nodiscard]] bool access_row(const row_request& request) override;
 
-  [[nodiscard]] ballot prepare() override;
-  [[nodiscard]] bool can_commit_alone() const override { return true; }
-  void commit_alone(const preparation& recorded_as) override;
+  [[nodiscard]] prepare_result prepare() override;
+  [[nodiscard]] bool can_commit_one_phase() const override { return true; }
+  void commit_one_phase(const preparation& record_id) override;
   void commit() override;
   void rollback() override;
 
  private:
   // Returns a description of the database's holder, or an empty string if the work may begin.
-  std::string look(engine& on) const;
-  void check_record(engine& on) const;
-  void as_its_end(const std::function<void(engine& on)>& end);
-  ballot keep(engine& on);
-  void commit_here(engine& on, const preparation& recorded_as);
+  std::string try_start(engine& conn) const;
+  void check_record(engine& conn) const;
+  void run_final_step(const std::function<void(engine& conn)>& step);
+  prepare_result store_images(engine& conn);
+  void commit_locally(engine& conn, const preparation& record_id);
 
-  database& in_;
-  const preparation as_;
-  touched touched_{in_.known()};
-  std::optional<writing> writing_;
+  database& db_;
+  const preparation id_;
+  write_set writes_{db_.schema()};
+  std::optional<write_transaction> transaction_;
   bool is_prepared_ = false;
-  bool is_relied_on_ = false;  // whether its reads must stay valid until the transaction finishes
+  bool holds_locks_ = false;  // whether its reads must stay valid until the transaction finishes
 };
 
 }  // namespace vow::sqlite

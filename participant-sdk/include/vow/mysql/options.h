@@ -19,24 +19,24 @@ using sql::isolation;
 /// Options of a mysql::resource. All have defaults.
 struct options {
   /// Size of the connection pool. On MariaDB, a prepared branch holds its connection until phase two.
-  std::uint32_t connections_max = 32;
+  std::uint32_t max_connections = 32;
   /// Maximum wait for a free connection.
-  std::chrono::milliseconds connection_wait{2'000};
+  std::chrono::milliseconds connection_timeout{2'000};
   /// Maximum wait for a row or table lock. Capped at the time left until the transaction's deadline when the
   /// branch begins, then rounded up to whole seconds.
-  std::chrono::milliseconds lock_wait{2'000};
+  std::chrono::milliseconds lock_timeout{2'000};
   /// Maximum wait for the server to close the session of a lost connection. Phase two is retried later.
-  std::chrono::milliseconds release_wait{2'000};
+  std::chrono::milliseconds release_timeout{2'000};
   /// Time for which rows of vow_branch are kept after the branch has finished and its deadline has passed.
   std::chrono::milliseconds retention{3'600'000};
   /// Idle time after which the server closes a connection (wait_timeout). If this host loses power or
   /// network, other processes cannot finish its prepared branches on MariaDB until then, so rows can stay
   /// locked for this long.
-  std::chrono::seconds silence_max{300};
+  std::chrono::seconds idle_timeout{300};
   /// Whether to check before preparing if a branch has written or locked anything. The check costs a round
   /// trip, reads information_schema.innodb_trx and needs the PROCESS privilege. Without it, every branch
   /// votes `prepared`.
-  bool find_read_only = true;
+  bool detect_read_only = true;
   /// Isolation level of branches. Above READ COMMITTED, a plain SELECT may return an old snapshot of a row
   /// that was locked later, and row locks also lock adjacent gaps.
   vow::mysql::isolation isolation = vow::mysql::isolation::read_committed;
@@ -47,13 +47,13 @@ struct options {
   /// its prepared statements and user variables. Vow uses up to three connections beyond max_connections.
   bool keep_connections = true;
   /// Codes of `vow doctor` errors to ignore at startup, for example {"VOW-5132"}.
-  std::vector<std::string> accept;
+  std::vector<std::string> ignored_findings;
 };
 
 /// Opens the database behind a `resource`. Throws if it is unreachable or misconfigured.
-[[nodiscard]] VOW_EXPORT std::unique_ptr<database> open(sql::connect_function connect, options with);
+[[nodiscard]] VOW_EXPORT std::unique_ptr<database> open(sql::connect_function connect, options opts);
 
 /// Throws the vow::error for a failed `operation`, such as "connecting to db.example:3306".
-[[noreturn]] VOW_EXPORT void throw_failed(const sql::problem& why, const std::string& doing);
+[[noreturn]] VOW_EXPORT void throw_error(const sql::error_info& cause, const std::string& operation);
 
 }  // namespace vow::mysql

@@ -25,14 +25,14 @@ inline constexpr const char* problem_type = "application/problem+json";
 
 /// Encodes an error as an `application/problem+json` body.
 [[nodiscard]] inline std::string encode_problem(HTTPResponse::HTTPStatus status,
-                                                const service::statement& said) {
+                                                const service::error_response& failure) {
   Poco::JSON::Object problem(Poco::JSON_PRESERVE_KEY_ORDER);
   problem.set("status", static_cast<int>(status));
   problem.set("title", HTTPResponse::getReasonForStatus(status));
-  problem.set("detail", said.why);
-  if (!said.code.empty()) problem.set("code", said.code);
-  if (!said.hint.empty()) problem.set("remedy", said.hint);
-  problem.set("retryable", said.retryable);
+  problem.set("detail", failure.message);
+  if (!failure.code.empty()) problem.set("code", failure.code);
+  if (!failure.remedy.empty()) problem.set("remedy", failure.remedy);
+  problem.set("retryable", failure.retryable);
   std::ostringstream text;
   problem.stringify(text);
   return text.str();
@@ -46,21 +46,22 @@ inline constexpr const char* problem_type = "application/problem+json";
 }
 
 /// Extracts the error from a response. Falls back to the HTTP status if the service does not use Vow.
-[[nodiscard]] inline service::statement statement_in(const HTTPResponse& head, const std::string& body) {
-  service::statement said;
-  said.why = std::to_string(static_cast<int>(head.getStatus())) + " " + head.getReason();
-  said.retryable = is_retryable(head.getStatus());
-  if (!head.getContentType().starts_with(problem_type)) return said;
+[[nodiscard]] inline service::error_response parse_error_response(const HTTPResponse& head,
+                                                                  const std::string& body) {
+  service::error_response failure;
+  failure.message = std::to_string(static_cast<int>(head.getStatus())) + " " + head.getReason();
+  failure.retryable = is_retryable(head.getStatus());
+  if (!head.getContentType().starts_with(problem_type)) return failure;
   try {
     const auto problem = Poco::JSON::Parser().parse(body).extract<Poco::JSON::Object::Ptr>();
-    const auto why = problem->optValue<std::string>("detail", "");
-    if (!why.empty()) said.why += ", " + why;
-    said.code = problem->optValue<std::string>("code", "");
-    said.hint = problem->optValue<std::string>("remedy", "");
-    said.retryable = problem->optValue<bool>("retryable", said.retryable);
+    const auto detail_text = problem->optValue<std::string>("detail", "");
+    if (!detail_text.empty()) failure.message += ", " + detail_text;
+    failure.code = problem->optValue<std::string>("code", "");
+    failure.remedy = problem->optValue<std::string>("remedy", "");
+    failure.retryable = problem->optValue<bool>("retryable", failure.retryable);
   } catch (const Poco::Exception&) {  // Not JSON: use only the status.
   }
-  return said;
+  return failure;
 }
 
 }  // namespace vow::poco

@@ -29,8 +29,8 @@ using Poco::Net::HTTPClientSession;
 using Poco::Net::HTTPRequest;
 
 /// A service's HTTP response.
-struct answer {
-  HTTPResponse response;
+struct http_response {
+  HTTPResponse head;
   std::string body;
 };
 
@@ -38,14 +38,15 @@ struct answer {
 class bad_status : public rolled_back {
  public:
   /// Constructs the error from the service's response.
-  bad_status(facts about, answer got) : rolled_back(std::move(about)), got_(std::move(got)) {}
+  bad_status(details fields, http_response received)
+      : rolled_back(std::move(fields)), response_(std::move(received)) {}
   /// Returns the HTTP status of the response.
-  [[nodiscard]] HTTPResponse::HTTPStatus status() const { return got_.response.getStatus(); }
+  [[nodiscard]] HTTPResponse::HTTPStatus status() const { return response_.head.getStatus(); }
   /// Returns the whole response.
-  [[nodiscard]] const answer& got() const { return got_; }
+  [[nodiscard]] const http_response& response() const { return response_; }
 
  private:
-  answer got_;
+  http_response response_;
 };
 
 namespace detail {
@@ -53,60 +54,62 @@ namespace detail {
 // Limits the session's timeout to `remaining` for the lifetime of this object.
 class bounded_timeout {
  public:
-  bounded_timeout(HTTPClientSession& of, std::chrono::milliseconds left) : of_(of), before_(of.getTimeout()) {
-    const Poco::Timespan longest(static_cast<Poco::Timespan::TimeDiff>(left.count()) * 1'000);
-    if (longest < before_) of_.setTimeout(longest);
+  bounded_timeout(HTTPClientSession& session, std::chrono::milliseconds remaining)
+      : session_(session), previous_(session.getTimeout()) {
+    const Poco::Timespan limit(static_cast<Poco::Timespan::TimeDiff>(remaining.count()) * 1'000);
+    if (limit < previous_) session_.setTimeout(limit);
   }
   ~bounded_timeout() {
-    if (of_.getTimeout() != before_) of_.setTimeout(before_);
+    if (session_.getTimeout() != previous_) session_.setTimeout(previous_);
   }
   bounded_timeout(const bounded_timeout&) = delete;
   bounded_timeout& operator=(const bounded_timeout&) = delete;
 
  private:
-  HTTPClientSession& of_;
-  const Poco::Timespan before_;
+  HTTPClientSession& session_;
+  const Poco::Timespan previous_;
 };
 
 // Detects a truncated body, because POCO treats a closed connection as the end of the body.
-inline bool is_whole(const HTTPRequest& request, const answer& got) {
-  const auto status = got.response.getStatus();
-  const bool has_none = request.getMethod() == HTTPRequest::HTTP_HEAD ||
-                        status == HTTPResponse::HTTP_NO_CONTENT || status == HTTPResponse::HTTP_NOT_MODIFIED;
-  return has_none || !got.response.hasContentLength() ||
-         got.response.getContentLength64() == static_cast<Poco::Int64>(got.body.size());
+inline bool is_complete(const HTTPRequest& request, const http_response& received) {
+  const auto status = received.head.getStatus();
+  const bool has_no_body = request.getMethod() == HTTPRequest::HTTP_HEAD ||
+                           status == HTTPResponse::HTTP_NO_CONTENT ||
+                           status == HTTPResponse::HTTP_NOT_MODIFIED;
+  return has_no_body || !received.head.hasContentLength() ||
+         received.head.getContentLength64() == static_cast<Poco::Int64>(received.body.size());
 }
 
 // Sends the request once. Throws a POCO exception if the response is incomplete.
-inline answer send_once(HTTPClientSession& to, HTTPRequest request, const std::string& body) {
+inline http_response send_once(HTTPClientSession& session, HTTPRequest request, const std::string& body) {
   const std::string& method = request.getMethod();
   const bool has_body = !body.empty() || method == HTTPRequest::HTTP_POST ||
                         method == HTTPRequest::HTTP_PUT || method == HTTPRequest::HTTP_PATCH;
   request.setChunkedTransferEncoding(false);
   if (has_body) request.setContentLength64(static_cast<Poco::Int64>(body.size()));
-  to.sendRequest(request) << body;
-  answer got;
-  std::istream& from = to.receiveResponse(got.response);
-  Poco::StreamCopier::copyToString(from, got.body);
-  if (to.networkException() != nullptr) to.networkException()->rethrow();
-  if (!is_whole(request, got)) throw Poco::Net::NoMessageException("the response is truncated");
-  return got;
+  session.sendRequest(request) << body;
+  http_response received;
+  std::istream& stream = session.receiveResponse(received.head);
+  Poco::StreamCopier::copyToString(stream, received.body);
+  if (session.networkException() != nullptr) session.networkException()->rethrow();
+  if (!is_complete(request, received)) throw Poco::Net::NoMessageException("the response is truncated");
+  return received;
 }
 
-inline answer send_until_answered(service::sendings& sendings, HTTPClientSession& to,
-                                  const HTTPRequest& request, const std::string& body) {
-  const auto lose = [&](const Poco::Exception& why) {
-    to.reset();
-    sendings.lost(why.displayText());
+inline http_response send_with_retries(service::request_retrier& request_retrier, HTTPClientSession& session,
+                                       const HTTPRequest& request, const std::string& body) {
+  const auto on_failure = [&](const Poco::Exception& cause) {
+    session.reset();
+    request_retrier.wait_before_retry(cause.displayText());
   };
   while (true) {
-    const bounded_timeout bounded(to, sendings.time_left());
+    const bounded_timeout bounded(session, request_retrier.time_left());
     try {
-      return send_once(to, request, body);
-    } catch (const Poco::IOException& why) {  // network error
-      lose(why);
-    } catch (const Poco::TimeoutException& why) {
-      lose(why);
+      return send_once(session, request, body);
+    } catch (const Poco::IOException& cause) {  // network error
+      on_failure(cause);
+    } catch (const Poco::TimeoutException& cause) {
+      on_failure(cause);
     }
   }
 }
@@ -123,22 +126,23 @@ inline answer send_until_answered(service::sendings& sendings, HTTPClientSession
 /// Throws bad_status if the status is not 2xx, and rolled_back if there is no response; client::run() retries
 /// if the error is retryable. Redirects are not followed. Truncation of a response without Content-Length is
 /// not detected, but does not affect atomicity.
-inline answer send(tx& in, HTTPClientSession& to, HTTPRequest request, const std::string& body = {},
-                   const retry& how = service::sent_thrice) {
-  vow::call call = in.call();
+inline http_response send(tx& txn, HTTPClientSession& session, HTTPRequest request,
+                          const std::string& body = {}, const retry& policy = service::default_retry) {
+  vow::call call = txn.call();
   for (const auto& [name, value] : call.headers()) request.set(name, value);
-  const std::string where = request.getMethod() + (to.secure() ? " https://" : " http://") + to.getHost() +
-                            ":" + std::to_string(to.getPort()) + request.getURI();
-  service::sendings sendings(in, where, how);
-  answer got = detail::send_until_answered(sendings, to, request, body);
-  const int status = got.response.getStatus();
+  const std::string target = request.getMethod() + (session.secure() ? " https://" : " http://") +
+                             session.getHost() + ":" + std::to_string(session.getPort()) + request.getURI();
+  service::request_retrier retrier(txn, target, policy);
+  http_response received = detail::send_with_retries(retrier, session, request, body);
+  const int status = received.head.getStatus();
   if (status < 200 || status > 299) {
-    error::facts about = service::not_done(in, where, statement_in(got.response, got.body));
-    throw bad_status(std::move(about), std::move(got));
+    error::details fields =
+        service::call_failure(txn, target, parse_error_response(received.head, received.body));
+    throw bad_status(std::move(fields), std::move(received));
   }
   const std::string branches(branches_header);
-  call.answered(got.response.has(branches) ? headers{{branches, got.response.get(branches)}} : headers());
-  return got;
+  call.complete(received.head.has(branches) ? headers{{branches, received.head.get(branches)}} : headers());
+  return received;
 }
 
 }  // namespace vow::poco

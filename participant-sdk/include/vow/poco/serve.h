@@ -20,11 +20,11 @@
 namespace vow::poco {
 
 /// The exception that a handler throws to roll back its work and respond with a given status.
-class refusal : public std::runtime_error {
+class http_error : public std::runtime_error {
  public:
   /// Constructs the exception with the HTTP status and the message of the response.
-  refusal(HTTPResponse::HTTPStatus status, const std::string& why)
-      : std::runtime_error(why), status_(status) {}
+  http_error(HTTPResponse::HTTPStatus status, const std::string& message)
+      : std::runtime_error(message), status_(status) {}
   /// Returns the HTTP status of the response.
   [[nodiscard]] HTTPResponse::HTTPStatus status() const { return status_; }
 
@@ -40,31 +40,32 @@ class refusal : public std::runtime_error {
 /// 500  a bug or misconfiguration in the service
 /// 503  no coordinator is reachable, or the result of the vote is unknown
 /// @endverbatim
-[[nodiscard]] inline HTTPResponse::HTTPStatus status_of(const error& why) {
-  if (why.code() == "VOW-5008") return HTTPResponse::HTTP_BAD_REQUEST;
-  const bool is_unavailable = dynamic_cast<const unavailable*>(&why) != nullptr;
-  if (is_unavailable || why.outcome() == outcome::unknown) return HTTPResponse::HTTP_SERVICE_UNAVAILABLE;
-  const bool is_over =
-      why.outcome() == outcome::committed || dynamic_cast<const rolled_back*>(&why) != nullptr;
-  return why.retryable() || is_over ? HTTPResponse::HTTP_CONFLICT : HTTPResponse::HTTP_INTERNAL_SERVER_ERROR;
+[[nodiscard]] inline HTTPResponse::HTTPStatus http_status(const error& failure) {
+  if (failure.code() == "VOW-5008") return HTTPResponse::HTTP_BAD_REQUEST;
+  const bool is_unavailable = dynamic_cast<const unavailable*>(&failure) != nullptr;
+  if (is_unavailable || failure.outcome() == outcome::unknown) return HTTPResponse::HTTP_SERVICE_UNAVAILABLE;
+  const bool is_finished =
+      failure.outcome() == outcome::committed || dynamic_cast<const rolled_back*>(&failure) != nullptr;
+  return failure.retryable() || is_finished ? HTTPResponse::HTTP_CONFLICT
+                                            : HTTPResponse::HTTP_INTERNAL_SERVER_ERROR;
 }
 
 namespace detail {
 
 // Discards the unread request body, which would otherwise be parsed as the connection's next request.
 inline void skip_body(Poco::Net::HTTPServerRequest& request, Poco::Net::HTTPServerResponse& response) {
-  constexpr std::streamsize skipped_max = 1 << 20;
+  constexpr std::streamsize max_skipped_bytes = 1 << 20;
   std::istream& rest = request.stream();
-  if (rest.good()) rest.ignore(skipped_max);
+  if (rest.good()) rest.ignore(max_skipped_bytes);
   if (rest.good()) response.setKeepAlive(false);
 }
 
 inline void send_problem(Poco::Net::HTTPServerResponse& response, HTTPResponse::HTTPStatus status,
-                         const service::statement& said) {
+                         const service::error_response& failure) {
   response.setStatusAndReason(status);
   response.setContentType(problem_type);
   if (status == HTTPResponse::HTTP_SERVICE_UNAVAILABLE) response.set("Retry-After", "1");
-  const std::string body = encode_problem(status, said);
+  const std::string body = encode_problem(status, failure);
   response.sendBuffer(body.data(), body.size());
 }
 
@@ -76,30 +77,32 @@ inline void send_problem(Poco::Net::HTTPServerResponse& response, HTTPResponse::
 ///
 /// If `handler` throws a vow::error or an http_error, responds with an application/problem+json body. For any
 /// other exception, responds with 500 without revealing the message and rethrows to POCO's ErrorHandler.
-template <class Work>
-void serve(client& by, std::string_view name, Poco::Net::HTTPServerRequest& request,
-           Poco::Net::HTTPServerResponse& response, Work&& work, const run_options& options = run_options{}) {
+template <class Handler>
+void serve(client& owner, std::string_view name, Poco::Net::HTTPServerRequest& request,
+           Poco::Net::HTTPServerResponse& response, Handler&& handler,
+           const run_options& options = run_options{}) {
   const std::string context(context_header);
-  reply done;
+  reply served;
   try {
-    done = by.serve(name, {{context, request.get(context, "")}}, work, options);
-  } catch (const refusal& why) {
+    served = owner.serve(name, {{context, request.get(context, "")}}, handler, options);
+  } catch (const http_error& failure) {
     detail::skip_body(request, response);
-    return detail::send_problem(response, why.status(),
-                                {.code = {}, .why = why.what(), .hint = {}, .retryable = false});
-  } catch (const error& why) {
+    return detail::send_problem(response, failure.status(),
+                                {.code = {}, .message = failure.what(), .remedy = {}, .retryable = false});
+  } catch (const error& failure) {
     detail::skip_body(request, response);
-    return detail::send_problem(response, status_of(why), service::statement_of(why));
+    return detail::send_problem(response, http_status(failure), service::to_error_response(failure));
   } catch (...) {
     // Without a response, POCO would close the connection and the caller would retry.
     response.setKeepAlive(false);
-    detail::send_problem(response, HTTPResponse::HTTP_INTERNAL_SERVER_ERROR,
-                         {.code = {}, .why = "the request handler failed", .hint = {}, .retryable = false});
+    detail::send_problem(
+        response, HTTPResponse::HTTP_INTERNAL_SERVER_ERROR,
+        {.code = {}, .message = "the request handler failed", .remedy = {}, .retryable = false});
     throw;
   }
   detail::skip_body(request, response);
-  for (const auto& [header, value] : done.headers) response.set(header, value);
-  response.sendBuffer(done.body.data(), done.body.size());
+  for (const auto& [header, value] : served.headers) response.set(header, value);
+  response.sendBuffer(served.body.data(), served.body.size());
 }
 
 }  // namespace vow::poco

@@ -24,9 +24,9 @@ struct options {
   /// tables, views or triggers.
   std::function<void(sqlite3*)> on_open = {};
   /// Maximum wait for the connection and the database's write lock, capped at the transaction's deadline.
-  std::chrono::milliseconds wait_max{2'000};
+  std::chrono::milliseconds lock_timeout{2'000};
   /// Allows PRAGMA synchronous below FULL, with which a power failure can lose data.
-  bool may_lose_on_power_failure = false;
+  bool allow_non_durable = false;
   /// Time for which rows of finished branches are kept after their deadline, to detect duplicates.
   std::chrono::milliseconds retention{24 * 3'600 * 1'000};
   /// Column used by resource::expect() and resource::advance().
@@ -38,10 +38,11 @@ struct options {
 };
 
 /// Opens the database behind a `resource`. Throws if the file cannot be used.
-[[nodiscard]] VOW_EXPORT std::unique_ptr<database> open(const functions& of, std::string path, options how);
+[[nodiscard]] VOW_EXPORT std::unique_ptr<database> open(const functions& library, std::string path,
+                                                        options opts);
 
 /// Throws the vow::error for a statement that failed with `result`, including the reason if it was rejected.
-[[noreturn]] VOW_EXPORT void throw_failed(const sqlite3* on, int result, const std::string& said,
-                                          const std::string& path);
+[[noreturn]] VOW_EXPORT void throw_error(const sqlite3* conn, int result, const std::string& message,
+                                         const std::string& path);
 
 }  // namespace vow::sqlite

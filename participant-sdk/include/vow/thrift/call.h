@@ -29,19 +29,19 @@ struct call_options {
   /// The I/O timeout per attempt, capped by the transaction's deadline. It applies if the transport is a
   /// TSocket, optionally buffered or framed.
   std::chrono::milliseconds timeout{5'000};
-  vow::retry sendings = service::sent_thrice;
+  vow::retry retry = service::default_retry;
 };
 
 /// Returns the context to put in a request. Use it with complete() for methods whose signature call() does
 /// not support.
-[[nodiscard]] inline Context context_of(const vow::call& of) {
+[[nodiscard]] inline Context make_context(const vow::call& outgoing) {
   Context context;
-  context.context = of.headers().at(std::string(context_header));
+  context.context = outgoing.headers().at(std::string(context_header));
   return context;
 }
 /// Completes a call with the branches from its response; see make_context().
-inline void answered(vow::call& one, const Branches& with) {
-  one.answered({{std::string(branches_header), with.branches}});
+inline void complete(vow::call& outgoing, const Branches& branches) {
+  outgoing.complete({{std::string(branches_header), branches.branches}});
 }
 
 namespace detail {
@@ -50,25 +50,25 @@ using ::apache::thrift::TException;
 using ::apache::thrift::transport::TTransport;
 
 // Returns the underlying socket, or null for other kinds of transport.
-inline ::apache::thrift::transport::TSocket* socket_of(TTransport& under) {
+inline ::apache::thrift::transport::TSocket* find_socket(TTransport& transport) {
   using namespace ::apache::thrift::transport;
-  if (auto* const buffered = dynamic_cast<TBufferedTransport*>(&under))
-    return socket_of(*buffered->getUnderlyingTransport());
-  if (auto* const framed = dynamic_cast<TFramedTransport*>(&under))
-    return socket_of(*framed->getUnderlyingTransport());
-  return dynamic_cast<TSocket*>(&under);
+  if (auto* const buffered = dynamic_cast<TBufferedTransport*>(&transport))
+    return find_socket(*buffered->getUnderlyingTransport());
+  if (auto* const framed = dynamic_cast<TFramedTransport*>(&transport))
+    return find_socket(*framed->getUnderlyingTransport());
+  return dynamic_cast<TSocket*>(&transport);
 }
 
 // Returns the peer's address for error messages.
-inline std::string name_of(TTransport& transport) {
-  const auto* const socket = socket_of(transport);
+inline std::string peer_name(TTransport& transport) {
+  const auto* const socket = find_socket(transport);
   if (socket == nullptr) return transport.getOrigin();
   return socket->getPath().empty() ? socket->getHost() + ":" + std::to_string(socket->getPort())
                                    : socket->getPath();
 }
 
 inline void open(TTransport& transport, std::chrono::milliseconds timeout) {
-  if (auto* const socket = socket_of(transport)) {
+  if (auto* const socket = find_socket(transport)) {
     const int ms = static_cast<int>(std::clamp<std::int64_t>(timeout.count(), 1, 86'400'000));
     socket->setConnTimeout(ms);
     socket->setSendTimeout(ms);
@@ -88,19 +88,19 @@ inline void close(TTransport& transport) noexcept {
   }
 }
 
-template <class Stub, class Method, class Answer, class Request>
-void call_until_answered(service::sendings& sendings, Stub& stub, Method method, Answer& answer,
-                         const Request& request, const call_options& how) {
+template <class Stub, class Method, class Response, class Request>
+void call_with_retries(service::request_retrier& retrier, Stub& stub, Method method, Response& response,
+                       const Request& request, const call_options& options) {
   TTransport& transport = *stub.getInputProtocol()->getTransport();
   while (true) {
-    const auto left = sendings.time_left();
+    const auto remaining = retrier.time_left();
     try {
-      open(transport, std::min(left, how.timeout));
-      (stub.*method)(answer, request);
+      open(transport, std::min(remaining, options.timeout));
+      (stub.*method)(response, request);
       return;
-    } catch (const ::apache::thrift::transport::TTransportException& lost) {
+    } catch (const ::apache::thrift::transport::TTransportException& cause) {
       close(transport);
-      sendings.lost(lost.what());
+      retrier.wait_before_retry(cause.what());
     }
   }
 }
@@ -115,30 +115,31 @@ void call_until_answered(service::sendings& sendings, Stub& stub, Method method,
 ///
 /// Throws rolled_back if the service fails or does not respond; client::run() retries if the error is
 /// retryable. Declared exceptions other than vow.CallFailed propagate.
-template <class Stub, class Owner, class Answer, class Request>
-Answer call(tx& in, Stub& stub, void (Owner::*method)(Answer&, const Request&), Request request,
-            const call_options& how = {}) {
-  vow::call one = in.call();
-  request.vow = context_of(one);
+template <class Stub, class Owner, class Response, class Request>
+Response call(tx& txn, Stub& stub, void (Owner::*method)(Response&, const Request&), Request request,
+              const call_options& options = {}) {
+  vow::call outgoing = txn.call();
+  request.vow = make_context(outgoing);
   const auto transport = stub.getInputProtocol()->getTransport();
-  const std::string where = "the service at " + detail::name_of(*transport);
-  service::sendings sendings(in, where, how.sendings);
-  Answer answer;
-  service::statement said;
+  const std::string target = "the service at " + detail::peer_name(*transport);
+  service::request_retrier retrier(txn, target, options.retry);
+  Response response;
+  service::error_response failure;
   try {
-    detail::call_until_answered(sendings, stub, method, answer, request, how);
-    answered(one, answer.vow);
-    return answer;
-  } catch (const CallFailed& why) {
-    said = {.code = why.code, .why = why.message, .hint = why.remedy, .retryable = why.retryable};
-  } catch (const ::apache::thrift::TApplicationException& why) {
-    said.why = why.what();
-  } catch (const ::apache::thrift::protocol::TProtocolException& why) {
-    said.why = why.what();
+    detail::call_with_retries(retrier, stub, method, response, request, options);
+    complete(outgoing, response.vow);
+    return response;
+  } catch (const CallFailed& cause) {
+    failure = {
+        .code = cause.code, .message = cause.message, .remedy = cause.remedy, .retryable = cause.retryable};
+  } catch (const ::apache::thrift::TApplicationException& cause) {
+    failure.message = cause.what();
+  } catch (const ::apache::thrift::protocol::TProtocolException& cause) {
+    failure.message = cause.what();
   }
   // A response that failed to parse may be only partly consumed.
-  if (said.code.empty()) detail::close(*transport);
-  throw rolled_back(service::not_done(in, where, said));
+  if (failure.code.empty()) detail::close(*transport);
+  throw rolled_back(service::call_failure(txn, target, failure));
 }
 
 }  // namespace vow::thrift

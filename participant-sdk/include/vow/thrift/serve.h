@@ -25,20 +25,20 @@ using ::apache::thrift::transport::TMemoryBuffer;
 
 // Serializes a response, so that it can be cached for duplicate requests.
 template <class Struct>
-std::string bytes_of(const Struct& of) {
+std::string serialize(const Struct& value) {
   const auto buffer = std::make_shared<TMemoryBuffer>();
   TBinaryProtocol protocol(buffer);
-  of.write(&protocol);
+  value.write(&protocol);
   return buffer->getBufferAsString();
 }
 
 template <class Struct>
-void read(const std::string& bytes, Struct& into) {
+void deserialize(const std::string& bytes, Struct& out) {
   const auto buffer = std::make_shared<TMemoryBuffer>();
   buffer->write(reinterpret_cast<const std::uint8_t*>(bytes.data()),
                 static_cast<std::uint32_t>(bytes.size()));
   TBinaryProtocol protocol(buffer);
-  into.read(&protocol);
+  out.read(&protocol);
 }
 
 }  // namespace detail
@@ -47,27 +47,28 @@ void read(const std::string& bytes, Struct& into) {
 /// duplicate request gets the same response without running `handler`.
 ///
 /// A vow::error from `handler` reaches the caller as vow.CallFailed. Other exceptions propagate.
-template <class Request, class Answer, class Work>
-void serve(client& by, std::string_view name, const Request& request, Answer& answer, Work&& work,
-           const run_options& options = run_options{}) {
-  const auto kept = [&](tx& in) {
-    work(in);
-    return detail::bytes_of(answer);
+template <class Request, class Response, class Handler>
+void serve(client& owner, std::string_view name, const Request& request, Response& response,
+           Handler&& handler, const run_options& options = run_options{}) {
+  const auto run_and_serialize = [&](tx& txn) {
+    handler(txn);
+    return detail::serialize(response);
   };
   try {
-    const reply done = by.serve(name, {{std::string(context_header), request.vow.context}}, kept, options);
-    if (done.repeated) detail::read(done.body, answer);
+    const reply served =
+        owner.serve(name, {{std::string(context_header), request.vow.context}}, run_and_serialize, options);
+    if (served.replayed) detail::deserialize(served.body, response);
     Branches branches;
-    branches.branches = done.headers.at(std::string(branches_header));
-    answer.__set_vow(branches);
-  } catch (const error& why) {
-    const service::statement said = service::statement_of(why);
-    CallFailed told;
-    told.code = said.code;
-    told.message = said.why;
-    told.remedy = said.hint;
-    told.retryable = said.retryable;
-    throw told;
+    branches.branches = served.headers.at(std::string(branches_header));
+    response.__set_vow(branches);
+  } catch (const error& cause) {
+    const service::error_response failure = service::to_error_response(cause);
+    CallFailed exception;
+    exception.code = failure.code;
+    exception.message = failure.message;
+    exception.remedy = failure.remedy;
+    exception.retryable = failure.retryable;
+    throw exception;
   }
 }
 

@@ -19,61 +19,61 @@ namespace {
 
 using namespace std::chrono_literals;
 
-class ActionsInAllDatabases : public World {
+class ActionsInAllDatabases : public ClusterFixture {
  protected:
   ActionsInAllDatabases() {
-    places_.coordinators = cell_.addresses()[0];
+    places_.coordinators = cluster_.addresses()[0];
     places_.orders = orders_server().dsn(orders_server().new_database());
     places_.money_socket = money_server().socket();
     places_.money_database = money_server().new_database();
     places_.stock = directory_.path() + "/stock.db";
     for (const char* sql : {"create table goods (free int not null, reserved int not null)",
                             "create table note (what int)", "insert into goods values (100, 0)"}) {
-      (void)in_orders(sql);
-      (void)in_money(sql);
-      (void)in_stock(sql);
+      (void)query_orders(sql);
+      (void)query_money(sql);
+      (void)query_stock(sql);
     }
   }
 
-  std::string in_orders(const std::string& sql) {
-    pqxx::connection on(places_.orders);
-    const pqxx::result found = pqxx::nontransaction(on).exec(sql);
+  std::string query_orders(const std::string& sql) {
+    pqxx::connection conn(places_.orders);
+    const pqxx::result found = pqxx::nontransaction(conn).exec(sql);
     return found.empty() || found[0][0].is_null() ? "" : found[0][0].c_str();
   }
-  std::string in_money(const std::string& sql) {
-    const mysql::connection on(mysql::connect_to(money_of(places_))());
-    const mysql::rows found = mysql::run(on.get(), sql);
+  std::string query_money(const std::string& sql) {
+    const mysql::connection conn(mysql::connect_to(money_parameters(places_))());
+    const mysql::rows found = mysql::run(conn.get(), sql);
     return found.empty() ? "" : found[0][0];
   }
-  std::string in_stock(const std::string& sql) {
-    sqlite3* on = nullptr;
-    EXPECT_EQ(sqlite3_open(places_.stock.c_str(), &on), SQLITE_OK);
-    sqlite3_busy_timeout(on, 10'000);
+  std::string query_stock(const std::string& sql) {
+    sqlite3* conn = nullptr;
+    EXPECT_EQ(sqlite3_open(places_.stock.c_str(), &conn), SQLITE_OK);
+    sqlite3_busy_timeout(conn, 10'000);
     std::string found;
-    const auto take = [](void* into, int, char** row, char**) {
-      *static_cast<std::string*>(into) = row[0] == nullptr ? "" : row[0];
+    const auto take = [](void* out, int, char** row, char**) {
+      *static_cast<std::string*>(out) = row[0] == nullptr ? "" : row[0];
       return 0;
     };
-    EXPECT_EQ(sqlite3_exec(on, sql.c_str(), take, &found, nullptr), SQLITE_OK);
-    sqlite3_close(on);
+    EXPECT_EQ(sqlite3_exec(conn, sql.c_str(), take, &found, nullptr), SQLITE_OK);
+    sqlite3_close(conn);
     return found;
   }
   // Runs the query in all databases. Returns the common result, or all three if they differ.
-  std::string everywhere(const std::string& sql) {
-    const std::string orders = in_orders(sql), money = in_money(sql), stock = in_stock(sql);
+  std::string query_all(const std::string& sql) {
+    const std::string orders = query_orders(sql), money = query_money(sql), stock = query_stock(sql);
     return orders == money && money == stock ? orders : orders + "; " + money + "; " + stock;
   }
   std::string goods() {
-    return "free " + everywhere("select free from goods") + ", reserved " +
-           everywhere("select reserved from goods") + ", notes " + everywhere("select count(*) from note");
+    return "free " + query_all("select free from goods") + ", reserved " +
+           query_all("select reserved from goods") + ", notes " + query_all("select count(*) from note");
   }
   std::string records(const char* state) {
-    return everywhere("select count(*) from vow_branch where state = '" + std::string(state) + "'");
+    return query_all("select count(*) from vow_branch where state = '" + std::string(state) + "'");
   }
 
   // Returns options with frequent recovery and no minimum branch age.
   client_options eager() {
-    client_options options = client_of(places_);
+    client_options options = client_options_for(places_);
     options.recovery_interval = 50ms;
     options.recovery_age = 0ms;
     return options;
@@ -113,37 +113,37 @@ class ActionsInAllDatabases : public World {
     static testing::MysqlServer server;
     return server;
   }
-  ShopPlaces places_;
+  ShopAddresses places_;
 };
 
 TEST_F(ActionsInAllDatabases, ConfirmWithXaBranches) {
   Stores stores(places_, options());
-  stores.client().run("reserve", [&](tx& in) {
-    stores.reserve(in);
-    stores.note(in);
+  stores.client().run("reserve", [&](tx& txn) {
+    stores.reserve(txn);
+    stores.note(txn);
     EXPECT_EQ(goods(), "free 90, reserved 10, notes 0");
   });
   EXPECT_EQ(goods(), "free 90, reserved 0, notes 1");
   EXPECT_EQ(
-      in_stock("select group_concat(kind || ' ' || state) from (select * from vow_branch order by kind)"),
+      query_stock("select group_concat(kind || ' ' || state) from (select * from vow_branch order by kind)"),
       "tcc committed,xa committed");
 }
 
 TEST_F(ActionsInAllDatabases, CancelOnException) {
   Stores stores(places_, options());
   EXPECT_THROW(stores.client().run("reserve",
-                                   [&](tx& in) {
-                                     stores.reserve(in);
-                                     stores.note(in);
-                                     stores.reserve(in, 5);
+                                   [&](tx& txn) {
+                                     stores.reserve(txn);
+                                     stores.note(txn);
+                                     stores.reserve(txn, 5);
                                    }),
                misuse)
       << "the XA branch holds SQLite's write lock";
   EXPECT_EQ(goods(), "free 100, reserved 0, notes 0");
   EXPECT_THROW(stores.client().run("reserve",
-                                   [&](tx& in) {
-                                     stores.reserve(in);
-                                     stores.note(in);
+                                   [&](tx& txn) {
+                                     stores.reserve(txn);
+                                     stores.note(txn);
                                      throw std::logic_error("application error");
                                    }),
                std::logic_error);
@@ -154,10 +154,10 @@ TEST_F(ActionsInAllDatabases, CancelOnException) {
 TEST_F(ActionsInAllDatabases, CancelWhenXaBranchFailsToPrepare) {
   Stores stores(places_, options());
   EXPECT_THROW(stores.client().run("reserve",
-                                   [&](tx& in) {
-                                     stores.reserve(in);
-                                     stores.note(in);
-                                     stores.orders().enlist(in).exec("create temporary table t (x int)");
+                                   [&](tx& txn) {
+                                     stores.reserve(txn);
+                                     stores.note(txn);
+                                     stores.orders().enlist(txn).exec("create temporary table t (x int)");
                                    }),
                vow::error);
   EXPECT_EQ(goods(), "free 100, reserved 0, notes 0");
@@ -166,44 +166,43 @@ TEST_F(ActionsInAllDatabases, CancelWhenXaBranchFailsToPrepare) {
 // Hooks prepare last, because no database can roll back their effects.
 TEST_F(ActionsInAllDatabases, HooksPrepareLast) {
   Stores stores(places_, options());
-  std::string said;
+  std::string output;
   const auto prepared = [&](const branch_info&, std::string&) {
-    said += "prepared beside " + in_orders("select count(*) from pg_prepared_xacts");
+    output += "prepared beside " + query_orders("select count(*) from pg_prepared_xacts");
   };
-  const auto say = [&](const char* what) {
-    return [&said, what](const branch_info&, std::string&) { said += what; };
+  const auto logger = [&](const char* text) {
+    return [&output, text](const branch_info&, std::string&) { output += text; };
   };
-  const action mail = stores.stock().hooks("mail", prepared, say(", sent"), say(", withdrawn"));
-  stores.client().run("mail", [&](tx& in) {
-    mail(in);
-    stores.note(in);
+  const action mail = stores.stock().hooks("mail", prepared, logger(", sent"), logger(", withdrawn"));
+  stores.client().run("mail", [&](tx& txn) {
+    mail(txn);
+    stores.note(txn);
   });
-  EXPECT_EQ(said, "prepared beside 1, sent");
+  EXPECT_EQ(output, "prepared beside 1, sent");
   EXPECT_EQ(goods(), "free 100, reserved 0, notes 1");
 }
 
 TEST_F(ActionsInAllDatabases, RemoteActionsFollowOutcome) {
   Stores stores(places_, options("the service"));
   vow::client caller(options("the caller"));
-  const auto call = [&](tx& in) {
-    vow::call one = in.call();
-    const reply answer =
-        stores.client().serve("reserve", one.headers(), [&](tx& part) { stores.reserve(part); });
-    one.answered(answer.headers);
+  const auto call = [&](tx& txn) {
+    vow::call request = txn.call();
+    const reply response =
+        stores.client().serve("reserve", request.headers(), [&](tx& part) { stores.reserve(part); });
+    request.complete(response.headers);
     EXPECT_EQ(goods(), "free 90, reserved 10, notes 0");
   };
   caller.run("order", call);
   EXPECT_EQ(goods(), "free 90, reserved 0, notes 0");
-  (void)everywhere("update goods set free = 100");
+  (void)query_all("update goods set free = 100");
   EXPECT_THROW(caller.run("order",
-                          [&](tx& in) {
-                            call(in);
+                          [&](tx& txn) {
+                            call(txn);
                             throw std::logic_error("application error");
                           }),
                std::logic_error);
   EXPECT_TRUE(eventually([&] { return goods() == "free 100, reserved 0, notes 0"; })) << goods();
 }
-
 
 TEST_F(ActionsInAllDatabases, CancelAfterDeadlineWhenProcessCrashes) {
   const std::string xid = reserve_and_die("attempt", 4s);
@@ -225,24 +224,23 @@ TEST_F(ActionsInAllDatabases, CancelAfterDeadlineWhenProcessCrashes) {
 TEST_F(ActionsInAllDatabases, MayBeRegisteredAfterResource) {
   (void)reserve_and_die("confirm", 60s);
   std::mutex mutex;
-  std::string said;
-  client_options how = eager();
-  how.log = [&](log_level, std::string_view message) {
+  std::string output;
+  client_options opts = eager();
+  opts.log = [&](log_level, std::string_view message) {
     const std::lock_guard lock(mutex);
-    said.append(message).append("\n");
+    output.append(message).append("\n");
   };
-  client next(how);
+  client next(opts);
   sqlite::resource stock(next, "stock-db", places_.stock);
-  std::this_thread::sleep_for(
-      2s);  // slow startup; the coordinator reassigns commands after 1 s
+  std::this_thread::sleep_for(2s);  // slow startup; the coordinator reassigns commands after 1 s
   const auto nothing = [](sqlite3*, const branch_info&, std::string&) {};
   const auto hand_out = [](sqlite3* db, const branch_info&, std::string& goods) {
-    stores::in_sqlite(db, stores::move(goods, "reserved", ""));
+    stores::run_sqlite(db, stores::move(goods, "reserved", ""));
   };
   const action reserve = stock.tcc("reserve", nothing, hand_out, nothing);
-  EXPECT_TRUE(eventually([&] { return in_stock("select state from vow_branch") == "committed"; }));
+  EXPECT_TRUE(eventually([&] { return query_stock("select state from vow_branch") == "committed"; }));
   const std::lock_guard lock(mutex);
-  EXPECT_THAT(said, ::testing::Not(::testing::HasSubstr("VOW-5010")));
+  EXPECT_THAT(output, ::testing::Not(::testing::HasSubstr("VOW-5010")));
 }
 
 TEST_F(ActionsInAllDatabases, ConfirmWhenProcessCrashesAfterDecision) {

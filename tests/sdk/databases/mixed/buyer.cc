@@ -4,12 +4,12 @@
 
 #include "tests/sdk/databases/mixed/shop.h"
 
-int main(int count, char** words) {
-  if (count != 6) return 2;
-  vow::sdk::Shop shop({words[1], words[2], words[3], words[4], words[5]});
-  for (int nth = 0;; ++nth) {
+int main(int argc, char** argv) {
+  if (argc != 6) return 2;
+  vow::sdk::Shop shop({argv[1], argv[2], argv[3], argv[4], argv[5]});
+  for (int index = 0;; ++index) {
     try {
-      shop.buy(nth);
+      shop.buy(index);
     } catch (const vow::error&) {
       continue;
     }

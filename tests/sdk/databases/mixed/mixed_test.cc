@@ -21,28 +21,28 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr int coins_before = 1'000'000;
-constexpr int things_before = 1'000'000;
+constexpr int initial_balance = 1'000'000;
+constexpr int initial_quantity = 1'000'000;
 
-class MixedTest : public World {
+class MixedTest : public ClusterFixture {
  protected:
   MixedTest() {
-    places_.coordinators = cell_.addresses()[0];
+    places_.coordinators = cluster_.addresses()[0];
     places_.orders = orders_.dsn(orders_.new_database());
     places_.money_socket = money_.socket();
     places_.money_database = money_.new_database();
     places_.stock = directory_.path() + "/stock.db";
     pqxx::connection orders(places_.orders);
     pqxx::nontransaction(orders).exec("create table purchase (id serial primary key, price_cents int)");
-    in_money("CREATE TABLE account (id INT PRIMARY KEY, balance INT NOT NULL) ENGINE=InnoDB");
+    query_money("CREATE TABLE account (id INT PRIMARY KEY, balance INT NOT NULL) ENGINE=InnoDB");
     for (int id = 0; id < 8; ++id)
-      in_money("INSERT INTO account VALUES (" + std::to_string(id) + ", " + std::to_string(coins_before) +
-               ")");
-    in_stock("CREATE TABLE shelf (id INTEGER PRIMARY KEY, quantity INTEGER)");
-    in_stock("INSERT INTO shelf (quantity) VALUES (" + std::to_string(things_before) + ")");
+      query_money("INSERT INTO account VALUES (" + std::to_string(id) + ", " +
+                  std::to_string(initial_balance) + ")");
+    query_stock("CREATE TABLE shelf (id INTEGER PRIMARY KEY, quantity INTEGER)");
+    query_stock("INSERT INTO shelf (quantity) VALUES (" + std::to_string(initial_quantity) + ")");
   }
 
-  std::string in_money(const std::string& sql) {
+  std::string query_money(const std::string& sql) {
     const std::unique_ptr<MYSQL, void (*)(MYSQL*)> server(money_.connect(places_.money_database),
                                                           mysql_close);
     EXPECT_EQ(mysql_query(server.get(), sql.c_str()), 0) << mysql_error(server.get());
@@ -52,39 +52,41 @@ class MixedTest : public World {
     MYSQL_ROW row = mysql_fetch_row(rows.get());
     return row == nullptr || row[0] == nullptr ? "" : row[0];
   }
-  std::string in_stock(const std::string& sql) {
+  std::string query_stock(const std::string& sql) {
     sqlite3* file = nullptr;
     EXPECT_EQ(sqlite3_open(places_.stock.c_str(), &file), SQLITE_OK);
     sqlite3_busy_timeout(file, 10'000);
     std::string first;
-    const auto keep = [](void* into, int, char** values, char**) {
-      if (static_cast<std::string*>(into)->empty() && values[0] != nullptr)
-        *static_cast<std::string*>(into) = values[0];
+    const auto keep = [](void* out, int, char** values, char**) {
+      if (static_cast<std::string*>(out)->empty() && values[0] != nullptr)
+        *static_cast<std::string*>(out) = values[0];
       return 0;
     };
     EXPECT_EQ(sqlite3_exec(file, sql.c_str(), keep, &first, nullptr), SQLITE_OK) << sqlite3_errmsg(file);
     sqlite3_close(file);
     return first;
   }
-  std::string in_orders(const std::string& sql) {
+  std::string query_orders(const std::string& sql) {
     pqxx::connection orders(places_.orders);
     return pqxx::nontransaction(orders).exec(sql)[0][0].c_str();
   }
 
   // Returns true if no database has a prepared branch.
-  bool is_at_rest() {
-    const bool was_used = in_stock("SELECT count(*) FROM sqlite_schema WHERE name = 'vow_branch'") == "1";
-    return in_orders("select count(*) from pg_prepared_xacts") == "0" && in_money("XA RECOVER").empty() &&
-           (!was_used || in_stock("SELECT count(*) FROM vow_branch WHERE state = 'prepared'") == "0");
+  bool is_quiescent() {
+    const bool was_used = query_stock("SELECT count(*) FROM sqlite_schema WHERE name = 'vow_branch'") == "1";
+    return query_orders("select count(*) from pg_prepared_xacts") == "0" &&
+           query_money("XA RECOVER").empty() &&
+           (!was_used || query_stock("SELECT count(*) FROM vow_branch WHERE state = 'prepared'") == "0");
   }
   // Returns the number of purchases, or -1 if the databases disagree.
   int purchases() {
-    const int orders = std::stoi(in_orders("select count(*) from purchase"));
-    const int coins = std::stoi(in_money("SELECT SUM(balance) FROM account"));
-    const int things = std::stoi(in_stock("SELECT quantity FROM shelf"));
-    EXPECT_EQ(8 * coins_before - coins, 10 * orders);
-    EXPECT_EQ(things_before - things, orders);
-    return 8 * coins_before - coins == 10 * orders && things_before - things == orders ? orders : -1;
+    const int orders = std::stoi(query_orders("select count(*) from purchase"));
+    const int balance = std::stoi(query_money("SELECT SUM(balance) FROM account"));
+    const int quantity = std::stoi(query_stock("SELECT quantity FROM shelf"));
+    EXPECT_EQ(8 * initial_balance - balance, 10 * orders);
+    EXPECT_EQ(initial_quantity - quantity, orders);
+    return 8 * initial_balance - balance == 10 * orders && initial_quantity - quantity == orders ? orders
+                                                                                                 : -1;
   }
 
   static testing::PostgresServer& orders_server() {
@@ -98,39 +100,40 @@ class MixedTest : public World {
 
   testing::PostgresServer& orders_ = orders_server();
   testing::MysqlServer& money_ = money_server();
-  ShopPlaces places_;
+  ShopAddresses places_;
 };
 
 TEST_F(MixedTest, CommitsInAllDatabases) {
   Shop shop(places_);
-  for (int nth = 0; nth < 9; ++nth) shop.buy(nth);
+  for (int index = 0; index < 9; ++index) shop.buy(index);
   EXPECT_EQ(purchases(), 9);
-  EXPECT_TRUE(is_at_rest());
+  EXPECT_TRUE(is_quiescent());
 }
 
 TEST_F(MixedTest, RollsBackInAllDatabases) {
   Shop shop(places_);
-  for (int nth = 0; nth < 3; ++nth) {
+  for (int index = 0; index < 3; ++index) {
     EXPECT_THROW(shop.client().run("buy",
-                                   [&](tx& in) {
-                                     shop.buy(in, nth);
+                                   [&](tx& txn) {
+                                     shop.buy(txn, index);
                                      throw std::logic_error("application error");
                                    }),
                  std::logic_error);
   }
   EXPECT_EQ(purchases(), 0);
-  EXPECT_TRUE(is_at_rest());
+  EXPECT_TRUE(is_quiescent());
 }
 
 TEST_F(MixedTest, FailureInOneDatabaseRollsBackAll) {
   Shop shop(places_);
   pqxx::connection orders(places_.orders);
   pqxx::nontransaction(orders).exec(
-      "alter table purchase add constraint few check (price_cents < 10) not valid; create temporary table t (x "
+      "alter table purchase add constraint few check (price_cents < 10) not valid; create temporary table t "
+      "(x "
       "int)");
   EXPECT_ANY_THROW(shop.buy(1));
   EXPECT_EQ(purchases(), 0);
-  EXPECT_TRUE(is_at_rest());
+  EXPECT_TRUE(is_quiescent());
 }
 
 TEST_F(MixedTest, LockTimeoutIsCappedByDeadline) {
@@ -138,17 +141,17 @@ TEST_F(MixedTest, LockTimeoutIsCappedByDeadline) {
   postgres::resource orders(client, "orders-db",
                             [&] { return std::make_unique<pqxx::connection>(places_.orders); },
                             {.lock_timeout = 1h});
-  mysql::resource money(client, "money-db", mysql::connect_to(money_of(places_)),
-                        {.lock_wait = 1h, .accept = {}});
+  mysql::resource money(client, "money-db", mysql::connect_to(money_parameters(places_)),
+                        {.lock_timeout = 1h, .ignored_findings = {}});
   // The first round uses new connections, the second reuses them.
   for (int round = 0; round < 2; ++round) {
-    client.run("buy", {.timeout = 30s}, [&](tx& in) {
-      const int wait_ms = orders.enlist(in)
+    client.run("buy", {.timeout = 30s}, [&](tx& txn) {
+      const int wait_ms = orders.enlist(txn)
                               .exec("select setting from pg_settings where name = 'lock_timeout'")[0][0]
                               .as<int>();
       EXPECT_LE(wait_ms, 30'000);
       EXPECT_GT(wait_ms, 0) << "the lock timeout is disabled";
-      const auto wait_s = mysql::run(money.enlist(in), "SELECT @@innodb_lock_wait_timeout")[0][0];
+      const auto wait_s = mysql::run(money.enlist(txn), "SELECT @@innodb_lock_wait_timeout")[0][0];
       EXPECT_LE(std::stoi(wait_s), 30);
     });
   }
@@ -157,25 +160,25 @@ TEST_F(MixedTest, LockTimeoutIsCappedByDeadline) {
 // The second client has no state from the first, so it must find the branch in the database.
 TEST_F(MixedTest, DuplicateOnAnotherProcessFindsPreparedBranch) {
   Shop first(places_);
-  ShopPlaces others = places_;
+  ShopAddresses others = places_;
   others.stock += "-2";  // a process may open a SQLite file only once
   Shop second(others);
   vow::client caller(options("the caller"));
-  for (const int nth : {0, 1}) {
-    caller.run("buy", [&](tx& in) {
-      vow::call call = in.call();
-      const auto serve = [&](Shop& by) {
-        return by.client().serve("buy", call.headers(), [&](tx& part) { by.buy(part, nth); });
+  for (const int index : {0, 1}) {
+    caller.run("buy", [&](tx& txn) {
+      vow::call call = txn.call();
+      const auto serve = [&](Shop& server) {
+        return server.client().serve("buy", call.headers(), [&](tx& part) { server.buy(part, index); });
       };
-      const reply answer = serve(first);
+      const reply response = serve(first);
       try {
         (void)serve(second);
         ADD_FAILURE() << "the purchase ran twice";
-      } catch (const rolled_back& why) {
-        EXPECT_EQ(why.code(), "VOW-5024");
-        EXPECT_THAT(why.what(), ::testing::HasSubstr("is already prepared as vow." + in.xid()));
+      } catch (const rolled_back& cause) {
+        EXPECT_EQ(cause.code(), "VOW-5024");
+        EXPECT_THAT(cause.what(), ::testing::HasSubstr("is already prepared as vow." + txn.xid()));
       }
-      call.answered(answer.headers);
+      call.complete(response.headers);
     });
   }
   EXPECT_EQ(purchases(), 2);
@@ -187,18 +190,18 @@ TEST_F(MixedTest, ConcurrentPurchasesAreAtomic) {
   std::vector<std::thread> threads;
   for (int i = 0; i < 6; ++i) {
     threads.emplace_back([&, i] {
-      for (int nth = 0; nth < 10; ++nth) {
+      for (int index = 0; index < 10; ++index) {
         try {
-          shop.buy(i + nth);
+          shop.buy(i + index);
           ++bought;
-        } catch (const vow::error& why) {
-          EXPECT_EQ(why.outcome(), outcome::rolled_back) << why.what();
+        } catch (const vow::error& cause) {
+          EXPECT_EQ(cause.outcome(), outcome::rolled_back) << cause.what();
         }
       }
     });
   }
   for (std::thread& thread : threads) thread.join();
-  EXPECT_TRUE(eventually([&] { return is_at_rest(); }));
+  EXPECT_TRUE(eventually([&] { return is_quiescent(); }));
   EXPECT_EQ(purchases(), bought);
   EXPECT_GT(bought, 10);
 }
@@ -206,18 +209,19 @@ TEST_F(MixedTest, ConcurrentPurchasesAreAtomic) {
 // A child process that runs a workload until it is killed.
 class Buyer {
  public:
-  explicit Buyer(const ShopPlaces& places, const char* program = VOW_BUYER, const char* how = nullptr) {
+  explicit Buyer(const ShopAddresses& places, const char* program = VOW_BUYER, const char* mode = nullptr) {
     int ends[2] = {-1, -1};
     if (::pipe2(ends, O_CLOEXEC) != 0) throw std::runtime_error("no pipe");
     process_ = ::fork();
     if (process_ == 0) {
       ::dup2(ends[1], 1);
       ::execl(program, program, places.coordinators.c_str(), places.orders.c_str(),
-              places.money_socket.c_str(), places.money_database.c_str(), places.stock.c_str(), how, nullptr);
+              places.money_socket.c_str(), places.money_database.c_str(), places.stock.c_str(), mode,
+              nullptr);
       ::_exit(127);
     }
     ::close(ends[1]);
-    said_ = ends[0];
+    output_fd_ = ends[0];
   }
   ~Buyer() { kill(); }
   Buyer(const Buyer&) = delete;
@@ -225,7 +229,7 @@ class Buyer {
 
   // Waits for `more` further purchases.
   void wait_for(int more) {
-    for (char one = 0; more > 0 && ::read(said_, &one, 1) == 1; --more) ++bought_;
+    for (char byte = 0; more > 0 && ::read(output_fd_, &byte, 1) == 1; --more) ++bought_;
   }
   // Sends SIGKILL. Returns the number of acknowledged purchases.
   int kill() {
@@ -233,15 +237,15 @@ class Buyer {
       ::kill(process_, SIGKILL);
       ::waitpid(process_, nullptr, 0);
       process_ = 0;
-      for (char one = 0; ::read(said_, &one, 1) == 1;) ++bought_;
-      ::close(said_);
+      for (char byte = 0; ::read(output_fd_, &byte, 1) == 1;) ++bought_;
+      ::close(output_fd_);
     }
     return bought_;
   }
 
  private:
   ::pid_t process_ = 0;
-  int said_ = -1;
+  int output_fd_ = -1;
   int bought_ = 0;
 };
 
@@ -253,10 +257,10 @@ TEST_F(MixedTest, RecoversBranchesOfKilledProcess) {
     known += buyer.kill();
   }
   const Shop next(places_);
-  EXPECT_TRUE(eventually([&] { return is_at_rest(); }));
-  const int in_all = purchases();
-  EXPECT_GE(in_all, known) << "an acknowledged purchase is lost";
-  EXPECT_LE(in_all, known + 8) << "each kill leaves at most one unacknowledged purchase";
+  EXPECT_TRUE(eventually([&] { return is_quiescent(); }));
+  const int total = purchases();
+  EXPECT_GE(total, known) << "an acknowledged purchase is lost";
+  EXPECT_LE(total, known + 8) << "each kill leaves at most one unacknowledged purchase";
 }
 
 // Despite crashes, each saga is completed or compensated in all three databases, and no step takes effect
@@ -265,38 +269,39 @@ TEST_F(MixedTest, SagasAreAtomicAcrossCrashes) {
   const std::string table = "create table effect (saga varchar(50) not null, n int not null)";
   pqxx::connection orders(places_.orders);
   pqxx::nontransaction(orders).exec(table);
-  in_money(table);
-  in_stock(table);
-  const char* const told = std::getenv("VOW_KILLS");  // for longer manual runs
-  const int kills = told == nullptr ? 12 : std::atoi(told);
+  query_money(table);
+  query_stock(table);
+  const char* const kills_env = std::getenv("VOW_KILLS");  // for longer manual runs
+  const int kills = kills_env == nullptr ? 12 : std::atoi(kills_env);
   int begun = 0;
   for (int round = 0; round < kills; ++round) {
-    Buyer one(places_, VOW_TRAVELLER);
-    one.wait_for((told == nullptr ? 20 : 400) + 7 * (round % 4));
-    if (round % 4 == 3) cell_.start(cell_.stop_leader());
-    begun += one.kill();
+    Buyer worker(places_, VOW_TRAVELLER);
+    worker.wait_for((kills_env == nullptr ? 20 : 400) + 7 * (round % 4));
+    if (round % 4 == 3) cluster_.start(cluster_.stop_leader());
+    begun += worker.kill();
   }
   const Buyer last(places_, VOW_TRAVELLER, "rest");
   const auto run = [&](const char* state) {
     bool found = true;
-    cell_.on_loop([&](services::Coordinator& at) {
-      found = !at.status().list_sagas({state, "", 1}).empty();
+    cluster_.on_loop([&](services::Coordinator& coordinator) {
+      found = !coordinator.status().list_sagas({state, "", 1}).empty();
     });
     return found;
   };
   EXPECT_TRUE(eventually([&] { return !run("running") && !run("compensating"); }));
   const std::string by_saga = "from (select saga from effect group by saga having ";
   const std::string done = by_saga + "sum(n) = 1 order by saga) t";
-  in_money("set global group_concat_max_len = 100000000");
-  const std::string in_all = in_orders("select string_agg(saga, ',' order by saga) " + done);
-  EXPECT_EQ(in_all, in_money("select group_concat(saga order by saga separator ',') " + done));
-  EXPECT_EQ(in_all, in_stock("select group_concat(saga, ',') " + done));
+  query_money("set global group_concat_max_len = 100000000");
+  const std::string total = query_orders("select string_agg(saga, ',' order by saga) " + done);
+  EXPECT_EQ(total, query_money("select group_concat(saga order by saga separator ',') " + done));
+  EXPECT_EQ(total, query_stock("select group_concat(saga, ',') " + done));
   const std::string wrong = "select count(*) " + by_saga + "sum(n) not in (0, 1) or count(*) > 2) t";
-  for (const std::string& found : {in_orders(wrong), in_money(wrong), in_stock(wrong)}) EXPECT_EQ(found, "0");
-  const auto count = std::stoi(in_orders("select count(*) " + done));
+  for (const std::string& found : {query_orders(wrong), query_money(wrong), query_stock(wrong)})
+    EXPECT_EQ(found, "0");
+  const auto count = std::stoi(query_orders("select count(*) " + done));
   EXPECT_GT(count, begun / 5);
   EXPECT_LT(count, begun) << "some sagas must have aborted";
-  if (told != nullptr) std::printf("%d sagas, %d done\n", begun, count);
+  if (kills_env != nullptr) std::printf("%d sagas, %d done\n", begun, count);
 }
 
 TEST_F(MixedTest, SurvivesDatabaseCrashes) {
@@ -305,12 +310,12 @@ TEST_F(MixedTest, SurvivesDatabaseCrashes) {
   std::atomic<int> bought{0};
   std::atomic<int> unknown{0};
   std::thread buyer([&] {
-    for (int nth = 0; !stopping; ++nth) {
+    for (int index = 0; !stopping; ++index) {
       try {
-        shop.buy(nth);
+        shop.buy(index);
         ++bought;
-      } catch (const vow::error& why) {
-        if (why.outcome() == outcome::unknown) ++unknown;
+      } catch (const vow::error& cause) {
+        if (cause.outcome() == outcome::unknown) ++unknown;
       } catch (const std::exception&) {
       }
     }
@@ -326,14 +331,14 @@ TEST_F(MixedTest, SurvivesDatabaseCrashes) {
   money_.kill();
   money_.start();
   wait_for_more();
-  cell_.start(cell_.stop_leader());
+  cluster_.start(cluster_.stop_leader());
   wait_for_more();
   stopping = true;
   buyer.join();
-  EXPECT_TRUE(eventually([&] { return is_at_rest(); }));
-  const int in_all = purchases();
-  EXPECT_GE(in_all, bought);
-  EXPECT_LE(in_all, bought + unknown);
+  EXPECT_TRUE(eventually([&] { return is_quiescent(); }));
+  const int total = purchases();
+  EXPECT_GE(total, bought);
+  EXPECT_LE(total, bought + unknown);
 }
 
 }  // namespace

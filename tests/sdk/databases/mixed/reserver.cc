@@ -8,17 +8,17 @@
 
 #include "tests/sdk/databases/mixed/stores.h"
 
-int main(int count, char** words) {
-  if (count != 8) return 2;
-  const std::string when = words[1];
-  const vow::sdk::ShopPlaces places{words[3], words[4], words[5], words[6], words[7]};
+int main(int argc, char** argv) {
+  if (argc != 8) return 2;
+  const std::string when = argv[1];
+  const vow::sdk::ShopAddresses places{argv[3], argv[4], argv[5], argv[6], argv[7]};
   const auto die = [] { ::kill(::getpid(), SIGKILL); };
-  vow::sdk::Stores stores(places, vow::sdk::client_of(places), die);
+  vow::sdk::Stores stores(places, vow::sdk::client_options_for(places), die);
   vow::run_options options;
-  options.timeout = std::chrono::milliseconds(std::atoi(words[2]));
-  stores.client().run("reserve", options, [&](vow::tx& in) {
-    stores.reserve(in);
-    if (::write(1, in.xid().data(), in.xid().size()) < 0) return;
+  options.timeout = std::chrono::milliseconds(std::atoi(argv[2]));
+  stores.client().run("reserve", options, [&](vow::tx& txn) {
+    stores.reserve(txn);
+    if (::write(1, txn.xid().data(), txn.xid().size()) < 0) return;
     if (when == "attempt") die();
   });
   return 1;

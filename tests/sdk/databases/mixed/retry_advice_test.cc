@@ -24,7 +24,7 @@ constexpr const char* advice = "run the transaction again";
 // An error as adapters throw it in any phase.
 error retryable_error(const std::string& xid) { return transient(xid, "work", "a deadlock"); }
 
-class RetryAdvice : public World {
+class RetryAdvice : public ClusterFixture {
  protected:
   client_options logging_options() {
     client_options all = options();
@@ -43,7 +43,7 @@ class RetryAdvice : public World {
   std::string reported_errors(const std::string& xid) {
     std::string errors;
     EXPECT_TRUE(eventually([&] {
-      cell_.on_loop([&](services::Coordinator& coordinator) {
+      cluster_.on_loop([&](services::Coordinator& coordinator) {
         const auto info = coordinator.status().show(*txn::parse_xid(xid)).value();
         for (const auto& branch : info.branches) errors += branch.last_error;
       });
@@ -54,16 +54,16 @@ class RetryAdvice : public World {
 
   std::mutex mutex_;
   std::string log_;
-  Shelf shelf_{Shelf::Ages::as_they_are};
+  FakeStore shelf_{FakeStore::Ages::actual};
   client client_{logging_options()};
 };
 
 TEST(RetryAdviceInMessages, DependsOnTheOutcome) {
-  error::facts facts = retryable_error("x").about();
+  error::details facts = retryable_error("x").info();
   EXPECT_THAT(error(facts).what(), HasSubstr(advice));
   EXPECT_THAT(without_retry_advice(error(facts)), AllOf(HasSubstr("a deadlock"), Not(HasSubstr(advice))));
-  for (const outcome each : {outcome::committed, outcome::unknown}) {
-    facts.outcome = each;
+  for (const outcome item : {outcome::committed, outcome::unknown}) {
+    facts.outcome = item;
     EXPECT_THAT(error(facts).what(), Not(HasSubstr(advice)));
   }
 }
@@ -86,10 +86,10 @@ TEST_F(RetryAdvice, IsAbsentWhenMariaDbIsDownInPhaseTwo) {
   const action kill = records.hooks(
       "kill", [&](const branch_info&, std::string&) { server.kill(); }, nothing, nothing);
 
-  const std::string xid = client_.run("charge", [&](tx& in) {
-    mysql::run(payments.enlist(in), "INSERT INTO charge VALUES (1)");
-    kill(in);
-    return in.xid();
+  const std::string xid = client_.run("charge", [&](tx& txn) {
+    mysql::run(payments.enlist(txn), "INSERT INTO charge VALUES (1)");
+    kill(txn);
+    return txn.xid();
   });
   EXPECT_THAT(reported_errors(xid), AllOf(HasSubstr("VOW-5230"), Not(HasSubstr(advice))));
   server.start();
@@ -98,15 +98,15 @@ TEST_F(RetryAdvice, IsAbsentWhenMariaDbIsDownInPhaseTwo) {
 }
 
 TEST_F(RetryAdvice, IsAbsentFromPhaseTwoAndRecoveryOfAnyAdapter) {
-  ShelfResource stock(client_, "stock", shelf_);
-  ShelfResource spares(client_, "spares", shelf_);
-  shelf_.fails([](Shelf::Step step, const std::string& name) {
-    if (step == Shelf::Step::commit) throw retryable_error(name);
+  FakeResource stock(client_, "stock", shelf_);
+  FakeResource spares(client_, "spares", shelf_);
+  shelf_.set_fault_hook([](FakeStore::Step step, const std::string& name) {
+    if (step == FakeStore::Step::commit) throw retryable_error(name);
   });
-  const std::string xid = client_.run("order", [&](tx& in) {
-    stock.in(in).add("tea", 1);
-    spares.in(in).add("cups", 1);
-    return in.xid();
+  const std::string xid = client_.run("order", [&](tx& txn) {
+    stock.enlist(txn).add("tea", 1);
+    spares.enlist(txn).add("cups", 1);
+    return txn.xid();
   });
   EXPECT_THAT(reported_errors(xid), AllOf(HasSubstr("a deadlock"), Not(HasSubstr(advice))));
   EXPECT_TRUE(eventually([&] { return log().find("cannot finish vow.") != std::string::npos; }));
@@ -118,9 +118,9 @@ TEST_F(RetryAdvice, IsAbsentFromTheCommitOfAnAction) {
   const hook nothing = [](const branch_info&, std::string&) {};
   const hook fail = [](const branch_info& branch, std::string&) { throw retryable_error(branch.xid); };
   const action send = records.hooks("send", nothing, fail, nothing);
-  const std::string xid = client_.run("notify", [&](tx& in) {
-    send(in);
-    return in.xid();
+  const std::string xid = client_.run("notify", [&](tx& txn) {
+    send(txn);
+    return txn.xid();
   });
   EXPECT_THAT(reported_errors(xid), AllOf(HasSubstr("a deadlock"), Not(HasSubstr(advice))));
   EXPECT_THAT(log(), Not(HasSubstr(advice)));
@@ -129,14 +129,14 @@ TEST_F(RetryAdvice, IsAbsentFromTheCommitOfAnAction) {
 TEST_F(RetryAdvice, IsAbsentFromSagaSteps) {
   resource mails(client_, "mails");
   mails.saga_step("send", [](const branch_info& step, std::string&) { throw retryable_error(step.xid); });
-  const std::string xid = client_.run("notify", [](tx& in) {
-    in.then(R"({"name": "news", "steps": [{"name": "send", "call": "mails/send", "pivot": true}]})");
-    return in.xid();
+  const std::string xid = client_.run("notify", [](tx& txn) {
+    txn.then(R"({"name": "news", "steps": [{"name": "send", "call": "mails/send", "pivot": true}]})");
+    return txn.xid();
   });
   std::string status;
   EXPECT_TRUE(eventually([&] {
-    cell_.on_loop([&](services::Coordinator& coordinator) {
-      status = coordinator.status().show(sagas::SagaId{*txn::parse_xid(xid), 0}).value().waiting_for;
+    cluster_.on_loop([&](services::Coordinator& coordinator) {
+      status = coordinator.status().show(sagas::SagaId{*txn::parse_xid(xid), 0}).value().blocked_on;
     });
     return status.find("a deadlock") != std::string::npos;
   }));

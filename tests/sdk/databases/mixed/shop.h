@@ -13,7 +13,7 @@
 namespace vow::sdk {
 
 // Addresses of the coordinator and the databases.
-struct ShopPlaces {
+struct ShopAddresses {
   std::string coordinators;  // comma-separated
   std::string orders;        // PostgreSQL connection string
   std::string money_socket;  // MariaDB socket
@@ -21,12 +21,12 @@ struct ShopPlaces {
   std::string stock;  // SQLite file
 };
 
-inline client_options client_of(const ShopPlaces& places) {
+inline client_options client_options_for(const ShopAddresses& places) {
   client_options options;
-  options.coordinators.clear();
+  options.endpoints.clear();
   for (std::size_t from = 0; from <= places.coordinators.size();) {
     const std::size_t comma = std::min(places.coordinators.find(',', from), places.coordinators.size());
-    options.coordinators.push_back(places.coordinators.substr(from, comma - from));
+    options.endpoints.push_back(places.coordinators.substr(from, comma - from));
     from = comma + 1;
   }
   options.recovery_interval = std::chrono::milliseconds(200);
@@ -34,39 +34,39 @@ inline client_options client_of(const ShopPlaces& places) {
   return options;
 }
 
-inline mysql::parameters money_of(const ShopPlaces& places) {
-  mysql::parameters where;
-  where.socket = places.money_socket;
-  where.user = "root";
-  where.database = places.money_database;
-  return where;
+inline mysql::parameters money_parameters(const ShopAddresses& places) {
+  mysql::parameters params;
+  params.socket = places.money_socket;
+  params.user = "root";
+  params.database = places.money_database;
+  return params;
 }
 
 class Shop {
  public:
-  explicit Shop(const ShopPlaces& places)
-      : client_(client_of(places)),
+  explicit Shop(const ShopAddresses& places)
+      : client_(client_options_for(places)),
         orders_(client_, "orders-db",
                 [dsn = places.orders] { return std::make_unique<pqxx::connection>(dsn); }),
-        money_(client_, "money-db", mysql::connect_to(money_of(places))),
+        money_(client_, "money-db", mysql::connect_to(money_parameters(places))),
         stock_(client_, "stock-db", places.stock) {}
 
   // Buys one item for 10 cents. `index` rotates the order in which the databases are used.
-  void buy(int nth) {
-    client_.run("buy", [&](tx& in) { buy(in, nth); });
+  void buy(int index) {
+    client_.run("buy", [&](tx& txn) { buy(txn, index); });
   }
-  void buy(tx& in, int nth) {
+  void buy(tx& txn, int index) {
     for (int step = 0; step < 3; ++step) {
-      switch ((nth + step) % 3) {
+      switch ((index + step) % 3) {
         case 0:
-          orders_.enlist(in).exec("insert into purchase (price_cents) values (10)");
+          orders_.enlist(txn).exec("insert into purchase (price_cents) values (10)");
           break;
         case 1:
-          mysql::run(money_.enlist(in),
-                     "UPDATE account SET balance = balance - 10 WHERE id = " + std::to_string(nth % 8));
+          mysql::run(money_.enlist(txn),
+                     "UPDATE account SET balance = balance - 10 WHERE id = " + std::to_string(index % 8));
           break;
         default:
-          if (sqlite3_exec(stock_.enlist(in), "UPDATE shelf SET quantity = quantity - 1", nullptr, nullptr,
+          if (sqlite3_exec(stock_.enlist(txn), "UPDATE shelf SET quantity = quantity - 1", nullptr, nullptr,
                            nullptr) != SQLITE_OK)
             throw std::runtime_error("cannot update the stock");
       }

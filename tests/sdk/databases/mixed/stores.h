@@ -20,9 +20,9 @@ inline std::string move(const std::string& goods, const char* from, const char* 
   return sql;
 }
 
-inline void in_sqlite(sqlite3* on, const std::string& sql) {
-  if (sqlite3_exec(on, sql.c_str(), nullptr, nullptr, nullptr) != SQLITE_OK)
-    throw std::runtime_error(std::string("SQLite: ") + sqlite3_errmsg(on));
+inline void run_sqlite(sqlite3* conn, const std::string& sql) {
+  if (sqlite3_exec(conn, sql.c_str(), nullptr, nullptr, nullptr) != SQLITE_OK)
+    throw std::runtime_error(std::string("SQLite: ") + sqlite3_errmsg(conn));
 }
 
 }  // namespace stores
@@ -30,29 +30,29 @@ inline void in_sqlite(sqlite3* on, const std::string& sql) {
 class Stores {
  public:
   // Called before each confirm.
-  using Confirming = std::function<void()>;
+  using ConfirmHook = std::function<void()>;
 
   Stores(
-      const ShopPlaces& places, const client_options& options, const Confirming& confirming = [] {})
+      const ShopAddresses& places, const client_options& options, const ConfirmHook& before_confirm = [] {})
       : client_(options),
         orders_(client_, "orders-db",
                 [dsn = places.orders] { return std::make_unique<pqxx::connection>(dsn); }),
-        money_(client_, "money-db", mysql::connect_to(money_of(places))),
+        money_(client_, "money-db", mysql::connect_to(money_parameters(places))),
         stock_(client_, "stock-db", places.stock) {
-    const auto in_orders = [](pqxx::dbtransaction& on, const std::string& sql) { on.exec(sql); };
-    const auto in_money = [](MYSQL* on, const std::string& sql) { mysql::run(on, sql); };
-    reserve_ = {add<pqxx::dbtransaction&>(orders_, in_orders, confirming),
-                add<MYSQL*>(money_, in_money, confirming),
-                add<sqlite3*>(stock_, &stores::in_sqlite, confirming)};
+    const auto in_orders = [](pqxx::dbtransaction& conn, const std::string& sql) { conn.exec(sql); };
+    const auto in_money = [](MYSQL* conn, const std::string& sql) { mysql::run(conn, sql); };
+    reserve_ = {add<pqxx::dbtransaction&>(orders_, in_orders, before_confirm),
+                add<MYSQL*>(money_, in_money, before_confirm),
+                add<sqlite3*>(stock_, &stores::run_sqlite, before_confirm)};
   }
 
-  void reserve(tx& in, int goods = 10) {
-    for (const action& each : reserve_) each(in, std::to_string(goods));
+  void reserve(tx& txn, int goods = 10) {
+    for (const action& item : reserve_) item(txn, std::to_string(goods));
   }
-  void note(tx& in) {
-    orders_.enlist(in).exec("insert into note values (1)");
-    mysql::run(money_.enlist(in), "insert into note values (1)");
-    stores::in_sqlite(stock_.enlist(in), "insert into note values (1)");
+  void note(tx& txn) {
+    orders_.enlist(txn).exec("insert into note values (1)");
+    mysql::run(money_.enlist(txn), "insert into note values (1)");
+    stores::run_sqlite(stock_.enlist(txn), "insert into note values (1)");
   }
 
   [[nodiscard]] vow::client& client() { return client_; }
@@ -62,17 +62,17 @@ class Stores {
 
  private:
   template <class Handle, class Resource, class Run>
-  static action add(Resource& on, Run run, Confirming confirming) {
+  static action add(Resource& target, Run run, ConfirmHook before_confirm) {
     const auto moving = [run](const char* from, const char* to) {
       return
           [=](Handle db, const branch_info&, std::string& goods) { run(db, stores::move(goods, from, to)); };
     };
-    const auto hand_out = [run, confirming = std::move(confirming)](Handle db, const branch_info&,
-                                                                    std::string& goods) {
-      confirming();
+    const auto ship = [run, before_confirm = std::move(before_confirm)](Handle db, const branch_info&,
+                                                                        std::string& goods) {
+      before_confirm();
       run(db, stores::move(goods, "reserved", ""));
     };
-    return on.tcc("reserve", moving("free", "reserved"), hand_out, moving("reserved", "free"));
+    return target.tcc("reserve", moving("free", "reserved"), ship, moving("reserved", "free"));
   }
 
   vow::client client_;

@@ -9,19 +9,19 @@ class MariadbLedger final : public sdk::Ledger {
  public:
   MariadbLedger() { database_.sql("CREATE TABLE account ENGINE=InnoDB SELECT 0 AS balance"); }
 
-  std::shared_ptr<record::book> open(std::chrono::milliseconds retention) override {
-    options with;
-    with.retention = retention;
-    const std::shared_ptr<server> served = database_.serve(with);
+  std::shared_ptr<record::store> open(std::chrono::milliseconds retention) override {
+    options opts;
+    opts.retention = retention;
+    const std::shared_ptr<server> served = database_.open_adapter(opts);
     return {served, served->records()};
   }
   void add(void* handle, int amount) override {
     run(static_cast<MYSQL*>(handle), "UPDATE account SET balance = balance + " + std::to_string(amount));
   }
   int balance() override { return std::stoi(database_.sql("SELECT balance FROM account").at(0).at(0)); }
-  std::string state_of(const preparation& which) override {
-    const rows found = database_.sql("SELECT state FROM vow_branch WHERE xid = '" + which.xid +
-                                     "' AND branch = '" + which.branch + "'");
+  std::string row_state(const preparation& id) override {
+    const rows found = database_.sql("SELECT state FROM vow_branch WHERE xid = '" + id.xid +
+                                     "' AND branch = '" + id.branch + "'");
     return found.empty() ? std::string() : found[0][0];
   }
 

@@ -16,13 +16,13 @@ using vow::testing::CuttingProxy;
 using Cut = CuttingProxy::Cut;
 using Notice = CuttingProxy::Notice;
 
-class Alone : public OnSharedServer {
+class OnePhase : public OnSharedServer {
  protected:
-  Alone() { database_.served().records()->make(); }
-  static preparation of_now(std::chrono::milliseconds timeout = 60s) {
+  OnePhase() { database_.adapter().records()->create_table(); }
+  static preparation current_preparation(std::chrono::milliseconds timeout = 60s) {
     static std::uint32_t sequence = 0;
     txn::Xid xid;
-    xid.cell = 1;
+    xid.cluster_id = 1;
     xid.incarnation = 1;
     xid.term = 2;
     const auto now = std::chrono::system_clock::now().time_since_epoch() - 60s + timeout;
@@ -33,148 +33,148 @@ class Alone : public OnSharedServer {
     return {to_string(xid), "payments", 7};
   }
   // Returns the state of the branch's row, or an empty string if there is none.
-  [[nodiscard]] std::string row(const preparation& as) const {
-    const rows found = database_.sql("SELECT state FROM vow_branch WHERE xid='" + as.xid + "'");
+  [[nodiscard]] std::string row(const preparation& id) const {
+    const rows found = database_.sql("SELECT state FROM vow_branch WHERE xid='" + id.xid + "'");
     return found.empty() ? std::string() : found[0][0];
   }
 };
 
-TEST_F(Alone, CommitsWithRowAndWithoutPrepare) {
-  const preparation as = of_now();
-  const auto branch = database_.paid(as);
-  branch->commit_alone(as);
+TEST_F(OnePhase, CommitsWithRowAndWithoutPrepare) {
+  const preparation id = current_preparation();
+  const auto branch = database_.begin_payment(id);
+  branch->commit_one_phase(id);
   EXPECT_EQ(database_.cents(1), "99");
-  EXPECT_EQ(row(as), "committed");
-  EXPECT_THAT(database_.prepared(), Not(Contains(as)));
-  EXPECT_EQ(database_.served().idle(), 1u) << "the connection must be reusable";
+  EXPECT_EQ(row(id), "committed");
+  EXPECT_THAT(database_.prepared(), Not(Contains(id)));
+  EXPECT_EQ(database_.adapter().idle(), 1u) << "the connection must be reusable";
   EXPECT_EQ(error_of([&] { (void)db(*branch); }).code(), "VOW-5247");
 }
 
-TEST_F(Alone, ReadOnlyLeavesNoRow) {
-  const preparation as = of_now();
-  const auto branch = database_.work(as);
+TEST_F(OnePhase, ReadOnlyLeavesNoRow) {
+  const preparation id = current_preparation();
+  const auto branch = database_.work(id);
   run(db(*branch), "SELECT * FROM accounts");
   std::this_thread::sleep_for(view_age);
-  branch->commit_alone(as);
-  EXPECT_EQ(row(as), "");
+  branch->commit_one_phase(id);
+  EXPECT_EQ(row(id), "");
 }
 
-TEST_F(Alone, FallsBackToPrepareWithoutTable) {
-  if (!sessions_keep_what_is_prepared()) GTEST_SKIP() << "the table always exists on MySQL";
+TEST_F(OnePhase, FallsBackToPrepareWithoutTable) {
+  if (!prepared_stays_attached()) GTEST_SKIP() << "the table always exists on MySQL";
   const Database without(shared_server());
-  without.served().records()->look_for_table();
-  const auto branch = without.paid(of_now());
-  EXPECT_FALSE(branch->can_commit_alone());
-  EXPECT_EQ(branch->prepare(), ballot::prepared);
+  without.adapter().records()->detect_table();
+  const auto branch = without.begin_payment(current_preparation());
+  EXPECT_FALSE(branch->can_commit_one_phase());
+  EXPECT_EQ(branch->prepare(), prepare_result::prepared);
   branch->commit();
   EXPECT_EQ(without.cents(1), "99");
 }
 
-TEST_F(Alone, NewProcessDetectsTable) {
-  const auto later = database_.serve({});
-  EXPECT_FALSE(later->records()->is_there());
-  later->records()->look_for_table();
-  EXPECT_TRUE(later->records()->is_there());
+TEST_F(OnePhase, NewProcessDetectsTable) {
+  const auto later = database_.open_adapter({});
+  EXPECT_FALSE(later->records()->table_exists());
+  later->records()->detect_table();
+  EXPECT_TRUE(later->records()->table_exists());
 }
 
-TEST_F(Alone, FindsTableAfterUseStatement) {
-  const preparation as = of_now();
-  const auto branch = database_.paid(as);
+TEST_F(OnePhase, FindsTableAfterUseStatement) {
+  const preparation id = current_preparation();
+  const auto branch = database_.begin_payment(id);
   run(db(*branch), "USE mysql");
-  branch->commit_alone(as);
-  EXPECT_EQ(row(as), "committed");
+  branch->commit_one_phase(id);
+  EXPECT_EQ(row(id), "committed");
   EXPECT_EQ(database_.cents(1), "99");
 }
 
-TEST_F(Alone, RejectsCommitAfterDeadline) {
-  const preparation as = of_now(-1ms);
-  const auto branch = database_.paid(as);
-  EXPECT_EQ(error_of([&] { branch->commit_alone(as); }).code(), "VOW-5272");
+TEST_F(OnePhase, RejectsCommitAfterDeadline) {
+  const preparation id = current_preparation(-1ms);
+  const auto branch = database_.begin_payment(id);
+  EXPECT_EQ(error_of([&] { branch->commit_one_phase(id); }).code(), "VOW-5272");
   EXPECT_EQ(database_.cents(1), "100");
-  EXPECT_EQ(row(as), "");
+  EXPECT_EQ(row(id), "");
 }
 
-TEST_F(Alone, RejectsCommitAfterResolvedAsRolledBack) {
-  const preparation as = of_now();
-  const auto branch = database_.paid(as);
-  EXPECT_EQ(record::settle_alone(*database_.served().records(), as), outcome::rolled_back);
-  EXPECT_THROW(branch->commit_alone(as), rolled_back);
+TEST_F(OnePhase, RejectsCommitAfterResolvedAsRolledBack) {
+  const preparation id = current_preparation();
+  const auto branch = database_.begin_payment(id);
+  EXPECT_EQ(record::resolve_one_phase(*database_.adapter().records(), id), outcome::rolled_back);
+  EXPECT_THROW(branch->commit_one_phase(id), rolled_back);
   EXPECT_EQ(database_.cents(1), "100");
-  EXPECT_EQ(row(as), "cancelled");
+  EXPECT_EQ(row(id), "cancelled");
 }
 
-TEST_F(Alone, DeadlockIsRetryable) {
-  const preparation one = of_now();
-  const auto branch = database_.paid(one, 1);
-  const auto other = database_.paid(of_now(), 2);
+TEST_F(OnePhase, DeadlockIsRetryable) {
+  const preparation one = current_preparation();
+  const auto branch = database_.begin_payment(one, 1);
+  const auto other = database_.begin_payment(current_preparation(), 2);
   std::thread waiting([&] { (void)try_run(db(*other), "UPDATE accounts SET cents=0 WHERE id=1"); });
   std::this_thread::sleep_for(100ms);
   const bool is_victim = try_run(db(*branch), "UPDATE accounts SET cents=0 WHERE id=2") != 0;
   waiting.join();
   vow::branch& victim = is_victim ? *branch : *other;
-  EXPECT_TRUE(error_of([&] { victim.commit_alone(of_now()); }).retryable());
+  EXPECT_TRUE(error_of([&] { victim.commit_one_phase(current_preparation()); }).retryable());
   vow::branch& winner = is_victim ? *other : *branch;
-  winner.commit_alone(of_now());
+  winner.commit_one_phase(current_preparation());
 }
 
-class AloneOverACutConnection : public Alone {
+class OnePhaseCutConnection : public OnePhase {
  protected:
-  AloneOverACutConnection() { pool_->records()->look_for_table(); }
-  [[nodiscard]] std::unique_ptr<branch> paid(const preparation& as) {
-    auto begun = begin(pool_, as);
-    run(db(*begun), "UPDATE accounts SET cents = cents - 1 WHERE id = 1");
-    return begun;
+  OnePhaseCutConnection() { pool_->records()->detect_table(); }
+  [[nodiscard]] std::unique_ptr<branch> paid(const preparation& id) {
+    auto started = begin(pool_, id);
+    run(db(*started), "UPDATE accounts SET cents = cents - 1 WHERE id = 1");
+    return started;
   }
-  [[nodiscard]] connector through_proxy() const {
-    parameters where = database_.where();
-    where.socket.clear();
-    where.port = proxy_.port();
-    return connect_to(where);
+  [[nodiscard]] connect_function through_proxy() const {
+    parameters params = database_.connection_params();
+    params.socket.clear();
+    params.port = proxy_.port();
+    return connect_to(params);
   }
 
   CuttingProxy proxy_{shared_server().socket()};
   const std::unique_ptr<server> pool_ = std::make_unique<server>(
-      connections(through_proxy()), options{.lock_wait = 1s, .release_wait = 3s, .accept = {}});
+      adapt(through_proxy()), options{.lock_timeout = 1s, .release_timeout = 3s, .ignored_findings = {}});
 };
 
-TEST_F(AloneOverACutConnection, CommitsWhenResponseIsLost) {
-  const preparation as = of_now();
-  const auto branch = paid(as);
-  proxy_.cut_at("XA COMMIT", Cut::after_the_server, Notice::at_once);
-  branch->commit_alone(as);
+TEST_F(OnePhaseCutConnection, CommitsWhenResponseIsLost) {
+  const preparation id = current_preparation();
+  const auto branch = paid(id);
+  proxy_.cut_at("XA COMMIT", Cut::before_response, Notice::immediately);
+  branch->commit_one_phase(id);
   EXPECT_EQ(database_.cents(1), "99");
-  EXPECT_EQ(row(as), "committed");
+  EXPECT_EQ(row(id), "committed");
 }
 
-TEST_F(AloneOverACutConnection, RollsBackWhenRequestIsLost) {
-  const preparation as = of_now();
-  const auto branch = paid(as);
-  proxy_.cut_at("XA COMMIT", Cut::before_the_server, Notice::at_once);
-  const error why = error_of([&] { branch->commit_alone(as); });
-  EXPECT_EQ(why.code(), "VOW-5230");
-  EXPECT_TRUE(why.retryable());
+TEST_F(OnePhaseCutConnection, RollsBackWhenRequestIsLost) {
+  const preparation id = current_preparation();
+  const auto branch = paid(id);
+  proxy_.cut_at("XA COMMIT", Cut::before_request, Notice::immediately);
+  const error cause = error_of([&] { branch->commit_one_phase(id); });
+  EXPECT_EQ(cause.code(), "VOW-5230");
+  EXPECT_TRUE(cause.retryable());
   EXPECT_EQ(database_.cents(1), "100");
-  EXPECT_EQ(row(as), "cancelled") << "the row must prevent a later commit";
+  EXPECT_EQ(row(id), "cancelled") << "the row must prevent a later commit";
 }
 
 // The server still has the session, which could yet commit.
-TEST_F(AloneOverACutConnection, InDoubtUntilServerNoticesDisconnect) {
-  const preparation as = of_now();
-  const auto branch = paid(as);
-  proxy_.cut_at("XA COMMIT", Cut::before_the_server, Notice::when_told);
-  EXPECT_THROW(branch->commit_alone(as), outcome_unknown);
-  proxy_.let_the_server_notice();
-  EXPECT_EQ(record::settle_alone(*database_.served().records(), as), outcome::rolled_back);
+TEST_F(OnePhaseCutConnection, InDoubtUntilServerNoticesDisconnect) {
+  const preparation id = current_preparation();
+  const auto branch = paid(id);
+  proxy_.cut_at("XA COMMIT", Cut::before_request, Notice::on_demand);
+  EXPECT_THROW(branch->commit_one_phase(id), outcome_unknown);
+  proxy_.close_held_connections();
+  EXPECT_EQ(record::resolve_one_phase(*database_.adapter().records(), id), outcome::rolled_back);
   EXPECT_EQ(database_.cents(1), "100");
 }
 
-TEST_F(AloneOverACutConnection, LeavesNothingWhenCutBeforeCommit) {
-  const preparation as = of_now();
-  const auto branch = paid(as);
-  proxy_.cut_at("insert into `", Cut::before_the_server, Notice::at_once);
-  EXPECT_EQ(error_of([&] { branch->commit_alone(as); }).code(), "VOW-5230");
+TEST_F(OnePhaseCutConnection, LeavesNothingWhenCutBeforeCommit) {
+  const preparation id = current_preparation();
+  const auto branch = paid(id);
+  proxy_.cut_at("insert into `", Cut::before_request, Notice::immediately);
+  EXPECT_EQ(error_of([&] { branch->commit_one_phase(id); }).code(), "VOW-5230");
   EXPECT_EQ(database_.sql("SELECT cents FROM accounts WHERE id = 1 FOR UPDATE")[0][0], "100");
-  EXPECT_EQ(row(as), "");
+  EXPECT_EQ(row(id), "");
 }
 
 }  // namespace

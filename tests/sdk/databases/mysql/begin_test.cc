@@ -10,20 +10,20 @@
 namespace vow::mysql {
 namespace {
 
-class Repetition : public OnSharedServer {
+class DuplicateRequest : public OnSharedServer {
  protected:
-  enum class result : std::uint8_t { begun, there_already, another_is_at_it };
+  enum class result : std::uint8_t { begun, prepared, active_elsewhere };
   // Begins the same branch with a new nonce.
-  [[nodiscard]] result again(const preparation& of) {
+  [[nodiscard]] result begin_duplicate(const preparation& source) {
     try {
-      last_ = begin(database_.served(), new_preparation(of));
+      last_ = begin(database_.adapter(), new_preparation(source));
       return result::begun;
-    } catch (const already_prepared& why) {
-      found_ = why.which();
-      return result::there_already;
-    } catch (const error& why) {
-      EXPECT_EQ(why.code(), "VOW-5248");
-      return result::another_is_at_it;
+    } catch (const already_prepared& cause) {
+      found_ = cause.existing();
+      return result::prepared;
+    } catch (const error& cause) {
+      EXPECT_EQ(cause.code(), "VOW-5248");
+      return result::active_elsewhere;
     }
   }
 
@@ -31,80 +31,80 @@ class Repetition : public OnSharedServer {
   preparation found_;             // the existing preparation
 };
 
-TEST_F(Repetition, RejectedWhileOriginalIsActive) {
-  const preparation as = new_preparation();
-  const auto first = database_.paid(as);
-  EXPECT_EQ(again(as), result::another_is_at_it);
-  EXPECT_EQ(first->prepare(), ballot::prepared);
+TEST_F(DuplicateRequest, RejectedWhileOriginalIsActive) {
+  const preparation id = new_preparation();
+  const auto first = database_.begin_payment(id);
+  EXPECT_EQ(begin_duplicate(id), result::active_elsewhere);
+  EXPECT_EQ(first->prepare(), prepare_result::prepared);
   first->rollback();
 }
 
-TEST_F(Repetition, ReturnsExistingPreparation) {
-  const preparation as = new_preparation();
-  const auto first = database_.prepared_payment(as);
-  EXPECT_EQ(again(as), result::there_already);
-  EXPECT_EQ(found_, as);
+TEST_F(DuplicateRequest, ReturnsExistingPreparation) {
+  const preparation id = new_preparation();
+  const auto first = database_.prepared_payment(id);
+  EXPECT_EQ(begin_duplicate(id), result::prepared);
+  EXPECT_EQ(found_, id);
   first->commit();
 }
 
-TEST_F(Repetition, FindsPreparationOfExitedProcess) {
-  const preparation as = new_preparation();
-  { const auto first = database_.prepared_payment(as); }
-  ASSERT_TRUE(eventually([&] { return again(as) == result::there_already; }));
-  database_.served().rollback_prepared(as);
+TEST_F(DuplicateRequest, FindsPreparationOfExitedProcess) {
+  const preparation id = new_preparation();
+  { const auto first = database_.prepared_payment(id); }
+  ASSERT_TRUE(eventually([&] { return begin_duplicate(id) == result::prepared; }));
+  database_.adapter().rollback_prepared(id);
 }
 
-TEST_F(Repetition, BeginsAfterOriginalFinishes) {
-  const preparation as = new_preparation();
-  database_.prepared_payment(as)->commit();
-  EXPECT_EQ(again(as), result::begun);
+TEST_F(DuplicateRequest, BeginsAfterOriginalFinishes) {
+  const preparation id = new_preparation();
+  database_.prepared_payment(id)->commit();
+  EXPECT_EQ(begin_duplicate(id), result::begun);
   last_->rollback();
-  EXPECT_EQ(again(as), result::begun);
+  EXPECT_EQ(begin_duplicate(id), result::begun);
 }
 
-TEST_F(Repetition, BeginsAfterOriginalIsAbandoned) {
-  const preparation as = new_preparation();
-  { const auto lost = database_.paid(as); }
-  ASSERT_TRUE(eventually([&] { return again(as) == result::begun; }));
+TEST_F(DuplicateRequest, BeginsAfterOriginalIsAbandoned) {
+  const preparation id = new_preparation();
+  { const auto lost = database_.begin_payment(id); }
+  ASSERT_TRUE(eventually([&] { return begin_duplicate(id) == result::begun; }));
 }
 
-TEST_F(Repetition, IgnoresOtherBranches) {
-  const preparation as = new_preparation();
-  const auto first = database_.prepared_payment(as, 1);
-  preparation sibling = new_preparation(as);
+TEST_F(DuplicateRequest, IgnoresOtherBranches) {
+  const preparation id = new_preparation();
+  const auto first = database_.prepared_payment(id, 1);
+  preparation sibling = new_preparation(id);
   sibling.branch = "orders";
-  const auto second = database_.paid(sibling, 2);
-  EXPECT_EQ(second->prepare(), ballot::prepared);
+  const auto second = database_.begin_payment(sibling, 2);
+  EXPECT_EQ(second->prepare(), prepare_result::prepared);
   first->commit();
   second->commit();
 }
 
-TEST_F(Repetition, OnlyOneConcurrentDuplicateRuns) {
+TEST_F(DuplicateRequest, OnlyOneConcurrentDuplicateRuns) {
   constexpr int requests = 12;
   for (int round = 0; round < 10; ++round) {
-    const preparation as = new_preparation();
+    const preparation id = new_preparation();
     std::vector<preparation> names;
-    for (int i = 0; i < requests; ++i) names.push_back(new_preparation(as));
-    std::vector<std::unique_ptr<branch>> begun(requests);
+    for (int i = 0; i < requests; ++i) names.push_back(new_preparation(id));
+    std::vector<std::unique_ptr<branch>> started(requests);
     std::vector<std::jthread> threads;
-    std::atomic<int> at_work = 0;
+    std::atomic<int> active = 0;
     for (int i = 0; i < requests; ++i) {
       threads.emplace_back([&, i] {
         try {
-          begun[i] = begin(database_.served(), names[i]);
-        } catch (const error& why) {
-          EXPECT_EQ(why.code(), "VOW-5248") << why.what();
+          started[i] = begin(database_.adapter(), names[i]);
+        } catch (const error& cause) {
+          EXPECT_EQ(cause.code(), "VOW-5248") << cause.what();
           return;
         }
-        ++at_work;
-        run(db(*begun[i]), "UPDATE accounts SET cents = cents - 1 WHERE id = 1");
-        EXPECT_EQ(begun[i]->prepare(), ballot::prepared);
+        ++active;
+        run(db(*started[i]), "UPDATE accounts SET cents = cents - 1 WHERE id = 1");
+        EXPECT_EQ(started[i]->prepare(), prepare_result::prepared);
       });
     }
     threads.clear();
-    EXPECT_EQ(at_work, 1);
-    for (const auto& each : begun) {
-      if (each != nullptr) each->commit();
+    EXPECT_EQ(active, 1);
+    for (const auto& item : started) {
+      if (item != nullptr) item->commit();
     }
   }
   EXPECT_EQ(database_.cents(1), "90");

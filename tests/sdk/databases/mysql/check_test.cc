@@ -19,53 +19,53 @@ using ::testing::IsEmpty;
 
 std::vector<std::string> codes(const std::vector<finding>& found) {
   std::vector<std::string> all;
-  for (const finding& each : found) all.push_back(each.code);
+  for (const finding& item : found) all.push_back(item.code);
   return all;
 }
 
-const settings sound = {{"innodb_flush_log_at_trx_commit", "1"}, {"log_bin", "OFF"},   {"sync_binlog", "0"},
+const settings valid = {{"innodb_flush_log_at_trx_commit", "1"}, {"log_bin", "OFF"},   {"sync_binlog", "0"},
                         {"default_storage_engine", "InnoDB"},    {"read_only", "OFF"}, {"wsrep_on", "OFF"}};
 constexpr const char* recent = "10.11.19-MariaDB-0+deb12u1";
 
-std::vector<std::string> judged(const std::string& name, const std::string& value) {
-  settings changed = sound;
+std::vector<std::string> codes_with(const std::string& name, const std::string& value) {
+  settings changed = valid;
   changed[name] = value;
-  return codes(judge(changed, recent));
+  return codes(check_settings(changed, recent));
 }
 
-std::vector<finding> found_in(const Database& database) {
-  session on = database.connect();
-  return check(on);
+std::vector<finding> findings_for(const Database& database) {
+  session conn = database.connect();
+  return check(conn);
 }
 
 class Check : public OnSharedServer {};
 
 TEST_F(Check, FindsNothingOnValidServer) {
-  EXPECT_THAT(codes(found_in(database_)), IsEmpty());
-  refuse_unusable(found_in(database_), {}, "shop");
+  EXPECT_THAT(codes(findings_for(database_)), IsEmpty());
+  throw_if_unusable(findings_for(database_), {}, "shop");
 }
 
 TEST_F(Check, FindsNonTransactionalTables) {
   database_.sql("CREATE TABLE notes (k INT) ENGINE=MyISAM");
-  const auto found = found_in(database_);
+  const auto found = findings_for(database_);
   ASSERT_THAT(codes(found), ElementsAre("VOW-5136"));
-  EXPECT_THAT(found[0].what, HasSubstr("notes (MyISAM)"));
-  refuse_unusable(found, {}, "shop");
+  EXPECT_THAT(found[0].message, HasSubstr("notes (MyISAM)"));
+  throw_if_unusable(found, {}, "shop");
 }
 
 TEST_F(Check, FindsMissingProcessPrivilege) {
   database_.sql("CREATE USER IF NOT EXISTS clerk");
   database_.sql("GRANT ALL ON *.* TO clerk");
   database_.sql("REVOKE PROCESS ON *.* FROM clerk");
-  parameters where = database_.where();
-  where.user = "clerk";
-  session clerk(connections(connect_to(where))());
+  parameters params = database_.connection_params();
+  params.user = "clerk";
+  session clerk(adapt(connect_to(params))());
   EXPECT_THAT(codes(check(clerk)), ElementsAre("VOW-5139"));
-  const auto pool = std::make_unique<server>(connections(connect_to(where)), options{.accept = {}});
-  const auto begun = begin(pool, new_preparation());
-  EXPECT_EQ(run(db(*begun), "SELECT * FROM accounts").size(), 3u);
-  EXPECT_EQ(begun->prepare(), ballot::prepared);
-  begun->rollback();
+  const auto pool = std::make_unique<server>(adapt(connect_to(params)), options{.ignored_findings = {}});
+  const auto started = begin(pool, new_preparation());
+  EXPECT_EQ(run(db(*started), "SELECT * FROM accounts").size(), 3u);
+  EXPECT_EQ(started->prepare(), prepare_result::prepared);
+  started->rollback();
 }
 
 TEST(ServerCheck, RejectsNonDurableServerUnlessIgnored) {
@@ -73,27 +73,27 @@ TEST(ServerCheck, RejectsNonDurableServerUnlessIgnored) {
       {.innodb_flush_log_at_trx_commit = 2,
        .arguments = {"--log-bin=log", "--sync-binlog=0", "--default-storage-engine=MyISAM"}});
   const Database database(server);
-  const auto found = found_in(database);
+  const auto found = findings_for(database);
   EXPECT_THAT(codes(found), ElementsAre("VOW-5132", "VOW-5134", "VOW-5135"));
-  const error why = error_of([&] { refuse_unusable(found, {}, "shop"); });
-  EXPECT_EQ(why.code(), "VOW-5132");
-  EXPECT_THAT(why.what(), HasSubstr("the database shop"));
-  refuse_unusable(found, {.accept = {"VOW-5132"}}, "shop");
+  const error cause = error_of([&] { throw_if_unusable(found, {}, "shop"); });
+  EXPECT_EQ(cause.code(), "VOW-5132");
+  EXPECT_THAT(cause.what(), HasSubstr("the database shop"));
+  throw_if_unusable(found, {.ignored_findings = {"VOW-5132"}}, "shop");
 }
 
 TEST(ServerCheck, FindsUnsafeSettingsAndVersions) {
-  EXPECT_THAT(codes(judge(sound, recent)), IsEmpty());
-  EXPECT_THAT(judged("wsrep_on", "ON"), ElementsAre("VOW-5131"));
-  EXPECT_THAT(judged("innodb_flush_log_at_trx_commit", "0"), ElementsAre("VOW-5132"));
-  EXPECT_THAT(judged("read_only", "ON"), ElementsAre("VOW-5133"));
-  EXPECT_THAT(judged("super_read_only", "1"), ElementsAre("VOW-5133"));
-  EXPECT_THAT(judged("log_bin", "ON"), ElementsAre("VOW-5134"));
-  EXPECT_THAT(judged("default_storage_engine", "MyISAM"), ElementsAre("VOW-5135"));
+  EXPECT_THAT(codes(check_settings(valid, recent)), IsEmpty());
+  EXPECT_THAT(codes_with("wsrep_on", "ON"), ElementsAre("VOW-5131"));
+  EXPECT_THAT(codes_with("innodb_flush_log_at_trx_commit", "0"), ElementsAre("VOW-5132"));
+  EXPECT_THAT(codes_with("read_only", "ON"), ElementsAre("VOW-5133"));
+  EXPECT_THAT(codes_with("super_read_only", "1"), ElementsAre("VOW-5133"));
+  EXPECT_THAT(codes_with("log_bin", "ON"), ElementsAre("VOW-5134"));
+  EXPECT_THAT(codes_with("default_storage_engine", "MyISAM"), ElementsAre("VOW-5135"));
   for (const char* old : {"10.4.34-MariaDB", "5.5.68-MariaDB", "5.7.6", "5.6.51-log"}) {
-    EXPECT_THAT(codes(judge(sound, old)), ElementsAre("VOW-5130")) << old;
+    EXPECT_THAT(codes(check_settings(valid, old)), ElementsAre("VOW-5130")) << old;
   }
-  for (const char* kept : {"10.5.0-MariaDB-1", "11.4.2-MariaDB", "5.7.7", "8.0.36", "8.4.0"}) {
-    EXPECT_THAT(codes(judge(sound, kept)), IsEmpty()) << kept;
+  for (const char* supported : {"10.5.0-MariaDB-1", "11.4.2-MariaDB", "5.7.7", "8.0.36", "8.4.0"}) {
+    EXPECT_THAT(codes(check_settings(valid, supported)), IsEmpty()) << supported;
   }
 }
 
@@ -101,32 +101,32 @@ class Recovery : public OnSharedServer {};
 
 TEST_F(Recovery, LockIsExclusivePerDatabase) {
   const Database other(shared_server());
-  const auto again = database_.serve({.accept = {}});
+  const auto again = database_.open_adapter({.ignored_findings = {}});
   int ran = 0;
-  EXPECT_TRUE(database_.served().alone([&] {
+  EXPECT_TRUE(database_.adapter().try_run_exclusive([&] {
     ++ran;
-    EXPECT_FALSE(again->alone([&] { ++ran; }));
-    EXPECT_TRUE(other.served().alone([&] { ++ran; }));
+    EXPECT_FALSE(again->try_run_exclusive([&] { ++ran; }));
+    EXPECT_TRUE(other.adapter().try_run_exclusive([&] { ++ran; }));
   }));
   EXPECT_EQ(ran, 2);
-  EXPECT_TRUE(again->alone([&] { ++ran; }));
-  EXPECT_THROW((void)again->alone([] { throw std::runtime_error("mine"); }), std::runtime_error);
-  EXPECT_TRUE(again->alone([&] { ++ran; }));
+  EXPECT_TRUE(again->try_run_exclusive([&] { ++ran; }));
+  EXPECT_THROW((void)again->try_run_exclusive([] { throw std::runtime_error("mine"); }), std::runtime_error);
+  EXPECT_TRUE(again->try_run_exclusive([&] { ++ran; }));
   EXPECT_EQ(ran, 4);
 }
 
 TEST(BranchAges, AgeCountsFromFirstObservation) {
-  sightings seen;
+  branch_ages seen;
   const preparation one = new_preparation();
   const preparation other = new_preparation();
-  const sightings::instant now{};
-  EXPECT_EQ(seen.see({one}, now).at(0).age, 0ms);
-  const auto second = seen.see({one, other}, now + 3s);
-  EXPECT_EQ(second.at(0).which, one);
+  const branch_ages::instant now{};
+  EXPECT_EQ(seen.observe({one}, now).at(0).age, 0ms);
+  const auto second = seen.observe({one, other}, now + 3s);
+  EXPECT_EQ(second.at(0).id, one);
   EXPECT_EQ(second.at(0).age, 3s);
   EXPECT_EQ(second.at(1).age, 0ms);
-  EXPECT_THAT(seen.see({}, now + 4s), IsEmpty());
-  EXPECT_EQ(seen.see({one}, now + 5s).at(0).age, 0ms) << "it was forgotten";
+  EXPECT_THAT(seen.observe({}, now + 4s), IsEmpty());
+  EXPECT_EQ(seen.observe({one}, now + 5s).at(0).age, 0ms) << "it was forgotten";
 }
 
 }  // namespace

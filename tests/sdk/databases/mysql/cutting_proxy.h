@@ -24,8 +24,8 @@ namespace vow::testing {
 
 class CuttingProxy {
  public:
-  enum class Cut : std::uint8_t { before_the_server, after_the_server };
-  enum class Notice : std::uint8_t { at_once, when_told };
+  enum class Cut : std::uint8_t { before_request, before_response };
+  enum class Notice : std::uint8_t { immediately, on_demand };
 
   explicit CuttingProxy(std::string server_socket) : server_socket_(std::move(server_socket)) {
     listener_ = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -47,7 +47,7 @@ class CuttingProxy {
       ::close(pair.client);
       ::close(pair.server);
     }
-    let_the_server_notice();
+    close_held_connections();
     ::close(listener_);
   }
   CuttingProxy(const CuttingProxy&) = delete;
@@ -56,13 +56,13 @@ class CuttingProxy {
   [[nodiscard]] std::uint16_t port() const { return port_; }
 
   // Cuts the connection that next sends a statement starting with `text`.
-  void cut_at(std::string text, Cut where, Notice notice) {
+  void cut_at(std::string text, Cut point, Notice notice) {
     const std::lock_guard lock(mutex_);
     text_ = std::move(text);
-    where_ = where;
+    point_ = point;
     notice_ = notice;
   }
-  void let_the_server_notice() {
+  void close_held_connections() {
     const std::lock_guard lock(mutex_);
     for (const int held : held_) ::close(held);
     held_.clear();
@@ -82,13 +82,13 @@ class CuttingProxy {
         all.push_back({pair.server, POLLIN, 0});
       }
       if (::poll(all.data(), all.size(), 10) <= 0) continue;
-      std::vector<Pair> still;
+      std::vector<Pair> open_pairs;
       for (std::size_t i = 0; i < pairs_.size(); ++i) {
-        const bool lives = (all[1 + 2 * i].revents == 0 || pass_request(pairs_[i])) &&
-                           (all[2 + 2 * i].revents == 0 || pass(pairs_[i].server, pairs_[i].client));
-        lives ? still.push_back(pairs_[i]) : end(pairs_[i]);
+        const bool is_open = (all[1 + 2 * i].revents == 0 || forward_request(pairs_[i])) &&
+                             (all[2 + 2 * i].revents == 0 || forward(pairs_[i].server, pairs_[i].client));
+        is_open ? open_pairs.push_back(pairs_[i]) : end(pairs_[i]);
       }
-      pairs_ = std::move(still);
+      pairs_ = std::move(open_pairs);
       if (all[0].revents != 0) accept_one();
     }
   }
@@ -106,14 +106,14 @@ class CuttingProxy {
     }
   }
 
-  static bool pass(int from, int to) {
+  static bool forward(int from, int to) {
     char bytes[1 << 16];
     const ssize_t size = ::recv(from, bytes, sizeof bytes, 0);
     return size > 0 && ::send(to, bytes, static_cast<std::size_t>(size), MSG_NOSIGNAL) == size;
   }
 
   // Forwards a request. Returns false if the connection is cut or closed.
-  bool pass_request(Pair& pair) {
+  bool forward_request(Pair& pair) {
     char bytes[1 << 16];
     const ssize_t size = ::recv(pair.client, bytes, sizeof bytes, 0);
     if (size <= 0) return false;
@@ -122,13 +122,13 @@ class CuttingProxy {
     const bool begins_with_it = statement.size() > 5 && statement.substr(5).starts_with(text_);
     const bool is_cut =
         !text_.empty() && (begins_with_it || statement.find("; " + text_) != std::string_view::npos);
-    if (!is_cut || where_ == Cut::after_the_server) {
+    if (!is_cut || point_ == Cut::before_response) {
       if (::send(pair.server, bytes, statement.size(), MSG_NOSIGNAL) != size) return false;
     }
     if (!is_cut) return true;
     text_.clear();
-    if (where_ == Cut::after_the_server) (void)::recv(pair.server, bytes, sizeof bytes, 0);
-    if (notice_ == Notice::when_told) held_.push_back(std::exchange(pair.server, -1));
+    if (point_ == Cut::before_response) (void)::recv(pair.server, bytes, sizeof bytes, 0);
+    if (notice_ == Notice::on_demand) held_.push_back(std::exchange(pair.server, -1));
     return false;
   }
 
@@ -143,8 +143,8 @@ class CuttingProxy {
   std::vector<Pair> pairs_;  // used only by thread_
   std::mutex mutex_;         // guards the members below
   std::string text_;
-  Cut where_ = Cut::before_the_server;
-  Notice notice_ = Notice::at_once;
+  Cut point_ = Cut::before_request;
+  Notice notice_ = Notice::immediately;
   std::vector<int> held_;
   std::atomic<bool> stopping_ = false;
   std::thread thread_;

@@ -19,17 +19,17 @@ using ::testing::Contains;
 using ::testing::HasSubstr;
 using ::testing::Not;
 
-class EndingByName : public OnSharedServer {
+class PhaseTwoByName : public OnSharedServer {
  protected:
-  void end(const preparation& which, ending how) { end_by_name(database_.served(), which, how); }
+  void end(const preparation& id, xa_decision decision) { finish_by_name(database_.adapter(), id, decision); }
   // Retries like the client's workers, for as long as the preparing session may still exist.
-  bool commit_at_last(const preparation& which) {
+  bool commit_with_retries(const preparation& id) {
     return eventually([&] {
       try {
-        end(which, ending::commit);
+        end(id, xa_decision::commit);
         return true;
-      } catch (const error& why) {
-        EXPECT_TRUE(why.retryable()) << why.what();
+      } catch (const error& cause) {
+        EXPECT_TRUE(cause.retryable()) << cause.what();
         return false;
       }
     });
@@ -37,170 +37,171 @@ class EndingByName : public OnSharedServer {
 };
 
 // Uses an unprivileged user, because read_only does not apply to administrators.
-TEST_F(EndingByName, ReadOnlyServerKeepsPreparedBranch) {
+TEST_F(PhaseTwoByName, ReadOnlyServerKeepsPreparedBranch) {
   database_.sql("CREATE USER IF NOT EXISTS shop@localhost");
   database_.sql("GRANT CREATE, SELECT, INSERT, UPDATE, DELETE, PROCESS ON *.* TO shop@localhost");
-  if (!sessions_keep_what_is_prepared()) database_.sql("GRANT XA_RECOVER_ADMIN ON *.* TO shop@localhost");
-  parameters as_shop = database_.where();
+  if (!prepared_stays_attached()) database_.sql("GRANT XA_RECOVER_ADMIN ON *.* TO shop@localhost");
+  parameters as_shop = database_.connection_params();
   as_shop.user = "shop";
-  const auto served =
-      std::make_unique<server>(connections(connect_to(as_shop)), options{.release_wait = 5s, .accept = {}});
-  const auto pay = [&](const preparation& as) {
-    auto begun = begin(served, as);
-    run(db(*begun), "UPDATE accounts SET cents = cents - 1 WHERE id = 1");
-    return begun;
+  const auto served = std::make_unique<server>(adapt(connect_to(as_shop)),
+                                               options{.release_timeout = 5s, .ignored_findings = {}});
+  const auto pay = [&](const preparation& id) {
+    auto started = begin(served, id);
+    run(db(*started), "UPDATE accounts SET cents = cents - 1 WHERE id = 1");
+    return started;
   };
-  const auto vowed = pay(new_preparation());
-  EXPECT_EQ(vowed->prepare(), ballot::prepared);
+  const auto prepared_branch = pay(new_preparation());
+  EXPECT_EQ(prepared_branch->prepare(), prepare_result::prepared);
   database_.sql("SET GLOBAL read_only = 1");
-  const error why = error_of([&] { (void)pay(new_preparation()); });
-  EXPECT_THAT(why.what(), HasSubstr("read-only"));
-  EXPECT_FALSE(why.retryable()) << "a retry cannot succeed";
+  const error cause = error_of([&] { (void)pay(new_preparation()); });
+  EXPECT_THAT(cause.what(), HasSubstr("read-only"));
+  EXPECT_FALSE(cause.retryable()) << "a retry cannot succeed";
   try {
-    vowed->commit();
+    prepared_branch->commit();
   } catch (const error& later) {
     EXPECT_TRUE(later.retryable()) << later.what();
     EXPECT_EQ(later.outcome(), outcome::unknown);
   }
   database_.sql("SET GLOBAL read_only = 0");
-  vowed->commit();
+  prepared_branch->commit();
   EXPECT_EQ(database_.cents(1), "99");
 }
 
-TEST_F(EndingByName, AttachedBranchIsNotFinished) {
-  if (!sessions_keep_what_is_prepared()) GTEST_SKIP();
-  const preparation as = new_preparation();
-  const auto held = database_.prepared_payment(as);
-  for (const ending how : {ending::commit, ending::rollback}) {
-    const error why = error_of([&] { end(as, how); });
-    EXPECT_EQ(why.code(), "VOW-5236");
-    EXPECT_TRUE(why.retryable());
-    EXPECT_EQ(why.outcome(), outcome::unknown);
-    EXPECT_THAT(why.what(), HasSubstr("session "));
+TEST_F(PhaseTwoByName, AttachedBranchIsNotFinished) {
+  if (!prepared_stays_attached()) GTEST_SKIP();
+  const preparation id = new_preparation();
+  const auto held = database_.prepared_payment(id);
+  for (const xa_decision decision : {xa_decision::commit, xa_decision::rollback}) {
+    const error cause = error_of([&] { end(id, decision); });
+    EXPECT_EQ(cause.code(), "VOW-5236");
+    EXPECT_TRUE(cause.retryable());
+    EXPECT_EQ(cause.outcome(), outcome::unknown);
+    EXPECT_THAT(cause.what(), HasSubstr("session "));
   }
-  EXPECT_THAT(database_.prepared(), Contains(as));
+  EXPECT_THAT(database_.prepared(), Contains(id));
   held->commit();
   EXPECT_EQ(database_.cents(1), "99");
 }
 
 // Without the named lock, only XA RECOVER reveals the branch.
-TEST_F(EndingByName, AttachedBranchWithoutLockIsNotFinished) {
-  if (!sessions_keep_what_is_prepared()) GTEST_SKIP();
-  const preparation as = new_preparation();
+TEST_F(PhaseTwoByName, AttachedBranchWithoutLockIsNotFinished) {
+  if (!prepared_stays_attached()) GTEST_SKIP();
+  const preparation id = new_preparation();
   const session other = database_.connect();
-  run(db(other), "XA START " + xa_name(as));
+  run(db(other), "XA START " + xa_name(id));
   run(db(other), "UPDATE accounts SET cents = 7 WHERE id = 1");
-  run(db(other), "XA END " + xa_name(as));
-  run(db(other), "XA PREPARE " + xa_name(as));
-  for (const ending how : {ending::commit, ending::rollback}) {
-    EXPECT_EQ(error_of([&] { end(as, how); }).code(), "VOW-5236");
+  run(db(other), "XA END " + xa_name(id));
+  run(db(other), "XA PREPARE " + xa_name(id));
+  for (const xa_decision decision : {xa_decision::commit, xa_decision::rollback}) {
+    EXPECT_EQ(error_of([&] { end(id, decision); }).code(), "VOW-5236");
   }
-  run(db(other), "XA COMMIT " + xa_name(as));
-  end(as, ending::commit);
+  run(db(other), "XA COMMIT " + xa_name(id));
+  end(id, xa_decision::commit);
   EXPECT_EQ(database_.cents(1), "7");
 }
 
-TEST_F(EndingByName, CommitIsIdempotent) {
-  const preparation as = new_preparation();
-  database_.prepared_payment(as)->commit();
-  end(as, ending::commit);
-  end(as, ending::commit);
+TEST_F(PhaseTwoByName, CommitIsIdempotent) {
+  const preparation id = new_preparation();
+  database_.prepared_payment(id)->commit();
+  end(id, xa_decision::commit);
+  end(id, xa_decision::commit);
   EXPECT_EQ(database_.cents(1), "99");
 }
 
-TEST_F(EndingByName, RollbackOfUnknownBranchSucceeds) { end(new_preparation(), ending::rollback); }
+TEST_F(PhaseTwoByName, RollbackOfUnknownBranchSucceeds) { end(new_preparation(), xa_decision::rollback); }
 
-TEST_F(EndingByName, MissingOnOtherServerIsUnknown) {
-  const preparation as = new_preparation();
-  database_.prepared_payment(as)->commit();
-  const error why = error_of([&] { end_by_name(database_.served(), as, ending::commit, "another server"); });
-  EXPECT_EQ(why.code(), "VOW-5237");
-  EXPECT_FALSE(why.retryable());
-  EXPECT_EQ(why.outcome(), outcome::unknown);
+TEST_F(PhaseTwoByName, MissingOnOtherServerIsUnknown) {
+  const preparation id = new_preparation();
+  database_.prepared_payment(id)->commit();
+  const error cause =
+      error_of([&] { finish_by_name(database_.adapter(), id, xa_decision::commit, "another server"); });
+  EXPECT_EQ(cause.code(), "VOW-5237");
+  EXPECT_FALSE(cause.retryable());
+  EXPECT_EQ(cause.outcome(), outcome::unknown);
 }
 
 // Simulates a replica by changing server_id, the only part of the identity that can change at run time.
-TEST_F(EndingByName, MissingOnPromotedReplicaIsUnknown) {
-  const preparation as = new_preparation();
-  database_.prepared_payment(as)->commit();
+TEST_F(PhaseTwoByName, MissingOnPromotedReplicaIsUnknown) {
+  const preparation id = new_preparation();
+  database_.prepared_payment(id)->commit();
   const std::string number = database_.sql("SELECT @@GLOBAL.server_id")[0][0];
   database_.sql("SET GLOBAL server_id = 4711");
-  EXPECT_EQ(error_of([&] { end(as, ending::commit); }).code(), "VOW-5237");
-  EXPECT_NO_THROW(end(as, ending::rollback));
+  EXPECT_EQ(error_of([&] { end(id, xa_decision::commit); }).code(), "VOW-5237");
+  EXPECT_NO_THROW(end(id, xa_decision::rollback));
   database_.sql("SET GLOBAL server_id = " + number);
-  EXPECT_NO_THROW(end(as, ending::commit));
+  EXPECT_NO_THROW(end(id, xa_decision::commit));
 }
 
-TEST_F(EndingByName, FinishesAfterBranchObjectIsDestroyed) {
-  for (const ending how : {ending::rollback, ending::commit}) {
-    const preparation as = new_preparation();
-    { const auto left = database_.prepared_payment(as); }
-    EXPECT_THAT(database_.prepared(), Contains(as));
-    end(as, how);
-    EXPECT_THAT(database_.prepared(), Not(Contains(as)));
-    end(as, how);
+TEST_F(PhaseTwoByName, FinishesAfterBranchObjectIsDestroyed) {
+  for (const xa_decision decision : {xa_decision::rollback, xa_decision::commit}) {
+    const preparation id = new_preparation();
+    { const auto left = database_.prepared_payment(id); }
+    EXPECT_THAT(database_.prepared(), Contains(id));
+    end(id, decision);
+    EXPECT_THAT(database_.prepared(), Not(Contains(id)));
+    end(id, decision);
   }
   EXPECT_EQ(database_.cents(1), "99");
 }
 
 // When a session ends, the server releases its branch slightly before InnoDB does.
-TEST_F(EndingByName, WaitsForInnodbToReleaseBranch) {
+TEST_F(PhaseTwoByName, WaitsForInnodbToReleaseBranch) {
   constexpr int all = 60;
   database_.sql("CREATE TABLE paid (id INT PRIMARY KEY) ENGINE=InnoDB");
   std::vector<session> sessions;
-  std::vector<std::thread> enders;
+  std::vector<std::thread> committers;
   for (int i = 0; i < all; ++i) {
-    const preparation as = new_preparation();
+    const preparation id = new_preparation();
     session& held = sessions.emplace_back(database_.connect());
-    MYSQL* const on = db(held);
-    ASSERT_TRUE(take_lock(held, lock_name(as), 0s));
-    run(on, "XA START " + xa_name(as));
-    run(on, "INSERT INTO paid VALUES (" + std::to_string(i) + ")");
-    run(on, "XA END " + xa_name(as));
-    run(on, "XA PREPARE " + xa_name(as));
-    enders.emplace_back([this, as] { EXPECT_TRUE(commit_at_last(as)); });
+    MYSQL* const conn = db(held);
+    ASSERT_TRUE(acquire_lock(held, lock_name(id), 0s));
+    run(conn, "XA START " + xa_name(id));
+    run(conn, "INSERT INTO paid VALUES (" + std::to_string(i) + ")");
+    run(conn, "XA END " + xa_name(id));
+    run(conn, "XA PREPARE " + xa_name(id));
+    committers.emplace_back([this, id] { EXPECT_TRUE(commit_with_retries(id)); });
   }
   const std::string wait_for_locks =
       "SELECT COUNT(*) FROM information_schema.processlist WHERE state = 'User lock'";
   ASSERT_TRUE(eventually([&] { return database_.sql(wait_for_locks)[0][0] == std::to_string(all); }));
-  for (const session& each : sessions) ::shutdown(::mysql_get_socket(db(each)), SHUT_RDWR);
-  for (std::thread& each : enders) each.join();
+  for (const session& item : sessions) ::shutdown(::mysql_get_socket(db(item)), SHUT_RDWR);
+  for (std::thread& item : committers) item.join();
   EXPECT_EQ(database_.sql("SELECT COUNT(*) FROM paid")[0][0], std::to_string(all));
 }
 
-TEST_F(EndingByName, FinishesLockOnlyBranchAfterSessionEnds) {
-  const preparation as = new_preparation();
+TEST_F(PhaseTwoByName, FinishesLockOnlyBranchAfterSessionEnds) {
+  const preparation id = new_preparation();
   {
-    const auto reader = database_.work(as);
+    const auto reader = database_.work(id);
     run(db(*reader), "SELECT * FROM accounts WHERE id = 1 FOR UPDATE");
-    ASSERT_EQ(reader->prepare(), ballot::prepared);
+    ASSERT_EQ(reader->prepare(), prepare_result::prepared);
   }
-  end(as, ending::commit);
-  EXPECT_THAT(database_.prepared(), Not(Contains(as)));
+  end(id, xa_decision::commit);
+  EXPECT_THAT(database_.prepared(), Not(Contains(id)));
 }
 
 // A child process prepares and is killed; the parent commits once the server releases the branch.
-TEST_F(EndingByName, PreparedBranchSurvivesProcess) {
-  const preparation as = new_preparation();
+TEST_F(PhaseTwoByName, PreparedBranchSurvivesProcess) {
+  const preparation id = new_preparation();
   const pid_t child = ::fork();
   if (child == 0) {
-    const auto pool = database_.serve({.accept = {}});
-    const auto begun = begin(pool, as);
-    run(db(*begun), "UPDATE accounts SET cents = 42 WHERE id = 1");
-    (void)begun->prepare();
+    const auto pool = database_.open_adapter({.ignored_findings = {}});
+    const auto started = begin(pool, id);
+    run(db(*started), "UPDATE accounts SET cents = 42 WHERE id = 1");
+    (void)started->prepare();
     for (;;) ::pause();
   }
-  ASSERT_TRUE(eventually([&] { return ::testing::Value(database_.prepared(), Contains(as)); }));
-  if (sessions_keep_what_is_prepared()) {
-    EXPECT_EQ(error_of([&] { end(as, ending::commit); }).code(), "VOW-5236");
+  ASSERT_TRUE(eventually([&] { return ::testing::Value(database_.prepared(), Contains(id)); }));
+  if (prepared_stays_attached()) {
+    EXPECT_EQ(error_of([&] { end(id, xa_decision::commit); }).code(), "VOW-5236");
   }
   ASSERT_EQ(::kill(child, SIGKILL), 0);
   ASSERT_EQ(::waitpid(child, nullptr, 0), child);
-  ASSERT_TRUE(commit_at_last(as));
+  ASSERT_TRUE(commit_with_retries(id));
   EXPECT_EQ(database_.cents(1), "42");
 }
 
-TEST_F(EndingByName, ForkedChildKeepsParentSessions) {
+TEST_F(PhaseTwoByName, ForkedChildKeepsParentSessions) {
   auto branch = database_.prepared_payment(new_preparation());
   const pid_t child = ::fork();
   if (child == 0) {
@@ -209,10 +210,10 @@ TEST_F(EndingByName, ForkedChildKeepsParentSessions) {
   }
   ASSERT_EQ(::waitpid(child, nullptr, 0), child);
   branch->commit();
-  EXPECT_EQ(database_.served().idle(), 1u) << "the session was closed";
+  EXPECT_EQ(database_.adapter().idle(), 1u) << "the session was closed";
 }
 
-TEST_F(EndingByName, IgnoresForeignTransactions) {
+TEST_F(PhaseTwoByName, IgnoresForeignTransactions) {
   const preparation as = new_preparation();
   const std::vector<std::string> others = {"'" + as.name() + "','',1",  // another format
                                            "'" + as.name().substr(0, 9) + "','" + as.name().substr(9) + "'," +
@@ -221,26 +222,26 @@ TEST_F(EndingByName, IgnoresForeignTransactions) {
   std::vector<session> sessions;
   for (const std::string& name : others) {
     sessions.push_back(database_.connect());
-    MYSQL* const on = db(sessions.back());
-    run(on, "XA START " + name);
-    run(on, "UPDATE accounts SET cents = 0 WHERE id = " + std::to_string(sessions.size()));
-    run(on, "XA END " + name);
-    run(on, "XA PREPARE " + name);
+    MYSQL* const conn = db(sessions.back());
+    run(conn, "XA START " + name);
+    run(conn, "UPDATE accounts SET cents = 0 WHERE id = " + std::to_string(sessions.size()));
+    run(conn, "XA END " + name);
+    run(conn, "XA PREPARE " + name);
   }
   EXPECT_THAT(database_.prepared(), ::testing::AllOf(Not(Contains(as)), Not(Contains(preparation{}))));
-  end(as, ending::rollback);
+  end(as, xa_decision::rollback);
   for (std::size_t i = 0; i < others.size(); ++i) run(db(sessions[i]), "XA COMMIT " + others[i]);
   for (const int id : {1, 2, 3}) EXPECT_EQ(database_.cents(id), "0");
 }
 
-TEST_F(EndingByName, NeedsNoPooledConnection) {
-  const auto pool =
-      database_.serve({.connections_max = 1, .connection_wait = 1ms, .release_wait = 5s, .accept = {}});
+TEST_F(PhaseTwoByName, NeedsNoPooledConnection) {
+  const auto pool = database_.open_adapter(
+      {.max_connections = 1, .connection_timeout = 1ms, .release_timeout = 5s, .ignored_findings = {}});
   const preparation left = new_preparation();
   { const auto gone = database_.prepared_payment(left, 2); }
   const auto holding = begin(pool, new_preparation());
   EXPECT_EQ(error_of([&] { (void)begin(pool, new_preparation()); }).code(), "VOW-5235");
-  end_by_name(*pool, left, ending::commit);
+  finish_by_name(*pool, left, xa_decision::commit);
   EXPECT_EQ(database_.cents(2), "99");
 }
 

@@ -36,7 +36,7 @@ inline preparation new_preparation(const preparation& like = {}) {
   static std::atomic<std::uint32_t> sequence = 0;
   static thread_local std::mt19937_64 random(std::random_device{}());
   txn::Xid xid;
-  xid.cell = 1;
+  xid.cluster_id = 1;
   xid.incarnation = 1;
   xid.term = 1;
   xid.begin_ms = 1'700'000'000'000;
@@ -48,96 +48,99 @@ inline preparation new_preparation(const preparation& like = {}) {
 }
 
 // Returns the error that `operation` throws. Fails the test if it does not throw.
-inline error error_of(const std::function<void()>& doing) {
+inline error error_of(const std::function<void()>& operation) {
   try {
-    doing();
+    operation();
   } catch (const error& thrown) {
     return thrown;
   }
   ADD_FAILURE() << "nothing was thrown";
-  return error({.code = {}, .what = {}, .hint = {}, .xid = {}});
+  return error({.code = {}, .message = {}, .remedy = {}, .xid = {}});
 }
 
 // Returns the application's handle.
-inline MYSQL* db(branch& of) { return static_cast<MYSQL*>(of.handle()); }
-inline MYSQL* db(const session& of) { return static_cast<MYSQL*>(of.connection().begin_work()); }
+inline MYSQL* db(branch& source) { return static_cast<MYSQL*>(source.handle()); }
+inline MYSQL* db(const session& source) { return static_cast<MYSQL*>(source.connection().begin_work()); }
 
-inline MYSQL* db(const server::lease& of) { return db(*of); }
+inline MYSQL* db(const server::lease& source) { return db(*source); }
 // Returns the server's error code, or 0 on success.
-inline unsigned try_run(MYSQL* on, const std::string& sql) {
+inline unsigned try_run(MYSQL* conn, const std::string& sql) {
   try {
-    (void)connection::answer_to(on, sql);
+    (void)connection::execute(conn, sql);
     return 0;
-  } catch (const sql::failure& why) {
-    return why.about().number;
+  } catch (const sql::failure& cause) {
+    return cause.info().code;
   }
 }
 
 // Begins a branch with duplicate detection.
-inline std::unique_ptr<branch> begin(server& at, const preparation& as,
+inline std::unique_ptr<branch> begin(server& owner, const preparation& xa_id,
                                      server::instant deadline = server::instant::max()) {
-  return at.begin({.as = as, .deadline = deadline, .may_be_repeated = true});
+  return owner.begin({.id = xa_id, .deadline = deadline, .may_be_repeated = true});
 }
 
-inline std::unique_ptr<branch> begin(const std::unique_ptr<server>& at, const preparation& as,
+inline std::unique_ptr<branch> begin(const std::unique_ptr<server>& owner, const preparation& xa_id,
                                      server::instant deadline = server::instant::max()) {
-  return begin(*at, as, deadline);
+  return begin(*owner, xa_id, deadline);
 }
 
 // Returns true on MariaDB, where a prepared branch stays attached to its session.
-inline bool sessions_keep_what_is_prepared() { return vow::testing::MysqlServer::is_mariadb(); }
+inline bool prepared_stays_attached() { return vow::testing::MysqlServer::is_mariadb(); }
 
 // A test database and the adapter that serves it.
 class Database {
  public:
-  explicit Database(vow::testing::MysqlServer& server, options with = {.release_wait = 3s, .accept = {}})
-      : server_(server), name_(server.new_database()), served_(serve(with)) {
+  explicit Database(vow::testing::MysqlServer& server,
+                    options opts = {.release_timeout = 3s, .ignored_findings = {}})
+      : server_(server), name_(server.new_database()), adapter_(open_adapter(opts)) {
     sql("CREATE TABLE accounts (id INT PRIMARY KEY, cents INT NOT NULL) ENGINE=InnoDB");
     sql("INSERT INTO accounts VALUES (1,100),(2,100),(3,100)");
-    if (!sessions_keep_what_is_prepared()) served_->records()->make();  // as mysql::open() does
+    if (!prepared_stays_attached()) adapter_->records()->create_table();  // as mysql::open() does
   }
 
-  [[nodiscard]] parameters where() const {
-    parameters here;
-    here.socket = server_.socket();
-    here.user = "root";
-    here.database = name_;
-    here.statement_timeout = 20s;
-    return here;
+  [[nodiscard]] parameters connection_params() const {
+    parameters params;
+    params.socket = server_.socket();
+    params.user = "root";
+    params.database = name_;
+    params.statement_timeout = 20s;
+    return params;
   }
   // Opens a separate adapter, as another process would.
-  [[nodiscard]] std::unique_ptr<mysql::server> serve(const options& with) const {
-    return std::make_unique<mysql::server>(connections(connect_to(where())), with);
+  [[nodiscard]] std::unique_ptr<mysql::server> open_adapter(const options& opts) const {
+    return std::make_unique<mysql::server>(adapt(connect_to(connection_params())), opts);
   }
-  [[nodiscard]] mysql::server& served() const { return *served_; }
-  [[nodiscard]] session connect() const { return session(connections(connect_to(where()))()); }
+  [[nodiscard]] mysql::server& adapter() const { return *adapter_; }
+  [[nodiscard]] session connect() const { return session(adapt(connect_to(connection_params()))()); }
   // Runs a statement on a new connection.
   rows sql(const std::string& statement) const { return run(db(connect()), statement); }
   [[nodiscard]] std::string cents(int id) const {
     return sql("SELECT cents FROM accounts WHERE id = " + std::to_string(id)).at(0).at(0);
   }
   [[nodiscard]] std::vector<preparation> prepared() const {
-    session on = connect();
-    return prepared_in(on);
+    session conn = connect();
+    return list_prepared_branches(conn);
   }
 
-  [[nodiscard]] std::unique_ptr<branch> work(const preparation& as) const { return begin(*served_, as); }
+  [[nodiscard]] std::unique_ptr<branch> work(const preparation& xa_id) const {
+    return begin(*adapter_, xa_id);
+  }
   // Returns a branch that has debited 1 cent from the account.
-  [[nodiscard]] std::unique_ptr<branch> paid(const preparation& as, int id = 1) const {
-    auto branch = work(as);
+  [[nodiscard]] std::unique_ptr<branch> begin_payment(const preparation& xa_id, int id = 1) const {
+    auto branch = work(xa_id);
     run(db(*branch), "UPDATE accounts SET cents = cents - 1 WHERE id = " + std::to_string(id));
     return branch;
   }
-  [[nodiscard]] std::unique_ptr<branch> prepared_payment(const preparation& as, int id = 1) const {
-    auto branch = paid(as, id);
-    EXPECT_EQ(branch->prepare(), ballot::prepared);
+  [[nodiscard]] std::unique_ptr<branch> prepared_payment(const preparation& xa_id, int id = 1) const {
+    auto branch = begin_payment(xa_id, id);
+    EXPECT_EQ(branch->prepare(), prepare_result::prepared);
     return branch;
   }
 
  private:
   vow::testing::MysqlServer& server_;
   const std::string name_;
-  const std::unique_ptr<mysql::server> served_;
+  const std::unique_ptr<mysql::server> adapter_;
 };
 
 // Returns the server shared by all tests that do not stop it.

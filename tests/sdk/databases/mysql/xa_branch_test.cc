@@ -14,25 +14,25 @@ using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 using ::testing::Not;
 
-session& session_of(branch& of) { return static_cast<xa_branch&>(of).on(); }
+session& session_of(branch& source) { return static_cast<xa_branch&>(source).current_session(); }
 
 class MysqlXa : public OnSharedServer {};
 
 TEST_F(MysqlXa, WorkIsInvisibleUntilCommit) {
-  const preparation as = new_preparation();
-  const auto branch = database_.paid(as);
-  EXPECT_EQ(branch->prepare(), ballot::prepared);
+  const preparation id = new_preparation();
+  const auto branch = database_.begin_payment(id);
+  EXPECT_EQ(branch->prepare(), prepare_result::prepared);
   EXPECT_EQ(database_.cents(1), "100");
-  EXPECT_THAT(database_.prepared(), Contains(as));
+  EXPECT_THAT(database_.prepared(), Contains(id));
   branch->commit();
   EXPECT_EQ(database_.cents(1), "99");
-  EXPECT_THAT(database_.prepared(), Not(Contains(as)));
+  EXPECT_THAT(database_.prepared(), Not(Contains(id)));
 }
 
 TEST_F(MysqlXa, RollbackLeavesNothing) {
-  database_.paid(new_preparation(), 1)->rollback();
+  database_.begin_payment(new_preparation(), 1)->rollback();
   database_.prepared_payment(new_preparation(), 2)->rollback();
-  { const auto forgotten = database_.paid(new_preparation(), 3); }
+  { const auto forgotten = database_.begin_payment(new_preparation(), 3); }
   EXPECT_EQ(database_.cents(1), "100");
   EXPECT_EQ(database_.cents(2), "100");
   EXPECT_EQ(database_.sql("SELECT cents FROM accounts WHERE id = 3 FOR UPDATE")[0][0], "100");
@@ -42,15 +42,15 @@ TEST_F(MysqlXa, CommitAndRollbackAreIdempotent) {
   const auto committed = database_.prepared_payment(new_preparation(), 1);
   committed->commit();
   committed->commit();
-  const auto undone = database_.prepared_payment(new_preparation(), 2);
-  undone->rollback();
-  undone->rollback();
+  const auto aborted = database_.prepared_payment(new_preparation(), 2);
+  aborted->rollback();
+  aborted->rollback();
   EXPECT_EQ(database_.cents(1), "99");
   EXPECT_EQ(database_.cents(2), "100");
 }
 
 TEST_F(MysqlXa, RejectsCommitBeforePrepare) {
-  const auto branch = database_.paid(new_preparation());
+  const auto branch = database_.begin_payment(new_preparation());
   EXPECT_EQ(error_of([&] { branch->commit(); }).code(), "VOW-5247");
   branch->rollback();
   EXPECT_EQ(error_of([&] { branch->commit(); }).code(), "VOW-5247");
@@ -58,10 +58,10 @@ TEST_F(MysqlXa, RejectsCommitBeforePrepare) {
 }
 
 TEST_F(MysqlXa, RejectsStatementsAfterPrepare) {
-  if (!sessions_keep_what_is_prepared()) GTEST_SKIP();
-  const auto branch = database_.paid(new_preparation());
+  if (!prepared_stays_attached()) GTEST_SKIP();
+  const auto branch = database_.begin_payment(new_preparation());
   MYSQL* const kept = db(*branch);
-  ASSERT_EQ(branch->prepare(), ballot::prepared);
+  ASSERT_EQ(branch->prepare(), prepare_result::prepared);
   EXPECT_EQ(error_of([&] { (void)db(*branch); }).code(), "VOW-5247");
   EXPECT_EQ(error_of([&] { run(kept, "UPDATE accounts SET cents = 0"); }).code(), "VOW-5240");
   branch->commit();
@@ -72,14 +72,14 @@ TEST_F(MysqlXa, RejectsStatementsAfterPrepare) {
 TEST_F(MysqlXa, ReaderVotesReadOnly) {
   ASSERT_TRUE(eventually(
       [&] {
-        const preparation as = new_preparation();
-        const auto branch = database_.work(as);
+        const preparation id = new_preparation();
+        const auto branch = database_.work(id);
         EXPECT_EQ(run(db(*branch), "SELECT * FROM accounts").size(), 3u);
-        if (branch->prepare() == ballot::prepared) {
+        if (branch->prepare() == prepare_result::prepared) {
           branch->rollback();
           return false;
         }
-        EXPECT_THAT(database_.prepared(), Not(Contains(as)));
+        EXPECT_THAT(database_.prepared(), Not(Contains(id)));
         branch->rollback();
         return true;
       },
@@ -99,7 +99,7 @@ TEST_F(MysqlXa, WriterOrLockerNeverVotesReadOnly) {
           run(db(*branch), statement);
           const auto known = has_changed_anything(session_of(*branch), new_preparation().name());
           EXPECT_NE(known, std::optional(false)) << statement;
-          EXPECT_EQ(branch->prepare(), ballot::prepared) << statement;
+          EXPECT_EQ(branch->prepare(), prepare_result::prepared) << statement;
           branch->rollback();
           return known.has_value();
         },
@@ -118,7 +118,7 @@ TEST_F(MysqlXa, IgnoresStaleTransactionList) {
           return false;
         run(db(*branch), "UPDATE accounts SET cents = 0 WHERE id = 1");
         EXPECT_NE(has_changed_anything(session_of(*branch), new_preparation().name()), std::optional(false));
-        EXPECT_EQ(branch->prepare(), ballot::prepared);
+        EXPECT_EQ(branch->prepare(), prepare_result::prepared);
         branch->rollback();
         return true;
       },
@@ -128,23 +128,23 @@ TEST_F(MysqlXa, IgnoresStaleTransactionList) {
 TEST_F(MysqlXa, KeepsReadLockUntilCommit) {
   const auto reader = database_.work(new_preparation());
   run(db(*reader), "SELECT * FROM accounts WHERE id = 1 FOR UPDATE");
-  ASSERT_EQ(reader->prepare(), ballot::prepared);
+  ASSERT_EQ(reader->prepare(), prepare_result::prepared);
   const auto writer = database_.connect();
   run(db(writer), "SET innodb_lock_wait_timeout = 0");
-  EXPECT_EQ(try_run(db(writer), "UPDATE accounts SET cents = 0 WHERE id = 1"), number::lock_wait_timeout);
+  EXPECT_EQ(try_run(db(writer), "UPDATE accounts SET cents = 0 WHERE id = 1"), code::lock_wait_timeout);
   reader->commit();
   EXPECT_EQ(try_run(db(writer), "UPDATE accounts SET cents = 0 WHERE id = 1"), 0u);
 }
 
 TEST_F(MysqlXa, RowLockTimeoutIsRetryable) {
-  const auto pool = database_.serve({.lock_wait = 1s, .accept = {}});
+  const auto pool = database_.open_adapter({.lock_timeout = 1s, .ignored_findings = {}});
   const auto holder = database_.prepared_payment(new_preparation());
   const auto second = begin(pool, new_preparation());
   const auto before = std::chrono::steady_clock::now();
-  const error why = error_of([&] { run(db(*second), "UPDATE accounts SET cents = 0 WHERE id = 1"); });
+  const error cause = error_of([&] { run(db(*second), "UPDATE accounts SET cents = 0 WHERE id = 1"); });
   EXPECT_LT(std::chrono::steady_clock::now() - before, 10s);
-  EXPECT_EQ(why.code(), "VOW-5231");
-  EXPECT_TRUE(why.retryable());
+  EXPECT_EQ(cause.code(), "VOW-5231");
+  EXPECT_TRUE(cause.retryable());
   // Also if the application throws its own exception.
   EXPECT_TRUE(second->is_transient(std::runtime_error("too late")));
   second->rollback();
@@ -154,7 +154,7 @@ TEST_F(MysqlXa, RowLockTimeoutIsRetryable) {
 TEST_F(MysqlXa, TableLockWaitIsBounded) {
   const auto holder = database_.connect();
   run(db(holder), "LOCK TABLES accounts WRITE");
-  const auto pool = database_.serve({.lock_wait = 1s, .accept = {}});
+  const auto pool = database_.open_adapter({.lock_timeout = 1s, .ignored_findings = {}});
   const auto waiting = begin(pool, new_preparation());
   const auto before = std::chrono::steady_clock::now();
   EXPECT_EQ(error_of([&] { run(db(*waiting), "SELECT * FROM accounts"); }).code(), "VOW-5231");
@@ -162,60 +162,61 @@ TEST_F(MysqlXa, TableLockWaitIsBounded) {
 }
 
 TEST_F(MysqlXa, LockTimeoutIsCappedByDeadline) {
-  const auto pool = database_.serve({.lock_wait = 50s, .accept = {}});
+  const auto pool = database_.open_adapter({.lock_timeout = 50s, .ignored_findings = {}});
   const auto near_its_end = begin(pool, new_preparation(), std::chrono::steady_clock::now() + 3s);
   EXPECT_THAT(run(db(*near_its_end), "SELECT @@innodb_lock_wait_timeout")[0][0],
               ::testing::AnyOf("1", "2", "3"));
 }
 
 TEST_F(MysqlXa, DeadlockVictimCannotPrepare) {
-  const auto one = database_.paid(new_preparation(), 1);
-  const auto other = database_.paid(new_preparation(), 2);
+  const auto one = database_.begin_payment(new_preparation(), 1);
+  const auto other = database_.begin_payment(new_preparation(), 2);
   // The server picks one victim and rolls it back immediately.
   unsigned error_of_one = 0;
   std::thread crossing(
       [&] { error_of_one = try_run(db(*one), "UPDATE accounts SET cents = 0 WHERE id = 2"); });
   const unsigned error_of_other = try_run(db(*other), "UPDATE accounts SET cents = 0 WHERE id = 1");
   crossing.join();
-  ASSERT_TRUE((error_of_one == number::deadlock) != (error_of_other == number::deadlock));
-  auto& victim = error_of_one == number::deadlock ? *one : *other;
-  auto& survivor = error_of_one == number::deadlock ? *other : *one;
+  ASSERT_TRUE((error_of_one == code::deadlock) != (error_of_other == code::deadlock));
+  auto& victim = error_of_one == code::deadlock ? *one : *other;
+  auto& survivor = error_of_one == code::deadlock ? *other : *one;
   EXPECT_TRUE(victim.is_transient(std::runtime_error("deadlock")));
-  const error why = error_of([&] { (void)victim.prepare(); });
-  EXPECT_THAT(why.code(), ::testing::AnyOf("VOW-5232", "VOW-5233")) << "MySQL reports the deadlock itself";
-  EXPECT_TRUE(why.retryable());
-  EXPECT_EQ(survivor.prepare(), ballot::prepared);
+  const error cause = error_of([&] { (void)victim.prepare(); });
+  EXPECT_THAT(cause.code(), ::testing::AnyOf("VOW-5232", "VOW-5233")) << "MySQL reports the deadlock itself";
+  EXPECT_TRUE(cause.retryable());
+  EXPECT_EQ(survivor.prepare(), prepare_result::prepared);
   survivor.commit();
 }
 
 TEST_F(MysqlXa, RejectsStatementsThatEndTransaction) {
-  const auto branch = database_.paid(new_preparation());
+  const auto branch = database_.begin_payment(new_preparation());
   for (const char* statement :
        {"CREATE TABLE other (k INT)", "ALTER TABLE accounts ADD COLUMN x INT", "TRUNCATE accounts", "BEGIN",
         "COMMIT", "ROLLBACK", "LOCK TABLES accounts WRITE", "XA START 'mine'"}) {
-    const error why = error_of([&] { run(db(*branch), statement); });
-    EXPECT_EQ(why.code(), "VOW-5240") << statement;
-    EXPECT_THAT(why.what(), HasSubstr("cannot be part of a branch")) << statement;
-    EXPECT_FALSE(why.retryable());
+    const error cause = error_of([&] { run(db(*branch), statement); });
+    EXPECT_EQ(cause.code(), "VOW-5240") << statement;
+    EXPECT_THAT(cause.what(), HasSubstr("cannot be part of a branch")) << statement;
+    EXPECT_FALSE(cause.retryable());
   }
-  ASSERT_EQ(branch->prepare(), ballot::prepared);
+  ASSERT_EQ(branch->prepare(), prepare_result::prepared);
   branch->commit();
   EXPECT_EQ(database_.cents(1), "99");
 }
 
 TEST_F(MysqlXa, UnfetchedRowsFailPrepare) {
-  const auto branch = database_.paid(new_preparation());
+  const auto branch = database_.begin_payment(new_preparation());
   ASSERT_EQ(::mysql_query(db(*branch), "SELECT * FROM accounts"), 0);
   EXPECT_EQ(error_of([&] { (void)branch->prepare(); }).code(), "VOW-5241");
-  ASSERT_TRUE(eventually([&] { return database_.served().lent() == 0; }));
+  ASSERT_TRUE(eventually([&] { return database_.adapter().leased() == 0; }));
   EXPECT_EQ(database_.sql("SELECT cents FROM accounts WHERE id = 1 FOR UPDATE")[0][0], "100");
 }
 
 TEST_F(MysqlXa, RejectsMalformedNames) {
   preparation evil = new_preparation();
   evil.branch = "x'; DROP";
-  EXPECT_EQ(error_of([&] { (void)begin(database_.served(), evil); }).code(), "VOW-5245");
-  EXPECT_EQ(error_of([&] { end_by_name(database_.served(), evil, ending::rollback); }).code(), "VOW-5245");
+  EXPECT_EQ(error_of([&] { (void)begin(database_.adapter(), evil); }).code(), "VOW-5245");
+  EXPECT_EQ(error_of([&] { finish_by_name(database_.adapter(), evil, xa_decision::rollback); }).code(),
+            "VOW-5245");
 }
 
 }  // namespace

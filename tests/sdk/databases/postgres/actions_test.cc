@@ -11,21 +11,21 @@ class PostgresLedger final : public sdk::Ledger {
     pqxx::connection first(dsn_);
     run(first, "create table account (balance int); insert into account values (0)");
   }
-  std::shared_ptr<record::book> open(std::chrono::milliseconds retention) override {
-    options how;
-    how.retention = retention;
+  std::shared_ptr<record::store> open(std::chrono::milliseconds retention) override {
+    options opts;
+    opts.retention = retention;
     const auto served = std::make_shared<postgres::server>(
-        connections([this] { return std::make_unique<pqxx::connection>(dsn_); }), how);
+        adapt([this] { return std::make_unique<pqxx::connection>(dsn_); }), opts);
     return {served, served->records()};
   }
   void add(void* handle, int amount) override {
     static_cast<pqxx::dbtransaction*>(handle)->exec("update account set balance = balance + " +
                                                     std::to_string(amount));
   }
-  int balance() override { return ask("select balance from account")[0][0].as<int>(); }
-  std::string state_of(const preparation& which) override {
-    const auto found = ask("select state from vow_branch where xid = '" + which.xid + "' and branch = '" +
-                           which.branch + "'");
+  int balance() override { return query("select balance from account")[0][0].as<int>(); }
+  std::string row_state(const preparation& id) override {
+    const auto found =
+        query("select state from vow_branch where xid = '" + id.xid + "' and branch = '" + id.branch + "'");
     return found.empty() ? std::string() : found[0][0].as<std::string>();
   }
 
@@ -37,10 +37,10 @@ class PostgresLedger final : public sdk::Ledger {
   }
 
  private:
-  static pqxx::result run(pqxx::connection& on, const std::string& sql) {
-    return pqxx::nontransaction(on).exec(sql);
+  static pqxx::result run(pqxx::connection& conn, const std::string& sql) {
+    return pqxx::nontransaction(conn).exec(sql);
   }
-  pqxx::result ask(const std::string& sql) const {
+  pqxx::result query(const std::string& sql) const {
     pqxx::connection other(dsn_);
     return run(other, sql);
   }

@@ -10,98 +10,98 @@ namespace {
 using ::testing::HasSubstr;
 class CheckOnPostgres : public OnPostgres {
  protected:
-  ~CheckOnPostgres() override { server_.restart(usual()); }
-  static testing::PostgresSettings sound() { return {.prepared_max = 100}; }
-  [[nodiscard]] std::string found(const options& allowed = {}) const {
+  ~CheckOnPostgres() override { server_.restart(default_settings()); }
+  static testing::PostgresSettings valid() { return {.max_prepared = 100}; }
+  [[nodiscard]] std::string found(const options& opts = {}) const {
     std::string text;
-    for (const finding& each : check(connecting(), allowed)) {
-      text += (text.empty() ? "" : " ") + each.code;
-      text += each.how == severity::blocks ? "!" : each.how == severity::warns ? "?" : "";
-      EXPECT_FALSE(each.remedy.empty());
+    for (const finding& item : check(connecting(), opts)) {
+      text += (text.empty() ? "" : " ") + item.code;
+      text += item.level == severity::error ? "!" : item.level == severity::warning ? "?" : "";
+      EXPECT_FALSE(item.remedy.empty());
     }
     return text;
   }
 };
 
 TEST_F(CheckOnPostgres, FindsNothingOnValidServer) {
-  server_.restart(sound());
+  server_.restart(valid());
   EXPECT_EQ(found(), "");
-  EXPECT_NO_THROW(refuse_if_unfit(check(connecting())));
+  EXPECT_NO_THROW(throw_if_unusable(check(connecting())));
 }
 
 TEST_F(CheckOnPostgres, RejectsDisabledPreparedTransactions) {
-  auto settings = sound();
-  settings.prepared_max = 0;
+  auto settings = valid();
+  settings.max_prepared = 0;
   server_.restart(settings);
   EXPECT_EQ(found(), "VOW-5114!");
   try {
-    refuse_if_unfit(check(connecting()));
+    throw_if_unusable(check(connecting()));
     ADD_FAILURE();
-  } catch (const error& why) {
-    EXPECT_EQ(why.code(), "VOW-5110");
-    EXPECT_THAT(why.hint(), HasSubstr("max_prepared_transactions = 100"));
-    EXPECT_FALSE(why.retryable());
+  } catch (const error& cause) {
+    EXPECT_EQ(cause.code(), "VOW-5110");
+    EXPECT_THAT(cause.remedy(), HasSubstr("max_prepared_transactions = 100"));
+    EXPECT_FALSE(cause.retryable());
   }
 }
 
 TEST_F(CheckOnPostgres, WarnsOfLowPreparedLimit) {
-  auto settings = sound();
-  settings.prepared_max = 99;
+  auto settings = valid();
+  settings.max_prepared = 99;
   server_.restart(settings);
   EXPECT_EQ(found(), "VOW-5114?");
 }
 
 TEST_F(CheckOnPostgres, RejectsNonDurableServerUnlessAllowed) {
-  auto settings = sound();
+  auto settings = valid();
   settings.fsync = settings.full_page_writes = false;
   server_.restart(settings);
   EXPECT_EQ(found(), "VOW-5116! VOW-5117!");
-  EXPECT_EQ(found({.allow_forgetful_server = true}), "VOW-5116? VOW-5117?");
+  EXPECT_EQ(found({.allow_non_durable = true}), "VOW-5116? VOW-5117?");
 }
 
 TEST_F(CheckOnPostgres, ReportsOtherSettings) {
-  auto settings = sound();
-  settings.others = {{"synchronous_commit", "off"}, {"default_transaction_read_only", "on"}};
+  auto settings = valid();
+  settings.extra_settings = {{"synchronous_commit", "off"}, {"default_transaction_read_only", "on"}};
   server_.restart(settings);
   EXPECT_EQ(found(), "VOW-5118 VOW-5120!");
 }
 
 TEST_F(CheckOnPostgres, RejectsRoleThatCannotListPrepared) {
-  server_.restart(sound());
-  ask("drop role if exists blind; create role blind login");
-  ask("revoke select on pg_catalog.pg_prepared_xacts from public");
+  server_.restart(valid());
+  query("drop role if exists blind; create role blind login");
+  query("revoke select on pg_catalog.pg_prepared_xacts from public");
   const auto blind = connecting_to(dsn_ + " options='-c role=blind'")();
   const auto all = check(*blind);
-  ask("grant select on pg_catalog.pg_prepared_xacts to public");
+  query("grant select on pg_catalog.pg_prepared_xacts to public");
   ASSERT_EQ(all.size(), 1u);
   EXPECT_EQ(all[0].code, "VOW-5115");
-  EXPECT_EQ(all[0].how, severity::blocks);
+  EXPECT_EQ(all[0].level, severity::error);
 }
 
 TEST_F(CheckOnPostgres, DetectsTransactionPooler) {
-  server_.restart(sound());
+  server_.restart(valid());
   // Passing one connection twice mimics a pooler that serves both from one backend.
   const auto shared = connecting()();
   const auto all = check(*shared, {}, shared.get());
   ASSERT_EQ(all.size(), 1u);
   EXPECT_EQ(all[0].code, "VOW-5121");
-  EXPECT_EQ(all[0].how, severity::blocks);
-  EXPECT_EQ(check(*shared, {.allow_transaction_pooler = true}, shared.get())[0].how, severity::warns);
+  EXPECT_EQ(all[0].level, severity::error);
+  EXPECT_EQ(check(*shared, {.allow_transaction_pooler = true}, shared.get())[0].level, severity::warning);
 }
 
 class ExamineOnPostgres : public OnPostgres {
  protected:
   [[nodiscard]] static std::vector<std::string> found_by(const std::string& dsn) {
     std::vector<std::string> all;
-    for (const finding& each : examine(connecting_to(dsn), {.allow_forgetful_server = true})) {
-      if (each.code == "VOW-5112" || each.code == "VOW-5122")
-        all.push_back(each.code + (each.how == severity::blocks  ? "!"
-                                   : each.how == severity::warns ? "?"
-                                                                 : ""));
+    for (const finding& item : diagnose(connecting_to(dsn), {.allow_non_durable = true})) {
+      if (item.code == "VOW-5112" || item.code == "VOW-5122")
+        all.push_back(item.code + (item.level == severity::error     ? "!"
+                                   : item.level == severity::warning ? "?"
+                                                                     : ""));
     }
     return all;
   }
-  [[nodiscard]] std::string as(const std::string& role) const {
+  [[nodiscard]] std::string dsn_for(const std::string& role) const {
     return dsn_ + " options='-c role=" + role + "'";
   }
 };
@@ -111,34 +111,34 @@ using ::testing::IsEmpty;
 
 TEST_F(ExamineOnPostgres, ReportsMissingTable) {
   EXPECT_THAT(found_by(dsn_), ElementsAre("VOW-5122"));
-  on().records()->make();
+  adapter().records()->create_table();
   EXPECT_THAT(found_by(dsn_), IsEmpty());
 }
 
 TEST_F(ExamineOnPostgres, ChecksTablePrivileges) {
-  ask("drop role if exists clerk; create role clerk login");
-  EXPECT_THAT(found_by(as("clerk")), ElementsAre("VOW-5122?")) << "no CREATE privilege";
-  on().records()->make();
-  ask("grant select, insert, update on vow_branch to clerk");
-  EXPECT_THAT(found_by(as("clerk")), ElementsAre("VOW-5122!")) << "no DELETE privilege";
-  ask("grant select, insert, update, delete on vow_branch to clerk");
-  EXPECT_THAT(found_by(as("clerk")), IsEmpty());
+  query("drop role if exists clerk; create role clerk login");
+  EXPECT_THAT(found_by(dsn_for("clerk")), ElementsAre("VOW-5122?")) << "no CREATE privilege";
+  adapter().records()->create_table();
+  query("grant select, insert, update on vow_branch to clerk");
+  EXPECT_THAT(found_by(dsn_for("clerk")), ElementsAre("VOW-5122!")) << "no DELETE privilege";
+  query("grant select, insert, update, delete on vow_branch to clerk");
+  EXPECT_THAT(found_by(dsn_for("clerk")), IsEmpty());
 }
 
 TEST_F(ExamineOnPostgres, RejectsForeignTable) {
-  ask("create table vow_branch (id int)");
+  query("create table vow_branch (id int)");
   EXPECT_THAT(found_by(dsn_), ElementsAre("VOW-5122!"));
 }
 
 TEST_F(ExamineOnPostgres, FindsBranchesOfOtherRoles) {
-  ask("drop role if exists other; create role other login");
-  on().records()->make();
-  ask("grant select, insert, update, delete on vow_branch to other");
+  query("drop role if exists other; create role other login");
+  adapter().records()->create_table();
+  query("grant select, insert, update, delete on vow_branch to other");
   const auto branch = prepare(preparation_of("a"), 1, 2);
-  EXPECT_THAT(found_by(as("other")), ElementsAre("VOW-5112?"));
+  EXPECT_THAT(found_by(dsn_for("other")), ElementsAre("VOW-5112?"));
   EXPECT_THAT(found_by(dsn_), IsEmpty());
   branch->rollback();
-  EXPECT_THAT(found_by(as("other")), IsEmpty());
+  EXPECT_THAT(found_by(dsn_for("other")), IsEmpty());
 }
 
 }  // namespace

@@ -8,47 +8,47 @@ namespace {
 using NamesOnPostgres = OnPostgres;
 
 TEST_F(NamesOnPostgres, CommitAndRollbackAreIdempotent) {
-  const preparation kept = name_of(prepare(some_preparation, 1, 10));
-  const preparation undone = name_of(prepare(preparation_of("b"), 2, 20));
+  const preparation committed = name_of(prepare(some_preparation, 1, 10));
+  const preparation aborted = name_of(prepare(preparation_of("b"), 2, 20));
   for (int i = 0; i < 2; ++i) {
-    another()->commit_prepared(kept);
-    another()->rollback_prepared(undone);
+    open_adapter()->commit_prepared(committed);
+    open_adapter()->rollback_prepared(aborted);
     EXPECT_EQ(balances(), "1=10");
   }
-  EXPECT_NO_THROW(on().rollback_prepared(preparation_of("never_was")));
+  EXPECT_NO_THROW(adapter().rollback_prepared(preparation_of("never_was")));
 }
 
 TEST_F(NamesOnPostgres, CommitSucceedsAfterCommitByOtherProcess) {
   const auto branch = prepare(some_preparation, 1, 10);
-  another()->commit_prepared(name_of(branch));
+  open_adapter()->commit_prepared(name_of(branch));
   EXPECT_NO_THROW(branch->commit());
   EXPECT_EQ(balances(), "1=10");
 }
 
 TEST_F(NamesOnPostgres, DetectsManualRollback) {
   const auto branch = prepare(some_preparation, 1, 10);
-  ask("rollback prepared '" + name_of(branch).name() + "'");
+  query("rollback prepared '" + name_of(branch).name() + "'");
   EXPECT_EQ(code_of([&] { branch->commit(); }), "VOW-5222");
-  server_.restart(usual());
-  EXPECT_EQ(code_of([&] { another()->commit_prepared(name_of(branch)); }), "VOW-5222");
+  server_.restart(default_settings());
+  EXPECT_EQ(code_of([&] { open_adapter()->commit_prepared(name_of(branch)); }), "VOW-5222");
   EXPECT_NO_THROW(branch->rollback());
 }
 
 TEST_F(NamesOnPostgres, DetectsManualCommit) {
   const auto branch = prepare(some_preparation, 1, 10);
-  ask("commit prepared '" + name_of(branch).name() + "'");
+  query("commit prepared '" + name_of(branch).name() + "'");
   EXPECT_EQ(code_of([&] { branch->rollback(); }), "VOW-5222");
-  EXPECT_EQ(code_of([&] { another()->rollback_prepared(name_of(branch)); }), "VOW-5222");
+  EXPECT_EQ(code_of([&] { open_adapter()->rollback_prepared(name_of(branch)); }), "VOW-5222");
 }
 
 TEST_F(NamesOnPostgres, MissingOnOtherServerIsUnknown) {
-  const testing::PostgresServer restored(usual());
+  const testing::PostgresServer restored(default_settings());
   std::string now = dsn_;
   // Changing `now` redirects new connections, like a failover.
-  server moved(connections([&] { return std::make_unique<pqxx::connection>(now); }), {});
+  server moved(adapt([&] { return std::make_unique<pqxx::connection>(now); }), {});
   const auto branch = begin_on(moved, some_preparation);
   work_of(*branch).exec("insert into account values (1, 10)");
-  ASSERT_EQ(branch->prepare(), ballot::prepared);
+  ASSERT_EQ(branch->prepare(), prepare_result::prepared);
   moved.drop_idle();
   now = restored.dsn();
   EXPECT_EQ(code_of([&] { branch->commit(); }), "VOW-5223");
@@ -60,28 +60,28 @@ TEST_F(NamesOnPostgres, MissingOnOtherServerIsUnknown) {
 
 // The standby has the same system identifier and databases; only its timeline differs.
 TEST_F(NamesOnPostgres, BranchLostInFailoverIsUnknown) {
-  const testing::PostgresServer primary(usual());
+  const testing::PostgresServer primary(default_settings());
   std::string now = primary.dsn();
-  server moved(connections([&] { return std::make_unique<pqxx::connection>(now); }), {});
+  server moved(adapt([&] { return std::make_unique<pqxx::connection>(now); }), {});
   const auto prepared_as = [&](const std::string& branch) {
-    auto made = begin_on(moved, preparation_of(branch));
-    work_of(*made).exec("create table " + branch + " (a int)");
-    EXPECT_EQ(made->prepare(), ballot::prepared);
-    return made;
+    auto created = begin_on(moved, preparation_of(branch));
+    work_of(*created).exec("create table " + branch + " (a int)");
+    EXPECT_EQ(created->prepare(), prepare_result::prepared);
+    return created;
   };
   const auto arrived = prepared_as("arrived");
   auto standby = testing::PostgresServer::standby_of(primary);
   const auto lost = prepared_as("lost");
-  const auto undone = prepared_as("undone");
+  const auto aborted = prepared_as("undone");
   moved.drop_idle();
   now = standby.dsn();
-  EXPECT_EQ(code_of([&] { return moved.take(); }), "VOW-5211") << "sessions on a standby must be rejected";
+  EXPECT_EQ(code_of([&] { return moved.acquire(); }), "VOW-5211") << "sessions on a standby must be rejected";
   standby.promote();
   EXPECT_EQ(code_of([&] { lost->commit(); }), "VOW-5223");
   server begun_later(connecting_to(now), {});
   EXPECT_EQ(code_of([&] { begun_later.commit_prepared(name_of(lost)); }), "VOW-5223");
   EXPECT_NO_THROW(arrived->commit());
-  EXPECT_NO_THROW(undone->rollback()) << "a lost branch counts as rolled back";
+  EXPECT_NO_THROW(aborted->rollback()) << "a lost branch counts as rolled back";
 }
 
 TEST_F(NamesOnPostgres, ReportsWrongDatabase) {
@@ -94,7 +94,7 @@ TEST_F(NamesOnPostgres, ReportsWrongDatabase) {
 
 TEST_F(NamesOnPostgres, ReportsWrongRole) {
   const auto branch = prepare(some_preparation, 1, 10);
-  ask("drop role if exists stranger; create role stranger login");
+  query("drop role if exists stranger; create role stranger login");
   server stranger(connecting_to(dsn_ + " options='-c role=stranger'"), {});
   EXPECT_EQ(code_of([&] { stranger.commit_prepared(name_of(branch)); }), "VOW-5112");
   branch->commit();
@@ -102,37 +102,38 @@ TEST_F(NamesOnPostgres, ReportsWrongRole) {
 
 TEST_F(NamesOnPostgres, ListsOnlyValidNamesWithAge) {
   const auto ours = prepare(some_preparation, 1, 10);
-  auto other_cell = preparation_of("b", 2);
-  other_cell.xid[0] = '3';
-  const auto theirs = prepare(other_cell, 2, 20);
+  auto other_cluster = preparation_of("b", 2);
+  other_cluster.xid[0] = '3';
+  const auto theirs = prepare(other_cluster, 2, 20);
   for (const char* name : {"order-7", "vow.", "vow.short.b.00000001", "VOW.x"})
-    ask(std::string("begin; lock table account in row share mode; prepare transaction '") + name + "'");
-  const auto found = on().list_prepared();
+    query(std::string("begin; lock table account in row share mode; prepare transaction '") + name + "'");
+  const auto found = adapter().list_prepared();
   ASSERT_EQ(found.size(), 2u);  // the coordinator determines which cluster owns them
-  EXPECT_EQ(found[0].which, name_of(ours));
-  EXPECT_EQ(found[1].which, name_of(theirs));
+  EXPECT_EQ(found[0].id, name_of(ours));
+  EXPECT_EQ(found[1].id, name_of(theirs));
   EXPECT_GE(found[0].age, found[1].age);
   EXPECT_LT(found[0].age, std::chrono::minutes(1));
-  ASSERT_TRUE(comes_true([&] { return on().list_prepared()[1].age > milliseconds(20); }));
+  ASSERT_TRUE(eventually_true([&] { return adapter().list_prepared()[1].age > milliseconds(20); }));
   ours->commit();
   EXPECT_EQ(prepared(), "5");
 }
 
 TEST_F(NamesOnPostgres, RecoveryLockIsExclusive) {
-  const auto other = another();
+  const auto other = open_adapter();
   int runs = 0;
-  EXPECT_TRUE(on().alone([&] {
+  EXPECT_TRUE(adapter().try_run_exclusive([&] {
     ++runs;
-    EXPECT_FALSE(other->alone([&] { ++runs; }));
+    EXPECT_FALSE(other->try_run_exclusive([&] { ++runs; }));
   }));
   EXPECT_EQ(runs, 1);
-  EXPECT_TRUE(comes_true([&] { return other->alone([&] { ++runs; }); }));
+  EXPECT_TRUE(eventually_true([&] { return other->try_run_exclusive([&] { ++runs; }); }));
   EXPECT_EQ(runs, 2);
 }
 
 TEST_F(NamesOnPostgres, RecoveryLockIsReleasedOnException) {
-  EXPECT_THROW((void)on().alone([] { throw std::runtime_error("task"); }), std::runtime_error);
-  EXPECT_TRUE(on().alone([] {})) << "the lock must be released immediately";
+  EXPECT_THROW((void)adapter().try_run_exclusive([] { throw std::runtime_error("task"); }),
+               std::runtime_error);
+  EXPECT_TRUE(adapter().try_run_exclusive([] {})) << "the lock must be released immediately";
 }
 
 }  // namespace

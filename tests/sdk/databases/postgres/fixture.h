@@ -24,7 +24,8 @@ using std::chrono::milliseconds;
 
 inline const preparation some_preparation = {"00000008000000c1m3nqpl1o0000000u0001g002", "orders_1", 77};
 
-inline bool comes_true(const std::function<bool()>& condition, milliseconds within = milliseconds(20'000)) {
+inline bool eventually_true(const std::function<bool()>& condition,
+                            milliseconds within = milliseconds(20'000)) {
   const auto until = std::chrono::steady_clock::now() + within;
   while (!condition()) {
     if (std::chrono::steady_clock::now() >= until) return false;
@@ -38,8 +39,8 @@ template <class Work>
 std::string code_of(Work work) {
   try {
     (void)work();
-  } catch (const error& why) {
-    return why.code();
+  } catch (const error& cause) {
+    return cause.code();
   }
   return {};
 }
@@ -49,60 +50,60 @@ class OnPostgres : public ::testing::Test {
   static void SetUpTestSuite() { running(); }
 
   // Killing a process does not lose the page cache, so disabling fsync only makes the tests faster.
-  static testing::PostgresSettings usual() { return {.fsync = false}; }
+  static testing::PostgresSettings default_settings() { return {.fsync = false}; }
   static testing::PostgresServer& running() {
-    static testing::PostgresServer server(usual());
+    static testing::PostgresServer server(default_settings());
     if (!server.is_running()) server.start();
     return server;
   }
 
-  OnPostgres() { ask("create table account (id int primary key, balance int)"); }
+  OnPostgres() { query("create table account (id int primary key, balance int)"); }
   ~OnPostgres() override {
     // Leftover prepared transactions would prevent a restart with a lower max_prepared_transactions.
-    served_.reset();
-    if (!server_.is_running()) server_.start(usual());
+    adapter_.reset();
+    if (!server_.is_running()) server_.start(default_settings());
     pqxx::connection cleaner(dsn_);
     for (const auto& row :
          run(cleaner, "select gid from pg_prepared_xacts where database = current_database()"))
       run(cleaner, "rollback prepared " + cleaner.quote(row[0].as<std::string>()));
   }
 
-  static pqxx::result run(pqxx::connection& on, const std::string& sql) {
-    return pqxx::nontransaction(on).exec(sql);
+  static pqxx::result run(pqxx::connection& conn, const std::string& sql) {
+    return pqxx::nontransaction(conn).exec(sql);
   }
   // Runs a query on a new connection and returns the first value.
-  std::string ask(const std::string& sql) const {
+  std::string query(const std::string& sql) const {
     pqxx::connection other(dsn_);
     const pqxx::result result = run(other, sql);
     return result.empty() || result[0][0].is_null() ? "" : result[0][0].as<std::string>();
   }
   [[nodiscard]] std::string balances() const {
-    return ask("select string_agg(id || '=' || balance, ' ' order by id) from account");
+    return query("select string_agg(id || '=' || balance, ' ' order by id) from account");
   }
   [[nodiscard]] std::string prepared() const {
-    return ask("select count(*) from pg_prepared_xacts where database = current_database()");
+    return query("select count(*) from pg_prepared_xacts where database = current_database()");
   }
 
   [[nodiscard]] sql::connect_function connecting() const { return connecting_to(dsn_); }
   static sql::connect_function connecting_to(const std::string& dsn) {
-    return connections([dsn] { return std::make_unique<pqxx::connection>(dsn); });
+    return adapt([dsn] { return std::make_unique<pqxx::connection>(dsn); });
   }
   // Opens a separate adapter, as another process would.
-  [[nodiscard]] std::unique_ptr<server> another(options how = {}) const {
-    return std::make_unique<server>(connecting(), std::move(how));
+  [[nodiscard]] std::unique_ptr<server> open_adapter(options opts = {}) const {
+    return std::make_unique<server>(connecting(), std::move(opts));
   }
-  server& on(options how = {}) {
-    if (served_ == nullptr) served_ = another(std::move(how));
-    return *served_;
+  server& adapter(options opts = {}) {
+    if (adapter_ == nullptr) adapter_ = open_adapter(std::move(opts));
+    return *adapter_;
   }
   static preparation preparation_of(const std::string& branch, std::uint64_t nonce = 1) {
     return {"00000008000000c1m3nqpl1o0000000u0001g002", branch, nonce};
   }
-  static std::unique_ptr<branch> begin_on(server& in, const preparation& as,
+  static std::unique_ptr<branch> begin_on(server& owner, const preparation& xa_id,
                                           milliseconds time_left = milliseconds(20'000)) {
-    return in.begin({.as = as, .deadline = std::chrono::steady_clock::now() + time_left});
+    return owner.begin({.id = xa_id, .deadline = std::chrono::steady_clock::now() + time_left});
   }
-  static std::string xid_of_now() {
+  static std::string current_xid() {
     static std::uint32_t sequence = 0;
     const auto now = std::chrono::system_clock::now().time_since_epoch();
     txn::Xid xid;
@@ -113,49 +114,51 @@ class OnPostgres : public ::testing::Test {
     xid.sequence = ++sequence;
     return txn::to_string(xid);
   }
-  std::unique_ptr<branch> begin(const preparation& as, milliseconds time_left = milliseconds(20'000)) {
-    return begin_on(on(), as, time_left);
+  std::unique_ptr<branch> begin(const preparation& xa_id, milliseconds time_left = milliseconds(20'000)) {
+    return begin_on(adapter(), xa_id, time_left);
   }
-  static pqxx::dbtransaction& work_of(branch& of) { return *static_cast<pqxx::dbtransaction*>(of.handle()); }
+  static pqxx::dbtransaction& work_of(branch& source) {
+    return *static_cast<pqxx::dbtransaction*>(source.handle());
+  }
   // Returns a prepared branch that has inserted an account.
-  std::unique_ptr<branch> prepare(const preparation& as, int id, int balance) {
-    auto branch = begin(as);
+  std::unique_ptr<branch> prepare(const preparation& xa_id, int id, int balance) {
+    auto branch = begin(xa_id);
     work_of(*branch).exec("insert into account values (" + std::to_string(id) + ", " +
                           std::to_string(balance) + ")");
-    EXPECT_EQ(branch->prepare(), ballot::prepared);
+    EXPECT_EQ(branch->prepare(), prepare_result::prepared);
     return branch;
   }
-  static preparation name_of(const std::unique_ptr<branch>& prepared) { return prepared->prepared_as({}); }
+  static preparation name_of(const std::unique_ptr<branch>& prepared) { return prepared->prepared_id({}); }
   [[nodiscard]] bool waits(const std::string& event) const {
-    return ask("select count(*) from pg_stat_activity where wait_event = '" + event +
-               "' and datname = current_database()") != "0";
+    return query("select count(*) from pg_stat_activity where wait_event = '" + event +
+                 "' and datname = current_database()") != "0";
   }
 
   void set_standby(const std::string& name) const {
-    ask("alter system set synchronous_standby_names = '" + name + "'");
-    ask("select pg_reload_conf()");
-    ASSERT_TRUE(comes_true([&] { return ask("show synchronous_standby_names") == name; }));
+    query("alter system set synchronous_standby_names = '" + name + "'");
+    query("select pg_reload_conf()");
+    ASSERT_TRUE(eventually_true([&] { return query("show synchronous_standby_names") == name; }));
   }
   // Configures a synchronous standby that does not exist, so that commits block after the local flush. The
   // setting is applied asynchronously, so this waits until a commit blocks.
-  void wait_for_nobody() const {
+  void block_commits() const {
     set_standby("absent");
-    ASSERT_TRUE(comes_true([&] {
+    ASSERT_TRUE(eventually_true([&] {
       auto commit =
-          std::async(std::launch::async, [&] { return ask("comment on table account is 'a write'"); });
+          std::async(std::launch::async, [&] { return query("comment on table account is 'a write'"); });
       const auto is_over = [&] {
         return commit.wait_for(std::chrono::seconds(0)) == std::future_status::ready;
       };
-      const bool is_heeded = comes_true([&] { return waits("SyncRep") || is_over(); }) && !is_over();
-      ask("select pg_cancel_backend(pid) from pg_stat_activity where wait_event = 'SyncRep'");
+      const bool is_blocked = eventually_true([&] { return waits("SyncRep") || is_over(); }) && !is_over();
+      query("select pg_cancel_backend(pid) from pg_stat_activity where wait_event = 'SyncRep'");
       commit.wait();
-      return is_heeded;
+      return is_blocked;
     }));
   }
 
   testing::PostgresServer& server_ = running();
   const std::string dsn_ = server_.dsn(server_.new_database());
-  std::unique_ptr<server> served_;
+  std::unique_ptr<server> adapter_;
 };
 
 }  // namespace vow::postgres

@@ -10,52 +10,52 @@ namespace {
 using PoolOnPostgres = OnPostgres;
 
 TEST_F(PoolOnPostgres, IsBoundedWithTimeout) {
-  server two(connecting(), {.connections_max = 2, .connection_timeout = milliseconds(50)});
-  const auto first = two.take();
+  server two(connecting(), {.max_connections = 2, .connection_timeout = milliseconds(50)});
+  const auto first = two.acquire();
   {
-    const auto second = two.take();
-    EXPECT_EQ(code_of([&] { (void)two.take(); }), "VOW-5210");
+    const auto second = two.acquire();
+    EXPECT_EQ(code_of([&] { (void)two.acquire(); }), "VOW-5210");
   }
-  EXPECT_NO_THROW((void)two.take());
+  EXPECT_NO_THROW((void)two.acquire());
 }
 
 TEST_F(PoolOnPostgres, WaiterGetsReleasedSession) {
-  server one(connecting(), {.connections_max = 1, .connection_timeout = milliseconds(20'000)});
-  auto first = one.take();
-  const int backend = first->process().number;
-  auto second = std::async(std::launch::async, [&] { return one.take()->process().number; });
-  first.give_back();
+  server one(connecting(), {.max_connections = 1, .connection_timeout = milliseconds(20'000)});
+  auto first = one.acquire();
+  const int backend = first->process().pid;
+  auto second = std::async(std::launch::async, [&] { return one.acquire()->process().pid; });
+  first.release();
   EXPECT_EQ(second.get(), backend);
 }
 
 TEST_F(PoolOnPostgres, FailedConnectFreesSlot) {
   bool is_down = true;
-  server one(connections([&] {
+  server one(adapt([&] {
                if (is_down) throw pqxx::broken_connection("down");
                return std::make_unique<pqxx::connection>(dsn_);
              }),
-             {.connections_max = 1, .connection_timeout = milliseconds(50)});
-  EXPECT_EQ(code_of([&] { (void)one.take(); }), "VOW-5211");
+             {.max_connections = 1, .connection_timeout = milliseconds(50)});
+  EXPECT_EQ(code_of([&] { (void)one.acquire(); }), "VOW-5211");
   is_down = false;
-  EXPECT_NO_THROW((void)one.take());
+  EXPECT_NO_THROW((void)one.acquire());
 }
 
 TEST_F(PoolOnPostgres, ClosesUnreleasedSession) {
-  const int backend = on().take()->process().number;
-  EXPECT_EQ(on().idle(), 0u);
-  EXPECT_TRUE(comes_true([&] {
-    return ask("select count(*) from pg_stat_activity where pid = " + std::to_string(backend)) == "0";
+  const int backend = adapter().acquire()->process().pid;
+  EXPECT_EQ(adapter().idle(), 0u);
+  EXPECT_TRUE(eventually_true([&] {
+    return query("select count(*) from pg_stat_activity where pid = " + std::to_string(backend)) == "0";
   }));
 }
 
 TEST_F(PoolOnPostgres, NothingLeaksFromOneBranchToTheNext) {
-  served_ =
-      std::make_unique<server>(connections([this] {
-                                 auto made = std::make_unique<pqxx::connection>(dsn_);
-                                 run(*made, "set search_path = public, pg_temp; set time zone 'Asia/Tokyo'");
-                                 return made;
-                               }),
-                               options{.connections_max = 1});
+  adapter_ = std::make_unique<server>(adapt([this] {
+                                        auto created = std::make_unique<pqxx::connection>(dsn_);
+                                        run(*created,
+                                            "set search_path = public, pg_temp; set time zone 'Asia/Tokyo'");
+                                        return created;
+                                      }),
+                                      options{.max_connections = 1});
   for (const bool is_prepared : {true, false}) {
     SCOPED_TRACE(is_prepared);
     auto branch = begin(preparation_of("b"));
@@ -65,7 +65,7 @@ TEST_F(PoolOnPostgres, NothingLeaksFromOneBranchToTheNext) {
         "select pg_advisory_lock(3)");
     if (is_prepared) {
       work_of(*branch).exec("reset role; insert into public.account values (1, 10); set role pg_monitor");
-      ASSERT_EQ(branch->prepare(), ballot::prepared);
+      ASSERT_EQ(branch->prepare(), prepare_result::prepared);
       branch->commit();
     } else {
       work_of(*branch).exec("create temporary table t (a int)");
@@ -88,15 +88,15 @@ TEST_F(PoolOnPostgres, NothingLeaksFromOneBranchToTheNext) {
     EXPECT_TRUE(row[7].as<bool>());
     EXPECT_EQ(row[8].as<std::string>(), "2s");
     EXPECT_EQ(row[9].as<std::string>(), "Asia/Tokyo") << "the connect function's settings were lost";
-    EXPECT_EQ(ask("select pg_try_advisory_lock(3)"), "t");
+    EXPECT_EQ(query("select pg_try_advisory_lock(3)"), "t");
     next->rollback();
   }
 }
 
 // Covers temporary tables, listeners and cursors of work that is committed without being prepared.
 TEST_F(PoolOnPostgres, NothingLeaksFromACommitToTheNextBranch) {
-  on({.connections_max = 1}).records()->make();
-  const std::string litter =
+  adapter({.max_connections = 1}).records()->create_table();
+  const std::string leftovers =
       "create temporary table t (a int); listen n; declare c cursor with hold for select 1; select "
       "pg_advisory_lock(3)";
   const auto expect_clean = [&] {
@@ -107,45 +107,46 @@ TEST_F(PoolOnPostgres, NothingLeaksFromACommitToTheNextBranch) {
     EXPECT_EQ(row[0].as<int>(), 0);
     EXPECT_EQ(row[1].as<int>(), 0);
     EXPECT_TRUE(row[2].as<bool>());
-    EXPECT_EQ(ask("select pg_try_advisory_lock(3)"), "t");
+    EXPECT_EQ(query("select pg_try_advisory_lock(3)"), "t");
     next->rollback();
   };
-  auto alone = preparation_of("b");
-  alone.xid = xid_of_now();
-  const auto branch = begin(alone);
-  work_of(*branch).exec(litter + "; insert into account values (1, 10)");
-  branch->commit_alone(alone);
+  auto one_phase = preparation_of("b");
+  one_phase.xid = current_xid();
+  const auto branch = begin(one_phase);
+  work_of(*branch).exec(leftovers + "; insert into account values (1, 10)");
+  branch->commit_one_phase(one_phase);
   expect_clean();
-  on().records()->transact(
-      alone, [&](void* handle, record::rows&) { static_cast<pqxx::dbtransaction*>(handle)->exec(litter); });
+  adapter().records()->transact(one_phase, [&](void* handle, record::rows&) {
+    static_cast<pqxx::dbtransaction*>(handle)->exec(leftovers);
+  });
   expect_clean();
   EXPECT_EQ(balances(), "1=10");
 }
 
 // Otherwise branches blocked on the rows of prepared branches could starve phase two.
 TEST_F(PoolOnPostgres, ReservesSlotsForPhaseTwo) {
-  on({.connections_max = 4, .connection_timeout = milliseconds(50)});
-  const auto vowed = prepare(preparation_of("a"), 1, 10);
-  std::vector<std::unique_ptr<branch>> at_work;
-  std::string refusal;
-  while (refusal.empty())
-    refusal = code_of([&] { at_work.push_back(begin(preparation_of("b", at_work.size() + 1))); });
-  EXPECT_EQ(refusal, "VOW-5210");
-  EXPECT_EQ(at_work.size(), 2u);
-  EXPECT_NO_THROW(on().records()->make()) << "action callbacks have reserved slots too";
-  vowed->commit();
+  adapter({.max_connections = 4, .connection_timeout = milliseconds(50)});
+  const auto prepared_branch = prepare(preparation_of("a"), 1, 10);
+  std::vector<std::unique_ptr<branch>> active;
+  std::string code;
+  while (code.empty())
+    code = code_of([&] { active.push_back(begin(preparation_of("b", active.size() + 1))); });
+  EXPECT_EQ(code, "VOW-5210");
+  EXPECT_EQ(active.size(), 2u);
+  EXPECT_NO_THROW(adapter().records()->create_table()) << "action callbacks have reserved slots too";
+  prepared_branch->commit();
   EXPECT_EQ(balances(), "1=10");
 }
 
 TEST_F(PoolOnPostgres, ReplacesSessionThatDiedWhileIdle) {
   for (int i = 0; i < 2; ++i) {
     prepare(preparation_of("b"), i, 10)->commit();
-    ASSERT_EQ(on().idle(), 1u);
+    ASSERT_EQ(adapter().idle(), 1u);
     server_.kill();
-    server_.start(usual());
+    server_.start(default_settings());
   }
   prepare(preparation_of("b"), 5, 10)->commit();
-  EXPECT_EQ(on().list_prepared().size(), 0u);
+  EXPECT_EQ(adapter().list_prepared().size(), 0u);
   EXPECT_EQ(balances(), "0=10 1=10 5=10");
 }
 
@@ -154,32 +155,32 @@ TEST_F(PoolOnPostgres, ConnectFailureIsRetryable) {
   try {
     (void)begin(preparation_of("b"));
     ADD_FAILURE();
-  } catch (const error& why) {
-    EXPECT_EQ(why.code(), "VOW-5211");
-    EXPECT_TRUE(why.retryable());
+  } catch (const error& cause) {
+    EXPECT_EQ(cause.code(), "VOW-5211");
+    EXPECT_TRUE(cause.retryable());
   }
 }
 
 TEST_F(PoolOnPostgres, PreparesUnderLoginRole) {
-  ask("drop role if exists tenant; create role tenant; grant all on account to tenant");
-  const auto as_tenant = connections([this] {
-    auto made = std::make_unique<pqxx::connection>(dsn_);
+  query("drop role if exists tenant; create role tenant; grant all on account to tenant");
+  const auto as_tenant = adapt([this] {
+    auto created = std::make_unique<pqxx::connection>(dsn_);
     // The tenant role may not set this parameter.
-    run(*made, "set log_min_duration_statement = 5; set role tenant");
-    return made;
+    run(*created, "set log_min_duration_statement = 5; set role tenant");
+    return created;
   });
-  server tenants(as_tenant, {.connections_max = 1, .session_sql = "set app.shop = '42'"});
+  server tenants(as_tenant, {.max_connections = 1, .session_sql = "set app.shop = '42'"});
   for (int i = 0; i < 2; ++i) {
-    const auto as = preparation_of("b", i + 1);
-    const auto branch = begin_on(tenants, as);
+    const auto id = preparation_of("b", i + 1);
+    const auto branch = begin_on(tenants, id);
     const auto row = work_of(*branch).exec(
         "select current_user, current_setting('app.shop'), current_setting('log_min_duration_statement')")[0];
     EXPECT_EQ(row[0].as<std::string>(), "tenant");
     EXPECT_EQ(row[1].as<std::string>(), "42");
     EXPECT_EQ(row[2].as<std::string>(), "5ms");
     work_of(*branch).exec("insert into account values (" + std::to_string(i) + ", 10)");
-    ASSERT_EQ(branch->prepare(), ballot::prepared);
-    EXPECT_EQ(ask("select owner from pg_prepared_xacts where gid = '" + name_of(branch).name() + "'"),
+    ASSERT_EQ(branch->prepare(), prepare_result::prepared);
+    EXPECT_EQ(query("select owner from pg_prepared_xacts where gid = '" + name_of(branch).name() + "'"),
               testing::PostgresServer::user);
     branch->commit();
   }
@@ -187,9 +188,9 @@ TEST_F(PoolOnPostgres, PreparesUnderLoginRole) {
 }
 
 // An application's own pool, whose sessions have synchronous_commit off.
-class PoolOfTheProgram {
+class ApplicationPool {
  public:
-  explicit PoolOfTheProgram(const std::string& dsn) : one_(dsn) {
+  explicit ApplicationPool(const std::string& dsn) : one_(dsn) {
     pqxx::nontransaction(one_).exec(
         "set time zone 'Asia/Tokyo'; set synchronous_commit = off; set role pg_monitor");
   }
@@ -206,13 +207,13 @@ class PoolOfTheProgram {
 };
 
 TEST_F(PoolOnPostgres, BorrowedConnectionsAreReturnedUnchanged) {
-  ask("grant all on account to pg_monitor");
-  PoolOfTheProgram pool(dsn_);
-  server on(connections([&] { return pool.take(); }), {.connections_max = 1, .keep_connections = false});
-  const auto expect_as_it_came = [&] {
+  query("grant all on account to pg_monitor");
+  ApplicationPool pool(dsn_);
+  server borrowing(adapt([&] { return pool.take(); }), {.max_connections = 1, .keep_connections = false});
+  const auto expect_unchanged = [&] {
     ASSERT_FALSE(pool.is_taken());
-    pqxx::nontransaction look(pool.one());
-    const auto row = look.exec(
+    pqxx::nontransaction txn(pool.one());
+    const auto row = txn.exec(
         "select current_setting('timezone'), current_setting('synchronous_commit'), current_user, "
         "current_setting('application_name')")[0];
     EXPECT_EQ(row[0].as<std::string>(), "Asia/Tokyo");
@@ -221,21 +222,21 @@ TEST_F(PoolOnPostgres, BorrowedConnectionsAreReturnedUnchanged) {
     EXPECT_EQ(row[3].as<std::string>(), "");
   };
   for (const bool commits : {true, false}) {
-    const auto branch = begin_on(on, preparation_of("b", commits ? 1 : 2));
+    const auto branch = begin_on(borrowing, preparation_of("b", commits ? 1 : 2));
     EXPECT_EQ(work_of(*branch).exec("show synchronous_commit")[0][0].as<std::string>(), "on");
     work_of(*branch).exec("set application_name = 'strayed'; reset role; insert into account values (" +
                           std::to_string(commits) + ", 10)");
     if (commits) {
-      ASSERT_EQ(branch->prepare(), ballot::prepared);
-      expect_as_it_came();
+      ASSERT_EQ(branch->prepare(), prepare_result::prepared);
+      expect_unchanged();
       branch->commit();
     } else {
       branch->rollback();
     }
-    expect_as_it_came();
+    expect_unchanged();
   }
   EXPECT_EQ(balances(), "1=10");
-  { const auto left_alone = begin_on(on, preparation_of("b", 3)); }
+  { const auto abandoned = begin_on(borrowing, preparation_of("b", 3)); }
   EXPECT_FALSE(pool.is_taken());
   EXPECT_FALSE(pool.one().is_open()) << "a session in an unknown state was returned to the pool";
 }
@@ -258,10 +259,10 @@ TEST_F(PoolOnPostgres, SupportsSubtransactionsAndLargeObjects) {
   }
   const pqxx::largeobject picture(db);
   pqxx::largeobjectaccess(db, picture).write("portrait");
-  ASSERT_EQ(branch->prepare(), ballot::prepared);
+  ASSERT_EQ(branch->prepare(), prepare_result::prepared);
   branch->commit();
   EXPECT_EQ(balances(), "1=10 3=10");
-  EXPECT_EQ(ask("select convert_from(lo_get(" + std::to_string(picture.id()) + "), 'UTF8')"), "portrait");
+  EXPECT_EQ(query("select convert_from(lo_get(" + std::to_string(picture.id()) + "), 'UTF8')"), "portrait");
   const auto hasty = begin(preparation_of("c"));
   EXPECT_THROW(work_of(*hasty).commit(), pqxx::usage_error);
 }

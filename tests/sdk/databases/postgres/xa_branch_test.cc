@@ -22,9 +22,9 @@ TEST_F(XaOnPostgres, WorkIsInvisibleUntilCommit) {
   auto branch = begin(some_preparation);
   work_of(*branch).exec_params("insert into account values ($1, $2)", 1, 10);
   EXPECT_EQ(balances(), "");
-  EXPECT_EQ(branch->prepare(), ballot::prepared);
+  EXPECT_EQ(branch->prepare(), prepare_result::prepared);
   EXPECT_EQ(balances(), "");
-  EXPECT_EQ(ask("select gid from pg_prepared_xacts where database = current_database()"),
+  EXPECT_EQ(query("select gid from pg_prepared_xacts where database = current_database()"),
             name_of(branch).name());
   branch->commit();
   EXPECT_EQ(balances(), "1=10");
@@ -41,10 +41,10 @@ TEST_F(XaOnPostgres, RollbackLeavesNothing) {
 }
 
 TEST_F(XaOnPostgres, PreparedBranchHoldsNoConnection) {
-  on({.connections_max = 1});
+  adapter({.max_connections = 1});
   const auto first = prepare(some_preparation, 1, 10);
   const auto second = prepare(preparation_of("b"), 2, 20);
-  EXPECT_EQ(on().idle(), 1u);
+  EXPECT_EQ(adapter().idle(), 1u);
   first->commit();
   second->commit();
   EXPECT_EQ(balances(), "1=10 2=20");
@@ -54,9 +54,9 @@ TEST_F(XaOnPostgres, CommitAndRollbackAreIdempotent) {
   const auto committed = prepare(some_preparation, 1, 10);
   committed->commit();
   EXPECT_NO_THROW(committed->commit());
-  const auto undone = prepare(preparation_of("b"), 2, 20);
-  undone->rollback();
-  EXPECT_NO_THROW(undone->rollback());
+  const auto aborted = prepare(preparation_of("b"), 2, 20);
+  aborted->rollback();
+  EXPECT_NO_THROW(aborted->rollback());
   EXPECT_EQ(balances(), "1=10");
 }
 
@@ -67,21 +67,21 @@ TEST_F(XaOnPostgres, DestructorKeepsOnlyPreparedBranch) {
     work_of(*working).exec("insert into account values (2, 20)");
   }
   EXPECT_EQ(prepared(), "1");
-  on().commit_prepared(left);
+  adapter().commit_prepared(left);
   EXPECT_EQ(balances(), "1=10");
   // The server has rolled back the unprepared branch and released its locks.
-  EXPECT_TRUE(comes_true(
-      [&] { return ask("select count(*) from pg_locks where locktype = 'transactionid'") == "0"; }));
+  EXPECT_TRUE(eventually_true(
+      [&] { return query("select count(*) from pg_locks where locktype = 'transactionid'") == "0"; }));
 }
 
 TEST_F(XaOnPostgres, PreparedBranchSurvivesServerCrash) {
-  const auto kept = prepare(some_preparation, 1, 10);
-  const auto undone = prepare(preparation_of("b"), 2, 20);
+  const auto committed = prepare(some_preparation, 1, 10);
+  const auto aborted = prepare(preparation_of("b"), 2, 20);
   server_.kill();
   server_.start();
   EXPECT_EQ(prepared(), "2");
-  kept->commit();
-  undone->rollback();
+  committed->commit();
+  aborted->rollback();
   EXPECT_EQ(balances(), "1=10");
 }
 
@@ -90,10 +90,10 @@ TEST_F(XaOnPostgres, PreparedBranchSurvivesProcessCrash) {
   ASSERT_EQ(::pipe(ready), 0);
   const ::pid_t child = ::fork();
   if (child == 0) {
-    const auto mine = another();
+    const auto mine = open_adapter();
     const auto branch = begin_on(*mine, some_preparation);
     work_of(*branch).exec("insert into account values (1, 10)");
-    const char done = branch->prepare() == ballot::prepared ? 'y' : 'n';
+    const char done = branch->prepare() == prepare_result::prepared ? 'y' : 'n';
     (void)!::write(ready[1], &done, 1);
     for (;;) ::pause();
   }
@@ -105,21 +105,21 @@ TEST_F(XaOnPostgres, PreparedBranchSurvivesProcessCrash) {
   ::close(ready[1]);
   EXPECT_EQ(done, 'y');
   EXPECT_EQ(prepared(), "1");
-  on().commit_prepared(on().list_prepared().at(0).which);
+  adapter().commit_prepared(adapter().list_prepared().at(0).id);
   EXPECT_EQ(balances(), "1=10");
 }
 
 TEST_F(XaOnPostgres, ReadingVotesReadOnly) {
-  ask("insert into account values (1, 10)");
+  query("insert into account values (1, 10)");
   auto branch = begin(some_preparation);
   work_of(*branch).exec("select * from account");
-  EXPECT_EQ(branch->prepare(), ballot::read_only);
+  EXPECT_EQ(branch->prepare(), prepare_result::read_only);
   EXPECT_EQ(prepared(), "0");
-  EXPECT_EQ(on().idle(), 1u);
+  EXPECT_EQ(adapter().idle(), 1u);
 }
 
 TEST_F(XaOnPostgres, LockOnlyBranchIsPrepared) {
-  ask("insert into account values (1, 10)");
+  query("insert into account values (1, 10)");
   int nonce = 0;
   for (const char* lock : {"select * from account where id = 1 for update", "select * from account for share",
                            "select * from account for key share", "lock table account in share mode",
@@ -128,39 +128,40 @@ TEST_F(XaOnPostgres, LockOnlyBranchIsPrepared) {
     SCOPED_TRACE(lock);
     auto branch = begin(preparation_of("b", ++nonce));
     work_of(*branch).exec(lock);
-    EXPECT_EQ(branch->prepare(), ballot::prepared);
+    EXPECT_EQ(branch->prepare(), prepare_result::prepared);
     branch->rollback();
   }
 }
 
 TEST_F(XaOnPostgres, DeferredConstraintsUseWorkSettings) {
-  ask("create schema shop; create table shop.seen (id int); "
+  query(
+      "create schema shop; create table shop.seen (id int); "
       "create function note() returns trigger language plpgsql as "
       "$$ begin insert into seen values (new.id); return null; end $$; "
       "create constraint trigger noting after insert on account deferrable initially deferred "
       "for each row execute function note()");
   auto branch = begin(preparation_of("b"));
   work_of(*branch).exec("set search_path = shop, public; insert into account values (1, 10)");
-  EXPECT_EQ(branch->prepare(), ballot::prepared);
+  EXPECT_EQ(branch->prepare(), prepare_result::prepared);
   branch->commit();
-  EXPECT_EQ(ask("select id from shop.seen"), "1");
-  EXPECT_EQ(on().take()->run("show search_path").rows[0][0], "\"$user\", public");
+  EXPECT_EQ(query("select id from shop.seen"), "1");
+  EXPECT_EQ(adapter().acquire()->run("show search_path").rows[0][0], "\"$user\", public");
 }
 
 TEST_F(XaOnPostgres, HoldsLockUntilCommit) {
-  ask("insert into account values (1, 10)");
+  query("insert into account values (1, 10)");
   auto branch = begin(some_preparation);
   work_of(*branch).exec("select * from account for update");
-  ASSERT_EQ(branch->prepare(), ballot::prepared);
+  ASSERT_EQ(branch->prepare(), prepare_result::prepared);
   const std::string taken = "select count(*) from (select * from account for update skip locked) t";
-  EXPECT_EQ(ask(taken), "0");
+  EXPECT_EQ(query(taken), "0");
   branch->commit();
-  EXPECT_EQ(ask(taken), "1");
+  EXPECT_EQ(query(taken), "1");
 }
 
 TEST_F(XaOnPostgres, SerializableReaderIsCommitted) {
-  ask("insert into account values (1, 0), (2, 0)");
-  on({.isolation = isolation::serializable});
+  query("insert into account values (1, 0), (2, 0)");
+  adapter({.isolation = isolation::serializable});
   // The reader sees the second transaction but not the first, which must precede it: a serialization anomaly.
   pqxx::connection first(dsn_), second(dsn_);
   run(first, "begin isolation level serializable; select sum(balance) from account");
@@ -168,21 +169,21 @@ TEST_F(XaOnPostgres, SerializableReaderIsCommitted) {
   auto reader = begin(some_preparation);
   work_of(*reader).exec("select * from account");
   EXPECT_EQ(work_of(*reader).exec("show transaction_isolation")[0][0].as<std::string>(), "serializable");
-  EXPECT_EQ(reader->prepare(), ballot::read_only);
+  EXPECT_EQ(reader->prepare(), prepare_result::read_only);
   // This transaction fails only because the reader committed instead of rolling back.
   EXPECT_ANY_THROW(run(first, "update account set balance = -11 where id = 1"); run(first, "commit"));
 }
 
 TEST_F(XaOnPostgres, AppliesIsolationOption) {
-  ask("alter database " + ask("select current_database()") +
-      " set default_transaction_isolation = serializable");
-  const std::pair<isolation, const char*> levels[] = {{isolation::as_the_server_has_it, "serializable"},
+  query("alter database " + query("select current_database()") +
+        " set default_transaction_isolation = serializable");
+  const std::pair<isolation, const char*> levels[] = {{isolation::server_default, "serializable"},
                                                       {isolation::read_committed, "read committed"},
                                                       {isolation::repeatable_read, "repeatable read"}};
-  for (const auto& [asked_for, is] : levels) {
-    const auto own = another({.isolation = asked_for});
+  for (const auto& [requested, expected] : levels) {
+    const auto own = open_adapter({.isolation = requested});
     const auto branch = begin_on(*own, preparation_of("b"));
-    EXPECT_EQ(work_of(*branch).exec("show transaction_isolation")[0][0].as<std::string>(), is);
+    EXPECT_EQ(work_of(*branch).exec("show transaction_isolation")[0][0].as<std::string>(), expected);
   }
 }
 
@@ -193,8 +194,8 @@ TEST_F(XaOnPostgres, LockTimeoutIsRetryable) {
   try {
     work_of(*waiter).exec("insert into account values (1, 11)");
     ADD_FAILURE() << "it got the lock";
-  } catch (const std::exception& why) {
-    EXPECT_TRUE(waiter->is_transient(why)) << why.what();
+  } catch (const std::exception& cause) {
+    EXPECT_TRUE(waiter->is_transient(cause)) << cause.what();
   }
   EXPECT_LT(std::chrono::steady_clock::now() - start, milliseconds(5'000));
   waiter->rollback();
@@ -203,26 +204,26 @@ TEST_F(XaOnPostgres, LockTimeoutIsRetryable) {
 }
 
 TEST_F(XaOnPostgres, LockTimeoutNamesHolder) {
-  ask("insert into account values (1, 10)");
-  on({.lock_timeout = milliseconds(20)});
-  const auto why_not = [&] {
+  query("insert into account values (1, 10)");
+  adapter({.lock_timeout = milliseconds(20)});
+  const auto lock_error = [&] {
     const auto waiting = begin(preparation_of("w"));
     try {
-      (void)waiting->ask({.table = "account", .key = {{"id", 1}}});
-    } catch (const sql::failure& why) {
-      EXPECT_TRUE(waiting->is_transient(why));
-      return std::string(why.what());
+      (void)waiting->access_row({.table = "account", .key = {{"id", 1}}});
+    } catch (const sql::failure& cause) {
+      EXPECT_TRUE(waiting->is_transient(cause));
+      return std::string(cause.what());
     }
     return std::string("it got the row");
   };
   const auto holder = begin(preparation_of("h"));
-  ASSERT_TRUE(holder->ask({.table = "account", .key = {{"id", 1}}}));
-  EXPECT_THAT(why_not(), ::testing::ContainsRegex(
-                             "held by session [0-9]+ \\(.+\\), whose transaction began [0-9]+ s ago"));
-  ASSERT_EQ(holder->prepare(), ballot::prepared);
-  EXPECT_THAT(why_not(), ::testing::HasSubstr("held by " + name_of(holder).name() + ", prepared "));
+  ASSERT_TRUE(holder->access_row({.table = "account", .key = {{"id", 1}}}));
+  EXPECT_THAT(lock_error(), ::testing::ContainsRegex(
+                                "held by session [0-9]+ \\(.+\\), whose transaction began [0-9]+ s ago"));
+  ASSERT_EQ(holder->prepare(), prepare_result::prepared);
+  EXPECT_THAT(lock_error(), ::testing::HasSubstr("held by " + name_of(holder).name() + ", prepared "));
   holder->rollback();
-  EXPECT_EQ(why_not(), "it got the row");
+  EXPECT_EQ(lock_error(), "it got the row");
 }
 
 TEST_F(XaOnPostgres, ApplicationErrorIsNotRetryable) {
@@ -230,18 +231,18 @@ TEST_F(XaOnPostgres, ApplicationErrorIsNotRetryable) {
   try {
     work_of(*branch).exec("select 1 / 0");
     ADD_FAILURE();
-  } catch (const std::exception& why) {
-    EXPECT_FALSE(branch->is_transient(why));
+  } catch (const std::exception& cause) {
+    EXPECT_FALSE(branch->is_transient(cause));
   }
 }
 
 TEST_F(XaOnPostgres, ForcesSynchronousCommit) {
-  ask("alter database " + ask("select current_database()") + " set synchronous_commit = off");
+  query("alter database " + query("select current_database()") + " set synchronous_commit = off");
   auto branch = begin(some_preparation);
   EXPECT_EQ(work_of(*branch).exec("show synchronous_commit")[0][0].as<std::string>(), "on");
   branch->rollback();
-  ask("alter database " + ask("select current_database()") + " set synchronous_commit = remote_apply");
-  on().drop_idle();
+  query("alter database " + query("select current_database()") + " set synchronous_commit = remote_apply");
+  adapter().drop_idle();
   auto more = begin(some_preparation);
   EXPECT_EQ(work_of(*more).exec("show synchronous_commit")[0][0].as<std::string>(), "remote_apply");
 }

@@ -21,7 +21,7 @@ namespace vow::sdk {
 inline bool is_durable = false;
 
 // Lock timeout, long enough that only deadlock detection ends a wait, even on a slow machine.
-inline constexpr std::chrono::milliseconds patience{50'000};
+inline constexpr std::chrono::milliseconds long_lock_timeout{50'000};
 
 inline constexpr const char* prices =
     "create table price (item varchar(60) primary key, cents int not null, version bigint not null default "
@@ -34,7 +34,7 @@ struct InPostgres {
   using resource = postgres::resource;
 
   InPostgres() { outside(prices); }
-  static std::string ask(pqxx::transaction_base& db, const std::string& sql) {
+  static std::string query(pqxx::transaction_base& db, const std::string& sql) {
     const pqxx::result found = db.exec(sql);
     return found.empty() ? std::string() : found[0][0].as<std::string>();
   }
@@ -43,31 +43,32 @@ struct InPostgres {
     pqxx::connection other(dsn);
     pqxx::nontransaction work(other);
     work.exec("set lock_timeout = 1");
-    return ask(work, sql);
+    return query(work, sql);
   }
   // `setup` runs in each new connection.
-  [[nodiscard]] std::unique_ptr<resource> serve(client& of, const std::string& as = "prices",
+  [[nodiscard]] std::unique_ptr<resource> serve(client& owner, const std::string& name = "prices",
                                                 const std::string& setup = {}) const {
-    return std::make_unique<resource>(of, as, connect(setup), forgetful);
+    return std::make_unique<resource>(owner, name, connect(setup), non_durable);
   }
   [[nodiscard]] std::unique_ptr<database> open() const {
-    return postgres::open(postgres::connections(connect()), forgetful);
+    return postgres::open(postgres::adapt(connect()), non_durable);
   }
 
  private:
   static testing::PostgresServer& server() {
-    static testing::PostgresServer one({.fsync = is_durable});
-    if (!one.is_running()) one.start();
-    return one;
+    static testing::PostgresServer instance({.fsync = is_durable});
+    if (!instance.is_running()) instance.start();
+    return instance;
   }
   [[nodiscard]] postgres::connect_function connect(const std::string& setup = {}) const {
     return [dsn = dsn, setup] {
-      auto made = std::make_unique<pqxx::connection>(dsn);
-      if (!setup.empty()) pqxx::nontransaction(*made).exec(setup);
-      return made;
+      auto created = std::make_unique<pqxx::connection>(dsn);
+      if (!setup.empty()) pqxx::nontransaction(*created).exec(setup);
+      return created;
     };
   }
-  static inline const postgres::options forgetful{.lock_timeout = patience, .allow_forgetful_server = true};
+  static inline const postgres::options non_durable{.lock_timeout = long_lock_timeout,
+                                                    .allow_non_durable = true};
   const std::string dsn = server().dsn(server().new_database());
 };
 
@@ -80,29 +81,28 @@ struct InMariadb {
     outside(all.substr(0, end));
     outside(all.substr(end + 1));
   }
-  static std::string ask(MYSQL* db, const std::string& sql) {
+  static std::string query(MYSQL* db, const std::string& sql) {
     const mysql::rows found = mysql::run(db, sql);
     return found.empty() ? std::string() : found[0].at(0);
   }
   std::string outside(const std::string& sql) const {
     const mysql::connection other(connect()());
-    ask(other.get(), "set innodb_lock_wait_timeout = 0");
-    return ask(other.get(), sql);
+    query(other.get(), "set innodb_lock_wait_timeout = 0");
+    return query(other.get(), sql);
   }
-  [[nodiscard]] std::unique_ptr<resource> serve(client& of, const std::string& as = "prices") const {
-    return std::make_unique<resource>(of, as, connect(), mysql::options{.lock_wait = patience, .accept = {}});
+  [[nodiscard]] std::unique_ptr<resource> serve(client& owner, const std::string& name = "prices") const {
+    return std::make_unique<resource>(
+        owner, name, connect(), mysql::options{.lock_timeout = long_lock_timeout, .ignored_findings = {}});
   }
-  [[nodiscard]] std::unique_ptr<database> open() const {
-    return mysql::open(mysql::connections(connect()), {});
-  }
+  [[nodiscard]] std::unique_ptr<database> open() const { return mysql::open(mysql::adapt(connect()), {}); }
   static void crash() { server().restart(); }
 
  private:
   static testing::MysqlServer& server() {
-    static testing::MysqlServer one;
-    return one;
+    static testing::MysqlServer instance;
+    return instance;
   }
-  [[nodiscard]] mysql::connector connect() const {
+  [[nodiscard]] mysql::connect_function connect() const {
     return mysql::connect_to(
         {.socket = server().socket(), .user = "root", .password = {}, .database = schema});
   }
@@ -113,10 +113,10 @@ struct InSqlite {
   using resource = sqlite::resource;
 
   InSqlite() { outside(prices); }
-  static std::string ask(sqlite3* db, const std::string& sql) {
+  static std::string query(sqlite3* db, const std::string& sql) {
     std::string first;
-    const auto keep = [](void* into, int, char** values, char**) {
-      *static_cast<std::string*>(into) = values[0];
+    const auto keep = [](void* out, int, char** values, char**) {
+      *static_cast<std::string*>(out) = values[0];
       return 0;
     };
     if (sqlite3_exec(db, sql.c_str(), keep, &first, nullptr) != SQLITE_OK)
@@ -127,15 +127,15 @@ struct InSqlite {
     sqlite3* opened = nullptr;
     sqlite3_open(path.c_str(), &opened);
     const std::unique_ptr<sqlite3, int (*)(sqlite3*)> other(opened, sqlite3_close);
-    return ask(opened, sql);
+    return query(opened, sql);
   }
-  [[nodiscard]] std::unique_ptr<resource> serve(client& of, const std::string& as = "prices") const {
-    return std::make_unique<resource>(of, as, path, sqlite::options{.wait_max = patience});
+  [[nodiscard]] std::unique_ptr<resource> serve(client& owner, const std::string& name = "prices") const {
+    return std::make_unique<resource>(owner, name, path, sqlite::options{.lock_timeout = long_lock_timeout});
   }
   [[nodiscard]] std::unique_ptr<database> open() const { return sqlite::open(sqlite::linked, path, {}); }
 
  private:
-  const testing::TemporaryDirectory directory{testing::TemporaryDirectory::In::memory};
+  const testing::TemporaryDirectory directory{testing::TemporaryDirectory::Location::memory};
   const std::string path = directory.path() + "/prices.db";
 };
 

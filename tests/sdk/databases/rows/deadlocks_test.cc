@@ -22,27 +22,27 @@ using namespace std::chrono_literals;
 constexpr const char* raise_tea = "update price set cents = cents + 1 where item = 'tea'";
 
 template <class Pair>
-class AcrossDatabasesTest : public World {
+class AcrossDatabasesTest : public ClusterFixture {
  protected:
   using One = typename Pair::first_type;
   using Other = typename Pair::second_type;
 
   // The older transaction locks its row in the first database and the younger in the second; then each
   // requests the other row. `step` receives true for the first database.
-  void cross(const std::function<void(tx& in, bool is_one)>& step) {
+  void cross(const std::function<void(tx& txn, bool is_first)>& step) {
     connect(client_);
     std::latch both(2);
     std::atomic<int> runs_of_older{0};
     std::atomic<int> runs_of_younger{0};
     std::atomic<bool> one_has_both{false};
     const auto work = [&](std::atomic<int>& runs, bool begins_with_one) {
-      client_.run("cross", [&](tx& in) {
+      client_.run("cross", [&](tx& txn) {
         // PostgreSQL can grant a released row to a newcomer before the waiter wakes, causing a second
         // deadlock.
         EXPECT_TRUE(eventually([&] { return runs == 0 || one_has_both; }));
-        step(in, begins_with_one);
+        step(txn, begins_with_one);
         if (runs++ == 0) both.arrive_and_wait();
-        step(in, !begins_with_one);
+        step(txn, !begins_with_one);
         one_has_both = true;
       });
     };
@@ -70,34 +70,34 @@ using Pairs = ::testing::Types<std::pair<InPostgres, InPostgres>, std::pair<InMa
 TYPED_TEST_SUITE(AcrossDatabasesTest, Pairs);
 
 TYPED_TEST(AcrossDatabasesTest, YoungerIsVictimOfUpdateDeadlock) {
-  this->cross([&](tx& in, bool is_one) {
-    if (is_one)
-      TypeParam::first_type::ask(this->one_->enlist(in), raise_tea);
+  this->cross([&](tx& txn, bool is_first) {
+    if (is_first)
+      TypeParam::first_type::query(this->one_->enlist(txn), raise_tea);
     else
-      TypeParam::second_type::ask(this->other_->enlist(in), raise_tea);
+      TypeParam::second_type::query(this->other_->enlist(txn), raise_tea);
   });
   EXPECT_EQ(this->in_one_.outside("select cents from price where item = 'tea'"), "2");
   EXPECT_EQ(this->in_other_.outside("select cents from price where item = 'tea'"), "2");
 }
 
 TYPED_TEST(AcrossDatabasesTest, YoungerIsVictimOfLockDeadlock) {
-  this->cross([&](tx& in, bool is_one) {
-    EXPECT_TRUE(is_one ? this->one_->lock(in, "price", tea) : this->other_->lock(in, "price", tea));
+  this->cross([&](tx& txn, bool is_first) {
+    EXPECT_TRUE(is_first ? this->one_->lock(txn, "price", tea) : this->other_->lock(txn, "price", tea));
   });
 }
 
 // Two services with one database each, called in opposite orders by callers that have no database.
-class AcrossServicesTest : public World {
+class AcrossServicesTest : public ClusterFixture {
  protected:
   struct Service {
     explicit Service(const client_options& options)
         : client(options), prices(in_database.serve(client, options.process)) {}
     // Serves a simulated remote call of the transaction.
-    void raise(tx& by) {
-      call call = by.call();
+    void raise(tx& caller) {
+      call call = caller.call();
       const reply done = client.serve("raise", call.headers(),
-                                      [&](tx& in) { InPostgres::ask(prices->enlist(in), raise_tea); });
-      call.answered(done.headers);
+                                      [&](tx& txn) { InPostgres::query(prices->enlist(txn), raise_tea); });
+      call.complete(done.headers);
     }
     [[nodiscard]] std::string cents() const {
       return in_database.outside("select cents from price where item = 'tea'");
@@ -115,10 +115,10 @@ TEST_F(AcrossServicesTest, ResolvesDeadlockBetweenCallers) {
   const auto work = [&](Service& first, Service& second) {
     client caller(options("caller"));
     int runs = 0;
-    caller.run("raise", [&](tx& in) {
-      first.raise(in);
+    caller.run("raise", [&](tx& txn) {
+      first.raise(txn);
       if (runs++ == 0) both.arrive_and_wait();
-      second.raise(in);
+      second.raise(txn);
     });
   };
   const auto begun = std::chrono::steady_clock::now();

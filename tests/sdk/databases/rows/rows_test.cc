@@ -18,16 +18,16 @@ using namespace std::chrono_literals;
 using ::testing::HasSubstr;
 
 template <class Database>
-class RowsTest : public World {
+class RowsTest : public ClusterFixture {
  protected:
   RowsTest() { connect(client_); }
-  int read(tx& in, const std::string& column) {
+  int read(tx& txn, const std::string& column) {
     return std::stoi(
-        Database::ask(prices_->enlist(in), "select " + column + " from price where item = 'tea'"));
+        Database::query(prices_->enlist(txn), "select " + column + " from price where item = 'tea'"));
   }
-  void write(tx& in, int cents) {
-    Database::ask(prices_->enlist(in),
-                  "update price set cents = " + std::to_string(cents) + " where item = 'tea'");
+  void write(tx& txn, int cents) {
+    Database::query(prices_->enlist(txn),
+                    "update price set cents = " + std::to_string(cents) + " where item = 'tea'");
   }
   [[nodiscard]] std::string cents() const {
     return in_.outside("select cents from price where item = 'tea'");
@@ -38,8 +38,8 @@ class RowsTest : public World {
       threads.emplace_back([&work] {
         try {
           work();
-        } catch (const std::exception& why) {
-          ADD_FAILURE() << why.what();
+        } catch (const std::exception& cause) {
+          ADD_FAILURE() << cause.what();
         }
       });
     }
@@ -48,7 +48,7 @@ class RowsTest : public World {
     static std::uint32_t sequence = 0;
     const auto now = std::chrono::system_clock::now().time_since_epoch();
     txn::Xid xid;
-    xid.cell = 7;
+    xid.cluster_id = 7;
     xid.incarnation = 1;
     xid.term = 1;
     xid.session = 3;
@@ -68,9 +68,9 @@ TYPED_TEST_SUITE(RowsTest, Databases, NameOfDatabase);
 TYPED_TEST(RowsTest, LockBeforeReadPreventsLostUpdate) {
   this->on_threads(6, [&] {
     for (int i = 0; i < 10; ++i) {
-      this->client_.run("raise", [&](tx& in) {
-        EXPECT_TRUE(this->prices_->lock(in, "price", tea));
-        this->write(in, this->read(in, "cents") + 1);
+      this->client_.run("raise", [&](tx& txn) {
+        EXPECT_TRUE(this->prices_->lock(txn, "price", tea));
+        this->write(txn, this->read(txn, "cents") + 1);
       });
     }
   });
@@ -80,10 +80,10 @@ TYPED_TEST(RowsTest, LockBeforeReadPreventsLostUpdate) {
 TYPED_TEST(RowsTest, LockAfterReadSeesLatestRow) {
   this->on_threads(4, [&] {
     for (int i = 0; i < 10; ++i) {
-      this->client_.run("raise", [&](tx& in) {
-        (void)this->read(in, "cents");
-        EXPECT_TRUE(this->prices_->lock(in, "price", tea));
-        this->write(in, this->read(in, "cents") + 1);
+      this->client_.run("raise", [&](tx& txn) {
+        (void)this->read(txn, "cents");
+        EXPECT_TRUE(this->prices_->lock(txn, "price", tea));
+        this->write(txn, this->read(txn, "cents") + 1);
       });
     }
   });
@@ -93,11 +93,11 @@ TYPED_TEST(RowsTest, LockAfterReadSeesLatestRow) {
 TYPED_TEST(RowsTest, AdvancePreventsLostUpdate) {
   this->on_threads(6, [&] {
     for (int i = 0; i < 10; ++i) {
-      this->client_.run("raise", [&](tx& in) {
-        const int version = this->read(in, "version");
-        const int before = this->read(in, "cents");
-        this->prices_->advance(in, "price", tea, version);
-        this->write(in, before + 1);
+      this->client_.run("raise", [&](tx& txn) {
+        const int version = this->read(txn, "version");
+        const int before = this->read(txn, "cents");
+        this->prices_->advance_version(txn, "price", tea, version);
+        this->write(txn, before + 1);
       });
     }
   });
@@ -107,22 +107,22 @@ TYPED_TEST(RowsTest, AdvancePreventsLostUpdate) {
 
 TYPED_TEST(RowsTest, ActionsCanLockAndCheckVersions) {
   const auto done = [](auto&&, const branch_info&, std::string&) {};
-  const auto raise = [this](auto&& db, const branch_info& in, std::string& how) {
+  const auto raise = [this](auto&& db, const branch_info& txn, std::string& mode) {
     const auto read = [&](const std::string& column) {
-      return std::stoi(TypeParam::ask(db, "select " + column + " from price where item = 'tea'"));
+      return std::stoi(TypeParam::query(db, "select " + column + " from price where item = 'tea'"));
     };
-    const bool is_there = how != "lock" || this->prices_->lock(in, "price", tea);
+    const bool is_there = mode != "lock" || this->prices_->lock(txn, "price", tea);
     EXPECT_TRUE(is_there);
     const int version = read("version");
     const int cents = read("cents");
-    this->prices_->expect(in, "price", milk, 0);
-    this->prices_->advance(in, "price", tea, version);
-    TypeParam::ask(db, "update price set cents = " + std::to_string(cents + 1) + " where item = 'tea'");
+    this->prices_->expect_version(txn, "price", milk, 0);
+    this->prices_->advance_version(txn, "price", tea, version);
+    TypeParam::query(db, "update price set cents = " + std::to_string(cents + 1) + " where item = 'tea'");
   };
   const action raised = this->prices_->tcc("raise", raise, done, done);
   this->on_threads(4, [&] {
     for (int i = 0; i < 10; ++i)
-      this->client_.run("raise", [&](tx& in) { raised(in, i % 2 == 0 ? "lock" : "advance"); });
+      this->client_.run("raise", [&](tx& txn) { raised(txn, i % 2 == 0 ? "lock" : "advance"); });
   });
   EXPECT_EQ(this->cents(), "40");
 }
@@ -133,46 +133,46 @@ TYPED_TEST(RowsTest, ActionDoesNotBlockOnRetriedTransaction) {
   const auto done = [](auto&&, const branch_info&, std::string&) {};
   const action locked = this->prices_->tcc(
       "lock",
-      [this](auto&&, const branch_info& in, std::string&) {
-        EXPECT_TRUE(this->prices_->lock(in, "price", tea));
+      [this](auto&&, const branch_info& txn, std::string&) {
+        EXPECT_TRUE(this->prices_->lock(txn, "price", tea));
       },
       done, done);
   // In SQLite, actions must run before the transaction's first statement.
   const bool acts_first = std::is_same_v<TypeParam, InSqlite>;
   int attempts = 0;
-  this->client_.run("raise", {.timeout = 10s}, [&](tx& in) {
+  this->client_.run("raise", {.timeout = 10s}, [&](tx& txn) {
     ++attempts;
-    if (acts_first) locked(in);
-    const int version = this->read(in, "version");
-    if (!acts_first) locked(in);
-    this->prices_->advance(in, "price", tea, attempts == 1 ? 7 : version);
+    if (acts_first) locked(txn);
+    const int version = this->read(txn, "version");
+    if (!acts_first) locked(txn);
+    this->prices_->advance_version(txn, "price", tea, attempts == 1 ? 7 : version);
   });
   EXPECT_EQ(attempts, 2);
 }
 
 TYPED_TEST(RowsTest, ActionReportsRowErrors) {
-  const auto code_of = [&](const action& what) {
+  const auto code_of = [&](const action& step) {
     try {
-      this->client_.run("ask", {.retry = retry::never()}, [&](tx& in) { what(in); });
-    } catch (const error& why) {
-      return why.code();
+      this->client_.run("ask", {.retry = retry::never()}, [&](tx& txn) { step(txn); });
+    } catch (const error& cause) {
+      return cause.code();
     }
     return std::string("nothing");
   };
   const auto done = [](auto&&, const branch_info&, std::string&) {};
-  const auto old = [this](auto&&, const branch_info& in, std::string&) {
-    this->prices_->advance(in, "price", tea, 17);
+  const auto old = [this](auto&&, const branch_info& txn, std::string&) {
+    this->prices_->advance_version(txn, "price", tea, 17);
   };
-  const auto wrong = [this](auto&&, const branch_info& in, std::string&) {
-    (void)this->prices_->lock(in, "price", {{"colour", "green"}});
+  const auto wrong = [this](auto&&, const branch_info& txn, std::string&) {
+    (void)this->prices_->lock(txn, "price", {{"colour", "green"}});
   };
   const std::unique_ptr<typename TypeParam::resource> other =
       std::is_same_v<TypeParam, InSqlite> ? nullptr : this->in_.serve(this->client_, "other");
-  const auto elsewhere = [&](auto&&, const branch_info& in, std::string&) {
-    (void)(other ? *other : *this->prices_).lock(in, other ? "price" : "none", tea);
+  const auto elsewhere = [&](auto&&, const branch_info& txn, std::string&) {
+    (void)(other ? *other : *this->prices_).lock(txn, other ? "price" : "none", tea);
   };
-  const auto nowhere = [this](const branch_info& in, std::string&) {
-    (void)this->prices_->lock(in, "price", tea);
+  const auto nowhere = [this](const branch_info& txn, std::string&) {
+    (void)this->prices_->lock(txn, "price", tea);
   };
   const auto nothing = [](const branch_info&, std::string&) {};
   EXPECT_EQ(code_of(this->prices_->tcc("old", old, done, done)), "VOW-5026");
@@ -185,10 +185,10 @@ TYPED_TEST(RowsTest, RetriesAfterVersionMismatch) {
   const int old = 0;
   this->in_.outside("update price set version = 1, cents = 7 where item = 'tea'");
   int attempts = 0;
-  this->client_.run("order", [&](tx& in) {
-    const int version = ++attempts == 1 ? old : this->read(in, "version");
-    this->prices_->expect(in, "price", tea, version);
-    TypeParam::ask(this->prices_->enlist(in), "update price set cents = 70 where item = 'milk'");
+  this->client_.run("order", [&](tx& txn) {
+    const int version = ++attempts == 1 ? old : this->read(txn, "version");
+    this->prices_->expect_version(txn, "price", tea, version);
+    TypeParam::query(this->prices_->enlist(txn), "update price set cents = 70 where item = 'milk'");
   });
   EXPECT_EQ(attempts, 2);
   EXPECT_EQ(this->in_.outside("select cents from price where item = 'milk'"), "70");
@@ -198,29 +198,29 @@ TYPED_TEST(RowsTest, RetriesAfterVersionMismatch) {
 TYPED_TEST(RowsTest, StaleExternalVersionFailsAfterOneRetry) {
   int attempts = 0;
   try {
-    this->client_.run("save", [&](tx& in) {
+    this->client_.run("save", [&](tx& txn) {
       ++attempts;
-      this->write(in, 5);
-      this->prices_->advance(in, "price", tea, 17);
+      this->write(txn, 5);
+      this->prices_->advance_version(txn, "price", tea, 17);
     });
     FAIL() << "it was committed";
-  } catch (const conflict& why) {
-    EXPECT_EQ(why.code(), "VOW-5026");
-    EXPECT_THAT(why.what(), HasSubstr("price with item = tea in prices does not have version 17"));
+  } catch (const conflict& cause) {
+    EXPECT_EQ(cause.code(), "VOW-5026");
+    EXPECT_THAT(cause.what(), HasSubstr("price with item = tea in prices does not have version 17"));
   }
   EXPECT_EQ(attempts, 2);
   EXPECT_EQ(this->cents(), "0");
 }
 
 TYPED_TEST(RowsTest, CaughtConflictPreventsCommit) {
-  const auto go_on = [&](tx& in) {
-    this->write(in, 5);
-    EXPECT_THROW(this->prices_->advance(in, "price", tea, 17), conflict);
+  const auto ignore_conflict = [&](tx& txn) {
+    this->write(txn, 5);
+    EXPECT_THROW(this->prices_->advance_version(txn, "price", tea, 17), conflict);
   };
-  EXPECT_THROW(this->client_.run("save", go_on), conflict);
-  const auto lock_nothing = [&](tx& in) {
-    this->write(in, 5);
-    EXPECT_THROW((void)this->prices_->lock(in, "price", {}), misuse);
+  EXPECT_THROW(this->client_.run("save", ignore_conflict), conflict);
+  const auto lock_nothing = [&](tx& txn) {
+    this->write(txn, 5);
+    EXPECT_THROW((void)this->prices_->lock(txn, "price", {}), misuse);
   };
   EXPECT_THROW(this->client_.run("save", lock_nothing), misuse);
   EXPECT_EQ(this->cents(), "0");
@@ -230,16 +230,18 @@ TYPED_TEST(RowsTest, CaughtConflictPreventsCommit) {
 TYPED_TEST(RowsTest, HoldsLocksUntilTransactionFinishes) {
   this->prices_.reset();  // a process may open a SQLite file only once
   const auto database = this->in_.open();
-  for (const auto what : {row_request::kind::lock, row_request::kind::keep, row_request::kind::expect}) {
+  for (const auto request_kind :
+       {row_request::kind::lock, row_request::kind::lock_shared, row_request::kind::expect}) {
     for (const bool also_writes : {true, false}) {
       const auto branch = database->begin(
-          {.as = this->new_preparation(), .deadline = std::chrono::steady_clock::now() + 20s});
-      ASSERT_TRUE(branch->ask({.is = what, .table = "price", .key = tea, .version = 0}));
+          {.id = this->new_preparation(), .deadline = std::chrono::steady_clock::now() + 20s});
+      ASSERT_TRUE(
+          branch->access_row({.operation = request_kind, .table = "price", .key = tea, .version = 0}));
       if (also_writes) {
-        ASSERT_TRUE(
-            branch->ask({.is = row_request::kind::advance, .table = "price", .key = milk, .version = 0}));
+        ASSERT_TRUE(branch->access_row(
+            {.operation = row_request::kind::advance, .table = "price", .key = milk, .version = 0}));
       }
-      ASSERT_EQ(branch->prepare(), ballot::prepared);
+      ASSERT_EQ(branch->prepare(), prepare_result::prepared);
       EXPECT_ANY_THROW(this->in_.outside("update price set cents = 9 where item = 'tea'"));
       EXPECT_EQ(this->in_.outside("select cents from price where item = 'tea'"), "0");
       also_writes ? branch->rollback() : branch->commit();
@@ -254,10 +256,10 @@ TYPED_TEST(RowsTest, LockAllAvoidsDeadlocks) {
   this->on_threads(4, [&] {
     const bool turn = turned.exchange(!turned);
     for (int i = 0; i < 20; ++i) {
-      this->client_.run("swap", [&](tx& in) {
+      this->client_.run("swap", [&](tx& txn) {
         ++attempts;
         const std::vector<row_key> keys = turn ? std::vector{tea, milk} : std::vector{milk, tea};
-        EXPECT_EQ(this->prices_->lock_all(in, "price", keys), 2u);
+        EXPECT_EQ(this->prices_->lock_all(txn, "price", keys), 2u);
       });
     }
   });
@@ -266,36 +268,36 @@ TYPED_TEST(RowsTest, LockAllAvoidsDeadlocks) {
 
 TYPED_TEST(RowsTest, PreventsSqlInjection) {
   const std::string odd = "it's \\' \"`odd`\" -- \xc3\xa9";
-  this->client_.run("add", [&](tx& in) {
-    auto&& db = this->prices_->enlist(in);
-    TypeParam::ask(db, "insert into price (item, cents) values ('other', 1)");
-    EXPECT_FALSE(this->prices_->lock(in, "price", {{"item", odd}}));
-    EXPECT_FALSE(this->prices_->lock(in, "price", {{"item", "' or '1' = '1"}}));
-    EXPECT_FALSE(this->prices_->lock(in, "price", {{"item", "\\' or 1 = 1 -- "}}));
-    EXPECT_TRUE(this->prices_->lock(in, "price", {{"item", "other"}, {"cents", 1}}));
-    EXPECT_TRUE(this->prices_->lock(in, "price", {{"cents", "1"}}));
+  this->client_.run("add", [&](tx& txn) {
+    auto&& db = this->prices_->enlist(txn);
+    TypeParam::query(db, "insert into price (item, cents) values ('other', 1)");
+    EXPECT_FALSE(this->prices_->lock(txn, "price", {{"item", odd}}));
+    EXPECT_FALSE(this->prices_->lock(txn, "price", {{"item", "' or '1' = '1"}}));
+    EXPECT_FALSE(this->prices_->lock(txn, "price", {{"item", "\\' or 1 = 1 -- "}}));
+    EXPECT_TRUE(this->prices_->lock(txn, "price", {{"item", "other"}, {"cents", 1}}));
+    EXPECT_TRUE(this->prices_->lock(txn, "price", {{"cents", "1"}}));
   });
-  const auto asked = [&](const std::string& table, const row_key& key) {
+  const auto lock_error = [&](const std::string& table, const row_key& key) {
     try {
-      this->client_.run("ask", [&](tx& in) { (void)this->prices_->lock(in, table, key); });
-    } catch (const misuse& why) {
-      return why.code();
+      this->client_.run("ask", [&](tx& txn) { (void)this->prices_->lock(txn, table, key); });
+    } catch (const misuse& cause) {
+      return cause.code();
     }
     return std::string("nothing");
   };
-  EXPECT_EQ(asked("price", {}), "VOW-5028");
-  EXPECT_EQ(asked("price", {{"item\" = 'tea' or \"item", "x"}}), "VOW-5028");
-  EXPECT_EQ(asked("price where 1 = 1 --", tea), "VOW-5028");
+  EXPECT_EQ(lock_error("price", {}), "VOW-5028");
+  EXPECT_EQ(lock_error("price", {{"item\" = 'tea' or \"item", "x"}}), "VOW-5028");
+  EXPECT_EQ(lock_error("price where 1 = 1 --", tea), "VOW-5028");
 }
 
 TYPED_TEST(RowsTest, DoctorReportsMissingVersionColumns) {
-  const auto said = [&] { return to_text(doctor(*this->prices_)); };
-  EXPECT_THAT(said(), ::testing::Not(HasSubstr("VOW-5166")));
+  const auto report = [&] { return to_string(doctor(*this->prices_)); };
+  EXPECT_THAT(report(), ::testing::Not(HasSubstr("VOW-5166")));
   this->in_.outside("create table shelf (place int)");
   this->in_.outside("create view all_places as select place from shelf");
-  EXPECT_THAT(said(), HasSubstr("tables without the column version: shelf\n"));
+  EXPECT_THAT(report(), HasSubstr("tables without the column version: shelf\n"));
   this->in_.outside("drop table price");
-  EXPECT_THAT(said(), ::testing::Not(HasSubstr("VOW-5166")));
+  EXPECT_THAT(report(), ::testing::Not(HasSubstr("VOW-5166")));
 }
 
 }  // namespace

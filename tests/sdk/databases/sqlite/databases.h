@@ -20,14 +20,14 @@ namespace vow::sqlite {
 
 // Binds SQLite as an application would.
 inline const bool is_linked = [] {
-  use(linked);
+  bind_library(linked);
   return true;
 }();
 
 inline preparation new_preparation(std::chrono::milliseconds begun_ago = {}, std::uint32_t timeout_s = 60) {
   static std::atomic<std::uint32_t> sequence{0};
   txn::Xid xid;
-  xid.cell = 7;
+  xid.cluster_id = 7;
   xid.incarnation = 1;
   xid.term = 1;
   xid.session = 3;
@@ -38,40 +38,41 @@ inline preparation new_preparation(std::chrono::milliseconds begun_ago = {}, std
   return {to_string(xid), "b1", xid.sequence + std::uint64_t{1000}};
 }
 
-inline database::clock::time_point in(std::chrono::milliseconds time) {
+inline database::clock::time_point from_now(std::chrono::milliseconds time) {
   return database::clock::now() + time;
 }
-inline database::clock::time_point soon() { return in(std::chrono::seconds(10)); }
+inline database::clock::time_point soon() { return from_now(std::chrono::seconds(10)); }
 
 // A connection of an application that does not use Vow.
 class plain {
  public:
   explicit plain(const std::string& path) {
-    EXPECT_EQ(sqlite3_open(path.c_str(), &is_), SQLITE_OK);
-    sqlite3_busy_timeout(is_, 5'000);
+    EXPECT_EQ(sqlite3_open(path.c_str(), &conn_), SQLITE_OK);
+    sqlite3_busy_timeout(conn_, 5'000);
     run("PRAGMA foreign_keys = ON");
   }
-  ~plain() { sqlite3_close(is_); }
+  ~plain() { sqlite3_close(conn_); }
   plain(const plain&) = delete;
   plain& operator=(const plain&) = delete;
 
   // Returns SQLite's error message, or an empty string on success.
   std::string run(const std::string& sql) {
-    return sqlite3_exec(is_, sql.c_str(), nullptr, nullptr, nullptr) == SQLITE_OK ? "" : sqlite3_errmsg(is_);
+    return sqlite3_exec(conn_, sql.c_str(), nullptr, nullptr, nullptr) == SQLITE_OK ? ""
+                                                                                    : sqlite3_errmsg(conn_);
   }
-  [[nodiscard]] std::string text(const std::string& query) { return text_of(is_, query); }
-  [[nodiscard]] sqlite3* connection() { return is_; }
+  [[nodiscard]] std::string text(const std::string& query) { return query_text(conn_, query); }
+  [[nodiscard]] sqlite3* connection() { return conn_; }
 
  private:
-  sqlite3* is_ = nullptr;
+  sqlite3* conn_ = nullptr;
 };
 
-inline std::string printed(const value& is) {
+inline std::string format_value(const value& cell) {
   encoder bytes;
-  bytes.add(is);
+  bytes.add(cell);
   std::string text;
-  if (is.type == SQLITE_INTEGER) return std::to_string(is.integer);
-  if (is.type == SQLITE_NULL) return "NULL";
+  if (cell.type == SQLITE_INTEGER) return std::to_string(cell.integer);
+  if (cell.type == SQLITE_NULL) return "NULL";
   for (const char c : bytes.take()) {  // escape unprintable bytes
     constexpr const char* digits = "0123456789abcdef";
     const auto byte = static_cast<unsigned char>(c);
@@ -98,9 +99,9 @@ inline std::string content(const std::string& path) {
     all += "-- " + name + " " + objects.text(3) + "\n";
     const bool has_rowid = objects.integer(1) == 0 && objects.text(2) == "table";
     statement rows(from.connection(), std::string("SELECT ") + (has_rowid ? "_rowid_, " : "") + "* FROM " +
-                                          in_quotes(name) + (has_rowid ? " ORDER BY _rowid_" : ""));
+                                          sql_quote(name) + (has_rowid ? " ORDER BY _rowid_" : ""));
     while (rows.step()) {
-      for (const value& each : rows.whole()) all += printed(each) + " | ";
+      for (const value& item : rows.current_row()) all += format_value(item) + " | ";
       all += "\n";
     }
   }
@@ -112,24 +113,24 @@ inline std::string content(const std::string& path) {
 }
 
 // Runs `work` in a branch and prepares it.
-inline preparation prepare(database& on, const std::string& work) {
-  const preparation as = new_preparation();
-  xa_branch branch(on, as, soon());
+inline preparation prepare(database& db, const std::string& work) {
+  const preparation id = new_preparation();
+  xa_branch branch(db, id, soon());
   run(branch.connection(), work);
-  EXPECT_EQ(branch.prepare(), ballot::prepared);
-  return as;
+  EXPECT_EQ(branch.prepare(), prepare_result::prepared);
+  return id;
 }
 
 // Returns options that enable foreign keys.
 inline options with_foreign_keys() {
-  return {.on_open = [](sqlite3* on) { execute(on, "PRAGMA foreign_keys = ON"); }};
+  return {.on_open = [](sqlite3* db) { execute(db, "PRAGMA foreign_keys = ON"); }};
 }
 
 class OnSqlite : public ::testing::Test {
  protected:
   void make(const std::string& schema) { EXPECT_EQ(plain(path_).run(schema), ""); }
 
-  const vow::testing::TemporaryDirectory directory_{vow::testing::TemporaryDirectory::In::memory};
+  const vow::testing::TemporaryDirectory directory_{vow::testing::TemporaryDirectory::Location::memory};
   const std::string path_ = directory_.path() + "/user.db";
 };
 
@@ -138,9 +139,9 @@ template <class Work>
 std::string code_of(Work&& work) {
   try {
     work();
-  } catch (const vow::error& why) {
-    EXPECT_NE(why.hint(), "");
-    return why.code();
+  } catch (const vow::error& cause) {
+    EXPECT_NE(cause.remedy(), "");
+    return cause.code();
   }
   return {};
 }

@@ -12,9 +12,9 @@
 namespace vow::testing {
 
 // Only one instance may exist at a time.
-class DeadlyVfs {
+class CrashingVfs {
  public:
-  explicit DeadlyVfs(int nth) {
+  explicit CrashingVfs(int nth) {
     left_ = nth;
     base_ = sqlite3_vfs_find(nullptr);
     vfs_ = *base_;
@@ -23,9 +23,9 @@ class DeadlyVfs {
     vfs_.xOpen = open;
     sqlite3_vfs_register(&vfs_, 0);
   }
-  ~DeadlyVfs() { sqlite3_vfs_unregister(&vfs_); }
-  DeadlyVfs(const DeadlyVfs&) = delete;
-  DeadlyVfs& operator=(const DeadlyVfs&) = delete;
+  ~CrashingVfs() { sqlite3_vfs_unregister(&vfs_); }
+  CrashingVfs(const CrashingVfs&) = delete;
+  CrashingVfs& operator=(const CrashingVfs&) = delete;
 
   [[nodiscard]] const char* name() const { return vfs_.zName; }
 
@@ -36,23 +36,23 @@ class DeadlyVfs {
   static int open(sqlite3_vfs*, const char* path, sqlite3_file* file, int flags, int* opened) {
     const int result = base_->xOpen(base_, path, file, flags, opened);
     if (result != SQLITE_OK || file->pMethods == nullptr) return result;
-    const auto [at, is_new] = methods_.try_emplace(file->pMethods, *file->pMethods);
+    const auto [it, is_new] = methods_.try_emplace(file->pMethods, *file->pMethods);
     if (is_new) {
-      bases_[&at->second] = file->pMethods;
-      at->second.xWrite = [](sqlite3_file* to, const void* data, int size, sqlite3_int64 where) {
+      bases_[&it->second] = file->pMethods;
+      it->second.xWrite = [](sqlite3_file* to, const void* data, int size, sqlite3_int64 offset) {
         count();
-        return bases_.at(to->pMethods)->xWrite(to, data, size, where);
+        return bases_.at(to->pMethods)->xWrite(to, data, size, offset);
       };
-      at->second.xSync = [](sqlite3_file* to, int how) {
+      it->second.xSync = [](sqlite3_file* to, int how) {
         count();
         return bases_.at(to->pMethods)->xSync(to, how);
       };
-      at->second.xTruncate = [](sqlite3_file* to, sqlite3_int64 size) {
+      it->second.xTruncate = [](sqlite3_file* to, sqlite3_int64 size) {
         count();
         return bases_.at(to->pMethods)->xTruncate(to, size);
       };
     }
-    file->pMethods = &at->second;
+    file->pMethods = &it->second;
     return result;
   }
 

@@ -10,12 +10,12 @@ class FullSqlite : public OnSqlite {
  protected:
   FullSqlite() {
     make("CREATE TABLE t(a PRIMARY KEY, b); CREATE INDEX t_b ON t(b); INSERT INTO t VALUES (1, 'before')");
-    database on(path_);
-    record_book(on, std::chrono::hours(1)).make();
+    database db(path_);
+    record_store(db, std::chrono::hours(1)).create_table();
   }
   // Limits growth to `pages` more pages.
-  static void leave_room(sqlite3* on, int pages) {
-    execute(on, "PRAGMA max_page_count = " + std::to_string(integer_of(on, "PRAGMA page_count") + pages));
+  static void limit_growth(sqlite3* db, int pages) {
+    execute(db, "PRAGMA max_page_count = " + std::to_string(query_integer(db, "PRAGMA page_count") + pages));
   }
   static constexpr const char* work = "INSERT INTO t VALUES (2, zeroblob(200000))";
 
@@ -24,13 +24,13 @@ class FullSqlite : public OnSqlite {
 
 TEST_F(FullSqlite, FailedPrepareLeavesNothing) {
   for (const int pages : {0, 10, 30}) {
-    database full(path_, {.on_open = [pages](sqlite3* on) { leave_room(on, pages); }});
-    const auto work_in_vain = [&] {
+    database full(path_, {.on_open = [pages](sqlite3* db) { limit_growth(db, pages); }});
+    const auto try_prepare = [&] {
       xa_branch branch(full, new_preparation(), soon());
       run(branch.connection(), work);
       (void)branch.prepare();
     };
-    EXPECT_THROW(work_in_vain(), vow::error) << pages;
+    EXPECT_THROW(try_prepare(), vow::error) << pages;
     EXPECT_TRUE(list_prepared(full).empty());
     EXPECT_EQ(rows(), "1");
   }
@@ -38,19 +38,19 @@ TEST_F(FullSqlite, FailedPrepareLeavesNothing) {
 }
 
 TEST_F(FullSqlite, CommitSucceedsOnceSpaceIsFreed) {
-  preparation as;
+  preparation id;
   {
-    database on(path_);
-    as = prepare(on, work);
+    database db(path_);
+    id = prepare(db, work);
   }
   {
-    database full(path_, {.on_open = [](sqlite3* on) { leave_room(on, 3); }});
-    EXPECT_THROW(commit_prepared(full, as), vow::error);
+    database full(path_, {.on_open = [](sqlite3* db) { limit_growth(db, 3); }});
+    EXPECT_THROW(commit_prepared(full, id), vow::error);
     EXPECT_EQ(rows(), "1");
     EXPECT_EQ(list_prepared(full).size(), 1u);
   }
-  database on(path_);
-  commit_prepared(on, as);
+  database db(path_);
+  commit_prepared(db, id);
   EXPECT_EQ(rows(), "1,2");
 }
 

@@ -15,28 +15,30 @@ namespace {
 
 using namespace std::chrono_literals;
 
-line::clock::time_point in(std::chrono::milliseconds time) { return line::clock::now() + time; }
+connection_queue::clock::time_point from_now(std::chrono::milliseconds time) {
+  return connection_queue::clock::now() + time;
+}
 
 TEST(ConnectionQueue, GrantsInFifoOrder) {
-  line all;
-  ASSERT_TRUE(all.take_between(in(0ms)));
-  std::vector<std::unique_ptr<line::place>> places;
-  for (int i = 0; i < 8; ++i) places.push_back(std::make_unique<line::place>(all));
+  connection_queue queue;
+  ASSERT_TRUE(queue.acquire_priority(from_now(0ms)));
+  std::vector<std::unique_ptr<connection_queue::ticket>> tickets;
+  for (int i = 0; i < 8; ++i) tickets.push_back(std::make_unique<connection_queue::ticket>(queue));
   std::mutex mutex;
   std::vector<int> order;
   std::vector<std::jthread> threads;
   for (int i = 7; i >= 0; --i) {
     threads.emplace_back([&, i] {
-      EXPECT_TRUE(places[static_cast<std::size_t>(i)]->take(in(10'000ms)));
+      EXPECT_TRUE(tickets[static_cast<std::size_t>(i)]->acquire(from_now(10'000ms)));
       {
         const std::lock_guard lock(mutex);
         order.push_back(i);
       }
-      places[static_cast<std::size_t>(i)].reset();
-      all.give_back();
+      tickets[static_cast<std::size_t>(i)].reset();
+      queue.release();
     });
   }
-  all.give_back();
+  queue.release();
   threads.clear();
   EXPECT_EQ(order, (std::vector<int>{0, 1, 2, 3, 4, 5, 6, 7}));
 }
@@ -45,79 +47,79 @@ TEST(ConnectionQueue, GrantsInFifoOrder) {
 constexpr auto never = std::chrono::hours(1);
 
 TEST(ConnectionQueue, PriorityBypassesPreparedHolder) {
-  line all(never);
-  all.is_held("branch b1");
-  line::place first(all);
-  EXPECT_FALSE(first.take(in(0ms)));
-  EXPECT_EQ(all.obstacle(), "it is held by branch b1");
-  ASSERT_TRUE(all.take_between(in(0ms)));
-  all.may_be_free();
-  EXPECT_FALSE(first.take(in(0ms))) << "the connection was granted twice";
-  EXPECT_EQ(all.obstacle(), "another branch of this process is active in it");
-  all.give_back();
-  EXPECT_TRUE(first.take(in(0ms)));
+  connection_queue queue(never);
+  queue.set_holder("branch b1");
+  connection_queue::ticket first(queue);
+  EXPECT_FALSE(first.acquire(from_now(0ms)));
+  EXPECT_EQ(queue.wait_reason(), "it is held by branch b1");
+  ASSERT_TRUE(queue.acquire_priority(from_now(0ms)));
+  queue.clear_holder();
+  EXPECT_FALSE(first.acquire(from_now(0ms))) << "the connection was granted twice";
+  EXPECT_EQ(queue.wait_reason(), "another branch of this process is active in it");
+  queue.release();
+  EXPECT_TRUE(first.acquire(from_now(0ms)));
 }
 
 // Otherwise continuous work would starve recovery.
 TEST(ConnectionQueue, PriorityGoesFirst) {
-  line all(never);
-  line::place at_work(all);
-  int let_pass = 0;
+  connection_queue queue(never);
+  connection_queue::ticket active(queue);
+  int priority_wins = 0;
   for (int i = 0; i < 100; ++i) {
-    ASSERT_TRUE(at_work.take(in(0ms)));
-    std::atomic<bool> is_there{false};
+    ASSERT_TRUE(active.acquire(from_now(0ms)));
+    std::atomic<bool> started{false};
     std::atomic<bool> has_passed{false};
-    std::jthread between([&] {
-      is_there = true;
-      EXPECT_TRUE(all.take_between(in(10'000ms)));
+    std::jthread priority([&] {
+      started = true;
+      EXPECT_TRUE(queue.acquire_priority(from_now(10'000ms)));
       has_passed = true;
-      all.give_back();
+      queue.release();
     });
-    while (!is_there) std::this_thread::yield();
+    while (!started) std::this_thread::yield();
     std::this_thread::sleep_for(1ms);  // lets the thread block, unless the machine is busy
-    all.give_back();
-    ASSERT_TRUE(at_work.take(in(10'000ms)));  // immediately, as under load
-    if (has_passed) ++let_pass;
-    all.give_back();
-    between.join();
+    queue.release();
+    ASSERT_TRUE(active.acquire(from_now(10'000ms)));  // immediately, as under load
+    if (has_passed) ++priority_wins;
+    queue.release();
+    priority.join();
   }
-  EXPECT_GT(let_pass, 50);
+  EXPECT_GT(priority_wins, 50);
 }
 
 TEST(ConnectionQueue, IgnoresTimedOutPriorityWaiter) {
-  line all(never);
-  line::place first(all);
-  ASSERT_TRUE(all.take_between(in(0ms)));
-  EXPECT_FALSE(all.take_between(in(1ms)));
-  all.give_back();
-  EXPECT_TRUE(first.take(in(0ms)));
+  connection_queue queue(never);
+  connection_queue::ticket first(queue);
+  ASSERT_TRUE(queue.acquire_priority(from_now(0ms)));
+  EXPECT_FALSE(queue.acquire_priority(from_now(1ms)));
+  queue.release();
+  EXPECT_TRUE(first.acquire(from_now(0ms)));
 }
 
 TEST(ConnectionQueue, WakesHeadWhenHolderFinishes) {
-  line all(never);
-  line::place first(all);
+  connection_queue queue(never);
+  connection_queue::ticket first(queue);
   for (int i = 0; i < 100; ++i) {  // the head is usually blocked by then
-    all.is_held("branch b1");
-    const std::jthread ends([&] { all.may_be_free(); });
-    ASSERT_TRUE(first.take(in(10'000ms))) << "the head was not notified";
-    all.give_back();
+    queue.set_holder("branch b1");
+    const std::jthread ends([&] { queue.clear_holder(); });
+    ASSERT_TRUE(first.acquire(from_now(10'000ms))) << "the head was not notified";
+    queue.release();
   }
 }
 
 TEST(ConnectionQueue, PollsWithoutNotification) {
-  line all;
-  all.is_held("another process");
-  line::place first(all);
-  EXPECT_TRUE(first.take(in(10'000ms)));
+  connection_queue queue;
+  queue.set_holder("another process");
+  connection_queue::ticket first(queue);
+  EXPECT_TRUE(first.acquire(from_now(10'000ms)));
 }
 
 TEST(ConnectionQueue, NextAdvancesWhenHeadLeaves) {
-  line all;
-  auto first = std::make_unique<line::place>(all);
-  line::place second(all);
-  EXPECT_FALSE(second.take(in(1ms)));
+  connection_queue queue;
+  auto first = std::make_unique<connection_queue::ticket>(queue);
+  connection_queue::ticket second(queue);
+  EXPECT_FALSE(second.acquire(from_now(1ms)));
   std::jthread leaves([&] { first.reset(); });
-  EXPECT_TRUE(second.take(in(10'000ms)));
+  EXPECT_TRUE(second.acquire(from_now(10'000ms)));
 }
 
 }  // namespace

@@ -25,9 +25,9 @@ class PermissionsOnSqlite : public OnSqlite {
 };
 
 TEST_F(PermissionsOnSqlite, RejectsUnsupportedStatements) {
-  database on(path_);
+  database db(path_);
   const std::string before = content(path_);
-  const std::pair<const char*, const char*> refused[] = {
+  const std::pair<const char*, const char*> rejected[] = {
       {"CREATE TABLE x(a)", "schema"},
       {"DROP TABLE t", "schema"},
       {"ALTER TABLE t ADD COLUMN b", "schema"},
@@ -52,19 +52,19 @@ TEST_F(PermissionsOnSqlite, RejectsUnsupportedStatements) {
       {"PRAGMA user_version = 5", "changes settings"},
       {"PRAGMA wal_checkpoint", "changes settings"},
   };
-  xa_branch branch(on, new_preparation(), soon());
-  for (const auto& each : refused) {
-    const auto& [sql, why] = each;
-    EXPECT_EQ(code_of([&] { run(branch.connection(), each.first); }), "VOW-5161") << sql;
-    EXPECT_THAT(on.refusal(), HasSubstr(why)) << sql;
+  xa_branch branch(db, new_preparation(), soon());
+  for (const auto& item : rejected) {
+    const auto& [sql, reason] = item;
+    EXPECT_EQ(code_of([&] { run(branch.connection(), item.first); }), "VOW-5161") << sql;
+    EXPECT_THAT(db.rejection_reason(), HasSubstr(reason)) << sql;
   }
-  EXPECT_EQ(branch.prepare(), ballot::read_only);
+  EXPECT_EQ(branch.prepare(), prepare_result::read_only);
   EXPECT_EQ(content(path_), before);
 }
 
 TEST_F(PermissionsOnSqlite, AllowsReadsAndReadOnlyPragmas) {
-  database on(path_);
-  xa_branch branch(on, new_preparation(), soon());
+  database db(path_);
+  xa_branch branch(db, new_preparation(), soon());
   for (const char* sql : {"SELECT * FROM words WHERE words MATCH 'x'", "PRAGMA table_info(t)",
                           "PRAGMA user_version", "SELECT count(*) FROM vow_branch",
                           "WITH RECURSIVE c(n) AS (SELECT 1 UNION SELECT n+1 FROM c "
@@ -75,9 +75,9 @@ TEST_F(PermissionsOnSqlite, AllowsReadsAndReadOnlyPragmas) {
 }
 
 TEST_F(PermissionsOnSqlite, LeakedStatementCannotWrite) {
-  database on(path_);
-  rollback_prepared(on, new_preparation());  // creates vow_branch, so that no later recompilation occurs
-  xa_branch branch(on, new_preparation(), soon());
+  database db(path_);
+  rollback_prepared(db, new_preparation());  // creates vow_branch, so that no later recompilation occurs
+  xa_branch branch(db, new_preparation(), soon());
   sqlite3* const kept_connection = branch.connection();
   statement kept(kept_connection, "UPDATE t SET a = 50");
   branch.rollback();
@@ -87,9 +87,9 @@ TEST_F(PermissionsOnSqlite, LeakedStatementCannotWrite) {
 }
 
 TEST_F(PermissionsOnSqlite, RejectsNonDurableDatabase) {
-  const auto weak = [](sqlite3* on) { execute(on, "PRAGMA synchronous = NORMAL"); };
-  EXPECT_EQ(code_of([&] { const database on(path_, {.on_open = weak}); }), "VOW-5153");
-  const database allowed(path_, {.on_open = weak, .may_lose_on_power_failure = true});
+  const auto weak = [](sqlite3* db) { execute(db, "PRAGMA synchronous = NORMAL"); };
+  EXPECT_EQ(code_of([&] { const database db(path_, {.on_open = weak}); }), "VOW-5153");
+  const database allowed(path_, {.on_open = weak, .allow_non_durable = true});
 }
 
 TEST_F(PermissionsOnSqlite, RejectsSecondConnection) {
@@ -99,14 +99,14 @@ TEST_F(PermissionsOnSqlite, RejectsSecondConnection) {
 
 TEST_F(PermissionsOnSqlite, RestoresApplicationConnection) {
   plain program(path_);
-  const options how{.connection = {program.connection(), [](sqlite3*) {}}};
+  const options opts{.connection = {program.connection(), [](sqlite3*) {}}};
   {
-    database on(path_, how);
+    database db(path_, opts);
     EXPECT_NE(program.run("UPDATE t SET a = 2"), "") << "outside a branch";
-    const preparation as = new_preparation();
-    xa_branch branch(on, as, soon());
+    const preparation id = new_preparation();
+    xa_branch branch(db, id, soon());
     EXPECT_EQ(program.run("UPDATE t SET a = 3"), "");
-    ASSERT_EQ(branch.prepare(), ballot::prepared);
+    ASSERT_EQ(branch.prepare(), prepare_result::prepared);
     branch.commit();
   }
   EXPECT_EQ(program.run("UPDATE t SET a = a + 10"), "");
@@ -117,7 +117,7 @@ TEST_F(PermissionsOnSqlite, RejectsSecondResourceOnConnection) {
   plain program(path_);
   const std::shared_ptr<sqlite3> connection(program.connection(), [](sqlite3*) {});
   client_options nowhere;
-  nowhere.coordinators = {"127.0.0.1:1"};
+  nowhere.endpoints = {"127.0.0.1:1"};
   client client(nowhere);
   resource first(client, "first", connection);
   EXPECT_EQ(code_of([&] { resource(client, "second", connection); }), "VOW-5156");
@@ -130,16 +130,17 @@ TEST_F(PermissionsOnSqlite, DetectsApplicationHook) {
     sqlite3_commit_hook(
         program.connection(), [](void*) { return 0; }, &program);
   };
-  const options how{.connection = {program.connection(), [](sqlite3*) {}}};
+  const options opts{.connection = {program.connection(), [](sqlite3*) {}}};
   set_hook();
-  EXPECT_EQ(code_of([&] { const database on(path_, how); }), "VOW-5165");
-  database on(path_, how);
-  for (const bool is_alone : {false, true}) {
-    xa_branch branch(on, new_preparation(), soon());
+  EXPECT_EQ(code_of([&] { const database db(path_, opts); }), "VOW-5165");
+  database db(path_, opts);
+  for (const bool is_one_phase : {false, true}) {
+    xa_branch branch(db, new_preparation(), soon());
     EXPECT_EQ(program.run("UPDATE t SET a = 3"), "");
     set_hook();
-    EXPECT_EQ(code_of([&] { is_alone ? branch.commit_alone(new_preparation()) : (void)branch.prepare(); }),
-              "VOW-5165");
+    EXPECT_EQ(
+        code_of([&] { is_one_phase ? branch.commit_one_phase(new_preparation()) : (void)branch.prepare(); }),
+        "VOW-5165");
     EXPECT_EQ(plain(path_).text("SELECT a FROM t"), "1");
   }
 }
@@ -149,15 +150,15 @@ TEST_F(PermissionsOnSqlite, ReportsUnusableFile) {
   EXPECT_EQ(code_of([] { const database volatile_one(":memory:"); }), "VOW-5152");
   const std::string wide = directory_.path() + "/wide.db";
   plain(wide).run("PRAGMA encoding = 'UTF-16'; CREATE TABLE t(a)");
-  EXPECT_EQ(code_of([&] { const database on(wide); }), "VOW-5154");
-  const auto temporary = [](sqlite3* on) { execute(on, "CREATE TEMP TABLE x(a)"); };
-  EXPECT_EQ(code_of([&] { const database on(path_, {.on_open = temporary}); }), "VOW-5155");
+  EXPECT_EQ(code_of([&] { const database db(wide); }), "VOW-5154");
+  const auto temporary = [](sqlite3* db) { execute(db, "CREATE TEMP TABLE x(a)"); };
+  EXPECT_EQ(code_of([&] { const database db(path_, {.on_open = temporary}); }), "VOW-5155");
 }
 
 TEST_F(PermissionsOnSqlite, RejectsUseAfterFork) {
-  database on(path_);
+  database db(path_);
   const pid_t child = ::fork();
-  if (child == 0) ::_exit(code_of([&] { (void)list_prepared(on); }) == "VOW-5157" ? 0 : 1);
+  if (child == 0) ::_exit(code_of([&] { (void)list_prepared(db); }) == "VOW-5157" ? 0 : 1);
   int status = 0;
   ASSERT_EQ(::waitpid(child, &status, 0), child);
   EXPECT_EQ(status, 0);
@@ -167,8 +168,8 @@ TEST_F(PermissionsOnSqlite, RejectsKeysThatHookMisreads) {
   make(
       "CREATE TABLE r(x REAL, id INTEGER PRIMARY KEY) WITHOUT ROWID;"
       "CREATE TABLE g(v AS (k||'x'), k TEXT PRIMARY KEY) WITHOUT ROWID; CREATE TABLE h(rowid, oid, _rowid_)");
-  database on(path_);
-  xa_branch branch(on, new_preparation(), soon());
+  database db(path_);
+  xa_branch branch(db, new_preparation(), soon());
   for (const char* sql : {"INSERT INTO r VALUES (1.5, 9007199254740993)", "INSERT INTO g VALUES ('k')",
                           "INSERT INTO h VALUES (1,2,3)"}) {
     EXPECT_EQ(code_of([&] { run(branch.connection(), sql); }), "VOW-5161") << sql;

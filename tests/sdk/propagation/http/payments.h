@@ -20,13 +20,14 @@ class Payments {
  public:
   // Callbacks that run before and after each charge. `index` counts executed requests from 0.
   struct Hooks {
-    std::function<void(int nth)> before = [](int) {};
+    std::function<void(int index)> before = [](int) {};
     std::function<void(tx&)> after = [](tx&) {};
   };
 
-  Payments(client_options options, const TillPlace& till, Hooks hooks)
-      : hooks_(std::move(hooks)), client_(std::move(options)), till_(open_till(client_, till)) {}
-  Payments(client_options options, const TillPlace& till) : Payments(std::move(options), till, Hooks()) {}
+  Payments(client_options options, const DbLocation& location, Hooks hooks)
+      : hooks_(std::move(hooks)), client_(std::move(options)), db_(open_payments_db(client_, location)) {}
+  Payments(client_options options, const DbLocation& location)
+      : Payments(std::move(options), location, Hooks()) {}
 
   [[nodiscard]] std::uint16_t port() const { return service_.port(); }
   [[nodiscard]] int requests() const { return requests_; }
@@ -37,17 +38,17 @@ class Payments {
     ++requests_;
     const std::string order_no(std::istreambuf_iterator<char>(request.stream()),
                                std::istreambuf_iterator<char>());
-    serve(client_, "pay", request, response, [&](tx& in) {
+    serve(client_, "pay", request, response, [&](tx& txn) {
       hooks_.before(charges_++);
-      till_->charge(in, order_no);
-      hooks_.after(in);
+      db_->charge(txn, order_no);
+      hooks_.after(txn);
       return "receipt for " + order_no;
     });
   }
 
   const Hooks hooks_;
   client client_;
-  const std::unique_ptr<Till> till_;
+  const std::unique_ptr<PaymentsDb> db_;
   std::atomic<int> requests_{0};
   std::atomic<int> charges_{0};
   testing::HttpService service_{[this](auto& request, auto& response) { handle(request, response); }};

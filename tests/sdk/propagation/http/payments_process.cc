@@ -4,12 +4,12 @@
 
 #include "tests/sdk/propagation/http/payments.h"
 
-int main(int count, char** words) {
-  if (count != 5) return 2;
+int main(int argc, char** argv) {
+  if (argc != 5) return 2;
   vow::client_options options;
-  options.coordinators = {words[1]};
+  options.endpoints = {argv[1]};
   options.recovery_interval = std::chrono::milliseconds(200);
-  const vow::poco::Payments payments(std::move(options), {words[2], words[3], words[4]});
+  const vow::poco::Payments payments(std::move(options), {argv[2], argv[3], argv[4]});
   std::printf("%d\n", payments.port());
   std::fflush(stdout);
   while (std::getchar() != EOF) {

@@ -29,8 +29,8 @@ using ::testing::StartsWith;
 class PocoSendTest : public TwoServices {
  protected:
   // Returns a handler that only sends a fixed response.
-  static HttpService::Handle just(HTTPResponse::HTTPStatus status, const std::string& body = {},
-                                  const std::string& type = "text/plain") {
+  static HttpService::Handle fixed_response(HTTPResponse::HTTPStatus status, const std::string& body = {},
+                                            const std::string& type = "text/plain") {
     return [=](HTTPServerRequest&, HTTPServerResponse& response) {
       response.setStatusAndReason(status);
       response.setContentType(type);
@@ -38,32 +38,32 @@ class PocoSendTest : public TwoServices {
     };
   }
   // Runs a transaction that calls `handle` once, and returns the transaction's error.
-  error error_of(const HttpService::Handle& handle) {
+  error call_error(const HttpService::Handle& handle) {
     const HttpService service(handle);
     const auto result =
-        shop_.try_run("order", {.retry = retry::never()}, [&](tx& in) { (void)order(in, service.port()); });
+        shop_.try_run("order", {.retry = retry::never()}, [&](tx& txn) { (void)order(txn, service.port()); });
     EXPECT_FALSE(result.ok());
     return result.ok() ? error({}) : result.error();
   }
 
   HttpService service_{[this](HTTPServerRequest& request, HTTPServerResponse& response) {
     ++requests_;
-    serve(payments_, "pay", request, response, [&](tx& in) { return pay(in); });
+    serve(payments_, "pay", request, response, [&](tx& txn) { return pay(txn); });
   }};
   std::atomic<int> requests_{0};
 };
 
 TEST_F(PocoSendTest, BothServicesCommit) {
-  const std::string receipt = shop_.run("order", [&](tx& in) { return order(in, service_.port()).body; });
+  const std::string receipt = shop_.run("order", [&](tx& txn) { return order(txn, service_.port()).body; });
   EXPECT_EQ(receipt, "receipt 1");
-  EXPECT_EQ(account_shelf_.stock("money"), -10) << "run() must wait for phase two of all branches";
+  EXPECT_EQ(account_store_.stock("money"), -10) << "run() must wait for phase two of all branches";
   expect_orders(1);
 }
 
 TEST_F(PocoSendTest, RollsBackBothIfCallerThrows) {
   EXPECT_THROW(shop_.run("order",
-                         [&](tx& in) {
-                           (void)order(in, service_.port());
+                         [&](tx& txn) {
+                           (void)order(txn, service_.port());
                            throw std::logic_error("application error");
                          }),
                std::logic_error);
@@ -76,16 +76,16 @@ TEST_F(PocoSendTest, RetryKeepsHeadersAndBody) {
     traces.push_back(request.get("traceparent", ""));
     contexts.push_back(request.get("vow-context", ""));
     bodies.emplace_back(std::istreambuf_iterator<char>(request.stream()), std::istreambuf_iterator<char>());
-    serve(payments_, "pay", request, response, [&](tx& in) { return pay(in); });
+    serve(payments_, "pay", request, response, [&](tx& txn) { return pay(txn); });
   });
-  const Relay relay([&](int nth) -> Relay::Way {
-    return {.port = service.port(), .answer_bytes = nth == 0 ? 0 : 1U << 20};
+  const Relay relay([&](int i) -> Relay::Route {
+    return {.port = service.port(), .response_bytes = i == 0 ? 0 : 1U << 20};
   });
   HTTPRequest request = post();
   request.set("traceparent", "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01");
-  shop_.run("order", [&](tx& in) {
+  shop_.run("order", [&](tx& txn) {
     HTTPClientSession payments("127.0.0.1", relay.port());
-    (void)send(in, payments, request, "amount=10");
+    (void)send(txn, payments, request, "amount=10");
   });
   EXPECT_THAT(traces, AllOf(SizeIs(2), Each("00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01")));
   ASSERT_THAT(contexts, SizeIs(2));
@@ -96,12 +96,12 @@ TEST_F(PocoSendTest, RetryKeepsHeadersAndBody) {
 }
 
 TEST_F(PocoSendTest, RetriesLostResponseAndExecutesOnce) {
-  for (const std::size_t arrives : {std::size_t{0}, std::size_t{20}}) {
-    const Relay relay([&](int nth) -> Relay::Way {
-      return {.port = service_.port(), .answer_bytes = nth == 0 ? arrives : 1U << 20};
+  for (const std::size_t delivered_bytes : {std::size_t{0}, std::size_t{20}}) {
+    const Relay relay([&](int i) -> Relay::Route {
+      return {.port = service_.port(), .response_bytes = i == 0 ? delivered_bytes : 1U << 20};
     });
     const int before = payments_made_;
-    const std::string receipt = shop_.run("order", [&](tx& in) { return order(in, relay.port()).body; });
+    const std::string receipt = shop_.run("order", [&](tx& txn) { return order(txn, relay.port()).body; });
     EXPECT_EQ(receipt, "receipt " + std::to_string(before + 1));
     EXPECT_EQ(relay.connections(), 2);
     EXPECT_EQ(payments_made_, before + 1);
@@ -112,12 +112,12 @@ TEST_F(PocoSendTest, RetriesLostResponseAndExecutesOnce) {
 TEST_F(PocoSendTest, RetriesTruncatedResponse) {
   const std::string long_body(10'000, 'x');
   const HttpService service([&](HTTPServerRequest& request, HTTPServerResponse& response) {
-    serve(payments_, "pay", request, response, [&](tx& in) { return (void)pay(in), long_body; });
+    serve(payments_, "pay", request, response, [&](tx& txn) { return (void)pay(txn), long_body; });
   });
-  const Relay relay([&](int nth) -> Relay::Way {
-    return {.port = service.port(), .answer_bytes = nth == 0 ? 5'000U : 1U << 20};
+  const Relay relay([&](int i) -> Relay::Route {
+    return {.port = service.port(), .response_bytes = i == 0 ? 5'000U : 1U << 20};
   });
-  EXPECT_EQ(shop_.run("order", [&](tx& in) { return order(in, relay.port()).body; }), long_body);
+  EXPECT_EQ(shop_.run("order", [&](tx& txn) { return order(txn, relay.port()).body; }), long_body);
   EXPECT_EQ(relay.connections(), 2);
   expect_orders(1);
 }
@@ -125,18 +125,18 @@ TEST_F(PocoSendTest, RetriesTruncatedResponse) {
 TEST_F(PocoSendTest, RetriesStalledResponse) {
   const std::string long_body(10'000, 'x');
   const HttpService service([&](HTTPServerRequest& request, HTTPServerResponse& response) {
-    serve(payments_, "pay", request, response, [&](tx& in) { return (void)pay(in), long_body; });
+    serve(payments_, "pay", request, response, [&](tx& txn) { return (void)pay(txn), long_body; });
   });
-  const Relay relay([&](int nth) -> Relay::Way {
-    return {.port = service.port(), .answer_bytes = nth == 0 ? 5'000U : 1U << 20, .falls_silent = true};
+  const Relay relay([&](int i) -> Relay::Route {
+    return {.port = service.port(), .response_bytes = i == 0 ? 5'000U : 1U << 20, .hang = true};
   });
   HTTPClientSession payments("127.0.0.1", relay.port());
   payments.setKeepAlive(true);
   payments.setTimeout(Poco::Timespan(2, 0));
-  for (int nth = 0; nth < 2; ++nth) {
-    shop_.run("order", {.retry = retry::never()}, [&](tx& in) {
-      orders_.in(in).add("order", 1);
-      EXPECT_EQ(send(in, payments, post()).body, long_body);
+  for (int i = 0; i < 2; ++i) {
+    shop_.run("order", {.retry = retry::never()}, [&](tx& txn) {
+      orders_.enlist(txn).add("order", 1);
+      EXPECT_EQ(send(txn, payments, post()).body, long_body);
     });
   }
   EXPECT_EQ(relay.connections(), 2) << "the second connection must be reused";
@@ -144,28 +144,28 @@ TEST_F(PocoSendTest, RetriesStalledResponse) {
 }
 
 TEST_F(PocoSendTest, ReconnectsAfterConnectionCloses) {
-  Relay relay([&](int) -> Relay::Way { return {.port = service_.port()}; });
+  Relay relay([&](int) -> Relay::Route { return {.port = service_.port()}; });
   HTTPClientSession payments("127.0.0.1", relay.port());
   payments.setKeepAlive(true);
   const auto order_once = [&] {
-    shop_.run("order", [&](tx& in) {
-      orders_.in(in).add("order", 1);
-      (void)send(in, payments, post());
+    shop_.run("order", [&](tx& txn) {
+      orders_.enlist(txn).add("order", 1);
+      (void)send(txn, payments, post());
     });
   };
   order_once();
   order_once();
   EXPECT_EQ(relay.connections(), 1);
-  relay.cut();
+  relay.disconnect_all();
   order_once();
   EXPECT_EQ(relay.connections(), 2);
   expect_orders(3);
 }
 
 TEST_F(PocoSendTest, RollsBackIfEveryResponseIsLost) {
-  const Relay relay([&](int) -> Relay::Way { return {.port = service_.port(), .answer_bytes = 0}; });
+  const Relay relay([&](int) -> Relay::Route { return {.port = service_.port(), .response_bytes = 0}; });
   const auto result =
-      shop_.try_run("order", {.retry = retry::never()}, [&](tx& in) { (void)order(in, relay.port()); });
+      shop_.try_run("order", {.retry = retry::never()}, [&](tx& txn) { (void)order(txn, relay.port()); });
   ASSERT_FALSE(result.ok());
   EXPECT_EQ(result.error().code(), "VOW-5021");
   EXPECT_EQ(result.error().outcome(), outcome::rolled_back);
@@ -179,25 +179,26 @@ TEST_F(PocoSendTest, RollsBackIfEveryResponseIsLost) {
 }
 
 TEST_F(PocoSendTest, StopsRetryingAtDeadline) {
-  std::promise<void> end;
+  std::promise<void> release;
   std::atomic<int> requests{0};
-  const HttpService service([&, ended = end.get_future().share()](HTTPServerRequest&, HTTPServerResponse&) {
-    ++requests;
-    ended.wait();
-  });
-  const auto result = shop_.try_run("order", {.timeout = 3s, .retry = retry::never()}, [&](tx& in) {
+  const HttpService service(
+      [&, released = release.get_future().share()](HTTPServerRequest&, HTTPServerResponse&) {
+        ++requests;
+        released.wait();
+      });
+  const auto result = shop_.try_run("order", {.timeout = 3s, .retry = retry::never()}, [&](tx& txn) {
     HTTPClientSession silent("127.0.0.1", service.port());
     silent.setTimeout(Poco::Timespan(3'600, 0));
     try {
-      (void)send(in, silent, post(), {}, retry::exponential(1'000));
+      (void)send(txn, silent, post(), {}, retry::exponential(1'000));
     } catch (...) {
-      EXPECT_GE(std::chrono::steady_clock::now() + 200ms, in.deadline());
-      EXPECT_LE(std::chrono::steady_clock::now(), in.deadline() + 10s);
+      EXPECT_GE(std::chrono::steady_clock::now() + 200ms, txn.deadline());
+      EXPECT_LE(std::chrono::steady_clock::now(), txn.deadline() + 10s);
       EXPECT_EQ(silent.getTimeout(), Poco::Timespan(3'600, 0)) << "the timeout must be restored";
       throw;
     }
   });
-  end.set_value();
+  release.set_value();
   ASSERT_FALSE(result.ok());
   EXPECT_EQ(result.error().code(), "VOW-5021");
   EXPECT_LE(requests, 2);
@@ -205,7 +206,7 @@ TEST_F(PocoSendTest, StopsRetryingAtDeadline) {
 
 TEST_F(PocoSendTest, RollsBackIfServiceIsUnreachable) {
   const auto result = shop_.try_run("order", {.retry = retry::never()},
-                                    [&](tx& in) { (void)order(in, testing::free_port()); });
+                                    [&](tx& txn) { (void)order(txn, testing::free_port()); });
   ASSERT_FALSE(result.ok());
   EXPECT_EQ(result.error().code(), "VOW-5021");
   EXPECT_THAT(result.error().what(), HasSubstr("refused"));
@@ -217,41 +218,45 @@ TEST_F(PocoSendTest, DerivesRetryabilityFromStatus) {
                                                    {504, true},  {400, false}, {402, false}, {404, false},
                                                    {422, false}, {500, false}, {302, false}};
   for (const auto& [status, retryable] : statuses) {
-    const error why = error_of(just(static_cast<HTTPResponse::HTTPStatus>(status), "no"));
-    EXPECT_EQ(why.code(), "VOW-5020");
-    EXPECT_EQ(why.retryable(), retryable) << status;
-    EXPECT_EQ(why.outcome(), outcome::rolled_back);
-    EXPECT_THAT(why.what(), AllOf(HasSubstr("/pay returned an error"), HasSubstr(std::to_string(status))));
+    const error failure = call_error(fixed_response(static_cast<HTTPResponse::HTTPStatus>(status), "no"));
+    EXPECT_EQ(failure.code(), "VOW-5020");
+    EXPECT_EQ(failure.retryable(), retryable) << status;
+    EXPECT_EQ(failure.outcome(), outcome::rolled_back);
+    EXPECT_THAT(failure.what(),
+                AllOf(HasSubstr("/pay returned an error"), HasSubstr(std::to_string(status))));
   }
   expect_orders(0);
 }
 
 TEST_F(PocoSendTest, ErrorBodyOverridesStatus) {
-  const error again = error_of(just(
-      HTTPResponse::HTTP_INTERNAL_SERVER_ERROR,
-      R"({"detail": "the disk was full", "code": "X-1", "remedy": "wait", "retryable": true})", problem_type));
-  EXPECT_TRUE(again.retryable());
-  EXPECT_THAT(again.what(), AllOf(HasSubstr("X-1"), HasSubstr("the disk was full")));
-  EXPECT_EQ(again.hint(), "wait");
-  EXPECT_FALSE(error_of(just(HTTPResponse::HTTP_SERVICE_UNAVAILABLE, R"({"retryable": false})", problem_type))
+  const error transient = call_error(
+      fixed_response(HTTPResponse::HTTP_INTERNAL_SERVER_ERROR,
+                     R"({"detail": "the disk was full", "code": "X-1", "remedy": "wait", "retryable": true})",
+                     problem_type));
+  EXPECT_TRUE(transient.retryable());
+  EXPECT_THAT(transient.what(), AllOf(HasSubstr("X-1"), HasSubstr("the disk was full")));
+  EXPECT_EQ(transient.remedy(), "wait");
+  EXPECT_FALSE(call_error(fixed_response(HTTPResponse::HTTP_SERVICE_UNAVAILABLE, R"({"retryable": false})",
+                                         problem_type))
                    .retryable());
-  EXPECT_TRUE(error_of(just(HTTPResponse::HTTP_SERVICE_UNAVAILABLE, "{nonsense", problem_type)).retryable());
+  EXPECT_TRUE(call_error(fixed_response(HTTPResponse::HTTP_SERVICE_UNAVAILABLE, "{nonsense", problem_type))
+                  .retryable());
 }
 
 TEST_F(PocoSendTest, RejectsResponseWithoutBranches) {
-  EXPECT_EQ(error_of(just(HTTPResponse::HTTP_OK, "done")).code(), "VOW-5009");
+  EXPECT_EQ(call_error(fixed_response(HTTPResponse::HTTP_OK, "done")).code(), "VOW-5009");
   expect_orders(0);
 }
 
 TEST_F(PocoSendTest, ExposesErrorResponseToCaller) {
-  const HttpService service(just(HTTPResponse::HTTP_PAYMENT_REQUIRED, "the balance is 3"));
+  const HttpService service(fixed_response(HTTPResponse::HTTP_PAYMENT_REQUIRED, "the balance is 3"));
   EXPECT_THROW(shop_.run("order",
-                         [&](tx& in) {
+                         [&](tx& txn) {
                            try {
-                             (void)order(in, service.port());
-                           } catch (const bad_status& why) {
-                             EXPECT_EQ(why.status(), HTTPResponse::HTTP_PAYMENT_REQUIRED);
-                             EXPECT_EQ(why.got().body, "the balance is 3");
+                             (void)order(txn, service.port());
+                           } catch (const bad_status& e) {
+                             EXPECT_EQ(e.status(), HTTPResponse::HTTP_PAYMENT_REQUIRED);
+                             EXPECT_EQ(e.response().body, "the balance is 3");
                              throw;
                            }
                          }),

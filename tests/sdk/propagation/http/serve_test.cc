@@ -23,31 +23,31 @@ using testing::HttpService;
 class PocoServeTest : public TwoServices {
  protected:
   // Serves one request with `work` and returns the response. The shop's transaction is then rolled back.
-  answer answer_if(std::function<std::string(tx&)> work) {
+  http_response response_for(std::function<std::string(tx&)> work) {
     work_ = std::move(work);
-    answer got;
-    (void)shop_.try_run("order", {.retry = retry::never()}, [&](tx& in) {
-      call paying = in.call();
-      got = raw(paying.headers());
+    http_response result;
+    (void)shop_.try_run("order", {.retry = retry::never()}, [&](tx& txn) {
+      call payment_call = txn.call();
+      result = send_raw(payment_call.headers());
     });
-    return got;
+    return result;
   }
   // Sends a request without using poco::send().
-  answer raw(const headers& with) {
+  http_response send_raw(const headers& request_headers) {
     HTTPClientSession session("127.0.0.1", service_.port());
     HTTPRequest request = post();
-    for (const auto& [name, value] : with) request.set(name, value);
+    for (const auto& [name, value] : request_headers) request.set(name, value);
     return detail::send_once(session, request, "amount=10");
   }
-  static std::function<std::string(tx&)> fails(const error& why) {
-    return [why](tx&) -> std::string { throw why; };
+  static std::function<std::string(tx&)> throwing(const error& e) {
+    return [e](tx&) -> std::string { throw e; };
   }
   template <class Error>
-  static std::function<std::string(tx&)> fails(error::facts about) {
-    return [about](tx&) -> std::string { throw Error(about); };
+  static std::function<std::string(tx&)> throwing(error::details info) {
+    return [info](tx&) -> std::string { throw Error(info); };
   }
 
-  std::function<std::string(tx&)> work_ = [this](tx& in) { return pay(in); };
+  std::function<std::string(tx&)> work_ = [this](tx& txn) { return pay(txn); };
   HttpService service_{[this](HTTPServerRequest& request, HTTPServerResponse& response) {
     response.setContentType("text/plain");
     serve(payments_, "pay", request, response, work_);
@@ -55,46 +55,47 @@ class PocoServeTest : public TwoServices {
 };
 
 TEST_F(PocoServeTest, ReplaysResponseToRetry) {
-  shop_.run("order", [&](tx& in) {
-    call paying = in.call();
-    const answer first = raw(paying.headers());
-    const answer second = raw(paying.headers());
-    for (const answer& each : {first, second}) {
-      EXPECT_EQ(each.response.getStatus(), HTTPResponse::HTTP_OK);
-      EXPECT_EQ(each.response.getContentType(), "text/plain");
-      EXPECT_EQ(each.body, "receipt 1");
+  shop_.run("order", [&](tx& txn) {
+    call payment_call = txn.call();
+    const http_response first = send_raw(payment_call.headers());
+    const http_response second = send_raw(payment_call.headers());
+    for (const http_response& item : {first, second}) {
+      EXPECT_EQ(item.head.getStatus(), HTTPResponse::HTTP_OK);
+      EXPECT_EQ(item.head.getContentType(), "text/plain");
+      EXPECT_EQ(item.body, "receipt 1");
     }
-    EXPECT_EQ(first.response.get("vow-branches"), second.response.get("vow-branches"));
-    orders_.in(in).add("order", 1);
-    paying.answered({{"vow-branches", second.response.get("vow-branches")}});
+    EXPECT_EQ(first.head.get("vow-branches"), second.head.get("vow-branches"));
+    orders_.enlist(txn).add("order", 1);
+    payment_call.complete({{"vow-branches", second.head.get("vow-branches")}});
   });
   expect_orders(1);
 }
 
 TEST_F(PocoServeTest, SupportsHandlerWithoutBody) {
   const HttpService service([this](HTTPServerRequest& request, HTTPServerResponse& response) {
-    serve(payments_, "pay", request, response, [&](tx& in) { (void)pay(in); });
+    serve(payments_, "pay", request, response, [&](tx& txn) { (void)pay(txn); });
   });
-  EXPECT_EQ(shop_.run("order", [&](tx& in) { return order(in, service.port()).body; }), "");
+  EXPECT_EQ(shop_.run("order", [&](tx& txn) { return order(txn, service.port()).body; }), "");
   expect_orders(1);
 }
 
 TEST_F(PocoServeTest, RejectsMissingOrInvalidContext) {
-  for (const headers& with : {headers{}, headers{{"vow-context", "nonsense"}}}) {
-    const answer got = raw(with);
-    EXPECT_EQ(got.response.getStatus(), HTTPResponse::HTTP_BAD_REQUEST);
-    EXPECT_THAT(got.body, AllOf(HasSubstr("VOW-5008"), HasSubstr(R"("retryable":false)")));
+  for (const headers& request_headers : {headers{}, headers{{"vow-context", "nonsense"}}}) {
+    const http_response result = send_raw(request_headers);
+    EXPECT_EQ(result.head.getStatus(), HTTPResponse::HTTP_BAD_REQUEST);
+    EXPECT_THAT(result.body, AllOf(HasSubstr("VOW-5008"), HasSubstr(R"("retryable":false)")));
   }
   EXPECT_EQ(payments_made_, 0);
 }
 
 TEST_F(PocoServeTest, MapsErrorsToStatuses) {
-  const error::facts again{
-      .code = "VOW-5213", .what = "already in progress", .hint = "wait", .xid = {}, .retryable = true};
-  const error::facts never{.code = "VOW-5999", .what = "permanent failure", .hint = "fix it", .xid = {}};
-  error::facts in_doubt = never;
+  const error::details transient{
+      .code = "VOW-5213", .message = "already in progress", .remedy = "wait", .xid = {}, .retryable = true};
+  const error::details permanent{
+      .code = "VOW-5999", .message = "permanent failure", .remedy = "fix it", .xid = {}};
+  error::details in_doubt = permanent;
   in_doubt.outcome = outcome::unknown;
-  error::facts too_late = never;
+  error::details too_late = permanent;
   too_late.outcome = outcome::committed;
 
   const struct {
@@ -102,74 +103,74 @@ TEST_F(PocoServeTest, MapsErrorsToStatuses) {
     int status;
     bool retryable;
   } failures[] = {
-      {fails<rolled_back>(again), 409, true},
-      {fails<error>(again), 409, true},
-      {fails<rolled_back>(never), 409, false},
-      {fails<misuse>(never), 500, false},
-      {fails<error>(never), 500, false},
-      {fails<unavailable>(again), 503, true},
-      {fails<error>(too_late), 409, false},
+      {throwing<rolled_back>(transient), 409, true},
+      {throwing<error>(transient), 409, true},
+      {throwing<rolled_back>(permanent), 409, false},
+      {throwing<misuse>(permanent), 500, false},
+      {throwing<error>(permanent), 500, false},
+      {throwing<unavailable>(transient), 503, true},
+      {throwing<error>(too_late), 409, false},
       // The caller cannot commit without a successful response, so a retry is safe.
-      {fails<outcome_unknown>(in_doubt), 503, true},
+      {throwing<outcome_unknown>(in_doubt), 503, true},
   };
   for (const auto& [work, status, retryable] : failures) {
-    const answer got = answer_if(work);
-    EXPECT_EQ(got.response.getStatus(), status);
-    EXPECT_EQ(got.response.getContentType(), problem_type);
-    EXPECT_FALSE(got.response.has("vow-branches"));
-    EXPECT_EQ(got.response.has("Retry-After"), status == 503);
-    const service::statement said = statement_in(got.response, got.body);
-    EXPECT_EQ(said.retryable, retryable) << got.body;
-    EXPECT_THAT(said.code, ::testing::StartsWith("VOW-5"));
-    EXPECT_THAT(said.hint, ::testing::AnyOf("wait", "fix it"));
+    const http_response result = response_for(work);
+    EXPECT_EQ(result.head.getStatus(), status);
+    EXPECT_EQ(result.head.getContentType(), problem_type);
+    EXPECT_FALSE(result.head.has("vow-branches"));
+    EXPECT_EQ(result.head.has("Retry-After"), status == 503);
+    const service::error_response parsed = parse_error_response(result.head, result.body);
+    EXPECT_EQ(parsed.retryable, retryable) << result.body;
+    EXPECT_THAT(parsed.code, ::testing::StartsWith("VOW-5"));
+    EXPECT_THAT(parsed.remedy, ::testing::AnyOf("wait", "fix it"));
   }
 }
 
 TEST_F(PocoServeTest, HttpErrorRollsBackAndSetsStatus) {
-  const answer got = answer_if([&](tx& in) -> std::string {
-    (void)pay(in);
-    throw refusal(HTTPResponse::HTTP_PAYMENT_REQUIRED, "the balance is \"3\"");
+  const http_response result = response_for([&](tx& txn) -> std::string {
+    (void)pay(txn);
+    throw http_error(HTTPResponse::HTTP_PAYMENT_REQUIRED, "the balance is \"3\"");
   });
-  EXPECT_EQ(got.response.getStatus(), HTTPResponse::HTTP_PAYMENT_REQUIRED);
-  const service::statement said = statement_in(got.response, got.body);
-  EXPECT_EQ(said.why, "402 Payment Required, the balance is \"3\"");
-  EXPECT_FALSE(said.retryable);
+  EXPECT_EQ(result.head.getStatus(), HTTPResponse::HTTP_PAYMENT_REQUIRED);
+  const service::error_response parsed = parse_error_response(result.head, result.body);
+  EXPECT_EQ(parsed.message, "402 Payment Required, the balance is \"3\"");
+  EXPECT_FALSE(parsed.retryable);
   expect_orders(0);
 }
 
 // Captures the exception that POCO reports for a handler.
-class Heard : public Poco::ErrorHandler {
+class ExceptionCatcher : public Poco::ErrorHandler {
  public:
-  Heard() : before_(Poco::ErrorHandler::set(this)) {}
-  ~Heard() override { Poco::ErrorHandler::set(before_); }
-  void exception(const std::exception& what) override { heard_.set_value(what.what()); }
-  std::string what() { return heard_.get_future().get(); }
+  ExceptionCatcher() : previous_(Poco::ErrorHandler::set(this)) {}
+  ~ExceptionCatcher() override { Poco::ErrorHandler::set(previous_); }
+  void exception(const std::exception& e) override { message_.set_value(e.what()); }
+  std::string message() { return message_.get_future().get(); }
 
  private:
-  std::promise<std::string> heard_;
-  Poco::ErrorHandler* before_;
+  std::promise<std::string> message_;
+  Poco::ErrorHandler* previous_;
 };
 
 TEST_F(PocoServeTest, ReportsOtherExceptionsToPoco) {
-  Heard heard;
-  const answer got = answer_if([&](tx& in) -> std::string {
-    (void)pay(in);
+  ExceptionCatcher catcher;
+  const http_response result = response_for([&](tx& txn) -> std::string {
+    (void)pay(txn);
     throw std::runtime_error("no such account");
   });
-  EXPECT_EQ(got.response.getStatus(), HTTPResponse::HTTP_INTERNAL_SERVER_ERROR);
-  EXPECT_FALSE(got.response.has("vow-branches"));
-  EXPECT_THAT(got.body, ::testing::Not(HasSubstr("no such account"))) << "internal errors must not leak";
-  EXPECT_EQ(heard.what(), "no such account");
+  EXPECT_EQ(result.head.getStatus(), HTTPResponse::HTTP_INTERNAL_SERVER_ERROR);
+  EXPECT_FALSE(result.head.has("vow-branches"));
+  EXPECT_THAT(result.body, ::testing::Not(HasSubstr("no such account"))) << "internal errors must not leak";
+  EXPECT_EQ(catcher.message(), "no such account");
   expect_orders(0);
 }
 
 TEST_F(PocoServeTest, RetriesDeadlockInService) {
-  work_ = [this](tx& in) {
-    std::string receipt = pay(in);
+  work_ = [this](tx& txn) {
+    std::string receipt = pay(txn);
     if (payments_made_ == 1) throw std::runtime_error("deadlock");
     return receipt;
   };
-  EXPECT_EQ(shop_.run("order", [&](tx& in) { return order(in, service_.port()).body; }), "receipt 2");
+  EXPECT_EQ(shop_.run("order", [&](tx& txn) { return order(txn, service_.port()).body; }), "receipt 2");
   expect_orders(1);
 }
 
@@ -177,10 +178,10 @@ TEST_F(PocoServeTest, UnreadBodyDoesNotBreakKeepAlive) {
   HTTPClientSession payments("127.0.0.1", service_.port());
   payments.setKeepAlive(true);
   const std::string larger_than_buffers(500'000, 'x');
-  for (int nth = 0; nth < 3; ++nth) {
-    shop_.run("order", {.retry = retry::never()}, [&](tx& in) {
-      orders_.in(in).add("order", 1);
-      (void)send(in, payments, post(), larger_than_buffers, retry::never());
+  for (int i = 0; i < 3; ++i) {
+    shop_.run("order", {.retry = retry::never()}, [&](tx& txn) {
+      orders_.enlist(txn).add("order", 1);
+      (void)send(txn, payments, post(), larger_than_buffers, retry::never());
     });
     EXPECT_TRUE(payments.connected());
   }

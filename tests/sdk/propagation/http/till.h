@@ -12,71 +12,73 @@
 
 namespace vow::poco {
 
-struct TillPlace {
+struct DbLocation {
   std::string kind;      // "postgres", "mariadb" or "sqlite"
-  std::string where;     // connection string, socket path or file path
+  std::string address;   // connection string, socket path or file path
   std::string database;  // MariaDB database name
 };
 
 // The schema deliberately has no constraint that would prevent a duplicate charge.
-inline constexpr const char* till_tables[] = {
+inline constexpr const char* payments_schema[] = {
     "CREATE TABLE account (id INT PRIMARY KEY, balance INT NOT NULL)",
     "INSERT INTO account VALUES (1, 1000)",
     "CREATE TABLE charge (id INT NOT NULL, order_no VARCHAR(40) NOT NULL, PRIMARY KEY (id))",
 };
 
-class Till {
+class PaymentsDb {
  public:
-  virtual ~Till() = default;
-  void charge(tx& in, const std::string& order_no) {
-    run(in, "UPDATE account SET balance = balance - 10 WHERE id = 1");
-    run(in, "INSERT INTO charge SELECT count(*) + 1, '" + order_no + "' FROM charge");
+  virtual ~PaymentsDb() = default;
+  void charge(tx& txn, const std::string& order_no) {
+    run(txn, "UPDATE account SET balance = balance - 10 WHERE id = 1");
+    run(txn, "INSERT INTO charge SELECT count(*) + 1, '" + order_no + "' FROM charge");
   }
 
  private:
-  virtual void run(tx& in, const std::string& sql) = 0;
+  virtual void run(tx& txn, const std::string& sql) = 0;
 };
 
-class PostgresTill final : public Till {
+class PostgresPaymentsDb final : public PaymentsDb {
  public:
-  PostgresTill(client& of, const TillPlace& at)
-      : money_(of, "money-db", [dsn = at.where] { return std::make_unique<pqxx::connection>(dsn); }) {}
+  PostgresPaymentsDb(client& owner, const DbLocation& location)
+      : resource_(owner, "money-db",
+                  [dsn = location.address] { return std::make_unique<pqxx::connection>(dsn); }) {}
 
  private:
-  void run(tx& in, const std::string& sql) override { money_.enlist(in).exec(sql); }
-  postgres::resource money_;
+  void run(tx& txn, const std::string& sql) override { resource_.enlist(txn).exec(sql); }
+  postgres::resource resource_;
 };
 
-class MariadbTill final : public Till {
+class MariadbPaymentsDb final : public PaymentsDb {
  public:
-  MariadbTill(client& of, const TillPlace& at) : money_(of, "money-db", mysql::connect_to(parameters(at))) {}
+  MariadbPaymentsDb(client& owner, const DbLocation& location)
+      : resource_(owner, "money-db", mysql::connect_to(parameters(location))) {}
 
  private:
-  static mysql::parameters parameters(const TillPlace& at) {
-    mysql::parameters all;
-    all.socket = at.where;
-    all.user = "root";
-    all.database = at.database;
-    return all;
+  static mysql::parameters parameters(const DbLocation& location) {
+    mysql::parameters result;
+    result.socket = location.address;
+    result.user = "root";
+    result.database = location.database;
+    return result;
   }
-  void run(tx& in, const std::string& sql) override { mysql::run(money_.enlist(in), sql); }
-  mysql::resource money_;
+  void run(tx& txn, const std::string& sql) override { mysql::run(resource_.enlist(txn), sql); }
+  mysql::resource resource_;
 };
 
-class SqliteTill final : public Till {
+class SqlitePaymentsDb final : public PaymentsDb {
  public:
-  SqliteTill(client& of, const TillPlace& at, const std::string& name = "money-db")
-      : money_(of, name, at.where) {}
+  SqlitePaymentsDb(client& owner, const DbLocation& location, const std::string& name = "money-db")
+      : resource_(owner, name, location.address) {}
 
  private:
-  void run(tx& in, const std::string& sql) override { sqlite::run(money_.enlist(in), sql); }
-  sqlite::resource money_;
+  void run(tx& txn, const std::string& sql) override { sqlite::run(resource_.enlist(txn), sql); }
+  sqlite::resource resource_;
 };
 
-inline std::unique_ptr<Till> open_till(client& of, const TillPlace& at) {
-  if (at.kind == "postgres") return std::make_unique<PostgresTill>(of, at);
-  if (at.kind == "mariadb") return std::make_unique<MariadbTill>(of, at);
-  return std::make_unique<SqliteTill>(of, at);
+inline std::unique_ptr<PaymentsDb> open_payments_db(client& owner, const DbLocation& location) {
+  if (location.kind == "postgres") return std::make_unique<PostgresPaymentsDb>(owner, location);
+  if (location.kind == "mariadb") return std::make_unique<MariadbPaymentsDb>(owner, location);
+  return std::make_unique<SqlitePaymentsDb>(owner, location);
 }
 
 }  // namespace vow::poco

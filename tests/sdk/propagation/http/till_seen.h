@@ -13,36 +13,36 @@
 
 namespace vow::poco {
 
-class TillSeen {
+class DbInspector {
  public:
-  virtual ~TillSeen() = default;
-  [[nodiscard]] virtual std::string ask(const std::string& sql) = 0;
-  [[nodiscard]] virtual bool is_at_rest() = 0;
+  virtual ~DbInspector() = default;
+  [[nodiscard]] virtual std::string query(const std::string& sql) = 0;
+  [[nodiscard]] virtual bool is_settled() = 0;
 
-  [[nodiscard]] const TillPlace& place() const { return place_; }
-  [[nodiscard]] int charges() { return std::stoi(ask("SELECT count(*) FROM charge")); }
-  [[nodiscard]] int coins() { return std::stoi(ask("SELECT balance FROM account")); }
+  [[nodiscard]] const DbLocation& location() const { return location_; }
+  [[nodiscard]] int charges() { return std::stoi(query("SELECT count(*) FROM charge")); }
+  [[nodiscard]] int balance() { return std::stoi(query("SELECT balance FROM account")); }
 
  protected:
-  void make_tables() {
-    for (const char* const sql : till_tables) (void)ask(sql);
+  void create_tables() {
+    for (const char* const sql : payments_schema) (void)query(sql);
   }
-  TillPlace place_;
+  DbLocation location_;
 };
 
-class PostgresSeen final : public TillSeen {
+class PostgresInspector final : public DbInspector {
  public:
-  PostgresSeen() {
-    place_ = {"postgres", server().dsn(server().new_database()), ""};
-    make_tables();
+  PostgresInspector() {
+    location_ = {"postgres", server().dsn(server().new_database()), ""};
+    create_tables();
   }
-  std::string ask(const std::string& sql) override {
-    pqxx::connection connection(place_.where);
+  std::string query(const std::string& sql) override {
+    pqxx::connection connection(location_.address);
     const pqxx::result rows = pqxx::nontransaction(connection).exec(sql);
     return rows.empty() ? "" : rows[0][0].c_str();
   }
-  bool is_at_rest() override {
-    return ask("SELECT count(*) FROM pg_prepared_xacts WHERE database = current_database()") == "0";
+  bool is_settled() override {
+    return query("SELECT count(*) FROM pg_prepared_xacts WHERE database = current_database()") == "0";
   }
 
  private:
@@ -52,21 +52,22 @@ class PostgresSeen final : public TillSeen {
   }
 };
 
-class MariadbSeen final : public TillSeen {
+class MariadbInspector final : public DbInspector {
  public:
-  MariadbSeen() {
-    place_ = {"mariadb", server().socket(), server().new_database()};
-    make_tables();
+  MariadbInspector() {
+    location_ = {"mariadb", server().socket(), server().new_database()};
+    create_tables();
   }
-  std::string ask(const std::string& sql) override {
-    const std::unique_ptr<MYSQL, void (*)(MYSQL*)> connection(server().connect(place_.database), mysql_close);
+  std::string query(const std::string& sql) override {
+    const std::unique_ptr<MYSQL, void (*)(MYSQL*)> connection(server().connect(location_.database),
+                                                              mysql_close);
     EXPECT_EQ(mysql_query(connection.get(), sql.c_str()), 0) << mysql_error(connection.get());
     const std::unique_ptr<MYSQL_RES, void (*)(MYSQL_RES*)> rows(mysql_store_result(connection.get()),
                                                                 mysql_free_result);
     MYSQL_ROW row = rows ? mysql_fetch_row(rows.get()) : nullptr;
     return row == nullptr || row[0] == nullptr ? "" : row[0];
   }
-  bool is_at_rest() override { return ask("XA RECOVER").empty(); }
+  bool is_settled() override { return query("XA RECOVER").empty(); }
 
  private:
   static testing::MysqlServer& server() {
@@ -75,29 +76,29 @@ class MariadbSeen final : public TillSeen {
   }
 };
 
-class SqliteSeen final : public TillSeen {
+class SqliteInspector final : public DbInspector {
  public:
-  explicit SqliteSeen(const std::string& file) {
-    place_ = {"sqlite", file, ""};
-    make_tables();
+  explicit SqliteInspector(const std::string& file) {
+    location_ = {"sqlite", file, ""};
+    create_tables();
   }
-  std::string ask(const std::string& sql) override {
-    sqlite3* file = nullptr;
-    EXPECT_EQ(sqlite3_open(place_.where.c_str(), &file), SQLITE_OK);
-    sqlite3_busy_timeout(file, 10'000);
+  std::string query(const std::string& sql) override {
+    sqlite3* db = nullptr;
+    EXPECT_EQ(sqlite3_open(location_.address.c_str(), &db), SQLITE_OK);
+    sqlite3_busy_timeout(db, 10'000);
     std::string first;
-    const auto keep = [](void* into, int, char** values, char**) {
-      *static_cast<std::string*>(into) = values[0] == nullptr ? "" : values[0];
+    const auto store_value = [](void* out, int, char** values, char**) {
+      *static_cast<std::string*>(out) = values[0] == nullptr ? "" : values[0];
       return 1;  // stop after the first row
     };
-    const int result = sqlite3_exec(file, sql.c_str(), keep, &first, nullptr);
-    EXPECT_THAT(result, ::testing::AnyOf(SQLITE_OK, SQLITE_ABORT)) << sqlite3_errmsg(file);
-    sqlite3_close(file);
+    const int result = sqlite3_exec(db, sql.c_str(), store_value, &first, nullptr);
+    EXPECT_THAT(result, ::testing::AnyOf(SQLITE_OK, SQLITE_ABORT)) << sqlite3_errmsg(db);
+    sqlite3_close(db);
     return first;
   }
-  bool is_at_rest() override {
-    const bool was_used = ask("SELECT count(*) FROM sqlite_schema WHERE name = 'vow_branch'") == "1";
-    return !was_used || ask("SELECT count(*) FROM vow_branch WHERE state = 'prepared'") == "0";
+  bool is_settled() override {
+    const bool was_used = query("SELECT count(*) FROM sqlite_schema WHERE name = 'vow_branch'") == "1";
+    return !was_used || query("SELECT count(*) FROM vow_branch WHERE state = 'prepared'") == "0";
   }
 };
 

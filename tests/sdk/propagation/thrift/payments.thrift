@@ -8,7 +8,7 @@ struct PayRequest {
   2: i64 amount
 }
 
-struct PayAnswer {
+struct PayResponse {
   1: required vow.Branches vow
   2: string receipt
 }
@@ -18,7 +18,7 @@ exception NoSuchAccount {
 }
 
 service Payments {
-  PayAnswer pay(1: PayRequest request) throws (1: vow.CallFailed failure, 2: NoSuchAccount no_account)
+  PayResponse pay(1: PayRequest request) throws (1: vow.CallFailed failure, 2: NoSuchAccount no_account)
   // Has an extra argument, so callers must propagate the transaction manually.
-  PayAnswer pay_from(1: PayRequest request, 2: string account) throws (1: vow.CallFailed failure)
+  PayResponse pay_from(1: PayRequest request, 2: string account) throws (1: vow.CallFailed failure)
 }

@@ -11,21 +11,21 @@ class SqliteLedger final : public sdk::Ledger {
   SqliteLedger() { plain(path_).run("CREATE TABLE account(balance); INSERT INTO account VALUES (0)"); }
 
   // Shares the process's single connection to the file.
-  std::shared_ptr<record::book> open(std::chrono::milliseconds retention) override {
-    return std::make_unique<record_book>(database_, retention);
+  std::shared_ptr<record::store> open(std::chrono::milliseconds retention) override {
+    return std::make_unique<record_store>(database_, retention);
   }
   void add(void* handle, int amount) override {
     execute(static_cast<sqlite3*>(handle),
             "UPDATE account SET balance = balance + " + std::to_string(amount));
   }
   int balance() override { return std::stoi(plain(path_).text("SELECT balance FROM account")); }
-  std::string state_of(const preparation& which) override {
-    return plain(path_).text("SELECT state FROM vow_branch WHERE xid = '" + which.xid + "' AND branch = '" +
-                             which.branch + "'");
+  std::string row_state(const preparation& id) override {
+    return plain(path_).text("SELECT state FROM vow_branch WHERE xid = '" + id.xid + "' AND branch = '" +
+                             id.branch + "'");
   }
 
  private:
-  const vow::testing::TemporaryDirectory directory_{vow::testing::TemporaryDirectory::In::memory};
+  const vow::testing::TemporaryDirectory directory_{vow::testing::TemporaryDirectory::Location::memory};
   const std::string path_ = directory_.path() + "/ledger.db";
   database database_{path_};
 };

@@ -14,11 +14,11 @@ namespace {
 
 class CheckOfSqlite : public OnSqlite {
  protected:
-  static std::vector<std::string> said(const std::vector<finding>& of) {
+  static std::vector<std::string> messages(const std::vector<finding>& findings) {
     std::vector<std::string> all;
-    for (const finding& each : of) {
-      EXPECT_NE(each.remedy, "");
-      all.push_back(each.code + " " + each.what);
+    for (const finding& item : findings) {
+      EXPECT_NE(item.remedy, "");
+      all.push_back(item.code + " " + item.message);
     }
     return all;
   }
@@ -32,9 +32,9 @@ TEST_F(CheckOfSqlite, ReportsUnsupportedTablesAndSettings) {
   make(
       "CREATE TABLE t(a); CREATE VIRTUAL TABLE words USING fts5(w); CREATE TABLE k(k PRIMARY KEY) WITHOUT "
       "ROWID");
-  plain on(path_);
-  on.run("PRAGMA synchronous = OFF; CREATE TEMP TABLE x(a)");
-  const auto all = said(check(on.connection()));
+  plain db(path_);
+  db.run("PRAGMA synchronous = OFF; CREATE TEMP TABLE x(a)");
+  const auto all = messages(check(db.connection()));
   EXPECT_THAT(all, Contains(HasSubstr("VOW-5153")));
   EXPECT_THAT(all, Contains(HasSubstr("VOW-5155")));
   EXPECT_THAT(all, Contains(HasSubstr("journal is in mode delete")));
@@ -44,20 +44,20 @@ TEST_F(CheckOfSqlite, ReportsUnsupportedTablesAndSettings) {
 }
 
 TEST_F(CheckOfSqlite, WarnsOfVersionsWithWalBug) {
-  database on(path_);
+  database db(path_);
   const bool is_old = sqlite3_libversion_number() < 3'051'003;
-  const auto all = said(check(on));
-  EXPECT_EQ(std::any_of(all.begin(), all.end(), [](auto& each) { return each.starts_with("VOW-5160"); }),
+  const auto all = messages(check(db));
+  EXPECT_EQ(std::any_of(all.begin(), all.end(), [](auto& item) { return item.starts_with("VOW-5160"); }),
             is_old);
 }
 
 TEST_F(CheckOfSqlite, FindsMissingGuardTriggers) {
   make("CREATE TABLE t(a)");
-  database on(path_);
-  prepare(on, "INSERT INTO t VALUES (1)");
-  EXPECT_THAT(said(check(on)), Not(Contains(HasSubstr("VOW-5162"))));
+  database db(path_);
+  prepare(db, "INSERT INTO t VALUES (1)");
+  EXPECT_THAT(messages(check(db)), Not(Contains(HasSubstr("VOW-5162"))));
   plain(path_).run("DROP TRIGGER vow_guard_1_INSERT");
-  EXPECT_THAT(said(check(on)), Contains(HasSubstr("t has 2 of its 3 guard triggers")));
+  EXPECT_THAT(messages(check(db)), Contains(HasSubstr("t has 2 of its 3 guard triggers")));
 }
 
 }  // namespace

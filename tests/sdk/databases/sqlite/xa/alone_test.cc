@@ -14,106 +14,107 @@ namespace {
 
 using namespace std::chrono_literals;
 
-class AloneOnSqlite : public OnSqlite {
+class OnePhaseOnSqlite : public OnSqlite {
  protected:
-  AloneOnSqlite() {
+  OnePhaseOnSqlite() {
     make(
         "CREATE TABLE t(a PRIMARY KEY); INSERT INTO t VALUES (1);"
         "CREATE TABLE parent(id PRIMARY KEY);"
         "CREATE TABLE child(of REFERENCES parent(id) DEFERRABLE INITIALLY DEFERRED)");
-    database on(path_);
-    record_book(on, 1h).make();
+    database db(path_);
+    record_store(db, 1h).create_table();
   }
   std::string rows() { return plain(path_).text("SELECT group_concat(a) FROM t"); }
   std::string record() {
     return plain(path_).text("SELECT group_concat(kind || ' ' || state) FROM vow_branch WHERE xid = '" +
-                             as_.xid + "'");
+                             id_.xid + "'");
   }
-  void work_alone(const std::string& sql = "INSERT INTO t VALUES (2)") {
-    database on(path_, with_foreign_keys());
-    xa_branch branch(on, as_, soon());
+  void run_one_phase(const std::string& sql = "INSERT INTO t VALUES (2)") {
+    database db(path_, with_foreign_keys());
+    xa_branch branch(db, id_, soon());
     run(branch.connection(), sql);
-    branch.commit_alone(as_);
+    branch.commit_one_phase(id_);
   }
 
-  preparation as_ = new_preparation();
+  preparation id_ = new_preparation();
 };
 
-TEST_F(AloneOnSqlite, CommitsWithRowAndReleasesDatabase) {
-  database on(path_, with_foreign_keys());
-  xa_branch branch(on, as_, soon());
+TEST_F(OnePhaseOnSqlite, CommitsWithRowAndReleasesDatabase) {
+  database db(path_, with_foreign_keys());
+  xa_branch branch(db, id_, soon());
   run(branch.connection(), "INSERT INTO t VALUES (2)");
-  branch.commit_alone(as_);
+  branch.commit_one_phase(id_);
   EXPECT_EQ(rows(), "1,2");
   EXPECT_EQ(record(), "onephase committed");
   EXPECT_EQ(plain(path_).run("INSERT INTO t VALUES (3)"), "");
 }
 
-TEST_F(AloneOnSqlite, ReadOnlyLeavesNoRow) {
-  work_alone("SELECT * FROM t");
+TEST_F(OnePhaseOnSqlite, ReadOnlyLeavesNoRow) {
+  run_one_phase("SELECT * FROM t");
   EXPECT_EQ(record(), "");
 }
 
-TEST_F(AloneOnSqlite, ForeignKeyViolationLeavesNothing) {
-  EXPECT_EQ(code_of([&] { work_alone("INSERT INTO child VALUES (7)"); }), "VOW-5253");
+TEST_F(OnePhaseOnSqlite, ForeignKeyViolationLeavesNothing) {
+  EXPECT_EQ(code_of([&] { run_one_phase("INSERT INTO child VALUES (7)"); }), "VOW-5253");
   EXPECT_EQ(plain(path_).text("SELECT count(*) FROM child"), "0");
   EXPECT_EQ(record(), "");
 }
 
-TEST_F(AloneOnSqlite, RejectsCommitAfterDeadline) {
-  database on(path_);
-  as_ = new_preparation({}, 2);
-  xa_branch branch(on, as_, soon());
+TEST_F(OnePhaseOnSqlite, RejectsCommitAfterDeadline) {
+  database db(path_);
+  id_ = new_preparation({}, 2);
+  xa_branch branch(db, id_, soon());
   run(branch.connection(), "INSERT INTO t VALUES (2)");
   std::this_thread::sleep_for(2'050ms);  // SQLite uses the system clock
-  EXPECT_EQ(code_of([&] { branch.commit_alone(as_); }), "VOW-5268");
+  EXPECT_EQ(code_of([&] { branch.commit_one_phase(id_); }), "VOW-5268");
   EXPECT_EQ(rows(), "1");
   EXPECT_EQ(record(), "");
 }
 
-TEST_F(AloneOnSqlite, RejectsDuplicateWork) {
-  work_alone();
-  EXPECT_EQ(code_of([&] { work_alone("INSERT INTO t VALUES (3)"); }), "VOW-5256");
+TEST_F(OnePhaseOnSqlite, RejectsDuplicateWork) {
+  run_one_phase();
+  EXPECT_EQ(code_of([&] { run_one_phase("INSERT INTO t VALUES (3)"); }), "VOW-5256");
   EXPECT_EQ(rows(), "1,2");
 }
 
-TEST_F(AloneOnSqlite, RemovesExpiredRows) {
-  work_alone();
+TEST_F(OnePhaseOnSqlite, RemovesExpiredRows) {
+  run_one_phase();
   EXPECT_EQ(plain(path_).run("UPDATE vow_branch SET created_at = 0, deadline = 0"), "");
-  const std::string first = as_.xid;
-  as_ = new_preparation();
-  work_alone("INSERT INTO t VALUES (3)");
+  const std::string first = id_.xid;
+  id_ = new_preparation();
+  run_one_phase("INSERT INTO t VALUES (3)");
   EXPECT_EQ(plain(path_).text("SELECT count(*) FROM vow_branch WHERE xid = '" + first + "'"), "0");
 }
 
-TEST_F(AloneOnSqlite, OutcomeIsKnownAfterAnyCrash) {
+TEST_F(OnePhaseOnSqlite, OutcomeIsKnownAfterAnyCrash) {
   int committed = 0;
   int crashes = 0;
   for (int nth = 1; nth < 100; ++nth) {
-    as_ = new_preparation();
+    id_ = new_preparation();
     const std::string value = std::to_string(nth + 10);
     const pid_t child = ::fork();
     if (child == 0) {
-      const vow::testing::DeadlyVfs deadly(nth);
-      options how = with_foreign_keys();
-      how.vfs = deadly.name();
-      database on(path_, how);
-      xa_branch branch(on, as_, soon());
+      const vow::testing::CrashingVfs deadly(nth);
+      options opts = with_foreign_keys();
+      opts.vfs = deadly.name();
+      database db(path_, opts);
+      xa_branch branch(db, id_, soon());
       run(branch.connection(), "INSERT INTO t VALUES (" + value + ")");
-      branch.commit_alone(as_);
+      branch.commit_one_phase(id_);
       ::_exit(0);
     }
     int status = 0;
     ASSERT_EQ(::waitpid(child, &status, 0), child);
-    const bool is_there = plain(path_).text("SELECT count(*) FROM t WHERE a = " + value) == "1";
+    const bool exists = plain(path_).text("SELECT count(*) FROM t WHERE a = " + value) == "1";
     {
-      database on(path_, with_foreign_keys());
-      record_book book(on, 1h);
-      EXPECT_EQ(record::settle_alone(book, as_), is_there ? outcome::committed : outcome::rolled_back) << nth;
+      database db(path_, with_foreign_keys());
+      record_store store(db, 1h);
+      EXPECT_EQ(record::resolve_one_phase(store, id_), exists ? outcome::committed : outcome::rolled_back)
+          << nth;
     }
-    committed += is_there ? 1 : 0;
+    committed += exists ? 1 : 0;
     if (WIFEXITED(status)) {
-      EXPECT_TRUE(is_there);
+      EXPECT_TRUE(exists);
       break;
     }
     ++crashes;

@@ -16,7 +16,7 @@ struct Work {
   std::string work;
 };
 
-void PrintTo(const Work& of, std::ostream* to) { *to << of.name; }
+void PrintTo(const Work& param, std::ostream* to) { *to << param.name; }
 
 class AwkwardWorkOnSqlite : public OnSqlite, public ::testing::WithParamInterface<Work> {};
 
@@ -29,19 +29,19 @@ TEST_P(AwkwardWorkOnSqlite, CommitMatchesDirectExecution) {
   const std::string expected = content(twin);
   ASSERT_NE(before, expected) << "the work does nothing";
 
-  database on(path_, with_foreign_keys());
-  const preparation as = prepare(on, GetParam().work);
+  database db(path_, with_foreign_keys());
+  const preparation id = prepare(db, GetParam().work);
   EXPECT_EQ(content(path_), before) << "readers see prepared work";
-  commit_prepared(on, as);
+  commit_prepared(db, id);
   EXPECT_EQ(content(path_), expected);
-  EXPECT_TRUE(list_prepared(on).empty());
+  EXPECT_TRUE(list_prepared(db).empty());
 }
 
 TEST_P(AwkwardWorkOnSqlite, RollbackLeavesNothing) {
   make(GetParam().schema);
   const std::string before = content(path_);
-  database on(path_, with_foreign_keys());
-  rollback_prepared(on, prepare(on, GetParam().work));
+  database db(path_, with_foreign_keys());
+  rollback_prepared(db, prepare(db, GetParam().work));
   EXPECT_EQ(content(path_), before);
 }
 
@@ -161,7 +161,7 @@ INSTANTIATE_TEST_SUITE_P(
              "UPDATE \"a \"\"b'\" SET \"x y\"=3; INSERT INTO \"a \"\"b'\" VALUES (4,5)"},
         Work{"SavepointsOfTheUser", family,
              "SAVEPOINT s; DELETE FROM p; ROLLBACK TO s; UPDATE p SET v='kept' WHERE id=3; RELEASE s"}),
-    [](const auto& is) { return is.param.name; });
+    [](const auto& info) { return info.param.name; });
 
 }  // namespace
 }  // namespace vow::sqlite

@@ -38,14 +38,14 @@ class CrashOnSqlite : public OnSqlite {
   }
 
   // Runs `task` in a child process. Returns true if it completed without being killed.
-  static bool child_ends(const std::function<void()>& task) {
+  static bool child_completes(const std::function<void()>& task) {
     const pid_t child = ::fork();
     if (child == 0) {
       try {
         task();
         ::_exit(0);
-      } catch (const std::exception& why) {
-        (void)!::write(2, why.what(), std::string_view(why.what()).size());
+      } catch (const std::exception& cause) {
+        (void)!::write(2, cause.what(), std::string_view(cause.what()).size());
         ::_exit(1);
       }
     }
@@ -55,13 +55,13 @@ class CrashOnSqlite : public OnSqlite {
     return WIFEXITED(status);
   }
   // Kills the process just before the nth VDBE instruction.
-  static void die_at_instruction(sqlite3* on, int nth) {
+  static void die_at_instruction(sqlite3* db, int nth) {
     static int left;
     left = nth;
     sqlite3_progress_handler(
-        on, 1, [](void*) { return --left > 0 ? 0 : ::kill(::getpid(), SIGKILL); }, nullptr);
+        db, 1, [](void*) { return --left > 0 ? 0 : ::kill(::getpid(), SIGKILL); }, nullptr);
   }
-  void begin_again() {
+  void restore() {
     for (const char* end : {"", "-wal", "-shm"}) std::filesystem::remove(path_ + end);
     std::filesystem::copy_file(directory_.path() + "/saved.db", path_);
   }
@@ -72,31 +72,31 @@ class CrashOnSqlite : public OnSqlite {
 };
 
 TEST_F(CrashOnSqlite, PreparedBranchSurvivesProcess) {
-  const preparation as = new_preparation();
-  ASSERT_FALSE(child_ends([&] {
-    database on(path_);
-    xa_branch branch(on, as, soon());
+  const preparation id = new_preparation();
+  ASSERT_FALSE(child_completes([&] {
+    database db(path_);
+    xa_branch branch(db, id, soon());
     run(branch.connection(), work);
-    if (branch.prepare() == ballot::prepared) ::kill(::getpid(), SIGKILL);
+    if (branch.prepare() == prepare_result::prepared) ::kill(::getpid(), SIGKILL);
   }));
   EXPECT_EQ(content(path_), before_);
-  database on(path_);
-  ASSERT_EQ(list_prepared(on).size(), 1u);
-  EXPECT_EQ(list_prepared(on)[0].which, as);
-  commit_prepared(on, as);
+  database db(path_);
+  ASSERT_EQ(list_prepared(db).size(), 1u);
+  EXPECT_EQ(list_prepared(db)[0].id, id);
+  commit_prepared(db, id);
   EXPECT_EQ(content(path_), after_);
 }
 
 TEST_F(CrashOnSqlite, ActiveBranchLeavesNoTrace) {
-  ASSERT_FALSE(child_ends([&] {
-    database on(path_);
-    xa_branch branch(on, new_preparation(), soon());
+  ASSERT_FALSE(child_completes([&] {
+    database db(path_);
+    xa_branch branch(db, new_preparation(), soon());
     run(branch.connection(), work);
     ::kill(::getpid(), SIGKILL);
   }));
   EXPECT_EQ(content(path_), before_);
-  database on(path_);
-  EXPECT_TRUE(list_prepared(on).empty());
+  database db(path_);
+  EXPECT_TRUE(list_prepared(db).empty());
   EXPECT_EQ(plain(path_).run("DELETE FROM k"), "");
 }
 
@@ -105,23 +105,23 @@ TEST_F(CrashOnSqlite, PrepareIsAtomicAtEveryInstruction) {
   int prepared = 0;
   int kills = 0;
   for (int nth = 1, ended = 0; ended == 0; nth += 1 + nth / 8) {
-    begin_again();
-    const preparation as = new_preparation();
-    ended = child_ends([&] {
-      database on(path_);
-      xa_branch branch(on, as, soon());
+    restore();
+    const preparation id = new_preparation();
+    ended = child_completes([&] {
+      database db(path_);
+      xa_branch branch(db, id, soon());
       run(branch.connection(), work);
       die_at_instruction(branch.connection(), nth);
-      EXPECT_EQ(branch.prepare(), ballot::prepared);
+      EXPECT_EQ(branch.prepare(), prepare_result::prepared);
     });
     kills += ended == 0 ? 1 : 0;
     EXPECT_EQ(content(path_), before_) << nth;
-    database on(path_);
-    const bool is_there = !list_prepared(on).empty();
-    prepared += is_there ? 1 : 0;
-    EXPECT_EQ(plain(path_).run("BEGIN; DELETE FROM t; ROLLBACK").empty(), !is_there) << nth;
-    if (is_there) commit_prepared(on, as);
-    EXPECT_EQ(content(path_), is_there ? after_ : before_) << nth;
+    database db(path_);
+    const bool exists = !list_prepared(db).empty();
+    prepared += exists ? 1 : 0;
+    EXPECT_EQ(plain(path_).run("BEGIN; DELETE FROM t; ROLLBACK").empty(), !exists) << nth;
+    if (exists) commit_prepared(db, id);
+    EXPECT_EQ(content(path_), exists ? after_ : before_) << nth;
     EXPECT_EQ(plain(path_).run("DELETE FROM k"), "") << nth;
   }
   EXPECT_GT(kills, 20);
@@ -129,22 +129,22 @@ TEST_F(CrashOnSqlite, PrepareIsAtomicAtEveryInstruction) {
 }
 
 TEST_F(CrashOnSqlite, CommitRecoversAtEveryInstruction) {
-  preparation as;
+  preparation id;
   {
-    database on(path_);
-    as = prepare(on, work);
+    database db(path_);
+    id = prepare(db, work);
   }
   save();
   int kills = 0;
   for (int nth = 1, ended = 0; ended == 0; nth += 1 + nth / 8) {
-    begin_again();
-    ended = child_ends([&] {
-      database on(path_, {.on_open = [&](sqlite3* opened) { die_at_instruction(opened, nth); }});
-      commit_prepared(on, as);
+    restore();
+    ended = child_completes([&] {
+      database db(path_, {.on_open = [&](sqlite3* opened) { die_at_instruction(opened, nth); }});
+      commit_prepared(db, id);
     });
     kills += ended == 0 ? 1 : 0;
-    database on(path_);
-    commit_prepared(on, as);
+    database db(path_);
+    commit_prepared(db, id);
     EXPECT_EQ(content(path_), after_) << nth;
   }
   EXPECT_GT(kills, 20);
@@ -152,23 +152,23 @@ TEST_F(CrashOnSqlite, CommitRecoversAtEveryInstruction) {
 
 // COMMIT writes and syncs within a single instruction, so crash at the VFS level too.
 TEST_F(CrashOnSqlite, CommitRecoversAtEveryWrite) {
-  preparation as;
+  preparation id;
   {
-    database on(path_);
-    as = prepare(on, work);
+    database db(path_);
+    id = prepare(db, work);
   }
   save();
   int kills = 0;
   for (int nth = 1, ended = 0; ended == 0; ++nth) {
-    begin_again();
-    ended = child_ends([&] {
-      vow::testing::DeadlyVfs deadly(nth);
-      database on(path_, {.vfs = deadly.name()});
-      commit_prepared(on, as);
+    restore();
+    ended = child_completes([&] {
+      vow::testing::CrashingVfs deadly(nth);
+      database db(path_, {.vfs = deadly.name()});
+      commit_prepared(db, id);
     });
     kills += ended == 0 ? 1 : 0;
-    database on(path_);
-    commit_prepared(on, as);
+    database db(path_);
+    commit_prepared(db, id);
     EXPECT_EQ(content(path_), after_) << nth;
   }
   EXPECT_GT(kills, 5);
@@ -178,22 +178,22 @@ TEST_F(CrashOnSqlite, PrepareIsAtomicAtEveryWrite) {
   save();
   int kills = 0;
   for (int nth = 1, ended = 0; ended == 0; ++nth) {
-    begin_again();
-    const preparation as = new_preparation();
-    ended = child_ends([&] {
-      vow::testing::DeadlyVfs deadly(nth);
-      database on(path_, {.vfs = deadly.name()});
-      xa_branch branch(on, as, soon());
+    restore();
+    const preparation id = new_preparation();
+    ended = child_completes([&] {
+      vow::testing::CrashingVfs deadly(nth);
+      database db(path_, {.vfs = deadly.name()});
+      xa_branch branch(db, id, soon());
       run(branch.connection(), work);
-      EXPECT_EQ(branch.prepare(), ballot::prepared);
+      EXPECT_EQ(branch.prepare(), prepare_result::prepared);
     });
     kills += ended == 0 ? 1 : 0;
-    database on(path_);
-    const bool is_there = !list_prepared(on).empty();
+    database db(path_);
+    const bool exists = !list_prepared(db).empty();
     EXPECT_EQ(content(path_), before_) << nth;
-    EXPECT_EQ(plain(path_).run("BEGIN; DELETE FROM t; ROLLBACK").empty(), !is_there) << nth;
-    if (is_there) commit_prepared(on, as);
-    EXPECT_EQ(content(path_), is_there ? after_ : before_) << nth;
+    EXPECT_EQ(plain(path_).run("BEGIN; DELETE FROM t; ROLLBACK").empty(), !exists) << nth;
+    if (exists) commit_prepared(db, id);
+    EXPECT_EQ(content(path_), exists ? after_ : before_) << nth;
   }
   EXPECT_GT(kills, 5);
 }
@@ -209,8 +209,8 @@ class CrashInActionOnSqlite : public CrashOnSqlite {
   // A process with an action whose callbacks each insert a row.
   struct Process {
     Process(const std::string& path, const char* vfs)
-        : on(path, {.vfs = vfs}), book(on, std::chrono::hours(1)) {
-      const auto noting = [](const char* step) {
+        : db(path, {.vfs = vfs}), store(db, std::chrono::hours(1)) {
+      const auto recorder = [](const char* step) {
         return [step](void* handle, const branch_info&, std::string& bytes) {
           execute(static_cast<sqlite3*>(handle), std::string("INSERT INTO done VALUES ('") + step + "')");
           bytes += step;
@@ -218,15 +218,15 @@ class CrashInActionOnSqlite : public CrashOnSqlite {
       };
       action = actions.add({.name = "note",
                             .kind = record::kind::tcc,
-                            .attempt = noting("attempted"),
-                            .confirm = noting("confirmed"),
-                            .cancel = noting("cancelled")});
-      book.make();
+                            .on_try = recorder("attempted"),
+                            .on_confirm = recorder("confirmed"),
+                            .on_cancel = recorder("cancelled")});
+      store.create_table();
     }
-    database on;
-    record_book book;
-    sdk::Actions actions{&book};
-    std::shared_ptr<const sdk::known_action> action;
+    database db;
+    record_store store;
+    sdk::Actions actions{&store};
+    std::shared_ptr<const sdk::ActionDefinition> action;
   };
   // Returns the branch's state and the callbacks that took effect.
   std::string found() {
@@ -234,22 +234,22 @@ class CrashInActionOnSqlite : public CrashOnSqlite {
         "SELECT coalesce((SELECT state FROM vow_branch), 'none') || ': ' || coalesce((SELECT "
         "group_concat(what, ' ') FROM done), 'nothing')");
   }
-  using Step = std::function<void(Process& in)>;
+  using Step = std::function<void(Process& process)>;
   // Crashes `step` at each write, then runs `after` in a new process. Returns the states observed before and
   // after that.
-  std::set<std::string> found_after_deaths(const Step& before, const Step& step, const Step& after) {
+  std::set<std::string> states_after_crashes(const Step& before, const Step& step, const Step& after) {
     std::set<std::string> all;
     int kills = 0;
     for (int nth = 1, ended = 0; ended == 0; ++nth) {
-      begin_again();
+      restore();
       if (before) {
         Process first(path_, nullptr);
         before(first);
       }
-      ended = child_ends([&] {
-        vow::testing::DeadlyVfs deadly(nth);
-        Process in(path_, deadly.name());
-        step(in);
+      ended = child_completes([&] {
+        vow::testing::CrashingVfs deadly(nth);
+        Process process(path_, deadly.name());
+        step(process);
       });
       kills += ended == 0 ? 1 : 0;
       Process next(path_, nullptr);
@@ -261,26 +261,26 @@ class CrashInActionOnSqlite : public CrashOnSqlite {
     return all;
   }
 
-  const preparation as_{new_preparation().xid, "-branch", 9};
-  const Step attempt_ = [&](Process& in) { (void)in.actions.begin(in.action, as_, ""); };
-  const Step confirm_ = [&](Process& in) { in.actions.commit(as_); };
-  const Step cancel_ = [&](Process& in) { in.actions.rollback(as_); };
+  const preparation id_{new_preparation().xid, "-branch", 9};
+  const Step attempt_ = [&](Process& process) { (void)process.actions.begin(process.action, id_, ""); };
+  const Step confirm_ = [&](Process& process) { process.actions.commit(id_); };
+  const Step cancel_ = [&](Process& process) { process.actions.rollback(id_); };
 };
 
 TEST_F(CrashInActionOnSqlite, TryIsAtomicWithItsRow) {
-  EXPECT_THAT(found_after_deaths(nullptr, attempt_, cancel_),
+  EXPECT_THAT(states_after_crashes(nullptr, attempt_, cancel_),
               UnorderedElementsAre("none: nothing -> cancelled: nothing",
                                    "prepared: attempted -> cancelled: attempted cancelled"));
 }
 
 TEST_F(CrashInActionOnSqlite, ConfirmRunsOnce) {
-  EXPECT_THAT(found_after_deaths(attempt_, confirm_, confirm_),
+  EXPECT_THAT(states_after_crashes(attempt_, confirm_, confirm_),
               UnorderedElementsAre("prepared: attempted -> committed: attempted confirmed",
                                    "committed: attempted confirmed -> committed: attempted confirmed"));
 }
 
 TEST_F(CrashInActionOnSqlite, CancelRunsOnce) {
-  EXPECT_THAT(found_after_deaths(attempt_, cancel_, cancel_),
+  EXPECT_THAT(states_after_crashes(attempt_, cancel_, cancel_),
               UnorderedElementsAre("prepared: attempted -> cancelled: attempted cancelled",
                                    "cancelled: attempted cancelled -> cancelled: attempted cancelled"));
 }

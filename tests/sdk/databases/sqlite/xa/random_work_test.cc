@@ -26,9 +26,9 @@ const std::string schema =
     "INSERT OR IGNORE INTO child VALUES (new.p, new.a); INSERT OR REPLACE INTO pair VALUES (new.a, new.p, "
     "'via'); END;";
 
-class Dice {
+class Generator {
  public:
-  explicit Dice(unsigned seed) : source_(seed) {}
+  explicit Generator(unsigned seed) : source_(seed) {}
   int below(int limit) { return static_cast<int>(source_() % static_cast<unsigned>(limit)); }
   std::string small() { return std::to_string(below(9)); }
   std::string any() {
@@ -84,39 +84,39 @@ TEST_P(RandomWorkOnSqlite, MatchesDirectExecution) {
   const std::string twin = directory_.path() + "/twin.db";
   make(schema);
   std::filesystem::copy_file(path_, twin);
-  const auto hasty = [](sqlite3* opened) {
+  const auto no_sync = [](sqlite3* opened) {
     execute(opened, "PRAGMA foreign_keys = ON; PRAGMA synchronous = OFF");
   };
-  database on(path_, {.on_open = hasty, .may_lose_on_power_failure = true});
+  database db(path_, {.on_open = no_sync, .allow_non_durable = true});
   plain direct(twin);
   direct.run("PRAGMA synchronous = OFF");
-  Dice dice(GetParam());
+  Generator generator(GetParam());
   int committed = 0;
   for (int transaction = 0; transaction < 40; ++transaction) {
     SCOPED_TRACE(transaction);
-    const preparation as = new_preparation();
-    xa_branch branch(on, as, soon());
-    std::string all;
+    const preparation id = new_preparation();
+    xa_branch branch(db, id, soon());
+    std::string script;
     ASSERT_EQ(direct.run("BEGIN IMMEDIATE"), "");
-    for (int left = 1 + dice.below(6); left > 0; --left) {
-      const std::string sql = dice.statement();
-      all += sql + ";\n";
+    for (int left = 1 + generator.below(6); left > 0; --left) {
+      const std::string sql = generator.statement();
+      script += sql + ";\n";
       const bool worked = direct.run(sql).empty();
       EXPECT_EQ(code_of([&] { run(branch.connection(), sql); }).empty(), worked) << sql;
     }
-    bool ends = dice.below(4) > 0;
-    if (ends && !direct.run("COMMIT").empty()) {
-      EXPECT_EQ(code_of([&] { (void)branch.prepare(); }), "VOW-5253") << all;
+    bool commits = generator.below(4) > 0;
+    if (commits && !direct.run("COMMIT").empty()) {
+      EXPECT_EQ(code_of([&] { (void)branch.prepare(); }), "VOW-5253") << script;
       ASSERT_EQ(direct.run("ROLLBACK"), "");
-    } else if (ends) {
-      if (branch.prepare() == ballot::prepared) branch.commit();
+    } else if (commits) {
+      if (branch.prepare() == prepare_result::prepared) branch.commit();
       ++committed;
     } else {
       ASSERT_EQ(direct.run("ROLLBACK"), "");
-      if (dice.below(2) == 0) (void)code_of([&] { (void)branch.prepare(); });
+      if (generator.below(2) == 0) (void)code_of([&] { (void)branch.prepare(); });
       branch.rollback();
     }
-    ASSERT_EQ(content(path_), content(twin)) << all;
+    ASSERT_EQ(content(path_), content(twin)) << script;
   }
   EXPECT_GT(committed, 10);
 }

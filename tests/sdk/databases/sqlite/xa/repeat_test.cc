@@ -10,114 +10,114 @@ namespace {
 class RepeatsOnSqlite : public OnSqlite {
  protected:
   RepeatsOnSqlite() { make("CREATE TABLE t(a); INSERT INTO t VALUES (1)"); }
-  std::string begin(const preparation& as) {
-    return code_of([&] { const xa_branch branch(on_, as, soon()); });
+  std::string begin(const preparation& id) {
+    return code_of([&] { const xa_branch branch(db_, id, soon()); });
   }
   std::string sum() { return plain(path_).text("SELECT sum(a) FROM t"); }
 
-  database on_{path_, with_foreign_keys()};
+  database db_{path_, with_foreign_keys()};
 };
 
 TEST_F(RepeatsOnSqlite, DuplicateFindsPreparedBranch) {
-  const preparation as = prepare(on_, "INSERT INTO t VALUES (10)");
-  preparation again = as;
+  const preparation id = prepare(db_, "INSERT INTO t VALUES (10)");
+  preparation again = id;
   again.nonce += 1;
   try {
-    const xa_branch branch(on_, again, soon());
+    const xa_branch branch(db_, again, soon());
     FAIL() << "the duplicate began";
-  } catch (const already_prepared& why) {
-    EXPECT_EQ(why.code(), "VOW-5255");
-    EXPECT_EQ(why.which(), as);
+  } catch (const already_prepared& cause) {
+    EXPECT_EQ(cause.code(), "VOW-5255");
+    EXPECT_EQ(cause.existing(), id);
   }
-  commit_prepared(on_, as);
+  commit_prepared(db_, id);
   EXPECT_EQ(sum(), "11");
 }
 
 TEST_F(RepeatsOnSqlite, CommitIsIdempotent) {
-  const preparation as = prepare(on_, "INSERT INTO t VALUES (10)");
-  commit_prepared(on_, as);
+  const preparation id = prepare(db_, "INSERT INTO t VALUES (10)");
+  commit_prepared(db_, id);
   plain(path_).run("INSERT INTO t VALUES (100)");
-  commit_prepared(on_, as);
+  commit_prepared(db_, id);
   EXPECT_EQ(sum(), "111");
-  EXPECT_EQ(begin(as), "VOW-5256");
-  EXPECT_EQ(code_of([&] { rollback_prepared(on_, as); }), "VOW-5261");
+  EXPECT_EQ(begin(id), "VOW-5256");
+  EXPECT_EQ(code_of([&] { rollback_prepared(db_, id); }), "VOW-5261");
   EXPECT_EQ(sum(), "111");
 }
 
 TEST_F(RepeatsOnSqlite, RollbackIsIdempotent) {
-  const preparation as = prepare(on_, "INSERT INTO t VALUES (10)");
-  rollback_prepared(on_, as);
-  rollback_prepared(on_, as);
+  const preparation id = prepare(db_, "INSERT INTO t VALUES (10)");
+  rollback_prepared(db_, id);
+  rollback_prepared(db_, id);
   EXPECT_EQ(sum(), "1");
-  EXPECT_EQ(begin(as), "VOW-5254");
-  EXPECT_EQ(code_of([&] { commit_prepared(on_, as); }), "VOW-5259");
+  EXPECT_EQ(begin(id), "VOW-5254");
+  EXPECT_EQ(code_of([&] { commit_prepared(db_, id); }), "VOW-5259");
 }
 
 TEST_F(RepeatsOnSqlite, RejectsWorkAfterRollback) {
-  const preparation as = new_preparation();
-  rollback_prepared(on_, as);
-  EXPECT_EQ(begin(as), "VOW-5254");
-  EXPECT_TRUE(list_prepared(on_).empty());
+  const preparation id = new_preparation();
+  rollback_prepared(db_, id);
+  EXPECT_EQ(begin(id), "VOW-5254");
+  EXPECT_TRUE(list_prepared(db_).empty());
   EXPECT_EQ(plain(path_).text("SELECT payload IS NULL FROM vow_branch"), "1");
 }
 
 TEST_F(RepeatsOnSqlite, FinishesOnlyNamedPreparation) {
-  const preparation as = prepare(on_, "INSERT INTO t VALUES (10)");
-  preparation other = as;
+  const preparation id = prepare(db_, "INSERT INTO t VALUES (10)");
+  preparation other = id;
   other.nonce += 1;
-  EXPECT_EQ(code_of([&] { commit_prepared(on_, other); }), "VOW-5259");
-  rollback_prepared(on_, other);
-  ASSERT_EQ(list_prepared(on_).size(), 1u);
-  EXPECT_EQ(list_prepared(on_)[0].which, as);
-  rollback_prepared(on_, as);
-  EXPECT_TRUE(list_prepared(on_).empty());
+  EXPECT_EQ(code_of([&] { commit_prepared(db_, other); }), "VOW-5259");
+  rollback_prepared(db_, other);
+  ASSERT_EQ(list_prepared(db_).size(), 1u);
+  EXPECT_EQ(list_prepared(db_)[0].id, id);
+  rollback_prepared(db_, id);
+  EXPECT_TRUE(list_prepared(db_).empty());
 }
 
 TEST_F(RepeatsOnSqlite, CommitOfUnknownBranchFails) {
-  EXPECT_EQ(code_of([&] { commit_prepared(on_, new_preparation()); }), "VOW-5258");
-  rollback_prepared(on_, new_preparation());  // creates the table
-  EXPECT_EQ(code_of([&] { commit_prepared(on_, new_preparation()); }), "VOW-5258");
+  EXPECT_EQ(code_of([&] { commit_prepared(db_, new_preparation()); }), "VOW-5258");
+  rollback_prepared(db_, new_preparation());  // creates the table
+  EXPECT_EQ(code_of([&] { commit_prepared(db_, new_preparation()); }), "VOW-5258");
 }
 
 TEST_F(RepeatsOnSqlite, RejectsWorkAfterDeadline) {
   const preparation late = new_preparation(std::chrono::seconds(61), 60);
   EXPECT_EQ(begin(late), "VOW-5257");
-  rollback_prepared(on_, late);  // needs no tombstone: the deadline rejects the work
+  rollback_prepared(db_, late);  // needs no tombstone: the deadline rejects the work
   EXPECT_EQ(plain(path_).text("SELECT count(*) FROM vow_branch"), "0");
 }
 
 TEST_F(RepeatsOnSqlite, TombstonesExpire) {
-  rollback_prepared(on_, prepare(on_, "INSERT INTO t VALUES (10)"));
+  rollback_prepared(db_, prepare(db_, "INSERT INTO t VALUES (10)"));
   plain(path_).run(
       "UPDATE vow_branch SET deadline = deadline - 2*86400000, created_at = created_at - 2*86400000");
-  rollback_prepared(on_, prepare(on_, "INSERT INTO t VALUES (10)"));
+  rollback_prepared(db_, prepare(db_, "INSERT INTO t VALUES (10)"));
   EXPECT_EQ(plain(path_).text("SELECT count(*) FROM vow_branch"), "1");
 }
 
 TEST_F(RepeatsOnSqlite, UnmodifiedBranchVotesReadOnly) {
-  xa_branch branch(on_, new_preparation(), soon());
+  xa_branch branch(db_, new_preparation(), soon());
   run(branch.connection(), "SELECT * FROM t; DELETE FROM t WHERE a = 77");
-  EXPECT_EQ(branch.prepare(), ballot::read_only);
+  EXPECT_EQ(branch.prepare(), prepare_result::read_only);
   EXPECT_EQ(plain(path_).run("INSERT INTO t VALUES (3)"), "");
 }
 
 TEST_F(RepeatsOnSqlite, ListsPreparedBranchWithAge) {
-  const preparation as = prepare(on_, "INSERT INTO t VALUES (10)");
+  const preparation id = prepare(db_, "INSERT INTO t VALUES (10)");
   plain(path_).run("UPDATE vow_branch SET created_at = created_at - 5000");
-  const auto all = list_prepared(on_);
+  const auto all = list_prepared(db_);
   ASSERT_EQ(all.size(), 1u);
-  EXPECT_EQ(all[0].which, as);
+  EXPECT_EQ(all[0].id, id);
   EXPECT_GE(all[0].age.count(), 5'000);
   EXPECT_LT(all[0].age.count(), 25'000);
 }
 
 TEST_F(RepeatsOnSqlite, RecoveryLockIsExclusive) {
   int runs = 0;
-  alone(on_, [&] {
+  run_with_file_lock(db_, [&] {
     ++runs;
-    alone(on_, [&] { runs += 10; });
+    run_with_file_lock(db_, [&] { runs += 10; });
   });
-  alone(on_, [&] { ++runs; });
+  run_with_file_lock(db_, [&] { ++runs; });
   EXPECT_EQ(runs, 2);
 }
 
