@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include "bench/crowd.h"
+#include "bench/contention.h"
 #include "bench/measure.h"
 #include "bench/options.h"
 #include "coordinator/common/base/random.h"

@@ -8,7 +8,7 @@
 
 #include <fmt/format.h>
 
-#include "bench/crowd.h"
+#include "bench/contention.h"
 #include "bench/options.h"
 #include "tests/sdk/databases/rows/databases.h"
 #include "tests/support/in_process_cluster.h"

@@ -108,7 +108,7 @@ class Service {
 class SagaLoad {
  public:
   SagaLoad(InProcessCluster& cluster, std::string definition, std::size_t concurrency)
-      : cell_(cluster),
+      : cluster_(cluster),
         definition_(std::move(definition)),
         concurrency_(concurrency),
         channel_(reactor_, {.port = cluster.leader_port()}),
@@ -132,7 +132,7 @@ class SagaLoad {
  private:
   std::size_t running() {
     std::size_t count = 0;
-    cell_.on_loop([&](services::Coordinator& coordinator) {
+    cluster_.on_loop([&](services::Coordinator& coordinator) {
       count = dynamic_cast<services::NodeCoordinator&>(coordinator).machine().sagas().size();
     });
     return count;
@@ -150,7 +150,7 @@ class SagaLoad {
     });
   }
 
-  InProcessCluster& cell_;
+  InProcessCluster& cluster_;
   const std::string definition_;
   const std::size_t concurrency_;
   rpc::Reactor reactor_{"vow-bench-saga"};

@@ -7,8 +7,8 @@
 #include <fmt/format.h>
 
 #include "bench/options.h"
+#include "bench/xa/comparison.h"
 #include "bench/xa/server_cpu.h"
-#include "bench/xa/turns.h"
 #include "tests/support/in_process_cluster.h"
 #include "tests/support/temporary_directory.h"
 

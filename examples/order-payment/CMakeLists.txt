@@ -15,7 +15,7 @@ target_compile_features(shop PUBLIC cxx_std_20)
 target_link_libraries(shop PUBLIC Vow::poco PRIVATE Vow::postgres Vow::mysql Vow::sqlite)
 
 add_executable(shop-inventory inventory/main.cc)
-add_executable(shop-payments payments/main.cc payments/charging.cc)
+add_executable(shop-payments payments/main.cc payments/charger.cc)
 add_executable(shop-orders orders/main.cc)
 add_executable(shop-settlement settlement/main.cc)
 # The same services without Vow, for comparison.

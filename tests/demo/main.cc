@@ -10,7 +10,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "tests/demo/story.h"
+#include "tests/demo/scenario.h"
 
 namespace vow::demo {
 namespace {

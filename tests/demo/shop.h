@@ -6,9 +6,9 @@
 #include <string>
 
 #include "tests/demo/databases.h"
-#include "tests/demo/held_answers.h"
 #include "tests/demo/http.h"
 #include "tests/demo/process.h"
+#include "tests/demo/response_gate.h"
 
 namespace vow::demo {
 

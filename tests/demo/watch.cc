@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "tests/demo/story.h"
+#include "tests/demo/scenario.h"
 #include "tests/support/http_service.h"
 
 namespace vow::demo {

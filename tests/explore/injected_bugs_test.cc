@@ -43,7 +43,7 @@ TEST_P(InjectedBugTest, IsDetected) {
 
 INSTANTIATE_TEST_SUITE_P(Catalog, InjectedBugTest,
                          ::testing::ValuesIn(injected_bugs().begin(), injected_bugs().end()),
-                         [](const auto& info) { return std::string(info.param.name); });
+                         [](const auto& param_info) { return std::string(param_info.param.name); });
 
 TEST(InjectedBugs, NoViolationWhenDisabled) {
   make_checks_throw();

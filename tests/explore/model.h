@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "tests/explore/memory.h"
+#include "tests/explore/leader_cache.h"
 #include "tests/explore/world.h"
 
 namespace vow::explore {

@@ -7,7 +7,7 @@
 #include "coordinator/state/txn/decisions.h"
 #include "coordinator/state/txn/open_transactions.h"
 #include "tests/explore/input.h"
-#include "tests/explore/memory.h"
+#include "tests/explore/leader_cache.h"
 
 namespace vow::explore {
 

@@ -5,7 +5,7 @@
 
 #include "tests/explore/invariants.h"
 #include "tests/explore/model.h"
-#include "tests/explore/seen.h"
+#include "tests/explore/visited_set.h"
 
 namespace vow::explore {
 namespace {

@@ -61,7 +61,7 @@ INSTANTIATE_TEST_SUITE_P(
                     BugCase{"vote_for_shorter_log", "shorter_log_loses_election"},
                     BugCase{"vote_not_persisted", "vote_survives_crash"},
                     BugCase{"votes_twice_in_a_term", "one_vote_per_term"}),
-    [](const auto& info) { return std::string(info.param.bug); });
+    [](const auto& param_info) { return std::string(param_info.param.bug); });
 
 }  // namespace
 }  // namespace vow::raft

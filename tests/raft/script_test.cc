@@ -39,7 +39,7 @@ TEST_P(Script, MatchesRecordedTrace) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Raft, Script, testing::ValuesIn(script_names()),
-                         [](const auto& info) { return info.param; });
+                         [](const auto& param_info) { return param_info.param; });
 
 }  // namespace
 }  // namespace vow::raft

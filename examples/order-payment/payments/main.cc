@@ -11,7 +11,7 @@
 #include "client.h"
 #include "database/database.h"
 #include "http/server.h"
-#include "payments/charging.h"
+#include "payments/charger.h"
 #include "settings.h"
 
 namespace {

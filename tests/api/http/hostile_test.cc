@@ -2,7 +2,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "tests/api/http/front.h"
+#include "tests/api/http/test_server.h"
 
 namespace vow::http {
 namespace {

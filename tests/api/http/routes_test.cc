@@ -6,7 +6,7 @@
 
 #include "coordinator/api/calls/openapi.h"
 #include "coordinator/api/http/route.h"
-#include "tests/api/http/front.h"
+#include "tests/api/http/test_server.h"
 
 namespace vow::http {
 namespace {

@@ -6,7 +6,7 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/api/http/front.h"
+#include "tests/api/http/test_server.h"
 #include "tests/support/temporary_directory.h"
 
 namespace vow::http {

@@ -4,7 +4,7 @@ pkg_check_modules(libmariadb REQUIRED IMPORTED_TARGET libmariadb)
 vow_test_program(matrix_actor SOURCES actor.cc DEPENDS sdk_postgres sdk_mysql sdk_sqlite)
 
 vow_test_program(sdk_matrix_test
-  SOURCES matrix_test.cc stage.cc
+  SOURCES matrix_test.cc matrix_env.cc
   DEPENDS sdk_postgres sdk_mysql sdk_sqlite in_process_cluster postgres_server mysql_server
   LINKS GTest::gmock GTest::gtest_main)
 vow_test_runs(sdk_matrix_test VOW_ACTOR matrix_actor)

@@ -18,7 +18,7 @@
 #include <unistd.h>
 
 #include "participant-sdk/support/test_hooks.h"
-#include "tests/sdk/matrix/places.h"
+#include "tests/sdk/matrix/effect_writer.h"
 
 namespace vow::sdk {
 namespace {

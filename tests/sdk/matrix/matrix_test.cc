@@ -18,7 +18,7 @@
 #include <poll.h>
 
 #include "tests/sdk/matrix/actor.h"
-#include "tests/sdk/matrix/stage.h"
+#include "tests/sdk/matrix/matrix_env.h"
 
 namespace vow::sdk {
 namespace {

@@ -64,8 +64,8 @@ template void Client::send_request(NodeId, Time, Request<Result<wire::Lease, Err
 template void Client::send_request(
     NodeId, Time, Request<Result<wire::AcquireLockResponse, Error>>,
     std::function<void(std::optional<Result<wire::AcquireLockResponse, Error>>)>);
-template void Client::send_request(NodeId, Time, Request<Result<wire::Done, Error>>,
-                                   std::function<void(std::optional<Result<wire::Done, Error>>)>);
+template void Client::send_request(NodeId, Time, Request<Result<wire::Empty, Error>>,
+                                   std::function<void(std::optional<Result<wire::Empty, Error>>)>);
 
 void Client::send_txn_request(NodeId to, Time timeout, Request<txn::Response> request, ResponseHandler done) {
   send_request<txn::Response>(

@@ -2,7 +2,7 @@
 
 #include <gmock/gmock.h>
 
-#include "tests/sim/coordinator/trace_format.h"
+#include "tests/sim/coordinator/test_helpers.h"
 
 namespace vow::sim::coordinator {
 namespace {

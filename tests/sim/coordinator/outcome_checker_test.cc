@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/sim/coordinator/trace_format.h"
+#include "tests/sim/coordinator/test_helpers.h"
 #include "tests/sim/violation.h"
 
 namespace vow::sim::coordinator {

@@ -114,7 +114,7 @@ INSTANTIATE_TEST_SUITE_P(
         DiskFactory{"Memory", [](const auto&) { return std::make_unique<MemoryDisk>(); }},
         DiskFactory{"Posix", [](const auto& d) { return PosixDisk::open_directory(d.path()).value(); }},
         DiskFactory{"Faulty", [](const auto&) { return std::make_unique<FaultyDisk>(Random(1)); }}),
-    [](const auto& info) { return info.param.name; });
+    [](const auto& param_info) { return param_info.param.name; });
 
 TEST(PosixDisk, LocksDirectory) {
   const TemporaryDirectory directory;

@@ -177,7 +177,7 @@ INSTANTIATE_TEST_SUITE_P(States, BitFlip,
                                            FlipScenario{"AfterCheckpoint", after_checkpoint},
                                            FlipScenario{"AfterWalRestart", after_wal_restart},
                                            FlipScenario{"AfterManyCheckpoints", after_many_checkpoints}),
-                         [](const auto& info) { return info.param.name; });
+                         [](const auto& param_info) { return param_info.param.name; });
 
 TEST(SqliteLogClosing, WritesNothing) {
   StoreBuilder builder;

@@ -13,7 +13,7 @@ vow_test(mysql_server
   LABELS slow)
 
 vow_test(sdk_mysql
-  SOURCES actions_test.cc alone_test.cc begin_test.cc check_test.cc ending_test.cc loss_test.cc pool_test.cc record_test.cc xa_branch_test.cc
+  SOURCES actions_test.cc one_phase_test.cc begin_test.cc check_test.cc phase_two_test.cc loss_test.cc pool_test.cc record_test.cc xa_branch_test.cc
   DEPENDS sdk_mysql mysql_server
   LABELS slow asan
   SHARDS 2)

@@ -10,10 +10,10 @@
 
 #include "participant-sdk/propagation/context.h"
 #include "tests/sdk/client/fixture.h"
+#include "tests/sdk/propagation/http/db_inspector.h"
 #include "tests/sdk/propagation/http/payments.h"
 #include "tests/sdk/propagation/http/payments_process.h"
 #include "tests/sdk/propagation/http/relay.h"
-#include "tests/sdk/propagation/http/till_seen.h"
 
 namespace vow::poco {
 namespace {

@@ -9,7 +9,7 @@
 #include <string>
 #include <utility>
 
-#include "tests/sdk/propagation/http/till.h"
+#include "tests/sdk/propagation/http/payments_db.h"
 #include "tests/support/http_service.h"
 
 #include "vow/poco.h"

@@ -9,7 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "tests/sdk/propagation/http/till.h"
+#include "tests/sdk/propagation/http/payments_db.h"
 
 namespace vow::poco {
 

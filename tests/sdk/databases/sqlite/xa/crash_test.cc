@@ -11,8 +11,8 @@
 
 #include "participant-sdk/databases/sqlite/adapter/barrier_store.h"
 #include "participant-sdk/tcc/actions.h"
+#include "tests/sdk/databases/sqlite/crashing_vfs.h"
 #include "tests/sdk/databases/sqlite/databases.h"
-#include "tests/sdk/databases/sqlite/deadly_vfs.h"
 
 namespace vow::sqlite {
 namespace {

@@ -1,4 +1,4 @@
-#include "tests/demo/held_answers.h"
+#include "tests/demo/response_gate.h"
 
 #include <array>
 #include <chrono>

@@ -11,8 +11,8 @@
 
 #include "tests/demo/cluster.h"
 #include "tests/demo/databases.h"
+#include "tests/demo/reporter.h"
 #include "tests/demo/shop.h"
-#include "tests/demo/teller.h"
 #include "tests/demo/traffic.h"
 
 namespace vow::demo {

@@ -7,7 +7,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "tests/sdk/propagation/http/till.h"
+#include "tests/sdk/propagation/http/payments_db.h"
 #include "tests/support/mysql_server.h"
 #include "tests/support/postgres_server.h"
 

@@ -1,4 +1,4 @@
-#include "tests/sdk/matrix/stage.h"
+#include "tests/sdk/matrix/matrix_env.h"
 
 #include <array>
 #include <map>

@@ -1,4 +1,4 @@
-#include "payments/charging.h"
+#include "payments/charger.h"
 
 #include <stdexcept>
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "tests/sdk/matrix/places.h"
+#include "tests/sdk/matrix/effect_writer.h"
 #include "tests/support/in_process_cluster.h"
 #include "tests/support/mysql_server.h"
 #include "tests/support/postgres_server.h"

@@ -1,4 +1,4 @@
-#include "tests/demo/teller.h"
+#include "tests/demo/reporter.h"
 
 #include <cstdio>
 

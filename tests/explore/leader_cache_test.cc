@@ -1,5 +1,5 @@
 // Checks over random histories that the cached transitions match those of a long-lived real leader.
-#include "tests/explore/memory.h"
+#include "tests/explore/leader_cache.h"
 
 #include <ostream>
 
@@ -125,7 +125,7 @@ TEST_P(LeaderCacheTest, MatchesRealLeader) {
 
 INSTANTIATE_TEST_SUITE_P(Scopes, LeaderCacheTest,
                          ::testing::ValuesIn(quick_scopes().begin(), quick_scopes().end()),
-                         [](const auto& info) { return std::string(info.param.name); });
+                         [](const auto& param_info) { return std::string(param_info.param.name); });
 
 }  // namespace
 }  // namespace vow::explore

@@ -1,4 +1,4 @@
-#include "bench/xa/turns.h"
+#include "bench/xa/comparison.h"
 
 #include <algorithm>
 #include <atomic>

@@ -1,4 +1,4 @@
-#include "tests/demo/story.h"
+#include "tests/demo/scenario.h"
 
 #include <algorithm>
 #include <chrono>

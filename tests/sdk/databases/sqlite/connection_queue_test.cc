@@ -1,4 +1,6 @@
 // Tests the order in which threads get the connection.
+#include "participant-sdk/databases/sqlite/connection_queue.h"
+
 #include <atomic>
 #include <chrono>
 #include <memory>
@@ -7,8 +9,6 @@
 #include <vector>
 
 #include <gtest/gtest.h>
-
-#include "participant-sdk/databases/sqlite/connection_queue.h"
 
 namespace vow::sqlite {
 namespace {

@@ -1,4 +1,4 @@
-#include "tests/explore/memory.h"
+#include "tests/explore/leader_cache.h"
 
 #include <algorithm>
 #include <limits>

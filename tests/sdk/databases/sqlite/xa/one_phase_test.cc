@@ -6,8 +6,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "tests/sdk/databases/sqlite/crashing_vfs.h"
 #include "tests/sdk/databases/sqlite/databases.h"
-#include "tests/sdk/databases/sqlite/deadly_vfs.h"
 
 namespace vow::sqlite {
 namespace {
