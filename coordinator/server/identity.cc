@@ -19,7 +19,7 @@ constexpr const char* new_file_name = "node.new";
 constexpr std::size_t max_file_bytes = 4096;
 
 std::string format_body(const NodeIdentity& identity) {
-  return fmt::format("vow node 1\nnode {}\ncell {} {}\n", identity.node.value(), identity.cluster_id,
+  return fmt::format("vow node 1\nnode {}\ncluster {} {}\n", identity.node.value(), identity.cluster_id,
                      identity.incarnation);
 }
 

@@ -93,6 +93,14 @@ TEST_F(NodeStoreTest, RejectsLogWithoutIdentity) {
   EXPECT_NE(store.error().message.find("is missing"), std::string::npos) << store.error().message;
 }
 
+TEST_F(NodeStoreTest, IdentityFileNamesTheCluster) {
+  replica.initialize({7, 3}, {});
+  ASSERT_TRUE(open()->init_cluster(7, 3, replica, single_voter(NodeId(1))).ok());
+  std::ifstream in(directory() + "/node");
+  const std::string text((std::istreambuf_iterator<char>(in)), {});
+  EXPECT_NE(text.find("\ncluster 7 3\n"), std::string::npos) << text;
+}
+
 TEST_F(NodeStoreTest, RejectsCorruptIdentity) {
   (void)open();
   std::ifstream in(directory() + "/node");

@@ -26,7 +26,7 @@ std::string join_names(const std::vector<std::string>& names) {
 
 ClusterIdentity derive_identity(const std::set<NodeId>& initial_members) {
   ByteWriter out;
-  out.bytes("vow cell");
+  out.bytes("vow cluster");
   for (const NodeId node : initial_members) out.u64(node.value());
   const std::uint64_t hash = checksum(out.view());
   const auto cluster_id = static_cast<std::uint32_t>(hash);
@@ -144,8 +144,7 @@ std::optional<std::string> Discovery::find_conflict() const {
     if (response.initial != initial_) {
       return fmt::format(
           "initial member lists differ: cluster.initial is {} on this node and {} on {}; use the same list "
-          "on "
-          "all nodes",
+          "on all nodes",
           peers::to_string(initial_), peers::to_string(response.initial), address);
     }
     const auto [other, is_new] = addresses.try_emplace(response.node, &address);

@@ -6,19 +6,20 @@
 #include <netdb.h>
 
 #include "coordinator/cluster/discovery/wire.h"
-#include "coordinator/cluster/peers/resolver.h"
+#include "coordinator/common/base/strings.h"
 #include "coordinator/common/rpc/channel.h"
 #include "thrift/gen/peer/Peer.h"
 
 namespace vow::discovery {
 namespace {
 
-rpc::ChannelOptions channel_options(const peers::SocketAddress& to, std::uint16_t port) {
+rpc::ChannelOptions channel_options(const peers::SocketAddress& to) {
   std::array<char, NI_MAXHOST> host{};
+  std::array<char, NI_MAXSERV> port{};
   (void)::getnameinfo(reinterpret_cast<const sockaddr*>(&to.storage), to.size, host.data(), host.size(),
-                      nullptr, 0, NI_NUMERICHOST);
+                      port.data(), port.size(), NI_NUMERICHOST | NI_NUMERICSERV);
   return {.host = host.data(),
-          .port = port,
+          .port = static_cast<std::uint16_t>(parse_number(port.data()).value_or(0)),
           .limits = {.max_string_bytes = 1024, .max_container_elements = 1000},
           .max_frame_bytes = 64u << 10};
 }
@@ -38,19 +39,23 @@ std::optional<DiscoveryResponse> query_peer(const std::string& address, std::uin
   const auto parsed = peers::parse_peer_address(address);
   if (!parsed) return std::nullopt;
   const auto found = peers::resolve(*parsed);
-  if (!found) return std::nullopt;
+  return found ? query_addresses(*found, timeout_ms) : std::nullopt;
+}
+
+std::optional<DiscoveryResponse> query_addresses(std::span<const peers::SocketAddress> addresses,
+                                                 std::uint64_t timeout_ms) {
   const auto deadline = std::chrono::steady_clock::now() + std::chrono::milliseconds(timeout_ms);
   rpc::Reactor reactor("vow-discovery");
   std::optional<DiscoveryResponse> response;
-  for (const peers::SocketAddress& target : *found) {
+  for (; !response && !addresses.empty(); addresses = addresses.subspan(1)) {
     const auto remaining =
         std::chrono::duration_cast<rpc::CallTimeout>(deadline - std::chrono::steady_clock::now());
-    rpc::Channel(reactor, channel_options(target, parsed->port))
-        .call_and_wait(rpc::CallFrame::encode("discover", wire::peer::Peer_discover_pargs()), remaining,
+    rpc::Channel(reactor, channel_options(addresses.front()))
+        .call_and_wait(rpc::CallFrame::encode("discover", wire::peer::Peer_discover_pargs()),
+                       remaining / std::ssize(addresses),
                        [&](const rpc::CallOutcome& outcome) { response = read(outcome); });
-    if (response) return response;
   }
-  return std::nullopt;
+  return response;
 }
 
 }  // namespace vow::discovery
