@@ -1,8 +1,5 @@
 #include "coordinator/node/boot.h"
 
-#include <algorithm>
-#include <limits>
-
 #include "coordinator/common/base/bug_injection.h"
 #include "coordinator/node/disk.h"
 

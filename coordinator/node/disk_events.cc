@@ -4,7 +4,6 @@
 
 #include "coordinator/common/base/bug_injection.h"
 #include "coordinator/common/base/check.h"
-#include "coordinator/common/base/limits.h"
 #include "coordinator/node/node.h"
 
 namespace vow::node {

@@ -1,11 +1,9 @@
 #include "coordinator/node/node.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "coordinator/common/base/bug_injection.h"
 #include "coordinator/common/base/check.h"
-#include "coordinator/common/base/limits.h"
 #include "coordinator/node/batch.h"
 
 namespace vow::node {

@@ -143,7 +143,6 @@ class Node {
   void persist(raft::Persist persist);
   void apply_committed();
   void apply(const storage::Entry& entry);
-  void apply_commands(const storage::Entry& entry);
   void serve_reads();
   void leadership_changed(const raft::Leadership& current);
   void maybe_snapshot();

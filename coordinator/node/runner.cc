@@ -1,7 +1,5 @@
 #include "coordinator/node/runner.h"
 
-#include <utility>
-
 #include <pthread.h>
 
 namespace vow::node {

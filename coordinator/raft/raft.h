@@ -18,7 +18,6 @@
 #include <cstdint>
 #include <deque>
 #include <optional>
-#include <string>
 #include <variant>
 #include <vector>
 
@@ -47,9 +46,6 @@ enum class RejectReason : std::uint8_t {
   unchanged,           // the request would change nothing
   unknown_node,        // the node is not a voter of this cluster
 };
-[[nodiscard]] const char* to_string(RejectReason reason);
-
-[[nodiscard]] const char* to_string(Role role);
 
 // The leader's view of one follower, for status reports.
 struct FollowerStatus {

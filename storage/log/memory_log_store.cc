@@ -3,10 +3,6 @@
 namespace vow::storage {
 namespace {
 
-Failure<Error> broken_failure() {
-  return failure(Fault::failed, "the in-memory log is unusable after a failed write; reopen it");
-}
-
 void check_hard_state_transition(HardState before, HardState after) {
   VOW_CHECK(after.term >= before.term, "term {} is below the previous term {}", after.term.value(),
             before.term.value());
@@ -18,18 +14,11 @@ void check_hard_state_transition(HardState before, HardState after) {
 }  // namespace
 
 Result<void> MemoryLogStore::write(std::span<const LogWrite> batch) {
-  if (broken_) return broken_failure();
-  if (full_) return failure(Fault::no_space, "the in-memory log is full");
-  const std::optional<WriteOutcome> outcome = take_planned_failure();
-  if (outcome != WriteOutcome::lost)
-    for (const LogWrite& write : batch) apply(write);
-  broken_ = outcome.has_value();
-  if (broken_) return broken_failure();
+  for (const LogWrite& write : batch) apply(write);
   return {};
 }
 
 Result<std::vector<Entry>> MemoryLogStore::read(Index first, std::size_t max_bytes) {
-  if (broken_) return broken_failure();
   VOW_CHECK(first > base_.index, "cannot read entry {}: the log starts after {}", first.value(),
             base_.index.value());
   std::vector<Entry> found;
@@ -44,17 +33,6 @@ Result<std::vector<Entry>> MemoryLogStore::read(Index first, std::size_t max_byt
 }
 
 LogPosition MemoryLogStore::last() const { return entries_.empty() ? base_ : entries_.back().position(); }
-
-void MemoryLogStore::reopen() {
-  broken_ = false;
-  planned_.reset();
-}
-
-std::optional<MemoryLogStore::WriteOutcome> MemoryLogStore::take_planned_failure() {
-  if (!planned_) return std::nullopt;
-  if (planned_->skip-- > 0) return std::nullopt;
-  return std::exchange(planned_, std::nullopt)->outcome;
-}
 
 void MemoryLogStore::apply(const LogWrite& write) {
   if (write.hard_state) {

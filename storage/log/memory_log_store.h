@@ -1,5 +1,4 @@
-// The in-memory reference implementation of LogStore, which other implementations must match. Its contents
-// survive a simulated crash, as acknowledged writes must.
+// The in-memory reference implementation of LogStore, which other implementations must match.
 //
 // A write that violates the rules of log_store.h, or that no correct Raft node could issue, fails a check.
 #pragma once
@@ -10,7 +9,7 @@
 
 namespace vow::storage {
 
-class MemoryLogStore final : public LogStore {
+class MemoryLogStore : public LogStore {
  public:
   explicit MemoryLogStore(Identity identity) : identity_(identity) {}
 
@@ -21,24 +20,7 @@ class MemoryLogStore final : public LogStore {
   [[nodiscard]] HardState hard_state() const override { return hard_state_; }
   [[nodiscard]] Identity identity() const override { return identity_; }
 
-  // While the store is full, writes fail with Fault::no_space.
-  void set_full(bool full) { full_ = full; }
-  // Lets `skip` more writes succeed, then fails one with Fault::failed, which breaks the store until
-  // reopen(). As with any failure, the batch may or may not have been stored; `outcome` decides.
-  enum class WriteOutcome : std::uint8_t { lost, stored };
-  void fail_write(std::uint64_t skip, WriteOutcome outcome) { planned_ = {skip, outcome}; }
-  [[nodiscard]] bool is_broken() const { return broken_; }
-  // Simulates a restart after a crash.
-  void reopen();
-
  private:
-  struct PlannedFailure {
-    std::uint64_t skip;
-    WriteOutcome outcome;
-  };
-
-  // Returns the planned outcome if the current write is the one that must fail.
-  std::optional<WriteOutcome> take_planned_failure();
   void apply(const LogWrite& write);
   void restart_at(LogPosition position);
   void truncate_from(Index from);
@@ -50,9 +32,6 @@ class MemoryLogStore final : public LogStore {
   HardState hard_state_;
   LogPosition base_;
   std::deque<Entry> entries_;  // contiguous, starting at base_.index + 1
-  bool full_ = false;
-  bool broken_ = false;
-  std::optional<PlannedFailure> planned_;
 };
 
 }  // namespace vow::storage

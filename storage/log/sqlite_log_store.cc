@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include <fmt/format.h>
-
 #include "storage/log/wal_scan.h"
 
 namespace vow::storage {

@@ -1,15 +1,15 @@
-#include "storage/log/memory_log_store.h"
 #include "tests/sim/log_medium.h"
+#include "tests/support/faulty_log_store.h"
 
 namespace vow::sim {
 namespace {
 
-using storage::MemoryLogStore;
+using storage::FaultyLogStore;
 
 class MemoryMedium final : public LogMedium {
  public:
   storage::Result<void> format(storage::Identity identity) override {
-    store_ = std::make_unique<MemoryLogStore>(identity);
+    store_ = std::make_unique<FaultyLogStore>(identity);
     return {};
   }
 
@@ -23,7 +23,7 @@ class MemoryMedium final : public LogMedium {
   void tear_next_write(Random& random) override { fail_next_write(random); }
   void fail_next_write(Random& random) override {
     store_->fail_write(
-        0, random.chance(0.5) ? MemoryLogStore::WriteOutcome::stored : MemoryLogStore::WriteOutcome::lost);
+        0, random.chance(0.5) ? FaultyLogStore::WriteOutcome::stored : FaultyLogStore::WriteOutcome::lost);
     ++faults_;
   }
   void fail_next_sync(Random& random) override { fail_next_write(random); }
@@ -43,7 +43,7 @@ class MemoryMedium final : public LogMedium {
   std::uint64_t faults() const override { return faults_; }
 
  private:
-  std::unique_ptr<MemoryLogStore> store_;
+  std::unique_ptr<FaultyLogStore> store_;
   bool reads_fail_ = false;
   std::uint64_t faults_ = 0;
 };

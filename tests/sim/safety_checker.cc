@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "coordinator/common/base/checksum.h"
+#include "tests/raft/names.h"
 #include "tests/sim/violation.h"
 
 namespace vow::sim {

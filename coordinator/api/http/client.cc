@@ -3,7 +3,6 @@
 #include <map>
 #include <mutex>
 #include <thread>
-#include <utility>
 
 #include <curl/curl.h>
 #include <fmt/format.h>

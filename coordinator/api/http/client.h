@@ -18,7 +18,7 @@ namespace vow::http {
 class Client {
  public:
   struct Options {
-    const char* thread_name = "vow-sender";  // thread name
+    const char* thread_name = "vow-sender";
     // Returns an error message if the host is not allowed, or an empty string. `host` is empty if the URL has
     // none.
     std::function<std::string(const std::string& host, const std::string& host_and_port)> check_host =

@@ -1,6 +1,5 @@
 // Plain-text monitoring endpoints.
 #include <algorithm>
-#include <optional>
 
 #include <fmt/format.h>
 

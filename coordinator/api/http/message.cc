@@ -16,17 +16,6 @@
 namespace vow::http {
 namespace {
 
-// An empty string yields one empty part.
-std::vector<std::string_view> split(std::string_view text, char separator) {
-  std::vector<std::string_view> parts;
-  for (;;) {
-    const auto end = text.find(separator);
-    parts.push_back(text.substr(0, end));
-    if (end == std::string_view::npos) return parts;
-    text.remove_prefix(end + 1);
-  }
-}
-
 // Throws Poco::Exception on invalid percent-encoding.
 std::string decoded(std::string_view text, bool plus_is_space) {
   std::string out;
@@ -108,11 +97,11 @@ Result<Target, std::string> parse_target(std::string_view target) {
   Target parsed;
   const auto question = target.find('?');
   try {
-    for (const std::string_view segment : split(target.substr(1, question - 1), '/')) {
+    for (const std::string_view segment : split_at(target.substr(1, question - 1), '/')) {
       parsed.segments.push_back(decoded(segment, false));
     }
     if (question == std::string_view::npos) return parsed;
-    for (const std::string_view parameter : split(target.substr(question + 1), '&')) {
+    for (const std::string_view parameter : split_at(target.substr(question + 1), '&')) {
       if (parameter.empty()) continue;
       const auto equals = parameter.find('=');
       const bool has_value = equals != std::string_view::npos;

@@ -32,7 +32,6 @@ struct Response {
 };
 
 [[nodiscard]] Response plain(int status, std::string text);
-// Serializes a response.
 [[nodiscard]] std::string serialize(const Response& response, const std::string& version, bool keep_alive,
                                     bool head_only);
 // Builds an error response. The status is derived from the error code unless `status` is nonzero.

@@ -1,7 +1,6 @@
 #include "coordinator/api/http/server.h"
 
 #include <cerrno>
-#include <chrono>
 #include <mutex>
 #include <thread>
 #include <unordered_map>

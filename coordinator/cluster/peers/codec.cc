@@ -16,7 +16,6 @@ constexpr std::uint8_t frame_version = 1;
 constexpr std::size_t checksum_bytes = 8;
 constexpr std::size_t message_overhead_bytes = 4 + 1 + checksum_bytes;
 constexpr std::size_t entry_overhead_bytes = 8 + 1 + 4;
-constexpr std::uint32_t process_bytes = 8 + 1;
 
 // Visitors for peer_fields() that write, read and measure fields.
 
@@ -157,8 +156,6 @@ std::optional<PeerMessage> read_message(PeerKind kind, ByteReader in, const Fram
       return read_as<SnapshotAck>(in, header);
     case PeerKind::clock_reading:
       return read_as<node::ClockReading>(in, header);
-    case PeerKind::process_id:
-      break;
   }
   return std::nullopt;
 }
@@ -180,19 +177,9 @@ FrameWriter::FrameWriter(const FrameHeader& header) : header_(header) {
   out_.bytes(header.client_address);
   out_.bytes(header.http_address);
   out_.bytes(header.name);
-  checksum_ = checksum(out_.view());
-  out_.u64(checksum_);
-  if (header.process_id == 0) return;
-  const std::size_t begin = out_.view().size();
-  out_.u32(process_bytes);
-  out_.u8(static_cast<std::uint8_t>(PeerKind::process_id));
   out_.u64(header.process_id);
   out_.u8(header.confirmed ? 1 : 0);
-  seal(begin);
-}
-
-void FrameWriter::seal(std::size_t begin) {
-  checksum_ = checksum(std::string_view(out_.view()).substr(begin), checksum_);
+  checksum_ = checksum(out_.view());
   out_.u64(checksum_);
 }
 
@@ -211,10 +198,10 @@ void FrameWriter::add(const PeerMessage& message) {
     WriteVisitor write{out_};
     peer_fields(write, body);
   });
-  seal(begin);
+  checksum_ = checksum(std::string_view(out_.view()).substr(begin), checksum_);
+  out_.u64(checksum_);
   VOW_CHECK(out_.view().size() == begin + size, "encoded {} bytes, expected {}", out_.view().size() - begin,
             size);
-  ++messages_;
 }
 
 Result<FrameReader, std::string> FrameReader::open(std::string_view frame) {
@@ -228,6 +215,8 @@ Result<FrameReader, std::string> FrameReader::open(std::string_view frame) {
   header.client_address = in.bytes();
   header.http_address = in.bytes();
   header.name = in.bytes();
+  header.process_id = in.u64();
+  header.confirmed = in.u8() == 1;
   const std::size_t covered = frame.size() - in.remaining();
   const std::uint64_t expected = in.u64();
   if (!in.ok()) return Failure{fmt::format("frame of {} bytes is too short for its header", frame.size())};
@@ -235,21 +224,7 @@ Result<FrameReader, std::string> FrameReader::open(std::string_view frame) {
     return Failure{std::string("frame header checksum mismatch")};
   if (version != frame_version)
     return Failure{fmt::format("unsupported frame version {}, expected {}", version, frame_version)};
-  FrameReader reader(std::move(header), frame.substr(frame.size() - in.remaining()), expected);
-  reader.read_process_id();
-  return reader;
-}
-
-// Reads the optional header extension. If it is corrupt, next() returns no messages.
-void FrameReader::read_process_id() {
-  constexpr std::size_t kind_offset = 4;
-  if (rest_.size() <= kind_offset || rest_[kind_offset] != static_cast<char>(PeerKind::process_id)) return;
-  const auto bytes = next_bytes();
-  corrupt_ = !bytes || bytes->size() != 1 + process_bytes;
-  if (corrupt_) return;
-  ByteReader in(bytes->substr(1));
-  header_.process_id = in.u64();
-  header_.confirmed = in.u8() == 1;
+  return FrameReader(std::move(header), frame.substr(frame.size() - in.remaining()), expected);
 }
 
 std::optional<std::string_view> FrameReader::next_bytes() {
@@ -265,15 +240,11 @@ std::optional<std::string_view> FrameReader::next_bytes() {
 
 std::optional<node::PeerMessage> FrameReader::next() {
   while (!corrupt_ && !rest_.empty()) {
-    corrupt_ = true;  // cleared once the message is validated
     const auto bytes = next_bytes();
-    if (!bytes) break;
+    corrupt_ = !bytes;
+    if (corrupt_) break;
     const auto kind = static_cast<std::uint8_t>(bytes->front());
-    if (!is_known_peer_kind(kind)) {
-      corrupt_ = false;
-      ++skipped_;
-      continue;
-    }
+    if (!is_known_peer_kind(kind)) continue;
     auto message = read_message(static_cast<PeerKind>(kind), ByteReader(bytes->substr(1)), header_);
     corrupt_ = !message.has_value();
     return message;

@@ -2,14 +2,12 @@
 // another (sizes in bytes):
 //
 //    header    version 1, cluster 8, from 8, to 8, the sender's three addresses and its name
-//              (each length 4 + string), checksum 8
+//              (each length 4 + string), process id 8, confirmed 1, checksum 8
 //    message   length 4, kind 1, body, checksum 8
 //
 // Integers are little-endian. Each message checksum is seeded with the previous checksum, so it covers the
 // whole frame up to that point. This detects corruption and truncation, and binds each message to its sender,
 // receiver and cluster. (The TCP checksum misses one error in 65,536.)
-//
-// The first message may be a header extension that carries the sender's process id; older versions skip it.
 //
 // Kind numbers are never reused, and the fields of a kind never change: new fields require a new kind.
 // Unknown kinds are skipped.
@@ -42,7 +40,7 @@ struct FrameHeader {
   std::string client_address = {};
   std::string http_address = {};
   std::string name = {};  // the sender's node.name
-  // The sender's process id (identity.h), or 0 if the sender's version has none.
+  // The sender's claim, as in Claimant (identity.h).
   std::uint64_t process_id = 0;
   bool confirmed = false;
   bool operator==(const FrameHeader&) const = default;
@@ -57,18 +55,12 @@ class FrameWriter {
   // Appends a message. Its sender and receiver must match the header, and its encoded_size() must not exceed
   // max_peer_message_bytes.
   void add(const node::PeerMessage& message);
-  [[nodiscard]] std::size_t messages() const { return messages_; }
-  [[nodiscard]] std::size_t size() const { return out_.view().size(); }
   [[nodiscard]] std::string take() { return out_.take(); }
 
  private:
-  // Appends the checksum of the message that starts at `begin`.
-  void seal(std::size_t begin);
-
   FrameHeader header_;
   ByteWriter out_;
   std::uint64_t checksum_ = 0;  // running checksum
-  std::size_t messages_ = 0;
 };
 
 class FrameReader {
@@ -80,8 +72,6 @@ class FrameReader {
   // Returns the next message, or nullopt at the end of the frame or if the remainder is corrupt.
   [[nodiscard]] std::optional<node::PeerMessage> next();
   [[nodiscard]] bool is_corrupt() const { return corrupt_; }
-  // Returns the number of messages skipped because their kind is unknown.
-  [[nodiscard]] std::size_t skipped() const { return skipped_; }
 
  private:
   FrameReader(FrameHeader header, std::string_view rest, std::uint64_t checksum)
@@ -89,13 +79,11 @@ class FrameReader {
 
   // Returns the kind and body of the next message, or nullopt if it is truncated or corrupt.
   [[nodiscard]] std::optional<std::string_view> next_bytes();
-  void read_process_id();
 
   FrameHeader header_;
   std::string_view rest_;
   std::uint64_t checksum_;
   bool corrupt_ = false;
-  std::size_t skipped_ = 0;
 };
 
 }  // namespace vow::peers

@@ -80,7 +80,7 @@ void PeerConnection::on_writable() {
   callbacks_.on_open();
 }
 
-std::size_t PeerConnection::deliver(std::int32_t seqid, const std::string& frame) {
+void PeerConnection::deliver(std::int32_t seqid, const std::string& frame) {
   VOW_CHECK(can_send(), "cannot send a frame of {} bytes: the connection is busy", frame.size());
   wire::peer::Peer_deliver_pargs arguments;
   arguments.frame = &frame;
@@ -89,10 +89,8 @@ std::size_t PeerConnection::deliver(std::int32_t seqid, const std::string& frame
   writer_.write(out_, apache::thrift::protocol::T_CALL, "deliver", seqid, arguments);
   net::end_frame(out_, begin);
   out_sent_ = 0;
-  const std::size_t bytes = out_.size();
   // Send from the loop, so that a connection failure is never reported from within this call.
   writable_.enable();
-  return bytes;
 }
 
 void PeerConnection::flush() {
@@ -127,7 +125,7 @@ void PeerConnection::process_responses() {
     offset += net::frame_header_bytes + size;
     const auto header = reader_.begin(net::Bytes(begin + net::frame_header_bytes, size));
     if (!header || header->type != apache::thrift::protocol::T_REPLY)
-      return fail("unexpected response: the peer is not a Vow node, or runs an older version");
+      return fail("unexpected response: the peer is not a Vow node, or runs an incompatible version");
     wire::peer::DeliverResponse response;
     wire::peer::Peer_deliver_presult result;
     result.success = &response;

@@ -39,8 +39,8 @@ class PeerConnection {
 
   // Returns true if the connection is open and has no buffered frame.
   [[nodiscard]] bool can_send() const { return open_ && out_.empty(); }
-  // Sends the call `deliver(frame)` and returns its size in bytes. Requires can_send().
-  std::size_t deliver(std::int32_t seqid, const std::string& frame);
+  // Sends the call `deliver(frame)`. Requires can_send().
+  void deliver(std::int32_t seqid, const std::string& frame);
   // Closes the connection. No callback is invoked afterwards.
   void close();
 

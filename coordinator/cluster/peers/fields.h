@@ -22,7 +22,6 @@ enum class PeerKind : std::uint8_t {
   snapshot_chunk = 10,
   snapshot_ack = 11,
   clock_reading = 12,
-  process_id = 13,  // header extension: the sender's process id and confirmed flag
 };
 
 [[nodiscard]] constexpr bool is_known_peer_kind(std::uint8_t kind) {

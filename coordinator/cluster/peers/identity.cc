@@ -28,11 +28,10 @@ void PeerIdentity::move_to(const std::string& address) {
 }
 
 PeerIdentity::Decision PeerIdentity::on_frame(const Claimant& claimant, std::uint64_t now_ms) {
-  if (process_id_.value_or(0) == claimant.process_id) {
+  if (process_id_ == claimant.process_id) {
     if (process_address_ != claimant.address) process_address_ = claimant.address;
     confirmed_ = confirmed_ || claimant.confirmed;
-    return is_at_known_address() || claimant.confirmed || claimant.process_id == 0 ? Decision::accept
-                                                                                   : Decision::handshake;
+    return is_at_known_address() || claimant.confirmed ? Decision::accept : Decision::handshake;
   }
   std::erase_if(others_, [&](const auto& entry) { return now_ms > entry.second.last_ms + other_expiry_ms; });
   if (others_.size() >= max_others && !others_.contains(claimant.process_id)) return Decision::wait;

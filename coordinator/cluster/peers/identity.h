@@ -19,7 +19,6 @@
 // The argument assumes that an address reaches one process at a time.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -46,7 +45,7 @@ enum class ProbeFailure : std::uint8_t {
 
 // The identity that a process claims in each frame.
 struct Claimant {
-  std::uint64_t process_id = 0;  // random per start; 0 if the sender's version has none
+  std::uint64_t process_id = 0;  // random per start
   std::string address;
   // Whether all other voters accept the process.
   bool confirmed = false;

@@ -106,8 +106,8 @@ void PeerLink::handle_response(std::int32_t seqid, const wire::peer::DeliverResp
     outbox_->update_stats([&](PeerStats& stats) { stats.messages_lost += flight.messages; });
   switch (response.verdict) {
     case Verdict::wrong_receiver:
-      if (static_cast<std::uint64_t>(response.node) ==
-          peer_.value())  // this node, probing its previous address
+      // The ids are equal if this node is probing its previous address.
+      if (static_cast<std::uint64_t>(response.node) == peer_.value())
         return disconnect("another process at that address has this node's id");
       return fail(fmt::format("that address belongs to node {}; correct this member's peer address, or start "
                               "the right node there",
@@ -168,7 +168,7 @@ void PeerLink::send(const PeerQueue::Batch& batch) {
   for (const node::PeerMessage& message : batch.messages) frame.add(message);
   const std::int32_t seqid = next_seqid_;
   next_seqid_ = next_seqid_ == INT32_MAX ? 1 : next_seqid_ + 1;
-  const std::size_t bytes = connection_->deliver(seqid, frame.take());
+  connection_->deliver(seqid, frame.take());
   last_sent_ms_ = net::steady_ms();
   if (pending_frames_.empty()) progress_ms_ = last_sent_ms_;
   pending_frames_.emplace(seqid, InFlight{batch.bytes, batch.messages.size(), batch.chunks, last_sent_ms_});
@@ -177,7 +177,6 @@ void PeerLink::send(const PeerQueue::Batch& batch) {
   outbox_->update_stats([&](PeerStats& stats) {
     ++stats.frames_sent;
     stats.messages_sent += batch.messages.size();
-    stats.bytes_sent += bytes;
   });
 }
 

@@ -20,7 +20,6 @@
 #include <memory>
 #include <mutex>
 #include <string>
-#include <vector>
 
 #include "coordinator/cluster/peers/codec.h"
 #include "coordinator/cluster/peers/connection.h"
@@ -52,7 +51,6 @@ struct PeerStats {
   std::uint64_t connects = 0;
   std::uint64_t frames_sent = 0;
   std::uint64_t messages_sent = 0;
-  std::uint64_t bytes_sent = 0;
   std::uint64_t messages_queued = 0;   // current value
   std::uint64_t messages_dropped = 0;  // locally, because the queue was full or there was no connection
   std::uint64_t messages_lost = 0;     // sent, but rejected or never acknowledged

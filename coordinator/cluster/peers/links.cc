@@ -161,8 +161,7 @@ void PeerLinks::on_response(NodeId node, const std::string& address,
   const auto found = peers_.find(node);
   if (found == peers_.end()) return;
   found->second.identity.on_response(address, process_id, sent_ms);
-  const bool is_other =
-      node == options_.self && options_.process_id != 0 && process_id != options_.process_id;
+  const bool is_other = node == options_.self && process_id != options_.process_id;
   if (!replaced_ && (is_other || response.verdict == Verdict::duplicate))
     replaced_ = Replacement{is_other ? address : response.other_address, net::steady_ms()};
 }
@@ -189,7 +188,7 @@ machine::Members PeerLinks::advertised_addresses() const {
   machine::Members reported;
   for (const auto& [node, peer] : peers_) {
     // Ignore addresses advertised by an earlier process of the peer.
-    const bool is_current = peer.advertised_by == peer.identity.process_id().value_or(0);
+    const bool is_current = peer.advertised_by == peer.identity.process_id();
     if (!peer.advertised.peer.empty() && is_current) reported.emplace(node, peer.advertised);
   }
   return reported;

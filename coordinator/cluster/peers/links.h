@@ -41,8 +41,7 @@ class PeerLinks final : public node::Transport {
     std::string client_address = {};
     std::string http_address = {};
     std::string name = {};
-    // Random per start. 0 emulates a version without process ids.
-    std::uint64_t process_id = 0;
+    std::uint64_t process_id = 0;  // random per start
     std::uint64_t seed = 1;
     PeerLinkOptions link;
     // Called on any thread.

@@ -4,7 +4,6 @@
 #include <cstring>
 #include <deque>
 #include <mutex>
-#include <optional>
 #include <thread>
 
 #include <fmt/format.h>
@@ -14,7 +13,7 @@
 namespace vow::peers {
 namespace {
 
-ResolveResult lookup(const PeerAddress& address, int flags) {
+ResolveResult lookup(const Endpoint& address, int flags) {
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
   hints.ai_flags = AI_NUMERICSERV | flags;
@@ -34,11 +33,11 @@ ResolveResult lookup(const PeerAddress& address, int flags) {
 
 }  // namespace
 
-ResolveResult resolve(const PeerAddress& address) { return lookup(address, 0); }
+ResolveResult resolve(const Endpoint& address) { return lookup(address, 0); }
 
 struct PeerResolver::Shared {
   struct Request {
-    PeerAddress address;
+    Endpoint address;
     Callback done;
   };
   std::mutex mutex;  // guards the members below; held during callbacks, so that none runs after destruction
@@ -61,7 +60,7 @@ PeerResolver::~PeerResolver() {
   shared_->wake.notify_one();
 }
 
-void PeerResolver::resolve(const PeerAddress& address, Callback done) {
+void PeerResolver::resolve(const Endpoint& address, Callback done) {
   if (auto numeric = lookup(address, AI_NUMERICHOST); numeric.ok()) return done(std::move(numeric));
   const std::lock_guard lock(shared_->mutex);
   shared_->requests.push_back({address, std::move(done)});

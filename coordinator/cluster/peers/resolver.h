@@ -12,7 +12,6 @@
 #include <sys/socket.h>
 
 #include "coordinator/cluster/peers/address.h"
-#include "coordinator/common/base/result.h"
 
 namespace vow::peers {
 
@@ -24,7 +23,7 @@ struct SocketAddress {
 using ResolveResult = Result<std::vector<SocketAddress>, std::string>;
 
 // Resolves the address synchronously.
-[[nodiscard]] ResolveResult resolve(const PeerAddress& address);
+[[nodiscard]] ResolveResult resolve(const Endpoint& address);
 
 class PeerResolver {
  public:
@@ -37,7 +36,7 @@ class PeerResolver {
   PeerResolver& operator=(const PeerResolver&) = delete;
 
   // Calls `done` immediately for a numeric address, and otherwise later on the resolver thread.
-  void resolve(const PeerAddress& address, Callback done);
+  void resolve(const Endpoint& address, Callback done);
 
  private:
   struct Shared;

@@ -41,7 +41,7 @@ PeerService::Stats PeerService::stats() const {
   return stats_;
 }
 
-wire::peer::DiscoveryResponse PeerService::discovery_answer() const {
+wire::peer::DiscoveryResponse PeerService::discovery_response() const {
   const std::lock_guard lock(mutex_);
   return discovery_response_;
 }
@@ -77,7 +77,7 @@ std::string PeerService::call(net::Io& io, CallId id, net::Bytes message) {
   } else if (head->name == "discover") {
     wire::peer::Peer_discover_args arguments;
     if (std::string error = codec.reader.read(arguments); !error.empty()) return error;
-    reply(wire::peer::Peer_discover_result(), discovery_answer());
+    reply(wire::peer::Peer_discover_result(), discovery_response());
   } else {
     respond(protocol::T_EXCEPTION, TApplicationException(TApplicationException::UNKNOWN_METHOD,
                                                          "unknown method: this is the peer port"));
@@ -90,14 +90,11 @@ wire::peer::DeliverResponse PeerService::deliver(const std::string& frame) {
   const PeerLinks::Admission admission = handle_frame(frame);
   delivered.verdict = admission.verdict;
   delivered.node = static_cast<std::int64_t>(self_.value());
-  if (process_id_ != 0) delivered.__set_process_id(static_cast<std::int64_t>(process_id_));
+  delivered.__set_process_id(static_cast<std::int64_t>(process_id_));
   if (!admission.other_address.empty()) delivered.__set_other_address(admission.other_address);
-  {
-    const std::lock_guard lock(mutex_);
-    ++stats_.frames;
-    stats_.bytes += frame.size();
-    stats_.rejected += delivered.verdict == Verdict::accepted ? 0 : 1;
-  }
+  const std::lock_guard lock(mutex_);
+  ++stats_.frames;
+  stats_.rejected += delivered.verdict == Verdict::accepted ? 0 : 1;
   return delivered;
 }
 
@@ -117,7 +114,7 @@ PeerLinks::Admission PeerService::handle_frame(const std::string& frame) {
   }
   if (header.from == self_) {
     // This process probed its previous address, which also reaches it.
-    if (process_id_ != 0 && header.process_id == process_id_) return {};
+    if (header.process_id == process_id_) return {};
     log_rejection(fmt::format(
         "a node at '{}' has this node's id ({}) because a data directory was copied; stop the rejected node, "
         "and add it as a new member with an empty data directory (VOW-1013)",
@@ -126,7 +123,7 @@ PeerLinks::Admission PeerService::handle_frame(const std::string& frame) {
   }
   const std::shared_lock lock(delivery_mutex_);
   if (links_ == nullptr) {
-    const std::lock_guard stats_lock(mutex_);
+    const std::lock_guard invitation_lock(mutex_);
     invitation_ = header;
     return {Verdict::not_ready};
   }
@@ -145,17 +142,13 @@ PeerLinks::Admission PeerService::handle_frame(const std::string& frame) {
 Verdict::type PeerService::deliver_messages(FrameReader& reader) {
   std::vector<node::PeerMessage> messages;
   while (auto message = reader.next()) messages.push_back(*std::move(message));
-  const std::size_t count = messages.size();
   const bool accepted = messages.empty() || deliver_(std::move(messages));
   if (reader.is_corrupt()) {
     log_rejection(fmt::format("frame from node {} at '{}' is corrupt", reader.header().from.value(),
                               reader.header().address));
     return Verdict::corrupt;
   }
-  if (!accepted) return Verdict::not_ready;
-  const std::lock_guard lock(mutex_);
-  stats_.messages += count;
-  return Verdict::accepted;
+  return accepted ? Verdict::accepted : Verdict::not_ready;
 }
 
 void PeerService::log_rejection(const std::string& reason) { log_("rejected a peer frame: " + reason); }

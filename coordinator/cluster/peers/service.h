@@ -30,13 +30,11 @@ class PeerService final : public net::Service {
 
   struct Stats {
     std::uint64_t frames = 0;
-    std::uint64_t messages = 0;
-    std::uint64_t bytes = 0;
     std::uint64_t rejected = 0;  // frames, for any reason
   };
 
-  // `process_id` must match that of the links. 0 emulates a version without process ids.
-  PeerService(NodeId self, std::function<void(const std::string&)> log, std::uint64_t process_id = 0);
+  // `process_id` must match that of the links.
+  PeerService(NodeId self, std::function<void(const std::string&)> log, std::uint64_t process_id);
 
   // Sets the response of discover(), which is initially empty.
   void set_discovery_response(wire::peer::DiscoveryResponse response);
@@ -62,7 +60,7 @@ class PeerService final : public net::Service {
     net::MessageWriter writer;
   };
 
-  [[nodiscard]] wire::peer::DiscoveryResponse discovery_answer() const;
+  [[nodiscard]] wire::peer::DiscoveryResponse discovery_response() const;
   [[nodiscard]] PeerLinks::Admission handle_frame(const std::string& frame);
   [[nodiscard]] wire::peer::Verdict::type deliver_messages(FrameReader& reader);
   void log_rejection(const std::string& reason);

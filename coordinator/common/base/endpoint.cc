@@ -1,26 +1,17 @@
 #include "coordinator/common/base/endpoint.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include <fmt/format.h>
+
+#include "coordinator/common/base/strings.h"
 
 namespace vow {
 namespace {
 
-std::string_view trimmed(std::string_view text) {
-  const std::size_t from = text.find_first_not_of(" \t");
-  if (from == std::string_view::npos) return {};
-  return text.substr(from, text.find_last_not_of(" \t") - from + 1);
-}
-
-bool is_host(std::string_view host, bool in_brackets) {
-  if (host.empty()) return false;
-  const std::string_view allowed = in_brackets
-                                       ? "0123456789abcdefABCDEF:.%"
-                                       : "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ.-_";
-  return host.find_first_not_of(allowed) == std::string_view::npos;
-}
+constexpr std::string_view ipv6_characters = "0123456789abcdefABCDEF:.%";
+constexpr std::string_view host_name_characters =
+    "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ.-_";
 
 std::optional<NodeAddress> parse_node_address(std::string_view text) {
   using enum NodeAddress::Protocol;
@@ -50,31 +41,40 @@ std::string to_string(const Endpoint& endpoint) {
                : fmt::format("{}:{}", endpoint.host, endpoint.port);
 }
 
+Result<Endpoint, std::string> parse_host_port(std::string_view text,
+                                              std::optional<std::uint16_t> default_port) {
+  const bool in_brackets = text.starts_with('[');
+  if (in_brackets) text.remove_prefix(1);
+  const std::string_view host = text.substr(0, text.find(in_brackets ? ']' : ':'));
+  if (in_brackets && host.size() == text.size()) return Failure{std::string("missing ']'")};
+  if (host.empty()) return Failure{std::string("missing host")};
+  const std::size_t invalid = host.find_first_not_of(in_brackets ? ipv6_characters : host_name_characters);
+  if (invalid != std::string_view::npos)
+    return Failure{fmt::format("'{}' is not allowed in a host name", host[invalid])};
+
+  text.remove_prefix(host.size() + (in_brackets ? 1 : 0));
+  if (text.empty() && default_port) return Endpoint{std::string(host), *default_port};
+  if (!in_brackets && std::count(text.begin(), text.end(), ':') > 1)
+    return Failure{std::string("an IPv6 address must be in brackets")};
+  const auto port = parse_number(text.starts_with(':') ? text.substr(1) : std::string_view());
+  if (!port || *port > UINT16_MAX) return Failure{std::string("port must be a number from 1 to 65535")};
+  return Endpoint{std::string(host), static_cast<std::uint16_t>(*port)};
+}
+
 std::optional<Endpoint> parse_endpoint(std::string_view text) {
-  const std::size_t colon = text.rfind(':');
-  if (colon == std::string_view::npos) return std::nullopt;
-  std::string_view host = text.substr(0, colon);
-  const bool in_brackets = host.size() > 2 && host.front() == '[' && host.back() == ']';
-  if (in_brackets) host = host.substr(1, host.size() - 2);
-  const std::string_view digits = text.substr(colon + 1);
-  std::uint16_t port = 0;
-  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), port);
-  const bool is_port = !digits.empty() && error == std::errc() && end == digits.data() + digits.size();
-  if (!is_host(host, in_brackets) || !is_port) return std::nullopt;
-  return Endpoint{std::string(host), port};
+  const auto endpoint = parse_host_port(text, std::nullopt);
+  return endpoint ? std::optional(*endpoint) : std::nullopt;
 }
 
 std::optional<std::vector<Endpoint>> parse_endpoints(std::string_view text) {
   std::vector<Endpoint> endpoints;
-  if (trimmed(text).empty()) return endpoints;
-  while (true) {
-    const std::size_t comma = text.find(',');
-    const auto endpoint = parse_endpoint(trimmed(text.substr(0, comma)));
+  if (trim_blanks(text).empty()) return endpoints;
+  for (const std::string_view element : split_at(text, ',')) {
+    const auto endpoint = parse_endpoint(trim_blanks(element));
     if (!endpoint) return std::nullopt;
     endpoints.push_back(*endpoint);
-    if (comma == std::string_view::npos) return endpoints;
-    text.remove_prefix(comma + 1);
   }
+  return endpoints;
 }
 
 std::string to_string(const std::vector<Endpoint>& endpoints) {
@@ -85,9 +85,8 @@ std::string to_string(const std::vector<Endpoint>& endpoints) {
 
 Result<std::vector<NodeAddress>, AddressError> parse_node_addresses(std::string_view text) {
   std::vector<NodeAddress> addresses;
-  for (std::size_t begin = 0; begin <= text.size();) {
-    const std::size_t end = std::min(text.find(',', begin), text.size());
-    const std::string_view element = trimmed(text.substr(begin, end - begin));
+  for (const std::string_view part : split_at(text, ',')) {
+    const std::string_view element = trim_blanks(part);
     const auto address = parse_node_address(element);
     if (!address) {
       return Failure{
@@ -95,7 +94,6 @@ Result<std::vector<NodeAddress>, AddressError> parse_node_addresses(std::string_
                        "use a comma-separated list of HOST, HOST:PORT, vow://HOST:PORT or http://HOST:PORT"}};
     }
     addresses.push_back(*address);
-    begin = end + 1;
   }
   return addresses;
 }

@@ -23,6 +23,9 @@ struct Endpoint {
 
 // Returns an empty string if the endpoint is not set.
 [[nodiscard]] std::string to_string(const Endpoint& endpoint);
+// Parses `host:port`, or `host` alone if there is a default port. The error says which part is invalid.
+[[nodiscard]] Result<Endpoint, std::string> parse_host_port(std::string_view text,
+                                                            std::optional<std::uint16_t> default_port);
 [[nodiscard]] std::optional<Endpoint> parse_endpoint(std::string_view text);
 // Parses a comma-separated list, ignoring surrounding whitespace. An empty string is an empty list.
 [[nodiscard]] std::optional<std::vector<Endpoint>> parse_endpoints(std::string_view text);

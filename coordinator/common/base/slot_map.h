@@ -4,7 +4,6 @@
 // memory.
 #pragma once
 
-#include <cstdint>
 #include <functional>
 #include <memory>
 #include <vector>

@@ -18,6 +18,12 @@ namespace vow {
 // Quotes `text` for an error message, truncating it and replacing control characters and invalid UTF-8.
 [[nodiscard]] std::string quoted(std::string_view text);
 
+// Removes leading and trailing spaces and tabs.
+[[nodiscard]] std::string_view trim_blanks(std::string_view text);
+
+// Splits `text` at each `separator`. An empty string yields one empty part.
+[[nodiscard]] std::vector<std::string_view> split_at(std::string_view text, char separator);
+
 // Parses the whole of `text` as an unsigned 64-bit decimal integer.
 [[nodiscard]] std::optional<std::uint64_t> parse_number(std::string_view text);
 

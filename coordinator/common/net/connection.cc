@@ -114,10 +114,6 @@ void Connection::end_response() {
   end_frame(out_, frame_begin_);
   last_response_bytes_ = out_.size() - frame_begin_;
   if (unsent() >= flush_bytes && !writable_.is_enabled()) flush();
-  finish_call();
-}
-
-void Connection::finish_call() {
   if (state_ == State::closed) return;
   --calls_in_flight_;
   io_.stats().calls_in_flight.subtract(1);

@@ -32,15 +32,12 @@ class Connection {
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
 
-  [[nodiscard]] bool is_closed() const { return state_ == State::closed; }
   // Closes the connection. A non-empty `reason` describes client misbehavior and is logged.
   void close(std::string_view reason = {});
 
   // Starts a response frame and returns the output buffer.
   [[nodiscard]] std::string& begin_response();
   void end_response();
-  // Marks an in-flight call as finished.
-  void finish_call();
   // Sends as much buffered output as the socket accepts.
   void flush();
   // Returns true if the connection is paused and usage has fallen to half of the limits.

@@ -146,14 +146,6 @@ void IoThread::end_response(const CallId& call) {
   if (Connection* connection = find(call)) connection->end_response();
 }
 
-void IoThread::end_without_response(const CallId& call) {
-  if (Connection* connection = find(call)) connection->finish_call();
-}
-
-void IoThread::drop(const CallId& call, std::string_view reason) {
-  if (Connection* connection = find(call)) connection->close(reason);
-}
-
 void IoThread::sweep() {
   for (Slot& slot : slots_)
     if (slot.connection) slot.connection->check_timeouts(now_ms());

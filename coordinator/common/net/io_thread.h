@@ -37,8 +37,6 @@ class IoThread final : public Io {
   void post(std::function<void()> task) override;
   [[nodiscard]] std::string* begin_response(const CallId& call) override;
   void end_response(const CallId& call) override;
-  void end_without_response(const CallId& call) override;
-  void drop(const CallId& call, std::string_view reason) override;
 
   [[nodiscard]] IoStats& stats() { return stats_; }
 

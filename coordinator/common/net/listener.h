@@ -1,7 +1,6 @@
 // Accepts connections on one I/O thread, and distributes them among all I/O threads.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <string_view>
 #include <vector>

@@ -67,8 +67,6 @@ class MessageReader {
   };
   // Starts reading `message` and returns its header, or nullopt if it is not a Thrift message.
   [[nodiscard]] std::optional<Header> begin(Bytes message);
-  // Returns the protocol for a generated read(), which throws TException on malformed or oversized input.
-  [[nodiscard]] apache::thrift::protocol::TProtocol* body() { return protocol_.get(); }
   // Reads `object`, which must end the message. Returns an error message, or an empty string on success.
   template <class Struct>
   [[nodiscard]] std::string read(Struct& object) {

@@ -20,7 +20,6 @@
 #include <limits>
 #include <memory>
 #include <string>
-#include <vector>
 
 #include "coordinator/common/base/result.h"
 #include "coordinator/common/net/service.h"

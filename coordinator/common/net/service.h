@@ -13,7 +13,6 @@
 #include <memory>
 #include <span>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "coordinator/common/base/call_id.h"
@@ -32,16 +31,12 @@ class Io {
   virtual void post(std::function<void()> task) = 0;
 
   // The methods below must be called on the I/O thread. Each call is completed exactly once, by
-  // end_response(), end_without_response() or drop(). They do nothing if the connection has closed.
+  // end_response(). They do nothing if the connection has closed.
 
   // Returns the buffer to append the response message to before end_response(), or null if the connection has
   // closed.
   [[nodiscard]] virtual std::string* begin_response(const CallId& call) = 0;
   virtual void end_response(const CallId& call) = 0;
-  // Completes a one-way call.
-  virtual void end_without_response(const CallId& call) = 0;
-  // Closes the connection and logs `reason`.
-  virtual void drop(const CallId& call, std::string_view reason) = 0;
 };
 
 class Service {

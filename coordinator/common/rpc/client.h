@@ -9,7 +9,6 @@
 #include <functional>
 #include <string>
 #include <variant>
-#include <vector>
 
 #include "coordinator/common/base/result.h"
 #include "coordinator/common/rpc/caller.h"

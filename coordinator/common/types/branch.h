@@ -4,9 +4,7 @@
 #include <array>
 #include <compare>
 #include <cstdint>
-#include <cstring>
 #include <optional>
-#include <string>
 #include <string_view>
 
 #include "coordinator/common/base/ids.h"

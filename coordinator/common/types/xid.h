@@ -25,7 +25,6 @@
 
 namespace vow::txn {
 
-using Incarnation = Number<struct IncarnationKind>;
 // A session id: the leader's term and the session's index in that term, 28 bits each. The term keeps sessions
 // of different leaders distinct.
 using SessionNumber = Number<struct SessionKind>;

@@ -16,7 +16,6 @@ const FrameHeader header{ClusterId(7), NodeId(1), NodeId(2), "a:7401"};
 std::string encode_frame(const std::vector<PeerMessage>& messages) {
   FrameWriter writer(header);
   for (const PeerMessage& message : messages) writer.add(message);
-  EXPECT_EQ(writer.messages(), messages.size());
   return writer.take();
 }
 
@@ -145,22 +144,12 @@ std::string frame_with(std::uint8_t kind, std::string_view body) {
   return head + message + sum.take();
 }
 
-// To an older version, the header extension is a message of an unknown kind.
-TEST(PeerCodec, EncodesProcessIdAsSkippableMessage) {
-  FrameHeader sent_header = header;
-  sent_header.process_id = 77;
-  const std::string frame = FrameWriter(sent_header).take();
-  constexpr std::uint8_t process_kind = 13;
-  EXPECT_EQ(frame, frame_with(process_kind, std::string_view(frame).substr(encode_frame({}).size() + 5, 9)));
-}
-
 TEST(PeerCodec, SkipsUnknownKinds) {
   const std::string frame = frame_with(200, "whatever");
   auto reader = FrameReader::open(frame);
   ASSERT_TRUE(reader.ok());
   EXPECT_FALSE(reader->next());
   EXPECT_FALSE(reader->is_corrupt());
-  EXPECT_EQ(reader->skipped(), 1U);
 }
 
 TEST(PeerCodec, RejectsImpossibleEntryCount) {

@@ -57,7 +57,7 @@ class PeerHost {
     std::uint16_t port = 0;  // 0 selects a free port, which stays reserved after destruction
     PeerLinkOptions link = {};
     bool advertises_address = true;
-    std::uint64_t process_id = 0;  // 0 emulates a version without process ids
+    std::uint64_t process_id = id.value();
   };
 
   explicit PeerHost(const Options& options)

@@ -53,7 +53,7 @@ class World {
       case 3:
         return kill(host);
       case 4:
-        if (Process* process_id = process_on(host)) process_id->paused = !process_id->paused;
+        if (Process* process = process_on(host)) process->paused = !process->paused;
         return;
       case 5:  // the host disappears, so connections time out instead of being refused
         vanished_[host] = !vanished_[host];
@@ -100,11 +100,11 @@ class World {
 
   Process* process_on(std::size_t host) {
     const auto found = std::find_if(processes_.begin(), processes_.end(),
-                                    [&](const Process& process_id) { return process_id.host == host; });
+                                    [&](const Process& process) { return process.host == host; });
     return found == processes_.end() ? nullptr : &*found;
   }
   void kill(std::size_t host) {
-    std::erase_if(processes_, [&](const Process& process_id) { return process_id.host == host; });
+    std::erase_if(processes_, [&](const Process& process) { return process.host == host; });
   }
   // Starts a process. A restart and a copied disk are indistinguishable.
   void start(std::size_t host) {
@@ -115,13 +115,12 @@ class World {
   // Probes the peer's address and reports the result to `identity`.
   void probe(PeerIdentity& identity, bool side) {
     const auto host = static_cast<std::size_t>(identity.address().back() - '0');
-    const Process* process_id = process_on(host);
+    const Process* process = process_on(host);
     if (host_sides_[host] != side || vanished_[host])
       return identity.on_probe_failure(identity.address(), ProbeFailure::unreachable, now_);
-    if (process_id == nullptr)
-      return identity.on_probe_failure(identity.address(), ProbeFailure::refused, now_);
-    if (process_id->paused) return identity.on_probe_failure(identity.address(), ProbeFailure::paused, now_);
-    identity.on_response(identity.address(), process_id->number, now_);
+    if (process == nullptr) return identity.on_probe_failure(identity.address(), ProbeFailure::refused, now_);
+    if (process->paused) return identity.on_probe_failure(identity.address(), ProbeFailure::paused, now_);
+    identity.on_response(identity.address(), process->number, now_);
   }
 
   void step() {
@@ -132,27 +131,26 @@ class World {
     // Collect the processes whose votes count. A voter without the latest record cannot win an election.
     std::set<std::uint64_t> counted;
     std::set<std::uint64_t> rejected;
-    for (Process& process_id : processes_) {
-      if (process_id.paused) continue;
+    for (Process& process : processes_) {
+      if (process.paused) continue;
       std::size_t admitted_by = 0;
       accepted_by_ = 0;
       for (Voter& voter : voters_) {
-        if (voter.side != host_sides_[process_id.host]) continue;
-        const Decision decision = voter.member.on_frame({.process_id = process_id.number,
-                                                         .address = host_address(process_id.host),
-                                                         .confirmed = process_id.confirmed},
+        if (voter.side != host_sides_[process.host]) continue;
+        const Decision decision = voter.member.on_frame({.process_id = process.number,
+                                                         .address = host_address(process.host),
+                                                         .confirmed = process.confirmed},
                                                         now_);
         accepted_by_ += decision == Decision::accept ? 1 : 0;
         admitted_by += decision == Decision::accept || decision == Decision::handshake ? 1 : 0;
-        if (decision == Decision::accept && voter.record == records_) counted.insert(process_id.number);
-        if (decision == Decision::reject) rejected.insert(process_id.number);
+        if (decision == Decision::accept && voter.record == records_) counted.insert(process.number);
+        if (decision == Decision::reject) rejected.insert(process.number);
       }
-      process_id.confirmed = admitted_by == voters_.size();
+      process.confirmed = admitted_by == voters_.size();
     }
     ASSERT_LE(counted.size(), 1U) << "two processes can vote";
     rejections_ += rejected.size();
-    std::erase_if(processes_,
-                  [&](const Process& process_id) { return rejected.contains(process_id.number); });
+    std::erase_if(processes_, [&](const Process& process) { return rejected.contains(process.number); });
     for (const bool side : {false, true}) run_leader(side);
   }
 
@@ -165,8 +163,8 @@ class World {
       return is_on_side(voter) && voter.record == records_;
     });
     std::size_t host = leader.host;
-    for (const Process& process_id : processes_) {
-      if (leader.member.process_id() == process_id.number) host = process_id.host;
+    for (const Process& process : processes_) {
+      if (leader.member.process_id() == process.number) host = process.host;
     }
     if (host != leader.host) {
       ++records_;

@@ -144,14 +144,10 @@ TEST_F(PeerIdentityTest, IgnoresResultsForPreviousAddress) {
   EXPECT_FALSE(peer.is_closed(now + options.closed_ms));
 }
 
-TEST_F(PeerIdentityTest, AcceptsVersionWithoutProcessId) {
-  const Claimant older{.process_id = 0, .address = home_address};
+TEST_F(PeerIdentityTest, AcceptsNoProcessBeforeTheFirstResponse) {
   PeerIdentity identity(options);
   identity.set_known_address(home_address);
-  EXPECT_EQ(identity.on_frame(older, now), Decision::accept);
-  identity.on_response(home_address, 0, now);
-  EXPECT_EQ(identity.on_frame(older, now), Decision::accept);
-  // The peer is upgraded and restarted.
+  EXPECT_EQ(identity.on_frame({.process_id = 0, .address = home_address}, now), Decision::wait);
   EXPECT_EQ(identity.on_frame(restarted, now), Decision::wait);
   identity.on_response(home_address, restarted.process_id, now + 1);
   EXPECT_EQ(identity.on_frame(restarted, now), Decision::accept);

@@ -247,10 +247,10 @@ TEST(PeerLinks, DeliversPrefixOfCorruptFrame) {
   host_b.listen();
   FrameWriter writer({ClusterId(7), a, b, ""});
   writer.add(heartbeat(a, b, 1));
-  const std::size_t damaged_from = writer.size();
   writer.add(heartbeat(a, b, 2));
   std::string frame = writer.take();
-  frame[damaged_from + 10] = static_cast<char>(frame[damaged_from + 10] ^ 1);
+  const std::size_t damaged = frame.size() - encoded_size(heartbeat(a, b, 2)) + 10;
+  frame[damaged] = static_cast<char>(frame[damaged] ^ 1);
   const wire::peer::DeliverResponse response = host_b.service->deliver(frame);
   EXPECT_EQ(response.verdict, wire::peer::Verdict::corrupt);
   ASSERT_EQ(host_b.received.size(), 1U);
@@ -263,7 +263,9 @@ TEST(PeerLinks, RecordsInvitationBeforeDeliveryStarts) {
   EXPECT_FALSE(host_b.service->invitation());
   connect(host_a, host_b);
   ASSERT_TRUE(host_b.wait([&] { return host_b.service->invitation().has_value(); }));
-  EXPECT_EQ(*host_b.service->invitation(), (FrameHeader{ClusterId(7), a, b, host_a.address()}));
+  FrameHeader expected{ClusterId(7), a, b, host_a.address()};
+  expected.process_id = a.value();
+  EXPECT_EQ(*host_b.service->invitation(), expected);
 }
 
 // Queues 40 chunks, small enough to fit in the kernel's buffer. While the peer is blocked, only the in-flight

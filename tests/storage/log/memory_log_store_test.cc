@@ -4,6 +4,7 @@
 
 #include "tests/storage/log/log_contract.h"
 #include "tests/storage/log/log_model.h"
+#include "tests/support/faulty_log_store.h"
 
 namespace vow::storage {
 namespace {
@@ -14,7 +15,7 @@ class MemoryMedium final : public LogMedium {
   explicit MemoryMedium(std::uint64_t seed) : random_(seed) {}
 
   Result<void> create(Identity identity) override {
-    store_ = std::make_unique<MemoryLogStore>(identity);
+    store_ = std::make_unique<FaultyLogStore>(identity);
     return {};
   }
   Result<void> reopen_after_crash() override {
@@ -30,12 +31,12 @@ class MemoryMedium final : public LogMedium {
   bool close_and_flip_bit(Random&) override { return false; }
 
  private:
-  MemoryLogStore::WriteOutcome random_outcome() {
-    return random_.chance(0.5) ? MemoryLogStore::WriteOutcome::stored : MemoryLogStore::WriteOutcome::lost;
+  FaultyLogStore::WriteOutcome random_outcome() {
+    return random_.chance(0.5) ? FaultyLogStore::WriteOutcome::stored : FaultyLogStore::WriteOutcome::lost;
   }
 
   Random random_;
-  std::unique_ptr<MemoryLogStore> store_;
+  std::unique_ptr<FaultyLogStore> store_;
 };
 
 INSTANTIATE_TEST_SUITE_P(Memory, LogContract,
