@@ -87,11 +87,14 @@ std::optional<lock> acquire(const std::shared_ptr<sdk::client_impl>& core, std::
   return lock(std::move(held));
 }
 
-void commit_or_rollback(sdk::transaction& txn) {
+// Only the initiator may rerun a transaction. A participant's failure does not imply a rollback: another
+// process may have served a duplicate of the request.
+void as_initiator(const auto& work) {
   try {
-    txn.commit();
-  } catch (...) {
-    std::rethrow_exception(txn.rollback_after(std::current_exception()));
+    work();
+  } catch (error& cause) {
+    cause.add_retry_advice();
+    throw;
   }
 }
 
@@ -105,14 +108,22 @@ std::optional<vow::lock> client::try_lock(std::string_view name, const lock_opti
   return acquire(core_, name, options, false);
 }
 
-void client::commit(tx& txn) { commit_or_rollback(txn.impl()); }
+void client::commit(tx& txn) {
+  as_initiator([&] {
+    try {
+      txn.impl().commit();
+    } catch (...) {
+      std::rethrow_exception(txn.impl().rollback_after(std::current_exception()));
+    }
+  });
+}
 
 void client::rollback(tx& txn) { txn.impl().rollback(); }
 
 void client::commit_async(tx txn, std::function<void(std::exception_ptr failure)> callback) {
   core_->check_process();
-  core_->tasks().post([txn = std::move(txn), callback = std::move(callback)] {
-    callback(sdk::capture_exception([&] { commit_or_rollback(txn.impl()); }));
+  core_->tasks().post([this, txn = std::move(txn), callback = std::move(callback)]() mutable {
+    callback(sdk::capture_exception([&] { commit(txn); }));
   });
 }
 
@@ -157,7 +168,7 @@ reply client::serve_erased(std::string_view name, const headers& request,
 
 void client::run_erased(std::string_view name, const run_options& options,
                         const std::function<void(tx&)>& body) {
-  sdk::run_until_committed(*core_, name, options, body);
+  as_initiator([&] { sdk::run_until_committed(*core_, name, options, body); });
 }
 
 }  // namespace vow

@@ -18,9 +18,13 @@ std::string format_message(const error::details& fields, bool advises_retry) {
 }  // namespace
 
 error::error(details fields)
-    : std::runtime_error(format_message(
-          fields, fields.retryable && fields.outcome == outcome::rolled_back && !fields.xid.empty())),
+    : std::runtime_error(format_message(fields, false)),
       details_(std::make_shared<const details>(std::move(fields))) {}
+
+void error::add_retry_advice() {
+  if (retryable() && outcome() == vow::outcome::rolled_back && !xid().empty())
+    std::runtime_error::operator=(std::runtime_error(format_message(info(), true)));
+}
 
 namespace sdk {
 namespace {
@@ -53,21 +57,28 @@ std::string error_code(const wire::TransactionResponse& response) {
   return fmt::format("VOW-{}", 2000 + static_cast<int>(response.verdict));
 }
 
+// A rejection that is not a rollback says nothing about the outcome, because an earlier attempt of the same
+// request may have been accepted. Its own code, which is explained as having no effect, would mislead.
 error::details verdict_details(const wire::TransactionResponse& response, const std::string& xid,
-                               const std::string& name) {
+                               const std::string& name, outcome result) {
   const auto reason = static_cast<Reason>(response.reason);
   const auto verdict = static_cast<txn::Verdict>(response.verdict);
-  const auto cause = reason == Reason::none ? txn::name(verdict) : txn::name(reason);
-  const std::string code = error_code(response);
-  const auto limit = txn::limit_setting(reason);
+  const bool is_known = result == outcome::rolled_back;
+  const std::string code = is_known || verdict == txn::Verdict::forgotten ? error_code(response) : "VOW-2008";
+  std::string cause(reason == Reason::none ? txn::name(verdict) : txn::name(reason));
+  if (const auto limit = txn::limit_setting(reason); !limit.empty())
+    cause += fmt::format(" (the coordinator's {})", limit);
+  if (response.__isset.message) cause += " (" + response.message + ")";
   return {
       .code = code,
-      .message = fmt::format("'{}' was not committed: {}{}{}", name, cause,
-                             limit.empty() ? std::string() : fmt::format(" (the coordinator's {})", limit),
-                             response.__isset.message ? " (" + response.message + ")" : std::string()),
-      .remedy = fmt::format("see `vow explain {}`", code),
+      .message = is_known
+                     ? fmt::format("'{}' was not committed: {}", name, cause)
+                     : fmt::format("the outcome of '{}' is unknown: the last response was {}", name, cause),
+      .remedy = fmt::format("{}see `vow explain {}`",
+                            is_known ? "" : "do not retry; call client::wait() to get the outcome; ", code),
       .xid = xid,
-      .retryable = is_retryable_reason(reason)};
+      .retryable = is_known && (verdict == txn::Verdict::overloaded || is_retryable_reason(reason)),
+      .outcome = result};
 }
 
 }  // namespace
@@ -103,19 +114,13 @@ std::string describe_row(const row_request& request) {
 
 rolled_back not_accepted(const wire::TransactionResponse& response, const std::string& xid,
                          const std::string& name) {
-  error::details fields = verdict_details(response, xid, name);
-  fields.retryable = response.verdict == wire::Verdict::overloaded || fields.retryable;
-  return rolled_back(std::move(fields));
+  return rolled_back(verdict_details(response, xid, name, outcome::rolled_back));
 }
 
 void throw_verdict(const wire::TransactionResponse& response, const std::string& xid,
                    const std::string& name) {
-  error::details fields = verdict_details(response, xid, name);
-  if (response.verdict == wire::Verdict::rolled_back) throw rolled_back(std::move(fields));
-  fields.retryable = false;
-  fields.outcome = outcome::unknown;
-  fields.remedy = "do not retry; call client::wait() to get the outcome; " + fields.remedy;
-  throw outcome_unknown(std::move(fields));
+  if (response.verdict == wire::Verdict::rolled_back) throw not_accepted(response, xid, name);
+  throw outcome_unknown(verdict_details(response, xid, name, outcome::unknown));
 }
 
 }  // namespace sdk

@@ -1,8 +1,8 @@
 // Database-independent errors of the SDK. `vow explain` describes each code.
 //
 // A remedy addresses the cause and never advises rerunning the transaction: the same failure may occur in
-// phase two, where a rerun would apply the work twice. error::what() adds that advice if the error is
-// retryable and the transaction is rolled back.
+// phase two or in a participant, where the transaction may have committed. The client adds that advice to what()
+// only when it throws a retryable error of a rolled-back transaction to the initiator.
 #pragma once
 
 #include <string>
@@ -19,8 +19,8 @@ class TransactionResponse;
 
 namespace vow::sdk {
 
-// Returns what() without the advice to rerun the transaction. Use it to report an error from phase two,
-// recovery or a saga step, and to quote one error in another.
+// Returns what() without the advice to rerun the transaction. Use it to log or quote an error, which
+// may come from a transaction that an application callback ran.
 [[nodiscard]] std::string without_retry_advice(const std::exception& cause);
 
 inline constexpr ErrorTemplate<unavailable, 2> no_coordinator{

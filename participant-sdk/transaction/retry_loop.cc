@@ -24,7 +24,7 @@ bool should_retry(const client_impl& core, const std::exception_ptr& thrown) {
     std::rethrow_exception(thrown);
   } catch (const error& cause) {
     if (!cause.retryable() || cause.outcome() != outcome::rolled_back) return false;
-    core.log(log_level::info, cause.what());
+    core.log(log_level::info, without_retry_advice(cause));
     return true;
   } catch (...) {
     return false;

@@ -32,7 +32,7 @@ const Explanation* find_explanation(std::string_view code_or_name) {
 std::string Explanation::full_remedy() const {
   if (!retryable) return std::string(remedy);
   return std::string(remedy) +
-         " Run the transaction again only if the application received this error with the outcome "
+         " Run the transaction again only if its initiator received this error with the outcome "
          "`rolled_back`. If it is reported from phase two, recovery or a saga step, do not: Vow retries "
          "automatically.";
 }

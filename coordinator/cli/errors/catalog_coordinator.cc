@@ -82,7 +82,8 @@ const Explanation entries[] = {
      "Run `vow tx show XID`; the history may still have the transaction. Then commit or roll back the "
      "branch manually in its database."},
     {verdicts, "VOW-2008", "outcome unknown", "The transaction may have committed, or may still commit.",
-     "The leader lost leadership while replicating the decision, or no coordinator responded in time.",
+     "The leader lost leadership while replicating the decision, no coordinator responded in time, or a "
+     "request was rejected whose earlier attempt may have been accepted.",
      "Query the outcome again, for example with `vow tx watch XID`. The next leader determines it."},
     {verdicts, "VOW-2010", "wrong_cluster", "The transaction belongs to another cluster.",
      "Its xid has another cluster's ID, or an incarnation that this cluster does not descend from.",

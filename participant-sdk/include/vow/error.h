@@ -42,12 +42,14 @@ class VOW_EXPORT error : public std::runtime_error {
   [[nodiscard]] const std::string& remedy() const noexcept { return details_->remedy; }
   /// Returns the transaction id, or an empty string if there is none.
   [[nodiscard]] const std::string& xid() const noexcept { return details_->xid; }
-  /// Returns whether the same work may succeed in a new transaction.
+  /// Returns whether the same work may succeed in a new transaction. Only the initiator may start one.
   [[nodiscard]] bool retryable() const noexcept { return details_->retryable; }
   /// Returns the outcome of the transaction, or of the branch that the error concerns.
   [[nodiscard]] vow::outcome outcome() const noexcept { return details_->outcome; }
   /// Returns all fields of the error.
   [[nodiscard]] const details& info() const noexcept { return *details_; }
+  /// @private
+  void add_retry_advice();
 
  private:
   std::shared_ptr<const details> details_;  // shared, because exceptions are copied when thrown

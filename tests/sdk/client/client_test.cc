@@ -446,6 +446,9 @@ TEST(Failures, OnlyRollbackVerdictMeansRolledBack) {
       const bool is_final = response.verdict == wire::Verdict::rolled_back;
       EXPECT_EQ(e.outcome(), is_final ? outcome::rolled_back : outcome::unknown) << verdict;
       EXPECT_TRUE(is_final || !e.retryable()) << verdict;
+      EXPECT_EQ(e.info().message.find("not committed") != std::string::npos, is_final) << e.what();
+      EXPECT_EQ(e.code() == "VOW-2008", !is_final && response.verdict != wire::Verdict::forgotten)
+          << e.what();
     }
   }
 }

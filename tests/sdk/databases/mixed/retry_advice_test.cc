@@ -18,11 +18,18 @@ namespace {
 using ::testing::AllOf;
 using ::testing::HasSubstr;
 using ::testing::Not;
+using ::testing::ThrowsMessage;
 
 constexpr const char* advice = "run the transaction again";
 
-// An error as adapters throw it in any phase.
-error retryable_error(const std::string& xid) { return transient(xid, "work", "a deadlock"); }
+error advised(const error::details& fields) {
+  error result(fields);
+  result.add_retry_advice();
+  return result;
+}
+
+// An error as a callback throws it if its own run() fails.
+error retryable_error(const std::string& xid) { return advised(transient(xid, "work", "a deadlock").info()); }
 
 class RetryAdvice : public ClusterFixture {
  protected:
@@ -60,12 +67,31 @@ class RetryAdvice : public ClusterFixture {
 
 TEST(RetryAdviceInMessages, DependsOnTheOutcome) {
   error::details facts = retryable_error("x").info();
-  EXPECT_THAT(error(facts).what(), HasSubstr(advice));
-  EXPECT_THAT(without_retry_advice(error(facts)), AllOf(HasSubstr("a deadlock"), Not(HasSubstr(advice))));
+  EXPECT_THAT(advised(facts).what(), HasSubstr(advice));
+  EXPECT_THAT(without_retry_advice(advised(facts)), AllOf(HasSubstr("a deadlock"), Not(HasSubstr(advice))));
   for (const outcome item : {outcome::committed, outcome::unknown}) {
     facts.outcome = item;
-    EXPECT_THAT(error(facts).what(), Not(HasSubstr(advice)));
+    EXPECT_THAT(advised(facts).what(), Not(HasSubstr(advice)));
   }
+}
+
+TEST_F(RetryAdvice, IsGivenOnlyToTheInitiator) {
+  const auto fail = [](tx& txn) { throw transient(txn.xid(), "work", "a deadlock"); };
+  tx order = client_.begin("order");
+  const call payment = order.call();
+  EXPECT_THAT([&] { (void)client_.serve("pay", payment.headers(), fail); },
+              ThrowsMessage<rolled_back>(AllOf(HasSubstr("a deadlock"), Not(HasSubstr(advice)))));
+  EXPECT_THAT([&] { client_.commit(order); }, ThrowsMessage<rolled_back>(HasSubstr(advice)));
+  EXPECT_THAT([&] { client_.run("order", {.retry = retry::never()}, fail); },
+              ThrowsMessage<rolled_back>(HasSubstr(advice)));
+}
+
+TEST_F(RetryAdvice, IsAbsentFromTheLogOfAutomaticRetries) {
+  int attempts = 0;
+  client_.run("order", [&](tx& txn) {
+    if (++attempts == 1) throw retryable_error(txn.xid());
+  });
+  EXPECT_THAT(log(), AllOf(HasSubstr("a deadlock"), Not(HasSubstr(advice))));
 }
 
 TEST_F(RetryAdvice, IsAbsentWhenMariaDbIsDownInPhaseTwo) {
