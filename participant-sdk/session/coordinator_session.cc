@@ -20,13 +20,14 @@ constexpr auto poll_wait = 20'000ms;
 constexpr auto close_session_timeout = 200ms;
 constexpr std::int32_t max_commands_per_poll = 1'000;
 
-rpc::ChannelOptions channel_options(const std::string& address, std::uint64_t seed) {
+rpc::ChannelOptions channel_options(const std::string& address, std::uint64_t seed, std::uint32_t round) {
   rpc::ChannelOptions options;
   const auto endpoint = parse_endpoint(address);
   options.host = endpoint ? endpoint->host : address;
   options.port = endpoint ? endpoint->port : default_port;
   options.connect_timeout_ms = 2'000;
   options.seed = seed;
+  options.first_address = round - 1;  // Each attempt has a new channel, so the rounds rotate the addresses.
   return options;
 }
 
@@ -216,7 +217,7 @@ std::shared_ptr<Connection> CoordinatorSession::find_leader() {
     // Follow a redirect next, unless that member was already tried in this round.
     for (std::size_t i = 0; i < candidates.size() && i < options_.endpoints.size() * 2 + 2; ++i) {
       std::string redirect;
-      if (auto connection = open_session(candidates[i], redirect)) return connection;
+      if (auto connection = open_session(candidates[i], round, redirect)) return connection;
       const bool is_new =
           !redirect.empty() &&
           std::find(candidates.begin(), candidates.begin() + static_cast<std::ptrdiff_t>(i + 1), redirect) ==
@@ -227,10 +228,10 @@ std::shared_ptr<Connection> CoordinatorSession::find_leader() {
   }
 }
 
-std::shared_ptr<Connection> CoordinatorSession::open_session(const std::string& address,
+std::shared_ptr<Connection> CoordinatorSession::open_session(const std::string& address, std::uint32_t round,
                                                              std::string& redirect) {
-  auto connection = std::make_shared<Connection>(reactor_, channel_options(address, random_.next()), address,
-                                                 runtime_.probe());
+  auto connection = std::make_shared<Connection>(reactor_, channel_options(address, random_.next(), round),
+                                                 address, runtime_.probe());
   wire::OpenSessionRequest request;
   request.process = options_.process;
   request.__set_owner(owner());

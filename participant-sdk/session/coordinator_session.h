@@ -183,7 +183,8 @@ class CoordinatorSession {
   }
   void run();
   [[nodiscard]] std::shared_ptr<Connection> find_leader();
-  [[nodiscard]] std::shared_ptr<Connection> open_session(const std::string& address, std::string& redirect);
+  [[nodiscard]] std::shared_ptr<Connection> open_session(const std::string& address, std::uint32_t round,
+                                                         std::string& redirect);
   // Polls until the connection is abandoned or the served resources change.
   void poll(const std::shared_ptr<Connection>& connection);
   // Waits for the poll's response and sends reports meanwhile. Returns nullopt if the connection is abandoned

@@ -42,6 +42,7 @@ struct ChannelOptions {
   std::uint64_t initial_backoff_ms = 20;
   std::uint64_t max_backoff_ms = 2'000;
   std::uint64_t seed = 1;
+  std::size_t first_address = 0;  // which of the host's addresses to try first, modulo their number
 };
 
 class Channel final : public Caller {

@@ -55,7 +55,7 @@ void Channel::Link::on_resolved(const addrinfo* found, const std::string& reason
   for (const addrinfo* entry = found; entry != nullptr; entry = entry->ai_next) ++count;
   // Successive attempts rotate through the addresses.
   const addrinfo* chosen = found;
-  for (std::size_t i = failures_ % count; i > 0; --i) chosen = chosen->ai_next;
+  for (std::size_t i = (options_.first_address + failures_) % count; i > 0; --i) chosen = chosen->ai_next;
   connect(*chosen);
 }
 
