@@ -7,7 +7,6 @@
 #include <deque>
 #include <string>
 #include <unordered_map>
-#include <utility>
 
 #include "thrift/gen/client/client_types.h"
 

@@ -72,18 +72,13 @@ sdk::Actions& resource::actions() {
   return *actions_;
 }
 
-action resource::add(record::kind kind, std::string name, raw_step on_try, raw_step on_confirm,
-                     raw_step on_cancel) {
+action resource::add_action(record::kind kind, std::string name, raw_step on_try, raw_step on_confirm,
+                            raw_step on_cancel) {
   return {*this, actions().add({.name = std::move(name),
                                 .kind = kind,
                                 .on_try = std::move(on_try),
                                 .on_confirm = std::move(on_confirm),
                                 .on_cancel = std::move(on_cancel)})};
-}
-
-action resource::add_tcc(std::string name, raw_step on_try, raw_step on_confirm, raw_step on_cancel) {
-  return add(record::kind::tcc, std::move(name), std::move(on_try), std::move(on_confirm),
-             std::move(on_cancel));
 }
 
 namespace {
@@ -105,8 +100,8 @@ sdk::ActionDefinition::function in_transaction(resource::transaction_step callba
 }  // namespace
 
 action resource::hooks(std::string name, hook prepare, hook commit, hook rollback) {
-  return add(record::kind::hooks, std::move(name), without_handle(std::move(prepare)),
-             without_handle(std::move(commit)), without_handle(std::move(rollback)));
+  return add_action(record::kind::hooks, std::move(name), without_handle(std::move(prepare)),
+                    without_handle(std::move(commit)), without_handle(std::move(rollback)));
 }
 
 void resource::add_step(sdk::StepMode step_mode, std::string name, raw_step execute, raw_step compensate) {

@@ -1,7 +1,6 @@
 // Row locks, version checks and fencing (vow/resource.h).
 #include <algorithm>
 #include <stdexcept>
-#include <utility>
 
 #include <fmt/format.h>
 

@@ -147,7 +147,7 @@ DeadlockReporter::Waits DeadlockReporter::collect_waits(const Trackers& trackers
     for (const auto& session : tracker->sessions()) {
       const QueryResult& last = results_[session.resource];
       if (now < last.valid_until &&
-          last.collect_waits.contains({session.id, tracker->xid(), held_resources.size()}))
+          last.blocked.contains({session.id, tracker->xid(), held_resources.size()}))
         waits[{tracker->xid(), session.resource}] = {tracker, held_resources};
     }
   }

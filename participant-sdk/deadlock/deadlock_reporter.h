@@ -58,7 +58,7 @@ class DeadlockReporter {
   };
   using Sessions = std::set<QueriedSession>;
   struct QueryResult {
-    Sessions collect_waits;
+    Sessions blocked;
     Instant valid_until;
     Instant next_query_at;  // Instant::max() while a query is in flight
   };

@@ -12,7 +12,6 @@
 #include <condition_variable>
 #include <cstdint>
 #include <map>
-#include <memory>
 #include <mutex>
 #include <semaphore>
 #include <stop_token>

@@ -1,6 +1,5 @@
 // Reports completed commands to the coordinator: immediately, or in a batch if a report was sent recently. A
 // lost report is harmless, because the coordinator resends the command.
-#include <algorithm>
 #include <iterator>
 #include <utility>
 

@@ -174,9 +174,7 @@ std::shared_ptr<CoordinatorSession::Send> CoordinatorSession::on_each_connection
 }
 
 void CoordinatorSession::run() {
-  while (true) {
-    const auto connection = find_leader();
-    if (!connection) return;
+  while (const auto connection = find_leader()) {
     publish(connection);
     poll(connection);
     abandon(connection);
@@ -218,11 +216,9 @@ std::shared_ptr<Connection> CoordinatorSession::find_leader() {
     for (std::size_t i = 0; i < candidates.size() && i < options_.endpoints.size() * 2 + 2; ++i) {
       std::string redirect;
       if (auto connection = open_session(candidates[i], round, redirect)) return connection;
-      const bool is_new =
-          !redirect.empty() &&
-          std::find(candidates.begin(), candidates.begin() + static_cast<std::ptrdiff_t>(i + 1), redirect) ==
-              candidates.begin() + static_cast<std::ptrdiff_t>(i + 1);
-      if (is_new) candidates.insert(candidates.begin() + static_cast<std::ptrdiff_t>(i + 1), redirect);
+      const auto untried = candidates.begin() + static_cast<std::ptrdiff_t>(i + 1);
+      if (!redirect.empty() && std::find(candidates.begin(), untried, redirect) == untried)
+        candidates.insert(untried, redirect);
     }
     wait_until(clock_.now() + std::chrono::milliseconds(backoff_ms(discovery_backoff, round, random_)));
   }
@@ -264,13 +260,8 @@ std::shared_ptr<Connection> CoordinatorSession::open_session(const std::string& 
   return nullptr;
 }
 
-struct CoordinatorSession::PollState {
-  bool in_flight = false;  // a poll is in flight
-  std::optional<rpc::CallResult<wire::PollResponse>> response;
-};
-
 void CoordinatorSession::poll(const std::shared_ptr<Connection>& connection) {
-  const auto polling = std::make_shared<PollState>();
+  const auto polling = std::make_shared<PollResult>();
   wire::PollRequest request;
   request.session = connection->session();
   request.max_commands = max_commands_per_poll;
@@ -281,7 +272,7 @@ void CoordinatorSession::poll(const std::shared_ptr<Connection>& connection) {
                               [this, polling](rpc::CallResult<wire::PollResponse> response) {
                                 {
                                   const std::lock_guard lock(mutex_);
-                                  polling->response.emplace(std::move(response));
+                                  polling->emplace(std::move(response));
                                 }
                                 changed_.notify_all();
                               });
@@ -315,10 +306,10 @@ void CoordinatorSession::poll(const std::shared_ptr<Connection>& connection) {
   if (leader_hint_.empty()) leader_hint_ = connection->address;
 }
 
-std::optional<rpc::CallResult<wire::PollResponse>> CoordinatorSession::wait_for(
-    PollState& polling, const std::shared_ptr<Connection>& connection) {
+CoordinatorSession::PollResult CoordinatorSession::wait_for(PollResult& polling,
+                                                            const std::shared_ptr<Connection>& connection) {
   std::unique_lock lock(mutex_);
-  while (!polling.response) {
+  while (!polling) {
     if (stopping_ || reopen_ || connection_ != connection) return std::nullopt;
     if (reports_.empty() || reporting_) {
       changed_.wait(lock);
@@ -330,7 +321,7 @@ std::optional<rpc::CallResult<wire::PollResponse>> CoordinatorSession::wait_for(
       lock.lock();
     }
   }
-  return std::exchange(polling.response, std::nullopt);
+  return std::exchange(polling, std::nullopt);
 }
 
 void CoordinatorSession::wait_until(Instant until, const std::stop_token& stop) {

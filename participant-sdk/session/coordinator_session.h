@@ -156,7 +156,7 @@ class CoordinatorSession {
   void report(wire::Report report);
 
  private:
-  struct PollState;
+  using PollResult = std::optional<rpc::CallResult<wire::PollResponse>>;
   // The batching window for reports and commands under load, where per-request overhead dominates.
   static constexpr std::chrono::milliseconds batch_window{3};
 
@@ -189,8 +189,7 @@ class CoordinatorSession {
   void poll(const std::shared_ptr<Connection>& connection);
   // Waits for the poll's response and sends reports meanwhile. Returns nullopt if the connection is abandoned
   // or the session is outdated.
-  [[nodiscard]] std::optional<rpc::CallResult<wire::PollResponse>> wait_for(
-      PollState& polling, const std::shared_ptr<Connection>& connection);
+  [[nodiscard]] PollResult wait_for(PollResult& polling, const std::shared_ptr<Connection>& connection);
   void publish(const std::shared_ptr<Connection>& connection);
   // Does nothing while another batch is in flight.
   void send_reports(Connection& connection);

@@ -112,14 +112,14 @@ std::string describe_row(const row_request& request) {
   return fmt::format("the row of {} with {}", request.table, key);
 }
 
-rolled_back not_accepted(const wire::TransactionResponse& response, const std::string& xid,
-                         const std::string& name) {
+rolled_back rollback_error(const wire::TransactionResponse& response, const std::string& xid,
+                           const std::string& name) {
   return rolled_back(verdict_details(response, xid, name, outcome::rolled_back));
 }
 
 void throw_verdict(const wire::TransactionResponse& response, const std::string& xid,
                    const std::string& name) {
-  if (response.verdict == wire::Verdict::rolled_back) throw not_accepted(response, xid, name);
+  if (response.verdict == wire::Verdict::rolled_back) throw rollback_error(response, xid, name);
   throw outcome_unknown(verdict_details(response, xid, name, outcome::unknown));
 }
 

@@ -49,9 +49,9 @@ inline constexpr ErrorTemplate<rolled_back, 2> deadlock_victim{
     "VOW-5029", "'{}' was chosen as the victim of a cross-database deadlock with the older transaction {}",
     "access databases and rows in the same order in all transactions", may_retry};
 
-// Returns the error for a rejected commit request whose transaction is definitely rolled back.
-[[nodiscard]] rolled_back not_accepted(const wire::TransactionResponse& response, const std::string& xid,
-                                       const std::string& name);
+// Returns the error for a rejected request whose transaction is definitely rolled back.
+[[nodiscard]] rolled_back rollback_error(const wire::TransactionResponse& response, const std::string& xid,
+                                         const std::string& name);
 // Throws for a verdict other than `committed`: rolled_back for a rollback, otherwise outcome_unknown.
 [[noreturn]] void throw_verdict(const wire::TransactionResponse& response, const std::string& xid,
                                 const std::string& name);

@@ -132,14 +132,11 @@ void Actions::prepare(const ActionDefinition& definition, const preparation& id,
   store_->transact(id, [&](void*, record::rows& table) {
     const auto found = table.find(id);
     was_cancelled = !found || found->id != id || found->state != state::attempting;
-    if (!found)
-      return definition.on_cancel(nullptr, make_branch_info(id, definition.name),
-                                  payload);  // tombstone expired
-    if (found && found->id == id) {
-      // A rollback that ran concurrently with the hook may have missed its effects. The state change makes
-      // that rollback run again.
-      table.update(id, state::prepared, payload);
-    }
+    // Without a row, the tombstone has expired.
+    if (!found) return definition.on_cancel(nullptr, make_branch_info(id, definition.name), payload);
+    // A rollback that ran concurrently with the hook may have missed its effects. The state change makes that
+    // rollback run again.
+    if (found->id == id) table.update(id, state::prepared, payload);
   });
   if (was_cancelled) throw already_cancelled(id);
 }

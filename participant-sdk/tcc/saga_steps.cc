@@ -1,5 +1,4 @@
 // Saga steps. A step in a database takes effect exactly once despite duplicate or late commands (actions.h).
-#include <utility>
 
 #include "participant-sdk/support/errors.h"
 #include "participant-sdk/tcc/actions.h"
@@ -67,7 +66,7 @@ std::string Actions::execute_step(const StepRequest& request) {
 
 std::string Actions::execute_in_database(const ActionDefinition& action, const StepRequest& request) {
   std::string output;
-  bool insert_attempted = false;  // the insert was attempted
+  bool insert_attempted = false;
   bool callback_started = false;
   try {
     check_compensable(action, request);

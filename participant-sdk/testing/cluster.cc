@@ -1,13 +1,12 @@
+#include <array>
 #include <mutex>
 #include <thread>
-#include <utility>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include "participant-sdk/testing/coordinator.h"
 #include "participant-sdk/testing/process.h"
-#include "participant-sdk/testing/quiescence.h"
 
 #include "vow/testing.h"
 
@@ -42,28 +41,41 @@ transaction_status to_status(const services::TransactionInfo& info) {
   return status;
 }
 
+// Returns one line for each piece of unfinished work. Must run on the coordinator's loop.
+std::vector<std::string> pending_in_coordinator(const services::NodeCoordinator& coordinator) {
+  std::vector<std::string> pending;
+  for (const char* const state : {"open", "preparing", "deciding", "committing", "rolling_back"}) {
+    for (const services::TransactionInfo& item :
+         coordinator.status().list_transactions({.state = state, .resource = {}})) {
+      const std::string suffix = item.blocked_on.empty() ? "" : "; blocked on " + item.blocked_on;
+      pending.push_back(fmt::format("transaction {} is {}{}", item.xid, item.state, suffix));
+    }
+  }
+  // A new leader resumes the replicated decisions gradually.
+  const std::size_t replicated = coordinator.machine().decisions().unfinished();
+  if (pending.empty() && replicated > 0)
+    pending.push_back(fmt::format("{} decisions are unfinished", replicated));
+  return pending;
+}
+
+// Runs recovery on all clients and adds one line for each piece of their unfinished work.
+void add_pending_in_clients(ClusterState& clients, std::vector<std::string>& pending) {
+  clients.for_each_client([&](sdk::ProbeTarget& client) {
+    for (const std::string& name : client.held()) pending.push_back("a client holds " + name);
+    try {
+      const std::size_t found = client.recover_all();
+      if (found > 0) pending.push_back(fmt::format("{} branches were found prepared in databases", found));
+    } catch (const crashed& dead) {
+      pending.push_back(dead.process + " has just crashed");
+    }
+  });
+}
+
 }  // namespace
 
 std::string_view name(request value) {
-  switch (value) {
-    case request::vote:
-      return "vote";
-    case request::commit:
-      return "commit";
-    case request::rollback:
-      return "rollback";
-    case request::outcome:
-      return "outcome";
-    case request::poll:
-      return "poll";
-    case request::report:
-      return "report";
-    case request::acquire_lock:
-      return "acquire_lock";
-    case request::release_lock:
-      return "release_lock";
-  }
-  return "?";
+  return std::array{"vote", "commit", "rollback", "outcome", "poll", "report", "acquire_lock", "release_lock"}
+      .at(static_cast<std::size_t>(value));
 }
 
 class cluster::impl {
@@ -153,8 +165,7 @@ void cluster::settle(std::chrono::milliseconds timeout) {
   const auto start_time = SteadyClock::now();
   while (true) {
     std::vector<std::string> pending = impl_->query(pending_in_coordinator);
-    const std::vector<std::string> client_work = pending_in_clients(*impl_->state());
-    pending.insert(pending.end(), client_work.begin(), client_work.end());
+    add_pending_in_clients(*impl_->state(), pending);
     if (pending.empty()) return;
     const auto waited = SteadyClock::now() - start_time;
     if (waited >= timeout)

@@ -36,12 +36,11 @@ std::optional<Faults::PendingFault> Faults::take(const std::string& process, con
 }
 
 bool Faults::trigger(const std::string& process, step at, sdk::Edge edge, const std::string& resource) {
-  return take(process, resource,
-              [&](const auto& fault) {
-                const Crash* crash = std::get_if<Crash>(&fault);
-                return crash != nullptr && crash->at == at && crash->edge == edge;
-              })
-      .has_value();
+  const auto matches = [&](const auto& fault) {
+    const Crash* crash = std::get_if<Crash>(&fault);
+    return crash != nullptr && crash->at == at && crash->edge == edge;
+  };
+  return take(process, resource, matches).has_value();
 }
 
 std::optional<NetworkEffect> Faults::trigger(const std::string& process, request type) {

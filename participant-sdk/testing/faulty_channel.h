@@ -3,7 +3,6 @@
 
 #include <functional>
 #include <memory>
-#include <optional>
 
 #include "participant-sdk/testing/delayed_calls.h"
 #include "participant-sdk/testing/process.h"

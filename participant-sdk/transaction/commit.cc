@@ -38,11 +38,7 @@ void run_callbacks(const Runtime& runtime, const CompletionCallbacks& callbacks,
 
 // A participant waits for each vote to be accepted before it responds to its caller.
 std::vector<preparation> transaction::vote() {
-  core_.check_process();
-  run_before_prepare();
-  stop_deadlock_tracking();
-  check_calls();
-  state_ = State::committing;
+  begin_commit();
   const std::vector<Enlisted*> prepared = prepare();
   defer_callbacks();
   std::vector<preparation> result = remote_branches();
@@ -60,12 +56,9 @@ std::vector<preparation> transaction::vote() {
     core_.after(step::vote, enlisted->resource);
     if (response && response->verdict == wire::Verdict::accepted) continue;
     state_ = State::finished;
-    if (response && response->verdict == wire::Verdict::rolled_back) {
-      finish(false);
-      fail(*response);
-    }
-    leave_in_doubt(prepared);
-    if (response) fail(*response);
+    const bool is_rolled_back = response && response->verdict == wire::Verdict::rolled_back;
+    is_rolled_back ? finish(false) : leave_in_doubt(prepared);
+    if (response) throw_verdict(*response, xid_, name_);
     throw in_doubt(xid_, name_, core_.link().last_error());
   }
   state_ = State::finished;
@@ -90,7 +83,7 @@ std::vector<preparation> transaction::hand_over_shared() {
     };
     const auto response = core_.link().request(call, deadline_, options_.stop);
     if (!response) throw in_doubt(xid_, name_, core_.link().last_error());
-    if (response->verdict != wire::Verdict::accepted) fail(*response);
+    if (response->verdict != wire::Verdict::accepted) throw_verdict(*response, xid_, name_);
     result.push_back({xid_, enlisted.id.branch, 0});
   }
   for (Enlisted& enlisted : branches_) {
@@ -125,11 +118,7 @@ void transaction::commit() {
 
 void transaction::run_commit() {
   if (state_ != State::active) throw transaction_finished(xid_, name_);
-  core_.check_process();
-  run_before_prepare();
-  stop_deadlock_tracking();
-  check_calls();
-  state_ = State::committing;
+  begin_commit();
   const bool is_single_branch = branches_.size() == 1 && calls_.empty() && !branches_.front().shared;
   const bool needs_decision = (xid_exposed_ && has_coordinator_) || involves_saga();
   if (is_single_branch && !needs_decision && branches_.front().work->can_commit_one_phase())
@@ -153,13 +142,12 @@ void transaction::run_commit() {
   const bool is_rolled_back = response && !is_final && request_rollback();
   if (!is_final && !is_rolled_back) {
     leave_in_doubt(prepared);
-    if (response) fail(*response);
+    if (response) throw_verdict(*response, xid_, name_);
     throw in_doubt(xid_, name_, core_.link().last_error());
   }
   const bool committed = is_final && response->verdict == wire::Verdict::committed;
   finish(committed);
-  if (is_rolled_back) throw not_accepted(*response, xid_, name_);
-  if (!committed) fail(*response);
+  if (!committed) throw rollback_error(*response, xid_, name_);
   if (!remote.empty()) wait_for_remote_branches(commit_request(prepared));
 }
 
@@ -381,10 +369,6 @@ void transaction::defer_callbacks() {
         core.tasks().post([callbacks, outcome, &core] { run_callbacks(core, *callbacks, *outcome); });
     });
   }
-}
-
-void transaction::fail(const wire::TransactionResponse& response) const {
-  throw_verdict(response, xid_, name_);
 }
 
 }  // namespace vow::sdk

@@ -145,7 +145,7 @@ branch& transaction::enlist(resource& target) {
   };
   tracker_->begin_enlist(target.name());
   try {
-    branch& created = options_.share ? enlist_shared(target, make) : enlist_as(target, name, make);
+    branch& created = options_.share ? enlist_shared(target, name, make) : enlist_as(target, name, make);
     tracker_->end_enlist(created.session_id());
     lock_conflict_rows(created, target.name());
     return created;
@@ -172,9 +172,8 @@ branch& transaction::enlist_as(resource& target, std::string name, const MakeBra
 }
 
 // Takes the shared branch from earlier calls, or creates it.
-branch& transaction::enlist_shared(resource& target, const MakeBranch& make) {
+branch& transaction::enlist_shared(resource& target, const std::string& name, const MakeBranch& make) {
   check_may_enlist(target);
-  const std::string name = branch_name(shared_path, target.name());
   const Clock& clock = core_.clock();
   const Instant until = std::min(deadline_, clock.now() + core_.options().call_timeout);
   auto taken = core_.shared().take(xid_, name, clock.to_steady(until));
@@ -221,22 +220,20 @@ void transaction::stop_deadlock_tracking() {
 }
 
 std::exception_ptr transaction::rollback_after(std::exception_ptr thrown) {
-  std::exception_ptr result = thrown;
   try {
     if (state_ == State::active) stop_deadlock_tracking();
     std::rethrow_exception(thrown);
   } catch (const error& caught) {
     rollback_reason_ = without_retry_advice(caught);
-    result = std::current_exception();
+    thrown = std::current_exception();
   } catch (const std::exception& caught) {
     rollback_reason_ = without_retry_advice(caught);
-    if (is_transient(caught))
-      result = std::make_exception_ptr(transient(xid_, name_, without_retry_advice(caught)));
+    if (is_transient(caught)) thrown = std::make_exception_ptr(transient(xid_, name_, rollback_reason_));
   } catch (...) {
     // An application-defined exception is passed on unchanged.
   }
   rollback();
-  return result;
+  return thrown;
 }
 
 std::pair<std::uint32_t, std::string> transaction::next_call() {
@@ -261,14 +258,6 @@ void transaction::complete_call(std::uint32_t call_index, const headers& respons
     return;
   }
   throw bad_response(xid_, fmt::format("the header {} is missing", branches_header));
-}
-
-void transaction::check_calls() {
-  const bool all_completed =
-      std::all_of(calls_.begin(), calls_.end(), [](const Call& call) { return call.completed; });
-  if (all_completed) return;
-  rollback();
-  throw incomplete_call(xid_, name_);
 }
 
 std::vector<preparation> transaction::remote_branches() const {
@@ -325,7 +314,9 @@ void transaction::before_prepare(std::function<void()> work) {
   before_prepare_.push_back(std::move(work));
 }
 
-void transaction::run_before_prepare() {
+// Runs the before_prepare callbacks and checks that the transaction may commit.
+void transaction::begin_commit() {
+  core_.check_process();
   if (failure_) std::rethrow_exception(failure_);
   for (std::size_t i = 0; i < before_prepare_.size(); ++i) {
     const auto next = std::move(before_prepare_[i]);  // It may add more callbacks.
@@ -333,6 +324,12 @@ void transaction::run_before_prepare() {
   }
   before_prepare_.clear();
   if (failure_) std::rethrow_exception(failure_);
+  stop_deadlock_tracking();
+  if (!std::ranges::all_of(calls_, &Call::completed)) {
+    rollback();
+    throw incomplete_call(xid_, name_);
+  }
+  state_ = State::committing;
 }
 
 std::uint64_t transaction::take_lock(std::string_view name, lock_options options) {

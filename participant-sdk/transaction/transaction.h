@@ -83,7 +83,6 @@ class transaction {
     xid_exposed_ = true;
     return xid_;
   }
-  [[nodiscard]] const std::string& name() const { return name_; }
   // Returns the deadline by the system's monotonic clock.
   [[nodiscard]] Instant deadline() const;
 
@@ -158,7 +157,7 @@ class transaction {
     std::vector<preparation> branches;  // from the response
   };
 
-  [[nodiscard]] branch& enlist_shared(resource& target, const MakeBranch& make);
+  [[nodiscard]] branch& enlist_shared(resource& target, const std::string& name, const MakeBranch& make);
   [[nodiscard]] bool is_transient(const std::exception& thrown) const;
   // Enables deadlock detection if the transaction spans resources or processes. Requires `calls_mutex_`.
   void track_if_distributed();
@@ -171,7 +170,7 @@ class transaction {
   [[noreturn]] void throw_unavailable() const;
   void require_coordinator();
   [[nodiscard]] std::vector<preparation> remote_branches() const;
-  void check_calls();
+  void begin_commit();
   void run_commit();
   // Runs the callbacks for this outcome, at most once.
   void run_completion_callbacks(bool is_committed);
@@ -181,7 +180,6 @@ class transaction {
   void lock_conflict_rows(branch& local, const std::string& resource);
   // Returns whether a saga is involved, which requires a coordinator decision even without branches.
   [[nodiscard]] bool involves_saga() const { return !sagas_.empty() || step_; }
-  void run_before_prepare();
   void commit_one_phase();
   void for_each(const std::function<void(Enlisted&)>& task);
   [[nodiscard]] std::vector<Enlisted*> prepare();
@@ -195,7 +193,6 @@ class transaction {
   void finish_branch(Enlisted& enlisted, bool committed);
   void finish(bool committed);
   void leave_in_doubt(const std::vector<Enlisted*>& prepared);
-  [[noreturn]] void fail(const wire::TransactionResponse& response) const;
 
   client_impl& core_;
   const std::string name_;

@@ -2,8 +2,6 @@
 
 #include <utility>
 
-#include <fmt/format.h>
-
 #include "participant-sdk/databases/mysql/error_mapping.h"
 #include "participant-sdk/databases/mysql/server.h"
 #include "participant-sdk/databases/sql/values.h"

@@ -1,5 +1,6 @@
 #include "participant-sdk/databases/mysql/error_mapping.h"
 
+#include <algorithm>
 #include <string_view>
 #include <utility>
 
@@ -8,34 +9,21 @@
 namespace vow::mysql {
 namespace {
 
-bool is_connection_lost(unsigned error) {
-  switch (error) {
-    case 1053:  // server shutdown
-    case 1152:  // connection aborted
-    case 1158:  // network read or write error
-    case 1159:
-    case 1160:
-    case 1161:
-    case 1184:
-    case 1927:  // connection killed
-    case 2000:  // unknown client error
-    case 2001:
-    case 2002:  // cannot connect
-    case 2003:
-    case 2004:
-    case 2005:
-    case 2006:  // server has gone away
-    case 2012:
-    case 2013:  // connection lost or timed out during a statement
-    case 2026:  // TLS
-    case code::malformed_packet:
-    case 2055:
-    case 4031:  // idle timeout
-      return true;
-    default:
-      return false;
-  }
-}
+// clang-format off
+constexpr unsigned connection_errors[] = {
+    1053,                    // server shutdown
+    1152, 1184,              // connection aborted
+    1158, 1159, 1160, 1161,  // network read or write error
+    1927,                    // connection killed
+    2000,                    // unknown client error
+    2001, 2002, 2003, 2004,  // cannot connect
+    2005, 2012,              // unknown host, failed handshake
+    2006,                    // server has gone away
+    2013, 2055,              // connection lost or timed out during a statement
+    2026,                    // TLS
+    4031,                    // idle timeout
+    code::malformed_packet};
+// clang-format on
 
 struct error_class {
   std::string_view code;
@@ -44,12 +32,12 @@ struct error_class {
   bool retryable;
 };
 
-error_class classify(unsigned error) {
-  if (is_connection_lost(error)) {
+error_class classify(const sql::error_info& cause) {
+  if (is_connection_lost(cause)) {
     return {"VOW-5230", "the connection to the database was lost",
             "if this recurs, check the server's log and the network", true};
   }
-  switch (error) {
+  switch (cause.code) {
     case code::lock_wait_timeout:
     case code::xa_timeout:
       return {"VOW-5231", "timed out waiting for a lock held by another transaction",
@@ -94,16 +82,11 @@ error_class classify(unsigned error) {
   }
 }
 
-// A custom driver may report a lost connection without an error number.
-error_class classify(const sql::error_info& cause) {
-  constexpr unsigned lost = 2013;
-  return classify(cause.connection_lost ? lost : cause.code);
-}
-
 }  // namespace
 
+// A custom driver may report a lost connection without an error number.
 bool is_connection_lost(const sql::error_info& cause) {
-  return cause.connection_lost || is_connection_lost(cause.code);
+  return cause.connection_lost || std::ranges::count(connection_errors, cause.code) > 0;
 }
 bool is_retryable(const sql::error_info& cause) { return classify(cause).retryable; }
 

@@ -8,7 +8,6 @@
 #include <fmt/ranges.h>
 
 #include "participant-sdk/databases/mysql/check.h"
-#include "participant-sdk/databases/mysql/error_mapping.h"
 #include "participant-sdk/databases/mysql/names.h"
 #include "participant-sdk/databases/mysql/phase_two.h"
 #include "participant-sdk/databases/mysql/xa_branch.h"

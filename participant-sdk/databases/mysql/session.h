@@ -2,11 +2,9 @@
 #pragma once
 
 #include <cstdint>
-#include <exception>
 #include <memory>
 #include <optional>
 #include <string>
-#include <vector>
 
 #include "vow/branch.h"
 #include "vow/sql.h"

@@ -8,7 +8,6 @@
 #include "participant-sdk/databases/mysql/branch_table.h"
 #include "participant-sdk/databases/mysql/error_mapping.h"
 #include "participant-sdk/databases/mysql/names.h"
-#include "participant-sdk/databases/sql/values.h"
 
 namespace vow::mysql {
 

@@ -10,8 +10,8 @@ namespace vow::sqlite {
 const functions* api = nullptr;
 
 void bind_library(const functions& library) {
-  static const functions first =
-      library;  // copied, because the application may unload the library that owns the table
+  // A copy, because the application may unload the library that owns the table.
+  static const functions first = library;
   static const bool is_set = (api = &first, true);
   if (!is_set || first.open_v2 != library.open_v2) throw failures::two_copies();
 }

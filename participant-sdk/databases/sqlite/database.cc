@@ -36,9 +36,8 @@ database::database(std::string path, options opts) : path_(std::move(path)), opt
     configure();
     install_hooks();
   } catch (const engine_error& cause) {
-    const std::string message = cause.what();
     close();
-    throw failures::cannot_use(path_, message);
+    throw failures::cannot_use(path_, cause.what());
   } catch (...) {
     close();
     throw;

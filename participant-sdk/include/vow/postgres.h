@@ -129,18 +129,15 @@ class connection final : public sql::connection {
     const auto* sql_failure = dynamic_cast<const pqxx::sql_error*>(&thrown);
     if (sql_failure != nullptr && !sql_failure->sqlstate().empty()) return sql_failure->sqlstate();
     // libpqxx 6 omits the SQLSTATE for some exception types, and some do not derive from sql_error.
-    const auto has_type = [&]<class Type>(const Type*) {
-      return dynamic_cast<const Type*>(&thrown) != nullptr;
-    };
-    if (has_type(static_cast<const pqxx::deadlock_detected*>(nullptr))) return "40P01";
-    if (has_type(static_cast<const pqxx::serialization_failure*>(nullptr))) return "40001";
-    if (has_type(static_cast<const pqxx::statement_completion_unknown*>(nullptr))) return "40003";
-    if (has_type(static_cast<const pqxx::transaction_rollback*>(nullptr))) return "40000";
-    if (has_type(static_cast<const pqxx::insufficient_privilege*>(nullptr))) return "42501";
-    if (has_type(static_cast<const pqxx::feature_not_supported*>(nullptr))) return "0A000";
-    if (has_type(static_cast<const pqxx::disk_full*>(nullptr))) return "53100";
-    if (has_type(static_cast<const pqxx::out_of_memory*>(nullptr))) return "53200";
-    if (has_type(static_cast<const pqxx::insufficient_resources*>(nullptr))) return "53000";
+    if (dynamic_cast<const pqxx::deadlock_detected*>(&thrown) != nullptr) return "40P01";
+    if (dynamic_cast<const pqxx::serialization_failure*>(&thrown) != nullptr) return "40001";
+    if (dynamic_cast<const pqxx::statement_completion_unknown*>(&thrown) != nullptr) return "40003";
+    if (dynamic_cast<const pqxx::transaction_rollback*>(&thrown) != nullptr) return "40000";
+    if (dynamic_cast<const pqxx::insufficient_privilege*>(&thrown) != nullptr) return "42501";
+    if (dynamic_cast<const pqxx::feature_not_supported*>(&thrown) != nullptr) return "0A000";
+    if (dynamic_cast<const pqxx::disk_full*>(&thrown) != nullptr) return "53100";
+    if (dynamic_cast<const pqxx::out_of_memory*>(&thrown) != nullptr) return "53200";
+    if (dynamic_cast<const pqxx::insufficient_resources*>(&thrown) != nullptr) return "53000";
     return {};
   }
 

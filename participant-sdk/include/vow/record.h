@@ -107,7 +107,8 @@ class VOW_EXPORT store {
   virtual void create_table() = 0;
   /// Checks whether the table exists, and caches the result for table_exists(). One-phase commit needs it.
   virtual void detect_table() {}
-  /// Returns whether the table is known to exist.
+  /// Returns whether the table is known to exist. If so, recovery removes expired rows even if the resource has
+  /// no actions. SQLite need not override it, because its branches create the table and remove those rows.
   [[nodiscard]] virtual bool table_exists() const { return false; }
   /// Body of a local transaction. `handle` is the driver object for the application's callbacks.
   using transaction = std::function<void(void* handle, rows& table)>;
@@ -130,7 +131,7 @@ class VOW_EXPORT store {
   /// retention period. Sagas may run for days, so these rows may be removed only once the coordinator no
   /// longer knows the saga.
   [[nodiscard]] virtual std::vector<std::string> list_old_sagas(const std::string& /*after*/,
-                                                                std::size_t /*at_most*/) {
+                                                                std::size_t /*limit*/) {
     return {};
   }
   /// Marks the sagas as finished, so that their rows expire like those of any transaction past its deadline.

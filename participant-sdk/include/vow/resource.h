@@ -3,7 +3,6 @@
 #pragma once
 
 #include <atomic>
-#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -115,8 +114,9 @@ class VOW_EXPORT resource {
  protected:
   /// A type-erased action callback. `handle` points to the database driver's handle.
   using raw_step = std::function<void(void* handle, const branch_info&, std::string& payload)>;
-  /// Registers a TCC action.
-  [[nodiscard]] action add_tcc(std::string name, raw_step on_try, raw_step on_confirm, raw_step on_cancel);
+  /// Registers an action.
+  [[nodiscard]] action add_action(record::kind kind, std::string name, raw_step on_try, raw_step on_confirm,
+                                  raw_step on_cancel);
   /// Registers a saga step that runs in this database.
   void add_saga_step(std::string name, raw_step execute, raw_step compensate);
 
@@ -128,8 +128,6 @@ class VOW_EXPORT resource {
   friend std::vector<finding> doctor(resource& target);
   [[nodiscard]] sdk::Actions& actions();
   [[nodiscard]] std::shared_ptr<const void> branch_dependencies() const;
-  [[nodiscard]] action add(record::kind kind, std::string name, raw_step on_try, raw_step on_confirm,
-                           raw_step on_cancel);
   void add_step(sdk::StepMode step_mode, std::string name, raw_step execute, raw_step compensate);
 
   std::shared_ptr<sdk::client_impl> core_;
@@ -155,8 +153,8 @@ class basic_resource : public resource {
   using step = std::function<void(Handle db, const branch_info& info, std::string& payload)>;
   /// Registers a TCC action in this database (see action.h). Call it at startup.
   [[nodiscard]] action tcc(std::string action_name, step on_try, step on_confirm, step on_cancel) {
-    return add_tcc(std::move(action_name), erase_type(std::move(on_try)), erase_type(std::move(on_confirm)),
-                   erase_type(std::move(on_cancel)));
+    return add_action(record::kind::tcc, std::move(action_name), erase_type(std::move(on_try)),
+                      erase_type(std::move(on_confirm)), erase_type(std::move(on_cancel)));
   }
   /// Registers a saga step that runs in this database. It commits in one local transaction with its barrier
   /// row, so it takes effect exactly once.

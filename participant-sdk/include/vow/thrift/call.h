@@ -5,9 +5,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
-#include <memory>
 #include <string>
-#include <utility>
 
 #include <thrift/TApplicationException.h>
 #include <thrift/protocol/TProtocolException.h>
