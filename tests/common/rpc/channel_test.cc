@@ -3,9 +3,11 @@
 
 #include <atomic>
 #include <deque>
+#include <fstream>
 #include <future>
 #include <memory>
 
+#include <event2/dns.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -16,6 +18,7 @@
 #include "tests/common/rpc/served.h"
 #include "tests/support/eventually.h"
 #include "tests/support/free_ports.h"
+#include "tests/support/temporary_directory.h"
 #include "thrift/gen/client/Coordinator.h"
 
 namespace vow::rpc {
@@ -349,6 +352,17 @@ TEST_F(ChannelTest, ResolvesHostNames) {
   const auto failure = ping().get();
   ASSERT_TRUE(failure.has_value());
   EXPECT_EQ(failure->kind, Kind::unsent);
+}
+
+TEST_F(ChannelTest, StartsAtTheGivenAddressOfAHost) {
+  TestServer served;
+  served.start();
+  const testing::TemporaryDirectory directory;
+  const std::string hosts = directory.path() + "/hosts";
+  std::ofstream(hosts) << "127.0.0.2 cluster.test\n127.0.0.1 cluster.test\n";
+  ASSERT_EQ(evdns_base_load_hosts(reactor_.resolver(), hosts.c_str()), 0);
+  open({.host = "cluster.test", .port = served.port, .first_address = 1});
+  EXPECT_FALSE(ping().get().has_value());
 }
 
 TEST_F(ChannelTest, SupportsConcurrentCallers) {
