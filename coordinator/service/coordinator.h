@@ -1,5 +1,5 @@
 // The coordinator of one node, as the protocol front ends see it: its services and its role in the cluster.
-// It is used only on the node's loop. Other threads reach it through a Loop.
+// It is used only on the node's event loop. Other threads reach it through a Loop.
 #pragma once
 
 #include <functional>

@@ -109,7 +109,7 @@ std::unique_ptr<HeldLock> acquire_lock(Runtime& runtime, CoordinatorSession& lin
         throw lock_held(request.xid, request.name, describe_holder(response->holder));
       case wire::LockState::deadlock:
         held->forget();
-        throw lock_cycle(request.xid, fmt::join(response->cycle, "', whose holder waits for '"));
+        throw lock_cycle(request.xid, fmt::join(response->cycle, " -> "), request.name);
       case wire::LockState::transaction_not_open:
         throw lock_without_transaction(request.xid, request.name);
       default:

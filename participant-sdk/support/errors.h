@@ -180,8 +180,8 @@ inline constexpr ErrorTemplate<unavailable, 2> lock_unavailable{
 inline constexpr ErrorTemplate<lock_timeout, 2> lock_held{
     "VOW-5041", "timed out waiting for the lock '{}': it is held by {}",
     "raise lock_options::wait, or inspect the holders and waiters with `vow lock list`"};
-inline constexpr ErrorTemplate<deadlock, 1> lock_cycle{
-    "VOW-5042", "deadlock: the caller wants the lock '{}', which the caller holds",
+inline constexpr ErrorTemplate<deadlock, 2> lock_cycle{
+    "VOW-5042", "deadlock detected: lock cycle {} -> {}",
     "release the held locks and start over; always acquire locks in the same order", may_retry};
 inline constexpr ErrorTemplate<lock_lost, 2> lock_is_lost{
     "VOW-5043", "the lock '{}' is lost: {}", "acquire the lock again, and reread the data that it protects"};

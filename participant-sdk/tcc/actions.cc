@@ -182,8 +182,8 @@ void Actions::rollback(const preparation& id) {
     store_->transact(id, [&](void* handle, record::rows& table) {
       if (table.add({id, record::kind::tcc, {}, state::cancelled, {}})) return;
       const auto found = table.find(id);
-      // Without a row, the deadline has passed and no try can start. A row with another nonce means that this
-      // branch never existed.
+      // add() fails only if a row exists or the deadline has passed, so without a row no try can start. A row
+      // with another nonce means that this branch never existed.
       if (!found || found->id != id || found->state == state::cancelled) return;
       if (found->state == state::committed) throw cannot_roll_back(id);
       if (found->kind == record::kind::hooks) {

@@ -30,7 +30,7 @@ class Call : public std::enable_shared_from_this<Call> {
 
   // Returns true if the response is ready. An invalid or empty call is complete without being executed.
   [[nodiscard]] bool is_complete() const { return pending_ == 0; }
-  // Runs the handler. Call it once, on the loop. `done` runs there exactly once, immediately or later.
+  // Runs the handler. Call it once, on the event loop. `done` runs there exactly once, immediately or later.
   void execute(services::Coordinator& coordinator, std::function<void()> done);
   // Fails the call instead of executing it.
   void reject(wire::ErrorCode::type code, const std::string& message);

@@ -33,7 +33,7 @@ bool read_value(const Field& field, const json::Value& from, std::int32_t& to) {
   return to == number;
 }
 
-// A number encoded as a string may use all 64 bits.
+// Thrift has no unsigned type, so an `as_string` field keeps a uint64 in an i64 and may use all 64 bits.
 bool read_value(const Field& field, const json::Value& from, std::int64_t& to) {
   if (const auto* number = get_if<Poco::Int64>(from)) {
     to = *number;

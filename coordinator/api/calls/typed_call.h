@@ -60,7 +60,7 @@ class TypedCall final : public Call {
   using WireRequest = decltype(element_of(Arguments().request));
   using WireResponse = decltype(element_of(Results().success));
   using Request = std::remove_cvref_t<decltype(*from_wire(std::declval<WireRequest&>()))>;
-  // Frequent responses are converted on the writing thread, off the loop.
+  // Frequent responses are converted on the writing thread, off the event loop.
   static constexpr bool is_verdict = std::is_same_v<WireResponse, wire::TransactionResponse>;
   static constexpr bool is_poll = std::is_same_v<WireResponse, wire::PollResponse>;
   using Response = std::conditional_t<is_verdict, txn::Response,

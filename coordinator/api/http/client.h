@@ -43,7 +43,7 @@ class Client {
   Client(Options options, services::Loop& loop);
   // Abandons requests in flight without calling their callbacks.
   ~Client();
-  // Thread-safe. `done` is called later, on the loop.
+  // Thread-safe. `done` is called later, on the event loop.
   void send(OutgoingRequest request, Done done);
 
  private:

@@ -3,7 +3,7 @@
 //    stage       ends with                     on timeout
 //    idle        first byte of a request       408 if there was no request yet, otherwise close
 //    reading     last byte of the request      408
-//    processing  completion by the loop        timeout response
+//    processing  completion by the event loop  timeout response
 //    writing     last byte of the response     close
 //    draining    EOF from the client           close
 //

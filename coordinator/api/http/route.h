@@ -15,7 +15,7 @@
 
 namespace vow::http {
 
-// Reason why the loop did not complete a request.
+// Reason why the event loop did not complete a request.
 enum class AbortReason : std::uint8_t { timeout, stopping };
 
 // A response that depends on the loop. Both callbacks run on the server thread.

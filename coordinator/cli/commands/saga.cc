@@ -98,7 +98,7 @@ Exit start(const Context& context, const SagaFlags& flags) {
   wire::NewSaga& saga = commit.sagas.emplace_back();
   saga.saga = checked_json("the file", read_file(flags.file));
   if (!flags.input.empty()) saga.__set_input(checked_json("--input", flags.input));
-  const std::string error_prefix = fmt::format("cannot start the saga in {}", flags.file);
+  const std::string error_prefix = fmt::format("cannot start the saga from {}", flags.file);
   const Client client = context.client();
   wire::BeginRequest begin;
   begin.timeout_s = 60;

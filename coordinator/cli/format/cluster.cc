@@ -53,7 +53,7 @@ std::string cluster_warnings(const wire::ClusterInfo& cluster) {
   if (reachable_voters < voters) {
     text += tolerated_failures == 0
                 ? "The cluster loses quorum if one more voter fails.\n"
-                : fmt::format("Further voter failures tolerated: {}.\n", tolerated_failures);
+                : fmt::format("The cluster loses quorum if {} more voters fail.\n", tolerated_failures + 1);
   }
   return text;
 }

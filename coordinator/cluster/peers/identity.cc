@@ -4,7 +4,7 @@ namespace vow::peers {
 namespace {
 
 constexpr std::size_t max_others = 16;
-// A waiting process retries many times per second.
+// Another process with the peer's id is forgotten after this silence; a live one retries many times a second.
 constexpr std::uint64_t other_expiry_ms = 5'000;
 
 }  // namespace

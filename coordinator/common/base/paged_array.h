@@ -81,7 +81,7 @@ class PagedArray {
  private:
   struct PageRef {
     std::shared_ptr<Page> page;
-    // Value of freezes_ when the page was created; earlier views do not share it.
+    // freezes_ when the page was created. After a later freeze() a view may share it, so a write copies it.
     std::uint64_t generation = 0;
   };
 

@@ -61,7 +61,7 @@ class DeadlockDetector {
     std::uint64_t at_ms = 0;
   };
   // A search takes at most `max_steps`, and delays the next search by 1 ms per `steps_per_ms`, so that a
-  // large graph cannot monopolize the loop. Lock timeouts resolve the deadlocks that are missed.
+  // large graph cannot monopolize the event loop. Lock timeouts resolve the deadlocks that are missed.
   static constexpr std::size_t max_steps = 50'000;
   static constexpr std::size_t steps_per_ms = 200;
   void search(std::uint64_t now_ms);

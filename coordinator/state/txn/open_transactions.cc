@@ -281,7 +281,7 @@ Response OpenTransactions::add_tombstone(const Xid& xid, Reason reason, std::uin
   if (is_expired(xid, now_ms)) return {Verdict::rolled_back, Reason::deadline_exceeded};
   // Neither can a transaction whose timeout exceeds the limit.
   if (xid.timeout_s > options_.max_timeout_s) return {Verdict::rolled_back, Reason::timeout_too_long};
-  // The transaction cannot commit yet, so it is rejected without an outcome. The caller may retry.
+  // An xid that was never issued (unknown session, future begin time) may be issued later: give no outcome.
   if (const auto rejection = check_issued(xid, now_ms)) return *rejection;
   const auto session = sessions_.find(xid.session);
   if (session != sessions_.end() &&

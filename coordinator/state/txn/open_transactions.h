@@ -64,7 +64,7 @@ struct Vote {
   std::string resource;
   Ballot ballot = Ballot::prepared;
   SessionNumber session;         // the voter, which may hold the connection; 0 if it does not poll
-  std::uint64_t enlistment = 0;  // the enlistment number, if the branch is enlisted
+  std::uint64_t enlistment = 0;  // the enlistment number, if the branch is shared
 };
 
 // A branch that several calls share. It votes when it receives a prepare command.

@@ -76,7 +76,7 @@ TEST_F(NamedLocks, RejectsReentryAndDeadlock) {
   EXPECT_TRUE(wait_for_waiter("a"));
   EXPECT_THAT(
       [&] { (void)ann_.lock("b", {.holding = {&a}}); },
-      ThrowsMessage<deadlock>(HasSubstr("the lock 'b', whose holder waits for 'a', which the caller holds")));
+      ThrowsMessage<deadlock>(HasSubstr("deadlock detected: lock cycle b -> a -> b")));
   a.release();
 }
 

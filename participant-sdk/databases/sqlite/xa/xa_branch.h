@@ -24,9 +24,9 @@ namespace vow::sqlite {
 
 class xa_branch final : public vow::branch {
  public:
-  // Waits for the connection and for the branch that holds the database, until options::lock_timeout expires,
-  // `until` passes or `stop` is requested. Throws already_prepared if an earlier request prepared this
-  // branch.
+  // SQLite has one writer, and a prepared branch may hold the whole database. Waits for the connection and
+  // for such a branch until options::lock_timeout expires, `until` passes or `stop` is requested. Throws
+  // already_prepared if an earlier request prepared this branch.
   xa_branch(database& db, preparation id, database::clock::time_point until,
             const std::stop_token& stop = {});
   ~xa_branch() override = default;
