@@ -44,7 +44,7 @@ wire::Vote make_vote(const std::string& xid, const Shape& shape, std::size_t bra
   vote.branch = preparation.branch;
   vote.nonce = preparation.nonce;
   vote.resource = resource_name(shape.first_resource + branch);
-  vote.ballot = wire::Ballot::prepared;
+  vote.vote_kind = wire::VoteKind::prepared;
   vote.session = voter;
   return vote;
 }

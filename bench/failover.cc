@@ -118,7 +118,7 @@ bool transact(Session& session, Run& run) {
     vote.branch = branch;
     vote.nonce = preparation(branch).nonce;
     vote.resource = branch;
-    vote.ballot = wire::Ballot::prepared;
+    vote.vote_kind = wire::VoteKind::prepared;
     const auto response = session.client().vote(vote, request_timeout);
     if (!response || response->verdict != wire::Verdict::accepted) return false;
   }

@@ -108,7 +108,7 @@ void commit_long_lived(const Target& target) {
       vote.branch = "a";
       vote.nonce = 1;
       vote.resource = "unserved";
-      vote.ballot = wire::Ballot::prepared;
+      vote.vote_kind = wire::VoteKind::prepared;
       wire::Preparation& preparation = commits[i].preparations.emplace_back();
       preparation.branch = vote.branch;
       preparation.nonce = vote.nonce;

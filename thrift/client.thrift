@@ -23,7 +23,7 @@
 //   - Field and enumerator numbers are never reused. A retired number stays as a comment.
 //   - A new field is optional or has a default that preserves the previous behavior. Types never change.
 //   - Readers skip unknown fields, except that the HTTP server rejects them. A client treats an unknown verdict as
-//     `unknown` and an unknown error code as `not_ready`, and retries. A server rejects an unknown ballot or action.
+//     `unknown` and an unknown error code as `not_ready`, and retries. A server rejects an unknown vote kind or action.
 //   - Every participant supports the current actions. A new action is sent only to sessions that announce it in a
 //     new field of OpenSessionRequest.
 //   - A new call gets a new name. An older server responds with UNKNOWN_METHOD and keeps the connection open.
@@ -155,7 +155,7 @@ struct BeginResponse {
 }
 
 /** Result of preparing a branch. */
-enum Ballot {
+enum VoteKind {
   prepared = 1,
   read_only = 2,
   refused = 3,
@@ -168,7 +168,7 @@ struct Vote {
   3: i64 nonce (min = "1", max = "1099511627775"),
   /** Resource of the branch. Any process that serves it may be sent the phase-two command. */
   4: string resource (check = "name", max = "64"),
-  5: Ballot ballot,
+  5: VoteKind vote_kind,
   /** Session of the voter, which may still hold the database connection; 0 if the voter does not poll. */
   6: i64 session = 0 (max = "72057594037927935", as_string = "true"),
   /** Value from the branch's enlistment; 0 if the branch was not enlisted. */

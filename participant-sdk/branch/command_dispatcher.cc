@@ -73,7 +73,7 @@ bool CommandDispatcher::accept(std::vector<wire::Command> commands) {
       }
     }
   }
-  for (wire::Report& report : reports) link_.report(std::move(report));  // The first report may be lost.
+  for (wire::Report& report : reports) session_.report(std::move(report));  // The first report may be lost.
   const bool has_pending = !pending.empty();
   for (wire::Command& command : pending) dispatch(std::move(command));
   return has_pending;
@@ -95,7 +95,7 @@ void CommandDispatcher::dispatch(wire::Command command) {
   };
   const auto pin = resources_.pin(resource);
   if (!pin) return fallback_.post(std::move(task));
-  ThreadPool& pool = id.is_saga_step() ? pin->saga_pool : id.is_recorded() ? pin->tcc_pool : pin->xa_pool;
+  ThreadPool& pool = id.is_saga_step() ? pin->saga_pool : id.is_barrier() ? pin->tcc_pool : pin->xa_pool;
   pool.post(std::move(task));
 }
 
@@ -183,7 +183,7 @@ void CommandDispatcher::prepare_shared(const wire::Command& command) {
   vote.resource = command.resource;
   vote.branch = command.preparation.branch;
   vote.nonce = static_cast<std::int64_t>(runtime_.random_nonce());
-  vote.ballot = wire::Ballot::refused;  // Without a matching enlistment, the branch's work is lost.
+  vote.vote_kind = wire::VoteKind::refused;  // Without a matching enlistment, the branch's work is lost.
 
   // The coordinator repeats the command until it has the vote, which must be the same each time.
   auto held = phase_two_.claim_shared(command.xid, command.preparation.branch);
@@ -200,7 +200,7 @@ void CommandDispatcher::prepare_shared(const wire::Command& command) {
         if (held) {
           runtime_.after(step::prepare, command.resource);
         } else {
-          vote.ballot = wire::Ballot::read_only;
+          vote.vote_kind = wire::VoteKind::read_only;
         }
       } catch (const std::exception& cause) {
         runtime_.log(log_level::warning, fmt::format("{} on {} cannot be prepared: {}", command.xid,
@@ -211,7 +211,7 @@ void CommandDispatcher::prepare_shared(const wire::Command& command) {
     }
   }
   if (held) {
-    vote.ballot = wire::Ballot::prepared;
+    vote.vote_kind = wire::VoteKind::prepared;
     vote.enlistment = static_cast<std::int64_t>(held->enlistment);
     vote.nonce = static_cast<std::int64_t>(held->id.nonce);
   }
@@ -220,7 +220,7 @@ void CommandDispatcher::prepare_shared(const wire::Command& command) {
     connection.client().vote(vote, timeout, done);
   };
   runtime_.before(step::vote, command.resource);
-  const auto response = link_.request(call, runtime_.clock().now() + runtime_.options().call_timeout, {});
+  const auto response = session_.request(call, runtime_.clock().now() + runtime_.options().call_timeout, {});
   runtime_.after(step::vote, command.resource);
   const bool is_rolled_back = response && response->verdict == wire::Verdict::rolled_back;
   if (held && is_rolled_back) {
@@ -228,7 +228,7 @@ void CommandDispatcher::prepare_shared(const wire::Command& command) {
   } else if (held) {
     phase_two_.release(*held);
   }
-  if (!response) throw std::runtime_error("no response to the vote: " + link_.last_error());
+  if (!response) throw std::runtime_error("no response to the vote: " + session_.last_error());
 }
 
 }  // namespace vow::sdk

@@ -15,11 +15,11 @@ class CommandDispatcher {
   using RunSagaStep = std::function<void(const wire::Command&, std::stop_token, const SagaStepBody&)>;
 
   // `fallback` runs the commands for resources that have been removed.
-  CommandDispatcher(Runtime& runtime, CoordinatorSession& link, ResourceRegistry& resources,
+  CommandDispatcher(Runtime& runtime, CoordinatorSession& session, ResourceRegistry& resources,
                     PhaseTwo& phase_two, SharedBranches& shared, ThreadPool& fallback,
                     RunSagaStep run_saga_step)
       : runtime_(runtime),
-        link_(link),
+        session_(session),
         resources_(resources),
         phase_two_(phase_two),
         shared_(shared),
@@ -38,7 +38,7 @@ class CommandDispatcher {
   void prepare_shared(const wire::Command& command);
 
   Runtime& runtime_;
-  CoordinatorSession& link_;
+  CoordinatorSession& session_;
   ResourceRegistry& resources_;
   PhaseTwo& phase_two_;
   SharedBranches& shared_;

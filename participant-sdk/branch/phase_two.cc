@@ -70,7 +70,7 @@ void PhaseTwo::finish_by_name(const ResourceRegistry::Entry& resource, const pre
   if (action != wire::Action::commit && action != wire::Action::rollback)
     throw std::runtime_error("this process has no unprepared branch with this name");
   const bool commits = action == wire::Action::commit;
-  if (!id.is_recorded()) return commits ? resource.db.commit_prepared(id) : resource.db.rollback_prepared(id);
+  if (!id.is_barrier()) return commits ? resource.db.commit_prepared(id) : resource.db.rollback_prepared(id);
   // An application adds its actions after it has created the resource, and commands may arrive in between.
   constexpr std::chrono::seconds grace_period{5};
   while (true) {
@@ -120,7 +120,7 @@ void PhaseTwo::acknowledge(const preparation& id, Action action, const std::stri
 
 void PhaseTwo::report(wire::Report report, const std::string& resource) {
   runtime_.before(step::acknowledge, resource);
-  link_.report(std::move(report));
+  session_.report(std::move(report));
   runtime_.after(step::acknowledge, resource);
 }
 

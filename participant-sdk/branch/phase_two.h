@@ -26,10 +26,10 @@ class PhaseTwo {
   using Action = wire::Action::type;
 
   // `redispatch` receives a deferred command when its branch is released.
-  PhaseTwo(Runtime& runtime, CoordinatorSession& link, ResourceRegistry& resources, SharedBranches& shared,
+  PhaseTwo(Runtime& runtime, CoordinatorSession& session, ResourceRegistry& resources, SharedBranches& shared,
            std::function<void(wire::Command)> redispatch)
       : runtime_(runtime),
-        link_(link),
+        session_(session),
         resources_(resources),
         shared_(shared),
         redispatch_(std::move(redispatch)) {}
@@ -71,7 +71,7 @@ class PhaseTwo {
   void finish_by_name(const ResourceRegistry::Entry& resource, const preparation& id, Action action);
 
   Runtime& runtime_;
-  CoordinatorSession& link_;
+  CoordinatorSession& session_;
   ResourceRegistry& resources_;
   SharedBranches& shared_;
   const std::function<void(wire::Command)> redispatch_;

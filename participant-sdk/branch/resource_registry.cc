@@ -77,7 +77,7 @@ void ResourceRegistry::announce() {
       steps.insert(steps.end(), entry.steps.begin(), entry.steps.end());
     }
   }
-  link_.serve(std::move(resources), std::move(steps));
+  session_.serve(std::move(resources), std::move(steps));
 }
 
 }  // namespace vow::sdk

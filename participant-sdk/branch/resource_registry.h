@@ -33,7 +33,7 @@ class ResourceRegistry {
     std::vector<std::string> steps;  // same guard; saga steps, such as "hotels/book"
     std::stop_source removal;        // signaled when is_removing is set
     ThreadPool xa_pool;
-    ThreadPool tcc_pool;   // Recorded branches may wait for XA branches.
+    ThreadPool tcc_pool;   // Barrier branches may wait for XA branches.
     ThreadPool saga_pool;  // Saga steps may take long.
     std::thread recovery;
   };
@@ -45,7 +45,7 @@ class ResourceRegistry {
   using Pin = std::unique_ptr<Entry, Unpin>;
   using Entries = std::map<std::string, Entry>;
 
-  ResourceRegistry(Runtime& runtime, CoordinatorSession& link) : runtime_(runtime), link_(link) {}
+  ResourceRegistry(Runtime& runtime, CoordinatorSession& session) : runtime_(runtime), session_(session) {}
 
   // Registers a resource and runs `recover` on a new thread. Throws misuse if the name is taken.
   void add(const ResourceRef& resource, std::function<void(const Entry&)> recover);
@@ -64,7 +64,7 @@ class ResourceRegistry {
   void announce();
 
   Runtime& runtime_;
-  CoordinatorSession& link_;
+  CoordinatorSession& session_;
   Entries entries_;            // guarded by the client mutex
   std::mutex announce_mutex_;  // Ensures that the last announcement is the newest.
 };

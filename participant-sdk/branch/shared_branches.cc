@@ -104,13 +104,13 @@ void SharedBranches::run_cleanup() {
 // The coordinator forgets these branches when the leader changes or the session ends, and then sends no rollback.
 void SharedBranches::query_outcomes() {
   const auto branches = idle_branches();
-  const auto connection = branches.empty() ? nullptr : link_.connection(runtime_.clock().now(), {});
+  const auto connection = branches.empty() ? nullptr : session_.connection(runtime_.clock().now(), {});
   if (!connection) return;
   // `involved` stays unset, because it would roll back a transaction that is still open.
   std::vector<wire::OutcomeRequest> queries(std::min(branches.size(), max_outcome_queries));
   for (std::size_t i = 0; i < queries.size(); ++i) queries[i].xid = branches[i].first.first;
   const auto responses = connection->client().outcomes(queries, runtime_.options().call_timeout);
-  if (!responses) return link_.abandon(connection);
+  if (!responses) return session_.abandon(connection);
   for (std::size_t i = 0; i < std::min(queries.size(), responses->size()); ++i) {
     if ((*responses)[i].verdict == wire::Verdict::rolled_back)
       discard(branches[i].first, "the transaction is rolled back");

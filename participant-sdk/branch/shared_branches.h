@@ -32,7 +32,7 @@ struct SharedBranch {
 // Thread-safe.
 class SharedBranches {
  public:
-  SharedBranches(Runtime& runtime, CoordinatorSession& link) : runtime_(runtime), link_(link) {}
+  SharedBranches(Runtime& runtime, CoordinatorSession& session) : runtime_(runtime), session_(session) {}
 
   enum class Found : std::uint8_t { taken, none, in_use };
   struct Taken {
@@ -63,7 +63,7 @@ class SharedBranches {
   void discard(const Key& key, const char* reason);
 
   Runtime& runtime_;
-  CoordinatorSession& link_;
+  CoordinatorSession& session_;
   mutable std::mutex mutex_;  // guards the members below
   std::condition_variable changed_;
   std::map<Key, std::unique_ptr<SharedBranch>> branches_;  // null while in use

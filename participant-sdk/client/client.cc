@@ -21,8 +21,8 @@ void tx::after_rollback(std::function<void()> callback) {
   transaction_->add_callback(false, std::move(callback));
 }
 
-std::string tx::then(std::string saga, std::string input) {
-  return transaction_->then(std::move(saga), std::move(input));
+std::string tx::start_saga(std::string saga, std::string input) {
+  return transaction_->start_saga(std::move(saga), std::move(input));
 }
 
 std::uint64_t tx::lock(std::string_view name, const lock_options& options) {
@@ -51,14 +51,14 @@ client_options client_options::from_env() {
 }
 
 client::client(client_options options)
-    : core_(std::make_shared<sdk::client_impl>(std::move(options), sdk::run_saga_step)) {}
+    : core_(std::make_shared<sdk::ClientCore>(std::move(options), sdk::run_saga_step)) {}
 client::~client() {
   // A forked child has no client threads to join, so it leaks the client.
   if (core_->is_owner_process()) {
     core_->runs().finish();
     core_->tasks().finish();
   } else {
-    (void)new std::shared_ptr<sdk::client_impl>(std::move(core_));
+    (void)new std::shared_ptr<sdk::ClientCore>(std::move(core_));
   }
 }
 
@@ -79,9 +79,9 @@ tx client::begin(std::string_view name, const run_options& options) {
 
 namespace {
 
-std::optional<lock> acquire(const std::shared_ptr<sdk::client_impl>& core, std::string_view name,
+std::optional<lock> acquire(const std::shared_ptr<sdk::ClientCore>& core, std::string_view name,
                             const lock_options& options, bool queue) {
-  auto held = sdk::acquire_lock(*core, core->link(), core->leases(), name, options, queue);
+  auto held = sdk::acquire_lock(*core, core->session(), core->leases(), name, options, queue);
   if (!held) return std::nullopt;
   held->owner = core;
   return lock(std::move(held));
@@ -121,7 +121,7 @@ void client::commit(tx& txn) {
 void client::rollback(tx& txn) { txn.impl().rollback(); }
 
 void client::commit_async(tx txn, std::function<void(std::exception_ptr failure)> callback) {
-  core_->check_process();
+  core_->throw_if_forked();
   core_->tasks().post([this, txn = std::move(txn), callback = std::move(callback)]() mutable {
     callback(sdk::capture_exception([&] { commit(txn); }));
   });
@@ -129,7 +129,7 @@ void client::commit_async(tx txn, std::function<void(std::exception_ptr failure)
 
 void client::run_async(std::string name, std::function<void(tx&)> body,
                        std::function<void(std::exception_ptr failure)> callback, run_options options) {
-  core_->check_process();
+  core_->throw_if_forked();
   // A callback may start another run, so reject new runs during shutdown.
   if (core_->runs().has_finished()) return callback(std::make_exception_ptr(sdk::stopped(name)));
   core_->runs().post([this, name = std::move(name), body = std::move(body), callback = std::move(callback),

@@ -135,7 +135,7 @@ void resource::saga_transaction(std::string name, transaction_step execute, tran
 
 void action::operator()(tx& txn, std::string_view payload) const {
   sdk::transaction& state = txn.impl();
-  state.enlist_recorded(*resource_, [&](const preparation& id) {
+  state.enlist_barrier(*resource_, [&](const preparation& id) {
     return resource_->actions().begin(definition_, id, payload, &state);
   });
 }

@@ -6,31 +6,31 @@
 
 namespace vow::sdk {
 
-client_impl::client_impl(client_options config, RunSagaStep run_saga_step)
+ClientCore::ClientCore(client_options config, RunSagaStep run_saga_step)
     : Runtime(std::move(config)),
-      dispatcher_(*this, link_, resources_, phase_two_, shared_, tasks_,
+      dispatcher_(*this, session_, resources_, phase_two_, shared_, tasks_,
                   std::bind_front(run_saga_step, std::ref(*this))) {
   shared_recovery_ = std::thread([this] { shared_.run_cleanup(); });
   pthread_setname_np(shared_recovery_.native_handle(), "vow-sdk-shared");
   if (probe() != nullptr) probe()->begin(*this);
 }
 
-client_impl::~client_impl() {
+ClientCore::~ClientCore() {
   tasks_.finish();
   deadlocks_.stop();
   leases_.finish();
   if (probe() != nullptr) probe()->end();
   set_stopping(lock());
   changed().notify_all();
-  link_.finish();
+  session_.finish();
   shared_recovery_.join();
 }
 
-void client_impl::add(const ResourceRef& resource) {
+void ClientCore::add(const ResourceRef& resource) {
   resources_.add(resource, [this](const ResourceRegistry::Entry& entry) { recovery_.run(entry); });
 }
 
-void client_impl::remove(const std::string& resource) {
+void ClientCore::remove(const std::string& resource) {
   if (!is_owner_process()) return;
   std::vector<std::shared_ptr<HeldBranch>> prepared;
   const auto entry =
@@ -40,7 +40,7 @@ void client_impl::remove(const std::string& resource) {
   for (const auto& item : shared_.take_all(resource)) item->work->notify_completion(false);
 }
 
-void client_impl::run_parallel(std::vector<std::function<void()>> functions) {
+void ClientCore::run_parallel(std::vector<std::function<void()>> functions) {
   // With this many concurrent callers the CPUs are busy, and a hand-off to other threads costs more than it saves.
   static const std::uint32_t saturation = std::max(2u, std::thread::hardware_concurrency());
   const std::uint32_t concurrent = parallel_calls_++;
@@ -50,20 +50,20 @@ void client_impl::run_parallel(std::vector<std::function<void()>> functions) {
 }
 
 // Leaves the databases as a killed process would: the branches only lose their connections.
-void client_impl::die() {
+void ClientCore::die() {
   Lock lock = this->lock();
   set_dead(lock);
   const auto prepared = phase_two_.take_all(lock, std::nullopt);
   lock.unlock();
   for (const std::string& resource : resources_.names()) (void)shared_.take_all(resource);
   changed().notify_all();
-  link_.stop();
+  session_.stop();
 }
 
-void client_impl::time_jumped() {
+void ClientCore::time_jumped() {
   lock().unlock();  // Ensures that no thread is between reading the clock and waiting.
   changed().notify_all();
-  link_.time_jumped();
+  session_.time_jumped();
   leases_.time_jumped();
 }
 

@@ -10,14 +10,14 @@
 
 namespace vow::sdk {
 
-class client_impl final : public Runtime, private ProbeTarget {
+class ClientCore final : public Runtime, private ProbeTarget {
  public:
   // Saga steps may run transactions, which depend on this class, so the owner passes that function in.
-  using RunSagaStep = void (*)(client_impl&, const wire::Command&, std::stop_token, const SagaStepBody&);
-  client_impl(client_options options, RunSagaStep run_saga_step);
-  ~client_impl();
+  using RunSagaStep = void (*)(ClientCore&, const wire::Command&, std::stop_token, const SagaStepBody&);
+  ClientCore(client_options options, RunSagaStep run_saga_step);
+  ~ClientCore();
 
-  [[nodiscard]] CoordinatorSession& link() { return link_; }
+  [[nodiscard]] CoordinatorSession& session() { return session_; }
   [[nodiscard]] LeaseKeeper& leases() { return leases_; }
   [[nodiscard]] ResourceRegistry& resources() { return resources_; }
   [[nodiscard]] PhaseTwo& phase_two() { return phase_two_; }
@@ -47,17 +47,17 @@ class client_impl final : public Runtime, private ProbeTarget {
   std::size_t recover_all() override { return recovery_.scan_all(); }
 
   DedupCache served_calls_;
-  SharedBranches shared_{*this, link_};
-  ResourceRegistry resources_{*this, link_};
-  PhaseTwo phase_two_{*this, link_, resources_, shared_,
+  SharedBranches shared_{*this, session_};
+  ResourceRegistry resources_{*this, session_};
+  PhaseTwo phase_two_{*this, session_, resources_, shared_,
                       [this](wire::Command command) { dispatcher_.dispatch(std::move(command)); }};
   CommandDispatcher dispatcher_;
-  Recovery recovery_{*this, link_, resources_, phase_two_};
-  OutcomeResolver outcomes_{*this, link_, resources_};
+  Recovery recovery_{*this, session_, resources_, phase_two_};
+  OutcomeResolver outcomes_{*this, session_, resources_};
   // Its thread calls the members above, whose constructors only store a reference to it.
-  CoordinatorSession link_{*this, std::bind_front(&CommandDispatcher::accept, &dispatcher_)};
-  LeaseKeeper leases_{link_, clock(), options()};
-  DeadlockReporter deadlocks_{*this, link_, resources_};
+  CoordinatorSession session_{*this, std::bind_front(&CommandDispatcher::accept, &dispatcher_)};
+  LeaseKeeper leases_{session_, clock(), options()};
+  DeadlockReporter deadlocks_{*this, session_, resources_};
   std::thread shared_recovery_;
   std::atomic<std::uint32_t> parallel_calls_{0};  // concurrent run_parallel() calls
   // If all threads are busy, the caller of run_parallel() does the work itself.

@@ -171,7 +171,7 @@ DeadlockReporter::QueryResult DeadlockReporter::query_blocked(const std::string&
 }
 
 bool DeadlockReporter::report(const Waits& waits) {
-  const auto connection = link_.connection(std::chrono::steady_clock::now(), {});
+  const auto connection = session_.connection(std::chrono::steady_clock::now(), {});
   if (connection == nullptr) return true;  // A connection may be available soon.
   wire::FindDeadlocksRequest request;
   request.session = connection->session();

@@ -29,8 +29,8 @@ namespace vow::sdk {
 
 class DeadlockReporter {
  public:
-  DeadlockReporter(Runtime& runtime, CoordinatorSession& link, ResourceRegistry& resources)
-      : runtime_(runtime), link_(link), resources_(resources) {}
+  DeadlockReporter(Runtime& runtime, CoordinatorSession& session, ResourceRegistry& resources)
+      : runtime_(runtime), session_(session), resources_(resources) {}
   ~DeadlockReporter() { stop(); }
   DeadlockReporter(const DeadlockReporter&) = delete;
   DeadlockReporter& operator=(const DeadlockReporter&) = delete;
@@ -73,7 +73,7 @@ class DeadlockReporter {
   [[nodiscard]] bool report(const Waits& waits);
 
   Runtime& runtime_;
-  CoordinatorSession& link_;
+  CoordinatorSession& session_;
   ResourceRegistry& resources_;
   std::mutex mutex_;  // guards the members below
   std::condition_variable changed_;

@@ -33,7 +33,7 @@ Result<LockRequest, std::string> LeaseKeeper::begin(Instant until, const std::st
     clock_.wait(changed_, lock, stop, until, [&] { return is_open(); });
     --waiters_;
   }
-  if (lease_ == 0) return Failure{last_error_.empty() ? link_.last_error() : last_error_};
+  if (lease_ == 0) return Failure{last_error_.empty() ? session_.last_error() : last_error_};
   LockRequest request{lease_, ++last_number_};
   requests_.emplace(request.number, request.lost);
   return request;
@@ -45,7 +45,7 @@ std::chrono::milliseconds LeaseKeeper::time_left(const LockRequest& request) con
   return std::max(std::chrono::ceil<std::chrono::milliseconds>(expiry_ - clock_.since_boot()), {});
 }
 
-void LeaseKeeper::forget(const LockRequest& request) {
+void LeaseKeeper::detach(const LockRequest& request) {
   const std::lock_guard lock(mutex_);
   if (request.lease == lease_) requests_.erase(request.number);
 }
@@ -63,15 +63,15 @@ bool LeaseKeeper::try_release(const LockRequest& request) {
   const auto call = [&](rpc::Client rpc_client, auto done) {
     rpc_client.release_lock(release, options_.call_timeout, done);
   };
-  return link_
+  return session_
       .request_idempotent<wire::Empty>(call, clock_.now() + options_.call_timeout, finishing_.get_token())
       .ok();
 }
 
 void LeaseKeeper::release(const LockRequest& request) {
-  forget(request);
+  detach(request);
   std::stop_source(request.lost).request_stop();
-  if (link_.await_connection({}) && try_release(request)) return;
+  if (session_.await_connection({}) && try_release(request)) return;
   // A lease that is lost is not renewed any more, so the lock ends with it.
   releases_.post([this, request] {
     std::unique_lock lock(mutex_);
@@ -110,7 +110,7 @@ void LeaseKeeper::open() {
     sent = clock_.since_boot();
     rpc_client.open_lease(request, options_.call_timeout, done);
   };
-  const auto opened = link_.request_idempotent<wire::Lease>(call, clock_.now() + options_.call_timeout,
+  const auto opened = session_.request_idempotent<wire::Lease>(call, clock_.now() + options_.call_timeout,
                                                             finishing_.get_token());
   const std::lock_guard lock(mutex_);
   last_error_ = opened ? std::string() : opened.error().message();
@@ -131,7 +131,7 @@ void LeaseKeeper::renew(std::int64_t lease) {
     sent = clock_.since_boot();
     rpc_client.renew_lease(lease_request(lease), options_.call_timeout, done);
   };
-  const auto renewed = link_.request_idempotent<wire::Lease>(call, until, finishing_.get_token());
+  const auto renewed = session_.request_idempotent<wire::Lease>(call, until, finishing_.get_token());
   lock.lock();
   if (lease != lease_ || !is_open()) return;
   if (renewed) {
@@ -183,7 +183,7 @@ void LeaseKeeper::finish() {
   if (renewer_.joinable()) renewer_.join();
   if (watcher_.joinable()) watcher_.join();
   if (lease_ == 0) return;
-  if (const auto connection = link_.connection(clock_.now(), {}))
+  if (const auto connection = session_.connection(clock_.now(), {}))
     (void)connection->client().close_lease(lease_request(lease_), close_timeout);
 }
 

@@ -35,8 +35,8 @@ struct LockRequest {
 // Thread-safe.
 class LeaseKeeper {
  public:
-  LeaseKeeper(CoordinatorSession& link, const Clock& clock, const client_options& options)
-      : link_(link), clock_(clock), options_(options) {}
+  LeaseKeeper(CoordinatorSession& session, const Clock& clock, const client_options& options)
+      : session_(session), clock_(clock), options_(options) {}
   // Joins the threads and closes the lease. Must be called before the coordinator session stops.
   void finish();
   void time_jumped();
@@ -48,7 +48,7 @@ class LeaseKeeper {
   // Releases the lock or cancels the request. If the first attempt fails, retries in the background.
   void release(const LockRequest& request);
   // Stops tracking a request that was rejected or whose lock a transaction now owns.
-  void forget(const LockRequest& request);
+  void detach(const LockRequest& request);
   // Marks a lease as expired after the leader reported it missing.
   void mark_expired(std::int64_t lease);
 
@@ -65,7 +65,7 @@ class LeaseKeeper {
   [[nodiscard]] bool is_open() const { return lease_ != 0 && clock_.since_boot() < expiry_; }
   [[nodiscard]] bool try_release(const LockRequest& request);
 
-  CoordinatorSession& link_;
+  CoordinatorSession& session_;
   const Clock& clock_;
   const client_options& options_;
   std::stop_source finishing_;
@@ -78,7 +78,7 @@ class LeaseKeeper {
   std::map<std::int64_t, std::stop_source> requests_;  // this lease's requests, by number
   std::vector<std::stop_source> to_notify_;            // lost requests that have not been signaled yet
   std::size_t waiters_ = 0;                            // threads waiting for a lease
-  std::string last_error_;                             // the last error of open(); if empty, see link_
+  std::string last_error_;                             // the last error of open(); if empty, see session_
   std::thread renewer_;
   std::thread watcher_;
   ThreadPool releases_{8};

@@ -23,7 +23,7 @@ std::string describe_holder(const wire::LockRequestInfo& holder) {
 }
 
 // Polls until the request leaves the queue or times out. Returns early on `stop` or if the lease is lost.
-rpc::CallResult<wire::AcquireLockResponse> wait_in_queue(CoordinatorSession& link, const HeldLock& held,
+rpc::CallResult<wire::AcquireLockResponse> wait_in_queue(CoordinatorSession& session, const HeldLock& held,
                                                          wire::AcquireLockRequest& request, Instant until,
                                                          Instant hard_deadline, const std::stop_token& stop) {
   Runtime& runtime = held.runtime;
@@ -41,7 +41,7 @@ rpc::CallResult<wire::AcquireLockResponse> wait_in_queue(CoordinatorSession& lin
       rpc_client.acquire_lock(request, wait + call_timeout, done);
     };
     auto response =
-        link.request_idempotent<wire::AcquireLockResponse>(call, hard_deadline, cancel.get_token());
+        session.request_idempotent<wire::AcquireLockResponse>(call, hard_deadline, cancel.get_token());
     if (may_wait) held.leases.long_polls.release();
     const wire::Error* const cause = response ? nullptr : response.error().server_error();
     const bool is_overloaded = cause != nullptr && cause->code == wire::ErrorCode::overloaded;
@@ -53,7 +53,7 @@ rpc::CallResult<wire::AcquireLockResponse> wait_in_queue(CoordinatorSession& lin
 
 }  // namespace
 
-std::unique_ptr<HeldLock> acquire_lock(Runtime& runtime, CoordinatorSession& link, LeaseKeeper& leases,
+std::unique_ptr<HeldLock> acquire_lock(Runtime& runtime, CoordinatorSession& session, LeaseKeeper& leases,
                                        std::string_view name, const lock_options& options, bool queue,
                                        const std::string& xid, Instant deadline) {
   wire::AcquireLockRequest request;
@@ -73,7 +73,7 @@ std::unique_ptr<HeldLock> acquire_lock(Runtime& runtime, CoordinatorSession& lin
                         runtime.clock().now() + call_timeout * std::ssize(runtime.options().endpoints)) +
       call_timeout;
   do {
-    runtime.check_process();
+    runtime.throw_if_forked();
     const auto ticket = leases.begin(hard_deadline, options.stop);
     const bool is_stopped = !ticket && options.stop.stop_requested();
     if (!ticket)
@@ -86,7 +86,7 @@ std::unique_ptr<HeldLock> acquire_lock(Runtime& runtime, CoordinatorSession& lin
     for (const lock* item : options.holding) {
       if (item->impl().request.lease == request.lease) request.holding.push_back(item->impl().request.number);
     }
-    const auto response = wait_in_queue(link, *held, request, until, hard_deadline, options.stop);
+    const auto response = wait_in_queue(session, *held, request, until, hard_deadline, options.stop);
     if (options.stop.stop_requested()) throw stopped("lock " + request.name);
     if (leases.time_left(held->request).count() == 0) continue;
     if (!response) {
@@ -103,12 +103,12 @@ std::unique_ptr<HeldLock> acquire_lock(Runtime& runtime, CoordinatorSession& lin
         held->token = static_cast<std::uint64_t>(response->token);
         return held;
       case wire::LockState::busy:
-        held->forget();
+        held->detach();
         return nullptr;
       case wire::LockState::waiting:
         throw lock_held(request.xid, request.name, describe_holder(response->holder));
       case wire::LockState::deadlock:
-        held->forget();
+        held->detach();
         throw lock_cycle(request.xid, fmt::join(response->cycle, " -> "), request.name);
       case wire::LockState::transaction_not_open:
         throw lock_without_transaction(request.xid, request.name);

@@ -22,9 +22,9 @@ struct HeldLock {
     if (!released.exchange(true) && runtime.is_owner_process()) leases.release(request);
   }
   // Detaches the request without notifying the coordinator.
-  void forget() {
+  void detach() {
     released = true;
-    leases.forget(request);
+    leases.detach(request);
   }
 
   Runtime& runtime;
@@ -38,7 +38,7 @@ struct HeldLock {
 
 // Waits for the lock for `options.wait`, but not beyond `deadline`. `xid` is the transaction that will own the lock, or
 // empty. Returns null if the lock is taken and `queue` is false. A request whose lease is lost restarts under the next.
-[[nodiscard]] std::unique_ptr<HeldLock> acquire_lock(Runtime& runtime, CoordinatorSession& link,
+[[nodiscard]] std::unique_ptr<HeldLock> acquire_lock(Runtime& runtime, CoordinatorSession& session,
                                                      LeaseKeeper& leases, std::string_view name,
                                                      const lock_options& options, bool queue,
                                                      const std::string& xid = {},

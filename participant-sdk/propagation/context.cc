@@ -101,7 +101,7 @@ std::string branch_name(Path path, std::string_view resource) {
   return to_base32(checksum(resource, path), txn::BranchName::max_size);
 }
 
-std::string recorded_branch_name(Path path, std::string_view resource, std::uint32_t index) {
+std::string barrier_branch_name(Path path, std::string_view resource, std::uint32_t index) {
   return '-' + to_base32(checksum(resource, call_path(path, index)), txn::BranchName::max_size - 1);
 }
 

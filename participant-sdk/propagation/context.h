@@ -36,8 +36,8 @@ inline constexpr Path shared_path = ~Path{0};
 [[nodiscard]] Path call_path(Path caller, std::uint32_t call_index);
 // Returns the 10-character name of a resource's branch at `path`.
 [[nodiscard]] std::string branch_name(Path path, std::string_view resource);
-// Returns the name of a recorded branch (preparation::is_recorded), of which a path may have several.
-[[nodiscard]] std::string recorded_branch_name(Path path, std::string_view resource, std::uint32_t index);
+// Returns the name of a barrier branch (preparation::is_barrier), of which a path may have several.
+[[nodiscard]] std::string barrier_branch_name(Path path, std::string_view resource, std::uint32_t index);
 
 // The maximum number of resources in a context, as in thrift/client.thrift.
 inline constexpr std::size_t max_resources = 64;

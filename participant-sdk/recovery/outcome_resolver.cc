@@ -50,7 +50,7 @@ void OutcomeResolver::wait_for_winner(const std::string& xid, const std::stop_to
   query.xid = xid;
   const Instant until = runtime_.clock().now() + max_wait;
   while (runtime_.clock().now() < until && !stop.stop_requested()) {
-    const auto connection = link_.connection(runtime_.clock().now(), stop);
+    const auto connection = session_.connection(runtime_.clock().now(), stop);
     if (connection == nullptr) return;
     const auto response = connection->client().outcome(query, max_wait);
     const bool is_open = response && (response->verdict == wire::Verdict::open ||
@@ -62,7 +62,7 @@ void OutcomeResolver::wait_for_winner(const std::string& xid, const std::stop_to
 }
 
 outcome OutcomeResolver::wait(const std::string& xid, Instant until, const std::stop_token& stop) {
-  runtime_.check_process();
+  runtime_.throw_if_forked();
   wire::OutcomeRequest query;
   query.xid = xid;
   const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
@@ -71,8 +71,8 @@ outcome OutcomeResolver::wait(const std::string& xid, Instant until, const std::
   while (true) {
     const std::optional<outcome> local = local_outcome(xid);
     if (local && *local != outcome::unknown) return *local;
-    const auto response = link_.request_unless_stopped(call, until, stop);
-    runtime_.check_process();
+    const auto response = session_.request_unless_stopped(call, until, stop);
+    runtime_.throw_if_forked();
     if (!response) return outcome::unknown;
     if (response->verdict == wire::Verdict::committed) return outcome::committed;
     const bool is_rolled_back = response->verdict == wire::Verdict::rolled_back ||

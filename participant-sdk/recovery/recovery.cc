@@ -16,9 +16,9 @@ wire::OutcomeRequest outcome_query(const preparation& id, std::uint64_t now_ms) 
   query.xid = id.xid;
   query.__set_branch(id.branch);
   query.__set_nonce(static_cast<std::int64_t>(id.nonce));
-  // A recorded branch counts as prepared from its try on, while its transaction may still be running in another
+  // A barrier branch counts as prepared from its try on, while its transaction may still be running in another
   // process. `involved` would roll that transaction back, so it is not set before the deadline.
-  query.involved = !id.is_recorded() || txn::parse_xid(id.xid)->deadline_ms() <= now_ms;
+  query.involved = !id.is_barrier() || txn::parse_xid(id.xid)->deadline_ms() <= now_ms;
   return query;
 }
 
@@ -49,7 +49,7 @@ void Recovery::run(const Resource& resource) {
 void Recovery::resolve_held(const Resource& resource) {
   const std::vector<preparation> branches = phase_two_.unclaimed(resource.name);
   if (branches.empty()) return;
-  if (const auto connection = link_.connection(runtime_.clock().now() + runtime_.options().call_timeout, {}))
+  if (const auto connection = session_.connection(runtime_.clock().now() + runtime_.options().call_timeout, {}))
     resolve(resource, connection, branches);
 }
 
@@ -121,7 +121,7 @@ Recovery::Scan Recovery::scan_exclusively(const Resource& resource) {
 // Resolves the prepared branches that are old enough.
 Recovery::Scan Recovery::scan(const Resource& resource) {
   const Instant until = runtime_.clock().now() + runtime_.options().call_timeout;
-  const auto connection = link_.connection(until, {});
+  const auto connection = session_.connection(until, {});
   if (!connection) return {};  // The connection error is already logged.
   Scan result{.found = 0};
   std::vector<preparation> branches;
@@ -147,7 +147,7 @@ void Recovery::resolve(const Resource& resource, const std::shared_ptr<Connectio
   std::vector<wire::OutcomeRequest> queries;
   for (const preparation& id : branches) queries.push_back(outcome_query(id, now_ms));
   const auto responses = connection->client().outcomes(queries, runtime_.options().call_timeout);
-  if (!responses) return link_.abandon(connection);
+  if (!responses) return session_.abandon(connection);
   for (std::size_t i = 0; i < std::min(branches.size(), responses->size()); ++i) {
     const wire::TransactionResponse& response = (*responses)[i];
     const bool committed = response.verdict == wire::Verdict::committed;

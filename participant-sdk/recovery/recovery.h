@@ -11,8 +11,8 @@ class Recovery {
  public:
   using Resource = ResourceRegistry::Entry;
 
-  Recovery(Runtime& runtime, CoordinatorSession& link, ResourceRegistry& resources, PhaseTwo& phase_two)
-      : runtime_(runtime), link_(link), resources_(resources), phase_two_(phase_two) {}
+  Recovery(Runtime& runtime, CoordinatorSession& session, ResourceRegistry& resources, PhaseTwo& phase_two)
+      : runtime_(runtime), session_(session), resources_(resources), phase_two_(phase_two) {}
 
   // Scans the resource periodically. Returns on shutdown or when the resource is being removed.
   void run(const Resource& resource);
@@ -36,7 +36,7 @@ class Recovery {
                const std::vector<preparation>& branches);
 
   Runtime& runtime_;
-  CoordinatorSession& link_;
+  CoordinatorSession& session_;
   ResourceRegistry& resources_;
   PhaseTwo& phase_two_;
   // The last saga queried for each resource, where the next batch starts. Guarded by the client mutex.

@@ -38,18 +38,18 @@ constexpr const char* state_unknown = "not known";
 
 // Calls `send_request(connection, timeout, done)` until the leader responds. Throws outcome_unknown at
 // `until`, and misuse if the request is rejected.
-wire::SagaStatus call_saga(client_impl& core, const std::string& id, const auto& send_request, Instant until,
+wire::SagaStatus call_saga(ClientCore& core, const std::string& id, const auto& send_request, Instant until,
                            const std::stop_token& stop) {
-  core.check_process();
+  core.throw_if_forked();
   const auto send = [&](Connection& connection, rpc::Done<wire::SagaStatus> done) {
     if (core.clock().now() >= until) return false;
     send_request(connection, core.options().call_timeout + saga_wait, std::move(done));
     return true;
   };
-  const auto result = core.link().call_leader<wire::SagaStatus>(send, retry_saga_request, until, stop);
+  const auto result = core.session().call_leader<wire::SagaStatus>(send, retry_saga_request, until, stop);
   if (!result || retry_saga_request(*result)) {
-    core.check_process();
-    throw saga_in_doubt(id, stop.stop_requested() ? "a stop was requested" : core.link().last_error());
+    core.throw_if_forked();
+    throw saga_in_doubt(id, stop.stop_requested() ? "a stop was requested" : core.session().last_error());
   }
   if (result->ok()) return **result;
   const wire::Error& failure = *result->error().server_error();
@@ -64,7 +64,7 @@ wire::SagaStatus call_saga(client_impl& core, const std::string& id, const auto&
 class SagaRun {
  public:
   // `id` identifies a started saga that this process owns.
-  SagaRun(client_impl& core, std::string name, std::string id, const saga_options& options)
+  SagaRun(ClientCore& core, std::string name, std::string id, const saga_options& options)
       : core_(core), name_(std::move(name)), id_(std::move(id)), options_(options) {}
 
   std::string step(const std::string& name, const saga_call& target, std::string input);
@@ -78,7 +78,7 @@ class SagaRun {
  private:
   void check_not_aborted(const wire::SagaStatus& status);
 
-  client_impl& core_;
+  ClientCore& core_;
   const std::string name_;
   const std::string id_;
   const saga_options options_;
@@ -103,7 +103,7 @@ std::string SagaRun::step(const std::string& name, const saga_call& target, std:
   if (is_complete_)
     throw bad_options(
         fmt::format("step '{}' is not allowed after the pivot of saga '{}'", name, name_),
-        "the pivot must be the last step in client::saga(); use tx::then() for steps after a pivot");
+        "the pivot must be the last step in client::saga(); use tx::start_saga() for steps after a pivot");
   wire::AddStepRequest request;
   request.saga = id_;
   request.index = steps_;
@@ -191,7 +191,7 @@ std::string client::saga(std::string_view name, const saga_options& options,
   run_options start_options;
   start_options.stop = options.stop;
   try {
-    run(name, start_options, [&](tx& txn) { id = txn.impl().then(definition, {}, core_->link().owner()); });
+    run(name, start_options, [&](tx& txn) { id = txn.impl().start_saga(definition, {}, core_->session().owner()); });
   } catch (const outcome_unknown&) {
     abort_saga("the outcome of its start was unknown");
     throw;

@@ -76,7 +76,7 @@ bool Runtime::wait_for_reconnect(std::uint64_t& seen, Instant until, const bool&
 
 bool Runtime::is_owner_process() const { return ::getpid() == process_; }
 
-void Runtime::check_process() const {
+void Runtime::throw_if_forked() const {
   if (!is_owner_process()) throw used_after_fork();
   if (probe_) probe_->check_alive();
 }

@@ -42,7 +42,7 @@ class Runtime {
   // Returns false in the child of a fork().
   [[nodiscard]] bool is_owner_process() const;
   // Throws misuse in the child of a fork().
-  void check_process() const;
+  void throw_if_forked() const;
 
   [[nodiscard]] std::uint64_t random_below(std::uint64_t bound);
   [[nodiscard]] std::uint64_t random_nonce();

@@ -52,14 +52,14 @@ std::vector<preparation> transaction::vote() {
     // Vote even after the deadline. Only the response tells this process to roll back; otherwise the branch
     // would keep its locks until the next recovery scan.
     core_.before(step::vote, enlisted->resource);
-    const auto response = core_.link().request(call, deadline_ + core_.options().call_timeout, options_.stop);
+    const auto response = core_.session().request(call, deadline_ + core_.options().call_timeout, options_.stop);
     core_.after(step::vote, enlisted->resource);
     if (response && response->verdict == wire::Verdict::accepted) continue;
     state_ = State::finished;
     const bool is_rolled_back = response && response->verdict == wire::Verdict::rolled_back;
     is_rolled_back ? finish(false) : leave_in_doubt(prepared);
     if (response) throw_verdict(*response, xid_, name_);
-    throw in_doubt(xid_, name_, core_.link().last_error());
+    throw in_doubt(xid_, name_, core_.session().last_error());
   }
   state_ = State::finished;
   leave_in_doubt(prepared);  // The coordinator will send the outcome.
@@ -81,8 +81,8 @@ std::vector<preparation> transaction::hand_over_shared() {
       enlistment.enlistment = static_cast<std::int64_t>(enlisted.shared->enlistment);
       connection.client().enlist(enlistment, timeout, done);
     };
-    const auto response = core_.link().request(call, deadline_, options_.stop);
-    if (!response) throw in_doubt(xid_, name_, core_.link().last_error());
+    const auto response = core_.session().request(call, deadline_, options_.stop);
+    if (!response) throw in_doubt(xid_, name_, core_.session().last_error());
     if (response->verdict != wire::Verdict::accepted) throw_verdict(*response, xid_, name_);
     result.push_back({xid_, enlisted.id.branch, 0});
   }
@@ -143,7 +143,7 @@ void transaction::run_commit() {
   if (!is_final && !is_rolled_back) {
     leave_in_doubt(prepared);
     if (response) throw_verdict(*response, xid_, name_);
-    throw in_doubt(xid_, name_, core_.link().last_error());
+    throw in_doubt(xid_, name_, core_.session().last_error());
   }
   const bool committed = is_final && response->verdict == wire::Verdict::committed;
   finish(committed);
@@ -151,17 +151,17 @@ void transaction::run_commit() {
   if (!remote.empty()) wait_for_remote_branches(commit_request(prepared));
 }
 
-// Runs `task` on the XA branches in parallel, then on the recorded branches sequentially. Those come last
-// because hooks have external effects, and because SQLite cannot finish a recorded branch while an XA branch
+// Runs `task` on the XA branches in parallel, then on the barrier branches sequentially. Those come last
+// because hooks have external effects, and because SQLite cannot finish a barrier branch while an XA branch
 // is open.
 void transaction::for_each(const std::function<void(Enlisted&)>& task) {
   std::vector<std::function<void()>> tasks;
   for (Enlisted& enlisted : branches_) {
-    if (!enlisted.id.is_recorded()) tasks.emplace_back([&] { task(enlisted); });
+    if (!enlisted.id.is_barrier()) tasks.emplace_back([&] { task(enlisted); });
   }
   core_.run_parallel(std::move(tasks));
   for (Enlisted& enlisted : branches_) {
-    if (enlisted.id.is_recorded()) task(enlisted);
+    if (enlisted.id.is_barrier()) task(enlisted);
   }
 }
 
@@ -218,7 +218,7 @@ wire::Vote transaction::vote_request(const Enlisted& enlisted, const Connection&
   vote.branch = enlisted.id.branch;
   vote.nonce = static_cast<std::int64_t>(enlisted.id.nonce);
   vote.resource = enlisted.resource;
-  vote.ballot = wire::Ballot::prepared;
+  vote.vote_kind = wire::VoteKind::prepared;
   vote.session = connection.session();
   return vote;
 }
@@ -239,7 +239,7 @@ std::optional<wire::TransactionResponse> transaction::decide(const std::vector<E
     core_.after(step::commit);
     core_.before(step::decide);
   };
-  return core_.link().request(call, deadline_ + options_.outcome_timeout, options_.stop);
+  return core_.session().request(call, deadline_ + options_.outcome_timeout, options_.stop);
 }
 
 // Waits for remote branches, so that the caller can read its own writes. A failure here does not affect the
@@ -254,7 +254,7 @@ void transaction::wait_for_remote_branches(const wire::CommitRequest& decided) {
         static_cast<std::int32_t>(std::clamp<std::int64_t>(remaining.count(), 1, max_wait_ms));
     connection.client().commit(waiting, timeout + std::max(remaining, std::chrono::milliseconds(0)), done);
   };
-  (void)core_.link().request_unless_stopped(call, until, options_.stop);
+  (void)core_.session().request_unless_stopped(call, until, options_.stop);
 }
 
 bool transaction::request_rollback() {
@@ -263,7 +263,7 @@ bool transaction::request_rollback() {
     connection.client().rollback(rollback, timeout, done);
   };
   const auto response =
-      core_.link().request(call, core_.clock().now() + core_.options().call_timeout, options_.stop);
+      core_.session().request(call, core_.clock().now() + core_.options().call_timeout, options_.stop);
   return response && response->verdict == wire::Verdict::rolled_back;
 }
 
@@ -307,7 +307,7 @@ void transaction::rollback() {
       !was_finished && path_ == root_path && (!calls_.empty() || lock_requested_);
   std::shared_ptr<CoordinatorSession::Send> notification;
   if (needs_remote_rollback && !lock_requested_) {
-    notification = core_.link().on_each_connection(
+    notification = core_.session().on_each_connection(
         [request = rollback_request(), timeout = core_.options().call_timeout](Connection& connection) {
           connection.client().rollback(request, timeout,
                                        [](const rpc::CallResult<wire::TransactionResponse>&) {});

@@ -9,17 +9,17 @@ namespace {
 
 // Begins an attempt. During a coordinator outage it begins without one, because single-database transactions
 // need none.
-std::shared_ptr<transaction> begin_attempt(client_impl& core, std::string_view name,
+std::shared_ptr<transaction> begin_attempt(ClientCore& core, std::string_view name,
                                            const run_options& options, bool needs_coordinator) {
-  core.check_process();
+  core.throw_if_forked();
   if (options.stop.stop_requested()) throw stopped(name);
-  if (needs_coordinator || core.link().await_connection(options.stop))
+  if (needs_coordinator || core.session().await_connection(options.stop))
     return std::make_shared<transaction>(core, std::string(name), options);
   return std::make_shared<transaction>(core, std::string(name), options, transaction::WithoutCoordinator());
 }
 
 // Returns whether the error is a definite rollback that a new transaction may avoid.
-bool should_retry(const client_impl& core, const std::exception_ptr& thrown) {
+bool should_retry(const ClientCore& core, const std::exception_ptr& thrown) {
   try {
     std::rethrow_exception(thrown);
   } catch (const error& cause) {
@@ -32,7 +32,7 @@ bool should_retry(const client_impl& core, const std::exception_ptr& thrown) {
 }
 
 // Runs one attempt. Returns true if it committed and false if it should be retried; throws otherwise.
-bool run_attempt(client_impl& core, std::string_view name, const run_options& options,
+bool run_attempt(ClientCore& core, std::string_view name, const run_options& options,
                  const std::function<void(tx&)>& body, bool is_last,
                  const std::shared_ptr<RetryState>& attempts, bool needs_coordinator = false) {
   const auto current = begin_attempt(core, name, options, needs_coordinator);
@@ -41,11 +41,11 @@ bool run_attempt(client_impl& core, std::string_view name, const run_options& op
     tx txn(current);
     try {
       body(txn);
-      if (!current->has_missed_coordinator()) current->commit();
+      if (!current->needed_coordinator()) current->commit();
     } catch (...) {
-      if (!current->has_missed_coordinator()) throw;
+      if (!current->needed_coordinator()) throw;
     }
-    if (current->has_missed_coordinator()) throw NeedsCoordinator();
+    if (current->needed_coordinator()) throw NeedsCoordinator();
     return true;
   } catch (const NeedsCoordinator&) {
     current->rollback();
@@ -61,7 +61,7 @@ bool run_attempt(client_impl& core, std::string_view name, const run_options& op
 
 }  // namespace
 
-void run_until_committed(client_impl& core, std::string_view name, const run_options& options,
+void run_until_committed(ClientCore& core, std::string_view name, const run_options& options,
                          const std::function<void(tx&)>& body) {
   std::uint32_t failures = 0;
   const auto attempts = std::make_shared<RetryState>();
@@ -80,7 +80,7 @@ void run_until_committed(client_impl& core, std::string_view name, const run_opt
   }
 }
 
-void run_saga_step(client_impl& core, const wire::Command& command, std::stop_token stop,
+void run_saga_step(ClientCore& core, const wire::Command& command, std::stop_token stop,
                    const SagaStepBody& body) {
   run_until_committed(core, command.resource, {.stop = std::move(stop)}, [&](tx& txn) {
     wire::SagaStepResult step;

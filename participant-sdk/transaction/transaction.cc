@@ -22,32 +22,32 @@ run_options without_sharing(run_options options) {
 
 }  // namespace
 
-transaction::transaction(client_impl& core, std::string name, const run_options& options)
+transaction::transaction(ClientCore& core, std::string name, const run_options& options)
     : core_(core),
       name_(std::move(name)),
       options_(without_sharing(options)),
       deadline_(core.clock().now() + options.timeout) {
-  core_.check_process();
+  core_.throw_if_forked();
   while (true) {
-    const auto connection = core_.link().connection(deadline_, options_.stop);
+    const auto connection = core_.session().connection(deadline_, options_.stop);
     if (!connection) throw_unavailable();
     if (const auto xid = connection->xids->next(options_.timeout, core_.clock().now())) {
       xid_ = txn::to_string(*xid);
       start_time_ms_ = xid->begin_ms;
       return;
     }
-    core_.link().abandon(connection, connection->address);  // sequence numbers exhausted
+    core_.session().abandon(connection, connection->address);  // sequence numbers exhausted
   }
 }
 
 // The xid has cluster id 0, so it belongs to no coordinator.
-transaction::transaction(client_impl& core, std::string name, const run_options& options, WithoutCoordinator)
+transaction::transaction(ClientCore& core, std::string name, const run_options& options, WithoutCoordinator)
     : core_(core),
       name_(std::move(name)),
       options_(without_sharing(options)),
       deadline_(core.clock().now() + options.timeout),
       has_coordinator_(false) {
-  core_.check_process();
+  core_.throw_if_forked();
   const auto now = std::chrono::system_clock::now().time_since_epoch();
   txn::Xid xid;
   xid.begin_ms =
@@ -61,11 +61,11 @@ transaction::transaction(client_impl& core, std::string name, const run_options&
 
 void transaction::require_coordinator() {
   if (has_coordinator_) return;
-  has_missed_coordinator_ = true;
+  needed_coordinator_ = true;
   throw NeedsCoordinator();
 }
 
-transaction::transaction(client_impl& core, std::string name, const run_options& options,
+transaction::transaction(ClientCore& core, std::string name, const run_options& options,
                          const Context& context)
     : core_(core),
       name_(std::move(name)),
@@ -73,9 +73,9 @@ transaction::transaction(client_impl& core, std::string name, const run_options&
       xid_(context.xid),
       path_(context.path),
       remote_resources_(context.held_resources) {
-  core_.check_process();
+  core_.throw_if_forked();
   // The xid's deadline refers to the leader's clock.
-  const auto connection = core_.link().connection(core_.clock().now() + options.timeout, options_.stop);
+  const auto connection = core_.session().connection(core_.clock().now() + options.timeout, options_.stop);
   if (!connection) throw_unavailable();
   const auto now = core_.clock().now();
   const txn::Xid xid = *txn::parse_xid(xid_);
@@ -86,8 +86,8 @@ transaction::transaction(client_impl& core, std::string name, const run_options&
 }
 
 void transaction::throw_unavailable() const {
-  core_.check_process();  // A test may have crashed the client meanwhile.
-  throw options_.stop.stop_requested() ? stopped(name_) : no_coordinator(name_, core_.link().last_error());
+  core_.throw_if_forked();  // A test may have crashed the client meanwhile.
+  throw options_.stop.stop_requested() ? stopped(name_) : no_coordinator(name_, core_.session().last_error());
 }
 
 void transaction::set_retry_state(std::shared_ptr<RetryState> retry_state) {
@@ -97,10 +97,10 @@ void transaction::set_retry_state(std::shared_ptr<RetryState> retry_state) {
   retry_state_->start_time_ms = start_time_ms_;
 }
 
-std::string transaction::then(std::string saga, std::string input, std::int64_t owner) {
+std::string transaction::start_saga(std::string saga, std::string input, std::int64_t owner) {
   if (state_ != State::active) throw transaction_finished(xid_, name_);
   if (path_ != root_path)
-    throw bad_options("then() is not allowed in a called service",
+    throw bad_options("start_saga() is not allowed in a called service",
                       "call it in the process that begins the transaction");
   wire::NewSaga& entry = sagas_.emplace_back();
   entry.saga = std::move(saga);
@@ -155,9 +155,9 @@ branch& transaction::enlist(resource& target) {
   }
 }
 
-void transaction::enlist_recorded(resource& target, const MakeBranch& make) {
+void transaction::enlist_barrier(resource& target, const MakeBranch& make) {
   require_coordinator();
-  (void)enlist_as(target, recorded_branch_name(path_, target.name(), recorded_++), make);
+  (void)enlist_as(target, barrier_branch_name(path_, target.name(), barrier_branches_++), make);
 }
 
 branch& transaction::enlist_as(resource& target, std::string name, const MakeBranch& make) {
@@ -347,8 +347,8 @@ std::uint64_t transaction::take_lock(std::string_view name, lock_options options
   if (options.owner.empty()) options.owner = name_.substr(0, 128);
   if (!options.stop.stop_possible()) options.stop = options_.stop;
   const auto held =
-      acquire_lock(core_, core_.link(), core_.leases(), name, options, true, expose_xid(), deadline_);
-  held->forget();
+      acquire_lock(core_, core_.session(), core_.leases(), name, options, true, expose_xid(), deadline_);
+  held->detach();
   locks_.emplace(name, OwnLock{held->token, options.shared});
   return held->token;
 }

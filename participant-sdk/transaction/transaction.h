@@ -62,20 +62,20 @@ struct NeedsCoordinator : std::exception {
 class transaction {
  public:
   // Begins a new transaction. Waits for a session. Throws unavailable, or misuse.
-  transaction(client_impl& core, std::string name, const run_options& options);
+  transaction(ClientCore& core, std::string name, const run_options& options);
   // Begins a transaction without a coordinator. It can commit on a single database, and throws
   // NeedsCoordinator for anything more.
   struct WithoutCoordinator {};
-  transaction(client_impl& core, std::string name, const run_options& options, WithoutCoordinator);
+  transaction(ClientCore& core, std::string name, const run_options& options, WithoutCoordinator);
   // Joins another process's transaction as a participant. Waits for a session. Throws unavailable or misuse.
-  transaction(client_impl& core, std::string name, const run_options& options, const Context& context);
+  transaction(ClientCore& core, std::string name, const run_options& options, const Context& context);
   // Rolls back if the transaction is still active.
   ~transaction();
   transaction(const transaction&) = delete;
   transaction& operator=(const transaction&) = delete;
 
   // Returns whether NeedsCoordinator was thrown, even if the application caught it.
-  [[nodiscard]] bool has_missed_coordinator() const { return has_missed_coordinator_; }
+  [[nodiscard]] bool needed_coordinator() const { return needed_coordinator_; }
   [[nodiscard]] const std::string& xid() const { return xid_; }
   // Returns the xid to the application. It may query the outcome later, so the coordinator must decide the
   // transaction.
@@ -87,10 +87,10 @@ class transaction {
   [[nodiscard]] Instant deadline() const;
 
   [[nodiscard]] branch& enlist(resource& target);
-  // A factory for a branch. enlist_recorded() adds a branch that uses a barrier row instead of a prepared
+  // A factory for a branch. enlist_barrier() adds a branch that uses a barrier row instead of a prepared
   // transaction.
   using MakeBranch = std::function<std::unique_ptr<branch>(const preparation& id)>;
-  void enlist_recorded(resource& target, const MakeBranch& make);
+  void enlist_barrier(resource& target, const MakeBranch& make);
   // Returns the index and context header of a new outgoing call. This function and complete_call() are
   // thread-safe.
   [[nodiscard]] std::pair<std::uint32_t, std::string> next_call();
@@ -113,7 +113,7 @@ class transaction {
   // Implements tx::lock().
   std::uint64_t take_lock(std::string_view name, lock_options options);
   // Adds a saga to the commit and returns its id. For `owner`, see wire::NewSaga; 0 means none.
-  std::string then(std::string saga, std::string input, std::int64_t owner = 0);
+  std::string start_saga(std::string saga, std::string input, std::int64_t owner = 0);
   // Makes the transaction execute or compensate a saga step. It commits only if the saga still needs that.
   void set_saga_step(wire::SagaStepResult step) { step_ = std::move(step); }
   // Adds a callback that runs, in registration order, when the commit begins.
@@ -194,7 +194,7 @@ class transaction {
   void finish(bool committed);
   void leave_in_doubt(const std::vector<Enlisted*>& prepared);
 
-  client_impl& core_;
+  ClientCore& core_;
   const std::string name_;
   const run_options options_;
   std::string xid_;
@@ -202,10 +202,10 @@ class transaction {
   State state_ = State::active;
   bool has_coordinator_ = true;
   std::atomic<bool> xid_exposed_{false};
-  std::atomic<bool> has_missed_coordinator_{false};
+  std::atomic<bool> needed_coordinator_{false};
   Path path_ = root_path;
   std::vector<Enlisted> branches_;
-  std::uint32_t recorded_ = 0;  // recorded branches begun, including failed ones
+  std::uint32_t barrier_branches_ = 0;  // barrier branches begun, including failed ones
   mutable std::mutex calls_mutex_;
   // Guarded by calls_mutex_ while the body runs. Afterwards only one thread uses them.
   std::vector<Call> calls_;
@@ -227,10 +227,10 @@ class transaction {
 };
 
 // client::run(): runs `body` in new transactions until one is committed, or the last attempt has failed.
-void run_until_committed(client_impl& core, std::string_view name, const run_options& options,
+void run_until_committed(ClientCore& core, std::string_view name, const run_options& options,
                          const std::function<void(tx&)>& body);
-// Implements client_impl::RunSagaStep.
-void run_saga_step(client_impl& core, const wire::Command& command, std::stop_token stop,
+// Implements ClientCore::RunSagaStep.
+void run_saga_step(ClientCore& core, const wire::Command& command, std::stop_token stop,
                    const SagaStepBody& body);
 
 }  // namespace vow::sdk

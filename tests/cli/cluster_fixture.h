@@ -47,7 +47,7 @@ class TestCluster {
       vote.branch = prepared.branch;
       vote.nonce = static_cast<std::int64_t>(prepared.nonce);
       vote.resource = "unserved";
-      vote.ballot = wire::Ballot::prepared;
+      vote.vote_kind = wire::VoteKind::prepared;
       EXPECT_EQ(client_.vote(vote, call_timeout)->verdict, wire::Verdict::accepted);
       wire::Preparation& listed = commit.preparations.emplace_back();
       listed.branch = vote.branch;

@@ -82,8 +82,8 @@ void Model::add_participant_steps(const World& world, std::vector<Step>& steps) 
     if (is_shared && state == BranchState::not_started) add(StepKind::enlist);
     if (may_prepare) {
       add(StepKind::prepare);
-      if (scope_.ballots) add(StepKind::read_only);
-      if (scope_.ballots) add(StepKind::refuse);
+      if (scope_.all_vote_kinds) add(StepKind::read_only);
+      if (scope_.all_vote_kinds) add(StepKind::refuse);
     }
     if (state == BranchState::working || is_volatile(state)) add(StepKind::crash);
     if (is_volatile(state)) add(StepKind::sync);

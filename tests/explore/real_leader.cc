@@ -7,7 +7,7 @@
 namespace vow::explore {
 namespace {
 
-using txn::Ballot;
+using txn::VoteKind;
 using txn::CallerRole;
 
 constexpr std::uint64_t begin_ms = 1'700'000'000'000;
@@ -93,7 +93,7 @@ Transition RealLeader::feed(Input input) {
       table_.emplace(scope_.capped ? txn::TransactionLimits{.max_open = 1, .max_tombstones = 1}
                                    : txn::TransactionLimits(),
                      Term(own_term_), decisions_);
-      table_->sessions_opened(txn::SessionNumber(1));
+      table_->set_last_session(txn::SessionNumber(1));
       break;
     case InputKind::resume:
       resume_decisions();
@@ -116,13 +116,13 @@ Transition RealLeader::feed(Input input) {
 txn::Response RealLeader::handle_request(Input input) {
   switch (input.kind) {
     case InputKind::vote_prepared:
-      return table_->vote(vote_of(input.operand, Ballot::prepared), now_ms_);
+      return table_->vote(vote_of(input.operand, VoteKind::prepared), now_ms_);
     case InputKind::vote_read_only:
-      return table_->vote(vote_of(input.operand, Ballot::read_only), now_ms_);
+      return table_->vote(vote_of(input.operand, VoteKind::read_only), now_ms_);
     case InputKind::vote_refused:
-      return table_->vote(vote_of(input.operand, Ballot::refused), now_ms_);
+      return table_->vote(vote_of(input.operand, VoteKind::refused), now_ms_);
     case InputKind::enlist: {
-      const txn::Vote as_vote = vote_of(input.operand, Ballot::prepared);
+      const txn::Vote as_vote = vote_of(input.operand, VoteKind::prepared);
       return table_->enlist({xid_, branch_b, "money", as_vote.session, as_vote.enlistment}, now_ms_);
     }
     case InputKind::query:
@@ -140,12 +140,12 @@ txn::Response RealLeader::handle_request(Input input) {
   }
 }
 
-txn::Vote RealLeader::vote_of(std::uint8_t preparation, Ballot ballot) const {
+txn::Vote RealLeader::vote_of(std::uint8_t preparation, VoteKind vote_kind) const {
   const bool shared = scope_.shared && preparation >= 2;
   return {.xid = xid_,
           .preparation = preparation_of(preparation),
           .resource = preparation < 2 ? "stock" : "money",
-          .ballot = ballot,
+          .vote_kind = vote_kind,
           .session = txn::SessionNumber(1),
           .enlistment = shared ? first_enlistment + preparation : 0};
 }
@@ -168,7 +168,7 @@ void RealLeader::advance_time(InputKind kind) {
       (void)table_->vote({.xid = other_open_,
                           .preparation = {branch_a, txn::Nonce(1)},
                           .resource = "money",
-                          .ballot = Ballot::read_only,
+                          .vote_kind = VoteKind::read_only,
                           .session = {}},
                          now_ms_);
       return;
@@ -221,10 +221,10 @@ void RealLeader::take_output(Transition& transition) {
                                                               : transition.sent_prepare;
     sent = static_cast<Set>(sent | set_of(number_of(instruction.preparation)));
   }
-  for (const txn::Settled& settled : output.settled) {
-    if (settled.xid == xid_)
+  for (const txn::OutcomeEvent& event : output.outcome_events) {
+    if (event.xid == xid_)
       transition.settled =
-          static_cast<std::uint8_t>(transition.settled | outcome_bit(settled.response.verdict));
+          static_cast<std::uint8_t>(transition.settled | outcome_bit(event.response.verdict));
   }
   transition.finished = !output.finished.empty();
 }

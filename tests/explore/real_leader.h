@@ -36,7 +36,7 @@ class RealLeader {
   void advance_time(InputKind kind);
   void apply(Input input);
   void resume_decisions();
-  [[nodiscard]] txn::Vote vote_of(std::uint8_t preparation, txn::Ballot ballot) const;
+  [[nodiscard]] txn::Vote vote_of(std::uint8_t preparation, txn::VoteKind vote_kind) const;
   void take_output(Transition& transition);
 
   const Scope scope_;

@@ -61,7 +61,7 @@ class FdExhaustionTest : public ::testing::Test {
     return on_loop<txn::Verdict>([](services::Coordinator& coordinator, auto reply) {
       const txn::Xid xid = coordinator.transactions().begin(60)->xid;
       const txn::Preparation preparation{*txn::BranchName::parse("a"), txn::Nonce(1)};
-      (void)coordinator.transactions().vote({xid, preparation, "stock", txn::Ballot::prepared, {}, 0});
+      (void)coordinator.transactions().vote({xid, preparation, "stock", txn::VoteKind::prepared, {}, 0});
       coordinator.transactions().commit({xid, {preparation}, 0},
                                         [reply](const txn::Response& response) { reply(response.verdict); });
     });

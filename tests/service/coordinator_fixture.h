@@ -38,8 +38,8 @@ class NodeCoordinatorTest : public ::testing::Test {
     return {*txn::BranchName::parse(branch), txn::Nonce(nonce)};
   }
   Verdict vote(const txn::Xid& xid, const char* branch, txn::SessionNumber session = {},
-               txn::Ballot ballot = txn::Ballot::prepared) {
-    return coordinator().transactions().vote({xid, preparation(branch), branch, ballot, session, 0}).verdict;
+               txn::VoteKind vote_kind = txn::VoteKind::prepared) {
+    return coordinator().transactions().vote({xid, preparation(branch), branch, vote_kind, session, 0}).verdict;
   }
   // Begins a transaction with two prepared branches.
   txn::Xid begin_with_votes(txn::SessionNumber session = {}) {

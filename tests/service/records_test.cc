@@ -111,10 +111,10 @@ TEST_F(NodeCoordinatorTest, RollbacksAndReadOnlyCommitsWriteNoRecord) {
   const Index before = node.node().applied().index;
   const txn::Xid refused = begin();
   EXPECT_EQ(vote(refused, "a"), Verdict::accepted);
-  EXPECT_EQ(vote(refused, "b", {}, txn::Ballot::refused), Verdict::rolled_back);
+  EXPECT_EQ(vote(refused, "b", {}, txn::VoteKind::refused), Verdict::rolled_back);
   const txn::Xid reader = begin();
-  EXPECT_EQ(vote(reader, "a", {}, txn::Ballot::read_only), Verdict::accepted);
-  EXPECT_EQ(vote(reader, "b", {}, txn::Ballot::read_only), Verdict::accepted);
+  EXPECT_EQ(vote(reader, "a", {}, txn::VoteKind::read_only), Verdict::accepted);
+  EXPECT_EQ(vote(reader, "b", {}, txn::VoteKind::read_only), Verdict::accepted);
   commit(reader);
   node.turn();
   ASSERT_EQ(responses.size(), 1u);

@@ -17,7 +17,7 @@ class Time : public ::testing::Test {
     const txn::Preparation preparation{*txn::BranchName::parse("a"), txn::Nonce(1)};
     EXPECT_EQ(node.coordinator()
                   .transactions()
-                  .vote({begun->xid, preparation, "stock", txn::Ballot::prepared, {}, 0})
+                  .vote({begun->xid, preparation, "stock", txn::VoteKind::prepared, {}, 0})
                   .verdict,
               txn::Verdict::accepted);
     node.coordinator().transactions().commit(

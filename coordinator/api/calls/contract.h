@@ -5,7 +5,7 @@
 //    fields_of(vote)          the Fields of a struct
 //    visit_fields(vote, f)    calls f(field, value, is_set) for each field until f returns false
 //    fill_fields(vote, f)     the same, but f(field, value, mark_as_set) may modify the value
-//    enum_names(ballot)       the enumerator names, by number
+//    enum_names(vote_kind)       the enumerator names, by number
 #pragma once
 
 #include <array>

@@ -70,7 +70,7 @@ Result<txn::Vote, std::string> from_wire(wire::Vote& from) {
   return txn::Vote{.xid = to_xid(from.xid),
                    .preparation = preparation(from.branch, from.nonce),
                    .resource = std::move(from.resource),
-                   .ballot = static_cast<txn::Ballot>(from.ballot),
+                   .vote_kind = static_cast<txn::VoteKind>(from.vote_kind),
                    .session = to_session(from.session),
                    .enlistment = static_cast<std::uint64_t>(from.enlistment)};
 }

@@ -140,7 +140,7 @@ Exit doctor(const Context& context, const DoctorFlags& flags) {
   if (flags.orphans && flags.fix)
     throw CommandFailed(
         {"--fix and --orphans are mutually exclusive", "--fix", "", "Run them separately.", "VOW-4005"});
-  return flags.orphans ? list_orphans(context, flags.databases, flags.cluster_id, flags.offline)
+  return flags.orphans ? run_orphans_command(context, flags.databases, flags.cluster_id, flags.offline)
                        : examine_all(context, flags);
 }
 

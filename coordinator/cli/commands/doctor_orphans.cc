@@ -43,7 +43,7 @@ std::optional<OutcomeQuerier> connect_to_cluster(const Context& context, bool ro
   }
 }
 
-JsonObject to_json_object(const Orphan& orphan) {
+JsonObject to_json_object(const PreparedBranchInfo& orphan) {
   JsonObject object = json_object();
   object.set("database", orphan.database->redacted_url());
   object.set("name", orphan.branch.id.name());
@@ -62,9 +62,9 @@ JsonObject to_json_object(const Orphan& orphan) {
   return object;
 }
 
-void print_json(const Context& context, const std::vector<Orphan>& orphans, const OutcomeQuerier* cluster) {
+void print_json(const Context& context, const std::vector<PreparedBranchInfo>& orphans, const OutcomeQuerier* cluster) {
   Poco::JSON::Array list;
-  for (const Orphan& orphan : orphans) list.add(to_json_object(orphan));
+  for (const PreparedBranchInfo& orphan : orphans) list.add(to_json_object(orphan));
   JsonObject object = json_object();
   if (cluster != nullptr)
     object.set("cluster_id", cluster->cluster_id());
@@ -74,18 +74,18 @@ void print_json(const Context& context, const std::vector<Orphan>& orphans, cons
   context.out << pretty(object);
 }
 
-void print_text(const Context& context, const std::vector<Orphan>& orphans, const OutcomeQuerier* cluster,
+void print_text(const Context& context, const std::vector<PreparedBranchInfo>& orphans, const OutcomeQuerier* cluster,
                 std::uint64_t now_ms) {
   if (cluster != nullptr) fmt::print(context.out, "Connected to cluster {}.\n", cluster->cluster_id());
   Table table({"NAME", "CLUSTER", "AGE", "MODE", "STATUS", "DATABASE"});
-  for (const Orphan& orphan : orphans)
+  for (const PreparedBranchInfo& orphan : orphans)
     table.row({orphan.branch.id.name(), std::to_string(orphan.cluster_id), format_age(orphan.branch, now_ms),
                orphan.branch.mode, status_text(orphan), orphan.database->redacted_url()});
   context.out << (table.is_empty() ? "No prepared branches found.\n" : table.text(context.color));
 }
 
-Exit rollback_exit_status(const std::vector<Orphan>& orphans, std::uint32_t lost_cluster_id) {
-  const bool all_rolled_back = std::all_of(orphans.begin(), orphans.end(), [&](const Orphan& orphan) {
+Exit rollback_exit_status(const std::vector<PreparedBranchInfo>& orphans, std::uint32_t lost_cluster_id) {
+  const bool all_rolled_back = std::all_of(orphans.begin(), orphans.end(), [&](const PreparedBranchInfo& orphan) {
     return orphan.cluster_id != lost_cluster_id || orphan.rolled_back;
   });
   return all_rolled_back ? Exit::ok : Exit::error;
@@ -93,7 +93,7 @@ Exit rollback_exit_status(const std::vector<Orphan>& orphans, std::uint32_t lost
 
 }  // namespace
 
-Exit list_orphans(const Context& context, const DatabaseFlags& flags, const std::string& cluster_id,
+Exit run_orphans_command(const Context& context, const DatabaseFlags& flags, const std::string& cluster_id,
                   bool offline) {
   const bool rolling_back = !cluster_id.empty();
   const std::uint32_t lost_cluster_id = rolling_back ? parse_cluster_id(cluster_id) : 0;
@@ -103,7 +103,7 @@ Exit list_orphans(const Context& context, const DatabaseFlags& flags, const std:
   OutcomeQuerier* const cluster = querier ? &*querier : nullptr;
 
   const std::uint64_t now_ms = cli::now_ms();
-  std::vector<Orphan> orphans = find_orphans(databases, cluster, now_ms);
+  std::vector<PreparedBranchInfo> orphans = find_orphans(databases, cluster, now_ms);
   if (rolling_back) roll_back_orphans(lost_cluster_id, cluster, orphans, now_ms);
   context.as_json() ? print_json(context, orphans, cluster) : print_text(context, orphans, cluster, now_ms);
   if (rolling_back) {
@@ -112,7 +112,7 @@ Exit list_orphans(const Context& context, const DatabaseFlags& flags, const std:
     return rollback_exit_status(orphans, lost_cluster_id);
   }
   const bool has_orphans =
-      std::any_of(orphans.begin(), orphans.end(), [](const Orphan& orphan) { return orphan.is_orphaned; });
+      std::any_of(orphans.begin(), orphans.end(), [](const PreparedBranchInfo& orphan) { return orphan.is_orphaned; });
   const bool is_conclusive = cluster != nullptr || orphans.empty() || offline;
   return has_orphans || !is_conclusive ? Exit::degraded : Exit::ok;
 }

@@ -13,7 +13,7 @@ namespace {
 constexpr std::uint64_t orphan_age_ms = 60'000;
 
 // Returns true if the branch has outlived phase two and recovery, or if this cluster will never finish it.
-bool is_left_behind(const Orphan& orphan, std::uint64_t now_ms) {
+bool is_left_behind(const PreparedBranchInfo& orphan, std::uint64_t now_ms) {
   if (!orphan.outcome) return false;
   const bool is_expired = orphan.deadline_ms + orphan_age_ms < now_ms;
   if (*orphan.outcome == Outcome::committed || *orphan.outcome == Outcome::rolled_back) {
@@ -25,8 +25,8 @@ bool is_left_behind(const Orphan& orphan, std::uint64_t now_ms) {
 
 }  // namespace
 
-std::vector<Orphan> find_orphans(const Databases& databases, OutcomeQuerier* cluster, std::uint64_t now_ms) {
-  std::vector<Orphan> orphans;
+std::vector<PreparedBranchInfo> find_orphans(const Databases& databases, OutcomeQuerier* cluster, std::uint64_t now_ms) {
+  std::vector<PreparedBranchInfo> orphans;
   std::set<std::string> seen;  // a server lists the branches of all its databases
   for (const auto& database : databases) {
     for (PreparedBranch& branch :
@@ -41,7 +41,7 @@ std::vector<Orphan> find_orphans(const Databases& databases, OutcomeQuerier* clu
   }
   if (cluster == nullptr || orphans.empty()) return orphans;
   std::vector<preparation> ids;
-  for (const Orphan& orphan : orphans) ids.push_back(orphan.branch.id);
+  for (const PreparedBranchInfo& orphan : orphans) ids.push_back(orphan.branch.id);
   const std::vector<Outcome> outcomes = cluster->outcomes(ids);
   for (std::size_t i = 0; i < orphans.size(); ++i) {
     orphans[i].outcome = outcomes[i];
@@ -50,7 +50,7 @@ std::vector<Orphan> find_orphans(const Databases& databases, OutcomeQuerier* clu
   return orphans;
 }
 
-std::string status_text(const Orphan& orphan) {
+std::string status_text(const PreparedBranchInfo& orphan) {
   if (!orphan.rollback_result.empty()) return orphan.rollback_result;
   if (!orphan.outcome) return "outcome not queried";
   const std::string owner = fmt::format("belongs to cluster {}", orphan.cluster_id);
@@ -69,7 +69,7 @@ std::string status_text(const Orphan& orphan) {
 }
 
 void roll_back_orphans(std::uint32_t lost_cluster_id, const OutcomeQuerier* cluster,
-                       std::vector<Orphan>& orphans, std::uint64_t now_ms) {
+                       std::vector<PreparedBranchInfo>& orphans, std::uint64_t now_ms) {
   if (cluster != nullptr && cluster->cluster_id() == lost_cluster_id) {
     throw CommandFailed(
         {fmt::format("cannot roll back the branches of cluster {}", lost_cluster_id), "--cluster-id",
@@ -77,7 +77,7 @@ void roll_back_orphans(std::uint32_t lost_cluster_id, const OutcomeQuerier* clus
          "Start a process that serves the resource to finish the branches. See `vow participants`.",
          "VOW-4006"});
   }
-  for (Orphan& orphan : orphans) {
+  for (PreparedBranchInfo& orphan : orphans) {
     if (orphan.cluster_id != lost_cluster_id) continue;
     if (orphan.branch.is_record) {
       orphan.rollback_result = "skipped: only the application can cancel it (" + orphan.branch.mode + ")";

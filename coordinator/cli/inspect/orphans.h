@@ -16,7 +16,7 @@
 
 namespace vow::cli {
 
-struct Orphan {
+struct PreparedBranchInfo {
   ParticipantDatabase* database = nullptr;
   PreparedBranch branch;
   std::uint32_t cluster_id = 0;      // of the cluster that began the transaction
@@ -31,15 +31,15 @@ struct Orphan {
 };
 
 // Returns all prepared branches without duplicates. `cluster` is null if there is no cluster to query.
-[[nodiscard]] std::vector<Orphan> find_orphans(const Databases& databases, OutcomeQuerier* cluster,
+[[nodiscard]] std::vector<PreparedBranchInfo> find_orphans(const Databases& databases, OutcomeQuerier* cluster,
                                                std::uint64_t now_ms);
 // Returns the text of the STATUS column.
-[[nodiscard]] std::string status_text(const Orphan& orphan);
+[[nodiscard]] std::string status_text(const PreparedBranchInfo& orphan);
 
 // Rolls back the expired branches of cluster `lost_cluster_id` and records the result in each. `cluster` is
 // the connected cluster, or null with --offline. Throws CommandFailed if the connected cluster is the one
 // declared lost.
 void roll_back_orphans(std::uint32_t lost_cluster_id, const OutcomeQuerier* cluster,
-                       std::vector<Orphan>& orphans, std::uint64_t now_ms);
+                       std::vector<PreparedBranchInfo>& orphans, std::uint64_t now_ms);
 
 }  // namespace vow::cli

@@ -89,7 +89,7 @@ void LockService::open_lease(const wire::OpenLeaseRequest& request, Callback<wir
 }
 
 void LockService::renew_lease(const wire::LeaseRequest& request, Callback<wire::Lease> done) {
-  auto on_confirmed = [this, id = lease_id(request), alive = leader_.lifetime(),
+  auto on_read = [this, id = lease_id(request), alive = leader_.lifetime(),
                        done = std::move(done)](std::optional<raft::RejectReason> rejection) {
     if (rejection || alive.expired())
       return done(reject(Code::not_ready, "cannot confirm leadership with a majority; retry the request"));
@@ -97,8 +97,8 @@ void LockService::renew_lease(const wire::LeaseRequest& request, Callback<wire::
     if (lease == nullptr || !leases_.renew(*lease, leader_.monotonic_ms())) return done(lease_not_found(id));
     done(lease_response(*lease, table()));
   };
-  if (VOW_INJECTED_BUG(lease_renewed_without_majority)) return on_confirmed(std::nullopt);
-  leader_.node.read(std::move(on_confirmed));
+  if (VOW_INJECTED_BUG(lease_renewed_without_majority)) return on_read(std::nullopt);
+  leader_.node.read(std::move(on_read));
 }
 
 void LockService::close_lease(const wire::LeaseRequest& request, Callback<wire::Empty> done) {

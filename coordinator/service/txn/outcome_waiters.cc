@@ -26,9 +26,9 @@ void OutcomeWaiters::schedule(const txn::Xid& xid, WaiterList& list, std::uint64
   buckets_[bucket].push_back(xid);
 }
 
-bool OutcomeWaiters::is_satisfied(Until until, const txn::Settled& on_settled) {
-  if (on_settled.finished || until == Until::decided) return true;
-  return until == Until::committed && on_settled.response.verdict != txn::Verdict::committed;
+bool OutcomeWaiters::is_satisfied(Until until, const txn::OutcomeEvent& event) {
+  if (event.finished || until == Until::decided) return true;
+  return until == Until::committed && event.response.verdict != txn::Verdict::committed;
 }
 
 template <class Predicate>
@@ -48,10 +48,10 @@ std::vector<OutcomeCallback> OutcomeWaiters::take(const txn::Xid& xid, Predicate
 
 // Waiters are removed before their callbacks run, because a callback may add a new waiter.
 
-void OutcomeWaiters::on_settled(const txn::Settled& on_settled) {
+void OutcomeWaiters::on_outcome(const txn::OutcomeEvent& event) {
   const auto callbacks =
-      take(on_settled.xid, [&](const Waiter& waiter) { return is_satisfied(waiter.until, on_settled); });
-  for (const OutcomeCallback& done : callbacks) done(on_settled.response);
+      take(event.xid, [&](const Waiter& waiter) { return is_satisfied(waiter.until, event); });
+  for (const OutcomeCallback& done : callbacks) done(event.response);
 }
 
 // Returns true if the transaction is due in this bucket, and schedules it again if some waiters have later

@@ -24,7 +24,7 @@ class OutcomeWaiters {
   // ends.
   void add(const txn::Xid& xid, Until until, std::optional<std::uint64_t> deadline_ms, OutcomeCallback done);
   // Completes the waiters that this event satisfies.
-  void on_settled(const txn::Settled& on_settled);
+  void on_outcome(const txn::OutcomeEvent& event);
   // Completes expired waiters with the result of `lookup`.
   using Lookup = std::function<txn::Response(const txn::Xid&)>;
   void tick(std::uint64_t now_ms, const Lookup& lookup);
@@ -52,7 +52,7 @@ class OutcomeWaiters {
   };
   template <class Predicate>
   [[nodiscard]] std::vector<OutcomeCallback> take(const txn::Xid& xid, Predicate predicate);
-  [[nodiscard]] static bool is_satisfied(Until until, const txn::Settled& on_settled);
+  [[nodiscard]] static bool is_satisfied(Until until, const txn::OutcomeEvent& event);
   void schedule(const txn::Xid& xid, WaiterList& list, std::uint64_t expires_ms);
   [[nodiscard]] bool is_due(const txn::Xid& xid, std::uint64_t bucket, std::uint64_t now_ms);
 

@@ -25,7 +25,7 @@ std::vector<txn::Xid> TxnService::process_output() {
   }
   if (!output.finished.empty() && finished_.empty()) finished_since_ms_ = leader_.monotonic_ms();
   finished_.insert(finished_.end(), output.finished.begin(), output.finished.end());
-  for (txn::Settled& settled : output.settled) settle(std::move(settled));
+  for (txn::OutcomeEvent& event : output.outcome_events) on_outcome(std::move(event));
   if (finished_.size() >= options_.finish_batch_size) record_finished();
   return std::move(output.finished);
 }
@@ -42,26 +42,26 @@ void TxnService::propose(txn::Decide decide) {
   leader_.propose(machine::Command(std::move(record)));
 }
 
-void TxnService::on_confirmed(const Delivery::Confirmed& on_confirmed) {
-  table_.confirm(on_confirmed.xid, on_confirmed.preparation, on_confirmed.action);
+void TxnService::on_confirmed(const Delivery::Confirmed& event) {
+  table_.confirm(event.xid, event.preparation, event.action);
 }
 
-void TxnService::settle(txn::Settled settled) {
-  waiters_.on_settled(settled);
-  if (settled.response.verdict == txn::Verdict::committed)
-    ++(settled.finished ? counters_.finished : counters_.committed);
-  if (!settled.finished) return;
-  on_finished_(settled.xid);
-  if (settled.response.verdict == txn::Verdict::rolled_back) ++counters_.rolled_back;
-  if (settled.response.verdict == txn::Verdict::rolled_back && settled.response.unfinished > 0)
+void TxnService::on_outcome(txn::OutcomeEvent event) {
+  waiters_.on_outcome(event);
+  if (event.response.verdict == txn::Verdict::committed)
+    ++(event.finished ? counters_.finished : counters_.committed);
+  if (!event.finished) return;
+  on_finished_(event.xid);
+  if (event.response.verdict == txn::Verdict::rolled_back) ++counters_.rolled_back;
+  if (event.response.verdict == txn::Verdict::rolled_back && event.response.unfinished > 0)
     ++counters_.unserved;
-  if (settled.response.verdict == txn::Verdict::nothing_to_commit) ++counters_.all_read_only;
-  leader_.delivery.cancel(settled.xid);
-  const auto details = details_.extract(settled.xid);
-  const bool is_rollback = settled.response.verdict == txn::Verdict::rolled_back;
-  RecentTransactions::Entry ended{settled.xid, settled.response, leader_.clock_ms(),
-                                  std::move(settled.branches)};
-  ended.decided = settled.decided;
+  if (event.response.verdict == txn::Verdict::nothing_to_commit) ++counters_.all_read_only;
+  leader_.delivery.cancel(event.xid);
+  const auto details = details_.extract(event.xid);
+  const bool is_rollback = event.response.verdict == txn::Verdict::rolled_back;
+  RecentTransactions::Entry ended{event.xid, event.response, leader_.clock_ms(),
+                                  std::move(event.branches)};
+  ended.decided = event.decided;
   if (!details.empty()) {
     ended.name = std::move(details.mapped().name);
     ended.reason = std::move(details.mapped().reason);
@@ -81,7 +81,7 @@ void TxnService::tick() {
   const bool is_due =
       !finished_.empty() && leader_.monotonic_ms() >= finished_since_ms_ + options_.finish_batch_delay_ms;
   if (is_due) record_finished();
-  advance();
+  propose_advance_time();
 }
 
 void TxnService::record_finished() {
@@ -94,7 +94,7 @@ void TxnService::record_finished() {
   }
 }
 
-void TxnService::advance() {
+void TxnService::propose_advance_time() {
   const txn::Decisions& decisions = leader_.machine.decisions();
   // The previous records are still pending, perhaps because the disk is stalled. Do not add more.
   if (decisions.time_ms() < advanced_to_ms_) return;

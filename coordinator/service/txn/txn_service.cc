@@ -30,13 +30,13 @@ TxnService::TxnService(const TxnServiceOptions& options, LeaderContext& leader)
       recent_(leader.local.recent_transactions),
       table_(options.open, leader.term, leader.machine.decisions()),
       saga_quota_(options.max_saga_bytes),
-      own_session_(leader.next_session()) {
+      xid_session_(leader.next_session()) {
   update_time();
-  on_session_opened(own_session_);
+  on_session_opened(xid_session_);
 }
 
 void TxnService::on_session_opened(txn::SessionNumber session) {
-  table_.sessions_opened(txn::session_number(leader_.term, static_cast<std::uint32_t>(session.value())));
+  table_.set_last_session(txn::session_number(leader_.term, static_cast<std::uint32_t>(session.value())));
 }
 
 Result<BeginResponse, Error> TxnService::begin(std::uint32_t timeout_s) {
@@ -51,12 +51,12 @@ Result<BeginResponse, Error> TxnService::begin(std::uint32_t timeout_s) {
   // Callers of begin() share this session. Rotating it every second limits the effect of one caller on the
   // others.
   const std::uint64_t second = leader_.clock_ms() / 1'000;
-  if (own_sequence_ == txn::Xid::max_sequence || std::exchange(own_second_, second) != second) {
+  if (last_xid_sequence_ == txn::Xid::max_sequence || std::exchange(xid_session_second_, second) != second) {
     if (!leader_.has_session_number_left())
       return reject(Code::overloaded, "the transaction IDs of this term are exhausted; retry later");
-    own_session_ = leader_.next_session();
-    on_session_opened(own_session_);
-    own_sequence_ = 0;
+    xid_session_ = leader_.next_session();
+    on_session_opened(xid_session_);
+    last_xid_sequence_ = 0;
   }
   txn::Xid xid;
   xid.cluster_id = leader_.machine.decisions().cluster_id();
@@ -64,8 +64,8 @@ Result<BeginResponse, Error> TxnService::begin(std::uint32_t timeout_s) {
   xid.term = static_cast<std::uint32_t>(leader_.term.value());
   xid.begin_ms = leader_.clock_ms();
   xid.timeout_s = timeout_s;
-  xid.session = static_cast<std::uint32_t>(own_session_.value());
-  xid.sequence = ++own_sequence_;
+  xid.session = static_cast<std::uint32_t>(xid_session_.value());
+  xid.sequence = ++last_xid_sequence_;
   return BeginResponse{xid};
 }
 
@@ -98,7 +98,7 @@ txn::Response TxnService::vote(const txn::Vote& vote) {
   ++counters_.votes;
   if (vote.preparation.branch.is_saga_step())
     return {txn::Verdict::invalid, txn::Reason::reserved_branch_name};
-  if (vote.ballot == txn::Ballot::prepared && is_overloaded(vote.xid, vote.resource))
+  if (vote.vote_kind == txn::VoteKind::prepared && is_overloaded(vote.xid, vote.resource))
     return count_if_overloaded(backlog_full);
   return count_if_overloaded(table_.vote(vote, leader_.clock_ms()));
 }
@@ -168,7 +168,7 @@ txn::Response TxnService::peek_outcome(const txn::Xid& xid) {
 
 bool TxnService::is_open(const txn::Xid& xid) {
   return peek_outcome(xid).verdict == txn::Verdict::open && xid.timeout_s <= options_.open.max_timeout_s &&
-         !table_.check_issued(xid, leader_.clock_ms());
+         !table_.reject_if_not_issued(xid, leader_.clock_ms());
 }
 
 std::vector<Limit> TxnService::limits() const {

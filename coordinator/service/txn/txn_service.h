@@ -58,7 +58,7 @@ class TxnService final : public TxnApi {
   // Handles a decision that the state machine rejected.
   void on_decision_rejected(const txn::Xid& xid);
   void on_forced(const txn::ForceBranch& force);
-  void on_confirmed(const Delivery::Confirmed& on_confirmed);
+  void on_confirmed(const Delivery::Confirmed& event);
 
   // Background work (txn_background.cc).
   void tick();
@@ -104,10 +104,10 @@ class TxnService final : public TxnApi {
   // Returns `response`, and counts it if it is an overload rejection.
   [[nodiscard]] txn::Response count_if_overloaded(const txn::Response& response);
   void record_finished();
-  void advance();
+  void propose_advance_time();
   // Resumes a decision of an earlier term ahead of the scan. Must precede any response about the transaction.
   void resume(const txn::Xid& xid);
-  void settle(txn::Settled settled);
+  void on_outcome(txn::OutcomeEvent event);
 
   const TxnServiceOptions options_;
   LeaderContext& leader_;
@@ -121,9 +121,9 @@ class TxnService final : public TxnApi {
   Counters counters_;
   DecisionLatency decision_latency_;
   // For transactions that begin() creates.
-  txn::SessionNumber own_session_;
-  std::uint32_t own_sequence_ = 0;
-  std::uint64_t own_second_ = 0;  // when own_session_ was allocated
+  txn::SessionNumber xid_session_;
+  std::uint32_t last_xid_sequence_ = 0;
+  std::uint64_t xid_session_second_ = 0;  // when xid_session_ was allocated
   std::vector<txn::Xid> finished_;
   std::uint64_t finished_since_ms_ = 0;
   std::uint64_t advanced_to_ms_ = 0;  // time in the last proposed AdvanceTime

@@ -11,7 +11,7 @@ namespace {
 
 using Standing = OpenBranch::BranchState;
 
-// An enlisted branch has no nonce until it votes, so the commit request lists it without one.
+// A shared branch has no nonce until it votes, so the commit request lists it without one.
 bool matches_preparation(const OpenBranch& branch, const Preparation& listed) {
   if (branch.preparation.branch != listed.branch) return false;
   if (branch.enlistment != 0 && listed.nonce.is_zero()) return true;
@@ -78,7 +78,7 @@ Response OpenTransactions::decide(const Xid& xid, Transaction& transaction, std:
   if (decide.branches.empty() && !transaction.involves_saga) {
     transaction.reason = Reason::all_read_only;
     set_state(xid, transaction, State::rolled_back);
-    settle(xid, transaction, {Verdict::nothing_to_commit}, transaction.branches);
+    report_outcome(xid, transaction, {Verdict::nothing_to_commit}, transaction.branches);
     return {Verdict::nothing_to_commit};
   }
   set_state(xid, transaction, State::deciding);
@@ -104,7 +104,7 @@ void OpenTransactions::decided(const Xid& xid) {
   for (const OpenBranch& branch : transaction->branches) {
     if (branch.state == Standing::prepared) instruct(Action::commit, xid, branch);
   }
-  settle(xid, *transaction, {Verdict::committed, Reason::none, transaction->unfinished()});
+  report_outcome(xid, *transaction, {Verdict::committed, Reason::none, transaction->unfinished()});
   if (transaction->unfinished() == 0) finish_if_done(xid, *transaction);
 }
 
@@ -145,14 +145,14 @@ Response OpenTransactions::rollback(const Xid& xid, std::uint64_t now_ms) {
 Response OpenTransactions::outcome(const Xid& xid, const std::optional<Preparation>& preparation,
                                    CallerRole role, std::uint64_t now_ms) {
   if (const auto known = known_response(xid, preparation)) return *known;
-  const bool settles = role == CallerRole::involved || VOW_INJECTED_BUG(watcher_creates_tombstone);
+  const bool may_decide = role == CallerRole::involved || VOW_INJECTED_BUG(watcher_creates_tombstone);
   Transaction* transaction = table_.find(xid);
   if (transaction == nullptr) {
-    if (settles) return add_tombstone(xid, Reason::outcome_queried, now_ms);
+    if (may_decide) return add_tombstone(xid, Reason::outcome_queried, now_ms);
     if (is_expired(xid, now_ms)) return {Verdict::rolled_back, Reason::deadline_exceeded};
     return {Verdict::open};
   }
-  if (settles && is_expired(xid, now_ms)) return abort(xid, *transaction, Reason::deadline_exceeded);
+  if (may_decide && is_expired(xid, now_ms)) return abort(xid, *transaction, Reason::deadline_exceeded);
   return {Verdict::open};
 }
 
@@ -170,7 +170,7 @@ Response OpenTransactions::abort(const Xid& xid, Transaction& transaction, Reaso
   set_state(xid, transaction, unfinished == 0 ? State::rolled_back : State::rolling_back);
   const Response response{Verdict::rolled_back, reason, unfinished};
   // A tombstone does not need its branches.
-  settle(xid, transaction, response,
+  report_outcome(xid, transaction, response,
          unfinished == 0 ? std::optional(std::move(transaction.branches)) : std::nullopt);
   return response;
 }
@@ -204,11 +204,11 @@ void OpenTransactions::finish_if_done(const Xid& xid, Transaction& transaction) 
   if (transaction.unfinished() > 0 && !VOW_INJECTED_BUG(decision_finished_with_branch_open)) return;
   if (transaction.state == State::committing) {
     output_.finished.push_back(xid);
-    settle(xid, transaction, {Verdict::committed}, std::move(transaction.branches));
+    report_outcome(xid, transaction, {Verdict::committed}, std::move(transaction.branches));
     return erase(xid, transaction);
   }
   set_state(xid, transaction, State::rolled_back);
-  settle(xid, transaction, {Verdict::rolled_back, transaction.reason}, std::move(transaction.branches));
+  report_outcome(xid, transaction, {Verdict::rolled_back, transaction.reason}, std::move(transaction.branches));
   // If tick() has already processed the deadline, it will not drop this tombstone.
   if (xid.deadline_ms() / bucket_ms + 1 <= last_bucket_) erase(xid, transaction);
 }
@@ -240,10 +240,10 @@ void OpenTransactions::instruct(Action action, const Xid& xid, const OpenBranch&
   output_.instructions.push_back({action, xid, branch.preparation, branch.resource, branch.session});
 }
 
-void OpenTransactions::settle(const Xid& xid, const Transaction& transaction, const Response& response,
+void OpenTransactions::report_outcome(const Xid& xid, const Transaction& transaction, const Response& response,
                               std::optional<std::vector<OpenBranch>> finished) {
   const bool is_finished = finished.has_value();
-  output_.settled.push_back({xid, response, is_finished,
+  output_.outcome_events.push_back({xid, response, is_finished,
                              std::move(finished).value_or(std::vector<OpenBranch>()), transaction.decided});
 }
 

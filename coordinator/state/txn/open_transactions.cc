@@ -12,13 +12,13 @@ namespace {
 
 using Standing = OpenBranch::BranchState;
 
-Standing state_for_ballot(Ballot ballot) {
-  switch (ballot) {
-    case Ballot::prepared:
+Standing state_for_vote(VoteKind vote_kind) {
+  switch (vote_kind) {
+    case VoteKind::prepared:
       return Standing::prepared;
-    case Ballot::read_only:
+    case VoteKind::read_only:
       return Standing::read_only;
-    case Ballot::refused:
+    case VoteKind::refused:
       return Standing::refused;
   }
   return Standing::refused;
@@ -47,7 +47,7 @@ Response OpenTransactions::vote(const Vote& vote, std::uint64_t now_ms) {
     // A read-only branch takes no part in phase two, so its vote is valid whatever the decision.
     const Transaction* transaction = table_.find(vote.xid);
     const bool deciding = transaction != nullptr && transaction->state == State::deciding;
-    if (deciding && vote.ballot == Ballot::read_only && transaction->includes(vote.preparation))
+    if (deciding && vote.vote_kind == VoteKind::read_only && transaction->includes(vote.preparation))
       return {Verdict::accepted};
     return *known;
   }
@@ -66,7 +66,7 @@ Response OpenTransactions::vote(const Vote& vote, std::uint64_t now_ms) {
     // The set of branches is already fixed, so this branch can never commit.
     if (transaction->state == State::preparing) return {Verdict::rolled_back, Reason::voted_after_commit};
   }
-  if (vote.ballot == Ballot::refused) {
+  if (vote.vote_kind == VoteKind::refused) {
     if (transaction == nullptr) return add_tombstone(vote.xid, Reason::vote_refused, now_ms);
     if (transaction->branches.size() < options_.max_branches) add_vote(vote, *transaction);
     return abort(vote.xid, *transaction, Reason::vote_refused);
@@ -88,7 +88,7 @@ void OpenTransactions::add_vote(const Vote& vote, Transaction& transaction) cons
                                   .resource = vote.resource,
                                   .session = vote.session,
                                   .enlistment = 0,
-                                  .state = state_for_ballot(vote.ballot),
+                                  .state = state_for_vote(vote.vote_kind),
                                   .voted = {vote.xid, event_ms_}});
 }
 
@@ -96,16 +96,16 @@ Response OpenTransactions::update_vote(const Vote& vote, Transaction& transactio
                                        std::uint64_t now_ms) {
   if (branch.enlistment != vote.enlistment) return abort(vote.xid, transaction, Reason::enlistment_mismatch);
   if (!branch.awaits_vote()) {
-    const bool repeated = branch.state == state_for_ballot(vote.ballot) &&
+    const bool repeated = branch.state == state_for_vote(vote.vote_kind) &&
                           (branch.preparation == vote.preparation || VOW_INJECTED_BUG(nonce_ignored));
     if (repeated) return {Verdict::accepted};
     return abort(vote.xid, transaction, Reason::vote_mismatch);
   }
   branch.preparation = vote.preparation;
   branch.session = vote.session;
-  branch.state = state_for_ballot(vote.ballot);
+  branch.state = state_for_vote(vote.vote_kind);
   branch.voted = {vote.xid, event_ms_};
-  if (vote.ballot == Ballot::refused) return abort(vote.xid, transaction, Reason::vote_refused);
+  if (vote.vote_kind == VoteKind::refused) return abort(vote.xid, transaction, Reason::vote_refused);
   const bool complete = !transaction.awaits_votes();
   if (transaction.state == State::preparing && complete) {
     decide(vote.xid, transaction, now_ms);
@@ -171,7 +171,7 @@ bool OpenTransactions::is_in_decision(const Enlistment& enlistment) const {
          });
 }
 
-std::optional<Response> OpenTransactions::check_issued(const Xid& xid, std::uint64_t now_ms) const {
+std::optional<Response> OpenTransactions::reject_if_not_issued(const Xid& xid, std::uint64_t now_ms) const {
   if (xid.begin_ms > now_ms + options_.max_clock_skew_ms)
     return Response{Verdict::invalid, Reason::begin_time_in_future};
   if (xid.session == 0 || xid.session > last_session_) {
@@ -186,7 +186,7 @@ std::size_t OpenTransactions::session_quota(std::size_t max, std::size_t used) c
 
 std::optional<Response> OpenTransactions::check_admission(const Xid& xid, std::uint64_t now_ms) const {
   if (xid.timeout_s > options_.max_timeout_s) return Response{Verdict::invalid, Reason::timeout_too_long};
-  if (const auto rejection = this->check_issued(xid, now_ms)) return rejection;
+  if (const auto rejection = this->reject_if_not_issued(xid, now_ms)) return rejection;
   const auto session = sessions_.find(xid.session);
   const SessionCounts counts = session == sessions_.end() ? SessionCounts() : session->second;
   if (counts.undecided >= session_quota(options_.max_open, undecided()))
@@ -282,7 +282,7 @@ Response OpenTransactions::add_tombstone(const Xid& xid, Reason reason, std::uin
   // Neither can a transaction whose timeout exceeds the limit.
   if (xid.timeout_s > options_.max_timeout_s) return {Verdict::rolled_back, Reason::timeout_too_long};
   // An xid that was never issued (unknown session, future begin time) may be issued later: give no outcome.
-  if (const auto rejection = check_issued(xid, now_ms)) return *rejection;
+  if (const auto rejection = reject_if_not_issued(xid, now_ms)) return *rejection;
   const auto session = sessions_.find(xid.session);
   if (session != sessions_.end() &&
       session->second.tombstones >= session_quota(options_.max_tombstones, tombstones())) {
@@ -290,13 +290,13 @@ Response OpenTransactions::add_tombstone(const Xid& xid, Reason reason, std::uin
     if (xid.begin_ms > now_ms) return {Verdict::unknown};
     std::uint64_t& watermark_ms = abort_watermarks_ms_[xid.session];
     if (!VOW_INJECTED_BUG(tombstones_evicted)) watermark_ms = std::max(watermark_ms, xid.begin_ms);
-    settle(xid, Transaction(), response, std::vector<OpenBranch>());
+    report_outcome(xid, Transaction(), response, std::vector<OpenBranch>());
     return response;
   }
   Transaction& transaction = add(xid, State::rolled_back);
   transaction.reason = reason;
   if (VOW_INJECTED_BUG(drops_tombstones_early)) deadline_buckets_[0].push_back(xid);
-  settle(xid, transaction, response, transaction.branches);
+  report_outcome(xid, transaction, response, transaction.branches);
   return response;
 }
 
@@ -354,7 +354,7 @@ void OpenTransactions::sweep(std::uint64_t now_ms, const IsReachable& is_reachab
       continue;
     }
     const Response response{Verdict::rolled_back, transaction.reason, transaction.unfinished()};
-    settle(xid, transaction, response, std::move(transaction.branches));
+    report_outcome(xid, transaction, response, std::move(transaction.branches));
     erase(xid, transaction);
   }
 }

@@ -17,7 +17,7 @@
 //
 //    state         entered by         invariant
 //    open          vote(), enlist()   commit was not requested, and nothing is proposed
-//    preparing     commit()           the set of branches is fixed; only votes of enlisted branches are awaited
+//    preparing     commit()           the set of branches is fixed; only votes of shared branches are awaited
 //    deciding      commit(), vote()   exactly one Decide is proposed, with exactly the prepared branches; only
 //                                     its rejection by the state machine leads to rolling_back
 //    committing    decided()          the decision is applied; each branch is sent commit until it confirms
@@ -56,13 +56,13 @@ namespace vow::txn {
 enum class State : std::uint8_t { open, preparing, deciding, committing, rolling_back, rolled_back };
 [[nodiscard]] std::string_view name(State state);
 
-enum class Ballot : std::uint8_t { prepared = 1, read_only = 2, refused = 3 };
+enum class VoteKind : std::uint8_t { prepared = 1, read_only = 2, refused = 3 };
 
 struct Vote {
   Xid xid;
   Preparation preparation;
   std::string resource;
-  Ballot ballot = Ballot::prepared;
+  VoteKind vote_kind = VoteKind::prepared;
   SessionNumber session;         // the voter, which may hold the connection; 0 if it does not poll
   std::uint64_t enlistment = 0;  // the enlistment number, if the branch is shared
 };
@@ -157,7 +157,7 @@ struct OpenBranch {
 };
 
 // Notification that a transaction has an outcome, or that its last branch has finished.
-struct Settled {
+struct OutcomeEvent {
   Xid xid;
   Response response;
   bool finished = false;                  // no further confirmation is expected
@@ -193,8 +193,8 @@ class OpenTransactions {
   // Sets the time of subsequent events. It is used only for display.
   void set_event_time(std::uint64_t now_ms) { event_ms_ = now_ms; }
 
-  // These calls respond immediately. commit() returns `pending` while the decision is in flight, and a
-  // Settled reports the outcome later. `now_ms` comes from the term clock.
+  // These calls respond immediately. commit() returns `pending` while the decision is in flight, and an
+  // OutcomeEvent reports the outcome later. `now_ms` comes from the term clock.
   [[nodiscard]] Response vote(const Vote& vote, std::uint64_t now_ms);
   [[nodiscard]] Response enlist(const Enlistment& enlistment, std::uint64_t now_ms);
   [[nodiscard]] Response commit(const Xid& xid, std::vector<Preparation> listed, std::uint64_t now_ms,
@@ -221,15 +221,15 @@ class OpenTransactions {
   using IsReachable = std::function<bool(const OpenBranch&)>;
   void sweep(std::uint64_t now_ms, const IsReachable& is_reachable);
   // Records that all sessions of this term up to `last` have been opened.
-  void sessions_opened(SessionNumber last) { last_session_ = session_index(last); }
+  void set_last_session(SessionNumber last) { last_session_ = session_index(last); }
 
   struct Output {
     std::vector<Decide> proposals;  // to be proposed immediately
     std::vector<Instruction> instructions;
-    std::vector<Settled> settled;
+    std::vector<OutcomeEvent> outcome_events;
     std::vector<Xid> finished;  // to be included in a later Finish command
     [[nodiscard]] bool empty() const {
-      return proposals.empty() && instructions.empty() && settled.empty() && finished.empty();
+      return proposals.empty() && instructions.empty() && outcome_events.empty() && finished.empty();
     }
   };
   [[nodiscard]] Output take_output() { return std::exchange(output_, {}); }
@@ -258,7 +258,7 @@ class OpenTransactions {
 
   // Returns a rejection if the xid cannot exist yet: its begin time is in the future or its session is
   // unknown.
-  [[nodiscard]] std::optional<Response> check_issued(const Xid& xid, std::uint64_t now_ms) const;
+  [[nodiscard]] std::optional<Response> reject_if_not_issued(const Xid& xid, std::uint64_t now_ms) const;
 
  private:
   // Returns a rejection if a new transaction or resource is invalid or exceeds a limit.
@@ -298,7 +298,7 @@ class OpenTransactions {
   void prepare(const Xid& xid, Transaction& transaction);
   void instruct(Action action, const Xid& xid, const OpenBranch& branch);
   void finish_if_done(const Xid& xid, Transaction& transaction);
-  void settle(const Xid& xid, const Transaction& transaction, const Response& response,
+  void report_outcome(const Xid& xid, const Transaction& transaction, const Response& response,
               std::optional<std::vector<OpenBranch>> finished = {});
 
   TransactionLimits options_;

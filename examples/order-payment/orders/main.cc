@@ -155,7 +155,7 @@ class Orders {
       delivery.set("order", order.id);
       delivery.set("to", order.deliver_to);
       delivery.set("customer", order.customer);
-      tx.then(delivery_, shop::to_json(delivery));
+      tx.start_saga(delivery_, shop::to_json(delivery));
     }
     return order;
   }

@@ -159,19 +159,19 @@ int database::authorize(void* self, int action, const char* first, const char* s
   }
 }
 
-void database::check_process() const {
+void database::throw_if_forked() const {
   if (!is_owner_process()) throw failures::opened_before_fork(path_);
 }
 
 database::lease::lease(database& db, connection_queue::ticket& ticket, clock::time_point until,
                        const std::string& xid, const std::stop_token& stop)
     : db_(db) {
-  db.check_process();
+  db.throw_if_forked();
   if (!ticket.acquire(until, stop)) throw failures::busy(xid, db.path_, db.queue_.wait_reason());
 }
 
 database::lease::lease(database& db, clock::time_point until, const std::string& xid) : db_(db) {
-  db.check_process();
+  db.throw_if_forked();
   if (!db.queue_.acquire_priority(std::min(until, clock::now() + db.options_.lock_timeout)))
     throw failures::busy(xid, db.path_, db.queue_.wait_reason());
 }

@@ -124,7 +124,7 @@ class database {
   void close() noexcept;
   void claim();
   void release();
-  void check_process() const;
+  void throw_if_forked() const;
   [[nodiscard]] bool is_adapter_thread() const { return adapter_thread_ == std::this_thread::get_id(); }
 
   static int authorize(void* self, int action, const char* first, const char* second, const char* db_name,

@@ -44,9 +44,9 @@ struct VOW_EXPORT preparation {
   /// Parses a result of name() into `out`. Returns false if `name` is malformed.
   [[nodiscard]] static bool parse(std::string_view name, preparation& out);
   /// Returns true if the branch is stored as a row of vow_branch (record.h) instead of being prepared.
-  [[nodiscard]] bool is_recorded() const { return branch.starts_with('-'); }
+  [[nodiscard]] bool is_barrier() const { return branch.starts_with('-'); }
   /// Returns true if this identifies a step of a saga that the transaction started, such as "-0_12".
-  [[nodiscard]] bool is_saga_step() const { return is_recorded() && branch.find('_') != std::string::npos; }
+  [[nodiscard]] bool is_saga_step() const { return is_barrier() && branch.find('_') != std::string::npos; }
 
   /// Compares all fields.
   bool operator==(const preparation&) const = default;

@@ -39,7 +39,7 @@
 namespace vow {
 
 namespace sdk {
-class client_impl;
+class ClientCore;
 class Probe;
 }  // namespace sdk
 
@@ -190,7 +190,7 @@ class VOW_EXPORT client {
   /// Same as saga(), with options.
   std::string saga(std::string_view name, const saga_options& options,
                    const std::function<void(vow::saga&)>& body);
-  /// Waits for a saga from saga() or tx::then() to finish and returns its state. After `timeout`, returns the
+  /// Waits for a saga from saga() or tx::start_saga() to finish and returns its state. After `timeout`, returns the
   /// current state.
   [[nodiscard]] saga_state wait_for_saga(const std::string& id, std::chrono::milliseconds timeout,
                                          std::stop_token stop = {});
@@ -236,14 +236,14 @@ class VOW_EXPORT client {
                                   std::stop_token stop = {});
 
   /// @private
-  [[nodiscard]] const std::shared_ptr<sdk::client_impl>& core() const { return core_; }
+  [[nodiscard]] const std::shared_ptr<sdk::ClientCore>& core() const { return core_; }
 
  private:
   void run_erased(std::string_view name, const run_options& options, const std::function<void(tx&)>& body);
   [[nodiscard]] reply serve_erased(std::string_view name, const headers& request,
                                    const std::function<std::string(tx&)>& body, const run_options& options);
 
-  std::shared_ptr<sdk::client_impl> core_;
+  std::shared_ptr<sdk::ClientCore> core_;
 };
 
 }  // namespace vow

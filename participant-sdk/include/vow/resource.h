@@ -25,7 +25,7 @@ class lock;
 class tx;
 namespace sdk {
 class Actions;
-class client_impl;
+class ClientCore;
 enum class StepMode : std::uint8_t;
 class transaction;
 }  // namespace sdk
@@ -130,7 +130,7 @@ class VOW_EXPORT resource {
   [[nodiscard]] std::shared_ptr<const void> branch_dependencies() const;
   void add_step(sdk::StepMode step_mode, std::string name, raw_step execute, raw_step compensate);
 
-  std::shared_ptr<sdk::client_impl> core_;
+  std::shared_ptr<sdk::ClientCore> core_;
   const std::string name_;
   std::shared_ptr<database> database_;
   std::mutex fence_mutex_;

@@ -11,7 +11,7 @@
 ///
 /// The coordinator persists each step before executing it. If the function throws, its process dies or the
 /// saga times out, the completed steps are compensated in reverse order. For a saga without conditions or
-/// loops, tx::then() is simpler and does not depend on the calling process. docs/guide/sagas.md compares the
+/// loops, tx::start_saga() is simpler and does not depend on the calling process. docs/guide/sagas.md compares the
 /// two.
 #pragma once
 

@@ -50,7 +50,7 @@ class VOW_EXPORT tx {
   /// client::wait_for_saga(). `saga` is the JSON definition (docs/guide/sagas.md). `input` is JSON that the
   /// steps can refer to; if it is empty, the definition's input applies. Only the initiator of the
   /// transaction may call this.
-  std::string then(std::string saga, std::string input = {});
+  std::string start_saga(std::string saga, std::string input = {});
 
   /// Acquires a named lock like client::lock() and returns its fencing token. The transaction owns the lock,
   /// commits only if it never lost it, and releases it after all branches have finished. Returns immediately

@@ -191,7 +191,7 @@ class Cluster(contextlib.ExitStack):
         xid = self.request("transactions", {"timeout_s": 600})["xid"]
         if resource:
             self.request(
-                f"transactions/{xid}/votes", {"branch": "a", "nonce": 1, "resource": resource, "ballot": "prepared"}
+                f"transactions/{xid}/votes", {"branch": "a", "nonce": 1, "resource": resource, "vote_kind": "prepared"}
             )
         return xid
 

@@ -53,7 +53,7 @@ void flood(std::uint16_t port, std::uint32_t count, bool commits) {
       vote.branch = report.preparation.branch = "a";
       vote.nonce = report.preparation.nonce = 1;
       vote.resource = "stock-db";
-      vote.ballot = wire::Ballot::prepared;
+      vote.vote_kind = wire::VoteKind::prepared;
       request.preparations = {report.preparation};
       request.__set_name("purchase");
       report.action = wire::Action::commit;

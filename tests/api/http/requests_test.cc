@@ -9,7 +9,7 @@ namespace {
 
 using ::testing::HasSubstr;
 
-const std::string valid_vote = R"({"branch":"a","nonce":1,"resource":"db","ballot":"prepared"})";
+const std::string valid_vote = R"({"branch":"a","nonce":1,"resource":"db","vote_kind":"prepared"})";
 
 std::string replaced(std::string body, std::string_view old_text, std::string_view new_text) {
   return body.replace(body.find(old_text), old_text.size(), new_text);
@@ -48,7 +48,7 @@ std::vector<InvalidCase> invalid_votes() {
       {"misspelt", "POST", votes, replaced(valid_vote, "\"branch\":\"a\"", R"("branch":"a","sesion":1)"),
        "unknown field \"sesion\"; did you mean \"session\"?"},
       {"strange", "POST", votes, replaced(valid_vote, "\"branch\":\"a\"", R"("branch":"a","colour":1)"),
-       "unknown field \"colour\"; expected one of: xid, branch, nonce, resource, ballot, session, "
+       "unknown field \"colour\"; expected one of: xid, branch, nonce, resource, vote_kind, session, "
        "enlistment"},
       {"null", "POST", votes, nonce("null"), "nonce: expected " + nonces + ", got null"},
       {"text", "POST", votes, nonce("\"7\""), "nonce: expected " + nonces + ", got \"7\""},
@@ -67,7 +67,7 @@ std::vector<InvalidCase> invalid_votes() {
       {"two_to_the_64", "POST", votes, nonce("18446744073709551617"),
        "the number \"18446744073709551617\" in the body is out of range"},
       {"no_choice", "POST", votes, replaced(valid_vote, "\"prepared\"", "\"yes\""),
-       "ballot: expected one of prepared, read_only, refused, got \"yes\""},
+       "vote_kind: expected one of prepared, read_only, refused, got \"yes\""},
       {"bad_branch", "POST", votes, replaced(valid_vote, "\"a\"", "\"A B\""),
        "branch: expected a branch name of 1 to 10 characters from a-z, 0-9, _ and -, got \"A B\""},
       {"empty_text", "POST", votes, replaced(valid_vote, "\"db\"", "\"\""),
@@ -81,7 +81,7 @@ std::vector<InvalidCase> invalid_votes() {
        "xid: expected a transaction ID of 40 characters from 0-9 and a-v, got "
        "\"nonsense\""},
       {"parameter", "POST", votes + "?colour=1", valid_vote,
-       "unknown field \"colour\"; expected one of: xid, branch, nonce, resource, ballot, session, "
+       "unknown field \"colour\"; expected one of: xid, branch, nonce, resource, vote_kind, session, "
        "enlistment"},
   };
 }

@@ -29,7 +29,7 @@ const std::map<std::string, Example>& examples() {
       {"GET " + x, {transaction(), ""}},
       {"POST " + x + "/votes",
        {transaction("/votes"),
-        R"({"branch":"a","nonce":1,"resource":"db","ballot":"prepared","session":2,"enlistment":3})"}},
+        R"({"branch":"a","nonce":1,"resource":"db","vote_kind":"prepared","session":2,"enlistment":3})"}},
       {"POST " + x + "/enlistments",
        {transaction("/enlistments"), R"({"branch":"a","resource":"db","session":2,"enlistment":3})"}},
       {"POST " + x + "/commit",

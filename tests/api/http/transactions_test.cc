@@ -38,14 +38,14 @@ TEST(Transactions, VotePassesAllFields) {
   });
   const Reply reply = server.post(
       transaction("/votes"),
-      R"({"branch":"a-1","nonce":1099511627775,"resource":"db","ballot":"read_only","session":7,"enlistment":"18446744073709551615"})");
+      R"({"branch":"a-1","nonce":1099511627775,"resource":"db","vote_kind":"read_only","session":7,"enlistment":"18446744073709551615"})");
   EXPECT_EQ(reply.status, 200);
   EXPECT_EQ(reply.body, "{\"verdict\":\"rolled_back\",\"reason\":\"deadline_exceeded\",\"unfinished\":2}\n");
   ASSERT_TRUE(received);
   EXPECT_EQ(received->xid, FakeCoordinator::some_xid());
   EXPECT_EQ(received->preparation, (txn::Preparation{branch("a-1"), txn::Nonce(txn::max_nonce)}));
   EXPECT_EQ(received->resource, "db");
-  EXPECT_EQ(received->ballot, txn::Ballot::read_only);
+  EXPECT_EQ(received->vote_kind, txn::VoteKind::read_only);
   EXPECT_EQ(received->session, txn::SessionNumber(7));
   EXPECT_EQ(received->enlistment, UINT64_MAX);
 }

@@ -35,7 +35,7 @@ TEST(Handler, PassesVote) {
   };
   served.start();
   wire::Vote vote = sample_vote();
-  vote.ballot = wire::Ballot::read_only;
+  vote.vote_kind = wire::VoteKind::read_only;
   vote.enlistment = -17;
   const auto response = served.client->vote(vote, 5s);
   ASSERT_TRUE(response.ok()) << response.error().message();
@@ -46,7 +46,7 @@ TEST(Handler, PassesVote) {
   EXPECT_EQ(received.xid, sample_xid());
   EXPECT_EQ(received.preparation, (txn::Preparation{*txn::BranchName::parse("pay-1"), txn::Nonce(99)}));
   EXPECT_EQ(received.resource, "payments-db");
-  EXPECT_EQ(received.ballot, txn::Ballot::read_only);
+  EXPECT_EQ(received.vote_kind, txn::VoteKind::read_only);
   EXPECT_EQ(received.session, txn::SessionNumber(5));
   EXPECT_EQ(received.enlistment, static_cast<std::uint64_t>(-17));
 }
@@ -292,8 +292,8 @@ TEST(Handler, RejectsInvalidRequestBeforeExecuting) {
   EXPECT_THAT(error_for([](wire::Vote& v) { v.resource = std::string(65, 'r'); }), HasSubstr("resource: "));
   EXPECT_THAT(error_for([](wire::Vote& v) { v.resource = "a\nb"; }), HasSubstr("without control characters"));
   EXPECT_THAT(error_for([](wire::Vote& v) { v.session = -1; }), HasSubstr("session: expected an integer"));
-  EXPECT_THAT(error_for([](wire::Vote& v) { v.ballot = static_cast<wire::Ballot::type>(9); }),
-              HasSubstr("ballot: expected one of prepared, read_only, refused, got 9"));
+  EXPECT_THAT(error_for([](wire::Vote& v) { v.vote_kind = static_cast<wire::VoteKind::type>(9); }),
+              HasSubstr("vote_kind: expected one of prepared, read_only, refused, got 9"));
   EXPECT_EQ(executed, 0);
 
   const auto begun = served.client->begin_transaction({}, 5s);

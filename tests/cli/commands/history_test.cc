@@ -70,7 +70,7 @@ class ClusterHistory : public ::testing::Test {
       vote.branch = "a";
       vote.nonce = 7;
       vote.resource = "unserved";
-      vote.ballot = wire::Ballot::prepared;
+      vote.vote_kind = wire::VoteKind::prepared;
       EXPECT_EQ(client.vote(vote, call_timeout)->verdict, wire::Verdict::accepted);
       wire::CommitRequest commit;
       commit.xid = xid;

@@ -90,7 +90,7 @@ inline wire::Vote sample_vote(std::uint32_t sequence = 1) {
   vote.branch = "pay-1";
   vote.nonce = 99;
   vote.resource = "payments-db";
-  vote.ballot = wire::Ballot::prepared;
+  vote.vote_kind = wire::VoteKind::prepared;
   vote.session = 5;
   return vote;
 }

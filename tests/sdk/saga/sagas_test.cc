@@ -70,7 +70,7 @@ constexpr const char* three_steps = R"({"name": "inflation", "input": 7, "steps"
 TYPED_TEST(SagasTest, StartOnCommitAndPassStepOutputs) {
   this->client_.run("begin", [&](tx& txn) {
     TypeParam::query(this->prices_->enlist(txn), "update price set cents = 100 where item = 'tea'");
-    txn.then(three_steps);
+    txn.start_saga(three_steps);
   });
   EXPECT_TRUE(eventually([&] { return this->notification() == R"({"of":[7]})"; })) << this->notification();
   EXPECT_EQ(this->cents(), "102");
@@ -80,7 +80,7 @@ TYPED_TEST(SagasTest, DoNotStartOnRollback) {
   const auto begin = [&](const char* input, bool should_fail) {
     this->client_.run("begin", [&](tx& txn) {
       TypeParam::query(this->prices_->enlist(txn), "update price set cents = cents + 10 where item = 'tea'");
-      txn.then(three_steps, input);
+      txn.start_saga(three_steps, input);
       if (should_fail) throw std::logic_error("no");
     });
   };
@@ -93,7 +93,7 @@ TYPED_TEST(SagasTest, DoNotStartOnRollback) {
 
 TYPED_TEST(SagasTest, CompensateIfStepRefuses) {
   const std::string id = this->client_.run("begin alone", [&](tx& txn) {
-    return txn.then(R"({"name": "sale", "steps": [
+    return txn.start_saga(R"({"name": "sale", "steps": [
       {"name": "a", "call": "prices/raise", "input": 1},
       {"name": "b", "call": "prices/raise", "input": 2},
       {"name": "c", "call": "prices/raise", "input": "refuse"}]})");
@@ -105,7 +105,7 @@ TYPED_TEST(SagasTest, CompensateIfStepRefuses) {
 
 TYPED_TEST(SagasTest, RetryFailedSteps) {
   this->client_.run("begin", [&](tx& txn) {
-    txn.then(R"({"name": "sale", "steps": [
+    txn.start_saga(R"({"name": "sale", "steps": [
       {"name": "a", "call": "prices/raise", "input": "fail twice", "retry": {"initial_backoff": "1ms"}}]})");
   });
   EXPECT_TRUE(eventually([&] { return this->trace() == "do \"fail twice\"; "; })) << this->trace();
@@ -173,7 +173,7 @@ TYPED_TEST(SagasTest, SupportTransactionAsStep) {
   this->prices_->saga_transaction("buy", change(1), change(-1));
   const auto run_saga = [&](const char* last) {
     const std::string id = this->client_.run("begin alone", [&](tx& txn) {
-      return txn.then(R"({"name": "sale", "input": )" + std::string(last) + R"(, "steps": [
+      return txn.start_saga(R"({"name": "sale", "input": )" + std::string(last) + R"(, "steps": [
         {"name": "a", "call": "prices/buy", "input": 1, "retry": {"initial_backoff": "1ms"}},
         {"name": "b", "call": "prices/raise", "input": "$.input"}]})");
     });
@@ -203,7 +203,7 @@ TEST_F(SagasInSqlite, SupportResourceWithoutDatabase) {
   };
   mails.saga_step("send", recorder("send "), recorder("take back "));
   const std::string id = this->client_.run("begin alone", [&](tx& txn) {
-    return txn.then(R"({"name": "news", "steps": [
+    return txn.start_saga(R"({"name": "news", "steps": [
       {"name": "a", "call": "mails/send", "input": 1},
       {"name": "b", "call": "prices/raise", "input": "refuse"}]})");
   });
@@ -219,7 +219,7 @@ TEST_F(SagasInSqlite, SupportResourceWithoutDatabase) {
 
 TEST_F(SagasInSqlite, ResumeAfterCoordinatorRestart) {
   this->prices_.reset();  // no step can run before the restart
-  this->client_.run("begin", [&](tx& txn) { txn.then(three_steps); });
+  this->client_.run("begin", [&](tx& txn) { txn.start_saga(three_steps); });
   (void)this->cluster_.restart_ms();
   this->prices_ = this->db_.serve(this->client_);
   this->serve();
@@ -237,7 +237,7 @@ TEST_F(SagasInSqlite, ResumeStepRunningDuringLeaderChange) {
     while (!may_finish) std::this_thread::sleep_for(std::chrono::milliseconds(5));
   });
   const std::string id = this->client_.run("begin", [&](tx& txn) {
-    return txn.then(R"({"name": "sale", "steps": [
+    return txn.start_saga(R"({"name": "sale", "steps": [
       {"name": "a", "call": "prices/slow", "pivot": true, "retry": {"initial_backoff": "1ms"}}]})");
   });
   EXPECT_TRUE(eventually([&] { return attempts == 2; }));
@@ -261,7 +261,7 @@ TEST_F(SagasInSqlite, DoNotDelayResourceDestruction) {
                  std::to_string(i) + "\"}";
   for (int i = 0; i < 5; ++i)
     this->client_.run("begin",
-                      [&](tx& txn) { txn.then(R"({"name": "sale", "steps": [)" + step_list + "]}"); });
+                      [&](tx& txn) { txn.start_saga(R"({"name": "sale", "steps": [)" + step_list + "]}"); });
   const int before = steps;
   this->prices_.reset();
   EXPECT_LT(steps - before, 100) << "the destructor must not drain the 1,000 queued steps";
@@ -270,7 +270,7 @@ TEST_F(SagasInSqlite, DoNotDelayResourceDestruction) {
 TEST_F(SagasInSqlite, PassLargePayloads) {
   const std::string large = '"' + std::string(60'000, 'x') + '"';
   this->client_.run("begin", [&](tx& txn) {
-    txn.then(R"({"name": "sale", "steps": [
+    txn.start_saga(R"({"name": "sale", "steps": [
       {"name": "a", "call": "prices/raise", "input": "$.input"},
       {"name": "b", "call": "prices/notify", "input": ["$.input", "$.steps.a.of", "$.input"], "pivot": true}]})",
              large);
@@ -282,7 +282,7 @@ TEST_F(SagasInSqlite, InvalidDefinitionRollsBackTransaction) {
   try {
     this->client_.run("begin", [&](tx& txn) {
       InSqlite::query(this->prices_->enlist(txn), "update price set cents = 100 where item = 'tea'");
-      txn.then(R"({"name": "sale", "steps": [{"name": "a"}]})");
+      txn.start_saga(R"({"name": "sale", "steps": [{"name": "a"}]})");
     });
     FAIL() << "the transaction committed";
   } catch (const rolled_back& e) {

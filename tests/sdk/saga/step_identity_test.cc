@@ -30,7 +30,7 @@ TEST(StepIdentity, CompensationSharesStepIdButIsNotDeduplicated) {
   hotels.saga_step("book", record("book "), record("cancel "));
 
   const std::string saga = service.run("trip", [](tx& txn) {
-    return txn.then(R"({"name": "trip", "steps": [
+    return txn.start_saga(R"({"name": "trip", "steps": [
       {"name": "first", "call": "hotels/book", "input": 1, "retry": {"initial_backoff": "1ms"}},
       {"name": "second", "call": "hotels/book", "input": 2}]})");
   });

@@ -20,7 +20,7 @@ class WaitersTest : public ::testing::Test {
                 [this](const txn::Response& response) { responses.push_back(response); });
   }
   void settle(Verdict verdict, bool finished, std::uint32_t unfinished = 0) {
-    waiters.on_settled({xid, {verdict, txn::Reason::none, unfinished}, finished, {}});
+    waiters.on_outcome({xid, {verdict, txn::Reason::none, unfinished}, finished, {}});
   }
   std::vector<Verdict> verdicts() const {
     std::vector<Verdict> all;

@@ -131,7 +131,7 @@ TEST_F(NodeCoordinatorTest, ShowsClientVisibleSessionNumbers) {
 
 TEST_F(NodeCoordinatorTest, ShowsRollbackReason) {
   const txn::Xid xid = begin();
-  EXPECT_EQ(vote(xid, "a", {}, txn::Ballot::refused), Verdict::rolled_back);
+  EXPECT_EQ(vote(xid, "a", {}, txn::VoteKind::refused), Verdict::rolled_back);
   node.advance(40'000);
   const auto info = coordinator().status().show(xid);
   ASSERT_TRUE(info.has_value());

@@ -10,7 +10,7 @@
 
 namespace vow::sim::coordinator {
 
-using txn::Ballot;
+using txn::VoteKind;
 using txn::Verdict;
 using Kind = WorkRequest::Kind;
 
@@ -198,13 +198,13 @@ void Participant::vote_with_retry(Attempt attempt) {
     branch_state->refusing = true;
     world_.record_event(Rare::vote_changed);
   }
-  const Ballot ballot = branch_state->refusing                           ? Ballot::refused
-                        : branch_state->request.kind == Kind::reads_only ? Ballot::read_only
-                                                                         : Ballot::prepared;
+  const VoteKind vote_kind = branch_state->refusing                           ? VoteKind::refused
+                        : branch_state->request.kind == Kind::reads_only ? VoteKind::read_only
+                                                                         : VoteKind::prepared;
   const txn::Vote vote{.xid = branch_state->request.xid,
                        .preparation = {branch_state->request.branch, branch_state->nonce},
                        .resource = database_.resource(),
-                       .ballot = ballot,
+                       .vote_kind = vote_kind,
                        .session = session() ? session()->session : txn::SessionNumber(),
                        .enlistment = branch_state->enlistment};
   if (VOW_INJECTED_BUG(rolls_back_on_changed_vote) && branch_state->refusing && branch_state->votes_sent > 1)

@@ -32,7 +32,7 @@ void Participant::on_command(const services::Command& command) {
 void Participant::execute(const services::Command& command) {
   if (command.action == Action::prepare) return prepare_on_command(command);
   BranchKey key = key_of(command);
-  // An enlisted branch may have prepared without the coordinator's knowledge.
+  // A shared branch may have prepared without the coordinator's knowledge.
   const BranchKey* unvoted = database_.find_branch(key.xid, key.preparation.branch);
   if (key.preparation.nonce.is_zero() && unvoted != nullptr) key = *unvoted;
   if (database_.is_stuck(key)) {

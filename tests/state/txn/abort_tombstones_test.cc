@@ -34,10 +34,10 @@ TEST_F(UnconfirmedRollbackTest, DroppedOneMinuteAfterDeadlineIfUnserved) {
   EXPECT_EQ(leader.state(), "rolling_back");
   sweep(drop_time_ms);
   EXPECT_EQ(leader.state(), "unseen");
-  const auto settled = leader.output().settled;
-  ASSERT_THAT(settled, SizeIs(1));
-  EXPECT_TRUE(settled[0].finished);
-  EXPECT_EQ(settled[0].response, rolled_back(Reason::requested, 2)) << "the branches remain unfinished";
+  const auto events = leader.output().outcome_events;
+  ASSERT_THAT(events, SizeIs(1));
+  EXPECT_TRUE(events[0].finished);
+  EXPECT_EQ(events[0].response, rolled_back(Reason::requested, 2)) << "the branches remain unfinished";
   EXPECT_EQ(leader.outcome(prep("a")), rolled_back(Reason::deadline_exceeded))
       << "a late query still gets the outcome";
 }
@@ -77,7 +77,7 @@ class AbortWatermarkTest : public ::testing::Test {
       leader.table.sweep(leader.now_ms, [](const OpenBranch&) { return false; });
   }
   Response vote_in(const Xid& xid) {
-    Vote vote = leader.make_vote(prep("a"), Ballot::prepared);
+    Vote vote = leader.make_vote(prep("a"), VoteKind::prepared);
     vote.xid = xid;
     return leader.table.vote(vote, leader.now_ms);
   }

@@ -95,7 +95,7 @@ TEST_F(CommitTest, AbortsOnEmptyListAfterVote) {
 
 TEST_F(CommitTest, RolledBackAfterRefusal) {
   (void)leader.vote(prep("a"));
-  (void)leader.vote(prep("b"), Ballot::refused);
+  (void)leader.vote(prep("b"), VoteKind::refused);
   expect_aborted_for(Reason::vote_refused, leader.commit({prep("a"), prep("b")}));
 }
 
@@ -125,8 +125,8 @@ TEST_F(CommitTest, ExpiredUnseenTransactionLeavesNoTombstone) {
 }
 
 TEST_F(CommitTest, ReadOnlyTransactionProposesNothing) {
-  (void)leader.vote(prep("a"), Ballot::read_only);
-  (void)leader.vote(prep("b"), Ballot::read_only);
+  (void)leader.vote(prep("a"), VoteKind::read_only);
+  (void)leader.vote(prep("b"), VoteKind::read_only);
   EXPECT_EQ(leader.commit({prep("a"), prep("b")}), nothing_to_commit);
   const auto output = leader.output();
   EXPECT_THAT(output.proposals, IsEmpty());
@@ -140,7 +140,7 @@ TEST_F(CommitTest, ReadOnlyTransactionProposesNothing) {
 TEST_F(CommitTest, EmptyTransactionHasNothingToCommit) { EXPECT_EQ(leader.commit({}), nothing_to_commit); }
 
 TEST_F(CommitTest, NothingToCommitLeavesTombstone) {
-  (void)leader.vote(prep("a"), Ballot::read_only);
+  (void)leader.vote(prep("a"), VoteKind::read_only);
   (void)leader.commit({prep("a")});
   EXPECT_EQ(leader.state(), "rolled_back");
   EXPECT_EQ(leader.vote(prep("b")).verdict, Verdict::rolled_back);
@@ -150,14 +150,14 @@ TEST_F(CommitTest, NothingToCommitLeavesTombstone) {
 
 TEST_F(CommitTest, MayOmitReadOnlyBranches) {
   (void)leader.vote(prep("a"));
-  (void)leader.vote(prep("b"), Ballot::read_only);
+  (void)leader.vote(prep("b"), VoteKind::read_only);
   EXPECT_EQ(leader.commit({prep("a")}), pending);
   EXPECT_THAT(proposed(), ::testing::ElementsAre(prep("a")));
 }
 
 TEST_F(CommitTest, DecisionExcludesReadOnlyBranches) {
   (void)leader.vote(prep("a"));
-  (void)leader.vote(prep("b"), Ballot::read_only);
+  (void)leader.vote(prep("b"), VoteKind::read_only);
   EXPECT_EQ(leader.commit({prep("a"), prep("b")}), pending);
   EXPECT_THAT(proposed(), ::testing::ElementsAre(prep("a")));
 }
@@ -204,15 +204,15 @@ TEST_F(PreparingTest, SettlesNothingToCommitIfAllReadOnly) {
   Leader shared;
   (void)shared.enlist("s", 11);
   (void)shared.commit({prep("s", 0)});
-  EXPECT_EQ(shared.vote_as_enlisted(prep("s", 4), 11, Ballot::read_only), accepted);
+  EXPECT_EQ(shared.vote_as_enlisted(prep("s", 4), 11, VoteKind::read_only), accepted);
   EXPECT_EQ(shared.commit({prep("s", 0)}), nothing_to_commit);
-  const auto settled = shared.output().settled;
-  ASSERT_THAT(settled, SizeIs(1));
-  EXPECT_EQ(settled[0].response, nothing_to_commit);
+  const auto events = shared.output().outcome_events;
+  ASSERT_THAT(events, SizeIs(1));
+  EXPECT_EQ(events[0].response, nothing_to_commit);
 }
 
 TEST_F(PreparingTest, AbortsOnRefusal) {
-  EXPECT_EQ(leader.vote_as_enlisted(prep("s", 4), 11, Ballot::refused).reason, Reason::vote_refused);
+  EXPECT_EQ(leader.vote_as_enlisted(prep("s", 4), 11, VoteKind::refused).reason, Reason::vote_refused);
   EXPECT_EQ(leader.state(), "rolling_back");
 }
 
@@ -231,7 +231,7 @@ TEST_F(PreparingTest, AbortsOnEnlistmentMismatch) {
 
 TEST_F(PreparingTest, RejectsUnlistedBranchWithoutAborting) {
   EXPECT_EQ(leader.vote(prep("b")), rolled_back(Reason::voted_after_commit));
-  EXPECT_EQ(leader.vote(prep("c"), Ballot::refused), rolled_back(Reason::voted_after_commit));
+  EXPECT_EQ(leader.vote(prep("c"), VoteKind::refused), rolled_back(Reason::voted_after_commit));
   EXPECT_EQ(leader.state(), "preparing");
 }
 

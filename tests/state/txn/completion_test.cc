@@ -17,7 +17,7 @@ class RollbackTest : public ::testing::Test {
 
 TEST_F(RollbackTest, AbortsAndNotifiesPreparedBranches) {
   (void)leader.vote(prep("a"));
-  (void)leader.vote(prep("b"), Ballot::read_only);
+  (void)leader.vote(prep("b"), VoteKind::read_only);
   EXPECT_EQ(leader.rollback(), rolled_back(Reason::requested, 1));
   EXPECT_EQ(leader.state(), "rolling_back");
   const auto output = leader.output();
@@ -40,9 +40,9 @@ TEST_F(RollbackTest, NotifiesEnlistedBranches) {
 TEST_F(RollbackTest, UnseenTransactionLeavesTombstone) {
   EXPECT_EQ(leader.rollback(), rolled_back(Reason::requested));
   EXPECT_EQ(leader.state(), "rolled_back");
-  const auto settled = leader.output().settled;
-  ASSERT_THAT(settled, SizeIs(1));
-  EXPECT_TRUE(settled[0].finished) << "no branch needs a rollback";
+  const auto events = leader.output().outcome_events;
+  ASSERT_THAT(events, SizeIs(1));
+  EXPECT_TRUE(events[0].finished) << "no branch needs a rollback";
   EXPECT_EQ(leader.vote(prep("a")), rolled_back(Reason::requested));
 }
 
@@ -68,7 +68,7 @@ TEST_F(RollbackTest, ReportsCommittedAfterDecision) {
 }
 
 TEST_F(RollbackTest, KeepsFirstReason) {
-  (void)leader.vote(prep("a"), Ballot::refused);
+  (void)leader.vote(prep("a"), VoteKind::refused);
   EXPECT_EQ(leader.rollback(), rolled_back(Reason::vote_refused));
 }
 
@@ -196,7 +196,7 @@ class CommittingTest : public ::testing::Test {
   CommittingTest() {
     (void)leader.vote(prep("a"));
     (void)leader.vote(prep("b"));
-    (void)leader.vote(prep("c"), Ballot::read_only);
+    (void)leader.vote(prep("c"), VoteKind::read_only);
     (void)leader.commit({prep("a"), prep("b"), prep("c")});
     leader.apply_proposals();
   }
@@ -209,9 +209,9 @@ TEST_F(CommittingTest, SendsCommitAndSettles) {
   EXPECT_EQ(output.instructions[0].action, Action::commit);
   EXPECT_EQ(output.instructions[0].preparation, prep("a"));
   EXPECT_EQ(output.instructions[1].preparation, prep("b"));
-  ASSERT_THAT(output.settled, SizeIs(1));
-  EXPECT_EQ(output.settled[0].response, committed(2));
-  EXPECT_FALSE(output.settled[0].finished);
+  ASSERT_THAT(output.outcome_events, SizeIs(1));
+  EXPECT_EQ(output.outcome_events[0].response, committed(2));
+  EXPECT_FALSE(output.outcome_events[0].finished);
   EXPECT_THAT(output.finished, IsEmpty());
 }
 
@@ -223,10 +223,10 @@ TEST_F(CommittingTest, FinishesAfterAllConfirmations) {
   leader.confirm(prep("b"), Action::commit);
   const auto output = leader.output();
   EXPECT_THAT(output.finished, ::testing::ElementsAre(leader.xid));
-  ASSERT_THAT(output.settled, SizeIs(1));
-  EXPECT_TRUE(output.settled[0].finished);
-  EXPECT_EQ(output.settled[0].response, committed());
-  EXPECT_THAT(output.settled[0].branches, SizeIs(3));
+  ASSERT_THAT(output.outcome_events, SizeIs(1));
+  EXPECT_TRUE(output.outcome_events[0].finished);
+  EXPECT_EQ(output.outcome_events[0].response, committed());
+  EXPECT_THAT(output.outcome_events[0].branches, SizeIs(3));
   EXPECT_EQ(leader.state(), "unseen");
   EXPECT_EQ(leader.outcome(prep("a")), committed()) << "from the replicated decision";
 }
@@ -274,7 +274,7 @@ class NewLeaderTest : public ::testing::Test {
  protected:
   NewLeaderTest() {
     former.decide({prep("a"), prep("b")});
-    later.sessions_opened(SessionNumber(1));
+    later.set_last_session(SessionNumber(1));
   }
   const Decision& decision() { return *former.decisions.find(former.xid); }
 

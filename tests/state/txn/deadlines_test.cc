@@ -24,8 +24,8 @@ TEST_F(DeadlineTest, AbortsOpenTransaction) {
   const auto output = leader.output();
   ASSERT_THAT(output.instructions, SizeIs(1));
   EXPECT_EQ(output.instructions[0].action, Action::rollback);
-  ASSERT_THAT(output.settled, SizeIs(1));
-  EXPECT_EQ(output.settled[0].response, rolled_back(Reason::deadline_exceeded, 1));
+  ASSERT_THAT(output.outcome_events, SizeIs(1));
+  EXPECT_EQ(output.outcome_events[0].response, rolled_back(Reason::deadline_exceeded, 1));
 }
 
 TEST_F(DeadlineTest, NeverAbortsProposedDecision) {
@@ -54,7 +54,7 @@ TEST_F(DeadlineTest, RejectsCommitAtDeadlineBeforeTick) {
 TEST_F(DeadlineTest, ExpiresManyOverSeveralTicks) {
   constexpr std::uint32_t many = 50'000;
   for (std::uint32_t i = 1; i <= many; ++i) {
-    Vote vote = leader.make_vote(prep("a"), Ballot::prepared);
+    Vote vote = leader.make_vote(prep("a"), VoteKind::prepared);
     vote.xid = make_xid(i);
     vote.xid.begin_ms += i;
     ASSERT_EQ(leader.table.vote(vote, leader.now_ms + i), accepted);
@@ -106,9 +106,9 @@ TEST_F(TombstoneTest, KeptAfterDeadlineUntilConfirmed) {
   EXPECT_EQ(leader.outcome(), rolled_back(Reason::requested, 1));
   leader.confirm(prep("b"), Action::rollback);
   EXPECT_EQ(leader.state(), "unseen");
-  const auto settled = leader.output().settled;
-  ASSERT_THAT(settled, Not(IsEmpty()));
-  EXPECT_TRUE(settled.back().finished);
+  const auto events = leader.output().outcome_events;
+  ASSERT_THAT(events, Not(IsEmpty()));
+  EXPECT_TRUE(events.back().finished);
 }
 
 TEST_F(TombstoneTest, KeptAfterConfirmationUntilDeadline) {
@@ -122,10 +122,10 @@ TEST_F(TombstoneTest, KeptAfterConfirmationUntilDeadline) {
 }
 
 TEST_F(TombstoneTest, NotKeptAfterTimeoutWithoutWork) {
-  (void)leader.vote(prep("a"), Ballot::read_only);
+  (void)leader.vote(prep("a"), VoteKind::read_only);
   leader.advance_to(after_deadline_ms);
   EXPECT_EQ(leader.state(), "unseen");
-  EXPECT_EQ(leader.output().settled.size(), 1u);
+  EXPECT_EQ(leader.output().outcome_events.size(), 1u);
 }
 
 TEST_F(TombstoneTest, AcceptsOnlyRollbackConfirmations) {
@@ -142,7 +142,7 @@ Xid other_xid(std::uint32_t index) { return make_xid(100 + index); }
 
 void fill_with_open(Leader& leader, std::uint32_t count) {
   for (std::uint32_t i = 0; i < count; ++i) {
-    Vote vote = leader.make_vote(prep("a"), Ballot::prepared);
+    Vote vote = leader.make_vote(prep("a"), VoteKind::prepared);
     vote.xid = other_xid(i);
     vote.xid.session = 2 + i;
     ASSERT_EQ(leader.table.vote(vote, leader.now_ms), accepted);
@@ -195,7 +195,7 @@ TEST(TooManyOpenTransactions, CountDecidingButNotCommitting) {
   Leader leader({.max_open = 1});
   (void)leader.vote(prep("a"));
   (void)leader.commit({prep("a")});
-  Vote vote = leader.make_vote(prep("a"), Ballot::prepared);
+  Vote vote = leader.make_vote(prep("a"), VoteKind::prepared);
   vote.xid = other_xid(0);
   EXPECT_EQ(leader.table.vote(vote, leader.now_ms), overloaded(Reason::too_many_open));
   leader.apply_proposals();
@@ -305,7 +305,7 @@ TEST(TooManyBranches, AreRejected) {
 TEST(TooManyBranches, MayStillRefuse) {
   Leader leader({.max_branches = 1});
   (void)leader.vote(prep("a"));
-  EXPECT_EQ(leader.vote(prep("b"), Ballot::refused), rolled_back(Reason::vote_refused, 1));
+  EXPECT_EQ(leader.vote(prep("b"), VoteKind::refused), rolled_back(Reason::vote_refused, 1));
   EXPECT_EQ(leader.table.find(leader.xid)->branches.size(), 1u) << "it is not kept";
 }
 
@@ -314,7 +314,7 @@ TEST(TooManyResources, RejectOnlyNewNames) {
   leader.decide({prep("a")});
   leader.xid = make_xid(2);
   EXPECT_EQ(leader.vote(prep("a")), accepted);
-  Vote vote = leader.make_vote(prep("b"), Ballot::prepared);
+  Vote vote = leader.make_vote(prep("b"), VoteKind::prepared);
   vote.resource = "money";
   EXPECT_EQ(leader.table.vote(vote, leader.now_ms), overloaded(Reason::too_many_resources));
 }
@@ -323,7 +323,7 @@ TEST(TooManyResources, AreLimitedAcrossConcurrentTransactions) {
   Leader leader({.max_resources = 2});
   for (std::uint32_t i = 1; i <= 3; ++i) {
     leader.xid = make_xid(i);
-    Vote vote = leader.make_vote(prep("a"), Ballot::prepared);
+    Vote vote = leader.make_vote(prep("a"), VoteKind::prepared);
     vote.resource = "pod-" + std::to_string(i);
     ASSERT_EQ(leader.table.vote(vote, leader.now_ms), accepted);
   }

@@ -58,7 +58,7 @@ inline Decide make_decide(const Xid& xid, const std::vector<Preparation>& prepar
 struct Leader {
   explicit Leader(const TransactionLimits& options = {}) : table(options, Term(term), decisions) {
     decisions.bootstrap(cluster_id, incarnation);
-    table.sessions_opened(session_number(Term(term), 9));
+    table.set_last_session(session_number(Term(term), 9));
   }
   Leader(const Leader&) = delete;
   ~Leader() {
@@ -66,12 +66,12 @@ struct Leader {
     decisions.check_invariants();
   }
 
-  Response vote(const Preparation& preparation, Ballot ballot = Ballot::prepared) {
-    return table.vote(make_vote(preparation, ballot), now_ms);
+  Response vote(const Preparation& preparation, VoteKind vote_kind = VoteKind::prepared) {
+    return table.vote(make_vote(preparation, vote_kind), now_ms);
   }
   Response vote_as_enlisted(const Preparation& preparation, std::uint64_t enlistment,
-                            Ballot ballot = Ballot::prepared) {
-    Vote vote = make_vote(preparation, ballot);
+                            VoteKind vote_kind = VoteKind::prepared) {
+    Vote vote = make_vote(preparation, vote_kind);
     vote.enlistment = enlistment;
     return table.vote(vote, now_ms);
   }
@@ -115,11 +115,11 @@ struct Leader {
     apply_proposals();
   }
 
-  Vote make_vote(const Preparation& preparation, Ballot ballot) const {
+  Vote make_vote(const Preparation& preparation, VoteKind vote_kind) const {
     return {.xid = xid,
             .preparation = preparation,
             .resource = "stock",
-            .ballot = ballot,
+            .vote_kind = vote_kind,
             .session = SessionNumber(2),
             .enlistment = 0};
   }

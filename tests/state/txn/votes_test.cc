@@ -23,10 +23,10 @@ TEST_F(VoteTest, OpensTransaction) {
 }
 
 TEST_F(VoteTest, AcceptsDuplicate) {
-  for (const Ballot ballot : {Ballot::prepared, Ballot::read_only}) {
+  for (const VoteKind vote_kind : {VoteKind::prepared, VoteKind::read_only}) {
     Leader fresh;
-    (void)fresh.vote(prep("a"), ballot);
-    EXPECT_EQ(fresh.vote(prep("a"), ballot), accepted);
+    (void)fresh.vote(prep("a"), vote_kind);
+    EXPECT_EQ(fresh.vote(prep("a"), vote_kind), accepted);
     EXPECT_THAT(fresh.table.find(fresh.xid)->branches, SizeIs(1));
   }
 }
@@ -38,18 +38,18 @@ TEST_F(VoteTest, AbortsOnNonceMismatch) {
   EXPECT_EQ(leader.commit({prep("a", 2)}).verdict, Verdict::rolled_back);
 }
 
-TEST_F(VoteTest, AbortsOnBallotMismatch) {
-  (void)leader.vote(prep("a"), Ballot::prepared);
-  EXPECT_EQ(leader.vote(prep("a"), Ballot::read_only), rolled_back(Reason::vote_mismatch, 1));
+TEST_F(VoteTest, AbortsOnVoteKindMismatch) {
+  (void)leader.vote(prep("a"), VoteKind::prepared);
+  EXPECT_EQ(leader.vote(prep("a"), VoteKind::read_only), rolled_back(Reason::vote_mismatch, 1));
   Leader other;
-  (void)other.vote(prep("a"), Ballot::read_only);
-  EXPECT_EQ(other.vote(prep("a"), Ballot::prepared), rolled_back(Reason::vote_mismatch));
+  (void)other.vote(prep("a"), VoteKind::read_only);
+  EXPECT_EQ(other.vote(prep("a"), VoteKind::prepared), rolled_back(Reason::vote_mismatch));
   EXPECT_EQ(other.state(), "rolled_back");
 }
 
 TEST_F(VoteTest, RefusalRollsBackOtherBranches) {
   (void)leader.vote(prep("a"));
-  EXPECT_EQ(leader.vote(prep("b"), Ballot::refused), rolled_back(Reason::vote_refused, 1));
+  EXPECT_EQ(leader.vote(prep("b"), VoteKind::refused), rolled_back(Reason::vote_refused, 1));
   const auto instructions = leader.output().instructions;
   ASSERT_THAT(instructions, SizeIs(1));
   EXPECT_EQ(instructions[0].action, Action::rollback);
@@ -57,13 +57,13 @@ TEST_F(VoteTest, RefusalRollsBackOtherBranches) {
 }
 
 TEST_F(VoteTest, RefusalOfUnseenTransactionLeavesTombstone) {
-  EXPECT_EQ(leader.vote(prep("a"), Ballot::refused), rolled_back(Reason::vote_refused));
+  EXPECT_EQ(leader.vote(prep("a"), VoteKind::refused), rolled_back(Reason::vote_refused));
   EXPECT_EQ(leader.state(), "rolled_back");
   EXPECT_EQ(leader.vote(prep("b")), rolled_back(Reason::vote_refused));
 }
 
 TEST_F(VoteTest, RolledBackAfterRefusal) {
-  (void)leader.vote(prep("a"), Ballot::refused);
+  (void)leader.vote(prep("a"), VoteKind::refused);
   EXPECT_EQ(leader.vote(prep("a")).verdict, Verdict::rolled_back);
 }
 
@@ -89,15 +89,15 @@ TEST_F(VoteTest, UnlistedBranchIsRolledBackWhileDeciding) {
   (void)leader.vote(prep("a"));
   (void)leader.commit({prep("a")});
   EXPECT_EQ(leader.vote(prep("b")), rolled_back(Reason::preparation_mismatch));
-  EXPECT_EQ(leader.vote(prep("c"), Ballot::refused), rolled_back(Reason::preparation_mismatch));
+  EXPECT_EQ(leader.vote(prep("c"), VoteKind::refused), rolled_back(Reason::preparation_mismatch));
   EXPECT_EQ(leader.state(), "deciding");
 }
 
 TEST_F(VoteTest, AcceptsDuplicateReadOnlyWhileDeciding) {
   (void)leader.vote(prep("a"));
-  (void)leader.vote(prep("b"), Ballot::read_only);
+  (void)leader.vote(prep("b"), VoteKind::read_only);
   (void)leader.commit({prep("a"), prep("b")});
-  EXPECT_EQ(leader.vote(prep("b"), Ballot::read_only), accepted);
+  EXPECT_EQ(leader.vote(prep("b"), VoteKind::read_only), accepted);
   EXPECT_EQ(leader.state(), "deciding");
 }
 
@@ -112,7 +112,7 @@ TEST_F(VoteTest, ReportsOutcomeAfterDecision) {
 TEST_F(VoteTest, RolledBackAfterDeadlineWithoutTombstone) {
   leader.now_ms = deadline_ms;
   EXPECT_EQ(leader.vote(prep("a")), rolled_back(Reason::deadline_exceeded));
-  EXPECT_EQ(leader.vote(prep("b"), Ballot::refused), rolled_back(Reason::deadline_exceeded));
+  EXPECT_EQ(leader.vote(prep("b"), VoteKind::refused), rolled_back(Reason::deadline_exceeded));
   EXPECT_EQ(leader.state(), "unseen") << "the deadline makes a tombstone unnecessary";
 }
 
@@ -151,7 +151,7 @@ TEST_F(VoteTest, RejectsUnknownSession) {
     leader.xid.session = session;
     EXPECT_EQ(leader.vote(prep("a")), invalid(Reason::unknown_session)) << session;
   }
-  leader.table.sessions_opened(SessionNumber(10));
+  leader.table.set_last_session(SessionNumber(10));
   EXPECT_EQ(leader.vote(prep("a")), accepted);
 }
 
@@ -200,7 +200,7 @@ TEST_F(EnlistmentTest, RejectsVoteForUnknownEnlistment) {
 }
 
 TEST_F(EnlistmentTest, AcceptsRefusalForUnknownEnlistment) {
-  EXPECT_EQ(leader.vote_as_enlisted(prep("s", 4), 11, Ballot::refused), rolled_back(Reason::vote_refused));
+  EXPECT_EQ(leader.vote_as_enlisted(prep("s", 4), 11, VoteKind::refused), rolled_back(Reason::vote_refused));
 }
 
 TEST_F(EnlistmentTest, RolledBackAfterDeadline) {

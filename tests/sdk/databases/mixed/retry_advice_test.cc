@@ -156,7 +156,7 @@ TEST_F(RetryAdvice, IsAbsentFromSagaSteps) {
   resource mails(client_, "mails");
   mails.saga_step("send", [](const branch_info& step, std::string&) { throw retryable_error(step.xid); });
   const std::string xid = client_.run("notify", [](tx& txn) {
-    txn.then(R"({"name": "news", "steps": [{"name": "send", "call": "mails/send", "pivot": true}]})");
+    txn.start_saga(R"({"name": "news", "steps": [{"name": "send", "call": "mails/send", "pivot": true}]})");
     return txn.xid();
   });
   std::string status;

@@ -107,7 +107,7 @@ int main(int argc, char** argv) {
     });
   for (;;) {
     try {
-      client.run("go", [](vow::tx& txn) { txn.then(random_definition()); });
+      client.run("go", [](vow::tx& txn) { txn.start_saga(random_definition()); });
       if (::write(1, ".", 1) != 1) return 0;
     } catch (const vow::error&) {
       continue;
