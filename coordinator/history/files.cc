@@ -15,7 +15,7 @@ namespace {
 
 using storage::Result;
 
-constexpr std::uint32_t magic = 0x31484f56;  // "VOH1"
+constexpr std::uint32_t magic = 0x32484f56;  // "VOH2"
 constexpr std::size_t header_bytes = 40;
 // The clocks of leaders differ slightly, so the time ranges of files may overlap.
 constexpr std::uint64_t overlap_ms = 60'000;

@@ -54,7 +54,7 @@ struct LogState {
   bool operator==(const LogState&) const = default;
 };
 
-inline constexpr std::uint32_t log_format_version = 1;
+inline constexpr std::uint32_t log_format_version = 2;
 
 [[nodiscard]] std::string encode_state(const LogState& state);
 [[nodiscard]] Result<LogState> decode_state(std::string_view record);

@@ -10,7 +10,7 @@
 
 namespace vow::storage::snapshot_format {
 
-inline constexpr std::uint32_t version = 1;
+inline constexpr std::uint32_t version = 2;
 
 inline constexpr std::size_t preamble_bytes = 16;
 inline constexpr std::size_t header_fixed_bytes = 20;  // position and configuration length

@@ -12,7 +12,7 @@ using node::PeerMessage;
 using node::SnapshotAck;
 using node::SnapshotChunk;
 
-constexpr std::uint8_t frame_version = 1;
+constexpr std::uint8_t frame_version = 2;
 constexpr std::size_t checksum_bytes = 8;
 constexpr std::size_t message_overhead_bytes = 4 + 1 + checksum_bytes;
 constexpr std::size_t entry_overhead_bytes = 8 + 1 + 4;

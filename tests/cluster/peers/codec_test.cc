@@ -181,13 +181,13 @@ TEST(PeerCodec, RejectsInvalidFields) {
 
 TEST(PeerCodec, RejectsUnknownFrameVersion) {
   std::string frame = encode_frame({});
-  frame[0] = 2;
+  frame[0] = 1;
   const std::size_t covered = frame.size() - 8;
   ByteWriter sum;
   sum.u64(checksum(std::string_view(frame).substr(0, covered)));
   const auto reader = FrameReader::open(frame.replace(covered, 8, sum.view()));
   ASSERT_FALSE(reader.ok());
-  EXPECT_EQ(reader.error(), "unsupported frame version 2, expected 1");
+  EXPECT_EQ(reader.error(), "unsupported frame version 1, expected 2");
 }
 
 }  // namespace

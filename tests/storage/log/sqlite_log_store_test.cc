@@ -329,9 +329,9 @@ TEST_F(SqliteLogOnPosix, RejectsSecondOpen) {
   EXPECT_THAT(second.error().message, ::testing::HasSubstr("another vow"));
 }
 
-TEST(LogRecords, RejectsNewerVersion) {
+TEST(LogRecords, RejectsOtherVersion) {
   std::string record = encode_state({});
-  record[0] = 2;
+  record[0] = 1;
   record.resize(record.size() - sizeof(std::uint64_t));
   ByteWriter sum;
   sum.u64(checksum(record));

@@ -117,16 +117,16 @@ TEST_F(SnapshotCorruption, ReadErrorIsNotCorruption) {
   EXPECT_EQ(must_have_latest(*store_), meta_);
 }
 
-TEST_F(SnapshotCorruption, NewerVersionIsNotCorruption) {
+TEST_F(SnapshotCorruption, OtherVersionIsNotCorruption) {
   ByteWriter preamble;
   for (const char c : bytes_.substr(0, 8)) preamble.u8(static_cast<std::uint8_t>(c));
-  preamble.u32(2);
+  preamble.u32(1);
   preamble.u32(static_cast<std::uint32_t>(checksum(preamble.view())));
   ASSERT_TRUE(file()->write(0, preamble.view()).ok());
   const auto latest = open_store(disk_)->latest();
   EXPECT_EQ(latest.error().fault, Fault::wrong_version);
   EXPECT_THAT(latest.error().message,
-              ::testing::HasSubstr("format version 2, but this version of Vow supports 1"));
+              ::testing::HasSubstr("format version 1, but this version of Vow supports 2"));
 }
 
 TEST_F(SnapshotCorruption, RepairedBySameSnapshotFromPeer) {
@@ -166,12 +166,12 @@ TEST(SnapshotFormat, MatchesDocumentation) {
   const PeerFile file = peer_file(SampleSnapshot{{Index(258), Term(3)}, "m", {"ab"}});
   std::string hex;
   for (const char c : file.bytes) hex += fmt::format("{:02x}", static_cast<unsigned char>(c));
-  const std::string preamble = "564f57534e41500a01000000b7f8a9c9";
-  const std::string header = "02010000000000000300000000000000010000006da2c79869877f452b";
-  const std::string chunk = "010200000061620e39d50ae8ed259c";
-  const std::string footer = "0201000000000000000200000000000000abcec5e639789d93";
+  const std::string preamble = "564f57534e41500a02000000097b6b39";
+  const std::string header = "02010000000000000300000000000000010000006d256bc4c960ddec25";
+  const std::string chunk = "010200000061627d5cf5f4b5f36d4d";
+  const std::string footer = "0201000000000000000200000000000000fc4727a60312ff5f";
   EXPECT_EQ(hex, preamble + header + chunk + footer);
-  EXPECT_EQ(file.id.digest, 0x939d7839e6c5ceabu);
+  EXPECT_EQ(file.id.digest, 0x5fff1203a62747fcu);
 }
 
 }  // namespace
