@@ -48,8 +48,11 @@ std::string add_progress(wire::StepInfo& info, const sagas::SagaId& id, const sa
   }
   info.state = is_compensation ? "compensating" : "running";
   info.attempted_ms = number(progress.start_time_ms);
-  const auto delivery = leader.delivery.find_progress(
-      id.xid, step_key({.saga = id, .task = progress.task, .number = progress.attempts}));
+  const auto delivery =
+      leader.delivery.find_progress(id.xid, step_key({.saga = id,
+                                                      .task = progress.task,
+                                                      .number = progress.attempts,
+                                                      .was_completed = progress.was_completed}));
   const std::string& call = is_compensation ? *step.compensation : step.call;
   if (!delivery) return subject;
   if (delivery->state == CommandState::waiting) {

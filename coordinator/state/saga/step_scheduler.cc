@@ -238,7 +238,7 @@ std::vector<StepScheduler::Progress> StepScheduler::progress(const SagaId& saga)
     const bool is_scheduled = state.phase == Phase::scheduled;
     entries.push_back({task, state.attempt_number, state.errors, state.last_error,
                        is_scheduled ? std::optional(state.due_ms) : std::nullopt,
-                       is_scheduled ? 0 : state.due_ms});
+                       is_scheduled ? 0 : state.due_ms, state.was_completed});
   }
   return entries;
 }

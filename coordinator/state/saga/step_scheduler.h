@@ -108,6 +108,7 @@ class StepScheduler {
     std::string last_error;
     std::optional<std::uint64_t> next_ms;  // unset if the task is running or its result is proposed
     std::uint64_t start_time_ms = 0;       // start of the current attempt, if next_ms is unset
+    bool was_completed = false;            // as in the current attempt
   };
   [[nodiscard]] std::vector<Progress> progress(const SagaId& saga) const;
   static constexpr std::uint32_t repeated_error_threshold = 3;

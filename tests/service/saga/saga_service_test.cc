@@ -43,6 +43,7 @@ TEST_F(SagaServiceTest, NextLeaderResumesSaga) {
   report(service, next.commands[0], failed("full", true));
   const PollResponse compensation = poll(service);
   ASSERT_THAT(describe(compensation), ElementsAre("undo hotel [7]"));
+  EXPECT_EQ(show(id).blocked_on, "step hotel to be compensated by test");
   report(service, compensation.commands[0], done());
   EXPECT_EQ(show(id).state, "compensated");
   EXPECT_EQ(show(id).reason, "step flight refused: full");
