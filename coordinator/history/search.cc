@@ -93,7 +93,9 @@ void ResultMerger::move_to(wire::SearchHistoryResponse& history, std::size_t lim
 Search::Search(wire::SearchHistoryRequest request) : request_(std::move(request)) {
   if (!request_.__isset.id) return;
   xid_ = sagas::parse_saga_id(request_.id).value_or(sagas::SagaId()).xid;
-  xid_bytes_ = machine::xid_bytes(*xid_);
+  ByteWriter encoded;
+  machine::write_xid(encoded, *xid_);
+  xid_bytes_ = encoded.take();
 }
 
 Search::Span Search::begin(Series series) {

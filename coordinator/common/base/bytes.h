@@ -11,6 +11,7 @@ namespace vow {
 class ByteWriter {
  public:
   void reserve(std::size_t bytes) { out_.reserve(bytes); }
+  void clear() { out_.clear(); }
   template <class U>
   void fixed(U value) {
     static_assert(std::is_unsigned_v<U>);

@@ -16,18 +16,18 @@ txn::Xid read_xid(ByteReader& in) {
   return {in.u32(), in.u32(), in.u32(), in.u32(), in.u64(), in.u32(), in.u32()};
 }
 
-std::string xid_bytes(const txn::Xid& xid) {
-  ByteWriter out;
-  out.reserve(sizeof(xid));
-  write_xid(out, xid);
-  return out.take();
-}
-
 Encoder::Encoder() : buffer_(std::make_shared<TMemoryBuffer>()), protocol_(buffer_) {}
 
 void Encoder::write(bool value) { protocol_.writeBool(value); }
 
 void Encoder::write(const std::string& value) { protocol_.writeBinary(value); }
+
+void Encoder::write(const txn::Xid& xid) {
+  scratch_.clear();
+  scratch_.reserve(sizeof(xid));
+  write_xid(scratch_, xid);
+  write(scratch_.view());
+}
 
 std::string Encoder::take(std::string prefix) {
   buffer_->appendBufferToString(prefix);

@@ -82,7 +82,6 @@ constexpr bool matches(const Field& field) {
 // An xid has the same fixed-width form in every record, so the history can search for its bytes.
 void write_xid(ByteWriter& out, const txn::Xid& xid);
 [[nodiscard]] txn::Xid read_xid(ByteReader& in);
-[[nodiscard]] std::string xid_bytes(const txn::Xid& xid);
 
 // Writes a sequence of structs.
 class Encoder {
@@ -96,9 +95,9 @@ class Encoder {
     } else if constexpr (StrongInteger<T>) {
       write(value.value());
     } else if constexpr (Bitmap<T>) {
-      ByteWriter words;
-      for (const std::uint64_t word : value) words.u64(word);
-      write(words.view());
+      scratch_.clear();
+      for (const std::uint64_t word : value) scratch_.u64(word);
+      write(scratch_.view());
     } else if constexpr (wire_type<T>() == protocol::T_I32) {
       protocol_.writeI32(static_cast<std::int32_t>(value));
     } else if constexpr (wire_type<T>() == protocol::T_I64) {
@@ -115,7 +114,7 @@ class Encoder {
   }
   void write(bool value);
   void write(const std::string& value);
-  void write(const txn::Xid& xid) { write(xid_bytes(xid)); }
+  void write(const txn::Xid& xid);
   void write(const txn::BranchName& name) { write(std::string(name.view())); }
 
   template <Field spec, class T>
@@ -148,6 +147,7 @@ class Encoder {
 
   std::shared_ptr<TMemoryBuffer> buffer_;
   protocol::TCompactProtocolT<TMemoryBuffer> protocol_;
+  ByteWriter scratch_;  // reused, so that writing an xid does not allocate
 };
 
 // Reads a sequence of structs from untrusted bytes, which must outlive the decoder. Memory use is proportional

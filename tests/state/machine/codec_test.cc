@@ -43,6 +43,11 @@ TEST(RecordFormat, DecideIsAFixedCoreAndAnExtension) {
   EXPECT_EQ(encode(decide), core + "\x2c\x1c\x18\x20" + sample_xid_bytes + "\0\x16\2\x11\0\0"s);
 }
 
+TEST(RecordFormat, WritesEachXidOfAListOnce) {
+  const std::string element = "\x20" + sample_xid_bytes;
+  EXPECT_EQ(encode(txn::Finish{0, {sample_xid, sample_xid}}), "\2\x29\x28" + element + element + '\0');
+}
+
 // Round trips cannot detect two fields that are swapped in both directions. If this test fails, either stored
 // records have become unreadable, or the generator produces other values, for example for a new field.
 TEST(RecordFormat, IsStable) {
