@@ -65,6 +65,8 @@ enum ChunkKind {
   leases = 5,
   /** LockRequest */
   lock_requests = 6,
+  /** ForceBranch, each after the Decision of its transaction. */
+  forced_branches = 7,
 }
 
 /** Sets the identity of the cluster. Only the first one takes effect. */
@@ -303,9 +305,8 @@ struct SnapshotHeader {
   8: i64 finished_count,
   /** Resource names, indexed by DecidedBranch.resource_index. Unused positions are empty. */
   9: list<string> resources,
-  10: list<ForceBranch> forced_branches,
   /** The highest lease id or LockRequest.position so far. */
-  11: i64 lock_counter,
+  10: i64 lock_counter,
 }
 
 struct DecidedBranch {

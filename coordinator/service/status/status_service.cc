@@ -105,9 +105,9 @@ std::optional<TransactionInfo> StatusService::show(const txn::Xid& xid) const {
     info = to_info(xid, response);
   }
   if (const auto* forced = machine().decisions().forced(xid)) {
-    for (const txn::ForcedBranch& entry : *forced) info.forced.push_back(to_info(entry));
+    for (const txn::ForceBranch& entry : *forced) info.forced.push_back(to_forced_info(entry));
     for (BranchInfo& branch : info.branches) {
-      const auto is_same_branch = [&](const txn::ForcedBranch& entry) {
+      const auto is_same_branch = [&](const txn::ForceBranch& entry) {
         return entry.branch.view() == branch.branch;
       };
       if (std::any_of(forced->begin(), forced->end(), is_same_branch)) branch.state = "forced";

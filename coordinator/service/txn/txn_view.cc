@@ -161,15 +161,11 @@ TransactionInfo to_info(const txn::Decide& decide, const std::string& name) {
 TransactionInfo to_info(const txn::ForceBranch& force) {
   TransactionInfo entry = make_info(force.xid, "", txn::Reason::none);
   entry.end_time_ms = number(force.timestamp_ms);
-  entry.forced.push_back(to_info(txn::ForcedBranch{.branch = force.branch,
-                                                   .committed = force.committed,
-                                                   .timestamp_ms = force.timestamp_ms,
-                                                   .operator_name = force.operator_name,
-                                                   .reason = force.reason}));
+  entry.forced.push_back(to_forced_info(force));
   return entry;
 }
 
-wire::ForcedBranchInfo to_info(const txn::ForcedBranch& forced) {
+wire::ForcedBranchInfo to_forced_info(const txn::ForceBranch& forced) {
   wire::ForcedBranchInfo info;
   info.branch = forced.branch.view();
   info.committed = forced.committed;

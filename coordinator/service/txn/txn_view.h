@@ -20,7 +20,7 @@ namespace vow::services {
 // Formats a transaction of which only the outcome is known.
 [[nodiscard]] TransactionInfo to_info(const txn::Xid& xid, const txn::Response& response);
 
-[[nodiscard]] wire::ForcedBranchInfo to_info(const txn::ForcedBranch& forced);
+[[nodiscard]] wire::ForcedBranchInfo to_forced_info(const txn::ForceBranch& forced);
 
 // Formats a clock skew, e.g. "3.2 days ahead of".
 [[nodiscard]] std::string format_skew(std::int64_t ahead_ms);

@@ -14,7 +14,6 @@ constexpr std::size_t target_chunk_bytes = 256u << 10;
 struct SnapshotHeader {
   txn::Decisions::Header decisions;
   std::vector<UpdateMember> members{};
-  std::vector<txn::ForceBranch> forced{};  // decisions.forced, as a list
   std::uint64_t lock_counter = 0;
 };
 
@@ -22,19 +21,21 @@ void map_fields(auto& codec, Is<SnapshotHeader> auto& v) {
   auto& head = v.decisions;
   schema::SnapshotHeader(codec, head.cluster_id, head.incarnations, v.members, head.grace_period_ms,
                          head.horizon_ms, head.time_ms, head.time_resets, head.finished_count, head.resources,
-                         v.forced, v.lock_counter);
+                         v.lock_counter);
 }
 
 std::string encode_header(Machine::Frozen& state) {
   SnapshotHeader header{.decisions = std::move(state.decisions.header), .lock_counter = state.locks.counter};
   for (const auto& [node, addresses] : state.members) header.members.push_back({node, addresses});
-  for (const auto& [xid, branches] : header.decisions.forced) {
-    for (const txn::ForcedBranch& forced : branches)
-      header.forced.push_back(
-          {forced.timestamp_ms, xid, forced.branch, forced.committed, forced.operator_name, forced.reason});
-  }
   return encode_struct(header, {static_cast<char>(ChunkKind::header)});
 }
+
+// Gives a vector the interface of a table.
+struct ForcedTable {
+  const std::vector<txn::ForceBranch>& records;
+  [[nodiscard]] std::size_t slots() const { return records.size(); }
+  [[nodiscard]] const txn::ForceBranch* at(std::size_t slot) const { return &records[slot]; }
+};
 
 // Encodes records from `slot` on, and advances `slot` past them. Returns nothing if no record is left.
 std::optional<std::string> encode_chunk(ChunkKind kind, const auto& table, std::size_t& slot) {
@@ -65,6 +66,7 @@ std::optional<std::string> SnapshotWriter::next_chunk() {
   if (!chunk) chunk = encode_chunk(ChunkKind::sagas, frozen_.sagas, next_slots_[2]);
   if (!chunk) chunk = encode_chunk(ChunkKind::leases, frozen_.locks.leases, next_slots_[3]);
   if (!chunk) chunk = encode_chunk(ChunkKind::lock_requests, frozen_.locks.entries, next_slots_[4]);
+  if (!chunk) chunk = encode_chunk(ChunkKind::forced_branches, ForcedTable{forced_}, next_slots_[5]);
   return chunk;
 }
 
@@ -94,6 +96,12 @@ bool SnapshotReader::add_chunk(std::string_view chunk) {
       return restore_each<locks::Lease>(bytes, add_to_locks);
     case ChunkKind::lock_requests:
       return restore_each<locks::Entry>(bytes, add_to_locks);
+    case ChunkKind::forced_branches:
+      return restore_each<txn::ForceBranch>(bytes, [this](const txn::ForceBranch& force) {
+        if (machine_->decisions().find(force.xid) == nullptr) return false;
+        machine_->mutable_decisions().restore(force);
+        return true;
+      });
   }
   return false;
 }
@@ -103,9 +111,6 @@ bool SnapshotReader::restore_header(std::string_view bytes) {
   if (!decode_struct(bytes, header)) return false;
   Members members;
   for (const UpdateMember& member : header.members) members[member.node_id] = member.addresses;
-  for (const txn::ForceBranch& force : header.forced)
-    header.decisions.forced[force.xid].push_back(
-        {force.branch, force.committed, force.timestamp_ms, force.operator_name, force.reason});
   resources_ = header.decisions.resources;
   machine_->restore(std::move(members));
   machine_->mutable_decisions().restore(std::move(header.decisions));

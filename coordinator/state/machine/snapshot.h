@@ -18,14 +18,16 @@ namespace vow::machine {
 
 class SnapshotWriter {
  public:
-  explicit SnapshotWriter(Machine::Frozen frozen) : frozen_(std::move(frozen)) {}
+  explicit SnapshotWriter(Machine::Frozen frozen)
+      : frozen_(std::move(frozen)), forced_(std::move(frozen_.decisions.header.forced)) {}
   // Returns the next chunk, or nothing after the last one.
   [[nodiscard]] std::optional<std::string> next_chunk();
 
  private:
   Machine::Frozen frozen_;
+  std::vector<txn::ForceBranch> forced_;  // unbounded, so not part of the header chunk
   bool header_written_ = false;
-  std::array<std::size_t, 5> next_slots_{};  // one for each table
+  std::array<std::size_t, 6> next_slots_{};  // one for each table
 };
 
 class SnapshotReader {

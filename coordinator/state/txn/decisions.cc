@@ -123,8 +123,7 @@ bool Decisions::force(const ForceBranch& force) {
     if (branch.preparation.branch != force.branch) continue;
     if (branch.forced) return true;
     branch.forced = true;
-    forced_[force.xid].push_back(
-        {force.branch, force.committed, time_ms_, force.operator_name, force.reason});
+    forced_[force.xid].emplace_back(force).timestamp_ms = time_ms_;
     return true;
   }
   return false;
@@ -135,7 +134,7 @@ const Decision* Decisions::find(const Xid& xid) const {
   return slot == SlotIndex::no_slot ? nullptr : decisions_.at(slot);
 }
 
-const std::vector<ForcedBranch>* Decisions::forced(const Xid& xid) const {
+const std::vector<ForceBranch>* Decisions::forced(const Xid& xid) const {
   const auto it = forced_.find(xid);
   return it == forced_.end() ? nullptr : &it->second;
 }

@@ -40,17 +40,6 @@ struct DecisionOptions {
   std::uint64_t grace_period_ms = 60'000;
 };
 
-// A branch that an operator finished manually.
-struct ForcedBranch {
-  BranchName branch;
-  bool committed = false;
-  std::uint64_t timestamp_ms = 0;
-  std::string operator_name;
-  std::string reason;
-
-  bool operator==(const ForcedBranch&) const = default;
-};
-
 class Decisions {
  public:
   explicit Decisions(const DecisionOptions& options = {}) : options_(options) {}
@@ -76,7 +65,8 @@ class Decisions {
   [[nodiscard]] const Decision* find(const Xid& xid) const;
   // Returns whether the decision was compacted to a bit.
   [[nodiscard]] bool has_bit(const Xid& xid) const { return bits_.contains(xid); }
-  [[nodiscard]] const std::vector<ForcedBranch>* forced(const Xid& xid) const;
+  // Returns the branches that an operator finished manually, or null if there are none.
+  [[nodiscard]] const std::vector<ForceBranch>* forced(const Xid& xid) const;
 
   [[nodiscard]] bool is_local(const Xid& xid) const {
     return xid.cluster_id == cluster_id_ && is_adopted(xid.incarnation);
@@ -122,7 +112,7 @@ class Decisions {
     std::uint64_t time_ms = 0;
     std::uint64_t finished_count = 0;
     std::vector<std::string> resources;  // indexed by number; unused numbers are empty
-    std::map<Xid, std::vector<ForcedBranch>> forced;
+    std::vector<ForceBranch> forced;
     std::vector<TimeReset> time_resets;
   };
   struct Frozen {
@@ -130,12 +120,14 @@ class Decisions {
     PagedArray<Decision>::Frozen decisions;
     PagedArray<CommittedBits::Chunk>::Frozen bits;
   };
-  [[nodiscard]] Frozen freeze();
-  // Restores an empty instance: first the header, then decisions and chunks in any order, then
+  [[nodiscard]] Header header() const;
+  [[nodiscard]] Frozen freeze() { return {header(), decisions_.freeze(), bits_.freeze()}; }
+  // Restores an empty instance: first the header, then the other records in any order, then
   // finish_restore().
   void restore(Header header);
   void restore(Decision decision);
   void restore(const CommittedBits::Chunk& chunk) { bits_.restore(chunk); }
+  void restore(const ForceBranch& force) { forced_[force.xid].push_back(force); }
   void finish_restore();
 
  private:
@@ -168,7 +160,7 @@ class Decisions {
   PagedArray<Decision> decisions_;
   SlotIndex index_;  // maps xids to slots of decisions_
   std::unordered_map<SessionNumber, std::size_t> by_session_;
-  std::map<Xid, std::vector<ForcedBranch>> forced_;
+  std::map<Xid, std::vector<ForceBranch>> forced_;
   CommittedBits bits_;
   // Finished decisions, keyed by drop_second(). Each queue is in finish order, so that all replicas drop the
   // same decisions for the same command.

@@ -9,20 +9,19 @@
 
 namespace vow::txn {
 
-Decisions::Frozen Decisions::freeze() {
-  Frozen frozen;
-  frozen.header = {.cluster_id = cluster_id_,
-                   .incarnations = incarnations_,
-                   .grace_period_ms = options_.grace_period_ms,
-                   .horizon_ms = horizon_ms_,
-                   .time_ms = time_ms_,
-                   .finished_count = finished_count_,
-                   .resources = resources_.all(),
-                   .forced = forced_,
-                   .time_resets = resets_.all()};
-  frozen.decisions = decisions_.freeze();
-  frozen.bits = bits_.freeze();
-  return frozen;
+Decisions::Header Decisions::header() const {
+  std::vector<ForceBranch> all_forced;
+  for (const auto& [xid, branches] : forced_)
+    all_forced.insert(all_forced.end(), branches.begin(), branches.end());
+  return {.cluster_id = cluster_id_,
+          .incarnations = incarnations_,
+          .grace_period_ms = options_.grace_period_ms,
+          .horizon_ms = horizon_ms_,
+          .time_ms = time_ms_,
+          .finished_count = finished_count_,
+          .resources = resources_.all(),
+          .forced = std::move(all_forced),
+          .time_resets = resets_.all()};
 }
 
 void Decisions::restore(Header header) {
@@ -34,7 +33,7 @@ void Decisions::restore(Header header) {
   time_ms_ = header.time_ms;
   finished_count_ = header.finished_count;
   restoring_resources_ = std::move(header.resources);
-  forced_ = std::move(header.forced);
+  for (const ForceBranch& branch : header.forced) restore(branch);
   for (const TimeReset& reset : header.time_resets) resets_.add(reset);
 }
 
@@ -75,7 +74,7 @@ std::uint64_t Decisions::digest() const {
     header.u64(number);
   for (const auto& [xid, branches] : forced_) {
     header.bytes(to_string(xid));
-    for (const ForcedBranch& forced : branches) {
+    for (const ForceBranch& forced : branches) {
       header.bytes(forced.branch.view());
       header.u8(forced.committed ? 1 : 0);
       header.u64(forced.timestamp_ms);

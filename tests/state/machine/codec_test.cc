@@ -127,6 +127,31 @@ TEST(RecordFormat, SnapshotChunksAreBounded) {
   EXPECT_EQ(reader.finish()->decisions().size(), 10'000u);
 }
 
+TEST(RecordFormat, ForcedBranchesAreSplitIntoChunks) {
+  Machine machine;
+  const storage::LogPosition position{Index(1), Term(sample_xid.term)};
+  machine.apply(position, Bootstrap{sample_xid.cluster_id, sample_xid.incarnation});
+  const txn::BranchName branch = *txn::BranchName::parse("a");
+  txn::Xid xid = sample_xid;
+  for (xid.sequence = 0; xid.sequence < 600; ++xid.sequence) {
+    machine.apply(position, Decide{{9, xid, {{{branch, txn::Nonce(8)}, "db"}}}});
+    machine.apply(position, txn::ForceBranch{9, xid, branch, true, "ann", std::string(500, 'x')});
+  }
+  const std::vector<std::string> chunks = snapshot_chunks(machine);
+  SnapshotReader reader({});
+  for (const std::string& chunk : chunks) {
+    EXPECT_LT(chunk.size(), 257u << 10);
+    ASSERT_TRUE(reader.add_chunk(chunk));
+  }
+  const std::vector<txn::ForceBranch> restored = reader.finish()->decisions().header().forced;
+  EXPECT_EQ(restored.size(), 600u);
+  EXPECT_TRUE(restored == machine.decisions().header().forced);
+
+  SnapshotReader without_decisions({});
+  ASSERT_TRUE(without_decisions.add_chunk(chunks.front()));
+  EXPECT_FALSE(without_decisions.add_chunk(chunks.back()));
+}
+
 TEST(RecordFormat, RejectsDecisionWithUnknownResource) {
   Machine empty;
   SnapshotReader reader({});

@@ -291,9 +291,9 @@ TEST_F(DecisionsTest, ResetToLaterTimeOnlyAdvances) {
 TEST_F(DecisionsTest, RecordsForcedBranchWithoutChangingDecision) {
   (void)decide(make_xid());
   EXPECT_TRUE(force(make_xid(), "a", false));
-  const std::vector<ForcedBranch>* forced = decisions.forced(make_xid());
+  const std::vector<ForceBranch>* forced = decisions.forced(make_xid());
   ASSERT_NE(forced, nullptr);
-  const ForcedBranch expected{branch("a"), false, begin_ms + 7, "ann", "the database is gone"};
+  const ForceBranch expected{begin_ms + 7, make_xid(), branch("a"), false, "ann", "the database is gone"};
   EXPECT_EQ(*forced, std::vector{expected});
   EXPECT_TRUE(decisions.find(make_xid())->includes(prep("a"))) << "it stays committed";
   EXPECT_FALSE(decisions.find(make_xid())->is_finished());
