@@ -44,9 +44,8 @@ void append(std::string& entries, const Entry& entry);
 // Returns nothing if the entry is malformed.
 [[nodiscard]] std::optional<wire::HistoryGap> decode_gap(const Entry& entry);
 
-// Decodes an entry for the API. Returns nullopt for a gap, or if the entry is malformed or from a newer
-// version.
 using EntryInfo = std::variant<wire::TransactionInfo, wire::SagaInfo>;
+// Decodes an entry for the API. Returns nullopt for a gap, or if the entry is malformed or from a newer version.
 [[nodiscard]] std::optional<EntryInfo> decode_entry(const Entry& entry);
 
 }  // namespace vow::history

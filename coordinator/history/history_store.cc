@@ -7,7 +7,6 @@
 #include <optional>
 #include <thread>
 #include <utility>
-#include <vector>
 
 #include <fmt/format.h>
 #include <pthread.h>
@@ -57,11 +56,9 @@ struct PendingSearch {
 // Searches can be slow, so further ones are rejected.
 constexpr std::size_t max_pending_searches = 8;
 
-}  // namespace
-
-class HistoryStore::Worker {
+class HistoryStore final : public services::HistorySink {
  public:
-  Worker(Options options, std::unique_ptr<storage::Disk> disk, services::Loop& loop)
+  HistoryStore(StoreOptions options, std::unique_ptr<storage::Disk> disk, services::Loop& loop)
       : options_(std::move(options)), disk_(std::move(disk)), loop_(loop) {
     commits_ = open("commits", options_.max_bytes / 2);
     others_ = open("others", options_.max_bytes / 2);
@@ -73,7 +70,7 @@ class HistoryStore::Worker {
     thread_ = std::thread([this] { run(); });
     pthread_setname_np(thread_.native_handle(), "vow-history");
   }
-  ~Worker() {
+  ~HistoryStore() override {
     {
       const std::lock_guard lock(mutex_);
       stopping_ = true;
@@ -81,40 +78,50 @@ class HistoryStore::Worker {
     wake_.notify_one();
     thread_.join();
   }
-  Worker(const Worker&) = delete;
-  Worker& operator=(const Worker&) = delete;
 
-  void applied(Index entry, std::uint64_t at_ms) {
-    const std::lock_guard lock(mutex_);
-    advance_to(entry, at_ms);
+  void applied(Index entry, std::uint64_t at_ms, const machine::Command& command,
+               std::string_view bytes) override {
+    const auto* const decide = std::get_if<machine::Decide>(&command);
+    if (decide != nullptr && (decide->step || !decide->sagas.empty())) {
+      // Omit the sagas, which get their own entries when they finish.
+      const txn::Decide& core = *decide;
+      add_commit(entry, {Kind::command, at_ms, machine::encode(machine::Decide{core, decide->name})});
+    } else if (decide != nullptr) {
+      add_commit(entry, {Kind::command, at_ms, bytes});
+    } else if (std::holds_alternative<txn::ForceBranch>(command)) {
+      add_applied(entry, {Kind::command, at_ms, bytes});
+    } else {
+      const std::lock_guard lock(mutex_);
+      advance_to(entry, at_ms);
+    }
   }
-  void add_commit(Index entry, const Entry& record) {
-    if (entry > commits_stored_) add_entry(entry, record, &Batch::commits);
+  void ended(Index entry, const services::RecentSagas::Finished& saga) override {
+    add_applied(entry, {Kind::saga, saga.at_ms, encode_entry(saga)});
   }
-  void add_applied(Index entry, const Entry& record) {
-    if (entry > others_stored_) add_entry(entry, record, &Batch::others);
+  void rolled_back(const services::RecentTransactions::Entry& transaction) override {
+    add_local({Kind::rollback, transaction.at_ms, encode_entry(transaction)});
   }
-  // Adds an entry that has no log index.
-  void add_local(const Entry& record) { add_entry({}, record, &Batch::others); }
-  void skipped_to(Index entry, std::uint64_t at_ms) {
+  void attempted(const sagas::SagaId& saga, const std::string& name,
+                 const wire::AttemptInfo& attempt) override {
+    add_local({Kind::attempt, static_cast<std::uint64_t>(attempt.at_ms), encode_entry(saga, name, attempt)});
+  }
+  void skipped_to(Index entry, std::uint64_t at_ms) override {
     const std::lock_guard lock(mutex_);
     if (entry <= batch_.applied.next()) return;
     if (!batch_.applied.is_zero()) add_gap(batch_.applied_ms, at_ms, false);
     advance_to(entry, at_ms);
   }
-  // Called on the loop.
-  void enqueue_search(PendingSearch pending) {
+  void search(const wire::SearchHistoryRequest& request, services::HistoryCallback done) override {
     {
       const std::lock_guard lock(mutex_);
       if (searches_.size() < max_pending_searches) {
-        searches_.push_back(std::move(pending));
+        searches_.push_back({request, std::move(done)});
         wake_.notify_one();
         return;
       }
     }
-    pending.done(Failure{services::Error{services::Error::Code::overloaded,
-                                         "too many concurrent history searches on this node; retry later",
-                                         {}}});
+    done(services::reject(services::Code::overloaded,
+                          "too many concurrent history searches on this node; retry later"));
   }
 
  private:
@@ -128,6 +135,14 @@ class HistoryStore::Worker {
     return std::nullopt;
   }
 
+  void add_commit(Index entry, const Entry& record) {
+    if (entry > commits_stored_) add_entry(entry, record, &Batch::commits);
+  }
+  void add_applied(Index entry, const Entry& record) {
+    if (entry > others_stored_) add_entry(entry, record, &Batch::others);
+  }
+  // Adds an entry that has no log index.
+  void add_local(const Entry& record) { add_entry({}, record, &Batch::others); }
   void add_entry(Index entry, const Entry& record, Buffer Batch::*series) {
     const std::lock_guard lock(mutex_);
     if (!entry.is_zero()) advance_to(entry, record.timestamp_ms);
@@ -210,12 +225,11 @@ class HistoryStore::Worker {
     const Block block{applied, series.first_ms, series.last_ms, std::move(series.entries)};
     auto result = files.append(block);
     if (result) result = files.remove_before(block.last_ms - std::min(block.last_ms, options_.retention_ms));
-    const bool succeeded = result.ok();
-    if (!succeeded && std::exchange(healthy_, false))
+    const bool was_healthy = std::exchange(healthy_, result.ok());
+    if (healthy_) return;
+    if (was_healthy)
       options_.warn(
           fmt::format("cannot write the history, so entries will be missing: {}", result.error().message));
-    if (succeeded) healthy_ = true;
-    if (succeeded) return;
     const std::lock_guard lock(mutex_);
     add_gap(block.first_ms, block.last_ms, true);
   }
@@ -258,7 +272,7 @@ class HistoryStore::Worker {
     }
   }
 
-  const Options options_;
+  const StoreOptions options_;
   const std::unique_ptr<storage::Disk> disk_;
   services::Loop& loop_;
   // The log indexes stored before this process started. Replayed entries up to them are skipped.
@@ -281,44 +295,11 @@ class HistoryStore::Worker {
   std::thread thread_;
 };
 
-HistoryStore::HistoryStore(Options options, std::unique_ptr<storage::Disk> disk, services::Loop& loop)
-    : worker_(std::make_unique<Worker>(std::move(options), std::move(disk), loop)) {}
-HistoryStore::~HistoryStore() = default;
+}  // namespace
 
-void HistoryStore::applied(Index entry, std::uint64_t at_ms, const machine::Command& command,
-                           std::string_view bytes) {
-  const auto* const decide = std::get_if<machine::Decide>(&command);
-  if (decide != nullptr && (decide->step || !decide->sagas.empty())) {
-    // Omit the sagas, which get their own entries when they finish.
-    const txn::Decide& core = *decide;
-    worker_->add_commit(entry, {Kind::command, at_ms, machine::encode(machine::Decide{core, decide->name})});
-  } else if (decide != nullptr) {
-    worker_->add_commit(entry, {Kind::command, at_ms, bytes});
-  } else if (std::holds_alternative<txn::ForceBranch>(command)) {
-    worker_->add_applied(entry, {Kind::command, at_ms, bytes});
-  } else {
-    worker_->applied(entry, at_ms);
-  }
-}
-
-void HistoryStore::ended(Index entry, const services::RecentSagas::Finished& saga) {
-  worker_->add_applied(entry, {Kind::saga, saga.at_ms, encode_entry(saga)});
-}
-
-void HistoryStore::skipped_to(Index entry, std::uint64_t at_ms) { worker_->skipped_to(entry, at_ms); }
-
-void HistoryStore::rolled_back(const services::RecentTransactions::Entry& transaction) {
-  worker_->add_local({Kind::rollback, transaction.at_ms, encode_entry(transaction)});
-}
-
-void HistoryStore::attempted(const sagas::SagaId& saga, const std::string& name,
-                             const wire::AttemptInfo& attempt) {
-  worker_->add_local(
-      {Kind::attempt, static_cast<std::uint64_t>(attempt.at_ms), encode_entry(saga, name, attempt)});
-}
-
-void HistoryStore::search(const wire::SearchHistoryRequest& request, services::HistoryCallback done) {
-  worker_->enqueue_search({request, std::move(done)});
+std::unique_ptr<services::HistorySink> open_store(StoreOptions options, std::unique_ptr<storage::Disk> disk,
+                                                  services::Loop& loop) {
+  return std::make_unique<HistoryStore>(std::move(options), std::move(disk), loop);
 }
 
 }  // namespace vow::history

@@ -76,7 +76,7 @@ struct NodeProcess::Impl {
   std::unique_ptr<services::CoordinatorLoop> loop;
   std::unique_ptr<HttpStepSender> step_sender;
   std::unique_ptr<http::Client> relay_sender;
-  std::unique_ptr<history::HistoryStore> history;
+  std::unique_ptr<services::HistorySink> history;
   std::unique_ptr<node::DiskThread> disk;
   std::unique_ptr<peers::PeerLinks> links;
   std::unique_ptr<net::Server> client_server;
@@ -213,10 +213,10 @@ void NodeProcess::Impl::start_history() {
   if (config.history.max_bytes == 0) return;
   auto opened = store->open_history();
   if (!opened) return log(LogLevel::warning, "history is disabled: " + opened.error().message);
-  const history::HistoryStore::Options options{.max_bytes = config.history.max_bytes,
-                                               .retention_ms = config.history.retention_ms,
-                                               .warn = log_at(LogLevel::warning)};
-  history = std::make_unique<history::HistoryStore>(options, *std::move(opened), *loop);
+  const history::StoreOptions options{.max_bytes = config.history.max_bytes,
+                                      .retention_ms = config.history.retention_ms,
+                                      .warn = log_at(LogLevel::warning)};
+  history = history::open_store(options, *std::move(opened), *loop);
   coordinator->set_history(*history);
 }
 

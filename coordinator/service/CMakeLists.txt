@@ -1,6 +1,6 @@
 # Request and response types, for targets that do not need the services.
 vow_library(service_types
-  SOURCES types/requests.cc
+  SOURCES types/limits.cc types/recent_transactions.cc
   DEPENDS machine node
   LINKS vow_thrift_client)
 
@@ -22,5 +22,4 @@ vow_library(service
     session/session_service.cc
     status/contention.cc status/diagnostics.cc status/metrics.cc status/monitor.cc status/status_service.cc status/time_series.cc
     txn/deadlock_detector.cc txn/outcome_waiters.cc txn/txn_background.cc txn/txn_service.cc txn/txn_view.cc
-    types/limits.cc types/recent_transactions.cc
   DEPENDS delivery service_types machine node)

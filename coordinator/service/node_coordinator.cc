@@ -1,6 +1,5 @@
 #include "coordinator/service/node_coordinator.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "coordinator/common/base/bug_injection.h"

@@ -40,9 +40,9 @@ class HistoryStoreTest : public ::testing::Test {
     loop_.start();
     restart();
   }
-  void restart(const HistoryStore::Options& options = {}) {
+  void restart(const StoreOptions& options = {}) {
     store_.reset();
-    store_ = std::make_unique<HistoryStore>(options, std::make_unique<SharedDisk>(disk_), loop_);
+    store_ = open_store(options, std::make_unique<SharedDisk>(disk_), loop_);
   }
   void commit(std::uint64_t entry) {
     const auto sequence = static_cast<std::uint32_t>(entry);
@@ -70,7 +70,7 @@ class HistoryStoreTest : public ::testing::Test {
   storage::MemoryDisk disk_;
   vow::testing::ScriptedCoordinator coordinator_;
   vow::testing::ThreadLoop loop_{coordinator_};
-  std::unique_ptr<HistoryStore> store_;
+  std::unique_ptr<services::HistorySink> store_;
 };
 
 TEST_F(HistoryStoreTest, FindsBufferedEntries) {

@@ -7,6 +7,7 @@
 
 #include "coordinator/node/boot.h"
 #include "coordinator/service/context/replica.h"
+#include "tests/state/machine/digest.h"
 #include "tests/support/temporary_directory.h"
 
 namespace vow::server {
@@ -61,7 +62,7 @@ TEST_F(NodeStoreTest, RecoversInitializedCluster) {
   const auto found = node::recover(store->log(), store->snapshots(), restored);
   ASSERT_TRUE(found.ok()) << found.error().message;
   EXPECT_EQ(found->configuration, single_voter(store->identity().node));
-  EXPECT_EQ(restored.machine().digest(), replica.machine().digest());
+  EXPECT_EQ(digest_of(restored.machine()), digest_of(replica.machine()));
 }
 
 TEST_F(NodeStoreTest, RetriesInterruptedInitialization) {

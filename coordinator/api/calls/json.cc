@@ -1,7 +1,6 @@
 #include "coordinator/api/calls/json.h"
 
 #include <algorithm>
-#include <utility>
 
 #include <Poco/JSONString.h>
 

@@ -22,14 +22,15 @@ txn::Preparation preparation(const std::string& branch, std::int64_t nonce) {
 
 // The wire format identifies a step like a branch. The name holds the saga and the step, and the nonce holds the
 // attempt above two flag bits.
-constexpr std::uint64_t compensates_bit = 1, was_done_bit = 2, attempt_shift = 2;
+constexpr std::uint64_t compensates_bit = 1, was_completed_bit = 2, attempt_shift = 2;
 
 txn::Preparation encode_key(const services::WorkKey& key) {
   if (!key.is_step()) return key.preparation();
   const services::StepKey& step = key.step();
-  return {sagas::to_branch_name({step.saga, step.step}),
-          txn::Nonce(std::uint64_t{step.attempt} << attempt_shift | (step.was_completed ? was_done_bit : 0) |
-                     (step.compensates ? compensates_bit : 0))};
+  return {
+      sagas::to_branch_name({step.saga, step.step}),
+      txn::Nonce(std::uint64_t{step.attempt} << attempt_shift | (step.was_completed ? was_completed_bit : 0) |
+                 (step.compensates ? compensates_bit : 0))};
 }
 
 // Returns a branch key unless `encoded` is exactly the encoding of a step, so a malformed key matches no step.
@@ -41,7 +42,7 @@ services::WorkKey decode_key(const txn::Preparation& encoded) {
                                .step = static_cast<std::uint16_t>(name.step),
                                .attempt = static_cast<std::uint32_t>(nonce >> attempt_shift),
                                .compensates = (nonce & compensates_bit) != 0,
-                               .was_completed = (nonce & was_done_bit) != 0};
+                               .was_completed = (nonce & was_completed_bit) != 0};
   if (encode_key(step) != encoded) return encoded;
   return step;
 }

@@ -109,12 +109,8 @@ void AdminService::force(const txn::Xid& xid, txn::BranchName branch, bool commi
     return done(reject(Code::not_found, fmt::format("{} is undecided or already finished: only a "
                                                     "branch that cannot finish can be forced",
                                                     txn::to_string(xid))));
-  using BranchState = txn::OpenBranch::BranchState;
   const auto is_target = [&](const txn::OpenBranch& candidate) {
-    const bool is_finished = candidate.state == BranchState::finished ||
-                             candidate.state == BranchState::read_only ||
-                             candidate.state == BranchState::refused;
-    return candidate.preparation.branch == branch && !is_finished;
+    return candidate.preparation.branch == branch && candidate.has_work();
   };
   if (std::none_of(transaction->branches.begin(), transaction->branches.end(), is_target))
     return done(reject(Code::not_found,
@@ -130,38 +126,38 @@ Result<void, Error> AdminService::retry(const sagas::SagaId& saga) {
   return reject(Code::not_found, fmt::format("no step of saga {} is waiting for a retry", to_string(saga)));
 }
 
-void AdminService::manage_saga(const sagas::SagaId& id, sagas::AdminAction manage_saga,
-                               const std::string& step, Callback<void> done) {
+void AdminService::manage_saga(const sagas::SagaId& id, sagas::AdminAction action, const std::string& step,
+                               Callback<void> done) {
   const sagas::Saga* const saga = leader_.machine.sagas().find(id);
   if (saga == nullptr) return done(saga_not_found(id));
   const auto& steps = saga->definition().steps;
   const auto it = std::find_if(steps.begin(), steps.end(),
                                [&](const sagas::Step& candidate) { return candidate.name == step; });
   const auto fail = [&](std::string message) { done(reject(Code::invalid, std::move(message))); };
-  if (manage_saga.kind == sagas::AdminAction::Kind::skip) {
+  if (action.kind == sagas::AdminAction::Kind::skip) {
     if (it == steps.end()) return fail(fmt::format("saga {} has no step {}", to_string(id), quoted(step)));
-    manage_saga.step = static_cast<std::size_t>(it - steps.begin());
-    if (const auto& transaction = saga->steps()[manage_saga.step].transaction)
+    action.step = static_cast<std::size_t>(it - steps.begin());
+    if (const auto& transaction = saga->steps()[action.step].transaction)
       return fail(
           fmt::format("step {} is a committed transaction with unconfirmed branches; "
                       "`vow tx show {}` lists them, and `vow tx resolve` resolves one manually",
                       step, to_string(transaction->xid)));
     const bool is_aborted = saga->state() == sagas::State::compensating;
-    if (is_aborted && !manage_saga.compensation)
+    if (is_aborted && !action.compensation)
       return fail(
           fmt::format("saga {} is aborted, so step {} must be compensated; compensate it manually, "
                       "then skip it with --compensated",
                       to_string(id), step));
-    if (manage_saga.compensation && !is_aborted)
+    if (action.compensation && !is_aborted)
       return fail(fmt::format("saga {} is not aborted, so step {} cannot be marked as compensated",
                               to_string(id), step));
   }
-  manage_saga.timestamp_ms = leader_.clock_ms();
+  action.timestamp_ms = leader_.clock_ms();
   // Dry run on a copy, so that the caller learns why the action is rejected.
-  if (!sagas::Saga(*saga).apply_action(manage_saga))
+  if (!sagas::Saga(*saga).apply_action(action))
     return fail(fmt::format("saga {} is {}{}, so this action is not allowed: {}", to_string(id),
                             name(saga->state()), saga->is_paused() ? " and paused" : "",
-                            rejection_reason(manage_saga.kind)));
+                            rejection_reason(action.kind)));
   const auto on_result = [done = std::move(done)](const node::CommandResult& result) {
     const bool was_ignored = result.outcome == node::Outcome::applied && result.response == no_effect;
     if (!was_ignored) return to_command_callback(done, NodeId())(result);
@@ -169,7 +165,7 @@ void AdminService::manage_saga(const sagas::SagaId& id, sagas::AdminAction manag
                 "the action had no effect because the saga changed concurrently; "
                 "check its current state"));
   };
-  leader_.node.submit(Payload(machine::encode(sagas::AdministerSaga{id, std::move(manage_saga)})), on_result);
+  leader_.node.submit(Payload(machine::encode(sagas::AdministerSaga{id, std::move(action)})), on_result);
 }
 
 void AdminService::add_member(NodeId node, MemberAddresses addresses, Callback<void> done) {

@@ -28,9 +28,9 @@ class StateLoader final : public node::StateMachine::Loader {
 
 }  // namespace
 
-void Replica::initialize(const machine::Bootstrap& initialize, const machine::Members& members) {
+void Replica::initialize(const machine::Bootstrap& bootstrap, const machine::Members& members) {
   const storage::LogPosition initial_position;
-  machine_.apply(initial_position, initialize);
+  machine_.apply(initial_position, bootstrap);
   for (const auto& [node, addresses] : members) {
     machine_.apply(initial_position, machine::UpdateMember{node, addresses});
   }
@@ -55,8 +55,7 @@ std::string Replica::apply(storage::LogPosition position, std::string_view bytes
   const auto command = machine::decode(bytes);
   VOW_CHECK(command.has_value(),
             "entry {} contains a command that this version of vow does not know. Install the version that "
-            "the other "
-            "members run",
+            "the other members run",
             position.index.value());
   ++stats_.records;
   stats_.bytes += bytes.size();

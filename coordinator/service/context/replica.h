@@ -40,7 +40,7 @@ class Replica final : public node::StateMachine {
   // entries cannot be applied without a leader, and the node needs the addresses to find one.
   [[nodiscard]] machine::Members latest_members(const raft::RecoveredState& recovered) const;
   // Sets the initial state of a new cluster. Must be called before bootstrap.
-  void initialize(const machine::Bootstrap& initialize, const machine::Members& members);
+  void initialize(const machine::Bootstrap& bootstrap, const machine::Members& members);
 
   std::string apply(storage::LogPosition position, std::string_view command) override;
   void applied_to(storage::LogPosition position) override;

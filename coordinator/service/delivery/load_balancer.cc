@@ -136,13 +136,6 @@ class ConsistentHash final : public Balancer {
 
 }  // namespace
 
-std::string_view name(Policy policy) {
-  for (const auto& [candidate, text] : names) {
-    if (candidate == policy) return text;
-  }
-  return "?";
-}
-
 std::optional<Policy> parse_policy(std::string_view name) {
   for (const auto& [policy, text] : names) {
     if (text == name) return policy;

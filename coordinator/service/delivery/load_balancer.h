@@ -30,7 +30,6 @@ enum class Policy : std::uint8_t {
   consistent_hash,
   least_latency,
 };
-[[nodiscard]] std::string_view name(Policy policy);
 [[nodiscard]] std::optional<Policy> parse_policy(std::string_view name);
 
 // The load of a session.

@@ -16,12 +16,10 @@ void Leader::on_applied(const machine::Command& command, machine::Effect effect)
   // A transaction that is rolling back has no decision, so a ForceBranch record leaves the replicated state
   // unchanged. It must finish the branch regardless of `effect`.
   if (const auto* force = std::get_if<txn::ForceBranch>(&command)) transactions_.on_forced(*force);
-  if (const auto* completed = std::get_if<sagas::CompleteStep>(&command)) sagas_.on_applied(*completed);
-  if (const auto* compensated = std::get_if<sagas::CompensateStep>(&command)) sagas_.on_applied(*compensated);
-  if (const auto* abort = std::get_if<sagas::AbortSaga>(&command)) sagas_.on_applied(*abort);
-  if (const auto* action = std::get_if<sagas::AdministerSaga>(&command)) sagas_.on_applied(*action);
-  if (const auto* added = std::get_if<sagas::AddStep>(&command)) sagas_.on_applied(*added);
-  if (const auto* close = std::get_if<sagas::CloseSaga>(&command)) sagas_.on_applied(*close);
+  const auto notify_sagas = [&]<class T>([[maybe_unused]] const T& alternative) {
+    if constexpr (std::is_convertible_v<T, sagas::Record>) sagas_.on_applied(alternative);
+  };
+  std::visit(notify_sagas, command);
   if (const auto* record = std::get_if<locks::Record>(&command))
     locks_.on_applied(*record, context_.machine.lock_effect());
   const auto* const decide = std::get_if<machine::Decide>(&command);

@@ -1,7 +1,6 @@
 #include "coordinator/service/saga/saga_view.h"
 
 #include <algorithm>
-#include <optional>
 
 #include <fmt/format.h>
 

@@ -55,7 +55,7 @@ std::vector<Metric> StatusService::metrics() const {
             machine().locks().entries().size() - machine().locks().held_count()),
       gauge("vow_leases", "Number of open lock leases", machine().locks().leases().size()),
       gauge("vow_committed_bits_bytes", "Memory used by the commit bitmap of compacted decisions",
-            decisions.bit_bytes()),
+            decisions.bits().bytes()),
       counter("vow_records_applied_total", "Total number of log records applied",
               local_.replica.stats().records),
       counter("vow_record_bytes_applied_total", "Total size of the log records applied",

@@ -32,7 +32,7 @@ std::vector<txn::Xid> TxnService::process_output() {
 
 void TxnService::propose(txn::Decide decide) {
   const auto details = details_.extract(decide.xid);
-  if (details.empty()) return leader_.propose(Payload(machine::encode(decide)));
+  if (details.empty()) return leader_.propose(machine::Command(machine::Decide{std::move(decide)}));
   machine::Decide record{std::move(decide), std::move(details.mapped().name), {}};
   for (sagas::Definition& saga : details.mapped().sagas)
     record.sagas.push_back({{record.xid, static_cast<std::uint32_t>(record.sagas.size())},

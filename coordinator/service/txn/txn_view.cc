@@ -77,9 +77,9 @@ std::string describe_blocking_branch(const BranchInfo& branch, std::string_view 
 }
 
 std::string describe_blocker(const TransactionInfo& info, txn::State state, const LeaderContext& leader) {
-  const auto find_branch = [&](std::string_view standing) -> const BranchInfo* {
+  const auto find_branch = [&](std::string_view branch_state) -> const BranchInfo* {
     for (const BranchInfo& branch : info.branches) {
-      if (branch.state == standing) return &branch;
+      if (branch.state == branch_state) return &branch;
     }
     return nullptr;
   };

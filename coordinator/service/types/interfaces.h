@@ -86,7 +86,7 @@ class AdminApi {
   virtual void force(const txn::Xid& xid, txn::BranchName branch, bool committed, AuditInfo audit,
                      Callback<void> done) = 0;
   // Applies an admin action to a saga. `step` names the step if the action needs one.
-  virtual void manage_saga(const sagas::SagaId& saga, sagas::AdminAction manage_saga, const std::string& step,
+  virtual void manage_saga(const sagas::SagaId& saga, sagas::AdminAction action, const std::string& step,
                            Callback<void> done) = 0;
   // Adds the node as a learner.
   virtual void add_member(NodeId node, MemberAddresses addresses, Callback<void> done) = 0;

@@ -37,7 +37,6 @@ struct Error {
   std::string leader;  // the client address of the leader, if it is known
 };
 using Code = Error::Code;
-[[nodiscard]] std::string_view name(Code code);
 [[nodiscard]] inline Failure<Error> reject(Code code, std::string message) {
   return {{code, std::move(message), {}}};
 }

@@ -49,15 +49,15 @@ constexpr std::tuple struct_commands{
 // The encoding of a struct without fields. Most decisions have no extension, and bypass Thrift.
 constexpr std::string_view empty_extension("\0", 1);
 
-std::string encode_core(const txn::Decide& decide, std::string_view name) {
+std::string encode_decide(const Decide& decide) {
   VOW_CHECK(decide.branches.size() <= std::numeric_limits<std::uint16_t>::max(), "a decision has {} branches",
             decide.branches.size());
   ByteWriter out;
-  out.reserve(64 + name.size() + 32 * decide.branches.size());  // enough for short resource names
+  out.reserve(64 + decide.name.size() + 32 * decide.branches.size());  // enough for short resource names
   out.u8(static_cast<std::uint8_t>(CommandKind::decide));
   out.u64(decide.timestamp_ms);
   write_xid(out, decide.xid);
-  out.bytes(name);
+  out.bytes(decide.name);
   out.fixed(static_cast<std::uint16_t>(decide.branches.size()));
   for (const txn::ProposedBranch& branch : decide.branches) {
     const std::string_view branch_name = branch.preparation.branch.view();
@@ -66,7 +66,8 @@ std::string encode_core(const txn::Decide& decide, std::string_view name) {
     out.u64(branch.preparation.nonce.value());
     out.bytes(branch.resource);
   }
-  return out.take();
+  if (decide.sagas.empty() && !decide.step) return out.take() + empty_extension[0];
+  return encode_struct(decide, out.take());
 }
 
 bool decode_decide(std::string_view bytes, Decide& decide) {
@@ -91,9 +92,9 @@ bool decode_decide(std::string_view bytes, Decide& decide) {
   if (extension == empty_extension) return true;
   if (!decode_struct(extension, decide)) return false;
   std::uint32_t index = 0;
-  for (sagas::StartSaga& begin : decide.sagas) {
-    begin.saga = {decide.xid, index++};
-    begin.start_time_ms = decide.timestamp_ms;
+  for (sagas::StartSaga& start : decide.sagas) {
+    start.saga = {decide.xid, index++};
+    start.start_time_ms = decide.timestamp_ms;
   }
   if (decide.step) decide.step->xid = decide.xid;
   return true;
@@ -102,7 +103,7 @@ bool decode_decide(std::string_view bytes, Decide& decide) {
 template <class T>
 std::string encode_alternative(const T& command) {
   if constexpr (Is<T, Decide>) {
-    return encode(command);
+    return encode_decide(command);
   } else if constexpr (Is<T, locks::Record>) {
     return std::visit([](const auto& record) { return encode_alternative(record); }, command);
   } else {
@@ -114,14 +115,6 @@ std::string encode_alternative(const T& command) {
 
 std::string encode(const Command& command) {
   return std::visit([](const auto& alternative) { return encode_alternative(alternative); }, command);
-}
-
-std::string encode(const txn::Decide& decide) { return encode_core(decide, {}) + empty_extension[0]; }
-
-std::string encode(const Decide& decide) {
-  std::string core = encode_core(decide, decide.name);
-  if (decide.sagas.empty() && !decide.step) return std::move(core) + empty_extension[0];
-  return encode_struct(decide, std::move(core));
 }
 
 std::optional<Command> decode(std::string_view bytes) {

@@ -43,9 +43,6 @@ using Command = std::variant<Decide, txn::Finish, txn::AdvanceTime, txn::ForceBr
                              sagas::AdministerSaga, sagas::AddStep, sagas::CloseSaga, locks::Record>;
 
 [[nodiscard]] std::string encode(const Command& command);
-// Encodes a decision without a name, sagas or a step.
-[[nodiscard]] std::string encode(const txn::Decide& decide);
-[[nodiscard]] std::string encode(const Decide& decide);
 // Returns nothing if the bytes are malformed, or use a command or field that this binary does not know.
 [[nodiscard]] std::optional<Command> decode(std::string_view bytes);
 // Returns whether the bytes encode an UpdateMember, without decoding them.

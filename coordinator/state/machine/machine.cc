@@ -1,24 +1,11 @@
 #include "coordinator/state/machine/machine.h"
 
 #include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/checksum.h"
-#include "coordinator/state/machine/record_fields.h"
 
 namespace vow::machine {
 namespace {
 
 Effect effect_if(bool changed) { return changed ? Effect::applied : Effect::ignored; }
-
-// Sums the checksums, because replicas may store the records in different slots.
-std::uint64_t table_checksum(const auto& records, Encoder& encoder) {
-  std::uint64_t sum = 0;
-  for (std::size_t slot = 0; slot < records.slots(); ++slot) {
-    if (records.at(slot) == nullptr) continue;
-    encoder.write(*records.at(slot));
-    sum += checksum(encoder.take());
-  }
-  return sum;
-}
 
 }  // namespace
 
@@ -32,24 +19,18 @@ Effect Machine::apply(storage::LogPosition position, const Command& command) {
       using DecideResult = txn::Decisions::DecideResult;
       if (decide.step &&
           machine.decisions_.check_decide(decide.xid, position.term) == DecideResult::applied &&
-          apply_to_saga(*decide.step) == Effect::ignored && !VOW_INJECTED_BUG(saga_step_committed_twice))
+          (*this)(*decide.step) == Effect::ignored && !VOW_INJECTED_BUG(saga_step_committed_twice))
         return Effect::rejected;
       if (machine.decisions_.decide(decide, position.term) != DecideResult::applied) return Effect::ignored;
       for (const sagas::StartSaga& start : decide.sagas) (void)machine.sagas_.apply(start, position.term);
       return Effect::applied;
     }
-    Effect apply_to_saga(const sagas::Record& record) const {
+    Effect operator()(const sagas::Record& record) const {
       sagas::SagaTable::Effect effect = machine.sagas_.apply(record, position.term);
       if (effect.finished)
         machine.finished_saga_ = sagas::SagaTable::Entry{effect.saga, *std::move(effect.finished)};
       return effect_if(effect.changed);
     }
-    Effect operator()(const sagas::CompleteStep& done) const { return apply_to_saga(done); }
-    Effect operator()(const sagas::CompensateStep& undone) const { return apply_to_saga(undone); }
-    Effect operator()(const sagas::AbortSaga& turn) const { return apply_to_saga(turn); }
-    Effect operator()(const sagas::AdministerSaga& acted) const { return apply_to_saga(acted); }
-    Effect operator()(const sagas::AddStep& added) const { return apply_to_saga(added); }
-    Effect operator()(const sagas::CloseSaga& complete) const { return apply_to_saga(complete); }
     Effect operator()(const locks::Record& record) const {
       machine.lock_effect_ = machine.locks_.apply(record, position.term);
       return effect_if(machine.lock_effect_.kind == locks::Effect::Kind::applied);
@@ -82,15 +63,6 @@ Effect Machine::apply(storage::LogPosition position, const Command& command) {
   };
   finished_saga_.reset();
   return std::visit(Visitor{*this, position}, command);
-}
-
-std::uint64_t Machine::digest() const {
-  Encoder encoder;
-  const std::uint64_t tables = table_checksum(sagas_, encoder) + table_checksum(locks_.leases(), encoder) +
-                               table_checksum(locks_.entries(), encoder);
-  for (const auto& [node, addresses] : members_) encoder.write(UpdateMember{node, addresses});
-  encoder.write(tables + locks_.counter());
-  return checksum(encoder.take(), decisions_.digest());
 }
 
 }  // namespace vow::machine

@@ -1,10 +1,9 @@
 // The replicated state machine: cluster identity, member addresses, decisions, running sagas and locks.
 //
-// All replicas apply the same commands in the same order and reach the same state, which digest() verifies.
+// All replicas apply the same commands in the same order and reach the same state.
 #pragma once
 
 #include <optional>
-#include <string_view>
 
 #include "coordinator/state/lock/lock_table.h"
 #include "coordinator/state/machine/command.h"
@@ -41,7 +40,6 @@ class Machine {
   // Returns the position of the last applied entry.
   [[nodiscard]] storage::LogPosition applied() const { return applied_; }
 
-  [[nodiscard]] std::uint64_t digest() const;
   void check_invariants() const { decisions_.check_invariants(); }
 
   // For snapshots (snapshot.h).

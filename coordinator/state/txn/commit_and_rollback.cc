@@ -9,7 +9,7 @@
 namespace vow::txn {
 namespace {
 
-using Standing = OpenBranch::BranchState;
+using BranchState = OpenBranch::BranchState;
 
 // A shared branch has no nonce until it votes, so the commit request lists it without one.
 bool matches_preparation(const OpenBranch& branch, const Preparation& listed) {
@@ -73,7 +73,8 @@ Response OpenTransactions::decide(const Xid& xid, Transaction& transaction, std:
   Decide decide{.timestamp_ms = now_ms, .xid = xid, .branches = {}};
   decide.branches.reserve(transaction.branches.size());
   for (const OpenBranch& branch : transaction.branches) {
-    if (branch.state == Standing::prepared) decide.branches.push_back({branch.preparation, branch.resource});
+    if (branch.state == BranchState::prepared)
+      decide.branches.push_back({branch.preparation, branch.resource});
   }
   if (decide.branches.empty() && !transaction.involves_saga) {
     transaction.reason = Reason::all_read_only;
@@ -89,8 +90,8 @@ Response OpenTransactions::decide(const Xid& xid, Transaction& transaction, std:
 void OpenTransactions::prepare(const Xid& xid, Transaction& transaction) {
   set_state(xid, transaction, State::preparing);
   for (OpenBranch& branch : transaction.branches) {
-    if (branch.state != Standing::enlisted) continue;
-    branch.state = Standing::preparing;
+    if (branch.state != BranchState::enlisted) continue;
+    branch.state = BranchState::preparing;
     instruct(Action::prepare, xid, branch);
   }
 }
@@ -102,7 +103,7 @@ void OpenTransactions::decided(const Xid& xid) {
   set_state(xid, *transaction, State::committing);
   transaction->decided = {xid, event_ms_};
   for (const OpenBranch& branch : transaction->branches) {
-    if (branch.state == Standing::prepared) instruct(Action::commit, xid, branch);
+    if (branch.state == BranchState::prepared) instruct(Action::commit, xid, branch);
   }
   report_outcome(xid, *transaction, {Verdict::committed, Reason::none, transaction->unfinished()});
   if (transaction->unfinished() == 0) finish_if_done(xid, *transaction);
@@ -124,7 +125,7 @@ void OpenTransactions::resume(const Decision& decision) {
                                     .resource = decisions_.resources().name(branch.resource_index),
                                     .session = SessionNumber(),
                                     .enlistment = 0,
-                                    .state = branch.forced ? Standing::finished : Standing::prepared});
+                                    .state = branch.forced ? BranchState::finished : BranchState::prepared});
     if (!branch.forced) instruct(Action::commit, decision.xid, transaction.branches.back());
   }
   finish_if_done(decision.xid, transaction);
@@ -183,7 +184,7 @@ void OpenTransactions::confirm(const Xid& xid, const Preparation& preparation, A
   if (!expected) return;
   for (OpenBranch& branch : transaction->branches) {
     if (branch.preparation != preparation || !branch.has_work()) continue;
-    branch.state = Standing::finished;
+    branch.state = BranchState::finished;
     branch.confirmed = {xid, event_ms_};
     return finish_if_done(xid, *transaction);
   }
@@ -195,7 +196,7 @@ void OpenTransactions::force(const Xid& xid, const BranchName& name) {
                                                        transaction->state == State::rolling_back);
   if (!in_phase_two) return;
   for (OpenBranch& branch : transaction->branches) {
-    if (branch.preparation.branch == name && branch.has_work()) branch.state = Standing::finished;
+    if (branch.preparation.branch == name && branch.has_work()) branch.state = BranchState::finished;
   }
   finish_if_done(xid, *transaction);
 }

@@ -1,9 +1,8 @@
 #include "coordinator/state/txn/committed_bits.h"
 
 #include <algorithm>
-#include <string_view>
 
-#include "coordinator/common/base/checksum.h"
+#include "coordinator/common/base/check.h"
 
 namespace vow::txn {
 namespace {
@@ -77,17 +76,6 @@ std::uint64_t CommittedBits::median_expiry_ms() const {
 void CommittedBits::remove_from_histogram(std::uint64_t max_deadline_ms) {
   const auto it = by_minute_.find(max_deadline_ms / minute_ms);
   if (--it->second == 0) by_minute_.erase(it);
-}
-
-std::uint64_t CommittedBits::digest() const {
-  std::uint64_t sum = 0;
-  for (const auto& [key, slot] : index_) {
-    const Chunk& chunk = *chunks_.at(slot);
-    const std::array<std::uint64_t, 3> head{key.generation, key.position, chunk.max_deadline_ms};
-    const std::string_view words(reinterpret_cast<const char*>(chunk.bits.data()), sizeof(chunk.bits));
-    sum += checksum(words, checksum({reinterpret_cast<const char*>(head.data()), sizeof(head)}));
-  }
-  return sum;
 }
 
 void CommittedBits::restore(const Chunk& chunk) {

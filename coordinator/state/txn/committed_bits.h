@@ -26,8 +26,7 @@ class CommittedBits {
     std::array<std::uint64_t, chunk_bits / 64> bits{};
   };
 
-  void set(const Xid& xid) { set(xid, xid.deadline_ms()); }
-  // Sets the bit with an explicit expiry time, which a time reset can make earlier than the deadline.
+  // `expiry_ms` is the deadline, or an earlier time after a time reset.
   void set(const Xid& xid, std::uint64_t expiry_ms);
   [[nodiscard]] bool contains(const Xid& xid) const;
   // Lowers the expiry time of every chunk to at most `ms`.
@@ -39,8 +38,7 @@ class CommittedBits {
   // Returns the first full minute after the deadlines of the older half of the chunks. The horizon moves
   // there when the bitmaps exceed their budget. Takes at most one step per minute of deadlines.
   [[nodiscard]] std::uint64_t median_expiry_ms() const;
-  // Returns a digest that is independent of the order in which bits were set.
-  [[nodiscard]] std::uint64_t digest() const;
+  [[nodiscard]] const PagedArray<Chunk>& chunks() const { return chunks_; }
 
   [[nodiscard]] PagedArray<Chunk>::Frozen freeze() { return chunks_.freeze(); }
   // Adds a chunk from a snapshot.

@@ -74,7 +74,6 @@ class Decisions {
   [[nodiscard]] std::uint32_t cluster_id() const { return cluster_id_; }
   // Returns the incarnation for new transactions.
   [[nodiscard]] std::uint32_t incarnation() const { return incarnations_.empty() ? 0 : incarnations_.back(); }
-  [[nodiscard]] std::uint64_t horizon_ms() const { return horizon_ms_; }
   // Returns whether the xid is older than the horizon. If so, its outcome is unknown unless it has a decision
   // or a bit.
   [[nodiscard]] bool is_beyond_horizon(const Xid& xid) const { return resets_.is_beyond(horizon_ms_, xid); }
@@ -87,20 +86,17 @@ class Decisions {
     return session == by_session_.end() ? 0 : session->second;
   }
   [[nodiscard]] std::size_t unfinished() const { return unfinished_; }
-  [[nodiscard]] std::size_t bit_bytes() const { return bits_.bytes(); }
   // Returns a higher horizon if the bitmaps exceed the budget and the horizon can rise.
   [[nodiscard]] std::optional<std::uint64_t> proposed_horizon(std::size_t budget_bytes) const;
   // Returns how many AdvanceTime commands are needed to drop all expired decisions, up to `limit`.
   [[nodiscard]] std::size_t advances_due(std::uint64_t now_ms, std::size_t limit) const;
-  [[nodiscard]] bool has_droppable(std::uint64_t now_ms) const { return advances_due(now_ms, 1) > 0; }
+  [[nodiscard]] const CommittedBits& bits() const { return bits_; }
   [[nodiscard]] const ResourceNames& resources() const { return resources_; }
 
   // Slots in [0, slots()) allow incremental iteration while the decisions change.
   [[nodiscard]] std::size_t slots() const { return decisions_.slots(); }
   [[nodiscard]] const Decision* at(std::size_t slot) const { return decisions_.at(slot); }
 
-  // Returns a digest that is equal on all replicas that applied the same commands.
-  [[nodiscard]] std::uint64_t digest() const;
   void check_invariants() const;
 
   // The snapshot state other than decisions and bitmaps.

@@ -1,10 +1,8 @@
-// Snapshots, digest and invariant checks of the decisions.
+// Snapshots and invariant checks of the decisions.
 #include <algorithm>
 #include <set>
 
-#include "coordinator/common/base/bytes.h"
 #include "coordinator/common/base/check.h"
-#include "coordinator/common/base/checksum.h"
 #include "coordinator/state/txn/decisions.h"
 
 namespace vow::txn {
@@ -64,46 +62,6 @@ void Decisions::rebuild_drop_queue() {
   std::sort(finished.begin(), finished.end());
   for (const auto& [index, slot] : finished)
     drop_queue_[drop_second(decisions_.at(slot)->xid)].push_back(slot);
-}
-
-std::uint64_t Decisions::digest() const {
-  ByteWriter header;
-  header.u32(cluster_id_);
-  for (const std::uint32_t incarnation : incarnations_) header.u32(incarnation);
-  for (const std::uint64_t number : {options_.grace_period_ms, horizon_ms_, time_ms_, finished_count_})
-    header.u64(number);
-  for (const auto& [xid, branches] : forced_) {
-    header.bytes(to_string(xid));
-    for (const ForceBranch& forced : branches) {
-      header.bytes(forced.branch.view());
-      header.u8(forced.committed ? 1 : 0);
-      header.u64(forced.timestamp_ms);
-      header.bytes(forced.operator_name);
-      header.bytes(forced.reason);
-    }
-  }
-  for (const TimeReset& reset : resets_.all()) {
-    for (const std::uint64_t number : {reset.term.value(), reset.time_ms, reset.previous_horizon_ms})
-      header.u64(number);
-  }
-  // A sum is independent of slot order, which differs on a replica that was restored from a snapshot.
-  std::uint64_t sum = checksum(header.view()) + bits_.digest();
-  for (std::size_t slot = 0; slot < decisions_.slots(); ++slot) {
-    const Decision* decision = decisions_.at(slot);
-    if (decision == nullptr) continue;
-    ByteWriter writer;
-    writer.bytes(to_string(decision->xid));
-    writer.u64(decision->decided_ms);
-    writer.u64(decision->finish_order);
-    for (const DecidedBranch& branch : decision->branches) {
-      writer.bytes(branch.preparation.branch.view());
-      writer.u64(branch.preparation.nonce.value());
-      writer.bytes(resources_.name(branch.resource_index));
-      writer.u8(branch.forced ? 1 : 0);
-    }
-    sum += checksum(writer.view());
-  }
-  return sum;
 }
 
 void Decisions::check_invariants() const {

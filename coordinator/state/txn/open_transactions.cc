@@ -4,24 +4,23 @@
 #include <algorithm>
 
 #include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/check.h"
 #include "coordinator/state/txn/resolve.h"
 
 namespace vow::txn {
 namespace {
 
-using Standing = OpenBranch::BranchState;
+using BranchState = OpenBranch::BranchState;
 
-Standing state_for_vote(VoteKind vote_kind) {
+BranchState state_for_vote(VoteKind vote_kind) {
   switch (vote_kind) {
     case VoteKind::prepared:
-      return Standing::prepared;
+      return BranchState::prepared;
     case VoteKind::read_only:
-      return Standing::read_only;
+      return BranchState::read_only;
     case VoteKind::refused:
-      return Standing::refused;
+      return BranchState::refused;
   }
-  return Standing::refused;
+  return BranchState::refused;
 }
 
 OpenBranch* find_branch(Transaction& transaction, const BranchName& name) {
@@ -149,7 +148,7 @@ Response OpenTransactions::enlist(const Enlistment& enlistment, std::uint64_t no
                                    .resource = enlistment.resource,
                                    .session = enlistment.session,
                                    .enlistment = enlistment.enlistment,
-                                   .state = Standing::enlisted});
+                                   .state = BranchState::enlisted});
   return {Verdict::accepted};
 }
 

@@ -40,8 +40,6 @@
 #include <functional>
 #include <map>
 #include <optional>
-#include <set>
-#include <span>
 #include <string>
 #include <unordered_map>
 #include <utility>
@@ -85,7 +83,6 @@ enum class Action : std::uint8_t {
   compensate_step = 5
 };
 [[nodiscard]] std::string_view name(Action action);
-[[nodiscard]] constexpr bool is_saga_action(Action action) { return action >= Action::execute_step; }
 
 struct Instruction {
   Action action = Action::commit;

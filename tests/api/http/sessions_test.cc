@@ -158,7 +158,7 @@ TEST(HttpErrors, MapToHttpStatuses) {
     });
     const Reply reply = server.post("/v1/sessions/1/poll");
     EXPECT_EQ(reply.status, status);
-    EXPECT_EQ(reply.error(), std::string(name(code)) + ": test message");
+    EXPECT_EQ(reply.error(), to_string(static_cast<wire::ErrorCode::type>(code)) + ": test message");
     EXPECT_EQ(reply.headers.contains("retry-after"), status == 503);
     // Only errors that the leader could avoid include its HTTP address.
     const bool names_leader = code == Error::Code::not_leader || code == Error::Code::not_ready;

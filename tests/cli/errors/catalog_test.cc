@@ -50,8 +50,9 @@ TEST(Explain, EveryApiErrorHasACode) {
   for (int number = 1; number <= static_cast<int>(services::Error::Code::unknown); ++number) {
     const auto api_code = static_cast<services::Error::Code>(number);
     const Explanation* entry = find_explanation(error_code(api_code));
-    ASSERT_NE(entry, nullptr) << services::name(api_code);
-    EXPECT_EQ(entry->name, services::name(api_code));
+    const std::string code_name = to_string(static_cast<wire::ErrorCode::type>(number));
+    ASSERT_NE(entry, nullptr) << code_name;
+    EXPECT_EQ(entry->name, code_name);
   }
 }
 

@@ -147,11 +147,13 @@ TEST_F(BalancingTest, ConsistentHashSplitsAmongEqualNames) {
   EXPECT_NEAR(picks(*balancer, 10'000).at(1), 5'000, 300);
 }
 
-TEST(PolicyNames, RoundTrip) {
-  for (const Policy policy : {Policy::round_robin, Policy::weighted, Policy::random,
-                              Policy::least_outstanding, Policy::consistent_hash, Policy::least_latency}) {
-    EXPECT_EQ(parse_policy(name(policy)), policy);
-  }
+TEST(PolicyNames, AreParsed) {
+  EXPECT_EQ(parse_policy("round_robin"), Policy::round_robin);
+  EXPECT_EQ(parse_policy("weighted"), Policy::weighted);
+  EXPECT_EQ(parse_policy("random"), Policy::random);
+  EXPECT_EQ(parse_policy("least_outstanding"), Policy::least_outstanding);
+  EXPECT_EQ(parse_policy("consistent_hash"), Policy::consistent_hash);
+  EXPECT_EQ(parse_policy("least_latency"), Policy::least_latency);
   EXPECT_EQ(parse_policy("fastest"), std::nullopt);
 }
 

@@ -14,7 +14,8 @@ void Participant::on_command(const services::Command& command) {
   world_.trace.line("{} receives {} {}", name(), txn::name(command.action), brief(key_of(command)));
   world_.record_event(behavior_.policy);
   if (command.attempt > 1) world_.record_event(Rare::command_repeated);
-  const bool is_step = is_saga_action(command.action);
+  const bool is_step =
+      command.action == txn::Action::execute_step || command.action == txn::Action::compensate_step;
   const std::string served = command.resource.substr(0, command.resource.find('/'));
   if (served != database_.resource() || is_step != (served != command.resource)) {
     throw Violation("a participant receives commands only for its own resources",

@@ -5,8 +5,11 @@
 #include <fmt/format.h>
 
 #include "tests/sim/violation.h"
+#include "tests/state/machine/digest.h"
 
 namespace vow::sim::coordinator {
+
+std::uint64_t CoordinatorProgram::digest() const { return digest_of(replica_.machine()); }
 
 bool CoordinatorProgram::run_iteration(node::Node& node) {
   const bool more = coordinator_.turn();

@@ -23,7 +23,7 @@ class CoordinatorProgram final : public Program {
   void tick(node::Node& /*node*/) override { coordinator_.tick(); }
   [[nodiscard]] bool run_iteration(node::Node& node) override;
 
-  [[nodiscard]] std::uint64_t digest() const override { return replica_.machine().digest(); }
+  [[nodiscard]] std::uint64_t digest() const override;
   void check_invariants() const override { coordinator_.check_invariants(); }
 
   [[nodiscard]] services::NodeCoordinator& coordinator() { return coordinator_; }

@@ -33,7 +33,7 @@ inline std::string decide(const txn::Xid& xid, const std::vector<txn::Preparatio
   txn::Decide decide{.timestamp_ms = xid.begin_ms, .xid = xid, .branches = {}};
   for (const txn::Preparation& preparation_id : preparations)
     decide.branches.push_back({preparation_id, "r"});
-  return machine::encode(decide);
+  return machine::encode(machine::Decide{decide});
 }
 
 }  // namespace vow::sim::coordinator::test

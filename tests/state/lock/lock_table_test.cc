@@ -6,6 +6,7 @@
 
 #include "coordinator/common/base/random.h"
 #include "coordinator/state/machine/snapshot.h"
+#include "tests/state/machine/digest.h"
 
 namespace vow::locks {
 namespace {
@@ -24,9 +25,9 @@ class LocksTest : public ::testing::Test {
     machine::SnapshotWriter writer(state->freeze());
     machine::SnapshotReader reader({});
     while (const auto chunk = writer.next_chunk()) EXPECT_TRUE(reader.add_chunk(*chunk));
-    const std::uint64_t digest = state->digest();
+    const std::uint64_t digest = digest_of(*state);
     state = reader.finish();
-    EXPECT_EQ(state->digest(), digest);
+    EXPECT_EQ(digest_of(*state), digest);
     return effect;
   }
   LeaseId open(std::uint64_t at_ms = 0) { return apply(OpenLease{at_ms, 10'000, "a process"}).opened; }

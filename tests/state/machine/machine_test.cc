@@ -5,6 +5,7 @@
 #include "coordinator/common/base/random.h"
 #include "coordinator/state/machine/command.h"
 #include "coordinator/state/machine/snapshot.h"
+#include "tests/state/machine/digest.h"
 
 namespace vow::machine {
 namespace {
@@ -234,7 +235,7 @@ TEST(Machine, SnapshotAndReplayMatchOriginal) {
       if (!resumed) continue;
       EXPECT_EQ(resumed->apply(position(i + 1), commands[i]), effect);
     }
-    EXPECT_EQ(original.digest(), resumed->digest()) << "seed " << seed;
+    EXPECT_EQ(digest_of(original), digest_of(*resumed)) << "seed " << seed;
     resumed->check_invariants();
   }
 }
@@ -244,13 +245,13 @@ TEST(Machine, FrozenStateIsUnaffectedByLaterCommands) {
   const auto commands = random_commands(random, 600);
   Machine machine;
   for (std::size_t i = 0; i < 300; ++i) machine.apply(position(i + 1), commands[i]);
-  const std::uint64_t frozen_digest = machine.digest();
+  const std::uint64_t frozen_digest = digest_of(machine);
   SnapshotWriter writer(machine.freeze());
   SnapshotReader reader({});
   for (std::size_t i = 300; i < commands.size(); ++i) machine.apply(position(i + 1), commands[i]);
-  ASSERT_NE(machine.digest(), frozen_digest);
+  ASSERT_NE(digest_of(machine), frozen_digest);
   while (const auto chunk = writer.next_chunk()) ASSERT_TRUE(reader.add_chunk(*chunk));
-  EXPECT_EQ(reader.finish()->digest(), frozen_digest);
+  EXPECT_EQ(digest_of(*reader.finish()), frozen_digest);
 }
 
 TEST(Snapshots, RestoreSparseResourceNumbers) {
@@ -266,7 +267,7 @@ TEST(Snapshots, RestoreSparseResourceNumbers) {
   ASSERT_EQ(machine.decisions().size(), 5u);
   const auto restored = restore_from_snapshot(machine);
   EXPECT_EQ(restored->decisions().resources().size(), 6u);
-  EXPECT_EQ(restored->digest(), machine.digest());
+  EXPECT_EQ(digest_of(*restored), digest_of(machine));
 }
 
 TEST(Snapshots, RejectInvalidChunks) {

@@ -1,8 +1,9 @@
 // Property tests: commands and states survive encoding. The comparisons do not use the codec, and neither do
-// they rely on Machine::digest(), which does.
+// they rely on digest_of(), which does.
 #include <gmock/gmock.h>
 
 #include "coordinator/state/machine/snapshot.h"
+#include "tests/state/machine/digest.h"
 #include "tests/state/machine/generator.h"
 
 namespace vow::machine::test {
@@ -90,7 +91,7 @@ TEST(RoundTrip, PreservesEveryFieldOfTheStateAndItsBehavior) {
       std::ranges::set_symmetric_difference(print_state(original, printer), print_state(*restored, printer),
                                             std::back_inserter(differences));
       ASSERT_THAT(differences, IsEmpty());
-      ASSERT_EQ(restored->digest(), original.digest());
+      ASSERT_EQ(digest_of(*restored), digest_of(original));
     }
   }
   // A saga moves the output of an admin action into the step.

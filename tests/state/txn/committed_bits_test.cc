@@ -8,6 +8,7 @@
 #include <gtest/gtest.h>
 
 #include "coordinator/common/base/random.h"
+#include "tests/state/txn/digest.h"
 #include "tests/state/txn/test_util.h"
 
 namespace vow::txn {
@@ -37,7 +38,7 @@ std::vector<Xid> random_xids(std::uint64_t seed, std::size_t count) {
 
 CommittedBits make_bits(const std::vector<Xid>& xids) {
   CommittedBits bits;
-  for (const Xid& xid : xids) bits.set(xid);
+  for (const Xid& xid : xids) bits.set(xid, xid.deadline_ms());
   return bits;
 }
 
@@ -49,7 +50,7 @@ TEST(CommittedBits, MatchModel) {
     const Xid xid = random_xid(random);
     ASSERT_EQ(bits.contains(xid), model.contains(xid)) << to_string(xid);
     if (random.chance(0.05)) {
-      bits.set(xid);
+      bits.set(xid, xid.deadline_ms());
       model.insert(xid);
     }
   }
@@ -104,7 +105,7 @@ TEST(CommittedBits, MedianExpirySplitsChunksInHalf) {
   for (std::uint32_t i = 0; i < 10; ++i) {
     Xid xid = make_xid(i * chunk);
     xid.begin_ms += i * 60'000;
-    bits.set(xid);
+    bits.set(xid, xid.deadline_ms());
   }
   const std::size_t before = bits.bytes();
   bits.drop_before(bits.median_expiry_ms());
@@ -127,7 +128,7 @@ TEST(CommittedBits, MedianExpiryMatchesModel) {
   for (int i = 0; i < 2'000; ++i) {
     Xid xid = make_xid(static_cast<std::uint32_t>(random.below(100)) * chunk);
     xid.begin_ms += static_cast<std::uint64_t>(i) * 3'000 + random.below(600'000);
-    bits.set(xid);
+    bits.set(xid, xid.deadline_ms());
     if (random.chance(0.01)) bits.drop_before(bits.median_expiry_ms());
     if (random.chance(0.01)) {
       CommittedBits loaded;
@@ -148,7 +149,7 @@ TEST(CommittedBits, MedianExpiryDoesNotScanChunks) {
   for (std::uint32_t i = 0; i < 200'000; ++i) {
     Xid xid = make_xid(i * chunk);
     xid.begin_ms += i;
-    bits.set(xid);
+    bits.set(xid, xid.deadline_ms());
   }
   const auto start = std::chrono::steady_clock::now();
   for (int i = 0; i < 10'000; ++i) ASSERT_GT(bits.median_expiry_ms(), test::deadline_ms);
@@ -157,32 +158,32 @@ TEST(CommittedBits, MedianExpiryDoesNotScanChunks) {
 
 TEST(CommittedBits, DigestIsOrderIndependent) {
   std::vector<Xid> xids = random_xids(5, 300);
-  const std::uint64_t digest = make_bits(xids).digest();
+  const std::uint64_t digest = digest_of(make_bits(xids));
   std::reverse(xids.begin(), xids.end());
-  EXPECT_EQ(make_bits(xids).digest(), digest);
+  EXPECT_EQ(digest_of(make_bits(xids)), digest);
   std::sort(xids.begin(), xids.end());
-  EXPECT_EQ(make_bits(xids).digest(), digest);
+  EXPECT_EQ(digest_of(make_bits(xids)), digest);
 }
 
 TEST(CommittedBits, DigestDependsOnEveryBit) {
   const CommittedBits item = make_bits({make_xid(5)});
-  EXPECT_NE(item.digest(), CommittedBits().digest());
-  EXPECT_NE(item.digest(), make_bits({make_xid(6)}).digest());
-  EXPECT_NE(item.digest(), make_bits({make_xid(5), make_xid(6)}).digest());
+  EXPECT_NE(digest_of(item), digest_of(CommittedBits()));
+  EXPECT_NE(digest_of(item), digest_of(make_bits({make_xid(6)})));
+  EXPECT_NE(digest_of(item), digest_of(make_bits({make_xid(5), make_xid(6)})));
 }
 
 TEST(CommittedBits, SnapshotIgnoresLaterChanges) {
   const std::vector<Xid> before = random_xids(6, 200);
   CommittedBits bits = make_bits(before);
   const auto frozen = bits.freeze();
-  for (const Xid& xid : random_xids(7, 200)) bits.set(xid);
+  for (const Xid& xid : random_xids(7, 200)) bits.set(xid, xid.deadline_ms());
 
   CommittedBits restored;
   for (std::size_t slot = 0; slot < frozen.slots(); ++slot) {
     if (const CommittedBits::Chunk* item = frozen.at(slot)) restored.restore(*item);
   }
-  EXPECT_EQ(restored.digest(), make_bits(before).digest());
-  EXPECT_NE(restored.digest(), bits.digest());
+  EXPECT_EQ(digest_of(restored), digest_of(make_bits(before)));
+  EXPECT_NE(digest_of(restored), digest_of(bits));
 }
 
 }  // namespace

@@ -9,6 +9,7 @@
 
 #include "coordinator/common/base/random.h"
 #include "coordinator/state/txn/decisions.h"
+#include "tests/state/txn/digest.h"
 #include "tests/state/txn/test_util.h"
 
 namespace vow::txn {
@@ -188,7 +189,7 @@ TEST(DecisionsModel, MatchesDecisions) {
         compacted += decisions->has_bit(xid) ? 1 : 0;
       }
       ASSERT_EQ(decisions->unfinished(), model.unfinished());
-      ASSERT_EQ(decisions->horizon_ms(), model.horizon_ms());
+      ASSERT_EQ(decisions->header().horizon_ms, model.horizon_ms());
     }
     decisions->check_invariants();
   }
@@ -203,11 +204,11 @@ TEST(DecisionReplicas, HaveEqualDigests) {
   int changes = 0;
   for (int i = 0; i < 2'000; ++i) {
     const Command command = generator.next();
-    const std::uint64_t before = first->digest();
+    const std::uint64_t before = digest_of(*first);
     apply(*first, command);
-    changes += first->digest() != before ? 1 : 0;
+    changes += digest_of(*first) != before ? 1 : 0;
     apply(*other, command);
-    ASSERT_EQ(first->digest(), other->digest());
+    ASSERT_EQ(digest_of(*first), digest_of(*other));
   }
   EXPECT_GT(changes, 1'000) << "a digest that never changes would be equal too";
 }
@@ -222,11 +223,11 @@ TEST(DecisionReplicas, ConvergeAfterSnapshot) {
       apply(*applied, command);
       apply(*loaded, command);
       if (generator.random().chance(0.05)) loaded = restore_from_snapshot(*loaded);
-      ASSERT_EQ(applied->digest(), loaded->digest()) << "seed " << seed << ", step " << i;
+      ASSERT_EQ(digest_of(*applied), digest_of(*loaded)) << "seed " << seed << ", step " << i;
     }
     loaded->check_invariants();
     EXPECT_GT(loaded->size(), 0u);
-    EXPECT_GT(loaded->bit_bytes(), 0u);
+    EXPECT_GT(loaded->bits().bytes(), 0u);
   }
 }
 
@@ -240,10 +241,10 @@ TEST(DecisionReplicas, DropSameDecisionsAfterSnapshot) {
   const auto loaded = restore_from_snapshot(*applied);
   const std::uint64_t now_ms = begin_ms + 200'000;
   std::size_t steps = 0;
-  for (; applied->has_droppable(now_ms); ++steps) {
+  for (; applied->advances_due(now_ms, 1) > 0; ++steps) {
     applied->advance({.timestamp_ms = now_ms, .horizon_ms = 0});
     loaded->advance({.timestamp_ms = now_ms, .horizon_ms = 0});
-    ASSERT_EQ(applied->digest(), loaded->digest());
+    ASSERT_EQ(digest_of(*applied), digest_of(*loaded));
   }
   EXPECT_GT(steps, 1u) << "the test needs more than one batch";
   EXPECT_EQ(applied->size(), 0u);
@@ -252,7 +253,7 @@ TEST(DecisionReplicas, DropSameDecisionsAfterSnapshot) {
 TEST(DecisionsSnapshot, IgnoresLaterChanges) {
   const auto decisions = bootstrapped();
   (void)decisions->decide(make_decide(make_xid(1), {prep("a")}), Term(term));
-  const std::uint64_t digest = decisions->digest();
+  const std::uint64_t digest = digest_of(*decisions);
   const Decisions::Frozen frozen = decisions->freeze();
   (void)decisions->decide(make_decide(make_xid(2), {prep("a")}), Term(term));
   decisions->finish({.timestamp_ms = begin_ms, .xids = {make_xid(1)}});
@@ -263,8 +264,8 @@ TEST(DecisionsSnapshot, IgnoresLaterChanges) {
     if (const Decision* decision = frozen.decisions.at(slot)) loaded.restore(Decision(*decision));
   }
   loaded.finish_restore();
-  EXPECT_EQ(loaded.digest(), digest);
-  EXPECT_NE(decisions->digest(), digest);
+  EXPECT_EQ(digest_of(loaded), digest);
+  EXPECT_NE(digest_of(*decisions), digest);
 }
 
 }  // namespace

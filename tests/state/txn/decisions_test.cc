@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "tests/state/txn/digest.h"
 #include "tests/state/txn/test_util.h"
 
 namespace vow::txn {
@@ -115,17 +116,17 @@ TEST_F(DecisionsTest, NeverDropsUnfinishedDecision) {
   advance(drop_time_ms + 1'000 * hour_ms, ~std::uint64_t{0});
   ASSERT_NE(decisions.find(make_xid()), nullptr);
   EXPECT_EQ(decisions.unfinished(), 1u);
-  EXPECT_FALSE(decisions.has_droppable(~std::uint64_t{0} / 2));
+  EXPECT_EQ(decisions.advances_due(~std::uint64_t{0} / 2, 1), 0u);
 }
 
 TEST_F(DecisionsTest, RetainsUntilDeadlinePlusGracePeriod) {
   (void)decide(make_xid());
   finish(make_xid());
   EXPECT_EQ(decisions.unfinished(), 0u);
-  EXPECT_FALSE(decisions.has_droppable(drop_time_ms - 1));
+  EXPECT_EQ(decisions.advances_due(drop_time_ms - 1, 1), 0u);
   advance(drop_time_ms - 1);
   EXPECT_NE(decisions.find(make_xid()), nullptr);
-  EXPECT_TRUE(decisions.has_droppable(drop_time_ms));
+  EXPECT_EQ(decisions.advances_due(drop_time_ms, 1), 1u);
   advance(drop_time_ms);
   EXPECT_EQ(decisions.find(make_xid()), nullptr);
 }
@@ -152,10 +153,10 @@ TEST_F(DecisionsTest, IgnoresDuplicateOrUnknownFinish) {
   (void)decide(make_xid(1));
   (void)decide(make_xid(2));
   finish(make_xid(1));
-  const std::uint64_t digest = decisions.digest();
+  const std::uint64_t digest = digest_of(decisions);
   finish(make_xid(1));
   finish(make_xid(99));
-  EXPECT_EQ(decisions.digest(), digest);
+  EXPECT_EQ(digest_of(decisions), digest);
   EXPECT_EQ(decisions.unfinished(), 1u);
 }
 
@@ -170,7 +171,7 @@ TEST_F(DecisionsTest, DropsBoundedBatchInFinishOrder) {
   EXPECT_EQ(many - decisions.size(), 4'096u) << "replicas of every version must drop the same ones";
   EXPECT_TRUE(decisions.has_bit(make_xid(many - 1)));
   EXPECT_FALSE(decisions.has_bit(make_xid(0)));
-  while (decisions.has_droppable(drop_time_ms)) advance(drop_time_ms);
+  while (decisions.advances_due(drop_time_ms, 1) > 0) advance(drop_time_ms);
   EXPECT_EQ(decisions.size(), 0u);
   EXPECT_TRUE(decisions.has_bit(make_xid(0)));
 }
@@ -198,9 +199,9 @@ TEST_F(DecisionsTest, ReleasesResourceNameWithLastDecision) {
 
 TEST_F(DecisionsTest, HorizonStaysOneHourBehind) {
   advance(begin_ms, begin_ms);
-  EXPECT_EQ(decisions.horizon_ms(), begin_ms - hour_ms);
+  EXPECT_EQ(decisions.header().horizon_ms, begin_ms - hour_ms);
   advance(begin_ms + 5, begin_ms - 2 * hour_ms);
-  EXPECT_EQ(decisions.horizon_ms(), begin_ms - hour_ms) << "the horizon never decreases";
+  EXPECT_EQ(decisions.header().horizon_ms, begin_ms - hour_ms) << "the horizon never decreases";
 }
 
 TEST_F(DecisionsTest, DropsBitOnlyAfterHorizonPassesDeadline) {
@@ -210,7 +211,7 @@ TEST_F(DecisionsTest, DropsBitOnlyAfterHorizonPassesDeadline) {
   EXPECT_TRUE(decisions.has_bit(make_xid()));
   advance(deadline_ms + hour_ms + 1, deadline_ms + 1);
   EXPECT_FALSE(decisions.has_bit(make_xid()));
-  EXPECT_GT(decisions.horizon_ms(), make_xid().deadline_ms());
+  EXPECT_GT(decisions.header().horizon_ms, make_xid().deadline_ms());
 }
 
 TEST_F(DecisionsTest, ProposesHorizonOnlyOverBudget) {
@@ -221,12 +222,12 @@ TEST_F(DecisionsTest, ProposesHorizonOnlyOverBudget) {
     finish(xid);
   }
   advance(drop_time_ms + 2 * hour_ms);
-  EXPECT_FALSE(decisions.proposed_horizon(decisions.bit_bytes()));
-  const auto proposed = decisions.proposed_horizon(decisions.bit_bytes() - 1);
+  EXPECT_FALSE(decisions.proposed_horizon(decisions.bits().bytes()));
+  const auto proposed = decisions.proposed_horizon(decisions.bits().bytes() - 1);
   ASSERT_TRUE(proposed);
-  const std::size_t before = decisions.bit_bytes();
+  const std::size_t before = decisions.bits().bytes();
   advance(decisions.time_ms(), *proposed);
-  EXPECT_EQ(decisions.bit_bytes(), before / 2);
+  EXPECT_EQ(decisions.bits().bytes(), before / 2);
 }
 
 TEST_F(DecisionsTest, ProposesHorizonInStepsOfOneMinute) {
@@ -234,7 +235,7 @@ TEST_F(DecisionsTest, ProposesHorizonInStepsOfOneMinute) {
   finish(make_xid());
   const std::uint64_t next_minute_ms = (deadline_ms / 60'000 + 1) * 60'000;
   advance(deadline_ms + hour_ms + 60'000, next_minute_ms - 59'999);
-  ASSERT_GT(decisions.bit_bytes(), 0u);
+  ASSERT_GT(decisions.bits().bytes(), 0u);
   EXPECT_FALSE(decisions.proposed_horizon(0)) << "each increase advances the time, which would cause another";
 }
 
@@ -242,7 +243,7 @@ TEST_F(DecisionsTest, NeverProposesHorizonWithinOneHour) {
   (void)decide(make_xid());
   finish(make_xid());
   advance(drop_time_ms);
-  ASSERT_GT(decisions.bit_bytes(), 0u);
+  ASSERT_GT(decisions.bits().bytes(), 0u);
   const auto proposed = decisions.proposed_horizon(0);
   EXPECT_LE(proposed.value_or(0), decisions.time_ms() - hour_ms);
 }
