@@ -71,7 +71,8 @@ const CLI::Option* add_global_flags(CLI::App& app, Context& context) {
   app.add_option("--endpoints", context.endpoints,
                  "Comma-separated node addresses: HOST, HOST:PORT, http://HOST:PORT or vow://HOST:PORT "
                  "(default: VOW_ENDPOINTS or 127.0.0.1)")
-      ->option_text("LIST");
+      ->option_text("LIST")
+      ->check([](const std::string& list) { return list.empty() ? "must not be empty" : ""; });
   return app.add_option("-o,--output", "Output format: table or json (default: table)")
       ->option_text("FORMAT")
       ->take_last()
@@ -112,7 +113,7 @@ void add_subcommands(CLI::App& app, Context& context, const ServeFunction& serve
   add_completion(app, context);
 }
 
-// Sets `context.chosen`, or throws CommandFailed.
+// Sets `context.selected`, or throws CommandFailed.
 void parse_arguments(CLI::App& app, std::vector<std::string> arguments, Context& context) {
   // Hide the arguments of `lock run`'s command from CLI11, which would parse `[ -f x ]` as a list.
   const auto dashes = std::ranges::find(arguments, "--");

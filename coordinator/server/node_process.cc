@@ -29,6 +29,18 @@ std::uint64_t random_seed() {
   return std::uint64_t{device()} << 32 | device();
 }
 
+std::string with_code(const std::string& message, const char* code) {
+  return fmt::format("{} (`vow explain {}`)", message, code);
+}
+
+// Adds a code to a storage error at startup, unless its message has a more specific one.
+std::string with_code(const storage::Error& error) {
+  if (error.message.find("VOW-") != std::string::npos) return error.message;
+  if (error.fault == storage::Fault::wrong_version) return with_code(error.message, "VOW-1009");
+  const bool is_io_error = error.fault == storage::Fault::failed || error.fault == storage::Fault::no_space;
+  return is_io_error ? with_code(error.message, "VOW-1006") : error.message;
+}
+
 std::string with_port(const Endpoint& advertised, std::uint16_t port) {
   Endpoint endpoint = advertised;
   if (endpoint.port == 0) endpoint.port = port;
@@ -100,7 +112,7 @@ NodeProcess::Impl::~Impl() {
 
 NodeProcess::Impl::MaybeError NodeProcess::Impl::open_store() {
   auto opened = NodeStore::open(config.node.data, random.fork());
-  if (!opened) return opened.error().message;
+  if (!opened) return with_code(opened.error());
   store = *std::move(opened);
   return std::nullopt;
 }
@@ -115,7 +127,7 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_peer_server() {
   options.log = log_at(LogLevel::warning);
   peer_server = std::make_unique<net::Server>(options, peer_service);
   const auto port = peer_server->start();
-  if (!port) return port.error();
+  if (!port) return with_code(port.error(), "VOW-1010");
   own_addresses.peer = with_port(config.peer.advertise, *port);
   return std::nullopt;
 }
@@ -153,7 +165,7 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::init_cluster(const discovery::I
   }
   const auto initialized = store->init_cluster(cluster.identity.cluster_id, cluster.identity.incarnation,
                                                initial_replica, configuration);
-  if (!initialized) return initialized.error().message;
+  if (!initialized) return with_code(initialized.error());
   log(LogLevel::info,
       fmt::format("node {} joined cluster {} with {} initial members", store->identity().node.value(),
                   cluster.identity.cluster_id, cluster.members.size()));
@@ -161,11 +173,11 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::init_cluster(const discovery::I
 }
 
 NodeProcess::Impl::MaybeError NodeProcess::Impl::run(const std::atomic<bool>& stop) {
-  if (const auto opened = store->open_log(); !opened) return opened.error().message;
+  if (const auto opened = store->open_log(); !opened) return with_code(opened.error());
   const NodeId self = store->identity().node;
   replica = std::make_unique<services::Replica>(decision_options(config));
   auto restored = node::recover(store->log(), store->snapshots(), *replica);
-  if (!restored) return restored.error().message;
+  if (!restored) return with_code(restored.error());
 
   own_addresses.name = config.node.name;
   own_addresses.client = to_string(config.client.advertise);
@@ -266,7 +278,7 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_client_servers() {
   client_server = std::make_unique<net::Server>(
       options, std::make_shared<rpc::Handler>(handler_options, *loop, options.io_threads));
   const auto client_port = client_server->start();
-  if (!client_port) return client_port.error();
+  if (!client_port) return with_code(client_port.error(), "VOW-1010");
   own_addresses.client = with_port(config.client.advertise, *client_port);
 
   http::Options http_options = http_server_options(config);
@@ -280,7 +292,7 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_client_servers() {
   http_options.relay_client = relay_sender.get();
   http_server = std::make_unique<http::Server>(http_options, *loop);
   const auto http_port = http_server->start();
-  if (!http_port) return http_port.error();
+  if (!http_port) return with_code(http_port.error(), "VOW-1010");
   own_addresses.http = with_port(config.http.advertise, *http_port);
   coordinator->set_own_addresses(own_addresses);
   return std::nullopt;

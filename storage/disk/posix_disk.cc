@@ -44,7 +44,7 @@ Result<std::unique_ptr<PosixDisk>> PosixDisk::open_directory(const std::string& 
   return failure(
       Fault::failed,
       fmt::format("cannot lock {}: another process is using this data directory; stop it, or choose "
-                  "another directory",
+                  "another directory (`vow explain VOW-1007`)",
                   disk->path_of(lock_name)));
 }
 

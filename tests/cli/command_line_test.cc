@@ -124,6 +124,10 @@ TEST(CommandLine, WritesErrorsOnlyToStderr) {
   EXPECT_EQ(result.exit, Exit::error);
 }
 
+TEST(CommandLine, RejectsEmptyEndpoints) {
+  EXPECT_THAT(run_vow({"version", "--endpoints", ""}).err, HasSubstr("must not be empty"));
+}
+
 TEST(Explain, PrintsTextOrJson) {
   EXPECT_THAT(run_vow({"explain", "VOW-2103"}).out,
               AllOf(StartsWith("VOW-2103 vote_refused\n"), HasSubstr("Cause: "), HasSubstr("Remedy: ")));
@@ -205,6 +209,10 @@ TEST_F(Serve, ReportsAllConfigurationErrors) {
 
 TEST_F(Serve, ReportsMissingConfigFile) {
   EXPECT_THAT(run_vow({"serve", "--config", "/no/such.toml"}).err, HasSubstr("/no/such.toml"));
+}
+
+TEST_F(Serve, RejectsDirectoryAsConfigFile) {
+  EXPECT_THAT(run_vow({"serve", "--config", "/"}).err, HasSubstr("VOW-1001"));
 }
 
 TEST_F(Serve, ConfigPrintShowsEffectiveValues) {

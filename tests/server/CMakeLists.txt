@@ -1,6 +1,7 @@
 vow_test(node_store SOURCES log_test.cc node_store_test.cc DEPENDS server test_support LABELS asan)
 # Not run under sanitizers: their object checks need file descriptors and report false errors without them.
 vow_test(open_files SOURCES fd_limits_test.cc DEPENDS cli server test_support)
+vow_test(startup SOURCES startup_test.cc DEPENDS cli server test_support)
 find_package(Poco REQUIRED COMPONENTS Foundation Net)
 vow_test(step_requests SOURCES http_step_sender_test.cc DEPENDS server test_support LINKS Poco::Net Poco::Foundation LABELS asan tsan)
 vow_test(member_names SOURCES member_names_test.cc DEPENDS in_process_cluster test_support)

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <optional>
 
 #include <Poco/Net/HTTPClientSession.h>
 #include <Poco/Net/HTTPRequest.h>
@@ -32,14 +33,13 @@ std::string url_encoded(const std::string& text) {
 }
 
 // Returns the error in a response, unless the response is not Vow's (a proxy's, say) or has an unknown code.
-std::optional<wire::Error> parse_error_response(int status, const std::string& body) {
+std::optional<wire::Error> parse_error_response(const std::string& body) {
   const json::Object object = parse_json(body);
   wire::Error api_error;
   if (api::ValidationError parse_error;
-      !object || !api::from_json<api::ParseMode::lenient>({}, object, api_error, parse_error))
+      !object || !object->has("code") ||
+      !api::from_json<api::ParseMode::lenient>({}, object, api_error, parse_error))
     return std::nullopt;
-  // `not_ready` is the default, and promises that nothing has happened. Only 503 confirms that.
-  if (api_error.code == wire::ErrorCode::not_ready && status != 503) return std::nullopt;
   return api_error;
 }
 
@@ -59,6 +59,12 @@ std::string remedy_for(wire::ErrorCode::type code) {
   }
 }
 
+CommandFailed outcome_unknown(const std::string& error_prefix, const Endpoint& node,
+                              const std::string& cause) {
+  return CommandFailed({error_prefix, url(node), cause, remedy_for(wire::ErrorCode::unknown), "VOW-4003"},
+                       Exit::unknown);
+}
+
 CommandFailed rejection(const std::string& error_prefix, const Endpoint& node, int status,
                         const std::optional<wire::Error>& api_error) {
   if (!api_error)
@@ -72,13 +78,11 @@ CommandFailed rejection(const std::string& error_prefix, const Endpoint& node, i
       api_error->code == wire::ErrorCode::unknown ? Exit::unknown : Exit::error);
 }
 
-// Returns an address that the responding node advertises. A wildcard host is replaced with the host that reached it.
-std::optional<Endpoint> own_address(const wire::ClusterInfo& cluster, std::string wire::MemberInfo::*field,
-                                    const std::string& host) {
+// Returns an address that the responding node advertises for itself.
+Result<Endpoint, std::string> own_address(const wire::ClusterInfo& cluster,
+                                          std::string wire::MemberInfo::*field, const std::string& host) {
   const auto self = std::ranges::find(cluster.members, cluster.node, &wire::MemberInfo::node);
-  auto address = self == cluster.members.end() ? std::nullopt : parse_endpoint((*self).*field);
-  if (address && address->is_wildcard()) address->host = host;
-  return address;
+  return parse_advertised(self == cluster.members.end() ? std::string() : (*self).*field, host);
 }
 
 }  // namespace
@@ -158,12 +162,8 @@ Result<Endpoint, std::string> Client::resolve_http(NodeAddress& address) const {
   for (const std::string& host : addresses_of(address.host)) {
     rpc::Channel channel(reactor, {.host = host, .port = address.client().port});
     const auto cluster = rpc::Client(channel).show_cluster({}, options_.connect_timeout);
-    if (!cluster) {
-      error = cluster.error().message();
-      continue;
-    }
-    if (const auto http = own_address(*cluster, &wire::MemberInfo::http, address.host)) return *http;
-    return Failure{std::string("the node has not advertised an HTTP address yet")};
+    if (cluster) return own_address(*cluster, &wire::MemberInfo::http, host);
+    error = cluster.error().message();
   }
   return Failure{error};
 }
@@ -190,12 +190,9 @@ std::pair<json::Object, Endpoint> Client::send(const std::vector<Endpoint>& node
     const auto response = exchange(node, request, options_.response_timeout);
     if (!response) {
       const NoResponse& failure = response.error();
-      if (failure.may_have_arrived && request.method != "GET") {
-        throw CommandFailed(
-            {error_prefix, url(node), "the request was sent but no response arrived: " + failure.cause,
-             "The request may have taken effect. Check before retrying.", "VOW-4003"},
-            Exit::unknown);
-      }
+      if (failure.may_have_arrived && request.method != "GET")
+        throw outcome_unknown(error_prefix, node,
+                              "the request was sent but no response arrived: " + failure.cause);
       unreachable.push_back(fmt::format("{}: {}", to_string(node), failure.cause));
       continue;
     }
@@ -204,12 +201,16 @@ std::pair<json::Object, Endpoint> Client::send(const std::vector<Endpoint>& node
       throw CommandFailed({error_prefix, url(node), "the response is not a JSON object",
                            "Check that this is the HTTP address of a Vow node.", "VOW-4004"});
     }
-    const auto api_error = parse_error_response(response->status, response->body);
+    const auto api_error = parse_error_response(response->body);
+    // A proxy may have forwarded the request before it failed.
+    if (!api_error && response->status >= 500 && request.method != "GET")
+      throw outcome_unknown(error_prefix, node, fmt::format("unexpected HTTP status {}", response->status));
     rejected = rejection(error_prefix, node, response->status, api_error);
-    // 421 and 503 guarantee that the request had no effect, so another node can be tried.
+    // 421 and 503 from a node guarantee that the request had no effect, so another node can be tried.
     if (response->status != 421 && response->status != 503) break;
-    const auto leader = api_error ? parse_endpoint(api_error->leader_http) : std::nullopt;
-    if (response->status == 421 && leader && redirections++ < max_redirections) pending.push_front(*leader);
+    if (response->status != 421 || !api_error) continue;
+    const auto leader = parse_advertised(api_error->leader_http, node.host);
+    if (leader && redirections++ < max_redirections) pending.push_front(*leader);
   }
   throw rejected.value_or(
       CommandFailed({error_prefix, "", fmt::format("no node is reachable: {}", fmt::join(unreachable, "; ")),
@@ -233,8 +234,7 @@ Endpoint Client::first_http_address() const {
 
 std::vector<Endpoint> Client::client_addresses(const std::string& error_prefix) const {
   std::vector<Endpoint> addresses;
-  Diagnostic failure{error_prefix, "", "no node has advertised a client address yet",
-                     "See `vow cluster status`.", "VOW-4001"};
+  Diagnostic failure{error_prefix, "", "", "See `vow cluster status`.", "VOW-4001"};
   for (NodeAddress& address : endpoints_) {
     detect_protocol(address);
     if (address.protocol != NodeAddress::Protocol::http) {
@@ -245,6 +245,8 @@ std::vector<Endpoint> Client::client_addresses(const std::string& error_prefix) 
       const auto cluster = call_nodes({address.http()}, error_prefix, calls::show_cluster, {});
       if (const auto own = own_address(cluster.body, &wire::MemberInfo::client, address.host))
         addresses.push_back(*own);
+      else
+        failure.cause = own.error();
     } catch (const CommandFailed& failed) {
       failure = failed.diagnostic();
     }
@@ -253,9 +255,10 @@ std::vector<Endpoint> Client::client_addresses(const std::string& error_prefix) 
   return addresses;
 }
 
-std::optional<Endpoint> http_address(const Reply<wire::ClusterInfo>& cluster,
-                                     const wire::MemberInfo& member) {
-  return member.node == cluster->node ? cluster.node : parse_endpoint(member.http);
+Result<Endpoint, std::string> http_address(const Reply<wire::ClusterInfo>& cluster,
+                                           const wire::MemberInfo& member) {
+  if (member.node == cluster->node) return cluster.node;
+  return parse_advertised(member.http, cluster.node.host);
 }
 
 }  // namespace vow::cli

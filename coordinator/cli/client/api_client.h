@@ -6,7 +6,6 @@
 #pragma once
 
 #include <chrono>
-#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -117,8 +116,8 @@ class Client {
   mutable std::vector<NodeAddress> endpoints_;  // with the protocols detected so far
 };
 
-// Returns the address at which this process reaches a member's HTTP API, if the member has advertised one.
-[[nodiscard]] std::optional<Endpoint> http_address(const Reply<wire::ClusterInfo>& cluster,
-                                                   const wire::MemberInfo& member);
+// Returns the address at which this process reaches a member's HTTP API, or the reason why there is none.
+[[nodiscard]] Result<Endpoint, std::string> http_address(const Reply<wire::ClusterInfo>& cluster,
+                                                         const wire::MemberInfo& member);
 
 }  // namespace vow::cli

@@ -82,13 +82,14 @@ HistoryResult query_history(const Client& client, const std::string& error_prefi
   const auto cluster = client.call(error_prefix, calls::show_cluster);
   for (const wire::MemberInfo& member : cluster->members) {
     const auto endpoint = http_address(cluster, member);
-    if (!endpoint) continue;
     try {
+      if (!endpoint) throw CommandFailed({error_prefix, "", endpoint.error()});
       responses.push_back(query_member(client, *endpoint, error_prefix, query));
     } catch (const CommandFailed& failed) {
       result.warnings.push_back(
           fmt::format("cannot query node {} at {}; results may omit rollbacks from its terms as leader: {}",
-                      display_name(member), to_string(*endpoint), failed.diagnostic().cause));
+                      display_name(member), endpoint ? to_string(*endpoint) : "an unknown address",
+                      failed.diagnostic().cause));
       continue;
     }
     for (auto& entry : responses.back().transactions) merged.add(std::move(entry));

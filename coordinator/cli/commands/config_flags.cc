@@ -1,5 +1,6 @@
 #include "coordinator/cli/commands/config_flags.h"
 
+#include <filesystem>
 #include <fstream>
 #include <iterator>
 
@@ -49,8 +50,8 @@ void add_config_flags(CLI::App& app, ConfigFlags& flags) {
 
 ParsedSettings read_config_file(const std::string& path) {
   std::ifstream file(path);
-  if (!file) {
-    throw CommandFailed({"cannot read the configuration file", path, "it does not exist or is not readable",
+  if (std::error_code ignored; !file || std::filesystem::is_directory(path, ignored)) {
+    throw CommandFailed({"cannot read the configuration file", path, "it is not a readable file",
                          "Check --config and VOW_CONFIG.", "VOW-1001"});
   }
   return parse_config_file(std::string(std::istreambuf_iterator<char>(file), {}), path);

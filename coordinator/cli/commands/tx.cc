@@ -135,7 +135,8 @@ Exit roll_back(const Context& context, const TransactionFlags& flags) {
   if (was_open) {
     wire::RollbackRequest request;
     request.xid = query.xid;
-    request.__set_reason(fmt::format("{} (operator {})", context.reason, operator_identity()));
+    // The name comes first, because the server truncates a long reason.
+    request.__set_reason(fmt::format("operator {}: {}", operator_identity(), context.reason));
     reply = client.call(error_prefix, calls::rollback, request);
   }
   if (reply->verdict != wire::Verdict::rolled_back) throw rollback_error(error_prefix, query.xid, reply.body);
@@ -204,7 +205,7 @@ void add_transactions(CLI::App& app, Context& context) {
   as_admin_action(retry_command, context);
 
   CLI::App* rollback_command = with_xid(add_command(
-      "rollback", "Roll back an open transaction (exit 1 if it is already committed)",
+      "rollback", "Roll back an open transaction (exit 0 only if it is rolled back)",
       "vow tx rollback 0p3k2e00001g8002nq4v6s1f00g000001000000a --reason 'client hangs'", roll_back));
   as_admin_action(rollback_command, context);
 

@@ -128,7 +128,8 @@ std::string Discovery::not_a_member_error(const std::string& address, const Form
   }
   return fmt::format(
       "{} belongs to cluster {}, which does not include this node (id {}) because its data directory is new; "
-      "to replace the old member, run {}{} on a member, and set cluster.join = true on this node",
+      "to replace the old member, run {}{} on a member, and set cluster.join = true on this node "
+      "(`vow explain VOW-1011`)",
       address, cluster.identity.cluster_id, self_.value(), remove, add_member_command(self_, own_address));
 }
 
@@ -144,7 +145,7 @@ std::optional<std::string> Discovery::find_conflict() const {
     if (response.initial != initial_) {
       return fmt::format(
           "initial member lists differ: cluster.initial is {} on this node and {} on {}; use the same list "
-          "on all nodes",
+          "on all nodes (`vow explain VOW-1012`)",
           peers::to_string(initial_), peers::to_string(response.initial), address);
     }
     const auto [other, is_new] = addresses.try_emplace(response.node, &address);

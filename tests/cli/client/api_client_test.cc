@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "coordinator/cli/client/addresses.h"
 #include "tests/cli/scripted_node.h"
 #include "tests/support/free_ports.h"
 
@@ -229,15 +230,30 @@ TEST(Client, RejectsAResponseOfTheWrongShape) {
   }
 }
 
-TEST(Client, GivesNoRemedyForProxyError) {
-  ScriptedNode node;
-  node.set_response("POST", change_path, R"({"message":"gateway timeout"})", 504);
-  EXPECT_THAT(expect_failure([&] {
-                return make_client(node.address()).call("cannot", calls::transfer_leadership, body());
-              })
-                  .diagnostic()
-                  .remedy,
-              IsEmpty());
+TEST(Client, DoesNotResendMutationAfterProxyError) {
+  ScriptedNode proxy;
+  ScriptedNode other;
+  for (const int status : {502, 503, 504}) {
+    proxy.set_response("POST", change_path, R"({"message":"upstream failed"})", status);
+    const CommandFailed failed = expect_failure([&] {
+      return make_client(proxy.address() + "," + other.address())
+          .call("cannot", calls::transfer_leadership, body());
+    });
+    EXPECT_EQ(failed.exit(), Exit::unknown) << status;
+    EXPECT_THAT(failed.diagnostic().remedy, HasSubstr("may have taken effect"));
+  }
+  EXPECT_THAT(other.requests(), IsEmpty());
+}
+
+TEST(AdvertisedAddress, LoopbackIsAcceptedOnlyFromThisMachine) {
+  for (const char* advertised : {"127.0.0.1:7480", "[::1]:7480", "localhost:7480"}) {
+    EXPECT_TRUE(parse_advertised(advertised, "127.0.0.1").ok()) << advertised;
+    const auto remote = parse_advertised(advertised, "192.0.2.1");
+    ASSERT_FALSE(remote.ok()) << advertised;
+    EXPECT_THAT(remote.error(), HasSubstr("loopback"));
+  }
+  EXPECT_EQ(to_string(*parse_advertised("node-b:7480", "192.0.2.1")), "node-b:7480");
+  EXPECT_EQ(to_string(*parse_advertised("0.0.0.0:7480", "192.0.2.1")), "192.0.2.1:7480");
 }
 
 }  // namespace

@@ -41,10 +41,11 @@ TEST_F(RealNode, RollbackThroughTheClientPortRecordsOperatorAndReason) {
   const std::string begun =
       Client({*parse_node_addresses(client_)}).call("cannot begin", calls::begin_transaction, begin)->xid;
   const Environment environment{{"VOW_ENDPOINTS", "vow://127.0.0.1:1," + client_}};
-  const CliResult result = run_vow({"tx", "rollback", begun, "--reason", "stuck"}, environment);
+  const CliResult result =
+      run_vow({"tx", "rollback", begun, "--reason", "stuck" + std::string(600, '.')}, environment);
   EXPECT_EQ(result.out, "Transaction " + begun + " is rolled back.\n") << result.err;
   EXPECT_THAT(run_vow({"tx", "show", "…" + begun.substr(28)}, environment).out,
-              HasSubstr("stuck (operator " + operator_identity()));
+              HasSubstr("operator " + operator_identity() + ": stuck"));
   EXPECT_THAT(run_vow({"tx", "rollback", begun.substr(28), "--reason", "again"}, environment).out,
               HasSubstr("was already rolled back"));
 }

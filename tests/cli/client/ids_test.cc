@@ -45,6 +45,16 @@ TEST_F(Abbreviations, AmbiguousSuffixListsTheCandidates) {
   EXPECT_THAT(node_.changes(), IsEmpty());
 }
 
+TEST_F(Abbreviations, MemberWithoutAddressMakesSearchIncomplete) {
+  serve_history({xid});
+  wire::ClusterInfo cluster;
+  cluster.leader = cluster.node = cluster.members.emplace_back().node = "1";
+  cluster.members.emplace_back().node = "2";
+  node_.set_response("GET", "/v1/cluster", api::to_json(cluster));
+  EXPECT_THAT(run_cli({"tx", "retry", console_form, "--reason", "x"}).err, HasSubstr("incomplete"));
+  EXPECT_THAT(node_.changes(), IsEmpty());
+}
+
 TEST_F(Abbreviations, IncompleteSearchSufficesOnlyForQueries) {
   EXPECT_THAT(run_cli({"tx", "show", console_form}).out, HasSubstr("Transaction " + open_xid));
   EXPECT_THAT(run_cli({"tx", "retry", console_form, "--reason", "x"}).err,

@@ -135,11 +135,11 @@ TEST(Discovery, RejectsClusterWithoutThisNode) {
   Discovery discovery(NodeId(0xa2), 1, abc);
   discovery.on_response("a:7401", discovery.response());
   discovery.on_response("b:7401", formed_response_from(b, existing_cluster));
-  EXPECT_THAT(
-      abort_reason(discovery),
-      AllOf(HasSubstr("b:7401 belongs to cluster"), HasSubstr("does not include this node (id 162)"),
-            HasSubstr("its data directory is new"), HasSubstr("`vow cluster remove 161 --reason TEXT`"),
-            HasSubstr("`vow cluster add 162 --peer a:7401 --client HOST:PORT")));
+  EXPECT_THAT(abort_reason(discovery),
+              AllOf(HasSubstr("b:7401 belongs to cluster"), HasSubstr("does not include this node (id 162)"),
+                    HasSubstr("its data directory is new"), HasSubstr("VOW-1011"),
+                    HasSubstr("`vow cluster remove 161 --reason TEXT`"),
+                    HasSubstr("`vow cluster add 162 --peer a:7401 --client HOST:PORT")));
 }
 
 TEST(Discovery, RejectsMembersOfDifferentClusters) {
@@ -154,8 +154,9 @@ TEST(Discovery, RejectsMembersOfDifferentClusters) {
 TEST(Discovery, RejectsDifferentInitialLists) {
   Discovery discovery = node_a();
   discovery.on_response("b:7401", response_from(b, {}, {"a:7401", "b:7401", "d:7401"}));
-  EXPECT_THAT(abort_reason(discovery), AllOf(HasSubstr("a:7401, b:7401, c:7401 on this node"),
-                                             HasSubstr("a:7401, b:7401, d:7401 on b:7401")));
+  EXPECT_THAT(abort_reason(discovery),
+              AllOf(HasSubstr("a:7401, b:7401, c:7401 on this node"), HasSubstr("VOW-1012"),
+                    HasSubstr("a:7401, b:7401, d:7401 on b:7401")));
 }
 
 TEST(Discovery, RejectsJoiningNodeAsInitialMember) {
