@@ -31,24 +31,20 @@ FdThresholds fd_thresholds(int max) {
 std::vector<services::Metric> connection_metrics(const net::ServerStats& clients,
                                                  const net::ServerStats& peers) {
   using Kind = services::Metric::Kind;
-  const auto make_metric = [](std::string name, std::string help, Kind kind, auto value,
-                              std::map<std::string, std::string> labels = {}) {
-    return services::Metric{.name = std::move(name),
-                            .help = std::move(help),
-                            .kind = kind,
-                            .labels = std::move(labels),
-                            .value = static_cast<double>(value)};
-  };
-  std::vector<services::Metric> metrics{
-      make_metric("vow_max_open_files", "Maximum number of open file descriptors, including connections",
-                  Kind::gauge, max_open_files())};
-  for (const auto& [port, stats] : {std::pair("client", clients), std::pair("peer", peers)}) {
-    metrics.push_back(make_metric("vow_connections", "Open connections on the client and peer ports",
-                                  Kind::gauge, stats.connections, {{"port", port}}));
+  std::vector<services::Metric> metrics;
+  const auto add = [&](const char* name, const char* help, Kind kind, auto value,
+                       const std::map<std::string, std::string>& labels) {
     metrics.push_back(
-        make_metric("vow_connections_rejected_total",
-                    "Connections rejected because of the connection limit or the open file limit",
-                    Kind::counter, stats.rejected, {{"port", port}}));
+        {.name = name, .help = help, .kind = kind, .labels = labels, .value = static_cast<double>(value)});
+  };
+  add("vow_max_open_files", "Maximum number of open file descriptors, including connections", Kind::gauge,
+      max_open_files(), {});
+  for (const auto& [port, stats] : {std::pair("client", clients), std::pair("peer", peers)}) {
+    add("vow_connections", "Open connections on the client and peer ports", Kind::gauge, stats.connections,
+        {{"port", port}});
+    add("vow_connections_rejected_total",
+        "Connections rejected because of the connection limit or the open file limit", Kind::counter,
+        stats.rejected, {{"port", port}});
   }
   return metrics;
 }

@@ -1,8 +1,7 @@
 #include "coordinator/server/identity.h"
 
-#include <charconv>
+#include <sstream>
 #include <string>
-#include <vector>
 
 #include <fmt/format.h>
 
@@ -12,44 +11,26 @@ namespace vow::server {
 namespace {
 
 using storage::Disk;
-using storage::Fault;
 
 constexpr const char* file_name = "node";
 constexpr const char* new_file_name = "node.new";
 constexpr std::size_t max_file_bytes = 4096;
 
-std::string format_body(const NodeIdentity& identity) {
-  return fmt::format("vow node 1\nnode {}\ncluster {} {}\n", identity.node.value(), identity.cluster_id,
-                     identity.incarnation);
-}
-
 std::string serialize(const NodeIdentity& identity) {
-  const std::string body = format_body(identity);
+  const std::string body = fmt::format("vow node 1\nnode {}\ncluster {} {}\n", identity.node.value(),
+                                       identity.cluster_id, identity.incarnation);
   return fmt::format("{}check {:016x}\n", body, checksum(body));
-}
-
-// Extracts all decimal numbers from `text`.
-std::vector<std::uint64_t> extract_numbers(std::string_view text) {
-  std::vector<std::uint64_t> numbers;
-  for (std::size_t i = 0; i < text.size();) {
-    std::uint64_t number = 0;
-    const auto [end, error] = std::from_chars(text.data() + i, text.data() + text.size(), number);
-    if (error != std::errc()) {
-      ++i;
-      continue;
-    }
-    numbers.push_back(number);
-    i = static_cast<std::size_t>(end - text.data());
-  }
-  return numbers;
 }
 
 // Accepts `text` only if serializing the parsed identity reproduces it.
 std::optional<NodeIdentity> parse(const std::string& text) {
-  const auto numbers = extract_numbers(text);
-  if (numbers.size() < 4) return std::nullopt;
-  const NodeIdentity identity{NodeId(numbers[1]), static_cast<std::uint32_t>(numbers[2]),
-                              static_cast<std::uint32_t>(numbers[3])};
+  NodeIdentity identity;
+  std::uint64_t node = 0;
+  std::string skipped;
+  std::istringstream in(text);
+  std::getline(in, skipped);
+  in >> skipped >> node >> skipped >> identity.cluster_id >> identity.incarnation;
+  identity.node = NodeId(node);
   if (serialize(identity) != text || identity.node.is_zero()) return std::nullopt;
   return identity;
 }
@@ -65,9 +46,7 @@ storage::Result<std::optional<NodeIdentity>> load_identity(Disk& disk) {
   const auto text = (*file)->read(0, max_file_bytes);
   if (!text) return Failure{text.error()};
   const auto identity = parse(*text);
-  if (!identity) {
-    return storage::corruption("the identity file `node` in the data directory is corrupt");
-  }
+  if (!identity) return storage::corruption("the identity file `node` in the data directory is corrupt");
   return identity;
 }
 

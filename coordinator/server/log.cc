@@ -7,15 +7,8 @@ namespace vow::server {
 namespace {
 
 google::LogSeverity severity(LogLevel level) {
-  switch (level) {
-    case LogLevel::info:
-      return google::GLOG_INFO;
-    case LogLevel::warning:
-      return google::GLOG_WARNING;
-    case LogLevel::error:
-      return google::GLOG_ERROR;
-  }
-  return google::GLOG_INFO;
+  if (level == LogLevel::error) return google::GLOG_ERROR;
+  return level == LogLevel::warning ? google::GLOG_WARNING : google::GLOG_INFO;
 }
 
 }  // namespace

@@ -41,8 +41,7 @@ std::string with_code(const storage::Error& error) {
   return is_io_error ? with_code(error.message, "VOW-1006") : error.message;
 }
 
-std::string with_port(const Endpoint& advertised, std::uint16_t port) {
-  Endpoint endpoint = advertised;
+std::string with_port(Endpoint endpoint, std::uint16_t port) {
   if (endpoint.port == 0) endpoint.port = port;
   return to_string(endpoint);
 }
@@ -57,7 +56,6 @@ struct NodeProcess::Impl {
   Impl(const ServeConfig& serve_config, Log logger) : config(serve_config), log(std::move(logger)) {}
   ~Impl();
 
-  [[nodiscard]] MaybeError open_store();
   [[nodiscard]] MaybeError start_peer_server();
   [[nodiscard]] MaybeError ensure_cluster(const std::atomic<bool>& stop);
   [[nodiscard]] MaybeError init_cluster(const discovery::InitCluster& init);
@@ -108,13 +106,6 @@ NodeProcess::Impl::~Impl() {
   if (peer_service) peer_service->stop_delivery();
   if (peer_server) peer_server->stop();
   if (loop) loop->stop();
-}
-
-NodeProcess::Impl::MaybeError NodeProcess::Impl::open_store() {
-  auto opened = NodeStore::open(config.node.data, random.fork());
-  if (!opened) return with_code(opened.error());
-  store = *std::move(opened);
-  return std::nullopt;
 }
 
 NodeProcess::Impl::MaybeError NodeProcess::Impl::start_peer_server() {
@@ -341,12 +332,12 @@ void NodeProcess::Impl::apply_membership(const raft::Configuration& configuratio
 Result<std::unique_ptr<NodeProcess>, std::string> NodeProcess::start(const ServeConfig& config, Log log,
                                                                      const std::atomic<bool>& stop) {
   auto impl = std::make_unique<Impl>(config, std::move(log));
-  for (const auto& step : {std::function([&] { return impl->open_store(); }),
-                           std::function([&] { return impl->start_peer_server(); }),
-                           std::function([&] { return impl->ensure_cluster(stop); }),
-                           std::function([&] { return impl->run(stop); })}) {
-    if (auto error = step()) return Failure{*std::move(error)};
-  }
+  auto opened = NodeStore::open(config.node.data, impl->random.fork());
+  if (!opened) return Failure{with_code(opened.error())};
+  impl->store = *std::move(opened);
+  if (auto error = impl->start_peer_server()) return Failure{*error};
+  if (auto error = impl->ensure_cluster(stop)) return Failure{*error};
+  if (auto error = impl->run(stop)) return Failure{*error};
   return std::unique_ptr<NodeProcess>(new NodeProcess(std::move(impl)));
 }
 

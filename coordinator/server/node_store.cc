@@ -98,7 +98,7 @@ storage::Result<void> NodeStore::open_log() {
   VOW_CHECK(has_cluster(), "node {} has no cluster yet", identity_.node.value());
   auto snapshots = storage::FileSnapshotStore::open_on(*snapshot_disk_);
   if (!snapshots) return Failure{snapshots.error()};
-  auto log = storage::SqliteLogStore::open(log_location(), log_identity());
+  auto log = storage::SqliteLogStore::open(log_location(), {ClusterId(identity_.cluster_id), identity_.node});
   if (!log) return Failure{log.error()};
   snapshots_ = *std::move(snapshots);
   log_ = *std::move(log);

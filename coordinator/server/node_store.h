@@ -48,9 +48,6 @@ class NodeStore {
   [[nodiscard]] storage::LogLocation log_location() const {
     return {*log_disk_, directory_ + "/log/", nullptr};
   }
-  [[nodiscard]] storage::Identity log_identity() const {
-    return {ClusterId(identity_.cluster_id), identity_.node};
-  }
 
   std::string directory_;
   NodeIdentity identity_;

@@ -3,7 +3,6 @@
 #include <atomic>
 #include <chrono>
 #include <csignal>
-#include <cstdio>
 #include <iostream>
 #include <thread>
 
@@ -41,15 +40,13 @@ LogLevel parse_log_level(const std::string& name) {
 void log_fd_limit(const ServeConfig& config) {
   const int max = max_open_files();
   const int client_limit = fd_thresholds(max).clients;
-  const bool is_enough = config.client.max_connections <= static_cast<std::uint64_t>(client_limit);
-  log(is_enough ? LogLevel::info : LogLevel::warning,
-      fmt::format(
-          "open file limit is {}, including connections{}", max,
-          is_enough
-              ? std::string()
-              : fmt::format(": this allows about {} client connections, fewer than client.max_connections "
-                            "({}); raise the hard limit (LimitNOFILE, ulimit -Hn)",
-                            client_limit, config.client.max_connections)));
+  const std::string message = fmt::format("open file limit is {}, including connections", max);
+  if (config.client.max_connections <= static_cast<std::uint64_t>(client_limit))
+    return log(LogLevel::info, message);
+  log(LogLevel::warning,
+      fmt::format("{}: this allows about {} client connections, fewer than client.max_connections ({}); "
+                  "raise the hard limit (LimitNOFILE, ulimit -Hn)",
+                  message, client_limit, config.client.max_connections));
 }
 
 void print_welcome(const NodeProcess& node) {

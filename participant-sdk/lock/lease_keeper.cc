@@ -111,7 +111,7 @@ void LeaseKeeper::open() {
     rpc_client.open_lease(request, options_.call_timeout, done);
   };
   const auto opened = session_.request_idempotent<wire::Lease>(call, clock_.now() + options_.call_timeout,
-                                                            finishing_.get_token());
+                                                               finishing_.get_token());
   const std::lock_guard lock(mutex_);
   last_error_ = opened ? std::string() : opened.error().message();
   if (!opened) return;

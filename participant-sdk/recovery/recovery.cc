@@ -49,7 +49,8 @@ void Recovery::run(const Resource& resource) {
 void Recovery::resolve_held(const Resource& resource) {
   const std::vector<preparation> branches = phase_two_.unclaimed(resource.name);
   if (branches.empty()) return;
-  if (const auto connection = session_.connection(runtime_.clock().now() + runtime_.options().call_timeout, {}))
+  if (const auto connection =
+          session_.connection(runtime_.clock().now() + runtime_.options().call_timeout, {}))
     resolve(resource, connection, branches);
 }
 

@@ -191,7 +191,8 @@ std::string client::saga(std::string_view name, const saga_options& options,
   run_options start_options;
   start_options.stop = options.stop;
   try {
-    run(name, start_options, [&](tx& txn) { id = txn.impl().start_saga(definition, {}, core_->session().owner()); });
+    run(name, start_options,
+        [&](tx& txn) { id = txn.impl().start_saga(definition, {}, core_->session().owner()); });
   } catch (const outcome_unknown&) {
     abort_saga("the outcome of its start was unknown");
     throw;

@@ -52,7 +52,8 @@ std::vector<preparation> transaction::vote() {
     // Vote even after the deadline. Only the response tells this process to roll back; otherwise the branch
     // would keep its locks until the next recovery scan.
     core_.before(step::vote, enlisted->resource);
-    const auto response = core_.session().request(call, deadline_ + core_.options().call_timeout, options_.stop);
+    const auto response =
+        core_.session().request(call, deadline_ + core_.options().call_timeout, options_.stop);
     core_.after(step::vote, enlisted->resource);
     if (response && response->verdict == wire::Verdict::accepted) continue;
     state_ = State::finished;

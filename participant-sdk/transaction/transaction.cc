@@ -316,7 +316,7 @@ void transaction::before_prepare(std::function<void()> work) {
 
 // Runs the before_prepare callbacks and checks that the transaction may commit.
 void transaction::begin_commit() {
-  core_.check_process();
+  core_.throw_if_forked();
   if (failure_) std::rethrow_exception(failure_);
   for (std::size_t i = 0; i < before_prepare_.size(); ++i) {
     const auto next = std::move(before_prepare_[i]);  // It may add more callbacks.

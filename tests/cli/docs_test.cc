@@ -2,15 +2,54 @@
 // them.
 #include <cstdlib>
 #include <fstream>
+#include <map>
 #include <sstream>
 
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include "coordinator/cli/config/config.h"
-#include "coordinator/cli/docs_generator.h"
+#include "coordinator/cli/config/config_keys.h"
+#include "coordinator/cli/errors/catalog.h"
 
 namespace vow::cli {
 namespace {
+
+std::string configuration_reference() {
+  std::string page;
+  std::string_view section;
+  for (const Key& key : config_keys()) {
+    const std::string_view key_section = key.name.substr(0, key.name.find('.'));
+    if (key_section != section) {
+      section = key_section;
+      page += fmt::format("\n### {}\n\n| Key | Default | Allowed values | Description |\n|---|---|---|---|\n",
+                          key_section);
+    }
+    const std::string default_value = key.default_value.empty() ? "" : fmt::format("`{}`", key.default_value);
+    page += fmt::format("| `{}` | {} | {} | {} |\n", key.name, default_value, allowed_values(key), key.help);
+  }
+  return page;
+}
+
+std::string errors_reference() {
+  // Each chapter, by its first code.
+  const std::map<std::string_view, std::string_view> chapters{{"VOW-1001", "Configuration and startup"},
+                                                              {"VOW-2004", "Transaction outcomes"},
+                                                              {"VOW-2101", "Rollback reasons"},
+                                                              {"VOW-2120", "Rejected transaction requests"},
+                                                              {"VOW-3001", "API errors"},
+                                                              {"VOW-4001", "Command line"},
+                                                              {"VOW-5001", "Participant SDK"},
+                                                              {"VOW-5110", "Database configuration"},
+                                                              {"VOW-5210", "Database operations"}};
+  std::string page;
+  for (const Explanation& entry : explanations()) {
+    if (chapters.contains(entry.code)) page += fmt::format("\n## {}\n", chapters.at(entry.code));
+    page += fmt::format("\n### {} {}\n\n{}\n\n**Cause.** {}\n\n**Remedy.** {}\n", entry.code, entry.name,
+                        entry.summary, entry.cause, entry.full_remedy());
+  }
+  return page;
+}
 
 // Returns the first line of `text` that differs from `other`, or an empty string.
 std::string first_difference(const std::string& text, const std::string& other) {

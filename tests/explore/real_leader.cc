@@ -7,8 +7,8 @@
 namespace vow::explore {
 namespace {
 
-using txn::VoteKind;
 using txn::CallerRole;
+using txn::VoteKind;
 
 constexpr std::uint64_t begin_ms = 1'700'000'000'000;
 constexpr std::uint32_t timeout_s = 30;
@@ -237,7 +237,7 @@ std::string RealLeader::key() const {
   put(now_ms_ >= deadline_ms);
   put(ticked_past_);
   put(decisions_.has_bit(xid_));
-  put(decisions_.horizon_ms() > xid_.deadline_ms());
+  put(decisions_.is_beyond_horizon(xid_));
   put(decisions_.time_ms() >= grace_past_ms);
   if (const txn::Decision* decision = decisions_.find(xid_)) {
     put(decision->is_finished() ? 2 : 1);

@@ -18,7 +18,7 @@ struct Scope {
   std::uint8_t nonces_a = 1;   // how many times `a` may be prepared
   std::uint8_t nonces_b = 1;
   bool all_vote_kinds = false;  // branches may also vote read-only or refuse
-  bool shared = false;   // `b` is enlisted and votes when commit asks; its second nonce is a second instance
+  bool shared = false;  // `b` is enlisted and votes when commit asks; its second nonce is a second instance
   bool late_enlistments = false;  // enlistments may arrive after the branch has prepared
   // The limits are one tombstone and one open transaction, which others may use up.
   bool capped = false;

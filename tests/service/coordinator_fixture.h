@@ -39,7 +39,10 @@ class NodeCoordinatorTest : public ::testing::Test {
   }
   Verdict vote(const txn::Xid& xid, const char* branch, txn::SessionNumber session = {},
                txn::VoteKind vote_kind = txn::VoteKind::prepared) {
-    return coordinator().transactions().vote({xid, preparation(branch), branch, vote_kind, session, 0}).verdict;
+    return coordinator()
+        .transactions()
+        .vote({xid, preparation(branch), branch, vote_kind, session, 0})
+        .verdict;
   }
   // Begins a transaction with two prepared branches.
   txn::Xid begin_with_votes(txn::SessionNumber session = {}) {

@@ -81,7 +81,7 @@ TEST_P(InjectedBugTest, IsDetected) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Catalog, InjectedBugTest, ::testing::ValuesIn(simulator_bugs()),
-                         [](const auto& info) { return std::string(info.param.name); });
+                         [](const auto& param_info) { return std::string(param_info.param.name); });
 
 TEST(InjectedBugs, NoViolationWhenDisabled) {
   run_jobs(seeds(2'000'000, 60, std::nullopt), runner, [&](const RunResult& result, const Restrictions&) {

@@ -7,7 +7,6 @@
 #include <Poco/Net/HTTPClientSession.h>
 #include <Poco/Net/HTTPRequest.h>
 #include <Poco/Net/HTTPResponse.h>
-#include <Poco/Net/NetException.h>
 #include <Poco/StreamCopier.h>
 #include <Poco/URI.h>
 #include <fmt/format.h>
@@ -92,7 +91,7 @@ Client::HttpRequest Client::encode(const api::Method& method, const std::string&
   HttpRequest request{std::string(method.verb), std::string(method.path)};
   const json::Object values = parse_json(fields);
   const json::Object default_values = parse_json(defaults);
-  JsonObject body = json_object();
+  JsonObject body = json_object({});
   std::string query;
   for (const api::Field& field : method.request_fields) {
     const std::string key(field.name);

@@ -50,13 +50,13 @@ void warn_about_gaps(const std::vector<wire::SearchHistoryResponse>& responses,
                      std::vector<std::string>& warnings) {
   const auto covers = [](const wire::SearchHistoryResponse& response, const wire::HistoryGap& gap) {
     return response.commits_since_ms != 0 && response.commits_since_ms <= gap.from_ms &&
-           std::none_of(response.gaps.begin(), response.gaps.end(),
-                        [&](const wire::HistoryGap& other_gap) { return overlap(gap, other_gap); });
+           std::ranges::none_of(response.gaps,
+                                [&](const wire::HistoryGap& other_gap) { return overlap(gap, other_gap); });
   };
   for (const wire::SearchHistoryResponse& response : responses) {
     for (const wire::HistoryGap& gap : response.gaps) {
-      const bool is_covered = !gap.lost && std::any_of(responses.begin(), responses.end(),
-                                                       [&](const auto& other) { return covers(other, gap); });
+      const bool is_covered =
+          !gap.lost && std::ranges::any_of(responses, [&](const auto& other) { return covers(other, gap); });
       if (!is_covered)
         warnings.push_back(fmt::format("node {} recorded no history from {} to {}; results may be incomplete",
                                        response.node, ago(gap.from_ms), ago(gap.to_ms)));
@@ -71,42 +71,6 @@ std::int64_t earliest(const std::vector<wire::SearchHistoryResponse>& responses,
     if (entry.*field != 0 && (first == 0 || entry.*field < first)) first = entry.*field;
   return first;
 }
-
-}  // namespace
-
-HistoryResult query_history(const Client& client, const std::string& error_prefix,
-                            wire::SearchHistoryRequest query) {
-  HistoryResult result;
-  history::ResultMerger merged;
-  std::vector<wire::SearchHistoryResponse> responses;
-  const auto cluster = client.call(error_prefix, calls::show_cluster);
-  for (const wire::MemberInfo& member : cluster->members) {
-    const auto endpoint = http_address(cluster, member);
-    try {
-      if (!endpoint) throw CommandFailed({error_prefix, "", endpoint.error()});
-      responses.push_back(query_member(client, *endpoint, error_prefix, query));
-    } catch (const CommandFailed& failed) {
-      result.warnings.push_back(
-          fmt::format("cannot query node {} at {}; results may omit rollbacks from its terms as leader: {}",
-                      display_name(member), endpoint ? to_string(*endpoint) : "an unknown address",
-                      failed.diagnostic().cause));
-      continue;
-    }
-    for (auto& entry : responses.back().transactions) merged.add(std::move(entry));
-    for (auto& entry : responses.back().sagas) merged.add(std::move(entry));
-  }
-  if (responses.empty())
-    throw CommandFailed({error_prefix, "",
-                         result.warnings.empty() ? "the cluster has no members" : result.warnings.front(),
-                         "See `vow cluster status`.", "VOW-4001"});
-  warn_about_gaps(responses, result.warnings);
-  result.entries.since_ms = earliest(responses, &wire::SearchHistoryResponse::since_ms);
-  result.entries.commits_since_ms = earliest(responses, &wire::SearchHistoryResponse::commits_since_ms);
-  merged.move_to(result.entries, static_cast<std::size_t>(query.limit));
-  return result;
-}
-
-namespace {
 
 // Skips the history if `is_complete` holds for the leader's response.
 template <class Request, class Info, class Predicate>
@@ -145,6 +109,38 @@ Reply<Info> find_with_history(const Context& context, ApiCall<Request, Info> sho
 }
 
 }  // namespace
+
+HistoryResult query_history(const Client& client, const std::string& error_prefix,
+                            wire::SearchHistoryRequest query) {
+  HistoryResult result;
+  history::ResultMerger merged;
+  std::vector<wire::SearchHistoryResponse> responses;
+  const auto cluster = client.call(error_prefix, calls::show_cluster);
+  for (const wire::MemberInfo& member : cluster->members) {
+    const auto endpoint = http_address(cluster, member);
+    try {
+      if (!endpoint) throw CommandFailed({error_prefix, "", endpoint.error()});
+      responses.push_back(query_member(client, *endpoint, error_prefix, query));
+    } catch (const CommandFailed& failed) {
+      result.warnings.push_back(
+          fmt::format("cannot query node {} at {}; results may omit rollbacks from its terms as leader: {}",
+                      display_name(member), endpoint ? to_string(*endpoint) : "an unknown address",
+                      failed.diagnostic().cause));
+      continue;
+    }
+    for (auto& entry : responses.back().transactions) merged.add(std::move(entry));
+    for (auto& entry : responses.back().sagas) merged.add(std::move(entry));
+  }
+  if (responses.empty())
+    throw CommandFailed({error_prefix, "",
+                         result.warnings.empty() ? "the cluster has no members" : result.warnings.front(),
+                         "See `vow cluster status`.", "VOW-4001"});
+  warn_about_gaps(responses, result.warnings);
+  result.entries.since_ms = earliest(responses, &wire::SearchHistoryResponse::since_ms);
+  result.entries.commits_since_ms = earliest(responses, &wire::SearchHistoryResponse::commits_since_ms);
+  merged.move_to(result.entries, static_cast<std::size_t>(query.limit));
+  return result;
+}
 
 void add_names(const Client& client, const Endpoint& node, std::span<wire::TransactionInfo> transactions) {
   std::map<std::string, std::string*> unnamed;  // by xid

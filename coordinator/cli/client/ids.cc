@@ -41,6 +41,13 @@ std::string resolve_suffix(const Context& context, const std::string& input, IdU
                            std::vector<Info> List::*listed,
                            std::vector<Info> wire::SearchHistoryResponse::*finished) {
   const std::string suffix = parse_suffix(input);
+  if (suffix.empty()) {
+    throw CommandFailed(
+        {fmt::format("'{}' is not a {} ID", input, to_string(kind)), "",
+         "expected a full ID or at least its last 4 characters",
+         fmt::format("`vow {} list` shows the IDs.", kind == wire::HistoryKind::saga ? "saga" : "tx"),
+         "VOW-4005"});
+  }
   const std::string error_prefix = fmt::format("cannot resolve the abbreviation '{}'", input);
   const Client client = context.client();
   std::map<std::string, std::string> matches;  // from ID to description
@@ -96,11 +103,6 @@ std::string resolve_suffix(const Context& context, const std::string& input, IdU
 
 std::string resolve_xid(const Context& context, const std::string& input, IdUse use) {
   if (api::is_xid(input)) return input;
-  if (parse_suffix(input).empty()) {
-    throw CommandFailed({fmt::format("'{}' is not a transaction ID", input), "",
-                         "expected 40 characters of 0-9 and a-v, or at least the last 4",
-                         "`vow tx list` shows the IDs.", "VOW-4005"});
-  }
   return resolve_suffix(context, input, use, wire::HistoryKind::transaction, calls::list_transactions,
                         &wire::ListTransactionsResponse::transactions,
                         &wire::SearchHistoryResponse::transactions);
@@ -108,11 +110,6 @@ std::string resolve_xid(const Context& context, const std::string& input, IdUse 
 
 std::string resolve_saga_id(const Context& context, const std::string& input, IdUse use) {
   if (api::is_saga(input)) return input;
-  if (parse_suffix(input).empty()) {
-    throw CommandFailed({fmt::format("'{}' is not a saga ID", input), "",
-                         "expected a full ID or at least its last 4 characters",
-                         "`vow saga list` shows the IDs.", "VOW-4005"});
-  }
   return resolve_suffix(context, input, use, wire::HistoryKind::saga, calls::list_sagas,
                         &wire::ListSagasResponse::sagas, &wire::SearchHistoryResponse::sagas);
 }

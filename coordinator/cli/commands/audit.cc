@@ -12,7 +12,6 @@
 #include "coordinator/cli/format/time.h"
 #include "coordinator/cli/inspect/audit_rules.h"
 #include "coordinator/cli/inspect/database_flags.h"
-#include "coordinator/common/base/units.h"
 
 namespace vow::cli {
 namespace {
@@ -58,35 +57,28 @@ std::vector<DatabaseSnapshot> take_snapshots(const Databases& databases, Outcome
 }
 
 JsonObject to_json_object(const Violation& violation) {
-  JsonObject object = json_object();
-  object.set("kind", std::string(name(violation.kind)));
-  object.set("code", error_code(violation.kind));
-  object.set("database", violation.database);
-  object.set("xid", violation.id.xid);
-  object.set("branch", violation.id.branch);
-  object.set("name", violation.id.xid.empty() ? std::string() : violation.id.name());
-  object.set("message", violation.message);
-  object.set("remedy", violation.remedy);
-  return object;
+  return json_object({{"kind", std::string(name(violation.kind))},
+                      {"code", error_code(violation.kind)},
+                      {"database", violation.database},
+                      {"xid", violation.id.xid},
+                      {"branch", violation.id.branch},
+                      {"name", violation.id.xid.empty() ? std::string() : violation.id.name()},
+                      {"message", violation.message},
+                      {"remedy", violation.remedy}});
 }
 
 void print_json(const Context& context, const AuditResult& result, std::uint32_t cluster, bool passed) {
-  JsonObject checked = json_object();
-  checked.set("databases", result.counts.databases);
-  checked.set("transactions", result.counts.transactions);
-  checked.set("prepared", result.counts.prepared);
-  checked.set("finished", result.counts.finished);
-  checked.set("compacted", result.counts.compacted);
-  checked.set("in_flight", result.counts.in_flight);
-  checked.set("unknown", result.counts.unknown);
+  const JsonObject checked = json_object({{"databases", result.counts.databases},
+                                          {"transactions", result.counts.transactions},
+                                          {"prepared", result.counts.prepared},
+                                          {"finished", result.counts.finished},
+                                          {"compacted", result.counts.compacted},
+                                          {"in_flight", result.counts.in_flight},
+                                          {"unknown", result.counts.unknown}});
   Poco::JSON::Array violations;
   for (const Violation& violation : result.violations) violations.add(to_json_object(violation));
-  JsonObject object = json_object();
-  object.set("passed", passed);
-  object.set("cluster_id", cluster);
-  object.set("checked", checked);
-  object.set("violations", violations);
-  context.out << pretty(object);
+  context.out << pretty(json_object(
+      {{"passed", passed}, {"cluster_id", cluster}, {"checked", checked}, {"violations", violations}}));
 }
 
 void print_text(const Context& context, const AuditResult& result, bool passed) {
@@ -115,17 +107,14 @@ void print_text(const Context& context, const AuditResult& result, bool passed) 
 }
 
 Exit audit(const Context& context, const AuditFlags& flags) {
-  const auto grace_period = parse_duration_ms(flags.grace_period);
-  if (!grace_period)
-    throw CommandFailed({fmt::format("invalid duration '{}'", flags.grace_period), "--grace-period",
-                         "expected a value such as 5s", "", "VOW-4005"});
+  const auto grace_period = parse_duration_flag("--grace-period", flags.grace_period);
   const Databases databases = open_databases(context, flags.databases);
   OutcomeQuerier cluster(context.client().client_addresses("cannot audit"));
   AuditResult result = evaluate(take_snapshots(databases, cluster, flags.rows), now_ms());
   // A mismatch may be a transaction in flight. It is a violation only if it lasts for the whole grace period.
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::milliseconds(*grace_period);
+  const auto deadline = std::chrono::steady_clock::now() + grace_period;
   for (bool expired = false; !result.violations.empty() && !expired;) {
-    std::this_thread::sleep_for(std::chrono::milliseconds(*grace_period) / 8);
+    std::this_thread::sleep_for(grace_period / 8);
     expired = std::chrono::steady_clock::now() >= deadline;
     AuditResult recheck = evaluate(take_snapshots(databases, cluster, flags.rows), now_ms());
     recheck.violations = persistent_violations(result.violations, recheck.violations);

@@ -25,21 +25,18 @@ Latency value_or_fail(const Result<Latency, std::string>& latency, const std::st
 }
 
 JsonObject to_json_object(const Latency& latency) {
-  JsonObject object = json_object();
-  object.set("count", latency.count);
-  object.set("p50_us", latency.p50_us);
-  object.set("p99_us", latency.p99_us);
-  object.set("per_s", latency.per_s);
-  return object;
+  return json_object({{"count", latency.count},
+                      {"p50_us", latency.p50_us},
+                      {"p99_us", latency.p99_us},
+                      {"per_s", latency.per_s}});
 }
 
 void print_json(const Context& context, const PerfResults& results) {
-  JsonObject object = json_object();
-  object.set("cores", results.machine.cores);
-  object.set("clock_source", results.machine.clock_source);
-  object.set("clock_is_synchronized", results.machine.clock_is_synchronized);
-  object.set("sync", to_json_object(results.sync));
-  object.set("loopback", to_json_object(results.loopback));
+  JsonObject object = json_object({{"cores", results.machine.cores},
+                                   {"clock_source", results.machine.clock_source},
+                                   {"clock_is_synchronized", results.machine.clock_is_synchronized},
+                                   {"sync", to_json_object(results.sync)},
+                                   {"loopback", to_json_object(results.loopback)}});
   if (results.node) object.set("node", to_json_object(*results.node));
   Poco::JSON::Array estimate_lines;
   for (const std::string& line : estimates(results)) estimate_lines.add(line);

@@ -123,11 +123,7 @@ Exit transfer(const Context& context, const ClusterFlags& flags) {
 void add_cluster(CLI::App& app, Context& context) {
   CLI::App* cluster = add_group(app, "cluster", "Manage cluster membership and leadership");
   const auto flags = std::make_shared<ClusterFlags>();
-  const auto add_command = [&](const char* name, const char* help, const char* example,
-                               Exit (*run)(const Context&, const ClusterFlags&)) {
-    return add_subcommand(*cluster, context, name, help, example,
-                          [&context, flags, run] { return run(context, *flags); });
-  };
+  const auto add_command = subcommand_adder(*cluster, context, flags);
   const auto with_node = [&](CLI::App* added) {
     added->add_option("node", flags->node, "Node ID or member name")->required()->option_text("NODE");
     return as_admin_action(added, context);

@@ -26,12 +26,17 @@ void add_cases(const CLI::App& app, const std::string& path, std::string& cases)
   cases += fmt::format("    '{}') words='{}' ;;\n{}", path, words, nested_cases);
 }
 
-// Returns the bash script. The subcommand path consists of the words before the cursor, up to the first
-// non-global flag.
-std::string bash_script(const CLI::App& app) {
+// The subcommand path consists of the words before the cursor, up to the first non-global flag. zsh can run bash's
+// completions, but it has no mapfile.
+std::string completion_script(const CLI::App& app, bool zsh) {
+  const std::string preamble = zsh ? "#compdef vow\nautoload -U +X bashcompinit && bashcompinit\n" : "";
+  const std::string matches = R"(compgen -W "$words" -- "${COMP_WORDS[COMP_CWORD]}")";
+  const std::string reply =
+      zsh ? "COMPREPLY=($(" + matches + "))" : "mapfile -t COMPREPLY < <(" + matches + ")";
   std::string cases;
   add_cases(app, "", cases);
-  return "_vow() {\n"
+  return preamble +
+         "_vow() {\n"
          "  local words='' path='' word skip=''\n"
          "  for word in \"${COMP_WORDS[@]:1:COMP_CWORD-1}\"; do\n"
          "    case $skip$word in\n"
@@ -42,21 +47,9 @@ std::string bash_script(const CLI::App& app) {
          "    path+=\"${path:+ }$word\"\n"
          "  done\n"
          "  case $path in\n" +
-         cases +
-         "  esac\n"
-         "  mapfile -t COMPREPLY < <(compgen -W \"$words\" -- \"${COMP_WORDS[COMP_CWORD]}\")\n"
-         "}\n"
+         cases + "  esac\n  " + reply +
+         "\n}\n"
          "complete -o default -F _vow vow\n";
-}
-
-// zsh can run bash's completions, but it has no mapfile.
-std::string zsh_script(const CLI::App& app) {
-  std::string script = bash_script(app);
-  const std::string mapfile_line =
-      "mapfile -t COMPREPLY < <(compgen -W \"$words\" -- \"${COMP_WORDS[COMP_CWORD]}\")";
-  script.replace(script.find(mapfile_line), mapfile_line.size(),
-                 "COMPREPLY=($(compgen -W \"$words\" -- \"${COMP_WORDS[COMP_CWORD]}\"))");
-  return "#compdef vow\nautoload -U +X bashcompinit && bashcompinit\n" + script;
 }
 
 }  // namespace
@@ -65,8 +58,7 @@ void add_completion(CLI::App& app, Context& context) {
   const auto shell = std::make_shared<std::string>();
   CLI::App* subcommand = add_subcommand(app, context, "completion", "Print a shell completion script",
                                         "source <(vow completion bash)", [&app, &context, shell] {
-                                          context.out
-                                              << (*shell == "zsh" ? zsh_script(app) : bash_script(app));
+                                          context.out << completion_script(app, *shell == "zsh");
                                           return Exit::ok;
                                         });
   subcommand->add_option("shell", *shell, "bash or zsh")

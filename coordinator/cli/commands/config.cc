@@ -13,27 +13,20 @@ namespace {
 Exit print_config(const Context& context, const ConfigFlags& flags, bool with_origin) {
   Poco::JSON::Array list;
   std::string toml;
-  for (const Setting& setting : effective_config(context, flags).settings) {
-    JsonObject object = json_object();
-    object.set("key", setting.key);
-    object.set("value", setting.value);
-    object.set("origin", setting.origin);
-    list.add(object);
+  for (const RawSetting& setting : effective_config(context, flags).settings) {
+    list.add(json_object({{"key", setting.key}, {"value", setting.value}, {"origin", setting.origin}}));
     const std::string line = to_toml(setting.key, setting.value);
     toml += with_origin ? fmt::format("{:<48} # {}\n", line, sanitize(setting.origin)) : line + "\n";
   }
-  JsonObject result = json_object();
-  result.set("settings", list);
-  context.print(result, toml);
+  context.print(json_object({{"settings", list}}), toml);
   return Exit::ok;
 }
 
 Exit validate_config(const Context& context, const std::string& path) {
   const ParsedSettings file = read_config_file(path);
   resolve_or_fail(context, file);
-  JsonObject result = json_object();
-  result.set("valid", true);
-  context.print(result, fmt::format("{} is valid (settings: {}).\n", path, file.settings.size()));
+  context.print(json_object({{"valid", true}}),
+                fmt::format("{} is valid (settings: {}).\n", path, file.settings.size()));
   return Exit::ok;
 }
 

@@ -1,4 +1,5 @@
 // vow doctor
+#include <algorithm>
 #include <memory>
 
 #include <Poco/JSON/Array.h>
@@ -79,12 +80,8 @@ void print_text(const Context& context, const DatabaseReport& report) {
 JsonObject to_json_object(const DatabaseReport& report) {
   Poco::JSON::Array checks;
   const auto add = [&](const std::string& code, const std::string& result, const finding& item) {
-    JsonObject object = json_object();
-    object.set("code", code);
-    object.set("result", result);
-    object.set("message", item.message);
-    object.set("remedy", item.remedy);
-    checks.add(object);
+    checks.add(json_object(
+        {{"code", code}, {"result", result}, {"message", item.message}, {"remedy", item.remedy}}));
   };
   if (!report.reachable) add(report.findings.front().code, "error", report.findings.front());
   for (const Check& check :
@@ -92,19 +89,16 @@ JsonObject to_json_object(const DatabaseReport& report) {
     if (check.findings.empty()) add(check.code, "ok", {severity::info, check.code, check.title, ""});
     for (const finding& item : check.findings) add(item.code, std::string(name(item.level)), item);
   }
-  JsonObject object = json_object();
-  object.set("database", report.database->redacted_url());
-  object.set("reachable", report.reachable);
-  object.set("fixed", report.fix_result);
-  object.set("checks", checks);
-  return object;
+  return json_object({{"database", report.database->redacted_url()},
+                      {"reachable", report.reachable},
+                      {"fixed", report.fix_result},
+                      {"checks", checks}});
 }
 
 std::size_t count(const std::vector<DatabaseReport>& reports, severity level) {
   std::size_t number = 0;
-  for (const DatabaseReport& report : reports) {
-    for (const finding& item : report.findings) number += item.level == level ? 1 : 0;
-  }
+  for (const DatabaseReport& report : reports)
+    number += std::ranges::count(report.findings, level, &finding::level);
   return number;
 }
 
@@ -115,13 +109,10 @@ Exit examine_all(const Context& context, const DoctorFlags& flags) {
   const std::size_t error_count = count(reports, severity::error);
   const std::size_t warning_count = count(reports, severity::warning);
   if (context.as_json()) {
-    JsonObject object = json_object();
     Poco::JSON::Array list;
     for (const DatabaseReport& report : reports) list.add(to_json_object(report));
-    object.set("errors", error_count);
-    object.set("warnings", warning_count);
-    object.set("databases", list);
-    context.out << pretty(object);
+    context.out << pretty(
+        json_object({{"errors", error_count}, {"warnings", warning_count}, {"databases", list}}));
   } else {
     for (const DatabaseReport& report : reports) print_text(context, report);
     fmt::print(context.out, "{}: {} FAIL, {} warn.{}\n",

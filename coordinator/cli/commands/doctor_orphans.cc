@@ -10,7 +10,7 @@
 #include "coordinator/cli/format/table.h"
 #include "coordinator/cli/format/time.h"
 #include "coordinator/cli/inspect/orphans.h"
-#include "coordinator/common/base/units.h"
+#include "coordinator/common/base/strings.h"
 
 namespace vow::cli {
 namespace {
@@ -44,38 +44,31 @@ std::optional<OutcomeQuerier> connect_to_cluster(const Context& context, bool ro
 }
 
 JsonObject to_json_object(const PreparedBranchInfo& orphan) {
-  JsonObject object = json_object();
-  object.set("database", orphan.database->redacted_url());
-  object.set("name", orphan.branch.id.name());
-  object.set("xid", orphan.branch.id.xid);
-  object.set("branch", orphan.branch.id.branch);
-  object.set("cluster_id", orphan.cluster_id);
-  object.set("mode", orphan.branch.mode);
-  if (orphan.branch.age)
-    object.set("age_ms", static_cast<std::uint64_t>(orphan.branch.age->count()));
-  else
-    object.set("age_ms", Poco::Dynamic::Var());
-  object.set("outcome", orphan.outcome ? std::string(name(*orphan.outcome)) : std::string());
-  object.set("orphaned", orphan.is_orphaned);
-  object.set("rolled_back", orphan.rolled_back);
-  object.set("status", status_text(orphan));
-  return object;
+  const auto& age = orphan.branch.age;
+  return json_object({{"database", orphan.database->redacted_url()},
+                      {"name", orphan.branch.id.name()},
+                      {"xid", orphan.branch.id.xid},
+                      {"branch", orphan.branch.id.branch},
+                      {"cluster_id", orphan.cluster_id},
+                      {"mode", orphan.branch.mode},
+                      {"age_ms", age ? json::Value(static_cast<std::uint64_t>(age->count())) : json::Value()},
+                      {"outcome", orphan.outcome ? std::string(name(*orphan.outcome)) : std::string()},
+                      {"orphaned", orphan.is_orphaned},
+                      {"rolled_back", orphan.rolled_back},
+                      {"status", status_text(orphan)}});
 }
 
-void print_json(const Context& context, const std::vector<PreparedBranchInfo>& orphans, const OutcomeQuerier* cluster) {
+void print_json(const Context& context, const std::vector<PreparedBranchInfo>& orphans,
+                const OutcomeQuerier* cluster) {
   Poco::JSON::Array list;
   for (const PreparedBranchInfo& orphan : orphans) list.add(to_json_object(orphan));
-  JsonObject object = json_object();
-  if (cluster != nullptr)
-    object.set("cluster_id", cluster->cluster_id());
-  else
-    object.set("cluster_id", Poco::Dynamic::Var());
-  object.set("prepared", list);
-  context.out << pretty(object);
+  context.out << pretty(
+      json_object({{"cluster_id", cluster != nullptr ? json::Value(cluster->cluster_id()) : json::Value()},
+                   {"prepared", list}}));
 }
 
-void print_text(const Context& context, const std::vector<PreparedBranchInfo>& orphans, const OutcomeQuerier* cluster,
-                std::uint64_t now_ms) {
+void print_text(const Context& context, const std::vector<PreparedBranchInfo>& orphans,
+                const OutcomeQuerier* cluster, std::uint64_t now_ms) {
   if (cluster != nullptr) fmt::print(context.out, "Connected to cluster {}.\n", cluster->cluster_id());
   Table table({"NAME", "CLUSTER", "AGE", "MODE", "STATUS", "DATABASE"});
   for (const PreparedBranchInfo& orphan : orphans)
@@ -84,17 +77,10 @@ void print_text(const Context& context, const std::vector<PreparedBranchInfo>& o
   context.out << (table.is_empty() ? "No prepared branches found.\n" : table.text(context.color));
 }
 
-Exit rollback_exit_status(const std::vector<PreparedBranchInfo>& orphans, std::uint32_t lost_cluster_id) {
-  const bool all_rolled_back = std::all_of(orphans.begin(), orphans.end(), [&](const PreparedBranchInfo& orphan) {
-    return orphan.cluster_id != lost_cluster_id || orphan.rolled_back;
-  });
-  return all_rolled_back ? Exit::ok : Exit::error;
-}
-
 }  // namespace
 
 Exit run_orphans_command(const Context& context, const DatabaseFlags& flags, const std::string& cluster_id,
-                  bool offline) {
+                         bool offline) {
   const bool rolling_back = !cluster_id.empty();
   const std::uint32_t lost_cluster_id = rolling_back ? parse_cluster_id(cluster_id) : 0;
   if (rolling_back) context.require_reason("roll back orphaned branches");
@@ -109,10 +95,12 @@ Exit run_orphans_command(const Context& context, const DatabaseFlags& flags, con
   if (rolling_back) {
     context.report({fmt::format("rollback of the branches of cluster {} requested by {}: {}", lost_cluster_id,
                                 operator_identity(), context.reason)});
-    return rollback_exit_status(orphans, lost_cluster_id);
+    const auto remains = [&](const PreparedBranchInfo& orphan) {
+      return orphan.cluster_id == lost_cluster_id && !orphan.rolled_back;
+    };
+    return std::ranges::any_of(orphans, remains) ? Exit::error : Exit::ok;
   }
-  const bool has_orphans =
-      std::any_of(orphans.begin(), orphans.end(), [](const PreparedBranchInfo& orphan) { return orphan.is_orphaned; });
+  const bool has_orphans = std::ranges::any_of(orphans, &PreparedBranchInfo::is_orphaned);
   const bool is_conclusive = cluster != nullptr || orphans.empty() || offline;
   return has_orphans || !is_conclusive ? Exit::degraded : Exit::ok;
 }

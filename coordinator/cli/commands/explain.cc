@@ -1,7 +1,7 @@
 // vow explain
 #include <memory>
 
-#include <fmt/ostream.h>
+#include <fmt/format.h>
 
 #include "coordinator/cli/commands/commands.h"
 #include "coordinator/cli/commands/flags.h"
@@ -13,13 +13,11 @@ namespace vow::cli {
 namespace {
 
 JsonObject to_json_object(const Explanation& entry) {
-  JsonObject object = json_object();
-  object.set("code", std::string(entry.code));
-  object.set("name", std::string(entry.name));
-  object.set("summary", std::string(entry.summary));
-  object.set("cause", std::string(entry.cause));
-  object.set("remedy", entry.full_remedy());
-  return object;
+  return json_object({{"code", std::string(entry.code)},
+                      {"name", std::string(entry.name)},
+                      {"summary", std::string(entry.summary)},
+                      {"cause", std::string(entry.cause)},
+                      {"remedy", entry.full_remedy()}});
 }
 
 const Explanation& find_or_fail(const std::string& code) {
@@ -41,21 +39,16 @@ Exit explain_all(const Context& context) {
     table.row({std::string(item.code), std::string(item.name), std::string(item.summary)});
     list.add(to_json_object(item));
   }
-  JsonObject result = json_object();
-  result.set("codes", list);
-  context.out << (context.as_json() ? pretty(result) : table.text(context.color));
+  context.print(json_object({{"codes", list}}), table.text(context.color));
   return Exit::ok;
 }
 
 Exit explain(const Context& context, const std::string& code) {
   if (code.empty()) return explain_all(context);
   const Explanation& entry = find_or_fail(code);
-  if (context.as_json()) {
-    context.out << pretty(to_json_object(entry));
-  } else {
-    fmt::print(context.out, "{} {}\n{}\n\nCause: {}\n\nRemedy: {}\n", entry.code, entry.name, entry.summary,
-               entry.cause, entry.full_remedy());
-  }
+  context.print(to_json_object(entry),
+                fmt::format("{} {}\n{}\n\nCause: {}\n\nRemedy: {}\n", entry.code, entry.name, entry.summary,
+                            entry.cause, entry.full_remedy()));
   return Exit::ok;
 }
 

@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <functional>
+#include <memory>
 #include <string>
 
 #include <CLI/CLI.hpp>
@@ -14,6 +15,15 @@ namespace vow::cli {
 // Adds a subcommand that executes `run`. Its help shows `example`.
 CLI::App* add_subcommand(CLI::App& parent, Context& context, const std::string& name, const std::string& help,
                          const std::string& example, std::function<Exit()> run);
+// Returns a function (name, help, example, run) that adds a subcommand to `group`. All of them share `flags`.
+template <class Flags>
+auto subcommand_adder(CLI::App& group, Context& context, std::shared_ptr<Flags> flags) {
+  return [&group, &context, flags](const char* name, const char* help, const std::string& example,
+                                   Exit (*run)(const Context&, const Flags&)) {
+    return add_subcommand(group, context, name, help, example,
+                          [&context, flags, run] { return run(context, *flags); });
+  };
+}
 // Adds a subcommand that only groups others, such as `vow tx`.
 CLI::App* add_group(CLI::App& parent, const std::string& name, const std::string& help);
 

@@ -31,13 +31,12 @@ struct LockFlags {
 
 std::vector<std::string> lock_row(const std::string& name, const wire::LockRequestInfo& request) {
   const bool is_held = request.token != 0;
-  const std::string owner = request.owner;
   std::string note = request.note;
   if (!request.xid.empty()) note = "transaction " + request.xid + " " + note;
   if (!request.revoked.empty()) note = "revoked by " + request.revoked;
   return {name,
           fmt::format("{}{}", is_held ? "held" : "waiting", request.shared ? ", shared" : ""),
-          (owner.empty() ? "" : owner + " in ") + request.process,
+          (request.owner.empty() ? "" : request.owner + " in ") + request.process,
           ago(request.request_time_ms),
           is_held ? std::to_string(request.token) : "",
           note};
@@ -122,10 +121,7 @@ Exit run_with_lock(const Context& context, const LockFlags& flags) {
 void add_locks(CLI::App& app, Context& context) {
   CLI::App* group = add_group(app, "lock", "Manage named locks");
   const auto flags = std::make_shared<LockFlags>();
-  const auto add_command = [&](const char* name, const char* help, const char* example, auto run) {
-    return add_subcommand(*group, context, name, help, example,
-                          [&context, flags, run] { return run(context, *flags); });
-  };
+  const auto add_command = subcommand_adder(*group, context, flags);
 
   CLI::App* list_command =
       add_command("list", "List locks with their holders and waiters", "vow lock list account/", list_locks);

@@ -60,9 +60,7 @@ Exit validate(const Context& context, const SagaFlags& flags) {
       message.replace(position, subject.size(), "the file");
     errors.push_back(message);
   } else if (const auto list = sagas::parse_definition(**object)) {
-    JsonObject result = json_object();
-    result.set("valid", true);
-    context.print(result, fmt::format("Saga definition {} is valid.\n", list->name));
+    context.print(json_object({{"valid", true}}), fmt::format("Saga definition {} is valid.\n", list->name));
     return Exit::ok;
   } else {
     errors = list.error();
@@ -157,10 +155,7 @@ Exit run_admin_action(const Context& context, const SagaFlags& flags, const std:
 void add_sagas(CLI::App& app, Context& context) {
   CLI::App* saga = add_group(app, "saga", "Start, inspect and manage sagas");
   const auto flags = std::make_shared<SagaFlags>();
-  const auto add_command = [&](const char* name, const char* help, const std::string& example,
-                               std::function<Exit()> run) {
-    return add_subcommand(*saga, context, name, help, example, std::move(run));
-  };
+  const auto add_command = subcommand_adder(*saga, context, flags);
   const auto with_saga = [&](CLI::App* added) {
     added->add_option("saga", flags->saga, "Saga ID or a unique suffix")->required()->option_text("SAGA");
     return added;
@@ -169,8 +164,7 @@ void add_sagas(CLI::App& app, Context& context) {
 
   CLI::App* start_command =
       add_command("start", "Start a saga from a JSON definition (see docs/guide/sagas.md)",
-                  "vow saga start trip.json --input '{\"city\": \"Oslo\"}'",
-                  [&context, flags] { return start(context, *flags); });
+                  "vow saga start trip.json --input '{\"city\": \"Oslo\"}'", start);
   start_command->add_option("file", flags->file, "Saga definition")->required()->option_text("FILE");
   start_command->add_option("--input", flags->input,
                             "JSON input for the steps; overrides the input in the definition");
@@ -180,30 +174,24 @@ void add_sagas(CLI::App& app, Context& context) {
       "forced, 3 if unfinished)");
 
   CLI::App* validate_command =
-      add_subcommand(*saga, context, "validate", "Validate a saga definition offline",
-                     "vow saga validate trip.json", [&context, flags] { return validate(context, *flags); });
+      add_command("validate", "Validate a saga definition offline", "vow saga validate trip.json", validate);
   validate_command->add_option("file", flags->file, "Saga definition")->required()->option_text("FILE");
 
-  CLI::App* list_command =
-      add_command("list", "List running and recently finished sagas", "vow saga list --state compensating",
-                  [&context, flags] { return list(context, *flags); });
+  CLI::App* list_command = add_command("list", "List running and recently finished sagas",
+                                       "vow saga list --state compensating", list);
   list_command->add_option("--state", flags->state,
                            "Filter by state: running, compensating, completed, compensated or forced");
   list_command->add_option("--name", flags->name, "Filter by name");
   list_command->add_option("--limit", flags->limit, "Maximum number of sagas (default: 100)");
 
   with_saga(add_command("show", "Show a saga's state, steps and errors",
-                        fmt::format("vow saga show {}", example_id),
-                        [&context, flags] { return show(context, *flags); }));
+                        fmt::format("vow saga show {}", example_id), show));
 
   const auto add_action = [&](const char* name, wire::SagaAction::type action, const char* help,
                               const char* confirmation) {
-    CLI::App* added = with_saga(
-        add_command(name, help, fmt::format("vow saga {} {} --reason 'incident 42'", name, example_id),
-                    [&context, flags, name, action, confirmation] {
-                      return run_admin_action(context, *flags, name, action, confirmation);
-                    }));
-    return as_admin_action(added, context);
+    const auto run = [=, &context] { return run_admin_action(context, *flags, name, action, confirmation); };
+    const std::string example = fmt::format("vow saga {} {} --reason 'incident 42'", name, example_id);
+    return as_admin_action(with_saga(add_subcommand(*saga, context, name, help, example, run)), context);
   };
   add_action("pause", wire::SagaAction::pause, "Pause a saga; its deadline still applies", "Saga paused.");
   add_action("resume", wire::SagaAction::resume, "Resume a paused saga", "Saga resumed.");

@@ -172,11 +172,7 @@ Exit resolve_branch(const Context& context, const TransactionFlags& flags) {
 void add_transactions(CLI::App& app, Context& context) {
   CLI::App* tx = add_group(app, "tx", "Inspect and manage transactions");
   const auto flags = std::make_shared<TransactionFlags>();
-  const auto add_command = [&](const char* name, const char* help, const char* example,
-                               Exit (*run)(const Context&, const TransactionFlags&)) {
-    return add_subcommand(*tx, context, name, help, example,
-                          [&context, flags, run] { return run(context, *flags); });
-  };
+  const auto add_command = subcommand_adder(*tx, context, flags);
   const auto with_xid = [&](CLI::App* added) {
     added->add_option("xid", flags->xid, "Transaction ID or a unique suffix")->required()->option_text("XID");
     return added;

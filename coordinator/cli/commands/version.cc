@@ -9,10 +9,8 @@ namespace vow::cli {
 
 Exit print_version(const Context& context) {
   const std::uint32_t records = raft::Options().version;
-  JsonObject object = json_object();
-  object.set("version", VOW_VERSION);
-  object.set("records", records);
-  context.print(object, fmt::format("vow {}, record version {}\n", VOW_VERSION, records));
+  context.print(json_object({{"version", VOW_VERSION}, {"records", records}}),
+                fmt::format("vow {}, record version {}\n", VOW_VERSION, records));
   return Exit::ok;
 }
 

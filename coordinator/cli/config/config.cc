@@ -1,7 +1,6 @@
 #include "coordinator/cli/config/config.h"
 
 #include <algorithm>
-#include <optional>
 
 #include <fmt/format.h>
 
@@ -12,16 +11,6 @@
 
 namespace vow::cli {
 namespace {
-
-std::vector<std::string> key_names() {
-  std::vector<std::string> names;
-  for (const Key& key : config_keys()) names.emplace_back(key.name);
-  return names;
-}
-
-bool starts_with(std::string_view text, std::string_view prefix) {
-  return text.substr(0, prefix.size()) == prefix;
-}
 
 // Matches NAME_SERVICE_HOST, NAME_PORT, NAME_PORT_7400_TCP_ADDR and so on, which Kubernetes sets for every
 // service in the namespace.
@@ -35,14 +24,16 @@ bool is_from_kubernetes(std::string_view variable) {
 }
 
 bool has_section_prefix(std::string_view variable) {
-  return std::any_of(config_keys().begin(), config_keys().end(), [&](const Key& key) {
-    return starts_with(variable, variable_name(key.name.substr(0, key.name.find('.'))) + "_");
+  return std::ranges::any_of(config_keys(), [&](const Key& key) {
+    return variable.starts_with(variable_name(key.name.substr(0, key.name.find('.'))) + "_");
   });
 }
 
 Diagnostic unknown_key(const RawSetting& setting) {
+  std::vector<std::string> names;
+  for (const Key& key : config_keys()) names.emplace_back(key.name);
   return {fmt::format("unknown setting {}", setting.key), setting.origin, "",
-          fmt::format("Did you mean {}? See docs/configuration.md.", nearest(setting.key, key_names())),
+          fmt::format("Did you mean {}? See docs/configuration.md.", nearest(setting.key, names)),
           "VOW-1002"};
 }
 
@@ -50,16 +41,6 @@ Diagnostic invalid_value(const Key& key, const RawSetting& setting) {
   return {fmt::format("invalid {} value '{}'", setting.key, setting.value), setting.origin,
           fmt::format("expected {}", allowed_values(key)),
           fmt::format("The default is '{}'.", key.default_value), "VOW-1003"};
-}
-
-// Stores a per-resource policy, which has no entry in config_keys().
-std::optional<Diagnostic> set_resource_policy(const RawSetting& setting, std::string_view resource,
-                                              server::ServeConfig& config) {
-  const Key& key = *find_key("delivery.default_policy");
-  std::string policy;
-  if (!assign(key, setting.value, &policy)) return invalid_value(key, setting);
-  config.delivery.resource_policies[std::string(resource)] = policy;
-  return std::nullopt;
 }
 
 Diagnostic conflict_error(std::string message, std::string cause, std::string remedy) {
@@ -74,66 +55,7 @@ void require_dialable(const char* section, const Endpoint& address, std::vector<
       fmt::format("Set {}.advertise to the address at which others reach this node.", section)));
 }
 
-}  // namespace
-
-ParsedSettings settings_from_environment(const Environment& environment) {
-  std::map<std::string, std::string, std::less<>> key_by_variable;
-  for (const Key& key : config_keys()) key_by_variable[variable_name(key.name)] = key.name;
-  std::vector<std::string> variables;
-  for (const auto& [variable, key] : key_by_variable) variables.push_back(variable);
-
-  ParsedSettings parsed;
-  for (const auto& [variable, value] : environment) {
-    if (const auto it = key_by_variable.find(variable); it != key_by_variable.end()) {
-      parsed.settings.push_back({it->second, value, variable});
-      continue;
-    }
-    if (!starts_with(variable, "VOW_") || is_from_kubernetes(variable)) continue;
-    const std::string suggestion = nearest(variable, variables);
-    if (!has_section_prefix(variable) && edit_distance(variable, suggestion) > 2) continue;
-    parsed.errors.push_back({fmt::format("unknown environment variable {}", variable), "environment", "",
-                             fmt::format("Did you mean {}? If not, unset it.", suggestion), "VOW-1002"});
-  }
-  return parsed;
-}
-
-Result<EffectiveConfig, std::vector<Diagnostic>> resolve(const std::vector<RawSetting>& settings) {
-  std::vector<Diagnostic> errors;
-  std::map<std::string, RawSetting> by_key;  // later settings override earlier ones
-  for (const RawSetting& setting : settings) {
-    if (find_key(setting.key) == nullptr && policy_key_resource(setting.key).empty())
-      errors.push_back(unknown_key(setting));
-    else
-      by_key.insert_or_assign(setting.key, setting);
-  }
-
-  EffectiveConfig effective;
-  for (const Key& key : config_keys()) {
-    const auto it = by_key.find(std::string(key.name));
-    const RawSetting chosen =
-        it != by_key.end() ? it->second
-                           : RawSetting{std::string(key.name), std::string(key.default_value), "default"};
-    if (!assign(key, chosen.value, key.target(effective.config)))
-      errors.push_back(invalid_value(key, chosen));
-    effective.settings.push_back({chosen.key, chosen.value, chosen.origin});
-  }
-  for (const auto& [name, chosen] : by_key) {
-    const std::string_view resource = policy_key_resource(name);
-    if (resource.empty()) continue;
-    if (auto policy_error = set_resource_policy(chosen, resource, effective.config))
-      errors.push_back(*policy_error);
-    effective.settings.push_back({chosen.key, chosen.value, chosen.origin});
-  }
-
-  server::ServeConfig& config = effective.config;
-  if (!config.client.advertise.is_set()) config.client.advertise = config.client.listen;
-  if (!config.peer.advertise.is_set()) config.peer.advertise = config.peer.listen;
-  if (!config.http.advertise.is_set()) config.http.advertise = config.http.listen;
-  if (errors.empty()) errors = find_conflicts(config);
-  if (!errors.empty()) return Failure{errors};
-  return effective;
-}
-
+// Returns errors for individually valid settings that conflict.
 std::vector<Diagnostic> find_conflicts(const server::ServeConfig& config) {
   std::vector<Diagnostic> errors;
   if (config.node.name.size() > machine::max_member_name_bytes) {
@@ -172,6 +94,67 @@ std::vector<Diagnostic> find_conflicts(const server::ServeConfig& config) {
         "Set peer.advertise to this node's address exactly as it appears in the list."));
   }
   return errors;
+}
+
+}  // namespace
+
+ParsedSettings settings_from_environment(const Environment& environment) {
+  std::map<std::string, std::string, std::less<>> key_by_variable;
+  for (const Key& key : config_keys()) key_by_variable[variable_name(key.name)] = key.name;
+  std::vector<std::string> variables;
+  for (const auto& [variable, key] : key_by_variable) variables.push_back(variable);
+
+  ParsedSettings parsed;
+  for (const auto& [variable, value] : environment) {
+    if (const auto it = key_by_variable.find(variable); it != key_by_variable.end()) {
+      parsed.settings.push_back({it->second, value, variable});
+      continue;
+    }
+    if (!variable.starts_with("VOW_") || is_from_kubernetes(variable)) continue;
+    const std::string suggestion = nearest(variable, variables);
+    if (!has_section_prefix(variable) && edit_distance(variable, suggestion) > 2) continue;
+    parsed.errors.push_back({fmt::format("unknown environment variable {}", variable), "environment", "",
+                             fmt::format("Did you mean {}? If not, unset it.", suggestion), "VOW-1002"});
+  }
+  return parsed;
+}
+
+Result<EffectiveConfig, std::vector<Diagnostic>> resolve(const std::vector<RawSetting>& settings) {
+  std::vector<Diagnostic> errors;
+  std::map<std::string, RawSetting> by_key;  // later settings override earlier ones
+  for (const RawSetting& setting : settings) {
+    if (find_key(setting.key) == nullptr && policy_key_resource(setting.key).empty())
+      errors.push_back(unknown_key(setting));
+    else
+      by_key.insert_or_assign(setting.key, setting);
+  }
+
+  EffectiveConfig effective;
+  for (const Key& key : config_keys()) {
+    const auto it = by_key.find(std::string(key.name));
+    const RawSetting chosen =
+        it != by_key.end() ? it->second
+                           : RawSetting{std::string(key.name), std::string(key.default_value), "default"};
+    if (!assign(key, chosen.value, key.target(effective.config)))
+      errors.push_back(invalid_value(key, chosen));
+    effective.settings.push_back(chosen);
+  }
+  for (const auto& [name, chosen] : by_key) {
+    const std::string_view resource = policy_key_resource(name);
+    if (resource.empty()) continue;
+    const Key& key = *find_key("delivery.default_policy");
+    if (!assign(key, chosen.value, &effective.config.delivery.resource_policies[std::string(resource)]))
+      errors.push_back(invalid_value(key, chosen));
+    effective.settings.push_back(chosen);
+  }
+
+  server::ServeConfig& config = effective.config;
+  if (!config.client.advertise.is_set()) config.client.advertise = config.client.listen;
+  if (!config.peer.advertise.is_set()) config.peer.advertise = config.peer.listen;
+  if (!config.http.advertise.is_set()) config.http.advertise = config.http.listen;
+  if (errors.empty()) errors = find_conflicts(config);
+  if (!errors.empty()) return Failure{errors};
+  return effective;
 }
 
 }  // namespace vow::cli

@@ -14,15 +14,9 @@ namespace vow::cli {
 
 using Environment = std::map<std::string, std::string>;
 
-struct Setting {
-  std::string key;
-  std::string value;
-  std::string origin;  // "default" if the setting was not specified
-};
-
 struct EffectiveConfig {
   server::ServeConfig config;
-  std::vector<Setting> settings;  // every key, in the order of config_keys()
+  std::vector<RawSetting> settings;  // every key, in the order of config_keys(); the origin may be "default"
 };
 
 // Returns the settings in the environment. An unknown VOW_ variable is an error if it has a section's prefix
@@ -32,8 +26,5 @@ struct EffectiveConfig {
 // Returns the configuration, or all of its errors. `settings` is in ascending order of precedence.
 [[nodiscard]] Result<EffectiveConfig, std::vector<Diagnostic>> resolve(
     const std::vector<RawSetting>& settings);
-
-// Returns errors for individually valid settings that conflict. Called by `resolve`.
-[[nodiscard]] std::vector<Diagnostic> find_conflicts(const server::ServeConfig& config);
 
 }  // namespace vow::cli

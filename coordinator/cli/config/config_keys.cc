@@ -103,8 +103,7 @@ const Key keys[] = {
      [](C& c) -> Target { return &c.transactions.max_open; }, 1, 100 * million},
     {"transactions.max_tombstones", Kind::count, "1000000",
      "Maximum number of abort tombstones, each kept until its transaction's deadline; a session with too "
-     "many "
-     "has its earlier transactions rolled back",
+     "many has its earlier transactions rolled back",
      [](C& c) -> Target { return &c.transactions.max_tombstones; }, 1, 100 * million},
     {"transactions.max_decisions", Kind::count, "20000000",
      "Maximum number of commit decisions, each kept until its deadline plus the grace period; one session "
@@ -168,38 +167,19 @@ const Key keys[] = {
 };
 
 std::string format_bounds(const Key& key, std::string (*format)(std::uint64_t)) {
-  if (key.max_value == std::numeric_limits<std::uint64_t>::max())
-    return fmt::format("at least {}", format(key.min_value));
   return fmt::format("{} to {}", format(key.min_value), format(key.max_value));
 }
 
 std::string format_count(std::uint64_t number) { return std::to_string(number); }
 
+template <class T>
+bool store(const std::optional<T>& value, Target target) {
+  if (value) *std::get<T*>(target) = *value;
+  return value.has_value();
+}
+
 bool assign_number(const Key& key, std::optional<std::uint64_t> number, Target target) {
-  if (!number || *number < key.min_value || *number > key.max_value) return false;
-  *std::get<std::uint64_t*>(target) = *number;
-  return true;
-}
-
-bool assign_boolean(std::string_view text, Target target) {
-  if (text != "true" && text != "false") return false;
-  *std::get<bool*>(target) = text == "true";
-  return true;
-}
-
-// Stores an address. An empty value is allowed if the default is empty.
-bool assign_address(const Key& key, std::string_view text, Target target) {
-  const auto endpoint = text.empty() && key.default_value.empty() ? Endpoint() : parse_endpoint(text);
-  if (!endpoint) return false;
-  *std::get<Endpoint*>(target) = *endpoint;
-  return true;
-}
-
-bool assign_addresses(std::string_view text, Target target) {
-  const auto endpoints = parse_endpoints(text);
-  if (!endpoints) return false;
-  *std::get<std::vector<Endpoint>*>(target) = *endpoints;
-  return true;
+  return number && *number >= key.min_value && *number <= key.max_value && store(number, target);
 }
 
 }  // namespace
@@ -207,14 +187,13 @@ bool assign_addresses(std::string_view text, Target target) {
 std::span<const Key> config_keys() { return keys; }
 
 const Key* find_key(std::string_view name) {
-  const auto it =
-      std::find_if(std::begin(keys), std::end(keys), [&](const Key& key) { return key.name == name; });
+  const auto it = std::ranges::find(keys, name, &Key::name);
   return it == std::end(keys) ? nullptr : it;
 }
 
 std::string_view policy_key_resource(std::string_view name) {
   constexpr std::string_view prefix = "delivery.policy.";
-  return name.substr(0, prefix.size()) == prefix ? name.substr(prefix.size()) : std::string_view();
+  return name.starts_with(prefix) ? name.substr(prefix.size()) : std::string_view();
 }
 
 std::string flag_name(std::string_view key) { return fmt::format("--{}", key); }
@@ -229,10 +208,9 @@ std::string variable_name(std::string_view key) {
 bool assign(const Key& key, std::string_view text, Target target) {
   switch (key.kind) {
     case Kind::string:
-      *std::get<std::string*>(target) = text;
-      return true;
+      return store<std::string>(std::string(text), target);
     case Kind::boolean:
-      return assign_boolean(text, target);
+      return (text == "true" || text == "false") && store<bool>(text == "true", target);
     case Kind::count:
       return assign_number(key, parse_number(text), target);
     case Kind::size:
@@ -240,13 +218,12 @@ bool assign(const Key& key, std::string_view text, Target target) {
     case Kind::duration:
       return assign_number(key, parse_duration_ms(text), target);
     case Kind::address:
-      return assign_address(key, text, target);
+      return store<Endpoint>(text.empty() && key.default_value.empty() ? Endpoint() : parse_endpoint(text),
+                             target);
     case Kind::addresses:
-      return assign_addresses(text, target);
+      return store(parse_endpoints(text), target);
     case Kind::choice:
-      if (std::find(key.choices.begin(), key.choices.end(), text) == key.choices.end()) return false;
-      *std::get<std::string*>(target) = text;
-      return true;
+      return std::ranges::count(key.choices, text) > 0 && store<std::string>(std::string(text), target);
   }
   return false;
 }

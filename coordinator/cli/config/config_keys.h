@@ -6,7 +6,6 @@
 #pragma once
 
 #include <cstdint>
-#include <limits>
 #include <span>
 #include <string>
 #include <string_view>
@@ -30,7 +29,7 @@ struct Key {
   Target (*target)(server::ServeConfig&) = nullptr;
   // Inclusive bounds for counts, sizes (bytes) and durations (milliseconds).
   std::uint64_t min_value = 0;
-  std::uint64_t max_value = std::numeric_limits<std::uint64_t>::max();
+  std::uint64_t max_value = 0;
   std::span<const std::string_view> choices{};
 };
 

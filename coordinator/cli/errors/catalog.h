@@ -15,12 +15,10 @@
 #include <string_view>
 
 #include "coordinator/common/types/verdict.h"
-#include "coordinator/service/types/requests.h"
 
 namespace vow::cli {
 
 struct Explanation {
-  std::string_view chapter;
   std::string_view code;
   std::string_view name;  // the name in the API, or a short title
   std::string_view summary;
@@ -39,9 +37,11 @@ struct Explanation {
 // Finds an entry by name or by code (case-insensitive, `VOW-` optional). Returns null if there is none.
 [[nodiscard]] const Explanation* find_explanation(std::string_view code_or_name);
 
-// These return the catalog code, or an empty string if the value has no entry.
+// Returns the catalog code, or an empty string if the verdict has no entry.
 [[nodiscard]] std::string error_code(txn::Verdict verdict);
-[[nodiscard]] std::string error_code(txn::Reason reason);
-[[nodiscard]] std::string error_code(services::Error::Code api_code);
+
+// The parts of explanations() that have their own files: VOW-51xx and VOW-52xx.
+[[nodiscard]] std::span<const Explanation> database_explanations();
+[[nodiscard]] std::span<const Explanation> branch_explanations();
 
 }  // namespace vow::cli

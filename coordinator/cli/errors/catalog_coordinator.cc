@@ -2,435 +2,402 @@
 #include <vector>
 
 #include "coordinator/cli/errors/catalog.h"
-#include "coordinator/cli/errors/catalog_databases.h"
 
 namespace vow::cli {
 namespace {
 
-constexpr std::string_view startup = "Configuration and startup";
-constexpr std::string_view verdicts = "Transaction outcomes";
-constexpr std::string_view reasons = "Rollback reasons";
-constexpr std::string_view rejections = "Rejected transaction requests";
-constexpr std::string_view api_errors = "API errors";
-constexpr std::string_view commands = "Command line";
-constexpr std::string_view participants = "Participant SDK";
-
 const Explanation entries[] = {
-    {startup, "VOW-1001", "invalid configuration file", "The configuration file cannot be read or parsed.",
+    {"VOW-1001", "invalid configuration file", "The configuration file cannot be read or parsed.",
      "The file is missing or is not valid TOML, a value has an unsupported type, or a key is set twice.",
      "Fix the reported line, then check the file with `vow config validate FILE`."},
-    {startup, "VOW-1002", "unknown setting", "A configuration key or environment variable is unknown.",
-     "The name is misspelled or belongs to another version. Vow rejects settings that would have no "
-     "effect.",
+    {"VOW-1002", "unknown setting", "A configuration key or environment variable is unknown.",
+     "The name is misspelled or belongs to another version. Vow rejects settings that would have no effect.",
      "Use the suggested name, or see docs/configuration.md."},
-    {startup, "VOW-1003", "invalid value", "A setting's value is malformed or out of range.",
+    {"VOW-1003", "invalid value", "A setting's value is malformed or out of range.",
      "Each setting has a type and a range. Durations need a unit, as in `10s`.",
      "Use a value of the form shown in the message."},
-    {startup, "VOW-1004", "conflicting settings", "The settings are inconsistent.",
+    {"VOW-1004", "conflicting settings", "The settings are inconsistent.",
      "For example, cluster.initial does not include the node's own address, or the node listens on a "
      "wildcard address and has no advertised address.",
      "Change one of the settings named in the message."},
-    {startup, "VOW-1005", "no data directory", "The node has no data directory.",
+    {"VOW-1005", "no data directory", "The node has no data directory.",
      "node.data is required and is not set.",
      "Set node.data to a directory on persistent storage. For development, run `vow serve --dev`."},
-    {startup, "VOW-1006", "data directory not accessible",
-     "The data directory cannot be created, read or written.",
+    {"VOW-1006", "data directory not accessible", "The data directory cannot be created, read or written.",
      "Permission is denied, the file system is read-only or full, or the path is a file.",
      "Fix the permissions for the user that runs vow, or choose another directory."},
-    {startup, "VOW-1007", "data directory in use", "Another process has locked the data directory.",
+    {"VOW-1007", "data directory in use", "Another process has locked the data directory.",
      "A node locks its directory, because two nodes that share one would corrupt it.",
      "Stop the other process, or give this node its own directory."},
-    {startup, "VOW-1008", "corrupt data", "Data on disk is corrupt or missing.",
-     "A checksum does not match, or acknowledged writes are missing. The disk may be failing, or a file "
-     "was copied or truncated. Starting anyway could lose acknowledged commits.",
+    {"VOW-1008", "corrupt data", "Data on disk is corrupt or missing.",
+     "A checksum does not match, or acknowledged writes are missing. The disk may be failing, or a file was "
+     "copied or truncated. Starting anyway could lose acknowledged commits.",
      "Keep the directory. If the cluster has other members, they have the same data: remove this member, "
-     "start a node with an empty directory and cluster.join = true, and add it. A single-node cluster has "
-     "no safe restore yet. Never start it from an earlier copy of its directory: it would report commits "
-     "that are newer than the copy as rolled back, and participants would roll back their prepared "
-     "branches. With the node still down, list the prepared branches (`vow doctor --orphans --offline`) "
-     "and finish each manually: commit it if another database has committed its transaction or the "
-     "application was told that it committed, and otherwise roll it back. Then start with an empty "
-     "directory, which bootstraps a new cluster. Running sagas and locks are lost."},
-    {startup, "VOW-1009", "data from a newer version",
-     "The data directory was written by a newer version of Vow.",
+     "start a node with an empty directory and cluster.join = true, and add it. A single-node cluster has no "
+     "safe restore yet. Never start it from an earlier copy of its directory: it would report commits that "
+     "are newer than the copy as rolled back, and participants would roll back their prepared branches. With "
+     "the node still down, list the prepared branches (`vow doctor --orphans --offline`) and finish each "
+     "manually: commit it if another database has committed its transaction or the application was told that "
+     "it committed, and otherwise roll it back. Then start with an empty directory, which bootstraps a new "
+     "cluster. Running sagas and locks are lost."},
+    {"VOW-1009", "data from a newer version", "The data directory was written by a newer version of Vow.",
      "This version cannot read the newer records, and ignoring them would be unsafe.",
      "Run the newer version on this directory."},
-    {startup, "VOW-1010", "cannot listen", "The node cannot listen on one of its addresses.",
+    {"VOW-1010", "cannot listen", "The node cannot listen on one of its addresses.",
      "Another process, often another Vow node, is listening on it, or the address is not local.",
      "Stop that process, or change client.listen, peer.listen and http.listen."},
-    {startup, "VOW-1011", "cluster already bootstrapped",
+    {"VOW-1011", "cluster already bootstrapped",
      "The members in cluster.initial have already bootstrapped a cluster without this data directory.",
-     "The directory is new or was emptied. It stores the node's identity, so this node counts as a new "
-     "one.",
-     "Remove the old member with `vow cluster remove`, start this node with cluster.join = true and "
-     "without cluster.initial, and add it with `vow cluster add`."},
-    {startup, "VOW-1012", "initial members differ",
-     "The initial members have different values of cluster.initial.",
+     "The directory is new or was emptied. It stores the node's identity, so this node counts as a new one.",
+     "Remove the old member with `vow cluster remove`, start this node with cluster.join = true and without "
+     "cluster.initial, and add it with `vow cluster add`."},
+    {"VOW-1012", "initial members differ", "The initial members have different values of cluster.initial.",
      "The lists must be identical; otherwise two clusters could be bootstrapped.",
      "Set the same cluster.initial on all initial members and restart them."},
-    {startup, "VOW-1013", "duplicate node ID", "Another process has the same node ID and remains the member.",
-     "The data directory was copied, for example by restoring a machine or cloning a volume. Both "
-     "processes could vote in one election, so only the one at the member's registered address is "
-     "accepted.",
-     "Start the rejected node with an empty directory and cluster.join = true, then add it with `vow "
-     "cluster add`. To move a member to another machine, stop it before starting it there."},
+    {"VOW-1013", "duplicate node ID", "Another process has the same node ID and remains the member.",
+     "The data directory was copied, for example by restoring a machine or cloning a volume. Both processes "
+     "could vote in one election, so only the one at the member's registered address is accepted.",
+     "Start the rejected node with an empty directory and cluster.join = true, then add it with `vow cluster "
+     "add`. To move a member to another machine, stop it before starting it there."},
 
-    {verdicts, "VOW-2004", "forgotten", "The transaction's outcome is no longer retained.",
+    {"VOW-2004", "forgotten", "The transaction's outcome is no longer retained.",
      "A finished decision is compacted to one bit, and the oldest bits are dropped when "
-     "memory.committed_bits is full. A branch that queries this late usually comes from a database "
-     "restored from a backup.",
-     "Run `vow tx show XID`; the history may still have the transaction. Then commit or roll back the "
-     "branch manually in its database."},
-    {verdicts, "VOW-2008", "outcome unknown", "The transaction may have committed, or may still commit.",
+     "memory.committed_bits is full. A branch that queries this late usually comes from a database restored "
+     "from a backup.",
+     "Run `vow tx show XID`; the history may still have the transaction. Then commit or roll back the branch "
+     "manually in its database."},
+    {"VOW-2008", "outcome unknown", "The transaction may have committed, or may still commit.",
      "The leader lost leadership while replicating the decision, no coordinator responded in time, or a "
      "request was rejected whose earlier attempt may have been accepted.",
      "Query the outcome again, for example with `vow tx watch XID`. The next leader determines it."},
-    {verdicts, "VOW-2010", "wrong_cluster", "The transaction belongs to another cluster.",
+    {"VOW-2010", "wrong_cluster", "The transaction belongs to another cluster.",
      "Its xid has another cluster's ID, or an incarnation that this cluster does not descend from.",
      "Query the cluster that began the transaction, and check the service's endpoints."},
 
-    {reasons, "VOW-2101", "requested", "The initiator or an operator requested the rollback.",
+    {"VOW-2101", "requested", "The initiator or an operator requested the rollback.",
      "The application failed or chose not to commit, or an operator ran `vow tx rollback`.",
      "If this was not intended, see `vow tx show XID` and the application's log."},
-    {reasons, "VOW-2102", "deadline_exceeded", "The transaction was not decided before its deadline.",
+    {"VOW-2102", "deadline_exceeded", "The transaction was not decided before its deadline.",
      "A service was slow or crashed, or the timeout is too short. The deadline bounds how long locks are "
      "held.",
      "Find the slow branch with `vow tx show XID`. Retry the transaction, with a longer timeout if needed."},
-    {reasons, "VOW-2103", "vote_refused", "A branch voted against the commit.",
+    {"VOW-2103", "vote_refused", "A branch voted against the commit.",
      "Its database failed to prepare because of a constraint violation, a deadlock, a lost connection, or "
      "because prepared transactions are disabled.",
-     "See the participant's log for the database error. On PostgreSQL, max_prepared_transactions must not "
-     "be 0."},
-    {reasons, "VOW-2104", "vote_missing", "The commit request listed a branch that had not voted.",
+     "See the participant's log for the database error. On PostgreSQL, max_prepared_transactions must not be "
+     "0."},
+    {"VOW-2104", "vote_missing", "The commit request listed a branch that had not voted.",
      "The vote was lost or delayed, or the branch belongs to a failed call.", "Retry the transaction."},
-    {reasons, "VOW-2105", "vote_not_listed", "A branch had voted, but the commit request did not list it.",
+    {"VOW-2105", "vote_not_listed", "A branch had voted, but the commit request did not list it.",
      "A called service prepared the branch, but its response was lost, so the initiator is unaware of the "
      "branch. Committing without it would violate atomicity.",
      "Retry the transaction."},
-    {reasons, "VOW-2106", "vote_mismatch",
-     "A branch voted twice, with different votes or for different preparations.",
+    {"VOW-2106", "vote_mismatch", "A branch voted twice, with different votes or for different preparations.",
      "A request was retried while the original was still running.", "Retry the transaction."},
-    {reasons, "VOW-2107", "outcome_queried", "A prepared branch queried the outcome before its vote arrived.",
+    {"VOW-2107", "outcome_queried", "A prepared branch queried the outcome before its vote arrived.",
      "The participant restarted, or its vote was lost. The coordinator rolls the transaction back so that "
      "its locks are released.",
      "Retry the transaction."},
-    {reasons, "VOW-2108", "leader_changed", "The leader changed before the transaction was decided.",
+    {"VOW-2108", "leader_changed", "The leader changed before the transaction was decided.",
      "The leader failed, restarted or was partitioned. Votes are held only in the leader's memory, so the "
      "next leader does not have them.",
-     "Retry the transaction; the SDK's run() does so automatically. If this is frequent, check `vow "
-     "cluster status` and the nodes' logs."},
-    {reasons, "VOW-2109", "enlistment_mismatch", "A shared branch was lost and recreated.",
+     "Retry the transaction; the SDK's run() does so automatically. If this is frequent, check `vow cluster "
+     "status` and the nodes' logs."},
+    {"VOW-2109", "enlistment_mismatch", "A shared branch was lost and recreated.",
      "Its process or connection failed between two calls, so part of its work was lost.",
      "Retry the transaction."},
-    {reasons, "VOW-2110", "preparation_mismatch",
+    {"VOW-2110", "preparation_mismatch",
      "The transaction committed or is being decided without this preparation.",
      "A delayed duplicate request prepared the branch a second time.",
      "No action is needed. The duplicate is rolled back."},
-    {reasons, "VOW-2111", "voted_after_commit", "A branch voted after a commit request that did not list it.",
+    {"VOW-2111", "voted_after_commit", "A branch voted after a commit request that did not list it.",
      "A request was delayed or duplicated.", "No action is needed. Only that branch is rolled back."},
-    {reasons, "VOW-2112", "all_read_only", "The transaction had nothing to commit.",
+    {"VOW-2112", "all_read_only", "The transaction had nothing to commit.",
      "All of its branches were read-only.", "No action is needed."},
-    {reasons, "VOW-2113", "decision_compacted",
+    {"VOW-2113", "decision_compacted",
      "The transaction committed, but its list of preparations is no longer retained.",
      "All branches had confirmed, so the decision was compacted after the deadline and grace period. A "
      "branch that queries now was restored from a backup or is a delayed duplicate.",
-     "Run `vow tx show XID`; the history may still have the preparations. Compare the branch with the "
-     "other databases, then commit or roll it back manually."},
-    {reasons, "VOW-2114", "too_many_tombstones",
-     "The transaction's session exceeded its share of abort tombstones.",
+     "Run `vow tx show XID`; the history may still have the preparations. Compare the branch with the other "
+     "databases, then commit or roll it back manually."},
+    {"VOW-2114", "too_many_tombstones", "The transaction's session exceeded its share of abort tombstones.",
      "A rolled-back transaction leaves a tombstone until its deadline, up to transactions.max_tombstones. "
      "When a session has too many, all of its transactions without a vote are rolled back. Other sessions "
      "are not affected.",
      "Retry the transaction. Investigate the rollbacks with `vow tx list --state rolled_back`. Shorter "
      "timeouts free tombstones sooner."},
-    {reasons, "VOW-2115", "step_obsolete", "The transaction was a saga step that is no longer needed.",
+    {"VOW-2115", "step_obsolete", "The transaction was a saga step that is no longer needed.",
      "Another attempt at the step has already committed, or the saga was aborted.",
      "No action is needed; a step takes effect at most once. `vow saga show` shows the saga's state."},
 
-    {rejections, "VOW-2120", "begin_time_in_future", "The xid has a start time in the future.",
+    {"VOW-2120", "begin_time_in_future", "The xid has a start time in the future.",
      "The client's clock jumped, or the xid was not generated by the SDK.",
      "Open a new session, and check the clocks of the client and the leader."},
-    {rejections, "VOW-2121", "timeout_too_long", "The timeout exceeds transactions.max_timeout.",
+    {"VOW-2121", "timeout_too_long", "The timeout exceeds transactions.max_timeout.",
      "Decisions and tombstones are retained until the deadline, so longer timeouts need more memory.",
      "Use a shorter timeout, or raise transactions.max_timeout."},
-    {rejections, "VOW-2122", "unknown_session",
-     "The xid refers to a session that was never opened in its term.",
+    {"VOW-2122", "unknown_session", "The xid refers to a session that was never opened in its term.",
      "The client constructed an invalid xid or mixed up its sessions.",
      "Open a session and begin a new transaction."},
-    {rejections, "VOW-2123", "too_many_branches", "The transaction exceeds transactions.max_branches.",
+    {"VOW-2123", "too_many_branches", "The transaction exceeds transactions.max_branches.",
      "A decision is a single record of bounded size.",
      "Combine work in a shared branch, or raise the limit."},
-    {rejections, "VOW-2124", "not_enlisted", "The vote refers to an unknown enlistment.",
+    {"VOW-2124", "not_enlisted", "The vote refers to an unknown enlistment.",
      "The branch was never enlisted, or another instance enlisted it.", "Retry the transaction."},
-    {rejections, "VOW-2125", "commit_mismatch", "Commit was called twice with different preparations.",
+    {"VOW-2125", "commit_mismatch", "Commit was called twice with different preparations.",
      "The first call fixes the set of preparations. A retry must list the same ones.",
      "Query the outcome instead of committing a different set."},
 
-    {rejections, "VOW-2126", "reserved_branch_name", "The branch name is reserved for saga steps.",
+    {"VOW-2126", "reserved_branch_name", "The branch name is reserved for saga steps.",
      "The client chose a name such as -0_1.", "Use branch names that do not start with '-'."},
 
-    {rejections, "VOW-2130", "too_many_open", "The limit transactions.max_open is reached.",
+    {"VOW-2130", "too_many_open", "The limit transactions.max_open is reached.",
      "Too many transactions are undecided, or this session uses as much of the limit as remains free, in "
      "which case only this session is rejected. Usually a service begins transactions without finishing "
      "them.",
      "Retry later. Find the source with `vow tx list --state open`. Shorter timeouts free capacity sooner."},
-    {rejections, "VOW-2132", "too_many_undelivered", "The limit transactions.max_undelivered is reached.",
+    {"VOW-2132", "too_many_undelivered", "The limit transactions.max_undelivered is reached.",
      "Too many committed transactions have unconfirmed branches, because a participant is down or slow.",
      "Retry later. `vow participants` shows which resource has the backlog."},
-    {rejections, "VOW-2133", "too_many_resources", "The limit transactions.max_resources is reached.",
+    {"VOW-2133", "too_many_resources", "The limit transactions.max_resources is reached.",
      "The retained decisions refer to too many distinct resource names.",
-     "Name resources after databases, not after processes or pods, or raise the limit. A name is freed "
-     "when the decisions that use it are compacted."},
-    {rejections, "VOW-2134", "backlog_full", "The limit delivery.max_backlog is reached for this resource.",
+     "Name resources after databases, not after processes or pods, or raise the limit. A name is freed when "
+     "the decisions that use it are compacted."},
+    {"VOW-2134", "backlog_full", "The limit delivery.max_backlog is reached for this resource.",
      "The resource's instances finish branches more slowly than transactions are decided.",
      "Retry later. Start more instances, or find out why the database is slow. See `vow participants`."},
-    {rejections, "VOW-2135", "too_many_decisions", "The limit transactions.max_decisions is reached.",
+    {"VOW-2135", "too_many_decisions", "The limit transactions.max_decisions is reached.",
      "A commit decision is retained until its deadline plus transactions.grace_period. There are too many, "
      "or this session uses as much of the limit as remains free, in which case only this session is "
      "rejected. Usually the timeouts are far longer than the transactions.",
-     "Lower run_options::timeout or transactions.default_timeout, or raise the limit. A decision uses "
-     "about 250 bytes on each node."},
-    {rejections, "VOW-2136", "too_many_sagas",
+     "Lower run_options::timeout or transactions.default_timeout, or raise the limit. A decision uses about "
+     "250 bytes on each node."},
+    {"VOW-2136", "too_many_sagas",
      "The limit sagas.max_bytes is reached, in total or for one service or client.",
      "Sagas are accumulating because a service is down or slow, or they have large inputs.",
      "Retry later. The leader's log names the service, and the metric vow_sagas_waiting_bytes shows its "
      "backlog. Pass large data by reference."},
-    {rejections, "VOW-2137", "members_too_old", "A member runs a version that does not support this request.",
+    {"VOW-2137", "members_too_old", "A member runs a version that does not support this request.",
      "The cluster is being upgraded.",
      "Finish the upgrade. `vow cluster versions` shows which members are behind."},
 
-    {api_errors, "VOW-3001", "not_leader", "This node is not the leader.",
-     "Only the leader handles this request.",
+    {"VOW-3001", "not_leader", "This node is not the leader.", "Only the leader handles this request.",
      "Send the request to the leader. The command line and the SDK do so automatically."},
-    {api_errors, "VOW-3002", "not_ready",
-     "The cluster has no leader, or the leader is still starting its term.",
+    {"VOW-3002", "not_ready", "The cluster has no leader, or the leader is still starting its term.",
      "An election is in progress, or a majority of the voters is unreachable.",
      "Retry in a few seconds. If the error persists, check `vow cluster status`."},
-    {api_errors, "VOW-3003", "overloaded", "A limit is reached. The request had no effect.",
-     "There are too many open transactions, a participant is not confirming its branches, or a disk is "
-     "slow.",
+    {"VOW-3003", "overloaded", "A limit is reached. The request had no effect.",
+     "There are too many open transactions, a participant is not confirming its branches, or a disk is slow.",
      "Retry later. `vow participants` shows backlogs, and /metrics shows which limit is reached."},
-    {api_errors, "VOW-3004", "invalid", "The request is invalid.", "See the error message.",
-     "Correct the request."},
-    {api_errors, "VOW-3005", "no_session", "The session has expired or was not opened in this term.",
-     "The client was idle for longer than sessions.timeout, its connection was closed for over a second, "
-     "or the leader changed.",
+    {"VOW-3004", "invalid", "The request is invalid.", "See the error message.", "Correct the request."},
+    {"VOW-3005", "no_session", "The session has expired or was not opened in this term.",
+     "The client was idle for longer than sessions.timeout, its connection was closed for over a second, or "
+     "the leader changed.",
      "Open a new session. The SDK does so automatically."},
-    {api_errors, "VOW-3006", "not_found", "The transaction, branch, saga, lock or member does not exist.",
+    {"VOW-3006", "not_found", "The transaction, branch, saga, lock or member does not exist.",
      "It never existed, or it has finished and is no longer retained.",
      "Check the ID with `vow tx list`, `vow saga list`, `vow history` or `vow cluster members`."},
-    {api_errors, "VOW-3007", "unknown", "The change was proposed and may or may not take effect.",
+    {"VOW-3007", "unknown", "The change was proposed and may or may not take effect.",
      "The leader lost leadership before the change was known to be durable.",
      "Check the state of the transaction or cluster before retrying."},
 
-    {commands, "VOW-4001", "no node reachable", "None of the endpoints is reachable.",
+    {"VOW-4001", "no node reachable", "None of the endpoints is reachable.",
      "The nodes are not running, or they listen on other addresses. The default HTTP address is "
      "127.0.0.1:7480.",
      "Set --endpoints or VOW_ENDPOINTS to a comma-separated list of nodes, or start a local node with `vow "
      "serve --dev`."},
-    {commands, "VOW-4002", "reason required", "An admin action was requested without a reason.",
+    {"VOW-4002", "reason required", "An admin action was requested without a reason.",
      "Admin actions are logged with the operator's name and reason.", "Add --reason \"...\"."},
-    {commands, "VOW-4003", "no response", "The request was sent, but no response arrived.",
+    {"VOW-4003", "no response", "The request was sent, but no response arrived.",
      "The node, the connection or a proxy failed. The request may have been executed.",
      "Check the state of the transaction or cluster before retrying."},
-    {commands, "VOW-4004", "invalid response", "The response cannot be parsed.",
+    {"VOW-4004", "invalid response", "The response cannot be parsed.",
      "The endpoint is not a Vow node, or it runs an incompatible version.",
      "Check the address, and compare `vow version` on both machines."},
-    {commands, "VOW-4005", "invalid arguments", "The command line is invalid.",
+    {"VOW-4005", "invalid arguments", "The command line is invalid.",
      "A subcommand, flag or argument is missing, unknown or malformed.",
      "Run `vow help SUBCOMMAND` for usage and an example."},
-    {commands, "VOW-4006", "cluster still running",
+    {"VOW-4006", "cluster still running",
      "The branches were not rolled back, because their cluster is still running.",
      "The cluster may have decided to commit. While it runs, only it may decide its transactions.",
      "Start a process that serves the resource; it finishes the branches. See `vow participants`."},
-    {commands, "VOW-4010", "orphan",
-     "A branch is still prepared and holds locks, although its transaction is decided or belongs to "
-     "another cluster and has expired.",
-     "No process serves the resource; or the branch cannot be finished, because another role prepared it "
-     "or the server still holds a lost connection; or its cluster is lost.",
+    {"VOW-4010", "orphan",
+     "A branch is still prepared and holds locks, although its transaction is decided or belongs to another "
+     "cluster and has expired.",
+     "No process serves the resource; or the branch cannot be finished, because another role prepared it or "
+     "the server still holds a lost connection; or its cluster is lost.",
      "Start a process that serves the resource and check its log. If the cluster is permanently lost, roll "
      "back its branches with `vow doctor --orphans --cluster-id ID --reason TEXT`."},
-    {commands, "VOW-4011", "partial_commit",
+    {"VOW-4011", "partial_commit",
      "One branch of a committed transaction has committed, while another is still prepared.",
      "The causes are the same as for VOW-4010. The databases are inconsistent until the branch commits.",
      "Start a process that serves the resource and check its log. `vow tx show` shows the branch's last "
      "error."},
-    {commands, "VOW-4012", "leaked_lock",
+    {"VOW-4012", "leaked_lock",
      "Guard triggers block writes to a SQLite database although no branch is prepared.",
      "The triggers read table vow_branch, which was dropped or lost in a partial restore.",
      "Recreate the table with `vow doctor --fix`. If the file is no longer used with Vow, drop the "
      "vow_guard_... triggers instead."},
-    {commands, "VOW-4013", "outcome_mismatch",
+    {"VOW-4013", "outcome_mismatch",
      "A branch's record in its database contradicts the transaction's outcome.",
      "The branch was finished manually, table vow_branch was modified, or the database or the coordinator "
      "was restored from a backup.",
-     "Look up the outcome with `vow tx show` and repair the data to match. The record in vow_branch "
-     "remains unchanged."},
-    {participants, "VOW-5001", "no coordinator",
-     "The transaction could not begin, because no leader was found in time.",
+     "Look up the outcome with `vow tx show` and repair the data to match. The record in vow_branch remains "
+     "unchanged."},
+    {"VOW-5001", "no coordinator", "The transaction could not begin, because no leader was found in time.",
      "The cluster is down, has no quorum or is unreachable, or the endpoints are wrong.",
      "Check `vow cluster status`, and that client_options::endpoints or VOW_ENDPOINTS lists the members.",
      true},
-    {participants, "VOW-5002", "stopped",
-     "The transaction did not begin, because its stop token was triggered.",
+    {"VOW-5002", "stopped", "The transaction did not begin, because its stop token was triggered.",
      "The application is shutting down or cancelled the operation.",
      "No action is needed. The transaction had no effect."},
-    {participants, "VOW-5003", "client used after fork", "A client was used in a child process after fork().",
+    {"VOW-5003", "client used after fork", "A client was used in a child process after fork().",
      "The client's threads and connections belong to the parent process.",
      "Create a new client in the child."},
-    {participants, "VOW-5004", "invalid options", "A client or resource was created with invalid options.",
+    {"VOW-5004", "invalid options", "A client or resource was created with invalid options.",
      "The message names the option.", "Correct the option."},
-    {participants, "VOW-5005", "transaction finished", "The transaction is already committing or finished.",
+    {"VOW-5005", "transaction finished", "The transaction is already committing or finished.",
      "A tx was used after the function passed to run() returned.",
      "Do all work inside that function. Do not keep the tx or any object returned by enlist()."},
-    {participants, "VOW-5006", "deadline exceeded",
-     "A branch cannot begin or prepare after the transaction's deadline.",
+    {"VOW-5006", "deadline exceeded", "A branch cannot begin or prepare after the transaction's deadline.",
      "The transaction can no longer commit, so the branch would only hold locks.",
      "Raise run_options::timeout, or do less work in the transaction.", true},
-    {participants, "VOW-5007", "incomplete call",
-     "Commit was requested while a call to another service had no response.",
+    {"VOW-5007", "incomplete call", "Commit was requested while a call to another service had no response.",
      "The branches that the service prepared are unknown, so the commit would omit them.",
      "Pass every response to call::complete(), and throw if a call fails.", true},
-    {participants, "VOW-5008", "missing context", "The request has no valid transaction context.",
+    {"VOW-5008", "missing context", "The request has no valid transaction context.",
      "The vow-context header is missing, was modified, or has an unsupported version.",
      "Send the headers from tx::call() with the request, and make sure that proxies forward them."},
-    {participants, "VOW-5009", "missing branch list",
+    {"VOW-5009", "missing branch list",
      "The response of a called service does not list its prepared branches.",
      "The vow-branches header is missing or was modified, or the service does not use client::serve().",
      "Send the headers from client::serve()'s reply with the response, and make sure that proxies forward "
      "them."},
-    {participants, "VOW-5010", "unknown action",
+    {"VOW-5010", "unknown action",
      "A branch must be committed or rolled back, but its action is not registered in this process.",
      "The action is not registered yet, or was removed or renamed.",
      "Register the action at startup under its original name. Vow retries automatically."},
-    {participants, "VOW-5012", "duplicate attempt", "This branch of an action has already been attempted.",
+    {"VOW-5012", "duplicate attempt", "This branch of an action has already been attempted.",
      "A request was retried during or after the original.",
      "Wait for the response to the original request. Nothing was executed twice.", true},
-    {participants, "VOW-5013", "branch already cancelled",
-     "A branch of an action was cancelled before it completed.",
+    {"VOW-5013", "branch already cancelled", "A branch of an action was cancelled before it completed.",
      "Its transaction was rolled back while the request was in transit or the branch was preparing.",
      "No cleanup is needed.", true},
-    {participants, "VOW-5014", "branch already committed", "This branch of an action is already committed.",
+    {"VOW-5014", "branch already committed", "This branch of an action is already committed.",
      "A request was retried after its transaction finished.",
      "No action is needed. The original request did the work."},
-    {participants, "VOW-5015", "deadline exceeded in database",
+    {"VOW-5015", "deadline exceeded in database",
      "An action cannot begin, because the deadline has passed by the database's clock.",
      "The transaction took too long, or the clocks of the database and the coordinator differ.",
      "Raise run_options::timeout, and check the clocks.", true},
-    {participants, "VOW-5016", "branch record missing",
+    {"VOW-5016", "branch record missing",
      "A branch cannot be committed, because table vow_branch has no prepared record of it.",
      "The database was replaced or restored, or the row was deleted.",
-     "Check whether the branch's changes are in the database and apply them if not. Then record the "
-     "outcome with `vow tx resolve`."},
-    {participants, "VOW-5017", "rollback of committed branch",
+     "Check whether the branch's changes are in the database and apply them if not. Then record the outcome "
+     "with `vow tx resolve`."},
+    {"VOW-5017", "rollback of committed branch",
      "A branch cannot be rolled back, because table vow_branch records it as committed.",
      "This indicates a bug or corrupted data.", "Preserve the database and report the problem."},
-    {participants, "VOW-5018", "shared branch in use",
-     "Another call of the same transaction is using the shared branch.",
+    {"VOW-5018", "shared branch in use", "Another call of the same transaction is using the shared branch.",
      "The transaction made concurrent calls to a service that uses run_options::share.",
      "Make the calls that share a branch sequentially."},
-    {participants, "VOW-5019", "action in doubt", "The outcome of an action's local transaction is unknown.",
+    {"VOW-5019", "action in doubt", "The outcome of an action's local transaction is unknown.",
      "The database connection was lost during COMMIT.",
-     "If the try was committed, Vow cancels it: immediately if the database responds, otherwise in "
-     "recovery after the deadline.",
+     "If the try was committed, Vow cancels it: immediately if the database responds, otherwise in recovery "
+     "after the deadline.",
      true},
-    {participants, "VOW-5020", "service call failed",
-     "A service called within the transaction returned an error.",
+    {"VOW-5020", "service call failed", "A service called within the transaction returned an error.",
      "See the service's error in the message. The failure is transient if the status is 409, 429, 502, 503 "
      "or 504, or if the service marks it as retryable.",
-     "The transaction is rolled back, and run() retries transient failures. Otherwise fix the request or "
-     "the service."},
-    {participants, "VOW-5021", "service not responding",
+     "The transaction is rolled back, and run() retries transient failures. Otherwise fix the request or the "
+     "service."},
+    {"VOW-5021", "service not responding",
      "A service called within the transaction did not respond to any attempt.",
      "The service is down, slow or unreachable, or the transaction's deadline passed first.",
-     "Check the service, or raise the transaction or HTTP session timeout. Any work that the service did "
-     "is rolled back.",
+     "Check the service, or raise the transaction or HTTP session timeout. Any work that the service did is "
+     "rolled back.",
      true},
-    {participants, "VOW-5022", "response not cached",
-     "A request was retried, but the original response was not cached.",
+    {"VOW-5022", "response not cached", "A request was retried, but the original response was not cached.",
      "Responses larger than 64 KiB are not cached for retries.",
      "Return smaller responses within transactions.", true},
-    {participants, "VOW-5023", "transient failure", "Work for a caller failed with a transient error.",
+    {"VOW-5023", "transient failure", "Work for a caller failed with a transient error.",
      "The database detected a deadlock, or a lock wait timed out.",
      "If this is frequent, reduce lock contention in the database.", true},
-    {participants, "VOW-5024", "retry reached another process",
+    {"VOW-5024", "retry reached another process",
      "A retried request reached a different process than the original.",
      "The original response was lost, and only the process that produced it can replay it.",
      "If this is frequent, route the requests of one transaction to the same process.", true},
-    {participants, "VOW-5025", "original request still running",
+    {"VOW-5025", "original request still running",
      "A request was retried while the original was still running.",
      "The original is blocked, for example on a lock or on another service.",
      "Find out what blocks the original request.", true},
-    {participants, "VOW-5026", "version conflict",
+    {"VOW-5026", "version conflict",
      "Another transaction changed a row checked by expect_version() or advance_version().",
      "Two transactions used the same row concurrently.",
      "run() retries automatically and locks the row first. If the error persists, the version was read "
      "outside the transaction: reread the row and report the conflict to the user."},
-    {participants, "VOW-5027", "row lock unavailable",
-     "A row lock wait timed out or was aborted to resolve a deadlock.",
+    {"VOW-5027", "row lock unavailable", "A row lock wait timed out or was aborted to resolve a deadlock.",
      "Another transaction holds the row. On PostgreSQL the message names it, if the role has permission to "
      "see it.",
      "Lock rows as late as possible and in a consistent order, for example with lock_all().", true},
-    {participants, "VOW-5028", "invalid row reference",
+    {"VOW-5028", "invalid row reference",
      "lock(), expect_version() or advance_version() was given an unknown table or column, or no key.",
      "For example, the table has no `version` column, or the role may not lock its rows.",
      "Correct the names. To add versions, run: ALTER TABLE t ADD version bigint NOT NULL DEFAULT 0."},
-    {participants, "VOW-5029", "distributed deadlock",
+    {"VOW-5029", "distributed deadlock",
      "The transaction was chosen as the victim of a deadlock across databases.",
      "Transactions access the databases in different orders. The oldest continues. A retried transaction "
      "keeps its age, so it cannot starve.",
      "run() retries automatically. If this is frequent, access the databases in the same order everywhere."},
-    {participants, "VOW-5030", "unknown saga step",
+    {"VOW-5030", "unknown saga step",
      "A saga step must be executed or compensated, but it is not registered in this process.",
      "The step was renamed or removed while sagas that use it were running.",
      "Register it with saga_step() under its original name. The sagas resume automatically."},
-    {participants, "VOW-5031", "missing compensation",
+    {"VOW-5031", "missing compensation",
      "An aborted saga must compensate a step that is registered without a compensation.",
      "A new version of the application removed the compensation while sagas were running.",
      "Pass the compensation to saga_step() again. The saga waits until then."},
-    {participants, "VOW-5032", "step output too large",
+    {"VOW-5032", "step output too large",
      "A step's output exceeds 64 KiB. The step was rolled back and is retried like any failed step.",
      "Outputs are replicated, so their size is limited.", "Store the data in a database and return its key."},
-    {participants, "VOW-5033", "saga step in doubt",
+    {"VOW-5033", "saga step in doubt",
      "A saga step ended its own local transaction, so its changes may be partly committed.",
      "The step ran COMMIT or ROLLBACK, or a DDL statement, which commits implicitly in MariaDB and MySQL.",
      "Remove the statement from the step. Inspect the database, complete or compensate the step manually, "
      "and record that with `vow saga skip`."},
-    {participants, "VOW-5034", "saga aborted",
+    {"VOW-5034", "saga aborted",
      "The saga was aborted. Its completed steps have been or will be compensated.",
-     "A step was refused or exhausted its attempts, the saga timed out, its process was unreachable for "
-     "too long, or an operator aborted it.",
+     "A step was refused or exhausted its attempts, the saga timed out, its process was unreachable for too "
+     "long, or an operator aborted it.",
      "`vow saga show` shows the reason and the progress of compensation."},
-    {participants, "VOW-5035", "saga state unknown",
+    {"VOW-5035", "saga state unknown",
      "The saga's state could not be determined in time. It may have completed, or may still complete.",
      "No coordinator was reachable, or the application stopped waiting.",
      "Query it with `vow saga show` or client::wait_for_saga(). If the process that drives the saga has "
      "exited, the saga is aborted automatically."},
-    {participants, "VOW-5036", "saga request rejected",
-     "The saga is unknown, or the step cannot be added to it.",
+    {"VOW-5036", "saga request rejected", "The saga is unknown, or the step cannot be added to it.",
      "The ID is wrong, the saga finished long ago, the step's name or call is invalid, or the saga is too "
      "large.",
      "Fix the problem named in the message."},
-    {participants, "VOW-5040", "lock unavailable", "No coordinator accepted the request for a named lock.",
+    {"VOW-5040", "lock unavailable", "No coordinator accepted the request for a named lock.",
      "No leader responded in time, or a limit is reached.",
      "See the cause in the message. The request was withdrawn and can be retried."},
-    {participants, "VOW-5041", "lock timeout", "A named lock was not granted within the wait time.",
-     "Other clients hold the lock or requested it earlier. The locks of a crashed process are released "
-     "when its lease expires.",
+    {"VOW-5041", "lock timeout", "A named lock was not granted within the wait time.",
+     "Other clients hold the lock or requested it earlier. The locks of a crashed process are released when "
+     "its lease expires.",
      "`vow lock list` shows holders and waiters. Wait longer, or revoke the lock with `vow lock revoke`."},
-    {participants, "VOW-5042", "lock deadlock",
-     "The request for a named lock was rejected, because it would deadlock.",
+    {"VOW-5042", "lock deadlock", "The request for a named lock was rejected, because it would deadlock.",
      "The caller already holds the lock, or its holder is waiting for a lock that the caller holds.",
-     "Release the other locks and retry; run() does so for a transaction's locks. Acquire locks in the "
-     "same order everywhere."},
-    {participants, "VOW-5043", "lock lost", "A named lock was lost and may now have another holder.",
+     "Release the other locks and retry; run() does so for a transaction's locks. Acquire locks in the same "
+     "order everywhere."},
+    {"VOW-5043", "lock lost", "A named lock was lost and may now have another holder.",
      "The process stalled or was partitioned for longer than its lease, or an operator revoked the lock.",
      "Reacquire the lock and reread the data that it protects. If this is frequent, use a longer lease."},
-    {participants, "VOW-5044", "transaction ended during lock wait",
+    {"VOW-5044", "transaction ended during lock wait",
      "The transaction ended while it was requesting a named lock.",
      "The leader changed, the deadline passed, or the transaction was rolled back.",
      "No action is needed; run() retries automatically.", true},
-    {participants, "VOW-5045", "fence table missing", "The SQLite database has no table vow_fence yet.",
+    {"VOW-5045", "fence table missing", "The SQLite database has no table vow_fence yet.",
      "The first fence() came after the transaction began its branch there, when the schema cannot be "
      "changed.",
      "No action is needed; the next attempt of run() creates the table.", true},

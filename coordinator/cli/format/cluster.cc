@@ -32,8 +32,7 @@ std::string members_table(const wire::ClusterInfo& cluster, bool color) {
 std::string cluster_warnings(const wire::ClusterInfo& cluster) {
   if (cluster.leader.empty()) {
     return "No leader: a majority of the voters must be running and connected. No transaction can commit "
-           "until "
-           "then.\n";
+           "until then.\n";
   }
   if (!cluster.is_leader) return "The leader did not respond; showing a follower's view.\n";
   std::string text;

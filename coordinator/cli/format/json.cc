@@ -6,6 +6,12 @@
 
 namespace vow::cli {
 
+JsonObject json_object(std::initializer_list<JsonMember> members) {
+  JsonObject object(Poco::JSON_PRESERVE_KEY_ORDER);
+  for (const JsonMember& member : members) object.set(member.key, member.value);
+  return object;
+}
+
 json::Object parse_json(const std::string& text) {
   try {
     Poco::JSON::Parser parser(new Poco::JSON::ParseHandler(/*preserveObjectOrder=*/true));

@@ -1,6 +1,7 @@
 // JSON output.
 #pragma once
 
+#include <initializer_list>
 #include <string>
 
 #include "coordinator/common/json/json.h"
@@ -9,8 +10,13 @@ namespace vow::cli {
 
 using JsonObject = Poco::JSON::Object;
 
+struct JsonMember {
+  const char* key;
+  json::Value value;
+};
+
 // Returns an object that keeps its members in insertion order.
-[[nodiscard]] inline JsonObject json_object() { return JsonObject(Poco::JSON_PRESERVE_KEY_ORDER); }
+[[nodiscard]] JsonObject json_object(std::initializer_list<JsonMember> members);
 // Parses an object and keeps the order of its members. Returns null if `text` is not a JSON object.
 [[nodiscard]] json::Object parse_json(const std::string& text);
 

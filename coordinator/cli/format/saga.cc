@@ -54,10 +54,9 @@ std::string format_steps(const wire::SagaInfo& saga, bool color) {
   for (const wire::StepInfo& step : saga.steps) {
     const std::int64_t attempts = step.attempts;
     const std::int64_t next = step.next_attempt_in_ms;
-    const std::string process = step.process;
     table.row({step_symbol(step), step_label(step), step.state, attempts == 0 ? "" : std::to_string(attempts),
                next == 0 ? "" : humanize_duration(next), step.last_error,
-               step.call + (process.empty() ? "" : " at " + process)});
+               step.call + (step.process.empty() ? "" : " at " + step.process)});
   }
   return table.text(color);
 }
@@ -66,7 +65,7 @@ std::string format_steps(const wire::SagaInfo& saga, bool color) {
 std::string format_attempts(const wire::SagaInfo& saga, std::int64_t now_ms, bool color) {
   const auto& attempts = saga.attempts;
   const auto succeeded = [](const wire::AttemptInfo& attempt) { return attempt.result == "completed"; };
-  if (std::all_of(attempts.begin(), attempts.end(), succeeded)) return {};
+  if (std::ranges::all_of(attempts, succeeded)) return {};
   constexpr std::size_t max_rows = 20;
   Table table({"TIME", "ATTEMPT", "RESULT", "DURATION", "ERROR"});
   for (std::size_t i = attempts.size() - std::min(attempts.size(), max_rows); i < attempts.size(); ++i) {
@@ -82,10 +81,9 @@ std::string format_attempts(const wire::SagaInfo& saga, std::int64_t now_ms, boo
 std::string format_actions(const wire::SagaInfo& saga, std::int64_t now_ms) {
   std::string text;
   for (const wire::AdminActionInfo& action : saga.actions) {
-    const std::string step = action.step;
     text += fmt::format("\n{}: {}{} by {}: {}\n", ago(action.at_ms, now_ms), action.action,
-                        step.empty() ? "" : " " + sanitize(step), sanitize(action.operator_name),
-                        sanitize(action.reason));
+                        action.step.empty() ? "" : " " + sanitize(action.step),
+                        sanitize(action.operator_name), sanitize(action.reason));
   }
   return text;
 }
@@ -111,10 +109,8 @@ std::string describe_saga(const wire::SagaInfo& saga, std::int64_t now_ms, bool 
   const std::string id = sanitize(saga.saga);
   std::string text = fmt::format("Saga {}: {}\n{}\n{}\n", id, sanitize(saga.name),
                                  format_saga_state(saga.state), format_saga_times(saga, now_ms));
-  if (const std::string reason = sanitize(saga.reason); !reason.empty())
-    text += fmt::format("Abort reason: {}\n", reason);
-  if (const std::string blocker = sanitize(saga.blocked_on); !blocker.empty())
-    text += fmt::format("Blocked on: {}\n", blocker);
+  if (!saga.reason.empty()) text += fmt::format("Abort reason: {}\n", sanitize(saga.reason));
+  if (!saga.blocked_on.empty()) text += fmt::format("Blocked on: {}\n", sanitize(saga.blocked_on));
   text += "\n" + format_steps(saga, color) + format_attempts(saga, now_ms, color);
   if (saga.end_time_ms != 0) return text + format_actions(saga, now_ms);
   return text + format_actions(saga, now_ms) + saga_remedy(saga, id);

@@ -1,6 +1,6 @@
 #include "coordinator/cli/format/tx.h"
 
-#include <algorithm>
+#include <map>
 
 #include <fmt/format.h>
 
@@ -11,28 +11,19 @@
 namespace vow::cli {
 namespace {
 
-struct StateDescription {
-  std::string_view state;
-  std::string_view text;
-};
-constexpr StateDescription state_descriptions[] = {
-    {"open", "State: open (not decided yet)"},
-    {"preparing", "State: preparing (commit requested; shared branches are preparing)"},
-    {"deciding", "State: deciding (all branches have voted; the decision is being replicated)"},
-    {"committing", "State: committing (the commit is final; not all branches have confirmed it)"},
-    {"committed", "State: committed (final)"},
-    {"rolling_back", "State: rolling_back (the rollback is final; not all branches have confirmed it)"},
-    {"rolled_back", "State: rolled_back (final)"},
-    {"nothing_to_commit", "State: nothing_to_commit (all branches were read-only)"},
-    {"forgotten", "State: forgotten (the outcome is no longer retained)"},
-    {"unknown", "State: unknown (the commit was proposed and may still succeed; query again)"},
-};
-
 std::string format_state(const std::string& state) {
-  for (const StateDescription& entry : state_descriptions) {
-    if (entry.state == state) return std::string(entry.text);
-  }
-  return fmt::format("State: {}", sanitize(state));
+  static const std::map<std::string, std::string> meanings{
+      {"open", "not decided yet"},
+      {"preparing", "commit requested; shared branches are preparing"},
+      {"deciding", "all branches have voted; the decision is being replicated"},
+      {"committing", "the commit is final; not all branches have confirmed it"},
+      {"committed", "final"},
+      {"rolling_back", "the rollback is final; not all branches have confirmed it"},
+      {"rolled_back", "final"},
+      {"nothing_to_commit", "all branches were read-only"},
+      {"forgotten", "the outcome is no longer retained"},
+      {"unknown", "the commit was proposed and may still succeed; query again"}};
+  return "State: " + sanitize(state) + (meanings.contains(state) ? " (" + meanings.at(state) + ")" : "");
 }
 
 std::string format_times(const wire::TransactionInfo& transaction, std::int64_t now_ms) {
@@ -42,11 +33,6 @@ std::string format_times(const wire::TransactionInfo& transaction, std::int64_t 
   return deadline > now_ms
              ? fmt::format("Started {}; deadline in {}.", age, humanize_duration(deadline - now_ms))
              : fmt::format("Started {}; deadline passed {} ago.", age, humanize_duration(now_ms - deadline));
-}
-
-std::string title_suffix(const wire::TransactionInfo& transaction) {
-  const std::string name = sanitize(transaction.name);
-  return name.empty() ? name : ": " + name;
 }
 
 std::string format_reason(const wire::TransactionInfo& transaction) {
@@ -96,8 +82,7 @@ std::string transaction_remedy(const wire::TransactionInfo& transaction, const s
 }  // namespace
 
 bool is_decided(std::string_view state) {
-  constexpr std::string_view undecided[] = {"open", "preparing", "deciding", "unknown"};
-  return std::find(std::begin(undecided), std::end(undecided), state) == std::end(undecided);
+  return state != "open" && state != "preparing" && state != "deciding" && state != "unknown";
 }
 
 bool is_finished(const wire::TransactionInfo& transaction) {
@@ -108,14 +93,13 @@ bool is_finished(const wire::TransactionInfo& transaction) {
 
 std::string describe(const wire::TransactionInfo& transaction, std::int64_t now_ms, bool color) {
   const std::string xid = sanitize(transaction.xid);
-  const std::string state = transaction.state;
-  std::string text = fmt::format("Transaction {}{}\n{}\n{}\n", xid, title_suffix(transaction),
-                                 format_state(state), format_times(transaction, now_ms));
-  const std::string blocked_on = sanitize(transaction.blocked_on);
-  if (!blocked_on.empty()) text += fmt::format("Blocked on: {}\n", blocked_on);
+  const std::string name = transaction.name.empty() ? "" : ": " + sanitize(transaction.name);
+  std::string text = fmt::format("Transaction {}{}\n{}\n{}\n", xid, name, format_state(transaction.state),
+                                 format_times(transaction, now_ms));
+  if (!transaction.blocked_on.empty())
+    text += fmt::format("Blocked on: {}\n", sanitize(transaction.blocked_on));
   text += format_reason(transaction);
-  if (const std::string message = sanitize(transaction.message); !message.empty())
-    text += fmt::format("Message: {}\n", message);
+  if (!transaction.message.empty()) text += fmt::format("Message: {}\n", sanitize(transaction.message));
   text += format_branches(transaction, color);
   text += format_forced_branches(transaction, now_ms);
   text += transaction_remedy(transaction, xid);

@@ -71,10 +71,9 @@ std::optional<Violation> check_finished(const DatabaseSnapshot& snapshot, const 
 
 // Infers the outcome of a record whose transaction's decision was compacted.
 Outcome infer_compacted_outcome(const DatabaseSnapshot& snapshot, const FinishedBranch& branch) {
-  const bool is_committed_here =
-      std::any_of(snapshot.finished.begin(), snapshot.finished.end(), [&](const FinishedBranch& entry) {
-        return entry.committed && entry.id.xid == branch.id.xid && entry.id.branch == branch.id.branch;
-      });
+  const bool is_committed_here = std::ranges::any_of(snapshot.finished, [&](const FinishedBranch& entry) {
+    return entry.committed && entry.id.xid == branch.id.xid && entry.id.branch == branch.id.branch;
+  });
   if (!is_committed_here) return Outcome::unknown;
   return branch.committed ? Outcome::committed : Outcome::rolled_back;
 }
@@ -159,10 +158,8 @@ std::vector<Violation> persistent_violations(const std::vector<Violation>& first
                                              const std::vector<Violation>& second) {
   std::vector<Violation> persistent;
   for (const Violation& violation : second) {
-    const bool seen_before = std::any_of(first.begin(), first.end(), [&](const Violation& earlier) {
-      return violation.has_same_subject(earlier);
-    });
-    if (seen_before) persistent.push_back(violation);
+    const auto is_same = [&](const Violation& earlier) { return violation.has_same_subject(earlier); };
+    if (std::ranges::any_of(first, is_same)) persistent.push_back(violation);
   }
   return persistent;
 }

@@ -51,8 +51,7 @@ std::vector<Check> checks_for(DatabaseUrl::Kind kind) {
 std::vector<Check> checklist(DatabaseUrl::Kind kind, const std::vector<finding>& findings) {
   std::vector<Check> checks = checks_for(kind);
   for (const finding& item : findings) {
-    auto it = std::find_if(checks.begin(), checks.end(),
-                           [&](const Check& check) { return check.code == item.code; });
+    auto it = std::ranges::find(checks, item.code, &Check::code);
     if (it == checks.end()) it = checks.insert(checks.end(), {item.code, "", {}});
     it->findings.push_back(item);
   }

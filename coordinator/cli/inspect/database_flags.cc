@@ -1,6 +1,5 @@
 #include "coordinator/cli/inspect/database_flags.h"
 
-#include <algorithm>
 #include <sstream>
 
 #include <fmt/format.h>
@@ -10,16 +9,6 @@
 #include "coordinator/common/types/xid.h"
 
 namespace vow::cli {
-namespace {
-
-std::vector<std::string> split_words(const std::string& text) {
-  std::istringstream stream(text);
-  std::vector<std::string> words;
-  for (std::string word; stream >> word;) words.push_back(word);
-  return words;
-}
-
-}  // namespace
 
 void add_database_flags(CLI::App& app, DatabaseFlags& flags) {
   app.add_option(
@@ -33,7 +22,9 @@ void add_database_flags(CLI::App& app, DatabaseFlags& flags) {
 
 Databases open_databases(const Context& context, const DatabaseFlags& flags) {
   const bool from_flag = !flags.urls.empty();
-  const std::vector<std::string> urls = from_flag ? flags.urls : split_words(context.variable("VOW_DB"));
+  std::vector<std::string> urls = flags.urls;
+  std::istringstream words(from_flag ? std::string() : context.variable("VOW_DB"));
+  for (std::string word; words >> word;) urls.push_back(word);
   if (urls.empty()) {
     throw CommandFailed({"no database specified", "--db", "",
                          "For example: --db postgresql://vow@db.example/shop --db sqlite:/var/lib/shop.db",

@@ -23,11 +23,6 @@ using Databases = std::vector<std::unique_ptr<ParticipantDatabase>>;
 // there are none.
 [[nodiscard]] Databases open_databases(const Context& context, const DatabaseFlags& flags);
 
-// Runs `task` and converts database exceptions to CommandFailed: "cannot `action` (database): cause".
-template <class Task>
-auto with_database(const std::string& action, const ParticipantDatabase& target, Task&& task)
-    -> decltype(task());
-
 // Formats a branch's age. If the database does not report it, uses the transaction's age: "at most 3m 10s".
 [[nodiscard]] std::string format_age(const PreparedBranch& branch, std::uint64_t now_ms);
 
@@ -36,9 +31,9 @@ auto with_database(const std::string& action, const ParticipantDatabase& target,
 [[nodiscard]] Diagnostic database_error(const std::string& action, const ParticipantDatabase& target,
                                         const std::exception& exception);
 
+// Runs `task` and converts database exceptions to CommandFailed: "cannot `action` (database): cause".
 template <class Task>
-auto with_database(const std::string& action, const ParticipantDatabase& target, Task&& task)
-    -> decltype(task()) {
+auto with_database(const std::string& action, const ParticipantDatabase& target, Task&& task) {
   try {
     return task();
   } catch (const CommandFailed&) {

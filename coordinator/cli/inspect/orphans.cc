@@ -25,7 +25,8 @@ bool is_left_behind(const PreparedBranchInfo& orphan, std::uint64_t now_ms) {
 
 }  // namespace
 
-std::vector<PreparedBranchInfo> find_orphans(const Databases& databases, OutcomeQuerier* cluster, std::uint64_t now_ms) {
+std::vector<PreparedBranchInfo> find_orphans(const Databases& databases, OutcomeQuerier* cluster,
+                                             std::uint64_t now_ms) {
   std::vector<PreparedBranchInfo> orphans;
   std::set<std::string> seen;  // a server lists the branches of all its databases
   for (const auto& database : databases) {

@@ -6,7 +6,6 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -31,8 +30,8 @@ struct PreparedBranchInfo {
 };
 
 // Returns all prepared branches without duplicates. `cluster` is null if there is no cluster to query.
-[[nodiscard]] std::vector<PreparedBranchInfo> find_orphans(const Databases& databases, OutcomeQuerier* cluster,
-                                               std::uint64_t now_ms);
+[[nodiscard]] std::vector<PreparedBranchInfo> find_orphans(const Databases& databases,
+                                                           OutcomeQuerier* cluster, std::uint64_t now_ms);
 // Returns the text of the STATUS column.
 [[nodiscard]] std::string status_text(const PreparedBranchInfo& orphan);
 

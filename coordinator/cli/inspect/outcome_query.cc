@@ -21,14 +21,6 @@ constexpr milliseconds call_timeout{5'000};
 constexpr milliseconds retry_interval{100};
 constexpr std::size_t max_batch_size = 1'000;  // per call
 
-wire::OutcomeRequest make_outcome_request(const preparation& id) {
-  wire::OutcomeRequest request;
-  request.xid = id.xid;
-  request.__set_branch(id.branch);
-  request.__set_nonce(static_cast<std::int64_t>(id.nonce));
-  return request;
-}
-
 Outcome to_outcome(const wire::TransactionResponse& response) {
   switch (response.verdict) {
     case wire::Verdict::committed:
@@ -48,10 +40,6 @@ Outcome to_outcome(const wire::TransactionResponse& response) {
     default:
       return Outcome::unknown;
   }
-}
-
-bool is_not_leader(const wire::TransactionResponse& response) {
-  return response.verdict == wire::Verdict::not_leader;
 }
 
 }  // namespace
@@ -138,7 +126,12 @@ std::vector<Outcome> OutcomeQuerier::outcomes(const std::vector<preparation>& pr
 
 std::vector<Outcome> OutcomeQuerier::query_batch(const std::vector<preparation>& batch) {
   std::vector<wire::OutcomeRequest> requests;
-  for (const preparation& item : batch) requests.push_back(make_outcome_request(item));
+  for (const preparation& id : batch) {
+    wire::OutcomeRequest& request = requests.emplace_back();
+    request.xid = id.xid;
+    request.__set_branch(id.branch);
+    request.__set_nonce(static_cast<std::int64_t>(id.nonce));
+  }
   const auto deadline = Clock::now() + timeout_;
   rpc::Reactor reactor;
   while (true) {
@@ -146,7 +139,8 @@ std::vector<Outcome> OutcomeQuerier::query_batch(const std::vector<preparation>&
     const auto responses = rpc::Client(channel).outcomes(requests, call_timeout);
     const bool timed_out = Clock::now() >= deadline;
     const bool is_complete = responses && responses->size() == batch.size();
-    if (is_complete && (timed_out || std::none_of(responses->begin(), responses->end(), is_not_leader))) {
+    if (is_complete && (timed_out || std::ranges::count(*responses, wire::Verdict::not_leader,
+                                                        &wire::TransactionResponse::verdict) == 0)) {
       std::vector<Outcome> results;
       for (const wire::TransactionResponse& item : *responses) results.push_back(to_outcome(item));
       return results;

@@ -2,8 +2,6 @@
 
 #include <utility>
 
-#include "coordinator/common/base/check.h"
-
 namespace vow::cli {
 namespace {
 
@@ -61,16 +59,9 @@ class ServerDatabase final : public ParticipantDatabase {
 
 std::unique_ptr<ParticipantDatabase> participant_database(DatabaseUrl url, const std::string& password) {
   if (url.password.empty()) url.password = password;
-  switch (url.kind) {
-    case DatabaseUrl::Kind::postgres:
-      return std::make_unique<ServerDatabase>(url, postgres_database(url));
-    case DatabaseUrl::Kind::mysql:
-      return std::make_unique<ServerDatabase>(url, mysql_database(url));
-    case DatabaseUrl::Kind::sqlite:
-      return sqlite_database(url);
-  }
-  VOW_CHECK(false, "unknown database kind");
-  return nullptr;
+  if (url.kind == DatabaseUrl::Kind::sqlite) return sqlite_database(url);
+  const bool is_postgres = url.kind == DatabaseUrl::Kind::postgres;
+  return std::make_unique<ServerDatabase>(url, is_postgres ? postgres_database(url) : mysql_database(url));
 }
 
 }  // namespace vow::cli

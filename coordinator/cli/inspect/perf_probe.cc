@@ -6,14 +6,12 @@
 #include <cstring>
 #include <fstream>
 #include <functional>
-#include <memory>
 #include <numeric>
 #include <thread>
 
 #include <Poco/Net/HTTPClientSession.h>
 #include <Poco/Net/HTTPRequest.h>
 #include <Poco/Net/HTTPResponse.h>
-#include <Poco/Net/NetException.h>
 #include <Poco/Net/ServerSocket.h>
 #include <Poco/NullStream.h>
 #include <Poco/StreamCopier.h>

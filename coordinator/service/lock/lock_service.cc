@@ -90,7 +90,7 @@ void LockService::open_lease(const wire::OpenLeaseRequest& request, Callback<wir
 
 void LockService::renew_lease(const wire::LeaseRequest& request, Callback<wire::Lease> done) {
   auto on_read = [this, id = lease_id(request), alive = leader_.lifetime(),
-                       done = std::move(done)](std::optional<raft::RejectReason> rejection) {
+                  done = std::move(done)](std::optional<raft::RejectReason> rejection) {
     if (rejection || alive.expired())
       return done(reject(Code::not_ready, "cannot confirm leadership with a majority; retry the request"));
     const locks::Lease* const lease = table().find(id);

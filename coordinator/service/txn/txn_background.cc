@@ -59,8 +59,7 @@ void TxnService::on_outcome(txn::OutcomeEvent event) {
   leader_.delivery.cancel(event.xid);
   const auto details = details_.extract(event.xid);
   const bool is_rollback = event.response.verdict == txn::Verdict::rolled_back;
-  RecentTransactions::Entry ended{event.xid, event.response, leader_.clock_ms(),
-                                  std::move(event.branches)};
+  RecentTransactions::Entry ended{event.xid, event.response, leader_.clock_ms(), std::move(event.branches)};
   ended.decided = event.decided;
   if (!details.empty()) {
     ended.name = std::move(details.mapped().name);

@@ -172,7 +172,7 @@ Response OpenTransactions::abort(const Xid& xid, Transaction& transaction, Reaso
   const Response response{Verdict::rolled_back, reason, unfinished};
   // A tombstone does not need its branches.
   report_outcome(xid, transaction, response,
-         unfinished == 0 ? std::optional(std::move(transaction.branches)) : std::nullopt);
+                 unfinished == 0 ? std::optional(std::move(transaction.branches)) : std::nullopt);
   return response;
 }
 
@@ -209,7 +209,8 @@ void OpenTransactions::finish_if_done(const Xid& xid, Transaction& transaction) 
     return erase(xid, transaction);
   }
   set_state(xid, transaction, State::rolled_back);
-  report_outcome(xid, transaction, {Verdict::rolled_back, transaction.reason}, std::move(transaction.branches));
+  report_outcome(xid, transaction, {Verdict::rolled_back, transaction.reason},
+                 std::move(transaction.branches));
   // If tick() has already processed the deadline, it will not drop this tombstone.
   if (xid.deadline_ms() / bucket_ms + 1 <= last_bucket_) erase(xid, transaction);
 }
@@ -241,11 +242,13 @@ void OpenTransactions::instruct(Action action, const Xid& xid, const OpenBranch&
   output_.instructions.push_back({action, xid, branch.preparation, branch.resource, branch.session});
 }
 
-void OpenTransactions::report_outcome(const Xid& xid, const Transaction& transaction, const Response& response,
-                              std::optional<std::vector<OpenBranch>> finished) {
+void OpenTransactions::report_outcome(const Xid& xid, const Transaction& transaction,
+                                      const Response& response,
+                                      std::optional<std::vector<OpenBranch>> finished) {
   const bool is_finished = finished.has_value();
   output_.outcome_events.push_back({xid, response, is_finished,
-                             std::move(finished).value_or(std::vector<OpenBranch>()), transaction.decided});
+                                    std::move(finished).value_or(std::vector<OpenBranch>()),
+                                    transaction.decided});
 }
 
 void OpenTransactions::set_state(const Xid& xid, Transaction& transaction, State to) {

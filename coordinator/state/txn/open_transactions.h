@@ -296,7 +296,7 @@ class OpenTransactions {
   void instruct(Action action, const Xid& xid, const OpenBranch& branch);
   void finish_if_done(const Xid& xid, Transaction& transaction);
   void report_outcome(const Xid& xid, const Transaction& transaction, const Response& response,
-              std::optional<std::vector<OpenBranch>> finished = {});
+                      std::optional<std::vector<OpenBranch>> finished = {});
 
   TransactionLimits options_;
   Term own_term_;

@@ -45,9 +45,8 @@ inline constexpr ErrorTemplate<rolled_back, 2> busy{
     may_retry};
 inline constexpr ErrorTemplate<rolled_back, 2> prepare_failed{
     "VOW-5251", "the branch in {} could not be prepared: {}", "fix the problem that SQLite reports"};
-inline constexpr ErrorTemplate<error, 2> statement_failed{
-    "VOW-5252", "a statement in {} failed: {}",
-    "fix the statement or the data"};
+inline constexpr ErrorTemplate<error, 2> statement_failed{"VOW-5252", "a statement in {} failed: {}",
+                                                          "fix the statement or the data"};
 inline constexpr ErrorTemplate<rolled_back, 1> dangling_keys{
     "VOW-5253", "the work in {} violates deferred foreign key constraints",
     "insert the referenced rows before the transaction commits"};

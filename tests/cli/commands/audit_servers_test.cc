@@ -144,7 +144,7 @@ class Buyer {
 
 TEST_F(ServerAudit, PassesAfterPurchasesAndCrashes) {
   TestSqlite stock;
-  query_postgres("drop table purchase; create table purchase (id serial primary key, amount int)");
+  query_postgres("drop table purchase; create table purchase (id serial primary key, price_cents int)");
   query_mysql("DROP TABLE account");
   query_mysql("CREATE TABLE account (id INT PRIMARY KEY, balance INT NOT NULL) ENGINE=InnoDB");
   for (int id = 0; id < 8; ++id)

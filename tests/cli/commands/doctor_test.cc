@@ -85,8 +85,8 @@ TEST_F(SqliteDoctor, FailedCheckExitsWithError) {
   sqlite3_close(file);
   const CliResult result = run_cli({"--db", "sqlite:" + utf16});
   EXPECT_EQ(result.exit, Exit::error);
-  EXPECT_THAT(result.out, AllOf(HasSubstr("FAIL  texts are in UTF-16"), HasSubstr("(VOW-5154)\n        copy"),
-                                HasSubstr("2 databases: 1 FAIL")));
+  EXPECT_THAT(result.out, AllOf(HasSubstr("FAIL  the text encoding is UTF-16"),
+                                HasSubstr("(VOW-5154)\n        copy"), HasSubstr("2 databases: 1 FAIL")));
 }
 
 TEST_F(SqliteDoctor, DoesNotCreateMissingFile) {

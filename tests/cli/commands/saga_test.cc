@@ -19,7 +19,7 @@ TEST_F(Subcommands, ValidatesSagaOffline) {
   const CliResult invalid =
       validate(R"({"name": "trip", "steps": [{"name": "a", "call": "POST http://hotels/book"}]})");
   EXPECT_EQ(invalid.exit, Exit::error);
-  EXPECT_THAT(invalid.err, HasSubstr("trip.json: step \"a\" does not say how it is undone"));
+  EXPECT_THAT(invalid.err, HasSubstr("trip.json: step \"a\" has no compensation"));
   EXPECT_THAT(validate("{").err, HasSubstr("valid JSON"));
   EXPECT_THAT(node_.requests(), IsEmpty());
 }

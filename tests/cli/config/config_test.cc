@@ -31,9 +31,9 @@ std::string resolve_errors(const std::vector<RawSetting>& settings) {
   return text;
 }
 
-Setting find_setting(const std::vector<RawSetting>& settings, const std::string& key) {
+RawSetting find_setting(const std::vector<RawSetting>& settings, const std::string& key) {
   const auto effective = resolve(settings);
-  for (const Setting& setting : effective->settings) {
+  for (const RawSetting& setting : effective->settings) {
     if (setting.key == key) return setting;
   }
   return {};

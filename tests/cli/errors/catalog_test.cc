@@ -11,6 +11,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "coordinator/service/types/requests.h"
+
 namespace vow::cli {
 namespace {
 
@@ -39,7 +41,7 @@ TEST(Explain, EveryReasonHasACode) {
     const auto reason = static_cast<txn::Reason>(number);
     if (txn::name(reason) == txn::name(txn::Reason::none)) continue;
     ++reasons;
-    const Explanation* entry = find_explanation(error_code(reason));
+    const Explanation* entry = find_explanation(std::to_string(2100 + number));
     ASSERT_NE(entry, nullptr) << txn::name(reason);
     EXPECT_EQ(entry->name, txn::name(reason));
   }
@@ -48,8 +50,7 @@ TEST(Explain, EveryReasonHasACode) {
 
 TEST(Explain, EveryApiErrorHasACode) {
   for (int number = 1; number <= static_cast<int>(services::Error::Code::unknown); ++number) {
-    const auto api_code = static_cast<services::Error::Code>(number);
-    const Explanation* entry = find_explanation(error_code(api_code));
+    const Explanation* entry = find_explanation(std::to_string(3000 + number));
     const std::string code_name = to_string(static_cast<wire::ErrorCode::type>(number));
     ASSERT_NE(entry, nullptr) << code_name;
     EXPECT_EQ(entry->name, code_name);

@@ -74,9 +74,8 @@ TEST_F(NamedLocks, RejectsReentryAndDeadlock) {
   EXPECT_FALSE(bob_.try_lock("b"));
   const auto waiter = std::async([&] { (void)bob_.lock("a", {.holding = {&b}}); });
   EXPECT_TRUE(wait_for_waiter("a"));
-  EXPECT_THAT(
-      [&] { (void)ann_.lock("b", {.holding = {&a}}); },
-      ThrowsMessage<deadlock>(HasSubstr("deadlock detected: lock cycle b -> a -> b")));
+  EXPECT_THAT([&] { (void)ann_.lock("b", {.holding = {&a}}); },
+              ThrowsMessage<deadlock>(HasSubstr("deadlock detected: lock cycle b -> a -> b")));
   a.release();
 }
 

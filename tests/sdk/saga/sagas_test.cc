@@ -273,7 +273,7 @@ TEST_F(SagasInSqlite, PassLargePayloads) {
     txn.start_saga(R"({"name": "sale", "steps": [
       {"name": "a", "call": "prices/raise", "input": "$.input"},
       {"name": "b", "call": "prices/notify", "input": ["$.input", "$.steps.a.of", "$.input"], "pivot": true}]})",
-             large);
+                   large);
   });
   EXPECT_TRUE(eventually([&] { return this->notification().size() > 3 * large.size(); }));
 }

@@ -61,8 +61,9 @@ class SagaServiceTest : protected FakeHttpClient, public NodeCoordinatorTest {
   // Executes the command as a transaction with one branch.
   txn::Response commit_step(txn::SessionNumber session, const Command& command, const txn::Xid& xid) {
     const txn::Preparation branch{*txn::BranchName::parse("b"), txn::Nonce(7)};
-    EXPECT_EQ(coordinator().transactions().vote({xid, branch, "db", txn::VoteKind::prepared, session}).verdict,
-              Verdict::accepted);
+    EXPECT_EQ(
+        coordinator().transactions().vote({xid, branch, "db", txn::VoteKind::prepared, session}).verdict,
+        Verdict::accepted);
     CommitRequest commit{xid, {branch}};
     const bool is_compensation = command.action == txn::Action::compensate_step;
     const StepKey& key = command.key.step();

@@ -90,7 +90,7 @@ TEST_F(DatabaseTest, VacuumsCommittedRows) {
   EXPECT_TRUE(database.commit(key_of("a"), {}));
   advance(2 * second);
   EXPECT_EQ(database.find(key_of("a")), nullptr);
-  EXPECT_FALSE(database.commit(key_of("the row was vacuumed"), {})) << "nothing is found";
+  EXPECT_FALSE(database.commit(key_of("a"), {})) << "the row was vacuumed";
 }
 
 TEST_F(DatabaseTest, FindsLatestLivePreparation) {

@@ -10,8 +10,8 @@
 
 namespace vow::sim::coordinator {
 
-using txn::VoteKind;
 using txn::Verdict;
+using txn::VoteKind;
 using Kind = WorkRequest::Kind;
 
 void Participant::on_start() {
@@ -199,8 +199,8 @@ void Participant::vote_with_retry(Attempt attempt) {
     world_.record_event(Rare::vote_changed);
   }
   const VoteKind vote_kind = branch_state->refusing                           ? VoteKind::refused
-                        : branch_state->request.kind == Kind::reads_only ? VoteKind::read_only
-                                                                         : VoteKind::prepared;
+                             : branch_state->request.kind == Kind::reads_only ? VoteKind::read_only
+                                                                              : VoteKind::prepared;
   const txn::Vote vote{.xid = branch_state->request.xid,
                        .preparation = {branch_state->request.branch, branch_state->nonce},
                        .resource = database_.resource(),

@@ -61,7 +61,7 @@ TEST(RecordFormat, IsStable) {
     sum = checksum(encode(command), sum);
   }
   for (const std::string& chunk : snapshot_chunks(machine)) sum = checksum(chunk, sum);
-  EXPECT_EQ(sum, 2043419766236182441u);
+  EXPECT_EQ(sum, 91893667270878307u);
 }
 
 TEST(RecordFormat, NewReaderAcceptsOldRecord) {

@@ -161,7 +161,7 @@ INSTANTIATE_TEST_SUITE_P(
              "UPDATE \"a \"\"b'\" SET \"x y\"=3; INSERT INTO \"a \"\"b'\" VALUES (4,5)"},
         Work{"SavepointsOfTheUser", family,
              "SAVEPOINT s; DELETE FROM p; ROLLBACK TO s; UPDATE p SET v='kept' WHERE id=3; RELEASE s"}),
-    [](const auto& info) { return info.param.name; });
+    [](const auto& param_info) { return param_info.param.name; });
 
 }  // namespace
 }  // namespace vow::sqlite
