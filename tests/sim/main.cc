@@ -150,8 +150,7 @@ int run_injected_bug(const Arguments& arguments) {
 int list_bugs() {
   for (const InjectedBug& bug : injected_bugs()) {
     const bool by_other_tests = bug.detector == InjectedBug::Detector::other_tests;
-    fmt::print("{:36} {}{}\n", bug.name, bug.description,
-               by_other_tests ? " (caught by other tests)" : " (detected by other tests)");
+    fmt::print("{:36} {}{}\n", bug.name, bug.description, by_other_tests ? " (detected by other tests)" : "");
   }
   return 0;
 }

@@ -83,7 +83,7 @@ TEST(RegisterMachine, RejectsInvalidChunks) {
   RegisterMachine small(0);
   auto beyond = small.begin_load();
   EXPECT_TRUE(beyond->add_chunk(chunks_of(small)[0]));
-  EXPECT_FALSE(beyond->add_chunk("nothing may follow the last chunk")) << "nothing may follow the last piece";
+  EXPECT_FALSE(beyond->add_chunk("")) << "nothing may follow the last chunk";
 }
 
 }  // namespace

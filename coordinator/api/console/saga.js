@@ -68,7 +68,7 @@ function availableActions(saga) {
   const stuck = saga.steps.filter((step) => step.last_error || step.state === "ready");
   const canAbort = !compensated && !saga.steps.some((step) => step.pivot && step.state !== "waiting");
   return [
-    stuck.length > 0 && !saga.paused && action("Retry now", "retry_now", "retry", "Retries the failing steps immediately."),
+    stuck.length > 0 && !saga.paused && action("Retry now", "retry", "retry_now", "Retries the failing steps immediately."),
     saga.paused
       ? action("Resume", "resume", "resume", "Continues the saga.")
       : action("Pause", "pause", "pause", "Starts no new attempts until resumed. The deadline still applies."),

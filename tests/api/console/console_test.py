@@ -188,6 +188,7 @@ class Faults(ClusterTestCase):
         page.inspect("saga")
         page.click("Show", beside="reserve-courier")
         page.expect_text("9007199254740993")
+        page.run_action("Retry now")
         page.run_action("Pause")
         page.expect_text("Waiting for an operator to resume it.")
         page.run_action("Resume")

@@ -150,7 +150,7 @@ TEST_F(ServerAudit, PassesAfterPurchasesAndCrashes) {
   for (int id = 0; id < 8; ++id)
     query_mysql("INSERT INTO account VALUES (" + std::to_string(id) + ", 1000000)");
   stock.run(
-      "CREATE TABLE shelf (id INTEGER PRIMARY KEY, things INTEGER); INSERT INTO shelf VALUES (1, 1000000)");
+      "CREATE TABLE shelf (id INTEGER PRIMARY KEY, quantity INTEGER); INSERT INTO shelf VALUES (1, 1000000)");
   const sdk::ShopAddresses places{cluster_.address(), postgres_dsn_, mysql_.socket(), mysql_database_,
                                   stock.url().substr(7)};
   const auto audit = [&] { return run_cli({"audit", "--grace-period", "30s", "--db", stock.url()}); };
