@@ -195,9 +195,9 @@ class Cluster(contextlib.ExitStack):
             )
         return xid
 
-    def start_saga(self, name, steps, input={}):
+    def start_saga(self, name, steps, input={}, backoff=("500ms", "4s")):
         at = f"POST http://{address_of(self.steps.socket)}"
-        retry = {"max_attempts": 1000, "initial_backoff": "500ms", "max_backoff": "4s"}
+        retry = {"max_attempts": 1000, "initial_backoff": backoff[0], "max_backoff": backoff[1]}
         steps = [{"name": item, "call": f"{at}/{item}", "compensate": f"{at}/undo", "retry": retry} for item in steps]
         xid = self.begin()
         saga = {"name": name, "steps": steps, "input": input}

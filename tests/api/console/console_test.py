@@ -158,6 +158,15 @@ class Faults(ClusterTestCase):
         page.expect_text("Transaction purchase committed", "before vote", "prepared", "committing, confirmed")
         page.inspect("transaction")
 
+    def test_retry_button_skips_backoff(self):
+        Steps.failing["/weigh"] = "the scale is offline"
+        saga = self.cluster.start_saga("parcel", ["weigh"], backoff=("1h", "1h"))
+        page.open(self.node, f"sagas/{saga}")
+        page.expect_text("the scale is offline")
+        del Steps.failing["/weigh"]
+        page.run_action("Retry now")
+        page.expect_text("All steps completed.")
+
     def test_participant_is_down_and_step_fails(self):
         Steps.failing["/print-label"] = "the printer has no paper"
         saga = self.cluster.start_saga("delivery", ["reserve-courier", "pack", "print-label", "send-mail"])
@@ -188,7 +197,6 @@ class Faults(ClusterTestCase):
         page.inspect("saga")
         page.click("Show", beside="reserve-courier")
         page.expect_text("9007199254740993")
-        page.run_action("Retry now")
         page.run_action("Pause")
         page.expect_text("Waiting for an operator to resume it.")
         page.run_action("Resume")
