@@ -128,6 +128,25 @@ void print(std::string_view name, const Comparison& c) {
   std::fflush(stdout);
 }
 
+// Measures transactions with other branch counts and rollback rates. Returns the results as JSON array elements.
+std::string measure_shapes(const Options& options, std::uint16_t port, Participant& participant,
+                           std::chrono::milliseconds duration) {
+  std::string shapes;
+  for (const auto& [branches, aborts] :
+       {std::pair<std::size_t, std::uint32_t>{1, 0}, {4, 0}, {8, 0}, {16, 0}, {2, 10}, {2, 50}}) {
+    PipelinedCommits shaped(port, {.branches = branches, .abort_percent = aborts}, options.connections,
+                            std::max<std::size_t>(1, options.calls_in_flight / branches),
+                            participant.session());
+    const double per_second = rate(shaped.load(), duration);
+    fmt::print("{:<34}{:>12.0f}\n", fmt::format("{} branches, {} % rolled back", branches, aborts),
+               per_second);
+    std::fflush(stdout);
+    shapes += fmt::format("{}{{\"branches\":{},\"abort_percent\":{},\"throughput_per_s\":{:.0f}}}",
+                          shapes.empty() ? "" : ",", branches, aborts, per_second);
+  }
+  return shapes;
+}
+
 void run(const Options& options) {
   InProcessCluster cluster(1, options.dir);
   const std::uint16_t port = cluster.leader_port();
@@ -165,19 +184,7 @@ void run(const Options& options) {
       "{} decisions unfinished at the end\n",
       records, syncs, bytes, cpu_us, while_running.unfinished);
 
-  std::string shapes;
-  for (const auto& [branches, aborts] :
-       {std::pair<std::size_t, std::uint32_t>{1, 0}, {4, 0}, {8, 0}, {16, 0}, {2, 10}, {2, 50}}) {
-    PipelinedCommits shaped(port, {.branches = branches, .abort_percent = aborts}, options.connections,
-                            std::max<std::size_t>(1, options.calls_in_flight / branches),
-                            participant->session());
-    const double per_second = rate(shaped.load(), interval * 2);
-    fmt::print("{:<34}{:>12.0f}\n", fmt::format("{} branches, {} % rolled back", branches, aborts),
-               per_second);
-    std::fflush(stdout);
-    shapes += fmt::format("{}{{\"branches\":{},\"abort_percent\":{},\"throughput_per_s\":{:.0f}}}",
-                          shapes.empty() ? "" : ",", branches, aborts, per_second);
-  }
+  const std::string shapes = measure_shapes(options, port, *participant, interval * 2);
 
   PipelinedCommits open_loop(port, {}, options.connections, in_flight, participant->session());
   Latencies latencies = open_loop.at_rate(peak.first / 2, interval * 5);

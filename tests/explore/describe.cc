@@ -22,6 +22,7 @@ std::string names_of(Set set) {
   return names.empty() ? "nothing" : names;
 }
 
+// NOLINTNEXTLINE(readability-function-size): one case for each kind of step
 std::string Model::describe(Step step) const {
   const std::string subject = step.operand == whole_transaction ? "" : name_of(step.operand);
   const auto leader = [&](const std::string& message) {

@@ -72,7 +72,6 @@ std::vector<Metric> StatusService::metrics() const {
 
 void StatusService::add_leader_metrics(std::vector<Metric>& result) const {
   const TxnService& transactions = leader_->transactions();
-  const Delivery& delivery = leader_->delivery();
   for (const txn::State state : {txn::State::open, txn::State::preparing, txn::State::deciding,
                                  txn::State::committing, txn::State::rolling_back, txn::State::rolled_back}) {
     result.push_back(gauge("vow_transactions", "Number of transactions in the leader's table, by state",
@@ -135,6 +134,11 @@ void StatusService::add_leader_metrics(std::vector<Metric>& result) const {
   }
   result.push_back(gauge("vow_waiting_calls", "Number of calls waiting for a transaction's outcome",
                          transactions.waiter_count()));
+  add_delivery_metrics(result);
+}
+
+void StatusService::add_delivery_metrics(std::vector<Metric>& result) const {
+  const Delivery& delivery = leader_->delivery();
   result.push_back(gauge("vow_undelivered", "Number of unconfirmed commands", delivery.undelivered()));
   result.push_back(
       gauge("vow_sessions", "Number of open participant and initiator sessions", delivery.session_count()));

@@ -46,6 +46,7 @@ class StatusService final : public StatusApi {
  private:
   [[nodiscard]] const SagaService* saga_service() const { return leader_ ? &leader_->sagas() : nullptr; }
   void add_leader_metrics(std::vector<Metric>& result) const;
+  void add_delivery_metrics(std::vector<Metric>& result) const;
   void update_disk_health();
   [[nodiscard]] Check check_disk() const;
   [[nodiscard]] Check check_clock() const;
