@@ -177,7 +177,9 @@ TEST(QueryPeer, SilentAddressLeavesTimeForTheNext) {
       to_wire({.node = NodeId(1), .process_id = 1, .initial = {}, .view = {}, .formed = {}}));
   const auto loopback = [](std::uint16_t port) { return peers::resolve({"127.0.0.1", port})->front(); };
   const std::vector<peers::SocketAddress> addresses{loopback(silent.port()), loopback(ready.port)};
-  const auto response = query_addresses(addresses, 3000);
+  const auto start = std::chrono::steady_clock::now();
+  const auto response = query_addresses(addresses, 6000);
+  EXPECT_LT(std::chrono::steady_clock::now() - start, std::chrono::milliseconds(5900));
   ASSERT_TRUE(response);
   EXPECT_EQ(response->node, NodeId(1));
 }
