@@ -203,8 +203,8 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::run(const std::atomic<bool>& st
   auto node = std::make_unique<node::Node>(node_options(config, self), *std::move(restored),
                                            node::Node::Dependencies{*links, *disk, *replica}, random.fork());
   loop->on_iteration_end([this] { refresh_membership(); });
-  coordinator->status().on_disk_changed([log = log](const services::Check& disk) {
-    log(disk.ok ? LogLevel::info : LogLevel::warning, disk.detail);
+  coordinator->status().on_disk_changed([log = log](const services::Check& check) {
+    log(check.ok ? LogLevel::info : LogLevel::warning, check.detail);
   });
   loop->start(std::move(node));
   peer_service->start_delivery(

@@ -137,7 +137,7 @@ class TypedCall final : public Call {
       else
         std::invoke(handler, service, std::move(request),
                     [this, alive = shared_from_this(), &coordinator, index](auto result) {
-                      store_result(coordinator, index, std::move(result));
+                      this->store_result(coordinator, index, std::move(result));
                     });
     }
   }

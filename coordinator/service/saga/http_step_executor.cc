@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "coordinator/state/saga/inputs.h"
+#include "coordinator/state/saga/quota.h"
 
 namespace vow::services {
 
