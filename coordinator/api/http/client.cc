@@ -23,7 +23,7 @@ struct Deleter {
 using Handle = std::unique_ptr<CURL, Deleter<&curl_easy_cleanup>>;
 using Handles = std::unique_ptr<CURLM, Deleter<&curl_multi_cleanup>>;
 using Url = std::unique_ptr<CURLU, Deleter<&curl_url_cleanup>>;
-using Headers = std::unique_ptr<curl_slist, Deleter<&curl_slist_free_all>>;
+using HeaderList = std::unique_ptr<curl_slist, Deleter<&curl_slist_free_all>>;
 
 // Returns the host and port as libcurl parses them.
 std::pair<std::string, std::string> host_and_port(const std::string& url) {
@@ -44,7 +44,7 @@ struct Transfer {
   std::string host;
   Client::Done done;
   Handle handle;
-  Headers headers;
+  HeaderList headers;
   std::string response;
   bool is_too_long = false;
   char error_buffer[CURL_ERROR_SIZE] = {};

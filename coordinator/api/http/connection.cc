@@ -148,6 +148,7 @@ void Connection::proceed() {
     if (!incoming->request) return reject_and_close(incoming->error);
     keep_alive_ = incoming->keep_alive;
     (void)shared_.partial.update(std::exchange(charged_, 0), 0);
+    incoming->request->peer.address = net::remote_address(socket_);
     serve(*incoming->request);
   }
 }

@@ -32,7 +32,7 @@ Response file_response(std::string_view name, const machine::Members& members = 
                                            : "text/html";
   response.type += "; charset=utf-8";
   response.body = file->second;
-  response.policy = content_security_policy(members);
+  response.headers.emplace_back("Content-Security-Policy", content_security_policy(members));
   return response;
 }
 

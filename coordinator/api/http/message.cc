@@ -44,6 +44,11 @@ int http_status(wire::ErrorCode::type code) {
 
 }  // namespace
 
+std::string_view Request::header(std::string_view name) const {
+  const auto found = std::ranges::find(headers, name, &Headers::value_type::first);
+  return found == headers.end() ? std::string_view() : found->second;
+}
+
 Response plain(int status, std::string text) {
   Response response;
   response.status = status;
@@ -60,9 +65,7 @@ std::string serialize(const Response& response, const std::string& version, bool
   head.setKeepAlive(keep_alive);
   head.set("Cache-Control", "no-store");
   head.set("X-Content-Type-Options", "nosniff");
-  if (!response.policy.empty()) head.set("Content-Security-Policy", response.policy);
-  if (!response.allow.empty()) head.set("Allow", response.allow);
-  if (response.retry_after_s > 0) head.set("Retry-After", std::to_string(response.retry_after_s));
+  for (const auto& [name, value] : response.headers) head.add(name, value);
   std::ostringstream out;
   head.write(out);
   if (!head_only) out << response.body;
@@ -72,7 +75,7 @@ std::string serialize(const Response& response, const std::string& version, bool
 Response error_response(const wire::Error& error, int status) {
   Response response;
   response.status = status != 0 ? status : http_status(error.code);
-  if (response.status == 503) response.retry_after_s = 1;
+  if (response.status == 503) response.headers.emplace_back("Retry-After", "1");
   response.body = api::to_json(error) + "\n";
   return response;
 }

@@ -8,27 +8,30 @@
 #include <vector>
 
 #include "coordinator/common/base/result.h"
+#include "coordinator/common/net/peer.h"
 #include "coordinator/service/types/requests.h"
 #include "thrift/gen/client/client_types.h"
 
 namespace vow::http {
 
+using Headers = std::vector<std::pair<std::string, std::string>>;
+
 struct Request {
   std::string method;
   std::string target;  // path and query, undecoded
-  std::string host;    // Host header
-  std::string origin;
-  std::string member{};  // Vow-Member
-  std::string body;
+  Headers headers{};   // names are lowercase
+  std::string body{};
+  net::Peer peer{};
+
+  // Returns the first value of the header with this lowercase name, or an empty string.
+  [[nodiscard]] std::string_view header(std::string_view name) const;
 };
 
 struct Response {
   int status = 200;
   std::string type = "application/json";
   std::string body;
-  std::string allow{};              // Allow header of a 405
-  std::uint32_t retry_after_s = 0;  // 0 omits the header
-  std::string policy{};             // Content-Security-Policy header
+  Headers headers{};  // in addition to the standard ones
 };
 
 [[nodiscard]] Response plain(int status, std::string text);

@@ -12,15 +12,15 @@ Result<std::shared_ptr<Relay>, std::string> Relay::create(const RequestContext& 
                                                           std::chrono::milliseconds wait) {
   const Request& request = context.request;
   const api::Method& method = context.call->method;
-  if (request.member.empty()) return std::shared_ptr<Relay>();
-  if (request.member != "leader" && !api::is_node(request.member))
-    return Failure{
-        fmt::format("Vow-Member: expected a node ID or \"leader\", got {}", vow::quoted(request.member))};
+  const std::string member(request.header("vow-member"));
+  if (member.empty()) return std::shared_ptr<Relay>();
+  if (member != "leader" && !api::is_node(member))
+    return Failure{fmt::format("Vow-Member: expected a node ID or \"leader\", got {}", vow::quoted(member))};
   if (method.role != "operator" || context.options.relay_client == nullptr)
     return Failure{std::string("Vow-Member: only operator calls are forwarded; call that member directly")};
   const auto relay = std::make_shared<Relay>();
   relay->client_ = context.options.relay_client;
-  relay->member_ = request.member;
+  relay->member_ = member;
   relay->request_ = {.method = std::string(method.verb),
                      .url = request.target,
                      .headers = {{"content-type", "application/json"}},

@@ -133,17 +133,13 @@ std::optional<ParseResult> RequestParser::read_head() {
   }
   buffer_.erase(0, end + terminator.size());
   if (const auto error = framing_error(head)) return reject(400, *error);
-  head_ = Head{.request = {.method = head.getMethod(),
-                           .target = head.getURI(),
-                           .host = head.get("Host", ""),
-                           .origin = head.get("Origin", ""),
-                           .member = head.get("Vow-Member", ""),
-                           .body = {}},
+  head_ = Head{.request = {.method = head.getMethod(), .target = head.getURI()},
                .version = head.getVersion(),
                .length = {},
                .is_chunked = head.has("Transfer-Encoding"),
                .keep_alive = head.getKeepAlive(),
                .waits_for_continue = head.getExpectContinue() && head.getVersion() == "HTTP/1.1"};
+  for (const auto& [name, value] : head) head_->request.headers.emplace_back(Poco::toLower(name), value);
   if (head.has("Content-Length")) head_->length = *parse_number(head.get("Content-Length"));
   return std::nullopt;
 }

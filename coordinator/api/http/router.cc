@@ -49,7 +49,8 @@ std::optional<Parameters> match(std::string_view pattern, const std::vector<std:
 // CSRF protection: pages from other origins must not modify anything through an operator's browser.
 bool is_cross_origin_write(const Request& request) {
   const bool is_write = request.method != "GET" && request.method != "HEAD";
-  return is_write && !request.origin.empty() && request.origin != "http://" + request.host;
+  const std::string_view origin = request.header("origin");
+  return is_write && !origin.empty() && origin != fmt::format("http://{}", request.header("host"));
 }
 
 Response no_route_response(const Request& request, const std::set<std::string_view>& allowed) {
@@ -63,7 +64,7 @@ Response no_route_response(const Request& request, const std::set<std::string_vi
       Code::invalid,
       fmt::format("{} does not support {}; allowed methods: {}", quoted(path), quoted(request.method), verbs),
       405);
-  response.allow = verbs;
+  response.headers.emplace_back("Allow", verbs);
   return response;
 }
 
@@ -73,8 +74,8 @@ RouteResult Router::dispatch(const Request& request, std::function<void()> done,
   auto target = parse_target(request.target);
   if (!target.ok()) return error_response(Code::invalid, target.error());
   if (is_cross_origin_write(request)) {
-    return error_response(Code::invalid,
-                          fmt::format("cross-origin write from {} is not allowed", quoted(request.origin)));
+    return error_response(Code::invalid, fmt::format("cross-origin write from {} is not allowed",
+                                                     quoted(request.header("origin"))));
   }
   static const std::vector<Route> routes = all_routes();
   std::set<std::string_view> allowed;

@@ -35,6 +35,8 @@ class Connection {
   // Closes the connection. A non-empty `reason` describes client misbehavior and is logged.
   void close(std::string_view reason = {});
 
+  [[nodiscard]] const Peer& peer() const { return peer_; }
+
   // Starts a response frame and returns the output buffer.
   [[nodiscard]] std::string& begin_response();
   void end_response();
@@ -62,6 +64,7 @@ class Connection {
   IoThread& io_;
   const Socket socket_;
   const CallId id_;
+  const Peer peer_{.address = remote_address(socket_)};
   State state_ = State::reading;
   Event readable_;
   Event writable_;

@@ -146,6 +146,18 @@ void IoThread::end_response(const CallId& call) {
   if (Connection* connection = find(call)) connection->end_response();
 }
 
+const Peer* IoThread::peer(const CallId& id) {
+  const Connection* connection = find(id);
+  return connection != nullptr ? &connection->peer() : nullptr;
+}
+
+void IoThread::close(const CallId& id, std::string_view reason) {
+  Connection* connection = find(id);
+  if (connection == nullptr) return;
+  connection->flush();
+  connection->close(reason);
+}
+
 void IoThread::sweep() {
   for (Slot& slot : slots_)
     if (slot.connection) slot.connection->check_timeouts(now_ms());

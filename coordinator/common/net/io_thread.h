@@ -37,6 +37,8 @@ class IoThread final : public Io {
   void post(std::function<void()> task) override;
   [[nodiscard]] std::string* begin_response(const CallId& call) override;
   void end_response(const CallId& call) override;
+  [[nodiscard]] const Peer* peer(const CallId& id) override;
+  void close(const CallId& id, std::string_view reason) override;
 
   [[nodiscard]] IoStats& stats() { return stats_; }
 

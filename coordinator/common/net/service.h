@@ -13,9 +13,11 @@
 #include <memory>
 #include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "coordinator/common/base/call_id.h"
+#include "coordinator/common/net/peer.h"
 
 namespace vow::net {
 
@@ -37,6 +39,11 @@ class Io {
   // closed.
   [[nodiscard]] virtual std::string* begin_response(const CallId& call) = 0;
   virtual void end_response(const CallId& call) = 0;
+
+  // Returns the remote end of the connection, or null if the connection has closed.
+  [[nodiscard]] virtual const Peer* peer(const CallId& connection) = 0;
+  // Sends the buffered responses that the socket accepts, and closes the connection. A non-empty `reason` is logged.
+  virtual void close(const CallId& connection, std::string_view reason) = 0;
 };
 
 class Service {
