@@ -15,7 +15,12 @@
 //   json         the string contains JSON, which HTTP embeds unquoted
 //   role         the caller: initiator, participant or operator
 //   idempotent   the call is safe to retry after a timeout
-//   leader_only  other nodes reject the call with not_leader, or with not_ready if they know no leader
+//   leader_only  other nodes reject the call with not_leader, or with not_ready if they know no leader.
+//                Over HTTP, they forward it to the leader instead
+//   prefer_leader  over HTTP, a follower forwards the call, and executes it only if it cannot reach a leader
+//   reserved     the call finishes work, so it may use capacity that an overloaded node denies to other calls
+//   expensive    the response may be large, so a node builds few of them at a time, for each client in turn
+//   post_only    the field makes a GET call change state; HTTP accepts it only in a POST to the same path
 //
 // A field is required unless it is optional or has a default.
 //
@@ -250,7 +255,7 @@ struct OutcomeRequest {
    * True if the caller began the transaction or holds one of its branches. The query then rolls back a
    * transaction that the leader does not know.
    */
-  4: bool involved = false,
+  4: bool involved = false (post_only = "true"),
 }
 
 // Participants
@@ -1108,16 +1113,16 @@ service Coordinator {
     (http = "POST /v1/sessions", role = "participant", idempotent = "true", leader_only = "true"),
   /** Closes a session. */
   Empty close_session(1: CloseSessionRequest request) throws (1: Error error)
-    (http = "DELETE /v1/sessions/{session}", role = "participant"),
+    (http = "DELETE /v1/sessions/{session}", role = "participant", reserved = "true", prefer_leader = "true"),
   /**
    * Waits for commands. A second poll on the same session ends the first with an empty response. Commands
    * are resent until they are reported.
    */
   PollResponse poll(1: PollRequest request) throws (1: Error error)
-    (http = "POST /v1/sessions/{session}/poll", role = "participant", idempotent = "true", leader_only = "true"),
+    (http = "POST /v1/sessions/{session}/poll", role = "participant", idempotent = "true", leader_only = "true", reserved = "true"),
   /** Reports the results of commands. */
   Empty report(1: ReportRequest request) throws (1: Error error)
-    (http = "POST /v1/sessions/{session}/reports", role = "participant"),
+    (http = "POST /v1/sessions/{session}/reports", role = "participant", reserved = "true", prefer_leader = "true"),
 
   /**
    * Reports the lock waits of a process and returns the victims of cross-resource deadlocks. Call it every
@@ -1140,7 +1145,7 @@ service Coordinator {
     (http = "POST /v1/sagas/{saga}/steps", role = "initiator", idempotent = "true", leader_only = "true"),
   /** Completes or aborts a dynamic saga. No further steps can be added. */
   SagaStatus end_saga(1: EndSagaRequest request) throws (1: Error error)
-    (http = "POST /v1/sagas/{saga}/end", role = "initiator", idempotent = "true", leader_only = "true"),
+    (http = "POST /v1/sagas/{saga}/end", role = "initiator", idempotent = "true", leader_only = "true", reserved = "true"),
   /** Returns the state of any saga, optionally waiting until it finishes. */
   SagaStatus await_saga(1: AwaitSagaRequest request) throws (1: Error error)
     (http = "GET /v1/sagas/{saga}/end", role = "initiator", leader_only = "true"),
@@ -1152,30 +1157,30 @@ service Coordinator {
     (http = "POST /v1/transactions", role = "initiator", idempotent = "true", leader_only = "true"),
   /** Enlists a branch that will be prepared at commit. */
   TransactionResponse enlist(1: Enlistment request)
-    (http = "POST /v1/transactions/{xid}/enlistments", role = "participant"),
+    (http = "POST /v1/transactions/{xid}/enlistments", role = "participant", prefer_leader = "true"),
   /**
    * Records the vote of a branch. The verdict `accepted` means that the vote counts. A prepared branch may
    * roll back only after the final verdict `rolled_back`.
    */
   TransactionResponse vote(1: Vote request)
-    (http = "POST /v1/transactions/{xid}/votes", role = "participant"),
+    (http = "POST /v1/transactions/{xid}/votes", role = "participant", prefer_leader = "true"),
   /** Commits exactly the listed preparations. Safe to retry: a final verdict never changes. */
   TransactionResponse commit(1: CommitRequest request)
-    (http = "POST /v1/transactions/{xid}/commit", role = "initiator"),
+    (http = "POST /v1/transactions/{xid}/commit", role = "initiator", prefer_leader = "true"),
   /** Rolls back a transaction unless it is already decided. */
   TransactionResponse rollback(1: RollbackRequest request)
-    (http = "POST /v1/transactions/{xid}/rollback", role = "initiator"),
+    (http = "POST /v1/transactions/{xid}/rollback", role = "initiator", reserved = "true", prefer_leader = "true"),
   /** Returns the outcome of a transaction or of one of its preparations. */
   TransactionResponse outcome(1: OutcomeRequest request)
-    (http = "GET /v1/transactions/{xid}/outcome", role = "participant"),
+    (http = "GET /v1/transactions/{xid}/outcome", role = "participant", reserved = "true", prefer_leader = "true"),
 
   // Batch variants of the calls above. Responses are in request order and are sent when the last one is
   // known. A rejected request does not affect the others.
   list<TransactionResponse> enlistments(1: list<Enlistment> request),
   list<TransactionResponse> votes(1: list<Vote> request),
   list<TransactionResponse> commits(1: list<CommitRequest> request),
-  list<TransactionResponse> rollbacks(1: list<RollbackRequest> request),
-  list<TransactionResponse> outcomes(1: list<OutcomeRequest> request),
+  list<TransactionResponse> rollbacks(1: list<RollbackRequest> request) (reserved = "true"),
+  list<TransactionResponse> outcomes(1: list<OutcomeRequest> request) (reserved = "true"),
 
   // Named locks
 
@@ -1184,10 +1189,10 @@ service Coordinator {
     (http = "POST /v1/leases", role = "initiator", idempotent = "true", leader_only = "true"),
   /** Renews a lease and all its locks. The error `not_found` means that the locks are lost. */
   Lease renew_lease(1: LeaseRequest request) throws (1: Error error)
-    (http = "POST /v1/leases/{lease}/renew", role = "initiator", idempotent = "true", leader_only = "true"),
+    (http = "POST /v1/leases/{lease}/renew", role = "initiator", idempotent = "true", leader_only = "true", reserved = "true"),
   /** Closes a lease and releases its locks. */
   Empty close_lease(1: LeaseRequest request) throws (1: Error error)
-    (http = "DELETE /v1/leases/{lease}", role = "initiator", idempotent = "true", leader_only = "true"),
+    (http = "DELETE /v1/leases/{lease}", role = "initiator", idempotent = "true", leader_only = "true", reserved = "true"),
   /** Requests a lock and waits for it. Requests are granted in FIFO order. */
   AcquireLockResponse acquire_lock(1: AcquireLockRequest request) throws (1: Error error)
     (http = "POST /v1/leases/{lease}/locks/{number}", role = "initiator", leader_only = "true"),
@@ -1196,37 +1201,37 @@ service Coordinator {
    * stays held.
    */
   Empty release_lock(1: ReleaseLockRequest request) throws (1: Error error)
-    (http = "DELETE /v1/leases/{lease}/locks/{number}", role = "initiator", idempotent = "true", leader_only = "true"),
+    (http = "DELETE /v1/leases/{lease}/locks/{number}", role = "initiator", idempotent = "true", leader_only = "true", reserved = "true"),
 
   // Operators
 
   /** Returns current problems and their remedies. Optionally waits for a change. */
   Status show_status(1: StatusRequest request) throws (1: Error error)
-    (http = "GET /v1/status", role = "operator"),
+    (http = "GET /v1/status", role = "operator", reserved = "true", prefer_leader = "true"),
   /** Returns this node's per-second statistics for the last hour. */
   ListSamplesResponse list_samples(1: ListSamplesRequest request) throws (1: Error error)
-    (http = "GET /v1/samples", role = "operator"),
+    (http = "GET /v1/samples", role = "operator", expensive = "true"),
   /**
    * Lists the transactions known to this node. Unfinished ones come first, oldest first, followed by
    * recently finished ones.
    */
   ListTransactionsResponse list_transactions(1: ListTransactionsRequest request) throws (1: Error error)
-    (http = "GET /v1/transactions", role = "operator"),
+    (http = "GET /v1/transactions", role = "operator", expensive = "true", prefer_leader = "true"),
   /** Returns the state of a transaction and what blocks it. */
   TransactionInfo show_transaction(1: ShowTransactionRequest request) throws (1: Error error)
-    (http = "GET /v1/transactions/{xid}", role = "operator"),
+    (http = "GET /v1/transactions/{xid}", role = "operator", expensive = "true", prefer_leader = "true"),
   /** Lists sagas. Running ones come first, oldest first, followed by recently finished ones, newest first. */
   ListSagasResponse list_sagas(1: ListSagasRequest request) throws (1: Error error)
-    (http = "GET /v1/sagas", role = "operator"),
+    (http = "GET /v1/sagas", role = "operator", expensive = "true", prefer_leader = "true"),
   /** Returns the state of a saga and what blocks it. */
   SagaInfo show_saga(1: ShowSagaRequest request) throws (1: Error error)
-    (http = "GET /v1/sagas/{saga}", role = "operator"),
+    (http = "GET /v1/sagas/{saga}", role = "operator", expensive = "true", prefer_leader = "true"),
   /** Pauses, resumes, aborts, forces or retries a saga, or skips a step. */
   Empty manage_saga(1: ManageSagaRequest request) throws (1: Error error)
     (http = "POST /v1/sagas/{saga}/actions", role = "operator", leader_only = "true"),
   /** Lists locks in name order, with their holders and waiters. */
   ListLocksResponse list_locks(1: ListLocksRequest request) throws (1: Error error)
-    (http = "GET /v1/locks", role = "operator"),
+    (http = "GET /v1/locks", role = "operator", expensive = "true", prefer_leader = "true"),
   /** Revokes a lock. The next waiter acquires it when the holders release it or their lease TTL has passed. */
   Empty revoke_lock(1: RevokeLockRequest request) throws (1: Error error)
     (http = "POST /v1/locks/revoke", role = "operator", leader_only = "true"),
@@ -1238,16 +1243,16 @@ service Coordinator {
     (http = "GET /v1/history", role = "operator"),
   /** Lists the sessions of participants and clients. */
   ListSessionsResponse list_sessions(1: Empty request) throws (1: Error error)
-    (http = "GET /v1/sessions", role = "operator"),
+    (http = "GET /v1/sessions", role = "operator", expensive = "true", prefer_leader = "true"),
   /** Lists resources and their command backlogs. */
   ListResourcesResponse list_resources(1: Empty request) throws (1: Error error)
-    (http = "GET /v1/resources", role = "operator"),
+    (http = "GET /v1/resources", role = "operator", expensive = "true", prefer_leader = "true"),
   /** Returns this node's view of the cluster. */
   ClusterInfo show_cluster(1: Empty request) throws (1: Error error)
     (http = "GET /v1/cluster", role = "operator"),
   /** Returns the record version that each member supports. Only the leader can respond. */
   VersionInfo show_versions(1: Empty request) throws (1: Error error)
-    (http = "GET /v1/cluster/versions", role = "operator"),
+    (http = "GET /v1/cluster/versions", role = "operator", prefer_leader = "true"),
   /** Retries the failing branches of a transaction immediately. */
   Empty retry_branches(1: RetryRequest request) throws (1: Error error)
     (http = "POST /v1/transactions/{xid}/retry", role = "operator", leader_only = "true"),

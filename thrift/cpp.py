@@ -29,7 +29,7 @@ def struct_in_cpp(name, fields):
     for i, field in enumerate(fields):
         description = f"a list of at most {field.count} elements" if field.is_list else expected(field)
         rows += f"""
-    {{{members(field, "name", "is_required", "is_optional", "as_string", "is_json")},
+    {{{members(field, "name", "is_required", "is_optional", "as_string", "is_json", "is_post_only")},
      .min = {field.min}u, .max = {field.max}u, .count = {field.count}u,
      .check = {f"is_{field.check}" if field.check else "nullptr"},
      .expected = {json.dumps(description)}, .expected_element = {json.dumps(expected(field))}}},"""
@@ -50,8 +50,9 @@ def fields_h(interface):
         text += f"inline auto& enum_names(wire::{name}::type) {{ return wire::_{name}_VALUES_TO_NAMES; }}\n"
     for name, fields in interface.structs.items():
         text += struct_in_cpp(name, fields)
-    for call in interface.calls:
+    for index, call in enumerate(interface.calls):
         row = members(call, "name", "verb", "path", "role", "is_idempotent", "is_leader_only")
+        row += f", {members(call, 'prefers_leader', 'is_reserved', 'is_expensive')}, .index = {index}"
         row += f", .request_fields = fields::{call.request_type}"
         text += f"namespace methods {{ inline constexpr Method {call.name}{{{row}}}; }}\n"
     return text + "}\n"

@@ -32,11 +32,12 @@ def type_of(element):
 
 class Field:
     def __init__(self, element, enums):
-        attributes = annotations(element, "min", "max", "count", "check", "as_string", "json")
+        attributes = annotations(element, "min", "max", "count", "check", "as_string", "json", "post_only")
         self.name, self.doc = element.get("name"), element.get("doc")
         self.type, self.is_list = type_of(element)
         self.enum_names = enums.get(self.type)
         self.check, self.as_string, self.is_json = attributes.get("check"), "as_string" in attributes, "json" in attributes
+        self.is_post_only = "post_only" in attributes
         self.largest = NO_LIMIT if self.as_string else LARGEST.get(self.type, NO_LIMIT)
         self.min = int(attributes.get("min", 1 if self.check else 0))
         self.max = int(attributes.get("max", self.largest))
@@ -48,11 +49,13 @@ class Field:
 
 class Call:
     def __init__(self, element):
-        attributes = annotations(element, "http", "role", "idempotent", "leader_only")
+        attributes = annotations(element, "http", "role", "idempotent", "leader_only", "prefer_leader", "reserved", "expensive")
         self.name, self.doc, self.role = element.get("name"), element.get("doc"), attributes.get("role", "")
         self.verb, _, self.path = attributes.get("http", "").partition(" ")
         self.is_idempotent = self.verb == "GET" or "idempotent" in attributes
         self.is_leader_only = "leader_only" in attributes
+        self.prefers_leader = "prefer_leader" in attributes
+        self.is_reserved, self.is_expensive = "reserved" in attributes, "expensive" in attributes
         self.request_type, self.is_batch = type_of(element.find("{*}arg"))
         self.response_type, _ = type_of(element.find("{*}returns"))
 

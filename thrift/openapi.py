@@ -78,19 +78,21 @@ def content(schema):
     return {"content": {"application/json": {"schema": schema}}}
 
 
-def operation(call):
+def operation(call, verb):
     summary, _, rest = call.doc.partition(". ")
     parameters, body = [], []
     for field in interface.structs[call.request_type]:
         is_in_path = f"{{{field.name}}}" in call.path
-        if is_in_path or call.verb == "GET":
+        if verb == "GET" and field.is_post_only:
+            continue
+        if is_in_path or verb == "GET":
             place = {"name": field.name, "in": "path" if is_in_path else "query", "required": is_in_path}
             parameters.append(without_none(**place, description=field.doc, schema=schema_of_field(field)))
         else:
             body.append(field)
     response = {"description": interface.docs[call.response_type] or "Success.", **content(reference(call.response_type))}
     return without_none(
-        operationId=call.name,
+        operationId=call.name if verb == call.verb else f"{verb.lower()}_{call.name}",
         summary=summary,
         description=rest or None,
         tags=[call.role],
@@ -128,7 +130,9 @@ paths = {
 error = {"description": ERROR, **content(reference(interface.error))}
 for each in interface.calls:
     if each.verb:
-        paths.setdefault(each.path, {})[each.verb.lower()] = operation(each)
+        paths.setdefault(each.path, {})[each.verb.lower()] = operation(each, each.verb)
+        if any(field.is_post_only for field in interface.structs[each.request_type]):
+            paths[each.path]["post"] = operation(each, "POST")
 description = {
     "openapi": "3.1.0",
     "info": {"title": "Vow", "version": "1", "description": DESCRIPTION},

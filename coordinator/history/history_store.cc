@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <condition_variable>
-#include <deque>
 #include <mutex>
 #include <optional>
 #include <thread>
@@ -14,6 +13,7 @@
 #include "coordinator/history/entries.h"
 #include "coordinator/history/files.h"
 #include "coordinator/history/search.h"
+#include "coordinator/service/types/fair_queue.h"
 
 namespace vow::history {
 namespace {
@@ -53,8 +53,8 @@ struct PendingSearch {
   wire::SearchHistoryRequest request;
   services::HistoryCallback done;
 };
-// Searches can be slow, so further ones are rejected.
-constexpr std::size_t max_pending_searches = 8;
+// Searches can be slow, so a client's further ones are rejected.
+constexpr std::size_t max_searches_per_client = 32;
 
 class HistoryStore final : public services::HistorySink {
  public:
@@ -112,16 +112,17 @@ class HistoryStore final : public services::HistorySink {
     advance_to(entry, at_ms);
   }
   void search(const wire::SearchHistoryRequest& request, services::HistoryCallback done) override {
+    const std::string client = done.context() != nullptr ? done.context()->client() : "";
     {
       const std::lock_guard lock(mutex_);
-      if (searches_.size() < max_pending_searches) {
-        searches_.push_back({request, std::move(done)});
+      if (searches_.count(client) < max_searches_per_client) {
+        searches_.push(client, {request, std::move(done)});
         wake_.notify_one();
         return;
       }
     }
     done(services::reject(services::Code::overloaded,
-                          "too many concurrent history searches on this node; retry later"));
+                          "too many concurrent history searches from this client; retry later"));
   }
 
  private:
@@ -193,17 +194,17 @@ class HistoryStore final : public services::HistorySink {
       batch_.applied_ms = batch.applied_ms;
       // Run one search per iteration, so that searches cannot starve writes.
       std::optional<PendingSearch> pending;
-      if (!stopping && !searches_.empty()) {
-        pending = std::move(searches_.front());
-        searches_.pop_front();
-      }
+      // The queued searches share the time budget, so that the last one starts soon.
+      const Clock::duration timeout =
+          Clock::duration(options_.search_timeout) / std::max(static_cast<int>(searches_.size()), 1);
+      if (!stopping && !searches_.empty()) pending = searches_.pop();
       dirty_ = needs_flush_ = false;
       lock.unlock();
       // The last log entry may have more commands. At worst it is stored again after a restart, which is
       // harmless.
       if (!stopping) batch.applied = batch.applied.prev();
       write(batch, stopping);
-      if (pending) run_search(*pending);
+      if (pending) run_search(*pending, timeout);
       lock.lock();
       if (stopping) return;
     }
@@ -234,7 +235,11 @@ class HistoryStore final : public services::HistorySink {
     add_gap(block.first_ms, block.last_ms, true);
   }
 
-  void run_search(const PendingSearch& pending) {
+  void run_search(const PendingSearch& pending, Clock::duration timeout) {
+    if (pending.done.is_cancelled())
+      return post_result(pending.done,
+                         services::reject(services::Code::overloaded,
+                                          "the search was cancelled before it started; retry later"));
     Search search(pending.request);
     wire::SearchHistoryResponse result;
     const auto set_scanned_to = [&](std::uint64_t ms) {
@@ -247,10 +252,10 @@ class HistoryStore final : public services::HistorySink {
       (series == Search::Series::commits ? result.commits_since_ms : result.since_ms) = since_ms;
       const Search::Span span = search.begin(series);
       if (span.since_ms > span.until_ms) continue;
-      const Clock::time_point deadline = Clock::now() + options_.search_timeout;
+      const Clock::time_point deadline = Clock::now() + timeout;
       const auto visit = [&](std::uint64_t first_ms, std::string_view entries) {
         const bool needs_more = search.scan(entries);
-        if (needs_more && Clock::now() < deadline) return true;
+        if (needs_more && Clock::now() < deadline && !pending.done.is_cancelled()) return true;
         set_scanned_to(needs_more ? first_ms : search.reached_ms());
         return false;
       };
@@ -261,8 +266,9 @@ class HistoryStore final : public services::HistorySink {
     post_result(pending.done, std::move(result));
   }
 
-  void post_result(const services::HistoryCallback& done, wire::SearchHistoryResponse result) {
-    const auto shared_result = std::make_shared<wire::SearchHistoryResponse>(std::move(result));
+  void post_result(const services::HistoryCallback& done,
+                   vow::Result<wire::SearchHistoryResponse, services::Error> result) {
+    const auto shared_result = std::make_shared<decltype(result)>(std::move(result));
     while (!loop_.post([done, shared_result](services::Coordinator&) { done(std::move(*shared_result)); })) {
       {
         const std::lock_guard lock(mutex_);
@@ -286,7 +292,7 @@ class HistoryStore final : public services::HistorySink {
   std::mutex mutex_;  // guards the members below
   std::condition_variable wake_;
   Batch batch_;
-  std::deque<PendingSearch> searches_;
+  services::FairQueue<std::string, PendingSearch> searches_;
   std::optional<std::uint64_t> dropping_since_ms_;
   std::uint64_t last_progress_ms_ = 0;
   bool dirty_ = false;

@@ -20,7 +20,7 @@ struct StoreOptions {
   std::uint64_t max_bytes = 1u << 30;  // commits may use half
   std::uint64_t retention_ms = 30ull * 24 * 3'600 * 1'000;
   std::chrono::milliseconds flush_interval{1'000};
-  // A search that exceeds this time returns partial results.
+  // A search that exceeds this time returns partial results. Concurrent searches share it.
   std::chrono::milliseconds search_timeout{2'000};
   std::function<void(const std::string&)> warn = [](const std::string&) {};
 };

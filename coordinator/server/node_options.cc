@@ -23,6 +23,7 @@ services::CoordinatorOptions coordinator_options(const ServeConfig& config,
                                                  const MemberAddresses& own_addresses) {
   services::CoordinatorOptions options;
   options.own_addresses = own_addresses;
+  options.max_pending_bytes = config.memory.max_pending_bytes;
 
   services::TxnServiceOptions& transactions = options.leader.transactions;
   transactions.default_timeout_s = static_cast<std::uint32_t>(config.transactions.default_timeout_ms / 1000);

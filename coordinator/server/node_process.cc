@@ -264,8 +264,10 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_client_servers() {
   net::ServerOptions options = client_server_options(config);
   options.max_descriptors = thresholds.clients;
   options.log = log_at(LogLevel::warning);
-  const rpc::HandlerOptions handler_options{
-      .limits = {}, .allow_admin = config.client.allow_admin, .on_admin_action = log_at(LogLevel::info)};
+  const rpc::HandlerOptions handler_options{.limits = {},
+                                            .budget = coordinator->call_budget(),
+                                            .allow_admin = config.client.allow_admin,
+                                            .on_admin_action = log_at(LogLevel::info)};
   client_server = std::make_unique<net::Server>(
       options, std::make_shared<rpc::Handler>(handler_options, *loop, options.io_threads));
   const auto client_port = client_server->start();
@@ -273,6 +275,7 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_client_servers() {
   own_addresses.client = with_port(config.client.advertise, *client_port);
 
   http::Options http_options = http_server_options(config);
+  http_options.budget = coordinator->call_budget();
   http_options.max_descriptors = thresholds.http;
   http_options.log = log_at(LogLevel::warning);
   http_options.process_metrics = [this] {

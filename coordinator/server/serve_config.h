@@ -32,6 +32,7 @@ struct ServeConfig {
     Endpoint listen;
     Endpoint advertise;
     std::uint64_t max_connections = 0;
+    std::string allowed_hosts;  // comma-separated
   } http;
   struct Cluster {
     std::vector<Endpoint> initial;  // peer addresses; empty for a single node or a joining node
@@ -89,6 +90,7 @@ struct ServeConfig {
   } history;
   struct Memory {
     std::uint64_t committed_bits_bytes = 0;
+    std::uint64_t max_pending_bytes = 0;
   } memory;
   // --dev: a single node that stores its data in ./.vow-dev and prints example commands.
   bool dev = false;

@@ -9,6 +9,7 @@ namespace vow::services {
 
 NodeCoordinator::NodeCoordinator(const CoordinatorOptions& options, Replica& replica, Random random)
     : options_(options), random_(random), local_(replica, options.max_history) {
+  local_.call_budget = std::make_shared<CallBudget>(options.max_pending_bytes);
   replica.on_applied([this](const Replica::Change& change) {
     if (leader_) leader_->on_applied(change.command, change.effect);
     if (change.effect == machine::Effect::applied) status_.monitor().on_applied(change.command);
@@ -35,6 +36,7 @@ void NodeCoordinator::wake(txn::ClockTime now) {
 void NodeCoordinator::tick() {
   local_.node->tick();
   status_.tick();
+  if (const auto warning = status_.check_overload()) warn_(*warning);
   if (!leader_) return transfer_if_stuck();
   leader_->tick();
   for (const std::string& warning : limit_monitor_.check(leader_->limits(), local_.now.monotonic_ms))

@@ -24,6 +24,7 @@ struct CoordinatorOptions {
   LeaderOptions leader;
   MemberAddresses own_addresses;
   std::size_t max_history = 100'000;
+  std::size_t max_pending_bytes = CallBudget::default_bytes;
 };
 
 class NodeCoordinator final : public Coordinator {
@@ -66,6 +67,8 @@ class NodeCoordinator final : public Coordinator {
   const node::Node& node() const override { return *local_.node; }
 
   [[nodiscard]] const StatusService& status() const { return status_; }
+  // Returns the budget that the front ends charge. Thread-safe.
+  [[nodiscard]] const std::shared_ptr<CallBudget>& call_budget() const { return local_.call_budget; }
   [[nodiscard]] const Leader* leader_state() const { return leader_.get(); }
   [[nodiscard]] const machine::Machine& machine() const { return local_.machine(); }
   void check_invariants() const;

@@ -125,5 +125,49 @@ TEST_F(HistoryStoreTest, ReportsGapAfterSnapshot) {
   EXPECT_THAT(search().gaps, SizeIs(1)) << "a restart from the same snapshot adds no gap";
 }
 
+// Blocks the worker in its first search, so that further searches queue up.
+TEST_F(HistoryStoreTest, SearchesTakeTurnsByClientAndSkipCancelledOnes) {
+  struct BlockedLoop final : services::Loop {
+    explicit BlockedLoop(services::Loop& target) : loop(target) {}
+    bool post(std::function<void(services::Coordinator&)> task) override {
+      is_reached = true;
+      released.wait();
+      return loop.post(std::move(task));
+    }
+    void on_iteration_end(std::function<void()>) override {}
+    services::Loop& loop;
+    std::atomic<bool> is_reached = false;
+    std::promise<void> release;
+    std::future<void> released = release.get_future();
+  } blocked(loop_);
+  store_.reset();
+  store_ = open_store({}, std::make_unique<SharedDisk>(disk_), blocked);
+  std::stop_source cancellation;
+  const auto context_of = [](std::string address, std::stop_token token) {
+    return services::RequestContext{
+        .caller = std::make_shared<services::Caller>(services::Caller{.address = address}),
+        .cancellation = token};
+  };
+  const auto attacker = context_of("10.0.0.1:1", cancellation.get_token());
+  const auto admin = context_of("10.0.0.2:1", {});
+  std::string order;
+  std::atomic<int> completed = 0;
+  const auto start = [&](const services::RequestContext& context, char name) {
+    store_->search({}, with_context(&context, [&, name](const auto& result) {
+                     order += result.ok() ? name : '-';
+                     ++completed;
+                   }));
+  };
+  start(attacker, 'a');
+  while (!blocked.is_reached) std::this_thread::yield();
+  for (int i = 0; i < 33; ++i) start(attacker, 'a');
+  start(admin, 'o');
+  cancellation.request_stop();
+  blocked.release.set_value();
+  while (completed < 35) std::this_thread::yield();
+  store_.reset();
+  EXPECT_EQ(order, "-a-o" + std::string(31, '-'));
+}
+
 }  // namespace
 }  // namespace vow::history

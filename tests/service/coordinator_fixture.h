@@ -2,6 +2,7 @@
 #pragma once
 
 #include <optional>
+#include <stop_token>
 #include <vector>
 
 #include <gmock/gmock.h>
@@ -84,6 +85,15 @@ class NodeCoordinatorTest : public ::testing::Test {
     return -1;
   }
 
+  // Binds a callback to a call that `cancellation` cancels.
+  auto cancellable(auto callback) const { return with_context(&context, std::move(callback)); }
+  void cancel_calls() {
+    cancellation.request_stop();
+    node.advance(50);
+  }
+
+  std::stop_source cancellation;
+  const RequestContext context{.cancellation = cancellation.get_token()};
   SingleNode node;
   std::vector<txn::Response> responses;
 };

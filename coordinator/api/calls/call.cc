@@ -2,9 +2,60 @@
 
 #include <utility>
 
+#include <fmt/format.h>
+
 namespace vow::api {
 
 using Code = services::Error::Code;
+
+using Share = services::CallBudget::Share;
+
+Call::~Call() {
+  if (charged_bytes_ > 0) budget_->release(method.index, charged_bytes_);
+}
+
+bool Call::try_charge(std::size_t bytes, Share share) {
+  if (!budget_->try_charge(method.index, method.name, bytes, share)) return false;
+  charged_bytes_ += bytes;
+  return true;
+}
+
+void Call::admit(const std::shared_ptr<services::CallBudget>& budget) {
+  budget_ = budget;
+  // The number of waiting polls needs no limit, because a session has only one.
+  if (try_charge(request_bytes, poll != nullptr ? Share::reserved : Share::waiting)) return;
+  budget_->count_overload();
+  if (try_charge(request_bytes, method.is_reserved ? Share::reserved : Share::ordinary)) return cancel_wait();
+  reject(wire::ErrorCode::overloaded,
+         fmt::format("too many pending requests ({}); retry later", services::CallBudget::setting));
+}
+
+void Call::cancel_wait() {
+  static const std::stop_token cancelled = [] {
+    std::stop_source source;
+    source.request_stop();
+    return source.get_token();
+  }();
+  context.cancellation = cancelled;
+}
+
+bool Call::charge_response(std::size_t bytes) {
+  constexpr std::size_t small_bytes = 4'096;
+  const bool is_guaranteed = bytes <= small_bytes || method.is_reserved;
+  if (!budget_ || try_charge(bytes, is_guaranteed ? Share::unlimited : Share::ordinary)) return true;
+  budget_->count_overload();
+  return false;
+}
+
+bool Call::admit_response(const services::Coordinator& coordinator, std::size_t index, std::size_t bytes) {
+  if (charge_response(bytes)) return true;
+  const services::Error failure{method.verb == "GET" ? Code::overloaded : Code::unknown,
+                                fmt::format("no memory for a response of {} bytes ({}); retry later", bytes,
+                                            services::CallBudget::setting),
+                                {}};
+  complete(coordinator, index, &failure);
+  return false;
+}
 
 void Call::execute(services::Coordinator& coordinator, std::function<void()> done) {
   done_ = std::move(done);

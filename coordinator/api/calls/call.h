@@ -1,6 +1,6 @@
 // Life cycle of a Thrift or HTTP request:
 //
-//    reading thread   an Entry creates and validates the Call
+//    reading thread   an Entry creates and validates the Call; the front end sets its context and calls admit()
 //    event loop       execute() runs the handler
 //    writing thread   write() or response_json() encodes the response
 #pragma once
@@ -16,6 +16,7 @@
 #include "coordinator/common/base/call_id.h"
 #include "coordinator/common/json/json.h"
 #include "coordinator/service/coordinator.h"
+#include "coordinator/service/types/call_budget.h"
 
 namespace vow::api {
 
@@ -26,10 +27,16 @@ using Protocol = apache::thrift::protocol::TProtocol;
 class Call : public std::enable_shared_from_this<Call> {
  public:
   Call(const Method& target, std::size_t requests) : method(target), requests_(requests) {}
-  virtual ~Call() = default;
+  virtual ~Call();
 
   // Returns true if the response is ready. An invalid or empty call is complete without being executed.
   [[nodiscard]] bool is_complete() const { return pending_ == 0; }
+  // Charges the call to the budget until it is destroyed. An overloaded budget rejects the call or cancels its wait.
+  void admit(const std::shared_ptr<services::CallBudget>& budget);
+  // Makes the call wait no longer than the next tick.
+  void cancel_wait();
+  // Adds a response to the call's charge. Returns false if it does not fit.
+  [[nodiscard]] bool charge_response(std::size_t bytes);
   // Runs the handler. Call it once, on the event loop. `done` runs there exactly once, immediately or later.
   void execute(services::Coordinator& coordinator, std::function<void()> done);
   // Fails the call instead of executing it.
@@ -44,6 +51,8 @@ class Call : public std::enable_shared_from_this<Call> {
   [[nodiscard]] std::string result_text() const;
 
   const Method& method;
+  services::RequestContext context;
+  std::size_t request_bytes = 0;          // estimated memory of the decoded requests
   std::chrono::milliseconds wait{0};      // long-poll time requested by the client
   std::string audit_text;                 // for admin actions: "force by ann (disk lost)"
   services::PollRequest* poll = nullptr;  // set for poll requests; reading thread only
@@ -54,6 +63,9 @@ class Call : public std::enable_shared_from_this<Call> {
   virtual void dispatch(services::Coordinator& coordinator, std::size_t index) = 0;
   void complete(const services::Coordinator& coordinator, std::size_t index, const services::Error* failure);
   void reject(std::size_t index, wire::ErrorCode::type code, const std::string& message);
+  // Charges a response to the budget. If it does not fit, completes the request with an error and returns false.
+  [[nodiscard]] bool admit_response(const services::Coordinator& coordinator, std::size_t index,
+                                    std::size_t bytes);
   // Builds the response of a call that reports errors as verdicts.
   [[nodiscard]] wire::TransactionResponse verdict(std::size_t index, const txn::Response& result) const;
 
@@ -61,6 +73,10 @@ class Call : public std::enable_shared_from_this<Call> {
   std::size_t pending_ = requests_;
 
  private:
+  [[nodiscard]] bool try_charge(std::size_t bytes, services::CallBudget::Share share);
+
+  std::shared_ptr<services::CallBudget> budget_;
+  std::size_t charged_bytes_ = 0;
   std::map<std::size_t, wire::Error> errors_;
   std::function<void()> done_;
 };

@@ -21,11 +21,12 @@ namespace vow::api {
 
 struct Field {
   std::string_view name;
-  bool is_required = false;  // not optional and without a default
-  bool is_optional = false;  // encoded only if set
-  bool as_string = false;    // a number encoded as a JSON string
-  bool is_json = false;      // a string that holds JSON and is embedded unquoted
-  std::uint64_t min = 0;     // range of a number or of a string's length
+  bool is_required = false;   // not optional and without a default
+  bool is_optional = false;   // encoded only if set
+  bool as_string = false;     // a number encoded as a JSON string
+  bool is_json = false;       // a string that holds JSON and is embedded unquoted
+  bool is_post_only = false;  // not accepted in a GET request
+  std::uint64_t min = 0;      // range of a number or of a string's length
   std::uint64_t max = 0;
   std::uint64_t count = 0;  // maximum list length
   bool (*check)(const std::string&) = nullptr;
@@ -40,6 +41,10 @@ struct Method {
   std::string_view role;
   bool is_idempotent = false;   // safe to retry after a timeout
   bool is_leader_only = false;  // other nodes reject the call without running its handler
+  bool prefers_leader = false;  // a follower forwards the HTTP call if it can
+  bool is_reserved = false;     // may use the reserved capacity
+  bool is_expensive = false;    // the response may be large
+  std::size_t index = 0;        // position in the IDL
   std::span<const Field> request_fields;
 };
 

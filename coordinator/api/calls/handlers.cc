@@ -1,6 +1,6 @@
 // Handlers for the calls in thrift/client.thrift. A handler is named after its call and runs on the loop with
 // a validated request. It returns the response or passes it to `done` later. Its first parameter, or its
-// class, selects the service that it receives.
+// class, selects the service that it receives. It may declare a `const RequestContext&` after the request.
 #include "coordinator/api/calls/cluster_view.h"
 #include "coordinator/api/calls/typed_call.h"
 #include "thrift/gen/client/Coordinator.h"
@@ -147,11 +147,12 @@ constexpr auto show_status = &StatusApi::await_status;
 constexpr auto list_samples = &StatusApi::samples;
 void search_history(Coordinator& coordinator, const wire::SearchHistoryRequest& request,
                     Callback<wire::SearchHistoryResponse> done) {
-  coordinator.status().search(request, [node = to_string(coordinator.node().self()),
-                                        done](Result<wire::SearchHistoryResponse, Error> found) {
+  const auto add_node = [node = to_string(coordinator.node().self()),
+                         done](Result<wire::SearchHistoryResponse, Error> found) {
     if (found) found->node = node;
     done(std::move(found));
-  });
+  };
+  coordinator.status().search(request, with_context(done.context(), add_node));
 }
 
 // Administration

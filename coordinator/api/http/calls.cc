@@ -1,5 +1,6 @@
 // Translates HTTP requests to API calls, and their results to responses.
 #include <algorithm>
+#include <stop_token>
 
 #include <fmt/format.h>
 
@@ -13,7 +14,7 @@ namespace {
 using Code = services::Error::Code;
 
 // Creates the call from the body, path and query parameters.
-Result<std::shared_ptr<api::Call>, std::string> read(const RequestContext& context) {
+Result<std::shared_ptr<api::Call>, std::string> read(const RouteContext& context) {
   const api::Method& method = context.call->method;
   auto fields = json::parse_object(context.request.body);
   if (!fields) return Failure{fields.error()};
@@ -42,7 +43,7 @@ Response response_to(const api::Call& call) {
 
 }  // namespace
 
-RouteResult execute_call(const RequestContext& context) {
+RouteResult execute_call(const RouteContext& context) {
   const auto read_call = read(context);
   if (!read_call) return error_response(Code::invalid, read_call.error());
   const std::shared_ptr<api::Call> call = *read_call;
@@ -50,6 +51,14 @@ RouteResult execute_call(const RequestContext& context) {
   const std::uint32_t timeout_ms =
       call->audit_text.empty() ? context.options.response_timeout_ms : context.options.admin_timeout_ms;
   const auto timeout = std::chrono::milliseconds(timeout_ms) + call->wait;
+  std::stop_source cancellation;
+  call->context = {
+      .caller = std::make_shared<services::Caller>(services::Caller{.address = context.request.peer.address}),
+      .deadline = std::chrono::steady_clock::now() + timeout,
+      .trace = trace_context(context.request),
+      .cancellation = cancellation.get_token()};
+  call->admit(context.options.budget);
+  if (call->is_complete()) return response_to(*call);
   const auto relay_result = Relay::create(context, timeout);
   if (!relay_result) return error_response(Code::invalid, relay_result.error());
   const std::shared_ptr<Relay>& relay = *relay_result;
@@ -69,7 +78,8 @@ RouteResult execute_call(const RequestContext& context) {
     audit(call->result_text());
     return response_to(*call);
   };
-  const auto on_timeout = [call, audit](AbortReason reason) {
+  const auto on_timeout = [call, audit, cancellation](AbortReason reason) {
+    std::stop_source(cancellation).request_stop();
     audit("timed out");
     return timeout_response(reason, call->method.is_idempotent);
   };

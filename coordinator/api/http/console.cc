@@ -38,14 +38,14 @@ Response file_response(std::string_view name, const machine::Members& members = 
 
 }  // namespace
 
-RouteResult console_page(const RequestContext& context) {
+RouteResult console_page(const RouteContext& context) {
   return query_loop(
       context, [](const services::Coordinator& coordinator) { return coordinator.members(); },
       [](const machine::Members& members) { return file_response("index.html", members); },
       [] { return file_response("index.html"); });
 }
 
-RouteResult console_file(const RequestContext& context) {
+RouteResult console_file(const RouteContext& context) {
   return file_response(context.parameters.front().second);
 }
 

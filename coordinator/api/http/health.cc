@@ -19,13 +19,13 @@ Response loop_timeout_response() {
 
 }  // namespace
 
-RouteResult livez(const RequestContext& context) {
+RouteResult livez(const RouteContext& context) {
   return query_loop(
       context, [](const Coordinator&) { return true; }, [](bool) { return plain(200, "ok\n"); },
       loop_timeout_response);
 }
 
-RouteResult readyz(const RequestContext& context) {
+RouteResult readyz(const RouteContext& context) {
   const bool is_verbose = std::any_of(
       context.parameters.begin(), context.parameters.end(),
       [](const auto& parameter) { return parameter.first == "verbose" && parameter.second != "false"; });
@@ -44,7 +44,7 @@ RouteResult readyz(const RequestContext& context) {
       loop_timeout_response);
 }
 
-RouteResult metrics(const RequestContext& context) {
+RouteResult metrics(const RouteContext& context) {
   // The server's own metrics matter most while the loop is unresponsive.
   const auto render = [&options = context.options, own = context.own_metrics](std::vector<Metric> samples,
                                                                               bool is_responsive) {

@@ -44,6 +44,9 @@ struct Response {
 // Returns true if `address` contains only host and port characters, so it is safe in a URL or header.
 [[nodiscard]] bool is_plain_address(std::string_view address);
 
+// Returns the request's trace context, which is empty unless `traceparent` is valid.
+[[nodiscard]] services::TraceContext trace_context(const Request& request);
+
 // Decoded path segments and query parameters.
 struct Target {
   std::vector<std::string> segments;

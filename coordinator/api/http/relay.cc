@@ -8,7 +8,7 @@ namespace vow::http {
 
 using Code = services::Error::Code;
 
-Result<std::shared_ptr<Relay>, std::string> Relay::create(const RequestContext& context,
+Result<std::shared_ptr<Relay>, std::string> Relay::create(const RouteContext& context,
                                                           std::chrono::milliseconds wait) {
   const Request& request = context.request;
   const api::Method& method = context.call->method;

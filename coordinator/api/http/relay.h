@@ -12,7 +12,7 @@ namespace vow::http {
 class Relay : public std::enable_shared_from_this<Relay> {
  public:
   // Returns null if the request names no member, or an error if the header is invalid.
-  static Result<std::shared_ptr<Relay>, std::string> create(const RequestContext& context,
+  static Result<std::shared_ptr<Relay>, std::string> create(const RouteContext& context,
                                                             std::chrono::milliseconds wait);
   // Runs on the loop. Returns false if this node should respond itself: it is the target or knows no leader.
   bool forward(const services::Coordinator& coordinator, const std::function<void()>& done);

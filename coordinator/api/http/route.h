@@ -30,7 +30,7 @@ using RouteResult = std::variant<Response, DeferredResponse>;
 using Parameters = std::vector<std::pair<std::string, std::string>>;
 
 // Input of a route handler.
-struct RequestContext {
+struct RouteContext {
   const Options& options;
   services::Loop& loop;
   const Request& request;
@@ -48,7 +48,7 @@ inline constexpr std::chrono::milliseconds loop_timeout{1000};
 // Runs `query(coordinator)` on the loop and passes the result to `render`. Uses `fallback` if the loop does
 // not respond.
 template <class Query, class Render>
-RouteResult query_loop(const RequestContext& context, Query query, Render render,
+RouteResult query_loop(const RouteContext& context, Query query, Render render,
                        std::function<Response()> fallback) {
   using Value = decltype(query(std::declval<services::Coordinator&>()));
   const auto value = std::make_shared<Value>();
@@ -64,13 +64,13 @@ RouteResult query_loop(const RequestContext& context, Query query, Render render
 }
 
 // health.cc
-RouteResult livez(const RequestContext& context);
-RouteResult readyz(const RequestContext& context);
-RouteResult metrics(const RequestContext& context);
+RouteResult livez(const RouteContext& context);
+RouteResult readyz(const RouteContext& context);
+RouteResult metrics(const RouteContext& context);
 // console.cc
-RouteResult console_page(const RequestContext& context);
-RouteResult console_file(const RequestContext& context);
+RouteResult console_page(const RouteContext& context);
+RouteResult console_file(const RouteContext& context);
 // calls.cc: handles any API call.
-RouteResult execute_call(const RequestContext& context);
+RouteResult execute_call(const RouteContext& context);
 
 }  // namespace vow::http

@@ -15,11 +15,11 @@ using Code = services::Error::Code;
 struct Route {
   std::string_view verb;
   std::string_view pattern;  // "/v1/transactions/{xid}/votes"
-  RouteResult (*handler)(const RequestContext&) = nullptr;
+  RouteResult (*handler)(const RouteContext&) = nullptr;
   const api::Entry* call = nullptr;
 };
 
-RouteResult openapi(const RequestContext&) { return Response{.body = std::string(api::openapi)}; }
+RouteResult openapi(const RouteContext&) { return Response{.body = std::string(api::openapi)}; }
 
 std::vector<Route> all_routes() {
   std::vector<Route> routes{{"GET", "/", console_page},   {"GET", "/console/{file}", console_file},

@@ -17,6 +17,7 @@
 
 #include "coordinator/common/base/result.h"
 #include "coordinator/service/coordinator.h"
+#include "coordinator/service/types/call_budget.h"
 
 namespace vow::http {
 
@@ -37,6 +38,7 @@ struct Options {
   std::uint32_t idle_timeout_ms = 30'000;           // between requests
   std::uint32_t admin_timeout_ms = 15'000;          // for an admin action to take effect
   std::uint32_t response_timeout_ms = 5'000;  // for the loop to respond, in addition to the requested wait
+  std::shared_ptr<services::CallBudget> budget = std::make_shared<services::CallBudget>();
   // Forwards operator calls to other members; null rejects such calls. Must outlive the loop's thread.
   Client* relay_client = nullptr;
   // Audit log: called on the server thread with each admin action and its result.

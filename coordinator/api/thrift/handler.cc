@@ -1,7 +1,7 @@
 #include "coordinator/api/thrift/handler.h"
 
 #include <algorithm>
-#include <atomic>
+#include <stop_token>
 #include <unordered_map>
 #include <utility>
 
@@ -9,6 +9,7 @@
 
 #include "coordinator/api/calls/call.h"
 #include "coordinator/common/base/check.h"
+#include "coordinator/service/types/fair_queue.h"
 
 namespace vow::rpc {
 
@@ -33,6 +34,20 @@ struct Incoming {
 
 using CallPtr = std::shared_ptr<api::Call>;
 
+// State of a connection that has sent a call.
+struct ConnectionState {
+  std::shared_ptr<const services::Caller> caller;
+  std::stop_source cancellation;
+  std::vector<txn::SessionNumber> polled;
+
+  void track_poll(const CallId& id, services::PollRequest& poll) {
+    poll.connection_id = connection_key(id);
+    if (std::find(polled.begin(), polled.end(), poll.session) != polled.end()) return;
+    if (polled.size() == max_sessions_per_connection) polled.erase(polled.begin());
+    polled.push_back(poll.session);
+  }
+};
+
 }  // namespace
 
 // State owned by one I/O thread.
@@ -41,14 +56,24 @@ struct Handler::PerIo {
   net::MessageReader reader;
   net::MessageWriter writer;
   std::vector<CallPtr> burst;
-  std::unordered_map<std::uint32_t, std::vector<txn::SessionNumber>> polled;  // by connection
+  std::unordered_map<std::uint32_t, ConnectionState> connections;  // by slot
+  services::FairQueue<std::uint64_t, CallPtr> expensive;           // by connection
+  bool has_expensive_in_flight = false;
 
-  void track_poll(const CallId& id, services::PollRequest& poll) {
-    poll.connection_id = connection_key(id);
-    std::vector<txn::SessionNumber>& tracked = polled[id.connection];
-    if (std::find(tracked.begin(), tracked.end(), poll.session) != tracked.end()) return;
-    if (tracked.size() == max_sessions_per_connection) tracked.erase(tracked.begin());
-    tracked.push_back(poll.session);
+  ConnectionState& connection(net::Io& io, const CallId& id) {
+    ConnectionState& state = connections[id.connection];
+    if (!state.caller)
+      state.caller = std::make_shared<services::Caller>(services::Caller{.address = io.peer(id)->address});
+    return state;
+  }
+  // Adds the next expensive call to the burst, unless one is in flight. Drops those of closed connections.
+  void start_expensive(net::Io& io) {
+    while (!has_expensive_in_flight && !expensive.empty()) {
+      CallPtr call = expensive.pop();
+      if (io.peer(call->id) == nullptr) continue;
+      has_expensive_in_flight = true;
+      burst.push_back(std::move(call));
+    }
   }
   void respond(net::Io& io, const CallPtr& call) {
     std::string* out = io.begin_response(call->id);
@@ -60,32 +85,36 @@ struct Handler::PerIo {
 
 // State that the loop may use after the handler is destroyed.
 struct Handler::Shared {
+  explicit Shared(services::Loop& event_loop) : loop(event_loop) {}
+
+  services::Loop& loop;
   std::function<void(const std::string&)> on_admin_action;
   std::vector<std::unique_ptr<PerIo>> per_io;
   std::vector<std::vector<CallPtr>> completed;  // per I/O thread, for this iteration; loop only
-  std::atomic<std::size_t> pending{0};
   // Set before the first call, and therefore before the loop reads it.
   std::vector<std::shared_ptr<net::Io>> ios;
 
   void respond(std::size_t io, const CallPtr& call) {
     if (!call->audit_text.empty()) on_admin_action(call->audit_text + ": " + call->result_text());
     per_io[io]->respond(*ios[io], call);
+    if (call->method.is_expensive) per_io[io]->has_expensive_in_flight = false;
   }
+  void post_burst(net::Io& io);
   void post_responses(const std::shared_ptr<Shared>& self) {
     for (std::size_t i = 0; i < per_io.size(); ++i) {
       if (completed[i].empty()) continue;
       const auto batch = std::make_shared<std::vector<CallPtr>>(std::exchange(completed[i], {}));
       completed[i].reserve(batch->size());
-      pending.fetch_sub(batch->size(), std::memory_order_relaxed);
       ios[i]->post([self, i, batch] {
         for (const CallPtr& call : *batch) self->respond(i, call);
+        self->post_burst(*self->ios[i]);
       });
     }
   }
 };
 
 Handler::Handler(const HandlerOptions& options, services::Loop& loop, std::size_t io_threads)
-    : options_(options), loop_(loop), shared_(std::make_shared<Shared>()) {
+    : options_(options), loop_(loop), shared_(std::make_shared<Shared>(loop)) {
   shared_->on_admin_action = options.on_admin_action;
   shared_->completed.resize(io_threads);
   for (std::size_t i = 0; i < io_threads; ++i)
@@ -124,52 +153,65 @@ std::string Handler::call(net::Io& io, CallId id, net::Bytes message) {
     return fmt::format("{}: {}", entry->first, error);
   CallPtr& call = incoming.call;
   call->id = id;
+  ConnectionState& connection = local.connection(io, id);
+  call->context.caller = connection.caller;
+  call->context.cancellation = connection.cancellation.get_token();
   if (!options_.allow_admin && !call->audit_text.empty() && !call->is_complete()) {
     call->reject(wire::ErrorCode::invalid, "admin actions over Thrift require client.allow_admin; use HTTP");
   }
+  if (!call->is_complete()) call->admit(options_.budget);
+  // Queuing is a wait too, which an overloaded budget has cancelled.
+  if (call->method.is_expensive && call->context.cancellation.stop_requested() &&
+      local.expensive.count(connection_key(id)) > 0)
+    call->reject(wire::ErrorCode::overloaded, "too many queries are queued on this connection; retry later");
   if (call->is_complete()) {
     local.respond(io, call);
     return {};
   }
-  if (call->poll != nullptr) local.track_poll(id, *call->poll);
-  local.burst.push_back(std::move(call));
+  if (call->poll != nullptr) connection.track_poll(id, *call->poll);
+  if (call->method.is_expensive)
+    local.expensive.push(connection_key(id), std::move(call));
+  else
+    local.burst.push_back(std::move(call));
   return {};
 }
 
 void Handler::on_close(net::Io& io, const CallId& connection) {
   PerIo& local = *shared_->per_io[io.index()];
-  const auto sessions = local.polled.extract(connection.connection);
-  if (sessions.empty()) return;
+  const auto state = local.connections.extract(connection.connection);
+  if (state.empty()) return;
+  state.mapped().cancellation.request_stop();
+  if (state.mapped().polled.empty()) return;
   on_batch_end(io);  // earlier polls must reach the loop first
-  const auto cut_off = [tracked = sessions.mapped(), key = connection_key(connection)](auto& coordinator) {
+  const auto cut_off = [tracked = state.mapped().polled,
+                        key = connection_key(connection)](auto& coordinator) {
     if (!coordinator.is_leader()) return;
     for (const txn::SessionNumber session : tracked) coordinator.sessions().on_disconnect(session, key);
   };
   (void)loop_.post(cut_off);  // if the queue is full, the sessions expire normally
 }
 
-void Handler::on_batch_end(net::Io& io) {
-  PerIo& local = *shared_->per_io[io.index()];
-  if (local.burst.empty()) return;
-  const auto burst = std::make_shared<std::vector<CallPtr>>(std::exchange(local.burst, {}));
-  local.burst.reserve(burst->size());
-  const std::size_t count = burst->size();
-  const bool has_capacity =
-      shared_->pending.fetch_add(count, std::memory_order_relaxed) + count <= options_.max_pending;
-  // The loop keeps `shared` alive, so a raw pointer is safe. It also keeps the callback below small enough to
-  // avoid an allocation.
-  const auto task = [shared = shared_.get(), burst](services::Coordinator& coordinator) {
+void Handler::on_batch_end(net::Io& io) { shared_->post_burst(io); }
+
+void Handler::Shared::post_burst(net::Io& io) {
+  PerIo& local = *per_io[io.index()];
+  for (local.start_expensive(io); !local.burst.empty(); local.start_expensive(io)) {
+    const auto burst = std::make_shared<std::vector<CallPtr>>(std::exchange(local.burst, {}));
+    local.burst.reserve(burst->size());
+    // The loop keeps this object alive, so a raw pointer is safe. It also keeps the callback below small enough
+    // to avoid an allocation.
+    const auto task = [this, burst](services::Coordinator& coordinator) {
+      for (const CallPtr& pending_call : *burst) {
+        pending_call->execute(coordinator, [this, call = pending_call.get()] {
+          completed[call->id.io].push_back(call->shared_from_this());
+        });
+      }
+    };
+    if (loop.post(task)) return;
     for (const CallPtr& pending_call : *burst) {
-      pending_call->execute(coordinator, [shared, call = pending_call.get()] {
-        shared->completed[call->id.io].push_back(call->shared_from_this());
-      });
+      pending_call->reject(wire::ErrorCode::overloaded, "too many pending requests; retry later");
+      respond(io.index(), pending_call);
     }
-  };
-  if (has_capacity && loop_.post(task)) return;
-  shared_->pending.fetch_sub(count, std::memory_order_relaxed);
-  for (const CallPtr& pending_call : *burst) {
-    pending_call->reject(wire::ErrorCode::overloaded, "too many pending requests; retry later");
-    local.respond(io, pending_call);
   }
 }
 

@@ -5,9 +5,10 @@
 //    loop         at the end of the iteration, returns the completed calls in one task per I/O thread
 //    I/O thread   writes the responses
 //
-// If the loop's queue is full, every call in the burst fails with `overloaded`. Deferred calls (poll, commit,
-// rollback) may outlive their connection and this object; their responses are then dropped. When a connection
-// closes, the sessions that polled over it are reported as disconnected.
+// If the loop's queue is full, every call in the burst fails with `overloaded`. Each I/O thread has one `expensive`
+// call in flight, and queues the others by connection. When a connection closes, its calls are cancelled and the
+// sessions that polled over it are reported as disconnected. Calls may outlive their connection and this object;
+// their responses are then dropped.
 #pragma once
 
 #include <functional>
@@ -18,13 +19,13 @@
 #include "coordinator/common/net/message.h"
 #include "coordinator/common/net/service.h"
 #include "coordinator/service/coordinator.h"
+#include "coordinator/service/types/call_budget.h"
 
 namespace vow::rpc {
 
 struct HandlerOptions {
   net::MessageLimits limits{};
-  // Maximum number of pending calls, including long polls. Further calls fail with `overloaded`.
-  std::size_t max_pending = 200'000;
+  std::shared_ptr<services::CallBudget> budget = std::make_shared<services::CallBudget>();
   // Allows admin actions over Thrift. If false, they are accepted only over HTTP.
   bool allow_admin = false;
   // Audit log: called on an I/O thread with each admin action and its result.

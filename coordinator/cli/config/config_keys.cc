@@ -164,6 +164,9 @@ const Key keys[] = {
     {"memory.committed_bits", Kind::size, "64MiB",
      "Memory for the outcome bits of compacted decisions; when it is full, the oldest are forgotten",
      [](C& c) -> Target { return &c.memory.committed_bits_bytes; }, mib, 64 * gib},
+    {"memory.max_pending_bytes", Kind::size, "128MiB",
+     "Memory for calls in progress and their responses; waiting calls may use half of it",
+     [](C& c) -> Target { return &c.memory.max_pending_bytes; }, mib, 64 * gib},
 };
 
 std::string format_bounds(const Key& key, std::string (*format)(std::uint64_t)) {

@@ -2,10 +2,12 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 
 #include "coordinator/node/node.h"
 #include "coordinator/service/context/replica.h"
+#include "coordinator/service/types/call_budget.h"
 #include "coordinator/service/types/history_sink.h"
 #include "coordinator/state/txn/resolve.h"
 #include "coordinator/state/txn/term_clock.h"
@@ -29,6 +31,7 @@ struct NodeContext {
   const Replica& replica;
   node::Node* node = nullptr;
   HistorySink* history = &HistorySink::none();
+  std::shared_ptr<CallBudget> call_budget;
   txn::ClockTime now;
   RecentTransactions recent_transactions;
   RecentSagas recent_sagas;

@@ -57,6 +57,8 @@ class Delivery : public DeliveryState {
   // Registers a poll, whose result appears in the output exactly once. A second poll of a session completes
   // the first without commands.
   void poll(const PollRequest& poll, PollToken token, std::uint64_t now_ms);
+  // Completes the poll without commands, unless it is complete already.
+  void end_poll(txn::SessionNumber session, PollToken token, std::uint64_t now_ms);
   // Handles a report. Success is accepted from any session at any time; failure only from the session that
   // holds the command.
   void report(txn::SessionNumber session, const Report& report, std::uint64_t now_ms);

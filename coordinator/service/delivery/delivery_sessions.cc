@@ -89,6 +89,14 @@ void Delivery::poll(const PollRequest& poll, PollToken token, std::uint64_t now_
   schedule(*session);
 }
 
+void Delivery::end_poll(txn::SessionNumber number, PollToken token, std::uint64_t now_ms) {
+  advance_time(now_ms);
+  Session* session = sessions_.find(number);
+  if (session == nullptr || !session->poll || session->poll->token != token) return;
+  complete_poll(*session, PollResult::Status::commands);
+  schedule(*session);
+}
+
 void Delivery::on_disconnect(txn::SessionNumber number, std::uint64_t connection_id, std::uint64_t now_ms) {
   advance_time(now_ms);
   Session* session = sessions_.find(number);

@@ -48,6 +48,7 @@ void Leader::tick() {
   transactions_.tick();
   sagas_.tick();
   locks_.tick();
+  sessions_.tick();
   context_.delivery.tick(context_.monotonic_ms());
 }
 

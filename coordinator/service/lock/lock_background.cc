@@ -45,15 +45,12 @@ void LockService::await(const locks::Request& request, std::uint32_t wait_ms,
   const locks::Entry* const entry = table().find(request);
   if (entry == nullptr || entry->is_held() || wait_ms == 0) return done(make_response(request));
   notify_waiter(request);
-  const std::uint64_t until_ms = leader_.monotonic_ms() + wait_ms;
-  waiters_.emplace(request, Waiter{until_ms, std::move(done)});
-  deadlines_.emplace(until_ms, request);
+  waiters_.emplace(request, Waiter{leader_.monotonic_ms() + wait_ms, std::move(done)});
 }
 
 void LockService::notify_waiter(locks::Request request) {
   const auto waiter = waiters_.extract(request);
   if (waiter.empty()) return;
-  deadlines_.erase({waiter.mapped().deadline_ms, request});
   waiter.mapped().done(make_response(request));
 }
 
@@ -117,8 +114,10 @@ void LockService::tick() {
     if (table().request_count(id) > 0) ++counters_.expired;
     leader_.propose(machine::Command(locks::EndLease{id, leader_.term}));
   }
-  while (!deadlines_.empty() && deadlines_.begin()->first <= leader_.monotonic_ms())
-    notify_waiter(deadlines_.begin()->second);
+  std::vector<locks::Request> due;
+  for (const auto& [request, waiter] : waiters_)
+    if (waiter.deadline_ms <= leader_.monotonic_ms() || waiter.done.is_cancelled()) due.push_back(request);
+  for (const locks::Request& request : due) notify_waiter(request);
 
   constexpr std::size_t slots_per_tick = 4'096;
   const locks::LockTable::Entries& entries = table().entries();
@@ -130,7 +129,6 @@ void LockService::tick() {
 }
 
 void LockService::shutdown() {
-  deadlines_.clear();
   for (const auto& [request, waiter] : std::exchange(waiters_, {}))
     waiter.done(reject(Code::not_ready,
                        "leadership was lost; retry the request, which keeps its position in the queue"));

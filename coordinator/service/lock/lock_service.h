@@ -71,10 +71,9 @@ class LockService final : public LockApi {
   TxnService& transactions_;
   locks::LeaseTracker leases_;
   std::map<locks::Request, Waiter> waiters_;
-  std::set<std::pair<std::uint64_t, locks::Request>> deadlines_;  // waiters by deadline
-  std::map<locks::Request, std::uint64_t> revoked_at_ms_;         // when this leader first saw the revocation
-  std::set<locks::Request> releasing_;                            // release proposed but not yet applied
-  std::size_t next_slot_ = 0;                                     // cursor of the incremental scan in tick()
+  std::map<locks::Request, std::uint64_t> revoked_at_ms_;  // when this leader first saw the revocation
+  std::set<locks::Request> releasing_;                     // release proposed but not yet applied
+  std::size_t next_slot_ = 0;                              // cursor of the incremental scan in tick()
   // Leases and requests that are proposed but not yet applied. They count against the limits too.
   struct {
     std::size_t leases = 0;

@@ -104,36 +104,36 @@ void SagaService::await_saga(const sagas::SagaId& id, std::uint32_t wait_ms, Sag
   wait(id, {.deadline_ms = leader_.monotonic_ms() + wait_ms, .done = std::move(done)});
 }
 
+bool SagaService::Waiter::is_satisfied(const sagas::Saga& saga) const {
+  if (saga.is_finished()) return true;
+  if (until == Until::finished) return false;
+  if (saga.state() != sagas::State::running) return true;
+  return until == Until::step_completed && step < saga.steps().size() &&
+         saga.step_state(step) == sagas::StepState::completed;
+}
+
+void SagaService::Waiter::respond(const sagas::Saga& saga) const {
+  done(make_status(saga, until == Until::step_completed ? std::optional(step) : std::nullopt));
+}
+
 void SagaService::wait(const sagas::SagaId& id, Waiter waiter) {
+  const sagas::Saga& saga = *leader_.machine.sagas().find(id);
+  if (waiter.deadline_ms <= leader_.monotonic_ms() || waiter.is_satisfied(saga)) return waiter.respond(saga);
   waiters_[id].push_back(std::move(waiter));
-  notify_waiters(id, *leader_.machine.sagas().find(id));
 }
 
 void SagaService::notify_waiters(const sagas::SagaId& id, const sagas::Saga& saga) {
   const auto it = waiters_.find(id);
   if (it == waiters_.end()) return;
-  const auto is_satisfied = [&](const Waiter& entry) {
-    if (saga.is_finished() || entry.deadline_ms <= leader_.monotonic_ms()) return true;
-    const bool is_active = saga.state() == sagas::State::running;
-    switch (entry.until) {
-      case Waiter::Until::step_completed:
-        return !is_active || (entry.step < saga.steps().size() &&
-                              saga.step_state(entry.step) == sagas::StepState::completed);
-      case Waiter::Until::not_running:
-        return !is_active;
-      case Waiter::Until::finished:
-        break;
-    }
-    return false;
-  };
   std::vector<Waiter>& pending = it->second;
-  const auto first = std::stable_partition(pending.begin(), pending.end(), std::not_fn(is_satisfied));
+  const auto first = std::stable_partition(pending.begin(), pending.end(), [&](const Waiter& entry) {
+    return !entry.is_over(leader_.monotonic_ms()) && !entry.is_satisfied(saga);
+  });
   std::vector<Waiter> satisfied(std::make_move_iterator(first), std::make_move_iterator(pending.end()));
   pending.erase(first, pending.end());
+  if (pending.capacity() > 4 * pending.size()) pending.shrink_to_fit();
   if (pending.empty()) waiters_.erase(it);
-  for (const Waiter& entry : satisfied)
-    entry.done(make_status(
-        saga, entry.until == Waiter::Until::step_completed ? std::optional(entry.step) : std::nullopt));
+  for (const Waiter& entry : satisfied) entry.respond(saga);
 }
 
 void SagaService::shutdown() {
@@ -176,7 +176,7 @@ void SagaService::tick() {
   std::vector<sagas::SagaId> expired;
   for (const auto& [id, waiters] : waiters_) {
     if (std::any_of(waiters.begin(), waiters.end(),
-                    [&](const Waiter& entry) { return entry.deadline_ms <= leader_.monotonic_ms(); }))
+                    [&](const Waiter& entry) { return entry.is_over(leader_.monotonic_ms()); }))
       expired.push_back(id);
   }
   for (const sagas::SagaId& id : expired) notify_waiters(id, *leader_.machine.sagas().find(id));

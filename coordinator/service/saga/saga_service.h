@@ -78,6 +78,12 @@ class SagaService final : public SagaApi {
     std::size_t step = 0;
     std::uint64_t deadline_ms = 0;
     SagaStatusCallback done;
+
+    [[nodiscard]] bool is_over(std::uint64_t now_ms) const {
+      return deadline_ms <= now_ms || done.is_cancelled();
+    }
+    [[nodiscard]] bool is_satisfied(const sagas::Saga& saga) const;
+    void respond(const sagas::Saga& saga) const;
   };
   [[nodiscard]] bool is_running(const sagas::SagaId& saga) const {
     return leader_.machine.sagas().find(saga) != nullptr;

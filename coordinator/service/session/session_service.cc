@@ -53,10 +53,15 @@ void SessionService::close_session(txn::SessionNumber session) {
 
 void SessionService::poll(const PollRequest& poll, PollCallback done) {
   last_poll_ = last_poll_.next();
-  polls_.emplace(last_poll_, std::move(done));
   PollRequest local_poll = poll;
   local_poll.session = leader_.local_session(poll.session);
+  polls_.emplace_hint(polls_.end(), last_poll_, Poll{local_poll.session, std::move(done)});
   leader_.delivery.poll(local_poll, last_poll_, leader_.monotonic_ms());
+}
+
+void SessionService::tick() {
+  for (const auto& [token, poll] : polls_)
+    if (poll.done.is_cancelled()) leader_.delivery.end_poll(poll.session, token, leader_.monotonic_ms());
 }
 
 void SessionService::report(txn::SessionNumber session, const Report& report) {
@@ -91,7 +96,7 @@ void SessionService::deliver() {
   for (Delivery::PollResult& result : output.polls) {
     const auto waiting = polls_.extract(result.token);
     VOW_CHECK(!waiting.empty(), "poll {} was completed twice", result.token.value());
-    waiting.mapped()(make_response(std::move(result)));
+    waiting.mapped().done(make_response(std::move(result)));
   }
   for (const Delivery::Confirmed& confirmed : output.confirmed) transactions_.on_confirmed(confirmed);
   for (const Report& report : output.steps) sagas_.session_executor().on_report(report);

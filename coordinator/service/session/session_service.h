@@ -2,7 +2,7 @@
 // Delivery to the waiting polls and to the transaction and saga services.
 #pragma once
 
-#include <unordered_map>
+#include <map>
 
 #include "coordinator/service/saga/saga_service.h"
 #include "coordinator/service/txn/deadlock_detector.h"
@@ -23,11 +23,17 @@ class SessionService final : public SessionApi {
   Result<wire::FindDeadlocksResponse, Error> find_deadlocks(txn::SessionNumber session,
                                                             std::vector<wire::LockWait> waits) override;
 
+  // Ends the polls that have been cancelled.
+  void tick();
   // Takes the output of Delivery and dispatches it.
   void deliver();
   [[nodiscard]] const DeadlockDetector& deadlocks() const { return deadlocks_; }
 
  private:
+  struct Poll {
+    txn::SessionNumber session;
+    PollCallback done;
+  };
   [[nodiscard]] Result<PollResponse, Error> make_response(Delivery::PollResult poll);
 
   const std::size_t max_sessions_;
@@ -35,7 +41,7 @@ class SessionService final : public SessionApi {
   TxnService& transactions_;
   SagaService& sagas_;
   DeadlockDetector deadlocks_;
-  std::unordered_map<PollToken, PollCallback> polls_;
+  std::map<PollToken, Poll> polls_;
   PollToken last_poll_;
 };
 

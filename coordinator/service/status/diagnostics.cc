@@ -50,7 +50,7 @@ std::string node_label(const StatusService& service, NodeId node) {
 
 void diagnose_readiness(const StatusService& service, Findings& findings) {
   for (const Check& check : service.checks()) {
-    if (check.ok || check.name == "capacity") continue;
+    if (check.ok) continue;
     if (check.name == "leader") {
       add_finding(
           findings, "no_leader", Severity::critical,
@@ -65,6 +65,17 @@ void diagnose_readiness(const StatusService& service, Findings& findings) {
         "See the node's log for details.")
         .__set_node(to_string(service.node().self()));
   }
+}
+
+void diagnose_overload(const StatusService& service, Findings& findings) {
+  if (service.overload_cause().empty()) return;
+  add_finding(
+      findings, "overloaded", Severity::critical,
+      fmt::format("Node {} is overloaded: {}.", node_label(service, service.node().self()),
+                  service.overload_cause()),
+      "The node rejects new calls or ends their waits early, but still finishes transactions. Stop the "
+      "clients that send these calls, or raise this setting.")
+      .__set_node(to_string(service.node().self()));
 }
 
 void diagnose_members(const StatusService& service, const Trends& trends, Findings& findings) {
@@ -247,6 +258,7 @@ void diagnose_transactions(const StatusService& service, const Trends& trends, F
 std::vector<wire::Finding> diagnose(const StatusService& status, const Trends& trends) {
   Findings findings;
   diagnose_readiness(status, findings);
+  diagnose_overload(status, findings);
   if (const Leader* const leader = status.leader_state()) {
     diagnose_members(status, trends, findings);
     diagnose_limits(*leader, findings);

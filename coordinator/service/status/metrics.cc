@@ -62,7 +62,16 @@ std::vector<Metric> StatusService::metrics() const {
               local_.replica.stats().bytes),
       counter("vow_terms_led_total", "Total number of terms in which this node was the leader",
               local_.terms_led),
+      gauge("vow_pending_bytes", "Memory held by calls whose response has not been encoded yet",
+            local_.call_budget->used_bytes()),
   };
+  auto rejections = local_.call_budget->overloads().counts;
+  if (leader_)
+    rejections.insert(leader_->context().rejections().begin(), leader_->context().rejections().end());
+  for (const auto& [limit, count] : rejections)
+    result.push_back(counter("vow_overloaded_total",
+                             "Total number of requests rejected because of overload, by limit", count,
+                             {{"limit", limit}}));
   for (const Check& check : checks())
     result.push_back(gauge("vow_check_ok", "1 if the readiness check passes, otherwise 0", check.ok ? 1 : 0,
                            {{"check", check.name}}));
@@ -95,10 +104,6 @@ void StatusService::add_leader_metrics(std::vector<Metric>& result) const {
                            "Total number of decisions resumed from earlier terms", counters.resumed));
   result.push_back(
       counter("vow_votes_total", "Total number of votes received, including duplicates", counters.votes));
-  for (const auto& [limit, count] : leader_->context().rejections())
-    result.push_back(counter("vow_overloaded_total",
-                             "Total number of requests rejected because of overload, by limit", count,
-                             {{"limit", limit}}));
   for (const Limit& limit : leader_->limits())
     result.push_back(gauge("vow_limit_used_ratio", "Fraction of a limit in use; requests are rejected at 1",
                            limit.ratio(), {{"limit", std::string(limit.setting)}}));

@@ -19,7 +19,8 @@ void Monitor::tick(txn::ClockTime now) {
   if (waiters_.empty()) return;
   refresh(now);
   for (Waiter& entry : std::exchange(waiters_, {})) {
-    if (entry.after == status_.version && now.monotonic_ms < entry.deadline_ms) {
+    if (entry.after == status_.version && now.monotonic_ms < entry.deadline_ms &&
+        !entry.done.is_cancelled()) {
       waiters_.push_back(std::move(entry));
     } else {
       entry.done(status_);

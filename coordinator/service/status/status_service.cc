@@ -15,6 +15,9 @@ namespace {
 constexpr std::size_t max_list_cost = 500'000;
 constexpr std::size_t format_cost = 10;
 
+// Maximum total size of the sagas in one list.
+constexpr std::size_t max_listed_saga_bytes = 16u << 20;
+
 // Maximum number of holders and waiters listed for one lock.
 constexpr std::size_t max_listed_requests = 10;
 
@@ -118,13 +121,17 @@ std::optional<TransactionInfo> StatusService::show(const txn::Xid& xid) const {
 
 std::vector<SagaInfo> StatusService::list_sagas(const SagaFilter& filter) const {
   std::vector<SagaInfo> result;
+  std::size_t bytes = 0;
+  const auto is_full = [&] { return result.size() >= filter.limit || bytes >= max_listed_saga_bytes; };
   const auto should_list = [&](const sagas::Saga& saga) {
-    return result.size() < filter.limit && (filter.state.empty() || filter.state == name(saga.state())) &&
-           (filter.name.empty() || filter.name == saga.definition().name);
+    const bool is_listed = !is_full() && (filter.state.empty() || filter.state == name(saga.state())) &&
+                           (filter.name.empty() || filter.name == saga.definition().name);
+    if (is_listed) bytes += saga.bytes();
+    return is_listed;
   };
   machine().sagas().for_each_after(filter.after, [&](const sagas::SagaTable::Entry& entry) {
     if (should_list(entry.saga)) result.push_back(to_info(entry.id, entry.saga, saga_service()));
-    return result.size() < filter.limit;
+    return !is_full();
   });
   if (filter.unfinished) return result;
   for (const auto& ended : local_.recent_sagas.all()) {
@@ -175,6 +182,20 @@ std::vector<ResourceInfo> StatusService::list_resources() const {
 void StatusService::tick() {
   update_disk_health();
   monitor_.tick(local_.now);
+}
+
+std::optional<std::string> StatusService::check_overload() {
+  constexpr std::uint64_t interval_ms = 10'000;
+  const std::uint64_t now_ms = local_.now.monotonic_ms;
+  const CallBudget::Overloads overloads = local_.call_budget->overloads();
+  if (now_ms >= overload_.clear_at_ms) overload_.cause.clear();
+  if (std::exchange(overload_.count, overloads.total) == overloads.total) return std::nullopt;
+  overload_.cause = overloads.last_cause;
+  overload_.clear_at_ms = now_ms + interval_ms;
+  if (now_ms < overload_.next_warning_ms) return std::nullopt;
+  overload_.next_warning_ms = now_ms + interval_ms;
+  return fmt::format("this node is overloaded and rejects calls or ends their waits early ({} so far): {}",
+                     overloads.total, overloads.last_cause);
 }
 
 void StatusService::update_disk_health() {
@@ -230,12 +251,6 @@ std::vector<Check> StatusService::checks() const {
                  : "this node is the leader and is waiting for the first entry of its term to be committed"});
   result.push_back({"serving", !local_.draining,
                     local_.draining ? "this node is shutting down" : "this node accepts new work"});
-  const std::vector<Limit> limits = leader_ ? leader_->limits() : std::vector<Limit>(1);
-  const Limit& fullest = *std::max_element(
-      limits.begin(), limits.end(), [](const Limit& a, const Limit& b) { return a.ratio() < b.ratio(); });
-  result.push_back(
-      {"capacity", fullest.level() != Limit::Level::reached,
-       fullest.level() == Limit::Level::normal ? "usage is well below all limits" : describe_usage(fullest)});
   result.push_back(check_clock());
   return result;
 }

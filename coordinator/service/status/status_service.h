@@ -35,6 +35,10 @@ class StatusService final : public StatusApi {
   std::vector<Check> checks() const override;
 
   void tick();
+  // Notes calls that the front ends have rejected or cut short. Returns a warning, at a limited rate.
+  [[nodiscard]] std::optional<std::string> check_overload();
+  // Returns the cause of an overload in the last few seconds, or an empty string.
+  [[nodiscard]] const std::string& overload_cause() const { return overload_.cause; }
   // Sets the callback for when the disk hangs, fills up or recovers.
   void on_disk_changed(std::function<void(const Check&)> notify) { disk_changed_ = std::move(notify); }
 
@@ -55,6 +59,12 @@ class StatusService final : public StatusApi {
   const std::unique_ptr<Leader>& leader_;
   Monitor monitor_{*this};
   std::function<void(const Check&)> disk_changed_ = [](const Check&) {};
+  struct {
+    std::string cause;
+    std::uint64_t count = 0;
+    std::uint64_t clear_at_ms = 0;
+    std::uint64_t next_warning_ms = 0;
+  } overload_;
   bool disk_healthy_ = true;
   std::uint64_t disk_idle_at_ms_ = 0;  // the last time that no write was pending
 };

@@ -14,12 +14,13 @@ constexpr txn::Response backlog_full{txn::Verdict::overloaded, txn::Reason::back
 // would prove that this node is still the leader. A newer leader may have granted the locks to another client while
 // the transaction was reading.
 OutcomeCallback confirm_leadership(node::Node& node, OutcomeCallback done) {
-  return [&node, done = std::move(done)](const txn::Response& response) {
+  const RequestContext* const context = done.context();
+  return with_context(context, [&node, done = std::move(done)](const txn::Response& response) {
     if (response.verdict != txn::Verdict::nothing_to_commit) return done(response);
     node.read([done, response](std::optional<raft::RejectReason> rejection) {
       done(rejection ? txn::Response{txn::Verdict::unknown} : response);
     });
-  };
+  });
 }
 
 }  // namespace

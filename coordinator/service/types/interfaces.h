@@ -2,7 +2,7 @@
 // them. thrift/client.thrift documents the calls.
 //
 // All methods run on the node's loop. A `done` callback is called exactly once, on the loop, immediately or later:
-// with the result, or when leadership is lost.
+// with the result, or when leadership is lost. A cancelled call stops waiting as if it had timed out.
 #pragma once
 
 #include <cstdint>

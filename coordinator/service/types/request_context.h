@@ -1,8 +1,15 @@
 // The origin of a call. Each protocol front end builds a context for every call that it passes to a handler.
 #pragma once
 
+#include <chrono>
+#include <concepts>
+#include <functional>
 #include <memory>
+#include <optional>
+#include <stop_token>
 #include <string>
+#include <type_traits>
+#include <utility>
 
 namespace vow::services {
 
@@ -16,8 +23,62 @@ struct Caller {
   std::string address{};                        // of the client, also for a forwarded call
 };
 
-struct RequestContext {
-  std::shared_ptr<const Caller> caller;
+// The W3C Trace Context headers of a call. Both are empty unless `parent` is valid.
+struct TraceContext {
+  std::string parent{};
+  std::string state{};
 };
+
+struct RequestContext {
+  // Returns the principal and host, which identify a client for fair queuing.
+  [[nodiscard]] std::string client() const {
+    return caller ? caller->principal + '@' + caller->address.substr(0, caller->address.rfind(':')) : "";
+  }
+
+  std::shared_ptr<const Caller> caller{};
+  // The time at which the front end stops waiting for the response. Thrift calls have none.
+  std::optional<std::chrono::steady_clock::time_point> deadline{};
+  TraceContext trace{};
+  // Requested, from any thread, when the connection closes or the deadline passes. Cancellation ends the call's
+  // wait at the next tick, exactly as a timeout does. It never withdraws the request.
+  std::stop_token cancellation{};
+};
+
+// A function with the context of the call that it completes. The function must keep the context alive.
+template <class Function>
+struct WithContext {
+  Function function;
+  const RequestContext* context = nullptr;
+};
+
+// The callback that completes a call. A service that stores it must check is_cancelled() at every tick.
+template <class Value>
+class Responder {
+ public:
+  Responder() = default;
+  template <class Function>
+  requires(!std::same_as<Function, Responder> && std::invocable<Function&, Value>)
+      Responder(Function function)
+      : function_(std::move(function)) {}
+  template <class Function>
+  Responder(WithContext<Function> bound) : function_(std::move(bound.function)), context_(bound.context) {}
+
+  void operator()(Value value) const { function_(std::forward<Value>(value)); }
+  explicit operator bool() const { return static_cast<bool>(function_); }
+  // Returns null for a call that the coordinator makes itself.
+  [[nodiscard]] const RequestContext* context() const { return context_; }
+  [[nodiscard]] bool is_cancelled() const {
+    return context_ != nullptr && context_->cancellation.stop_requested();
+  }
+
+ private:
+  std::function<void(Value)> function_;
+  const RequestContext* context_ = nullptr;
+};
+
+template <class Function>
+[[nodiscard]] WithContext<Function> with_context(const RequestContext* context, Function function) {
+  return {std::move(function), context};
+}
 
 }  // namespace vow::services

@@ -12,6 +12,7 @@
 #include "coordinator/common/base/ids.h"
 #include "coordinator/common/base/result.h"
 #include "coordinator/common/types/verdict.h"
+#include "coordinator/service/types/request_context.h"
 #include "coordinator/service/types/work_key.h"
 #include "coordinator/state/machine/members.h"
 #include "coordinator/state/saga/records.h"
@@ -69,7 +70,7 @@ struct BeginResponse {
 };
 
 template <class Response>
-using Callback = std::function<void(Result<Response, Error>)>;
+using Callback = Responder<Result<Response, Error>>;
 using HistoryCallback = Callback<wire::SearchHistoryResponse>;
 using wire::SagaStatus;
 using SagaStatusCallback = Callback<SagaStatus>;
@@ -142,7 +143,7 @@ struct RollbackRequest {
   std::string name{};
   std::string reason{};
 };
-using OutcomeCallback = std::function<void(const txn::Response&)>;
+using OutcomeCallback = Responder<const txn::Response&>;
 
 // The display types are defined in thrift/client.thrift.
 using wire::BranchInfo;

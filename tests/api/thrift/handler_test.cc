@@ -394,20 +394,6 @@ TEST(Handler, FullLoopQueueIsOverloaded) {
   EXPECT_EQ(served.server->stats().calls_in_flight, 0u);
 }
 
-TEST(Handler, LimitsPendingCalls) {
-  TestServer served({}, {.limits = {}, .max_pending = 2});
-  served.coordinator.on_poll = [](const auto&, const auto&) {};  // never responds
-  served.start();
-  const auto poll = [&](std::size_t count) {
-    served.client->poll({}, 60s, [](const auto&) {});
-    return eventually([&] { return served.loop.tasks_run() == count; });
-  };
-  ASSERT_TRUE(poll(1));
-  EXPECT_EQ(served.client->vote(sample_vote(), 5s)->verdict, wire::Verdict::accepted);
-  ASSERT_TRUE(poll(3));
-  EXPECT_EQ(served.client->vote(sample_vote(), 5s)->verdict, wire::Verdict::overloaded);
-}
-
 TEST(Handler, PostsOneTaskPerBurst) {
   TestServer served;
   served.start();

@@ -84,6 +84,21 @@ TEST_F(LockServiceTest, LeaseExpiresWithTenPercentMargin) {
   EXPECT_EQ(acquire(job(ann, 2)).error().code, Error::Code::not_found);
 }
 
+TEST_F(LockServiceTest, CancelledWaitKeepsQueuePosition) {
+  ASSERT_EQ(acquire(job(ann))->state, LockState::held);
+  wire::AcquireLockRequest request = job(bob);
+  request.wait_ms = 60'000;
+  coordinator().locks().acquire_lock(
+      request, cancellable([this](const auto& response) { bob_response = response.value(); }));
+  node.advance(100);
+  ASSERT_FALSE(bob_response);
+  cancel_calls();
+  EXPECT_EQ(bob_response.value().state, LockState::waiting);
+  ASSERT_EQ(acquire(job(bob, 2))->state, LockState::waiting);
+  node.advance(1'100);
+  EXPECT_EQ(acquire(job(bob))->state, LockState::held);
+}
+
 TEST_F(LockServiceTest, RejectsRenewalOfExpiringLease) {
   node.set_disk_available(false);
   node.advance(1'100);

@@ -43,6 +43,17 @@ class DynamicSagaTest : public SagaServiceTest {
   std::vector<std::string> responses_;
 };
 
+// Checking all waiters of the saga for each new one would take minutes.
+TEST_F(DynamicSagaTest, CancelsManyWaiters) {
+  const sagas::SagaId id = start_dynamic_saga();
+  for (int i = 0; i < 100'000; ++i)
+    coordinator().sagas().await_saga(id, 60'000, cancellable(record_response()));
+  node.advance(100);
+  ASSERT_THAT(responses_, IsEmpty());
+  cancel_calls();
+  EXPECT_EQ(std::ranges::count(responses_, "running"), 100'000);
+}
+
 TEST_F(DynamicSagaTest, ReturnsStepOutput) {
   const auto service = coordinator().sessions().open_session({"service", {{"hotels/book"}}, owner})->session;
   const sagas::SagaId id = start_dynamic_saga();

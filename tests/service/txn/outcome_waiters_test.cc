@@ -72,7 +72,7 @@ TEST_F(WaitersTest, TimesOut) {
   EXPECT_EQ(waiters.size(), 1u);
 }
 
-// The waiters of a transaction are scanned once per bucket. One scan per expiring waiter would take minutes.
+// The waiters of a transaction are scanned once per tick. One scan per expiring waiter would take minutes.
 TEST_F(WaitersTest, ScalesToManyWaitersOfOneTransaction) {
   constexpr std::size_t count = 100'000;
   for (std::size_t i = 0; i < count; ++i) wait(OutcomeWaiters::Until::committed, 1'000);

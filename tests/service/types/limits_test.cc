@@ -73,10 +73,6 @@ TEST_F(LimitsTest, CountsRejectionsByLimit) {
 TEST_F(LimitsTest, WarnsOnceWhenNearAndOnceWhenReached) {
   std::vector<std::string> warnings;
   coordinator().on_warning([&](const std::string& warning) { warnings.push_back(warning); });
-  const auto capacity = [&] {
-    const auto all = coordinator().status().checks();
-    return *std::find_if(all.begin(), all.end(), [](const Check& check) { return check.name == "capacity"; });
-  };
   // Use a separate session for each transaction, to stay within the per-session quota.
   const auto open = [&](std::uint32_t session) {
     txn::Xid xid = begin();
@@ -87,21 +83,36 @@ TEST_F(LimitsTest, WarnsOnceWhenNearAndOnceWhenReached) {
   for (int i = 0; i < 10; ++i) coordinator().sessions().close_session(open_session());
   for (std::uint32_t i = 2; i < 9; ++i) open(i);
   EXPECT_THAT(warnings, ::testing::IsEmpty());
-  EXPECT_EQ(capacity().detail, "usage is well below all limits");
   open(9);
   EXPECT_THAT(warnings, ::testing::ElementsAre(
                             "8 of 10 in use (transactions.max_open); requests are rejected at the limit"));
-  EXPECT_TRUE(capacity().ok);
-  EXPECT_EQ(capacity().detail, warnings.at(0));
   EXPECT_EQ(diagnose(coordinator().status(), {}).at(0).message, warnings.at(0) + ".");
   EXPECT_FALSE(diagnose(coordinator().status(), {}).at(0).critical);
   open(10);
   open(11);
   EXPECT_EQ(warnings.size(), 2u);
-  EXPECT_FALSE(capacity().ok);
+  for (const Check& check : coordinator().status().checks()) EXPECT_TRUE(check.ok) << check.name;
   EXPECT_TRUE(diagnose(coordinator().status(), {}).at(0).critical);
-  EXPECT_EQ(capacity().detail,
-            "limit transactions.max_open reached: 10 in use; further requests are rejected");
+  EXPECT_EQ(warnings.at(1), "limit transactions.max_open reached: 10 in use; further requests are rejected");
+}
+
+TEST_F(NodeCoordinatorTest, OverloadNamesLargestConsumerAndKeepsNodeReady) {
+  std::vector<std::string> warnings;
+  coordinator().on_warning([&](const std::string& warning) { warnings.push_back(warning); });
+  CallBudget& budget = *coordinator().call_budget();
+  ASSERT_TRUE(budget.try_charge(1, "commits", 60u << 20, CallBudget::Share::waiting));
+  ASSERT_TRUE(budget.try_charge(2, "vote", 1u << 20, CallBudget::Share::waiting));
+  for (int i = 0; i < 3; ++i) {
+    budget.count_overload();
+    node.advance(100);
+  }
+  const std::string cause = "pending `commits` calls hold 61440 of 131072 KiB (memory.max_pending_bytes)";
+  EXPECT_THAT(warnings, ::testing::ElementsAre(::testing::EndsWith(cause)));
+  EXPECT_EQ(diagnose(coordinator().status(), {}).at(0).message, "Node http:1 is overloaded: " + cause + ".");
+  EXPECT_EQ(rejection_count("memory.max_pending_bytes"), 3);
+  for (const Check& check : coordinator().status().checks()) EXPECT_TRUE(check.ok) << check.name;
+  node.advance(10'000);
+  EXPECT_THAT(diagnose(coordinator().status(), {}), ::testing::IsEmpty());
 }
 
 TEST(LimitMonitor, RepeatsWarningOnlyAfterCooldown) {

@@ -1,0 +1,50 @@
+#include "coordinator/service/types/call_budget.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+namespace vow::services {
+
+bool CallBudget::try_charge(std::size_t method, std::string_view name, std::size_t bytes, Share share) {
+  constexpr auto relaxed = std::memory_order_relaxed;
+  const std::size_t quarters = share == Share::waiting ? 2 : share == Share::ordinary ? 3 : 4;
+  const std::size_t total = used_bytes_.fetch_add(bytes, relaxed) + bytes;
+  if (share != Share::unlimited && total > max_bytes_ / 4 * quarters) {
+    used_bytes_.fetch_sub(bytes, relaxed);
+    return false;
+  }
+  accounts_[method].bytes.fetch_add(bytes, relaxed);
+  accounts_[method].method.store(name.data(), relaxed);
+  return true;
+}
+
+void CallBudget::release(std::size_t method, std::size_t bytes) {
+  accounts_[method].bytes.fetch_sub(bytes, std::memory_order_relaxed);
+  used_bytes_.fetch_sub(bytes, std::memory_order_relaxed);
+}
+
+void CallBudget::count_overload() {
+  const Account& largest = *std::ranges::max_element(
+      accounts_, {}, [](const Account& account) { return account.bytes.load(std::memory_order_relaxed); });
+  const std::size_t bytes = largest.bytes;
+  count_overload(setting, bytes == 0 ? fmt::format("a single call needs most of {} KiB", max_bytes_ >> 10)
+                                     : fmt::format("pending `{}` calls hold {} of {} KiB",
+                                                   largest.method.load(), bytes >> 10, max_bytes_ >> 10));
+}
+
+void CallBudget::count_overload(std::string_view limit, std::string cause) {
+  cause += fmt::format(" ({})", limit);
+  const std::lock_guard lock(mutex_);
+  ++overloads_.counts[std::string(limit)];
+  ++overloads_.total;
+  overloads_.last_cause = std::move(cause);
+}
+
+CallBudget::Overloads CallBudget::overloads() const {
+  const std::lock_guard lock(mutex_);
+  return overloads_;
+}
+
+}  // namespace vow::services
