@@ -25,7 +25,7 @@ Load PipelinedCalls::load() {
             stopping_ = false;
             for (const auto& lane : lanes_) {
               lane->outstanding = in_flight_;
-              lane->reactor.run_and_wait([&] {
+              lane->io_loop.run_and_wait([&] {
                 for (std::size_t i = 0; i < in_flight_; ++i) start_call_(*lane);
               });
             }

@@ -60,12 +60,12 @@ class PipelinedCalls {
 
 struct PipelinedCalls::Lane {
   Lane(PipelinedCalls& calls_, std::size_t number_, std::uint16_t port)
-      : calls(calls_), number(number_), channel(reactor, {.port = port}), client(channel) {}
+      : calls(calls_), number(number_), channel(io_loop, {.port = port}), client(channel) {}
   void on_response(bool ok);
 
   PipelinedCalls& calls;
   const std::size_t number;
-  rpc::Reactor reactor;
+  net::EventLoop io_loop;
   rpc::Channel channel;
   rpc::Client client;
   std::atomic<std::size_t> outstanding{0};

@@ -72,7 +72,7 @@ wire::OpenSessionResponse open_session(rpc::Client& client) {
 }
 
 Participant::Participant(std::uint16_t port, std::size_t branches, std::vector<std::string> steps)
-    : reactor_("vow-bench-part"), channel_(reactor_, {.port = port}), client_(channel_) {
+    : io_loop_("vow-bench-part"), channel_(io_loop_, {.port = port}), client_(channel_) {
   wire::OpenSessionRequest request;
   request.process = "bench";
   for (std::size_t i = 0; i < branches; ++i) {
@@ -149,19 +149,19 @@ double Latencies::quantile(double q) {
 
 struct PipelinedCommits::Lane {
   explicit Lane(std::uint16_t port)
-      : reactor("vow-bench-init"),
-        channel(reactor, {.port = port}),
+      : io_loop("vow-bench-init"),
+        channel(io_loop, {.port = port}),
         client(channel),
         xids(open_session(client)) {}
-  rpc::Reactor reactor;
+  net::EventLoop io_loop;
   rpc::Channel channel;
   rpc::Client client;
-  XidGenerator xids;  // reactor thread only
+  XidGenerator xids;  // I/O thread only
   std::atomic<std::size_t> in_flight{0};
   std::atomic<std::uint64_t> committed{0};
   std::atomic<std::uint64_t> rolled_back{0};
   std::uint64_t started = 0;
-  Latencies latencies;  // reactor thread only
+  Latencies latencies;  // I/O thread only
 };
 
 struct PipelinedCommits::InFlight {
@@ -183,7 +183,7 @@ void PipelinedCommits::start() {
   stopping_ = false;
   closed_loop_ = true;
   for (const auto& lane : lanes_) {
-    lane->reactor.run_and_wait([&] {
+    lane->io_loop.run_and_wait([&] {
       for (std::size_t i = 0; i < in_flight_; ++i) begin(*lane, Clock::now());
     });
   }
@@ -261,7 +261,7 @@ Latencies PipelinedCommits::at_rate(double per_second, std::chrono::milliseconds
     const auto due_count = static_cast<std::uint64_t>((Clock::now() - begin_at) / interval);
     for (std::size_t i = 0; i < lanes_.size(); ++i) {
       Lane& lane = *lanes_[i];
-      lane.reactor.run_and_wait([&] {
+      lane.io_loop.run_and_wait([&] {
         for (std::uint64_t n = started; n < due_count; ++n) {
           if (n % lanes_.size() != i) continue;
           begin(lane,
@@ -275,15 +275,15 @@ Latencies PipelinedCommits::at_rate(double per_second, std::chrono::milliseconds
   Latencies merged;
   for (const auto& lane : lanes_) {
     while (lane->in_flight > 0) std::this_thread::sleep_for(std::chrono::milliseconds(1));
-    lane->reactor.run_and_wait([&] { merged.merge(std::exchange(lane->latencies, {})); });
+    lane->io_loop.run_and_wait([&] { merged.merge(std::exchange(lane->latencies, {})); });
   }
   return merged;
 }
 
 struct SynchronousCommit::Impl {
   explicit Impl(std::uint16_t port)
-      : channel(reactor, {.port = port}), client(channel), xids(open_session(client)) {}
-  rpc::Reactor reactor{"vow-bench-sync"};
+      : channel(io_loop, {.port = port}), client(channel), xids(open_session(client)) {}
+  net::EventLoop io_loop{"vow-bench-sync"};
   rpc::Channel channel;
   rpc::Client client;
   XidGenerator xids;

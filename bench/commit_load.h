@@ -42,7 +42,7 @@ class Participant {
   void poll();
   void report(const wire::PollResponse& polled);
 
-  rpc::Reactor reactor_;
+  net::EventLoop io_loop_;
   rpc::Channel channel_;
   rpc::Client client_;
   wire::OpenSessionResponse opened_;

@@ -52,7 +52,7 @@ class Session {
   // Tries each node once. Returns false, after a short delay, if none is the leader.
   bool open() {
     for (std::size_t tried = 0; tried < nodes; ++tried, node_ = (node_ + 1) % nodes) {
-      channel_.emplace(reactor_, rpc::ChannelOptions{.port = processes_.client_port(node_)});
+      channel_.emplace(io_loop_, rpc::ChannelOptions{.port = processes_.client_port(node_)});
       client_.emplace(*channel_);
       const auto opened = client_->open_session(request_, request_timeout);
       if (!opened) continue;
@@ -73,7 +73,7 @@ class Session {
  private:
   const ProcessCluster& processes_;
   const wire::OpenSessionRequest request_;
-  rpc::Reactor reactor_;
+  net::EventLoop io_loop_;
   std::optional<rpc::Channel> channel_;
   std::optional<rpc::Client> client_;
   std::optional<XidGenerator> xids_;

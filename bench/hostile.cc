@@ -62,7 +62,7 @@ struct Target {
 class Caller {
  public:
   explicit Caller(const Target& target, const std::vector<std::string>& resources = {})
-      : channel_(reactor_, {.port = target.client_port()}), client(channel_) {
+      : channel_(io_loop_, {.port = target.client_port()}), client(channel_) {
     wire::OpenSessionRequest request;
     request.process = "hostile";
     for (const std::string& resource : resources) request.resources.emplace_back().resource = resource;
@@ -70,7 +70,7 @@ class Caller {
   }
 
  private:
-  rpc::Reactor reactor_;
+  net::EventLoop io_loop_;
   rpc::Channel channel_;
 
  public:

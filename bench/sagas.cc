@@ -111,7 +111,7 @@ class SagaLoad {
       : cluster_(cluster),
         definition_(std::move(definition)),
         concurrency_(concurrency),
-        channel_(reactor_, {.port = cluster.leader_port()}),
+        channel_(io_loop_, {.port = cluster.leader_port()}),
         client_(channel_),
         xids_(open_session(client_)) {}
 
@@ -153,7 +153,7 @@ class SagaLoad {
   InProcessCluster& cluster_;
   const std::string definition_;
   const std::size_t concurrency_;
-  rpc::Reactor reactor_{"vow-bench-saga"};
+  net::EventLoop io_loop_{"vow-bench-saga"};
   rpc::Channel channel_;
   rpc::Client client_;
   XidGenerator xids_;

@@ -112,9 +112,9 @@ void run(const Options& options) {
   PipelinedEcho echoes(echo.port(), options, frame);
   const Comparison pipelined = compare_for(options.seconds / 3, pings.load(), echoes.load());
 
-  rpc::Reactor reactor("vow-bench-sync");
+  net::EventLoop io_loop("vow-bench-sync");
   SynchronousLoad sync_pings(per_thread(options.clients, [&] {
-    const auto channel = std::make_shared<rpc::Channel>(reactor, rpc::ChannelOptions{.port = *port});
+    const auto channel = std::make_shared<rpc::Channel>(io_loop, rpc::ChannelOptions{.port = *port});
     return [channel] {
       if (!rpc::Client(*channel).ping({}, call_timeout).ok()) bench::fatal("a call failed");
     };

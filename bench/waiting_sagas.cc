@@ -50,7 +50,7 @@ class Cluster {
 class SagaStarter {
  public:
   explicit SagaStarter(std::uint16_t port)
-      : channel_(reactor_, {.port = port}), client_(channel_), xids_(open_session(client_)) {}
+      : channel_(io_loop_, {.port = port}), client_(channel_), xids_(open_session(client_)) {}
 
   // Starts one saga, retrying until the new cluster accepts saga records.
   void start_first(const std::string& definition) {
@@ -89,7 +89,7 @@ class SagaStarter {
     return commit;
   }
 
-  rpc::Reactor reactor_{"vow-bench-saga"};
+  net::EventLoop io_loop_{"vow-bench-saga"};
   rpc::Channel channel_;
   rpc::Client client_;
   XidGenerator xids_;

@@ -19,7 +19,7 @@ using Clock = std::chrono::steady_clock;
 class VowLocks final : public LockService {
  public:
   explicit VowLocks(const std::string& dir)
-      : node_(dir, 1), channel_(reactor_, {.port = node_.client_port(0)}) {
+      : node_(dir, 1), channel_(io_loop_, {.port = node_.client_port(0)}) {
     wait_until("Vow grants a lease", [&] { return client_.open_lease(new_lease(), request_timeout).ok(); });
   }
   void open_lease(Holder& holder, Done done) override {
@@ -72,7 +72,7 @@ class VowLocks final : public LockService {
   }
 
   ProcessCluster node_;
-  rpc::Reactor reactor_{"vow-bench-lock"};
+  net::EventLoop io_loop_{"vow-bench-lock"};
   rpc::Channel channel_;
   rpc::Client client_{channel_};
 };

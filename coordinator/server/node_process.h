@@ -8,6 +8,7 @@
 //              vow-peer-in-N  incoming peer connections                (net::Server)
 //              vow-rpc-N      Thrift clients; see client.threads       (net::Server)
 //              vow-http       HTTP clients                             (http::Server)
+//              vow-accept     new connections; one for each port       (net::Acceptor)
 //              vow-steps      HTTP saga steps                          (HttpStepSender)
 //              vow-history    history files                            (coordinator/history)
 #pragma once

@@ -60,7 +60,7 @@ std::optional<CoordinatorSession::Retry> retry_after_verdict(
 CoordinatorSession::CoordinatorSession(Runtime& runtime, OnCommands on_commands)
     : runtime_(runtime),
       on_commands_(std::move(on_commands)),
-      reactor_("vow-sdk-io"),
+      io_loop_("vow-sdk-io"),
       down_since_(clock_.now()),
       random_(seed_),
       thread_([this] { run(); }) {
@@ -226,7 +226,7 @@ std::shared_ptr<Connection> CoordinatorSession::find_leader() {
 
 std::shared_ptr<Connection> CoordinatorSession::open_session(const std::string& address, std::uint32_t round,
                                                              std::string& redirect) {
-  auto connection = std::make_shared<Connection>(reactor_, channel_options(address, random_.next(), round),
+  auto connection = std::make_shared<Connection>(io_loop_, channel_options(address, random_.next(), round),
                                                  address, runtime_.probe());
   wire::OpenSessionRequest request;
   request.process = options_.process;

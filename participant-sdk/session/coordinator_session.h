@@ -34,12 +34,12 @@ namespace vow::sdk {
 // The maximum number of outcomes in one query.
 inline constexpr std::size_t max_outcome_queries = 1'000;
 
-// Must not be destroyed on the reactor's thread, since callbacks that run there may hold a plain pointer.
+// Must not be destroyed on the I/O thread, since callbacks that run there may hold a plain pointer.
 struct Connection {
-  Connection(rpc::Reactor& reactor, const rpc::ChannelOptions& options, std::string endpoint, Probe* probe)
+  Connection(net::EventLoop& io_loop, const rpc::ChannelOptions& options, std::string endpoint, Probe* probe)
       : address(std::move(endpoint)),
         gate(probe == nullptr ? nullptr : probe->intercept(channel)),
-        channel(reactor, options) {}
+        channel(io_loop, options) {}
   ~Connection() {
     if (gate) gate->close();
   }
@@ -201,7 +201,7 @@ class CoordinatorSession {
   const Clock& clock_ = runtime_.clock();
   const std::uint64_t seed_ = runtime_.random_below(~std::uint64_t{0});
   const OnCommands on_commands_;
-  rpc::Reactor reactor_;
+  net::EventLoop io_loop_;
 
   mutable std::mutex mutex_;  // guards the members below
   std::condition_variable_any changed_;

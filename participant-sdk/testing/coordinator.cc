@@ -76,13 +76,20 @@ struct Coordinator::Durable {
 // The state of one run of the node. The destructor stops the server and the loop before the members are
 // destroyed.
 struct Coordinator::Running {
+  static net::ServerOptions server_options(std::uint16_t port) {
+    net::ServerOptions options;
+    options.port = port;
+    options.io_threads = io_threads;
+    return options;
+  }
+
   Running(Durable& durable, const VirtualClock& clock, std::uint16_t listen_port)
       : snapshots(or_throw(storage::FileSnapshotStore::open_on(durable.disk))),
         restored(or_throw(node::recover(durable.log, *snapshots, replica))),
         coordinator(coordinator_options(), replica, Random(random_u64())),
         loop({.tick = tick}, coordinator, [&clock] { return clock.moment(); }),
         disk(durable.log, *snapshots, [this](node::DiskEvent event) { loop.report(std::move(event)); }),
-        server({.port = listen_port, .io_threads = io_threads},
+        server(server_options(listen_port),
                std::make_shared<rpc::Handler>(rpc::HandlerOptions{}, loop, io_threads)) {
     const auto listening = server.start();
     if (!listening) throw std::runtime_error(listening.error());

@@ -80,8 +80,8 @@ class TestCluster {
   static constexpr rpc::CallTimeout call_timeout{10'000};
   const vow::testing::TemporaryDirectory directory_{vow::testing::TemporaryDirectory::Location::memory};
   vow::testing::InProcessCluster cluster_{1, directory_.path()};
-  rpc::Reactor reactor_;
-  rpc::Channel channel_{reactor_, {.port = cluster_.leader_port()}};
+  net::EventLoop io_loop_;
+  rpc::Channel channel_{io_loop_, {.port = cluster_.leader_port()}};
   rpc::Client client_{channel_};
   std::uint64_t nonce_ = 100;
 };

@@ -1,10 +1,8 @@
 #include "coordinator/api/http/connection.h"
 
 #include <algorithm>
-#include <cerrno>
 
 #include <fmt/format.h>
-#include <sys/socket.h>
 
 #include "coordinator/common/net/clock.h"
 
@@ -38,21 +36,14 @@ Response Connection::build_response(Build build) {
   }
 }
 
-Connection::Connection(ServerContext& shared, net::Socket socket, std::uint64_t number)
+Connection::Connection(ServerContext& shared, net::Transport transport, std::uint64_t number)
     : shared_(shared),
-      socket_(std::move(socket)),
       number_(number),
-      readable_(shared.base, socket_.get(), EV_READ | EV_PERSIST, [this] { readable(); }),
-      writable_(shared.base, socket_.get(), EV_WRITE | EV_PERSIST,
-                [this] {
-                  if (stage_ == Stage::writing && !flush()) return;
-                  writable_.disable();
-                  proceed();
-                }),
+      stream_(std::in_place, shared.loop, std::move(transport), static_cast<Handler&>(*this)),
+      yield_(shared.loop, [this] { proceed(); }),
       reader_(shared.options.max_body_bytes) {
   ++shared_.counts.open;
   enter(Stage::idle);
-  readable_.enable();
 }
 
 void Connection::enter(Stage stage) {
@@ -83,9 +74,8 @@ void Connection::enter(Stage stage) {
       deferred_.reset();
       (void)shared_.unsent.update(std::exchange(unsent_charged_, 0), 0);
       (void)shared_.partial.update(std::exchange(charged_, 0), 0);
-      readable_.disable();
-      writable_.disable();
-      shared_.closed.push_back(number_);
+      stream_.reset();
+      shared_.on_closed(number_);
       return;
   }
   deadline_ms_ = net::steady_ms() + timeout_ms;
@@ -95,17 +85,13 @@ void Connection::enter(Stage stage) {
   shared_.evictable.insert({eviction_key_, this});
 }
 
-void Connection::readable() {
-  const ssize_t received = ::recv(socket_.get(), shared_.buffer.data(), shared_.buffer.size(), 0);
-  if (received < 0 && (errno == EAGAIN || errno == EINTR)) return;
-  if (received < 0) return enter(Stage::closed);
-  if (received == 0) return on_eof();
+void Connection::on_data(std::span<const std::uint8_t> input) {
   if (stage_ == Stage::draining || discards_input_) {
-    discarded_ += static_cast<std::size_t>(received);
+    discarded_ += input.size();
     if (discarded_ > max_discarded_bytes) enter(Stage::closed);
     return;
   }
-  reader_.feed({shared_.buffer.data(), static_cast<std::size_t>(received)});
+  reader_.feed({reinterpret_cast<const char*>(input.data()), input.size()});
   if (stage_ == Stage::idle) enter(Stage::reading);
   if (stage_ == Stage::reading) return proceed();
   if (reader_.buffered_bytes() <= max_pipelined_bytes) return;
@@ -116,7 +102,6 @@ void Connection::readable() {
 
 void Connection::on_eof() {
   has_eof_ = true;
-  readable_.disable();
   if (stage_ == Stage::processing) {
     deadline_ms_ = std::min(deadline_ms_, net::steady_ms() + half_close_grace_ms);
   } else if (stage_ != Stage::writing) {
@@ -128,27 +113,26 @@ void Connection::on_eof() {
 
 void Connection::proceed() {
   for (int served = 0; stage_ == Stage::idle || stage_ == Stage::reading; ++served) {
-    if (served == max_requests_per_iteration) return writable_.enable();  // resumes in the write callback
+    if (served == max_requests_per_iteration) return yield_.enable_after(0);
     auto incoming = reader_.next();
     if (!incoming && has_eof_) return on_eof();
     if (!incoming) {
       if (reader_.wants_continue()) {
-        constexpr std::string_view continue_line = "HTTP/1.1 100 Continue\r\n\r\n";
-        (void)::send(socket_.get(), continue_line.data(), continue_line.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
+        stream_->output() += "HTTP/1.1 100 Continue\r\n\r\n";
+        stream_->flush();
       }
       const std::size_t buffered = reader_.has_begun() ? reader_.buffered_bytes() : 0;
       if (!shared_.partial.update(std::exchange(charged_, buffered), buffered))
         return reject_and_close(
             error_response(Code::overloaded, "too many partially received requests; retry later"));
       enter(reader_.has_begun() ? Stage::reading : Stage::idle);
-      readable_.enable();
       return;
     }
     version_ = std::move(incoming->version);
     if (!incoming->request) return reject_and_close(incoming->error);
     keep_alive_ = incoming->keep_alive;
     (void)shared_.partial.update(std::exchange(charged_, 0), 0);
-    incoming->request->peer.address = net::remote_address(socket_);
+    incoming->request->peer = stream_->peer();
     serve(*incoming->request);
   }
 }
@@ -174,9 +158,10 @@ void Connection::respond(const Response& response) {
   deferred_.reset();
   shared_.router.count(std::exchange(labels_, {}), response.status,
                        static_cast<double>(now_us() - start_us_) / 1e6);
-  out_ += serialize(response, version_, keep_alive_, is_head_);
+  stream_->output() += serialize(response, version_, keep_alive_, is_head_);
   enter(Stage::writing);
-  (void)flush();
+  stream_->flush();
+  after_write();
 }
 
 void Connection::reject_and_close(const Response& response) {
@@ -185,38 +170,23 @@ void Connection::reject_and_close(const Response& response) {
   respond(response);
 }
 
-bool Connection::flush() {
-  while (sent_ < out_.size()) {
-    const ssize_t written =
-        ::send(socket_.get(), out_.data() + sent_, out_.size() - sent_, MSG_NOSIGNAL | MSG_DONTWAIT);
-    if (written < 0 && errno == EINTR) continue;
-    if (written < 0 && errno == EAGAIN) {
-      const std::size_t unsent = out_.size() - sent_;
-      if (shared_.unsent.update(std::exchange(unsent_charged_, unsent), unsent)) {
-        writable_.enable();
-        return false;
-      }
-      ++shared_.counts.slow;
-    }
-    if (written <= 0) {
-      enter(Stage::closed);
-      return false;
-    }
-    sent_ += static_cast<std::size_t>(written);
+void Connection::on_sent() {
+  if (stage_ != Stage::writing) return;
+  after_write();
+  proceed();
+}
+
+void Connection::after_write() {
+  const std::size_t charge = stream_->unsent() > 0 ? stream_->output().capacity() : 0;
+  if (!shared_.unsent.update(std::exchange(unsent_charged_, charge), charge)) {
+    ++shared_.counts.slow;
+    return enter(Stage::closed);
   }
-  writable_.disable();
-  (void)shared_.unsent.update(std::exchange(unsent_charged_, 0), 0);
-  out_ = {};
-  sent_ = 0;
-  if (keep_alive_) {
-    enter(Stage::idle);
-    return true;
-  }
+  if (charge > 0) return;
+  if (keep_alive_) return enter(Stage::idle);
   // Closing with unread input would reset the connection, and the client could lose the response.
-  ::shutdown(socket_.get(), SHUT_WR);
+  stream_->finish_writing();
   enter(has_eof_ ? Stage::closed : Stage::draining);
-  if (stage_ == Stage::draining) readable_.enable();
-  return false;
 }
 
 void Connection::check_deadline(std::uint64_t now_ms) {

@@ -21,9 +21,8 @@
 
 #include "coordinator/api/http/request_parser.h"
 #include "coordinator/api/http/router.h"
-#include "coordinator/common/net/events.h"
 #include "coordinator/common/net/server_core.h"
-#include "coordinator/common/net/socket.h"
+#include "coordinator/common/net/stream.h"
 
 namespace vow::http {
 
@@ -42,22 +41,21 @@ using EvictionKey = std::pair<bool, std::uint64_t>;
 // State shared by a server's connections. Server thread only, except for the callbacks created by `done`.
 struct ServerContext {
   const Options& options;
-  const net::EventBase& base;
+  net::EventLoop& loop;
   Router& router;
   ConnectionCounts& counts;
   std::function<std::function<void()>(Completion)> done;  // creates the loop's completion callback
+  std::function<void(std::uint64_t connection)> on_closed;
   net::MemoryBudget partial;
   net::MemoryBudget unsent;
   std::set<std::pair<EvictionKey, Connection*>> evictable{};
   std::uint64_t eviction_clock = 0;
-  std::vector<char> buffer = std::vector<char>(64u << 10);
-  std::vector<std::uint64_t> closed{};
 };
 
-class Connection {
+class Connection final : private net::Stream::Handler {
  public:
-  Connection(ServerContext& shared, net::Socket socket, std::uint64_t number);
-  ~Connection() { enter(Stage::closed); }
+  Connection(ServerContext& shared, net::Transport transport, std::uint64_t number);
+  ~Connection() override { enter(Stage::closed); }
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
 
@@ -74,7 +72,9 @@ class Connection {
   enum class Stage : std::uint8_t { idle, reading, processing, writing, draining, closed };
 
   void enter(Stage stage);
-  void readable();
+  void on_data(std::span<const std::uint8_t> input) override;
+  void on_sent() override;
+  void on_end(const std::string& error) override { error.empty() ? on_eof() : enter(Stage::closed); }
   void on_eof();
   // Serves buffered requests until it would block.
   void proceed();
@@ -84,14 +84,13 @@ class Connection {
   // Returns the result of `build`, or an internal error response if it throws.
   template <class Build>
   [[nodiscard]] static Response build_response(Build build);
-  // Writes as much as the socket accepts. Returns true if everything was sent and another request may follow.
-  [[nodiscard]] bool flush();
+  // Accounts for the unsent part of the response, or moves on if there is none.
+  void after_write();
 
   ServerContext& shared_;
-  const net::Socket socket_;
   const std::uint64_t number_;
-  net::Event readable_;
-  net::Event writable_;
+  std::optional<net::Stream> stream_;  // empty once the connection is closed
+  net::Event yield_;                   // continues with pipelined requests in the next iteration
   Stage stage_ = Stage::closed;
   std::uint64_t deadline_ms_ = 0;
   EvictionKey eviction_key_;     // key in `evictable`
@@ -109,8 +108,6 @@ class Connection {
   bool is_head_ = false;
   std::optional<DeferredResponse> deferred_;
 
-  std::string out_;
-  std::size_t sent_ = 0;
   std::size_t unsent_charged_ = 0;
   std::size_t discarded_ = 0;  // bytes discarded after the last request
 };

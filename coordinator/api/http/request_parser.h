@@ -1,8 +1,9 @@
-// Incremental HTTP request parser. Allocates memory only for received bytes; a declared body length is only
-// compared with the limit.
+// Incremental HTTP request parser, based on Boost.Beast. Allocates memory only for received bytes; a declared body
+// length is only compared with the limit.
 #pragma once
 
 #include <cstddef>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -21,42 +22,27 @@ struct ParseResult {
 
 class RequestParser {
  public:
-  explicit RequestParser(std::size_t max_body_bytes) : max_body_bytes_(max_body_bytes) {}
+  explicit RequestParser(std::size_t max_body_bytes);
+  ~RequestParser();
 
   void feed(std::string_view bytes) { buffer_ += bytes; }
   // Returns the next complete request, if any. After an error the stream is unusable.
   [[nodiscard]] std::optional<ParseResult> next();
   // Handles EOF. Returns an error if a request is incomplete.
-  [[nodiscard]] std::optional<ParseResult> on_eof();
+  [[nodiscard]] std::optional<ParseResult> on_eof() const;
 
   // Returns true if part of the next request has arrived.
-  [[nodiscard]] bool has_begun() const { return has_skipped_ || head_ || !buffer_.empty(); }
-  [[nodiscard]] std::size_t buffered_bytes() const { return buffer_.capacity() + body_.capacity(); }
+  [[nodiscard]] bool has_begun() const { return message_ || !buffer_.empty(); }
+  [[nodiscard]] std::size_t buffered_bytes() const;
   // Returns true once per request whose client waits for `100 Continue`.
   [[nodiscard]] bool wants_continue();
 
  private:
-  struct Head {
-    Request request;
-    std::string version;
-    std::optional<std::size_t> length;
-    bool is_chunked = false;
-    bool keep_alive = false;
-    bool waits_for_continue = false;
-  };
-
-  [[nodiscard]] std::optional<ParseResult> read_head();
-  [[nodiscard]] std::optional<ParseResult> read_chunks();
-  [[nodiscard]] ParseResult reject(int status, std::string message) const;
-  [[nodiscard]] ParseResult too_large() const;
-  [[nodiscard]] ParseResult finish_request();
+  class Message;
 
   const std::size_t max_body_bytes_;
   std::string buffer_;
-  bool has_skipped_ = false;  // a leading empty line was skipped
-  std::size_t scanned_ = 0;   // bytes already searched for the end of the head
-  std::optional<Head> head_;
-  std::string body_;  // chunked body received so far
+  std::unique_ptr<Message> message_;  // the request being parsed
 };
 
 }  // namespace vow::http

@@ -10,12 +10,12 @@
 
 #include <cstdint>
 #include <functional>
-#include <limits>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "coordinator/common/base/result.h"
+#include "coordinator/common/net/acceptor.h"
 #include "coordinator/service/coordinator.h"
 #include "coordinator/service/types/call_budget.h"
 
@@ -23,13 +23,7 @@ namespace vow::http {
 
 class Client;
 
-struct Options {
-  std::string address = "127.0.0.1";
-  std::uint16_t port = 7480;  // 0 picks a free port
-  std::size_t max_connections = 10'000;
-  // A connection with this file descriptor or a higher one is rejected unless another can be evicted (see
-  // net::ServerOptions).
-  int max_descriptors = std::numeric_limits<int>::max();
+struct Options : net::ListenOptions {
   std::size_t max_body_bytes = 1u << 20;
   std::size_t max_total_partial_bytes = 64u << 20;  // across all incomplete requests
   std::size_t max_total_unsent_bytes = 256u << 20;  // across all unsent responses
@@ -43,8 +37,6 @@ struct Options {
   Client* relay_client = nullptr;
   // Audit log: called on the server thread with each admin action and its result.
   std::function<void(const std::string&)> on_admin_action = [](const std::string&) {};
-  // Called, rate-limited, while connections are being rejected.
-  std::function<void(const std::string&)> log = [](const std::string&) {};
   // Returns process-wide metrics for /metrics. Called on the server thread.
   std::function<std::vector<services::Metric>()> process_metrics = [] {
     return std::vector<services::Metric>();

@@ -156,15 +156,11 @@ void Client::detect_protocol(NodeAddress& address) const {
 Result<Endpoint, std::string> Client::resolve_http(NodeAddress& address) const {
   detect_protocol(address);
   if (address.protocol != NodeAddress::Protocol::client) return address.http();
-  std::string error = "no address is known for that name";
-  rpc::Reactor reactor;
-  for (const std::string& host : addresses_of(address.host)) {
-    rpc::Channel channel(reactor, {.host = host, .port = address.client().port});
-    const auto cluster = rpc::Client(channel).show_cluster({}, options_.connect_timeout);
-    if (cluster) return own_address(*cluster, &wire::MemberInfo::http, host);
-    error = cluster.error().message();
-  }
-  return Failure{error};
+  net::EventLoop loop;
+  rpc::Channel channel(loop, {.host = address.host, .port = address.client().port});
+  const auto cluster = rpc::Client(channel).show_cluster({}, options_.connect_timeout);
+  if (!cluster) return Failure{cluster.error().message()};
+  return own_address(*cluster, &wire::MemberInfo::http, address.host);
 }
 
 std::pair<json::Object, Endpoint> Client::send(const std::vector<Endpoint>& nodes,

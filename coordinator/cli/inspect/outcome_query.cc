@@ -5,7 +5,6 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/cli/client/addresses.h"
 #include "coordinator/cli/format/table.h"
 #include "coordinator/common/rpc/channel.h"
 #include "coordinator/common/rpc/client.h"
@@ -68,29 +67,23 @@ OutcomeQuerier::OutcomeQuerier(std::vector<Endpoint> endpoints, milliseconds tim
 }
 
 bool OutcomeQuerier::try_leader(const Endpoint& endpoint, std::string& hint) {
-  last_error_ = fmt::format("{}: no address is known for that name", to_string(endpoint));
-  rpc::Reactor reactor;
-  for (const std::string& address : addresses_of(endpoint.host)) {
-    rpc::Channel channel(reactor, {.host = address, .port = endpoint.port});
-    rpc::Client client(channel);
-    wire::OpenSessionRequest request;
-    request.process = "vow";
-    const auto opened = client.open_session(request, call_timeout);
-    if (opened) {
-      leader_ = {address, endpoint.port};
-      cluster_id_ = static_cast<std::uint32_t>(opened->cluster_id);
-      wire::CloseSessionRequest close_request;
-      close_request.session = opened->session;
-      (void)client.close_session(close_request, call_timeout);  // else it expires
-      return true;
-    }
+  net::EventLoop loop;
+  rpc::Channel channel(loop, {.host = endpoint.host, .port = endpoint.port});
+  rpc::Client client(channel);
+  wire::OpenSessionRequest request;
+  request.process = "vow";
+  const auto opened = client.open_session(request, call_timeout);
+  if (!opened) {
     last_error_ = fmt::format("{}: {}", to_string(endpoint), sanitize(opened.error().message()));
-    if (const wire::Error* rejection = opened.error().server_error()) {
-      hint = rejection->leader;
-      break;
-    }
+    if (const wire::Error* rejection = opened.error().server_error()) hint = rejection->leader;
+    return false;
   }
-  return false;
+  leader_ = endpoint;
+  cluster_id_ = static_cast<std::uint32_t>(opened->cluster_id);
+  wire::CloseSessionRequest close_request;
+  close_request.session = opened->session;
+  (void)client.close_session(close_request, call_timeout);  // else it expires
+  return true;
 }
 
 void OutcomeQuerier::find_leader(Clock::time_point deadline) {
@@ -133,9 +126,9 @@ std::vector<Outcome> OutcomeQuerier::query_batch(const std::vector<preparation>&
     request.__set_nonce(static_cast<std::int64_t>(id.nonce));
   }
   const auto deadline = Clock::now() + timeout_;
-  rpc::Reactor reactor;
+  net::EventLoop loop;
   while (true) {
-    rpc::Channel channel(reactor, {.host = leader_.host, .port = leader_.port});
+    rpc::Channel channel(loop, {.host = leader_.host, .port = leader_.port});
     const auto responses = rpc::Client(channel).outcomes(requests, call_timeout);
     const bool timed_out = Clock::now() >= deadline;
     const bool is_complete = responses && responses->size() == batch.size();

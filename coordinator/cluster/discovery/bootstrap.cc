@@ -59,9 +59,9 @@ class ClusterDiscovery {
  private:
   void poll_peer(const std::string& address) {
     std::unique_lock lock(mutex_);
-    while (!closing_) {
+    for (std::size_t attempt = 0; !closing_; ++attempt) {
       lock.unlock();
-      auto response = query_peer(address, options_.query_timeout_ms);
+      auto response = query_peer(address, options_.query_timeout_ms, attempt);
       lock.lock();
       // After the decision to initialize, keep advertising the view on which it was based.
       if (response && !closing_ && !std::holds_alternative<InitCluster>(discovery_.step())) {
@@ -96,12 +96,13 @@ DiscoveryResult wait_to_join(const DiscoveryOptions& options, peers::PeerService
                              const std::atomic<bool>& stop) {
   service.set_discovery_response(to_wire(
       {.node = options.self, .process_id = options.process_id, .initial = {}, .view = {}, .formed = {}}));
+  std::size_t attempts = 0;
   auto next_query = Clock::now();
   auto next_progress = Clock::now();
   while (!stop) {
     const auto invitation = service.invitation();
     if (invitation && Clock::now() >= next_query) {
-      const auto response = query_peer(invitation->address, options.query_timeout_ms);
+      const auto response = query_peer(invitation->address, options.query_timeout_ms, attempts++);
       if (response && response->formed &&
           response->formed->identity.cluster_id == invitation->cluster_id.value() &&
           response->formed->members.contains(options.self))

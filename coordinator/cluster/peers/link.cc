@@ -4,9 +4,12 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 
 #include "coordinator/common/base/backoff.h"
 #include "coordinator/common/net/clock.h"
+#include "thrift/gen/peer/Peer.h"
 
 namespace vow::peers {
 namespace {
@@ -15,6 +18,10 @@ using wire::peer::Verdict;
 
 // Keeps the loop from spinning when a peer sends frames but accepts no connection.
 constexpr std::uint64_t min_retry_ms = 50;
+// A response is a few dozen bytes.
+constexpr std::uint32_t max_response_bytes = 4096;
+// Limit on unsent data in the kernel, which would delay urgent messages.
+constexpr int max_kernel_unsent_bytes = 256 << 10;
 
 }  // namespace
 
@@ -23,12 +30,10 @@ PeerLink::PeerLink(NodeId peer, std::shared_ptr<PeerOutbox> outbox, Context link
       outbox_(std::move(outbox)),
       context_(std::move(link_context)),
       random_(random),
-      timer_(context_.base, -1, 0, [this] { on_timer(); }) {}
+      timer_(context_.loop, [this] { on_timer(); }),
+      reader_({.max_string_bytes = max_response_bytes, .max_container_elements = 1}) {}
 
-PeerLink::~PeerLink() {
-  ++*lookup_generation_;
-  outbox_->set_online(false);
-}
+PeerLink::~PeerLink() { outbox_->set_online(false); }
 
 void PeerLink::set_address(const std::string& address) {
   if (address == address_) return;
@@ -45,7 +50,7 @@ void PeerLink::set_address(const std::string& address) {
 }
 
 void PeerLink::on_peer_activity() {
-  if (state_ == State::connected && pending_frames_.empty() && connection_->can_send()) return send({});
+  if (can_send() && pending_frames_.empty()) return send({});
   if (state_ != State::waiting || address_.empty()) return;
   const std::uint64_t waited_ms = net::steady_ms() - state_since_ms_;
   timer_.enable_after(waited_ms < min_retry_ms ? min_retry_ms - waited_ms : 0);
@@ -60,37 +65,45 @@ void PeerLink::wait(std::uint64_t ms) {
 void PeerLink::start_attempt() {
   state_ = State::connecting;
   state_since_ms_ = net::steady_ms();
-  closed_.reset();
-  timer_.enable_after(context_.options.connect_timeout_ms);
   const auto address = parse_peer_address(address_);
   if (!address) return fail(address.error());
-  const std::uint64_t lookup = ++*lookup_generation_;
-  context_.resolver.resolve(*address, [this, lookup, alive = lookup_generation_,
-                                       post = context_.post](const ResolveResult& addresses) {
-    post([this, lookup, alive, addresses] {
-      if (*alive == lookup) connect(addresses);
-    });
-  });
+  dialer_.emplace(context_.loop,
+                  net::DialOptions{.endpoint = *address,
+                                   .timeout_ms = context_.options.connect_timeout_ms,
+                                   .first_address = attempts_++},
+                  std::bind_front(&PeerLink::on_dialed, this));
 }
 
-void PeerLink::connect(const ResolveResult& addresses) {
-  if (!addresses) return fail(addresses.error());
-  const SocketAddress& to = (*addresses)[attempts_++ % addresses->size()];
-  PeerConnection::Callbacks callbacks;
-  callbacks.on_open = [this] {
-    state_ = State::handshaking;
-    send_handshake();
-  };
-  callbacks.on_response = [this](std::int32_t seqid, const wire::peer::DeliverResponse& response) {
-    handle_response(seqid, response);
-  };
-  callbacks.on_drained = [this] { pump(); };
-  callbacks.on_down = [this](const std::string& reason, bool refused) {
-    fail(reason, refused ? ProbeFailure::refused : ProbeFailure::unreachable);
-  };
-  connection_ = std::make_unique<PeerConnection>(context_.base, to, context_.options.response_timeout_ms,
-                                                 std::move(callbacks));
+void PeerLink::on_dialed(Result<net::Transport, net::DialError> dialed) {
+  if (!dialed)
+    return fail(dialed.error().message,
+                dialed.error().is_refused ? ProbeFailure::refused : ProbeFailure::unreachable);
+  net::set_option(dialed->socket, IPPROTO_TCP, TCP_USER_TIMEOUT,
+                  static_cast<int>(context_.options.response_timeout_ms));
+  net::set_option(dialed->socket, IPPROTO_TCP, TCP_NOTSENT_LOWAT, max_kernel_unsent_bytes);
+  stream_.emplace(context_.loop, *std::move(dialed), static_cast<Handler&>(*this));
+  responses_ = net::FrameReader(max_response_bytes);
+  state_ = State::handshaking;
+  send_handshake();
 }
+
+void PeerLink::on_data(net::Bytes input) {
+  const auto status = responses_.feed(input, [this](net::Bytes message) {
+    wire::peer::DeliverResponse response;
+    wire::peer::Peer_deliver_presult result;
+    result.success = &response;
+    const auto header = reader_.begin(message);
+    if (!header || header->type != apache::thrift::protocol::T_REPLY || !reader_.read(result).empty() ||
+        !result.__isset.success)
+      return false;
+    handle_response(header->seqid, response);
+    return stream_.has_value();
+  });
+  if (stream_ && status != net::FrameReader::Status::ok)
+    fail("unexpected response: the peer is not a Vow node, or runs an incompatible version");
+}
+
+void PeerLink::on_end(const std::string& error) { fail(error.empty() ? "connection closed by peer" : error); }
 
 void PeerLink::handle_response(std::int32_t seqid, const wire::peer::DeliverResponse& response) {
   const auto found = pending_frames_.find(seqid);
@@ -153,8 +166,7 @@ void PeerLink::send_handshake() {
 
 void PeerLink::pump() {
   const PeerLinkOptions& options = context_.options;
-  while (state_ == State::connected && connection_->can_send() &&
-         in_flight_.bytes < options.max_inflight_bytes &&
+  while (can_send() && in_flight_.bytes < options.max_inflight_bytes &&
          pending_frames_.size() < options.max_inflight_frames) {
     const PeerQueue::Batch batch =
         outbox_->take(peer_frame_bytes, in_flight_.chunks < options.max_inflight_chunks);
@@ -168,7 +180,13 @@ void PeerLink::send(const PeerQueue::Batch& batch) {
   for (const node::PeerMessage& message : batch.messages) frame.add(message);
   const std::int32_t seqid = next_seqid_;
   next_seqid_ = next_seqid_ == INT32_MAX ? 1 : next_seqid_ + 1;
-  connection_->deliver(seqid, frame.take());
+  const std::string bytes = frame.take();
+  wire::peer::Peer_deliver_pargs arguments;
+  arguments.frame = &bytes;
+  const std::size_t begin = net::begin_frame(stream_->output());
+  writer_.write(stream_->output(), apache::thrift::protocol::T_CALL, "deliver", seqid, arguments);
+  net::end_frame(stream_->output(), begin);
+  stream_->flush();
   last_sent_ms_ = net::steady_ms();
   if (pending_frames_.empty()) progress_ms_ = last_sent_ms_;
   pending_frames_.emplace(seqid, InFlight{batch.bytes, batch.messages.size(), batch.chunks, last_sent_ms_});
@@ -187,7 +205,7 @@ void PeerLink::on_timer() {
     case State::waiting:
       return start_attempt();
     case State::connecting:
-      return fail(fmt::format("connect timed out after {} ms", options.connect_timeout_ms));
+      return;  // the dialer has its own timeout
     case State::handshaking:
       if (pending_frames_.empty()) return send_handshake();
       return fail(fmt::format("connected, but received no response for {} ms", options.response_timeout_ms),
@@ -195,8 +213,7 @@ void PeerLink::on_timer() {
     case State::connected:
       if (!pending_frames_.empty() && now >= progress_ms_ + options.response_timeout_ms)
         return fail(fmt::format("no response for {} ms", now - progress_ms_), ProbeFailure::paused);
-      if (pending_frames_.empty() && connection_->can_send() &&
-          now >= last_sent_ms_ + options.keepalive_interval_ms)
+      if (pending_frames_.empty() && can_send() && now >= last_sent_ms_ + options.keepalive_interval_ms)
         send({});
       timer_.enable_after(std::max<std::uint64_t>(
           1, std::min(options.keepalive_interval_ms, options.response_timeout_ms) / 2));
@@ -209,13 +226,12 @@ void PeerLink::fail(const std::string& reason, ProbeFailure failure) {
 }
 
 void PeerLink::disconnect(const std::string& reason) {
-  ++*lookup_generation_;
   std::size_t messages = 0;
   for (const auto& [seqid, flight] : pending_frames_) messages += flight.messages;
   pending_frames_.clear();
   in_flight_ = {};
-  if (connection_) connection_->close();
-  closed_ = std::move(connection_);
+  stream_.reset();
+  dialer_.reset();
   outbox_->set_online(false);
   outbox_->update_stats([&](PeerStats& stats) {
     stats.messages_lost += messages;

@@ -11,7 +11,8 @@
 // frames as keepalives, which detect a vanished peer and prompt a peer in backoff to reconnect.
 //
 // Every frame is an RPC. This bounds the data in flight, and missing responses reveal a dead connection even
-// if TCP reports no error.
+// if TCP reports no error. A frame is built only after the previous one was sent, so that urgent messages queued in the
+// meantime go first.
 #pragma once
 
 #include <cstdint>
@@ -19,13 +20,17 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 
+#include "coordinator/cluster/peers/address.h"
 #include "coordinator/cluster/peers/codec.h"
-#include "coordinator/cluster/peers/connection.h"
 #include "coordinator/cluster/peers/identity.h"
 #include "coordinator/cluster/peers/queue.h"
 #include "coordinator/common/base/random.h"
+#include "coordinator/common/net/dialer.h"
+#include "coordinator/common/net/frame_reader.h"
+#include "thrift/gen/peer/peer_types.h"
 
 namespace vow::peers {
 
@@ -97,15 +102,13 @@ class PeerOutbox {
   PeerStats stats_;
 };
 
-class PeerLink {
+class PeerLink final : private net::Stream::Handler {
  public:
   // Dependencies shared by all links.
   struct Context {
-    const net::EventBase& base;
+    net::EventLoop& loop;
     const PeerLinkOptions& options;
-    PeerResolver& resolver;
     std::function<FrameHeader(NodeId to)> header;
-    std::function<void(std::function<void()>)> post;  // runs a task on the loop; thread-safe
     // Report the result of a request to `peer` at `address`.
     std::function<void(NodeId peer, const std::string& address, const wire::peer::DeliverResponse&,
                        std::uint64_t sent_ms)>
@@ -115,7 +118,7 @@ class PeerLink {
   };
 
   PeerLink(NodeId peer, std::shared_ptr<PeerOutbox> outbox, Context link_context, Random random);
-  ~PeerLink();
+  ~PeerLink() override;
   PeerLink(const PeerLink&) = delete;
   PeerLink& operator=(const PeerLink&) = delete;
 
@@ -139,7 +142,11 @@ class PeerLink {
   };
 
   void start_attempt();
-  void connect(const ResolveResult& addresses);
+  void on_dialed(Result<net::Transport, net::DialError> dialed);
+  void on_data(net::Bytes input) override;
+  void on_sent() override { pump(); }
+  void on_end(const std::string& error) override;
+  [[nodiscard]] bool can_send() const { return state_ == State::connected && stream_->unsent() == 0; }
   void handle_response(std::int32_t seqid, const wire::peer::DeliverResponse& response);
   void send_handshake();
   void finish_handshake(bool is_ready);
@@ -161,11 +168,11 @@ class PeerLink {
   std::uint64_t attempts_ = 0;
   std::uint64_t state_since_ms_ = 0;
   bool error_logged_ = false;  // since the last successful connection
-  // Incremented to invalidate pending name lookups.
-  std::shared_ptr<std::uint64_t> lookup_generation_ = std::make_shared<std::uint64_t>(0);
-
-  std::unique_ptr<PeerConnection> connection_;
-  std::unique_ptr<PeerConnection> closed_;  // kept alive until none of its methods can be running
+  std::optional<net::Dialer> dialer_;
+  std::optional<net::Stream> stream_;
+  net::FrameReader responses_{0};
+  net::MessageReader reader_;
+  net::MessageWriter writer_;
   std::map<std::int32_t, InFlight> pending_frames_;
   InFlight in_flight_;
   std::int32_t next_seqid_ = 1;

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include <fmt/format.h>
-#include <pthread.h>
 
 #include "coordinator/common/base/limits.h"
 #include "coordinator/common/net/clock.h"
@@ -17,41 +16,19 @@ PeerLinks::PeerLinks(Options options)
     : options_(std::move(options)),
       throttled_log_(options_.log),
       cluster_id_(options_.cluster_id.value()),
-      random_(options_.seed),
-      wake_(base_, [this] { on_wake(); }) {
-  thread_ = std::thread([this] { run(); });
-  pthread_setname_np(thread_.native_handle(), "vow-peers");
-}
+      random_(options_.seed) {}
 
 PeerLinks::~PeerLinks() {
-  {
-    const std::lock_guard lock(mutex_);
-    closing_ = true;
-  }
-  wake_.wake();
-  thread_.join();
-}
-
-void PeerLinks::run() {
-  while (true) {
-    base_.run_once();
-    const std::lock_guard lock(mutex_);
-    if (closing_) return;
-  }
+  loop_.stop();
+  links_.clear();
 }
 
 void PeerLinks::send(node::PeerMessage message) {
-  std::shared_ptr<PeerOutbox> outbox;
-  bool must_wake = false;
-  {
-    const std::lock_guard lock(mutex_);
-    const auto found = peers_.find(node::receiver(message));
-    if (found == peers_.end()) return;  // removed or not yet known; Raft retries
-    outbox = found->second.outbox;
-    outbox->push(std::move(message));
-    must_wake = !std::exchange(woken_, true);
-  }
-  if (must_wake) wake_.wake();
+  const std::lock_guard lock(mutex_);
+  const auto found = peers_.find(node::receiver(message));
+  if (found == peers_.end()) return;  // removed or not yet known; Raft retries
+  found->second.outbox->push(std::move(message));
+  if (!std::exchange(is_pump_posted_, true)) loop_.post([this] { pump(); });
 }
 
 void PeerLinks::on_rejected(NodeId from, raft::MessageError reason) {
@@ -86,12 +63,11 @@ void PeerLinks::set_peers(const std::map<NodeId, std::string>& peers, const std:
     }
     current.emplace(node, std::pair(peer.outbox, peer.identity.address()));
   }
-  tasks_.emplace_back([this, current = std::move(current), other_voters = std::move(other_voters)] {
+  loop_.post([this, current = std::move(current), other_voters = std::move(other_voters)] {
     other_voters_ = other_voters;
     std::erase_if(links_, [&](const auto& entry) { return !current.contains(entry.first); });
     for (const auto& [node, peer] : current) link(node, peer.first, peer.second);
   });
-  wake();
 }
 
 PeerLinks::Admission PeerLinks::admit(const FrameHeader& header) {
@@ -120,11 +96,10 @@ PeerLinks::Admission PeerLinks::admit(const FrameHeader& header) {
     if (peer.address.empty()) peer.identity.set_known_address(header.address);
   }
   if (needs_link_update) {
-    tasks_.emplace_back([this, node = header.from, outbox = peer.outbox, address = peer.identity.address()] {
+    loop_.post([this, node = header.from, outbox = peer.outbox, address = peer.identity.address()] {
       link(node, outbox, address);
       links_.at(node)->on_peer_activity();
     });
-    wake();
   }
   switch (decision) {
     case PeerIdentity::Decision::accept:
@@ -148,8 +123,7 @@ void PeerLinks::log_duplicate(const FrameHeader& header, const Peer& peer) {
       "{1} remains the member; the one at '{2}' is rejected. Stop it, restart it with an empty data "
       "directory, and add it as a new member (VOW-1013)",
       header.from.value(), peer.identity.address(), header.address);
-  tasks_.emplace_back([this, text = std::move(text)] { options_.alarm(text); });
-  wake();
+  loop_.post([this, text = std::move(text)] { options_.alarm(text); });
 }
 
 void PeerLinks::on_response(NodeId node, const std::string& address,
@@ -201,24 +175,11 @@ std::map<NodeId, PeerStats> PeerLinks::stats() const {
   return stats;
 }
 
-void PeerLinks::post(std::function<void()> task) {
-  const std::lock_guard lock(mutex_);
-  tasks_.push_back(std::move(task));
-  wake();
-}
-
-void PeerLinks::wake() {
-  if (!std::exchange(woken_, true)) wake_.wake();
-}
-
-void PeerLinks::on_wake() {
-  std::vector<std::function<void()>> tasks;
+void PeerLinks::pump() {
   {
     const std::lock_guard lock(mutex_);
-    woken_ = false;
-    std::swap(tasks, tasks_);
+    is_pump_posted_ = false;
   }
-  for (const auto& task : tasks) task();
   for (const auto& [node, link] : links_) link->pump();
 }
 
@@ -245,11 +206,9 @@ FrameHeader PeerLinks::header(NodeId to) const {
 }
 
 PeerLink::Context PeerLinks::link_context() {
-  return {.base = base_,
+  return {.loop = loop_,
           .options = options_.link,
-          .resolver = resolver_,
           .header = [this](NodeId to) { return header(to); },
-          .post = [this](std::function<void()> task) { post(std::move(task)); },
           .on_response = [this](NodeId peer, const std::string& address,
                                 const wire::peer::DeliverResponse& response,
                                 std::uint64_t sent_ms) { on_response(peer, address, response, sent_ms); },

@@ -18,12 +18,10 @@
 #include <optional>
 #include <set>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "coordinator/cluster/peers/link.h"
-#include "coordinator/cluster/peers/resolver.h"
-#include "coordinator/common/net/events.h"
+#include "coordinator/common/net/event_loop.h"
 #include "coordinator/common/net/throttled_log.h"
 #include "coordinator/node/transport.h"
 #include "coordinator/state/machine/members.h"
@@ -104,10 +102,7 @@ class PeerLinks final : public node::Transport {
     std::uint64_t detected_ms = 0;
   };
 
-  void run();
-  void post(std::function<void()> task);
-  void wake();
-  void on_wake();
+  void pump();
   // Creates the link to `node`, or updates it.
   void link(NodeId node, const std::shared_ptr<PeerOutbox>& outbox, const std::string& address);
   [[nodiscard]] PeerLink::Context link_context();
@@ -119,22 +114,17 @@ class PeerLinks final : public node::Transport {
   const Options options_;
   net::ThrottledLog throttled_log_;
   std::atomic<std::uint64_t> cluster_id_;
-  net::EventBase base_;
 
   mutable std::mutex mutex_;  // guards the members below
   std::map<NodeId, Peer> peers_;
   std::optional<Replacement> replaced_;
-  std::uint64_t rejected_process_id_ = 0;     // the last one logged
-  std::vector<std::function<void()>> tasks_;  // to run on the loop
-  bool woken_ = false;
-  bool closing_ = false;
+  std::uint64_t rejected_process_id_ = 0;  // the last one logged
+  bool is_pump_posted_ = false;
 
   Random random_;  // this and the following members are used only on the loop
   std::set<NodeId> other_voters_;
   std::map<NodeId, std::unique_ptr<PeerLink>> links_;
-  net::Waker wake_;
-  PeerResolver resolver_;  // its callbacks use the members above
-  std::thread thread_;
+  net::EventLoop loop_{"vow-peers"};
 };
 
 }  // namespace vow::peers

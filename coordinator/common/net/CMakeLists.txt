@@ -1,12 +1,12 @@
 # Shared by servers and clients.
 vow_library(net
-  SOURCES events.cc message.cc socket.cc
+  SOURCES dialer.cc event_loop.cc message.cc socket.cc stream.cc
   DEPENDS base
   LINKS vow_thrift_client)
 
 # The framed server, independent of any service.
 if(VOW_BUILD_COORDINATOR)
   vow_library(net_server
-    SOURCES connection.cc io_thread.cc listener.cc server.cc
+    SOURCES acceptor.cc connection.cc io_thread.cc server.cc
     DEPENDS net)
 endif()

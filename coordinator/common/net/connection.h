@@ -16,26 +16,25 @@
 #include <string>
 #include <string_view>
 
-#include "coordinator/common/net/events.h"
 #include "coordinator/common/net/frame_reader.h"
 #include "coordinator/common/net/server_core.h"
-#include "coordinator/common/net/socket.h"
+#include "coordinator/common/net/stream.h"
 
 namespace vow::net {
 
 class IoThread;
 
-class Connection {
+class Connection final : private Stream::Handler {
  public:
   // `id` identifies the connection in its calls.
-  Connection(ServerCore& core, IoThread& io, Socket socket, const CallId& id);
+  Connection(ServerCore& core, IoThread& io, Transport transport, const CallId& id);
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
 
   // Closes the connection. A non-empty `reason` describes client misbehavior and is logged.
   void close(std::string_view reason = {});
 
-  [[nodiscard]] const Peer& peer() const { return peer_; }
+  [[nodiscard]] const Peer& peer() const { return stream_.peer(); }
 
   // Starts a response frame and returns the output buffer.
   [[nodiscard]] std::string& begin_response();
@@ -54,28 +53,25 @@ class Connection {
  private:
   enum class State : std::uint8_t { reading, paused, closed };
 
-  void on_readable();
+  void on_data(Bytes input) override;
+  void on_sent() override;
+  void on_end(const std::string&) override { close(); }
   void dispatch(Bytes input);
   [[nodiscard]] bool is_full() const;
   void pause();
-  [[nodiscard]] std::size_t unsent() const { return out_.size() - sent_; }
+  [[nodiscard]] std::size_t unsent() const { return stream_.unsent(); }
 
   ServerCore& core_;
   IoThread& io_;
-  const Socket socket_;
   const CallId id_;
-  const Peer peer_{.address = remote_address(socket_)};
   State state_ = State::reading;
-  Event readable_;
-  Event writable_;
+  Stream stream_;
 
   FrameReader frame_reader_;
   std::size_t partial_charged_ = 0;
   std::size_t calls_in_flight_ = 0;
   bool has_received_call_ = false;  // whether any call has arrived
 
-  std::string out_;
-  std::size_t sent_ = 0;  // bytes of out_ already sent
   std::size_t frame_begin_ = 0;
   std::size_t last_response_bytes_ = 0;
   std::size_t unsent_charged_ = 0;

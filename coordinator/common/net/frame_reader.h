@@ -35,7 +35,7 @@ class FrameReader {
         split({reinterpret_cast<const std::uint8_t*>(buffer_.data()), buffer_.size()}, on_frame);
     on_end();
     buffer_.erase(0, result.used);
-    if (buffer_.empty() && buffer_.capacity() > max_idle_buffer_bytes) buffer_ = {};
+    if (buffer_.empty() && buffer_.capacity() > max_idle_buffer_bytes) buffer_.shrink_to_fit();
     return result.status;
   }
 

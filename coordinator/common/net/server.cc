@@ -1,27 +1,11 @@
 #include "coordinator/common/net/server.h"
 
+#include <optional>
 #include <utility>
 
-#include <fmt/format.h>
-
-#include "coordinator/common/net/listener.h"
+#include "coordinator/common/net/io_thread.h"
 
 namespace vow::net {
-
-void DropLog::write(std::string_view text) {
-  const std::lock_guard lock(mutex_);
-  const std::uint64_t second = steady_ms() / 1000;
-  if (std::exchange(second_, second) != second) lines_ = 0;
-  if (lines_ == max_lines_per_second) {
-    ++suppressed_;
-    return;
-  }
-  ++lines_;
-  const std::string others =
-      suppressed_ == 0 ? "" : fmt::format(" ({} more messages suppressed)", suppressed_);
-  suppressed_ = 0;
-  log_(fmt::format("rpc: {}{}", text, others));
-}
 
 // The state that exists between start() and stop().
 class Server::Impl {
@@ -31,22 +15,27 @@ class Server::Impl {
     for (std::uint32_t i = 0; i < options.io_threads; ++i)
       io_threads_.push_back(std::make_shared<IoThread>(core_, i));
     service->on_start({io_threads_.begin(), io_threads_.end()});
-    listener_ = std::make_unique<Listener>(core_, std::move(socket), *io_threads_.front(), io_threads_);
-    for (const auto& io : io_threads_) io->start();
+    // If the server stops before the task runs, destroying the task closes the connection.
+    auto distribute = [this, next = std::size_t{0}](const std::shared_ptr<Transport>& transport) mutable {
+      IoThread* const io = io_threads_[next++ % io_threads_.size()].get();
+      io->post([io, transport] { io->adopt(std::move(*transport)); });
+    };
+    acceptor_.emplace(options, std::move(socket), Acceptor::Callbacks{.on_accept = distribute});
   }
+
   ~Impl() {
-    // The first thread accepts connections, so the others receive no new ones once it has stopped.
+    acceptor_->stop();
     for (const auto& io : io_threads_) io->stop();
-    listener_.reset();
   }
+
   Impl(const Impl&) = delete;
   Impl& operator=(const Impl&) = delete;
 
   [[nodiscard]] ServerStats stats() const {
     ServerStats total;
-    total.connections = core_.connections.load(std::memory_order_relaxed);
-    total.accepted = core_.accepted.load(std::memory_order_relaxed);
-    total.rejected = core_.rejected.load(std::memory_order_relaxed);
+    total.connections = acceptor_->open();
+    total.accepted = acceptor_->accepted();
+    total.rejected = acceptor_->rejected();
     total.partial_bytes = core_.partial.bytes();
     total.unsent_bytes = core_.unsent.bytes();
     for (const auto& io : io_threads_) {
@@ -65,7 +54,7 @@ class Server::Impl {
   const std::shared_ptr<Service> service_;
   ServerCore core_;
   std::vector<std::shared_ptr<IoThread>> io_threads_;
-  std::unique_ptr<Listener> listener_;
+  std::optional<Acceptor> acceptor_;
 };
 
 Server::Server(const ServerOptions& options, std::shared_ptr<Service> service)

@@ -16,29 +16,22 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
-#include <limits>
 #include <memory>
 #include <string>
 
 #include "coordinator/common/base/result.h"
+#include "coordinator/common/net/acceptor.h"
 #include "coordinator/common/net/service.h"
 
 namespace vow::net {
 
-struct ServerOptions {
-  std::string address = "127.0.0.1";  // IPv4, IPv6 or a host name
-  std::uint16_t port = 0;             // 0 selects a free port
+struct ServerOptions : ListenOptions {
   std::size_t io_threads = 2;
   std::string thread_name = "vow-rpc";  // at most 12 characters; an index is appended
 
   // The service limits the strings and containers within a frame.
   std::uint32_t max_frame_bytes = 1u << 20;
 
-  std::size_t max_connections = 10'000;
-  // Connections with a file descriptor at or above this number are rejected, which reserves the remaining
-  // descriptors. The kernel assigns the lowest free descriptor, so this also limits the open files.
-  int max_descriptors = std::numeric_limits<int>::max();
   // Per-connection limits.
   std::size_t max_calls_in_flight = 1024;
   std::size_t max_unsent_bytes = 1u << 20;  // pauses; four times this plus one response closes
@@ -51,9 +44,6 @@ struct ServerOptions {
   std::size_t max_total_partial_bytes = 64u << 20;  // frames that have not fully arrived
   std::size_t max_total_unsent_bytes = 256u << 20;
   static constexpr std::size_t guaranteed_bytes = 4096;
-
-  // Called from the I/O threads, never concurrently.
-  std::function<void(std::string)> log = [](const std::string&) {};
 };
 
 // Cumulative counters, except for the gauges `connections`, `calls_in_flight`, `partial_bytes` and

@@ -3,11 +3,7 @@
 
 #include <atomic>
 #include <cstdint>
-#include <mutex>
-#include <string>
-#include <string_view>
 
-#include "coordinator/common/net/clock.h"
 #include "coordinator/common/net/server.h"
 
 namespace vow::net {
@@ -30,38 +26,19 @@ class MemoryBudget {
   std::atomic<std::size_t> bytes_{0};
 };
 
-// A rate-limited log that reports how many messages it suppressed.
-class DropLog {
- public:
-  explicit DropLog(const std::function<void(std::string)>& log) : log_(log) {}
-  void write(std::string_view text);
-
- private:
-  static constexpr unsigned max_lines_per_second = 5;
-
-  const std::function<void(std::string)>& log_;
-  std::mutex mutex_;  // guards the members below and calls to log_
-  std::uint64_t second_ = 0;
-  unsigned lines_ = 0;
-  std::uint64_t suppressed_ = 0;
-};
-
 struct ServerCore {
   ServerCore(const ServerOptions& server_options, Service& server_service)
       : options(server_options),
         service(server_service),
         partial(server_options.max_total_partial_bytes),
         unsent(server_options.max_total_unsent_bytes),
-        drop_log(options.log) {}
+        log(options.log, 5, 1'000) {}
 
   const ServerOptions options;
   Service& service;
   MemoryBudget partial;
   MemoryBudget unsent;
-  DropLog drop_log;
-  std::atomic<std::size_t> connections{0};
-  std::atomic<std::uint64_t> accepted{0};
-  std::atomic<std::uint64_t> rejected{0};
+  ThrottledLog log;
 };
 
 // A counter with one writer and any number of readers.

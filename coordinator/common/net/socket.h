@@ -4,7 +4,11 @@
 #include <cstdint>
 #include <string>
 #include <utility>
+#include <vector>
 
+#include <sys/socket.h>
+
+#include "coordinator/common/base/endpoint.h"
 #include "coordinator/common/base/result.h"
 
 namespace vow::net {
@@ -26,11 +30,25 @@ class Socket {
   int descriptor_ = -1;
 };
 
+struct SocketAddress {
+  sockaddr_storage storage{};
+  socklen_t size = 0;
+};
+using ResolveResult = Result<std::vector<SocketAddress>, std::string>;
+
+// Returns at least one address. Uses the system's resolver, and may block for many seconds.
+[[nodiscard]] ResolveResult resolve(const Endpoint& endpoint);
+[[nodiscard]] bool is_ip_address(const std::string& host);
+// Returns true if the host resolves only to loopback addresses.
+[[nodiscard]] bool is_loopback(const std::string& host);
+
 // Listens on `address` (IPv4, IPv6 or a host name), or returns an error message.
 [[nodiscard]] Result<Socket, std::string> listen_tcp(const std::string& address, std::uint16_t port);
 [[nodiscard]] std::uint16_t local_port(const Socket& socket);
 // Returns the remote address, such as "127.0.0.1:5000" or "[::1]:5000".
 [[nodiscard]] std::string remote_address(const Socket& socket);
+// Ignores errors, because the options that Vow sets affect only latency.
+void set_option(const Socket& socket, int level, int name, int value);
 // Enables TCP_NODELAY, and keepalives to detect half-open connections.
 void set_connection_options(const Socket& socket);
 

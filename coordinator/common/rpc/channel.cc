@@ -21,11 +21,11 @@ struct Waiter {
 
 }  // namespace
 
-Channel::Channel(Reactor& reactor, const ChannelOptions& options)
-    : reactor_(reactor), link_(std::make_unique<Link>(reactor, options)) {}
+Channel::Channel(net::EventLoop& loop, const ChannelOptions& options)
+    : loop_(loop), link_(std::make_shared<Link>(loop, options)) {}
 
 Channel::~Channel() {
-  reactor_.run_and_wait([this] { link_->close(); });
+  loop_.run_and_wait([this] { link_->close(); });
 }
 
 void Channel::call(CallFrame& frame, CallTimeout timeout, CallCallback done) {
@@ -33,7 +33,7 @@ void Channel::call(CallFrame& frame, CallTimeout timeout, CallCallback done) {
 }
 
 void Channel::call_and_wait(CallFrame& frame, CallTimeout timeout, const CallCallback& done) {
-  VOW_CHECK(!reactor_.is_current_thread(), "a blocking call on the reactor thread would deadlock");
+  VOW_CHECK(!loop_.is_current_thread(), "a blocking call on the loop would deadlock");
   thread_local Waiter waiter;
   waiter.is_done = false;
   link_->call(frame, timeout, [&done, target = &waiter](const CallOutcome& outcome) {

@@ -24,8 +24,8 @@
 #include <string>
 
 #include "coordinator/common/base/random.h"
+#include "coordinator/common/net/event_loop.h"
 #include "coordinator/common/rpc/caller.h"
-#include "coordinator/common/rpc/reactor.h"
 
 namespace vow::rpc {
 
@@ -47,15 +47,15 @@ struct ChannelOptions {
 
 class Channel final : public Caller {
  public:
-  // `reactor` must outlive the channel.
-  Channel(Reactor& reactor, const ChannelOptions& options);
+  // `loop` must outlive the channel.
+  Channel(net::EventLoop& loop, const ChannelOptions& options);
   // Fails pending calls, as on a connection failure. Must not be called from a callback.
   ~Channel() override;
 
-  // `done` runs on the reactor thread, or immediately on this thread if the call cannot be sent. It may make
+  // `done` runs on the loop, or immediately on this thread if the call cannot be sent. It may make
   // further calls, but must not block.
   void call(CallFrame& frame, CallTimeout timeout, CallCallback done) override;
-  // Must not be called on the reactor thread.
+  // Must not be called on the loop.
   void call_and_wait(CallFrame& frame, CallTimeout timeout, const CallCallback& done) override;
 
   struct Stats {
@@ -69,8 +69,8 @@ class Channel final : public Caller {
 
  private:
   class Link;
-  Reactor& reactor_;
-  const std::unique_ptr<Link> link_;
+  net::EventLoop& loop_;
+  const std::shared_ptr<Link> link_;
 };
 
 }  // namespace vow::rpc

@@ -1,27 +1,18 @@
 #include "coordinator/common/rpc/channel_link.h"
 
 #include <algorithm>
-#include <cerrno>
-#include <cstring>
+#include <functional>
 #include <utility>
 
 #include <fmt/format.h>
-#include <sys/socket.h>
 
 #include "coordinator/common/base/backoff.h"
 #include "coordinator/common/net/clock.h"
 
 namespace vow::rpc {
 
-namespace {
-
-constexpr int max_reads = 4;  // per iteration
-constexpr std::size_t max_idle_capacity = 1u << 20;
-
-}  // namespace
-
-Channel::Link::Link(Reactor& reactor, const ChannelOptions& options)
-    : reactor_(reactor),
+Channel::Link::Link(net::EventLoop& loop, const ChannelOptions& options)
+    : loop_(loop),
       options_(options),
       random_(options.seed),
       frame_reader_(options.max_frame_bytes),
@@ -34,9 +25,7 @@ Channel::Stats Channel::Link::stats() const {
   return stats;
 }
 
-std::string Channel::Link::target_name() const {
-  return fmt::format("{} port {}", options_.host, options_.port);
-}
+std::string Channel::Link::target_name() const { return to_string(Endpoint{options_.host, options_.port}); }
 
 std::string Channel::Link::check_state(std::uint64_t now_ms) const {
   if (state_ == State::closed) return "the channel is closed";
@@ -59,7 +48,7 @@ void Channel::Link::call(CallFrame& frame, CallTimeout timeout, CallCallback don
       now_ms + static_cast<std::uint64_t>(std::max<std::int64_t>(timeout.count(), 0));
   CallFailure failure;
   bool must_schedule = false;
-  if (reactor_.is_current_thread()) {
+  if (loop_.is_current_thread()) {
     failure.message = check_state(now_ms);
     if (failure.message.empty()) return stage(frame, deadline_ms, std::move(done));
   } else {
@@ -73,7 +62,7 @@ void Channel::Link::call(CallFrame& frame, CallTimeout timeout, CallCallback don
     }
   }
   if (!failure.message.empty()) return done({nullptr, &failure});
-  if (must_schedule) reactor_.schedule(*this);
+  if (must_schedule) loop_.post([self = shared_from_this()] { self->flush(); });
 }
 
 std::int32_t Channel::Link::add(std::uint64_t deadline_ms, std::size_t bytes, CallCallback done) {
@@ -85,7 +74,7 @@ std::int32_t Channel::Link::add(std::uint64_t deadline_ms, std::size_t bytes, Ca
 }
 
 void Channel::Link::stage(const CallFrame& frame, std::uint64_t deadline_ms, CallCallback done) {
-  if (staged_.empty()) reactor_.schedule(*this);
+  if (staged_.empty()) flush_.activate();
   staged_.push_back(
       {deadline_ms, frame.bytes().size(), staged_bytes_.size() + frame.seqid_offset(), std::move(done)});
   staged_bytes_.append(frame.bytes());
@@ -115,80 +104,73 @@ void Channel::Link::enqueue_staged() {
   for (const StagedCall& call : rejected) call.done({nullptr, &failure});
 }
 
-void Channel::Link::on_iteration_end() {
+void Channel::Link::flush() {
   if (!staged_.empty()) enqueue_staged();
   bool must_connect = false;
   {
     const std::lock_guard lock(mutex_);
     scheduled_ = false;
-    if ((state_ == State::down || state_ == State::backoff) && pending_.size() > 0) {
-      state_ = State::connecting;
-      must_connect = true;
-    }
+    must_connect = (state_ == State::down || state_ == State::backoff) && pending_.size() > 0;
+    if (must_connect) state_ = State::connecting;
   }
-  if (must_connect)
-    resolve();
-  else
-    send();
+  if (must_connect) {
+    dialer_.emplace(loop_,
+                    net::DialOptions{.endpoint = {options_.host, options_.port},
+                                     .timeout_ms = options_.connect_timeout_ms,
+                                     .first_address = options_.first_address + failures_},
+                    std::bind_front(&Link::on_dialed, this));
+  }
+  send();
   arm_timer();
 }
 
-void Channel::Link::on_writable() {
-  bool is_connecting = false;
+void Channel::Link::on_dialed(Result<net::Transport, net::DialError> dialed) {
+  if (!dialed) return fail(dialed.error().message);
+  stream_.emplace(loop_, *std::move(dialed), static_cast<Handler&>(*this));
   {
     const std::lock_guard lock(mutex_);
-    is_connecting = state_ == State::connecting;
+    state_ = State::up;
+    ++stats_.connects;
   }
-  if (is_connecting)
-    on_connected();
-  else
-    send();
+  send();
 }
 
 void Channel::Link::send() {
-  while (true) {
-    if (sending_offset_ == sending_.size()) {
-      sending_.clear();
-      if (sending_.capacity() > max_idle_capacity) sending_ = {};
-      sending_offset_ = 0;
-      const std::lock_guard lock(mutex_);
-      if (state_ != State::up) return;
-      if (out_.empty()) return writable_.disable();
-      sending_.swap(out_);
-    }
-    const ssize_t written = ::send(socket_.get(), sending_.data() + sending_offset_,
-                                   sending_.size() - sending_offset_, MSG_NOSIGNAL | MSG_DONTWAIT);
-    if (written < 0 && errno == EINTR) continue;
-    if (written < 0 && errno == EAGAIN) return writable_.enable();
-    if (written < 0)
-      return fail(fmt::format("the connection to {} failed: {}", target_name(), std::strerror(errno)));
-    sending_offset_ += static_cast<std::size_t>(written);
-    sent_ += static_cast<std::uint64_t>(written);
+  if (!stream_ || stream_->unsent() > 0) return;
+  {
+    const std::lock_guard lock(mutex_);
+    stream_->output().swap(out_);
   }
+  stream_->flush();
 }
 
-void Channel::Link::on_readable() {
-  const std::span<std::uint8_t> buffer = reactor_.read_buffer();
-  for (int i = 0; i < max_reads; ++i) {
-    const ssize_t received = ::recv(socket_.get(), buffer.data(), buffer.size(), 0);
-    if (received < 0 && (errno == EAGAIN || errno == EINTR)) return;
-    if (received < 0)
-      return fail(fmt::format("the connection to {} failed: {}", target_name(), std::strerror(errno)));
-    if (received == 0) return fail(fmt::format("{} closed the connection", target_name()));
-    bool is_valid = true;
-    received_.clear();
-    const auto status = frame_reader_.feed(
-        buffer.first(static_cast<std::size_t>(received)),
-        [&](net::Bytes message) {
-          received_.push_back(message);
-          return true;
-        },
-        [&] { is_valid = deliver_responses(); });
-    if (!is_valid) return fail(fmt::format("{} sent an invalid response", target_name()));
-    if (status != net::FrameReader::Status::ok)
-      return fail(fmt::format("{} sent a frame with an invalid size", target_name()));
-    if (static_cast<std::size_t>(received) < buffer.size()) return;
+void Channel::Link::on_data(net::Bytes input) {
+  bool is_valid = true;
+  received_.clear();
+  const auto collect = [&](net::Bytes message) {
+    received_.push_back(message);
+    return true;
+  };
+  const auto status = frame_reader_.feed(input, collect, [&] { is_valid = deliver_responses(); });
+  if (!is_valid) return fail(fmt::format("{} sent an invalid response", target_name()));
+  if (status != net::FrameReader::Status::ok)
+    fail(fmt::format("{} sent a frame with an invalid size", target_name()));
+}
+
+void Channel::Link::on_end(const std::string& error) {
+  fail(error.empty() ? fmt::format("{} closed the connection", target_name())
+                     : fmt::format("the connection to {} failed: {}", target_name(), error));
+}
+
+void Channel::Link::close() {
+  {
+    const std::lock_guard lock(mutex_);
+    state_ = State::closed;
   }
+  if (!staged_.empty()) enqueue_staged();
+  fail("the channel was closed");
+  flush_ = {};
+  timer_ = {};
 }
 
 bool Channel::Link::deliver_responses() {
@@ -218,16 +200,12 @@ bool Channel::Link::deliver_responses() {
 }
 
 void Channel::Link::fail(const std::string& reason) {
-  readable_.disable();
-  writable_.disable();
-  socket_ = net::Socket();
+  const std::uint64_t sent = stream_ ? stream_->total_sent() : 0;
+  stream_.reset();
+  dialer_.reset();
   frame_reader_ = net::FrameReader(options_.max_frame_bytes);
-  sending_.clear();
-  sending_offset_ = 0;
-  connect_deadline_ms_ = 0;
   const bool had_response = std::exchange(has_response_, false);
   failures_ = had_response ? 0 : failures_ + 1;
-  const std::uint64_t sent = std::exchange(sent_, 0);
   std::vector<PendingCall> calls;
   {
     const std::lock_guard lock(mutex_);
@@ -254,9 +232,6 @@ void Channel::Link::fail(const std::string& reason) {
 void Channel::Link::expire() {
   timer_deadline_ms_ = 0;
   const std::uint64_t now_ms = net::coarse_ms();
-  if (connect_deadline_ms_ != 0 && now_ms >= connect_deadline_ms_)
-    return fail(
-        fmt::format("connecting to {} timed out after {} ms", target_name(), options_.connect_timeout_ms));
   std::vector<PendingCall> calls;
   {
     const std::lock_guard lock(mutex_);
@@ -271,17 +246,11 @@ void Channel::Link::expire() {
 }
 
 void Channel::Link::arm_timer() {
-  std::uint64_t deadline_ms = connect_deadline_ms_;
-  {
-    const std::lock_guard lock(mutex_);
-    if (state_ == State::closed) return;
-    if (earliest_deadline_ms_ != 0 && (deadline_ms == 0 || earliest_deadline_ms_ < deadline_ms))
-      deadline_ms = earliest_deadline_ms_;
-  }
+  std::unique_lock lock(mutex_);
+  const std::uint64_t deadline_ms = earliest_deadline_ms_;
+  lock.unlock();
   if (deadline_ms == 0 || (timer_deadline_ms_ != 0 && timer_deadline_ms_ <= deadline_ms)) return;
   const std::uint64_t now_ms = net::coarse_ms();
-  if (timer_deadline_ms_ == 0 && !timer_.is_initialized())
-    timer_ = net::Event(reactor_.base(), -1, 0, [this] { expire(); });
   timer_.enable_after(deadline_ms > now_ms ? deadline_ms - now_ms + 1 : 1);
   timer_deadline_ms_ = deadline_ms;
 }

@@ -1,37 +1,32 @@
-// The implementation of Channel. Its state is either guarded by a mutex or confined to the reactor thread.
+// The implementation of Channel. Its state is either guarded by a mutex or confined to the loop.
 #pragma once
 
+#include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 
+#include "coordinator/common/net/dialer.h"
 #include "coordinator/common/net/frame_reader.h"
-#include "coordinator/common/net/socket.h"
 #include "coordinator/common/rpc/channel.h"
 #include "coordinator/common/rpc/pending_calls.h"
 
-struct addrinfo;
-
 namespace vow::rpc {
 
-class Channel::Link final : public Reactor::Handler {
+class Channel::Link final : public std::enable_shared_from_this<Link>, private net::Stream::Handler {
  public:
-  Link(Reactor& reactor, const ChannelOptions& options);
+  Link(net::EventLoop& loop, const ChannelOptions& options);
 
   void call(CallFrame& frame, CallTimeout timeout, CallCallback done);
   [[nodiscard]] Stats stats() const;
 
-  // The remaining methods must be called on the reactor thread.
-  void on_iteration_end() override;
-  // Closes the channel permanently.
+  // Closes the channel permanently. Must be called on the loop.
   void close();
-  // Handles the result of name resolution. On failure, `found` is null and `reason` is set.
-  void on_resolved(const addrinfo* found, const std::string& reason);
 
  private:
-  struct Lookup;
   enum class State : std::uint8_t { down, connecting, up, backoff, closed };
 
-  // A call made on the reactor thread, typically from a callback. Staged calls are queued together at the end
+  // A call made on the loop, typically from a callback. Staged calls are queued together at the end
   // of the iteration, under one lock. Their frames are in `staged_bytes_`.
   struct StagedCall {
     std::uint64_t deadline_ms = 0;
@@ -40,7 +35,7 @@ class Channel::Link final : public Reactor::Handler {
     CallCallback done;
   };
 
-  // Return the reason why a call cannot be accepted, or an empty string. The reactor thread may call
+  // Return the reason why a call cannot be accepted, or an empty string. The loop thread may call
   // check_state() without the mutex, because no other thread writes the fields that it reads.
   [[nodiscard]] std::string check_state(std::uint64_t now_ms) const;
   [[nodiscard]] std::string check_capacity() const;
@@ -48,12 +43,13 @@ class Channel::Link final : public Reactor::Handler {
   void enqueue_staged();
   // Registers a call and returns its seqid. The caller holds the mutex and must append the frame next.
   [[nodiscard]] std::int32_t add(std::uint64_t deadline_ms, std::size_t bytes, CallCallback done);
-  void resolve();
-  void connect(const addrinfo& to);
-  void on_writable();
-  void on_connected();
+  // Connects or sends, at the end of an iteration in which calls were made.
+  void flush();
+  void on_dialed(Result<net::Transport, net::DialError> dialed);
   void send();
-  void on_readable();
+  void on_data(net::Bytes input) override;
+  void on_sent() override { send(); }
+  void on_end(const std::string& error) override;
   // Completes the calls whose responses have arrived. Returns false if a message is not a response.
   [[nodiscard]] bool deliver_responses();
   void fail(const std::string& reason);
@@ -61,7 +57,7 @@ class Channel::Link final : public Reactor::Handler {
   void arm_timer();
   [[nodiscard]] std::string target_name() const;
 
-  Reactor& reactor_;
+  net::EventLoop& loop_;
   const ChannelOptions options_;
 
   mutable std::mutex mutex_;  // guards the members below
@@ -75,7 +71,7 @@ class Channel::Link final : public Reactor::Handler {
   std::uint64_t earliest_deadline_ms_ = 0;  // lower bound on all deadlines; 0 if no call is pending
   Stats stats_;
 
-  // Confined to the reactor thread, which is also the only writer of `state_`.
+  // Confined to the loop, which is also the only writer of `state_`.
   std::vector<StagedCall> staged_;
   std::string staged_bytes_;
   std::vector<net::Bytes> received_;
@@ -85,20 +81,15 @@ class Channel::Link final : public Reactor::Handler {
   };
   std::vector<CompletedCall> completed_;
   Random random_;
-  net::Socket socket_;
-  net::Event readable_;
-  net::Event writable_;
-  net::Event timer_;
+  std::optional<net::Dialer> dialer_;
+  std::optional<net::Stream> stream_;
+  net::Event flush_{loop_, [this] { flush(); }};
+  net::Event timer_{loop_, [this] { expire(); }};
   std::uint64_t timer_deadline_ms_ = 0;  // 0 if not armed
-  std::uint64_t connect_deadline_ms_ = 0;
   net::FrameReader frame_reader_;
   net::MessageReader reader_;
-  std::string sending_;
-  std::size_t sending_offset_ = 0;  // bytes of sending_ written to the socket
-  std::uint64_t sent_ = 0;          // bytes written on this connection
   bool has_response_ = false;
-  unsigned failures_ = 0;     // since the last response
-  Lookup* lookup_ = nullptr;  // owned by the pending lookup
+  unsigned failures_ = 0;  // since the last response
 };
 
 }  // namespace vow::rpc

@@ -1,7 +1,7 @@
 // Typed synchronous and asynchronous stubs for thrift/client.thrift.
 //
-//    rpc::Reactor reactor;
-//    rpc::Channel channel(reactor, {.host = "127.0.0.1", .port = 7400});
+//    net::EventLoop loop;
+//    rpc::Channel channel(loop, {.host = "127.0.0.1", .port = 7400});
 //    rpc::Client client(channel);
 //    if (const auto response = client.outcome(request, 1s)) use(response->verdict);
 #pragma once

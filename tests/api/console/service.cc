@@ -34,8 +34,8 @@ void run_sql(const std::string& dsn, const std::string& sql) {
 
 // Creates single-branch transactions without a database, in batches of 1,000.
 void flood(std::uint16_t port, std::uint32_t count, bool commits) {
-  rpc::Reactor reactor("flood");
-  rpc::Channel channel(reactor, {.port = port});
+  net::EventLoop io_loop("flood");
+  rpc::Channel channel(io_loop, {.port = port});
   rpc::Client leader(channel);
   wire::BeginRequest begin;
   begin.timeout_s = commits ? 60 : 3'600;

@@ -40,10 +40,10 @@ TEST(Hostile, RejectsNonHttpInput) {
       "GET http://elsewhere/livez HTTP/1.1\r\n\r\n",
       "GET /livez HTTP/1.1\r\n: no name\r\n\r\n",
       "GET /livez HTTP/1.1\r\nContent-Length : 5\r\n\r\n",
-      std::string(33, 'G') + " /livez HTTP/1.1\r\n\r\n",
-      "GET /" + std::string(20'000, 'x') + " HTTP/1.1\r\n\r\n",
-      "GET /livez HTTP/1.1\r\n" + std::string(300, 'n') + ": v\r\n\r\n",
-      "GET /livez HTTP/1.1\r\nX: " + std::string(9'000, 'v') + "\r\n\r\n",
+      std::string(70'000, 'G') + " /livez HTTP/1.1\r\n\r\n",
+      "GET /" + std::string(70'000, 'x') + " HTTP/1.1\r\n\r\n",
+      "GET /livez HTTP/1.1\r\n" + std::string(70'000, 'n') + ": v\r\n\r\n",
+      "GET /livez HTTP/1.1\r\nX: " + std::string(70'000, 'v') + "\r\n\r\n",
   };
   for (const std::string& bytes : garbage) {
     EXPECT_THAT(send_raw(server, bytes).status, AnyOf(Eq(0), Eq(400))) << bytes.substr(0, 50);
@@ -58,16 +58,16 @@ TEST(Hostile, RejectsAmbiguousFraming) {
   TestServer server(short_read_timeout());
   const std::string post = "POST /v1/transactions HTTP/1.1\r\nHost: x\r\n";
   const std::vector<std::pair<std::string, std::string>> cases{
-      {"Content-Length: 5\r\nContent-Length: 6\r\n\r\n", "Content-Length: specified more than once"},
-      {"Content-Length: 5\r\nTransfer-Encoding: chunked\r\n\r\n",
-       "expected Content-Length or Transfer-Encoding"},
+      {"Content-Length: 5\r\nContent-Length: 6\r\n\r\n", "Content-Length"},
+      {"Content-Length: 5\r\nContent-Length: 5\r\n\r\n", "Content-Length"},
+      {"Content-Length: 5\r\nTransfer-Encoding: chunked\r\n\r\n", "Transfer-Encoding"},
+      {"Transfer-Encoding: chunked\r\nContent-Length: 5\r\n\r\n", "Content-Length"},
       {"Transfer-Encoding: gzip, chunked\r\n\r\n", "Transfer-Encoding: expected chunked"},
       {"Transfer-Encoding: xchunked\r\n\r\n", "Transfer-Encoding: expected chunked"},
-      {"Content-Length: -5\r\n\r\n", "Content-Length: expected a number"},
-      {"Content-Length: +5\r\n\r\n", "Content-Length: expected a number"},
-      {"Content-Length: 0x5\r\n\r\n", "Content-Length: expected a number"},
-      {"Transfer-Encoding: chunked\r\nTransfer-Encoding: x\r\n\r\n",
-       "Transfer-Encoding: specified more than once"},
+      {"Content-Length: -5\r\n\r\n", "Content-Length"},
+      {"Content-Length: +5\r\n\r\n", "Content-Length"},
+      {"Content-Length: 0x5\r\n\r\n", "Content-Length"},
+      {"Transfer-Encoding: chunked\r\nTransfer-Encoding: x\r\n\r\n", "Transfer-Encoding"},
       {"Content-Length: 99999999999999999999\r\n\r\n", ""},
   };
   for (const auto& [headers, message] : cases) {

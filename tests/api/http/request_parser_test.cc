@@ -41,6 +41,29 @@ TEST(RequestParser, ReassemblesFragments) {
   }
 }
 
+TEST(RequestParser, KeepsHeaderValuesUnchanged) {
+  RequestParser reader(max_body);
+  reader.feed("GET /a HTTP/1.1\r\nReferer: http://a/b?q=?\r\nX-Word: =?utf-8?Q?5?=\r\n\r\n");
+  const auto result = reader.next();
+  ASSERT_TRUE(result && result->request);
+  EXPECT_EQ(result->request->header("referer"), "http://a/b?q=?");
+  EXPECT_EQ(result->request->header("x-word"), "=?utf-8?Q?5?=");
+}
+
+TEST(RequestParser, BoundsEndlessHeadersAndChunkLines) {
+  const std::string header = "X: " + std::string(1'000, 'v') + "\r\n";
+  for (const auto& [start, piece] : std::vector<std::pair<std::string, std::string>>{
+           {"GET /a HTTP/1.1\r\n", header},
+           {"POST /a HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n1;", std::string(1'000, 'x')},
+           {"POST /a HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n", header}}) {
+    RequestParser reader(max_body);
+    reader.feed(start);
+    std::optional<ParseResult> result;
+    for (int i = 0; i < 70 && !(result = reader.next()); ++i) reader.feed(piece);
+    EXPECT_TRUE(result && !result->request) << start;
+  }
+}
+
 TEST(RequestParser, SendsContinueOnce) {
   RequestParser reader(max_body);
   reader.feed("POST /a HTTP/1.1\r\nContent-Length: 3\r\nExpect: 100-continue\r\n\r\n");
@@ -72,7 +95,8 @@ TEST(RequestParser, RejectsAmbiguousHeaders) {
 }
 
 TEST(RequestParser, RejectsMalformedChunks) {
-  for (const char* chunks : {"x\r\n", "-1\r\n", "2\r\nabc\r\n", " 2\r\nab\r\n", "0\r\nX: y\r\n\r\n"}) {
+  for (const char* chunks : {"x\r\n", "-1\r\n", "2\r\nabc\r\n0\r\n\r\n", "2\r\nabXY0\r\n\r\n", " 2\r\nab\r\n",
+                             "0\r\nX: y\r\n\r\n"}) {
     RequestParser reader(max_body);
     reader.feed(std::string("POST /a HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n") + chunks);
     const auto result = reader.next();

@@ -37,7 +37,7 @@ TEST(ClosedConnection, DisconnectsItsSessions) {
   poll.wait_ms = 20'000;
   served.client->poll(poll, 20s, [](const auto&) {});
   {
-    Channel channel(served.reactor, ChannelOptions{.port = served.port});
+    Channel channel(served.io_loop, ChannelOptions{.port = served.port});
     Client other(channel);
     poll.session = 13;
     other.poll(poll, 20s, [](const auto&) {});

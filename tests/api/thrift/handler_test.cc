@@ -401,7 +401,7 @@ TEST(Handler, PostsOneTaskPerBurst) {
   constexpr int calls = 200;
   std::atomic<int> completed = 0;
   std::promise<void> all;
-  // Send from the reactor thread so that the calls are written together.
+  // Send from the I/O thread so that the calls are written together.
   served.client->ping({}, 5s, [&](const auto&) {
     for (int i = 0; i < calls; ++i)
       served.client->vote(sample_vote(), 5s, [&](const auto& response) {
@@ -438,7 +438,7 @@ TEST(Handler, DropsResponsesForClosedConnections) {
     EXPECT_EQ(polled.error().failure()->kind, CallFailure::Kind::no_response);
   });
   ASSERT_TRUE(eventually([&] { return served.loop.tasks_run() == 1; }));
-  served.channel = std::make_unique<Channel>(served.reactor, ChannelOptions{.port = served.port});
+  served.channel = std::make_unique<Channel>(served.io_loop, ChannelOptions{.port = served.port});
   served.client = std::make_unique<Client>(*served.channel);
   ASSERT_TRUE(eventually([&] { return served.server->stats().connections == 0; }));
   EXPECT_TRUE(served.client->close_session({}, 5s).ok());

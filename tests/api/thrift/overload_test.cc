@@ -57,7 +57,7 @@ class OverloadTest : public ::testing::Test {
 
 TEST_F(OverloadTest, ClosingConnectionFreesItsCalls) {
   {
-    Channel channel(served.reactor, ChannelOptions{.port = served.port});
+    Channel channel(served.io_loop, ChannelOptions{.port = served.port});
     Client attacker(channel);
     send_commits(attacker, 40);
     EXPECT_EQ(tick(), 40u);
@@ -122,8 +122,8 @@ class ExpensiveCallTest : public ::testing::Test {
   net::Server server{{.io_threads = 1}, std::make_shared<Handler>(HandlerOptions{.budget = budget}, loop, 1)};
   int max_per_iteration = 0;
   int calls_before = 0;
-  Reactor reactor;
-  Channel channel{reactor, ChannelOptions{.port = *server.start()}};
+  net::EventLoop io_loop;
+  Channel channel{io_loop, ChannelOptions{.port = *server.start()}};
   Client client{channel};
 };
 

@@ -38,8 +38,8 @@ class ClusterHistory : public ::testing::Test {
   }
   template <class Call>
   wire::TransactionResponse call_leader(const Call& ask) {
-    rpc::Reactor reactor;
-    rpc::Channel channel(reactor, {.port = cluster_.leader_port()});
+    net::EventLoop io_loop;
+    rpc::Channel channel(io_loop, {.port = cluster_.leader_port()});
     rpc::Client client(channel);
     return ask(client);
   }

@@ -9,7 +9,6 @@
 #include "coordinator/cluster/discovery/peer_query.h"
 #include "coordinator/cluster/discovery/wire.h"
 #include "tests/cluster/peers/host.h"
-#include "tests/cluster/peers/raw_listener.h"
 
 namespace vow::discovery {
 namespace {
@@ -168,20 +167,6 @@ TEST(QueryPeer, ReturnsNothingWithoutReadyPeer) {
   EXPECT_FALSE(query_peer(not_ready.address(), 1000)) << "no discovery response is set yet";
   EXPECT_FALSE(query_peer("no-such-host.invalid:7401", 1000));
   EXPECT_FALSE(query_peer("nonsense:port", 1000));
-}
-
-TEST(QueryPeer, SilentAddressLeavesTimeForTheNext) {
-  const peers::RawListener silent;
-  peers::PeerHost ready({.id = NodeId(1)});
-  ready.service->set_discovery_response(
-      to_wire({.node = NodeId(1), .process_id = 1, .initial = {}, .view = {}, .formed = {}}));
-  const auto loopback = [](std::uint16_t port) { return peers::resolve({"127.0.0.1", port})->front(); };
-  const std::vector<peers::SocketAddress> addresses{loopback(silent.port()), loopback(ready.port)};
-  const auto start = std::chrono::steady_clock::now();
-  const auto response = query_addresses(addresses, 6000);
-  EXPECT_LT(std::chrono::steady_clock::now() - start, std::chrono::milliseconds(5900));
-  ASSERT_TRUE(response);
-  EXPECT_EQ(response->node, NodeId(1));
 }
 
 TEST(DiscoveryWire, RoundTrips) {

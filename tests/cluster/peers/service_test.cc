@@ -22,8 +22,8 @@ class PeerPort : public ::testing::Test {
   }
 
   PeerHost host_{{.id = NodeId(1)}};
-  rpc::Reactor reactor_;
-  rpc::Channel channel_{reactor_, {.port = host_.port, .max_frame_bytes = 2 * max_peer_frame_bytes}};
+  net::EventLoop io_loop_;
+  rpc::Channel channel_{io_loop_, {.port = host_.port, .max_frame_bytes = 2 * max_peer_frame_bytes}};
 };
 
 TEST_F(PeerPort, RejectsAnUnknownMethodAndKeepsTheConnection) {

@@ -3,11 +3,9 @@
 
 #include <atomic>
 #include <deque>
-#include <fstream>
 #include <future>
 #include <memory>
 
-#include <event2/dns.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -18,7 +16,6 @@
 #include "tests/common/rpc/served.h"
 #include "tests/support/eventually.h"
 #include "tests/support/free_ports.h"
-#include "tests/support/temporary_directory.h"
 #include "thrift/gen/client/Coordinator.h"
 
 namespace vow::rpc {
@@ -103,7 +100,7 @@ class ChannelTest : public ::testing::Test {
  protected:
   void open(ChannelOptions options = {}) {
     if (options.port == 0) options.port = listener_.port();
-    channel_.emplace(reactor_, options);
+    channel_.emplace(io_loop_, options);
     client_.emplace(*channel_);
   }
   PendingResult& ping(CallTimeout timeout = 10s) {
@@ -113,7 +110,7 @@ class ChannelTest : public ::testing::Test {
   }
   std::vector<std::unique_ptr<PendingResult>> results_;
   RawListener listener_;
-  Reactor reactor_;
+  net::EventLoop io_loop_;
   std::optional<Channel> channel_;
   std::optional<Client> client_;
 };
@@ -146,7 +143,7 @@ TEST_F(ChannelTest, TimesOutCallAndDropsLateResponse) {
   const auto failure = short_call.get();
   ASSERT_TRUE(failure.has_value());
   EXPECT_EQ(failure->kind, Kind::no_response);
-  EXPECT_THAT(failure->message, HasSubstr("timed out waiting for a response from 127.0.0.1 port"));
+  EXPECT_THAT(failure->message, HasSubstr("timed out waiting for a response from 127.0.0.1:"));
   EXPECT_FALSE(long_call.is_ready());
   server.respond(late);
   server.respond(server.next_call());
@@ -345,24 +342,12 @@ TEST_F(ChannelTest, ResolvesHostNames) {
   TestServer served;
   served.start();
   open({.host = "localhost", .port = served.port});
-  // The name may also resolve to ::1, where nothing listens; the next attempt uses the next address.
-  EXPECT_TRUE(eventually([&] { return client_->ping({}, 5s).ok(); }));
+  EXPECT_TRUE(client_->ping({}, 10s).ok());
   channel_.reset();
   open({.host = "no-such-host.invalid", .port = served.port});
   const auto failure = ping().get();
   ASSERT_TRUE(failure.has_value());
   EXPECT_EQ(failure->kind, Kind::unsent);
-}
-
-TEST_F(ChannelTest, StartsAtTheGivenAddressOfAHost) {
-  TestServer served;
-  served.start();
-  const testing::TemporaryDirectory directory;
-  const std::string hosts = directory.path() + "/hosts";
-  std::ofstream(hosts) << "127.0.0.2 cluster.test\n127.0.0.1 cluster.test\n";
-  ASSERT_EQ(evdns_base_load_hosts(reactor_.resolver(), hosts.c_str()), 0);
-  open({.host = "cluster.test", .port = served.port, .first_address = 1});
-  EXPECT_FALSE(ping().get().has_value());
 }
 
 TEST_F(ChannelTest, SupportsConcurrentCallers) {

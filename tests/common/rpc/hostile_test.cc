@@ -160,8 +160,8 @@ TEST(HostileClients, DoNotAffectOtherClients) {
   served.coordinator.on_poll = [](const auto&, const auto&) {};  // never completes
   served.start();
   // Connect the normal clients before the attacks start.
-  Reactor reactor;
-  Channel channel(reactor, {.port = served.port});
+  net::EventLoop io_loop;
+  Channel channel(io_loop, {.port = served.port});
   Client honest(channel);
   ASSERT_TRUE(honest.ping({}, 10s).ok());
   ASSERT_TRUE(served.client->ping({}, 10s).ok());

@@ -58,7 +58,7 @@ class TestServer {
     const auto listening = server->start();
     VOW_CHECK(listening.ok(), "{}", listening.error());
     port = *listening;
-    channel = std::make_unique<Channel>(reactor, ChannelOptions{.port = port});
+    channel = std::make_unique<Channel>(io_loop, ChannelOptions{.port = port});
     client = std::make_unique<Client>(*channel);
   }
 
@@ -67,7 +67,7 @@ class TestServer {
   testing::ThreadLoop loop;
   std::unique_ptr<net::Server> server;
   std::uint16_t port = 0;
-  Reactor reactor;
+  net::EventLoop io_loop;
   std::unique_ptr<Channel> channel;
   std::unique_ptr<Client> client;
 };

@@ -21,8 +21,8 @@ using ::testing::IsEmpty;
 
 // Checks that a new, well-behaved client is still served.
 void expect_honest_clients_served(const TestServer& served) {
-  Reactor reactor;
-  Channel channel(reactor, {.port = served.port});
+  net::EventLoop io_loop;
+  Channel channel(io_loop, {.port = served.port});
   const auto pong = Client(channel).ping({}, 10s);
   EXPECT_TRUE(pong.ok()) << pong.error().message()
                          << "; server log: " << ::testing::PrintToString(served.lines.all());
@@ -42,7 +42,7 @@ TEST(ServerListens, OnIPv4IPv6AndHostNames) {
     options.address = address;
     TestServer served(options);
     served.start();
-    Channel channel(served.reactor, {.host = address, .port = served.port});
+    Channel channel(served.io_loop, {.host = address, .port = served.port});
     EXPECT_TRUE(Client(channel).ping({}, 10s).ok()) << address;
   }
 }
@@ -116,7 +116,7 @@ TEST(Server, RateLimitsDisconnectLog) {
     RawSocket hostile = RawSocket::connect(served.port);
     hostile.send(frame_header(0));
     return hostile.is_closed_within(10s) &&
-           ::testing::Matches(HasSubstr("more messages suppressed"))(served.lines.all().back());
+           ::testing::Matches(HasSubstr("similar messages suppressed"))(served.lines.all().back());
   }));
 }
 
@@ -131,7 +131,7 @@ TEST(Server, EnforcesConnectionLimit) {
   EXPECT_TRUE(RawSocket::connect(served.port).is_closed_within(10s));
   EXPECT_EQ(served.server->stats().rejected, 1u);
   EXPECT_EQ(served.server->stats().connections, 3u);
-  EXPECT_THAT(served.lines.all(), Contains(HasSubstr("connections rejected: 1; the limit of 3 connections")));
+  EXPECT_THAT(served.lines.all(), Contains(HasSubstr("the limit of 3 connections")));
   idle.pop_back();
   ASSERT_TRUE(eventually([&] { return served.server->stats().connections == 2; }));
   expect_honest_clients_served(served);
@@ -310,7 +310,7 @@ TEST(Server, WriteTimeoutIgnoresUnflushedResponses) {
   served.start();
   std::vector<std::unique_ptr<Channel>> channels;
   for (int i = 0; i < 64; ++i)
-    channels.push_back(std::make_unique<Channel>(served.reactor, ChannelOptions{.port = served.port}));
+    channels.push_back(std::make_unique<Channel>(served.io_loop, ChannelOptions{.port = served.port}));
   for (int round = 0; round < 150; ++round)
     for (const auto& channel : channels) ASSERT_TRUE(Client(*channel).ping({}, 10s).ok());
   EXPECT_EQ(served.server->stats().dropped, 0u);
