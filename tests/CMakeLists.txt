@@ -1,6 +1,7 @@
 add_subdirectory(common/base)
 add_subdirectory(common/types)
 add_subdirectory(common/rpc)
+add_subdirectory(common/tls)
 add_subdirectory(raft)
 add_subdirectory(node)
 add_subdirectory(support)

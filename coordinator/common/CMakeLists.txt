@@ -1,5 +1,6 @@
 add_subdirectory(base)
 add_subdirectory(types)
+add_subdirectory(tls)
 add_subdirectory(net)
 add_subdirectory(rpc)
 

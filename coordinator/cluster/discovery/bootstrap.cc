@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <condition_variable>
+#include <map>
 #include <mutex>
 #include <thread>
 #include <vector>
@@ -48,7 +49,9 @@ class ClusterDiscovery {
       if (const auto* begin = std::get_if<InitCluster>(&step)) return std::optional(*begin);
       if (const auto* abort_step = std::get_if<AbortDiscovery>(&step)) return Failure{abort_step->reason};
       if (Clock::now() >= next_progress) {
-        options_.log("bootstrapping cluster: waiting for " + std::get<KeepPolling>(step).blocked_on);
+        std::string progress = "bootstrapping cluster: waiting for " + std::get<KeepPolling>(step).blocked_on;
+        for (const auto& [address, error] : errors_) progress += error;
+        options_.log(progress);
         next_progress = Clock::now() + milliseconds(options_.progress_interval_ms);
       }
       changed_.wait_for(lock, stop_poll_interval);
@@ -61,8 +64,9 @@ class ClusterDiscovery {
     std::unique_lock lock(mutex_);
     for (std::size_t attempt = 0; !closing_; ++attempt) {
       lock.unlock();
-      auto response = query_peer(address, options_.query_timeout_ms, attempt);
+      auto response = query_peer(address, options_.query_timeout_ms, options_.tls, attempt);
       lock.lock();
+      errors_[address] = response ? "" : "; " + address + ": " + response.error();
       // After the decision to initialize, keep advertising the view on which it was based.
       if (response && !closing_ && !std::holds_alternative<InitCluster>(discovery_.step())) {
         discovery_.on_response(address, *std::move(response));
@@ -78,6 +82,7 @@ class ClusterDiscovery {
   std::mutex mutex_;  // guards the members below
   std::condition_variable changed_;
   Discovery discovery_;
+  std::map<std::string, std::string> errors_;  // of the last query to each address, as a suffix for the log
   bool closing_ = false;
   std::vector<std::thread> pollers_;
 };
@@ -102,7 +107,8 @@ DiscoveryResult wait_to_join(const DiscoveryOptions& options, peers::PeerService
   while (!stop) {
     const auto invitation = service.invitation();
     if (invitation && Clock::now() >= next_query) {
-      const auto response = query_peer(invitation->address, options.query_timeout_ms, attempts++);
+      const auto response =
+          query_peer(invitation->address, options.query_timeout_ms, options.tls, attempts++);
       if (response && response->formed &&
           response->formed->identity.cluster_id == invitation->cluster_id.value() &&
           response->formed->members.contains(options.self))

@@ -27,6 +27,7 @@ struct DiscoveryOptions {
   std::uint64_t query_interval_ms = 200;
   std::uint64_t query_timeout_ms = 1'000;
   std::uint64_t progress_interval_ms = 5'000;
+  std::shared_ptr<const tls::Context> tls{};  // null for plain connections
   std::function<void(const std::string&)> log;
 };
 

@@ -70,7 +70,9 @@ void PeerLink::start_attempt() {
   dialer_.emplace(context_.loop,
                   net::DialOptions{.endpoint = *address,
                                    .timeout_ms = context_.options.connect_timeout_ms,
-                                   .first_address = attempts_++},
+                                   .first_address = attempts_++,
+                                   .tls = context_.options.tls,
+                                   .requires_node = true},
                   std::bind_front(&PeerLink::on_dialed, this));
 }
 

@@ -48,6 +48,7 @@ struct PeerLinkOptions {
   std::size_t max_inflight_frames = 64;
   std::size_t max_inflight_chunks = 2;
   PeerIdentityOptions identity;
+  std::shared_ptr<const tls::Context> tls;  // null for plain connections
 };
 
 struct PeerStats {

@@ -157,6 +157,7 @@ net::ServerOptions peer_server_options() {
   net::ServerOptions options;
   options.thread_name = "vow-peer-in";
   options.max_frame_bytes = max_peer_frame_bytes + 1024;
+  options.requires_node = true;
   options.max_connections = 256;
   options.max_calls_in_flight = 256;
   return options;

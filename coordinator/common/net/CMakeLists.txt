@@ -1,7 +1,7 @@
 # Shared by servers and clients.
 vow_library(net
-  SOURCES dialer.cc event_loop.cc message.cc socket.cc stream.cc
-  DEPENDS base
+  SOURCES dialer.cc event_loop.cc handshake.cc message.cc socket.cc stream.cc
+  DEPENDS tls
   LINKS vow_thrift_client)
 
 # The framed server, independent of any service.

@@ -1,5 +1,6 @@
 #include "coordinator/common/net/acceptor.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <utility>
@@ -36,7 +37,29 @@ void Acceptor::accept() {
   }
   set_connection_options(socket);
   Peer peer{.address = remote_address(socket)};
-  admit({.socket = std::move(socket), .peer = std::move(peer)});
+  Transport transport{.socket = std::move(socket), .peer = std::move(peer)};
+  options_.tls ? start_handshake(std::move(transport)) : admit(std::move(transport));
+}
+
+void Acceptor::start_handshake(Transport transport) {
+  // The three listeners of a node leave most descriptors to established connections.
+  if (handshakes_.size() >=
+      std::min<std::size_t>(options_.max_handshakes, options_.max_descriptors / 8 + 1)) {
+    handshakes_.pop_front();
+    reject("too many TLS handshakes are in progress, so the oldest was closed");
+  }
+  const auto entry = handshakes_.emplace(handshakes_.end());
+  auto done = [this, entry, address = transport.peer.address](Result<Transport, std::string> result) {
+    handshakes_.erase(entry);
+    if (result) return admit(*std::move(result));
+    if (result.error().empty()) return;
+    ++handshake_failures_;
+    options_.on_handshake_failure(address, result.error());
+  };
+  entry->emplace(loop_, *options_.tls, std::move(transport),
+                 Handshake::Options{.requires_node = options_.requires_node,
+                                    .timeout_ms = options_.handshake_timeout_ms},
+                 std::move(done));
 }
 
 void Acceptor::admit(Transport transport) {

@@ -49,9 +49,10 @@ void Dialer::on_resolved(const ResolveResult& addresses) {
   try_next_address();
 }
 
+std::uint64_t Dialer::remaining_ms() const { return deadline_ms_ - std::min(deadline_ms_, steady_ms()); }
+
 void Dialer::try_next_address() {
-  const std::uint64_t remaining_ms = deadline_ms_ - std::min(deadline_ms_, steady_ms());
-  timer_.enable_after(remaining_ms / (addresses_.size() - attempts_));
+  timer_.enable_after(remaining_ms() / (addresses_.size() - attempts_));
   const SocketAddress& to = addresses_[(options_.first_address + attempts_++) % addresses_.size()];
   socket_ = Socket(::socket(to.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   if (!socket_.is_open() ||
@@ -68,16 +69,27 @@ void Dialer::try_next_address() {
 
 void Dialer::on_connect_result(int error) {
   connected_.disable();
-  if (error == 0) {
-    set_connection_options(socket_);
-    return finish(Transport{.socket = std::move(socket_), .peer = {.address = to_string(options_.endpoint)}});
-  }
+  if (error == 0) return on_connected();
   is_refused_ = is_refused_ && error == ECONNREFUSED;
   if (attempts_ < addresses_.size()) return try_next_address();
   const std::string cause =
       error == ETIMEDOUT ? fmt::format("timed out after {} ms", options_.timeout_ms) : std::strerror(error);
   finish(Failure{
       DialError{fmt::format("cannot connect to {}: {}", to_string(options_.endpoint), cause), is_refused_}});
+}
+
+void Dialer::on_connected() {
+  timer_.disable();
+  set_connection_options(socket_);
+  Transport transport{.socket = std::move(socket_), .peer = {.address = to_string(options_.endpoint)}};
+  if (!options_.tls) return finish(std::move(transport));
+  handshake_.emplace(loop_, *options_.tls, std::move(transport),
+                     Handshake::Options{options_.endpoint.host, options_.requires_node, remaining_ms()},
+                     [this](Result<Transport, std::string> result) {
+                       if (result) return finish(*std::move(result));
+                       finish(Failure{DialError{fmt::format("TLS handshake with {} failed: {}",
+                                                            to_string(options_.endpoint), result.error())}});
+                     });
 }
 
 void Dialer::finish(Result<Transport, DialError> result) {

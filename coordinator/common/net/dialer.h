@@ -1,12 +1,13 @@
-// Opens one outgoing connection: resolves the host name, and tries its addresses in turn.
+// Opens one outgoing connection: resolves the host name, tries its addresses in turn, and performs the TLS handshake.
 #pragma once
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
-#include "coordinator/common/net/stream.h"
+#include "coordinator/common/net/handshake.h"
 
 namespace vow::net {
 
@@ -15,7 +16,9 @@ struct DialOptions {
   // Includes name resolution. Each address gets an equal share of the remaining time, so that one that drops packets
   // does not starve the others.
   std::uint64_t timeout_ms = 5'000;
-  std::size_t first_address = 0;  // modulo the number of addresses
+  std::size_t first_address = 0;              // modulo the number of addresses
+  std::shared_ptr<const tls::Context> tls{};  // null for a plain connection
+  bool requires_node = false;                 // with TLS, the server must be a member of the cluster
   // May block, so it runs on a thread of its own.
   std::function<ResolveResult(const Endpoint&)> resolve_name = resolve;
 };
@@ -39,6 +42,8 @@ class Dialer {
   void on_resolved(const ResolveResult& addresses);
   void try_next_address();
   void on_connect_result(int error);
+  void on_connected();
+  [[nodiscard]] std::uint64_t remaining_ms() const;
   void finish(Result<Transport, DialError> result);
 
   EventLoop& loop_;
@@ -53,6 +58,7 @@ class Dialer {
   Socket socket_;
   Event connected_;
   Event timer_;
+  std::optional<Handshake> handshake_;
 };
 
 }  // namespace vow::net

@@ -36,6 +36,7 @@ class Server::Impl {
     total.connections = acceptor_->open();
     total.accepted = acceptor_->accepted();
     total.rejected = acceptor_->rejected();
+    total.handshake_failures = acceptor_->handshake_failures();
     total.partial_bytes = core_.partial.bytes();
     total.unsent_bytes = core_.unsent.bytes();
     for (const auto& io : io_threads_) {

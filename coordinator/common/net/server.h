@@ -52,7 +52,8 @@ struct ServerStats {
   std::uint64_t connections = 0;
   std::uint64_t accepted = 0;
   std::uint64_t rejected = 0;  // over max_connections or max_descriptors
-  std::uint64_t dropped = 0;   // closed by the server for misbehavior
+  std::uint64_t handshake_failures = 0;
+  std::uint64_t dropped = 0;  // closed by the server for misbehavior
   std::uint64_t calls = 0;
   std::uint64_t calls_in_flight = 0;
   std::uint64_t pauses = 0;  // times that backpressure paused a connection

@@ -1,19 +1,22 @@
-// An established connection on an event loop. All servers and clients read and write through this class.
+// An established connection on an event loop, with or without TLS. All servers and clients read and write through this class.
 #pragma once
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 
 #include "coordinator/common/net/event_loop.h"
 #include "coordinator/common/net/peer.h"
+#include "coordinator/common/tls/openssl.h"
 
 namespace vow::net {
 
 // The result of Acceptor and Dialer. It belongs to no loop yet.
 struct Transport {
   Socket socket;
+  tls::Owned<SSL> tls{};  // null for a plain connection
   Peer peer{};
   std::shared_ptr<void> slot{};  // counts against the acceptor's connection limit
 };
@@ -51,8 +54,8 @@ class Stream {
   [[nodiscard]] std::size_t unsent() const { return output_.size() - offset_; }
   // Returns true if the socket's buffer was full at the last attempt to send.
   [[nodiscard]] bool is_blocked() const { return writable_.is_enabled(); }
-  // Returns the number of bytes that may have reached the peer.
-  [[nodiscard]] std::uint64_t total_sent() const { return total_sent_; }
+  // Returns the number of bytes that may have reached the peer. This includes a TLS record that is being sent.
+  [[nodiscard]] std::uint64_t total_sent() const { return total_sent_ + record_bytes_; }
 
  private:
   // The result of one read or write. Without bytes, an error or the end of the input, it would have blocked.
@@ -63,7 +66,10 @@ class Stream {
   };
 
   [[nodiscard]] IoResult read(std::span<std::uint8_t> buffer);
+  [[nodiscard]] IoResult read_tls(std::span<std::uint8_t> buffer);
   [[nodiscard]] IoResult write(std::string_view bytes);
+  // Interprets the result of SSL_read() or SSL_write().
+  [[nodiscard]] IoResult tls_result(int result, int would_block);
   void on_readable();
   void on_writable();
 
@@ -76,6 +82,8 @@ class Stream {
   std::string output_;
   std::size_t offset_ = 0;  // bytes of output_ that are sent
   std::uint64_t total_sent_ = 0;
+  std::size_t record_bytes_ = 0;     // passed to an SSL_write() that must be repeated
+  std::optional<IoResult> tls_end_;  // the error or the end of the input, once OpenSSL has reported it
   std::string write_error_;
 };
 

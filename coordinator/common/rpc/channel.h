@@ -26,6 +26,7 @@
 #include "coordinator/common/base/random.h"
 #include "coordinator/common/net/event_loop.h"
 #include "coordinator/common/rpc/caller.h"
+#include "coordinator/common/tls/context.h"
 
 namespace vow::rpc {
 
@@ -43,6 +44,9 @@ struct ChannelOptions {
   std::uint64_t max_backoff_ms = 2'000;
   std::uint64_t seed = 1;
   std::size_t first_address = 0;  // which of the host's addresses to try first, modulo their number
+
+  std::shared_ptr<const tls::Context> tls{};  // null for a plain connection
+  bool requires_node = false;                 // with TLS, the server must be a member of the cluster
 };
 
 class Channel final : public Caller {

@@ -117,7 +117,9 @@ void Channel::Link::flush() {
     dialer_.emplace(loop_,
                     net::DialOptions{.endpoint = {options_.host, options_.port},
                                      .timeout_ms = options_.connect_timeout_ms,
-                                     .first_address = options_.first_address + failures_},
+                                     .first_address = options_.first_address + failures_,
+                                     .tls = options_.tls,
+                                     .requires_node = options_.requires_node},
                     std::bind_front(&Link::on_dialed, this));
   }
   send();
@@ -158,6 +160,9 @@ void Channel::Link::on_data(net::Bytes input) {
 }
 
 void Channel::Link::on_end(const std::string& error) {
+  if (!options_.tls && !has_response_)
+    return fail(
+        fmt::format("{} closed the connection without a response; it may require TLS", target_name()));
   fail(error.empty() ? fmt::format("{} closed the connection", target_name())
                      : fmt::format("the connection to {} failed: {}", target_name(), error));
 }
