@@ -6,6 +6,9 @@
 // missed the addition of a member that is now the leader or needs its vote. A non-member may therefore act as
 // leader or request votes, but only while this node has no active leader. Responses from non-members are
 // never needed.
+//
+// Terms are finite and never decrease, so forged messages must not use them up. A node never exceeds its term
+// limit, which rises by one per tick. docs/protocol.md has the argument.
 #include <algorithm>
 
 #include "coordinator/common/base/bug_injection.h"
@@ -14,6 +17,9 @@
 
 namespace vow::raft {
 namespace {
+
+// The term limit stops rising after this many election timeouts, until the term follows.
+constexpr std::uint64_t term_burst_timeouts = 20;
 
 bool is_from_leader(const Message& m) {
   return std::holds_alternative<Append>(m.body) || std::holds_alternative<Heartbeat>(m.body) ||
@@ -47,7 +53,9 @@ const char* to_string(MessageError error) {
     case MessageError::not_a_member:
       return "the sender is not a member of this cluster";
     case MessageError::term_too_high:
-      return "the term is too high to be the result of elections";
+      return "the term is too high to be the result of elections, so this node approaches it gradually: "
+             "check "
+             "that only members can reach the peer port";
     case MessageError::duplicate_leader:
       return "the sender claims to lead a term that has another leader: two nodes may have the same ID";
     case MessageError::out_of_range:
@@ -60,10 +68,8 @@ const char* to_string(MessageError error) {
 }
 
 std::optional<MessageError> Raft::validate_message(const Message& m) const {
+  if (max_term_of(m).value() > limits::max_term) return MessageError::term_too_high;
   const bool knows_members = !configuration().voters.empty();
-  const std::uint64_t term_limit =
-      knows_members ? hard_state_.term.value() + limits::max_term_jump : limits::max_term;
-  if (max_term_of(m).value() > std::min(term_limit, limits::max_term)) return MessageError::term_too_high;
   const bool is_non_member = knows_members && !may_be_member(m.from);
   if (is_non_member && !is_allowed_from_non_member(m)) return MessageError::not_a_member;
   if (m.term < hard_state_.term) return std::nullopt;  // stale, so it has no effect
@@ -105,6 +111,22 @@ bool Raft::is_out_of_range(const Message& m) const {
     return reply->accepted && reply->index > log_.last().index;
   const auto* reply = std::get_if<HeartbeatReply>(&m.body);
   return reply != nullptr && reply->round > leader->reads.round();
+}
+
+Term Raft::max_term_limit() const {
+  const std::uint64_t base = std::max(hard_state_.term, max_unthrottled_term).value();
+  return Term(std::min(base + term_burst_timeouts * options_.election_ticks, limits::max_term));
+}
+
+void Raft::raise_term_limit() {
+  if (term_limit_ < max_term_limit()) term_limit_ = term_limit_.next();
+}
+
+// Approaches a term that is above the limit, because its sender may be a correct member. Every advance deposes
+// the leader, so the node waits until the limit has stopped rising, and the cluster works in the meantime.
+void Raft::advance_to_term_limit() {
+  if (term_limit_ == max_term_limit() && !VOW_INJECTED_BUG(high_term_never_approached))
+    become_follower(term_limit_, NodeId());
 }
 
 }  // namespace vow::raft

@@ -2,7 +2,6 @@
 // dissertation, section 9.6).
 #include "coordinator/common/base/bug_injection.h"
 #include "coordinator/common/base/check.h"
-#include "coordinator/common/base/limits.h"
 #include "coordinator/raft/raft.h"
 
 namespace vow::raft {
@@ -29,7 +28,7 @@ void Raft::become_follower(Term term, NodeId leader) {
 // must be able to win even if that entry removes it (dissertation, section 4.2.2): the other nodes, still in
 // the joint configuration, may need its vote, which it cannot grant because their logs are shorter.
 bool Raft::can_campaign() const {
-  if (!writable_ || is_disk_stalled() || hard_state_.term.value() >= limits::max_term) return false;
+  if (!writable_ || is_disk_stalled() || hard_state_.term >= term_limit_) return false;
   for (std::size_t i = configurations_.size(); i-- > 0;) {
     const auto& [index, config] = configurations_[i];
     if (config.is_voter(options_.self)) return true;

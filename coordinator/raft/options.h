@@ -10,6 +10,10 @@
 
 namespace vow::raft {
 
+// Terms up to this one are accepted immediately. Above it, a node's term grows by at most one per tick
+// (admission.cc). At one election per second, a cluster needs eleven days to reach it.
+inline constexpr Term max_unthrottled_term{1'000'000};
+
 struct Options {
   NodeId self;
   // The election timeout. A follower campaigns after a random period of one to two timeouts without contact

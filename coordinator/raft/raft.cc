@@ -1,5 +1,7 @@
 #include "coordinator/raft/raft.h"
 
+#include <algorithm>
+
 #include "coordinator/common/base/bug_injection.h"
 #include "coordinator/common/base/check.h"
 
@@ -9,6 +11,7 @@ Raft::Raft(const Options& options, RecoveredState restored, Random random)
     : options_(options),
       random_(random),
       hard_state_(restored.hard_state),
+      term_limit_(std::max(restored.hard_state.term, max_unthrottled_term)),
       log_(restored.log_base, std::move(restored.entries)),
       commit_(restored.snapshot.index),
       delivered_(restored.snapshot.index),
@@ -32,6 +35,7 @@ Raft::Raft(const Options& options, RecoveredState restored, Random random)
 }
 
 void Raft::tick() {
+  raise_term_limit();
   ticks_without_write_ = log_.has_pending_writes() ? ticks_without_write_ + 1 : 0;
   if (Leader* leader = leader_state()) {
     tick_leader(*leader);
@@ -51,8 +55,21 @@ std::optional<MessageError> Raft::step(const Message& m) {
       become_follower(hard_state_.term, NodeId());
     return error;
   }
+  if (VOW_INJECTED_BUG(term_limited_per_message)) term_limit_ = max_term_limit();
+  if (m.term > term_limit_ && advances_term(m)) {
+    advance_to_term_limit();
+    return MessageError::term_too_high;
+  }
   if (check_term(m)) std::visit([&](const auto& body) { handle(m, body); }, m.body);
   return std::nullopt;
+}
+
+// Returns true if the message requires this node to enter the sender's term.
+bool Raft::advances_term(const Message& m) const {
+  if (m.term <= hard_state_.term || std::holds_alternative<PreVoteRequest>(m.body)) return false;
+  if (const auto* reply = std::get_if<PreVoteReply>(&m.body)) return !reply->granted;
+  const auto* request = std::get_if<VoteRequest>(&m.body);
+  return request == nullptr || request->is_transfer || !has_active_leader();
 }
 
 // Advances to the message's term if it is higher. Returns true if the message should be handled.
@@ -75,7 +92,7 @@ bool Raft::check_term(const Message& m) {
     // healthy leader (dissertation, section 4.2.3).
     if (!request->is_transfer && has_active_leader()) return false;
   }
-  if (m.term > hard_state_.term) {
+  if (advances_term(m)) {
     become_follower(m.term, from_leader ? m.from : NodeId());
     return true;
   }
@@ -142,6 +159,8 @@ void Raft::check_invariants() const {
             log_.stable().value());
   VOW_CHECK(hard_state_.term >= log_.last().term, "current term {} is below the last entry's term {}",
             hard_state_.term.value(), log_.last().term.value());
+  VOW_CHECK(hard_state_.term <= term_limit_, "term {} is above the limit {}", hard_state_.term.value(),
+            term_limit_.value());
   VOW_CHECK(!configurations_.empty() && configurations_.front().first <= commit_,
             "no committed configuration");
   for (std::size_t i = 1; i < configurations_.size(); ++i) {

@@ -77,8 +77,8 @@ class Raft {
   // Advances logical time by one tick. All timeouts are counted in ticks, whose length the caller chooses.
   void tick();
   // Processes a message from a peer. Returns an error if the message is rejected. A rejected message has no
-  // effect, except that a leader steps down if a member contradicts it, so that an election can determine
-  // which node has the complete log.
+  // effect, with two exceptions. A leader steps down if a member contradicts it, so that an election can
+  // determine which node has the complete log. A term above the term limit may advance the node to the limit.
   std::optional<MessageError> step(const Message& message);
 
   // Appends commands to the log and returns the position of the first. The outcome is unknown until
@@ -132,6 +132,7 @@ class Raft {
   void handle(const Message& m, const Heartbeat& heartbeat);
   void handle(const Message& m, const HeartbeatReply& reply);
   void handle(const Message& m, const TimeoutNow& timeout);
+  [[nodiscard]] bool advances_term(const Message& m) const;
   bool check_term(const Message& m);
   [[nodiscard]] bool has_active_leader() const;
 
@@ -141,6 +142,9 @@ class Raft {
   [[nodiscard]] bool is_allowed_from_non_member(const Message& m) const;
   [[nodiscard]] bool has_other_leader(NodeId sender) const;
   [[nodiscard]] bool is_out_of_range(const Message& m) const;
+  [[nodiscard]] Term max_term_limit() const;
+  void raise_term_limit();
+  void advance_to_term_limit();
 
   // election.cc
   void become_follower(Term term, NodeId leader);
@@ -190,6 +194,7 @@ class Raft {
   Random random_;
 
   HardState hard_state_;
+  Term term_limit_;  // the highest term that this node may enter now; never decreases
   Log log_;
   Index commit_;
   Index delivered_;  // last committed index that take_output() has returned

@@ -1,5 +1,5 @@
 vow_test(raft
-  SOURCES admission_test.cc configuration_test.cc log_test.cc progress_test.cc reads_test.cc
+  SOURCES admission_test.cc configuration_test.cc log_test.cc progress_test.cc reads_test.cc term_limit_test.cc
   DEPENDS raft)
 
 vow_test(raft_script

@@ -125,13 +125,12 @@ TEST(Admission, RejectsImplausiblyHighTerms) {
     for (const auto& body : all_bodies(impossible))
       EXPECT_EQ(member.receive(from, impossible, body), MessageError::term_too_high);
   }
-  const Term far(limits::max_term_jump + 1);
+  const Term far = max_unthrottled_term.next();
   EXPECT_EQ(member.receive(peer, far, Heartbeat{}), MessageError::term_too_high);
   EXPECT_EQ(member.leadership().term, Term());
 
   Member newcomer(std::set<NodeId>{});
-  EXPECT_EQ(newcomer.receive(peer, Term(limits::max_term), Heartbeat{}), std::nullopt)
-      << "a new node has no term to compare with";
+  EXPECT_EQ(newcomer.receive(peer, Term(limits::max_term), Heartbeat{}), MessageError::term_too_high);
 }
 
 TEST(Admission, DoesNotCampaignAtMaxTerm) {

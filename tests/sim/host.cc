@@ -228,10 +228,12 @@ void Host::lose() {
 
 void Host::send(node::PeerMessage message) { env_.network.send(message); }
 
-// All simulated nodes are correct, so the only valid reason to reject a message is an unknown sender.
+// All simulated nodes are correct, so the only valid reasons to reject a message are an unknown sender and a term that an attacker has raised.
 void Host::on_rejected(NodeId from, raft::MessageError objection) {
   if (objection == raft::MessageError::not_a_member)
     return world_.record_event(Rare::unknown_sender_rejected);
+  if (objection == raft::MessageError::term_too_high && world_.options.has_fault(Chaos::forged_terms))
+    return world_.record_event(Rare::term_throttled);
   throw Violation("members never send invalid messages",
                   fmt::format("node {} rejected a message from node {}: {}", id_.value(), from.value(),
                               to_string(objection)));

@@ -108,6 +108,7 @@ class Host final : private node::Transport {
   void disk_event(node::DiskEvent event);
   void note_chunk(const node::PeerMessage& message);
   void schedule_iteration();
+  void tick(node::Node& node);
   void schedule_tick();
   void run_iteration();
   void check_node();

@@ -64,12 +64,17 @@ void Host::check_node() {
   });
 }
 
+void Host::tick(node::Node& node) {
+  env_.checker.ticked(id_);
+  program_->tick(node);
+}
+
 void Host::schedule_tick() {
   const Time next = world_.options.tick * 100 / clock_percent_;
   world_.clock.after(next, [this, generation = generation_] {
     if (generation != generation_) return;
     schedule_tick();
-    if (state_ == State::running) feed([this](node::Node& node) { program_->tick(node); });
+    if (state_ == State::running) feed([this](node::Node& node) { tick(node); });
   });
 }
 
@@ -79,7 +84,7 @@ void Host::jump_clock(std::uint32_t ticks) {
   world_.trace.line("node {}'s clock jumps by {} ticks", id_.value(), ticks);
   clock_.jump_monotonic(ticks * world_.options.tick);
   feed([this, ticks](node::Node& node) {
-    for (std::uint32_t i = 0; i < ticks; ++i) program_->tick(node);
+    for (std::uint32_t i = 0; i < ticks; ++i) tick(node);
   });
 }
 

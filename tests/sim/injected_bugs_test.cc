@@ -45,6 +45,7 @@ std::uint64_t seed_offset(std::string_view bug) {
       {"drops_tombstones_early", 64},
       {"ended_session_commits", 17},
       {"failed_fsync_retried", 96},
+      {"high_term_never_approached", 18},
       {"joint_step_skipped", 38},
       {"lease_renewed_without_majority", 18},
       {"transaction_lock_expires_with_lease", 18},

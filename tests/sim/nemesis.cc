@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <utility>
 
 namespace vow::sim {
 
@@ -25,6 +26,7 @@ void Nemesis::start() {
       FaultSchedule{Chaos::disk_full, 10 * second, &Nemesis::disk_full},
       FaultSchedule{Chaos::bit_flip, 6 * second, &Nemesis::bit_flip},
       FaultSchedule{Chaos::wipe, 20 * second, &Nemesis::wipe},
+      FaultSchedule{Chaos::forged_terms, 12 * second, &Nemesis::forge_terms},
   };
   for (const FaultSchedule& schedule : schedules) {
     if (world_.options.has_fault(schedule.chaos)) schedule_next(schedule);
@@ -255,6 +257,35 @@ void Nemesis::wipe() {
   if (host == nullptr || !cluster_.survives_loss_of(host->id())) return;
   world_.record_event(Rare::disk_wiped);
   host->lose();
+}
+
+// Attacks each chosen node for a different time, which leaves the nodes in different terms.
+void Nemesis::forge_terms() {
+  for (const NodeId target : pick_nodes()) {
+    if (const Host* member = pick_victim(); member != nullptr && member->id() != target)
+      send_forged_terms(target, member->id(), random_.between(1, 40));
+  }
+}
+
+// Raises the target's term as far as it permits, as an unknown leader and in the name of `member`. Forges no
+// entries, votes or acknowledgements, against which only authentication protects.
+void Nemesis::send_forged_terms(NodeId target, NodeId member, std::uint64_t times) {
+  Host* host = cluster_.host(target);
+  if (times == 0 || stopped_ || host == nullptr) return;
+  world_.record_event(Rare::terms_forged);
+  world_.trace.line("node {} receives forged terms", target.value());
+  host->call([target, member](node::Node& node) {
+    constexpr NodeId attacker{1'000'000};
+    const auto receive = [&](raft::Message message) { node.receive(node::PeerMessage(std::move(message))); };
+    for (std::uint64_t jump = 1u << 20; jump > 0; jump /= 4) {
+      const auto ahead = [&] { return Term(node.raft().term().value() + jump); };
+      receive({attacker, target, ahead(), raft::Heartbeat{}});
+      if (node.raft().leadership().leader == attacker)
+        receive({attacker, target, node.raft().term(), raft::TimeoutNow{}});
+      receive({member, target, ahead(), raft::VoteReply{.granted = false}});
+    }
+  });
+  world_.clock.after(100 * millisecond, [=, this] { send_forged_terms(target, member, times - 1); });
 }
 
 }  // namespace vow::sim

@@ -49,7 +49,9 @@ class Nemesis {
   void disk_full();
   void bit_flip();
   void wipe();
+  void forge_terms();
 
+  void send_forged_terms(NodeId target, NodeId member, std::uint64_t times);
   void partition_for(const Partition& partition, Time duration);
   void flap(const Partition& partition, Time period, std::uint64_t times);
   void heal_later(NodeId node, Time delay);

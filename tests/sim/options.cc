@@ -14,7 +14,7 @@ constexpr std::array<const char*, chaos_count> names = {
     "pause",        "clock_skew",    "clock_jump",    "slow_disk",   "disk_error",
     "sync_failure", "disk_full",     "bit_flip",      "wipe",        "membership",
     "transfer",     "process_crash", "process_pause", "process_cut", "database_crash",
-    "stuck_branch", "wall_jump",     "leap",          "hung_disk"};
+    "stuck_branch", "wall_jump",     "leap",          "hung_disk",   "forged_terms"};
 
 std::set<Chaos> draw_chaos(Random& random, const Restrictions& restrictions) {
   // Some runs enable nearly all faults, others very few.
@@ -24,6 +24,8 @@ std::set<Chaos> draw_chaos(Random& random, const Restrictions& restrictions) {
     const auto fault = static_cast<Chaos>(i);
     if (random.chance(share) && !restrictions.without.contains(fault)) chosen.insert(fault);
   }
+  // Forged terms delay every joining node, which leaves less time for the other faults to take effect.
+  if (random.chance(0.8)) chosen.erase(Chaos::forged_terms);
   return chosen;
 }
 

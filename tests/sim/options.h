@@ -47,8 +47,10 @@ enum class Chaos : std::uint8_t {
   wall_jump,
   leap,
   hung_disk,
+  // An attacker on the peer port.
+  forged_terms,
 };
-inline constexpr std::size_t chaos_count = 29;
+inline constexpr std::size_t chaos_count = 30;
 [[nodiscard]] const char* to_string(Chaos chaos);
 [[nodiscard]] std::optional<Chaos> parse_chaos(std::string_view name);
 

@@ -37,6 +37,7 @@ void SafetyChecker::started(const NodeView& view) {
   observed = {};
   observed.generation = view.generation;
   observed.leadership = view.node.raft().leadership();
+  observed.max_term = std::max(observed.leadership.term, raft::max_unthrottled_term);
   observed.commit = view.node.raft().commit();
   observed.configuration = view.node.raft().configuration();
   if (observed.commit > committed_) {
@@ -60,12 +61,18 @@ void SafetyChecker::check_leadership(const NodeView& view, Observed& observed) {
   const raft::Leadership before = observed.leadership;
   if (now == before) return;
   observed.leadership = now;
+  highest_term_ = std::max(highest_term_, now.term);
   world_.trace.line("node {} is {} in term {}, leader {}", view.id.value(), raft::to_string(now.role),
                     now.term.value(), now.leader.value());
   if (now.term < before.term) {
     throw Violation("a node's term never decreases",
                     fmt::format("node {} went from term {} to {}", view.id.value(), before.term.value(),
                                 now.term.value()));
+  }
+  if (now.term > observed.max_term) {
+    throw Violation("a high term grows by at most one per tick",
+                    fmt::format("node {} is in term {}, but its ticks permit only {}", view.id.value(),
+                                now.term.value(), observed.max_term.value()));
   }
   if (before.role == Role::candidate && now.role == Role::follower) world_.record_event(Rare::election_lost);
   if (before.role == Role::leader && now.role != Role::leader) {

@@ -2,6 +2,7 @@
 // their disks.
 //
 // - A term has at most one leader, elected by a quorum, and a node votes at most once per term.
+// - Above raft::max_unthrottled_term, a node's term grows by at most one per tick.
 // - A vote or acknowledgement is sent only after the state that it reports is durable.
 // - An entry is committed only when a quorum stores it durably, in a log or a snapshot.
 // - All nodes commit and apply the same entry at each index.
@@ -41,6 +42,7 @@ class SafetyChecker {
 
   void started(const NodeView& view);
   void ended(NodeId node) { observed_.erase(node); }
+  void ticked(NodeId node) { observed_[node].max_term = observed_[node].max_term.next(); }
   // Checks the node. Call it after every event that may have changed the node.
   void check_node(const NodeView& view);
   void applying(const NodeView& view, storage::LogPosition at);
@@ -51,6 +53,7 @@ class SafetyChecker {
   void check_read(const node::Node& node, NodeId at, Index committed) const;
 
   [[nodiscard]] Index committed() const { return committed_; }
+  [[nodiscard]] Term highest_term() const { return highest_term_; }
   // Returns the latest committed configuration.
   [[nodiscard]] const raft::Configuration& configuration() const { return configuration_; }
   [[nodiscard]] Index configuration_at() const { return configuration_at_; }
@@ -75,6 +78,7 @@ class SafetyChecker {
   struct Observed {
     std::uint64_t generation = 0;
     raft::Leadership leadership;
+    Term max_term;  // the highest term that the ticks since the start permit
     Index commit;
     Index applied;
     raft::Configuration configuration;
@@ -102,6 +106,7 @@ class SafetyChecker {
   std::map<std::pair<Term, NodeId>, NodeId> votes_;
   std::map<Index, Committed> log_;
   Index committed_;
+  Term highest_term_;
   raft::Configuration configuration_;
   Index configuration_at_;
   std::vector<std::pair<Index, raft::Configuration>> possible_configurations_;

@@ -77,14 +77,21 @@ class Simulation {
 
   void run_until_idle(const char* invariant,
                       const std::function<std::optional<std::string>()>& pending_work) {
-    const Time deadline = world_.clock.now() + world_.options.liveness;
+    const Time limit = world_.options.liveness + term_catch_up_time();
+    const Time deadline = world_.clock.now() + limit;
     while (const auto pending = pending_work()) {
       if (world_.clock.now() >= deadline) {
-        throw Violation(invariant, fmt::format("after {} s without other faults: {}",
-                                               world_.options.liveness / second, *pending));
+        throw Violation(invariant,
+                        fmt::format("after {} s without other faults: {}", limit / second, *pending));
       }
       world_.clock.run_until(world_.clock.now() + 50 * millisecond);
     }
+  }
+
+  // Returns the time that a new node may need to reach the terms that an attacker has left behind.
+  Time term_catch_up_time() {
+    const Term highest = std::max(cluster_.checker().highest_term(), raft::max_unthrottled_term);
+    return 2 * (highest.value() - raft::max_unthrottled_term.value()) * world_.options.tick;
   }
 
   std::optional<std::string> pending_work() {

@@ -25,10 +25,8 @@ inline constexpr std::size_t max_apply_bytes = 4u << 20;
 inline constexpr std::size_t max_pending_reads = 65'536;
 // Commands waiting to be proposed or applied.
 inline constexpr std::size_t max_pending_commands = 262'144;
-// The highest term that fits in an xid, and the largest accepted lead of a message's term over the local
-// term. At one election per second, such a lead takes eleven days to build up.
+// The highest term that fits in an xid.
 inline constexpr std::uint64_t max_term = (1u << 28) - 1;
-inline constexpr std::uint64_t max_term_jump = 1'000'000;
 // Cluster members, including learners.
 inline constexpr std::size_t max_members = 15;
 
