@@ -62,6 +62,12 @@ std::string add_progress(wire::StepInfo& info, const sagas::SagaId& id, const sa
   return fmt::format("{} by {}", subject, info.process);
 }
 
+// The query string of a URL may contain an API key or a signature.
+std::string redact_query(const std::string& call) {
+  const std::size_t query = sagas::is_http_call(call) ? call.find_first_of("?#") : std::string::npos;
+  return query == std::string::npos ? call : call.substr(0, query + 1) + "REDACTED";
+}
+
 wire::AdminActionInfo to_action_info(const sagas::AdminAction& action, const sagas::Saga& saga) {
   wire::AdminActionInfo info;
   info.action = name(action.kind);
@@ -95,7 +101,7 @@ SagaInfo to_info(const sagas::SagaId& id, const sagas::Saga& saga, const SagaSer
     const sagas::Step& step = saga.definition().steps[i];
     wire::StepInfo& entry = info.steps.emplace_back();
     entry.name = step.name;
-    entry.call = step.call;
+    entry.call = redact_query(step.call);
     entry.state = step_state_name(saga, i);
     entry.pivot = step.pivot;
     entry.output = saga.step_output(i);

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "coordinator/common/base/strings.h"
+#include "coordinator/state/saga/quota.h"
 
 namespace vow::sagas {
 namespace {
@@ -29,6 +30,21 @@ bool is_service_call(std::string_view call) {
          is_valid_name(call.substr(slash + 1)) && is_printable(call);
 }
 
+// Matches a host and an optional port. The syntax is narrow so that every URL parser finds the same host, and
+// so that a URL cannot carry credentials: the host appears in metrics, logs and errors.
+bool is_valid_authority(std::string_view authority) {
+  const auto consists_of = [](std::string_view text, std::string_view characters) {
+    return !text.empty() && text.find_first_not_of(characters) == std::string_view::npos;
+  };
+  const std::size_t colon = authority.ends_with(']') ? std::string_view::npos : authority.rfind(':');
+  if (colon != std::string_view::npos && !consists_of(authority.substr(colon + 1), "0123456789"))
+    return false;
+  const std::string_view host = authority.substr(0, colon);
+  if (host.starts_with('[') && host.ends_with(']'))
+    return consists_of(host.substr(1, host.size() - 2), "0123456789abcdefABCDEF:.");
+  return consists_of(host, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-");
+}
+
 // Matches an HTTP method and URL, such as "POST http://flights/book".
 bool is_valid_http_call(std::string_view call) {
   const std::size_t space = std::min(call.find(' '), call.size());
@@ -36,18 +52,26 @@ bool is_valid_http_call(std::string_view call) {
   const std::string_view url = call.substr(std::min(space + 1, call.size()));
   const auto methods = {"POST", "PUT", "PATCH", "DELETE", "GET"};
   return std::find(methods.begin(), methods.end(), method) != methods.end() &&
-         (url.starts_with("http://") || url.starts_with("https://")) && is_printable(url);
+         (url.starts_with("http://") || url.starts_with("https://")) && is_printable(url) &&
+         url.find(' ') == std::string_view::npos && is_valid_authority(service_name(url));
 }
 
 // Returns the error in the step's call or compensation, or an empty string.
 std::string call_error(const Step& step) {
   if (step.call.empty()) return fmt::format("step {} has no \"call\"", quoted(step.name));
   for (const std::string& call : {step.call, step.compensation.value_or("")}) {
-    if (!call.empty() && !is_valid_http_call(call) && !is_service_call(call))
+    const bool has_user = service_name(call).find('@') != std::string_view::npos;
+    if (has_user && call.find(':') != std::string::npos)
       return fmt::format(
-          "step {} has an invalid call {}: expected a service step such as \"hotels/book\" or an HTTP "
-          "request such as \"POST http://hotels/book\"",
-          quoted(step.name), quoted(call));
+          "step {} has a user name or password in its URL: remove it, because saga definitions are stored "
+          "unencrypted",
+          quoted(step.name));
+    if (call.empty() || is_valid_http_call(call) || is_service_call(call)) continue;
+    const bool may_contain_secret = call.find_first_of(":@?") != std::string::npos;
+    return fmt::format(
+        "step {} has an invalid call{}: expected a service step such as \"hotels/book\" or an HTTP "
+        "request such as \"POST http://hotels/book\"",
+        quoted(step.name), may_contain_secret ? "" : " " + quoted(call));
   }
   if (is_http_call(step.call) && !step.compensation.value_or("").empty() && !is_http_call(*step.compensation))
     return fmt::format("step {} is an HTTP request, so its compensation must be one too, not {}",
