@@ -5,6 +5,8 @@
 
 #include <sys/resource.h>
 
+#include "coordinator/api/http/client.h"
+
 namespace vow::server {
 
 void raise_fd_limit() {
@@ -21,11 +23,17 @@ int max_open_files() {
   return static_cast<int>(std::min<rlim_t>(limit.rlim_cur, unlimited));
 }
 
+std::size_t max_outgoing_connections(int max) {
+  return static_cast<std::size_t>(std::clamp(max / 8 / http::Client::descriptors_per_connection, 1, 4'096));
+}
+
 FdThresholds fd_thresholds(int max) {
+  const int rest =
+      max - 2 * http::Client::descriptors_per_connection * static_cast<int>(max_outgoing_connections(max));
   // Clients get at least half, however low the limit is.
-  return {.clients = max - std::min(128, max / 2),
-          .http = max - std::min(64, max / 4),
-          .peers = max - std::min(32, max / 8)};
+  return {.clients = rest - std::min(128, max / 4),
+          .http = rest - std::min(64, max / 6),
+          .peers = rest - std::min(32, max / 8)};
 }
 
 std::vector<services::Metric> connection_metrics(const net::ServerStats& clients,

@@ -1,10 +1,11 @@
-// Divides the process's file descriptor limit among the listeners.
+// Divides the process's file descriptor limit among the listeners and the HTTP clients.
 //
 // Clients can open any number of connections, but the node also needs descriptors for snapshots, peer links
 // and health checks. Less important ports therefore reject connections earlier, and all ports do so before
-// storage runs out of descriptors.
+// storage runs out of descriptors. The descriptors of outgoing HTTP requests are set aside first.
 #pragma once
 
+#include <cstddef>
 #include <vector>
 
 #include "coordinator/common/net/server.h"
@@ -16,6 +17,9 @@ namespace vow::server {
 void raise_fd_limit();
 // Returns the current soft limit.
 [[nodiscard]] int max_open_files();
+
+// Returns the connection limit of each of the two HTTP clients, which send saga steps and forward calls.
+[[nodiscard]] std::size_t max_outgoing_connections(int max);
 
 // The number of open files at which each port starts rejecting connections.
 struct FdThresholds {

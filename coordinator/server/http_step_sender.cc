@@ -8,7 +8,9 @@ namespace vow::server {
 
 HttpStepSender::HttpStepSender(Options options, services::Loop& loop)
     : options_(std::move(options)),
-      sender_({.thread_name = "vow-steps", .check_host = std::bind_front(&HttpStepSender::check_host, this)},
+      sender_({.thread_name = "vow-steps",
+               .check_host = std::bind_front(&HttpStepSender::check_host, this),
+               .max_connections = options_.max_connections},
               loop) {}
 
 std::string HttpStepSender::check_host(const std::string& host, const std::string& host_and_port) const {

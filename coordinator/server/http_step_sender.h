@@ -20,11 +20,13 @@ class HttpStepSender final : public services::HttpStepClient {
   struct Options {
     std::vector<std::string> hosts;  // "flights" for any port, or "flights:8080"
     std::chrono::milliseconds timeout{30'000};
+    std::size_t max_connections = 4'096;
   };
 
   // Callbacks run on `loop`.
   HttpStepSender(Options options, services::Loop& loop);
   void call(services::StepRequest request, std::function<void(sagas::AttemptResult)> done) override;
+  [[nodiscard]] std::size_t max_requests() const override { return options_.max_connections; }
 
  private:
   [[nodiscard]] std::string check_host(const std::string& host, const std::string& host_and_port) const;

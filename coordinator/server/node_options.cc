@@ -3,6 +3,7 @@
 #include <sstream>
 
 #include "coordinator/common/base/check.h"
+#include "coordinator/server/fd_limits.h"
 
 namespace vow::server {
 namespace {
@@ -56,6 +57,7 @@ services::CoordinatorOptions coordinator_options(const ServeConfig& config,
 HttpStepSender::Options step_sender_options(const ServeConfig& config) {
   HttpStepSender::Options options;
   options.timeout = std::chrono::milliseconds(config.sagas.http_timeout_ms);
+  options.max_connections = max_outgoing_connections(max_open_files());
   std::istringstream hosts(config.sagas.allowed_hosts);
   for (std::string host; std::getline(hosts >> std::ws, host, ',');) options.hosts.push_back(host);
   if (config.dev) options.hosts.insert(options.hosts.end(), {"127.0.0.1", "localhost", "[::1]"});

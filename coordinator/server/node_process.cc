@@ -282,7 +282,10 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_client_servers() {
     return connection_metrics(client_server->stats(), peer_server->stats());
   };
   http_options.on_admin_action = log_at(LogLevel::info);
-  relay_sender = std::make_unique<http::Client>(http::Client::Options{.thread_name = "vow-relay"}, *loop);
+  relay_sender = std::make_unique<http::Client>(
+      http::Client::Options{.thread_name = "vow-relay",
+                            .max_connections = max_outgoing_connections(max_open_files())},
+      *loop);
   http_options.relay_client = relay_sender.get();
   http_server = std::make_unique<http::Server>(http_options, *loop);
   const auto http_port = http_server->start();

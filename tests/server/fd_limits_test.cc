@@ -9,6 +9,7 @@
 
 #include <gtest/gtest.h>
 
+#include "coordinator/api/http/client.h"
 #include "coordinator/cli/config/config.h"
 #include "coordinator/server/node_process.h"
 #include "tests/support/eventually.h"
@@ -26,7 +27,9 @@ TEST(OpenFiles, ReservesDescriptorsByPriority) {
     EXPECT_GE(thresholds.clients, max / 2);
     EXPECT_LT(thresholds.clients, thresholds.http);
     EXPECT_LT(thresholds.http, thresholds.peers);
-    EXPECT_LT(thresholds.peers, max - 7) << "reserved for storage";
+    const int outgoing =
+        2 * static_cast<int>(max_outgoing_connections(max)) * http::Client::descriptors_per_connection;
+    EXPECT_LT(thresholds.peers + outgoing, max - 7) << "reserved for storage";
   }
 }
 

@@ -1,5 +1,6 @@
 #include "coordinator/api/http/client.h"
 
+#include <algorithm>
 #include <map>
 #include <mutex>
 #include <thread>
@@ -25,10 +26,11 @@ using Handles = std::unique_ptr<CURLM, Deleter<&curl_multi_cleanup>>;
 using Url = std::unique_ptr<CURLU, Deleter<&curl_url_cleanup>>;
 using HeaderList = std::unique_ptr<curl_slist, Deleter<&curl_slist_free_all>>;
 
-// Returns the host and port as libcurl parses them.
+// Returns the host and port as libcurl parses them. Returns nothing if the URL has credentials or spells the
+// host differently, such as 0x7f.1, because the caller may then have taken it for another host.
 std::pair<std::string, std::string> host_and_port(const std::string& url) {
   const Url parsed(curl_url());
-  if (curl_url_set(parsed.get(), CURLUPART_URL, url.c_str(), 0) != CURLUE_OK) return {};
+  if (curl_url_set(parsed.get(), CURLUPART_URL, url.c_str(), CURLU_DISALLOW_USER) != CURLUE_OK) return {};
   const auto part = [&](CURLUPart id) {
     char* text = nullptr;
     if (curl_url_get(parsed.get(), id, &text, CURLU_DEFAULT_PORT) != CURLUE_OK) return std::string();
@@ -36,7 +38,9 @@ std::pair<std::string, std::string> host_and_port(const std::string& url) {
     curl_free(text);
     return copy;
   };
-  return {part(CURLUPART_HOST), part(CURLUPART_PORT)};
+  std::string host = part(CURLUPART_HOST);
+  if (url.find("://" + host) != url.find("://")) return {};
+  return {std::move(host), part(CURLUPART_PORT)};
 }
 
 struct Transfer {
@@ -47,15 +51,53 @@ struct Transfer {
   HeaderList headers;
   std::string response;
   bool is_too_long = false;
+  std::size_t header_bytes = 0;   // including trailers and interim responses
+  std::size_t encoded_bytes = 0;  // of the body, including chunk sizes and extensions
   char error_buffer[CURL_ERROR_SIZE] = {};
 };
 
+constexpr std::size_t max_header_bytes = 64u << 10;
+
+bool exceeds_limits(const Transfer& transfer) {
+  // One chunk for each byte takes six times the size of the body.
+  return transfer.header_bytes > max_header_bytes ||
+         transfer.encoded_bytes > 8 * transfer.request.max_response_bytes + max_header_bytes;
+}
+
+std::size_t receive_header(const char*, std::size_t, std::size_t count, void* user_data) {
+  Transfer& transfer = *static_cast<Transfer*>(user_data);
+  transfer.header_bytes += count + 100;  // libcurl keeps each line in an allocation of its own
+  return exceeds_limits(transfer) ? 0 : count;
+}
+
+// Only the debug callback sees the bytes that libcurl skips, and only the progress callback can abort then.
+int count_encoded(CURL*, curl_infotype type, char*, std::size_t count, void* user_data) {
+  if (type == CURLINFO_DATA_IN) static_cast<Transfer*>(user_data)->encoded_bytes += count;
+  return 0;
+}
+int check_progress(void* user_data, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
+  return exceeds_limits(*static_cast<Transfer*>(user_data)) ? 1 : 0;
+}
+
 std::size_t receive(const char* bytes, std::size_t, std::size_t count, void* user_data) {
   Transfer& transfer = *static_cast<Transfer*>(user_data);
-  transfer.is_too_long =
-      transfer.is_too_long || transfer.response.size() + count > transfer.request.max_response_bytes;
-  if (!transfer.is_too_long) transfer.response.append(bytes, count);
+  transfer.is_too_long = transfer.response.size() + count > transfer.request.max_response_bytes;
+  if (transfer.is_too_long) return 0;
+  transfer.response.append(bytes, count);
   return count;
+}
+
+void limit_response(CURL* handle, Transfer* transfer) {
+  // HTTP/2 has frames that no callback sees.
+  curl_easy_setopt(handle, CURLOPT_HTTP_VERSION, static_cast<long>(CURL_HTTP_VERSION_1_1));
+  curl_easy_setopt(handle, CURLOPT_HEADERFUNCTION, &receive_header);
+  curl_easy_setopt(handle, CURLOPT_HEADERDATA, transfer);
+  curl_easy_setopt(handle, CURLOPT_DEBUGFUNCTION, &count_encoded);
+  curl_easy_setopt(handle, CURLOPT_DEBUGDATA, transfer);
+  curl_easy_setopt(handle, CURLOPT_VERBOSE, 1L);
+  curl_easy_setopt(handle, CURLOPT_XFERINFOFUNCTION, &check_progress);
+  curl_easy_setopt(handle, CURLOPT_XFERINFODATA, transfer);
+  curl_easy_setopt(handle, CURLOPT_NOPROGRESS, 0L);
 }
 
 }  // namespace
@@ -66,6 +108,8 @@ class Client::Worker {
     static const CURLcode ready = curl_global_init(CURL_GLOBAL_DEFAULT);
     VOW_CHECK(ready == CURLE_OK, "cannot initialize libcurl: {}", curl_easy_strerror(ready));
     multi_.reset(curl_multi_init());
+    curl_multi_setopt(multi_.get(), CURLMOPT_MAX_TOTAL_CONNECTIONS,
+                      static_cast<long>(options_.max_connections));
     thread_ = std::thread([this] { run(); });
     pthread_setname_np(thread_.native_handle(), options_.thread_name);
   }
@@ -115,9 +159,10 @@ class Client::Worker {
     }
     for (auto& transfer : batch) {
       const auto [host, port] = host_and_port(transfer->request.url);
-      transfer->host = host.empty() ? transfer->request.url : host + ':' + port;
+      transfer->host = host.empty() ? "(invalid URL)" : host + ':' + port;
       std::string error = options_.check_host(host, transfer->host);
-      if (in_flight_.size() >= transfer->request.max_in_flight) error = "too many concurrent requests";
+      if (in_flight_.size() >= std::min(transfer->request.max_in_flight, options_.max_connections))
+        error = "too many concurrent requests";
       if (!error.empty()) {
         completed_.emplace_back(std::move(transfer->done), Failure{std::move(error)});
         continue;
@@ -132,7 +177,6 @@ class Client::Worker {
     transfer->handle = std::move(free_.back());
     free_.pop_back();
     CURL* const handle = transfer->handle.get();
-    curl_easy_reset(handle);  // keeps its connections
     for (const auto& [name, value] : transfer->request.headers)
       transfer->headers.reset(curl_slist_append(transfer->headers.release(), (name + ": " + value).c_str()));
     transfer->headers.reset(
@@ -151,6 +195,7 @@ class Client::Worker {
     curl_easy_setopt(handle, CURLOPT_WRITEFUNCTION, &receive);
     curl_easy_setopt(handle, CURLOPT_WRITEDATA, transfer.get());
     curl_easy_setopt(handle, CURLOPT_ERRORBUFFER, transfer->error_buffer);
+    limit_response(handle, transfer.get());
     curl_multi_add_handle(multi_.get(), handle);
     in_flight_.emplace(handle, std::move(transfer));
   }
@@ -158,18 +203,21 @@ class Client::Worker {
   void finish(CURL* handle, CURLcode result) {
     curl_multi_remove_handle(multi_.get(), handle);
     const std::unique_ptr<Transfer> transfer = std::move(in_flight_.extract(handle).mapped());
-    if (result == CURLE_OK) {
+    if (result == CURLE_OK || transfer->is_too_long) {
       long status = 0;
       curl_easy_getinfo(handle, CURLINFO_RESPONSE_CODE, &status);
       completed_.emplace_back(std::move(transfer->done),
                               ClientResponse{static_cast<int>(status),
                                              transfer->is_too_long ? "" : std::move(transfer->response)});
     } else {
-      const char* const message =
+      const char* message =
           transfer->error_buffer[0] == 0 ? curl_easy_strerror(result) : transfer->error_buffer;
+      if (exceeds_limits(*transfer))
+        message = "the response's headers, trailers or chunk extensions are too large";
       completed_.emplace_back(std::move(transfer->done),
                               Failure{fmt::format("{}: {}", transfer->host, message)});
     }
+    curl_easy_reset(handle);  // drops the pointers to the transfer, but keeps the connection
     free_.push_back(std::move(transfer->handle));
   }
 

@@ -1,5 +1,5 @@
 // Asynchronous HTTP client that runs thousands of concurrent requests on its own thread. Does not follow
-// redirects.
+// redirects, and closes a connection as soon as its response exceeds a limit.
 #pragma once
 
 #include <chrono>
@@ -17,12 +17,17 @@ namespace vow::http {
 
 class Client {
  public:
+  // The most that one connection needs, which is while its resolver thread runs.
+  static constexpr int descriptors_per_connection = 5;
+
   struct Options {
     const char* thread_name = "vow-sender";
     // Returns an error message if the host is not allowed, or an empty string. `host` is empty if the URL has
     // none.
     std::function<std::string(const std::string& host, const std::string& host_and_port)> check_host =
         [](const std::string&, const std::string&) { return std::string(); };
+    // Includes idle connections. A request fails if this many are in flight.
+    std::size_t max_connections = 4'096;
   };
   struct OutgoingRequest {
     std::string method;
@@ -30,7 +35,7 @@ class Client {
     std::vector<std::pair<std::string, std::string>> headers;
     std::string body;
     std::chrono::milliseconds timeout{0};
-    std::size_t max_response_bytes = 0;  // a longer body is returned as empty
+    std::size_t max_response_bytes = 0;  // a longer body is cut off and returned as empty
     std::size_t max_in_flight = std::numeric_limits<std::size_t>::max();  // fails if this many are in flight
   };
   struct ClientResponse {

@@ -1,6 +1,7 @@
 // Interface for sending saga steps as HTTP requests, to services that do not use the SDK.
 #pragma once
 
+#include <cstddef>
 #include <functional>
 #include <string>
 #include <utility>
@@ -21,6 +22,8 @@ class HttpStepClient {
   virtual ~HttpStepClient() = default;
   // Sends the request. Calls `done` exactly once, with the response or on timeout. Both run on the loop.
   virtual void call(StepRequest request, std::function<void(sagas::AttemptResult)> done) = 0;
+  // Returns the number of requests that may be in flight to all hosts together.
+  [[nodiscard]] virtual std::size_t max_requests() const = 0;
 };
 
 // Maps an HTTP response to the result of an attempt.

@@ -6,6 +6,13 @@
 #include "coordinator/state/saga/quota.h"
 
 namespace vow::services {
+namespace {
+
+std::string without_port(const std::string& host) {
+  return host.ends_with(']') ? host : host.substr(0, host.rfind(':'));
+}
+
+}  // namespace
 
 void HttpStepExecutor::start(const sagas::Attempt& attempt, const sagas::Step& step) {
   if (options_.client == nullptr)
@@ -17,9 +24,19 @@ void HttpStepExecutor::start(const sagas::Attempt& attempt, const sagas::Step& s
   send_queued(host);
 }
 
+// A host's requests count against the free capacity twice, once with those to its other ports. One port
+// therefore gets about a third of the capacity, and all ports of a host name together get half.
+bool HttpStepExecutor::has_capacity(const std::string& name, const Host& host) const {
+  const auto all_ports = in_flight_by_host_name_.find(without_port(name));
+  const std::size_t used =
+      host.in_flight + (all_ports == in_flight_by_host_name_.end() ? 0 : all_ports->second);
+  return host.in_flight < options_.max_requests_per_host &&
+         used + in_flight_ < options_.client->max_requests();
+}
+
 void HttpStepExecutor::send_queued(const std::string& name) {
   Host& host = hosts_[name];
-  while (host.in_flight < options_.max_requests_per_host && !host.waiting.empty()) {
+  while (has_capacity(name, host) && !host.waiting.empty()) {
     const sagas::Attempt next = host.waiting.front();
     host.waiting.pop_front();
     const auto it = waiting_.find({next.saga, next.task});
@@ -27,7 +44,28 @@ void HttpStepExecutor::send_queued(const std::string& name) {
     waiting_.erase(it);
     send(next, name);
   }
-  if (host.in_flight == 0) hosts_.erase(name);
+  if (host.in_flight > 0 || host.is_blocked) return;
+  if (host.waiting.empty()) {
+    hosts_.erase(name);
+  } else {
+    host.is_blocked = true;
+    blocked_.push_back(name);
+  }
+}
+
+// Passes the capacity that a response has freed to a blocked host first.
+void HttpStepExecutor::on_response(const std::string& host) {
+  --hosts_[host].in_flight;
+  --in_flight_;
+  if (--in_flight_by_host_name_[without_port(host)] == 0) in_flight_by_host_name_.erase(without_port(host));
+  while (!blocked_.empty()) {
+    const std::string next = std::move(blocked_.front());
+    blocked_.pop_front();
+    hosts_[next].is_blocked = false;
+    send_queued(next);
+    if (hosts_.contains(next)) break;  // otherwise all of its attempts were cancelled
+  }
+  send_queued(host);
 }
 
 void HttpStepExecutor::send(const sagas::Attempt& attempt, const std::string& host) {
@@ -50,12 +88,13 @@ void HttpStepExecutor::send(const sagas::Attempt& attempt, const std::string& ho
   if (attempt.task.compensation && saga.steps()[attempt.task.step].manual)
     request.headers.emplace_back("vow-manual", "true");
   ++hosts_[host].in_flight;
+  ++in_flight_;
+  ++in_flight_by_host_name_[without_port(host)];
   options_.client->call(std::move(request),
                         [this, alive = leader_.lifetime(), attempt, host](sagas::AttemptResult result) {
                           if (alive.expired()) return;
-                          --hosts_[host].in_flight;
                           on_result_(attempt, std::move(result));
-                          send_queued(host);
+                          on_response(host);
                         });
 }
 

@@ -1,4 +1,5 @@
-// Executes saga steps as HTTP requests, with a limit on the concurrent requests to each host.
+// Executes saga steps as HTTP requests, with a limit on the concurrent requests to each host. A host also gets
+// only a share of the client's capacity, so one that never responds cannot delay the steps for other hosts.
 #pragma once
 
 #include <deque>
@@ -29,14 +30,21 @@ class HttpStepExecutor final : public StepExecutor {
   struct Host {
     std::size_t in_flight = 0;
     std::deque<sagas::Attempt> waiting;  // includes cancelled attempts, which are missing from waiting_
+    bool is_blocked = false;             // listed in blocked_
   };
 
+  [[nodiscard]] bool has_capacity(const std::string& name, const Host& host) const;
   void send_queued(const std::string& host);
+  void on_response(const std::string& host);
   void send(const sagas::Attempt& attempt, const std::string& host);
 
   const LeaderContext& leader_;
   const HttpStepOptions options_;
-  std::map<std::string, Host> hosts_;
+  std::map<std::string, Host> hosts_;  // by host name and port
+  std::size_t in_flight_ = 0;
+  std::map<std::string, std::size_t> in_flight_by_host_name_;
+  // Hosts with waiting attempts and no request in flight whose response would resume them.
+  std::deque<std::string> blocked_;
   std::map<std::pair<sagas::SagaId, sagas::Task>, std::uint32_t> waiting_;  // the queued attempt of each task
 };
 

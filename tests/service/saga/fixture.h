@@ -14,6 +14,8 @@ struct FakeHttpClient : HttpStepClient {
   void call(StepRequest request, std::function<void(sagas::AttemptResult)> done) override {
     requests.emplace_back(std::move(request), std::move(done));
   }
+  [[nodiscard]] std::size_t max_requests() const override { return max_in_flight; }
+  std::size_t max_in_flight = 1'000;
   std::vector<std::pair<StepRequest, std::function<void(sagas::AttemptResult)>>> requests;
 };
 

@@ -310,6 +310,28 @@ TEST_F(SagaServiceTest, LimitsConcurrentRequestsPerHost) {
       << "the aborted saga's request is never sent";
 }
 
+TEST_F(SagaServiceTest, SilentHostLeavesCapacityForOtherHosts) {
+  max_in_flight = 8;
+  for (int port = 1; port <= 20; ++port)
+    (void)start(fmt::format(R"({{"name": "pay", "call": "POST http://bank:{}/pay", "pivot": true}})", port));
+  ASSERT_EQ(requests.size(), 4u) << "all ports of a host share half of the capacity";
+  (void)start(R"({"name": "mail", "call": "POST http://mail/send", "pivot": true})");
+  ASSERT_EQ(requests.size(), 5u);
+  EXPECT_EQ(requests[4].first.call, "POST http://mail/send");
+  for (std::size_t i = 0; i < requests.size(); ++i) {
+    std::exchange(requests[i].second, {})({AttemptResult::Kind::completed, ""});
+    node.turn();
+    EXPECT_LE(requests.size() - i - 1, 5u) << "in flight";
+  }
+  EXPECT_EQ(requests.size(), 21u) << "each waiting step is sent eventually";
+}
+
+TEST_F(SagaServiceTest, RedactsQueryStrings) {
+  const auto id = start(R"({"name": "pay", "call": "POST http://bank/pay?key=secret", "pivot": true})");
+  EXPECT_EQ(show(id).steps.at(0).call, "POST http://bank/pay?REDACTED");
+  EXPECT_EQ(requests.at(0).first.call, "POST http://bank/pay?key=secret");
+}
+
 TEST_F(SagaServiceTest, IgnoresResponsesFromEarlierTerm) {
   (void)start(R"({"name": "pay", "call": "POST http://bank/pay", "pivot": true})");
   ASSERT_EQ(requests.size(), 1u);
