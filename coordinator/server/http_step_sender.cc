@@ -21,16 +21,17 @@ std::string HttpStepSender::check_host(const std::string& host, const std::strin
 
 void HttpStepSender::call(services::StepRequest request, std::function<void(sagas::AttemptResult)> done) {
   const std::size_t space = request.call.find(' ');
-  sender_.send({.method = request.call.substr(0, space),
-                .url = request.call.substr(space + 1),
-                .headers = std::move(request.headers),
-                .body = std::move(request.body),
-                .timeout = options_.timeout,
-                .max_response_bytes = sagas::StepScheduler::max_output_bytes},
-               [done = std::move(done)](Result<http::Client::ClientResponse, std::string> received) {
-                 done(received ? services::to_attempt_result(received->status, std::move(received->body))
-                               : sagas::AttemptResult{sagas::AttemptResult::Kind::error, received.error()});
-               });
+  sender_.send(
+      {.method = request.call.substr(0, space),
+       .url = request.call.substr(space + 1),
+       .headers = std::move(request.headers),
+       .body = std::move(request.body),
+       .timeout = options_.timeout,
+       .max_response_bytes = sagas::StepScheduler::max_output_bytes},
+      [done = std::move(done)](Result<http::Client::ClientResponse, http::Client::TransportError> received) {
+        done(received ? services::to_attempt_result(received->status, std::move(received->body))
+                      : sagas::AttemptResult{sagas::AttemptResult::Kind::error, received.error().message});
+      });
 }
 
 }  // namespace vow::server

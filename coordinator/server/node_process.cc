@@ -4,6 +4,7 @@
 #include <random>
 #include <thread>
 
+#include "coordinator/api/http/relay.h"
 #include "coordinator/api/http/server.h"
 #include "coordinator/api/thrift/handler.h"
 #include "coordinator/cluster/discovery/bootstrap.h"
@@ -85,7 +86,9 @@ struct NodeProcess::Impl {
   std::unique_ptr<services::NodeCoordinator> coordinator;
   std::unique_ptr<services::CoordinatorLoop> loop;
   std::unique_ptr<HttpStepSender> step_sender;
-  std::unique_ptr<http::Client> relay_sender;
+  std::unique_ptr<http::Relay> relay;
+  const std::shared_ptr<http::AllowedHosts> allowed_hosts =
+      std::make_shared<http::AllowedHosts>(config.http.allowed_hosts);
   std::unique_ptr<services::HistorySink> history;
   std::unique_ptr<node::DiskThread> disk;
   std::unique_ptr<peers::PeerLinks> links;
@@ -282,11 +285,11 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_client_servers() {
     return connection_metrics(client_server->stats(), peer_server->stats());
   };
   http_options.on_admin_action = log_at(LogLevel::info);
-  relay_sender = std::make_unique<http::Client>(
-      http::Client::Options{.thread_name = "vow-relay",
-                            .max_connections = max_outgoing_connections(max_open_files())},
-      *loop);
-  http_options.relay_client = relay_sender.get();
+  http::Relay::Options relay_options;
+  relay_options.client.max_connections = max_outgoing_connections(max_open_files());
+  relay = std::make_unique<http::Relay>(relay_options, *loop, coordinator->call_budget());
+  http_options.relay = relay.get();
+  http_options.allowed_hosts = allowed_hosts;
   http_server = std::make_unique<http::Server>(http_options, *loop);
   const auto http_port = http_server->start();
   if (!http_port) return with_code(http_port.error(), "VOW-1010");
@@ -322,6 +325,11 @@ void NodeProcess::Impl::apply_membership(const raft::Configuration& configuratio
                                          const machine::Members& members) {
   linked_configuration = configuration;
   linked_members = members;
+  std::vector<std::string> addresses{to_string(config.http.listen), own_addresses.http, own_addresses.client,
+                                     own_addresses.peer};
+  for (const auto& [node, member] : members)
+    addresses.insert(addresses.end(), {member.http, member.client, member.peer});
+  allowed_hosts->set_node_addresses(addresses);
   std::map<NodeId, std::string> peers;
   discovery::FormedCluster cluster{{store->identity().cluster_id, store->identity().incarnation}, {}};
   for (const NodeId node : configuration.members()) {

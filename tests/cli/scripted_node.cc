@@ -17,7 +17,7 @@ class ScriptedHandler : public Poco::Net::HTTPRequestHandler {
 
   void handleRequest(Poco::Net::HTTPServerRequest& request,
                      Poco::Net::HTTPServerResponse& response) override {
-    RecordedRequest recorded{request.getMethod(), request.getURI(), ""};
+    RecordedRequest recorded{request.getMethod(), request.getURI(), "", request.get("Vow-Member", "")};
     Poco::StreamCopier::copyToString(request.stream(), recorded.body);
     const ScriptedNode::Reply reply = node_.handle(std::move(recorded));
     if (reply.drop_connection) {

@@ -15,6 +15,7 @@ struct RecordedRequest {
   std::string method;
   std::string path;  // with its query
   std::string body;
+  std::string member{};  // the Vow-Member header
 };
 
 class ScriptedNode {

@@ -28,7 +28,7 @@ function preserveLargeNumbers(key, value, context) {
     : value;
 }
 
-// Calls the API. `member` is a node ID, "leader", or "" for the serving node. Errors sent by a node have a `code`.
+// Calls the API. `member` is a node ID, "leader", or "self" for the serving node. Errors sent by a node have a `code`.
 export async function callApi(path, query = {}, { member = "leader", body, timeoutMs = 8000 } = {}) {
   const response = await fetch(`v1/${path}${queryString(query)}`, {
     method: body ? "POST" : "GET",
@@ -84,7 +84,7 @@ function pause(ms) {
 // Queries the serving node instead of the leader. Returns the warning to display, if any.
 async function refreshWithoutLeader(leaderError) {
   try {
-    await refreshStatus("");
+    await refreshStatus("self");
     return store.status.is_leader ? "" : `Cannot reach the leader: ${leaderError.message}`;
   } catch (error) {
     if (error.code) return `${location.host} returned an error: ${error.message}`;

@@ -1,11 +1,11 @@
 // Translates HTTP requests to API calls, and their results to responses.
 #include <algorithm>
-#include <stop_token>
 
 #include <fmt/format.h>
 
 #include "coordinator/api/calls/json.h"
 #include "coordinator/api/http/relay.h"
+#include "coordinator/api/http/route.h"
 #include "coordinator/common/base/strings.h"
 
 namespace vow::http {
@@ -16,15 +16,20 @@ using Code = services::Error::Code;
 // Creates the call from the body, path and query parameters.
 Result<std::shared_ptr<api::Call>, std::string> read(const RouteContext& context) {
   const api::Method& method = context.call->method;
+  const bool is_get = context.request.method == "GET" || context.request.method == "HEAD";
   auto fields = json::parse_object(context.request.body);
   if (!fields) return Failure{fields.error()};
   for (const auto& [name, text] : context.parameters) {
     if ((*fields)->has(name)) return Failure{fmt::format("{}: specified more than once", vow::quoted(name))};
-    const bool belongs_in_body =
-        method.verb != "GET" && method.path.find("{" + name + "}") == std::string::npos;
+    const bool belongs_in_body = !is_get && method.path.find("{" + name + "}") == std::string::npos;
     if (belongs_in_body && std::ranges::count(method.request_fields, name, &api::Field::name) > 0)
       return Failure{fmt::format("{}: must be in the body, not in the query", vow::quoted(name))};
     (*fields)->set(name, api::Unquoted{text});
+  }
+  for (const api::Field& field : method.request_fields) {
+    if (is_get && field.is_post_only && (*fields)->has(std::string(field.name)))
+      return Failure{
+          fmt::format("{}: may change state, so it must be in the body of a POST request", field.name)};
   }
   return context.call->from_json(*fields);
 }
@@ -41,6 +46,51 @@ Response response_to(const api::Call& call) {
   return {.body = call.response_json() + "\n"};
 }
 
+// Rejects the call if the node has no connection or memory for it. A call that finishes work loses its wait first.
+void admit(const RouteContext& context, api::Call& call) {
+  const Options& options = context.options;
+  const std::size_t max =
+      std::min(options.max_connections, static_cast<std::size_t>(options.max_descriptors));
+  if (!has_connection_for(call, context.busy_connections, max)) {
+    options.budget->count_overload("http.max_connections",
+                                   fmt::format("{} HTTP calls are waiting", context.busy_connections));
+    if (call.method.is_reserved && call.poll == nullptr) call.cancel_wait();
+    if (!has_connection_for(call, context.busy_connections, max))
+      return call.reject(wire::ErrorCode::overloaded,
+                         "too many waiting calls (http.max_connections); retry later");
+  }
+  // The relay keeps a copy of the request, and so does each attempt to forward it.
+  call.request_bytes += 2 * (context.request.target.size() + context.request.body.size());
+  call.admit(options.budget);
+}
+
+// Returns the front end's part of a call that the loop completes.
+DeferredResponse defer(const RouteContext& context, const std::shared_ptr<Exchange>& exchange,
+                       std::chrono::milliseconds timeout) {
+  const auto end = [&loop = context.loop, queue = context.expensive_calls, exchange] {
+    exchange->ended.request_stop();
+    if (!exchange->call->method.is_expensive) return;
+    // If the loop's queue is full, the timeout of a queued call posts this task again.
+    (void)loop.post([queue](auto& coordinator) { queue->resume(coordinator); });
+  };
+  const auto audit = [&log = context.options.on_admin_action,
+                      call = exchange->call](const std::string& result) {
+    if (!call->audit_text.empty()) log(call->audit_text + ": " + result);
+  };
+  const auto on_complete = [exchange, audit, end] {
+    end();
+    if (exchange->response) return *std::move(exchange->response);
+    audit(exchange->call->result_text());
+    return response_to(*exchange->call);
+  };
+  const auto on_abort = [exchange, audit, end](AbortReason reason) {
+    end();
+    audit("timed out");
+    return timeout_response(reason, exchange->call->method.is_idempotent);
+  };
+  return {timeout, on_complete, on_abort};
+}
+
 }  // namespace
 
 RouteResult execute_call(const RouteContext& context) {
@@ -48,42 +98,35 @@ RouteResult execute_call(const RouteContext& context) {
   if (!read_call) return error_response(Code::invalid, read_call.error());
   const std::shared_ptr<api::Call> call = *read_call;
   if (call->is_complete()) return response_to(*call);
+  const auto exchange = std::make_shared<Exchange>();
+  exchange->call = call;
+  exchange->expensive_calls = context.expensive_calls;
+  exchange->done = context.done;
+  call->context.caller =
+      std::make_shared<services::Caller>(services::Caller{.address = context.request.peer.address});
+  call->context.trace = trace_context(context.request);
+  call->context.cancellation = exchange->ended.get_token();
+  admit(context, *call);
+  if (call->is_complete()) return response_to(*call);
+
   const std::uint32_t timeout_ms =
       call->audit_text.empty() ? context.options.response_timeout_ms : context.options.admin_timeout_ms;
-  const auto timeout = std::chrono::milliseconds(timeout_ms) + call->wait;
-  std::stop_source cancellation;
-  call->context = {
-      .caller = std::make_shared<services::Caller>(services::Caller{.address = context.request.peer.address}),
-      .deadline = std::chrono::steady_clock::now() + timeout,
-      .trace = trace_context(context.request),
-      .cancellation = cancellation.get_token()};
-  call->admit(context.options.budget);
-  if (call->is_complete()) return response_to(*call);
-  const auto relay_result = Relay::create(context, timeout);
-  if (!relay_result) return error_response(Code::invalid, relay_result.error());
-  const std::shared_ptr<Relay>& relay = *relay_result;
-  const bool is_posted =
-      context.loop.post([call, relay, done = context.done](services::Coordinator& coordinator) {
-        if (!relay || !relay->forward(coordinator, done)) call->execute(coordinator, done);
-      });
-  if (!is_posted) {
-    return error_response(Code::overloaded,
-                          "too many pending requests; this request was not executed, retry later");
+  auto timeout = std::chrono::milliseconds(timeout_ms) + call->wait;
+  Relay* const relay = context.options.relay;
+  std::shared_ptr<Relay::Job> job;
+  if (relay != nullptr) {
+    const auto prepared = relay->prepare(context.request, exchange, timeout);
+    if (!prepared) return error_response(Code::invalid, prepared.error());
+    job = *prepared;
+    if (job) timeout += relay->extra_time();
   }
-  const auto audit = [&log = context.options.on_admin_action, call](const std::string& result) {
-    if (!call->audit_text.empty()) log(call->audit_text + ": " + result);
-  };
-  const auto on_complete = [call, relay, audit] {
-    if (relay && relay->response) return *std::move(relay->response);
-    audit(call->result_text());
-    return response_to(*call);
-  };
-  const auto on_timeout = [call, audit, cancellation](AbortReason reason) {
-    std::stop_source(cancellation).request_stop();
-    audit("timed out");
-    return timeout_response(reason, call->method.is_idempotent);
-  };
-  return DeferredResponse{timeout, on_complete, on_timeout};
+  call->context.deadline = std::chrono::steady_clock::now() + timeout;
+  const bool is_posted = context.loop.post([exchange, relay, job](services::Coordinator& coordinator) {
+    job ? relay->route(coordinator, job) : exchange->execute_locally(coordinator);
+  });
+  if (is_posted) return defer(context, exchange, timeout);
+  return error_response(Code::overloaded,
+                        "too many pending requests; this request was not executed, retry later");
 }
 
 }  // namespace vow::http

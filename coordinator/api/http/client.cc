@@ -1,6 +1,5 @@
 #include "coordinator/api/http/client.h"
 
-#include <algorithm>
 #include <map>
 #include <mutex>
 #include <thread>
@@ -76,7 +75,8 @@ int count_encoded(CURL*, curl_infotype type, char*, std::size_t count, void* use
   return 0;
 }
 int check_progress(void* user_data, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
-  return exceeds_limits(*static_cast<Transfer*>(user_data)) ? 1 : 0;
+  const Transfer& transfer = *static_cast<Transfer*>(user_data);
+  return exceeds_limits(transfer) || transfer.request.cancellation.stop_requested() ? 1 : 0;
 }
 
 std::size_t receive(const char* bytes, std::size_t, std::size_t count, void* user_data) {
@@ -134,7 +134,7 @@ class Client::Worker {
   }
 
  private:
-  using Completed = std::pair<Done, Result<ClientResponse, std::string>>;
+  using Completed = std::pair<Done, Result<ClientResponse, TransportError>>;
 
   void run() {
     while (start_queued()) {
@@ -161,10 +161,9 @@ class Client::Worker {
       const auto [host, port] = host_and_port(transfer->request.url);
       transfer->host = host.empty() ? "(invalid URL)" : host + ':' + port;
       std::string error = options_.check_host(host, transfer->host);
-      if (in_flight_.size() >= std::min(transfer->request.max_in_flight, options_.max_connections))
-        error = "too many concurrent requests";
+      if (in_flight_.size() >= options_.max_connections) error = "too many concurrent requests";
       if (!error.empty()) {
-        completed_.emplace_back(std::move(transfer->done), Failure{std::move(error)});
+        completed_.emplace_back(std::move(transfer->done), Failure{TransportError{std::move(error)}});
         continue;
       }
       send(std::move(transfer));
@@ -192,6 +191,9 @@ class Client::Worker {
       curl_easy_setopt(handle, CURLOPT_CUSTOMREQUEST, transfer->request.method.c_str());
     }
     curl_easy_setopt(handle, CURLOPT_TIMEOUT_MS, static_cast<long>(transfer->request.timeout.count()));
+    curl_easy_setopt(handle, CURLOPT_CONNECTTIMEOUT_MS,
+                     static_cast<long>(transfer->request.connect_timeout.count()));
+    curl_easy_setopt(handle, CURLOPT_FRESH_CONNECT, transfer->request.may_resend ? 0L : 1L);
     curl_easy_setopt(handle, CURLOPT_WRITEFUNCTION, &receive);
     curl_easy_setopt(handle, CURLOPT_WRITEDATA, transfer.get());
     curl_easy_setopt(handle, CURLOPT_ERRORBUFFER, transfer->error_buffer);
@@ -214,8 +216,11 @@ class Client::Worker {
           transfer->error_buffer[0] == 0 ? curl_easy_strerror(result) : transfer->error_buffer;
       if (exceeds_limits(*transfer))
         message = "the response's headers, trailers or chunk extensions are too large";
-      completed_.emplace_back(std::move(transfer->done),
-                              Failure{fmt::format("{}: {}", transfer->host, message)});
+      long sent_bytes = 0;
+      curl_easy_getinfo(handle, CURLINFO_REQUEST_SIZE, &sent_bytes);
+      completed_.emplace_back(
+          std::move(transfer->done),
+          Failure{TransportError{fmt::format("{}: {}", transfer->host, message), sent_bytes > 0}});
     }
     curl_easy_reset(handle);  // drops the pointers to the transfer, but keeps the connection
     free_.push_back(std::move(transfer->handle));

@@ -5,8 +5,8 @@
 #include <chrono>
 #include <cstddef>
 #include <functional>
-#include <limits>
 #include <memory>
+#include <stop_token>
 #include <string>
 #include <utility>
 #include <vector>
@@ -35,15 +35,21 @@ class Client {
     std::vector<std::pair<std::string, std::string>> headers;
     std::string body;
     std::chrono::milliseconds timeout{0};
-    std::size_t max_response_bytes = 0;  // a longer body is cut off and returned as empty
-    std::size_t max_in_flight = std::numeric_limits<std::size_t>::max();  // fails if this many are in flight
+    std::size_t max_response_bytes = 0;            // a longer body is cut off and returned as empty
+    std::chrono::milliseconds connect_timeout{0};  // 0 leaves it to `timeout`
+    // libcurl resends a request if a reused connection closes without a response. False opens a new connection.
+    bool may_resend = true;
+    std::stop_token cancellation{};  // aborts the request within a second
   };
   struct ClientResponse {
     int status = 0;
     std::string body;
   };
-  // Receives the response or a transport error.
-  using Done = std::function<void(Result<ClientResponse, std::string>)>;
+  struct TransportError {
+    std::string message;
+    bool may_have_arrived = false;
+  };
+  using Done = std::function<void(Result<ClientResponse, TransportError>)>;
 
   Client(Options options, services::Loop& loop);
   // Abandons requests in flight without calling their callbacks.

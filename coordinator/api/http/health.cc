@@ -1,9 +1,11 @@
 // Plain-text monitoring endpoints.
 #include <algorithm>
+#include <iterator>
 
 #include <fmt/format.h>
 
 #include "coordinator/api/http/metrics.h"
+#include "coordinator/api/http/relay.h"
 #include "coordinator/api/http/route.h"
 
 namespace vow::http {
@@ -59,7 +61,12 @@ RouteResult metrics(const RouteContext& context) {
     return response;
   };
   return query_loop(
-      context, [](Coordinator& coordinator) { return coordinator.status().metrics(); },
+      context,
+      [relay = context.options.relay](Coordinator& coordinator) {
+        std::vector<Metric> samples = coordinator.status().metrics();
+        if (relay != nullptr) std::ranges::move(relay->metrics(), std::back_inserter(samples));
+        return samples;
+      },
       [render](const std::vector<Metric>& samples) { return render(samples, true); },
       [render] { return render({}, false); });
 }

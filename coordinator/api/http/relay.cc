@@ -1,75 +1,180 @@
 #include "coordinator/api/http/relay.h"
 
+#include <utility>
+
 #include <fmt/format.h>
 
 #include "coordinator/common/base/strings.h"
 
 namespace vow::http {
+namespace {
 
-using Code = services::Error::Code;
+using RelayClock = std::chrono::steady_clock;
 
-Result<std::shared_ptr<Relay>, std::string> Relay::create(const RouteContext& context,
-                                                          std::chrono::milliseconds wait) {
-  const Request& request = context.request;
-  const api::Method& method = context.call->method;
+constexpr std::string_view member_scheme = "http";
+constexpr std::chrono::milliseconds retry_interval{50};
+constexpr std::chrono::milliseconds member_connect_timeout{1'000};
+constexpr std::size_t max_forwarded_response_bytes = 32u << 20;
+
+Headers forwarded_headers(const services::RequestContext& context) {
+  Headers headers{{"Content-Type", "application/json"},
+                  {"Vow-Member", "self"},
+                  {"Vow-Principal", context.caller->principal},
+                  {"Vow-Token-Id", context.caller->token_id},
+                  {"Vow-Client-Address", context.caller->address},
+                  {"traceparent", context.trace.parent},
+                  {"tracestate", context.trace.state}};
+  std::erase_if(headers, [](const auto& header) { return header.second.empty(); });
+  return headers;
+}
+
+// Returns the member's HTTP address, or an empty string if it has none that other members can use.
+std::string usable_address(const services::Coordinator& coordinator, NodeId member) {
+  auto members = coordinator.members();
+  const std::string address = members[member].http;
+  return is_plain_address(address) && address != members[coordinator.node().self()].http ? address : "";
+}
+
+}  // namespace
+
+struct Relay::Job {
+  std::shared_ptr<Exchange> exchange;
+  Client::OutgoingRequest request;  // its URL lacks the scheme and address
+  NodeId member;                    // zero for the leader
+  bool is_query = false;            // any node can answer the call
+  RelayClock::time_point hold_until;
+};
+
+Relay::Relay(const Options& options, services::Loop& loop, std::shared_ptr<services::CallBudget> budget)
+    : options_(options), budget_(std::move(budget)), client_(options.client, loop) {
+  loop.on_iteration_end([this] { route_held(); });
+}
+
+std::chrono::milliseconds Relay::extra_time() const { return options_.hold_time + 10 * retry_interval; }
+
+Result<std::shared_ptr<Relay::Job>, std::string> Relay::prepare(const Request& request,
+                                                                const std::shared_ptr<Exchange>& exchange,
+                                                                std::chrono::milliseconds timeout) const {
+  const api::Call& call = *exchange->call;
   const std::string member(request.header("vow-member"));
-  if (member.empty()) return std::shared_ptr<Relay>();
-  if (member != "leader" && !api::is_node(member))
-    return Failure{fmt::format("Vow-Member: expected a node ID or \"leader\", got {}", vow::quoted(member))};
-  if (method.role != "operator" || context.options.relay_client == nullptr)
-    return Failure{std::string("Vow-Member: only operator calls are forwarded; call that member directly")};
-  const auto relay = std::make_shared<Relay>();
-  relay->client_ = context.options.relay_client;
-  relay->member_ = member;
-  relay->request_ = {.method = std::string(method.verb),
-                     .url = request.target,
-                     .headers = {{"content-type", "application/json"}},
-                     .body = request.body,
-                     .timeout = wait,
-                     .max_response_bytes = 8u << 20,
-                     // Reserve capacity for admin actions.
-                     .max_in_flight = method.verb == "GET" ? 128u : 160u};
-  return relay;
+  const bool needs_leader = call.method.is_leader_only || call.method.prefers_leader;
+  if (member == "self" || (member.empty() && !needs_leader)) return std::shared_ptr<Job>();
+  if (!member.empty() && member != "leader" && !api::is_node(member))
+    return Failure{
+        fmt::format("Vow-Member: expected a node ID, \"leader\" or \"self\", got {}", vow::quoted(member))};
+  const auto job = std::make_shared<Job>();
+  job->exchange = exchange;
+  job->request = {.method = request.method == "HEAD" ? "GET" : request.method,
+                  .url = request.target,
+                  .headers = {},
+                  .body = request.body,
+                  .timeout = timeout,
+                  .max_response_bytes = max_forwarded_response_bytes,
+                  .connect_timeout = member_connect_timeout,
+                  .may_resend = call.audit_text.empty(),
+                  .cancellation = exchange->ended.get_token()};
+  job->member = NodeId(parse_number(member).value_or(0));
+  job->is_query = job->request.method == "GET" && !call.method.is_leader_only;
+  job->hold_until = RelayClock::now() + options_.hold_time;
+  return job;
 }
 
-bool Relay::forward(const services::Coordinator& coordinator, const std::function<void()>& done) {
-  const NodeId target =
-      member_ == "leader" ? coordinator.node().raft().leadership().leader : NodeId(*parse_number(member_));
-  if (target.is_zero() || target == coordinator.node().self()) return false;
-  const auto members = coordinator.members();
-  const auto known = members.find(target);
-  const auto own = members.find(coordinator.node().self());
-  if (known == members.end() || !is_plain_address(known->second.http) ||
-      (own != members.end() && own->second.http == known->second.http)) {
-    response =
-        error_response(Code::not_ready, fmt::format("no usable HTTP address for node {}: set http.advertise "
-                                                    "to an address that the other members can reach",
-                                                    to_string(target)));
-    done();
-    return true;
-  }
-  request_.url.insert(0, "http://" + known->second.http);
-  client_->send(request_,
-                [self = shared_from_this(), done](Result<Client::ClientResponse, std::string> received) {
-                  self->on_response(std::move(received));
-                  done();
-                });
-  return true;
+void Relay::route(services::Coordinator& coordinator, const std::shared_ptr<Job>& job) {
+  coordinator_ = &coordinator;
+  const NodeId self = coordinator.node().self();
+  if (job->member.is_zero() ? coordinator.is_leader() : job->member == self)
+    return job->exchange->execute_locally(coordinator);
+  const NodeId target = job->member.is_zero() ? coordinator.node().raft().leadership().leader : job->member;
+  const std::string address = usable_address(coordinator, target);
+  if (!address.empty()) return send(job, address);
+  if (job->member.is_zero()) return hold(job);
+  job->exchange->respond(error_response(
+      services::Code::not_ready, fmt::format("no usable HTTP address for node {}: set http.advertise to an "
+                                             "address that the other members can reach",
+                                             to_string(target))));
 }
 
-void Relay::on_response(Result<Client::ClientResponse, std::string> received) {
-  if (!received) {
-    const bool is_read = request_.method == "GET";
-    response = error_response(
-        is_read ? Code::not_ready : Code::unknown,
-        fmt::format("the member did not respond{}: {}",
-                    is_read ? "" : ", and the request may have taken effect", received.error()));
-  } else if (received->body.empty()) {
-    response = error_response(
-        Code::invalid, "the response is too large to forward; lower the limit or call the member directly");
-  } else {
-    response = {.status = received->status, .body = std::move(received->body)};
+void Relay::send(const std::shared_ptr<Job>& job, const std::string& address) {
+  const api::Call& call = *job->exchange->call;
+  // The leader would not know that an overloaded node has cancelled the call's wait.
+  const bool is_wait_denied = call.wait.count() > 0 && call.context.cancellation.stop_requested();
+  if (is_wait_denied || !has_connection_for(call, in_flight_, options_.client.max_connections)) {
+    if (!is_wait_denied)
+      budget_->count_overload("open files", fmt::format("{} calls are being forwarded", in_flight_));
+    return job->exchange->respond(error_response(
+        services::Code::overloaded, "too many calls are being forwarded; retry later, or call the leader"));
   }
+  Client::OutgoingRequest request = job->request;
+  request.url = fmt::format("{}://{}{}", member_scheme, address, request.url);
+  request.headers = forwarded_headers(call.context);
+  ++in_flight_;
+  client_.send(std::move(request),
+               [this, job](Result<Client::ClientResponse, Client::TransportError> received) {
+                 --in_flight_;
+                 ++(received ? responded_ : received.error().may_have_arrived ? lost_ : not_sent_);
+                 received ? on_response(job, *std::move(received)) : on_failure(job, received.error());
+               });
+}
+
+void Relay::on_response(const std::shared_ptr<Job>& job, Client::ClientResponse received) {
+  Exchange& exchange = *job->exchange;
+  const bool has_lost_leadership =
+      received.status == 421 ||
+      (received.status == 503 && received.body.starts_with(R"({"code":"not_ready")"));
+  if (has_lost_leadership && job->member.is_zero() && (job->is_query || RelayClock::now() < job->hold_until))
+    return hold(job);
+  if (received.body.empty() || !exchange.call->charge_response(received.body.size())) {
+    return exchange.respond(
+        error_response(job->request.method == "GET" ? services::Code::overloaded : services::Code::unknown,
+                       "the response is too large to forward; lower the limit or call the member directly"));
+  }
+  Response response{.status = received.status, .body = std::move(received.body)};
+  if (response.status == 503) response.headers.emplace_back("Retry-After", "1");
+  exchange.respond(std::move(response));
+}
+
+void Relay::on_failure(const std::shared_ptr<Job>& job, const Client::TransportError& error) {
+  if (job->member.is_zero() && (job->is_query || !error.may_have_arrived)) return hold(job);
+  const bool is_unknown = error.may_have_arrived && !job->exchange->call->method.is_idempotent;
+  job->exchange->respond(
+      error_response(is_unknown ? services::Code::unknown : services::Code::not_ready,
+                     fmt::format("no response to the forwarded request{}: {}",
+                                 is_unknown ? ", which may have taken effect" : "", error.message)));
+}
+
+void Relay::hold(const std::shared_ptr<Job>& job) {
+  const bool is_cancelled = job->exchange->call->context.cancellation.stop_requested();
+  if (job->is_query || is_cancelled || RelayClock::now() >= job->hold_until)
+    return job->exchange->execute_locally(*coordinator_);
+  held_.push_back(job);
+}
+
+void Relay::route_held() {
+  if (held_.empty() || RelayClock::now() < next_retry_) return;
+  next_retry_ = RelayClock::now() + retry_interval;
+  // The client of an ended call has disconnected, or was told that the outcome is unknown.
+  for (const std::shared_ptr<Job>& job : std::exchange(held_, {}))
+    if (!job->exchange->ended.stop_requested()) route(*coordinator_, job);
+}
+
+std::vector<services::Metric> Relay::metrics() const {
+  using Kind = services::Metric::Kind;
+  const auto total = [](const char* result, std::uint64_t count) {
+    return services::Metric{"vow_http_forwarded_total",
+                            "Requests forwarded to other members, by result.",
+                            Kind::counter,
+                            {{"result", result}},
+                            static_cast<double>(count)};
+  };
+  const auto pending = [](const char* state, std::size_t count) {
+    return services::Metric{"vow_http_forwarding",
+                            "Calls that wait for another member or for a leader.",
+                            Kind::gauge,
+                            {{"state", state}},
+                            static_cast<double>(count)};
+  };
+  return {total("responded", responded_), total("not_sent", not_sent_), total("lost", lost_),
+          pending("in_flight", in_flight_), pending("held", held_.size())};
 }
 
 }  // namespace vow::http

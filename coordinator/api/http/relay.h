@@ -1,30 +1,68 @@
-// Forwards a call to the member named in its Vow-Member header (a node ID or "leader"), so that a browser can
-// query all nodes through a single tunnel or container port.
+// Forwards HTTP calls to other members, so that a client needs the address of only one node.
+//
+//    Vow-Member    executed by
+//    absent        the leader if the call is `leader_only` or `prefer_leader`; otherwise this node
+//    leader        the leader
+//    self          this node. Every forwarded request has this value, so it is never forwarded again
+//    a node ID     that member
+//
+// A call for the leader is held while no leader accepts it, for at most `hold_time`; queries that any node can
+// answer are not held. This node then executes the call itself, and reports a final outcome or the missing leader.
+// A call is forwarded again only if it certainly had no effect.
 #pragma once
 
-#include <optional>
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
 
 #include "coordinator/api/http/client.h"
-#include "coordinator/api/http/route.h"
+#include "coordinator/api/http/exchange.h"
 
 namespace vow::http {
 
-class Relay : public std::enable_shared_from_this<Relay> {
+class Relay {
  public:
-  // Returns null if the request names no member, or an error if the header is invalid.
-  static Result<std::shared_ptr<Relay>, std::string> create(const RouteContext& context,
-                                                            std::chrono::milliseconds wait);
-  // Runs on the loop. Returns false if this node should respond itself: it is the target or knows no leader.
-  bool forward(const services::Coordinator& coordinator, const std::function<void()>& done);
+  struct Options {
+    Client::Options client{.thread_name = "vow-relay"};
+    std::chrono::milliseconds hold_time{3'000};
+  };
+  struct Job;
 
-  std::optional<Response> response;  // set before `done` is called for a forwarded request
+  // Must be created before the loop starts, and outlive its thread.
+  Relay(const Options& options, services::Loop& loop, std::shared_ptr<services::CallBudget> budget);
+
+  // Prepares the routing of a call, on any thread. `timeout` applies to each attempt. Returns null if the call is for
+  // this node, or an error if the header is invalid.
+  [[nodiscard]] Result<std::shared_ptr<Job>, std::string> prepare(const Request& request,
+                                                                  const std::shared_ptr<Exchange>& exchange,
+                                                                  std::chrono::milliseconds timeout) const;
+  // Returns the time that a prepared call may take in addition to its timeout.
+  [[nodiscard]] std::chrono::milliseconds extra_time() const;
+
+  // The remaining functions run on the loop.
+  void route(services::Coordinator& coordinator, const std::shared_ptr<Job>& job);
+  [[nodiscard]] std::vector<services::Metric> metrics() const;
 
  private:
-  void on_response(Result<Client::ClientResponse, std::string> received);
+  void send(const std::shared_ptr<Job>& job, const std::string& address);
+  void on_response(const std::shared_ptr<Job>& job, Client::ClientResponse received);
+  void on_failure(const std::shared_ptr<Job>& job, const Client::TransportError& error);
+  // Holds a call that no leader has accepted, or executes it here.
+  void hold(const std::shared_ptr<Job>& job);
+  void route_held();
 
-  Client* client_ = nullptr;
-  std::string member_;
-  Client::OutgoingRequest request_;
+  const Options options_;
+  const std::shared_ptr<services::CallBudget> budget_;
+  services::Coordinator* coordinator_ = nullptr;  // set by the first route()
+  std::vector<std::shared_ptr<Job>> held_;
+  std::chrono::steady_clock::time_point next_retry_;
+  std::size_t in_flight_ = 0;
+  std::uint64_t responded_ = 0;
+  std::uint64_t not_sent_ = 0;
+  std::uint64_t lost_ = 0;
+  Client client_;
 };
 
 }  // namespace vow::http

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "coordinator/api/calls/call.h"
+#include "coordinator/api/http/exchange.h"
 #include "coordinator/api/http/message.h"
 #include "coordinator/api/http/server.h"
 
@@ -40,6 +41,8 @@ struct RouteContext {
   std::function<void()> done;
   // Returns the server's own metrics in Prometheus text format.
   std::function<std::string()> own_metrics;
+  std::size_t busy_connections = 0;  // other connections that wait for a response
+  std::shared_ptr<ExpensiveCalls> expensive_calls;
 };
 
 // A loop that takes longer to respond is unhealthy.

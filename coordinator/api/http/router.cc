@@ -1,5 +1,6 @@
 #include "coordinator/api/http/router.h"
 
+#include <algorithm>
 #include <set>
 
 #include <fmt/ranges.h>
@@ -25,9 +26,12 @@ std::vector<Route> all_routes() {
   std::vector<Route> routes{{"GET", "/", console_page},   {"GET", "/console/{file}", console_file},
                             {"GET", "/livez", livez},     {"GET", "/readyz", readyz},
                             {"GET", "/metrics", metrics}, {"GET", "/v1/openapi.json", openapi}};
-  for (const auto& [name, call] : api::all_calls())
-    if (!call.method.verb.empty())
-      routes.push_back({call.method.verb, call.method.path, execute_call, &call});
+  for (const auto& [name, call] : api::all_calls()) {
+    if (call.method.verb.empty()) continue;
+    routes.push_back({call.method.verb, call.method.path, execute_call, &call});
+    if (std::ranges::any_of(call.method.request_fields, &api::Field::is_post_only))
+      routes.push_back({"POST", call.method.path, execute_call, &call});
+  }
   return routes;
 }
 
@@ -44,13 +48,6 @@ std::optional<Parameters> match(std::string_view pattern, const std::vector<std:
       return std::nullopt;
   }
   return pattern.empty() ? std::optional(std::move(captured)) : std::nullopt;
-}
-
-// CSRF protection: pages from other origins must not modify anything through an operator's browser.
-bool is_cross_origin_write(const Request& request) {
-  const bool is_write = request.method != "GET" && request.method != "HEAD";
-  const std::string_view origin = request.header("origin");
-  return is_write && !origin.empty() && origin != fmt::format("http://{}", request.header("host"));
 }
 
 Response no_route_response(const Request& request, const std::set<std::string_view>& allowed) {
@@ -73,10 +70,11 @@ Response no_route_response(const Request& request, const std::set<std::string_vi
 RouteResult Router::dispatch(const Request& request, std::function<void()> done, RouteLabels& labels) {
   auto target = parse_target(request.target);
   if (!target.ok()) return error_response(Code::invalid, target.error());
-  if (is_cross_origin_write(request)) {
-    return error_response(Code::invalid, fmt::format("cross-origin write from {} is not allowed",
-                                                     quoted(request.header("origin"))));
-  }
+  // Load balancers probe with any Host, and the probes reveal only the node's health.
+  const bool is_probe = target->segments == std::vector<std::string>{"livez"} ||
+                        target->segments == std::vector<std::string>{"readyz"};
+  if (auto rejection = is_probe ? std::nullopt : options_.allowed_hosts->check(request))
+    return *std::move(rejection);
   static const std::vector<Route> routes = all_routes();
   std::set<std::string_view> allowed;
   for (const Route& route : routes) {
@@ -89,7 +87,8 @@ RouteResult Router::dispatch(const Request& request, std::function<void()> done,
     parameters->insert(parameters->end(), target->query.begin(), target->query.end());
     try {
       return route.handler({options_, loop_, request, route.call, *std::move(parameters), std::move(done),
-                            [this] { return metrics_.text(counts_); }});
+                            [this] { return metrics_.text(counts_); }, counts_.in_progress - 1,
+                            expensive_calls_});
     } catch (const std::exception& error) {
       return error_response(Code::unknown, fmt::format("internal error, please report it: {} at {} {}",
                                                        error.what(), labels.verb, labels.pattern));

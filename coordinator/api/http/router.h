@@ -31,6 +31,7 @@ class Router {
   services::Loop& loop_;
   const ConnectionCounts& counts_;
   ServerMetrics metrics_;
+  const std::shared_ptr<ExpensiveCalls> expensive_calls_ = std::make_shared<ExpensiveCalls>();
 };
 
 }  // namespace vow::http

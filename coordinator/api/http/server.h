@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "coordinator/api/http/allowed_hosts.h"
 #include "coordinator/common/base/result.h"
 #include "coordinator/common/net/acceptor.h"
 #include "coordinator/service/coordinator.h"
@@ -21,7 +22,7 @@
 
 namespace vow::http {
 
-class Client;
+class Relay;
 
 struct Options : net::ListenOptions {
   std::size_t max_body_bytes = 1u << 20;
@@ -33,8 +34,8 @@ struct Options : net::ListenOptions {
   std::uint32_t admin_timeout_ms = 15'000;          // for an admin action to take effect
   std::uint32_t response_timeout_ms = 5'000;  // for the loop to respond, in addition to the requested wait
   std::shared_ptr<services::CallBudget> budget = std::make_shared<services::CallBudget>();
-  // Forwards operator calls to other members; null rejects such calls. Must outlive the loop's thread.
-  Client* relay_client = nullptr;
+  std::shared_ptr<AllowedHosts> allowed_hosts = std::make_shared<AllowedHosts>();
+  Relay* relay = nullptr;  // with null, the node executes every call itself
   // Audit log: called on the server thread with each admin action and its result.
   std::function<void(const std::string&)> on_admin_action = [](const std::string&) {};
   // Returns process-wide metrics for /metrics. Called on the server thread.

@@ -19,8 +19,6 @@
 namespace vow::cli {
 namespace {
 
-constexpr int max_redirections = 2;
-
 Poco::Timespan timespan(std::chrono::milliseconds ms) { return Poco::Timespan(ms.count() * 1000); }
 
 std::string url(const Endpoint& endpoint) { return "http://" + to_string(endpoint); }
@@ -121,6 +119,7 @@ Result<Client::HttpResponse, Client::NoResponse> Client::exchange(const Endpoint
     Poco::Net::HTTPClientSession session(node.host, node.port);
     session.setTimeout(timespan(options_.connect_timeout), timespan(timeout), timespan(timeout));
     Poco::Net::HTTPRequest head(request.method, request.target, Poco::Net::HTTPMessage::HTTP_1_1);
+    if (!request.member.empty()) head.set("Vow-Member", request.member);
     head.setContentType("application/json");
     head.setContentLength(static_cast<std::streamsize>(request.body.size()));
     // A request with a body is complete only once its body has arrived.
@@ -168,7 +167,6 @@ std::pair<json::Object, Endpoint> Client::send(const std::vector<Endpoint>& node
                                                const HttpRequest& request) const {
   std::deque<Endpoint> pending(nodes.begin(), nodes.end());
   auto endpoint = nodes.empty() ? endpoints_.begin() : endpoints_.end();
-  int redirections = 0;
   std::vector<std::string> unreachable;
   std::optional<CommandFailed> rejected;
   while (!pending.empty() || endpoint != endpoints_.end()) {
@@ -203,23 +201,10 @@ std::pair<json::Object, Endpoint> Client::send(const std::vector<Endpoint>& node
     rejected = rejection(error_prefix, node, response->status, api_error);
     // 421 and 503 from a node guarantee that the request had no effect, so another node can be tried.
     if (response->status != 421 && response->status != 503) break;
-    if (response->status != 421 || !api_error) continue;
-    const auto leader = parse_advertised(api_error->leader_http, node.host);
-    if (leader && redirections++ < max_redirections) pending.push_front(*leader);
   }
   throw rejected.value_or(
       CommandFailed({error_prefix, "", fmt::format("no node is reachable: {}", fmt::join(unreachable, "; ")),
                      "Check --endpoints, or start a local node with `vow serve --dev`.", "VOW-4001"}));
-}
-
-std::vector<Endpoint> Client::leader_first(const std::string& error_prefix) const {
-  const auto cluster = call(error_prefix, calls::show_cluster);
-  std::vector<Endpoint> order{cluster.node};
-  for (const wire::MemberInfo& member : cluster->members) {
-    const auto http = http_address(cluster, member);
-    if (member.node == cluster->leader && http && *http != cluster.node) order.insert(order.begin(), *http);
-  }
-  return order;
 }
 
 Endpoint Client::first_http_address() const {

@@ -1,8 +1,8 @@
 // Typed client for the HTTP API of a cluster.
 //
-// Endpoints are tried in order. If a node responds with `not_leader`, the leader is tried next, at most twice. A
-// request that changes state is never resent once it may have arrived: the outcome is then unknown, and the command
-// exits with 3.
+// Endpoints are tried in order, and the node that accepts a request forwards it to the leader if necessary. A request
+// that changes state is never resent once it may have arrived: the outcome is then unknown, and the command exits
+// with 3.
 #pragma once
 
 #include <chrono>
@@ -57,18 +57,20 @@ class Client {
                        const Request& request = {}) const {
     return call_nodes({}, error_prefix, api_call, request);
   }
-  // Prefers the leader, and falls back to a node that responds.
+  // Has the request forwarded to the leader. A node that cannot reach a leader responds itself.
   template <class Request, class Response>
   Reply<Response> call_leader(const std::string& error_prefix, ApiCall<Request, Response> api_call,
                               const Request& request = {}) const {
-    return call_nodes(leader_first(error_prefix), error_prefix, api_call, request);
+    return call_nodes({}, error_prefix, api_call, request, "leader");
   }
-  // Tries these HTTP addresses, or the endpoints if `nodes` is empty.
+  // Tries these HTTP addresses, or the endpoints if `nodes` is empty. `member` is the Vow-Member header.
   template <class Request, class Response>
   Reply<Response> call_nodes(const std::vector<Endpoint>& nodes, const std::string& error_prefix,
-                             ApiCall<Request, Response> api_call, const Request& request) const {
-    const auto [object, node] =
-        send(nodes, error_prefix, encode(api_call.method, api::to_json(request), api::to_json(Request())));
+                             ApiCall<Request, Response> api_call, const Request& request,
+                             std::string member = {}) const {
+    HttpRequest encoded = encode(api_call.method, api::to_json(request), api::to_json(Request()));
+    encoded.member = std::move(member);
+    const auto [object, node] = send(nodes, error_prefix, encoded);
     Reply<Response> reply{{}, object, node};
     if (api::ValidationError parse_error;
         !api::from_json<api::ParseMode::lenient>({}, object, reply.body, parse_error))
@@ -87,6 +89,7 @@ class Client {
     std::string method;
     std::string target;
     std::string body{};
+    std::string member{};
   };
   struct HttpResponse {
     int status = 0;
@@ -110,7 +113,6 @@ class Client {
   void detect_protocol(NodeAddress& address) const;
   // Returns the node's HTTP address, or the reason why it is unknown.
   [[nodiscard]] Result<Endpoint, std::string> resolve_http(NodeAddress& address) const;
-  [[nodiscard]] std::vector<Endpoint> leader_first(const std::string& error_prefix) const;
 
   Options options_;
   mutable std::vector<NodeAddress> endpoints_;  // with the protocols detected so far

@@ -60,6 +60,11 @@ const Key keys[] = {
     {"http.max_connections", Kind::count, "10000",
      "Maximum number of HTTP connections; at the limit, idle ones are closed to admit new ones",
      [](C& c) -> Target { return &c.http.max_connections; }, 1, million},
+    {"http.allowed_hosts", Kind::string, "",
+     "Further DNS names of this node or its proxy, such as vow.example.com,vow-lb:8443; requests for other "
+     "names "
+     "are rejected",
+     [](C& c) -> Target { return &c.http.allowed_hosts; }},
 
     {"cluster.initial", Kind::addresses, "",
      "Peer addresses of the initial members, identical on each; leave empty for a single node",

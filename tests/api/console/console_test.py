@@ -266,16 +266,14 @@ class UntrustedInput(ClusterTestCase):
         )
         self.assertNotEqual(page.errors(), [])
 
-    def test_relays_only_operator_calls_to_members(self):
+    def test_relays_calls_to_members(self):
         request, leader = self.node.request, self.cluster.request("cluster")["node"]
         self.assertEqual(
             [request("cluster", headers={"Vow-Member": item})["node"] for item in ("leader", leader)], [leader] * 2
         )
         self.assertIn("no usable HTTP address", request("cluster", headers={"Vow-Member": "7"})["message"])
         self.assertIn("expected a node ID", request("cluster", headers={"Vow-Member": self.node.http})["message"])
-        self.assertIn(
-            "only operator calls", request("transactions", {"timeout_s": 1}, {"Vow-Member": "leader"})["message"]
-        )
+        self.assertIn("xid", request("transactions", {"timeout_s": 1}))
         action = {"name": "a", "operator_name": "b", "reason": "c"}
         self.assertIn(
             "cross-origin",

@@ -75,13 +75,13 @@ FakeCoordinator::ApiResult<void> FakeCoordinator::transfer_leadership(NodeId to)
   return admin_result;
 }
 
-FakeLoop::~FakeLoop() {
+void FakeLoop::stop() {
   {
     const std::lock_guard lock(mutex_);
     closing_ = true;
   }
   wake_.notify_one();
-  thread_.join();
+  if (thread_.joinable()) thread_.join();
 }
 
 bool FakeLoop::post(std::function<void(services::Coordinator&)> task) {
@@ -135,6 +135,7 @@ void FakeLoop::run() {
     tasks_.pop_front();
     lock.unlock();
     task(coordinator_);
+    for (const auto& hook : hooks_) hook();
     lock.lock();
   }
 }

@@ -71,10 +71,13 @@ class FakeCoordinator final : public testing::ScriptedCoordinator {
 class FakeLoop final : public services::Loop {
  public:
   FakeLoop() : thread_([this] { run(); }) {}
-  ~FakeLoop() override;
+  ~FakeLoop() override { stop(); }
+  // Runs the queued tasks and joins the thread.
+  void stop();
 
   bool post(std::function<void(services::Coordinator&)> task) override;
-  void on_iteration_end(std::function<void()>) override {}
+  // Each task is an iteration.
+  void on_iteration_end(std::function<void()> hook) override { hooks_.push_back(std::move(hook)); }
 
   // Runs `task` on the loop and waits for it.
   void run_on_loop(const std::function<void(FakeCoordinator&)>& task);
@@ -96,7 +99,8 @@ class FakeLoop final : public services::Loop {
   void run();
 
   FakeCoordinator coordinator_;  // loop only
-  std::mutex mutex_;             // guards what follows
+  std::vector<std::function<void()>> hooks_;
+  std::mutex mutex_;  // guards what follows
   std::condition_variable wake_;
   std::deque<std::function<void(FakeCoordinator&)>> tasks_;
   bool rejecting_ = false;

@@ -169,7 +169,7 @@ TEST(Hostile, SurvivesMutatedRequests) {
       request_text("POST", transaction("/votes"),
                    R"({"branch":"a","nonce":1,"resource":"db","vote_kind":"prepared","session":3})"),
       request_text("POST", "/v1/sessions", R"({"process":"p","resources":[{"resource":"a","weight":3}]})"),
-      request_text("GET", transaction("/outcome?branch=a&nonce=5&involved=true")),
+      request_text("GET", transaction("/outcome?branch=a&nonce=5")),
       "POST /v1/transactions HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n5\r\n{\"tim\r\nb\r\neout_s\": "
       "1}\r\n0\r\n\r\n",
   };

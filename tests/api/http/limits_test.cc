@@ -43,6 +43,13 @@ class HeldPolls {
       std::this_thread::yield();
     }
   }
+  [[nodiscard]] std::size_t cancelled() {
+    std::size_t count = 0;
+    server_.run_on_loop([&](FakeCoordinator&) {
+      for (const services::PollCallback& done : waiting_) count += done.is_cancelled() ? 1 : 0;
+    });
+    return count;
+  }
 
  private:
   TestServer& server_;
@@ -110,10 +117,61 @@ TEST(Limits, LongPollEndsOnDisconnect) {
     second.send(poll_request());
     polls.await(2);
     EXPECT_TRUE(in_progress("3"));
+    EXPECT_EQ(polls.cancelled(), 0u);
   }
   const auto deadline = std::chrono::steady_clock::now() + wait_limit;
   while (!in_progress("1") && std::chrono::steady_clock::now() < deadline) std::this_thread::yield();
   EXPECT_TRUE(in_progress("1")) << "only the /metrics request should remain";
+  EXPECT_EQ(polls.cancelled(), 2u);
+}
+
+TEST(Limits, DeadlineCancelsCall) {
+  Options options = few_connections();
+  options.response_timeout_ms = 100;
+  TestServer server(options);
+  HeldPolls polls(server);
+  EXPECT_EQ(server.post("/v1/sessions/1/poll", R"({"wait_ms":0})").status, 503);
+  EXPECT_EQ(polls.cancelled(), 1u);
+}
+
+TEST(Limits, LongPollsLeaveConnectionsForOtherCalls) {
+  const Options options = few_connections();
+  TestServer server(options);
+  HeldPolls polls(server);
+  std::deque<RawClient> wires;
+  for (int i = 0; i < 18; ++i) wires.emplace_back(server.port()).send(poll_request());
+  polls.await(18);
+  for (int i = 0; i < 12; ++i) {
+    wires.emplace_back(server.port()).send(poll_request());
+    ASSERT_EQ(wires.back().read().status, 503);
+  }
+  EXPECT_EQ(server.get("/livez").status, 200);
+  EXPECT_EQ(server.get("/v1/cluster").status, 200);
+  EXPECT_EQ(server.post(transaction("/rollback"), R"({"wait_finished_ms":60000})").status, 200);
+  EXPECT_EQ(options.budget->overloads().last_cause, "18 HTTP calls are waiting (http.max_connections)");
+}
+
+TEST(Limits, ExpensiveCallsDoNotDelayLaterCalls) {
+  TestServer server;
+  std::string order;  // loop only
+  server.run_on_loop([&](FakeCoordinator& coordinator) {
+    coordinator.on_list = [&](const auto&) {
+      order += 'l';
+      return std::vector<services::TransactionInfo>();
+    };
+    coordinator.on_close_session = [&](auto) { order += 'c'; };
+  });
+  std::deque<RawClient> wires;
+  {
+    const FakeLoop::Pause pause(server.loop);
+    for (int i = 0; i < 4; ++i)
+      wires.emplace_back(server.port()).send(request_text("GET", "/v1/transactions"));
+    ASSERT_TRUE(server.await_queued(4));
+    wires.emplace_back(server.port()).send(request_text("DELETE", "/v1/sessions/1"));
+    ASSERT_TRUE(server.await_queued(5));
+  }
+  for (RawClient& wire : wires) EXPECT_EQ(wire.read().status, 200);
+  EXPECT_EQ(order, "lclll");
 }
 
 TEST(Limits, IncompleteRequestTimesOut) {
@@ -215,7 +273,8 @@ TEST(Limits, RejectsConnectionsWhenNoneIsEvictable) {
   TestServer server(options);
   const FakeLoop::Pause pause(server.loop);
   std::deque<RawClient> wires;
-  for (int i = 0; i < 12; ++i) wires.emplace_back(server.port()).send(request_text("GET", "/v1/cluster"));
+  for (int i = 0; i < 12; ++i)
+    wires.emplace_back(server.port()).send(request_text("GET", transaction("/outcome")));
   ASSERT_TRUE(server.await_queued(12));
   RawClient one_more(server.port());
   EXPECT_TRUE(one_more.is_closed(wait_limit));

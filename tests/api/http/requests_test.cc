@@ -117,8 +117,10 @@ std::vector<InvalidCase> other_invalid_requests() {
        "\"limit\": specified more than once"},
       {"misspelt_parameter", "GET", "/v1/transactions?resorce=a", "",
        "unknown field \"resorce\"; did you mean \"resource\"?"},
-      {"bad_boolean", "GET", transaction("/outcome?involved=yes"), "",
-       "involved: expected true or false, got \"yes\""},
+      {"bad_boolean", "GET", "/v1/transactions?unfinished=yes", "",
+       "unfinished: expected true or false, got \"yes\""},
+      {"get_changes_nothing", "GET", transaction("/outcome?involved=true"), "",
+       "involved: may change state, so it must be in the body of a POST request"},
       {"body_of_get", "GET", "/v1/cluster", R"({"x":1})", "unknown field \"x\"; none is expected here"},
       {"long_wait", "POST", "/v1/sessions/1/poll", R"({"wait_ms":3600001})",
        "wait_ms: expected an integer from 0 to 3600000, got 3600001"},
@@ -225,19 +227,50 @@ TEST(Requests, SupportExpectContinue) {
   EXPECT_EQ(wire.read().status, 200);
 }
 
-TEST(Requests, RejectCrossOriginWrites) {
-  TestServer server;
-  const auto from = [&](std::string_view method, std::string_view origin) {
+TEST(Requests, CheckHostAndOrigin) {
+  Options options = test_options();
+  options.allowed_hosts = std::make_shared<AllowedHosts>("vow.example.com, Proxy:8443");
+  options.allowed_hosts->set_node_addresses({"coordinator-1:7480", ""});
+  TestServer server(options);
+  const auto status_of = [&](std::string_view line, std::string_view host, std::string_view origin = "") {
     RawClient wire(server.port());
-    wire.send(request_text(method, method == "GET" ? "/v1/cluster" : "/v1/transactions",
-                           method == "GET" ? "" : R"({"timeout_s":1})",
-                           "Origin: " + std::string(origin) + "\r\n"));
+    wire.send(fmt::format("{} HTTP/1.1\r\nHost: {}\r\n{}{}{}\r\n", line, host,
+                          origin.empty() ? "" : "Origin: ", origin, origin.empty() ? "" : "\r\n"));
     return wire.read().status;
   };
-  EXPECT_EQ(from("POST", "http://localhost"), 200);  // matches the Host header
-  EXPECT_EQ(from("POST", "http://evil.example"), 400);
-  EXPECT_EQ(from("POST", "null"), 400);
-  EXPECT_EQ(from("GET", "http://evil.example"), 200);
+  for (const char* host :
+       {"localhost:1", "10.1.2.3:7480", "[::1]:7480", "Coordinator-1.", "vow.example.com", "proxy"})
+    EXPECT_EQ(status_of("GET /v1/cluster", host), 200) << host;
+  for (const char* host :
+       {"evil.example:7480", "localhost.evil.example", "127.0.0.1.evil.example", ":7480"}) {
+    for (const char* line : {"GET /v1/cluster", "GET /metrics", "GET /"})
+      EXPECT_EQ(status_of(line, host), 400) << host;
+    EXPECT_EQ(status_of("GET /livez", host), 200);
+  }
+  const char* const write = "POST /v1/sessions/1/poll";
+  EXPECT_EQ(status_of(write, "evil.example", "http://evil.example"), 400) << "DNS rebinding";
+  for (const char* origin :
+       {"http://localhost", "https://localhost", "https://vow.example.com", "https://proxy:8443"})
+    EXPECT_EQ(status_of(write, "localhost", origin), 200) << origin;
+  for (const char* origin :
+       {"http://evil.example", "null", "http://localhost:3000", "http://10.1.2.3", "https://proxy"})
+    EXPECT_EQ(status_of(write, "localhost", origin), 400) << origin;
+  EXPECT_EQ(status_of("GET /v1/cluster", "localhost", "http://evil.example"), 200);
+}
+
+TEST(Requests, ValidateTraceContext) {
+  const std::string ids = "4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7";
+  const auto parsed = [](const std::string& parent) {
+    const auto trace = trace_context({"GET", "/", {{"traceparent", parent}, {"tracestate", "a=b"}}});
+    return trace.parent + trace.state;
+  };
+  EXPECT_EQ(parsed("00-" + ids + "-01"), "00-" + ids + "-01a=b");
+  EXPECT_EQ(parsed("01-" + ids + "-01-later"), "00-" + ids + "-01a=b");
+  for (const std::string& invalid :
+       {std::string(), "00-" + ids, "00-" + ids + "-01-later", "ff-" + ids + "-01", "00-" + ids + "-0A",
+        "00-" + std::string(32, '0') + ids.substr(32) + "-01",
+        "00-" + ids.substr(0, 33) + std::string(16, '0') + "-01"})
+    EXPECT_EQ(parsed(invalid), "") << invalid;
 }
 
 }  // namespace

@@ -13,6 +13,7 @@ namespace vow::http {
 [[nodiscard]] inline Options test_options() {
   Options options;
   options.port = 0;
+  options.allowed_hosts = std::make_shared<AllowedHosts>("x");
   options.response_timeout_ms = 60'000;
   return options;
 }

@@ -110,7 +110,7 @@ TEST(Transactions, OutcomePassesInvolvedFlag) {
     };
   });
   EXPECT_EQ(server.get(transaction("/outcome")).member("verdict"), "open");
-  EXPECT_EQ(server.get(transaction("/outcome?branch=a&nonce=5&involved=true")).status, 200);
+  EXPECT_EQ(server.post(transaction("/outcome"), R"({"branch":"a","nonce":5,"involved":true})").status, 200);
   ASSERT_EQ(received.size(), 2u);
   EXPECT_EQ(received[0], (std::pair<std::optional<txn::Preparation>, txn::CallerRole>{
                              std::nullopt, txn::CallerRole::watcher}));

@@ -1,4 +1,4 @@
-// Endpoint failover, leader redirection, and at-most-once delivery of mutating requests.
+// Endpoint failover and at-most-once delivery of mutating requests.
 #include "coordinator/cli/client/api_client.h"
 
 #include <gmock/gmock.h>
@@ -37,14 +37,6 @@ wire::ChangeMemberRequest body() {
   return request;
 }
 
-std::string follower_view(const std::string& leader_http) {
-  wire::ClusterInfo cluster;
-  cluster.node = cluster.members.emplace_back().node = "3";
-  cluster.leader = cluster.members.emplace_back().node = "7";
-  cluster.members.back().http = leader_http;
-  return api::to_json(cluster);
-}
-
 // Returns the CommandFailed that `call` throws.
 template <class Call>
 CommandFailed expect_failure(const Call& call) {
@@ -76,27 +68,19 @@ TEST(Client, FailsIfNoNodeIsReachable) {
   EXPECT_THAT(failed.what(), HasSubstr(endpoints));
 }
 
-TEST(Client, FollowsRedirectToLeader) {
+TEST(Client, SkipsNodeThatCannotReachLeader) {
   ScriptedNode follower;
   ScriptedNode leader;
   leader.set_response("POST", change_path, R"({"x":"1"})");
-  follower.set_response("POST", change_path,
-                        R"({"code":"not_leader","message":"","leader_http":")" + leader.address() + R"("})",
-                        421);
-  const auto reply =
-      make_client(follower.address()).call("cannot change", calls::transfer_leadership, body());
+  follower.set_response("POST", change_path, R"({"code":"not_leader","message":"no"})", 421);
+  const auto reply = make_client(follower.address() + "," + leader.address())
+                         .call("cannot change", calls::transfer_leadership, body());
   EXPECT_EQ(to_string(reply.node), leader.address());
   EXPECT_EQ(leader.requests().at(0).body, R"({"node":"7","operator_name":"ann","reason":"a test"})");
-}
-
-TEST(Client, FollowsAtMostTwoRedirects) {
-  ScriptedNode node;
-  node.set_response("GET", read_path,
-                    R"({"code":"not_leader","message":"no","leader_http":")" + node.address() + R"("})", 421);
-  const CommandFailed failed =
-      expect_failure([&] { return make_client(node.address()).call("cannot query", calls::show_versions); });
+  const CommandFailed failed = expect_failure([&] {
+    return make_client(follower.address()).call("cannot change", calls::transfer_leadership, body());
+  });
   EXPECT_EQ(failed.diagnostic().code, "VOW-3001");
-  EXPECT_THAT(node.requests(), SizeIs(3));
 }
 
 TEST(Client, SkipsNodeThatIsNotReady) {
@@ -190,22 +174,12 @@ TEST(Client, ReportsNonJsonResponse) {
       HasSubstr("502"));
 }
 
-TEST(Client, PrefersLeaderNamedByFollower) {
-  ScriptedNode leader;
-  ScriptedNode follower;
-  leader.set_response("GET", read_path, read_response);
-  follower.set_response("GET", read_path, read_response);
-  follower.set_response("GET", "/v1/cluster", follower_view(leader.address()));
-  EXPECT_EQ(to_string(make_client(follower.address()).call_leader("cannot query", calls::show_versions).node),
-            leader.address());
-}
-
-TEST(Client, FallsBackToFollowerIfLeaderIsDown) {
+TEST(Client, HasLeaderCallForwarded) {
   ScriptedNode follower;
   follower.set_response("GET", read_path, read_response);
-  follower.set_response("GET", "/v1/cluster", follower_view(dead_address()));
-  EXPECT_EQ(to_string(make_client(follower.address()).call_leader("cannot query", calls::show_versions).node),
-            follower.address());
+  (void)make_client(follower.address()).call_leader("cannot query", calls::show_versions);
+  ASSERT_THAT(follower.requests(), SizeIs(1));
+  EXPECT_EQ(follower.requests()[0].member, "leader");
 }
 
 TEST(Client, EscapesPathParameters) {

@@ -1,0 +1,74 @@
+#include "coordinator/api/http/allowed_hosts.h"
+
+#include <utility>
+
+#include <Poco/String.h>
+#include <arpa/inet.h>
+#include <fmt/format.h>
+
+#include "coordinator/common/base/strings.h"
+
+namespace vow::http {
+namespace {
+
+std::string to_lower(std::string_view text) { return Poco::toLower(std::string(text)); }
+
+// Returns the lowercase host of `host[:port]`, without brackets or a final dot.
+std::string host_of(std::string_view authority) {
+  std::string_view host = authority.starts_with('[') ? authority.substr(1, authority.find(']') - 1)
+                                                     : authority.substr(0, authority.find(':'));
+  if (host.ends_with('.')) host.remove_suffix(1);
+  return to_lower(host);
+}
+
+bool is_ip_literal(const std::string& host) {
+  in6_addr address{};
+  return inet_pton(AF_INET, host.c_str(), &address) == 1 || inet_pton(AF_INET6, host.c_str(), &address) == 1;
+}
+
+}  // namespace
+
+AllowedHosts::AllowedHosts(std::string_view configured) {
+  for (const std::string_view entry : split_at(configured, ',')) {
+    if (trim_blanks(entry).empty()) continue;
+    configured_.insert(to_lower(trim_blanks(entry)));
+    configured_hosts_.insert(host_of(trim_blanks(entry)));
+  }
+}
+
+void AllowedHosts::set_node_addresses(const std::vector<std::string>& addresses) {
+  std::set<std::string> hosts;
+  for (const std::string& address : addresses)
+    if (!address.empty()) hosts.insert(host_of(address));
+  const std::lock_guard lock(mutex_);
+  node_hosts_ = std::move(hosts);
+}
+
+bool AllowedHosts::is_known(const std::string& host) const {
+  if (is_ip_literal(host) || host == "localhost" || configured_hosts_.contains(host)) return true;
+  const std::lock_guard lock(mutex_);
+  return node_hosts_.contains(host);
+}
+
+std::optional<Response> AllowedHosts::check(const Request& request) const {
+  const auto reject = [](std::string_view cause, std::string_view value) {
+    return error_response(
+        services::Code::invalid,
+        fmt::format("{} {} is not allowed; add its host to http.allowed_hosts if it is a name "
+                    "of this node or of a proxy",
+                    cause, vow::quoted(value)));
+  };
+  // Browsers always send Host, and send Origin with every write.
+  const std::string_view host = request.header("host");
+  if (!host.empty() && !is_known(host_of(host))) return reject("the Host header", host);
+  const std::string origin = to_lower(request.header("origin"));
+  if (origin.empty() || request.method == "GET" || request.method == "HEAD") return std::nullopt;
+  for (const std::string_view scheme : {"http://", "https://"}) {
+    if (!origin.starts_with(scheme)) continue;
+    const std::string authority = origin.substr(scheme.size());
+    if (authority == to_lower(host) || configured_.contains(authority)) return std::nullopt;
+  }
+  return reject("a cross-origin write from", origin);
+}
+
+}  // namespace vow::http

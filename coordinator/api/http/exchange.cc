@@ -1,0 +1,34 @@
+#include "coordinator/api/http/exchange.h"
+
+#include <utility>
+
+namespace vow::http {
+
+void Exchange::execute_locally(services::Coordinator& coordinator) {
+  if (!call->method.is_expensive) return call->execute(coordinator, done);
+  if (const auto queue = expensive_calls.lock()) queue->add(coordinator, shared_from_this());
+}
+
+void ExpensiveCalls::add(services::Coordinator& coordinator, std::shared_ptr<Exchange> exchange) {
+  const std::string client = exchange->call->context.client();
+  queue_.push(client, std::move(exchange));
+  if (!previous_) resume(coordinator);
+}
+
+void ExpensiveCalls::resume(services::Coordinator& coordinator) {
+  if (previous_ && !previous_->stop_requested()) return;
+  previous_.reset();
+  while (!queue_.empty()) {
+    const std::shared_ptr<Exchange> next = queue_.pop();
+    if (next->ended.stop_requested()) continue;
+    previous_ = next->ended.get_token();
+    return next->call->execute(coordinator, next->done);
+  }
+}
+
+bool has_connection_for(const api::Call& call, std::size_t used, std::size_t max) {
+  const bool waits = call.wait.count() > 0 && !call.context.cancellation.stop_requested();
+  return used < max - max / (waits ? 4 : call.method.is_reserved ? 16 : 8);
+}
+
+}  // namespace vow::http
