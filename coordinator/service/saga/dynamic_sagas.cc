@@ -68,7 +68,7 @@ void SagaService::add_step(sagas::AddStep request, std::uint32_t wait_ms, SagaSt
       return waiter.done(
           reject(Code::overloaded, "running sagas have reached their size limit (sagas.max_bytes)"));
     }
-    leader_.propose(machine::Command(std::move(request)));
+    propose_once(id, std::move(request));
   } else if (request.index == steps.size() && saga.state() == sagas::State::running) {
     return waiter.done(
         reject(Code::invalid, fmt::format("saga {} is closed and accepts no more steps", to_string(id))));
@@ -85,7 +85,7 @@ void SagaService::end_saga(const sagas::SagaId& id, std::optional<std::string> a
       return done(make_status(*leader_.machine.sagas().find(id), {}));
     request_abort(id, *std::move(abort_reason));
   } else if (leader_.machine.sagas().find(id)->is_open()) {
-    leader_.propose(machine::Command(sagas::CloseSaga{id}));
+    propose_once(id, sagas::CloseSaga{id});
   }
   wait(id, {.until = Waiter::Until::not_running,
             .deadline_ms = leader_.monotonic_ms() + owner_timeout_ms,
@@ -95,8 +95,7 @@ void SagaService::end_saga(const sagas::SagaId& id, std::optional<std::string> a
 void SagaService::request_abort(const sagas::SagaId& id, std::string reason) {
   if (scheduler_.contains(id)) return scheduler_.request_abort(id, std::move(reason));
   // The scheduler does not have the saga yet: it cannot start, or this leader has not resumed it.
-  leader_.propose(machine::Command(
-      sagas::AbortSaga{id, {.refused_step = {}, .message = std::move(reason)}, leader_.term}));
+  propose_once(id, sagas::AbortSaga{id, {.refused_step = {}, .message = std::move(reason)}, leader_.term});
 }
 
 void SagaService::await_saga(const sagas::SagaId& id, std::uint32_t wait_ms, SagaStatusCallback done) {

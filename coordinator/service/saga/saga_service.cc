@@ -56,6 +56,7 @@ void SagaService::on_step_confirmed(const sagas::Attempt& attempt) {
 
 void SagaService::on_applied(const sagas::Record& record) {
   const sagas::SagaId id = std::visit([](const auto& entry) { return entry.saga; }, record);
+  proposed_.erase({id, record.index()});
   const sagas::Saga* saga = leader_.machine.sagas().find(id);
   const auto& ended = leader_.machine.finished_saga();
   if (saga == nullptr && ended && ended->id == id) saga = &ended->saga;
@@ -109,6 +110,10 @@ void SagaService::propose(sagas::Record record) {
           leader_.propose(machine::Command(std::move(entry)));
       },
       record);
+}
+
+void SagaService::propose_once(const sagas::SagaId& saga, sagas::Record record) {
+  if (proposed_.emplace(saga, record.index()).second) propose(std::move(record));
 }
 
 void SagaService::process_output() {

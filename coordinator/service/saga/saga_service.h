@@ -10,6 +10,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "coordinator/service/context/leader_context.h"
@@ -62,6 +63,8 @@ class SagaService final : public SagaApi {
   // transaction's writes.
   [[nodiscard]] bool can_start(const sagas::SagaId& saga);
   void propose(sagas::Record record);
+  // Proposes a record for a client, unless one of its type is pending for the saga, so that retries cost nothing.
+  void propose_once(const sagas::SagaId& saga, sagas::Record record);
   void on_result(const sagas::Attempt& attempt, sagas::AttemptResult result);
   // Withdraws the attempt. Returns false if it has already been sent.
   [[nodiscard]] bool cancel(const sagas::Attempt& attempt);
@@ -109,6 +112,7 @@ class SagaService final : public SagaApi {
   std::map<txn::Xid, std::vector<sagas::Attempt>>
       by_transaction_;  // transactional steps with unfinished branches
   std::map<sagas::SagaId, std::vector<Waiter>> waiters_;
+  std::set<std::pair<sagas::SagaId, std::size_t>> proposed_;  // by propose_once(), with the index of the type
   struct Owner {
     std::uint64_t last_seen_ms = 0;
     std::set<sagas::SagaId> sagas;  // open sagas only

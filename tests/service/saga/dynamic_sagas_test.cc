@@ -54,6 +54,18 @@ TEST_F(DynamicSagaTest, CancelsManyWaiters) {
   EXPECT_EQ(std::ranges::count(responses_, "running"), 100'000);
 }
 
+TEST_F(DynamicSagaTest, RetriesProposeOneRecord) {
+  const sagas::SagaId id = start_dynamic_saga();
+  const Index before = coordinator().machine().applied().index;
+  node.set_disk_available(false);
+  for (int i = 0; i < 10; ++i) add(id, 0, "hotel");
+  for (int i = 0; i < 10; ++i) {
+    coordinator().sagas().end_saga(id, {}, record_response());
+    node.turn();
+  }
+  EXPECT_EQ(node.node().raft().log().last().index, before + 2);
+}
+
 TEST_F(DynamicSagaTest, ReturnsStepOutput) {
   const auto service = coordinator().sessions().open_session({"service", {{"hotels/book"}}, owner})->session;
   const sagas::SagaId id = start_dynamic_saga();
