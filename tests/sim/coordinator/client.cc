@@ -1,6 +1,7 @@
 #include "tests/sim/coordinator/client.h"
 
 #include <charconv>
+#include <stop_token>
 
 #include "coordinator/service/node_coordinator.h"
 #include "tests/sim/coordinator/program.h"
@@ -67,6 +68,17 @@ template void Client::send_request(
 template void Client::send_request(NodeId, Time, Request<Result<wire::Empty, Error>>,
                                    std::function<void(std::optional<Result<wire::Empty, Error>>)>);
 
+const services::RequestContext* Client::wait_context() {
+  static const services::RequestContext cancelled = [] {
+    std::stop_source source;
+    source.request_stop();
+    return services::RequestContext{.cancellation = source.get_token()};
+  }();
+  if (!random_.chance(0.05)) return nullptr;
+  world_.record_event(Rare::call_cancelled);
+  return &cancelled;
+}
+
 void Client::send_txn_request(NodeId to, Time timeout, Request<txn::Response> request, ResponseHandler done) {
   send_request<txn::Response>(
       to, timeout, std::move(request),
@@ -109,12 +121,14 @@ void Client::commit(const services::CommitRequest& commit, Time timeout, Respons
         const bool waits = commit.wait_finished_ms > 0;
         if (coordinator.is_leader() && coordinator.leader_state()->transactions().is_resuming())
           world_.record_event(Rare::commit_while_resuming);
-        coordinator.transactions().commit(commit, [this, to, waits, xid = commit.xid,
-                                                   reply = std::move(reply)](const txn::Response& response) {
-          checker_.check_response(to, xid, std::nullopt, response);
-          if (waits && response == txn::Response{txn::Verdict::committed}) checker_.check_finished(to, xid);
-          reply(response);
-        });
+        coordinator.transactions().commit(
+            commit, with_context(wait_context(), [this, to, waits, xid = commit.xid,
+                                                  reply = std::move(reply)](const txn::Response& response) {
+              checker_.check_response(to, xid, std::nullopt, response);
+              if (waits && response == txn::Response{txn::Verdict::committed})
+                checker_.check_finished(to, xid);
+              reply(response);
+            }));
       },
       std::move(done));
 }
@@ -125,10 +139,11 @@ void Client::roll_back(const txn::Xid& xid, std::uint32_t wait_ms, ResponseHandl
       to, timeouts_.request,
       [this, to, xid, wait_ms](NodeCoordinator& coordinator, std::function<void(txn::Response)> reply) {
         coordinator.transactions().rollback(
-            {xid, wait_ms}, [this, to, xid, reply = std::move(reply)](const txn::Response& response) {
+            {xid, wait_ms}, with_context(wait_context(), [this, to, xid, reply = std::move(reply)](
+                                                             const txn::Response& response) {
               checker_.check_response(to, xid, std::nullopt, response);
               reply(response);
-            });
+            }));
       },
       std::move(done));
 }
@@ -191,8 +206,8 @@ void Client::send_saga_request(const SagaRequest& request, SagaStatusHandler don
 void Client::add_step(const sagas::AddStep& step, SagaStatusHandler done) {
   const auto wait_ms = static_cast<std::uint32_t>(2 * timeouts_.request / millisecond);
   send_saga_request(
-      [step, wait_ms](NodeCoordinator& coordinator, services::SagaStatusCallback reply) {
-        coordinator.sagas().add_step(step, wait_ms, std::move(reply));
+      [this, step, wait_ms](NodeCoordinator& coordinator, services::SagaStatusCallback reply) {
+        coordinator.sagas().add_step(step, wait_ms, with_context(wait_context(), std::move(reply)));
       },
       std::move(done));
 }
@@ -253,13 +268,14 @@ void Client::poll() {
   send_request<PollResult>(
       presumed_leader(), timeouts_.poll_wait_ms * millisecond + timeouts_.request,
       [this, poll](NodeCoordinator& coordinator, std::function<void(PollResult)> reply) {
-        coordinator.sessions().poll(poll, [this, reply = std::move(reply)](PollResult result) {
-          if (result.ok()) {
-            for (const services::Command& item : result->commands)
-              checker_.check_command(key_of(item), item.action);
-          }
-          reply(std::move(result));
-        });
+        coordinator.sessions().poll(
+            poll, with_context(wait_context(), [this, reply = std::move(reply)](PollResult result) {
+              if (result.ok()) {
+                for (const services::Command& item : result->commands)
+                  checker_.check_command(key_of(item), item.action);
+              }
+              reply(std::move(result));
+            }));
       },
       [this](const std::optional<PollResult>& response) { handle_poll(response); });
 }

@@ -59,6 +59,9 @@ class Client : public Process {
   void end_saga(const sagas::SagaId& saga, const std::optional<std::string>& abort_reason,
                 SagaStatusHandler done);
 
+  // Returns the context of a call that may wait. Occasionally it is cancelled, as on an overloaded node.
+  [[nodiscard]] const services::RequestContext* wait_context();
+
   // Maintains a session with the current leader and polls it for commands.
   void keep_session(std::vector<services::ServedResource> resources);
   [[nodiscard]] const std::optional<services::OpenSessionResponse>& session() const { return session_; }

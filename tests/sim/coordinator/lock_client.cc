@@ -34,18 +34,19 @@ void LockClient::on_crash() {
 }
 
 template <class RequestType, class ResponseType>
-void LockClient::send(void (LockApi::*call)(const RequestType&, services::Callback<ResponseType>),
+void LockClient::send(void (LockApi::*method)(const RequestType&, services::Callback<ResponseType>),
                       RequestType request, auto done) {
   using CallResult = Result<ResponseType, services::Error>;
   send_request<CallResult>(
       pick_target(), 2 * timeouts_.request,
-      [call, request, term_when_sent = locks_.term()](NodeCoordinator& coordinator,
-                                                      const std::function<void(CallResult)>& reply) {
-        (coordinator.locks().*call)(request, [&coordinator, reply, term_when_sent](CallResult result) {
-          if (std::is_same_v<RequestType, wire::LeaseRequest> && result.ok())
-            LockChecker::check_renewal(term_when_sent, coordinator.leader_state()->term());
-          reply(std::move(result));
-        });
+      [this, method, request, term_when_sent = locks_.term()](NodeCoordinator& coordinator,
+                                                              const std::function<void(CallResult)>& reply) {
+        (coordinator.locks().*method)(
+            request, with_context(wait_context(), [&coordinator, reply, term_when_sent](CallResult result) {
+              if (std::is_same_v<RequestType, wire::LeaseRequest> && result.ok())
+                LockChecker::check_renewal(term_when_sent, coordinator.leader_state()->term());
+              reply(std::move(result));
+            }));
       },
       [this, done](const std::optional<CallResult>& result) {
         if (result && !result->ok() && result->error().code == services::Error::Code::not_ready)
