@@ -3,10 +3,10 @@
 #include <utility>
 
 #include <Poco/String.h>
-#include <arpa/inet.h>
 #include <fmt/format.h>
 
 #include "coordinator/common/base/strings.h"
+#include "coordinator/common/net/socket.h"
 
 namespace vow::http {
 namespace {
@@ -19,11 +19,6 @@ std::string host_of(std::string_view authority) {
                                                      : authority.substr(0, authority.find(':'));
   if (host.ends_with('.')) host.remove_suffix(1);
   return to_lower(host);
-}
-
-bool is_ip_literal(const std::string& host) {
-  in6_addr address{};
-  return inet_pton(AF_INET, host.c_str(), &address) == 1 || inet_pton(AF_INET6, host.c_str(), &address) == 1;
 }
 
 }  // namespace
@@ -45,7 +40,7 @@ void AllowedHosts::set_node_addresses(const std::vector<std::string>& addresses)
 }
 
 bool AllowedHosts::is_known(const std::string& host) const {
-  if (is_ip_literal(host) || host == "localhost" || configured_hosts_.contains(host)) return true;
+  if (net::is_ip_address(host) || host == "localhost" || configured_hosts_.contains(host)) return true;
   const std::lock_guard lock(mutex_);
   return node_hosts_.contains(host);
 }

@@ -133,6 +133,7 @@ void Connection::flush() {
 void Connection::check_timeouts(std::uint64_t now_ms) {
   const ServerOptions& options = core_.options;
   if (state_ == State::closed) return;
+  if (state_ == State::paused && stream_.has_hung_up()) return close();
   // Output buffered in this iteration has not been offered to the peer yet, so it does not count.
   if (stream_.is_blocked() && now_ms - last_write_ms_ > options.write_timeout_ms)
     return close(fmt::format("the client read no responses for {} ms", now_ms - last_write_ms_));

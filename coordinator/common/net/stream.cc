@@ -7,6 +7,7 @@
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
+#include <poll.h>
 #include <sys/socket.h>
 
 namespace vow::net {
@@ -43,6 +44,11 @@ Stream::Stream(EventLoop& loop, Transport transport, Handler& handler)
 void Stream::resume_reading() {
   readable_.enable();
   if (tls_end_) readable_.activate();
+}
+
+bool Stream::has_hung_up() const {
+  pollfd descriptor{.fd = transport_.socket.get(), .events = POLLRDHUP, .revents = 0};
+  return ::poll(&descriptor, 1, 0) == 1;
 }
 
 Stream::IoResult Stream::tls_result(int result, int would_block) {

@@ -44,6 +44,8 @@ class Stream {
   [[nodiscard]] const Peer& peer() const { return transport_.peer; }
   void pause_reading() { readable_.disable(); }
   void resume_reading();
+  // Returns true if the peer has closed the connection, which a paused stream does not report.
+  [[nodiscard]] bool has_hung_up() const;
 
   // Returns the buffer to which output is appended.
   [[nodiscard]] std::string& output() { return output_; }

@@ -5,6 +5,8 @@
 #include <gtest/gtest.h>
 
 #include "tests/api/http/single_node.h"
+#include "tests/common/rpc/frames.h"
+#include "tests/common/rpc/raw_socket.h"
 #include "tests/common/rpc/served.h"
 
 namespace vow::rpc {
@@ -85,6 +87,18 @@ TEST_F(OverloadTest, ReservesCapacityForCallsThatFinishWork) {
       << "each request of a batch counts";
 }
 
+TEST(PausedConnection, CancelsItsCallsWhenClientDisconnects) {
+  net::ServerOptions options;
+  options.max_calls_in_flight = 1;
+  std::promise<services::PollCallback> polled;
+  TestServer served(options);
+  served.coordinator.on_poll = [&](const auto&, const auto& done) { polled.set_value(done); };
+  served.start();
+  ASSERT_TRUE(RawSocket::connect(served.port).send(poll_frame(1) + poll_frame(2)));
+  const services::PollCallback waiting = polled.get_future().get();
+  EXPECT_TRUE(eventually([&] { return waiting.is_cancelled(); }));
+}
+
 // Responds to list_locks with a list of a given size.
 struct LockLister final : testing::ScriptedCoordinator {
   std::vector<wire::LockInfo> list_locks(const wire::ListLocksRequest& request) const override {
@@ -119,7 +133,8 @@ class ExpensiveCallTest : public ::testing::Test {
   LockLister coordinator;
   testing::ThreadLoop loop{coordinator};
   const std::shared_ptr<services::CallBudget> budget = std::make_shared<services::CallBudget>(4'000'000);
-  net::Server server{{.io_threads = 1}, std::make_shared<Handler>(HandlerOptions{.budget = budget}, loop, 1)};
+  net::Server server{net::ServerOptions(),
+                     std::make_shared<Handler>(HandlerOptions{.budget = budget}, loop, 2)};
   int max_per_iteration = 0;
   int calls_before = 0;
   net::EventLoop io_loop;
