@@ -49,6 +49,12 @@ enum CommandKind {
   acquire_lock = 16,
   release_lock = 17,
   revoke_lock = 18,
+  /** Followed by a Grant. */
+  set_grant = 19,
+  remove_grant = 20,
+  /** Followed by a Token. */
+  add_token = 21,
+  revoke_token = 22,
 }
 
 /** The first byte of a snapshot chunk. Structs of the given type follow until the chunk ends. */
@@ -67,6 +73,10 @@ enum ChunkKind {
   lock_requests = 6,
   /** ForceBranch, each after the Decision of its transaction. */
   forced_branches = 7,
+  /** Grant */
+  grants = 8,
+  /** Token */
+  tokens = 9,
 }
 
 /** Sets the identity of the cluster. Only the first one takes effect. */
@@ -150,6 +160,8 @@ struct SagaDefinition {
   4: i64 timeout_ms,
   /** The process that adds steps while the saga runs; 0 if all steps are listed here. */
   5: i64 owner,
+  /** The principal that started the saga; empty if authentication was disabled. */
+  6: string principal,
 }
 
 /** Identifies the saga step that a transaction executes or compensates. */
@@ -241,6 +253,8 @@ struct OpenLease {
   2: i32 ttl_ms,
   /** For display. */
   3: string process,
+  /** The principal that opened the lease; empty if authentication was disabled. */
+  4: string principal,
 }
 
 struct EndLease {
@@ -280,6 +294,35 @@ struct RevokeLock {
   1: string name,
   2: i64 token,
   3: string reason,
+}
+
+/** The rights of a principal. As a command, it replaces the principal's previous grant. */
+struct Grant {
+  1: string principal,
+  /** A bit set: participant 2, initiator 4, viewer 8, operator 16, admin 32. */
+  2: i32 roles,
+  /** Both hold names, and prefixes followed by "*". */
+  3: list<string> serves,
+  4: list<string> uses,
+}
+
+struct RemoveGrant {
+  1: string principal,
+}
+
+/** A credential of a principal. The secret is never stored. */
+struct Token {
+  1: string id,
+  2: string principal,
+  /** SHA-256 of the secret. */
+  3: binary hash,
+  4: i64 created_ms,
+  /** 0 if the token does not expire. */
+  5: i64 expiry_ms,
+}
+
+struct RevokeToken {
+  1: string id,
 }
 
 /** The effect of a ResetTime command. */
@@ -396,6 +439,7 @@ struct Lease {
   3: string process,
   /** Ascending. A request with one of these ids is a duplicate. */
   4: list<RequestIdRange> used_request_ids,
+  5: string principal,
 }
 
 /** A request that holds a lock or waits for it. */

@@ -68,7 +68,7 @@ std::uint64_t LockTable::next_counter(std::uint64_t timestamp_ms) {
 
 Effect LockTable::execute(const OpenLease& open) {
   const LeaseId id(next_counter(open.timestamp_ms));
-  add(Lease{id, open.ttl_ms, open.process});
+  add(Lease{id, open.ttl_ms, open.process, {}, open.principal});
   return {.kind = Kind::applied, .opened = id};
 }
 

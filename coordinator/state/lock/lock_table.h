@@ -44,6 +44,7 @@ struct Lease {
   std::uint32_t ttl_ms = 0;
   std::string process;
   SequenceSet used_request_ids{};
+  std::string principal{};
 };
 
 // The result of applying a command.

@@ -28,6 +28,7 @@ struct OpenLease {
   std::uint64_t timestamp_ms = 0;
   std::uint32_t ttl_ms = 0;  // the lease expires after this time without a renewal
   std::string process;       // for display
+  std::string principal{};   // the owner; empty if authentication is disabled
   bool operator==(const OpenLease&) const = default;
 };
 

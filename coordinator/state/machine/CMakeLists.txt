@@ -4,5 +4,5 @@ vow_library(machine
     command.cc
     machine.cc
     snapshot.cc
-  DEPENDS lock saga txn storage
+  DEPENDS access lock saga txn storage
   LINKS vow_thrift_records)

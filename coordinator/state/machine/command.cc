@@ -44,6 +44,10 @@ constexpr std::tuple struct_commands{
     KindOf<locks::AcquireLock>{CommandKind::acquire_lock},
     KindOf<locks::ReleaseLock>{CommandKind::release_lock},
     KindOf<locks::RevokeLock>{CommandKind::revoke_lock},
+    KindOf<access::Grant>{CommandKind::set_grant},
+    KindOf<access::RemoveGrant>{CommandKind::remove_grant},
+    KindOf<access::Token>{CommandKind::add_token},
+    KindOf<access::RevokeToken>{CommandKind::revoke_token},
 };
 
 // The encoding of a struct without fields. Most decisions have no extension, and bypass Thrift.
@@ -104,7 +108,7 @@ template <class T>
 std::string encode_alternative(const T& command) {
   if constexpr (Is<T, Decide>) {
     return encode_decide(command);
-  } else if constexpr (Is<T, locks::Record>) {
+  } else if constexpr (Is<T, locks::Record> || Is<T, access::Record>) {
     return std::visit([](const auto& record) { return encode_alternative(record); }, command);
   } else {
     return encode_struct(command, {static_cast<char>(std::get<KindOf<T>>(struct_commands).kind)});

@@ -8,6 +8,7 @@
 #include <variant>
 #include <vector>
 
+#include "coordinator/state/access/access_table.h"
 #include "coordinator/state/lock/records.h"
 #include "coordinator/state/machine/members.h"
 #include "coordinator/state/saga/records.h"
@@ -38,9 +39,10 @@ struct UpdateMember {
   bool operator==(const UpdateMember&) const = default;
 };
 
-using Command = std::variant<Decide, txn::Finish, txn::AdvanceTime, txn::ForceBranch, Bootstrap, UpdateMember,
-                             txn::ResetTime, sagas::CompleteStep, sagas::CompensateStep, sagas::AbortSaga,
-                             sagas::AdministerSaga, sagas::AddStep, sagas::CloseSaga, locks::Record>;
+using Command =
+    std::variant<Decide, txn::Finish, txn::AdvanceTime, txn::ForceBranch, Bootstrap, UpdateMember,
+                 txn::ResetTime, sagas::CompleteStep, sagas::CompensateStep, sagas::AbortSaga,
+                 sagas::AdministerSaga, sagas::AddStep, sagas::CloseSaga, locks::Record, access::Record>;
 
 [[nodiscard]] std::string encode(const Command& command);
 // Returns nothing if the bytes are malformed, or use a command or field that this binary does not know.

@@ -35,6 +35,12 @@ Effect Machine::apply(storage::LogPosition position, const Command& command) {
       machine.lock_effect_ = machine.locks_.apply(record, position.term);
       return effect_if(machine.lock_effect_.kind == locks::Effect::Kind::applied);
     }
+    Effect operator()(const access::Record& record) const {
+      access::AccessTable table = *machine.access_;
+      if (!table.apply(record)) return Effect::ignored;
+      machine.restore(std::move(table));
+      return Effect::applied;
+    }
     Effect operator()(const txn::Finish& finish) const {
       machine.decisions_.finish(finish);
       return Effect::applied;

@@ -1,8 +1,9 @@
-// The replicated state machine: cluster identity, member addresses, decisions, running sagas and locks.
+// The replicated state machine: cluster identity, member addresses, decisions, running sagas, locks and grants.
 //
 // All replicas apply the same commands in the same order and reach the same state.
 #pragma once
 
+#include <memory>
 #include <optional>
 
 #include "coordinator/state/lock/lock_table.h"
@@ -37,6 +38,8 @@ class Machine {
   // Returns the result of the last lock command. It is not part of the replicated state.
   [[nodiscard]] const locks::Effect& lock_effect() const { return lock_effect_; }
   [[nodiscard]] const Members& members() const { return members_; }
+  // Returns the grants and tokens. The table is immutable; a change replaces the pointer.
+  [[nodiscard]] const std::shared_ptr<const access::AccessTable>& access() const { return access_; }
   // Returns the position of the last applied entry.
   [[nodiscard]] storage::LogPosition applied() const { return applied_; }
 
@@ -48,9 +51,15 @@ class Machine {
     txn::Decisions::Frozen decisions;
     sagas::SagaTable::Storage::Frozen sagas;
     locks::LockTable::Frozen locks;
+    std::shared_ptr<const access::AccessTable> access;
   };
-  [[nodiscard]] Frozen freeze() { return {members_, decisions_.freeze(), sagas_.freeze(), locks_.freeze()}; }
+  [[nodiscard]] Frozen freeze() {
+    return {members_, decisions_.freeze(), sagas_.freeze(), locks_.freeze(), access_};
+  }
   void restore(Members members) { members_ = std::move(members); }
+  void restore(access::AccessTable table) {
+    access_ = std::make_shared<access::AccessTable>(std::move(table));
+  }
   [[nodiscard]] txn::Decisions& mutable_decisions() { return decisions_; }
   [[nodiscard]] bool restore(sagas::SagaTable::Entry saga) { return sagas_.restore(std::move(saga)); }
   [[nodiscard]] locks::LockTable& mutable_locks() { return locks_; }
@@ -63,6 +72,7 @@ class Machine {
   std::optional<sagas::SagaTable::Entry> finished_saga_;
   locks::LockTable locks_;
   locks::Effect lock_effect_;
+  std::shared_ptr<const access::AccessTable> access_ = std::make_shared<access::AccessTable>();
 };
 
 }  // namespace vow::machine

@@ -45,7 +45,7 @@ void map_fields(auto& codec, Is<sagas::Step> auto& v) {
                          v.retry_policy);
 }
 void map_fields(auto& codec, Is<sagas::Definition> auto& v) {
-  schema::SagaDefinition(codec, v.name, v.input, v.steps, v.timeout_ms, v.owner);
+  schema::SagaDefinition(codec, v.name, v.input, v.steps, v.timeout_ms, v.owner, v.principal);
   for (std::size_t i = 0; i < v.steps.size(); ++i) {
     for (const std::size_t dependency : v.steps[i].dependencies) codec.require(dependency < i);
   }
@@ -79,7 +79,7 @@ void map_fields(auto& codec, Is<sagas::Saga::StepStatus> auto& v) {
 }
 
 void map_fields(auto& codec, Is<locks::OpenLease> auto& v) {
-  schema::OpenLease(codec, v.timestamp_ms, v.ttl_ms, v.process);
+  schema::OpenLease(codec, v.timestamp_ms, v.ttl_ms, v.process, v.principal);
 }
 void map_fields(auto& codec, Is<locks::EndLease> auto& v) {
   schema::EndLease(codec, v.lease_id, v.expired_term);
@@ -98,13 +98,22 @@ void map_fields(auto& codec, Is<locks::SequenceSet::Range> auto& v) {
   schema::RequestIdRange(codec, v.first, v.last);
 }
 void map_fields(auto& codec, Is<locks::Lease> auto& v) {
-  schema::Lease(codec, v.lease_id, v.ttl_ms, v.process, v.used_request_ids.ranges);
+  schema::Lease(codec, v.lease_id, v.ttl_ms, v.process, v.used_request_ids.ranges, v.principal);
 }
 template <Is<locks::Entry> Entry>
 void map_fields(auto& codec, Entry& v) {
   std::conditional_t<std::is_const_v<Entry>, const locks::AcquireLock, locks::AcquireLock>& request = v;
   schema::LockRequest(codec, request, v.position, v.token, v.revocation_reason);
 }
+
+void map_fields(auto& codec, Is<access::Grant> auto& v) {
+  schema::Grant(codec, v.principal, v.roles, v.serves, v.uses);
+}
+void map_fields(auto& codec, Is<access::RemoveGrant> auto& v) { schema::RemoveGrant(codec, v.principal); }
+void map_fields(auto& codec, Is<access::Token> auto& v) {
+  schema::Token(codec, v.id, v.principal, v.hash, v.created_ms, v.expiry_ms);
+}
+void map_fields(auto& codec, Is<access::RevokeToken> auto& v) { schema::RevokeToken(codec, v.id); }
 
 // A saga guards its invariants, so it is written through its accessors and read through a DecodedSaga.
 inline void map_fields(Encoder& codec, const sagas::SagaTable::Entry& v) {

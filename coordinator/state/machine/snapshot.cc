@@ -30,11 +30,18 @@ std::string encode_header(Machine::Frozen& state) {
   return encode_struct(header, {static_cast<char>(ChunkKind::header)});
 }
 
-// Gives a vector the interface of a table.
-struct ForcedTable {
-  const std::vector<txn::ForceBranch>& records;
+// Gives a vector of records, or of pointers to them, the interface of a table.
+template <class T>
+struct VectorTable {
+  explicit VectorTable(const std::vector<T>& list) : records(list) {}
+  const std::vector<T>& records;
   [[nodiscard]] std::size_t slots() const { return records.size(); }
-  [[nodiscard]] const txn::ForceBranch* at(std::size_t slot) const { return &records[slot]; }
+  [[nodiscard]] auto at(std::size_t slot) const {
+    if constexpr (std::is_pointer_v<T>)
+      return records[slot];
+    else
+      return &records[slot];
+  }
 };
 
 // Encodes records from `slot` on, and advances `slot` past them. Returns nothing if no record is left.
@@ -59,6 +66,12 @@ bool restore_each(std::string_view bytes, auto restore) {
 
 }  // namespace
 
+SnapshotWriter::SnapshotWriter(Machine::Frozen frozen)
+    : frozen_(std::move(frozen)), forced_(std::move(frozen_.decisions.header.forced)) {
+  for (const auto& [principal, grant] : frozen_.access->grants()) grants_.push_back(grant.get());
+  for (const auto& [id, token] : frozen_.access->tokens()) tokens_.push_back(token.get());
+}
+
 std::optional<std::string> SnapshotWriter::next_chunk() {
   if (!std::exchange(header_written_, true)) return encode_header(frozen_);
   auto chunk = encode_chunk(ChunkKind::decisions, frozen_.decisions.decisions, next_slots_[0]);
@@ -66,7 +79,9 @@ std::optional<std::string> SnapshotWriter::next_chunk() {
   if (!chunk) chunk = encode_chunk(ChunkKind::sagas, frozen_.sagas, next_slots_[2]);
   if (!chunk) chunk = encode_chunk(ChunkKind::leases, frozen_.locks.leases, next_slots_[3]);
   if (!chunk) chunk = encode_chunk(ChunkKind::lock_requests, frozen_.locks.entries, next_slots_[4]);
-  if (!chunk) chunk = encode_chunk(ChunkKind::forced_branches, ForcedTable{forced_}, next_slots_[5]);
+  if (!chunk) chunk = encode_chunk(ChunkKind::forced_branches, VectorTable(forced_), next_slots_[5]);
+  if (!chunk) chunk = encode_chunk(ChunkKind::grants, VectorTable(grants_), next_slots_[6]);
+  if (!chunk) chunk = encode_chunk(ChunkKind::tokens, VectorTable(tokens_), next_slots_[7]);
   return chunk;
 }
 
@@ -77,6 +92,7 @@ bool SnapshotReader::add_chunk(std::string_view chunk) {
   if (has_header_ == (kind == ChunkKind::header)) return false;
   const std::string_view bytes = chunk.substr(1);
   const auto add_to_locks = [this](auto record) { return machine_->mutable_locks().add(std::move(record)); };
+  const auto add_to_access = [this](auto record) { return access_.apply(std::move(record)); };
   switch (kind) {
     case ChunkKind::header:
       return restore_header(bytes);
@@ -96,6 +112,10 @@ bool SnapshotReader::add_chunk(std::string_view chunk) {
       return restore_each<locks::Lease>(bytes, add_to_locks);
     case ChunkKind::lock_requests:
       return restore_each<locks::Entry>(bytes, add_to_locks);
+    case ChunkKind::grants:
+      return restore_each<access::Grant>(bytes, add_to_access);
+    case ChunkKind::tokens:
+      return restore_each<access::Token>(bytes, add_to_access);
     case ChunkKind::forced_branches:
       return restore_each<txn::ForceBranch>(bytes, [this](const txn::ForceBranch& force) {
         if (machine_->decisions().find(force.xid) == nullptr) return false;
@@ -132,6 +152,7 @@ bool SnapshotReader::restore_decision(txn::Decision decision) {
 std::unique_ptr<Machine> SnapshotReader::finish() {
   VOW_CHECK(has_header_, "the snapshot has no header");
   machine_->mutable_decisions().finish_restore();
+  machine_->restore(std::move(access_));
   return std::move(machine_);
 }
 

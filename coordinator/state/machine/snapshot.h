@@ -18,16 +18,17 @@ namespace vow::machine {
 
 class SnapshotWriter {
  public:
-  explicit SnapshotWriter(Machine::Frozen frozen)
-      : frozen_(std::move(frozen)), forced_(std::move(frozen_.decisions.header.forced)) {}
+  explicit SnapshotWriter(Machine::Frozen frozen);
   // Returns the next chunk, or nothing after the last one.
   [[nodiscard]] std::optional<std::string> next_chunk();
 
  private:
   Machine::Frozen frozen_;
   std::vector<txn::ForceBranch> forced_;  // unbounded, so not part of the header chunk
+  std::vector<const access::Grant*> grants_;
+  std::vector<const access::Token*> tokens_;
   bool header_written_ = false;
-  std::array<std::size_t, 6> next_slots_{};  // one for each table
+  std::array<std::size_t, 8> next_slots_{};  // one for each table
 };
 
 class SnapshotReader {
@@ -46,6 +47,7 @@ class SnapshotReader {
   std::unique_ptr<Machine> machine_;
   bool has_header_ = false;
   std::vector<std::string> resources_;
+  access::AccessTable access_;
 };
 
 }  // namespace vow::machine

@@ -163,7 +163,7 @@ bool is_http_call(std::string_view call) { return call.find("://") != std::strin
 
 std::size_t Definition::bytes() const {
   constexpr std::size_t step_overhead_bytes = 64;  // allowance for the fixed-size fields
-  std::size_t bytes = name.size() + input.size();
+  std::size_t bytes = name.size() + input.size() + principal.size();
   for (const Step& step : steps)
     bytes += step.name.size() + step.call.size() + step.input.size() + step.compensation.value_or("").size() +
              step_overhead_bytes + step.dependencies.size() * sizeof(std::uint32_t);

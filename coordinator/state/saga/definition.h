@@ -42,6 +42,7 @@ struct Definition {
   // The process that adds steps to a dynamic saga. The saga aborts if the owner disappears before closing it.
   // 0 if all steps are listed here.
   std::uint64_t owner = 0;
+  std::string principal{};  // the caller that started the saga; empty if authentication is disabled
 
   [[nodiscard]] std::size_t bytes() const;  // approximate encoded size
   bool operator==(const Definition&) const = default;

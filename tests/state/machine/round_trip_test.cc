@@ -34,6 +34,10 @@ std::multiset<std::string> print_state(Machine& machine, Printer& printer) {
   add_table("sagas", state.sagas, std::identity());
   add_table("leases", state.locks.leases, std::identity());
   add_table("locks", state.locks.entries, std::identity());
+  for (const auto& [principal, grant] : state.access->grants()) lines.insert(printer.print(*grant));
+  for (const auto& [id, token] : state.access->tokens()) lines.insert(printer.print(*token));
+  lines.insert(printer.field("grants", state.access->grants().size()));
+  lines.insert(printer.field("tokens", state.access->tokens().size()));
   std::erase(state.decisions.header.resources, "");
   std::ranges::sort(state.decisions.header.resources);
   lines.insert(printer.print(state.decisions.header));

@@ -1,0 +1,1 @@
+vow_test(grants SOURCES grants_test.cc DEPENDS access)
