@@ -10,10 +10,12 @@
 //   min, max     range of a number, or of a string's length in bytes; for a list, of each element.
 //                Numbers are never negative
 //   count        maximum length of a list
-//   check        format of a string: xid, saga, branch, node, address, name or state (CHECKS in interface.py)
+//   check        format of a string: xid, saga, branch, node, address, name, state, principal, role or
+//                pattern (CHECKS in interface.py)
 //   as_string    the number is a string in JSON because it may exceed 2^53
 //   json         the string contains JSON, which HTTP embeds unquoted
-//   role         the caller: initiator, participant or operator
+//   role         required: the roles of which the caller needs one (docs/security/access-control.md), or
+//                "authenticated" for any principal, or "public" for any caller
 //   idempotent   the call is safe to retry after a timeout
 //   leader_only  other nodes reject the call with not_leader, or with not_ready if they know no leader.
 //                Over HTTP, they forward it to the leader instead
@@ -63,6 +65,8 @@ enum Verdict {
   overloaded = 11,
   /** The request is malformed and had no effect. */
   invalid = 12,
+  /** The caller is not authenticated or lacks a right. The request had no effect, but an earlier one may have. */
+  denied = 13,
 }
 
 /** Explanation of a verdict. Informational: clients must ignore unknown values. */
@@ -83,6 +87,7 @@ enum Reason {
   decision_compacted = 13,
   too_many_tombstones = 14,
   step_obsolete = 15,
+  session_retired = 16,
   begin_time_in_future = 20,
   timeout_too_long = 21,
   unknown_session = 22,
@@ -106,7 +111,7 @@ struct TransactionResponse {
   2: Reason reason = Reason.none,
   /** Number of branches that have not yet confirmed the outcome. */
   3: i32 unfinished = 0,
-  /** Validation error, if the verdict is `invalid`. */
+  /** Cause of the rejection, if the verdict is `invalid` or `denied`. */
   4: optional string message,
   /** Thrift address of the leader, if the verdict is `not_leader` and the leader is known. */
   5: optional string leader,
@@ -121,6 +126,8 @@ enum ErrorCode {
   no_session = 5,
   not_found = 6,
   unknown = 7,
+  unauthenticated = 8,
+  forbidden = 9,
 }
 
 /** Error response. The request had no effect unless the code is `unknown`. */
@@ -652,7 +659,7 @@ struct ManageSagaRequest {
   3: optional string step (check = "name", max = "64"),
   /** For skip: output that later steps receive. */
   4: optional string output (json = "true", max = "65536"),
-  /** Name of the operator, for the audit log. */
+  /** Name of the operator, for the audit log. With authentication, the principal replaces it. */
   5: string operator_name (min = "1", max = "128"),
   /** Justification, for the audit log. */
   6: string reason (min = "1", max = "1024"),
@@ -831,7 +838,16 @@ struct VersionInfo {
 /** Request to retry the failing branches of a transaction. */
 struct RetryRequest {
   1: string xid (check = "xid"),
-  /** Name of the operator, for the audit log. */
+  /** Name of the operator, for the audit log. With authentication, the principal replaces it. */
+  2: string operator_name (min = "1", max = "128"),
+  /** Justification, for the audit log. */
+  3: string reason (min = "1", max = "1024"),
+}
+
+/** Request to roll back a transaction of any principal. */
+struct AdminRollbackRequest {
+  1: string xid (check = "xid"),
+  /** Name of the operator, for the audit log. With authentication, the principal replaces it. */
   2: string operator_name (min = "1", max = "128"),
   /** Justification, for the audit log. */
   3: string reason (min = "1", max = "1024"),
@@ -843,7 +859,7 @@ struct ForceRequest {
   2: string branch (check = "branch"),
   /** Outcome that the operator found or applied in the branch's database. */
   3: bool committed,
-  /** Name of the operator, for the audit log. */
+  /** Name of the operator, for the audit log. With authentication, the principal replaces it. */
   4: string operator_name (min = "1", max = "128"),
   /** Justification, for the audit log. */
   5: string reason (min = "1", max = "1024"),
@@ -855,7 +871,7 @@ struct AddMemberRequest {
   2: string peer (check = "address", max = "300"),
   3: optional string client (check = "address", max = "300"),
   4: optional string http (check = "address", max = "300"),
-  /** Name of the operator, for the audit log. */
+  /** Name of the operator, for the audit log. With authentication, the principal replaces it. */
   5: string operator_name (min = "1", max = "128"),
   /** Justification, for the audit log. */
   6: string reason (min = "1", max = "1024"),
@@ -864,7 +880,7 @@ struct AddMemberRequest {
 /** Request to promote, remove or transfer leadership to a member. */
 struct ChangeMemberRequest {
   1: string node (check = "node"),
-  /** Name of the operator, for the audit log. */
+  /** Name of the operator, for the audit log. With authentication, the principal replaces it. */
   2: string operator_name (min = "1", max = "128"),
   /** Justification, for the audit log. */
   3: string reason (min = "1", max = "1024"),
@@ -998,7 +1014,7 @@ struct RevokeLockRequest {
   1: string name (check = "name", max = "200"),
   /** Revokes the lock only if it is still held with this token; 0 matches any holder. */
   2: i64 token = 0,
-  /** Name of the operator, for the audit log. */
+  /** Name of the operator, for the audit log. With authentication, the principal replaces it. */
   3: string operator_name (min = "1", max = "128"),
   /** Justification, for the audit log. */
   4: string reason (min = "1", max = "1024"),
@@ -1102,24 +1118,135 @@ struct ListSamplesResponse {
   1: list<Sample> samples,
 }
 
+// Access control
+
+/** Rights of a principal. Every list of names holds patterns: a name, or a prefix followed by "*". */
+struct GrantInfo {
+  /** Name with its kind, such as "cert:orders" or "token:ci". */
+  1: string principal,
+  2: list<string> roles,
+  /** Resources and saga steps for which the principal is a participant. */
+  3: list<string> serves,
+  /** Resources, sagas, saga steps, URLs of HTTP steps and locks that the principal may use as well. */
+  4: list<string> uses,
+}
+
+/** Request to replace the grant of a principal. */
+struct SetGrantRequest {
+  1: string principal (check = "principal", max = "128"),
+  /** Any of participant, initiator, viewer, operator and admin. */
+  2: list<string> roles (check = "role", count = "5"),
+  /** Patterns for the resources and saga steps for which the principal is a participant. */
+  3: list<string> serves = [] (check = "pattern", max = "256", count = "64"),
+  /** Patterns for the resources, sagas, saga steps, URLs of HTTP steps and locks that it may use as well. */
+  4: list<string> uses = [] (check = "pattern", max = "256", count = "64"),
+  /** Name of the operator, for the audit log. With authentication, the principal replaces it. */
+  5: string operator_name = "" (max = "128"),
+  /** Justification, for the audit log. */
+  6: string reason = "" (max = "1024"),
+}
+
+/** Request to remove the grant of a principal. */
+struct RemoveGrantRequest {
+  1: string principal (check = "principal", max = "128"),
+  /** Name of the operator, for the audit log. With authentication, the principal replaces it. */
+  2: string operator_name = "" (max = "128"),
+  /** Justification, for the audit log. */
+  3: string reason = "" (max = "1024"),
+}
+
+/** Replicated grants, ordered by principal. The admins in a node's configuration are not included. */
+struct ListGrantsResponse {
+  1: list<GrantInfo> grants,
+}
+
+/** Description of a token, without its secret. */
+struct TokenInfo {
+  1: string id,
+  /** "token:" followed by the name of the token. */
+  2: string principal,
+  3: i64 created_ms,
+  /** 0 if the token does not expire. */
+  4: i64 expiry_ms,
+}
+
+/** Request to create a token. */
+struct CreateTokenRequest {
+  /** The token authenticates the principal "token:NAME". Several tokens may have the same name. */
+  1: string name (check = "name", max = "64"),
+  /** Time after which the token expires; 0 means never. */
+  2: i32 ttl_s = 0,
+  /** Name of the operator, for the audit log. With authentication, the principal replaces it. */
+  3: string operator_name = "" (max = "128"),
+  /** Justification, for the audit log. */
+  4: string reason = "" (max = "1024"),
+}
+
+/** A new token. */
+struct CreateTokenResponse {
+  1: TokenInfo token,
+  /** The credential. It is not stored, so no call can return it again. */
+  2: string secret,
+}
+
+/** Request to revoke a token. */
+struct RevokeTokenRequest {
+  1: string id (check = "name", max = "16"),
+  /** Name of the operator, for the audit log. With authentication, the principal replaces it. */
+  2: string operator_name = "" (max = "128"),
+  /** Justification, for the audit log. */
+  3: string reason = "" (max = "1024"),
+}
+
+/** Tokens that are not revoked, including expired ones. */
+struct ListTokensResponse {
+  1: list<TokenInfo> tokens,
+}
+
+/** Request to authenticate a Thrift connection. */
+struct AuthenticateRequest {
+  /** Secret of a token. */
+  1: string token,
+}
+
+/** Identity and rights of the caller, as the responding node sees them. */
+struct CallerInfo {
+  /** False if authentication is disabled. The caller is then "anonymous" and has all rights. */
+  1: bool authenticated,
+  /** The roles include implied ones. */
+  2: GrantInfo grant,
+  /** Empty unless the caller presented a token. */
+  3: string token_id,
+  /** Expiry of the token or certificate; 0 if there is none. */
+  4: i64 expiry_ms,
+}
+
 service Coordinator {
   /** Checks that the connection is alive. Any node responds immediately, without using its event loop. */
-  Empty ping(1: Empty request),
+  Empty ping(1: Empty request) (role = "public"),
+  /**
+   * Presents a token, which replaces the certificate for the following calls of the connection. They may be
+   * pipelined. If the token is invalid, they fail too. HTTP clients send `Authorization: Bearer TOKEN` instead.
+   */
+  Empty authenticate(1: AuthenticateRequest request) throws (1: Error error) (role = "public"),
+  /** Returns the caller's principal and rights. */
+  CallerInfo show_caller(1: Empty request) throws (1: Error error)
+    (http = "GET /v1/caller", role = "authenticated"),
 
   // Participants
 
   /** Opens a session. */
   OpenSessionResponse open_session(1: OpenSessionRequest request) throws (1: Error error)
-    (http = "POST /v1/sessions", role = "participant", idempotent = "true", leader_only = "true"),
+    (http = "POST /v1/sessions", role = "participant, initiator", idempotent = "true", leader_only = "true"),
   /** Closes a session. */
   Empty close_session(1: CloseSessionRequest request) throws (1: Error error)
-    (http = "DELETE /v1/sessions/{session}", role = "participant", reserved = "true", prefer_leader = "true"),
+    (http = "DELETE /v1/sessions/{session}", role = "participant, initiator", reserved = "true", prefer_leader = "true"),
   /**
    * Waits for commands. A second poll on the same session ends the first with an empty response. Commands
    * are resent until they are reported.
    */
   PollResponse poll(1: PollRequest request) throws (1: Error error)
-    (http = "POST /v1/sessions/{session}/poll", role = "participant", idempotent = "true", leader_only = "true", reserved = "true"),
+    (http = "POST /v1/sessions/{session}/poll", role = "participant, initiator", idempotent = "true", leader_only = "true", reserved = "true"),
   /** Reports the results of commands. */
   Empty report(1: ReportRequest request) throws (1: Error error)
     (http = "POST /v1/sessions/{session}/reports", role = "participant", reserved = "true", prefer_leader = "true"),
@@ -1129,7 +1256,7 @@ service Coordinator {
    * few milliseconds while a transaction is waiting.
    */
   FindDeadlocksResponse find_deadlocks(1: FindDeadlocksRequest request) throws (1: Error error)
-    (http = "POST /v1/sessions/{session}/waits", role = "participant", idempotent = "true", leader_only = "true"),
+    (http = "POST /v1/sessions/{session}/waits", role = "participant, initiator", idempotent = "true", leader_only = "true"),
 
   /**
    * Returns those of the given xids that still have a running saga. Participants must keep the step records
@@ -1148,7 +1275,7 @@ service Coordinator {
     (http = "POST /v1/sagas/{saga}/end", role = "initiator", idempotent = "true", leader_only = "true", reserved = "true"),
   /** Returns the state of any saga, optionally waiting until it finishes. */
   SagaStatus await_saga(1: AwaitSagaRequest request) throws (1: Error error)
-    (http = "GET /v1/sagas/{saga}/end", role = "initiator", leader_only = "true"),
+    (http = "GET /v1/sagas/{saga}/end", role = "initiator, viewer", leader_only = "true"),
 
   // Transactions
 
@@ -1172,15 +1299,15 @@ service Coordinator {
     (http = "POST /v1/transactions/{xid}/rollback", role = "initiator", reserved = "true", prefer_leader = "true"),
   /** Returns the outcome of a transaction or of one of its preparations. */
   TransactionResponse outcome(1: OutcomeRequest request)
-    (http = "GET /v1/transactions/{xid}/outcome", role = "participant", reserved = "true", prefer_leader = "true"),
+    (http = "GET /v1/transactions/{xid}/outcome", role = "participant, initiator, viewer", reserved = "true", prefer_leader = "true"),
 
   // Batch variants of the calls above. Responses are in request order and are sent when the last one is
   // known. A rejected request does not affect the others.
-  list<TransactionResponse> enlistments(1: list<Enlistment> request),
-  list<TransactionResponse> votes(1: list<Vote> request),
-  list<TransactionResponse> commits(1: list<CommitRequest> request),
-  list<TransactionResponse> rollbacks(1: list<RollbackRequest> request) (reserved = "true"),
-  list<TransactionResponse> outcomes(1: list<OutcomeRequest> request) (reserved = "true"),
+  list<TransactionResponse> enlistments(1: list<Enlistment> request) (role = "participant"),
+  list<TransactionResponse> votes(1: list<Vote> request) (role = "participant"),
+  list<TransactionResponse> commits(1: list<CommitRequest> request) (role = "initiator"),
+  list<TransactionResponse> rollbacks(1: list<RollbackRequest> request) (role = "initiator", reserved = "true"),
+  list<TransactionResponse> outcomes(1: list<OutcomeRequest> request) (role = "participant, initiator, viewer", reserved = "true"),
 
   // Named locks
 
@@ -1207,31 +1334,31 @@ service Coordinator {
 
   /** Returns current problems and their remedies. Optionally waits for a change. */
   Status show_status(1: StatusRequest request) throws (1: Error error)
-    (http = "GET /v1/status", role = "operator", reserved = "true", prefer_leader = "true"),
+    (http = "GET /v1/status", role = "viewer", reserved = "true", prefer_leader = "true"),
   /** Returns this node's per-second statistics for the last hour. */
   ListSamplesResponse list_samples(1: ListSamplesRequest request) throws (1: Error error)
-    (http = "GET /v1/samples", role = "operator", expensive = "true"),
+    (http = "GET /v1/samples", role = "viewer", expensive = "true"),
   /**
    * Lists the transactions known to this node. Unfinished ones come first, oldest first, followed by
    * recently finished ones.
    */
   ListTransactionsResponse list_transactions(1: ListTransactionsRequest request) throws (1: Error error)
-    (http = "GET /v1/transactions", role = "operator", expensive = "true", prefer_leader = "true"),
+    (http = "GET /v1/transactions", role = "viewer", expensive = "true", prefer_leader = "true"),
   /** Returns the state of a transaction and what blocks it. */
   TransactionInfo show_transaction(1: ShowTransactionRequest request) throws (1: Error error)
-    (http = "GET /v1/transactions/{xid}", role = "operator", expensive = "true", prefer_leader = "true"),
+    (http = "GET /v1/transactions/{xid}", role = "viewer", expensive = "true", prefer_leader = "true"),
   /** Lists sagas. Running ones come first, oldest first, followed by recently finished ones, newest first. */
   ListSagasResponse list_sagas(1: ListSagasRequest request) throws (1: Error error)
-    (http = "GET /v1/sagas", role = "operator", expensive = "true", prefer_leader = "true"),
+    (http = "GET /v1/sagas", role = "viewer", expensive = "true", prefer_leader = "true"),
   /** Returns the state of a saga and what blocks it. */
   SagaInfo show_saga(1: ShowSagaRequest request) throws (1: Error error)
-    (http = "GET /v1/sagas/{saga}", role = "operator", expensive = "true", prefer_leader = "true"),
+    (http = "GET /v1/sagas/{saga}", role = "viewer", expensive = "true", prefer_leader = "true"),
   /** Pauses, resumes, aborts, forces or retries a saga, or skips a step. */
   Empty manage_saga(1: ManageSagaRequest request) throws (1: Error error)
     (http = "POST /v1/sagas/{saga}/actions", role = "operator", leader_only = "true"),
   /** Lists locks in name order, with their holders and waiters. */
   ListLocksResponse list_locks(1: ListLocksRequest request) throws (1: Error error)
-    (http = "GET /v1/locks", role = "operator", expensive = "true", prefer_leader = "true"),
+    (http = "GET /v1/locks", role = "viewer", expensive = "true", prefer_leader = "true"),
   /** Revokes a lock. The next waiter acquires it when the holders release it or their lease TTL has passed. */
   Empty revoke_lock(1: RevokeLockRequest request) throws (1: Error error)
     (http = "POST /v1/locks/revoke", role = "operator", leader_only = "true"),
@@ -1240,22 +1367,25 @@ service Coordinator {
    * known only to the leader at the time.
    */
   SearchHistoryResponse search_history(1: SearchHistoryRequest request) throws (1: Error error)
-    (http = "GET /v1/history", role = "operator"),
+    (http = "GET /v1/history", role = "viewer"),
   /** Lists the sessions of participants and clients. */
   ListSessionsResponse list_sessions(1: Empty request) throws (1: Error error)
-    (http = "GET /v1/sessions", role = "operator", expensive = "true", prefer_leader = "true"),
+    (http = "GET /v1/sessions", role = "viewer", expensive = "true", prefer_leader = "true"),
   /** Lists resources and their command backlogs. */
   ListResourcesResponse list_resources(1: Empty request) throws (1: Error error)
-    (http = "GET /v1/resources", role = "operator", expensive = "true", prefer_leader = "true"),
+    (http = "GET /v1/resources", role = "viewer", expensive = "true", prefer_leader = "true"),
   /** Returns this node's view of the cluster. */
   ClusterInfo show_cluster(1: Empty request) throws (1: Error error)
-    (http = "GET /v1/cluster", role = "operator"),
+    (http = "GET /v1/cluster", role = "participant, initiator, viewer"),
   /** Returns the record version that each member supports. Only the leader can respond. */
   VersionInfo show_versions(1: Empty request) throws (1: Error error)
-    (http = "GET /v1/cluster/versions", role = "operator", prefer_leader = "true"),
+    (http = "GET /v1/cluster/versions", role = "viewer", prefer_leader = "true"),
   /** Retries the failing branches of a transaction immediately. */
   Empty retry_branches(1: RetryRequest request) throws (1: Error error)
     (http = "POST /v1/transactions/{xid}/retry", role = "operator", leader_only = "true"),
+  /** Rolls back a transaction of any principal unless it is already decided. */
+  TransactionResponse admin_rollback(1: AdminRollbackRequest request)
+    (http = "POST /v1/transactions/{xid}/admin-rollback", role = "operator", leader_only = "true", reserved = "true"),
   /**
    * Marks a stuck branch as resolved manually. This never makes or changes a decision; the branch is
    * reported as forced from then on.
@@ -1264,14 +1394,35 @@ service Coordinator {
     (http = "POST /v1/transactions/{xid}/branches/{branch}/force", role = "operator", leader_only = "true"),
   /** Adds a node as a learner. */
   Empty add_member(1: AddMemberRequest request) throws (1: Error error)
-    (http = "POST /v1/cluster/members", role = "operator", leader_only = "true"),
+    (http = "POST /v1/cluster/members", role = "admin", leader_only = "true"),
   /** Promotes a learner to voter. */
   Empty promote_member(1: ChangeMemberRequest request) throws (1: Error error)
-    (http = "POST /v1/cluster/members/{node}/promote", role = "operator", leader_only = "true"),
+    (http = "POST /v1/cluster/members/{node}/promote", role = "admin", leader_only = "true"),
   /** Removes a node from the cluster. */
   Empty remove_member(1: ChangeMemberRequest request) throws (1: Error error)
-    (http = "DELETE /v1/cluster/members/{node}", role = "operator", leader_only = "true"),
+    (http = "DELETE /v1/cluster/members/{node}", role = "admin", leader_only = "true"),
   /** Transfers leadership to another voter. */
   Empty transfer_leadership(1: ChangeMemberRequest request) throws (1: Error error)
-    (http = "POST /v1/cluster/transfer", role = "operator", leader_only = "true"),
+    (http = "POST /v1/cluster/transfer", role = "admin", leader_only = "true"),
+
+  // Access control
+
+  /** Sets the roles and name patterns of a principal, replacing its previous grant. */
+  Empty set_grant(1: SetGrantRequest request) throws (1: Error error)
+    (http = "POST /v1/grants", role = "admin", idempotent = "true", leader_only = "true"),
+  /** Removes all rights of a principal and closes its sessions. */
+  Empty remove_grant(1: RemoveGrantRequest request) throws (1: Error error)
+    (http = "POST /v1/grants/remove", role = "admin", leader_only = "true", reserved = "true"),
+  /** Lists the grants. */
+  ListGrantsResponse list_grants(1: Empty request) throws (1: Error error)
+    (http = "GET /v1/grants", role = "viewer", leader_only = "true", expensive = "true"),
+  /** Creates a token and returns its secret. The token has the rights of its principal's grant. */
+  CreateTokenResponse create_token(1: CreateTokenRequest request) throws (1: Error error)
+    (http = "POST /v1/tokens", role = "admin", leader_only = "true"),
+  /** Revokes a token and closes the connections and sessions that were opened with it. */
+  Empty revoke_token(1: RevokeTokenRequest request) throws (1: Error error)
+    (http = "DELETE /v1/tokens/{id}", role = "admin", leader_only = "true", reserved = "true"),
+  /** Lists the tokens, without their secrets. */
+  ListTokensResponse list_tokens(1: Empty request) throws (1: Error error)
+    (http = "GET /v1/tokens", role = "viewer", leader_only = "true", expensive = "true"),
 }

@@ -51,7 +51,9 @@ def fields_h(interface):
     for name, fields in interface.structs.items():
         text += struct_in_cpp(name, fields)
     for index, call in enumerate(interface.calls):
-        row = members(call, "name", "verb", "path", "role", "is_idempotent", "is_leader_only")
+        row = members(call, "name", "verb", "path", "is_idempotent", "is_leader_only", "is_public")
+        bits = [f"access::bit(access::Role::{role.replace('operator', 'operator_role')})" for role in call.roles]
+        row += f", .roles = {' | '.join(bits) or 0}"
         row += f", {members(call, 'prefers_leader', 'is_reserved', 'is_expensive')}, .index = {index}"
         row += f", .request_fields = fields::{call.request_type}"
         text += f"namespace methods {{ inline constexpr Method {call.name}{{{row}}}; }}\n"

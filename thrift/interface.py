@@ -11,7 +11,11 @@ CHECKS = {
     "address": "a host:port address of at most {max} bytes",
     "name": "a name of 1 to {max} bytes without control characters",
     "state": "a transaction state such as open, committing or rolled_back",
+    "principal": "cert:NAME or token:NAME, of at most {max} bytes",
+    "role": "one of participant, initiator, viewer, operator, admin",
+    "pattern": "a name, or a prefix followed by *, of at most {max} bytes",
 }
+ROLES = ("participant", "initiator", "viewer", "operator", "admin")
 LARGEST = {"i32": 2**31 - 1, "i64": 2**63 - 1}
 NO_LIMIT = 2**64 - 1
 
@@ -51,6 +55,10 @@ class Call:
     def __init__(self, element):
         attributes = annotations(element, "http", "role", "idempotent", "leader_only", "prefer_leader", "reserved", "expensive")
         self.name, self.doc, self.role = element.get("name"), element.get("doc"), attributes.get("role", "")
+        self.is_public = self.role == "public"
+        self.roles = [] if self.role in ("public", "authenticated") else self.role.split(", ")
+        if not set(self.roles) <= set(ROLES):
+            raise SystemExit(f"client.thrift: {self.name} needs the annotation role: public, authenticated, or a list of {ROLES}")
         self.verb, _, self.path = attributes.get("http", "").partition(" ")
         self.is_idempotent = self.verb == "GET" or "idempotent" in attributes
         self.is_leader_only = "leader_only" in attributes

@@ -10,9 +10,11 @@ DESCRIPTION = (
     "Requests with unknown fields are rejected."
 )
 ERROR = (
-    "The request failed: 400 invalid, 404 not_found, 410 no_session, 421 not_leader, 500 unknown (it may still "
-    "take effect; query its outcome), 503 not_ready or overloaded. 405, 408 and 413 have their standard meanings."
+    "The request failed: 400 invalid, 401 unauthenticated, 403 forbidden, 404 not_found, 410 no_session, "
+    "421 not_leader, 500 unknown (it may still take effect; query its outcome), 503 not_ready or overloaded. "
+    "405, 408 and 413 have their standard meanings."
 )
+SECURITY_SCHEMES = {"token": {"type": "http", "scheme": "bearer"}, "certificate": {"type": "mutualTLS"}}
 PATTERNS = {"xid": "^[0-9a-v]{40}$", "branch": "^[0-9a-z_-]{1,10}$"}
 
 interface = Interface(sys.argv[1])
@@ -78,6 +80,11 @@ def content(schema):
     return {"content": {"application/json": {"schema": schema}}}
 
 
+def security(roles):
+    """Returns the alternatives: either credential, with any one of the roles. No roles means any principal."""
+    return [{scheme: role} for scheme in SECURITY_SCHEMES for role in [[each] for each in roles] or [[]]]
+
+
 def operation(call, verb):
     summary, _, rest = call.doc.partition(". ")
     parameters, body = [], []
@@ -95,16 +102,19 @@ def operation(call, verb):
         operationId=call.name if verb == call.verb else f"{verb.lower()}_{call.name}",
         summary=summary,
         description=rest or None,
-        tags=[call.role],
+        tags=call.roles or [call.role],
+        security=None if call.is_public else security(call.roles),
         parameters=parameters or None,
         requestBody=content(schema_of_struct(call.request_type, body)) if body else None,
         responses={"200": response, "default": {"$ref": "#/components/responses/Error"}},
     )
 
 
-def monitoring(name, summary, responses, parameters=None):
+def monitoring(name, summary, responses, parameters=None, roles=None):
     responses = {status: {"description": text} for status, text in responses.items()}
-    return {"get": without_none(operationId=name, summary=summary, parameters=parameters, responses=responses)}
+    return {"get": without_none(
+        operationId=name, summary=summary, security=roles and security(roles), parameters=parameters, responses=responses
+    )}
 
 
 verbose = {"name": "verbose", "in": "query", "description": "Also list the passing checks."}
@@ -117,13 +127,14 @@ paths = {
     "/readyz": monitoring(
         "readyz",
         "Checks readiness",
-        {200: "The node is ready.", 503: "The node is not ready; the body lists the failing checks."},
+        {200: "The node is ready.", 503: "The node is not ready; for a viewer, the body lists the failing checks."},
         [{**verbose, "schema": {"type": "boolean"}}],
     ),
     "/metrics": monitoring(
         "metrics",
         "Returns Prometheus metrics",
         {200: "Prometheus text format. vow_loop_responsive is 0 while the event loop is unresponsive."},
+        roles=["viewer"],
     ),
     "/v1/openapi.json": monitoring("openapi", "Returns this document", {200: "OpenAPI 3.1"}),
 }
@@ -137,6 +148,6 @@ description = {
     "openapi": "3.1.0",
     "info": {"title": "Vow", "version": "1", "description": DESCRIPTION},
     "paths": paths,
-    "components": {"responses": {"Error": error}, "schemas": schemas},
+    "components": {"responses": {"Error": error}, "schemas": schemas, "securitySchemes": SECURITY_SCHEMES},
 }
 Path(sys.argv[1], "openapi.json").write_text(json.dumps(description, indent=2) + "\n")

@@ -10,10 +10,12 @@
 #include "coordinator/cluster/discovery/bootstrap.h"
 #include "coordinator/cluster/peers/links.h"
 #include "coordinator/cluster/peers/service.h"
+#include "coordinator/common/base/strings.h"
 #include "coordinator/common/net/server.h"
 #include "coordinator/history/history_store.h"
 #include "coordinator/node/boot.h"
 #include "coordinator/node/disk_thread.h"
+#include "coordinator/server/audit_writer.h"
 #include "coordinator/server/fd_limits.h"
 #include "coordinator/server/http_step_sender.h"
 #include "coordinator/server/node_options.h"
@@ -61,6 +63,7 @@ struct NodeProcess::Impl {
   [[nodiscard]] MaybeError ensure_cluster(const std::atomic<bool>& stop);
   [[nodiscard]] MaybeError init_cluster(const discovery::InitCluster& init);
   [[nodiscard]] MaybeError run(const std::atomic<bool>& stop);
+  void enable_authentication();
   void start_history();
   [[nodiscard]] MaybeError start_client_servers();
   [[nodiscard]] MaybeError await_old_address_vacated(const std::atomic<bool>& stop) const;
@@ -78,6 +81,8 @@ struct NodeProcess::Impl {
   Random random{random_seed()};
   // Distinguishes this process from one that runs on a copy of the disk.
   const std::uint64_t process_id = random_seed() | 1;
+  std::unique_ptr<AuditWriter> audit;                 // must outlive every call
+  std::shared_ptr<api::Authenticator> authenticator;  // null if authentication is disabled
   std::unique_ptr<NodeStore> store;
   std::shared_ptr<peers::PeerService> peer_service;
   std::unique_ptr<net::Server> peer_server;
@@ -179,6 +184,7 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::run(const std::atomic<bool>& st
   coordinator = std::make_unique<services::NodeCoordinator>(coordinator_options(config, own_addresses),
                                                             *replica, random.fork());
   coordinator->on_warning(log_at(LogLevel::warning));
+  if (config.auth.enabled) enable_authentication();
   loop = std::make_unique<services::CoordinatorLoop>(
       node::Runner::Options{.tick = std::chrono::milliseconds(config.raft.tick_ms)}, *coordinator);
   step_sender = std::make_unique<HttpStepSender>(step_sender_options(config), *loop);
@@ -213,6 +219,15 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::run(const std::atomic<bool>& st
   peer_service->start_delivery(
       *links, [this](std::vector<node::PeerMessage> messages) { return loop->deliver(std::move(messages)); });
   return std::nullopt;
+}
+
+void NodeProcess::Impl::enable_authentication() {
+  api::AuthenticatorOptions options;
+  for (const std::string_view admin : split_at(config.auth.admins, ','))
+    options.admins.emplace(trim_blanks(admin));
+  authenticator = std::make_shared<api::Authenticator>(std::move(options));
+  authenticator->set_stale(true);
+  coordinator->on_access_changed([this](const auto& table) { authenticator->publish(table); });
 }
 
 void NodeProcess::Impl::start_history() {
@@ -270,7 +285,8 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_client_servers() {
   const rpc::HandlerOptions handler_options{.limits = {},
                                             .budget = coordinator->call_budget(),
                                             .allow_admin = config.client.allow_admin,
-                                            .on_admin_action = log_at(LogLevel::info)};
+                                            .authenticator = authenticator,
+                                            .audit = audit->audit_log()};
   client_server = std::make_unique<net::Server>(
       options, std::make_shared<rpc::Handler>(handler_options, *loop, options.io_threads));
   const auto client_port = client_server->start();
@@ -282,9 +298,12 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_client_servers() {
   http_options.max_descriptors = thresholds.http;
   http_options.log = log_at(LogLevel::warning);
   http_options.process_metrics = [this] {
-    return connection_metrics(client_server->stats(), peer_server->stats());
+    std::vector<services::Metric> metrics = connection_metrics(client_server->stats(), peer_server->stats());
+    for (services::Metric& metric : audit->audit_log()->metrics()) metrics.push_back(std::move(metric));
+    return metrics;
   };
-  http_options.on_admin_action = log_at(LogLevel::info);
+  http_options.authenticator = authenticator;
+  http_options.audit = audit->audit_log();
   http::Relay::Options relay_options;
   relay_options.client.max_connections = max_outgoing_connections(max_open_files());
   relay = std::make_unique<http::Relay>(relay_options, *loop, coordinator->call_budget());
@@ -304,6 +323,7 @@ void NodeProcess::Impl::refresh_membership() {
   // The log may have been truncated since startup.
   if (applied >= std::min(logged_until, coordinator->node().raft().log().last().index))
     logged_until = Index();
+  if (authenticator) authenticator->set_stale(logged_until != Index() || applied == Index());
   const machine::Members& members =
       logged_until == Index() ? coordinator->machine().members() : logged_members;
   if (configuration != linked_configuration || members != linked_members)
@@ -349,6 +369,9 @@ Result<std::unique_ptr<NodeProcess>, std::string> NodeProcess::start(const Serve
   auto opened = NodeStore::open(config.node.data, impl->random.fork());
   if (!opened) return Failure{with_code(opened.error())};
   impl->store = *std::move(opened);
+  auto audit = AuditWriter::start(config.audit.file, impl->log);
+  if (!audit) return Failure{audit.error()};
+  impl->audit = *std::move(audit);
   if (auto error = impl->start_peer_server()) return Failure{*error};
   if (auto error = impl->ensure_cluster(stop)) return Failure{*error};
   if (auto error = impl->run(stop)) return Failure{*error};

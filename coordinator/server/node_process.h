@@ -11,6 +11,7 @@
 //              vow-accept     new connections; one for each port       (net::Acceptor)
 //              vow-steps      HTTP saga steps                          (HttpStepSender)
 //              vow-history    history files                            (coordinator/history)
+//              vow-audit      audit log                                (AuditWriter)
 #pragma once
 
 #include <atomic>

@@ -88,6 +88,13 @@ struct ServeConfig {
     std::uint64_t max_bytes = 0;  // 0 disables the history
     std::uint64_t retention_ms = 0;
   } history;
+  struct Auth {
+    bool enabled = false;  // not a setting
+    std::string admins;    // comma-separated certificate names
+  } auth;
+  struct Audit {
+    std::string file;  // empty for the server log
+  } audit;
   struct Memory {
     std::uint64_t committed_bits_bytes = 0;
     std::uint64_t max_pending_bytes = 0;

@@ -14,6 +14,7 @@ vow_library(delivery
 vow_library(service
   SOURCES
     coordinator_loop.cc node_coordinator.cc
+    access/access_service.cc
     admin/admin_service.cc
     context/node_context.cc context/replica.cc
     leader/leader.cc

@@ -11,6 +11,7 @@ NodeCoordinator::NodeCoordinator(const CoordinatorOptions& options, Replica& rep
     : options_(options), random_(random), local_(replica, options.max_history) {
   local_.call_budget = std::make_shared<CallBudget>(options.max_pending_bytes);
   replica.on_applied([this](const Replica::Change& change) {
+    if (std::holds_alternative<access::Record>(change.command)) publish_access_(machine().access());
     if (leader_) leader_->on_applied(change.command, change.effect);
     if (change.effect == machine::Effect::applied) status_.monitor().on_applied(change.command);
     const std::uint64_t time_ms = machine().decisions().time_ms();
@@ -23,8 +24,10 @@ NodeCoordinator::NodeCoordinator(const CoordinatorOptions& options, Replica& rep
     local_.recent_sagas.add(*machine().finished_saga(), time_ms);
     history.ended(change.position.index, local_.recent_sagas.all().front());
   });
-  replica.on_adopted(
-      [this] { local_.history->skipped_to(machine().applied().index, machine().decisions().time_ms()); });
+  replica.on_adopted([this] {
+    if (!VOW_INJECTED_BUG(snapshot_keeps_old_grants)) publish_access_(machine().access());
+    local_.history->skipped_to(machine().applied().index, machine().decisions().time_ms());
+  });
 }
 
 void NodeCoordinator::wake(txn::ClockTime now) {

@@ -39,6 +39,12 @@ class NodeCoordinator final : public Coordinator {
   void set_history(HistorySink& history) { local_.history = &history; }
   // Sets the callback for warnings to log. It runs on the loop.
   void on_warning(std::function<void(const std::string&)> warn) { warn_ = std::move(warn); }
+  // Passes the grants and tokens to `publish` now, and after each change before the change is acknowledged.
+  using AccessCallback = std::function<void(const std::shared_ptr<const access::AccessTable>&)>;
+  void on_access_changed(AccessCallback publish) {
+    publish_access_ = std::move(publish);
+    publish_access_(machine().access());
+  }
 
   void wake(txn::ClockTime now);
   void tick();
@@ -60,6 +66,7 @@ class NodeCoordinator final : public Coordinator {
   SagaApi& sagas() override { return require_leader().sagas(); }
   LockApi& locks() override { return require_leader().locks(); }
   AdminApi& admin() override { return require_leader().admin(); }
+  const AccessApi& access() override { return require_leader().access(); }
   bool is_leader() const override { return leader_ != nullptr; }
   Error not_leader_error() const override { return local_.not_leader_error(); }
   MemberAddresses leader() const override { return local_.leader(); }
@@ -94,6 +101,7 @@ class NodeCoordinator final : public Coordinator {
   Term time_reset_term_;                // term of the pending ResetTime proposal, if any
   LimitMonitor limit_monitor_;
   std::function<void(const std::string&)> warn_ = [](const std::string&) {};
+  AccessCallback publish_access_ = [](const auto&) {};
 };
 
 }  // namespace vow::services

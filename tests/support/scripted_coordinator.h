@@ -20,6 +20,7 @@ class ScriptedCoordinator : public services::Coordinator,
                             public services::SagaApi,
                             public services::LockApi,
                             public services::AdminApi,
+                            public services::AccessApi,
                             public services::StatusApi {
  public:
   using Problem = services::Error;
@@ -54,6 +55,7 @@ class ScriptedCoordinator : public services::Coordinator,
   services::SagaApi& sagas() override { return *this; }
   services::LockApi& locks() override { return *this; }
   services::AdminApi& admin() override { return *this; }
+  const services::AccessApi& access() override { return *this; }
   services::StatusApi& status() override { return *this; }
   Problem not_leader_error() const override {
     return {Problem::Code::not_leader, "not the leader", leader().client};
@@ -108,7 +110,7 @@ class ScriptedCoordinator : public services::Coordinator,
     done(wire::Empty());
   }
   std::vector<wire::LockInfo> list_locks(const wire::ListLocksRequest&) const override { return {}; }
-  Result<services::BeginResponse, Problem> begin(std::uint32_t timeout_s) override {
+  Result<services::BeginResponse, Problem> begin(std::uint32_t timeout_s, const std::string&) override {
     return on_begin(timeout_s);
   }
   txn::Response enlist(const txn::Enlistment& enlistment) override { return on_enlist(enlistment); }
@@ -167,6 +169,24 @@ class ScriptedCoordinator : public services::Coordinator,
   void promote_member(NodeId, services::Callback<void> done) override { done({}); }
   void remove_member(NodeId, services::Callback<void> done) override { done({}); }
   Result<void, Problem> transfer_leadership(NodeId) override { return {}; }
+  void change_access(access::Record, services::Callback<void> done) override { done({}); }
+
+  // No object has an owner.
+  const access::AccessTable& table() const override { return access_table_; }
+  services::Owner session_owner(txn::SessionNumber) const override { return {}; }
+  services::Owner transaction_owner(const txn::Xid&) const override { return {}; }
+  services::Owner lease_owner(std::int64_t) const override { return {}; }
+  services::Owner saga_owner(const sagas::SagaId&) const override { return {}; }
+  const std::string* branch_resource(const txn::Xid&, const txn::BranchName&) const override {
+    return nullptr;
+  }
+  const std::string* command_resource(const txn::Xid&, const services::WorkKey&) const override {
+    return nullptr;
+  }
+  const std::string* step_resource(const sagas::SagaId&, std::size_t) const override { return nullptr; }
+
+ private:
+  access::AccessTable access_table_;
 };
 
 class ThreadLoop final : public services::Loop {

@@ -6,7 +6,9 @@ add_custom_command(
   DEPENDS ${openapi} ${PROJECT_SOURCE_DIR}/cmake/embed.cmake
   COMMENT "Embedding openapi.json")
 
+find_package(OpenSSL 3 REQUIRED)
 vow_library(calls
-  SOURCES ${CMAKE_CURRENT_BINARY_DIR}/openapi.cc call.cc cluster_view.cc handlers.cc json.cc limits.cc wire.cc
+  SOURCES ${CMAKE_CURRENT_BINARY_DIR}/openapi.cc audit_log.cc authenticator.cc authorization.cc
+          call.cc cluster_view.cc handlers.cc json.cc limits.cc wire.cc
   DEPENDS service_types json txn
-  LINKS vow_thrift_client)
+  LINKS vow_thrift_client OpenSSL::Crypto)

@@ -1,5 +1,6 @@
 #include "coordinator/api/calls/call.h"
 
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
@@ -11,7 +12,33 @@ using Code = services::Error::Code;
 using Share = services::CallBudget::Share;
 
 Call::~Call() {
+  // The entry remains if the action was rejected for overload, or the node stopped while executing it.
+  if (admin_entry_ && (is_complete() || done_)) record_admin_action();
   if (charged_bytes_ > 0) budget_->release(method.index, charged_bytes_);
+}
+
+void Call::set_caller(const Identity& identity, const std::shared_ptr<AuditLog>& audit) {
+  context.caller = identity.caller;
+  if (identity.caller->grant || is_admin_action) audit_ = audit;
+  // `authenticate` is public, but reports whether its token is valid.
+  const bool needs_check = !method.is_public || token != nullptr;
+  if (const auto rejection = needs_check ? identity.check(method.roles, method.name) : std::nullopt) {
+    const bool has_target = requests_ > 0 && !errors_.contains(0);
+    audit->record_rejection(*identity.caller, has_target ? describe(0) : AuditEntry{method.name}, *rejection,
+                            std::max<std::size_t>(requests_, 1));
+    errors_.clear();
+    pending_ = requests_;
+    return reject(static_cast<wire::ErrorCode::type>(rejection->code), rejection->message);
+  }
+  if (is_admin_action) admin_entry_ = std::make_unique<AuditEntry>(describe(0));
+}
+
+void Call::record_admin_action() {
+  const auto entry = std::move(admin_entry_);
+  entry->result = error() ? to_string(error()->code) : is_complete() ? "done" : "unknown";
+  if (error()) entry->message = error()->message;
+  if (!error() && is_complete()) describe_response(*entry);
+  audit_->record_action(*context.caller, *entry);
 }
 
 bool Call::try_charge(std::size_t bytes, Share share) {
@@ -59,10 +86,15 @@ bool Call::admit_response(const services::Coordinator& coordinator, std::size_t 
 
 void Call::execute(services::Coordinator& coordinator, std::function<void()> done) {
   done_ = std::move(done);
+  const bool needs_authorization = context.caller && context.caller->grant && coordinator.is_leader();
   for (std::size_t index = 0; index < requests_; ++index) {
     if (errors_.contains(index)) continue;
     if (method.is_leader_only && !coordinator.is_leader()) {
       const services::Error failure = coordinator.not_leader_error();
+      complete(coordinator, index, &failure);
+    } else if (auto denial = needs_authorization ? authorize(coordinator, index) : std::nullopt) {
+      const services::Error failure{Code::forbidden, *std::move(denial), {}};
+      audit_->record_rejection(*context.caller, describe(index), failure);
       complete(coordinator, index, &failure);
     } else {
       dispatch(coordinator, index);
@@ -81,7 +113,9 @@ void Call::complete(const services::Coordinator& coordinator, std::size_t index,
     if (leader_may_help && !coordinator.leader().http.empty())
       response.__set_leader_http(coordinator.leader().http);
   }
-  if (--pending_ == 0) std::exchange(done_, nullptr)();
+  if (--pending_ > 0) return;
+  if (admin_entry_) record_admin_action();
+  std::exchange(done_, nullptr)();
 }
 
 void Call::reject(std::size_t index, wire::ErrorCode::type code, const std::string& message) {
@@ -117,6 +151,10 @@ wire::TransactionResponse Call::verdict(std::size_t index, const txn::Response& 
     if (failure->__isset.leader) response.__set_leader(failure->leader);
   } else if (failure->code == wire::ErrorCode::invalid) {
     response.verdict = wire::Verdict::invalid;
+    response.__set_message(failure->message);
+  } else if (failure->code == wire::ErrorCode::unauthenticated ||
+             failure->code == wire::ErrorCode::forbidden) {
+    response.verdict = wire::Verdict::denied;
     response.__set_message(failure->message);
   }
   return response;

@@ -1,7 +1,7 @@
 // Life cycle of a Thrift or HTTP request:
 //
-//    reading thread   an Entry creates and validates the Call; the front end sets its context and calls admit()
-//    event loop       execute() runs the handler
+//    reading thread   an Entry creates and validates the Call; the front end calls set_caller() and admit()
+//    event loop       execute() checks names and owners (authorization.h) and runs the handler
 //    writing thread   write() or response_json() encodes the response
 #pragma once
 
@@ -9,9 +9,11 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <unordered_map>
 
+#include "coordinator/api/calls/audit_log.h"
 #include "coordinator/api/calls/contract.h"
 #include "coordinator/common/base/call_id.h"
 #include "coordinator/common/json/json.h"
@@ -31,6 +33,9 @@ class Call : public std::enable_shared_from_this<Call> {
 
   // Returns true if the response is ready. An invalid or empty call is complete without being executed.
   [[nodiscard]] bool is_complete() const { return pending_ == 0; }
+  // Sets the caller, and rejects the call unless the caller has a required role. `audit` receives the call's
+  // rejection, or its result if it is an admin action.
+  void set_caller(const Identity& identity, const std::shared_ptr<AuditLog>& audit);
   // Charges the call to the budget until it is destroyed. An overloaded budget rejects the call or cancels its wait.
   void admit(const std::shared_ptr<services::CallBudget>& budget);
   // Makes the call wait no longer than the next tick.
@@ -47,20 +52,28 @@ class Call : public std::enable_shared_from_this<Call> {
   [[nodiscard]] virtual std::string response_json() const = 0;
   // Returns the error of a request, or null if it succeeded.
   [[nodiscard]] const wire::Error* error(std::size_t index = 0) const;
-  // Returns "done" or the error, for the audit log.
+  // Returns "done" or the error, for display.
   [[nodiscard]] std::string result_text() const;
 
   const Method& method;
   services::RequestContext context;
   std::size_t request_bytes = 0;          // estimated memory of the decoded requests
   std::chrono::milliseconds wait{0};      // long-poll time requested by the client
-  std::string audit_text;                 // for admin actions: "force by ann (disk lost)"
+  bool is_admin_action = false;           // the call is a valid request with an operator's name
+  const std::string* token = nullptr;     // set for `authenticate`
   services::PollRequest* poll = nullptr;  // set for poll requests; reading thread only
   CallId id;                              // originating connection
 
  protected:
   // Passes one request to its handler, which leads to exactly one complete() call, immediately or later.
   virtual void dispatch(services::Coordinator& coordinator, std::size_t index) = 0;
+  // Describes a request for the audit log. The request must not have been dispatched.
+  [[nodiscard]] virtual AuditEntry describe(std::size_t index) const = 0;
+  // Returns the error message if the request is forbidden. Requires the leader and an authenticated caller.
+  [[nodiscard]] virtual std::optional<std::string> authorize(services::Coordinator& coordinator,
+                                                             std::size_t index) = 0;
+  // Adds the details of a successful response to the audit entry of an admin action.
+  virtual void describe_response(AuditEntry& entry) const = 0;
   void complete(const services::Coordinator& coordinator, std::size_t index, const services::Error* failure);
   void reject(std::size_t index, wire::ErrorCode::type code, const std::string& message);
   // Charges a response to the budget. If it does not fit, completes the request with an error and returns false.
@@ -74,7 +87,10 @@ class Call : public std::enable_shared_from_this<Call> {
 
  private:
   [[nodiscard]] bool try_charge(std::size_t bytes, services::CallBudget::Share share);
+  void record_admin_action();
 
+  std::shared_ptr<AuditLog> audit_;          // null for anonymous calls that are not admin actions
+  std::unique_ptr<AuditEntry> admin_entry_;  // set until the admin action is recorded
   std::shared_ptr<services::CallBudget> budget_;
   std::size_t charged_bytes_ = 0;
   std::map<std::size_t, wire::Error> errors_;

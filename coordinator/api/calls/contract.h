@@ -15,6 +15,7 @@
 #include <string_view>
 #include <vector>
 
+#include "coordinator/state/access/grant.h"
 #include "thrift/gen/client/client_types.h"
 
 namespace vow::api {
@@ -36,11 +37,12 @@ struct Field {
 
 struct Method {
   std::string_view name;
-  std::string_view verb;  // HTTP method; empty if the call is Thrift-only
-  std::string_view path;  // "/v1/transactions/{xid}/votes"
-  std::string_view role;
+  std::string_view verb;        // HTTP method; empty if the call is Thrift-only
+  std::string_view path;        // "/v1/transactions/{xid}/votes"
   bool is_idempotent = false;   // safe to retry after a timeout
   bool is_leader_only = false;  // other nodes reject the call without running its handler
+  bool is_public = false;       // needs no credentials
+  access::Roles roles = 0;      // the caller needs one of these; 0 if any principal may call
   bool prefers_leader = false;  // a follower forwards the HTTP call if it can
   bool is_reserved = false;     // may use the reserved capacity
   bool is_expensive = false;    // the response may be large
@@ -56,6 +58,9 @@ struct Method {
 [[nodiscard]] bool is_address(const std::string& text);
 [[nodiscard]] bool is_name(const std::string& text);
 [[nodiscard]] bool is_state(const std::string& text);
+[[nodiscard]] bool is_role(const std::string& text);
+[[nodiscard]] bool is_principal(const std::string& text);
+[[nodiscard]] bool is_pattern(const std::string& text);
 
 template <class T>
 constexpr bool is_list = false;

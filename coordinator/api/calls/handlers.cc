@@ -25,16 +25,38 @@ List make_list(const Coordinator& coordinator, std::vector<Item> List::*field, s
   return list;
 }
 
+wire::GrantInfo to_grant_info(const access::Grant& grant, access::Roles roles) {
+  wire::GrantInfo info;
+  info.principal = grant.principal;
+  for (const access::Role role : access::all_roles)
+    if ((roles & bit(role)) != 0) info.roles.emplace_back(name(role));
+  info.serves = grant.serves;
+  info.uses = grant.uses;
+  return info;
+}
+
+wire::TokenInfo to_token_info(const access::Token& token) {
+  wire::TokenInfo info;
+  info.id = token.id;
+  info.principal = token.principal;
+  info.created_ms = number(token.created_ms);
+  info.expiry_ms = number(token.expiry_ms);
+  return info;
+}
+
 namespace handlers {
 
 // Without a handler, the reading thread responds directly.
 constexpr auto ping = nullptr;
+constexpr auto authenticate = nullptr;
 
 // Sessions
 
 Result<wire::OpenSessionResponse, Error> open_session(SessionApi& service,
-                                                      const wire::OpenSessionRequest& request) {
+                                                      const wire::OpenSessionRequest& request,
+                                                      const RequestContext& context) {
   OpenSessionRequest open{request.process, {}, static_cast<std::uint64_t>(request.owner)};
+  if (context.caller && context.caller->grant) open.caller = context.caller;
   for (const wire::ServedResource& item : request.resources)
     open.resources.push_back({item.resource, static_cast<std::uint32_t>(item.weight)});
   for (const std::string& step : request.steps) open.resources.push_back({.resource = step});
@@ -67,8 +89,10 @@ auto find_deadlocks(SessionApi& service, wire::FindDeadlocksRequest request) {
 
 // Transactions
 
-Result<wire::BeginResponse, Error> begin_transaction(TxnApi& service, const wire::BeginRequest& request) {
-  const auto begun = service.begin(static_cast<std::uint32_t>(request.timeout_s));
+Result<wire::BeginResponse, Error> begin_transaction(TxnApi& service, const wire::BeginRequest& request,
+                                                     const RequestContext& context) {
+  const auto begun = service.begin(static_cast<std::uint32_t>(request.timeout_s),
+                                   context.caller ? context.caller->owner() : "");
   if (!begun) return Failure{begun.error()};
   wire::BeginResponse response;
   response.xid = to_string(begun->xid);
@@ -185,6 +209,12 @@ auto show_versions(Coordinator& coordinator, const wire::Empty&) { return view_v
 auto retry_branches(AdminApi& service, const wire::RetryRequest& request) {
   return service.retry(to_xid(request.xid));
 }
+void admin_rollback(TxnApi& service, const wire::AdminRollbackRequest& request, OutcomeCallback done) {
+  constexpr std::size_t max_reason_bytes = 500;
+  const std::string reason = fmt::format("operator {}: {}", request.operator_name, request.reason);
+  service.rollback({.xid = to_xid(request.xid), .reason = reason.substr(0, max_reason_bytes)},
+                   std::move(done));
+}
 void force(AdminApi& service, const wire::ForceRequest& request, Callback<void> done) {
   service.force(to_xid(request.xid), *txn::BranchName::parse(request.branch), request.committed,
                 {.operator_name = request.operator_name, .reason = request.reason}, std::move(done));
@@ -201,6 +231,56 @@ void remove_member(AdminApi& service, const wire::ChangeMemberRequest& request, 
 }
 auto transfer_leadership(AdminApi& service, const wire::ChangeMemberRequest& request) {
   return service.transfer_leadership(to_node_id(request.node));
+}
+
+// Access control
+
+wire::CallerInfo show_caller(Coordinator&, const wire::Empty&, const RequestContext& context) {
+  const Caller& caller = *context.caller;
+  wire::CallerInfo info;
+  info.authenticated = caller.grant != nullptr;
+  info.grant = caller.grant ? to_grant_info(*caller.grant, caller.grant->effective_roles())
+                            : to_grant_info({caller.principal, 0, {"*"}, {"*"}}, ~access::Roles{0});
+  info.token_id = caller.token_id;
+  info.expiry_ms = number(caller.expiry_ms);
+  return info;
+}
+void set_grant(AdminApi& service, const wire::SetGrantRequest& request, Callback<void> done) {
+  access::Grant grant{request.principal, 0, request.serves, request.uses};
+  for (const std::string& role : request.roles) grant.roles |= bit(*access::parse_role(role));
+  service.change_access(std::move(grant), std::move(done));
+}
+void remove_grant(AdminApi& service, const wire::RemoveGrantRequest& request, Callback<void> done) {
+  service.change_access(access::RemoveGrant{request.principal}, std::move(done));
+}
+wire::ListGrantsResponse list_grants(const AccessApi& service, const wire::Empty&) {
+  wire::ListGrantsResponse list;
+  for (const auto& [principal, grant] : service.table().grants())
+    list.grants.push_back(to_grant_info(*grant, grant->roles));
+  return list;
+}
+void create_token(AdminApi& service, const wire::CreateTokenRequest& request,
+                  Callback<wire::CreateTokenResponse> done) {
+  NewToken created = generate_token(request.name);
+  access::Token& token = created.token;
+  token.created_ms = wall_clock_ms();
+  if (request.ttl_s > 0)
+    token.expiry_ms = token.created_ms + 1'000 * static_cast<std::uint64_t>(request.ttl_s);
+  wire::CreateTokenResponse response;
+  response.token = to_token_info(token);
+  response.secret = created.secret;
+  service.change_access(token, [done = std::move(done), response](const Result<void, Error>& result) {
+    if (result) return done(response);
+    done(Failure{result.error()});
+  });
+}
+void revoke_token(AdminApi& service, const wire::RevokeTokenRequest& request, Callback<void> done) {
+  service.change_access(access::RevokeToken{request.id}, std::move(done));
+}
+wire::ListTokensResponse list_tokens(const AccessApi& service, const wire::Empty&) {
+  wire::ListTokensResponse list;
+  for (const auto& [id, token] : service.table().tokens()) list.tokens.push_back(to_token_info(*token));
+  return list;
 }
 
 }  // namespace handlers

@@ -16,6 +16,9 @@ bool is_branch(const std::string& text) { return txn::BranchName::parse(text).ha
 bool is_node(const std::string& text) { return parse_number(text).value_or(0) != 0; }
 bool is_address(const std::string& text) { return parse_endpoint(text).has_value(); }
 bool is_name(const std::string& text) { return is_printable(text); }
+bool is_role(const std::string& text) { return access::parse_role(text).has_value(); }
+bool is_principal(const std::string& text) { return access::is_principal(text); }
+bool is_pattern(const std::string& text) { return access::is_pattern(text); }
 
 bool is_state(const std::string& text) {
   using enum txn::State;

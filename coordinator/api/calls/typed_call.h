@@ -2,7 +2,9 @@
 #pragma once
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
+#include "coordinator/api/calls/authorization.h"
 #include "coordinator/api/calls/call.h"
 #include "coordinator/api/calls/footprint.h"
 #include "coordinator/api/calls/json.h"
@@ -10,17 +12,31 @@
 
 namespace vow::api {
 
-// Describes an admin action for the audit log: the call, its IDs and names, the operator and the reason.
+// Returns the IDs and names in a request, such as "xid=0p3k... branch=2". It omits free text, which may contain secrets.
 template <class Request>
-std::string describe_admin_action(std::string_view call, const Request& request) {
-  std::string text(call);
-  visit_fields(request, [&]<class T>(const Field& field, const T& value, bool is_set) {
-    if constexpr (std::is_enum_v<T>) text += " " + to_string(value);
-    if constexpr (std::is_same_v<T, std::string>) text += is_set && field.check ? " " + value : "";
-    return true;
-  });
-  if constexpr (requires { request.committed; }) text += request.committed ? " committed" : " rolled back";
-  return fmt::format("{} by {} ({})", text, request.operator_name, request.reason);
+std::string describe_target(const Request& request) {
+  std::vector<std::string> parts;
+  if constexpr (requires { fields_of(request); }) {
+    visit_fields(request, [&]<class T>(const Field& field, const T& value, bool is_set) {
+      if (!is_set) return true;
+      if constexpr (std::is_enum_v<T>) {
+        parts.push_back(fmt::format("{}={}", field.name, to_string(value)));
+      } else if constexpr (std::is_integral_v<T>) {
+        if (!field.name.ends_with("_ms")) parts.push_back(fmt::format("{}={}", field.name, value));
+      } else if constexpr (std::is_same_v<T, std::string>) {
+        if (field.check) parts.push_back(fmt::format("{}={}", field.name, value));
+      } else if constexpr (std::is_same_v<T, std::vector<std::string>>) {
+        if (field.check && !value.empty())
+          parts.push_back(fmt::format("{}={}", field.name, fmt::join(value, ",")));
+      }
+      return true;
+    });
+  } else if constexpr (requires { request.xid; }) {
+    parts.push_back("xid=" + to_string(request.xid));
+  } else {
+    parts.push_back(fmt::format("session={}", request.session.value()));
+  }
+  return fmt::format("{}", fmt::join(parts, " "));
 }
 
 // For decltype only: the element type of a list, or the type itself otherwise.
@@ -51,6 +67,7 @@ Service service_of(services::Coordinator& coordinator) {
     if constexpr (std::is_same_v<Service, SagaApi&>) return coordinator.sagas();
     if constexpr (std::is_same_v<Service, LockApi&>) return coordinator.locks();
     if constexpr (std::is_same_v<Service, AdminApi&>) return coordinator.admin();
+    if constexpr (std::is_same_v<Service, const AccessApi&>) return coordinator.access();
   }
 }
 
@@ -71,6 +88,7 @@ class TypedCall final : public Call {
  public:
   explicit TypedCall(std::size_t requests) : Call(method_info, requests) {
     if constexpr (is_batch) exchanges_.resize(requests);
+    if constexpr (std::is_same_v<Request, wire::AuthenticateRequest>) token = &exchanges_[0].request.token;
   }
 
   static std::shared_ptr<Call> from_thrift(Protocol& from) {
@@ -120,7 +138,7 @@ class TypedCall final : public Call {
   }
 
   bool accept(WireRequest& from, std::size_t index, ValidationError& error) {
-    if constexpr (requires { from.operator_name; }) audit_text = describe_admin_action(method.name, from);
+    if constexpr (requires { from.operator_name; }) is_admin_action = true;
     if constexpr (requires { from.wait_ms; }) wait = std::chrono::milliseconds(from.wait_ms);
     if constexpr (requires { from.wait_finished_ms; })
       wait = std::chrono::milliseconds(from.wait_finished_ms);
@@ -129,6 +147,36 @@ class TypedCall final : public Call {
     auto request = from_wire(from);
     if (request) exchanges_[index].request = *std::move(request);
     return request || error.set(request.error());
+  }
+
+  AuditEntry describe(std::size_t index) const override {
+    const Request& request = exchanges_[index].request;
+    AuditEntry entry{method.name, describe_target(request)};
+    if constexpr (requires { request.operator_name; }) {
+      entry.reason = request.reason;
+      if (!context.caller->grant) entry.operator_name = request.operator_name;
+    }
+    return entry;
+  }
+
+  void describe_response([[maybe_unused]] AuditEntry& entry) const override {
+    if constexpr (is_verdict) entry.result = name(exchanges_[0].response.verdict);
+    if constexpr (std::is_same_v<Response, wire::CreateTokenResponse>)
+      entry.target += " id=" + exchanges_[0].response.token.id;
+  }
+
+  Denial authorize([[maybe_unused]] services::Coordinator& coordinator, std::size_t index) override {
+    [[maybe_unused]] Request& request = exchanges_[index].request;
+    if constexpr (requires { request.operator_name; }) request.operator_name = context.caller->principal;
+    if constexpr (requires(Authorizer rules) { rules.authorize(request); }) {
+      return Authorizer{coordinator.access(), *context.caller->grant}.authorize(request);
+    } else {
+      using access::Role;
+      static_assert((method_info.roles & (bit(Role::participant) | bit(Role::initiator))) == 0 ||
+                        (method_info.roles & bit(Role::viewer)) != 0,
+                    "the request needs a rule in authorization.h");
+      return std::nullopt;
+    }
   }
 
   void dispatch(services::Coordinator& coordinator, std::size_t index) override {

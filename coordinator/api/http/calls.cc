@@ -73,19 +73,13 @@ DeferredResponse defer(const RouteContext& context, const std::shared_ptr<Exchan
     // If the loop's queue is full, the timeout of a queued call posts this task again.
     (void)loop.post([queue](auto& coordinator) { queue->resume(coordinator); });
   };
-  const auto audit = [&log = context.options.on_admin_action,
-                      call = exchange->call](const std::string& result) {
-    if (!call->audit_text.empty()) log(call->audit_text + ": " + result);
-  };
-  const auto on_complete = [exchange, audit, end] {
+  const auto on_complete = [exchange, end] {
     end();
     if (exchange->response) return *std::move(exchange->response);
-    audit(exchange->call->result_text());
     return response_to(*exchange->call);
   };
-  const auto on_abort = [exchange, audit, end](AbortReason reason) {
+  const auto on_abort = [exchange, end](AbortReason reason) {
     end();
-    audit("timed out");
     return timeout_response(reason, exchange->call->method.is_idempotent);
   };
   return {timeout, on_complete, on_abort};
@@ -102,15 +96,14 @@ RouteResult execute_call(const RouteContext& context) {
   exchange->call = call;
   exchange->expensive_calls = context.expensive_calls;
   exchange->done = context.done;
-  call->context.caller =
-      std::make_shared<services::Caller>(services::Caller{.address = context.request.peer.address});
+  call->set_caller(context.identity, context.options.audit);
   call->context.trace = trace_context(context.request);
   call->context.cancellation = exchange->ended.get_token();
   admit(context, *call);
   if (call->is_complete()) return response_to(*call);
 
   const std::uint32_t timeout_ms =
-      call->audit_text.empty() ? context.options.response_timeout_ms : context.options.admin_timeout_ms;
+      call->is_admin_action ? context.options.admin_timeout_ms : context.options.response_timeout_ms;
   auto timeout = std::chrono::milliseconds(timeout_ms) + call->wait;
   Relay* const relay = context.options.relay;
   std::shared_ptr<Relay::Job> job;

@@ -39,6 +39,8 @@ Response file_response(std::string_view name, const machine::Members& members = 
 }  // namespace
 
 RouteResult console_page(const RouteContext& context) {
+  // The policy would reveal the addresses of the members.
+  if (!context.identity.caller->has_any(bit(access::Role::viewer))) return file_response("index.html");
   return query_loop(
       context, [](const services::Coordinator& coordinator) { return coordinator.members(); },
       [](const machine::Members& members) { return file_response("index.html", members); },

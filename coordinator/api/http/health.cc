@@ -33,12 +33,13 @@ RouteResult readyz(const RouteContext& context) {
       [](const auto& parameter) { return parameter.first == "verbose" && parameter.second != "false"; });
   return query_loop(
       context, [](Coordinator& coordinator) { return coordinator.status().checks(); },
-      [is_verbose](const std::vector<Check>& checks) {
+      [is_verbose, has_details = context.identity.caller->has_any(bit(access::Role::viewer))](
+          const std::vector<Check>& checks) {
         bool is_ready = true;
         std::string text;
         for (const Check& check : checks) {
           is_ready = is_ready && check.ok;
-          if (is_verbose || !check.ok)
+          if (has_details && (is_verbose || !check.ok))
             text += fmt::format("[{}] {}: {}\n", check.ok ? "ok" : "not ok", check.name, check.detail);
         }
         return plain(is_ready ? 200 : 503, text + (is_ready ? "ready\n" : "not ready\n"));

@@ -32,6 +32,10 @@ int http_status(wire::ErrorCode::type code) {
       return 503;
     case wire::ErrorCode::invalid:
       return 400;
+    case wire::ErrorCode::unauthenticated:
+      return 401;
+    case wire::ErrorCode::forbidden:
+      return 403;
     case wire::ErrorCode::no_session:
       return 410;
     case wire::ErrorCode::not_found:
@@ -75,6 +79,7 @@ std::string serialize(const Response& response, const std::string& version, bool
 Response error_response(const wire::Error& error, int status) {
   Response response;
   response.status = status != 0 ? status : http_status(error.code);
+  if (response.status == 401) response.headers.emplace_back("WWW-Authenticate", "Bearer");
   if (response.status == 503) response.headers.emplace_back("Retry-After", "1");
   response.body = api::to_json(error) + "\n";
   return response;

@@ -71,7 +71,7 @@ Result<std::shared_ptr<Relay::Job>, std::string> Relay::prepare(const Request& r
                   .timeout = timeout,
                   .max_response_bytes = max_forwarded_response_bytes,
                   .connect_timeout = member_connect_timeout,
-                  .may_resend = call.audit_text.empty(),
+                  .may_resend = !call.is_admin_action,
                   .cancellation = exchange->ended.get_token()};
   job->member = NodeId(parse_number(member).value_or(0));
   job->is_query = job->request.method == "GET" && !call.method.is_leader_only;

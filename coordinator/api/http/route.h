@@ -35,6 +35,7 @@ struct RouteContext {
   const Options& options;
   services::Loop& loop;
   const Request& request;
+  api::Identity identity;  // has an error only on a public route
   const api::Entry* call;  // null unless the route is an API call
   Parameters parameters;
   // Must be called once, on the loop, when its work is finished.

@@ -4,6 +4,7 @@
 #include <set>
 
 #include <fmt/ranges.h>
+#include <strings.h>
 
 #include "coordinator/api/calls/openapi.h"
 #include "coordinator/common/base/strings.h"
@@ -18,19 +19,24 @@ struct Route {
   std::string_view pattern;  // "/v1/transactions/{xid}/votes"
   RouteResult (*handler)(const RouteContext&) = nullptr;
   const api::Entry* call = nullptr;
+  std::optional<access::Roles> roles{};  // as in api::Method; absent if the route is public
 };
 
 RouteResult openapi(const RouteContext&) { return Response{.body = std::string(api::openapi)}; }
 
 std::vector<Route> all_routes() {
-  std::vector<Route> routes{{"GET", "/", console_page},   {"GET", "/console/{file}", console_file},
-                            {"GET", "/livez", livez},     {"GET", "/readyz", readyz},
-                            {"GET", "/metrics", metrics}, {"GET", "/v1/openapi.json", openapi}};
+  std::vector<Route> routes{{"GET", "/", console_page},
+                            {"GET", "/console/{file}", console_file},
+                            {"GET", "/livez", livez},
+                            {"GET", "/readyz", readyz},
+                            {"GET", "/v1/openapi.json", openapi},
+                            {"GET", "/metrics", metrics, nullptr, bit(access::Role::viewer)}};
   for (const auto& [name, call] : api::all_calls()) {
     if (call.method.verb.empty()) continue;
-    routes.push_back({call.method.verb, call.method.path, execute_call, &call});
+    const auto roles = call.method.is_public ? std::nullopt : std::optional(call.method.roles);
+    routes.push_back({call.method.verb, call.method.path, execute_call, &call, roles});
     if (std::ranges::any_of(call.method.request_fields, &api::Field::is_post_only))
-      routes.push_back({"POST", call.method.path, execute_call, &call});
+      routes.push_back({"POST", call.method.path, execute_call, &call, roles});
   }
   return routes;
 }
@@ -48,6 +54,24 @@ std::optional<Parameters> match(std::string_view pattern, const std::vector<std:
       return std::nullopt;
   }
   return pattern.empty() ? std::optional(std::move(captured)) : std::nullopt;
+}
+
+api::Identity identify(const Request& request, const api::Authenticator* authenticator) {
+  if (authenticator == nullptr) return api::Identity::anonymous(request.peer);
+  if (const std::string_view principal = request.header("vow-principal"); !principal.empty()) {
+    return authenticator->accept_forwarded(request.peer,
+                                           {.principal = std::string(principal),
+                                            .token_id = std::string(request.header("vow-token-id")),
+                                            .address = std::string(request.header("vow-client-address"))});
+  }
+  const std::string_view credentials = request.header("authorization");
+  if (credentials.empty()) return authenticator->authenticate(request.peer, std::nullopt);
+  // Another scheme counts as an invalid token.
+  constexpr std::string_view scheme = "bearer ";
+  const bool is_bearer = credentials.size() > scheme.size() &&
+                         ::strncasecmp(credentials.data(), scheme.data(), scheme.size()) == 0;
+  return authenticator->authenticate(request.peer,
+                                     is_bearer ? trim_blanks(credentials.substr(scheme.size())) : "");
 }
 
 Response no_route_response(const Request& request, const std::set<std::string_view>& allowed) {
@@ -84,11 +108,18 @@ RouteResult Router::dispatch(const Request& request, std::function<void()> done,
     // HEAD is served by the GET handler.
     if (route.verb != (request.method == "HEAD" ? "GET" : request.method)) continue;
     labels = {route.verb, route.pattern};
+    api::Identity identity = identify(request, options_.authenticator.get());
+    const std::string_view action = route.call ? route.call->method.name : route.pattern;
+    if (const auto rejection = route.roles ? identity.check(*route.roles, action) : std::nullopt) {
+      options_.audit->record_rejection(
+          *identity.caller, {action, request.target.substr(0, request.target.find('?'))}, *rejection);
+      return error_response(rejection->code, rejection->message);
+    }
     parameters->insert(parameters->end(), target->query.begin(), target->query.end());
     try {
-      return route.handler({options_, loop_, request, route.call, *std::move(parameters), std::move(done),
-                            [this] { return metrics_.text(counts_); }, counts_.in_progress - 1,
-                            expensive_calls_});
+      return route.handler({options_, loop_, request, std::move(identity), route.call, *std::move(parameters),
+                            std::move(done), [this] { return metrics_.text(counts_); },
+                            counts_.in_progress - 1, expensive_calls_});
     } catch (const std::exception& error) {
       return error_response(Code::unknown, fmt::format("internal error, please report it: {} at {} {}",
                                                        error.what(), labels.verb, labels.pattern));

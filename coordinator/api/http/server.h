@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "coordinator/api/calls/audit_log.h"
 #include "coordinator/api/http/allowed_hosts.h"
 #include "coordinator/common/base/result.h"
 #include "coordinator/common/net/acceptor.h"
@@ -36,8 +37,8 @@ struct Options : net::ListenOptions {
   std::shared_ptr<services::CallBudget> budget = std::make_shared<services::CallBudget>();
   std::shared_ptr<AllowedHosts> allowed_hosts = std::make_shared<AllowedHosts>();
   Relay* relay = nullptr;  // with null, the node executes every call itself
-  // Audit log: called on the server thread with each admin action and its result.
-  std::function<void(const std::string&)> on_admin_action = [](const std::string&) {};
+  std::shared_ptr<const api::Authenticator> authenticator{};  // null disables authentication
+  std::shared_ptr<api::AuditLog> audit = std::make_shared<api::AuditLog>();
   // Returns process-wide metrics for /metrics. Called on the server thread.
   std::function<std::vector<services::Metric>()> process_metrics = [] {
     return std::vector<services::Metric>();

@@ -1,6 +1,7 @@
 #include "coordinator/api/thrift/handler.h"
 
 #include <algorithm>
+#include <atomic>
 #include <stop_token>
 #include <unordered_map>
 #include <utility>
@@ -36,10 +37,30 @@ using CallPtr = std::shared_ptr<api::Call>;
 
 // State of a connection that has sent a call.
 struct ConnectionState {
-  std::shared_ptr<const services::Caller> caller;
+  CallId id;
+  api::Identity identity;
+  std::uint64_t access_version = 0;  // of the authenticator, before `identity` was determined
+  std::uint64_t rejected_at_ms = 0;  // time of the first call that was rejected as unauthenticated
   std::stop_source cancellation;
   std::vector<txn::SessionNumber> polled;
 
+  void authenticate(const api::Authenticator& authenticator, const net::Peer& peer,
+                    const std::string* token) {
+    access_version = authenticator.version();
+    identity =
+        authenticator.authenticate(peer, token ? std::optional<std::string_view>(*token) : std::nullopt);
+    if (!identity.error) rejected_at_ms = 0;
+  }
+  // Applies changes of grants and tokens, and expiry. Returns false if the credentials have just become invalid.
+  bool refresh(const api::Authenticator& authenticator) {
+    const services::Caller& caller = *identity.caller;
+    if (identity.error) return true;
+    const std::uint64_t version = authenticator.version();
+    const bool is_expired = caller.expiry_ms != 0 && caller.is_expired(authenticator.now_ms());
+    if (std::exchange(access_version, version) != version || is_expired)
+      identity = authenticator.refresh(caller);
+    return !identity.error;
+  }
   void track_poll(const CallId& id, services::PollRequest& poll) {
     poll.connection_id = connection_key(id);
     if (std::find(polled.begin(), polled.end(), poll.session) != polled.end()) return;
@@ -60,11 +81,31 @@ struct Handler::PerIo {
   services::FairQueue<std::uint64_t, CallPtr> expensive;           // by connection
   bool has_expensive_in_flight = false;
 
-  ConnectionState& connection(net::Io& io, const CallId& id) {
-    ConnectionState& state = connections[id.connection];
-    if (!state.caller)
-      state.caller = std::make_shared<services::Caller>(services::Caller{.address = io.peer(id)->address});
+  // Returns the state of the call's connection, with its current identity.
+  ConnectionState& connection(net::Io& io, const api::Call& call, const api::Authenticator* authenticator) {
+    ConnectionState& state = connections[call.id.connection];
+    const bool is_new = !state.identity.caller;
+    if (is_new) state.id = call.id;
+    if (authenticator == nullptr) {
+      if (is_new) state.identity = api::Identity::anonymous(*io.peer(call.id));
+      return state;
+    }
+    if (is_new || call.token != nullptr) state.authenticate(*authenticator, *io.peer(call.id), call.token);
+    const bool has_ended = !state.refresh(*authenticator);
+    const bool is_rejected =
+        state.identity.error && (has_ended || !call.method.is_public || call.token != nullptr);
+    if (is_rejected && state.rejected_at_ms == 0) state.rejected_at_ms = authenticator->now_ms();
     return state;
+  }
+  // A rejected client gets a second to read its responses, which explain the cause.
+  void close_unauthenticated(net::Io& io, const api::Authenticator& authenticator) {
+    const std::uint64_t now_ms = authenticator.now_ms();
+    std::vector<CallId> closing;
+    for (auto& [slot, state] : connections) {
+      const bool was_rejected = state.rejected_at_ms != 0 && now_ms >= state.rejected_at_ms + 1'000;
+      if (!state.refresh(authenticator) || was_rejected) closing.push_back(state.id);
+    }
+    for (const CallId& id : closing) io.close(id, "");
   }
   // Adds the next expensive call to the burst, unless one is in flight. Drops those of closed connections.
   void start_expensive(net::Io& io) {
@@ -88,14 +129,13 @@ struct Handler::Shared {
   explicit Shared(services::Loop& event_loop) : loop(event_loop) {}
 
   services::Loop& loop;
-  std::function<void(const std::string&)> on_admin_action;
   std::vector<std::unique_ptr<PerIo>> per_io;
   std::vector<std::vector<CallPtr>> completed;  // per I/O thread, for this iteration; loop only
   // Set before the first call, and therefore before the loop reads it.
   std::vector<std::shared_ptr<net::Io>> ios;
+  std::atomic<bool> is_started{false};  // `ios` is set
 
   void respond(std::size_t io, const CallPtr& call) {
-    if (!call->audit_text.empty()) on_admin_action(call->audit_text + ": " + call->result_text());
     per_io[io]->respond(*ios[io], call);
     if (call->method.is_expensive) per_io[io]->has_expensive_in_flight = false;
   }
@@ -115,11 +155,20 @@ struct Handler::Shared {
 
 Handler::Handler(const HandlerOptions& options, services::Loop& loop, std::size_t io_threads)
     : options_(options), loop_(loop), shared_(std::make_shared<Shared>(loop)) {
-  shared_->on_admin_action = options.on_admin_action;
   shared_->completed.resize(io_threads);
   for (std::size_t i = 0; i < io_threads; ++i)
     shared_->per_io.push_back(std::make_unique<PerIo>(options.limits));
   loop.on_iteration_end([shared = shared_] { shared->post_responses(shared); });
+  if (!options.authenticator) return;
+  // The loop's iterations serve as a timer for the I/O threads.
+  loop.on_iteration_end(
+      [shared = shared_, authenticator = options.authenticator, second = std::uint64_t{0}]() mutable {
+        const std::uint64_t now = authenticator->now_ms() / 1'000;
+        if (!shared->is_started || std::exchange(second, now) == now) return;
+        for (std::size_t i = 0; i < shared->ios.size(); ++i)
+          shared->ios[i]->post(
+              [=] { shared->per_io[i]->close_unauthenticated(*shared->ios[i], *authenticator); });
+      });
 }
 
 Handler::~Handler() = default;
@@ -128,6 +177,7 @@ void Handler::on_start(const std::vector<std::shared_ptr<net::Io>>& ios) {
   VOW_CHECK(ios.size() <= shared_->per_io.size(), "handler created for {} I/O threads but used with {}",
             shared_->per_io.size(), ios.size());
   shared_->ios = ios;
+  shared_->is_started = true;
 }
 
 std::string Handler::call(net::Io& io, CallId id, net::Bytes message) {
@@ -153,10 +203,10 @@ std::string Handler::call(net::Io& io, CallId id, net::Bytes message) {
     return fmt::format("{}: {}", entry->first, error);
   CallPtr& call = incoming.call;
   call->id = id;
-  ConnectionState& connection = local.connection(io, id);
-  call->context.caller = connection.caller;
+  ConnectionState& connection = local.connection(io, *call, options_.authenticator.get());
+  call->set_caller(connection.identity, options_.audit);
   call->context.cancellation = connection.cancellation.get_token();
-  if (!options_.allow_admin && !call->audit_text.empty() && !call->is_complete()) {
+  if (!options_.allow_admin && call->is_admin_action && !call->is_complete()) {
     call->reject(wire::ErrorCode::invalid, "admin actions over Thrift require client.allow_admin; use HTTP");
   }
   if (!call->is_complete()) call->admit(options_.budget);

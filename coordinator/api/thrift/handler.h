@@ -9,13 +9,16 @@
 // call in flight, and queues the others by connection. When a connection closes, its calls are cancelled and the
 // sessions that polled over it are reported as disconnected. Calls may outlive their connection and this object;
 // their responses are then dropped.
+//
+// The calls of a connection share one identity: its certificate, or the token of its last `authenticate` call. A
+// connection is closed about a second after that identity has become invalid or was rejected.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
 
+#include "coordinator/api/calls/audit_log.h"
 #include "coordinator/common/net/message.h"
 #include "coordinator/common/net/service.h"
 #include "coordinator/service/coordinator.h"
@@ -28,8 +31,8 @@ struct HandlerOptions {
   std::shared_ptr<services::CallBudget> budget = std::make_shared<services::CallBudget>();
   // Allows admin actions over Thrift. If false, they are accepted only over HTTP.
   bool allow_admin = false;
-  // Audit log: called on an I/O thread with each admin action and its result.
-  std::function<void(const std::string&)> on_admin_action = [](const std::string&) {};
+  std::shared_ptr<const api::Authenticator> authenticator{};  // null disables authentication
+  std::shared_ptr<api::AuditLog> audit = std::make_shared<api::AuditLog>();
 };
 
 class Handler final : public net::Service {

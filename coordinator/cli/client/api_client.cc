@@ -49,6 +49,10 @@ std::string remedy_for(wire::ErrorCode::type code) {
       return "The request had no effect. Retry in a few seconds, or list all nodes in --endpoints.";
     case wire::ErrorCode::not_found:
       return "Check the ID with `vow tx list`, `vow saga list` or `vow cluster members`.";
+    case wire::ErrorCode::unauthenticated:
+      return "The request had no effect. Check the client certificate or token.";
+    case wire::ErrorCode::forbidden:
+      return "The request had no effect. Use credentials with the required rights.";
     case wire::ErrorCode::unknown:
       return "The request may have taken effect. Check before retrying.";
     default:

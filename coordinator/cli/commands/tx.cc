@@ -124,7 +124,7 @@ CommandFailed rollback_error(const std::string& error_prefix, const std::string&
 }
 
 Exit roll_back(const Context& context, const TransactionFlags& flags) {
-  context.require_reason("roll back a transaction");
+  auto request = context.admin_request<wire::AdminRollbackRequest>("roll back a transaction");
   wire::OutcomeRequest query;
   query.xid = resolve_xid(context, flags.xid, IdUse::admin_action);
   const std::string error_prefix = "cannot roll back transaction " + query.xid;
@@ -133,11 +133,8 @@ Exit roll_back(const Context& context, const TransactionFlags& flags) {
   auto reply = client.call(error_prefix, calls::outcome, query);
   const bool was_open = reply->verdict == wire::Verdict::open;
   if (was_open) {
-    wire::RollbackRequest request;
     request.xid = query.xid;
-    // The name comes first, because the server truncates a long reason.
-    request.__set_reason(fmt::format("operator {}: {}", operator_identity(), context.reason));
-    reply = client.call(error_prefix, calls::rollback, request);
+    reply = client.call(error_prefix, calls::admin_rollback, request);
   }
   if (reply->verdict != wire::Verdict::rolled_back) throw rollback_error(error_prefix, query.xid, reply.body);
   std::string text =

@@ -166,6 +166,12 @@ const Key keys[] = {
     {"history.retention", Kind::duration, "720h", "Retention period of history entries",
      [](C& c) -> Target { return &c.history.retention_ms; }, minute, 100'000 * hour},
 
+    {"auth.admins", Kind::string, "",
+     "Comma-separated names of the client certificates that have the admin role without a grant",
+     [](C& c) -> Target { return &c.auth.admins; }},
+    {"audit.file", Kind::string, "", "File for the audit log; defaults to the server log",
+     [](C& c) -> Target { return &c.audit.file; }},
+
     {"memory.committed_bits", Kind::size, "64MiB",
      "Memory for the outcome bits of compacted decisions; when it is full, the oldest are forgotten",
      [](C& c) -> Target { return &c.memory.committed_bits_bytes; }, mib, 64 * gib},

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "coordinator/cli/errors/catalog.h"
 #include "coordinator/cli/format/table.h"
 #include "coordinator/common/rpc/channel.h"
 #include "coordinator/common/rpc/client.h"
@@ -130,6 +131,10 @@ std::vector<Outcome> OutcomeQuerier::query_batch(const std::vector<preparation>&
   while (true) {
     rpc::Channel channel(loop, {.host = leader_.host, .port = leader_.port});
     const auto responses = rpc::Client(channel).outcomes(requests, call_timeout);
+    if (responses && !responses->empty() && responses->front().verdict == wire::Verdict::denied) {
+      throw CommandFailed({"cannot query outcomes", to_string(leader_), sanitize(responses->front().message),
+                           "Use credentials with the viewer role.", error_code(txn::Verdict::denied)});
+    }
     const bool timed_out = Clock::now() >= deadline;
     const bool is_complete = responses && responses->size() == batch.size();
     if (is_complete && (timed_out || std::ranges::count(*responses, wire::Verdict::not_leader,

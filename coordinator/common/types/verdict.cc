@@ -28,6 +28,8 @@ std::string_view name(Verdict verdict) {
       return "overloaded";
     case Verdict::invalid:
       return "invalid";
+    case Verdict::denied:
+      return "denied";
   }
   return "unknown";
 }
@@ -90,6 +92,8 @@ std::string_view name(Reason reason) {
       return "too_many_sagas";
     case Reason::step_obsolete:
       return "step_obsolete";
+    case Reason::session_retired:
+      return "session_retired";
     case Reason::reserved_branch_name:
       return "reserved_branch_name";
     case Reason::members_too_old:

@@ -23,6 +23,7 @@ enum class Verdict : std::uint8_t {
   // Rejected without effect.
   overloaded = 11,
   invalid = 12,
+  denied = 13,  // the caller is not authenticated or lacks a right; says nothing about the outcome
 };
 
 // The reason for a verdict.
@@ -42,6 +43,7 @@ enum class Reason : std::uint8_t {
   voted_after_commit = 11,    // an unlisted branch voted after the commit request
   all_read_only = 12,         // accompanies nothing_to_commit rather than rolled_back
   step_obsolete = 15,         // the saga step was completed by another attempt, or the saga was aborted
+  session_retired = 16,       // the session in the xid closed so long ago that its principal is forgotten
   // forgotten
   decision_compacted = 13,   // committed, but the list of preparations is gone; needs an operator
   too_many_tombstones = 14,  // rolled back with its session, which exceeded its tombstone limit

@@ -83,6 +83,27 @@ node::CommandCallback to_command_callback(Callback<void> done, NodeId node) {
   };
 }
 
+// The same, but reports `if_ignored` if the command was applied without effect.
+node::CommandCallback to_command_callback(Callback<void> done, Failure<Error> if_ignored) {
+  return [done = std::move(done), if_ignored = std::move(if_ignored)](const node::CommandResult& result) {
+    if (result.outcome == node::Outcome::applied && result.response == no_effect) return done(if_ignored);
+    to_command_callback(done, NodeId())(result);
+  };
+}
+
+// Explains why a change of a grant or token had no effect.
+Failure<Error> ignored_error(const access::Record& record) {
+  if (const auto* removal = std::get_if<access::RemoveGrant>(&record))
+    return reject(Code::not_found,
+                  fmt::format("{} has no grant; see `vow grant list`", quoted(removal->principal)));
+  if (std::holds_alternative<access::RevokeToken>(record))
+    return reject(Code::not_found, "no token has this ID; see `vow token list`");
+  return reject(
+      Code::invalid,
+      fmt::format("the cluster already has {} {}; remove unused ones first", access::AccessTable::max_entries,
+                  std::holds_alternative<access::Token>(record) ? "tokens" : "grants"));
+}
+
 Failure<Error> saga_not_found(const sagas::SagaId& saga) {
   return reject(Code::not_found,
                 fmt::format("saga {} is not running: it has finished or never started", to_string(saga)));
@@ -158,14 +179,16 @@ void AdminService::manage_saga(const sagas::SagaId& id, sagas::AdminAction actio
     return fail(fmt::format("saga {} is {}{}, so this action is not allowed: {}", to_string(id),
                             name(saga->state()), saga->is_paused() ? " and paused" : "",
                             rejection_reason(action.kind)));
-  const auto on_result = [done = std::move(done)](const node::CommandResult& result) {
-    const bool was_ignored = result.outcome == node::Outcome::applied && result.response == no_effect;
-    if (!was_ignored) return to_command_callback(done, NodeId())(result);
-    done(reject(Code::invalid,
-                "the action had no effect because the saga changed concurrently; "
-                "check its current state"));
-  };
-  leader_.node.submit(Payload(machine::encode(sagas::AdministerSaga{id, std::move(action)})), on_result);
+  const auto if_ignored =
+      reject(Code::invalid,
+             "the action had no effect because the saga changed concurrently; check its current state");
+  leader_.node.submit(Payload(machine::encode(sagas::AdministerSaga{id, std::move(action)})),
+                      to_command_callback(std::move(done), if_ignored));
+}
+
+void AdminService::change_access(access::Record record, Callback<void> done) {
+  leader_.node.submit(Payload(machine::encode(record)),
+                      to_command_callback(std::move(done), ignored_error(record)));
 }
 
 void AdminService::add_member(NodeId node, MemberAddresses addresses, Callback<void> done) {

@@ -1,4 +1,4 @@
-// Executes admin actions on the leader: on transactions, on sagas, and on the cluster's membership.
+// Executes admin actions on the leader: on transactions, on sagas, on the cluster's membership, and on grants and tokens.
 #pragma once
 
 #include "coordinator/service/saga/saga_service.h"
@@ -20,6 +20,7 @@ class AdminService final : public AdminApi {
   void promote_member(NodeId node, Callback<void> done) override;
   void remove_member(NodeId node, Callback<void> done) override;
   Result<void, Error> transfer_leadership(NodeId target) override;
+  void change_access(access::Record record, Callback<void> done) override;
 
   // Replicates a member's addresses unless they are unchanged.
   void set_addresses(NodeId node, const MemberAddresses& addresses);

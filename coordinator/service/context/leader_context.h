@@ -10,6 +10,7 @@
 
 #include "coordinator/common/base/bug_injection.h"
 #include "coordinator/service/context/node_context.h"
+#include "coordinator/service/context/session_owners.h"
 #include "coordinator/service/delivery/delivery.h"
 #include "coordinator/state/txn/term_clock.h"
 
@@ -33,6 +34,7 @@ class LeaderContext {
   const machine::Machine& machine;
   HistorySink& history;
   Delivery delivery;
+  SessionOwners owners;
 
   // Returns a token that expires with the leader, for callbacks that may outlive it.
   [[nodiscard]] std::weak_ptr<void> lifetime() const { return lifetime_; }

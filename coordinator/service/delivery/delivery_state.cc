@@ -26,6 +26,11 @@ std::optional<DeliveryState::Progress> DeliveryState::find_progress(const txn::X
   return progress;
 }
 
+const std::string* DeliveryState::find_resource(const txn::Xid& xid, const WorkKey& key) const {
+  const Slot slot = table_.find(xid, key);
+  return slot == no_slot ? nullptr : &resources_[table_[slot].resource].name;
+}
+
 bool DeliveryState::is_overloaded(const std::string& name) const {
   const auto number = resources_.find(name);
   return number && resources_[*number].backlog.size() >= options_.max_backlog;

@@ -60,6 +60,8 @@ class DeliveryState {
   };
   // Returns nothing if no command is pending for this branch or step.
   [[nodiscard]] std::optional<Progress> find_progress(const txn::Xid& xid, const WorkKey& key) const;
+  // Returns the resource of the pending command, or null if there is none.
+  [[nodiscard]] const std::string* find_resource(const txn::Xid& xid, const WorkKey& key) const;
   [[nodiscard]] std::size_t instance_count(const std::string& resource) const;
   [[nodiscard]] std::size_t resource_count() const { return resources_.size(); }
   // Return the number of resources with an instance: currently, and after adding `resources`.

@@ -10,7 +10,8 @@ Leader::Leader(const LeaderOptions& options, Term term, NodeContext& local, Rand
              random.fork()),
       locks_(options.locks, context_, transactions_),
       sessions_(options.max_sessions, context_, transactions_, sagas_),
-      admin_(context_, transactions_, sagas_) {}
+      admin_(context_, transactions_, sagas_),
+      access_(options.max_closed_sessions, context_, transactions_) {}
 
 void Leader::on_applied(const machine::Command& command, machine::Effect effect) {
   // A transaction that is rolling back has no decision, so a ForceBranch record leaves the replicated state
@@ -22,6 +23,7 @@ void Leader::on_applied(const machine::Command& command, machine::Effect effect)
   std::visit(notify_sagas, command);
   if (const auto* record = std::get_if<locks::Record>(&command))
     locks_.on_applied(*record, context_.machine.lock_effect());
+  if (std::holds_alternative<access::Record>(command)) access_.check_sessions();
   const auto* const decide = std::get_if<machine::Decide>(&command);
   if (decide == nullptr) return;
   if (effect == machine::Effect::rejected) transactions_.on_decision_rejected(decide->xid);
@@ -48,6 +50,7 @@ void Leader::tick() {
   transactions_.tick();
   sagas_.tick();
   locks_.tick();
+  access_.tick();
   sessions_.tick();
   context_.delivery.tick(context_.monotonic_ms());
 }

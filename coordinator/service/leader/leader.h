@@ -9,6 +9,7 @@
 
 #include <vector>
 
+#include "coordinator/service/access/access_service.h"
 #include "coordinator/service/admin/admin_service.h"
 #include "coordinator/service/lock/lock_service.h"
 #include "coordinator/service/session/session_service.h"
@@ -20,6 +21,7 @@ struct LeaderOptions {
   DeliveryOptions delivery;
   LockOptions locks;
   std::size_t max_sessions = 10'000;
+  std::size_t max_closed_sessions = 100'000;  // whose principal is remembered, for each principal
   // Client for HTTP saga steps, or null if they are unsupported. Must outlive the leader.
   HttpStepClient* http_step_client = nullptr;
   std::size_t max_concurrent_requests = 1'000;  // HTTP steps per host
@@ -40,6 +42,7 @@ class Leader {
 
   [[nodiscard]] SessionService& sessions() { return sessions_; }
   [[nodiscard]] AdminService& admin() { return admin_; }
+  [[nodiscard]] const AccessService& access() const { return access_; }
   [[nodiscard]] TxnService& transactions() { return transactions_; }
   [[nodiscard]] const TxnService& transactions() const { return transactions_; }
   [[nodiscard]] SagaService& sagas() { return sagas_; }
@@ -75,6 +78,7 @@ class Leader {
   LockService locks_;
   SessionService sessions_;
   AdminService admin_;
+  AccessService access_;
 };
 
 }  // namespace vow::services

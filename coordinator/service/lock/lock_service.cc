@@ -75,8 +75,9 @@ void LockService::replicate(locks::Record replicate, Callback<Response> done, On
 }
 
 void LockService::open_lease(const wire::OpenLeaseRequest& request, Callback<wire::Lease> done) {
-  locks::Record open =
-      locks::OpenLease{leader_.clock_ms(), static_cast<std::uint32_t>(request.ttl_ms), request.process};
+  const Caller* const caller = done.context() == nullptr ? nullptr : done.context()->caller.get();
+  locks::Record open = locks::OpenLease{leader_.clock_ms(), static_cast<std::uint32_t>(request.ttl_ms),
+                                        request.process, caller == nullptr ? std::string() : caller->owner()};
   const std::size_t used = table().leases().size() + proposed_.leases;
   if (used >= options_.max_leases) {
     leader_.count_rejection("locks.max_leases");

@@ -33,6 +33,7 @@ Result<OpenSessionResponse, Error> SessionService::open_session(const OpenSessio
   const txn::SessionNumber session = leader_.next_session();
   transactions_.on_session_opened(session);
   leader_.delivery.open(session, request, leader_.monotonic_ms());
+  if (request.caller) leader_.owners.open(static_cast<std::uint32_t>(session.value()), request.caller);
   return OpenSessionResponse{
       .session = txn::session_number(leader_.term, static_cast<std::uint32_t>(session.value())),
       .cluster_id = leader_.machine.decisions().cluster_id(),

@@ -11,7 +11,9 @@ class FollowerTxnService final : public TxnApi {
  public:
   explicit FollowerTxnService(const NodeContext& local) : local_(local) {}
 
-  Result<BeginResponse, Error> begin(std::uint32_t) override { return Failure{local_.not_leader_error()}; }
+  Result<BeginResponse, Error> begin(std::uint32_t, const std::string&) override {
+    return Failure{local_.not_leader_error()};
+  }
   txn::Response enlist(const txn::Enlistment& enlistment) override {
     const txn::Response response = local_.replicated_outcome(enlistment.xid);
     // Only the leader may know which enlistments were committed.

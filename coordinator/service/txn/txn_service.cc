@@ -30,17 +30,16 @@ TxnService::TxnService(const TxnServiceOptions& options, LeaderContext& leader)
       leader_(leader),
       recent_(leader.local.recent_transactions),
       table_(options.open, leader.term, leader.machine.decisions()),
-      saga_quota_(options.max_saga_bytes),
-      xid_session_(leader.next_session()) {
+      saga_quota_(options.max_saga_bytes) {
   update_time();
-  on_session_opened(xid_session_);
+  on_session_opened(xid_sessions_[""].number = leader.next_session());
 }
 
 void TxnService::on_session_opened(txn::SessionNumber session) {
   table_.set_last_session(txn::session_number(leader_.term, static_cast<std::uint32_t>(session.value())));
 }
 
-Result<BeginResponse, Error> TxnService::begin(std::uint32_t timeout_s) {
+Result<BeginResponse, Error> TxnService::begin(std::uint32_t timeout_s, const std::string& principal) {
   if (leader_.local.draining) return Failure{leader_.local.not_leader_error()};
   if (timeout_s == 0) timeout_s = options_.default_timeout_s;
   if (timeout_s > options_.open.max_timeout_s) {
@@ -49,15 +48,18 @@ Result<BeginResponse, Error> TxnService::begin(std::uint32_t timeout_s) {
         fmt::format("the transaction timeout must be at most {} s (transactions.max_timeout), got {} s",
                     options_.open.max_timeout_s, timeout_s));
   }
-  // Callers of begin() share this session. Rotating it every second limits the effect of one caller on the
+  // The callers with one principal share a session. Rotating it every second limits the effect of one caller on the
   // others.
+  XidSession& session = xid_sessions_[principal];
   const std::uint64_t second = leader_.clock_ms() / 1'000;
-  if (last_xid_sequence_ == txn::Xid::max_sequence || std::exchange(xid_session_second_, second) != second) {
+  if (session.last_sequence == txn::Xid::max_sequence || session.second != second) {
     if (!leader_.has_session_number_left())
       return reject(Code::overloaded, "the transaction IDs of this term are exhausted; retry later");
-    xid_session_ = leader_.next_session();
-    on_session_opened(xid_session_);
-    last_xid_sequence_ = 0;
+    session = {.number = leader_.next_session(), .second = second};
+    on_session_opened(session.number);
+    if (!principal.empty())
+      leader_.owners.close(static_cast<std::uint32_t>(session.number.value()), principal,
+                           leader_.monotonic_ms());
   }
   txn::Xid xid;
   xid.cluster_id = leader_.machine.decisions().cluster_id();
@@ -65,8 +67,8 @@ Result<BeginResponse, Error> TxnService::begin(std::uint32_t timeout_s) {
   xid.term = static_cast<std::uint32_t>(leader_.term.value());
   xid.begin_ms = leader_.clock_ms();
   xid.timeout_s = timeout_s;
-  xid.session = static_cast<std::uint32_t>(xid_session_.value());
-  xid.sequence = ++last_xid_sequence_;
+  xid.session = static_cast<std::uint32_t>(session.number.value());
+  xid.sequence = ++session.last_sequence;
   return BeginResponse{xid};
 }
 

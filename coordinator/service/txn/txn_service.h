@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <unordered_map>
 #include <vector>
@@ -36,7 +37,7 @@ class TxnService final : public TxnApi {
   // `leader` must outlive this object.
   TxnService(const TxnServiceOptions& options, LeaderContext& leader);
 
-  Result<BeginResponse, Error> begin(std::uint32_t timeout_s) override;
+  Result<BeginResponse, Error> begin(std::uint32_t timeout_s, const std::string& principal = {}) override;
   txn::Response enlist(const txn::Enlistment& enlistment) override;
   txn::Response vote(const txn::Vote& vote) override;
   void commit(CommitRequest commit, OutcomeCallback done) override;
@@ -54,6 +55,7 @@ class TxnService final : public TxnApi {
   void on_finished(std::function<void(const txn::Xid&)> callback) { on_finished_ = std::move(callback); }
   void update_time() { table_.set_event_time(leader_.clock_ms()); }
   void on_session_opened(txn::SessionNumber session);
+  void retire_session(std::uint32_t session) { table_.retire_session(session); }
   void on_decided(const txn::Decide& decide);
   // Handles a decision that the state machine rejected.
   void on_decision_rejected(const txn::Xid& xid);
@@ -120,10 +122,13 @@ class TxnService final : public TxnApi {
       details_;  // kept until the decision is proposed or the rollback finishes
   Counters counters_;
   DecisionLatency decision_latency_;
-  // For transactions that begin() creates.
-  txn::SessionNumber xid_session_;
-  std::uint32_t last_xid_sequence_ = 0;
-  std::uint64_t xid_session_second_ = 0;  // when xid_session_ was allocated
+  // The session in the xids that begin() creates.
+  struct XidSession {
+    txn::SessionNumber number;
+    std::uint32_t last_sequence = 0;
+    std::uint64_t second = 0;  // when the session was allocated
+  };
+  std::map<std::string, XidSession> xid_sessions_;  // by principal
   std::vector<txn::Xid> finished_;
   std::uint64_t finished_since_ms_ = 0;
   std::uint64_t advanced_to_ms_ = 0;  // time in the last proposed AdvanceTime

@@ -8,9 +8,11 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "coordinator/service/types/requests.h"
+#include "coordinator/state/access/access_table.h"
 
 namespace vow::services {
 
@@ -36,7 +38,9 @@ class SessionApi {
 class TxnApi {
  public:
   virtual ~TxnApi() = default;
-  [[nodiscard]] virtual Result<BeginResponse, Error> begin(std::uint32_t timeout_s) = 0;
+  // The transaction belongs to `principal`, which is empty if authentication is disabled.
+  [[nodiscard]] virtual Result<BeginResponse, Error> begin(std::uint32_t timeout_s,
+                                                           const std::string& principal = {}) = 0;
   [[nodiscard]] virtual txn::Response enlist(const txn::Enlistment& enlistment) = 0;
   [[nodiscard]] virtual txn::Response vote(const txn::Vote& vote) = 0;
   virtual void commit(CommitRequest commit, OutcomeCallback done) = 0;
@@ -93,6 +97,30 @@ class AdminApi {
   virtual void promote_member(NodeId node, Callback<void> done) = 0;
   virtual void remove_member(NodeId node, Callback<void> done) = 0;
   [[nodiscard]] virtual Result<void, Error> transfer_leadership(NodeId target) = 0;
+  // Changes a grant or a token.
+  virtual void change_access(access::Record record, Callback<void> done) = 0;
+};
+
+// The principal that owns an object. It is empty if no authenticated caller may use the object, and absent if no call can
+// affect the object any more.
+using Owner = std::optional<std::string_view>;
+
+// The state that authorization needs. Leader only. The results are valid until the next change of any service.
+class AccessApi {
+ public:
+  virtual ~AccessApi() = default;
+  [[nodiscard]] virtual const access::AccessTable& table() const = 0;
+  [[nodiscard]] virtual Owner session_owner(txn::SessionNumber session) const = 0;
+  [[nodiscard]] virtual Owner transaction_owner(const txn::Xid& xid) const = 0;
+  [[nodiscard]] virtual Owner lease_owner(std::int64_t lease) const = 0;
+  [[nodiscard]] virtual Owner saga_owner(const sagas::SagaId& saga) const = 0;
+  // Return the resource that is stored with a branch, a pending command or a step, or null if there is none.
+  [[nodiscard]] virtual const std::string* branch_resource(const txn::Xid& xid,
+                                                           const txn::BranchName& branch) const = 0;
+  [[nodiscard]] virtual const std::string* command_resource(const txn::Xid& xid,
+                                                            const WorkKey& key) const = 0;
+  [[nodiscard]] virtual const std::string* step_resource(const sagas::SagaId& saga,
+                                                         std::size_t step) const = 0;
 };
 
 // Read-only views of the current state of this node. A follower omits the state that only a leader has.

@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <concepts>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -11,6 +12,8 @@
 #include <type_traits>
 #include <utility>
 
+#include "coordinator/state/access/grant.h"
+
 namespace vow::services {
 
 // The principal of every caller if authentication is disabled.
@@ -18,9 +21,18 @@ inline constexpr const char* anonymous_principal = "anonymous";
 
 // An authenticated client. Immutable, so that the calls of a connection can share it across threads.
 struct Caller {
-  std::string principal = anonymous_principal;  // with its kind: "cert:orders", "token:ci"
-  std::string token_id{};                       // empty unless the caller presented a token
-  std::string address{};                        // of the client, also for a forwarded call
+  std::string principal = anonymous_principal;   // with its kind: "cert:orders", "token:ci"
+  std::string token_id{};                        // empty unless the caller presented a token
+  std::string address{};                         // of the client, also for a forwarded call
+  std::shared_ptr<const access::Grant> grant{};  // null if authentication is disabled, which gives all rights
+  std::uint64_t expiry_ms = 0;                   // of the token or certificate; 0 if there is none
+
+  [[nodiscard]] bool has_any(access::Roles roles) const {
+    return !grant || (grant->effective_roles() & roles) != 0;
+  }
+  [[nodiscard]] bool is_expired(std::uint64_t now_ms) const { return expiry_ms != 0 && now_ms >= expiry_ms; }
+  // Returns the principal to store with the caller's objects, which is empty if authentication is disabled.
+  [[nodiscard]] std::string owner() const { return grant ? principal : std::string(); }
 };
 
 // The W3C Trace Context headers of a call. Both are empty unless `parent` is valid.

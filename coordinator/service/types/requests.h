@@ -31,7 +31,9 @@ struct Error {
     invalid = 4,     // see `message`
     no_session = 5,  // expired, or not opened in this term; open a new session
     not_found = 6,
-    unknown = 7,  // proposed, and may or may not take effect
+    unknown = 7,          // proposed, and may or may not take effect
+    unauthenticated = 8,  // the credentials are missing, invalid, revoked or expired
+    forbidden = 9,        // the principal lacks a role, a name or the ownership
   };
   Code code = Code::invalid;
   std::string message;
@@ -49,9 +51,10 @@ struct ServedResource {
 };
 
 struct OpenSessionRequest {
-  std::string process;                    // for display, e.g. "payments/7f3a@host"
-  std::vector<ServedResource> resources;  // empty if the client only initiates transactions
-  std::uint64_t owner = 0;                // saga owner ID: random, and shared by all sessions of the process
+  std::string process;                     // for display, e.g. "payments/7f3a@host"
+  std::vector<ServedResource> resources;   // empty if the client only initiates transactions
+  std::uint64_t owner = 0;                 // saga owner ID: random, and shared by all sessions of the process
+  std::shared_ptr<const Caller> caller{};  // null if authentication is disabled
 };
 
 // The parameters that a client needs to generate xids locally.

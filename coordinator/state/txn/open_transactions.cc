@@ -240,7 +240,8 @@ std::optional<Response> OpenTransactions::known_response(
       return Response{Verdict::rolled_back, transaction.reason, transaction.unfinished()};
     }
     case Status::below_watermark:
-      return Response{Verdict::rolled_back, Reason::too_many_tombstones};
+      return Response{Verdict::rolled_back,
+                      is_retired(xid.session) ? Reason::session_retired : Reason::too_many_tombstones};
     case Status::open:
     case Status::unseen:
       return std::nullopt;
@@ -330,7 +331,13 @@ void OpenTransactions::update_watermarks(std::uint64_t now_ms) {
                 [&](const auto& entry) { return entry.second + max_timeout_ms < now_ms; });
 }
 
+void OpenTransactions::retire_session(std::uint32_t session) {
+  if (session >= retired_.size()) retired_.resize(session + 1);
+  retired_[session] = true;
+}
+
 bool OpenTransactions::is_below_watermark(const Xid& xid) const {
+  if (is_retired(xid.session)) return true;
   const auto watermark = abort_watermarks_ms_.find(xid.session);
   return watermark != abort_watermarks_ms_.end() && xid.begin_ms <= watermark->second;
 }
@@ -348,6 +355,11 @@ void OpenTransactions::sweep(std::uint64_t now_ms, const IsReachable& is_reachab
   }
   for (const Xid& xid : due) {
     Transaction& transaction = *table_.find(xid);
+    const bool is_undecided = transaction.state == State::open || transaction.state == State::preparing;
+    if (is_undecided && !is_expired(xid, now_ms)) {
+      abort(xid, transaction, Reason::session_retired);
+      continue;
+    }
     if (transaction.state != State::rolling_back) {
       handle_deadline(xid, transaction);
       continue;
@@ -367,7 +379,7 @@ bool OpenTransactions::needs_sweep(const Xid& xid, const Transaction& transactio
   switch (transaction.state) {
     case State::open:
     case State::preparing:
-      return is_expired(xid, now_ms);
+      return is_expired(xid, now_ms) || is_retired(xid.session);
     case State::rolled_back:
       return is_expired(xid, now_ms) || is_below_watermark(xid);
     case State::rolling_back:

@@ -32,6 +32,9 @@
 // up to that time and that has no votes is rolled back. This one timestamp replaces its tombstones for as
 // long as any of them would have been kept. A client therefore cannot fill the table with rollbacks, and no
 // request is rejected for lack of tombstone capacity.
+//
+// A *retired* session has a watermark that never ends, and its open transactions are aborted.
+// The leader retires a closed session when it forgets the session's principal.
 #pragma once
 
 #include <algorithm>
@@ -219,6 +222,11 @@ class OpenTransactions {
   void sweep(std::uint64_t now_ms, const IsReachable& is_reachable);
   // Records that all sessions of this term up to `last` have been opened.
   void set_last_session(SessionNumber last) { last_session_ = session_index(last); }
+  // Retires the session with this index. sweep() aborts its open transactions.
+  void retire_session(std::uint32_t session);
+  [[nodiscard]] bool is_retired(std::uint32_t session) const {
+    return session < retired_.size() && retired_[session];
+  }
 
   struct Output {
     std::vector<Decide> proposals;  // to be proposed immediately
@@ -314,6 +322,7 @@ class OpenTransactions {
   };
   std::unordered_map<std::uint32_t, SessionCounts> sessions_;  // only sessions with a nonzero counter
   std::unordered_map<std::uint32_t, std::uint64_t> abort_watermarks_ms_;  // by session
+  std::vector<bool> retired_;                                             // by session; at most 32 MiB
   // Transactions by deadline, in buckets of bucket_ms. Each is in the bucket after its deadline and stays
   // there even if it finishes earlier, so long timeouts are left to sweep().
   static constexpr std::uint64_t bucket_ms = 64;

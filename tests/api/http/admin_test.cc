@@ -39,7 +39,8 @@ TEST(Operators, ActionsAreExecutedAndLogged) {
   for (const AdminCall& action : admin_calls()) {
     Options options = test_options();
     std::vector<std::string> audit_log;
-    options.on_admin_action = [&](const std::string& line) { audit_log.push_back(line); };
+    options.audit = std::make_shared<api::AuditLog>(
+        api::AuditLogOptions{.write = [&](const std::string& line) { audit_log.push_back(line); }});
     TestServer server(options);
     const Reply reply = call(server.port(), action.method, action.path, action.body);
     EXPECT_EQ(reply.body, "{}\n") << action.expected;
@@ -47,7 +48,8 @@ TEST(Operators, ActionsAreExecutedAndLogged) {
       EXPECT_THAT(coordinator.admin_actions, ElementsAre(action.expected));
     });
     server.stop();
-    EXPECT_THAT(audit_log, ElementsAre(HasSubstr(" by ann (disk lost): done")));
+    EXPECT_THAT(audit_log,
+                ElementsAre(HasSubstr(R"("operator":"ann","reason":"disk lost","result":"done"})")));
   }
 }
 

@@ -94,6 +94,16 @@ const std::map<std::string, Example>& examples() {
        {"/v1/cluster/members/43/promote", "{" + audit_fields + "}"}},
       {"DELETE /v1/cluster/members/{node}", {"/v1/cluster/members/43", "{" + audit_fields + "}"}},
       {"POST /v1/cluster/transfer", {"/v1/cluster/transfer", R"({"node":"43",)" + audit_fields + "}"}},
+      {"POST " + x + "/admin-rollback", {transaction("/admin-rollback"), "{" + audit_fields + "}"}},
+      {"GET /v1/caller", {"/v1/caller", ""}},
+      {"GET /v1/grants", {"/v1/grants", ""}},
+      {"POST /v1/grants",
+       {"/v1/grants",
+        R"({"principal":"cert:a","roles":["viewer"],"serves":["a"],"uses":["b*"],)" + audit_fields + "}"}},
+      {"POST /v1/grants/remove", {"/v1/grants/remove", R"({"principal":"cert:a",)" + audit_fields + "}"}},
+      {"GET /v1/tokens", {"/v1/tokens", ""}},
+      {"POST /v1/tokens", {"/v1/tokens", R"({"name":"ci","ttl_s":60,)" + audit_fields + "}"}},
+      {"DELETE /v1/tokens/{id}", {"/v1/tokens/0a", "{" + audit_fields + "}"}},
   };
   return all;
 }

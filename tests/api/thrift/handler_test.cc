@@ -340,7 +340,8 @@ TEST(Handler, AdminActionsRequireAllowAdmin) {
     std::vector<std::string> audit_log;
     TestServer served({}, {.limits = {},
                            .allow_admin = is_allowed,
-                           .on_admin_action = [&](const std::string& line) { audit_log.push_back(line); }});
+                           .audit = std::make_shared<api::AuditLog>(api::AuditLogOptions{
+                               .write = [&](const std::string& line) { audit_log.push_back(line); }})});
     served.start();
     wire::RetryRequest retry;
     retry.xid = sample_vote().xid;
@@ -357,9 +358,10 @@ TEST(Handler, AdminActionsRequireAllowAdmin) {
                                   });
     EXPECT_EQ(is_done, is_allowed);
     served.server->stop();
-    EXPECT_THAT(audit_log, SizeIs(is_allowed ? 1 : 0));
-    for (const std::string& line : audit_log)
-      EXPECT_EQ(line, "retry_branches " + retry.xid + " by ann (disk replaced): done");
+    ASSERT_THAT(audit_log, SizeIs(1));
+    EXPECT_THAT(audit_log[0], HasSubstr(R"("call":"retry_branches","target":"xid=)" + retry.xid +
+                                        R"(","operator":"ann","reason":"disk replaced","result":")" +
+                                        (is_allowed ? "done" : "invalid")));
   }
 }
 

@@ -188,7 +188,7 @@ TEST_F(Subcommands, RollbackOfADecidedTransactionSendsNoChange) {
 
 TEST_F(Subcommands, RollbackReportsACommitThatWinsTheRace) {
   node_.set_response("GET", path + "/outcome", R"({"verdict":"open"})");
-  node_.set_response("POST", path + "/rollback", R"({"verdict":"committed"})");
+  node_.set_response("POST", path + "/admin-rollback", R"({"verdict":"committed"})");
   const CliResult result = run_cli({"tx", "rollback", xid, "--reason", "stuck"});
   EXPECT_EQ(result.exit, Exit::error);
   EXPECT_THAT(result.err, HasSubstr("already committed"));

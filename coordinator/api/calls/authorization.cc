@@ -1,0 +1,194 @@
+#include "coordinator/api/calls/authorization.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "coordinator/api/calls/authenticator.h"
+#include "coordinator/common/base/strings.h"
+
+namespace vow::api {
+namespace {
+
+std::string cannot_use(std::string_view principal, std::string_view kind, std::string_view used) {
+  return fmt::format("{} may not use the {} {}; {}", principal, kind, vow::quoted(used),
+                     grant_remedy(principal, "--uses", used));
+}
+
+// Returns "scheme://host/*" for an HTTP call. The rest of the URL may contain secrets.
+std::string origin_pattern(std::string_view call) {
+  const std::size_t authority_at = call.find("://") + 3;
+  const std::size_t scheme_at = call.rfind(' ', authority_at) + 1;  // 0 if there is no method
+  std::string_view authority =
+      call.substr(authority_at, call.find_first_of("/?#", authority_at) - authority_at);
+  authority.remove_prefix(authority.rfind('@') + 1);
+  return fmt::format("{}{}/*", call.substr(scheme_at, authority_at - scheme_at), authority.substr(0, 200));
+}
+
+}  // namespace
+
+// The message omits the owner, because IDs are guessable.
+Denial Authorizer::check_owner(services::Owner owner, std::string_view kind) const {
+  if (!owner || *owner == grant.principal) return {};
+  return fmt::format("the {} does not belong to {}; only the principal that created it may use it", kind,
+                     grant.principal);
+}
+
+Denial Authorizer::check_session(txn::SessionNumber session) const {
+  return check_owner(state.session_owner(session), "session");
+}
+
+Denial Authorizer::check_saga(const std::string& saga) const {
+  return check_owner(state.saga_owner(*sagas::parse_saga_id(saga)), "saga");
+}
+
+Denial Authorizer::check_serves(const std::string& resource) const {
+  if (grant.may_serve(resource)) return {};
+  const char* const flags = grant.has(access::Role::participant) ? "--serves" : "--role participant --serves";
+  return fmt::format("{} may not serve {}; {}", grant.principal, vow::quoted(resource),
+                     grant_remedy(grant.principal, flags, resource));
+}
+
+Denial Authorizer::check_call(const std::string& call) const {
+  if (grant.may_call(call)) return {};
+  if (sagas::is_http_call(call)) return cannot_use(grant.principal, "URL at", origin_pattern(call));
+  return cannot_use(grant.principal, "step", call);
+}
+
+const access::Grant& Authorizer::grant_of(std::string_view owner) const {
+  static const access::Grant none;
+  if (owner == grant.principal) return grant;
+  const auto it = state.table().grants().find(owner);
+  return it == state.table().grants().end() ? none : *it->second;
+}
+
+// Sessions
+
+Denial Authorizer::authorize(wire::OpenSessionRequest& request) const {
+  for (const wire::ServedResource& served : request.resources)
+    if (Denial denial = check_serves(served.resource)) return denial;
+  for (const std::string& step : request.steps)
+    if (Denial denial = check_serves(step)) return denial;
+  return {};
+}
+
+Denial Authorizer::authorize(wire::CloseSessionRequest& request) const {
+  return check_session(to_session(request.session));
+}
+
+Denial Authorizer::authorize(services::PollRequest& request) const { return check_session(request.session); }
+
+// Success is accepted from any session, so the resource of the command decides.
+Denial Authorizer::authorize(Reports& request) const {
+  for (const services::Report& report : request.reports) {
+    const std::string* const resource = state.command_resource(report.xid, report.key);
+    if (Denial denial = resource == nullptr ? Denial() : check_serves(*resource)) return denial;
+  }
+  return check_session(request.session);
+}
+
+// A wait can make another transaction on the same resources a victim, so all its resources must be in the grant of its
+// transaction's owner. Other waits are dropped: one foreign transaction must not disable detection for a whole process.
+Denial Authorizer::authorize(wire::FindDeadlocksRequest& request) const {
+  std::erase_if(request.waits, [&](const wire::LockWait& wait) {
+    const access::Grant& owner =
+        grant_of(state.transaction_owner(to_xid(wait.xid)).value_or(grant.principal));
+    const auto is_usable = [&](const std::string& resource) { return owner.may_use(resource); };
+    const bool is_party = &owner == &grant || grant.may_serve(wait.awaited_resource);
+    return !is_party || !is_usable(wait.awaited_resource) ||
+           !std::ranges::all_of(wait.held_resources, is_usable);
+  });
+  return check_session(to_session(request.session));
+}
+
+// Transactions
+
+// A vote or enlistment can abort the transaction, even before its initiator has used the xid.
+Denial Authorizer::check_branch(const txn::Xid& xid, const txn::BranchName& branch,
+                                const std::string& resource, txn::SessionNumber session) const {
+  if (Denial denial = check_serves(resource)) return denial;
+  if (Denial denial = check_session(session)) return denial;
+  const services::Owner owner = state.transaction_owner(xid);
+  if (!owner) return {};
+  if (owner->empty()) return "the session in the xid has no principal; begin a new transaction";
+  if (!grant_of(*owner).may_use(resource)) return "the initiator " + cannot_use(*owner, "resource", resource);
+  const std::string* const stored = state.branch_resource(xid, branch);
+  if (stored == nullptr || *stored == resource || grant.may_serve(*stored)) return {};
+  return fmt::format("branch {} belongs to a resource that {} does not serve", branch.view(),
+                     grant.principal);
+}
+
+Denial Authorizer::authorize(txn::Enlistment& request) const {
+  return check_branch(request.xid, request.branch, request.resource, request.session);
+}
+
+Denial Authorizer::authorize(txn::Vote& request) const {
+  return check_branch(request.xid, request.preparation.branch, request.resource, request.session);
+}
+
+Denial Authorizer::authorize(services::CommitRequest& request) const {
+  if (Denial denial = check_owner(state.transaction_owner(request.xid), "transaction")) return denial;
+  for (sagas::Definition& saga : request.sagas) {
+    if (!grant.may_use(saga.name)) return cannot_use(grant.principal, "saga", saga.name);
+    for (const sagas::Step& step : saga.steps) {
+      if (Denial denial = check_call(step.call)) return denial;
+      if (step.compensation.value_or("").empty()) continue;
+      if (Denial denial = check_call(*step.compensation)) return denial;
+    }
+    saga.principal = grant.principal;
+  }
+  if (!request.step) return {};
+  if (const std::string* resource = state.step_resource(request.step->saga, request.step->task.step))
+    return check_serves(*resource);
+  // The saga has finished, or a record ahead of this decision is about to create the step. Name a step that never
+  // exists, so that the transaction is rolled back as obsolete unless it has already committed.
+  request.step->task.step = sagas::max_steps;
+  return {};
+}
+
+Denial Authorizer::authorize(services::RollbackRequest& request) const {
+  return check_owner(state.transaction_owner(request.xid), "transaction");
+}
+
+// Any permitted caller may read an outcome, but `involved` can abort the transaction.
+Denial Authorizer::authorize(OutcomeQuery& request) const {
+  if (request.caller != txn::CallerRole::involved) return {};
+  const services::Owner owner = state.transaction_owner(request.xid);
+  if (owner && *owner != grant.principal && !grant.serves_any_of(grant_of(*owner)))
+    request.caller = txn::CallerRole::watcher;
+  return {};
+}
+
+// Sagas
+
+Denial Authorizer::authorize(wire::AddStepRequest& request) const {
+  if (Denial denial = check_saga(request.saga)) return denial;
+  if (Denial denial = check_call(request.call)) return denial;
+  return request.compensate.empty() || request.compensate == "none" ? Denial()
+                                                                    : check_call(request.compensate);
+}
+
+Denial Authorizer::authorize(wire::EndSagaRequest& request) const { return check_saga(request.saga); }
+
+Denial Authorizer::authorize(wire::AwaitSagaRequest& request) const {
+  return grant.has(access::Role::viewer) ? Denial() : check_saga(request.saga);
+}
+
+// Named locks
+
+Denial Authorizer::authorize(wire::LeaseRequest& request) const {
+  return check_owner(state.lease_owner(request.lease), "lease");
+}
+
+Denial Authorizer::authorize(wire::AcquireLockRequest& request) const {
+  if (Denial denial = check_owner(state.lease_owner(request.lease), "lease")) return denial;
+  if (!grant.may_use(request.name)) return cannot_use(grant.principal, "lock", request.name);
+  return request.xid.empty() ? Denial()
+                             : check_owner(state.transaction_owner(to_xid(request.xid)), "transaction");
+}
+
+Denial Authorizer::authorize(wire::ReleaseLockRequest& request) const {
+  return check_owner(state.lease_owner(request.lease), "lease");
+}
+
+}  // namespace vow::api

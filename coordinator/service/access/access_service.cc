@@ -1,0 +1,96 @@
+#include "coordinator/service/access/access_service.h"
+
+namespace vow::services {
+namespace {
+
+// The owner of an object that no authenticated caller may use.
+constexpr std::string_view no_principal;
+
+}  // namespace
+
+Owner AccessService::session_owner(txn::SessionNumber session) const {
+  const auto index = static_cast<std::uint32_t>(leader_.local_session(session).value());
+  if (const std::string* principal = leader_.owners.find(index)) return *principal;
+  if (index == 0 || transactions_.open().is_retired(index)) return std::nullopt;
+  return no_principal;  // anonymous, or not opened yet
+}
+
+Owner AccessService::transaction_owner(const txn::Xid& xid) const {
+  if (xid.deciding_term() != leader_.term || !leader_.machine.decisions().is_local(xid)) return std::nullopt;
+  if (const std::string* principal = leader_.owners.find(xid.session)) return *principal;
+  // The table rejects the xids of sessions that were not opened yet.
+  if (xid.session > leader_.sessions_opened()) return std::nullopt;
+  if (!transactions_.open().is_retired(xid.session)) return no_principal;
+  // A transaction of a retired session could still commit until the next sweep aborts it.
+  const txn::Transaction* const transaction = transactions_.open().find(xid);
+  const bool is_undecided = transaction != nullptr && (transaction->state == txn::State::open ||
+                                                       transaction->state == txn::State::preparing);
+  return is_undecided ? Owner(no_principal) : std::nullopt;
+}
+
+Owner AccessService::lease_owner(std::int64_t lease) const {
+  const locks::LeaseId id(static_cast<std::uint64_t>(lease));
+  if (const locks::Lease* found = leader_.machine.locks().find(id)) return found->principal;
+  // A higher ID may be assigned by a record that is already proposed.
+  return id.value() > leader_.machine.locks().counter() ? Owner(no_principal) : std::nullopt;
+}
+
+Owner AccessService::saga_owner(const sagas::SagaId& saga) const {
+  if (const sagas::Saga* running = leader_.machine.sagas().find(saga)) return running->definition().principal;
+  for (const RecentSagas::Finished& finished : leader_.local.recent_sagas.all())
+    if (finished.id == saga) return finished.saga.definition().principal;
+  return std::nullopt;
+}
+
+const std::string* AccessService::branch_resource(const txn::Xid& xid, const txn::BranchName& branch) const {
+  const txn::Transaction* const transaction = transactions_.open().find(xid);
+  if (transaction == nullptr) return nullptr;
+  for (const txn::OpenBranch& candidate : transaction->branches)
+    if (candidate.preparation.branch == branch) return &candidate.resource;
+  return nullptr;
+}
+
+const std::string* AccessService::command_resource(const txn::Xid& xid, const WorkKey& key) const {
+  return leader_.delivery.find_resource(xid, key);
+}
+
+const std::string* AccessService::step_resource(const sagas::SagaId& saga, std::size_t step) const {
+  const sagas::Saga* const running = leader_.machine.sagas().find(saga);
+  if (running == nullptr || step >= running->definition().steps.size()) return nullptr;
+  return &running->definition().steps[step].call;
+}
+
+bool AccessService::may_keep_session(const Caller& caller) const {
+  if (caller.is_expired(leader_.local.now.wall_ms)) return false;
+  if (!caller.token_id.empty() && table().find_token(caller.token_id) == nullptr) return false;
+  const auto grant = table().find_grant(caller.principal);
+  if (grant == nullptr) return access::Grant().keeps_sessions_of(*caller.grant);
+  return grant == caller.grant || grant->keeps_sessions_of(*caller.grant);
+}
+
+void AccessService::check_sessions() {
+  const std::uint64_t now_ms = leader_.monotonic_ms();
+  SessionOwners::OpenSessions ended;
+  for (const auto& [session, caller] : leader_.owners.open_sessions()) {
+    if (!leader_.delivery.has_session(txn::SessionNumber(session)) || !may_keep_session(*caller))
+      ended.emplace(session, caller);
+  }
+  for (const auto& [session, caller] : ended) {
+    leader_.delivery.close(txn::SessionNumber(session), now_ms);
+    leader_.owners.close(session, caller->principal, now_ms);
+  }
+  // After this time, every transaction that began while the session was open has passed its deadline.
+  const txn::TransactionLimits& limits = transactions_.options().open;
+  const std::uint64_t retention_ms = limits.max_timeout_s * std::uint64_t{1'000} + limits.max_clock_skew_ms;
+  const std::uint64_t before_ms = now_ms > retention_ms ? now_ms - retention_ms : 0;
+  for (const std::uint32_t session : leader_.owners.forget(before_ms, max_closed_sessions_))
+    transactions_.retire_session(session);
+}
+
+void AccessService::tick() {
+  if (leader_.monotonic_ms() < next_check_ms_) return;
+  next_check_ms_ = leader_.monotonic_ms() + 1'000;
+  check_sessions();
+}
+
+}  // namespace vow::services

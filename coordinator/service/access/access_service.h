@@ -1,0 +1,37 @@
+// Reports the owners of sessions, transactions, leases and sagas on the leader, and ends the sessions whose credentials
+// or rights have ended. The rules that use the owners are in api/calls/authorization.cc.
+#pragma once
+
+#include "coordinator/service/txn/txn_service.h"
+
+namespace vow::services {
+
+class AccessService final : public AccessApi {
+ public:
+  AccessService(std::size_t max_closed_sessions, LeaderContext& leader, TxnService& transactions)
+      : max_closed_sessions_(max_closed_sessions), leader_(leader), transactions_(transactions) {}
+
+  const access::AccessTable& table() const override { return *leader_.machine.access(); }
+  Owner session_owner(txn::SessionNumber session) const override;
+  Owner transaction_owner(const txn::Xid& xid) const override;
+  Owner lease_owner(std::int64_t lease) const override;
+  Owner saga_owner(const sagas::SagaId& saga) const override;
+  const std::string* branch_resource(const txn::Xid& xid, const txn::BranchName& branch) const override;
+  const std::string* command_resource(const txn::Xid& xid, const WorkKey& key) const override;
+  const std::string* step_resource(const sagas::SagaId& saga, std::size_t step) const override;
+
+  // Closes the sessions that their principals may no longer hold, and retires those that closed long ago.
+  void check_sessions();
+  // Calls check_sessions() once a second.
+  void tick();
+
+ private:
+  [[nodiscard]] bool may_keep_session(const Caller& caller) const;
+
+  const std::size_t max_closed_sessions_;
+  LeaderContext& leader_;
+  TxnService& transactions_;
+  std::uint64_t next_check_ms_ = 0;
+};
+
+}  // namespace vow::services

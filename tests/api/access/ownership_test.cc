@@ -1,0 +1,262 @@
+// A second principal tries to use what belongs to the first, and each tries names outside its grant.
+#include "coordinator/api/calls/authorization.h"
+#include "tests/api/access/fixture.h"
+
+namespace vow::api {
+namespace {
+
+using ::testing::HasSubstr;
+using ::testing::Not;
+
+class Ownership : public AccessTest {
+ protected:
+  std::string begin(const Credentials& caller) {
+    return post(caller, "/v1/transactions", R"({"timeout_s":600})").member("xid");
+  }
+  std::string open_session(const Credentials& caller, const std::string& members = "") {
+    return post(caller, "/v1/sessions", R"({"process":"test")" + members + "}").member("session");
+  }
+  static std::string path(const std::string& xid, const char* action) {
+    return "/v1/transactions/" + xid + "/" + action;
+  }
+  http::Reply vote(const Credentials& caller, const std::string& xid, const char* resource,
+                   const char* kind = "prepared", const std::string& session = "0") {
+    return post(caller, path(xid, "votes"),
+                fmt::format(R"({{"branch":"a","nonce":1,"resource":"{}","vote_kind":"{}","session":"{}"}})",
+                            resource, kind, session));
+  }
+  http::Reply commit(const Credentials& caller, const std::string& xid, const std::string& members) {
+    return post(caller, path(xid, "commit"), R"({"preparations":[],)" + members + "}");
+  }
+  std::string outcome(const Credentials& caller, const std::string& xid, bool involved = false) {
+    wire::OutcomeRequest query;
+    query.xid = xid;
+    query.involved = involved;
+    return to_string(connect(caller)->client.outcome(query, call_timeout)->verdict);
+  }
+  void expect_forbidden(const http::Reply& reply, const Credentials& caller, const char* call,
+                        const std::string& text) {
+    ASSERT_EQ(reply.status, 403) << call << ": " << reply.body;
+    EXPECT_THAT(reply.error(), HasSubstr(text));
+    EXPECT_TRUE(is_audited(caller, call, "forbidden", text)) << call;
+  }
+  static std::string saga(const std::string& name, const std::string& step) {
+    return fmt::format(R"("sagas":[{{"saga":{{"name":"{}","steps":[{{"name":"first",{}}}]}}}}])", name, step);
+  }
+
+  const std::string both_roles_ = R"("roles":["initiator","participant"],)";
+  const Credentials orders_ = add_principal(
+      "orders",
+      both_roles_ + R"("serves":["orders-db"],"uses":["payments*","checkout","http://shipping/*"])");
+  const Credentials payments_ = add_principal("payments", both_roles_ + R"("serves":["payments*"])");
+  const Credentials intruder_ =
+      add_principal("intruder", both_roles_ + R"("serves":["other-db"],"uses":["checkout"])");
+  const std::string not_owner_ = "does not belong to token:intruder";
+};
+
+TEST_F(Ownership, OnlyTheInitiatorCommitsOrRollsBack) {
+  const std::string xid = begin(orders_);
+  const std::string preparations = R"({"preparations":[{"branch":"a","nonce":1}]})";
+  EXPECT_EQ(vote(payments_, xid, "payments-db").member("verdict"), "accepted");
+  expect_forbidden(post(intruder_, path(xid, "commit"), preparations), intruder_, "commit", not_owner_);
+  expect_forbidden(post(intruder_, path(xid, "rollback")), intruder_, "rollback", not_owner_);
+  expect_forbidden(post(payments_, path(xid, "rollback")), payments_, "rollback", "does not belong");
+
+  std::vector<wire::RollbackRequest> batch(2);
+  batch[0].xid = xid;
+  batch[1].xid = begin(intruder_);
+  const auto responses = connect(intruder_)->client.rollbacks(batch, call_timeout);
+  EXPECT_EQ(responses->at(0).verdict, wire::Verdict::denied);
+  EXPECT_EQ(responses->at(1).verdict, wire::Verdict::rolled_back);
+  EXPECT_TRUE(is_audited(intruder_, "rollbacks", "forbidden", xid));
+  EXPECT_EQ(post(orders_, path(xid, "commit"), preparations).member("verdict"), "committed");
+}
+
+TEST_F(Ownership, XidsOfAClosedSessionKeepTheirOwner) {
+  const std::string session = open_session(orders_);
+  txn::Xid minted = *txn::parse_xid(begin(intruder_));
+  minted.session = txn::session_index(txn::SessionNumber(std::stoull(session)));
+  EXPECT_EQ(request(orders_, "DELETE", "/v1/sessions/" + session).status, 200);
+  expect_forbidden(post(intruder_, path(to_string(minted), "rollback")), intruder_, "rollback", not_owner_);
+  EXPECT_EQ(post(orders_, path(to_string(minted), "rollback")).member("verdict"), "rolled_back");
+}
+
+TEST_F(Ownership, OnlyParticipantsInTheInitiatorsGrantCanAbort) {
+  const std::string xid = begin(orders_);
+  expect_forbidden(vote(intruder_, xid, "payments-db", "refused"), intruder_, "vote",
+                   "`vow grant add token:intruder --serves payments-db`");
+  expect_forbidden(vote(intruder_, xid, "other-db", "refused"), intruder_, "vote",
+                   "`vow grant add token:orders --uses other-db`");
+  expect_forbidden(post(intruder_, path(xid, "enlistments"),
+                        R"({"branch":"a","resource":"other-db","session":0,"enlistment":1})"),
+                   intruder_, "enlist", "--uses other-db");
+  EXPECT_EQ(outcome(intruder_, xid, true), "open");
+  EXPECT_EQ(outcome(admin_, xid, true), "open");
+  EXPECT_EQ(outcome(payments_, xid, true), "rolled_back");
+  EXPECT_EQ(outcome(orders_, begin(orders_), true), "rolled_back");
+}
+
+TEST_F(Ownership, VotesAreCheckedAgainstTheStoredBranchAndSession) {
+  const std::string xid = begin(orders_);
+  const std::string session = open_session(orders_);
+  EXPECT_EQ(vote(orders_, xid, "orders-db", "prepared", session).member("verdict"), "accepted");
+  expect_forbidden(vote(payments_, xid, "payments-db", "refused"), payments_, "vote", "branch a belongs to");
+  for (const std::string& foreign : {session, std::to_string(std::stoull(session) + 100)})
+    expect_forbidden(vote(payments_, begin(orders_), "payments-db", "prepared", foreign), payments_, "vote",
+                     "the session");
+  EXPECT_EQ(outcome(orders_, xid), "open");
+}
+
+TEST_F(Ownership, SessionsAndReportsBelongToTheirPrincipal) {
+  expect_forbidden(
+      post(intruder_, "/v1/sessions", R"({"process":"p","resources":[{"resource":"payments-db"}]})"),
+      intruder_, "open_session", "--serves payments-db");
+  expect_forbidden(post(intruder_, "/v1/sessions", R"({"process":"p","steps":["payments/charge"]})"),
+                   intruder_, "open_session", "--serves payments/charge");
+  const std::string session = "/v1/sessions/" + open_session(payments_);
+  expect_forbidden(post(intruder_, session + "/poll", R"({"wait_ms":0})"), intruder_, "poll", not_owner_);
+  expect_forbidden(post(intruder_, session + "/reports", R"({"reports":[]})"), intruder_, "report",
+                   not_owner_);
+  expect_forbidden(post(intruder_, session + "/waits", R"({"waits":[]})"), intruder_, "find_deadlocks",
+                   not_owner_);
+  expect_forbidden(request(intruder_, "DELETE", session), intruder_, "close_session", not_owner_);
+
+  const std::string xid = begin(orders_);
+  (void)vote(payments_, xid, "payments-db");
+  (void)post(orders_, path(xid, "commit"), R"({"preparations":[{"branch":"a","nonce":1}]})");
+  const std::string report =
+      R"({"reports":[{"xid":")" + xid +
+      R"(","preparation":{"branch":"a","nonce":1},"action":"commit","completed":true}]})";
+  const auto unfinished = [&] { return request(orders_, "GET", path(xid, "outcome")).member("unfinished"); };
+  expect_forbidden(post(intruder_, "/v1/sessions/" + open_session(intruder_) + "/reports", report), intruder_,
+                   "report", "--serves payments-db");
+  EXPECT_EQ(unfinished(), "1");
+  EXPECT_EQ(post(payments_, session + "/reports", report).status, 200);
+  EXPECT_TRUE(eventually([&] { return unfinished() == "0"; }));
+}
+
+// Victims depend on the timing of reports, so this test applies the rule directly.
+TEST_F(Ownership, ForeignLockWaitsAreDropped) {
+  const auto is_kept = [&](const Credentials& caller, const std::string& xid, const char* held,
+                           const char* awaited) {
+    wire::FindDeadlocksRequest report;
+    wire::LockWait& wait = report.waits.emplace_back();
+    wait.xid = xid;
+    wait.held_resources = {held};
+    wait.awaited_resource = awaited;
+    cluster_.on_loop([&](services::Coordinator& coordinator) {
+      const auto grant = coordinator.access().table().find_grant(caller.principal);
+      EXPECT_FALSE((Authorizer{coordinator.access(), *grant}.authorize(report)));
+    });
+    return !report.waits.empty();
+  };
+  const std::string xid = begin(orders_), foreign = begin(intruder_);
+  EXPECT_TRUE(is_kept(orders_, xid, "orders-db", "payments-db"));
+  EXPECT_TRUE(is_kept(payments_, xid, "orders-db", "payments-db"));
+  EXPECT_FALSE(is_kept(intruder_, xid, "orders-db", "payments-db"));
+  EXPECT_FALSE(is_kept(intruder_, xid, "orders-db", "other-db"));
+  EXPECT_FALSE(is_kept(intruder_, foreign, "orders-db", "other-db"));
+}
+
+TEST_F(Ownership, LeasesBelongToTheirPrincipal) {
+  const auto open_lease = [&](const Credentials& caller) {
+    return std::stoll(post(caller, "/v1/leases", R"({"process":"p","ttl_ms":600000})").member("lease"));
+  };
+  const std::string lease = fmt::format("/v1/leases/{}", open_lease(orders_));
+  const std::int64_t last = open_lease(intruder_);
+  const std::string own = fmt::format("/v1/leases/{}", last);
+  expect_forbidden(request(intruder_, "DELETE", fmt::format("/v1/leases/{}", last + 1)), intruder_,
+                   "close_lease", not_owner_);
+  EXPECT_EQ(post(orders_, lease + "/locks/1", R"({"name":"checkout"})").member("state"), "held");
+  expect_forbidden(post(intruder_, lease + "/renew"), intruder_, "renew_lease", not_owner_);
+  expect_forbidden(request(intruder_, "DELETE", lease), intruder_, "close_lease", not_owner_);
+  expect_forbidden(request(intruder_, "DELETE", lease + "/locks/1"), intruder_, "release_lock", not_owner_);
+  expect_forbidden(post(intruder_, lease + "/locks/2", R"({"name":"checkout","wait_ms":0})"), intruder_,
+                   "acquire_lock", "the lease");
+  expect_forbidden(post(intruder_, own + "/locks/1", R"({"name":"it's"})"), intruder_, "acquire_lock",
+                   "may not use the lock");
+  EXPECT_THAT(post(intruder_, own + "/locks/1", R"({"name":"it's"})").error(),
+              HasSubstr(R"(--uses 'it'\''s'`)"));
+  expect_forbidden(
+      post(intruder_, own + "/locks/1", R"({"name":"checkout","wait_ms":0,"xid":")" + begin(orders_) + "\"}"),
+      intruder_, "acquire_lock", "the transaction");
+  EXPECT_EQ(post(orders_, lease + "/renew").status, 200);
+  EXPECT_EQ(request(orders_, "DELETE", lease).status, 200);
+  EXPECT_EQ(post(orders_, lease + "/renew").status, 404);
+}
+
+TEST_F(Ownership, SagasAndTheirStepsNeedTheGrant) {
+  const auto expect_rejected = [&](const std::string& definition, const std::string& text) {
+    expect_forbidden(commit(orders_, begin(orders_), definition), orders_, "commit", text);
+  };
+  expect_rejected(saga("refund", R"("call":"payments/charge")"), "--uses refund");
+  expect_rejected(saga("checkout", R"("call":"bank/pay")"), "--uses bank/pay");
+  expect_rejected(
+      saga("checkout",
+           R"("call":"POST http://shipping/send","compensate":"POST http://bank/pay?key=hunter2")"),
+      "--uses 'http://bank/*'");
+  EXPECT_THAT(audit_lines(), ::testing::Each(Not(HasSubstr("hunter2"))));
+}
+
+TEST_F(Ownership, DynamicSagasBelongToTheirPrincipal) {
+  (void)open_session(orders_, R"(,"owner":"7")");
+  const std::string xid = begin(orders_), target = "/v1/sagas/" + xid;
+  ASSERT_EQ(commit(orders_, xid, R"("sagas":[{"saga":{"name":"checkout"},"owner":"7"}])").member("verdict"),
+            "committed");
+  const auto add_step = [&](const Credentials& caller, const std::string& members) {
+    return post(caller, target + "/steps", R"({"index":0,"name":"first",)" + members + "}");
+  };
+  expect_forbidden(add_step(intruder_, R"("call":"other-db")"), intruder_, "add_step", not_owner_);
+  expect_forbidden(post(intruder_, target + "/end"), intruder_, "end_saga", not_owner_);
+  expect_forbidden(request(intruder_, "GET", target + "/end"), intruder_, "await_saga", not_owner_);
+  expect_forbidden(add_step(orders_, R"("call":"bank/pay")"), orders_, "add_step", "--uses bank/pay");
+  expect_forbidden(
+      add_step(orders_, R"("call":"POST http://shipping/send","compensate":"POST http://bank/")"), orders_,
+      "add_step", "http://bank/*");
+  EXPECT_EQ(request(admin_, "GET", target + "/end").member("state"), "running");
+  EXPECT_EQ(post(orders_, target + "/end").member("state"), "completed");
+  expect_forbidden(add_step(payments_, R"("call":"payments/charge")"), payments_, "add_step",
+                   "does not belong");
+}
+
+TEST_F(Ownership, OnlyTheServiceOfAStepCommitsIt) {
+  const std::string xid = begin(orders_);
+  const std::string step = R"("step":{"xid":")" + xid + R"(","branch":"-0_0"})";
+  // The initiator does not serve the step, and sends its decision before the saga's start is applied.
+  wire::CommitRequest start, early;
+  start.xid = early.step.xid = xid;
+  start.sagas.emplace_back().saga =
+      R"({"name":"checkout","steps":[{"name":"first","call":"payments/charge"}]})";
+  early.xid = begin(orders_);
+  early.step.branch = "-0_0";
+  early.__isset.step = true;
+  const auto responses = connect(orders_)->client.commits({start, early}, call_timeout);
+  EXPECT_EQ(responses->at(0).verdict, wire::Verdict::committed);
+  EXPECT_EQ(responses->at(1).reason, wire::Reason::step_obsolete);
+
+  expect_forbidden(commit(intruder_, begin(intruder_), step), intruder_, "commit",
+                   "--serves payments/charge");
+  EXPECT_EQ(commit(payments_, begin(payments_), step).member("verdict"), "committed");
+}
+
+TEST_F(Ownership, OperatorRollsBackUnderItsPrincipal) {
+  const Credentials ann = add_principal("ann", R"("roles":["operator"])");
+  const std::string xid = begin(orders_);
+  (void)vote(payments_, xid, "payments-db");
+  EXPECT_EQ(
+      post(ann, path(xid, "admin-rollback"), R"({"operator_name":"bob","reason":"stuck"})").member("verdict"),
+      "rolled_back");
+  EXPECT_TRUE(
+      is_audited(ann, "admin_rollback", "rolled_back", R"("target":"xid=)" + xid + R"(","reason":"stuck")"));
+  const std::string report =
+      R"({"reports":[{"xid":")" + xid +
+      R"(","preparation":{"branch":"a","nonce":1},"action":"rollback","completed":true}]})";
+  (void)post(payments_, "/v1/sessions/0/reports", report);
+  EXPECT_TRUE(eventually([&] {
+    return request(ann, "GET", "/v1/history?id=" + xid).body.find("operator token:ann: stuck") !=
+           std::string::npos;
+  }));
+}
+
+}  // namespace
+}  // namespace vow::api
