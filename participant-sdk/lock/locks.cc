@@ -93,6 +93,7 @@ std::unique_ptr<HeldLock> acquire_lock(Runtime& runtime, CoordinatorSession& ses
       const wire::Error* const cause = response.error().server_error();
       if (cause != nullptr && cause->code == wire::ErrorCode::invalid)
         throw bad_options("invalid lock request: " + cause->message, "correct the lock's name or options");
+      if (is_denial(cause)) throw access_denied("lock " + request.name, cause->message);
       if (cause == nullptr || cause->code != wire::ErrorCode::not_found)
         throw lock_unavailable(request.xid, request.name, response.error().message());
       leases.mark_expired(request.lease);

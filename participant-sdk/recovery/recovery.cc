@@ -159,6 +159,10 @@ void Recovery::resolve(const Resource& resource, const std::shared_ptr<Connectio
                       "`vow explain VOW-2004`",
                       branches[i].name(), resource.name));
     }
+    if (response.verdict == wire::Verdict::denied && i == 0) {
+      runtime_.log(log_level::error, fmt::format("{} stays prepared in {}: {}; see `vow explain VOW-2013`",
+                                                 branches[i].name(), resource.name, response.message));
+    }
     if (!committed && response.verdict != wire::Verdict::rolled_back) continue;
     try {
       const auto action = committed ? wire::Action::commit : wire::Action::rollback;

@@ -27,7 +27,8 @@ std::optional<CoordinatorSession::Retry> retry_saga_request(const rpc::CallResul
   if (result.ok()) return std::nullopt;
   const wire::Error* const failure = result.error().server_error();
   if (failure == nullptr) return CoordinatorSession::Retry{true, {}, saga_retry_delay};
-  if (failure->code == Code::invalid || failure->code == Code::not_found || failure->code == Code::unknown)
+  if (failure->code == Code::invalid || failure->code == Code::not_found || failure->code == Code::unknown ||
+      is_denial(failure))
     return std::nullopt;
   return CoordinatorSession::Retry{failure->code == Code::not_leader || failure->code == Code::not_ready,
                                    failure->leader, saga_retry_delay};
@@ -53,6 +54,8 @@ wire::SagaStatus call_saga(ClientCore& core, const std::string& id, const auto& 
   }
   if (result->ok()) return **result;
   const wire::Error& failure = *result->error().server_error();
+  // An earlier attempt of the request may have been accepted.
+  if (is_denial(&failure)) throw saga_in_doubt(id, failure.message);
   if (failure.code != wire::ErrorCode::unknown) throw saga_request_rejected(id, failure.message);
   wire::SagaStatus status;
   status.state = state_unknown;

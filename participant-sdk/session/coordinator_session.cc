@@ -8,6 +8,7 @@
 
 #include "coordinator/common/base/backoff.h"
 #include "coordinator/common/base/endpoint.h"
+#include "participant-sdk/support/errors.h"
 
 namespace vow::sdk {
 namespace {
@@ -129,7 +130,12 @@ void CoordinatorSession::abandon(const std::shared_ptr<Connection>& connection, 
 
 std::string CoordinatorSession::last_error() const {
   const std::lock_guard lock(mutex_);
-  return last_error_;
+  return denial_.empty() ? last_error_ : denial_;
+}
+
+void CoordinatorSession::throw_if_denied(const std::string& name) const {
+  const std::lock_guard lock(mutex_);
+  if (!denial_.empty()) throw access_denied(name, denial_);
 }
 
 std::optional<wire::TransactionResponse> CoordinatorSession::request(const Call& call, Instant until,
@@ -189,6 +195,7 @@ void CoordinatorSession::publish(const std::shared_ptr<Connection>& connection) 
   {
     const std::lock_guard lock(mutex_);
     connection_ = connection;
+    denial_.clear();
     sends = sends_;
   }
   changed_.notify_all();
@@ -206,6 +213,7 @@ std::shared_ptr<Connection> CoordinatorSession::find_leader() {
       const std::lock_guard lock(mutex_);
       if (stopping_) return nullptr;
       reopen_ = false;
+      if (denied_round_ + 1 < round) denial_.clear();
       if (!leader_hint_.empty()) candidates.push_back(std::exchange(leader_hint_, {}));
     }
     // Try an unresponsive member last, because its timeout could cost the lease.
@@ -256,6 +264,11 @@ std::shared_ptr<Connection> CoordinatorSession::open_session(const std::string& 
                                                     : describe_invalid(*opened));
   const std::lock_guard lock(mutex_);
   if (last_error_ != message) runtime_.log(log_level::debug, message);
+  if (!opened && is_denial(opened.error().server_error())) {
+    if (denial_.empty()) runtime_.log(log_level::error, message);
+    denial_ = message;
+    denied_round_ = round;
+  }
   last_error_ = message;
   return nullptr;
 }

@@ -90,6 +90,8 @@ class CoordinatorSession {
   void abandon(const std::shared_ptr<Connection>& connection, const std::string& leader = {});
   // Returns the last connection error, for messages.
   [[nodiscard]] std::string last_error() const;
+  // Throws misuse if the last search for the leader failed because access was denied. `name` is for the message.
+  void throw_if_denied(const std::string& name) const;
 
   // Sends one attempt of a transaction request.
   using Call = std::function<void(Connection& connection, rpc::CallTimeout timeout,
@@ -213,13 +215,15 @@ class CoordinatorSession {
   bool reopen_ = false;      // the served resources changed after the session opened
   std::string leader_hint_;  // the presumed leader's address
   std::string last_error_ = "no coordinator has responded yet";
+  std::string denial_;  // the access error of the current or last round of discovery, if any
   std::vector<std::weak_ptr<Send>> sends_;
   std::vector<wire::Report> reports_;
   bool reporting_ = false;       // a batch is in flight
   Instant next_report_at_ = {};  // the earliest time for the next batch
 
-  Random random_;             // session thread only
-  std::string unresponsive_;  // session thread only; the member that did not respond to close_session
+  Random random_;                   // session thread only
+  std::uint32_t denied_round_ = 0;  // session thread only; the round that set `denial_`
+  std::string unresponsive_;        // session thread only; the member that did not respond to close_session
   std::thread thread_;
 };
 

@@ -44,6 +44,7 @@ bool is_retryable_reason(Reason reason) {
     case Reason::too_many_tombstones:
     case Reason::begin_time_in_future:
     case Reason::unknown_session:
+    case Reason::session_retired:
       return true;
     default:
       return false;
@@ -110,6 +111,11 @@ std::string describe_row(const row_request& request) {
   for (const auto& [column, value] : request.key)
     key += fmt::format("{}{} = {}", key.empty() ? "" : ", ", column, value.text());
   return fmt::format("the row of {} with {}", request.table, key);
+}
+
+bool is_denial(const wire::Error* error) {
+  return error != nullptr &&
+         (error->code == wire::ErrorCode::unauthenticated || error->code == wire::ErrorCode::forbidden);
 }
 
 rolled_back rollback_error(const wire::TransactionResponse& response, const std::string& xid,

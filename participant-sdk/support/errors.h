@@ -14,8 +14,9 @@
 #include "vow/saga.h"
 
 namespace vow::wire {
+class Error;
 class TransactionResponse;
-}
+}  // namespace vow::wire
 
 namespace vow::sdk {
 
@@ -28,6 +29,8 @@ inline constexpr ErrorTemplate<unavailable, 2> no_coordinator{
     "check that the cluster is running (`vow cluster status`) and that client_options::endpoints or "
     "VOW_ENDPOINTS lists its members",
     may_retry};
+inline constexpr ErrorTemplate<misuse, 2> access_denied{
+    "VOW-5046", "the coordinator denied access for '{}': {}", "fix the client's credentials or its grant"};
 inline constexpr ErrorTemplate<unavailable, 1> stopped{
     "VOW-5002", "'{}' was cancelled by its stop token before it began", "no work was done"};
 inline constexpr ErrorTemplate<misuse> used_after_fork{
@@ -48,6 +51,9 @@ inline constexpr ErrorTemplate<rolled_back, 2> transient{"VOW-5023", "'{}' faile
 inline constexpr ErrorTemplate<rolled_back, 2> deadlock_victim{
     "VOW-5029", "'{}' was chosen as the victim of a cross-database deadlock with the older transaction {}",
     "access databases and rows in the same order in all transactions", may_retry};
+
+// Returns true if the error is `unauthenticated` or `forbidden`. `error` may be null.
+[[nodiscard]] bool is_denial(const wire::Error* error);
 
 // Returns the error for a rejected request whose transaction is definitely rolled back.
 [[nodiscard]] rolled_back rollback_error(const wire::TransactionResponse& response, const std::string& xid,

@@ -87,6 +87,7 @@ transaction::transaction(ClientCore& core, std::string name, const run_options& 
 
 void transaction::throw_unavailable() const {
   core_.throw_if_forked();  // A test may have crashed the client meanwhile.
+  if (!options_.stop.stop_requested()) core_.session().throw_if_denied(name_);
   throw options_.stop.stop_requested() ? stopped(name_) : no_coordinator(name_, core_.session().last_error());
 }
 

@@ -14,3 +14,5 @@ vow_test(sdk_outage
   DEPENDS sdk in_process_cluster
   LABELS slow
   SHARDS 2)
+
+vow_test(sdk_denied SOURCES ../session/denied_test.cc DEPENDS sdk thrift_api LABELS asan tsan)
