@@ -241,9 +241,12 @@ void Client::open_session() {
   using OpenResult = Result<services::OpenSessionResponse, Error>;
   session_.reset();
   const NodeId to = presumed_leader();
+  // A session with a principal is retired some time after it has closed.
+  const auto caller = std::make_shared<services::Caller>(
+      services::Caller{.principal = "cert:" + name(), .grant = std::make_shared<access::Grant>()});
   send_request<OpenResult>(
       to, timeouts_.request,
-      [request = services::OpenSessionRequest{name(), resources_, owner_}](
+      [request = services::OpenSessionRequest{name(), resources_, owner_, caller}](
           NodeCoordinator& coordinator, const std::function<void(OpenResult)>& reply) {
         reply(coordinator.sessions().open_session(request));
       },

@@ -21,6 +21,7 @@ void TransactionOperator::schedule_next() {
     if (settling_) return;
     force_stuck_branches();
     if (random_.chance(0.3)) retry_one();
+    if (random_.chance(0.5)) change_access();
     schedule_next();
   });
 }
@@ -77,6 +78,21 @@ void TransactionOperator::retry_one() {
     auto& coordinator = dynamic_cast<CoordinatorProgram&>(leader->program()).coordinator();
     if (coordinator.is_leader() && coordinator.admin().retry(xid).ok())
       world_.record_event(Rare::retried_by_operator);
+  });
+}
+
+// Uses few names, so that most removals find their target.
+void TransactionOperator::change_access() {
+  Host* leader = cluster_.leader();
+  if (leader == nullptr) return;
+  const std::string id = std::to_string(random_.below(2)), principal = "token:" + id;
+  const std::string value = std::to_string(random_.next());
+  const access::Record records[] = {access::Grant{principal, bit(access::Role::initiator), {}, {value}},
+                                    access::RemoveGrant{principal}, access::Token{id, principal, value},
+                                    access::RevokeToken{id}};
+  leader->call([leader, record = records[random_.below(std::size(records))]](node::Node&) {
+    auto& coordinator = dynamic_cast<CoordinatorProgram&>(leader->program()).coordinator();
+    if (coordinator.is_leader()) coordinator.admin().change_access(record, [](const auto&) {});
   });
 }
 

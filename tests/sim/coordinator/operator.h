@@ -1,4 +1,4 @@
-// A simulated operator who forces stuck branches and requests retries.
+// A simulated operator who forces stuck branches, requests retries, and changes grants and tokens.
 #pragma once
 
 #include <vector>
@@ -33,6 +33,7 @@ class TransactionOperator {
   void on_forced(services::NodeCoordinator& coordinator, Database& database, const BranchKey& key,
                  bool committed);
   void retry_one();
+  void change_access();
 
   World& world_;
   Cluster& cluster_;

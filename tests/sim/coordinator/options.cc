@@ -93,6 +93,7 @@ ScenarioOptions draw_scenario_options(const Options& options) {
       .vacuum_after = random.chance(0.5) ? random.between(1, 5) * second : 0};
   result.watch_interval = random.between(50, 400) * millisecond;
   result.lock_clients = random.chance(0.5) ? random.between(2, 5) : 0;
+  if (random.chance(0.3)) result.coordinator.leader.max_closed_sessions = 0;
   return result;
 }
 

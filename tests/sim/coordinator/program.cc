@@ -14,6 +14,7 @@ std::uint64_t CoordinatorProgram::digest() const { return digest_of(replica_.mac
 bool CoordinatorProgram::run_iteration(node::Node& node) {
   const bool more = coordinator_.turn();
   if (more) world_.record_event(Rare::resume_took_iterations);
+  access_checker_.check(node.self(), replica_.machine().applied().index, *published_);
   const services::Leader* leader = coordinator_.leader_state();
   if (leader != nullptr) check_leader(*leader, node.self());
   const bool was_skewed = std::exchange(clock_skewed_, leader != nullptr && leader->clock_has_drifted());

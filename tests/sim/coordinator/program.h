@@ -6,6 +6,7 @@
 
 #include "coordinator/service/context/replica.h"
 #include "coordinator/service/node_coordinator.h"
+#include "tests/sim/coordinator/access_checker.h"
 #include "tests/sim/program.h"
 #include "tests/sim/world.h"
 
@@ -13,12 +14,18 @@ namespace vow::sim::coordinator {
 
 class CoordinatorProgram final : public Program {
  public:
-  CoordinatorProgram(World& world, const txn::DecisionOptions& decisions,
+  CoordinatorProgram(World& world, const AccessChecker& checker, const txn::DecisionOptions& decisions,
                      const services::CoordinatorOptions& options, Random random)
-      : world_(world), replica_(decisions), coordinator_(options, replica_, random) {}
+      : world_(world),
+        access_checker_(checker),
+        replica_(decisions),
+        coordinator_(options, replica_, random) {}
 
   [[nodiscard]] services::Replica& machine() override { return replica_; }
-  void attach(node::Node& node) override { coordinator_.attach(node); }
+  void attach(node::Node& node) override {
+    coordinator_.attach(node);
+    coordinator_.on_access_changed([this](const auto& table) { published_ = table; });
+  }
   void wake(txn::ClockTime now) override { coordinator_.wake(now); }
   void tick(node::Node& /*node*/) override { coordinator_.tick(); }
   [[nodiscard]] bool run_iteration(node::Node& node) override;
@@ -34,6 +41,8 @@ class CoordinatorProgram final : public Program {
   void check_leader(const services::Leader& leader, NodeId node);
 
   World& world_;
+  const AccessChecker& access_checker_;
+  std::shared_ptr<const access::AccessTable> published_;
   std::function<void(NodeId)> on_leader_ready_;
   services::Replica replica_;
   services::NodeCoordinator coordinator_;

@@ -50,7 +50,8 @@ CoordinatorScenario::~CoordinatorScenario() = default;
 std::unique_ptr<Program> CoordinatorScenario::make(NodeId node, Random random) {
   services::CoordinatorOptions options = options_.coordinator;
   options.own_addresses.client = to_string(node);
-  auto program = std::make_unique<CoordinatorProgram>(world_, options_.decisions, options, random);
+  auto program =
+      std::make_unique<CoordinatorProgram>(world_, access_checker_, options_.decisions, options, random);
   program->on_leader_ready([this](NodeId leader) {
     for (const auto& process : initiators_) process->retry_at(leader);
   });
@@ -58,8 +59,8 @@ std::unique_ptr<Program> CoordinatorScenario::make(NodeId node, Random random) {
 }
 
 std::unique_ptr<Program> CoordinatorScenario::make_initial(bool is_initial_member) {
-  auto program =
-      std::make_unique<CoordinatorProgram>(world_, options_.decisions, options_.coordinator, Random(0));
+  auto program = std::make_unique<CoordinatorProgram>(world_, access_checker_, options_.decisions,
+                                                      options_.coordinator, Random(0));
   if (is_initial_member) program->machine().initialize(identity, {});
   return program;
 }

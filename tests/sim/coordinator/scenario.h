@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "tests/sim/coordinator/access_checker.h"
 #include "tests/sim/coordinator/lock_client.h"
 #include "tests/sim/coordinator/nemesis.h"
 #include "tests/sim/coordinator/operator.h"
@@ -26,6 +27,7 @@ class CoordinatorScenario final : public Scenario {
   void applying(storage::LogPosition at, std::string_view command) override {
     checker_.applying(at, command);
     lock_checker_.applying(at, command);
+    access_checker_.applying(at, command);
   }
   // A digest covers all decisions, so it is too expensive to compute at every index.
   [[nodiscard]] std::uint64_t digest_interval() const override { return 8; }
@@ -47,6 +49,7 @@ class CoordinatorScenario final : public Scenario {
   const ScenarioOptions options_;
   OutcomeChecker checker_;
   LockChecker lock_checker_{world_, checker_};
+  AccessChecker access_checker_{world_};
   Cluster* cluster_ = nullptr;
   std::unique_ptr<Wire> wire_;
   Registry registry_;

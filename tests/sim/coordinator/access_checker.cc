@@ -1,0 +1,40 @@
+#include "tests/sim/coordinator/access_checker.h"
+
+#include <algorithm>
+#include <iterator>
+
+#include <fmt/format.h>
+
+#include "coordinator/state/machine/command.h"
+#include "tests/sim/violation.h"
+
+namespace vow::sim::coordinator {
+
+void AccessChecker::applying(storage::LogPosition at, std::string_view command) {
+  // The first replica applies all commands of an entry within one event.
+  if (at.index > applied_) applied_in_event_ = world_.clock.executed();
+  applied_ = std::max(applied_, at.index);
+  if (at.index < applied_ || applied_in_event_ != world_.clock.executed()) return;
+  const auto decoded = machine::decode(command);
+  const auto* const record = std::get_if<access::Record>(&*decoded);
+  if (record == nullptr) return;
+
+  Model& model = models_.try_emplace(at.index, models_.rbegin()->second).first->second;
+  if (const auto* grant = std::get_if<access::Grant>(record)) model.grants[grant->principal] = *grant;
+  if (const auto* removal = std::get_if<access::RemoveGrant>(record)) model.grants.erase(removal->principal);
+  if (const auto* token = std::get_if<access::Token>(record)) model.tokens.emplace(token->id, *token);
+  const auto* const revocation = std::get_if<access::RevokeToken>(record);
+  if (revocation != nullptr && model.tokens.erase(revocation->id) > 0)
+    world_.record_event(Rare::token_revoked);
+}
+
+void AccessChecker::check(NodeId node, Index applied, const access::AccessTable& published) const {
+  Model actual;
+  for (const auto& [principal, grant] : published.grants()) actual.grants[principal] = *grant;
+  for (const auto& [id, token] : published.tokens()) actual.tokens[id] = *token;
+  if (actual == std::prev(models_.upper_bound(applied))->second) return;
+  throw Violation("a node authenticates with the grants and tokens of its log",
+                  fmt::format("node {} has other ones at index {}", node.value(), applied.value()));
+}
+
+}  // namespace vow::sim::coordinator
