@@ -30,6 +30,7 @@ Outcome expected_outcome(txn::Verdict verdict) {
     case txn::Verdict::not_leader:
     case txn::Verdict::overloaded:
     case txn::Verdict::invalid:
+    case txn::Verdict::denied:
       break;
   }
   return Outcome::unknown;
@@ -47,6 +48,10 @@ TEST(OutcomeQuerier, MapsOnlyFinalVerdictsToFinalOutcomes) {
     verdict = static_cast<txn::Verdict>(number);
     // name() returns "unknown" for values that are not verdicts.
     if (name(verdict.load()) == "unknown" && verdict != txn::Verdict::unknown) continue;
+    if (verdict == txn::Verdict::denied) {
+      EXPECT_THROW((void)querier.outcomes({TestCluster::foreign_preparation(7)}), CommandFailed);
+      continue;
+    }
     const std::vector<Outcome> outcomes = querier.outcomes({TestCluster::foreign_preparation(7)});
     EXPECT_EQ(outcomes.at(0), expected_outcome(verdict)) << name(verdict.load());
   }
