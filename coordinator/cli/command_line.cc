@@ -106,6 +106,7 @@ void add_subcommands(CLI::App& app, Context& context, const ServeFunction& serve
   add_doctor(app, context);
   add_audit(app, context);
   add_check(app, context);
+  add_certificates(app, context);
   add_config(app, context);
   add_explain(app, context);
   add_version(app, context);

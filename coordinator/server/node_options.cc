@@ -3,6 +3,7 @@
 #include <sstream>
 
 #include "coordinator/common/base/check.h"
+#include "coordinator/common/base/strings.h"
 #include "coordinator/server/fd_limits.h"
 
 namespace vow::server {
@@ -73,6 +74,13 @@ node::Options node_options(const ServeConfig& config, NodeId self) {
   options.snapshot_entries = config.log.snapshot_entries;
   options.snapshot_bytes = config.log.snapshot_bytes;
   options.log_trailing_entries = config.log.trailing_entries;
+  return options;
+}
+
+tls::Options tls_options(const ServeConfig& config) {
+  tls::Options options{config.tls.ca_file, config.tls.cert_file, config.tls.key_file};
+  for (const std::string_view name : split_at(config.tls.node_names, ','))
+    options.node_names.emplace_back(trim_blanks(name));
   return options;
 }
 

@@ -17,6 +17,7 @@ using machine::MemberAddresses;
                                                                const MemberAddresses& own_addresses);
 [[nodiscard]] HttpStepSender::Options step_sender_options(const ServeConfig& config);
 [[nodiscard]] node::Options node_options(const ServeConfig& config, NodeId self);
+[[nodiscard]] tls::Options tls_options(const ServeConfig& config);
 [[nodiscard]] net::ServerOptions client_server_options(const ServeConfig& config);
 [[nodiscard]] http::Options http_server_options(const ServeConfig& config);
 

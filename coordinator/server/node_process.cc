@@ -16,6 +16,7 @@
 #include "coordinator/node/boot.h"
 #include "coordinator/node/disk_thread.h"
 #include "coordinator/server/audit_writer.h"
+#include "coordinator/server/certificate_watcher.h"
 #include "coordinator/server/fd_limits.h"
 #include "coordinator/server/http_step_sender.h"
 #include "coordinator/server/node_options.h"
@@ -49,6 +50,12 @@ std::string with_port(Endpoint endpoint, std::uint16_t port) {
   return to_string(endpoint);
 }
 
+std::vector<services::CertificateStatus> certificate_status(const tls::Context& context) {
+  const auto loaded = context.current();
+  return {{"node", loaded->certificate.renewal_ms, loaded->certificate.expiry_ms},
+          {"authority", loaded->authority.renewal_ms, loaded->authority.expiry_ms}};
+}
+
 }  // namespace
 
 // Members are declared in construction order. They are destroyed in reverse, after the destructor has stopped
@@ -59,6 +66,9 @@ struct NodeProcess::Impl {
   Impl(const ServeConfig& serve_config, Log logger) : config(serve_config), log(std::move(logger)) {}
   ~Impl();
 
+  [[nodiscard]] MaybeError load_certificates();
+  // Sets the options that all listeners share.
+  void configure(net::ListenOptions& options, int max_descriptors) const;
   [[nodiscard]] MaybeError start_peer_server();
   [[nodiscard]] MaybeError ensure_cluster(const std::atomic<bool>& stop);
   [[nodiscard]] MaybeError init_cluster(const discovery::InitCluster& init);
@@ -83,6 +93,8 @@ struct NodeProcess::Impl {
   const std::uint64_t process_id = random_seed() | 1;
   std::unique_ptr<AuditWriter> audit;                 // must outlive every call
   std::shared_ptr<api::Authenticator> authenticator;  // null if authentication is disabled
+  std::shared_ptr<tls::Context> tls;  // null if TLS is disabled
+  std::unique_ptr<CertificateWatcher> certificate_watcher;
   std::unique_ptr<NodeStore> store;
   std::shared_ptr<peers::PeerService> peer_service;
   std::unique_ptr<net::Server> peer_server;
@@ -116,14 +128,32 @@ NodeProcess::Impl::~Impl() {
   if (loop) loop->stop();
 }
 
+NodeProcess::Impl::MaybeError NodeProcess::Impl::load_certificates() {
+  if (!config.tls.is_enabled()) return std::nullopt;
+  auto loaded = tls::Context::load(tls_options(config));
+  if (!loaded) return with_code(loaded.error(), "VOW-1015");
+  tls = *std::move(loaded);
+  certificate_watcher = std::make_unique<CertificateWatcher>(tls, log);
+  return std::nullopt;
+}
+
+void NodeProcess::Impl::configure(net::ListenOptions& options, int max_descriptors) const {
+  options.max_descriptors = max_descriptors;
+  options.log = log_at(LogLevel::warning);
+  options.tls = tls;
+  options.on_handshake_failure = [this](const std::string& address, const std::string& reason) {
+    audit->audit_log()->record_rejection({.address = address}, {.call = "tls_handshake"},
+                                         {services::Code::unauthenticated, reason, {}});
+  };
+}
+
 NodeProcess::Impl::MaybeError NodeProcess::Impl::start_peer_server() {
   peer_service =
       std::make_shared<peers::PeerService>(store->identity().node, log_at(LogLevel::warning), process_id);
   net::ServerOptions options = peers::peer_server_options();
   options.address = config.peer.listen.host;
   options.port = config.peer.listen.port;
-  options.max_descriptors = fd_thresholds(max_open_files()).peers;
-  options.log = log_at(LogLevel::warning);
+  configure(options, fd_thresholds(max_open_files()).peers);
   peer_server = std::make_unique<net::Server>(options, peer_service);
   const auto port = peer_server->start();
   if (!port) return with_code(port.error(), "VOW-1010");
@@ -142,6 +172,7 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::ensure_cluster(const std::atomi
       .self = store->identity().node,
       .initial = *initial,
       .process_id = process_id,
+      .tls = tls,
       .log = log_at(config.cluster.join ? LogLevel::warning : LogLevel::info)};
   auto discovered = config.cluster.join ? discovery::wait_to_join(options, *peer_service, stop)
                                         : discovery::discover_cluster(options, *peer_service, stop);
@@ -184,7 +215,8 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::run(const std::atomic<bool>& st
   coordinator = std::make_unique<services::NodeCoordinator>(coordinator_options(config, own_addresses),
                                                             *replica, random.fork());
   coordinator->on_warning(log_at(LogLevel::warning));
-  if (config.auth.enabled) enable_authentication();
+  if (tls || config.auth.enabled) enable_authentication();
+  if (tls) coordinator->status().set_certificates([this] { return certificate_status(*tls); });
   loop = std::make_unique<services::CoordinatorLoop>(
       node::Runner::Options{.tick = std::chrono::milliseconds(config.raft.tick_ms)}, *coordinator);
   step_sender = std::make_unique<HttpStepSender>(step_sender_options(config), *loop);
@@ -202,7 +234,7 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::run(const std::atomic<bool>& st
                                 .name = own_addresses.name,
                                 .process_id = process_id,
                                 .seed = random.next(),
-                                .link = {},
+                                .link = {.tls = tls},
                                 .log = log_at(LogLevel::info),
                                 .alarm = log_at(LogLevel::error)});
   logged_members = replica->latest_members(*restored);
@@ -280,8 +312,7 @@ std::string NodeProcess::Impl::duplicate_error() const {
 NodeProcess::Impl::MaybeError NodeProcess::Impl::start_client_servers() {
   const FdThresholds thresholds = fd_thresholds(max_open_files());
   net::ServerOptions options = client_server_options(config);
-  options.max_descriptors = thresholds.clients;
-  options.log = log_at(LogLevel::warning);
+  configure(options, thresholds.clients);
   const rpc::HandlerOptions handler_options{.limits = {},
                                             .budget = coordinator->call_budget(),
                                             .allow_admin = config.client.allow_admin,
@@ -295,8 +326,7 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_client_servers() {
 
   http::Options http_options = http_server_options(config);
   http_options.budget = coordinator->call_budget();
-  http_options.max_descriptors = thresholds.http;
-  http_options.log = log_at(LogLevel::warning);
+  configure(http_options, thresholds.http);
   http_options.process_metrics = [this] {
     std::vector<services::Metric> metrics = connection_metrics(client_server->stats(), peer_server->stats());
     for (services::Metric& metric : audit->audit_log()->metrics()) metrics.push_back(std::move(metric));
@@ -306,6 +336,7 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_client_servers() {
   http_options.audit = audit->audit_log();
   http::Relay::Options relay_options;
   relay_options.client.max_connections = max_outgoing_connections(max_open_files());
+  relay_options.client.tls = tls;
   relay = std::make_unique<http::Relay>(relay_options, *loop, coordinator->call_budget());
   http_options.relay = relay.get();
   http_options.allowed_hosts = allowed_hosts;
@@ -366,6 +397,7 @@ void NodeProcess::Impl::apply_membership(const raft::Configuration& configuratio
 Result<std::unique_ptr<NodeProcess>, std::string> NodeProcess::start(const ServeConfig& config, Log log,
                                                                      const std::atomic<bool>& stop) {
   auto impl = std::make_unique<Impl>(config, std::move(log));
+  if (auto error = impl->load_certificates()) return Failure{*error};
   auto opened = NodeStore::open(config.node.data, impl->random.fork());
   if (!opened) return Failure{with_code(opened.error())};
   impl->store = *std::move(opened);

@@ -70,6 +70,9 @@ int serve(const ServeConfig& config) {
   init_log(parse_log_level(config.log.level), config.log.dir);
   raise_fd_limit();
   log_fd_limit(config);
+  if (config.node.insecure)
+    log(LogLevel::warning,
+        "running without TLS and authentication: anyone who reaches a port has all rights");
   auto started = NodeProcess::start(
       config, [](LogLevel level, const std::string& message) { log(level, message); }, stop_requested);
   if (!started) {

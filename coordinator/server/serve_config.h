@@ -15,7 +15,16 @@ struct ServeConfig {
   struct Node {
     std::string data;  // directory
     std::string name;
+    bool insecure = false;
   } node;
+  struct Tls {
+    std::string ca_file;
+    std::string cert_file;  // empty disables TLS and authentication
+    std::string key_file;
+    std::string node_names;  // comma-separated patterns
+
+    [[nodiscard]] bool is_enabled() const { return !cert_file.empty(); }
+  } tls;
   struct Client {
     Endpoint listen;
     Endpoint advertise;  // the address that others connect to; defaults to `listen`
@@ -89,7 +98,7 @@ struct ServeConfig {
     std::uint64_t retention_ms = 0;
   } history;
   struct Auth {
-    bool enabled = false;  // not a setting
+    bool enabled = false;  // not a setting; TLS implies it
     std::string admins;    // comma-separated certificate names
   } auth;
   struct Audit {

@@ -128,3 +128,11 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is dropping HTTP connections: {{ $labels.reason }}"
           runbook: docs/operations.md#vowhttpconnectionsdropped
+
+      - alert: VowCertificateExpiring
+        expr: time() > vow_tls_renewal_timestamp_seconds
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} is about to expire"
+          runbook: docs/operations.md#vowcertificateexpiring

@@ -177,3 +177,16 @@ tests:
           - {labels: '{alertname="VowHighDecisionLatency"}', value: 1}
           - {labels: '{alertname="VowTooManyOpenTransactions"}', value: 1}
           - {labels: '{alertname="VowHttpConnectionsDropped"}', value: 1}
+
+  - name: a certificate is due for renewal
+    interval: 15s
+    input_series:
+      - {series: 'vow_is_leader{instance="a"}', values: "1x60"}
+      - {series: 'vow_tls_renewal_timestamp_seconds{instance="a",certificate="node"}', values: "300x60"}
+      - {series: 'vow_tls_renewal_timestamp_seconds{instance="a",certificate="authority"}', values: "86400x60"}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 9m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="VowCertificateExpiring"}', value: 1}

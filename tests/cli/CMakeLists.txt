@@ -1,6 +1,7 @@
 vow_test(cli
   SOURCES
     client/ids_test.cc
+    commands/cert_test.cc
     commands/check_test.cc
     commands/cluster_test.cc
     commands/doctor_test.cc

@@ -42,6 +42,17 @@ std::pair<std::string, std::string> host_and_port(const std::string& url) {
   return {std::move(host), part(CURLUPART_PORT)};
 }
 
+void use_certificates(CURL* handle, const tls::Pem& pem) {
+  for (const auto& [option, contents] :
+       {std::pair(CURLOPT_CAINFO_BLOB, &pem.ca), std::pair(CURLOPT_SSLCERT_BLOB, &pem.certificate),
+        std::pair(CURLOPT_SSLKEY_BLOB, &pem.key)}) {
+    curl_blob blob{const_cast<char*>(contents->data()), contents->size(), CURL_BLOB_COPY};
+    curl_easy_setopt(handle, option, &blob);
+  }
+  curl_easy_setopt(handle, CURLOPT_CAINFO, nullptr);
+  curl_easy_setopt(handle, CURLOPT_CAPATH, nullptr);
+}
+
 struct Transfer {
   Client::OutgoingRequest request;
   std::string host;
@@ -197,6 +208,8 @@ class Client::Worker {
     curl_easy_setopt(handle, CURLOPT_WRITEFUNCTION, &receive);
     curl_easy_setopt(handle, CURLOPT_WRITEDATA, transfer.get());
     curl_easy_setopt(handle, CURLOPT_ERRORBUFFER, transfer->error_buffer);
+    curl_easy_setopt(handle, CURLOPT_SSLVERSION, static_cast<long>(CURL_SSLVERSION_TLSv1_2));
+    if (options_.tls) use_certificates(handle, options_.tls->current()->pem);
     limit_response(handle, transfer.get());
     curl_multi_add_handle(multi_.get(), handle);
     in_flight_.emplace(handle, std::move(transfer));

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "coordinator/common/tls/context.h"
 #include "coordinator/service/coordinator.h"
 
 namespace vow::http {
@@ -28,6 +29,8 @@ class Client {
         [](const std::string&, const std::string&) { return std::string(); };
     // Includes idle connections. A request fails if this many are in flight.
     std::size_t max_connections = 4'096;
+    // The certificate to present and the only authorities to trust. Without it, the client trusts those of the system.
+    std::shared_ptr<const tls::Context> tls{};
   };
   struct OutgoingRequest {
     std::string method;

@@ -11,7 +11,6 @@ namespace {
 
 using RelayClock = std::chrono::steady_clock;
 
-constexpr std::string_view member_scheme = "http";
 constexpr std::chrono::milliseconds retry_interval{50};
 constexpr std::chrono::milliseconds member_connect_timeout{1'000};
 constexpr std::size_t max_forwarded_response_bytes = 32u << 20;
@@ -105,7 +104,7 @@ void Relay::send(const std::shared_ptr<Job>& job, const std::string& address) {
         services::Code::overloaded, "too many calls are being forwarded; retry later, or call the leader"));
   }
   Client::OutgoingRequest request = job->request;
-  request.url = fmt::format("{}://{}{}", member_scheme, address, request.url);
+  request.url = fmt::format("{}://{}{}", options_.client.tls ? "https" : "http", address, request.url);
   request.headers = forwarded_headers(call.context);
   ++in_flight_;
   client_.send(std::move(request),

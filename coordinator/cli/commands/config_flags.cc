@@ -16,6 +16,7 @@ std::vector<RawSetting> settings_from_flags(const ConfigFlags& flags) {
   for (const auto& [key, value] : flags.values) {
     if (flags.subcommand->count(flag_name(key)) > 0) settings.push_back({key, value, flag_name(key)});
   }
+  if (flags.insecure) settings.push_back({"node.insecure", "true", "--insecure"});
   for (const std::string& policy : flags.policies) {
     const std::size_t equals = policy.rfind('=');
     if (equals == std::string::npos) {
@@ -35,6 +36,8 @@ void add_config_flags(CLI::App& app, ConfigFlags& flags) {
   flags.subcommand = &app;
   app.add_option("--config", flags.file, "Configuration file (default: VOW_CONFIG)")->option_text("FILE");
   app.add_flag("--dev", flags.dev, "Run a single development node with its data in ./.vow-dev");
+  app.add_flag("--insecure", flags.insecure,
+               "Allow listening beyond loopback without TLS and authentication");
   for (const Key& key : config_keys()) {
     const std::string default_note =
         key.default_value.empty() ? "" : fmt::format(" (default: {})", key.default_value);

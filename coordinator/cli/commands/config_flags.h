@@ -13,6 +13,7 @@ struct ConfigFlags {
   const CLI::App* subcommand = nullptr;  // knows which flags were given
   std::string file;
   bool dev = false;
+  bool insecure = false;
   std::map<std::string, std::string> values;  // by key
   std::vector<std::string> policies;          // RESOURCE=POLICY
 };

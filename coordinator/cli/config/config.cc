@@ -7,6 +7,7 @@
 #include "coordinator/cli/config/config_keys.h"
 #include "coordinator/cli/errors/did_you_mean.h"
 #include "coordinator/common/base/strings.h"
+#include "coordinator/common/net/socket.h"
 #include "coordinator/state/machine/members.h"
 
 namespace vow::cli {
@@ -55,6 +56,30 @@ void require_dialable(const char* section, const Endpoint& address, std::vector<
       fmt::format("Set {}.advertise to the address at which others reach this node.", section)));
 }
 
+void check_security(const server::ServeConfig& config, std::vector<Diagnostic>& errors) {
+  const auto& tls = config.tls;
+  if (tls.is_enabled() == tls.ca_file.empty() || tls.is_enabled() == tls.key_file.empty()) {
+    return errors.push_back(conflict_error("the TLS settings are incomplete", "",
+                                           "Set all of tls.ca_file, tls.cert_file and tls.key_file."));
+  }
+  if (tls.is_enabled() && config.node.insecure) {
+    return errors.push_back(conflict_error("node.insecure and tls.cert_file are mutually exclusive",
+                                           "TLS always enables authentication", "Remove --insecure."));
+  }
+  if (tls.is_enabled() || config.node.insecure) return;
+  for (const auto& [key, listen] :
+       {std::pair("client.listen", config.client.listen), std::pair("peer.listen", config.peer.listen),
+        std::pair("http.listen", config.http.listen)}) {
+    if (net::is_loopback(listen.host)) continue;
+    return errors.push_back({fmt::format("cannot listen on {} without TLS", to_string(listen)), key,
+                             "anyone who reaches the port could commit, roll back and resolve transactions",
+                             "Run `vow cert create-ca`, `vow cert create-node HOST...` and `vow cert "
+                             "create-client admin`, and add the "
+                             "flags that they print. On an isolated network, add --insecure instead.",
+                             "VOW-1014"});
+  }
+}
+
 // Returns errors for individually valid settings that conflict.
 std::vector<Diagnostic> find_conflicts(const server::ServeConfig& config) {
   std::vector<Diagnostic> errors;
@@ -93,6 +118,7 @@ std::vector<Diagnostic> find_conflicts(const server::ServeConfig& config) {
         fmt::format("its peer address {} is not in {}", to_string(config.peer.advertise), to_string(initial)),
         "Set peer.advertise to this node's address exactly as it appears in the list."));
   }
+  check_security(config, errors);
   return errors;
 }
 

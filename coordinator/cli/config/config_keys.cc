@@ -30,6 +30,22 @@ const Key keys[] = {
      [](C& c) -> Target { return &c.node.data; }},
     {"node.name", Kind::string, "", "Display name in logs and the member list; at most 128 bytes",
      [](C& c) -> Target { return &c.node.name; }},
+    {"node.insecure", Kind::boolean, "false",
+     "Allow listening beyond loopback without TLS, so that anyone who reaches a port has all rights; same as "
+     "--insecure",
+     [](C& c) -> Target { return &c.node.insecure; }},
+
+    {"tls.ca_file", Kind::string, "", "PEM file with the authorities that issue node and client certificates",
+     [](C& c) -> Target { return &c.tls.ca_file; }},
+    {"tls.cert_file", Kind::string, "",
+     "PEM file with this node's certificate; enables TLS and authentication on all ports",
+     [](C& c) -> Target { return &c.tls.cert_file; }},
+    {"tls.key_file", Kind::string, "", "PEM file with this node's private key",
+     [](C& c) -> Target { return &c.tls.key_file; }},
+    {"tls.node_names", Kind::string, "vow-node",
+     "Comma-separated certificate names that identify members; * matches within one label, as in "
+     "vow-*.vow.prod.svc",
+     [](C& c) -> Target { return &c.tls.node_names; }},
 
     {"client.listen", Kind::address, "127.0.0.1:7400", "Listen address for clients and participants",
      [](C& c) -> Target { return &c.client.listen; }},

@@ -59,6 +59,17 @@ const Explanation entries[] = {
      "could vote in one election, so only the one at the member's registered address is accepted.",
      "Start the rejected node with an empty directory and cluster.join = true, then add it with `vow cluster "
      "add`. To move a member to another machine, stop it before starting it there."},
+    {"VOW-1014", "TLS required", "The node would listen beyond loopback without TLS.",
+     "Without TLS there is no authentication, so anyone who reaches a port has all rights.",
+     "Create certificates with `vow cert` and set tls.ca_file, tls.cert_file and tls.key_file. On an "
+     "isolated "
+     "network, start the node with --insecure instead."},
+    {"VOW-1015", "invalid certificate", "A certificate or key cannot be created or loaded.",
+     "A file is missing or malformed, the key does not belong to the certificate, or the certificate has "
+     "expired or is "
+     "not valid for a node.",
+     "Fix the file that the message names. A running node keeps its previous certificates until the files "
+     "are valid."},
 
     {"VOW-2004", "forgotten", "The transaction's outcome is no longer retained.",
      "A finished decision is compacted to one bit, and the oldest bits are dropped when "

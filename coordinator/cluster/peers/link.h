@@ -35,7 +35,7 @@
 namespace vow::peers {
 
 struct PeerLinkOptions {
-  PeerQueueLimits queue;
+  PeerQueueLimits queue{};
   std::uint64_t min_backoff_ms = 50;
   std::uint64_t max_backoff_ms = 2'000;
   std::uint64_t connect_timeout_ms = 3'000;  // includes name resolution
@@ -47,8 +47,8 @@ struct PeerLinkOptions {
   std::size_t max_inflight_bytes = 4u << 20;
   std::size_t max_inflight_frames = 64;
   std::size_t max_inflight_chunks = 2;
-  PeerIdentityOptions identity;
-  std::shared_ptr<const tls::Context> tls;  // null for plain connections
+  PeerIdentityOptions identity{};
+  std::shared_ptr<const tls::Context> tls{};  // null for plain connections
 };
 
 struct PeerStats {

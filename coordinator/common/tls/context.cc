@@ -127,7 +127,7 @@ Result<void, std::string> Context::add_certificate(Loaded& loaded) const {
     is_added = is_added && SSL_CTX_add1_chain_cert(settings, chain[i].get()) == 1;
   if (!is_added)
     return Failure{fmt::format("cannot use the certificate in {}: {}", options_.cert_file, take_error())};
-  loaded.certificate_expiry_ms = expiry_ms(*chain.front());
+  loaded.certificate = validity_of(*chain.front());
   return {};
 }
 
@@ -153,9 +153,11 @@ Result<void, std::string> Context::check_node_certificate(Loaded& loaded) const 
           options_.ca_file)};
     }
     const STACK_OF(X509)* const chain = X509_STORE_CTX_get0_chain(check.get());
-    loaded.authority_expiry_ms = expiry_ms(*sk_X509_value(chain, sk_X509_num(chain) - 1));
-    for (int i = 1; i < sk_X509_num(chain); ++i)
-      loaded.authority_expiry_ms = std::min(loaded.authority_expiry_ms, expiry_ms(*sk_X509_value(chain, i)));
+    loaded.authority = validity_of(*sk_X509_value(chain, sk_X509_num(chain) - 1));
+    for (int i = 1; i < sk_X509_num(chain); ++i) {
+      const Validity issuer = validity_of(*sk_X509_value(chain, i));
+      if (issuer.expiry_ms < loaded.authority.expiry_ms) loaded.authority = issuer;
+    }
   }
   if (is_node(*certificate)) return {};
   return Failure{fmt::format(
@@ -203,7 +205,7 @@ Identity Context::identify(const SSL& connection) const {
   X509* const certificate = SSL_get0_peer_certificate(&connection);
   if (certificate == nullptr) return {};
   const std::vector<std::string> names = names_of(*certificate);
-  return {names.empty() ? "" : names.front(), expiry_ms(*certificate), is_node(*certificate)};
+  return {names.empty() ? "" : names.front(), validity_of(*certificate).expiry_ms, is_node(*certificate)};
 }
 
 }  // namespace vow::tls

@@ -43,9 +43,8 @@ class Context {
   // One version of the files.
   struct Loaded {
     Pem pem;
-    std::uint64_t certificate_expiry_ms = 0;
-    std::uint64_t authority_expiry_ms =
-        0;  // nodes only: the earliest expiry among the issuers of the certificate
+    Validity certificate{};
+    Validity authority{};  // nodes only: the issuer in the certificate's chain that expires first
     std::shared_ptr<SSL_CTX> settings{};
   };
 

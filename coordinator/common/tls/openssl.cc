@@ -78,10 +78,16 @@ std::vector<std::string> names_of(const X509& certificate) {
   return names;
 }
 
-std::uint64_t expiry_ms(const X509& certificate) {
-  std::tm time{};
-  if (ASN1_TIME_to_tm(X509_get0_notAfter(&certificate), &time) != 1) return 0;
-  return static_cast<std::uint64_t>(std::max<std::time_t>(::timegm(&time), 0)) * 1000;
+Validity validity_of(const X509& certificate) {
+  constexpr std::uint64_t max_notice_ms = 30ull * 86'400'000;
+  const auto to_ms = [](const ASN1_TIME* encoded) -> std::uint64_t {
+    std::tm time{};
+    if (ASN1_TIME_to_tm(encoded, &time) != 1) return 0;
+    return static_cast<std::uint64_t>(std::max<std::time_t>(::timegm(&time), 0)) * 1000;
+  };
+  const std::uint64_t expiry_ms = to_ms(X509_get0_notAfter(&certificate));
+  const std::uint64_t lifetime_ms = expiry_ms - std::min(expiry_ms, to_ms(X509_get0_notBefore(&certificate)));
+  return {expiry_ms - std::min(max_notice_ms, lifetime_ms / 4), expiry_ms};
 }
 
 }  // namespace vow::tls

@@ -67,6 +67,21 @@ void diagnose_readiness(const StatusService& service, Findings& findings) {
   }
 }
 
+void diagnose_certificates(const StatusService& service, Findings& findings) {
+  for (const CertificateStatus& certificate : service.certificates()) {
+    if (service.wall_ms() < certificate.renewal_ms) continue;
+    const bool has_expired = service.wall_ms() >= certificate.expiry_ms;
+    const std::string when =
+        has_expired ? "has expired"
+                    : "expires in " + humanize_duration(certificate.expiry_ms - service.wall_ms());
+    add_finding(findings, "certificate_expiring", has_expired ? Severity::critical : Severity::warning,
+                fmt::format("The {} certificate of {} {}. An expired certificate prevents new connections.",
+                            certificate.kind, node_label(service, service.node().self()), when),
+                "Replace the files; the node reloads them without a restart. See "
+                "docs/security/rotating-certificates.md.");
+  }
+}
+
 void diagnose_overload(const StatusService& service, Findings& findings) {
   if (service.overload_cause().empty()) return;
   add_finding(
@@ -259,6 +274,7 @@ std::vector<wire::Finding> diagnose(const StatusService& status, const Trends& t
   Findings findings;
   diagnose_readiness(status, findings);
   diagnose_overload(status, findings);
+  diagnose_certificates(status, findings);
   if (const Leader* const leader = status.leader_state()) {
     diagnose_members(status, trends, findings);
     diagnose_limits(*leader, findings);

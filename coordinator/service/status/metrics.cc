@@ -72,6 +72,14 @@ std::vector<Metric> StatusService::metrics() const {
     result.push_back(counter("vow_overloaded_total",
                              "Total number of requests rejected because of overload, by limit", count,
                              {{"limit", limit}}));
+  for (const CertificateStatus& certificate : certificates()) {
+    const Labels labels{{"certificate", certificate.kind}};
+    result.push_back(gauge("vow_tls_expiry_timestamp_seconds", "Time at which the certificate expires",
+                           certificate.expiry_ms / 1000, labels));
+    result.push_back(gauge("vow_tls_renewal_timestamp_seconds",
+                           "Time at which the certificate should be replaced", certificate.renewal_ms / 1000,
+                           labels));
+  }
   for (const Check& check : checks())
     result.push_back(gauge("vow_check_ok", "1 if the readiness check passes, otherwise 0", check.ok ? 1 : 0,
                            {{"check", check.name}}));

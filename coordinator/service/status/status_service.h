@@ -9,6 +9,13 @@
 
 namespace vow::services {
 
+// A TLS certificate of this node. Times are in milliseconds since the Unix epoch.
+struct CertificateStatus {
+  std::string kind;  // "node" or "authority"
+  std::uint64_t renewal_ms = 0;
+  std::uint64_t expiry_ms = 0;
+};
+
 class StatusService final : public StatusApi {
  public:
   // `leader` is null whenever the node is not the leader. Both arguments must outlive this object.
@@ -42,6 +49,12 @@ class StatusService final : public StatusApi {
   // Sets the callback for when the disk hangs, fills up or recovers.
   void on_disk_changed(std::function<void(const Check&)> notify) { disk_changed_ = std::move(notify); }
 
+  void set_certificates(std::function<std::vector<CertificateStatus>()> source) {
+    certificates_ = std::move(source);
+  }
+  [[nodiscard]] std::vector<CertificateStatus> certificates() const { return certificates_(); }
+  [[nodiscard]] std::uint64_t wall_ms() const { return local_.now.wall_ms; }
+
   [[nodiscard]] Monitor& monitor() { return monitor_; }
   [[nodiscard]] const Leader* leader_state() const { return leader_.get(); }
   [[nodiscard]] const node::Node& node() const { return *local_.node; }
@@ -65,6 +78,9 @@ class StatusService final : public StatusApi {
     std::uint64_t clear_at_ms = 0;
     std::uint64_t next_warning_ms = 0;
   } overload_;
+  std::function<std::vector<CertificateStatus>()> certificates_ = [] {
+    return std::vector<CertificateStatus>();
+  };
   bool disk_healthy_ = true;
   std::uint64_t disk_idle_at_ms_ = 0;  // the last time that no write was pending
 };

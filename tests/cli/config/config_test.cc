@@ -127,9 +127,29 @@ TEST(Config, InitialMembersMustIncludeSelf) {
 TEST(Config, WildcardListenRequiresAdvertise) {
   const RawSetting join{"cluster.join", "true", "f:1"};
   const RawSetting wildcard{"http.listen", "0.0.0.0:7480", "f:2"};
-  EXPECT_THAT(resolve_errors({join, wildcard}), HasSubstr("http.advertise is not set"));
-  EXPECT_TRUE(resolve({join, wildcard, {"http.advertise", "a:7480", "f:3"}}).ok());
-  EXPECT_TRUE(resolve({wildcard}).ok()) << "a single node needs no advertised address";
+  const RawSetting insecure{"node.insecure", "true", "f:4"};
+  EXPECT_THAT(resolve_errors({join, wildcard, insecure}), HasSubstr("http.advertise is not set"));
+  EXPECT_TRUE(resolve({join, wildcard, insecure, {"http.advertise", "a:7480", "f:3"}}).ok());
+  EXPECT_TRUE(resolve({wildcard, insecure}).ok()) << "a single node needs no advertised address";
+}
+
+TEST(Config, ListeningBeyondLoopbackRequiresTlsOrInsecure) {
+  const RawSetting ca{"tls.ca_file", "ca.crt", "f"}, cert{"tls.cert_file", "node.crt", "f"},
+      key{"tls.key_file", "node.key", "f"};
+  const RawSetting insecure{"node.insecure", "true", "f"};
+  for (const char* setting : {"client.listen", "peer.listen", "http.listen"}) {
+    for (const char* address : {"0.0.0.0:1", "[::]:1", "192.0.2.1:1"}) {
+      const RawSetting listen{setting, address, "f"};
+      EXPECT_THAT(resolve_errors({listen}), HasSubstr("vow cert create-ca")) << setting << " " << address;
+      EXPECT_TRUE(resolve({listen, insecure}).ok());
+      EXPECT_TRUE(resolve({listen, ca, cert, key}).ok());
+    }
+    for (const char* address : {"127.0.0.2:1", "[::1]:1", "localhost:1"})
+      EXPECT_TRUE(resolve({{setting, address, "f"}}).ok()) << address;
+  }
+  EXPECT_THAT(resolve_errors({cert, key}), HasSubstr("TLS settings are incomplete"));
+  EXPECT_THAT(resolve_errors({ca}), HasSubstr("TLS settings are incomplete"));
+  EXPECT_THAT(resolve_errors({ca, cert, key, insecure}), HasSubstr("mutually exclusive"));
 }
 
 TEST(Config, LimitsTheLengthOfTheNodeName) {

@@ -77,12 +77,23 @@ TEST(TlsContext, ReloadsChangedFilesAndKeepsTheLastGoodOnes) {
   authority.replace(options, longer);
   EXPECT_TRUE(*context->reload());
   const auto second = context->current();
-  EXPECT_GE(second->certificate_expiry_ms, first->certificate_expiry_ms + 86'400'000);
-  EXPECT_GT(second->authority_expiry_ms, second->certificate_expiry_ms);
+  EXPECT_GE(second->certificate.expiry_ms, first->certificate.expiry_ms + 86'400'000);
+  EXPECT_GT(second->authority.expiry_ms, second->certificate.expiry_ms);
 
   Authority::write(options.key_file, first->pem.key);
   EXPECT_FALSE(context->reload().ok());
   EXPECT_EQ(context->current(), second);
+}
+
+TEST(Certificate, RenewalIsDueInProportionToAShortLifetime) {
+  const Authority authority;
+  const auto notice_h = [&](std::chrono::hours lifetime) {
+    const auto issued = issue({.name = "a", .lifetime = lifetime}, authority.pair());
+    const Validity validity = validity_of(*parse_certificates(issued->certificate).front());
+    return (validity.expiry_ms - validity.renewal_ms) / 3'600'000;
+  };
+  EXPECT_EQ(notice_h(std::chrono::days(365)), 30u * 24);
+  EXPECT_EQ(notice_h(std::chrono::days(1)), 6u);
 }
 
 TEST(Certificate, RejectsHostsThatWouldAddOtherNames) {
