@@ -32,11 +32,11 @@ class Cluster {
   static constexpr std::size_t count = 3;
 
   // Waits until the node has exactly `count` sagas.
-  void wait_for_sagas(std::size_t index, std::size_t count) {
+  void wait_for_sagas(std::size_t index, std::size_t expected) {
     for (const auto deadline = Clock::now() + 300s; Clock::now() < deadline;
          std::this_thread::sleep_for(20ms))
-      if (metric(index, "vow_sagas") == static_cast<double>(count)) return;
-    fatal(fmt::format("timed out after 5 minutes waiting for node {} to have {} sagas", index, count));
+      if (metric(index, "vow_sagas") == static_cast<double>(expected)) return;
+    fatal(fmt::format("timed out after 5 minutes waiting for node {} to have {} sagas", index, expected));
   }
   double metric(std::size_t index, const std::string& name) {
     return nodes_.metric(index, name).value_or(-1);

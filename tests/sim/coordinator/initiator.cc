@@ -306,7 +306,7 @@ void Initiator::continue_saga(const std::shared_ptr<DynamicSaga>& dynamic) {
                     });
   }
   add_step({dynamic->saga, dynamic->schedule_next, dynamic->steps[dynamic->schedule_next]},
-           [this, dynamic, retry_later](const auto& status) {
+           [dynamic, retry_later](const auto& status) {
              if (!status) return retry_later();
              if (status->state != "running") return;
              if (status->__isset.output) ++dynamic->schedule_next;

@@ -14,7 +14,7 @@ source tools/dev/steps.sh
 lint_format() { tools/lint/sources | xargs clang-format-14 --dry-run -Werror --ferror-limit=5; }
 lint_layering() { tools/lint/layering; }
 lint_headers() { tools/lint/headers g++ && tools/lint/headers clang++-14; }
-lint_tidy() { configure clang && tools/lint/tidy build/clang; }
+lint_tidy() { configure tidy && tools/lint/tidy build/tidy; }
 lint_shell() { tools/lint/shell; }
 
 select_checks "format layering shell headers tidy" "$@"
