@@ -31,7 +31,7 @@ class Cluster {
   explicit Cluster(const std::string& dir) : nodes_(dir, count) {}
   static constexpr std::size_t count = 3;
 
-  // Waits until the node has exactly `count` sagas.
+  // Waits until the node has exactly `expected` sagas.
   void wait_for_sagas(std::size_t index, std::size_t expected) {
     for (const auto deadline = Clock::now() + 300s; Clock::now() < deadline;
          std::this_thread::sleep_for(20ms))

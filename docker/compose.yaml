@@ -30,6 +30,7 @@ x-coordinator: &coordinator
 
 x-bootstrap: &bootstrap
   VOW_CLUSTER_INITIAL: coordinator-1:7401,coordinator-2:7401,coordinator-3:7401
+  VOW_NODE_INSECURE: "true"
   VOW_LOG_LEVEL: ${VOW_LOG_LEVEL:-info}
   VOW_SAGAS_ALLOWED_HOSTS: couriers:7500
 

@@ -1,11 +1,12 @@
 find_package(Poco REQUIRED COMPONENTS Foundation Net JSON)
 find_package(CLI11 REQUIRED)
+find_package(CURL REQUIRED)
 find_package(tomlplusplus REQUIRED)
 
 vow_library(cli
   SOURCES
     # Unity builds compile 12 sources at a time. The first ones are those that include CLI11 or database drivers.
-    command_line.cc commands/audit.cc commands/cert.cc commands/check.cc commands/cluster.cc commands/completion.cc commands/config.cc
+    command_line.cc commands/access.cc commands/audit.cc commands/cert.cc commands/check.cc commands/cluster.cc commands/completion.cc commands/config.cc
     commands/config_flags.cc commands/explain.cc commands/flags.cc commands/history.cc commands/saga.cc commands/tx.cc
     commands/doctor.cc commands/doctor_orphans.cc commands/lock.cc commands/participants.cc commands/serve.cc
     commands/status.cc commands/version.cc inspect/database_flags.cc inspect/orphans.cc
@@ -19,7 +20,7 @@ vow_library(cli
     errors/error.cc
     format/cluster.cc format/json.cc format/saga.cc format/table.cc format/tx.cc client/addresses.cc
   DEPENDS calls certificates service_types history rpc_client txn
-  LINKS CLI11::CLI11 tomlplusplus::tomlplusplus Poco::JSON Poco::Net Poco::Foundation Threads::Threads
+  LINKS CLI11::CLI11 CURL::libcurl tomlplusplus::tomlplusplus Poco::JSON Poco::Net Poco::Foundation Threads::Threads
     vow_sdk_postgres vow_sdk_mysql vow_sdk_sqlite)
 vow_compile_in_large_units(vow_cli)
 if(VOW_SANITIZED)

@@ -73,6 +73,15 @@ const CLI::Option* add_global_flags(CLI::App& app, Context& context) {
                  "(default: VOW_ENDPOINTS or 127.0.0.1)")
       ->option_text("LIST")
       ->check([](const std::string& list) { return list.empty() ? "must not be empty" : ""; });
+  app.add_option("--ca-file", context.tls_files.ca_file,
+                 "Authorities that issued the nodes' certificates (default: VOW_CA_FILE)")
+      ->option_text("FILE");
+  app.add_option("--cert-file", context.tls_files.cert_file,
+                 "Client certificate (default: VOW_CERT_FILE); VOW_TOKEN is an alternative")
+      ->option_text("FILE");
+  app.add_option("--key-file", context.tls_files.key_file,
+                 "Key of the client certificate (default: VOW_KEY_FILE)")
+      ->option_text("FILE");
   return app.add_option("-o,--output", "Output format: table or json (default: table)")
       ->option_text("FORMAT")
       ->take_last()
@@ -107,6 +116,7 @@ void add_subcommands(CLI::App& app, Context& context, const ServeFunction& serve
   add_audit(app, context);
   add_check(app, context);
   add_certificates(app, context);
+  add_access_control(app, context);
   add_config(app, context);
   add_explain(app, context);
   add_version(app, context);

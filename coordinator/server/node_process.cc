@@ -93,7 +93,7 @@ struct NodeProcess::Impl {
   const std::uint64_t process_id = random_seed() | 1;
   std::unique_ptr<AuditWriter> audit;                 // must outlive every call
   std::shared_ptr<api::Authenticator> authenticator;  // null if authentication is disabled
-  std::shared_ptr<tls::Context> tls;  // null if TLS is disabled
+  std::shared_ptr<tls::Context> tls;                  // null if TLS is disabled
   std::unique_ptr<CertificateWatcher> certificate_watcher;
   std::unique_ptr<NodeStore> store;
   std::shared_ptr<peers::PeerService> peer_service;

@@ -46,7 +46,12 @@ client_options client_options::from_env() {
       throw sdk::bad_options("VOW_ENDPOINTS: " + addresses.error().message, addresses.error().remedy);
     options.endpoints = *addresses;
   }
-  if (const char* const process = std::getenv("VOW_PROCESS")) options.process = process;
+  for (const auto& [name, option] :
+       {std::pair("VOW_PROCESS", &options.process), std::pair("VOW_CA_FILE", &options.ca_file),
+        std::pair("VOW_CERT_FILE", &options.cert_file), std::pair("VOW_KEY_FILE", &options.key_file),
+        std::pair("VOW_TOKEN", &options.token)}) {
+    if (const char* const value = std::getenv(name)) *option = value;
+  }
   return options;
 }
 

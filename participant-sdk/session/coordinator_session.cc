@@ -21,11 +21,10 @@ constexpr auto poll_wait = 20'000ms;
 constexpr auto close_session_timeout = 200ms;
 constexpr std::int32_t max_commands_per_poll = 1'000;
 
-rpc::ChannelOptions channel_options(const std::string& address, std::uint64_t seed, std::uint32_t round) {
-  rpc::ChannelOptions options;
-  const auto endpoint = parse_endpoint(address);
-  options.host = endpoint ? endpoint->host : address;
-  options.port = endpoint ? endpoint->port : default_port;
+rpc::ChannelOptions channel_options(const rpc::Credentials& credentials, const std::string& address,
+                                    std::uint64_t seed, std::uint32_t round) {
+  rpc::ChannelOptions options =
+      credentials.channel_to(parse_endpoint(address).value_or(Endpoint{address, default_port}));
   options.connect_timeout_ms = 2'000;
   options.seed = seed;
   options.first_address = round - 1;  // Each attempt has a new channel, so the rounds rotate the addresses.
@@ -216,6 +215,10 @@ std::shared_ptr<Connection> CoordinatorSession::find_leader() {
       if (denied_round_ + 1 < round) denial_.clear();
       if (!leader_hint_.empty()) candidates.push_back(std::exchange(leader_hint_, {}));
     }
+    if (const auto& tls = runtime_.credentials().tls) {
+      if (const auto reloaded = tls->reload(); !reloaded)
+        runtime_.log(log_level::warning, "cannot reload the TLS certificates: " + reloaded.error());
+    }
     // Try an unresponsive member last, because its timeout could cost the lease.
     std::remove_copy(options_.endpoints.begin(), options_.endpoints.end(), std::back_inserter(candidates),
                      unresponsive_);
@@ -234,8 +237,9 @@ std::shared_ptr<Connection> CoordinatorSession::find_leader() {
 
 std::shared_ptr<Connection> CoordinatorSession::open_session(const std::string& address, std::uint32_t round,
                                                              std::string& redirect) {
-  auto connection = std::make_shared<Connection>(io_loop_, channel_options(address, random_.next(), round),
-                                                 address, runtime_.probe());
+  auto connection = std::make_shared<Connection>(
+      io_loop_, channel_options(runtime_.credentials(), address, random_.next(), round), address,
+      runtime_.probe());
   wire::OpenSessionRequest request;
   request.process = options_.process;
   request.__set_owner(owner());

@@ -40,6 +40,13 @@ client_options validate_options(client_options options) {
   return options;
 }
 
+rpc::Credentials load_credentials(const client_options& options) {
+  auto loaded = rpc::Credentials::load({options.ca_file, options.cert_file, options.key_file}, options.token);
+  if (!loaded)
+    throw bad_options(loaded.error(), "check ca_file, cert_file, key_file and token in client_options");
+  return *std::move(loaded);
+}
+
 }  // namespace
 
 BackoffOptions backoff_options(const retry& policy) {
@@ -49,6 +56,7 @@ BackoffOptions backoff_options(const retry& policy) {
 
 Runtime::Runtime(client_options options)
     : options_(validate_options(std::move(options))),
+      credentials_(load_credentials(options_)),
       process_(::getpid()),
       probe_(options_.probe ? options_.probe(options_.process) : nullptr),
       random_(random_seed()) {}

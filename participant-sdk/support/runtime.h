@@ -7,6 +7,7 @@
 #include <mutex>
 
 #include "coordinator/common/base/backoff.h"
+#include "coordinator/common/rpc/credentials.h"
 #include "participant-sdk/support/clock.h"
 
 #include "vow/client.h"
@@ -35,6 +36,7 @@ class Runtime {
   [[nodiscard]] bool wait_for_reconnect(std::uint64_t& seen, Instant until, const bool& cancelled = false);
 
   [[nodiscard]] const client_options& options() const { return options_; }
+  [[nodiscard]] const rpc::Credentials& credentials() const { return credentials_; }
   [[nodiscard]] const Clock& clock() const { return clock_; }
   void log(log_level level, const std::string& message) const {
     if (options_.log) options_.log(level, message);
@@ -72,6 +74,7 @@ class Runtime {
   void reached(step at, Edge edge, const std::string& resource);
 
   const client_options options_;
+  const rpc::Credentials credentials_;
   const int process_;
   const std::shared_ptr<Probe> probe_;  // null in production
   const Clock clock_{probe_.get()};

@@ -1,14 +1,13 @@
 #include "coordinator/cli/client/api_client.h"
 
 #include <algorithm>
+#include <array>
 #include <deque>
+#include <memory>
 #include <optional>
 
-#include <Poco/Net/HTTPClientSession.h>
-#include <Poco/Net/HTTPRequest.h>
-#include <Poco/Net/HTTPResponse.h>
-#include <Poco/StreamCopier.h>
 #include <Poco/URI.h>
+#include <curl/curl.h>
 #include <fmt/format.h>
 
 #include "coordinator/cli/client/addresses.h"
@@ -18,10 +17,6 @@
 
 namespace vow::cli {
 namespace {
-
-Poco::Timespan timespan(std::chrono::milliseconds ms) { return Poco::Timespan(ms.count() * 1000); }
-
-std::string url(const Endpoint& endpoint) { return "http://" + to_string(endpoint); }
 
 std::string url_encoded(const std::string& text) {
   std::string out;
@@ -60,21 +55,21 @@ std::string remedy_for(wire::ErrorCode::type code) {
   }
 }
 
-CommandFailed outcome_unknown(const std::string& error_prefix, const Endpoint& node,
+CommandFailed outcome_unknown(const std::string& error_prefix, const std::string& node,
                               const std::string& cause) {
-  return CommandFailed({error_prefix, url(node), cause, remedy_for(wire::ErrorCode::unknown), "VOW-4003"},
+  return CommandFailed({error_prefix, node, cause, remedy_for(wire::ErrorCode::unknown), "VOW-4003"},
                        Exit::unknown);
 }
 
-CommandFailed rejection(const std::string& error_prefix, const Endpoint& node, int status,
+CommandFailed rejection(const std::string& error_prefix, const std::string& node, int status,
                         const std::optional<wire::Error>& api_error) {
   if (!api_error)
     return CommandFailed(
-        {error_prefix, url(node), fmt::format("unexpected HTTP status {}", status), "", "VOW-4004"});
+        {error_prefix, node, fmt::format("unexpected HTTP status {}", status), "", "VOW-4004"});
   const std::string code = to_string(api_error->code);
   const Explanation* entry = find_explanation(code);
   return CommandFailed(
-      {error_prefix, url(node), api_error->message.empty() ? code : api_error->message,
+      {error_prefix, node, api_error->message.empty() ? code : api_error->message,
        remedy_for(api_error->code), entry == nullptr ? "VOW-4004" : std::string(entry->code)},
       api_error->code == wire::ErrorCode::unknown ? Exit::unknown : Exit::error);
 }
@@ -118,31 +113,64 @@ Client::HttpRequest Client::encode(const api::Method& method, const std::string&
 Result<Client::HttpResponse, Client::NoResponse> Client::exchange(const Endpoint& node,
                                                                   const HttpRequest& request,
                                                                   std::chrono::milliseconds timeout) const {
-  bool sent = false;
-  try {
-    Poco::Net::HTTPClientSession session(node.host, node.port);
-    session.setTimeout(timespan(options_.connect_timeout), timespan(timeout), timespan(timeout));
-    Poco::Net::HTTPRequest head(request.method, request.target, Poco::Net::HTTPMessage::HTTP_1_1);
-    if (!request.member.empty()) head.set("Vow-Member", request.member);
-    head.setContentType("application/json");
-    head.setContentLength(static_cast<std::streamsize>(request.body.size()));
-    // A request with a body is complete only once its body has arrived.
-    std::ostream& out = session.sendRequest(head);
-    sent = true;
-    out << request.body << std::flush;
-    Poco::Net::HTTPResponse response_head;
-    std::istream& in = session.receiveResponse(response_head);
-    HttpResponse response;
-    response.status = response_head.getStatus();
-    Poco::StreamCopier::copyToString(in, response.body);
-    return response;
-  } catch (const Poco::TimeoutException&) {
-    return Failure{NoResponse{
-        sent ? fmt::format("timed out after {} s", timeout.count() / 1000) : "connection timed out", sent,
-        true}};
-  } catch (const Poco::Exception& error) {
-    return Failure{NoResponse{error.displayText(), sent}};
+  const std::unique_ptr<CURL, void (*)(CURL*)> handle(curl_easy_init(), curl_easy_cleanup);
+  const auto set = [&](CURLoption option, auto value) { curl_easy_setopt(handle.get(), option, value); };
+  std::unique_ptr<curl_slist, void (*)(curl_slist*)> headers(nullptr, curl_slist_free_all);
+  const auto add_header = [&](const std::string& line) {
+    headers.reset(curl_slist_append(headers.release(), line.c_str()));
+  };
+  const rpc::Credentials& credentials = options_.credentials;
+  add_header("Content-Type: application/json");
+  add_header("Expect:");
+  if (!request.member.empty()) add_header("Vow-Member: " + request.member);
+  if (!credentials.token.empty()) add_header("Authorization: Bearer " + credentials.token);
+  set(CURLOPT_HTTPHEADER, headers.get());
+  set(CURLOPT_URL, (url(node) + request.target).c_str());
+  set(CURLOPT_PATH_AS_IS, 1L);
+  set(CURLOPT_PROXY, "");
+  set(CURLOPT_NOSIGNAL, 1L);
+  set(CURLOPT_CONNECTTIMEOUT_MS, static_cast<long>(options_.connect_timeout.count()));
+  set(CURLOPT_TIMEOUT_MS, static_cast<long>(timeout.count()));
+  set(CURLOPT_SSLVERSION, static_cast<long>(CURL_SSLVERSION_TLSv1_2));
+  if (!credentials.files.ca_file.empty()) {
+    set(CURLOPT_CAINFO, credentials.files.ca_file.c_str());
+    set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));
   }
+  if (!credentials.files.cert_file.empty()) {
+    set(CURLOPT_SSLCERT, credentials.files.cert_file.c_str());
+    set(CURLOPT_SSLKEY, credentials.files.key_file.c_str());
+  }
+  if (request.method != "GET") {
+    set(CURLOPT_POSTFIELDS, request.body.c_str());
+    set(CURLOPT_CUSTOMREQUEST, request.method.c_str());
+  }
+  HttpResponse response;
+  std::array<char, CURL_ERROR_SIZE> error{};
+  set(CURLOPT_ERRORBUFFER, error.data());
+  set(CURLOPT_WRITEDATA, &response.body);
+  set(
+      CURLOPT_WRITEFUNCTION, +[](char* bytes, std::size_t, std::size_t count, void* body) {
+        static_cast<std::string*>(body)->append(bytes, count);
+        return count;
+      });
+
+  const CURLcode result = curl_easy_perform(handle.get());
+  long status = 0;
+  long sent_bytes = 0;
+  curl_easy_getinfo(handle.get(), CURLINFO_RESPONSE_CODE, &status);
+  curl_easy_getinfo(handle.get(), CURLINFO_REQUEST_SIZE, &sent_bytes);
+  response.status = static_cast<int>(status);
+  if (result == CURLE_OK) return response;
+  const bool sent = sent_bytes > 0;
+  if (result != CURLE_OPERATION_TIMEDOUT)
+    return Failure{NoResponse{error.front() != 0 ? error.data() : curl_easy_strerror(result), sent}};
+  return Failure{
+      NoResponse{sent ? fmt::format("timed out after {} s", timeout.count() / 1000) : "connection timed out",
+                 sent, true}};
+}
+
+std::string Client::url(const Endpoint& node) const {
+  return (options_.credentials.tls ? "https://" : "http://") + to_string(node);
 }
 
 // The client port closes a connection that starts with an HTTP request. The probe is a separate GET because a
@@ -160,7 +188,7 @@ Result<Endpoint, std::string> Client::resolve_http(NodeAddress& address) const {
   detect_protocol(address);
   if (address.protocol != NodeAddress::Protocol::client) return address.http();
   net::EventLoop loop;
-  rpc::Channel channel(loop, {.host = address.host, .port = address.client().port});
+  rpc::Channel channel(loop, options_.credentials.channel_to(address.client()));
   const auto cluster = rpc::Client(channel).show_cluster({}, options_.connect_timeout);
   if (!cluster) return Failure{cluster.error().message()};
   return own_address(*cluster, &wire::MemberInfo::http, address.host);
@@ -188,7 +216,7 @@ std::pair<json::Object, Endpoint> Client::send(const std::vector<Endpoint>& node
     if (!response) {
       const NoResponse& failure = response.error();
       if (failure.may_have_arrived && request.method != "GET")
-        throw outcome_unknown(error_prefix, node,
+        throw outcome_unknown(error_prefix, url(node),
                               "the request was sent but no response arrived: " + failure.cause);
       unreachable.push_back(fmt::format("{}: {}", to_string(node), failure.cause));
       continue;
@@ -198,11 +226,16 @@ std::pair<json::Object, Endpoint> Client::send(const std::vector<Endpoint>& node
       throw CommandFailed({error_prefix, url(node), "the response is not a JSON object",
                            "Check that this is the HTTP address of a Vow node.", "VOW-4004"});
     }
+    if (response->status == 400 && response->body.starts_with("This port requires TLS"))
+      throw CommandFailed({error_prefix, url(node), "the node requires TLS",
+                           "Set VOW_CA_FILE, and VOW_CERT_FILE with VOW_KEY_FILE, or VOW_TOKEN.",
+                           "VOW-3008"});
     const auto api_error = parse_error_response(response->body);
     // A proxy may have forwarded the request before it failed.
     if (!api_error && response->status >= 500 && request.method != "GET")
-      throw outcome_unknown(error_prefix, node, fmt::format("unexpected HTTP status {}", response->status));
-    rejected = rejection(error_prefix, node, response->status, api_error);
+      throw outcome_unknown(error_prefix, url(node),
+                            fmt::format("unexpected HTTP status {}", response->status));
+    rejected = rejection(error_prefix, url(node), response->status, api_error);
     // 421 and 503 from a node guarantee that the request had no effect, so another node can be tried.
     if (response->status != 421 && response->status != 503) break;
   }

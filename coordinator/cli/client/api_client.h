@@ -14,6 +14,7 @@
 #include "coordinator/cli/errors/error.h"
 #include "coordinator/cli/format/json.h"
 #include "coordinator/common/base/endpoint.h"
+#include "coordinator/common/rpc/credentials.h"
 #include "thrift/gen/client/calls.h"
 
 namespace vow::cli {
@@ -48,6 +49,7 @@ class Client {
     std::vector<NodeAddress> endpoints;
     std::chrono::milliseconds connect_timeout{2'000};
     std::chrono::milliseconds response_timeout{20'000};
+    rpc::Credentials credentials{};
   };
   explicit Client(Options options) : options_(std::move(options)), endpoints_(options_.endpoints) {}
 
@@ -79,6 +81,7 @@ class Client {
     return reply;
   }
 
+  [[nodiscard]] const rpc::Credentials& credentials() const { return options_.credentials; }
   // Returns the HTTP address of the first endpoint, or its best guess if that node is unreachable.
   [[nodiscard]] Endpoint first_http_address() const;
   // Returns the client ports of the endpoints. Queries the nodes that are given by their HTTP address.
@@ -109,6 +112,7 @@ class Client {
   [[nodiscard]] std::pair<json::Object, Endpoint> send(const std::vector<Endpoint>& nodes,
                                                        const std::string& error_prefix,
                                                        const HttpRequest& request) const;
+  [[nodiscard]] std::string url(const Endpoint& node) const;
   // Determines the protocol of a `host:port` without a scheme. It stays unspecified if the node is unreachable.
   void detect_protocol(NodeAddress& address) const;
   // Returns the node's HTTP address, or the reason why it is unknown.

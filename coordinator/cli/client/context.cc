@@ -16,7 +16,19 @@ std::string Context::variable(const std::string& name) const {
 Client Context::client() const {
   const std::string endpoint_list = endpoints.empty() ? variable("VOW_ENDPOINTS") : endpoints;
   const auto addresses = parse_node_addresses(endpoint_list.empty() ? "127.0.0.1" : endpoint_list);
-  if (addresses) return Client({*addresses});
+  const auto setting = [this](const std::string& flag, const char* name) {
+    return flag.empty() ? variable(name) : flag;
+  };
+  const auto credentials = rpc::Credentials::load(
+      {setting(tls_files.ca_file, "VOW_CA_FILE"), setting(tls_files.cert_file, "VOW_CERT_FILE"),
+       setting(tls_files.key_file, "VOW_KEY_FILE")},
+      variable("VOW_TOKEN"), endpoint_list.find("https://") != std::string::npos);
+  if (!credentials) {
+    throw CommandFailed({"cannot load the credentials", "", credentials.error(),
+                         "Check VOW_CA_FILE, VOW_CERT_FILE, VOW_KEY_FILE and VOW_TOKEN, or their flags.",
+                         "VOW-1015"});
+  }
+  if (addresses) return Client({.endpoints = *addresses, .credentials = *credentials});
   throw CommandFailed({addresses.error().message, endpoints.empty() ? "VOW_ENDPOINTS" : "--endpoints", "",
                        addresses.error().remedy, "VOW-4005"});
 }

@@ -27,6 +27,7 @@ struct Context {
   // Set by flags.
   Format format = Format::table;
   std::string endpoints{};
+  tls::Options tls_files{};
   std::string reason{};
   std::vector<std::string> command{};  // the arguments after `--` in `vow lock run`
 

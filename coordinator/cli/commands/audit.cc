@@ -109,7 +109,8 @@ void print_text(const Context& context, const AuditResult& result, bool passed) 
 Exit audit(const Context& context, const AuditFlags& flags) {
   const auto grace_period = parse_duration_flag("--grace-period", flags.grace_period);
   const Databases databases = open_databases(context, flags.databases);
-  OutcomeQuerier cluster(context.client().client_addresses("cannot audit"));
+  const Client client = context.client();
+  OutcomeQuerier cluster(client.client_addresses("cannot audit"), client.credentials());
   AuditResult result = evaluate(take_snapshots(databases, cluster, flags.rows), now_ms());
   // A mismatch may be a transaction in flight. It is a violation only if it lasts for the whole grace period.
   const auto deadline = std::chrono::steady_clock::now() + grace_period;

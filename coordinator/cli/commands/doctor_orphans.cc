@@ -29,7 +29,7 @@ std::uint32_t parse_cluster_id(const std::string& text) {
 std::optional<OutcomeQuerier> connect_to_cluster(const Context& context, bool rolling_back) {
   const Client client = context.client();
   try {
-    return OutcomeQuerier(client.client_addresses("cannot query the cluster"));
+    return OutcomeQuerier(client.client_addresses("cannot query the cluster"), client.credentials());
   } catch (const CommandFailed& failed) {
     if (!rolling_back) {
       context.report(failed.diagnostic());

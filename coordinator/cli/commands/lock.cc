@@ -96,6 +96,11 @@ Exit run_with_lock(const Context& context, const LockFlags& flags) {
   client_options options;
   options.lease_ttl = parse_duration_flag("--lease", flags.lease);
   options.endpoints = client_addresses(context, error_prefix);
+  const rpc::Credentials credentials = context.client().credentials();
+  options.ca_file = credentials.files.ca_file;
+  options.cert_file = credentials.files.cert_file;
+  options.key_file = credentials.files.key_file;
+  options.token = credentials.token;
   try {
     client sdk_client(options);
     const lock held = sdk_client.lock(flags.name, acquire_options);

@@ -62,14 +62,15 @@ const char* name(Outcome outcome) {
   return "unknown";
 }
 
-OutcomeQuerier::OutcomeQuerier(std::vector<Endpoint> endpoints, milliseconds timeout)
-    : endpoints_(std::move(endpoints)), timeout_(timeout) {
+OutcomeQuerier::OutcomeQuerier(std::vector<Endpoint> endpoints, rpc::Credentials credentials,
+                               milliseconds timeout)
+    : endpoints_(std::move(endpoints)), credentials_(std::move(credentials)), timeout_(timeout) {
   find_leader(Clock::now() + timeout_);
 }
 
 bool OutcomeQuerier::try_leader(const Endpoint& endpoint, std::string& hint) {
   net::EventLoop loop;
-  rpc::Channel channel(loop, {.host = endpoint.host, .port = endpoint.port});
+  rpc::Channel channel(loop, credentials_.channel_to(endpoint));
   rpc::Client client(channel);
   wire::OpenSessionRequest request;
   request.process = "vow";
@@ -129,7 +130,7 @@ std::vector<Outcome> OutcomeQuerier::query_batch(const std::vector<preparation>&
   const auto deadline = Clock::now() + timeout_;
   net::EventLoop loop;
   while (true) {
-    rpc::Channel channel(loop, {.host = leader_.host, .port = leader_.port});
+    rpc::Channel channel(loop, credentials_.channel_to(leader_));
     const auto responses = rpc::Client(channel).outcomes(requests, call_timeout);
     if (responses && !responses->empty() && responses->front().verdict == wire::Verdict::denied) {
       throw CommandFailed({"cannot query outcomes", to_string(leader_), sanitize(responses->front().message),

@@ -11,6 +11,7 @@
 
 #include "coordinator/cli/errors/error.h"
 #include "coordinator/common/base/endpoint.h"
+#include "coordinator/common/rpc/credentials.h"
 
 #include "vow/branch.h"
 
@@ -31,7 +32,7 @@ enum class Outcome : std::uint8_t {
 class OutcomeQuerier {
  public:
   // Finds the leader. Throws CommandFailed if none is found within `timeout`.
-  explicit OutcomeQuerier(std::vector<Endpoint> endpoints,
+  explicit OutcomeQuerier(std::vector<Endpoint> endpoints, rpc::Credentials credentials,
                           std::chrono::milliseconds timeout = std::chrono::seconds(5));
 
   // Returns the cluster ID, which is part of the cluster's xids.
@@ -49,6 +50,7 @@ class OutcomeQuerier {
   [[nodiscard]] CommandFailed unavailable_error() const;
 
   const std::vector<Endpoint> endpoints_;
+  const rpc::Credentials credentials_;
   const std::chrono::milliseconds timeout_;
   Endpoint leader_;
   std::uint32_t cluster_id_ = 0;

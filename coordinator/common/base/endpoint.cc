@@ -15,9 +15,9 @@ constexpr std::string_view host_name_characters =
 
 std::optional<NodeAddress> parse_node_address(std::string_view text) {
   using enum NodeAddress::Protocol;
-  const auto protocol = text.starts_with("http://")  ? http
-                        : text.starts_with("vow://") ? client
-                                                     : unspecified;
+  const auto protocol = text.starts_with("http://") || text.starts_with("https://") ? http
+                        : text.starts_with("vow://")                                ? client
+                                                                                    : unspecified;
   if (protocol != unspecified) {
     text.remove_prefix(text.find("//") + 2);
     if (text.ends_with('/')) text.remove_suffix(1);

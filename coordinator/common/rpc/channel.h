@@ -47,7 +47,7 @@ struct ChannelOptions {
 
   std::shared_ptr<const tls::Context> tls{};  // null for a plain connection
   bool requires_node = false;                 // with TLS, the server must be a member of the cluster
-  // A frame with seqid 0 that is sent first on every connection, such as a call that presents a token. Its response is
+  // A frame with a negative seqid that is sent first on every connection, such as a call that presents a token. Its response is
   // dropped.
   std::string greeting{};
 };

@@ -129,6 +129,8 @@ void Channel::Link::flush() {
 void Channel::Link::on_dialed(Result<net::Transport, net::DialError> dialed) {
   if (!dialed) return fail(dialed.error().message);
   stream_.emplace(loop_, *std::move(dialed), static_cast<Handler&>(*this));
+  stream_->output() = options_.greeting;
+  stream_->flush();
   {
     const std::lock_guard lock(mutex_);
     state_ = State::up;
@@ -228,7 +230,7 @@ void Channel::Link::fail(const std::string& reason) {
     }
   }
   for (const PendingCall& call : calls) {
-    const bool unsent = call.position >= sent;
+    const bool unsent = options_.greeting.size() + call.position >= sent;
     const CallFailure failure{unsent ? CallFailure::Kind::unsent : CallFailure::Kind::no_response, reason};
     call.done({nullptr, &failure});
   }

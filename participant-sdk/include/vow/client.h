@@ -60,13 +60,21 @@ struct VOW_EXPORT client_options {
   /// The TTL of the lease for named locks, from 100 ms to 10 minutes. The process loses its locks if it
   /// cannot reach the cluster for this long. If it dies, its locks are released after 1.1 times the TTL.
   std::chrono::milliseconds lease_ttl{10'000};
+  /// A PEM file with the authorities that issued the nodes' certificates; the default is those of the system. Any of the
+  /// next four options enables TLS. The client reads the files again whenever it connects.
+  std::string ca_file{};
+  /// PEM files with this process's client certificate and its key.
+  std::string cert_file{};
+  std::string key_file{};
+  /// A token from `vow token create`, in place of a client certificate.
+  std::string token{};
   log_handler log;
   /// Set only by vow::testing. Creates the probe through which a test controls the client.
   /// @private
   std::function<std::shared_ptr<sdk::Probe>(const std::string& process)> probe;
 
-  /// Returns the defaults, overridden by the environment variables VOW_ENDPOINTS ("a,b:7400,vow://c:7400")
-  /// and VOW_PROCESS.
+  /// Returns the defaults, overridden by the environment variables VOW_ENDPOINTS ("a,b:7400,vow://c:7400"),
+  /// VOW_PROCESS, VOW_CA_FILE, VOW_CERT_FILE, VOW_KEY_FILE and VOW_TOKEN.
   [[nodiscard]] static client_options from_env();
 };
 

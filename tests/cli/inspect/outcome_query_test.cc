@@ -43,7 +43,7 @@ TEST(OutcomeQuerier, MapsOnlyFinalVerdictsToFinalOutcomes) {
     return txn::Response{verdict.load()};
   };
   served.start();
-  OutcomeQuerier querier({{"127.0.0.1", served.port}}, std::chrono::milliseconds(1));
+  OutcomeQuerier querier({{"127.0.0.1", served.port}}, {}, std::chrono::milliseconds(1));
   for (int number = 1; number < 100; ++number) {
     verdict = static_cast<txn::Verdict>(number);
     // name() returns "unknown" for values that are not verdicts.
@@ -63,7 +63,7 @@ TEST(OutcomeQuerier, RecognizesCompactedCommit) {
     return txn::Response{txn::Verdict::forgotten, txn::Reason::decision_compacted};
   };
   served.start();
-  OutcomeQuerier querier({{"127.0.0.1", served.port}}, std::chrono::milliseconds(1));
+  OutcomeQuerier querier({{"127.0.0.1", served.port}}, {}, std::chrono::milliseconds(1));
   EXPECT_EQ(querier.outcomes({TestCluster::foreign_preparation(7)}).at(0), Outcome::transaction_committed);
 }
 

@@ -1,0 +1,167 @@
+// A cluster with TLS and access control, set up with the command line as in docs/security.
+#include <atomic>
+#include <filesystem>
+#include <fstream>
+#include <sstream>
+#include <thread>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+#include <vow/client.h>
+
+#include "tests/cli/terminal.h"
+#include "tests/support/eventually.h"
+#include "tests/support/in_process_cluster.h"
+#include "tests/support/temporary_directory.h"
+
+namespace vow::server {
+namespace {
+
+using ::testing::HasSubstr;
+
+class SecureCluster : public ::testing::Test {
+ protected:
+  SecureCluster() {
+    cert({"create-ca"});
+    issue_all();
+    cluster_.emplace(3, directory_.path(), [this](ServeConfig& config) {
+      config.tls = {certs_ + "/ca.crt", certs_ + "/node.crt", certs_ + "/node.key", config.tls.node_names};
+      config.auth.admins = "admin";
+      config.audit.file = audit_file_;
+    });
+  }
+
+  void cert(std::vector<std::string> arguments, const std::string& dir = "") const {
+    arguments.insert(arguments.begin(), "cert");
+    arguments.insert(arguments.end(), {"--dir", dir.empty() ? certs_ : dir});
+    EXPECT_EQ(cli::run_vow(arguments).err, "");
+  }
+  void issue_all() const {
+    cert({"create-node", "127.0.0.1", "--overwrite"});
+    for (const char* name : {"admin", "orders"}) cert({"create-client", name, "--overwrite"});
+  }
+  [[nodiscard]] std::string copy_certs(const std::string& name) const {
+    std::filesystem::copy(certs_, directory_.path() + name);
+    return directory_.path() + name;
+  }
+
+  [[nodiscard]] cli::Environment as(const std::string& name, const std::string& dir = "") const {
+    const std::string stem = (dir.empty() ? certs_ : dir) + "/" + name;
+    return {{"VOW_CA_FILE", certs_ + "/ca.crt"},
+            {"VOW_CERT_FILE", stem + ".crt"},
+            {"VOW_KEY_FILE", stem + ".key"}};
+  }
+  [[nodiscard]] cli::CliResult run_at(std::size_t node, cli::Environment environment,
+                                      std::vector<std::string> arguments) const {
+    environment["VOW_ENDPOINTS"] = "vow://" + cluster_->addresses()[node];
+    return cli::run_vow(std::move(arguments), environment);
+  }
+  // Retries while the members exchange their addresses. Returns the output.
+  std::string administer(std::size_t node, const std::vector<std::string>& arguments) const {
+    cli::CliResult result;
+    EXPECT_TRUE(eventually([&] {
+      return (result = run_at(node, as("admin"), arguments)).exit == cli::Exit::ok;
+    })) << result.err;
+    return result.out;
+  }
+  void await_all_nodes(const cli::Environment& environment, cli::Exit expected) const {
+    for (std::size_t node = 0; node < 3; ++node)
+      EXPECT_TRUE(eventually([&] { return run_at(node, environment, {"whoami"}).exit == expected; })) << node;
+  }
+  [[nodiscard]] bool is_audited(const std::string& text) const {
+    return eventually([&] {
+      return (std::ostringstream() << std::ifstream(audit_file_).rdbuf()).str().find(text) !=
+             std::string::npos;
+    });
+  }
+  [[nodiscard]] client_options sdk_options() const {
+    client_options options;
+    options.endpoints = cluster_->addresses();
+    options.ca_file = certs_ + "/ca.crt";
+    return options;
+  }
+
+  const vow::testing::TemporaryDirectory directory_;
+  const std::string certs_ = directory_.path() + "/certs";
+  const std::string audit_file_ = directory_.path() + "/audit.log";
+  std::optional<vow::testing::InProcessCluster> cluster_;
+};
+
+TEST_F(SecureCluster, EveryNodeForwardsTheCallersIdentity) {
+  for (std::size_t node = 0; node < 3; ++node)
+    administer(
+        node, {"grant", "add", "cert:orders", "--role", "initiator", "--uses", "db-" + std::to_string(node)});
+  EXPECT_THAT(administer(0, {"grant", "list"}),
+              ::testing::AllOf(HasSubstr("db-0"), HasSubstr("db-1"), HasSubstr("db-2")));
+  EXPECT_TRUE(is_audited(R"("principal":"cert:admin")"));
+  await_all_nodes(as("orders"), cli::Exit::ok);
+  for (std::size_t node = 0; node < 3; ++node) {
+    EXPECT_THAT(run_at(node, as("orders"), {"grant", "remove", "cert:orders"}).err,
+                HasSubstr("which cert:orders does not have"));
+    EXPECT_THAT(run_at(node, {{"VOW_CA_FILE", certs_ + "/ca.crt"}}, {"status"}).err,
+                HasSubstr("credentials are required"));
+    EXPECT_THAT(run_at(node, {}, {"status"}).err, HasSubstr("may require TLS"));
+  }
+  EXPECT_TRUE(is_audited(R"("call":"tls_handshake")"));
+}
+
+TEST_F(SecureCluster, TokenWorksOnEachNewConnectionUntilItIsRevoked) {
+  std::string token = administer(0, {"token", "create", "jobs"});
+  ASSERT_THAT(token, ::testing::StartsWith("vow_"));
+  token.pop_back();
+  administer(0, {"grant", "set", "token:jobs", "--role", "initiator", "--uses", "job-*"});
+  const cli::Environment holder{{"VOW_CA_FILE", certs_ + "/ca.crt"}, {"VOW_TOKEN", token}};
+  await_all_nodes(holder, cli::Exit::ok);
+  {
+    client_options options = sdk_options();
+    options.token = token;
+    client sdk(options);
+    EXPECT_NO_THROW((void)sdk.lock("job-1"));
+    EXPECT_THROW((void)sdk.lock("other"), error);
+    cluster_->start(cluster_->stop_leader());
+    EXPECT_NO_THROW((void)sdk.lock("job-2"));
+  }
+  const std::string id = token.substr(4, 16);
+  EXPECT_THAT(administer(1, {"token", "list"}),
+              ::testing::AllOf(HasSubstr(id), ::testing::Not(HasSubstr(token))));
+  administer(1, {"token", "revoke", id});
+  await_all_nodes(holder, cli::Exit::error);
+}
+
+TEST_F(SecureCluster, AuthorityIsReplacedUnderLoad) {
+  administer(0, {"grant", "set", "cert:orders", "--role", "initiator", "--uses", "*"});
+  client_options options = sdk_options();
+  options.cert_file = certs_ + "/orders.crt";
+  options.key_file = certs_ + "/orders.key";
+  client sdk(options);
+  const std::string old_certs = copy_certs("/old");
+  std::atomic<unsigned> acquired = 0;
+  std::jthread load([&](const std::stop_token& stop) {
+    while (!stop.stop_requested()) ASSERT_NO_THROW((void)sdk.lock("job-" + std::to_string(acquired++)));
+  });
+
+  cert({"create-ca", "--rotate"});
+  cert({"create-client", "admin", "--overwrite"});
+  await_all_nodes(as("admin"), cli::Exit::ok);
+  await_all_nodes(as("admin", old_certs), cli::Exit::ok);
+
+  issue_all();
+  const std::string new_certs = copy_certs("/new");
+  cert({"retire-ca"}, new_certs);
+  cli::Environment trusting_only_new = as("admin");
+  trusting_only_new["VOW_CA_FILE"] = new_certs + "/ca.crt";
+  await_all_nodes(trusting_only_new, cli::Exit::ok);
+
+  cert({"retire-ca"});
+  await_all_nodes(as("admin", old_certs), cli::Exit::error);
+  load.request_stop();
+  load.join();
+  EXPECT_GT(acquired, 1u);
+
+  // The new connections of the SDK and of the members need the new certificates.
+  cluster_->start(cluster_->stop_leader());
+  EXPECT_NO_THROW((void)sdk.lock("after"));
+}
+
+}  // namespace
+}  // namespace vow::server
