@@ -225,6 +225,7 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::run(const std::atomic<bool>& st
   disk = std::make_unique<node::DiskThread>(
       store->log(), store->snapshots(), [this](node::DiskEvent event) { loop->report(std::move(event)); });
   if (auto error = start_client_servers()) return error;
+  const peers::PeerLinkOptions link_options{.tls = tls};
   links = std::make_unique<peers::PeerLinks>(
       peers::PeerLinks::Options{.self = self,
                                 .cluster_id = ClusterId(store->identity().cluster_id),
@@ -234,7 +235,7 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::run(const std::atomic<bool>& st
                                 .name = own_addresses.name,
                                 .process_id = process_id,
                                 .seed = random.next(),
-                                .link = {.tls = tls},
+                                .link = link_options,
                                 .log = log_at(LogLevel::info),
                                 .alarm = log_at(LogLevel::error)});
   logged_members = replica->latest_members(*restored);

@@ -124,11 +124,13 @@ Identity Authenticator::authenticate(const net::Peer& peer, std::optional<std::s
 Identity Authenticator::accept_forwarded(const net::Peer& peer, Caller asserted) const {
   const bool is_consistent = access::is_principal(asserted.principal) &&
                              asserted.principal.starts_with(certificate_kind) == asserted.token_id.empty();
-  if (peer.is_node && is_consistent) return refresh(std::move(asserted));
+  // The connection may be older than the expiry of its certificate.
+  const bool is_node = peer.is_node && !Caller{.expiry_ms = peer.certificate_expiry_ms}.is_expired(now_ms());
+  if (is_node && is_consistent) return refresh(std::move(asserted));
   Caller sender{.address = peer.address};
   if (!peer.certificate_name.empty())
     sender.principal = std::string(certificate_kind) + peer.certificate_name;
-  return failure(sender, peer.is_node
+  return failure(sender, is_node
                              ? "the forwarded identity is malformed"
                              : "only members of the cluster may forward an identity; remove Vow-Principal");
 }

@@ -58,6 +58,7 @@ struct Transfer {
   std::string host;
   Client::Done done;
   Handle handle;
+  const tls::Context* tls = nullptr;
   HeaderList headers;
   std::string response;
   bool is_too_long = false;
@@ -109,6 +110,17 @@ void limit_response(CURL* handle, Transfer* transfer) {
   curl_easy_setopt(handle, CURLOPT_XFERINFOFUNCTION, &check_progress);
   curl_easy_setopt(handle, CURLOPT_XFERINFODATA, transfer);
   curl_easy_setopt(handle, CURLOPT_NOPROGRESS, 0L);
+}
+
+// Runs before the request is sent. A shared authority may also have issued certificates for a member's host to others.
+int require_node(void* user_data, char*, char*, int, int) {
+  const Transfer& transfer = *static_cast<Transfer*>(user_data);
+  curl_tlssessioninfo* session = nullptr;
+  curl_easy_getinfo(transfer.handle.get(), CURLINFO_TLS_SSL_PTR, &session);
+  const bool is_node = session != nullptr && session->backend == CURLSSLBACKEND_OPENSSL &&
+                       session->internals != nullptr &&
+                       transfer.tls->identify(*static_cast<const SSL*>(session->internals)).is_node;
+  return is_node ? CURL_PREREQFUNC_OK : CURL_PREREQFUNC_ABORT;
 }
 
 }  // namespace
@@ -209,7 +221,12 @@ class Client::Worker {
     curl_easy_setopt(handle, CURLOPT_WRITEDATA, transfer.get());
     curl_easy_setopt(handle, CURLOPT_ERRORBUFFER, transfer->error_buffer);
     curl_easy_setopt(handle, CURLOPT_SSLVERSION, static_cast<long>(CURL_SSLVERSION_TLSv1_2));
-    if (options_.tls) use_certificates(handle, options_.tls->current()->pem);
+    if (options_.tls) {
+      transfer->tls = options_.tls.get();
+      use_certificates(handle, options_.tls->current()->pem);
+      curl_easy_setopt(handle, CURLOPT_PREREQFUNCTION, &require_node);
+      curl_easy_setopt(handle, CURLOPT_PREREQDATA, transfer.get());
+    }
     limit_response(handle, transfer.get());
     curl_multi_add_handle(multi_.get(), handle);
     in_flight_.emplace(handle, std::move(transfer));

@@ -48,7 +48,7 @@ Connection::Connection(ServerContext& shared, net::Transport transport, std::uin
 
 void Connection::enter(Stage stage) {
   if (stage_ == stage) return;
-  if (stage_ == Stage::idle || stage_ == Stage::reading) shared_.evictable.erase({eviction_key_, this});
+  shared_.evictable.erase({eviction_key_, this});
   if (stage_ == Stage::processing) --shared_.counts.in_progress;
   stage_ = stage;
   const Options& options = shared_.options;
@@ -79,8 +79,8 @@ void Connection::enter(Stage stage) {
       return;
   }
   deadline_ms_ = net::steady_ms() + timeout_ms;
-  if (stage != Stage::idle && stage != Stage::reading) return;
-  const bool awaits_request = stage == Stage::reading || requests_ == 0;
+  if (stage == Stage::processing || stage == Stage::writing) return;
+  const bool awaits_request = stage == Stage::reading || (stage == Stage::idle && requests_ == 0);
   eviction_key_ = {awaits_request, ++shared_.eviction_clock};
   shared_.evictable.insert({eviction_key_, this});
 }
@@ -209,7 +209,7 @@ void Connection::check_deadline(std::uint64_t now_ms) {
 
 void Connection::evict() {
   ++shared_.counts.evicted;
-  if (stage_ == Stage::idle) return enter(Stage::closed);
+  if (stage_ != Stage::reading) return enter(Stage::closed);
   reject_and_close(error_response(Code::overloaded, "too many connections; retry later"));
   enter(Stage::closed);  // the slot is needed even if the response is unsent
 }

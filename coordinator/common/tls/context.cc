@@ -160,13 +160,20 @@ Result<void, std::string> Context::check_node_certificate(Loaded& loaded) const 
     }
   }
   if (is_node(*certificate)) return {};
+  if ((X509_get_extension_flags(certificate) & EXFLAG_XKUSAGE) == 0)
+    return Failure{
+        fmt::format("the certificate in {} must list the extended key usages serverAuth and clientAuth",
+                    options_.cert_file)};
   return Failure{fmt::format(
       "none of the names in {} ({}) matches tls.node_names ({}); add one of them to that setting",
       options_.cert_file, fmt::join(names_of(*certificate), ", "), fmt::join(options_.node_names, ", "))};
 }
 
 bool Context::is_node(X509& certificate) const {
-  if ((X509_get_extended_key_usage(&certificate) & XKU_SSL_SERVER) == 0) return false;
+  // Without the extension, OpenSSL reports every usage, although the certificate may have been issued to a client.
+  if ((X509_get_extension_flags(&certificate) & EXFLAG_XKUSAGE) == 0 ||
+      (X509_get_extended_key_usage(&certificate) & XKU_SSL_SERVER) == 0)
+    return false;
   return std::ranges::any_of(names_of(certificate), [&](const std::string& name) {
     return std::ranges::any_of(options_.node_names,
                                [&](const std::string& pattern) { return matches(pattern, name); });

@@ -69,6 +69,10 @@ TEST_F(AuthenticatorTest, OnlyMembersForwardIdentitiesAndTokensAreCheckedAgain) 
   EXPECT_EQ(check(authenticator_->accept_forwarded(member, asserted)), "token:root");
   EXPECT_EQ(check(authenticator_->accept_forwarded(member, {"cert:root"})), "cert:root");
   EXPECT_EQ(check(authenticator_->accept_forwarded(root_, asserted)), "unauthenticated");
+  net::Peer expired = member;
+  expired.certificate_expiry_ms = 1;
+  now_ms_ += 1;
+  EXPECT_EQ(check(authenticator_->accept_forwarded(expired, asserted)), "unauthenticated");
   for (const services::Caller& forged :
        {services::Caller{"token:root"}, {"token:other", token_.token.id}, {}})
     EXPECT_EQ(check(authenticator_->accept_forwarded(member, forged)), "unauthenticated") << forged.principal;

@@ -248,6 +248,15 @@ TEST(Limits, EvictsSlowClients) {
   EXPECT_FALSE(slow.back().is_closed(milliseconds(0)));
 }
 
+TEST(Limits, EvictsConnectionsThatStayOpenAfterTheirLastResponse) {
+  TestServer server(few_connections());
+  std::deque<RawClient> lingering;
+  for (int i = 0; i < 40; ++i) {
+    lingering.emplace_back(server.port()).send(request_text("GET", "/livez", "", "Connection: close\r\n"));
+    ASSERT_EQ(lingering.back().read().status, 200) << i;
+  }
+}
+
 TEST(Limits, EvictsIdleConnectionsFirst) {
   TestServer server(few_connections());
   HeldPolls polls(server);

@@ -2,6 +2,7 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <openssl/x509.h>
 
 #include "tests/support/certificates.h"
 
@@ -47,6 +48,17 @@ TEST(TlsContext, RejectsANodeCertificateThatOtherNodesWouldReject) {
   Options foreign = other.node();
   foreign.ca_file = authority.ca_file();
   EXPECT_THAT(load_error(foreign), HasSubstr("is not valid for a node: unable to get local issuer"));
+}
+
+TEST(TlsContext, ACertificateWithoutKeyUsagesDoesNotBelongToANode) {
+  Authority authority;
+  const Options options = authority.node();
+  const auto chain = parse_certificates(testing::load_tls(options)->current()->pem.certificate);
+  X509* const certificate = chain.front().get();
+  X509_EXTENSION_free(X509_delete_ext(certificate, X509_get_ext_by_NID(certificate, NID_ext_key_usage, -1)));
+  ASSERT_GT(X509_sign(certificate, parse_key(authority.pair().key).get(), EVP_sha256()), 0);
+  Authority::write(options.cert_file, to_pem(*certificate));
+  EXPECT_THAT(load_error(options), HasSubstr("must list the extended key usages"));
 }
 
 TEST(TlsContext, MatchesNodeNamesLabelByLabel) {

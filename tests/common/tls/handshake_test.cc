@@ -7,6 +7,7 @@
 #include <gtest/gtest.h>
 #include <openssl/ssl.h>
 
+#include "coordinator/api/http/client.h"
 #include "coordinator/common/net/dialer.h"
 #include "tests/common/rpc/raw_socket.h"
 #include "tests/common/rpc/served.h"
@@ -133,6 +134,26 @@ TEST_F(TlsTest, PeerPortAcceptsOnlyNodes) {
   EXPECT_THAT(ping(other_server, {.requires_node = true}),
               HasSubstr("\"vow-node\" does not belong to a node"));
   EXPECT_EQ(served_->server->stats().calls, 1u);
+}
+
+TEST_F(TlsTest, CallsAreForwardedOnlyToNodes) {
+  const auto is_sent_to = [&](const std::string& name) {
+    options_.tls =
+        load_tls(authority_.issue({.kind = Authority::Kind::node, .name = name, .hosts = {"127.0.0.1"}}));
+    start();
+    http::Client relay({.tls = server_tls_}, served_->loop);
+    const auto sent = std::make_shared<std::promise<bool>>();
+    // The Thrift server closes the connection without a response.
+    relay.send({.method = "GET",
+                .url = fmt::format("https://127.0.0.1:{}/", served_->port),
+                .headers = {},
+                .body = {},
+                .timeout = 20s},
+               [sent](const auto& result) { sent->set_value(result.error().may_have_arrived); });
+    return sent->get_future().get();
+  };
+  EXPECT_TRUE(is_sent_to(tls::default_node_name));
+  EXPECT_FALSE(is_sent_to("mail"));
 }
 
 TEST_F(TlsTest, ExplainsThatOnlyOneSideUsesTls) {
