@@ -68,7 +68,8 @@ TEST(Config, DefaultsAreValidAndListenOnLoopback) {
 }
 
 TEST(Config, AdvertiseDefaultsToListenAddress) {
-  EXPECT_EQ(resolve_config({{"peer.listen", "10.0.0.1:1", "f:1"}}).peer.advertise, (Endpoint{"10.0.0.1", 1}));
+  EXPECT_EQ(resolve_config({{"peer.listen", "127.0.0.2:1", "f:1"}}).peer.advertise,
+            (Endpoint{"127.0.0.2", 1}));
   EXPECT_EQ(resolve_config({{"peer.advertise", "a:2", "f:1"}}).peer.advertise, (Endpoint{"a", 2}));
 }
 

@@ -79,8 +79,12 @@ TEST(NodeAddresses, BareHostGetsEachDefaultPort) {
   EXPECT_EQ(address.http(), (Endpoint{"a", 7480}));
 }
 
+TEST(NodeAddresses, HttpsSelectsTheHttpPort) {
+  EXPECT_EQ(*parse_node_addresses("https://a:1"), *parse_node_addresses("http://a:1"));
+}
+
 TEST(NodeAddresses, MalformedElementIsRejected) {
-  for (const char* text : {"", "a,", "a:b", "a:70000", "https://a", "http://", "http://a/v1", "::1"})
+  for (const char* text : {"", "a,", "a:b", "a:70000", "ftp://a", "http://", "http://a/v1", "::1"})
     EXPECT_FALSE(parse_node_addresses(text).ok()) << text;
 }
 
