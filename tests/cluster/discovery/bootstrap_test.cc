@@ -95,7 +95,8 @@ TEST_F(ClusterDiscoveryTest, LogsMissingMember) {
   const std::string missing = host(2).address();
   EXPECT_TRUE(host(0).wait([&] {
     return !host(0).lines.empty() &&
-           host(0).lines.back() == "bootstrapping cluster: waiting for " + missing + " to respond";
+           host(0).lines.back() == "bootstrapping cluster: waiting for " + missing + " to respond; " +
+                                       missing + ": the node is not ready yet, or its response is invalid";
   }));
   EXPECT_FALSE(nodes_[1]->result.has_value());
   nodes_[2]->start_discovery(initial_);
