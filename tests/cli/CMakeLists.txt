@@ -2,7 +2,6 @@ vow_test(cli
   SOURCES
     client/ids_test.cc
     commands/cert_test.cc
-    commands/check_test.cc
     commands/cluster_test.cc
     commands/doctor_test.cc
     commands/participants_test.cc
@@ -26,7 +25,7 @@ vow_test(cli
 
 # Tests against an in-process cluster.
 vow_test(cli_cluster
-  SOURCES client/endpoints_test.cc commands/audit_test.cc commands/history_test.cc
+  SOURCES client/endpoints_test.cc commands/audit_test.cc commands/check_test.cc commands/history_test.cc
     inspect/orphans_test.cc inspect/outcome_query_test.cc
   DEPENDS cli in_process_cluster)
 

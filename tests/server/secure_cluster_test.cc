@@ -128,6 +128,28 @@ TEST_F(SecureCluster, TokenWorksOnEachNewConnectionUntilItIsRevoked) {
   await_all_nodes(holder, cli::Exit::error);
 }
 
+TEST_F(SecureCluster, CheckPerfMeasuresTheNode) {
+  EXPECT_THAT(
+      run_at(0, as("orders"), {"check", "perf", "--duration", "5ms", "--data-dir", directory_.path()}).out,
+      HasSubstr("round trip to the node"));
+}
+
+TEST_F(SecureCluster, AuditAndDoctorNameTheRoleThatTheyNeed) {
+  const std::string file = directory_.path() + "/stock.db";
+  std::ofstream(file).close();
+  const std::vector<std::string> audit{"audit", "--db", "sqlite:" + file};
+  const std::vector<std::string> doctor{"doctor",       "--db", "sqlite:" + file, "--orphans",
+                                        "--cluster-id", "7",    "--reason",       "lost"};
+  administer(0, {"grant", "set", "cert:orders", "--role", "viewer"});
+  for (const auto& arguments : {audit, doctor}) {
+    EXPECT_THAT(
+        run_at(0, as("orders"), arguments).err,
+        ::testing::AllOf(HasSubstr("Use credentials with the role participant"), HasSubstr("VOW-3009")));
+  }
+  administer(0, {"grant", "set", "cert:orders", "--role", "participant"});
+  EXPECT_TRUE(eventually([&] { return run_at(0, as("orders"), audit).out.starts_with("Checked"); }));
+}
+
 TEST_F(SecureCluster, AuthorityIsReplacedUnderLoad) {
   administer(0, {"grant", "set", "cert:orders", "--role", "initiator", "--uses", "*"});
   client_options options = sdk_options();

@@ -244,11 +244,6 @@ std::pair<json::Object, Endpoint> Client::send(const std::vector<Endpoint>& node
                      "Check --endpoints, or start a local node with `vow serve --dev`.", "VOW-4001"}));
 }
 
-Endpoint Client::first_http_address() const {
-  const auto http = resolve_http(endpoints_.front());
-  return http ? *http : endpoints_.front().http();
-}
-
 std::vector<Endpoint> Client::client_addresses(const std::string& error_prefix) const {
   std::vector<Endpoint> addresses;
   Diagnostic failure{error_prefix, "", "", "See `vow cluster status`.", "VOW-4001"};

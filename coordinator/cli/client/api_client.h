@@ -82,8 +82,6 @@ class Client {
   }
 
   [[nodiscard]] const rpc::Credentials& credentials() const { return options_.credentials; }
-  // Returns the HTTP address of the first endpoint, or its best guess if that node is unreachable.
-  [[nodiscard]] Endpoint first_http_address() const;
   // Returns the client ports of the endpoints. Queries the nodes that are given by their HTTP address.
   [[nodiscard]] std::vector<Endpoint> client_addresses(const std::string& error_prefix) const;
 

@@ -48,7 +48,7 @@ void print_json(const Context& context, const PerfResults& results) {
 }
 
 void print_table(const Context& context, const PerfResults& results, const std::string& directory,
-                 const Endpoint& node) {
+                 const Result<Endpoint, std::string>& node) {
   Table table({"TEST", "P50 (us)", "P99 (us)", "PER SECOND"});
   const auto row = [&](const std::string& name, const Latency& latency) {
     table.row({name, fmt::format("{:.0f}", latency.p50_us), fmt::format("{:.0f}", latency.p99_us),
@@ -56,15 +56,30 @@ void print_table(const Context& context, const PerfResults& results, const std::
   };
   row(fmt::format("write and sync 4 KiB in {}", directory), results.sync);
   row("round trip over loopback", results.loopback);
-  if (results.node) row(fmt::format("round trip to the node at {}", to_string(node)), *results.node);
+  if (results.node) row(fmt::format("round trip to the node at {}", to_string(*node)), *results.node);
   context.out << table.text(context.color);
   fmt::print(context.out, "CPUs: {}; clock source: {}, {}\n\n", results.machine.cores,
              results.machine.clock_source.empty() ? "unknown" : results.machine.clock_source,
              results.machine.clock_is_synchronized ? "synchronized" : "not known to be synchronized");
-  if (!results.node)
-    fmt::print(context.out, "No node is reachable at {}; only this machine was measured.\n", to_string(node));
+  if (!node)
+    fmt::print(context.out, "Only this machine was measured, because no node is reachable: {}\n",
+               sanitize(node.error()));
   for (const std::string& line : estimates(results)) context.out << line << "\n";
   for (const std::string& line : warnings(results)) context.out << "Warning: " << line << "\n";
+}
+
+// Sets `results.node` and returns the address of the measured node, or returns the cause of the failure.
+Result<Endpoint, std::string> measure_first_node(const Client& client, std::chrono::milliseconds duration,
+                                                 PerfResults& results) {
+  try {
+    const Endpoint node = client.client_addresses("cannot measure the node").front();
+    const auto latency = measure_node(node, client.credentials(), duration);
+    if (!latency) return Failure{fmt::format("{}: {}", to_string(node), latency.error())};
+    results.node = *latency;
+    return node;
+  } catch (const CommandFailed& failed) {
+    return Failure{failed.diagnostic().cause};
+  }
 }
 
 Exit check_perf(const Context& context, const CheckFlags& flags) {
@@ -74,7 +89,7 @@ Exit check_perf(const Context& context, const CheckFlags& flags) {
                          "expected 1ms to 60s", "", "VOW-4005"});
   std::string directory = flags.data.empty() ? context.variable("VOW_NODE_DATA") : flags.data;
   if (directory.empty()) directory = ".";
-  const Endpoint node = context.client().first_http_address();
+  const Client client = context.client();
   const std::chrono::milliseconds sync_duration(*length), network_duration(*length / 4 + 1);
 
   PerfResults results;
@@ -83,7 +98,7 @@ Exit check_perf(const Context& context, const CheckFlags& flags) {
                                "Set --data-dir to a writable directory.");
   results.loopback =
       value_or_fail(measure_loopback(network_duration), "cannot measure the network", "127.0.0.1", "");
-  if (const auto latency = measure_node(node, network_duration); latency.ok()) results.node = *latency;
+  const auto node = measure_first_node(client, network_duration, results);
 
   if (context.as_json())
     print_json(context, results);

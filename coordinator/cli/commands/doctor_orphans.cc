@@ -36,6 +36,8 @@ std::optional<OutcomeQuerier> connect_to_cluster(const Context& context, bool ro
       return std::nullopt;
     }
     Diagnostic error_info = failed.diagnostic();
+    if (error_info.code == "VOW-3008" || error_info.code == "VOW-3009")
+      throw;  // a running cluster denied access
     error_info.remedy =
         "The cluster that owns these branches may still be running. Set --endpoints to a running cluster, or "
         "pass --offline if none is left.";

@@ -42,6 +42,13 @@ Outcome to_outcome(const wire::TransactionResponse& response) {
   }
 }
 
+// Only the response to `open_session` contains the cluster ID, so the viewer role is not sufficient.
+CommandFailed access_denied(const Endpoint& node, const std::string& cause, std::string code) {
+  return CommandFailed({"cannot query transaction outcomes", to_string(node), sanitize(cause),
+                        "Use credentials with the role participant or initiator. The grant needs no names.",
+                        std::move(code)});
+}
+
 }  // namespace
 
 const char* name(Outcome outcome) {
@@ -77,7 +84,12 @@ bool OutcomeQuerier::try_leader(const Endpoint& endpoint, std::string& hint) {
   const auto opened = client.open_session(request, call_timeout);
   if (!opened) {
     last_error_ = fmt::format("{}: {}", to_string(endpoint), sanitize(opened.error().message()));
-    if (const wire::Error* rejection = opened.error().server_error()) hint = rejection->leader;
+    const wire::Error* const rejection = opened.error().server_error();
+    if (rejection == nullptr) return false;
+    if (rejection->code == wire::ErrorCode::unauthenticated || rejection->code == wire::ErrorCode::forbidden)
+      throw access_denied(endpoint, rejection->message,
+                          std::string(find_explanation(to_string(rejection->code))->code));
+    hint = rejection->leader;
     return false;
   }
   leader_ = endpoint;
@@ -132,10 +144,8 @@ std::vector<Outcome> OutcomeQuerier::query_batch(const std::vector<preparation>&
   while (true) {
     rpc::Channel channel(loop, credentials_.channel_to(leader_));
     const auto responses = rpc::Client(channel).outcomes(requests, call_timeout);
-    if (responses && !responses->empty() && responses->front().verdict == wire::Verdict::denied) {
-      throw CommandFailed({"cannot query outcomes", to_string(leader_), sanitize(responses->front().message),
-                           "Use credentials with the viewer role.", error_code(txn::Verdict::denied)});
-    }
+    if (responses && !responses->empty() && responses->front().verdict == wire::Verdict::denied)
+      throw access_denied(leader_, responses->front().message, error_code(txn::Verdict::denied));
     const bool timed_out = Clock::now() >= deadline;
     const bool is_complete = responses && responses->size() == batch.size();
     if (is_complete && (timed_out || std::ranges::count(*responses, wire::Verdict::not_leader,

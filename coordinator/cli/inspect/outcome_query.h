@@ -31,7 +31,7 @@ enum class Outcome : std::uint8_t {
 
 class OutcomeQuerier {
  public:
-  // Finds the leader. Throws CommandFailed if none is found within `timeout`.
+  // Finds the leader. Throws CommandFailed if none is found within `timeout`, or if access is denied.
   explicit OutcomeQuerier(std::vector<Endpoint> endpoints, rpc::Credentials credentials,
                           std::chrono::milliseconds timeout = std::chrono::seconds(5));
 

@@ -9,16 +9,15 @@
 #include <numeric>
 #include <thread>
 
-#include <Poco/Net/HTTPClientSession.h>
-#include <Poco/Net/HTTPRequest.h>
-#include <Poco/Net/HTTPResponse.h>
 #include <Poco/Net/ServerSocket.h>
-#include <Poco/NullStream.h>
-#include <Poco/StreamCopier.h>
+#include <Poco/Net/StreamSocket.h>
 #include <fcntl.h>
 #include <sys/timex.h>
 #include <sys/vfs.h>
 #include <unistd.h>
+
+#include "coordinator/common/rpc/channel.h"
+#include "coordinator/common/rpc/client.h"
 
 namespace vow::cli {
 namespace {
@@ -126,24 +125,20 @@ Result<Latency, std::string> measure_loopback(std::chrono::milliseconds duration
   }
 }
 
-Result<Latency, std::string> measure_node(const Endpoint& endpoint, std::chrono::milliseconds duration) {
-  try {
-    Poco::Net::HTTPClientSession session(endpoint.host, endpoint.port);
-    session.setTimeout(Poco::Timespan(2, 0));
-    session.setKeepAlive(true);
-    const auto operation = [&] {
-      Poco::Net::HTTPRequest request(Poco::Net::HTTPRequest::HTTP_GET, "/livez",
-                                     Poco::Net::HTTPMessage::HTTP_1_1);
-      session.sendRequest(request);
-      Poco::Net::HTTPResponse response;
-      Poco::NullOutputStream sink;
-      Poco::StreamCopier::copyStream(session.receiveResponse(response), sink);
-    };
-    operation();  // connects
-    return repeat(duration, operation);
-  } catch (const Poco::Exception& error) {
-    return Failure{error.displayText()};
-  }
+Result<Latency, std::string> measure_node(const Endpoint& endpoint, const rpc::Credentials& credentials,
+                                          std::chrono::milliseconds duration) {
+  net::EventLoop loop;
+  rpc::Channel channel(loop, credentials.channel_to(endpoint));
+  rpc::Client client(channel);
+  std::optional<std::string> failure;
+  const auto ping = [&] {
+    if (const auto response = client.ping({}, std::chrono::milliseconds(2'000)); !response)
+      failure = response.error().message();
+  };
+  ping();  // connects
+  const Latency latency = failure ? Latency() : repeat(duration, ping);
+  if (failure) return Failure{*failure};
+  return latency;
 }
 
 Machine inspect_machine(const std::string& directory) {

@@ -9,6 +9,7 @@
 
 #include "coordinator/common/base/endpoint.h"
 #include "coordinator/common/base/result.h"
+#include "coordinator/common/rpc/credentials.h"
 
 namespace vow::cli {
 
@@ -27,8 +28,9 @@ struct Latency {
                                                         std::chrono::milliseconds duration);
 // Measures the TCP round trip of a small message to another thread over loopback.
 [[nodiscard]] Result<Latency, std::string> measure_loopback(std::chrono::milliseconds duration);
-// Measures GET /livez over one connection.
+// Measures the call `ping` over one connection to a client port.
 [[nodiscard]] Result<Latency, std::string> measure_node(const Endpoint& endpoint,
+                                                        const rpc::Credentials& credentials,
                                                         std::chrono::milliseconds duration);
 
 struct Machine {
