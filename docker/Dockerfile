@@ -22,12 +22,14 @@ RUN cmake -S /src -B /build -G Ninja -DCMAKE_BUILD_TYPE=Release -DVOW_BUILD_TEST
  && cmake --build /build --target vow shop-orders shop-payments shop-inventory \
  && mkdir /out && cp /build/coordinator/cli/vow /build/examples/order-payment/shop-* /out/ && strip /out/*
 
-# The base of both images: runtime libraries and an unprivileged user that owns only the data directory.
+# The base of both images: runtime libraries and an unprivileged user that owns only the data directory. Saga steps
+# over HTTPS need ca-certificates, the health check needs curl, and setup/certificates needs openssl.
 FROM debian:bookworm-slim AS runtime
 RUN apt-get update \
  && apt-get install -y --no-install-recommends \
       libpoconet80 libpocojson80 libpocofoundation80 libsqlite3-0 libxxhash0 libfmt9 libevent-2.1-7 libssl3 libcurl4 \
       libgoogle-glog0v6 libprometheus-cpp-core1.0 libtomlplusplus3 libpqxx-6.4 libmariadb3 \
+      ca-certificates curl openssl \
  && rm -rf /var/lib/apt/lists/* /var/cache/apt/* /var/cache/debconf/* /var/log/* /usr/share/doc /usr/share/locale \
  && useradd --system --uid 7400 --home-dir /var/lib/vow --create-home --shell /usr/sbin/nologin vow
 COPY docker/healthy /usr/local/bin/healthy

@@ -1,10 +1,12 @@
 # A three-node cluster, the shop of examples/order-payment on MariaDB, PostgreSQL and SQLite, and monitoring.
 #
 #   ./dev image && docker compose -p vow -f docker/compose.yaml up -d
+#   docker compose -p vow -f docker/compose.yaml run --rm cli status
 #   docker compose -p vow -f docker/compose.yaml run --rm audit
 #   docker compose -p vow -f docker/compose.yaml down            add --volumes to delete the data
 #
-# docker/README.md lists the variables. All ports are published on 127.0.0.1 only.
+# The cluster uses TLS and roles. The first start creates the certificates, and each container mounts only its own at
+# /etc/vow/tls. docker/README.md lists the variables. All ports are published on 127.0.0.1 only.
 
 x-logging: &logging
   driver: json-file
@@ -21,7 +23,9 @@ x-unprivileged: &unprivileged
 x-coordinator: &coordinator
   <<: *unprivileged
   image: ${VOW_IMAGE:-vow}
-  healthcheck: &ready
+  depends_on: &once-certified
+    certificates: {condition: service_completed_successfully}
+  healthcheck:
     test: [CMD, healthy, "7480", /readyz]
     interval: 2s
     timeout: 3s
@@ -30,7 +34,10 @@ x-coordinator: &coordinator
 
 x-bootstrap: &bootstrap
   VOW_CLUSTER_INITIAL: coordinator-1:7401,coordinator-2:7401,coordinator-3:7401
-  VOW_NODE_INSECURE: "true"
+  VOW_TLS_CA_FILE: /etc/vow/tls/ca.crt
+  VOW_TLS_CERT_FILE: /etc/vow/tls/tls.crt
+  VOW_TLS_KEY_FILE: /etc/vow/tls/tls.key
+  VOW_AUTH_ADMINS: admin
   VOW_LOG_LEVEL: ${VOW_LOG_LEVEL:-info}
   VOW_SAGAS_ALLOWED_HOSTS: couriers:7500
 
@@ -38,9 +45,7 @@ x-service: &service
   <<: *unprivileged
   image: ${SHOP_IMAGE:-vow-shop}
   depends_on: &once-prepared
-    coordinator-1: {condition: service_healthy}
-    coordinator-2: {condition: service_healthy}
-    coordinator-3: {condition: service_healthy}
+    grants: {condition: service_completed_successfully}
     prepare: {condition: service_completed_successfully}
   healthcheck:
     test: [CMD, healthy, "7500", /health]
@@ -49,23 +54,45 @@ x-service: &service
     retries: 5
     start_period: 30s
 
-x-participant: &participant
-  VOW_ENDPOINTS: &coordinators coordinator-1:7400,coordinator-2:7400,coordinator-3:7400
+x-client: &client
+  VOW_ENDPOINTS: coordinator-1,coordinator-2,coordinator-3
+  VOW_CA_FILE: /etc/vow/tls/ca.crt
+  VOW_CERT_FILE: /etc/vow/tls/tls.crt
+  VOW_KEY_FILE: /etc/vow/tls/tls.key
 
-# One-off commands that inspect the databases: `prepare` before the services start, and `audit` on demand.
+x-passwords: &passwords
+  PGPASSWORD: ${SHOP_PASSWORD:-shop}
+  VOW_DB_PASSWORD: ${SHOP_PASSWORD:-shop}
+
+# One-off commands. Those in the profile `tools` run on demand, and the others at each `up`.
 x-tool: &tool
   image: ${VOW_IMAGE:-vow}
   logging: *logging
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   healthcheck: {disable: true}
-  environment: &databases
-    VOW_ENDPOINTS: *coordinators
-    VOW_DB: postgresql://shop@postgres/payments mysql://shop@mariadb/inventory
-    PGPASSWORD: ${SHOP_PASSWORD:-shop}
-    VOW_DB_PASSWORD: ${SHOP_PASSWORD:-shop}
 
 services:
+  # Creates the missing certificates and renews expiring ones. No other container mounts the authority's key.
+  certificates:
+    <<: *tool
+    entrypoint: [bash, /setup/certificates]
+    user: root
+    cap_add: [CHOWN]  # gives each key to the user of its container
+    network_mode: none
+    volumes:
+      - ./setup:/setup:ro
+      - authority:/authority
+      - coordinator-1-tls:/issued/coordinator-1
+      - coordinator-2-tls:/issued/coordinator-2
+      - coordinator-3-tls:/issued/coordinator-3
+      - admin-tls:/issued/admin
+      - inventory-tls:/issued/inventory
+      - payments-tls:/issued/payments
+      - orders-tls:/issued/orders
+      - audit-tls:/issued/audit
+      - prometheus-tls:/issued/prometheus
+
   coordinator-1:
     <<: *coordinator
     environment:
@@ -74,7 +101,7 @@ services:
       VOW_CLIENT_ADVERTISE: coordinator-1:7400
       VOW_PEER_ADVERTISE: coordinator-1:7401
       VOW_HTTP_ADVERTISE: coordinator-1:7480
-    volumes: ["coordinator-1:/var/lib/vow"]
+    volumes: ["coordinator-1:/var/lib/vow", "coordinator-1-tls:/etc/vow/tls:ro"]
     ports: ["127.0.0.1:${COORDINATOR_1_PORT:-7480}:7480"]
 
   coordinator-2:
@@ -85,7 +112,7 @@ services:
       VOW_CLIENT_ADVERTISE: coordinator-2:7400
       VOW_PEER_ADVERTISE: coordinator-2:7401
       VOW_HTTP_ADVERTISE: coordinator-2:7480
-    volumes: ["coordinator-2:/var/lib/vow"]
+    volumes: ["coordinator-2:/var/lib/vow", "coordinator-2-tls:/etc/vow/tls:ro"]
     ports: ["127.0.0.1:${COORDINATOR_2_PORT:-7481}:7480"]
 
   coordinator-3:
@@ -96,8 +123,26 @@ services:
       VOW_CLIENT_ADVERTISE: coordinator-3:7400
       VOW_PEER_ADVERTISE: coordinator-3:7401
       VOW_HTTP_ADVERTISE: coordinator-3:7480
-    volumes: ["coordinator-3:/var/lib/vow"]
+    volumes: ["coordinator-3:/var/lib/vow", "coordinator-3-tls:/etc/vow/tls:ro"]
     ports: ["127.0.0.1:${COORDINATOR_3_PORT:-7482}:7480"]
+
+  grants:
+    <<: *tool
+    entrypoint: [bash, /setup/grants]
+    environment: *client
+    volumes: ["./setup:/setup:ro", "admin-tls:/etc/vow/tls:ro"]
+    depends_on:
+      coordinator-1: {condition: service_healthy}
+      coordinator-2: {condition: service_healthy}
+      coordinator-3: {condition: service_healthy}
+
+  # The command line with the admin's certificate. It has no dependencies, so it also runs if the cluster is unhealthy.
+  cli:
+    <<: *tool
+    profiles: [tools]
+    command: [status]
+    environment: *client
+    volumes: ["admin-tls:/etc/vow/tls:ro"]
 
   postgres:
     image: ${POSTGRES_IMAGE:-postgres:15-bookworm}
@@ -140,6 +185,9 @@ services:
   prepare:
     <<: *tool
     entrypoint: [bash, -c, "vow doctor --fix || (($$? == 2))"]  # status 2 means warnings only
+    environment:
+      <<: *passwords
+      VOW_DB: postgresql://shop@postgres/payments mysql://shop@mariadb/inventory
     depends_on:
       postgres: {condition: service_healthy}
       mariadb: {condition: service_healthy}
@@ -148,19 +196,21 @@ services:
     <<: *service
     command: [shop-inventory]
     environment:
-      <<: *participant
+      <<: *client
       VOW_PROCESS: inventory
       DATABASE: mysql://shop:${SHOP_PASSWORD:-shop}@mariadb/inventory
+    volumes: ["inventory-tls:/etc/vow/tls:ro"]
     ports: ["127.0.0.1:${INVENTORY_PORT:-7501}:7500"]
 
   payments:
     <<: *service
     command: [shop-payments]
     environment:
-      <<: *participant
+      <<: *client
       VOW_PROCESS: payments
       DATABASE: postgresql://shop:${SHOP_PASSWORD:-shop}@postgres/payments
       CHARGES: ${CHARGES:-xa}
+    volumes: ["payments-tls:/etc/vow/tls:ro"]
     ports: ["127.0.0.1:${PAYMENTS_PORT:-7502}:7500"]
 
   # Takes part in sagas over HTTP, without the SDK.
@@ -176,7 +226,7 @@ services:
     <<: *service
     command: [shop-orders]
     environment:
-      <<: *participant
+      <<: *client
       VOW_PROCESS: orders
       DATABASE: sqlite:/var/lib/vow/orders.db
       INVENTORY: http://inventory:7500
@@ -186,7 +236,7 @@ services:
       <<: *once-prepared
       inventory: {condition: service_healthy}
       payments: {condition: service_healthy}
-    volumes: ["orders:/var/lib/vow"]
+    volumes: ["orders:/var/lib/vow", "orders-tls:/etc/vow/tls:ro"]
     ports: ["127.0.0.1:${ORDERS_PORT:-7500}:7500"]
 
   # docker compose -p vow -f docker/compose.yaml run --rm audit
@@ -194,9 +244,9 @@ services:
     <<: *tool
     profiles: [tools]
     command: [audit]
-    volumes: ["orders:/orders"]
+    volumes: ["orders:/orders", "audit-tls:/etc/vow/tls:ro"]
     environment:
-      <<: *databases
+      <<: [*client, *passwords]
       VOW_DB: postgresql://shop@postgres/payments mysql://shop@mariadb/inventory sqlite:/orders/orders.db
 
   prometheus:
@@ -207,7 +257,8 @@ services:
       - --config.file=/etc/prometheus/prometheus.yml
       - --storage.tsdb.path=/prometheus
       - --storage.tsdb.retention.time=${METRICS_RETENTION:-15d}
-    volumes: ["./prometheus:/etc/prometheus:ro", "prometheus:/prometheus"]
+    volumes: ["./prometheus:/etc/prometheus:ro", "prometheus:/prometheus", "prometheus-tls:/etc/vow/tls:ro"]
+    depends_on: *once-certified
     ports: ["127.0.0.1:${PROMETHEUS_PORT:-9090}:9090"]
     healthcheck:
       test: [CMD, promtool, query, instant, "http://127.0.0.1:9090", "1"]
@@ -243,3 +294,13 @@ volumes:
   orders:
   prometheus:
   grafana:
+  authority:
+  coordinator-1-tls:
+  coordinator-2-tls:
+  coordinator-3-tls:
+  admin-tls:
+  inventory-tls:
+  payments-tls:
+  orders-tls:
+  audit-tls:
+  prometheus-tls:

@@ -178,15 +178,24 @@ tests:
           - {labels: '{alertname="VowTooManyOpenTransactions"}', value: 1}
           - {labels: '{alertname="VowHttpConnectionsDropped"}', value: 1}
 
-  - name: a certificate is due for renewal
+  - name: a certificate is due for renewal, and is replaced after 15 minutes
     interval: 15s
     input_series:
-      - {series: 'vow_is_leader{instance="a"}', values: "1x60"}
-      - {series: 'vow_tls_renewal_timestamp_seconds{instance="a",certificate="node"}', values: "300x60"}
-      - {series: 'vow_tls_renewal_timestamp_seconds{instance="a",certificate="authority"}', values: "86400x60"}
+      - {series: 'vow_is_leader{instance="a"}', values: "1x70"}
+      - {series: 'vow_tls_renewal_timestamp_seconds{instance="a",certificate="node"}', values: "300x59 86400x10"}
+      - {series: 'vow_tls_renewal_timestamp_seconds{instance="a",certificate="authority"}', values: "86400x70"}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 9m, exp_samples: []}
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 12m
         exp_samples:
           - {labels: '{alertname="VowCertificateExpiring"}', value: 1}
+    alert_rule_test:
+      - alertname: VowCertificateExpiring
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, certificate: node}
+            exp_annotations:
+              summary: The node certificate of a is about to expire
+              runbook: docs/operations.md#vowcertificateexpiring
+      - {alertname: VowCertificateExpiring, eval_time: 16m, exp_alerts: []}

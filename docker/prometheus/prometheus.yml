@@ -6,5 +6,10 @@ rule_files: [alerts.yml]
 
 scrape_configs:
   - job_name: vow
+    scheme: https
+    tls_config:
+      ca_file: /etc/vow/tls/ca.crt
+      cert_file: /etc/vow/tls/tls.crt
+      key_file: /etc/vow/tls/tls.key
     static_configs:
       - targets: ["coordinator-1:7480", "coordinator-2:7480", "coordinator-3:7480"]

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # ./dev compose-test
-# Tests docker/compose.yaml: places orders, kills a coordinator, a service and a database, and audits the result.
+# Tests docker/compose.yaml: checks its access control, places orders during crashes, and audits the result.
 #
 # Builds the images vow and vow-shop first. Images that cannot be pulled are replaced by temporary ones built from Debian
 # packages. Containers, networks and volumes have unique names and are removed afterwards.
