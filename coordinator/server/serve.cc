@@ -49,17 +49,23 @@ void log_fd_limit(const ServeConfig& config) {
                   message, client_limit, config.client.max_connections));
 }
 
-void print_welcome(const NodeProcess& node) {
-  fmt::print(std::cout,
-             "vow is ready: single development node with data in ./.vow-dev\n"
-             "  clients  {0}\n"
-             "  HTTP     {1}\n"
-             "  console  http://{1}/\n"
-             "Try, in another terminal:\n"
-             "  vow cluster status --endpoints {1}\n"
-             "  curl -s -X POST http://{1}/v1/transactions -d '{{\"timeout_s\": 60}}'\n"
-             "  vow tx list --endpoints {1}\n",
-             node.client_address(), node.http_address());
+void print_welcome(const NodeProcess& node, bool has_tls) {
+  fmt::print(
+      std::cout,
+      "vow is ready: single development node with data in ./.vow-dev\n"
+      "  clients  {clients}\n"
+      "  {protocol:8} {http}\n"
+      "  console  {scheme}://{http}/\n"
+      "Try, in another terminal{variables}:\n"
+      "  vow cluster status --endpoints {http}\n"
+      "  curl -s {curl} {scheme}://{http}/v1/{call}\n"
+      "  vow tx list --endpoints {http}\n",
+      fmt::arg("clients", node.client_address()), fmt::arg("http", node.http_address()),
+      fmt::arg("protocol", has_tls ? "HTTPS" : "HTTP"), fmt::arg("scheme", has_tls ? "https" : "http"),
+      fmt::arg("variables", has_tls ? " with VOW_CA_FILE, VOW_CERT_FILE and VOW_KEY_FILE set" : ""),
+      fmt::arg("curl", has_tls ? R"(--cacert "$VOW_CA_FILE" --cert "$VOW_CERT_FILE" --key "$VOW_KEY_FILE")"
+                               : "-X POST"),
+      fmt::arg("call", has_tls ? "caller" : R"(transactions -d '{"timeout_s": 60}')"));
   std::cout.flush();
 }
 
@@ -82,10 +88,11 @@ int serve(const ServeConfig& config) {
   }
   NodeProcess& node = **started;
   const std::string name = config.node.name.empty() ? "" : fmt::format(" ({})", config.node.name);
-  log(LogLevel::info,
-      fmt::format("node {}{} is serving clients on {}, peers on {} and HTTP on {}", node.node().value(), name,
-                  node.client_address(), node.peer_address(), node.http_address()));
-  if (config.dev) print_welcome(node);
+  const bool has_tls = !config.tls.cert_file.empty();
+  log(LogLevel::info, fmt::format("node {}{} is serving clients on {}, peers on {} and {} on {}",
+                                  node.node().value(), name, node.client_address(), node.peer_address(),
+                                  has_tls ? "HTTPS" : "HTTP", node.http_address()));
+  if (config.dev) print_welcome(node, has_tls);
 
   while (!stop_requested && node.stop_reason().empty()) std::this_thread::sleep_for(50ms);
   const std::string reason = node.stop_reason();

@@ -22,7 +22,7 @@ packages_of() { # COMMAND
     demo_with_servers) echo "${build[@]}" "${databases[@]}" ;;
     # The guide's CMake projects use make.
     test) echo "${build[@]}" "${databases[@]}" make ;;
-    console-test) echo "${build[@]}" postgresql sqlite3 chromium chromium-driver python3-selenium fonts-inter ;;
+    console-test) echo "${build[@]}" postgresql sqlite3 chromium chromium-driver python3-selenium fonts-inter libnss3-tools openssl ;;
     npm) echo npm ;;
     bench) echo "${build[@]}" "${databases[@]}" ;;
     bench_locks) echo etcd-server ;;

@@ -1,8 +1,8 @@
-// Admin actions. Each shows the equivalent CLI command and prompts for the operator's name and a reason.
+// Admin actions. Each shows the equivalent CLI command and prompts for a reason. Only operators see them.
 //
 // An action is { title, description, command, path, body }, where `command` holds the arguments of `vow`. Optional:
 // `flags` for the command, `isFinal` if it is irreversible, and `asksOutput` if it accepts a JSON output.
-import { callApi } from "./cluster.js";
+import { callApi, hasRole, store } from "./cluster.js";
 import { h, update } from "./dom.js";
 import { section } from "./components.js";
 
@@ -22,7 +22,8 @@ function renderCommand({ command, flags = [] }, reason, output) {
   return h("code.command", ["vow", group, verb, ...rest].map(shellQuote).join(" "));
 }
 
-async function execute(action, { operator_name, reason, output }) {
+async function execute(action, { operator_name = "principal", reason, output }) {
+  // With authentication, the form has no name and the node records the principal.
   let body = JSON.stringify({ ...action.body, operator_name, reason });
   if (output) {
     try {
@@ -65,7 +66,8 @@ function confirm(action) {
     { onsubmit, oninput: () => update(command, renderCommand(action, entered().reason, entered().output)) },
     h("h2", { id: "action" }, action.title),
     h("p", action.description, action.isFinal && h("b", " This cannot be undone.")),
-    h("label", "Your name", h("input", { name: "operator_name", required: true, maxlength: 128, value: operator })),
+    !store.caller.authenticated &&
+      h("label", "Your name", h("input", { name: "operator_name", required: true, maxlength: 128, value: operator })),
     h("label", "Reason (logged)", h("input", { name: "reason", required: true, maxlength: 1024 })),
     action.asksOutput && h("label", "Step output as JSON (optional)", h("input", { name: "output" })),
     command,
@@ -79,11 +81,12 @@ function confirm(action) {
 }
 
 export function button(action) {
+  if (!hasRole("operator")) return false;
   return h("button", { "data-key": JSON.stringify(action), onclick: () => confirm(action) }, `${action.title}…`);
 }
 
 export function actions(all) {
   const row = (item) => h("div.action", button(item), h("div", h("p", item.description), renderCommand(item)));
   const available = all.flat().filter(Boolean);
-  return available.length > 0 && section("Actions", h("div.card", available.map(row)));
+  return hasRole("operator") && available.length > 0 && section("Actions", h("div.card", available.map(row)));
 }

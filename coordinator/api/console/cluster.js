@@ -9,12 +9,16 @@ const requestTimeoutMs = 1500;
 export const store = {
   status: undefined, // GET /v1/status, from the leader if there is one
   cluster: undefined, // GET /v1/cluster, from the same node
+  caller: undefined, // GET /v1/caller, from the serving node
   error: "", // set while the fields above may be stale
+  logoutError: "",
 };
 let clockAheadMs = 0;
 
 // Returns the time on the coordinator's clock, because the browser's clock may be wrong.
 export const now = () => performance.now() + clockAheadMs;
+
+export const hasRole = (role) => store.caller?.grant.roles.includes(role) ?? false;
 
 export function queryString(fields) {
   const query = new URLSearchParams(Object.entries(fields).filter(([, value]) => value)).toString();
@@ -28,18 +32,24 @@ function preserveLargeNumbers(key, value, context) {
     : value;
 }
 
-// Calls the API. `member` is a node ID, "leader", or "self" for the serving node. Errors sent by a node have a `code`.
-export async function callApi(path, query = {}, { member = "leader", body, timeoutMs = 8000 } = {}) {
-  const response = await fetch(`v1/${path}${queryString(query)}`, {
+// Sends a request to the serving node and returns its JSON response. Errors sent by a node or a proxy have a `code`.
+export async function fetchJson(url, { timeoutMs = 8000, ...options }) {
+  const response = await fetch(url, { ...options, cache: "no-store", signal: AbortSignal.timeout(timeoutMs) });
+  const text = await response.text();
+  if (!text.startsWith("{")) throw Object.assign(new Error(`HTTP status ${response.status}`), { code: "unknown" });
+  const reply = JSON.parse(text, /[:,[]\s*-?\d{16}/.test(text) ? preserveLargeNumbers : undefined);
+  if (!response.ok) throw Object.assign(new Error(reply.message), { code: reply.code });
+  return reply;
+}
+
+// Calls the API. `member` is a node ID, "leader", or "self" for the serving node.
+export async function callApi(path, query = {}, { member = "leader", body, timeoutMs } = {}) {
+  const reply = await fetchJson(`v1/${path}${queryString(query)}`, {
     method: body ? "POST" : "GET",
     headers: { "Vow-Member": member, "Content-Type": "application/json" },
     body,
-    cache: "no-store",
-    signal: AbortSignal.timeout(timeoutMs),
+    timeoutMs,
   });
-  const text = await response.text();
-  const reply = JSON.parse(text, /[:,[]\s*-?\d{16}/.test(text) ? preserveLargeNumbers : undefined);
-  if (!response.ok) throw Object.assign(new Error(reply.message), { code: reply.code });
   if (+member && reply.node && reply.node !== member)
     throw new Error(`a different node responded at the address of ${member}`);
   return reply;
@@ -60,16 +70,16 @@ async function refreshStatus(member, after) {
   store.status = status;
 }
 
-// Opens the current view on the first member that responds. Returns if none does.
+// Opens the current view on the first member that responds, with the scheme of this page. Returns if none does.
 async function failOver() {
   const probe = async (member) => {
-    await fetch(`http://${member.http}/livez`, { mode: "no-cors", signal: AbortSignal.timeout(requestTimeoutMs) });
+    await fetch(`//${member.http}/livez`, { mode: "no-cors", signal: AbortSignal.timeout(requestTimeoutMs) });
     return member;
   };
   const others = store.cluster?.members.filter(({ http }) => http && http !== location.host) ?? [];
   const target = await Promise.any(others.map(probe)).catch(() => undefined);
   if (!target) return;
-  location.replace(`http://${target.http}/${queryString({ from: location.host, to: target.node })}${location.hash}`);
+  location.replace(`//${target.http}/${queryString({ from: location.host, to: target.node })}${location.hash}`);
   await pause(10e3);
 }
 
@@ -95,9 +105,24 @@ async function refreshWithoutLeader(leaderError) {
   }
 }
 
-// Polls the status forever and calls `onUpdate(hasChanged)` after each response.
+// Updates the caller, whose token and grant may change at any time. Returns the error if the serving node denies access.
+// Other errors are left to the status request.
+async function refreshCaller() {
+  if (store.caller?.authenticated === false) return;
+  const options = { member: "self", timeoutMs: requestTimeoutMs };
+  try {
+    store.caller = await callApi("caller", {}, options);
+    if (!hasRole("viewer")) await callApi("status", {}, options); // the rejection includes the remedy
+  } catch (error) {
+    if (error.code === "unauthenticated" || error.code === "forbidden") return error;
+  }
+}
+
+// Polls the status and calls `onUpdate(hasChanged)` after each response. Returns the error when access is denied.
 export async function watchStatus(onUpdate) {
   for (let failures = 0; ;) {
+    const denial = await refreshCaller();
+    if (denial) return denial;
     const before = store.status?.version;
     try {
       // Browsers limit connections per host, so a hidden tab does not long-poll.

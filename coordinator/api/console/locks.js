@@ -1,6 +1,6 @@
 // Locks page: hot rows, named locks with their holders and waiters, and resolved deadlocks.
 import { button } from "./actions.js";
-import { callApi, store, now } from "./cluster.js";
+import { callApi, hasRole, store, now } from "./cluster.js";
 import { h } from "./dom.js";
 import { duration, number, time } from "./format.js";
 import { filters, linkTo, untrusted, section, table, tag, view } from "./components.js";
@@ -54,7 +54,6 @@ const lockColumns = {
     row.omitted > 0 && row.queue.every(isHolder)
       ? `${number(row.omitted)} more holders or waiters`
       : requests(row.queue.filter(isWaiter), row.omitted),
-  Action: revokeButton,
 };
 const hotRowColumns = {
   Resource: (row) => untrusted(row.resource),
@@ -78,6 +77,7 @@ export function locksPage(query) {
     draw() {
       const { is_leader, hot_rows, deadlocks } = store.status;
       const none = (text) => (is_leader ? text : "Only available from the leader.");
+      const columns = hasRole("operator") ? { ...lockColumns, Action: revokeButton } : lockColumns;
       return [
         h("h1", "Locks"),
         section(
@@ -91,7 +91,7 @@ export function locksPage(query) {
         section(
           "Named locks",
           filters(query, { prefix: ["Name prefix"] }, (entered) => view("locks", entered)),
-          table(locks, lockColumns, query.prefix ? "No matching locks." : "No locks are held."),
+          table(locks, columns, query.prefix ? "No matching locks." : "No locks are held."),
           h("p.remark", locks?.length === limit && `Showing the first ${limit}. Filter by name to see others.`),
         ),
         section("Resolved deadlocks", table(deadlocks, deadlockColumns, none("None under this leader."))),

@@ -6,6 +6,7 @@ import { h, update } from "./dom.js";
 import { capitalize } from "./format.js";
 import { sagasPage, transactionsPage } from "./lists.js";
 import { locksPage } from "./locks.js";
+import { account, loginForm } from "./login.js";
 import { overviewPage, severity } from "./overview.js";
 import { participantsPage } from "./participants.js";
 import { tag, view } from "./components.js";
@@ -22,10 +23,11 @@ const sections = [
 const main = document.querySelector("main");
 const failoverParams = new URLSearchParams(location.search);
 let movedFrom = failoverParams.get("from")?.match(/^[\w.:[\]-]+$/)?.[0];
-let addresses; // member addresses at page load
+let isDenied = false; // the login form replaces all pages until the next reload
 let page;
 
 function open() {
+  if (isDenied) return;
   const [, path, id, search] = location.hash.match(/^#\/(\w*)(?:\/(\w[\w.]*))?(?:\?(.*))?$/) ?? [];
   const query = Object.fromEntries(new URLSearchParams(search));
   const section = sections.find((entry) => entry.path === path) ?? sections[0];
@@ -68,10 +70,27 @@ function navigation() {
   return [
     h("span.brand", h("img", { src: "console/icon.svg", alt: "" }), "Vow"),
     h("nav", { "aria-label": "Pages" }, sections.map(link)),
+    account(),
   ];
 }
 
+const failoverNotice = () => movedFrom && h("p", `${movedFrom} stopped responding. Switched to ${location.host}.`);
+
+function showLogin(denial) {
+  isDenied = true;
+  page.close?.();
+  store.status = undefined;
+  document.title = "Log in · Vow";
+  document.querySelector("dialog")?.close();
+  update(document.querySelector("header"));
+  update(document.querySelector("#notices"), failoverNotice());
+  main.replaceChildren(loginForm(denial));
+  main.removeAttribute("aria-busy");
+  main.querySelector("input").focus();
+}
+
 function draw() {
+  if (isDenied) return;
   const error =
     store.error ||
     page.error ||
@@ -83,7 +102,8 @@ function draw() {
   update(document.querySelector("header"), navigation());
   update(
     document.querySelector("#notices"),
-    movedFrom && h("p", `${movedFrom} stopped responding. Switched to ${location.host}.`),
+    failoverNotice(),
+    store.logoutError && h("p.critical", store.logoutError),
     isOtherCluster && h("p.critical", "This is a different cluster from the one you were viewing."),
     error && h("p.warning", capitalize(error)),
   );
@@ -104,11 +124,6 @@ setInterval(() => document.hidden || draw(), 1000); // refreshes the displayed a
 history.replaceState(null, "", location.pathname + location.hash);
 open();
 watchStatus((hasChanged) => {
-  // The Content-Security-Policy lists the failover targets, so a new member requires a reload.
-  const members = store.cluster?.members.map((member) => member.http);
-  addresses ??= members;
-  const hasNewMember = members?.some((item) => !addresses.includes(item));
-  if (hasNewMember && !store.error && !document.querySelector("dialog")) location.reload();
   if (hasChanged || page.error) load(page);
   draw();
-});
+}).then(showLogin);

@@ -45,19 +45,22 @@ bool AllowedHosts::is_known(const std::string& host) const {
   return node_hosts_.contains(host);
 }
 
-std::optional<Response> AllowedHosts::check(const Request& request) const {
-  const auto reject = [](std::string_view cause, std::string_view value) {
-    return error_response(
-        services::Code::invalid,
-        fmt::format("{} {} is not allowed; add its host to http.allowed_hosts if it is a name "
-                    "of this node or of a proxy",
-                    cause, vow::quoted(value)));
-  };
+std::optional<services::Error> AllowedHosts::check(const Request& request, bool requires_https) const {
+  const auto reject =
+      [](std::string_view cause, std::string_view value,
+         std::string_view remedy =
+             "add its host to http.allowed_hosts if it is a name of this node or of a proxy") {
+        return services::Error{services::Code::forbidden,
+                               fmt::format("{} {} is not allowed; {}", cause, vow::quoted(value), remedy),
+                               {}};
+      };
   // Browsers always send Host, and send Origin with every write.
   const std::string_view host = request.header("host");
   if (!host.empty() && !is_known(host_of(host))) return reject("the Host header", host);
   const std::string origin = to_lower(request.header("origin"));
   if (origin.empty() || request.method == "GET" || request.method == "HEAD") return std::nullopt;
+  if (requires_https && origin.starts_with("http://"))
+    return reject("a write from", origin, "open the page with https://");
   for (const std::string_view scheme : {"http://", "https://"}) {
     if (!origin.starts_with(scheme)) continue;
     const std::string authority = origin.substr(scheme.size());

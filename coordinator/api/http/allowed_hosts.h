@@ -24,8 +24,9 @@ class AllowedHosts {
 
   // Sets the addresses, as `host:port`, of this node and the other members.
   void set_node_addresses(const std::vector<std::string>& addresses);
-  // Returns the rejection of a request, or nullopt if the request is allowed.
-  [[nodiscard]] std::optional<Response> check(const Request& request) const;
+  // Returns the rejection of a request, or nullopt if the request is allowed. `requires_https` rejects writes
+  // from pages without TLS, which an attacker on the network can forge.
+  [[nodiscard]] std::optional<services::Error> check(const Request& request, bool requires_https) const;
 
  private:
   [[nodiscard]] bool is_known(const std::string& host) const;

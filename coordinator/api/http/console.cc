@@ -1,4 +1,4 @@
-// Serves the files of the console.
+// Serves the files of the console, and its login.
 #include <fmt/format.h>
 
 #include "coordinator/api/console/files.h"
@@ -8,23 +8,18 @@
 namespace vow::http {
 namespace {
 
-// Returns the Content-Security-Policy: only this node's files, no string-to-markup conversion, and access to
-// other members only for the liveness probe used in failover.
-std::string content_security_policy(const machine::Members& members) {
-  std::string policy =
-      "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; base-uri 'none'; form-action "
-      "'none'; "
-      "frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'; connect-src 'self'";
-  for (const auto& [node, addresses] : members)
-    if (is_plain_address(addresses.http)) policy += fmt::format(" http://{}/livez", addresses.http);
-  return policy;
-}
+// Allows only this node's files, and no conversion of strings to markup. The last source is the liveness probe used in
+// failover, with the scheme of the page. It names no members, because the page is served without credentials.
+constexpr const char* content_security_policy =
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; base-uri 'none'; "
+    "form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'; "
+    "connect-src 'self' *:*/livez";
 
-Response file_response(std::string_view name, const machine::Members& members = {}) {
+Response file_response(std::string_view name) {
   const auto file = console::files().find(name);
   if (file == console::files().end())
     return error_response(services::Error::Code::not_found,
-                          fmt::format("the console has no file {}", quoted(name)));
+                          fmt::format("the console has no file {}", vow::quoted(name)));
   Response response;
   response.type = name.ends_with(".js")    ? "text/javascript"
                   : name.ends_with(".css") ? "text/css"
@@ -32,23 +27,34 @@ Response file_response(std::string_view name, const machine::Members& members = 
                                            : "text/html";
   response.type += "; charset=utf-8";
   response.body = file->second;
-  response.headers.emplace_back("Content-Security-Policy", content_security_policy(members));
+  response.headers.emplace_back("Content-Security-Policy", content_security_policy);
   return response;
+}
+
+// Sets the cookie until the browser closes, or deletes it if `token` is empty.
+Response cookie_response(std::string_view token) {
+  return {.body = "{}\n",
+          .headers = {{"Set-Cookie", fmt::format("{}={}; Path=/; Secure; HttpOnly; SameSite=Strict{}",
+                                                 token_cookie, token, token.empty() ? "; Max-Age=0" : "")}}};
 }
 
 }  // namespace
 
-RouteResult console_page(const RouteContext& context) {
-  // The policy would reveal the addresses of the members.
-  if (!context.identity.caller->has_any(bit(access::Role::viewer))) return file_response("index.html");
-  return query_loop(
-      context, [](const services::Coordinator& coordinator) { return coordinator.members(); },
-      [](const machine::Members& members) { return file_response("index.html", members); },
-      [] { return file_response("index.html"); });
-}
+RouteResult console_page(const RouteContext&) { return file_response("index.html"); }
 
 RouteResult console_file(const RouteContext& context) {
   return file_response(context.parameters.front().second);
 }
+
+RouteResult console_login(const RouteContext& context) {
+  // The router has verified the header if the caller has a token ID.
+  const std::string_view credentials = context.request.header("authorization");
+  if (credentials.empty() || context.identity.caller->token_id.empty())
+    return error_response(services::Error::Code::invalid,
+                          "a login requires a node with TLS and the header Authorization: Bearer TOKEN");
+  return cookie_response(trim_blanks(credentials.substr(credentials.find(' ') + 1)));
+}
+
+RouteResult console_logout(const RouteContext&) { return cookie_response(""); }
 
 }  // namespace vow::http

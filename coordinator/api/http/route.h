@@ -5,6 +5,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -72,8 +73,12 @@ RouteResult livez(const RouteContext& context);
 RouteResult readyz(const RouteContext& context);
 RouteResult metrics(const RouteContext& context);
 // console.cc
+// The cookie that holds the token of a console user. The prefix keeps other hosts of the domain from setting it.
+inline constexpr std::string_view token_cookie = "__Host-vow_token";
 RouteResult console_page(const RouteContext& context);
 RouteResult console_file(const RouteContext& context);
+RouteResult console_login(const RouteContext& context);
+RouteResult console_logout(const RouteContext& context);
 // calls.cc: handles any API call.
 RouteResult execute_call(const RouteContext& context);
 

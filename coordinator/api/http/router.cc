@@ -27,6 +27,8 @@ RouteResult openapi(const RouteContext&) { return Response{.body = std::string(a
 std::vector<Route> all_routes() {
   std::vector<Route> routes{{"GET", "/", console_page},
                             {"GET", "/console/{file}", console_file},
+                            {"POST", "/console/login", console_login, nullptr, bit(access::Role::viewer)},
+                            {"POST", "/console/logout", console_logout},
                             {"GET", "/livez", livez},
                             {"GET", "/readyz", readyz},
                             {"GET", "/v1/openapi.json", openapi},
@@ -56,6 +58,19 @@ std::optional<Parameters> match(std::string_view pattern, const std::vector<std:
   return pattern.empty() ? std::optional(std::move(captured)) : std::nullopt;
 }
 
+// Returns the token in the console's cookie. A browser also adds cookies to the requests of other pages, so the cookie
+// counts for a write only together with an Origin header, which AllowedHosts checks.
+std::optional<std::string_view> cookie_token(const Request& request) {
+  if (request.method != "GET" && request.method != "HEAD" && request.header("origin").empty())
+    return std::nullopt;
+  for (const std::string_view cookie : split_at(request.header("cookie"), ';')) {
+    const std::size_t equals = cookie.find('=');
+    if (equals != std::string_view::npos && trim_blanks(cookie.substr(0, equals)) == token_cookie)
+      return cookie.substr(equals + 1);
+  }
+  return std::nullopt;
+}
+
 api::Identity identify(const Request& request, const api::Authenticator* authenticator) {
   if (authenticator == nullptr) return api::Identity::anonymous(request.peer);
   if (const std::string_view principal = request.header("vow-principal"); !principal.empty()) {
@@ -65,7 +80,7 @@ api::Identity identify(const Request& request, const api::Authenticator* authent
                                             .address = std::string(request.header("vow-client-address"))});
   }
   const std::string_view credentials = request.header("authorization");
-  if (credentials.empty()) return authenticator->authenticate(request.peer, std::nullopt);
+  if (credentials.empty()) return authenticator->authenticate(request.peer, cookie_token(request));
   // Another scheme counts as an invalid token.
   constexpr std::string_view scheme = "bearer ";
   const bool is_bearer = credentials.size() > scheme.size() &&
@@ -97,8 +112,16 @@ RouteResult Router::dispatch(const Request& request, std::function<void()> done,
   // Load balancers probe with any Host, and the probes reveal only the node's health.
   const bool is_probe = target->segments == std::vector<std::string>{"livez"} ||
                         target->segments == std::vector<std::string>{"readyz"};
-  if (auto rejection = is_probe ? std::nullopt : options_.allowed_hosts->check(request))
-    return *std::move(rejection);
+  const auto reject = [&](const api::Identity& identity, std::string_view action,
+                          const services::Error& error) {
+    options_.audit->record_rejection(*identity.caller,
+                                     {action, request.target.substr(0, request.target.find('?'))}, error);
+    return error_response(error.code, error.message);
+  };
+  const api::Authenticator* const authenticator = options_.authenticator.get();
+  if (const auto error =
+          is_probe ? std::nullopt : options_.allowed_hosts->check(request, authenticator != nullptr))
+    return reject(identify(request, authenticator), "http_request", *error);
   static const std::vector<Route> routes = all_routes();
   std::set<std::string_view> allowed;
   for (const Route& route : routes) {
@@ -108,13 +131,10 @@ RouteResult Router::dispatch(const Request& request, std::function<void()> done,
     // HEAD is served by the GET handler.
     if (route.verb != (request.method == "HEAD" ? "GET" : request.method)) continue;
     labels = {route.verb, route.pattern};
-    api::Identity identity = identify(request, options_.authenticator.get());
+    api::Identity identity = identify(request, authenticator);
     const std::string_view action = route.call ? route.call->method.name : route.pattern;
-    if (const auto rejection = route.roles ? identity.check(*route.roles, action) : std::nullopt) {
-      options_.audit->record_rejection(
-          *identity.caller, {action, request.target.substr(0, request.target.find('?'))}, *rejection);
-      return error_response(rejection->code, rejection->message);
-    }
+    if (const auto error = route.roles ? identity.check(*route.roles, action) : std::nullopt)
+      return reject(identity, action, *error);
     parameters->insert(parameters->end(), target->query.begin(), target->query.end());
     try {
       return route.handler({options_, loop_, request, std::move(identity), route.call, *std::move(parameters),

@@ -2,6 +2,7 @@
 
 import base64
 import json
+import os
 import pathlib
 import shutil
 
@@ -16,7 +17,8 @@ AXE = SCREENSHOTS / "package/axe.min.js"
 
 
 class Browser:
-    def __init__(self):
+    def __init__(self, home=None):
+        """`home` is a directory with the user's certificate database."""
         options = webdriver.ChromeOptions()
         options.binary_location = shutil.which("chromium")
         flags = "headless disable-gpu disable-quic no-first-run disable-background-networking disable-component-update"
@@ -24,10 +26,16 @@ class Browser:
         # The sandbox does not work as root or in a container. Only Vow's own pages are loaded, over loopback.
         for flag in flags.split() + ["no-sandbox"]:
             options.add_argument("--" + flag)
-        options.add_argument("--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")
+        options.add_argument("--host-resolver-rules=MAP proxy.test 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")
         options.set_capability("goog:loggingPrefs", {"browser": "ALL", "performance": "ALL"})
         options.ignore_local_proxy_environment_variables()
-        self.driver = webdriver.Chrome(service=Service(shutil.which("chromedriver")), options=options)
+        # Selects a client certificate without the dialog.
+        selection = {"https://127.0.0.1:*,*": {"setting": {"filters": [{}]}}}
+        options.add_experimental_option(
+            "prefs", {"profile.content_settings.exceptions.auto_select_certificate": selection}
+        )
+        service = Service(shutil.which("chromedriver"), env=home and {**os.environ, "HOME": home})
+        self.driver = webdriver.Chrome(service=service, options=options)
         self.run = self.driver.execute_script
         self.emulate(1280, "light")
 
@@ -39,7 +47,7 @@ class Browser:
         )
 
     def open(self, node, view=""):
-        self.driver.get(f"http://{node.http}/#/{view}")
+        self.driver.get(f"{node.url}/#/{view}")
 
     def text(self, selector="body"):
         try:
@@ -73,7 +81,9 @@ class Browser:
 
     def type(self, **fields):
         for name, text in fields.items():
-            field = until(lambda: self.driver.find_elements("name", name), lambda: f"no field named {name}")[0]
+            field = until(lambda: self.driver.find_elements("name", name), lambda: f"no field {name}:\n{self.text()}")[
+                0
+            ]
             field.clear()
             field.send_keys(text)
 

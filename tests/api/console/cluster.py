@@ -6,6 +6,7 @@ import json
 import os
 import queue
 import socket
+import ssl
 import subprocess
 import tempfile
 import threading
@@ -15,7 +16,6 @@ import urllib.request
 
 VOW = os.path.abspath("build/release/coordinator/cli/vow")
 SERVICE = "build/release/tests/api/console/console_service"
-HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
 def until(condition, describe_failure, seconds=60):
@@ -77,8 +77,29 @@ class SlowNetwork:
             forward(b"")
 
 
-class Node:
+class Certificates:
+    """An authority with certificates for the nodes, a proxy and the client `admin`."""
+
     def __init__(self, directory):
+        self.directory = directory
+        self.ca_file = f"{directory}/ca.crt"
+        for command in "ca", "node 127.0.0.1", "node proxy.test --name proxy", "client admin":
+            subprocess.run(
+                [VOW, "cert", *f"create-{command}".split(), "--dir", directory], check=True, stdout=subprocess.DEVNULL
+            )
+
+    def files(self, name):
+        return f"{self.directory}/{name}.crt", f"{self.directory}/{name}.key"
+
+    def context(self, name=None, purpose=ssl.Purpose.SERVER_AUTH):
+        context = ssl.create_default_context(purpose, cafile=self.ca_file)
+        if name:
+            context.load_cert_chain(*self.files(name))
+        return context
+
+
+class Node:
+    def __init__(self, directory, certificates):
         # A bound socket that does not listen reserves the port across restarts.
         self.held = [socket.socket() for _ in range(3)]
         for item in self.held:
@@ -96,6 +117,13 @@ class Node:
             "raft.election_ticks": "30",  # the browser competes for CPU
             "log.level": "error",
         }
+        if certificates:
+            self.settings["tls.ca_file"] = certificates.ca_file
+            self.settings["tls.cert_file"], self.settings["tls.key_file"] = certificates.files("node")
+            self.settings.update({"auth.admins": "admin", "audit.file": f"{directory}-audit.log"})
+        self.url = f"{'https' if certificates else 'http'}://{self.http}"
+        tls = urllib.request.HTTPSHandler(context=certificates and certificates.context("admin"))
+        self.opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), tls)
 
     def start(self):
         self.process = start(VOW, "serve", *(f"--{name}={value}" for name, value in self.settings.items()))
@@ -104,13 +132,12 @@ class Node:
         self.process.kill()
         self.process.wait()
 
-    def request(self, path, body=None, headers={}):
+    def request(self, path, body=None, headers={}, method=None):
         """Returns the response or error body, or an empty dict if the node does not respond."""
         data = None if body is None else json.dumps(body, ensure_ascii=False).encode()
         try:
-            return json.load(
-                HTTP.open(urllib.request.Request(f"http://{self.http}/v1/{path}", data, headers), timeout=30)
-            )
+            request = urllib.request.Request(f"{self.url}/v1/{path}", data, headers, method=method)
+            return json.load(self.opener.open(request, timeout=30))
         except urllib.error.HTTPError as error:
             return json.load(error)
         except OSError:
@@ -154,11 +181,13 @@ class Steps(http.server.BaseHTTPRequestHandler):
 
 
 class Cluster(contextlib.ExitStack):
-    def __init__(self):
+    def __init__(self, has_tls=False, settings={}):
         super().__init__()
         self.directory = self.enter_context(tempfile.TemporaryDirectory(prefix="vow-console-"))
-        self.nodes = [Node(f"{self.directory}/{index}") for index in range(3)]
+        self.certificates = Certificates(f"{self.directory}/certs") if has_tls else None
+        self.nodes = [Node(f"{self.directory}/{index}", self.certificates) for index in range(3)]
         for item in self.nodes:
+            item.settings.update(settings)
             item.settings["cluster.initial"] = ",".join(node.settings["peer.advertise"] for node in self.nodes)
             item.start()
             self.callback(item.kill)
@@ -182,8 +211,8 @@ class Cluster(contextlib.ExitStack):
         leader = self.leader()
         return [item for item in self.nodes if item is not leader]
 
-    def request(self, path, body=None):
-        response = self.leader().request(path, body)
+    def request(self, path, body=None, method=None):
+        response = self.leader().request(path, body, method=method)
         assert "code" not in response and response.get("verdict") != "invalid", response
         return response
 

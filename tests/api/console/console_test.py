@@ -260,7 +260,7 @@ class UntrustedInput(ClusterTestCase):
 
     def test_csp_blocks_markup_and_other_hosts(self):
         self.assertTrue(page.run("try { document.body.innerHTML = '<p>' } catch { return true }"))
-        other_url = "http://%s:%d/livez" % self.cluster.steps.server_address
+        other_url = "http://%s:%d/v1/status" % self.cluster.steps.server_address
         self.assertTrue(
             page.run("return fetch(arguments[0], { mode: 'no-cors' }).then(() => false, () => true)", other_url)
         )
@@ -294,6 +294,9 @@ class Outages(ClusterTestCase):
 
         until(only_long_polls, lambda: "the page keeps sending requests", 20)
         page.expect_text(self.cluster.begin("db")[-8:])
+
+    def test_has_no_login_without_tls(self):
+        self.assertEqual((page.text(".account, .login"), page.driver.get_cookies()), ("", []))
 
     def test_warns_about_different_cluster(self):
         page.driver.get(f"http://{self.node.http}/?from=a:1&to=7")
@@ -451,7 +454,3 @@ class Load(ClusterTestCase):
         self.assertGreater(scrolled, 500)
         self.assertLess(longest_frame, 200)
         self.assertEqual([view for view, all in times.items() if statistics.median(all) > 200], [])
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2, warnings="ignore")

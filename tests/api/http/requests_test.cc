@@ -244,17 +244,17 @@ TEST(Requests, CheckHostAndOrigin) {
   for (const char* host :
        {"evil.example:7480", "localhost.evil.example", "127.0.0.1.evil.example", ":7480"}) {
     for (const char* line : {"GET /v1/cluster", "GET /metrics", "GET /"})
-      EXPECT_EQ(status_of(line, host), 400) << host;
+      EXPECT_EQ(status_of(line, host), 403) << host;
     EXPECT_EQ(status_of("GET /livez", host), 200);
   }
   const char* const write = "POST /v1/sessions/1/poll";
-  EXPECT_EQ(status_of(write, "evil.example", "http://evil.example"), 400) << "DNS rebinding";
+  EXPECT_EQ(status_of(write, "evil.example", "http://evil.example"), 403) << "DNS rebinding";
   for (const char* origin :
        {"http://localhost", "https://localhost", "https://vow.example.com", "https://proxy:8443"})
     EXPECT_EQ(status_of(write, "localhost", origin), 200) << origin;
   for (const char* origin :
        {"http://evil.example", "null", "http://localhost:3000", "http://10.1.2.3", "https://proxy"})
-    EXPECT_EQ(status_of(write, "localhost", origin), 400) << origin;
+    EXPECT_EQ(status_of(write, "localhost", origin), 403) << origin;
   EXPECT_EQ(status_of("GET /v1/cluster", "localhost", "http://evil.example"), 200);
 }
 

@@ -33,7 +33,8 @@ if [ ! -f build/console/package/axe.min.js ]; then
 fi
 build release console_service demo || die "cannot build the console tests; see the errors above"
 # Debian's Selenium package needs Debian's Python, which may not be the first one in PATH.
-command -p python3 -B tests/api/console/console_test.py "${filter[@]}" || die "the console tests failed; see the output above"
+command -p python3 -B -W ignore -m unittest discover -v -s tests/api/console -p '*_test.py' "${filter[@]}" ||
+  die "the console tests failed; see the output above"
 if [ -n "$pictures" ]; then
   for picture in docs/pictures/*.png; do cp "build/console/${picture##*/}" "$picture"; done
 fi
