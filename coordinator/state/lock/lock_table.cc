@@ -100,7 +100,7 @@ Effect LockTable::execute(const AcquireLock& acquire) {
     if (auto cycle = find_cycle(acquire); !cycle.empty())
       return {.kind = Kind::deadlock, .cycle = std::move(cycle)};
   }
-  add(Entry{acquire, next_counter(acquire.timestamp_ms)});
+  if (!add(Entry{acquire, next_counter(acquire.timestamp_ms)})) return {};
   Effect effect{.kind = Kind::applied};
   const Queue& queue = queues_.find(acquire.name)->second;
   grant(queue, std::prev(queue.end()), effect);
@@ -157,6 +157,8 @@ bool LockTable::add(Lease lease) {
 }
 
 bool LockTable::add(Entry entry) {
+  const auto queue = queues_.find(entry.name);
+  if (queue != queues_.end() && queue->second.contains(entry.position)) return false;
   const Request request = entry.request;
   const auto [it, is_new] = by_request_[request.lease_id].try_emplace(request.request_id);
   if (!is_new) return false;

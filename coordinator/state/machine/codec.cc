@@ -12,8 +12,13 @@ void write_xid(ByteWriter& out, const txn::Xid& xid) {
   out.u32(xid.sequence);
 }
 
-txn::Xid read_xid(ByteReader& in) {
-  return {in.u32(), in.u32(), in.u32(), in.u32(), in.u64(), in.u32(), in.u32()};
+std::optional<txn::Xid> read_xid(ByteReader& in) {
+  using txn::Xid;
+  const Xid xid{in.u32(), in.u32(), in.u32(), in.u32(), in.u64(), in.u32(), in.u32()};
+  const bool fits = xid.incarnation <= Xid::max_incarnation && xid.term <= Xid::max_term &&
+                    xid.timeout_s <= Xid::max_timeout_s && xid.begin_ms <= Xid::max_begin_ms &&
+                    xid.session <= Xid::max_session && xid.sequence <= Xid::max_sequence;
+  return fits ? std::optional(xid) : std::nullopt;
 }
 
 Encoder::Encoder() : buffer_(std::make_shared<TMemoryBuffer>()), protocol_(buffer_) {}
@@ -53,8 +58,9 @@ void Decoder::read(std::string& value) { protocol_.readBinary(value); }
 
 void Decoder::read(txn::Xid& xid) {
   ByteReader in(read_binary());
-  xid = read_xid(in);
-  require(in.at_end());
+  const auto parsed = read_xid(in);
+  require(parsed && in.at_end());
+  xid = *parsed;
 }
 
 void Decoder::read(txn::BranchName& name) {

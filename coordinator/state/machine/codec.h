@@ -81,7 +81,8 @@ constexpr bool matches(const Field& field) {
 
 // An xid has the same fixed-width form in every record, so the history can search for its bytes.
 void write_xid(ByteWriter& out, const txn::Xid& xid);
-[[nodiscard]] txn::Xid read_xid(ByteReader& in);
+// Returns nullopt if a field exceeds its width in the string form.
+[[nodiscard]] std::optional<txn::Xid> read_xid(ByteReader& in);
 
 // Writes a sequence of structs.
 class Encoder {

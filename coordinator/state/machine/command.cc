@@ -77,7 +77,9 @@ std::string encode_decide(const Decide& decide) {
 bool decode_decide(std::string_view bytes, Decide& decide) {
   ByteReader in(bytes);
   decide.timestamp_ms = in.u64();
-  decide.xid = read_xid(in);
+  const auto xid = read_xid(in);
+  if (!xid) return false;
+  decide.xid = *xid;
   decide.name = in.bytes();
   const std::size_t branch_count = in.fixed<std::uint16_t>();
   if (branch_count > in.remaining()) return false;
@@ -89,6 +91,7 @@ bool decode_decide(std::string_view bytes, Decide& decide) {
     if (!branch_name) return false;
     branch.preparation = {*branch_name, txn::Nonce(in.u64())};
     branch.resource = in.bytes();
+    if (branch.resource.empty()) return false;  // in a snapshot, an empty name marks an unused number
   }
 
   // A truncated core leaves no bytes, which is not a valid extension.

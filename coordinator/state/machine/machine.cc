@@ -58,6 +58,7 @@ Effect Machine::apply(storage::LogPosition position, const Command& command) {
       return Effect::applied;
     }
     Effect operator()(const Bootstrap& bootstrap) const {
+      if (bootstrap.cluster_id == 0 || bootstrap.incarnation == 0) return Effect::ignored;
       const bool is_new = machine.decisions_.cluster_id() == 0;
       if (is_new) machine.decisions_.bootstrap(bootstrap.cluster_id, bootstrap.incarnation);
       return effect_if(is_new);

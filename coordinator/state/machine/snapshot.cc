@@ -101,8 +101,9 @@ bool SnapshotReader::add_chunk(std::string_view chunk) {
           bytes, [this](txn::Decision decision) { return restore_decision(std::move(decision)); });
     case ChunkKind::commit_bitmaps:
       return restore_each<txn::CommittedBits::Chunk>(bytes, [this](const txn::CommittedBits::Chunk& bitmap) {
+        const std::size_t bytes_before = machine_->decisions().bits().bytes();
         machine_->mutable_decisions().restore(bitmap);
-        return true;
+        return machine_->decisions().bits().bytes() > bytes_before;  // a duplicate adds nothing
       });
     case ChunkKind::sagas:
       return restore_each<DecodedSaga>(bytes, [this](DecodedSaga decoded) {

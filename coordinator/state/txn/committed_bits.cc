@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "coordinator/common/base/check.h"
-
 namespace vow::txn {
 namespace {
 
@@ -81,8 +79,8 @@ void CommittedBits::remove_from_histogram(std::uint64_t max_deadline_ms) {
 void CommittedBits::restore(const Chunk& chunk) {
   const Key key{.generation = static_cast<std::uint64_t>(chunk.incarnation) << 32 | chunk.term,
                 .position = static_cast<std::uint64_t>(chunk.session) << 32 | chunk.index};
-  const bool is_new = index_.try_emplace(key, chunks_.insert(chunk)).second;
-  VOW_CHECK(is_new, "duplicate chunk {} for session {}", chunk.index, chunk.session);
+  if (index_.contains(key)) return;
+  index_.emplace(key, chunks_.insert(chunk));
   add_to_histogram(chunk.max_deadline_ms);
 }
 
