@@ -3,6 +3,11 @@ find_package(CLI11 REQUIRED)
 find_package(CURL REQUIRED)
 find_package(tomlplusplus REQUIRED)
 
+vow_library(config
+  SOURCES config/config.cc config/config_file.cc config/config_keys.cc
+  DEPENDS net
+  LINKS tomlplusplus::tomlplusplus)
+
 vow_library(cli
   SOURCES
     # Unity builds compile 12 sources at a time. The first ones are those that include CLI11 or database drivers.
@@ -15,12 +20,11 @@ vow_library(cli
     client/api_client.cc client/context.cc client/history_query.cc client/ids.cc commands/lock_run.cc
     inspect/audit_rules.cc inspect/checklist.cc inspect/database_url.cc inspect/outcome_query.cc
     inspect/participant_database.cc inspect/perf_probe.cc inspect/perf_report.cc
-    config/config.cc config/config_file.cc config/config_keys.cc
     errors/catalog.cc errors/catalog_branches.cc errors/catalog_coordinator.cc errors/catalog_databases.cc
     errors/error.cc
     format/cluster.cc format/json.cc format/saga.cc format/table.cc format/tx.cc client/addresses.cc
-  DEPENDS calls certificates service_types history rpc_client txn
-  LINKS CLI11::CLI11 CURL::libcurl tomlplusplus::tomlplusplus Poco::JSON Poco::Net Poco::Foundation Threads::Threads
+  DEPENDS calls certificates config service_types history rpc_client txn
+  LINKS CLI11::CLI11 CURL::libcurl Poco::JSON Poco::Net Poco::Foundation Threads::Threads
     vow_sdk_postgres vow_sdk_mysql vow_sdk_sqlite)
 vow_compile_in_large_units(vow_cli)
 if(VOW_SANITIZED)
