@@ -3,6 +3,7 @@ include_guard()
 
 option(VOW_SANITIZE_ADDRESS "Build with AddressSanitizer and UndefinedBehaviorSanitizer" OFF)
 option(VOW_SANITIZE_THREAD "Build with ThreadSanitizer" OFF)
+option(VOW_FUZZ "Build with libFuzzer's coverage instrumentation; requires Clang" OFF)
 
 # Object files contain no absolute paths, so that clones share ccache entries. ccache rewrites paths under CCACHE_BASEDIR
 # relative to the build directory, hence the second prefix. Debug builds keep full paths for the debugger.
@@ -40,17 +41,21 @@ elseif(VOW_SANITIZE_THREAD)
   add_compile_options(-fsanitize=thread -fno-omit-frame-pointer)
   add_link_options(-fsanitize=thread)
 endif()
+if(VOW_FUZZ)
+  add_compile_options(-fsanitize=fuzzer-no-link)
+endif()
 
 # Options of all Vow targets. Warnings are errors only when tests are built, because users may have other compilers or
 # optimization levels.
 #
 # The presets use unity builds, since parsing headers takes half of the compile time. Names in anonymous namespaces must
 # therefore be unique within a target. GCC treats the sources of a unity build as headers, hence -Wno-subobject-linkage.
+# Clang would report local names that shadow those of other sources in the unit.
 add_library(vow_options INTERFACE)
 target_include_directories(vow_options INTERFACE ${PROJECT_SOURCE_DIR})
 target_compile_options(vow_options INTERFACE
   -Wall -Wextra $<$<BOOL:${VOW_BUILD_TESTS}>:-Werror>
-  $<IF:$<CXX_COMPILER_ID:GNU>,-Wshadow=local,-Wshadow>
+  $<IF:$<CXX_COMPILER_ID:GNU>,-Wshadow=local,$<$<NOT:$<BOOL:${CMAKE_UNITY_BUILD}>>:-Wshadow>>
   $<$<AND:$<BOOL:${CMAKE_UNITY_BUILD}>,$<CXX_COMPILER_ID:GNU>>:-Wno-subobject-linkage>)
 
 # Larger unity batches speed up a full build and slow down an incremental one. Use them for targets that are rarely rebuilt.

@@ -23,6 +23,10 @@ function(vow_thrift name options)
   if(VOW_SANITIZED)
     target_compile_options(vow_thrift_${name} PRIVATE -O0)
   endif()
+  # Thrift stores any received number in an enum; the value is validated afterwards.
+  if(VOW_SANITIZE_ADDRESS)
+    target_compile_options(vow_thrift_${name} PUBLIC -fno-sanitize=enum)
+  endif()
   # Link statically: the shared library pulls in Qt and ICU.
   target_link_libraries(vow_thrift_${name} PUBLIC ${VOW_LIBTHRIFT} PkgConfig::VOW_EVENT Threads::Threads)
 endfunction()
@@ -40,10 +44,6 @@ add_custom_command(
   DEPENDS client.thrift interface.py cpp.py openapi.py
   COMMENT "Generating API metadata from client.thrift")
 target_sources(vow_thrift_client PRIVATE ${VOW_CLIENT_GENERATED}/calls.h)
-# Thrift stores any received number in an enum; the value is validated afterwards.
-if(VOW_SANITIZE_ADDRESS)
-  target_compile_options(vow_thrift_client PUBLIC -fno-sanitize=enum)
-endif()
 if(VOW_BUILD_COORDINATOR)
   vow_thrift(peer moveable_types Peer.cpp peer_types.cpp)
 

@@ -70,6 +70,7 @@ class SingleNode final : private node::Transport, private node::Disk {
   }
   // Declares an unreachable member. Messages to it are dropped.
   void set_absent(NodeId node) { absent_ = node; }
+  void drop_peer_messages() { drops_peer_messages_ = true; }
   void jump_wall_clock(std::int64_t ms) {
     now_.wall_ms = static_cast<std::uint64_t>(static_cast<std::int64_t>(now_.wall_ms) + ms);
   }
@@ -96,7 +97,7 @@ class SingleNode final : private node::Transport, private node::Disk {
     coordinator_->wake(now_);
   }
   void send(node::PeerMessage message) override {
-    EXPECT_TRUE(receiver(message) == absent_) << "unexpected peer message";
+    EXPECT_TRUE(drops_peer_messages_ || receiver(message) == absent_) << "unexpected peer message";
   }
   void submit(node::LogJob job) override {
     if (!disk_available_) return held_.push_back(std::move(job));
@@ -120,6 +121,7 @@ class SingleNode final : private node::Transport, private node::Disk {
   std::vector<node::DiskEvent> events_;
   std::vector<node::LogJob> held_;
   bool disk_available_ = true;
+  bool drops_peer_messages_ = false;
   std::optional<NodeId> absent_;
 };
 

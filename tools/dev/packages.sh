@@ -33,6 +33,7 @@ packages_of() { # COMMAND
     format | lint_format) echo clang-format-14 ;;
     lint_shell) echo shellcheck ;;
     clang | lint_headers) echo "${build[@]}" clang-14 ;;
+    fuzz) echo "${build[@]}" clang-14 libclang-rt-14-dev llvm-14 ;; # llvm-14 has the symbolizer
     lint_tidy) echo "${build[@]}" clang-14 clang-tidy-14 ;;
     docs) echo doxygen ;;
     *) die "tools/dev/packages.sh has no package list for '$1'" ;;
