@@ -16,7 +16,7 @@ add_executable(bench_decide decide.cc)
 target_link_libraries(bench_decide PRIVATE vow_bench_load)
 
 add_library(vow_bench_processes STATIC processes.cc)
-target_link_libraries(vow_bench_processes PUBLIC vow_bench_load)
+target_link_libraries(vow_bench_processes PUBLIC vow_bench_load vow_http_fakes)
 target_compile_definitions(vow_bench_processes PRIVATE VOW_BINARY="$<TARGET_FILE:vow>")
 add_dependencies(vow_bench_processes vow)
 
@@ -26,7 +26,7 @@ target_link_libraries(bench_failover PRIVATE vow_bench_processes)
 add_executable(bench_waiting_sagas waiting_sagas.cc)
 target_link_libraries(bench_waiting_sagas PRIVATE vow_bench_processes)
 
-add_executable(bench_hostile hostile.cc)
+add_executable(bench_hostile hostile/attacks.cc hostile/hostile.cc)
 target_link_libraries(bench_hostile PRIVATE vow_bench_processes vow_peers)
 
 add_executable(bench_decide3 decide3.cc)

@@ -16,6 +16,13 @@ namespace vow::bench {
 
 inline constexpr std::chrono::milliseconds call_timeout{30'000};
 
+// The certificate with which the load generators connect, or null. It must be set before they are created.
+inline std::shared_ptr<const tls::Context> client_tls;
+
+[[nodiscard]] inline rpc::ChannelOptions channel_to(std::uint16_t port) {
+  return {.port = port, .tls = client_tls};
+}
+
 // A counter with one cache line per thread.
 class ShardedCounter {
  public:
@@ -60,7 +67,7 @@ class PipelinedCalls {
 
 struct PipelinedCalls::Lane {
   Lane(PipelinedCalls& calls_, std::size_t number_, std::uint16_t port)
-      : calls(calls_), number(number_), channel(io_loop, {.port = port}), client(channel) {}
+      : calls(calls_), number(number_), channel(io_loop, channel_to(port)), client(channel) {}
   void on_response(bool ok);
 
   PipelinedCalls& calls;

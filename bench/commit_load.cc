@@ -72,7 +72,7 @@ wire::OpenSessionResponse open_session(rpc::Client& client) {
 }
 
 Participant::Participant(std::uint16_t port, std::size_t branches, std::vector<std::string> steps)
-    : io_loop_("vow-bench-part"), channel_(io_loop_, {.port = port}), client_(channel_) {
+    : io_loop_("vow-bench-part"), channel_(io_loop_, channel_to(port)), client_(channel_) {
   wire::OpenSessionRequest request;
   request.process = "bench";
   for (std::size_t i = 0; i < branches; ++i) {
@@ -150,7 +150,7 @@ double Latencies::quantile(double q) {
 struct PipelinedCommits::Lane {
   explicit Lane(std::uint16_t port)
       : io_loop("vow-bench-init"),
-        channel(io_loop, {.port = port}),
+        channel(io_loop, channel_to(port)),
         client(channel),
         xids(open_session(client)) {}
   net::EventLoop io_loop;
@@ -282,7 +282,7 @@ Latencies PipelinedCommits::at_rate(double per_second, std::chrono::milliseconds
 
 struct SynchronousCommit::Impl {
   explicit Impl(std::uint16_t port)
-      : channel(io_loop, {.port = port}), client(channel), xids(open_session(client)) {}
+      : channel(io_loop, channel_to(port)), client(channel), xids(open_session(client)) {}
   net::EventLoop io_loop{"vow-bench-sync"};
   rpc::Channel channel;
   rpc::Client client;

@@ -14,6 +14,7 @@
 
 #include "bench/calls.h"
 #include "bench/commit_load.h"
+#include "bench/credentials.h"
 #include "bench/measure.h"
 #include "bench/options.h"
 #include "tests/support/in_process_cluster.h"
@@ -30,16 +31,22 @@ struct Options {
   std::size_t connections;
   std::size_t calls_in_flight;  // per connection
   std::size_t clients;          // synchronous clients
+  bool uses_tls;                // mutual TLS and access control
   std::string dir;
   std::string json;
 };
 
 Options parse(int argc, char** argv) {
-  const Flags flags(
-      argc, argv,
-      {{"seconds", "60"}, {"connections", "2"}, {"calls-in-flight", "512"}, {"clients", "64"}, {"dir", "."}});
-  return {flags.seconds(),        flags.count("connections"), flags.count("calls-in-flight"),
-          flags.count("clients"), flags.text("dir"),          flags.text("json")};
+  const Flags flags(argc, argv,
+                    {{"seconds", "60"},
+                     {"connections", "2"},
+                     {"calls-in-flight", "512"},
+                     {"clients", "64"},
+                     {"tls", "false"},
+                     {"dir", "."}});
+  return {flags.seconds(),        flags.count("connections"),  flags.count("calls-in-flight"),
+          flags.count("clients"), flags.text("tls") == "true", flags.text("dir"),
+          flags.text("json")};
 }
 
 double cpu_seconds() {
@@ -147,9 +154,19 @@ std::string measure_shapes(const Options& options, std::uint16_t port, Participa
   return shapes;
 }
 
+void enable_tls(server::ServeConfig& config, const tls::Options& node) {
+  config.tls = {node.ca_file, node.cert_file, node.key_file, config.tls.node_names};
+  config.auth.admins = Credentials::admin;
+  config.client.allow_admin = true;
+}
+
 void run(const Options& options) {
-  InProcessCluster cluster(1, options.dir);
+  Credentials credentials;
+  InProcessCluster cluster(1, options.dir, [&](server::ServeConfig& config) {
+    if (options.uses_tls) enable_tls(config, credentials.node());
+  });
   const std::uint16_t port = cluster.leader_port();
+  if (options.uses_tls) client_tls = credentials.add_principal("bench", port);
   std::optional<Participant> participant(std::in_place, port, 16);
   const std::size_t in_flight = std::max<std::size_t>(1, options.calls_in_flight / 2);
   const auto interval = std::chrono::milliseconds(static_cast<std::int64_t>(options.seconds * 1000 / 44));

@@ -7,25 +7,31 @@
 #include <set>
 #include <thread>
 
-#include <arpa/inet.h>
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <netinet/in.h>
 #include <sys/prctl.h>
-#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "bench/options.h"
+#include "tests/api/http/wire.h"
 #include "tests/support/free_ports.h"
 
 namespace vow::bench {
 
-ProcessCluster::ProcessCluster(const std::string& dir, std::size_t nodes, std::vector<std::uint16_t> relays)
+ProcessCluster::ProcessCluster(const std::string& dir, std::size_t nodes, std::vector<std::uint16_t> relays,
+                               Credentials* credentials)
     : dir_(fmt::format("{}/vow-nodes-{}", dir, ::getpid())),
       pids_(nodes),
       ports_(testing::free_ports(3 * nodes)),
       relays_(std::move(relays)) {
+  if (credentials != nullptr) {
+    const tls::Options& node = credentials->node();
+    tls_flags_ = {"--tls.ca_file=" + node.ca_file, "--tls.cert_file=" + node.cert_file,
+                  "--tls.key_file=" + node.key_file, std::string("--auth.admins=") + Credentials::admin,
+                  "--client.allow_admin=true"};
+    admin_ = credentials->certificate(Credentials::admin);
+  }
   std::filesystem::create_directories(dir_);
   for (std::size_t i = 0; i < nodes; ++i) start(i);
 }
@@ -42,13 +48,14 @@ void ProcessCluster::start(std::size_t index) {
   };
   std::string initial;
   for (std::size_t i = 0; i < pids_.size(); ++i) initial += (i == 0 ? "" : ",") + advertised(i);
-  const std::vector<std::string> args{VOW_BINARY,          "serve",
-                                      "--node.data",       data_dir(index),
-                                      "--client.listen",   fmt::format("127.0.0.1:{}", client_port(index)),
-                                      "--peer.listen",     fmt::format("127.0.0.1:{}", peer_port(index)),
-                                      "--http.listen",     fmt::format("127.0.0.1:{}", http_port(index)),
-                                      "--peer.advertise",  advertised(index),
-                                      "--cluster.initial", initial};
+  std::vector<std::string> args{VOW_BINARY,          "serve",
+                                "--node.data",       data_dir(index),
+                                "--client.listen",   fmt::format("127.0.0.1:{}", client_port(index)),
+                                "--peer.listen",     fmt::format("127.0.0.1:{}", peer_port(index)),
+                                "--http.listen",     fmt::format("127.0.0.1:{}", http_port(index)),
+                                "--peer.advertise",  advertised(index),
+                                "--cluster.initial", initial};
+  args.insert(args.end(), tls_flags_.begin(), tls_flags_.end());
   pids_[index] = spawn(args, fmt::format("{}/{}.log", dir_, index));
 }
 
@@ -116,31 +123,25 @@ void ProcessCluster::kill(std::size_t index) {
 }
 
 std::optional<double> ProcessCluster::metric(std::size_t index, const std::string& name) const {
-  const int socket = ::socket(AF_INET, SOCK_STREAM, 0);
-  sockaddr_in address{};
-  address.sin_family = AF_INET;
-  address.sin_port = htons(http_port(index));
-  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  const std::string request = "GET /metrics HTTP/1.0\r\nHost: localhost\r\n\r\n";
   std::string response;
-  if (::connect(socket, reinterpret_cast<sockaddr*>(&address), sizeof(address)) == 0 &&
-      ::write(socket, request.data(), request.size()) == static_cast<ssize_t>(request.size())) {
-    char buffer[4096];
-    for (ssize_t n = 0; (n = ::read(socket, buffer, sizeof(buffer))) > 0;)
-      response.append(buffer, static_cast<std::size_t>(n));
+  try {
+    http::RawClient client =
+        admin_ ? http::RawClient(http_port(index), *admin_) : http::RawClient(http_port(index));
+    client.send(http::request_text("GET", "/metrics"));
+    response = client.read().body;
+  } catch (const std::runtime_error&) {
+    return std::nullopt;  // the node does not listen
   }
-  ::close(socket);
   const std::size_t position = response.find("\n" + name + " ");
   if (position == std::string::npos) return std::nullopt;
   return std::strtod(response.c_str() + position + name.size() + 2, nullptr);
 }
 
-std::size_t ProcessCluster::resident_bytes(std::size_t index) const {
-  std::ifstream statm(fmt::format("/proc/{}/statm", pids_[index].load()));
-  std::size_t total = 0;
-  std::size_t resident = 0;
-  statm >> total >> resident;
-  return resident * static_cast<std::size_t>(::sysconf(_SC_PAGESIZE));
+std::size_t ProcessCluster::memory_bytes(std::size_t index, const std::string& field) const {
+  std::ifstream status(fmt::format("/proc/{}/status", pids_[index].load()));
+  for (std::string line; std::getline(status, line);)
+    if (line.starts_with(field)) return std::stoull(line.substr(field.size())) << 10;
+  fatal(fmt::format("node {} is not running", index));
 }
 
 }  // namespace vow::bench

@@ -10,6 +10,8 @@
 
 #include <sys/types.h>
 
+#include "bench/credentials.h"
+
 namespace vow::bench {
 
 // Starts a process that is killed when the calling thread exits. Its output is appended to the file `log`.
@@ -20,8 +22,9 @@ void wait_until(const std::string& description, const std::function<bool()>& con
 class ProcessCluster {
  public:
   // Starts the nodes, with their data in a temporary subdirectory of `dir`. If `relays` is given, it holds
-  // one port per node, which that node advertises to its peers.
-  ProcessCluster(const std::string& dir, std::size_t nodes, std::vector<std::uint16_t> relays = {});
+  // one port per node, which that node advertises to its peers. With `credentials`, the nodes use TLS.
+  ProcessCluster(const std::string& dir, std::size_t nodes, std::vector<std::uint16_t> relays = {},
+                 Credentials* credentials = nullptr);
   ~ProcessCluster();
   ProcessCluster(const ProcessCluster&) = delete;
   ProcessCluster& operator=(const ProcessCluster&) = delete;
@@ -40,13 +43,20 @@ class ProcessCluster {
   [[nodiscard]] std::optional<std::size_t> node_by_local_port(std::uint16_t port) const;
   // Returns a value from the node's /metrics, or nullopt if it is unavailable.
   [[nodiscard]] std::optional<double> metric(std::size_t index, const std::string& name) const;
-  [[nodiscard]] std::size_t resident_bytes(std::size_t index) const;
+  [[nodiscard]] std::size_t resident_bytes(std::size_t index) const { return memory_bytes(index, "VmRSS:"); }
+  [[nodiscard]] std::size_t peak_resident_bytes(std::size_t index) const {
+    return memory_bytes(index, "VmHWM:");
+  }
 
  private:
+  [[nodiscard]] std::size_t memory_bytes(std::size_t index, const std::string& field) const;
+
   std::string dir_;
   std::vector<std::atomic<pid_t>> pids_;  // 0 if not running
   std::vector<std::uint16_t> ports_;
   std::vector<std::uint16_t> relays_;
+  std::vector<std::string> tls_flags_;
+  std::shared_ptr<tls::Context> admin_;  // null without TLS
 };
 
 }  // namespace vow::bench

@@ -1,4 +1,4 @@
-// Validation of incoming messages. Anyone can reach the peer port, a disk can be cloned, and a node can be
+// Validation of incoming messages. Without TLS anyone can reach the peer port, a disk can be cloned, and a node can be
 // faulty. A message that no correct member could have sent must therefore not change the log or the term, and
 // no value in a message may violate an invariant.
 //

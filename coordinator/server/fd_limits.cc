@@ -51,7 +51,7 @@ std::vector<services::Metric> connection_metrics(const net::ServerStats& clients
     add("vow_connections", "Open connections on the client and peer ports", Kind::gauge, stats.connections,
         {{"port", port}});
     add("vow_connections_rejected_total",
-        "Connections rejected because of the connection limit or the open file limit", Kind::counter,
+        "Connections rejected or displaced because of a limit on connections or open files", Kind::counter,
         stats.rejected, {{"port", port}});
   }
   return metrics;

@@ -215,7 +215,7 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::run(const std::atomic<bool>& st
   coordinator = std::make_unique<services::NodeCoordinator>(coordinator_options(config, own_addresses),
                                                             *replica, random.fork());
   coordinator->on_warning(log_at(LogLevel::warning));
-  if (tls || config.auth.enabled) enable_authentication();
+  if (tls) enable_authentication();
   if (tls) coordinator->status().set_certificates([this] { return certificate_status(*tls); });
   loop = std::make_unique<services::CoordinatorLoop>(
       node::Runner::Options{.tick = std::chrono::milliseconds(config.raft.tick_ms)}, *coordinator);
@@ -314,6 +314,7 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_client_servers() {
   const FdThresholds thresholds = fd_thresholds(max_open_files());
   net::ServerOptions options = client_server_options(config);
   configure(options, thresholds.clients);
+  options.requires_authentication = authenticator != nullptr;
   const rpc::HandlerOptions handler_options{.limits = {},
                                             .budget = coordinator->call_budget(),
                                             .allow_admin = config.client.allow_admin,
@@ -334,6 +335,7 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_client_servers() {
     return metrics;
   };
   http_options.authenticator = authenticator;
+  http_options.requires_authentication = authenticator != nullptr;
   http_options.audit = audit->audit_log();
   http::Relay::Options relay_options;
   relay_options.client.max_connections = max_outgoing_connections(max_open_files());

@@ -98,8 +98,7 @@ struct ServeConfig {
     std::uint64_t retention_ms = 0;
   } history;
   struct Auth {
-    bool enabled = false;  // not a setting; TLS implies it
-    std::string admins;    // comma-separated certificate names
+    std::string admins;  // comma-separated certificate names
   } auth;
   struct Audit {
     std::string file;  // empty for the server log

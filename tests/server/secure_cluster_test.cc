@@ -7,7 +7,9 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <sqlite3.h>
 #include <vow/client.h>
+#include <vow/sqlite.h>
 
 #include "tests/cli/terminal.h"
 #include "tests/support/eventually.h"
@@ -74,6 +76,16 @@ class SecureCluster : public ::testing::Test {
              std::string::npos;
     });
   }
+  [[nodiscard]] std::string make_database(const std::string& name) const {
+    std::string path = directory_.path() + "/" + name + ".db";
+    sqlite3* database = nullptr;
+    sqlite3_open(path.c_str(), &database);
+    sqlite3_exec(database, "CREATE TABLE item(id INTEGER PRIMARY KEY, n); INSERT INTO item VALUES(1, 0)",
+                 nullptr, nullptr, nullptr);
+    sqlite3_close(database);
+    return path;
+  }
+
   [[nodiscard]] client_options sdk_options() const {
     client_options options;
     options.endpoints = cluster_->addresses();
@@ -151,15 +163,22 @@ TEST_F(SecureCluster, AuditAndDoctorNameTheRoleThatTheyNeed) {
 }
 
 TEST_F(SecureCluster, AuthorityIsReplacedUnderLoad) {
-  administer(0, {"grant", "set", "cert:orders", "--role", "initiator", "--uses", "*"});
+  administer(0, {"grant", "set", "cert:orders", "--role", "initiator,participant", "--serves", "stock,bank"});
   client_options options = sdk_options();
   options.cert_file = certs_ + "/orders.crt";
   options.key_file = certs_ + "/orders.key";
   client sdk(options);
   const std::string old_certs = copy_certs("/old");
-  std::atomic<unsigned> acquired = 0;
+  sqlite::resource stock(sdk, "stock", make_database("stock")), bank(sdk, "bank", make_database("bank"));
+  const auto purchase = [&] {
+    sdk.run("purchase", [&](tx& txn) {
+      for (sqlite::resource* database : {&stock, &bank})
+        sqlite::run(database->enlist(txn), "UPDATE item SET n = n + 1");
+    });
+  };
+  std::atomic<unsigned> purchases = 0;
   std::jthread load([&](const std::stop_token& stop) {
-    while (!stop.stop_requested()) ASSERT_NO_THROW((void)sdk.lock("job-" + std::to_string(acquired++)));
+    for (; !stop.stop_requested(); ++purchases) ASSERT_NO_THROW(purchase());
   });
 
   cert({"create-ca", "--rotate"});
@@ -178,11 +197,11 @@ TEST_F(SecureCluster, AuthorityIsReplacedUnderLoad) {
   await_all_nodes(as("admin", old_certs), cli::Exit::error);
   load.request_stop();
   load.join();
-  EXPECT_GT(acquired, 1u);
+  EXPECT_GT(purchases, 1u);
 
   // The new connections of the SDK and of the members need the new certificates.
   cluster_->start(cluster_->stop_leader());
-  EXPECT_NO_THROW((void)sdk.lock("after"));
+  EXPECT_NO_THROW(purchase());
 }
 
 }  // namespace

@@ -8,6 +8,8 @@
 #include <string>
 #include <vector>
 
+#include <openssl/ssl.h>
+
 #include "coordinator/common/tls/certificate.h"
 #include "coordinator/common/tls/context.h"
 #include "tests/support/temporary_directory.h"
@@ -33,6 +35,16 @@ class Authority {
   }
   [[nodiscard]] tls::Options node() { return issue(node_request()); }
   [[nodiscard]] tls::Options client(const std::string& name) { return issue({.name = name}); }
+  // Returns a context that presents a certificate which Context::load() would reject.
+  [[nodiscard]] std::shared_ptr<tls::Context> expired_client(const std::string& name) const {
+    std::shared_ptr<tls::Context> context = *tls::Context::load({.ca_file = ca_file()});
+    const tls::KeyPair expired = *tls::issue({.name = name, .lifetime = std::chrono::seconds(-1)}, pair_);
+    SSL_CTX_use_cert_and_key(context->current()->settings.get(),
+                             tls::parse_certificates(expired.certificate).front().get(),
+                             tls::parse_key(expired.key).get(), nullptr, 1);
+    return context;
+  }
+
   // Issues a certificate into existing files.
   void replace(const tls::Options& files, const tls::CertificateRequest& request) const {
     const tls::KeyPair issued = *tls::issue(request, pair_);

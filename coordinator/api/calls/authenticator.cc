@@ -75,6 +75,13 @@ std::optional<services::Error> Identity::check(access::Roles roles, std::string_
       {}};
 }
 
+void Identity::reject_connection(std::string_view setting, services::CallBudget& budget) {
+  const std::string cause = caller->principal + " has reached its quota of connections";
+  budget.count_overload(setting, cause);
+  error = {
+      services::Code::overloaded, fmt::format("{} ({}); close some, or raise the limit", cause, setting), {}};
+}
+
 void Authenticator::publish(std::shared_ptr<const access::AccessTable> table) {
   const std::lock_guard lock(mutex_);
   table_ = std::move(table);
@@ -94,6 +101,7 @@ std::shared_ptr<const access::AccessTable> Authenticator::table() const {
 
 Identity Authenticator::failure(Caller caller, std::string message) const {
   caller.grant = std::make_shared<access::Grant>();
+  caller.usage = nullptr;
   return {std::make_shared<Caller>(std::move(caller)),
           services::Error{services::Code::unauthenticated, std::move(message), {}}, is_stale_};
 }
@@ -159,6 +167,12 @@ Identity Authenticator::refresh(Caller caller) const {
     access::Grant grant = caller.grant ? *caller.grant : access::Grant{caller.principal};
     if (is_admin) grant.roles |= access::bit(access::Role::admin);
     caller.grant = std::make_shared<access::Grant>(std::move(grant));
+  }
+  caller.usage = nullptr;
+  if (caller.grant->roles != 0) {
+    const std::lock_guard lock(mutex_);
+    std::shared_ptr<services::PrincipalUsage>& usage = usage_[caller.principal];
+    caller.usage = usage ? usage : usage = std::make_shared<services::PrincipalUsage>();
   }
   return {std::make_shared<Caller>(std::move(caller)), std::nullopt, is_stale};
 }

@@ -5,6 +5,7 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -13,6 +14,7 @@
 #include <string_view>
 
 #include "coordinator/common/net/peer.h"
+#include "coordinator/service/types/call_budget.h"
 #include "coordinator/service/types/requests.h"
 #include "coordinator/state/access/access_table.h"
 
@@ -29,6 +31,13 @@ struct Identity {
   // Returns an error unless the caller is authenticated and has one of `roles`; 0 requires none. `action` names the
   // call in the message.
   [[nodiscard]] std::optional<services::Error> check(access::Roles roles, std::string_view action) const;
+
+  // Returns the principal whose quotas apply, or an empty string if the caller has no role.
+  [[nodiscard]] std::string_view quota_principal() const {
+    return caller->usage ? std::string_view(caller->principal) : "";
+  }
+  // Sets the error of a principal that has its share of the connections that `setting` allows, and counts it.
+  void reject_connection(std::string_view setting, services::CallBudget& budget);
 };
 
 // Returns the time since the Unix epoch.
@@ -65,7 +74,8 @@ class Authenticator {
   const AuthenticatorOptions options_;
   std::atomic<std::uint64_t> version_{0};
   std::atomic<bool> is_stale_{false};
-  mutable std::mutex mutex_;  // guards `table_`
+  mutable std::mutex mutex_;  // guards the members below
+  mutable std::map<std::string, std::shared_ptr<services::PrincipalUsage>> usage_;
   std::shared_ptr<const access::AccessTable> table_ = std::make_shared<access::AccessTable>();
 };
 

@@ -14,7 +14,7 @@ using Share = services::CallBudget::Share;
 Call::~Call() {
   // The entry remains if the action was rejected for overload, or the node stopped while executing it.
   if (admin_entry_ && (is_complete() || done_)) record_admin_action();
-  if (charged_bytes_ > 0) budget_->release(method.index, charged_bytes_);
+  if (charged_bytes_ > 0) budget_->release(method.index, charged_bytes_, usage());
 }
 
 void Call::set_caller(const Identity& identity, const std::shared_ptr<AuditLog>& audit) {
@@ -42,7 +42,7 @@ void Call::record_admin_action() {
 }
 
 bool Call::try_charge(std::size_t bytes, Share share) {
-  if (!budget_->try_charge(method.index, method.name, bytes, share)) return false;
+  if (!budget_->try_charge(method.index, method.name, bytes, share, usage())) return false;
   charged_bytes_ += bytes;
   return true;
 }
@@ -51,7 +51,7 @@ void Call::admit(const std::shared_ptr<services::CallBudget>& budget) {
   budget_ = budget;
   // The number of waiting polls needs no limit, because a session has only one.
   if (try_charge(request_bytes, poll != nullptr ? Share::reserved : Share::waiting)) return;
-  budget_->count_overload();
+  budget_->count_overload(context.caller.get());
   if (try_charge(request_bytes, method.is_reserved ? Share::reserved : Share::ordinary)) return cancel_wait();
   reject(wire::ErrorCode::overloaded,
          fmt::format("too many pending requests ({}); retry later", services::CallBudget::setting));
@@ -70,7 +70,7 @@ bool Call::charge_response(std::size_t bytes) {
   constexpr std::size_t small_bytes = 4'096;
   const bool is_guaranteed = bytes <= small_bytes || method.is_reserved;
   if (!budget_ || try_charge(bytes, is_guaranteed ? Share::unlimited : Share::ordinary)) return true;
-  budget_->count_overload();
+  budget_->count_overload(context.caller.get());
   return false;
 }
 
@@ -146,6 +146,7 @@ wire::TransactionResponse Call::verdict(std::size_t index, const txn::Response& 
     response.unfinished = static_cast<std::int32_t>(result.unfinished);
   } else if (failure->code == wire::ErrorCode::overloaded) {
     response.verdict = wire::Verdict::overloaded;
+    response.__set_message(failure->message);
   } else if (failure->code == wire::ErrorCode::not_leader) {
     response.verdict = wire::Verdict::not_leader;
     if (failure->__isset.leader) response.__set_leader(failure->leader);

@@ -87,6 +87,9 @@ class Call : public std::enable_shared_from_this<Call> {
 
  private:
   [[nodiscard]] bool try_charge(std::size_t bytes, services::CallBudget::Share share);
+  [[nodiscard]] services::PrincipalUsage* usage() const {
+    return context.caller ? context.caller->usage.get() : nullptr;
+  }
   void record_admin_action();
 
   std::shared_ptr<AuditLog> audit_;          // null for anonymous calls that are not admin actions

@@ -67,8 +67,10 @@ void admit(const RouteContext& context, api::Call& call) {
 // Returns the front end's part of a call that the loop completes.
 DeferredResponse defer(const RouteContext& context, const std::shared_ptr<Exchange>& exchange,
                        std::chrono::milliseconds timeout) {
-  const auto end = [&loop = context.loop, queue = context.expensive_calls, exchange] {
-    exchange->ended.request_stop();
+  const std::shared_ptr<services::PrincipalUsage> usage = context.identity.caller->usage;
+  if (usage) ++usage->http_calls;
+  const auto end = [&loop = context.loop, queue = context.expensive_calls, exchange, usage] {
+    if (exchange->ended.request_stop() && usage) --usage->http_calls;
     if (!exchange->call->method.is_expensive) return;
     // If the loop's queue is full, the timeout of a queued call posts this task again.
     (void)loop.post([queue](auto& coordinator) { queue->resume(coordinator); });
@@ -113,7 +115,6 @@ RouteResult execute_call(const RouteContext& context) {
     job = *prepared;
     if (job) timeout += relay->extra_time();
   }
-  call->context.deadline = std::chrono::steady_clock::now() + timeout;
   const bool is_posted = context.loop.post([exchange, relay, job](services::Coordinator& coordinator) {
     job ? relay->route(coordinator, job) : exchange->execute_locally(coordinator);
   });

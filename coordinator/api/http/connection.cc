@@ -72,16 +72,14 @@ void Connection::enter(Stage stage) {
       // The response is discarded, but building it writes the audit log of an admin action.
       if (deferred_) (void)build_response([this] { return deferred_->on_abort(AbortReason::timeout); });
       deferred_.reset();
-      (void)shared_.unsent.update(std::exchange(unsent_charged_, 0), 0);
-      (void)shared_.partial.update(std::exchange(charged_, 0), 0);
       stream_.reset();
       shared_.on_closed(number_);
       return;
   }
   deadline_ms_ = net::steady_ms() + timeout_ms;
-  if (stage == Stage::processing || stage == Stage::writing) return;
-  const bool awaits_request = stage == Stage::reading || (stage == Stage::idle && requests_ == 0);
-  eviction_key_ = {awaits_request, ++shared_.eviction_clock};
+  if (stage == Stage::processing) return;
+  const bool is_unused = stage == Stage::idle && requests_ == 0;
+  eviction_key_ = {is_unused || stage == Stage::reading || stage == Stage::writing, ++shared_.eviction_clock};
   shared_.evictable.insert({eviction_key_, this});
 }
 
@@ -94,6 +92,7 @@ void Connection::on_data(std::span<const std::uint8_t> input) {
   reader_.feed({reinterpret_cast<const char*>(input.data()), input.size()});
   if (stage_ == Stage::idle) enter(Stage::reading);
   if (stage_ == Stage::reading) return proceed();
+  if (!stream_->slot().charge(net::Buffer::partial, reader_.buffered_bytes())) return enter(Stage::closed);
   if (reader_.buffered_bytes() <= max_pipelined_bytes) return;
   // Keep reading to detect a disconnect.
   discards_input_ = true;
@@ -116,32 +115,48 @@ void Connection::proceed() {
     if (served == max_requests_per_iteration) return yield_.enable_after(0);
     auto incoming = reader_.next();
     if (!incoming && has_eof_) return on_eof();
-    if (!incoming) {
-      if (reader_.wants_continue()) {
-        stream_->output() += "HTTP/1.1 100 Continue\r\n\r\n";
-        stream_->flush();
-      }
-      const std::size_t buffered = reader_.has_begun() ? reader_.buffered_bytes() : 0;
-      if (!shared_.partial.update(std::exchange(charged_, buffered), buffered))
-        return reject_and_close(
-            error_response(Code::overloaded, "too many partially received requests; retry later"));
-      enter(reader_.has_begun() ? Stage::reading : Stage::idle);
-      return;
-    }
+    if (!incoming) return await_input();
     version_ = std::move(incoming->version);
     if (!incoming->request) return reject_and_close(incoming->error);
     keep_alive_ = incoming->keep_alive;
-    (void)shared_.partial.update(std::exchange(charged_, 0), 0);
-    incoming->request->peer = stream_->peer();
+    if (!stream_->slot().charge(net::Buffer::partial, reader_.has_begun() ? reader_.buffered_bytes() : 0))
+      keep_alive_ = false;
     serve(*incoming->request);
   }
 }
 
-void Connection::serve(const Request& request) {
+void Connection::await_input() {
+  if (reader_.wants_continue()) {
+    stream_->output() += "HTTP/1.1 100 Continue\r\n\r\n";
+    stream_->flush();
+  }
+  net::ConnectionSlot& slot = stream_->slot();
+  std::optional<services::Error> error;
+  if (Request* head = reader_.head(); head != nullptr && slot.is_stranger())
+    error = authenticate(*head).check(~access::Roles{0}, "a request of this size");
+  if (slot.charge(net::Buffer::partial, reader_.has_begun() ? reader_.buffered_bytes() : 0))
+    return enter(reader_.has_begun() ? Stage::reading : Stage::idle);
+  reject_and_close(
+      error ? error_response(error->code, error->message)
+            : error_response(Code::overloaded, "too many partially received requests; retry later"));
+}
+
+api::Identity Connection::authenticate(Request& request) {
+  request.peer = stream_->peer();
+  api::Identity identity = shared_.router.identify(request);
+  if (!stream_->slot().assign(identity.quota_principal()))
+    identity.reject_connection("http.max_connections", *shared_.options.budget);
+  return identity;
+}
+
+void Connection::serve(Request& request) {
+  api::Identity identity = authenticate(request);
+  if (!stream_->slot().count_request(request.target.size() + request.body.size())) keep_alive_ = false;
   start_us_ = now_us();
   is_head_ = request.method == "HEAD";
   enter(Stage::processing);
-  RouteResult result = shared_.router.dispatch(request, shared_.done({number_, ++requests_}), labels_);
+  RouteResult result =
+      shared_.router.dispatch(request, std::move(identity), shared_.done({number_, ++requests_}), labels_);
   if (const Response* response = std::get_if<Response>(&result)) return respond(*response);
   deferred_ = std::get<DeferredResponse>(std::move(result));
   deadline_ms_ = net::steady_ms() + static_cast<std::uint64_t>(deferred_->timeout.count());
@@ -178,7 +193,7 @@ void Connection::on_sent() {
 
 void Connection::after_write() {
   const std::size_t charge = stream_->unsent() > 0 ? stream_->output().capacity() : 0;
-  if (!shared_.unsent.update(std::exchange(unsent_charged_, charge), charge)) {
+  if (!stream_->slot().charge(net::Buffer::unsent, charge)) {
     ++shared_.counts.slow;
     return enter(Stage::closed);
   }

@@ -21,7 +21,7 @@
 
 #include "coordinator/api/http/request_parser.h"
 #include "coordinator/api/http/router.h"
-#include "coordinator/common/net/server_core.h"
+#include "coordinator/common/net/connection_table.h"
 #include "coordinator/common/net/stream.h"
 
 namespace vow::http {
@@ -34,7 +34,7 @@ struct Completion {
   std::uint64_t request = 0;
 };
 
-// Eviction order: idle keep-alive connections first, then those still sending a request; oldest first within
+// Eviction order: idle keep-alive connections first, then those still sending a request or receiving a response; oldest first within
 // each group.
 using EvictionKey = std::pair<bool, std::uint64_t>;
 
@@ -46,8 +46,6 @@ struct ServerContext {
   ConnectionCounts& counts;
   std::function<std::function<void()>(Completion)> done;  // creates the loop's completion callback
   std::function<void(std::uint64_t connection)> on_closed;
-  net::MemoryBudget partial;
-  net::MemoryBudget unsent;
   std::set<std::pair<EvictionKey, Connection*>> evictable{};
   std::uint64_t eviction_clock = 0;
 };
@@ -78,7 +76,11 @@ class Connection final : private net::Stream::Handler {
   void on_eof();
   // Serves buffered requests until it would block.
   void proceed();
-  void serve(const Request& request);
+  // Accounts for an incomplete request.
+  void await_input();
+  // Determines the request's caller, and assigns the connection to it.
+  [[nodiscard]] api::Identity authenticate(Request& request);
+  void serve(Request& request);
   void reject_and_close(const Response& response);
   void respond(const Response& response);
   // Returns the result of `build`, or an internal error response if it throws.
@@ -98,7 +100,6 @@ class Connection final : private net::Stream::Handler {
   bool discards_input_ = false;  // further input is discarded
 
   RequestParser reader_;
-  std::size_t charged_ = 0;
   std::uint64_t requests_ = 0;
   // State of the current request.
   RouteLabels labels_;
@@ -108,7 +109,6 @@ class Connection final : private net::Stream::Handler {
   bool is_head_ = false;
   std::optional<DeferredResponse> deferred_;
 
-  std::size_t unsent_charged_ = 0;
   std::size_t discarded_ = 0;  // bytes discarded after the last request
 };
 

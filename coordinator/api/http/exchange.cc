@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "coordinator/common/base/fair_share.h"
+
 namespace vow::http {
 
 void Exchange::execute_locally(services::Coordinator& coordinator) {
@@ -28,7 +30,11 @@ void ExpensiveCalls::resume(services::Coordinator& coordinator) {
 
 bool has_connection_for(const api::Call& call, std::size_t used, std::size_t max) {
   const bool waits = call.wait.count() > 0 && !call.context.cancellation.stop_requested();
-  return used < max - max / (waits ? 4 : call.method.is_reserved ? 16 : 8);
+  const services::PrincipalUsage* const usage = call.context.caller->usage.get();
+  return is_within_share(usage ? usage->http_calls.load() : 0, used,
+                         max - max / (waits                     ? 4
+                                      : call.method.is_reserved ? 16
+                                                                : 8));
 }
 
 }  // namespace vow::http

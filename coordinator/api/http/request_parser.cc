@@ -138,6 +138,10 @@ std::size_t RequestParser::buffered_bytes() const {
   return buffer_.capacity() + (message_ ? message_->head_bytes + message_->request.body.capacity() : 0);
 }
 
+Request* RequestParser::head() {
+  return message_ && message_->is_header_done() ? &message_->request : nullptr;
+}
+
 bool RequestParser::wants_continue() {
   return message_ && message_->is_header_done() && std::exchange(message_->waits_for_continue, false);
 }

@@ -34,6 +34,8 @@ class RequestParser {
   // Returns true if part of the next request has arrived.
   [[nodiscard]] bool has_begun() const { return message_ || !buffer_.empty(); }
   [[nodiscard]] std::size_t buffered_bytes() const;
+  // Returns the incomplete request if its headers have arrived, or null.
+  [[nodiscard]] Request* head();
   // Returns true once per request whose client waits for `100 Continue`.
   [[nodiscard]] bool wants_continue();
 

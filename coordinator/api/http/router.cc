@@ -71,24 +71,6 @@ std::optional<std::string_view> cookie_token(const Request& request) {
   return std::nullopt;
 }
 
-api::Identity identify(const Request& request, const api::Authenticator* authenticator) {
-  if (authenticator == nullptr) return api::Identity::anonymous(request.peer);
-  if (const std::string_view principal = request.header("vow-principal"); !principal.empty()) {
-    return authenticator->accept_forwarded(request.peer,
-                                           {.principal = std::string(principal),
-                                            .token_id = std::string(request.header("vow-token-id")),
-                                            .address = std::string(request.header("vow-client-address"))});
-  }
-  const std::string_view credentials = request.header("authorization");
-  if (credentials.empty()) return authenticator->authenticate(request.peer, cookie_token(request));
-  // Another scheme counts as an invalid token.
-  constexpr std::string_view scheme = "bearer ";
-  const bool is_bearer = credentials.size() > scheme.size() &&
-                         ::strncasecmp(credentials.data(), scheme.data(), scheme.size()) == 0;
-  return authenticator->authenticate(request.peer,
-                                     is_bearer ? trim_blanks(credentials.substr(scheme.size())) : "");
-}
-
 Response no_route_response(const Request& request, const std::set<std::string_view>& allowed) {
   const std::string path = request.target.substr(0, request.target.find('?'));
   if (allowed.empty()) {
@@ -106,22 +88,40 @@ Response no_route_response(const Request& request, const std::set<std::string_vi
 
 }  // namespace
 
-RouteResult Router::dispatch(const Request& request, std::function<void()> done, RouteLabels& labels) {
+api::Identity Router::identify(const Request& request) const {
+  const api::Authenticator* const authenticator = options_.authenticator.get();
+  if (authenticator == nullptr) return api::Identity::anonymous(request.peer);
+  if (const std::string_view principal = request.header("vow-principal"); !principal.empty()) {
+    return authenticator->accept_forwarded(request.peer,
+                                           {.principal = std::string(principal),
+                                            .token_id = std::string(request.header("vow-token-id")),
+                                            .address = std::string(request.header("vow-client-address"))});
+  }
+  const std::string_view credentials = request.header("authorization");
+  if (credentials.empty()) return authenticator->authenticate(request.peer, cookie_token(request));
+  // Another scheme counts as an invalid token.
+  constexpr std::string_view scheme = "bearer ";
+  const bool is_bearer = credentials.size() > scheme.size() &&
+                         ::strncasecmp(credentials.data(), scheme.data(), scheme.size()) == 0;
+  return authenticator->authenticate(request.peer,
+                                     is_bearer ? trim_blanks(credentials.substr(scheme.size())) : "");
+}
+
+RouteResult Router::dispatch(const Request& request, api::Identity identity, std::function<void()> done,
+                             RouteLabels& labels) {
   auto target = parse_target(request.target);
   if (!target.ok()) return error_response(Code::invalid, target.error());
   // Load balancers probe with any Host, and the probes reveal only the node's health.
   const bool is_probe = target->segments == std::vector<std::string>{"livez"} ||
                         target->segments == std::vector<std::string>{"readyz"};
-  const auto reject = [&](const api::Identity& identity, std::string_view action,
-                          const services::Error& error) {
+  const auto reject = [&](std::string_view action, const services::Error& error) {
     options_.audit->record_rejection(*identity.caller,
                                      {action, request.target.substr(0, request.target.find('?'))}, error);
     return error_response(error.code, error.message);
   };
-  const api::Authenticator* const authenticator = options_.authenticator.get();
   if (const auto error =
-          is_probe ? std::nullopt : options_.allowed_hosts->check(request, authenticator != nullptr))
-    return reject(identify(request, authenticator), "http_request", *error);
+          is_probe ? std::nullopt : options_.allowed_hosts->check(request, options_.authenticator != nullptr))
+    return reject("http_request", *error);
   static const std::vector<Route> routes = all_routes();
   std::set<std::string_view> allowed;
   for (const Route& route : routes) {
@@ -131,10 +131,9 @@ RouteResult Router::dispatch(const Request& request, std::function<void()> done,
     // HEAD is served by the GET handler.
     if (route.verb != (request.method == "HEAD" ? "GET" : request.method)) continue;
     labels = {route.verb, route.pattern};
-    api::Identity identity = identify(request, authenticator);
     const std::string_view action = route.call ? route.call->method.name : route.pattern;
     if (const auto error = route.roles ? identity.check(*route.roles, action) : std::nullopt)
-      return reject(identity, action, *error);
+      return reject(action, *error);
     parameters->insert(parameters->end(), target->query.begin(), target->query.end());
     try {
       return route.handler({options_, loop_, request, std::move(identity), route.call, *std::move(parameters),

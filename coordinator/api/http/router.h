@@ -20,8 +20,11 @@ class Router {
   Router(const Options& options, services::Loop& loop, const ConnectionCounts& counts)
       : options_(options), loop_(loop), counts_(counts) {}
 
+  // Authenticates a request, whose body may be incomplete.
+  [[nodiscard]] api::Identity identify(const Request& request) const;
   // Never throws. The event loop calls `done` on its own thread.
-  [[nodiscard]] RouteResult dispatch(const Request& request, std::function<void()> done, RouteLabels& labels);
+  [[nodiscard]] RouteResult dispatch(const Request& request, api::Identity identity,
+                                     std::function<void()> done, RouteLabels& labels);
   void count(const RouteLabels& labels, int status, double seconds) {
     metrics_.record_request(labels.verb, labels.pattern, status, seconds);
   }

@@ -36,9 +36,7 @@ class Server::Running {
             .counts = counts_,
             .done = [this](Completion completion) { return completion_callback(completion); },
             .on_closed =
-                [this](std::uint64_t number) { loop_.post([this, number] { connections_.erase(number); }); },
-            .partial = net::MemoryBudget(options.max_total_partial_bytes),
-            .unsent = net::MemoryBudget(options.max_total_unsent_bytes)},
+                [this](std::uint64_t number) { loop_.post([this, number] { connections_.erase(number); }); }},
         acceptor_(
             options, std::move(socket),
             {.on_accept = std::bind_front(&Running::adopt, this), .evict = [this] { return evict(); }}) {

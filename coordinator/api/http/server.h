@@ -27,12 +27,10 @@ class Relay;
 
 struct Options : net::ListenOptions {
   std::size_t max_body_bytes = 1u << 20;
-  std::size_t max_total_partial_bytes = 64u << 20;  // across all incomplete requests
-  std::size_t max_total_unsent_bytes = 256u << 20;  // across all unsent responses
-  std::uint32_t read_timeout_ms = 10'000;           // for a whole request, and for the first request to start
-  std::uint32_t write_timeout_ms = 10'000;          // for a whole response
-  std::uint32_t idle_timeout_ms = 30'000;           // between requests
-  std::uint32_t admin_timeout_ms = 15'000;          // for an admin action to take effect
+  std::uint32_t read_timeout_ms = 10'000;     // for a whole request, and for the first request to start
+  std::uint32_t write_timeout_ms = 10'000;    // for a whole response
+  std::uint32_t idle_timeout_ms = 30'000;     // between requests
+  std::uint32_t admin_timeout_ms = 15'000;    // for an admin action to take effect
   std::uint32_t response_timeout_ms = 5'000;  // for the loop to respond, in addition to the requested wait
   std::shared_ptr<services::CallBudget> budget = std::make_shared<services::CallBudget>();
   std::shared_ptr<AllowedHosts> allowed_hosts = std::make_shared<AllowedHosts>();

@@ -35,7 +35,6 @@ struct Incoming {
 
 using CallPtr = std::shared_ptr<api::Call>;
 
-// State of a connection that has sent a call.
 struct ConnectionState {
   CallId id;
   api::Identity identity;
@@ -44,23 +43,35 @@ struct ConnectionState {
   std::stop_source cancellation;
   std::vector<txn::SessionNumber> polled;
 
-  void authenticate(const api::Authenticator& authenticator, const net::Peer& peer,
-                    const std::string* token) {
-    access_version = authenticator.version();
-    identity =
-        authenticator.authenticate(peer, token ? std::optional<std::string_view>(*token) : std::nullopt);
+  void set_identity(net::Io& io, const HandlerOptions& options, api::Identity current) {
+    identity = std::move(current);
+    if (!io.slot(id)->assign(identity.quota_principal()))
+      identity.reject_connection("client.max_connections", *options.budget);
+  }
+
+  void authenticate(net::Io& io, const HandlerOptions& options, std::optional<std::string_view> token) {
+    access_version = options.authenticator->version();
+    set_identity(io, options, options.authenticator->authenticate(*io.peer(id), token));
     if (!identity.error) rejected_at_ms = 0;
   }
+
   // Applies changes of grants and tokens, and expiry. Returns false if the credentials have just become invalid.
-  bool refresh(const api::Authenticator& authenticator) {
+  bool refresh(net::Io& io, const HandlerOptions& options) {
+    const api::Authenticator& authenticator = *options.authenticator;
     const services::Caller& caller = *identity.caller;
     if (identity.error) return true;
     const std::uint64_t version = authenticator.version();
     const bool is_expired = caller.expiry_ms != 0 && caller.is_expired(authenticator.now_ms());
     if (std::exchange(access_version, version) != version || is_expired)
-      identity = authenticator.refresh(caller);
+      set_identity(io, options, authenticator.refresh(caller));
     return !identity.error;
   }
+
+  // Authenticated connections share the queue of their principal.
+  [[nodiscard]] std::string queue_key() const {
+    return identity.caller->grant ? identity.caller->principal : identity.caller->address;
+  }
+
   void track_poll(const CallId& id, services::PollRequest& poll) {
     poll.connection_id = connection_key(id);
     if (std::find(polled.begin(), polled.end(), poll.session) != polled.end()) return;
@@ -78,32 +89,27 @@ struct Handler::PerIo {
   net::MessageWriter writer;
   std::vector<CallPtr> burst;
   std::unordered_map<std::uint32_t, ConnectionState> connections;  // by slot
-  services::FairQueue<std::uint64_t, CallPtr> expensive;           // by connection
+  services::FairQueue<std::string, CallPtr> expensive;
   bool has_expensive_in_flight = false;
 
   // Returns the state of the call's connection, with its current identity.
-  ConnectionState& connection(net::Io& io, const api::Call& call, const api::Authenticator* authenticator) {
-    ConnectionState& state = connections[call.id.connection];
-    const bool is_new = !state.identity.caller;
-    if (is_new) state.id = call.id;
-    if (authenticator == nullptr) {
-      if (is_new) state.identity = api::Identity::anonymous(*io.peer(call.id));
-      return state;
-    }
-    if (is_new || call.token != nullptr) state.authenticate(*authenticator, *io.peer(call.id), call.token);
-    const bool has_ended = !state.refresh(*authenticator);
+  ConnectionState& connection(net::Io& io, const api::Call& call, const HandlerOptions& options) {
+    ConnectionState& state = connections.at(call.id.connection);
+    if (!options.authenticator) return state;
+    if (call.token != nullptr) state.authenticate(io, options, *call.token);
+    const bool has_ended = !state.refresh(io, options);
     const bool is_rejected =
         state.identity.error && (has_ended || !call.method.is_public || call.token != nullptr);
-    if (is_rejected && state.rejected_at_ms == 0) state.rejected_at_ms = authenticator->now_ms();
+    if (is_rejected && state.rejected_at_ms == 0) state.rejected_at_ms = options.authenticator->now_ms();
     return state;
   }
   // A rejected client gets a second to read its responses, which explain the cause.
-  void close_unauthenticated(net::Io& io, const api::Authenticator& authenticator) {
-    const std::uint64_t now_ms = authenticator.now_ms();
+  void close_unauthenticated(net::Io& io, const HandlerOptions& options) {
+    const std::uint64_t now_ms = options.authenticator->now_ms();
     std::vector<CallId> closing;
     for (auto& [slot, state] : connections) {
       const bool was_rejected = state.rejected_at_ms != 0 && now_ms >= state.rejected_at_ms + 1'000;
-      if (!state.refresh(authenticator) || was_rejected) closing.push_back(state.id);
+      if (!state.refresh(io, options) || was_rejected) closing.push_back(state.id);
     }
     for (const CallId& id : closing) io.close(id, "");
   }
@@ -161,14 +167,12 @@ Handler::Handler(const HandlerOptions& options, services::Loop& loop, std::size_
   loop.on_iteration_end([shared = shared_] { shared->post_responses(shared); });
   if (!options.authenticator) return;
   // The loop's iterations serve as a timer for the I/O threads.
-  loop.on_iteration_end(
-      [shared = shared_, authenticator = options.authenticator, second = std::uint64_t{0}]() mutable {
-        const std::uint64_t now = authenticator->now_ms() / 1'000;
-        if (!shared->is_started || std::exchange(second, now) == now) return;
-        for (std::size_t i = 0; i < shared->ios.size(); ++i)
-          shared->ios[i]->post(
-              [=] { shared->per_io[i]->close_unauthenticated(*shared->ios[i], *authenticator); });
-      });
+  loop.on_iteration_end([shared = shared_, options, second = std::uint64_t{0}]() mutable {
+    const std::uint64_t now = options.authenticator->now_ms() / 1'000;
+    if (!shared->is_started || std::exchange(second, now) == now) return;
+    for (std::size_t i = 0; i < shared->ios.size(); ++i)
+      shared->ios[i]->post([=] { shared->per_io[i]->close_unauthenticated(*shared->ios[i], options); });
+  });
 }
 
 Handler::~Handler() = default;
@@ -178,6 +182,13 @@ void Handler::on_start(const std::vector<std::shared_ptr<net::Io>>& ios) {
             shared_->per_io.size(), ios.size());
   shared_->ios = ios;
   shared_->is_started = true;
+}
+
+void Handler::on_open(net::Io& io, const CallId& connection) {
+  ConnectionState& state = shared_->per_io[io.index()]->connections[connection.connection];
+  state.id = connection;
+  if (options_.authenticator) return state.authenticate(io, options_, std::nullopt);
+  state.identity = api::Identity::anonymous(*io.peer(connection));
 }
 
 std::string Handler::call(net::Io& io, CallId id, net::Bytes message) {
@@ -203,7 +214,7 @@ std::string Handler::call(net::Io& io, CallId id, net::Bytes message) {
     return fmt::format("{}: {}", entry->first, error);
   CallPtr& call = incoming.call;
   call->id = id;
-  ConnectionState& connection = local.connection(io, *call, options_.authenticator.get());
+  ConnectionState& connection = local.connection(io, *call, options_);
   call->set_caller(connection.identity, options_.audit);
   call->context.cancellation = connection.cancellation.get_token();
   if (!options_.allow_admin && call->is_admin_action && !call->is_complete()) {
@@ -212,15 +223,15 @@ std::string Handler::call(net::Io& io, CallId id, net::Bytes message) {
   if (!call->is_complete()) call->admit(options_.budget);
   // Queuing is a wait too, which an overloaded budget has cancelled.
   if (call->method.is_expensive && call->context.cancellation.stop_requested() &&
-      local.expensive.count(connection_key(id)) > 0)
-    call->reject(wire::ErrorCode::overloaded, "too many queries are queued on this connection; retry later");
+      local.expensive.count(connection.queue_key()) > 0)
+    call->reject(wire::ErrorCode::overloaded, "too many queries are queued for this client; retry later");
   if (call->is_complete()) {
     local.respond(io, call);
     return {};
   }
   if (call->poll != nullptr) connection.track_poll(id, *call->poll);
   if (call->method.is_expensive)
-    local.expensive.push(connection_key(id), std::move(call));
+    local.expensive.push(connection.queue_key(), std::move(call));
   else
     local.burst.push_back(std::move(call));
   return {};
@@ -229,7 +240,6 @@ std::string Handler::call(net::Io& io, CallId id, net::Bytes message) {
 void Handler::on_close(net::Io& io, const CallId& connection) {
   PerIo& local = *shared_->per_io[io.index()];
   const auto state = local.connections.extract(connection.connection);
-  if (state.empty()) return;
   state.mapped().cancellation.request_stop();
   if (state.mapped().polled.empty()) return;
   on_batch_end(io);  // earlier polls must reach the loop first

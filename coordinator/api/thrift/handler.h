@@ -6,7 +6,7 @@
 //    I/O thread   writes the responses
 //
 // If the loop's queue is full, every call in the burst fails with `overloaded`. Each I/O thread has one `expensive`
-// call in flight, and queues the others by connection. When a connection closes, its calls are cancelled and the
+// call in flight, and queues the others by client. When a connection closes, its calls are cancelled and the
 // sessions that polled over it are reported as disconnected. Calls may outlive their connection and this object;
 // their responses are then dropped.
 //
@@ -44,6 +44,7 @@ class Handler final : public net::Service {
 
   void on_start(const std::vector<std::shared_ptr<net::Io>>& ios) override;
   std::string call(net::Io& io, CallId id, net::Bytes message) override;
+  void on_open(net::Io& io, const CallId& connection) override;
   void on_close(net::Io& io, const CallId& connection) override;
   void on_batch_end(net::Io& io) override;
 

@@ -154,7 +154,8 @@ const Key keys[] = {
 
     {"sessions.timeout", Kind::duration, "10s", "Idle time after which a session expires",
      [](C& c) -> Target { return &c.sessions.timeout_ms; }, second, hour},
-    {"sessions.max", Kind::count, "10000", "Maximum number of sessions",
+    {"sessions.max", Kind::count, "10000",
+     "Maximum number of sessions; a session counts once more for every 100 resources that it serves",
      [](C& c) -> Target { return &c.sessions.max; }, 1, million},
 
     {"sagas.max_bytes", Kind::size, "1GiB",

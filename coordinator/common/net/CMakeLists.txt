@@ -7,6 +7,6 @@ vow_library(net
 # The framed server, independent of any service.
 if(VOW_BUILD_COORDINATOR)
   vow_library(net_server
-    SOURCES acceptor.cc connection.cc io_thread.cc server.cc
+    SOURCES acceptor.cc connection.cc connection_table.cc io_thread.cc server.cc
     DEPENDS net)
 endif()

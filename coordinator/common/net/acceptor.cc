@@ -11,8 +11,24 @@
 
 namespace vow::net {
 
+namespace {
+
+// The listeners of a node share its file descriptors.
+ConnectionTable::Limits table_limits(const ListenOptions& options) {
+  const auto descriptors = static_cast<std::size_t>(options.max_descriptors);
+  return {.connections = std::min(options.max_connections, descriptors / 2),
+          .strangers = std::min(options.max_strangers, descriptors / 8 + 1),
+          .bytes = {options.max_total_partial_bytes, options.max_total_unsent_bytes}};
+}
+
+}  // namespace
+
 Acceptor::Acceptor(const ListenOptions& options, Socket listening, Callbacks callbacks)
-    : options_(options), socket_(std::move(listening)), callbacks_(std::move(callbacks)), log_(options.log) {
+    : options_(options),
+      socket_(std::move(listening)),
+      callbacks_(std::move(callbacks)),
+      log_(options.log),
+      table_(std::make_shared<ConnectionTable>(table_limits(options))) {
   loop_.post([this] { acceptable_.enable(); });
 }
 
@@ -37,36 +53,42 @@ void Acceptor::accept() {
   }
   set_connection_options(socket);
   Peer peer{.address = remote_address(socket)};
-  Transport transport{.socket = std::move(socket), .peer = std::move(peer)};
+  const bool is_stranger = options_.tls || options_.requires_authentication;
+  if (!is_stranger && !has_capacity()) return;
+  auto slot = std::make_shared<ConnectionSlot>(table_, socket.get(), peer.address, is_stranger);
+  Transport transport{.socket = std::move(socket), .peer = std::move(peer), .slot = std::move(slot)};
   options_.tls ? start_handshake(std::move(transport)) : admit(std::move(transport));
 }
 
 void Acceptor::start_handshake(Transport transport) {
-  // The three listeners of a node leave most descriptors to established connections.
-  if (handshakes_.size() >=
-      std::min<std::size_t>(options_.max_handshakes, options_.max_descriptors / 8 + 1)) {
-    handshakes_.pop_front();
-    reject("too many TLS handshakes are in progress, so the oldest was closed");
-  }
   const auto entry = handshakes_.emplace(handshakes_.end());
   auto done = [this, entry, address = transport.peer.address](Result<Transport, std::string> result) {
     handshakes_.erase(entry);
-    if (result) return admit(*std::move(result));
-    if (result.error().empty()) return;
-    ++handshake_failures_;
-    options_.on_handshake_failure(address, result.error());
+    if (!result) {
+      if (!result.error().empty()) options_.on_handshake_failure(address, result.error());
+      return;
+    }
+    result->slot->end_silence();
+    if (!options_.requires_authentication || result->peer.is_node) {
+      if (!has_capacity()) return;
+      result->slot->trust();
+    }
+    admit(*std::move(result));
   };
-  entry->emplace(loop_, *options_.tls, std::move(transport),
-                 Handshake::Options{.requires_node = options_.requires_node,
-                                    .timeout_ms = options_.handshake_timeout_ms},
-                 std::move(done));
+  const Handshake::Options options{.requires_node = options_.requires_node,
+                                   .timeout_ms = options_.handshake_timeout_ms,
+                                   .on_hello = [slot = transport.slot.get()] { slot->end_silence(); }};
+  entry->emplace(loop_, *options_.tls, std::move(transport), options, std::move(done));
+}
+
+bool Acceptor::has_capacity() {
+  if (table_->stats().admitted.connections < options_.max_connections || callbacks_.evict()) return true;
+  reject(fmt::format("the limit of {} connections is reached", options_.max_connections));
+  return false;
 }
 
 void Acceptor::admit(Transport transport) {
-  if (open() >= options_.max_connections && !callbacks_.evict())
-    return reject(fmt::format("the limit of {} connections is reached", options_.max_connections));
   ++accepted_;
-  transport.slot = slot_;
   callbacks_.on_accept(std::make_shared<Transport>(std::move(transport)));
 }
 

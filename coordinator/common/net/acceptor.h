@@ -11,6 +11,7 @@
 #include <string>
 #include <string_view>
 
+#include "coordinator/common/net/connection_table.h"
 #include "coordinator/common/net/handshake.h"
 #include "coordinator/common/net/throttled_log.h"
 
@@ -27,8 +28,11 @@ struct ListenOptions {
   std::shared_ptr<const tls::Context> tls;  // null for plain connections
   bool requires_node = false;               // with TLS, only members of the cluster may connect
   std::uint64_t handshake_timeout_ms = 10'000;
-  // A further connection closes the oldest handshake, so strangers cannot occupy the slots by staying silent.
-  std::size_t max_handshakes = 512;
+  // If set, a connection is a stranger until the server assigns it to a principal; otherwise until its handshake ends.
+  bool requires_authentication = false;
+  std::size_t max_strangers = 512;
+  std::size_t max_total_partial_bytes = 64u << 20;  // requests that have not fully arrived
+  std::size_t max_total_unsent_bytes = 256u << 20;
   // Runs on the acceptor's thread. It is not called for a client that disconnects without sending anything.
   std::function<void(const std::string& address, const std::string& reason)> on_handshake_failure =
       [](const std::string&, const std::string&) {};
@@ -52,15 +56,16 @@ class Acceptor {
   // Stops accepting. No callback runs afterwards.
   void stop() { loop_.stop(); }
 
-  // These counters are thread-safe.
-  [[nodiscard]] std::size_t open() const { return static_cast<std::size_t>(slot_.use_count() - 1); }
+  // These functions are thread-safe.
+  [[nodiscard]] ConnectionTable::Stats connections() const { return table_->stats(); }
   [[nodiscard]] std::uint64_t accepted() const { return accepted_; }
   [[nodiscard]] std::uint64_t rejected() const { return rejected_; }
-  [[nodiscard]] std::uint64_t handshake_failures() const { return handshake_failures_; }
 
  private:
   void accept();
   void start_handshake(Transport transport);
+  // Returns false, and counts a rejection, if no further connection may be trusted.
+  [[nodiscard]] bool has_capacity();
   void admit(Transport transport);
   void reject(std::string_view reason);
 
@@ -68,10 +73,9 @@ class Acceptor {
   const Socket socket_;
   const Callbacks callbacks_;
   ThrottledLog log_;
-  const std::shared_ptr<void> slot_ = std::make_shared<char>();  // each open connection holds a reference
+  const std::shared_ptr<ConnectionTable> table_;
   std::atomic<std::uint64_t> accepted_ = 0;
   std::atomic<std::uint64_t> rejected_ = 0;
-  std::atomic<std::uint64_t> handshake_failures_ = 0;
   EventLoop loop_{"vow-accept"};
   std::list<std::optional<Handshake>> handshakes_;  // oldest first
   Event acceptable_{loop_, socket_.get(), EV_READ, [this] { accept(); }};

@@ -28,8 +28,7 @@ void Connection::close(std::string_view reason) {
   state_ = State::closed;
   stream_.pause_reading();
   io_.stats().calls_in_flight.subtract(calls_in_flight_);
-  static_cast<void>(core_.partial.update(partial_charged_, 0));
-  static_cast<void>(core_.unsent.update(unsent_charged_, 0));
+  for (const Buffer buffer : {Buffer::partial, Buffer::unsent}) static_cast<void>(slot().charge(buffer, 0));
   if (!reason.empty()) {
     core_.log(fmt::format("closed the connection from {}: {}", peer().address, reason));
     io_.stats().dropped.add(1);
@@ -50,7 +49,7 @@ void Connection::on_sent() {
 
 void Connection::dispatch(Bytes input) {
   const bool had_partial = frame_reader_.buffered() > 0;
-  bool dispatched = false;
+  bool dispatched = false, has_allowance = true;
   std::string error;
   const auto status = frame_reader_.feed(input, [&](Bytes message) {
     dispatched = true;
@@ -58,7 +57,8 @@ void Connection::dispatch(Bytes input) {
     io_.stats().calls.add(1);
     io_.stats().calls_in_flight.add(1);
     error = core_.service.call(io_, id_, message);
-    return error.empty() && state_ == State::reading && !is_full();
+    has_allowance = slot().count_request(message.size());
+    return error.empty() && has_allowance && state_ == State::reading && !is_full();
   });
   if (dispatched) {
     has_received_call_ = true;
@@ -71,8 +71,11 @@ void Connection::dispatch(Bytes input) {
     return close(fmt::format("frame exceeds the limit of {} bytes", core_.options.max_frame_bytes));
   if (status == FrameReader::Status::empty) return close("empty frame");
   const std::size_t charge = frame_reader_.buffered() > 0 ? frame_reader_.capacity() : 0;
-  if (!core_.partial.update(std::exchange(partial_charged_, charge), charge))
-    return close("the server's memory limit for partial frames is exceeded");
+  if (!has_allowance || !slot().charge(Buffer::partial, charge)) {
+    if (!slot().is_stranger()) return close("the server's memory limit for partial frames is exceeded");
+    stream_.flush();
+    return close("too much input from a client without credentials or without a role");
+  }
   if (is_full()) pause();
 }
 
@@ -122,7 +125,7 @@ void Connection::flush() {
     last_write_ms_ = last_activity_ms_ = coarse_ms();
   }
   const std::size_t charge = unsent() > 0 ? stream_.output().capacity() : 0;
-  if (!core_.unsent.update(std::exchange(unsent_charged_, charge), charge))
+  if (!slot().charge(Buffer::unsent, charge))
     return close("the server's memory limit for unsent responses is exceeded");
   // A single response, such as a list of transactions, may have any size.
   if (unsent() > 4 * core_.options.max_unsent_bytes + last_response_bytes_)

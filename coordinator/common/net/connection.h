@@ -17,12 +17,22 @@
 #include <string_view>
 
 #include "coordinator/common/net/frame_reader.h"
-#include "coordinator/common/net/server_core.h"
+#include "coordinator/common/net/server.h"
 #include "coordinator/common/net/stream.h"
 
 namespace vow::net {
 
 class IoThread;
+
+// State shared by the I/O threads of a server.
+struct ServerCore {
+  ServerCore(const ServerOptions& server_options, Service& server_service)
+      : options(server_options), service(server_service), log(options.log, 5, 1'000) {}
+
+  const ServerOptions options;
+  Service& service;
+  ThrottledLog log;
+};
 
 class Connection final : private Stream::Handler {
  public:
@@ -35,6 +45,7 @@ class Connection final : private Stream::Handler {
   void close(std::string_view reason = {});
 
   [[nodiscard]] const Peer& peer() const { return stream_.peer(); }
+  [[nodiscard]] ConnectionSlot& slot() const { return stream_.slot(); }
 
   // Starts a response frame and returns the output buffer.
   [[nodiscard]] std::string& begin_response();
@@ -68,13 +79,11 @@ class Connection final : private Stream::Handler {
   Stream stream_;
 
   FrameReader frame_reader_;
-  std::size_t partial_charged_ = 0;
   std::size_t calls_in_flight_ = 0;
   bool has_received_call_ = false;  // whether any call has arrived
 
   std::size_t frame_begin_ = 0;
   std::size_t last_response_bytes_ = 0;
-  std::size_t unsent_charged_ = 0;
 
   // When the partial frame started, when the client last accepted output, and when any I/O last occurred.
   std::uint64_t partial_since_ms_ = 0;

@@ -62,6 +62,7 @@ void Handshake::proceed() {
   SSL* const connection = transport_.tls.get();
   const int status = SSL_get_error(connection, SSL_do_handshake(connection));
   if (status == SSL_ERROR_WANT_READ || status == SSL_ERROR_WANT_WRITE) {
+    if (options_.on_hello && BIO_number_written(SSL_get_wbio(connection)) > 0) options_.on_hello();
     (status == SSL_ERROR_WANT_READ ? writable_ : readable_).disable();
     return (status == SSL_ERROR_WANT_READ ? readable_ : writable_).enable();
   }

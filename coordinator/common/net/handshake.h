@@ -15,6 +15,7 @@ class Handshake {
     std::string host{};          // the name that the server's certificate must have; empty on the server
     bool requires_node = false;  // the peer must present the certificate of a node
     std::uint64_t timeout_ms = 0;
+    std::function<void()> on_hello{};  // called while the handshake continues after this side's first message
   };
   // On the server, the error is empty if the client sent nothing and disconnected, as a TCP health check does.
   using Done = std::function<void(Result<Transport, std::string>)>;

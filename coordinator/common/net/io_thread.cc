@@ -58,10 +58,11 @@ void IoThread::adopt(Transport transport) {
     free_slots_.push_back(static_cast<std::uint32_t>(slots_.size()));
     slots_.emplace_back();
   }
-  const std::uint32_t slot = free_slots_.back();
+  const std::uint32_t index = free_slots_.back();
   free_slots_.pop_back();
-  const CallId id{index_, slot, slots_[slot].generation, 0};
-  slots_[slot].connection = std::make_unique<Connection>(core_, *this, std::move(transport), id);
+  const CallId id{index_, index, slots_[index].generation, 0};
+  slots_[index].connection = std::make_unique<Connection>(core_, *this, std::move(transport), id);
+  core_.service.on_open(*this, id);
 }
 
 void IoThread::release(const CallId& id) {
@@ -91,6 +92,11 @@ void IoThread::end_response(const CallId& call) {
 const Peer* IoThread::peer(const CallId& id) {
   const Connection* connection = find(id);
   return connection != nullptr ? &connection->peer() : nullptr;
+}
+
+ConnectionSlot* IoThread::slot(const CallId& id) {
+  const Connection* connection = find(id);
+  return connection != nullptr ? &connection->slot() : nullptr;
 }
 
 void IoThread::close(const CallId& id, std::string_view reason) {

@@ -4,6 +4,7 @@
 // flushes each connection once.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -13,6 +14,26 @@
 #include "coordinator/common/net/connection.h"
 
 namespace vow::net {
+
+// A counter with one writer and any number of readers.
+class Counter {
+ public:
+  void add(std::uint64_t n) { value_.store(get() + n, std::memory_order_relaxed); }
+  void subtract(std::uint64_t n) { value_.store(get() - n, std::memory_order_relaxed); }
+  [[nodiscard]] std::uint64_t get() const { return value_.load(std::memory_order_relaxed); }
+
+ private:
+  std::atomic<std::uint64_t> value_{0};
+};
+
+struct IoStats {
+  Counter dropped;
+  Counter calls;
+  Counter calls_in_flight;
+  Counter pauses;
+  Counter bytes_in;
+  Counter bytes_out;
+};
 
 class IoThread final : public Io {
  public:
@@ -29,6 +50,7 @@ class IoThread final : public Io {
   [[nodiscard]] std::string* begin_response(const CallId& call) override;
   void end_response(const CallId& call) override;
   [[nodiscard]] const Peer* peer(const CallId& id) override;
+  [[nodiscard]] ConnectionSlot* slot(const CallId& id) override;
   void close(const CallId& id, std::string_view reason) override;
 
   [[nodiscard]] IoStats& stats() { return stats_; }

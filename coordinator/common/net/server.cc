@@ -33,12 +33,12 @@ class Server::Impl {
 
   [[nodiscard]] ServerStats stats() const {
     ServerStats total;
-    total.connections = acceptor_->open();
+    const ConnectionTable::Stats table = acceptor_->connections();
+    total.connections = table.admitted.connections + table.strangers;
     total.accepted = acceptor_->accepted();
-    total.rejected = acceptor_->rejected();
-    total.handshake_failures = acceptor_->handshake_failures();
-    total.partial_bytes = core_.partial.bytes();
-    total.unsent_bytes = core_.unsent.bytes();
+    total.rejected = acceptor_->rejected() + table.displaced;
+    total.partial_bytes = table.admitted.bytes[static_cast<std::size_t>(Buffer::partial)];
+    total.unsent_bytes = table.admitted.bytes[static_cast<std::size_t>(Buffer::unsent)];
     for (const auto& io : io_threads_) {
       const IoStats& thread_stats = io->stats();
       total.dropped += thread_stats.dropped.get();

@@ -12,7 +12,7 @@
 // - the first call does not arrive within first_call_timeout_ms;
 // - the client reads no pending output for write_timeout_ms;
 // - it is idle for idle_timeout_ms; or
-// - it would exceed a server-wide memory limit.
+// - it would exceed a limit of connection_table.h.
 #pragma once
 
 #include <cstdint>
@@ -39,11 +39,6 @@ struct ServerOptions : ListenOptions {
   std::uint64_t idle_timeout_ms = 300'000;
   std::uint64_t frame_timeout_ms = 10'000;
   std::uint64_t first_call_timeout_ms = 30'000;
-  // Server-wide limits. Each connection may always use `guaranteed_bytes`, so that small requests and
-  // responses succeed while other connections exhaust the total.
-  std::size_t max_total_partial_bytes = 64u << 20;  // frames that have not fully arrived
-  std::size_t max_total_unsent_bytes = 256u << 20;
-  static constexpr std::size_t guaranteed_bytes = 4096;
 };
 
 // Cumulative counters, except for the gauges `connections`, `calls_in_flight`, `partial_bytes` and
@@ -51,9 +46,8 @@ struct ServerOptions : ListenOptions {
 struct ServerStats {
   std::uint64_t connections = 0;
   std::uint64_t accepted = 0;
-  std::uint64_t rejected = 0;  // over max_connections or max_descriptors
-  std::uint64_t handshake_failures = 0;
-  std::uint64_t dropped = 0;  // closed by the server for misbehavior
+  std::uint64_t rejected = 0;  // over max_connections, max_descriptors or max_strangers
+  std::uint64_t dropped = 0;   // closed by the server for misbehavior
   std::uint64_t calls = 0;
   std::uint64_t calls_in_flight = 0;
   std::uint64_t pauses = 0;  // times that backpressure paused a connection

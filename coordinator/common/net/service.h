@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "coordinator/common/base/call_id.h"
+#include "coordinator/common/net/connection_table.h"
 #include "coordinator/common/net/peer.h"
 
 namespace vow::net {
@@ -40,8 +41,9 @@ class Io {
   [[nodiscard]] virtual std::string* begin_response(const CallId& call) = 0;
   virtual void end_response(const CallId& call) = 0;
 
-  // Returns the remote end of the connection, or null if the connection has closed.
+  // These two functions return null if the connection has closed.
   [[nodiscard]] virtual const Peer* peer(const CallId& connection) = 0;
+  [[nodiscard]] virtual ConnectionSlot* slot(const CallId& connection) = 0;
   // Sends the buffered responses that the socket accepts, and closes the connection. A non-empty `reason` is logged.
   virtual void close(const CallId& connection, std::string_view reason) = 0;
 };
@@ -55,7 +57,8 @@ class Service {
   // service reads the seqid from the message; `id.seqid` is unset. Returns an empty string, or an error
   // message if the call is malformed, which closes the connection.
   [[nodiscard]] virtual std::string call(Io& io, CallId id, std::span<const std::uint8_t> message) = 0;
-  // Called when a connection has closed.
+  // Called before the first call of a connection, and when it has closed.
+  virtual void on_open(Io&, const CallId& /*connection*/) {}
   virtual void on_close(Io&, const CallId& /*connection*/) {}
   // Called on each I/O thread after it has dispatched all received calls.
   virtual void on_batch_end(Io& io) = 0;

@@ -13,12 +13,15 @@
 
 namespace vow::net {
 
+class ConnectionSlot;
+
 // The result of Acceptor and Dialer. It belongs to no loop yet.
 struct Transport {
   Socket socket;
   tls::Owned<SSL> tls{};  // null for a plain connection
   Peer peer{};
-  std::shared_ptr<void> slot{};  // counts against the acceptor's connection limit
+  std::shared_ptr<ConnectionSlot>
+      slot{};  // null for a dialed connection; destroyed before the socket is closed
 };
 
 class Stream {
@@ -42,6 +45,7 @@ class Stream {
   Stream& operator=(const Stream&) = delete;
 
   [[nodiscard]] const Peer& peer() const { return transport_.peer; }
+  [[nodiscard]] ConnectionSlot& slot() const { return *transport_.slot; }
   void pause_reading() { readable_.disable(); }
   void resume_reading();
   // Returns true if the peer has closed the connection, which a paused stream does not report.

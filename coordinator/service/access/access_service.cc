@@ -10,14 +10,14 @@ constexpr std::string_view no_principal;
 
 Owner AccessService::session_owner(txn::SessionNumber session) const {
   const auto index = static_cast<std::uint32_t>(leader_.local_session(session).value());
-  if (const std::string* principal = leader_.owners.find(index)) return *principal;
+  if (const Account* account = leader_.owners.find(index)) return account->principal;
   if (index == 0 || transactions_.open().is_retired(index)) return std::nullopt;
   return no_principal;  // anonymous, or not opened yet
 }
 
 Owner AccessService::transaction_owner(const txn::Xid& xid) const {
   if (xid.deciding_term() != leader_.term || !leader_.machine.decisions().is_local(xid)) return std::nullopt;
-  if (const std::string* principal = leader_.owners.find(xid.session)) return *principal;
+  if (const Account* account = leader_.owners.find(xid.session)) return account->principal;
   // The table rejects the xids of sessions that were not opened yet.
   if (xid.session > leader_.sessions_opened()) return std::nullopt;
   if (!transactions_.open().is_retired(xid.session)) return no_principal;
@@ -70,14 +70,14 @@ bool AccessService::may_keep_session(const Caller& caller) const {
 
 void AccessService::check_sessions() {
   const std::uint64_t now_ms = leader_.monotonic_ms();
-  SessionOwners::OpenSessions ended;
-  for (const auto& [session, caller] : leader_.owners.open_sessions()) {
-    if (!leader_.delivery.has_session(txn::SessionNumber(session)) || !may_keep_session(*caller))
-      ended.emplace(session, caller);
+  std::vector<std::uint32_t> ended;
+  for (const auto& [session, details] : leader_.owners.open_sessions()) {
+    if (!leader_.delivery.has_session(txn::SessionNumber(session)) || !may_keep_session(*details.caller))
+      ended.push_back(session);
   }
-  for (const auto& [session, caller] : ended) {
+  for (const std::uint32_t session : ended) {
     leader_.delivery.close(txn::SessionNumber(session), now_ms);
-    leader_.owners.close(session, caller->principal, now_ms);
+    leader_.owners.close(session, now_ms);
   }
   // After this time, every transaction that began while the session was open has passed its deadline.
   const txn::TransactionLimits& limits = transactions_.options().open;

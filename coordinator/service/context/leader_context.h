@@ -4,14 +4,19 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include <fmt/format.h>
+
 #include "coordinator/common/base/bug_injection.h"
+#include "coordinator/common/base/fair_share.h"
 #include "coordinator/service/context/node_context.h"
 #include "coordinator/service/context/session_owners.h"
 #include "coordinator/service/delivery/delivery.h"
+#include "coordinator/service/types/limits.h"
 #include "coordinator/state/txn/term_clock.h"
 
 namespace vow::services {
@@ -77,6 +82,22 @@ class LeaderContext {
   using RejectionCounts = std::map<std::string, std::uint64_t, std::less<>>;
   void count_rejection(std::string_view setting) { ++rejections_[std::string(setting)]; }
   [[nodiscard]] const RejectionCounts& rejections() const { return rejections_; }
+  // Counts a rejection and raises a finding that names the principal.
+  void count_rejection(std::string_view setting, const Account& account) {
+    local.call_budget->count_overload(setting, account.principal + " has reached its quota");
+  }
+  // Returns an error, and counts it, if the principal, which uses `own`, has its share of the limit.
+  [[nodiscard]] std::optional<Error> check_quota(const Account& account, std::size_t own,
+                                                 const Limit& limit) {
+    if (is_within_share(own, limit.used, limit.max)) return std::nullopt;
+    count_rejection(limit.setting, account);
+    return Error{
+        Code::overloaded,
+        fmt::format("{} has reached its quota: it may use at most as much as remains free, and {} of {} "
+                    "are in use ({})",
+                    account.principal, limit.used, limit.max, limit.setting),
+        {}};
+  }
 
  private:
   const std::shared_ptr<void> lifetime_ = std::make_shared<char>();

@@ -32,6 +32,7 @@ void Delivery::open(txn::SessionNumber number, const OpenSessionRequest& request
     instances.push_back({number, weight, index, process, &session.load});
     if (!resources_[resource].waiting.empty()) mark_freed(session);
   }
+  sessions_weight_ += session_weight(session.resources.size());
   schedule(session);
 }
 
@@ -52,6 +53,7 @@ void Delivery::remove(Session& session, bool lost) {
     remove_instance(served);
   }
   consume_budget(session.resources.size());
+  sessions_weight_ -= session_weight(session.resources.size());
   if (session.load.outstanding > 0)
     orphans_[session.number] = {session.in_flight, session.queue,
                                 lost ? std::optional(session.process) : std::nullopt};
@@ -213,6 +215,7 @@ void Delivery::shutdown() {
   resources_ = {};
   served_count_ = 0;
   sessions_ = {};
+  sessions_weight_ = 0;
   owners_.clear();
   wheel_ = TimerWheel(options_.backoff.cap_ms);
   orphans_.clear();

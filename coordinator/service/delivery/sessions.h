@@ -31,6 +31,9 @@ struct InstanceRef {
   std::uint32_t index = 0;  // index in Resource::instances
 };
 
+// Returns how much a session counts against `sessions.max`. Its memory grows with the resources that it serves.
+[[nodiscard]] constexpr std::size_t session_weight(std::size_t resources) { return 1 + resources / 100; }
+
 struct Session {
   static constexpr std::uint64_t never = std::numeric_limits<std::uint64_t>::max();
 

@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <utility>
 
 #include "coordinator/service/lock/lock_service.h"
 
@@ -23,6 +24,19 @@ LockService::LockService(const LockOptions& options, LeaderContext& leader, TxnS
       transactions_(transactions),
       leases_(table(), leader.monotonic_ms()) {
   transactions_.on_finished([this](const txn::Xid& xid) { on_transaction_finished(xid); });
+  for (std::size_t slot = 0; slot < table().leases().slots(); ++slot)
+    if (const locks::Lease* lease = table().leases().at(slot)) update_account(lease->lease_id);
+}
+
+void LockService::update_account(locks::LeaseId id) {
+  const locks::Lease* const lease = table().find(id);
+  Account* const account = lease != nullptr ? leader_.owners.account(lease->principal) : account_of(id);
+  if (account == nullptr) return;
+  const LeaseCharge now{account, lease != nullptr ? 1u : 0u, table().request_count(id)};
+  const LeaseCharge before = std::exchange(lease_accounts_[id], now);
+  account->leases += now.leases - before.leases;
+  account->lock_requests += now.requests - before.requests;
+  if (now.leases + now.requests == 0) lease_accounts_.erase(id);
 }
 
 wire::AcquireLockResponse LockService::make_response(const locks::Request& request) const {
@@ -63,11 +77,18 @@ void LockService::on_applied(const locks::Record& replicate, const locks::Effect
   }
   if (effect.kind != locks::Effect::Kind::applied) return;
   if (!effect.opened.is_zero()) leases_.add(*table().find(effect.opened), leader_.monotonic_ms());
-  if (const auto* const end = std::get_if<locks::EndLease>(&replicate)) leases_.remove(end->lease_id);
+  if (!effect.opened.is_zero()) update_account(effect.opened);
+  if (const auto* const acquire = std::get_if<locks::AcquireLock>(&replicate))
+    update_account(acquire->request.lease_id);
+  if (const auto* const end = std::get_if<locks::EndLease>(&replicate)) {
+    leases_.remove(end->lease_id);
+    update_account(end->lease_id);
+  }
   for (const locks::Request& id : effect.changed) {
     if (const locks::Entry* const entry = table().find(id); entry == nullptr) {
       revoked_at_ms_.erase(id);
       releasing_.erase(id);
+      update_account(id.lease_id);
     } else if (entry->revocation_reason.empty()) {
       ++counters_.granted;
     }

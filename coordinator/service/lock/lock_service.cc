@@ -45,14 +45,21 @@ wire::Lease lease_response(const locks::Lease& lease, const locks::LockTable& ta
 
 }  // namespace
 
+Account* LockService::account_of(locks::LeaseId lease) const {
+  const auto it = lease_accounts_.find(lease);
+  return it == lease_accounts_.end() ? nullptr : it->second.account;
+}
+
 template <class Response, class OnApplied>
 void LockService::replicate(locks::Record replicate, Callback<Response> done, OnApplied on_applied) {
-  const bool is_open_lease = std::holds_alternative<locks::OpenLease>(replicate);
+  const auto* const open = std::get_if<locks::OpenLease>(&replicate);
   const auto* const acquire = std::get_if<locks::AcquireLock>(&replicate);
-  const auto adjust_counts = [this, is_open_lease,
-                              target_lease = acquire == nullptr ? locks::LeaseId()
-                                                                : acquire->request.lease_id](int delta) {
+  const locks::LeaseId target_lease = acquire == nullptr ? locks::LeaseId() : acquire->request.lease_id;
+  Account* const account =
+      open != nullptr ? leader_.owners.account(open->principal) : account_of(target_lease);
+  const auto adjust_counts = [this, is_open_lease = open != nullptr, target_lease, account](int delta) {
     if (is_open_lease) proposed_.leases += delta;
+    if (account != nullptr) (is_open_lease ? account->leases : account->lock_requests) += delta;
     if (target_lease.is_zero()) return;
     proposed_.requests += delta;
     if ((proposed_.requests_by_lease[target_lease] += delta) == 0)
@@ -75,16 +82,20 @@ void LockService::replicate(locks::Record replicate, Callback<Response> done, On
 }
 
 void LockService::open_lease(const wire::OpenLeaseRequest& request, Callback<wire::Lease> done) {
-  const Caller* const caller = done.context() == nullptr ? nullptr : done.context()->caller.get();
-  locks::Record open = locks::OpenLease{leader_.clock_ms(), static_cast<std::uint32_t>(request.ttl_ms),
-                                        request.process, caller == nullptr ? std::string() : caller->owner()};
+  const locks::OpenLease open{leader_.clock_ms(), static_cast<std::uint32_t>(request.ttl_ms), request.process,
+                              done.owner()};
   const std::size_t used = table().leases().size() + proposed_.leases;
   if (used >= options_.max_leases) {
     leader_.count_rejection("locks.max_leases");
     return done(
         reject(Code::overloaded, fmt::format("too many leases: {} are open (locks.max_leases)", used)));
   }
-  replicate(std::move(open), std::move(done), [this](const locks::Effect& effect, auto& respond) {
+  if (const Account* account = leader_.owners.account(open.principal)) {
+    if (auto error =
+            leader_.check_quota(*account, account->leases, {"locks.max_leases", used, options_.max_leases}))
+      return done(Failure{*std::move(error)});
+  }
+  replicate(open, std::move(done), [this](const locks::Effect& effect, auto& respond) {
     respond(lease_response(*table().find(effect.opened), table()));
   });
 }
@@ -138,6 +149,11 @@ void LockService::acquire_lock(const wire::AcquireLockRequest& request,
     return done(reject(Code::overloaded, fmt::format("too many lock requests: {} are held or waiting, "
                                                      "{} of them under this lease (locks.max_requests)",
                                                      used, lease_used)));
+  }
+  if (const Account* account = account_of(lease)) {
+    if (auto error = leader_.check_quota(*account, account->lock_requests,
+                                         {"locks.max_requests", used, options_.max_requests}))
+      return done(Failure{*std::move(error)});
   }
   replicate(acquire, std::move(done), [this, acquire, wait_ms](const locks::Effect& effect, auto& respond) {
     respond_to_acquire(acquire, effect, wait_ms, std::move(respond));

@@ -65,6 +65,10 @@ class LockService final : public LockApi {
   void notify_waiter(locks::Request request);
   void check_entry(const locks::Entry& entry);
   void release(const locks::Request& request);
+  // Returns null if the lease has no principal.
+  [[nodiscard]] Account* account_of(locks::LeaseId lease) const;
+  // Updates the account of the lease's principal after the lease or its requests have changed.
+  void update_account(locks::LeaseId id);
 
   const LockOptions options_;
   LeaderContext& leader_;
@@ -80,6 +84,13 @@ class LockService final : public LockApi {
     std::size_t requests = 0;
     std::map<locks::LeaseId, std::size_t> requests_by_lease;
   } proposed_;
+  // The charges of each lease that has a principal. An entry stays while transactions hold locks of an ended lease.
+  struct LeaseCharge {
+    Account* account = nullptr;
+    std::size_t leases = 0;
+    std::size_t requests = 0;
+  };
+  std::map<locks::LeaseId, LeaseCharge> lease_accounts_;
   Counters counters_;
   RecentDeadlocks deadlocks_;
 };

@@ -8,39 +8,61 @@
 
 namespace vow::services {
 
-Result<OpenSessionResponse, Error> SessionService::open_session(const OpenSessionRequest& request) {
-  if (leader_.local.draining) return Failure{leader_.local.not_leader_error()};
+std::optional<Error> SessionService::check_limits(const OpenSessionRequest& request) {
   const Delivery& delivery = leader_.delivery;
-  if (delivery.session_count() >= max_sessions_) {
+  const std::size_t weight = session_weight(request.resources.size()), total = delivery.sessions_weight();
+  if (total + weight > max_sessions_) {
     leader_.count_rejection("sessions.max");
-    return reject(Code::overloaded,
-                  fmt::format("too many sessions: {} are open (sessions.max)", delivery.session_count()));
+    return Error{Code::overloaded,
+                 fmt::format("too many sessions: {} are open (sessions.max)", delivery.session_count()),
+                 {}};
   }
   const std::size_t max_resources = transactions_.options().open.max_resources;
-  const bool may_exceed_limit = delivery.served_count() + request.resources.size() > max_resources;
-  const std::size_t served = may_exceed_limit ? delivery.served_count_with(request.resources) : 0;
-  if (served > max_resources && served > delivery.served_count()) {
+  const bool may_exceed_half = delivery.served_count() + request.resources.size() > max_resources / 2;
+  const std::size_t served = may_exceed_half ? delivery.served_count_with(request.resources) : 0;
+  const bool adds_names = served > delivery.served_count();
+  if (served > max_resources && adds_names) {
     leader_.count_rejection("transactions.max_resources");
-    return reject(
+    return Error{
         Code::overloaded,
         fmt::format("too many resources: {} are served, and this session would exceed the limit of {} "
                     "(transactions.max_resources)",
-                    delivery.served_count(), max_resources));
+                    delivery.served_count(), max_resources),
+        {}};
   }
   if (!leader_.has_session_number_left())
-    return reject(Code::overloaded,
-                  "the session numbers of this term are exhausted; a new leader resets them");
+    return Error{
+        Code::overloaded, "the session numbers of this term are exhausted; a new leader resets them", {}};
+  if (!request.caller) return std::nullopt;
+
+  const Account& account = *leader_.owners.account(request.caller->principal);
+  if (auto error = leader_.check_quota(account, account.session_weight + weight - 1,
+                                       {"sessions.max", total + weight - 1, max_sessions_}))
+    return error;
+  if (auto error = leader_.check_quota(account, account.session_numbers,
+                                       {"session numbers", leader_.sessions_opened(), txn::Xid::max_session}))
+    return error;
+  if (!adds_names) return std::nullopt;
+  return leader_.check_quota(account, account.served_names + request.resources.size() - 1,
+                             {"transactions.max_resources", served - 1, max_resources});
+}
+
+Result<OpenSessionResponse, Error> SessionService::open_session(const OpenSessionRequest& request) {
+  if (leader_.local.draining) return Failure{leader_.local.not_leader_error()};
+  if (auto error = check_limits(request)) return Failure{*std::move(error)};
   const txn::SessionNumber session = leader_.next_session();
   transactions_.on_session_opened(session);
   leader_.delivery.open(session, request, leader_.monotonic_ms());
-  if (request.caller) leader_.owners.open(static_cast<std::uint32_t>(session.value()), request.caller);
+  if (request.caller)
+    leader_.owners.open(static_cast<std::uint32_t>(session.value()),
+                        {request.caller, request.resources.size()});
   return OpenSessionResponse{
       .session = txn::session_number(leader_.term, static_cast<std::uint32_t>(session.value())),
       .cluster_id = leader_.machine.decisions().cluster_id(),
       .incarnation = leader_.machine.decisions().incarnation(),
       .term = leader_.term,
       .clock_ms = leader_.clock_ms(),
-      .expires_after_ms = static_cast<std::uint32_t>(delivery.options().session_timeout_ms),
+      .expires_after_ms = static_cast<std::uint32_t>(leader_.delivery.options().session_timeout_ms),
       .max_timeout_s = transactions_.options().open.max_timeout_s};
 }
 
@@ -50,6 +72,7 @@ void SessionService::on_disconnect(txn::SessionNumber session, std::uint64_t con
 
 void SessionService::close_session(txn::SessionNumber session) {
   leader_.delivery.close(leader_.local_session(session), leader_.monotonic_ms());
+  leader_.owners.close(txn::session_index(leader_.local_session(session)), leader_.monotonic_ms());
 }
 
 void SessionService::poll(const PollRequest& poll, PollCallback done) {
@@ -82,7 +105,9 @@ Result<wire::FindDeadlocksResponse, Error> SessionService::find_deadlocks(txn::S
     for (const txn::OpenBranch& branch : transaction->branches)
       if (branch.has_work()) wait.held_resources.push_back(branch.resource);
   }
-  auto victims = deadlocks_.report(leader_.local_session(session), std::move(waits), leader_.monotonic_ms());
+  const Account* const account = leader_.owners.find(txn::session_index(session));
+  auto victims = deadlocks_.report(leader_.local_session(session), std::move(waits), leader_.monotonic_ms(),
+                                   account != nullptr ? account->principal : "");
   if (!victims)
     return reject(Code::overloaded,
                   "too many waiting transactions for deadlock detection; deadlocks will be resolved by lock "

@@ -34,6 +34,7 @@ class SessionService final : public SessionApi {
     txn::SessionNumber session;
     PollCallback done;
   };
+  [[nodiscard]] std::optional<Error> check_limits(const OpenSessionRequest& request);
   [[nodiscard]] Result<PollResponse, Error> make_response(Delivery::PollResult poll);
 
   const std::size_t max_sessions_;

@@ -66,8 +66,9 @@ std::vector<Metric> StatusService::metrics() const {
             local_.call_budget->used_bytes()),
   };
   auto rejections = local_.call_budget->overloads().counts;
-  if (leader_)
-    rejections.insert(leader_->context().rejections().begin(), leader_->context().rejections().end());
+  if (leader_) {
+    for (const auto& [limit, count] : leader_->context().rejections()) rejections[limit] += count;
+  }
   for (const auto& [limit, count] : rejections)
     result.push_back(counter("vow_overloaded_total",
                              "Total number of requests rejected because of overload, by limit", count,

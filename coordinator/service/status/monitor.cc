@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "coordinator/common/base/fair_share.h"
 #include "coordinator/service/status/diagnostics.h"
 
 namespace vow::services {
@@ -45,10 +46,12 @@ void Monitor::sample(const Leader& leader, txn::ClockTime now) {
 void Monitor::await(const wire::StatusRequest& request, txn::ClockTime now, Callback<wire::Status> done) {
   refresh(now);
   if (request.after != status_.version || request.wait_ms == 0) return done(status_);
-  if (waiters_.size() >= max_waiters)
+  std::string principal = done.owner();
+  const auto own = principal.empty() ? 0 : std::ranges::count(waiters_, principal, &Waiter::principal);
+  if (!is_within_share(static_cast<std::size_t>(own), waiters_.size(), max_waiters))
     return done(reject(Code::overloaded, "too many status requests are waiting; retry without wait_ms"));
-  waiters_.push_back(
-      {request.after, now.monotonic_ms + static_cast<std::uint64_t>(request.wait_ms), std::move(done)});
+  waiters_.push_back({request.after, now.monotonic_ms + static_cast<std::uint64_t>(request.wait_ms),
+                      std::move(principal), std::move(done)});
 }
 
 void Monitor::refresh(txn::ClockTime now) {

@@ -41,6 +41,7 @@ class Monitor {
   struct Waiter {
     std::string after;
     std::uint64_t deadline_ms = 0;
+    std::string principal;
     Callback<wire::Status> done;
   };
 

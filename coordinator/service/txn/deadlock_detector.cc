@@ -3,6 +3,8 @@
 #include <set>
 #include <utility>
 
+#include "coordinator/common/base/fair_share.h"
+
 namespace vow::services {
 namespace {
 
@@ -67,20 +69,24 @@ void RecentDeadlocks::add(std::uint64_t at_ms, std::string victim, std::string h
 
 std::optional<std::vector<wire::DeadlockVictim>> DeadlockDetector::report(txn::SessionNumber session,
                                                                           std::vector<wire::LockWait> waits,
-                                                                          std::uint64_t now_ms) {
+                                                                          std::uint64_t now_ms,
+                                                                          const std::string& principal) {
   // Drop the session's previous report and all expired reports.
+  std::size_t own = 0;
   std::erase_if(reported_, [&](const auto& item) {
     const bool is_stale = item.first == session || item.second.at_ms + report_ttl_ms <= now_ms;
     if (is_stale) names_ -= item.second.names;
+    if (!is_stale && item.second.principal == principal) own += item.second.names;
     return is_stale;
   });
   std::size_t names = waits.size();
   for (const wire::LockWait& item : waits) names += item.held_resources.size();
-  if (names_ + names > max_names) return std::nullopt;
+  if (!is_within_share(principal.empty() ? 0 : own + names, names_ + names, max_names + 1))
+    return std::nullopt;
   names_ += names;
   std::set<std::string> reported_xids;
   for (const wire::LockWait& item : waits) reported_xids.insert(item.xid);
-  if (!waits.empty()) reported_[session] = {std::move(waits), names, now_ms};
+  if (!waits.empty()) reported_[session] = {std::move(waits), names, now_ms, principal};
   if (now_ms >= next_search_ms_) search(now_ms);
   std::vector<wire::DeadlockVictim> victims;
   for (const std::string& xid : reported_xids) {

@@ -43,11 +43,12 @@ class DeadlockDetector {
   // Minimum interval between searches. The interval grows with the cost of a search.
   static constexpr std::uint64_t search_interval_ms = 3;
 
-  // Replaces the session's waits and returns the victims among them, or nothing if `max_names` is exceeded. A
+  // Replaces the session's waits and returns the victims among them, or nothing if `max_names` or the principal's share of it is exceeded. A
   // victim is returned for as long as it is reported.
   [[nodiscard]] std::optional<std::vector<wire::DeadlockVictim>> report(txn::SessionNumber session,
                                                                         std::vector<wire::LockWait> waits,
-                                                                        std::uint64_t now_ms);
+                                                                        std::uint64_t now_ms,
+                                                                        const std::string& principal = {});
 
   [[nodiscard]] std::uint64_t victim_count() const { return victim_count_; }
   [[nodiscard]] const RecentDeadlocks& recent() const { return recent_; }
@@ -59,6 +60,7 @@ class DeadlockDetector {
     std::vector<wire::LockWait> waits;
     std::size_t names = 0;
     std::uint64_t at_ms = 0;
+    std::string principal;
   };
   // A search takes at most `max_steps`, and delays the next search by 1 ms per `steps_per_ms`, so that a
   // large graph cannot monopolize the event loop. Lock timeouts resolve the deadlocks that are missed.

@@ -81,6 +81,20 @@ void TxnService::tick() {
       !finished_.empty() && leader_.monotonic_ms() >= finished_since_ms_ + options_.finish_batch_delay_ms;
   if (is_due) record_finished();
   propose_advance_time();
+  release_unused_names();
+}
+
+void TxnService::release_unused_names() {
+  const std::uint64_t now_ms = leader_.clock_ms();
+  if (now_ms < next_name_release_ms_) return;
+  next_name_release_ms_ = now_ms + 1'000;
+  std::erase_if(charged_names_, [&](const auto& entry) {
+    const auto& [name, charge] = entry;
+    const bool is_unused =
+        charge.until_ms < now_ms && !leader_.machine.decisions().resources().contains(name);
+    if (is_unused) --charge.account->decided_names;
+    return is_unused;
+  });
 }
 
 void TxnService::record_finished() {

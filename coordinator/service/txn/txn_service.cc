@@ -1,6 +1,7 @@
 // Request handlers of TxnService.
 #include "coordinator/service/txn/txn_service.h"
 
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
@@ -32,6 +33,10 @@ TxnService::TxnService(const TxnServiceOptions& options, LeaderContext& leader)
       table_(options.open, leader.term, leader.machine.decisions()),
       saga_quota_(options.max_saga_bytes) {
   update_time();
+  table_.set_principals([&owners = leader.owners](std::uint32_t session) {
+    Account* const account = owners.find(session);
+    return account != nullptr ? &account->transactions : nullptr;
+  });
   on_session_opened(xid_sessions_[""].number = leader.next_session());
 }
 
@@ -58,8 +63,8 @@ Result<BeginResponse, Error> TxnService::begin(std::uint32_t timeout_s, const st
     session = {.number = leader_.next_session(), .second = second};
     on_session_opened(session.number);
     if (!principal.empty())
-      leader_.owners.close(static_cast<std::uint32_t>(session.number.value()), principal,
-                           leader_.monotonic_ms());
+      leader_.owners.add_closed(static_cast<std::uint32_t>(session.number.value()), principal,
+                                leader_.monotonic_ms());
   }
   txn::Xid xid;
   xid.cluster_id = leader_.machine.decisions().cluster_id();
@@ -85,16 +90,37 @@ bool TxnService::is_open_or_new(const txn::Xid& xid) const {
                                 : transaction->state == txn::State::open;
 }
 
-txn::Response TxnService::count_if_overloaded(const txn::Response& response) {
-  if (response.verdict == txn::Verdict::overloaded)
-    leader_.count_rejection(txn::limit_setting(response.reason));
+txn::Response TxnService::count_if_overloaded(const txn::Xid& xid, const txn::Response& response) {
+  if (response.verdict != txn::Verdict::overloaded) return response;
+  const std::string_view setting = txn::limit_setting(response.reason);
+  const Account* const account = response == backlog_full ? nullptr : leader_.owners.find(xid.session);
+  account != nullptr ? leader_.count_rejection(setting, *account) : leader_.count_rejection(setting);
   return response;
+}
+
+bool TxnService::charge_new_names(const txn::Xid& xid) {
+  Account* const account = leader_.owners.find(xid.session);
+  const txn::Transaction* const transaction = account != nullptr ? table_.find(xid) : nullptr;
+  if (transaction == nullptr || transaction->state != txn::State::open) return true;
+  const txn::ResourceNames& names = leader_.machine.decisions().resources();
+  for (const txn::OpenBranch& branch : transaction->branches) {
+    if (names.contains(branch.resource)) continue;
+    if (!charged_names_.contains(branch.resource)) {
+      const std::size_t total = std::max(names.size(), charged_names_.size());
+      if (!is_within_share(account->decided_names, total, options_.open.max_resources)) return false;
+      ++account->decided_names;
+    }
+    NameCharge& charge = charged_names_.try_emplace(branch.resource, NameCharge{account}).first->second;
+    charge.until_ms = std::max(charge.until_ms, xid.deadline_ms());
+  }
+  return true;
 }
 
 txn::Response TxnService::enlist(const txn::Enlistment& enlistment) {
   if (enlistment.branch.is_saga_step()) return {txn::Verdict::invalid, txn::Reason::reserved_branch_name};
-  if (is_overloaded(enlistment.xid, enlistment.resource)) return count_if_overloaded(backlog_full);
-  return count_if_overloaded(table_.enlist(enlistment, leader_.clock_ms()));
+  if (is_overloaded(enlistment.xid, enlistment.resource))
+    return count_if_overloaded(enlistment.xid, backlog_full);
+  return count_if_overloaded(enlistment.xid, table_.enlist(enlistment, leader_.clock_ms()));
 }
 
 txn::Response TxnService::vote(const txn::Vote& vote) {
@@ -102,8 +128,8 @@ txn::Response TxnService::vote(const txn::Vote& vote) {
   if (vote.preparation.branch.is_saga_step())
     return {txn::Verdict::invalid, txn::Reason::reserved_branch_name};
   if (vote.vote_kind == txn::VoteKind::prepared && is_overloaded(vote.xid, vote.resource))
-    return count_if_overloaded(backlog_full);
-  return count_if_overloaded(table_.vote(vote, leader_.clock_ms()));
+    return count_if_overloaded(vote.xid, backlog_full);
+  return count_if_overloaded(vote.xid, table_.vote(vote, leader_.clock_ms()));
 }
 
 void TxnService::commit(CommitRequest commit, OutcomeCallback done) {
@@ -113,11 +139,13 @@ void TxnService::commit(CommitRequest commit, OutcomeCallback done) {
   resume(xid);
   const bool begins_sagas = !commit.sagas.empty();
   if (begins_sagas && is_open_or_new(xid) && saga_quota_.rejects(commit.sagas, xid, leader_.machine.sagas()))
-    return done(count_if_overloaded({txn::Verdict::overloaded, txn::Reason::too_many_sagas}));
+    return done(count_if_overloaded(xid, {txn::Verdict::overloaded, txn::Reason::too_many_sagas}));
+  if (!charge_new_names(xid))
+    return done(count_if_overloaded(xid, {txn::Verdict::overloaded, txn::Reason::too_many_resources}));
   const bool involves_saga = begins_sagas || commit.step;
   const bool has_details = (involves_saga || !commit.name.empty()) && is_open_or_new(xid);
   const txn::Response response = count_if_overloaded(
-      table_.commit(xid, std::move(commit.preparations), leader_.clock_ms(), involves_saga));
+      xid, table_.commit(xid, std::move(commit.preparations), leader_.clock_ms(), involves_saga));
   if (has_details)
     save_details(xid, {std::move(commit.name), {}, std::move(commit.sagas), std::move(commit.step)});
   const bool waits = commit.wait_finished_ms > 0;
@@ -134,7 +162,7 @@ void TxnService::rollback(RollbackRequest rollback, OutcomeCallback done) {
   const txn::Xid xid = rollback.xid;
   resume(xid);
   const bool has_details = !(rollback.name.empty() && rollback.reason.empty()) && is_open_or_new(xid);
-  const txn::Response response = count_if_overloaded(table_.rollback(xid, leader_.clock_ms()));
+  const txn::Response response = count_if_overloaded(xid, table_.rollback(xid, leader_.clock_ms()));
   if (has_details) save_details(xid, {std::move(rollback.name), std::move(rollback.reason), {}, {}});
   const bool must_wait = rollback.wait_finished_ms > 0 && response.verdict == txn::Verdict::rolled_back &&
                          response.unfinished > 0;
@@ -155,7 +183,7 @@ txn::Response TxnService::outcome(const txn::Xid& xid, const std::optional<txn::
                                   txn::CallerRole role) {
   resume(xid);
   const txn::Response response =
-      count_if_overloaded(table_.outcome(xid, preparation, role, leader_.clock_ms()));
+      count_if_overloaded(xid, table_.outcome(xid, preparation, role, leader_.clock_ms()));
   if (response.verdict != txn::Verdict::forgotten || !preparation) return response;
   // The decision has been compacted, but this node may still have it cached.
   const auto cached = recent_.committed_with(xid, *preparation);

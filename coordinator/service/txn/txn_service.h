@@ -104,7 +104,11 @@ class TxnService final : public TxnApi {
   void save_details(const txn::Xid& xid, RequestDetails details);
   void propose(txn::Decide decide);
   // Returns `response`, and counts it if it is an overload rejection.
-  [[nodiscard]] txn::Response count_if_overloaded(const txn::Response& response);
+  [[nodiscard]] txn::Response count_if_overloaded(const txn::Xid& xid, const txn::Response& response);
+  // Charges the transaction's principal for the resource names that its decision would add. Returns false if they exceed
+  // the principal's share.
+  [[nodiscard]] bool charge_new_names(const txn::Xid& xid);
+  void release_unused_names();
   void record_finished();
   void propose_advance_time();
   // Resumes a decision of an earlier term ahead of the scan. Must precede any response about the transaction.
@@ -129,6 +133,12 @@ class TxnService final : public TxnApi {
     std::uint64_t second = 0;  // when the session was allocated
   };
   std::map<std::string, XidSession> xid_sessions_;  // by principal
+  struct NameCharge {
+    Account* account = nullptr;
+    std::uint64_t until_ms = 0;  // until which a decision may still add the name
+  };
+  std::unordered_map<std::string, NameCharge> charged_names_;
+  std::uint64_t next_name_release_ms_ = 0;
   std::vector<txn::Xid> finished_;
   std::uint64_t finished_since_ms_ = 0;
   std::uint64_t advanced_to_ms_ = 0;  // time in the last proposed AdvanceTime

@@ -7,25 +7,33 @@
 
 namespace vow::services {
 
-bool CallBudget::try_charge(std::size_t method, std::string_view name, std::size_t bytes, Share share) {
+bool CallBudget::try_charge(std::size_t method, std::string_view name, std::size_t bytes, Share share,
+                            PrincipalUsage* principal) {
   constexpr auto relaxed = std::memory_order_relaxed;
   const std::size_t quarters = share == Share::waiting ? 2 : share == Share::ordinary ? 3 : 4;
   const std::size_t total = used_bytes_.fetch_add(bytes, relaxed) + bytes;
-  if (share != Share::unlimited && total > max_bytes_ / 4 * quarters) {
+  const std::size_t own = principal ? principal->pending_bytes.load(relaxed) + bytes : 0;
+  if (share != Share::unlimited && total + own + own / 2 > max_bytes_ / 4 * quarters) {
     used_bytes_.fetch_sub(bytes, relaxed);
     return false;
   }
+  if (principal) principal->pending_bytes.fetch_add(bytes, relaxed);
   accounts_[method].bytes.fetch_add(bytes, relaxed);
   accounts_[method].method.store(name.data(), relaxed);
   return true;
 }
 
-void CallBudget::release(std::size_t method, std::size_t bytes) {
+void CallBudget::release(std::size_t method, std::size_t bytes, PrincipalUsage* principal) {
+  if (principal) principal->pending_bytes.fetch_sub(bytes, std::memory_order_relaxed);
   accounts_[method].bytes.fetch_sub(bytes, std::memory_order_relaxed);
   used_bytes_.fetch_sub(bytes, std::memory_order_relaxed);
 }
 
-void CallBudget::count_overload() {
+void CallBudget::count_overload(const Caller* caller) {
+  if (const std::size_t own = caller && caller->usage ? caller->usage->pending_bytes.load() : 0;
+      own > used_bytes() / 2)
+    return count_overload(setting, fmt::format("{} has reached its quota with pending calls of {} KiB",
+                                               caller->principal, own >> 10));
   const Account& largest = *std::ranges::max_element(
       accounts_, {}, [](const Account& account) { return account.bytes.load(std::memory_order_relaxed); });
   const std::size_t bytes = largest.bytes;

@@ -5,7 +5,8 @@
 //    up to 3/4        are executed, but wait no longer than the next tick
 //    up to the limit  are rejected unless they finish work (`reserved` in thrift/client.thrift)
 //
-// Waiting calls therefore hold at most half of the budget for long, and cannot lock out other calls.
+// Waiting calls therefore hold at most half of the budget for long, and cannot lock out other calls. One principal
+// may use two fifths of each level, so that even its reserved calls leave capacity for the waiting calls of others.
 #pragma once
 
 #include <array>
@@ -16,6 +17,8 @@
 #include <mutex>
 #include <string>
 #include <string_view>
+
+#include "coordinator/service/types/request_context.h"
 
 namespace vow::services {
 
@@ -32,13 +35,14 @@ class CallBudget {
 
   // Charges the method with this index, whose name is a literal. Returns false, and charges nothing, if the usage
   // would exceed the share.
-  [[nodiscard]] bool try_charge(std::size_t method, std::string_view name, std::size_t bytes, Share share);
-  void release(std::size_t method, std::size_t bytes);
+  [[nodiscard]] bool try_charge(std::size_t method, std::string_view name, std::size_t bytes, Share share,
+                                PrincipalUsage* principal = nullptr);
+  void release(std::size_t method, std::size_t bytes, PrincipalUsage* principal = nullptr);
   [[nodiscard]] std::size_t used_bytes() const { return used_bytes_.load(std::memory_order_relaxed); }
 
   // Counts a call that was rejected, or that may not wait, because of this budget.
-  void count_overload();
-  // Counts a call that a front end rejected because of another limit.
+  void count_overload(const Caller* caller = nullptr);
+  // Counts a call that was rejected because of another limit.
   void count_overload(std::string_view limit, std::string cause);
   struct Overloads {
     std::map<std::string, std::uint64_t, std::less<>> counts;  // by setting

@@ -1,12 +1,11 @@
 // The origin of a call. Each protocol front end builds a context for every call that it passes to a handler.
 #pragma once
 
-#include <chrono>
+#include <atomic>
 #include <concepts>
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <optional>
 #include <stop_token>
 #include <string>
 #include <type_traits>
@@ -19,6 +18,12 @@ namespace vow::services {
 // The principal of every caller if authentication is disabled.
 inline constexpr const char* anonymous_principal = "anonymous";
 
+// The usage of one principal in the front ends of a node.
+struct PrincipalUsage {
+  std::atomic<std::size_t> pending_bytes{0};  // charged to the CallBudget
+  std::atomic<std::size_t> http_calls{0};     // that wait for a response
+};
+
 // An authenticated client. Immutable, so that the calls of a connection can share it across threads.
 struct Caller {
   std::string principal = anonymous_principal;   // with its kind: "cert:orders", "token:ci"
@@ -26,6 +31,7 @@ struct Caller {
   std::string address{};                         // of the client, also for a forwarded call
   std::shared_ptr<const access::Grant> grant{};  // null if authentication is disabled, which gives all rights
   std::uint64_t expiry_ms = 0;                   // of the token or certificate; 0 if there is none
+  std::shared_ptr<PrincipalUsage> usage{};       // null unless the caller is authenticated and has a role
 
   [[nodiscard]] bool has_any(access::Roles roles) const {
     return !grant || (grant->effective_roles() & roles) != 0;
@@ -42,16 +48,15 @@ struct TraceContext {
 };
 
 struct RequestContext {
-  // Returns the principal and host, which identify a client for fair queuing.
+  // Returns the principal, or the host of an anonymous caller, which identifies a client for fair queuing.
   [[nodiscard]] std::string client() const {
-    return caller ? caller->principal + '@' + caller->address.substr(0, caller->address.rfind(':')) : "";
+    if (!caller) return "";
+    return caller->grant ? caller->principal : caller->address.substr(0, caller->address.rfind(':'));
   }
 
   std::shared_ptr<const Caller> caller{};
-  // The time at which the front end stops waiting for the response. Thrift calls have none.
-  std::optional<std::chrono::steady_clock::time_point> deadline{};
   TraceContext trace{};
-  // Requested, from any thread, when the connection closes or the deadline passes. Cancellation ends the call's
+  // Requested, from any thread, when the connection closes or the front end times out. Cancellation ends the call's
   // wait at the next tick, exactly as a timeout does. It never withdraws the request.
   std::stop_token cancellation{};
 };
@@ -79,6 +84,10 @@ class Responder {
   explicit operator bool() const { return static_cast<bool>(function_); }
   // Returns null for a call that the coordinator makes itself.
   [[nodiscard]] const RequestContext* context() const { return context_; }
+  // Returns the caller's principal, which is empty if authentication is disabled.
+  [[nodiscard]] std::string owner() const {
+    return context_ != nullptr && context_->caller ? context_->caller->owner() : std::string();
+  }
   [[nodiscard]] bool is_cancelled() const {
     return context_ != nullptr && context_->cancellation.stop_requested();
   }

@@ -24,6 +24,8 @@ void Quota::scan(const SagaTable& table) {
     if (running == nullptr) continue;
     const std::size_t bytes = running->saga.bytes();
     pending_usage_.clients[{running->id.xid.term, running->id.xid.session}] += bytes;
+    if (const std::string& principal = running->saga.definition().principal; !principal.empty())
+      pending_usage_.principals[principal] += bytes;
     const std::vector<Task> tasks = running->saga.tasks();
     if (tasks.empty()) continue;
     const Step& step = running->saga.definition().steps[tasks.front().step];
@@ -43,9 +45,14 @@ bool Quota::is_exhausted(const UsageMap& usage, const typename UsageMap::key_typ
   return it != usage.end() && it->second >= max_bytes_ - std::min(table.bytes(), max_bytes_);
 }
 
+bool Quota::is_full(const SagaTable& table, const std::string& principal) const {
+  return table.bytes() >= max_bytes_ || is_exhausted(usage_.principals, principal, table);
+}
+
 bool Quota::rejects(const std::vector<Definition>& definitions, const txn::Xid& xid, const SagaTable& table) {
-  if (is_full(table) || is_exhausted(usage_.clients, Client(xid.term, xid.session), table)) return true;
+  if (is_exhausted(usage_.clients, Client(xid.term, xid.session), table)) return true;
   for (const Definition& entry : definitions) {
+    if (is_full(table, entry.principal)) return true;
     for (const Step& step : entry.steps) {
       const std::string service(service_name(step.call));
       if (!is_exhausted(usage_.services, service, table)) continue;

@@ -1,7 +1,7 @@
 // Divides the memory for running sagas, so that a service that is down, or a client that starts too many
 // sagas, cannot exhaust it.
 //
-// Each client, and each service that sagas wait for, may use at most as much as remains free. Usage is
+// Each principal, each session, and each service that sagas wait for, may use at most as much as remains free. Usage is
 // measured by scanning the sagas incrementally.
 #pragma once
 
@@ -25,8 +25,8 @@ class Quota {
 
   // Scans the next part of the table. Must be called periodically.
   void scan(const SagaTable& table);
-  // Returns whether no saga may start or grow.
-  [[nodiscard]] bool is_full(const SagaTable& table) const { return table.bytes() >= max_bytes_; }
+  // Returns whether no saga of this principal may start or grow.
+  [[nodiscard]] bool is_full(const SagaTable& table, const std::string& principal = {}) const;
   // Returns whether the transaction `xid` must not start these sagas now.
   [[nodiscard]] bool rejects(const std::vector<Definition>& definitions, const txn::Xid& xid,
                              const SagaTable& table);
@@ -43,6 +43,7 @@ class Quota {
   struct Usage {
     std::map<std::string, std::size_t, std::less<>> services;
     std::map<Client, std::size_t> clients;
+    std::map<std::string, std::size_t> principals;
   };
   template <class UsageMap>
   [[nodiscard]] bool is_exhausted(const UsageMap& usage, const typename UsageMap::key_type& key,

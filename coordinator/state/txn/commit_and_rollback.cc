@@ -101,6 +101,7 @@ void OpenTransactions::decided(const Xid& xid) {
   VOW_CHECK(transaction != nullptr && transaction->state == State::deciding,
             "applied a decision for {} that this leader did not propose", to_string(xid));
   set_state(xid, *transaction, State::committing);
+  if (PrincipalCounts* principal = counts_of(xid).principal) ++principal->decisions;
   transaction->decided = {xid, event_ms_};
   for (const OpenBranch& branch : transaction->branches) {
     if (branch.state == BranchState::prepared) instruct(Action::commit, xid, branch);
@@ -205,6 +206,8 @@ void OpenTransactions::finish_if_done(const Xid& xid, Transaction& transaction) 
   if (transaction.unfinished() > 0 && !VOW_INJECTED_BUG(decision_finished_with_branch_open)) return;
   if (transaction.state == State::committing) {
     output_.finished.push_back(xid);
+    if (PrincipalCounts* principal = counts_of(xid).principal)
+      ++retained_decisions_[{(xid.deadline_ms() + decisions_.grace_period_ms()) / 1'000 + 1, principal}];
     report_outcome(xid, transaction, {Verdict::committed}, std::move(transaction.branches));
     return erase(xid, transaction);
   }
@@ -228,6 +231,10 @@ void OpenTransactions::tick(std::uint64_t now_ms) {
     }
   }
   update_watermarks(now_ms);
+  while (!retained_decisions_.empty() && retained_decisions_.begin()->first.first <= now_ms / 1'000) {
+    const auto dropped = retained_decisions_.extract(retained_decisions_.begin());
+    dropped.key().second->decisions -= dropped.mapped();
+  }
 }
 
 void OpenTransactions::handle_deadline(const Xid& xid, Transaction& transaction) {

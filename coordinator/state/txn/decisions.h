@@ -79,6 +79,7 @@ class Decisions {
   [[nodiscard]] bool is_beyond_horizon(const Xid& xid) const { return resets_.is_beyond(horizon_ms_, xid); }
   // Returns the latest timestamp in the log.
   [[nodiscard]] std::uint64_t time_ms() const { return time_ms_; }
+  [[nodiscard]] std::uint64_t grace_period_ms() const { return options_.grace_period_ms; }
   [[nodiscard]] std::size_t size() const { return decisions_.size(); }
   // Returns the number of decisions from the session that began `xid`.
   [[nodiscard]] std::size_t session_size(const Xid& xid) const {

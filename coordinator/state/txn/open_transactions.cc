@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "coordinator/common/base/bug_injection.h"
+#include "coordinator/common/base/fair_share.h"
 #include "coordinator/state/txn/resolve.h"
 
 namespace vow::txn {
@@ -30,7 +31,7 @@ OpenBranch* find_branch(Transaction& transaction, const BranchName& name) {
   return nullptr;
 }
 
-// Returns the session's counter for transactions in this state.
+// Returns the counter of a session or principal for transactions in this state.
 template <class Counts>
 std::size_t& state_counter(State state, Counts& session) {
   if (state == State::committing) return session.committing;
@@ -186,13 +187,19 @@ std::size_t OpenTransactions::session_quota(std::size_t max, std::size_t used) c
 std::optional<Response> OpenTransactions::check_admission(const Xid& xid, std::uint64_t now_ms) const {
   if (xid.timeout_s > options_.max_timeout_s) return Response{Verdict::invalid, Reason::timeout_too_long};
   if (const auto rejection = this->reject_if_not_issued(xid, now_ms)) return rejection;
-  const auto session = sessions_.find(xid.session);
-  const SessionCounts counts = session == sessions_.end() ? SessionCounts() : session->second;
-  if (counts.undecided >= session_quota(options_.max_open, undecided()))
+  const SessionCounts session = counts_of(xid);
+  const auto is_exhausted = [&](std::size_t of_session, std::size_t PrincipalCounts::*counter,
+                                std::size_t used, std::size_t max) {
+    return of_session >= session_quota(max, used) ||
+           (session.principal != nullptr && !is_within_share(session.principal->*counter, used, max));
+  };
+  if (is_exhausted(session.undecided, &PrincipalCounts::undecided, undecided(), options_.max_open))
     return Response{Verdict::overloaded, Reason::too_many_open};
-  if (decisions_.session_size(xid) >= session_quota(options_.max_decisions, decisions_.size()))
+  if (is_exhausted(decisions_.session_size(xid), &PrincipalCounts::decisions, decisions_.size(),
+                   options_.max_decisions))
     return Response{Verdict::overloaded, Reason::too_many_decisions};
-  if (counts.committing >= session_quota(options_.max_undelivered, count(State::committing)))
+  if (is_exhausted(session.committing, &PrincipalCounts::committing, count(State::committing),
+                   options_.max_undelivered))
     return Response{Verdict::overloaded, Reason::too_many_undelivered};
   return std::nullopt;
 }
@@ -283,9 +290,10 @@ Response OpenTransactions::add_tombstone(const Xid& xid, Reason reason, std::uin
   if (xid.timeout_s > options_.max_timeout_s) return {Verdict::rolled_back, Reason::timeout_too_long};
   // An xid that was never issued (unknown session, future begin time) may be issued later: give no outcome.
   if (const auto rejection = reject_if_not_issued(xid, now_ms)) return *rejection;
-  const auto session = sessions_.find(xid.session);
-  if (session != sessions_.end() &&
-      session->second.tombstones >= session_quota(options_.max_tombstones, tombstones())) {
+  const SessionCounts session = counts_of(xid);
+  if ((session.tombstones > 0 &&
+       session.tombstones >= session_quota(options_.max_tombstones, tombstones())) ||
+      has_too_many_tombstones(session.principal)) {
     // Raise the session's watermark instead. It must not cover transactions that have yet to begin.
     if (xid.begin_ms > now_ms) return {Verdict::unknown};
     std::uint64_t& watermark_ms = abort_watermarks_ms_[xid.session];
@@ -303,7 +311,10 @@ Response OpenTransactions::add_tombstone(const Xid& xid, Reason reason, std::uin
 void OpenTransactions::increment_counts(const Xid& xid, State state) {
   ++counts_[static_cast<std::size_t>(state)];
   if (xid.deciding_term() != own_term_) return;  // the session belongs to an earlier term
-  ++state_counter(state, sessions_[xid.session]);
+  const auto [session, is_new] = sessions_.try_emplace(xid.session);
+  if (is_new) session->second.principal = find_principal_(xid.session);
+  ++state_counter(state, session->second);
+  if (PrincipalCounts* principal = session->second.principal) ++state_counter(state, *principal);
 }
 
 void OpenTransactions::decrement_counts(const Xid& xid, State state) {
@@ -311,7 +322,20 @@ void OpenTransactions::decrement_counts(const Xid& xid, State state) {
   if (xid.deciding_term() != own_term_) return;
   const auto session = sessions_.find(xid.session);
   --state_counter(state, session->second);
+  if (PrincipalCounts* principal = session->second.principal) --state_counter(state, *principal);
   if (session->second == SessionCounts()) sessions_.erase(session);
+}
+
+OpenTransactions::SessionCounts OpenTransactions::counts_of(const Xid& xid) const {
+  if (xid.deciding_term() != own_term_) return {};
+  const auto session = sessions_.find(xid.session);
+  return session == sessions_.end() ? SessionCounts{.principal = find_principal_(xid.session)}
+                                    : session->second;
+}
+
+bool OpenTransactions::has_too_many_tombstones(const PrincipalCounts* principal) const {
+  return principal != nullptr && principal->tombstones > 0 &&
+         !is_within_share(principal->tombstones, tombstones(), options_.max_tombstones);
 }
 
 void OpenTransactions::update_watermarks(std::uint64_t now_ms) {
@@ -320,7 +344,7 @@ void OpenTransactions::update_watermarks(std::uint64_t now_ms) {
   const std::size_t max = session_quota(options_.max_tombstones, tombstones());
   if (tombstones() > max) {
     for (const auto& [session, counts] : sessions_) {
-      if (counts.tombstones <= max) continue;
+      if (counts.tombstones <= max && !has_too_many_tombstones(counts.principal)) continue;
       std::uint64_t& watermark_ms = abort_watermarks_ms_[session];
       if (watermark_ms + min_interval_ms <= now_ms) watermark_ms = now_ms;
     }
@@ -334,6 +358,7 @@ void OpenTransactions::update_watermarks(std::uint64_t now_ms) {
 void OpenTransactions::retire_session(std::uint32_t session) {
   if (session >= retired_.size()) retired_.resize(session + 1);
   retired_[session] = true;
+  abort_watermarks_ms_.erase(session);
 }
 
 bool OpenTransactions::is_below_watermark(const Xid& xid) const {

@@ -102,7 +102,7 @@ enum class CallerRole : std::uint8_t {
 };
 
 struct TransactionLimits {
-  // The next four limits are shared among sessions; see session_quota().
+  // The next four limits are shared among principals (fair_share.h), and among sessions; see session_quota().
   std::size_t max_open = 200'000;           // open, preparing, deciding
   std::size_t max_tombstones = 1'000'000;   // rolling_back, rolled_back
   std::size_t max_decisions = 20'000'000;   // retained decisions, including finished ones
@@ -113,6 +113,14 @@ struct TransactionLimits {
   std::uint64_t max_clock_skew_ms = 5'000;  // how far in the future a begin time may be
   // Time after its deadline for which a rollback waits for a process that can execute it.
   std::uint64_t unserved_timeout_ms = 60'000;
+};
+
+// The transactions of all sessions of one principal in this term.
+struct PrincipalCounts {
+  std::size_t undecided = 0;
+  std::size_t tombstones = 0;
+  std::size_t committing = 0;
+  std::size_t decisions = 0;
 };
 
 // The time of a transaction event, for display. It is stored as an offset from the begin time to save space.
@@ -222,6 +230,9 @@ class OpenTransactions {
   void sweep(std::uint64_t now_ms, const IsReachable& is_reachable);
   // Records that all sessions of this term up to `last` have been opened.
   void set_last_session(SessionNumber last) { last_session_ = session_index(last); }
+  // Sets the function that returns the counters of a session's principal, or null. They must outlive this object.
+  using FindPrincipal = std::function<PrincipalCounts*(std::uint32_t session)>;
+  void set_principals(FindPrincipal find) { find_principal_ = std::move(find); }
   // Retires the session with this index. sweep() aborts its open transactions.
   void retire_session(std::uint32_t session);
   [[nodiscard]] bool is_retired(std::uint32_t session) const {
@@ -266,6 +277,18 @@ class OpenTransactions {
   [[nodiscard]] std::optional<Response> reject_if_not_issued(const Xid& xid, std::uint64_t now_ms) const;
 
  private:
+  struct SessionCounts {
+    std::size_t undecided = 0;
+    std::size_t tombstones = 0;
+    std::size_t committing = 0;
+    PrincipalCounts* principal = nullptr;
+
+    bool operator==(const SessionCounts& other) const {
+      return undecided == other.undecided && tombstones == other.tombstones && committing == other.committing;
+    }
+  };
+  [[nodiscard]] SessionCounts counts_of(const Xid& xid) const;
+  [[nodiscard]] bool has_too_many_tombstones(const PrincipalCounts* principal) const;
   // Returns a rejection if a new transaction or resource is invalid or exceeds a limit.
   [[nodiscard]] std::optional<Response> check_admission(const Xid& xid, std::uint64_t now_ms) const;
   [[nodiscard]] std::optional<Response> check_admission(const std::string& resource) const;
@@ -314,15 +337,12 @@ class OpenTransactions {
   SlotMap<Xid, Transaction> table_;
   std::array<std::size_t, 6> counts_{};
   std::size_t finalizing_branches_ = 0;  // branches of transactions in preparing or deciding
-  struct SessionCounts {
-    std::size_t undecided = 0;
-    std::size_t tombstones = 0;
-    std::size_t committing = 0;
-    bool operator==(const SessionCounts&) const = default;
-  };
   std::unordered_map<std::uint32_t, SessionCounts> sessions_;  // only sessions with a nonzero counter
   std::unordered_map<std::uint32_t, std::uint64_t> abort_watermarks_ms_;  // by session
-  std::vector<bool> retired_;                                             // by session; at most 32 MiB
+  FindPrincipal find_principal_ = [](std::uint32_t) { return nullptr; };
+  // The number of finished decisions by principal and by the second in which they are dropped.
+  std::map<std::pair<std::uint64_t, PrincipalCounts*>, std::size_t> retained_decisions_;
+  std::vector<bool> retired_;  // by session; at most 32 MiB
   // Transactions by deadline, in buckets of bucket_ms. Each is in the bucket after its deadline and stays
   // there even if it finishes earlier, so long timeouts are left to sweep().
   static constexpr std::uint64_t bucket_ms = 64;

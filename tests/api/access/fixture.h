@@ -1,9 +1,8 @@
-// A real node with authentication enabled, clients for both of its listeners, and its audit log.
+// A real node with TLS and authentication, clients for both of its listeners, and its audit log.
 #pragma once
 
 #include <algorithm>
 #include <fstream>
-#include <future>
 #include <memory>
 #include <string>
 #include <vector>
@@ -14,7 +13,9 @@
 #include "coordinator/api/calls/authenticator.h"
 #include "coordinator/common/rpc/channel.h"
 #include "coordinator/common/rpc/client.h"
+#include "coordinator/common/rpc/credentials.h"
 #include "tests/api/http/wire.h"
+#include "tests/support/certificates.h"
 #include "tests/support/eventually.h"
 #include "tests/support/in_process_cluster.h"
 #include "tests/support/temporary_directory.h"
@@ -23,53 +24,52 @@ namespace vow::api {
 
 inline constexpr std::chrono::seconds call_timeout{30};
 
-// The credentials of a client. Only request() and connect() interpret them.
 struct Credentials {
   std::string principal = services::anonymous_principal;
   std::string token{};
   std::string token_id{};
+  std::shared_ptr<tls::Context> certificate{};
 };
 
 class AccessTest : public ::testing::Test {
  protected:
   struct ThriftClient {
-    ThriftClient(net::EventLoop& loop, std::uint16_t port) : channel(loop, {.port = port}) {}
+    ThriftClient(net::EventLoop& loop, const rpc::ChannelOptions& options) : channel(loop, options) {}
     rpc::Channel channel;
     rpc::Client client{channel};
   };
 
-  AccessTest() {
-    const NewToken created = generate_token("root");
-    admin_ = {created.token.principal, created.secret, created.token.id};
-    std::promise<bool> seeded;
-    auto is_seeded = seeded.get_future();
-    cluster_.on_loop([&](services::Coordinator& coordinator) {
-      coordinator.admin().change_access(created.token, [](const auto&) {});
-      coordinator.admin().change_access(access::Grant{admin_.principal, bit(access::Role::admin)},
-                                        [&](const auto& result) { seeded.set_value(result.ok()); });
-    });
-    EXPECT_TRUE(is_seeded.get());
+  explicit AccessTest(testing::InProcessCluster::Adjust adjust = [](server::ServeConfig&) {})
+      : adjust_(std::move(adjust)) {
+    admin_ = {.certificate = testing::load_tls(authority_.client("first-admin"))};
+    admin_ = add_principal("root", R"("roles":["admin"])");
+  }
+
+  [[nodiscard]] static std::uint16_t port_of(const std::string& address) {
+    return parse_endpoint(address)->port;
+  }
+  [[nodiscard]] std::uint16_t http_port() { return port_of(cluster_.leader().http_address()); }
+  [[nodiscard]] std::shared_ptr<tls::Context> tls_of(const Credentials& caller) const {
+    return caller.certificate ? caller.certificate : anonymous_tls_;
+  }
+  [[nodiscard]] static std::string authorization(const Credentials& caller) {
+    return caller.token.empty() ? "" : "Authorization: Bearer " + caller.token + "\r\n";
   }
 
   http::Reply request(const Credentials& caller, std::string_view method, const std::string& target,
-                      const std::string& body = "", std::string headers = "") {
-    if (!caller.token.empty()) headers += "Authorization: Bearer " + caller.token + "\r\n";
-    const std::string address = cluster_.leader().http_address();
-    http::RawClient client(static_cast<std::uint16_t>(std::stoi(address.substr(address.rfind(':') + 1))));
-    client.send(http::request_text(method, target, body, headers));
+                      const std::string& body = "", const std::string& headers = "") {
+    http::RawClient client(http_port(), *tls_of(caller));
+    client.send(http::request_text(method, target, body, headers + authorization(caller)));
     return client.read();
   }
   http::Reply post(const Credentials& caller, const std::string& target, const std::string& body = "") {
     return request(caller, "POST", target, body);
   }
-  // Pipelines `authenticate` ahead of the first call.
-  std::unique_ptr<ThriftClient> connect(const Credentials& caller) {
-    auto connection = std::make_unique<ThriftClient>(loop_, cluster_.leader_port());
-    wire::AuthenticateRequest authenticate;
-    authenticate.token = caller.token;
-    if (!caller.token.empty())
-      connection->client.authenticate(authenticate, call_timeout, [](const auto&) {});
-    return connection;
+  // Connects to the client port unless another is given.
+  std::unique_ptr<ThriftClient> connect(const Credentials& caller, std::uint16_t port = 0) {
+    const rpc::Credentials presented{.token = caller.token, .tls = tls_of(caller)};
+    return std::make_unique<ThriftClient>(
+        loop_, presented.channel_to({"127.0.0.1", port != 0 ? port : cluster_.leader_port()}));
   }
 
   // Creates a principal. `grant` holds the members of its SetGrantRequest in JSON, or is empty for no grant.
@@ -77,6 +77,12 @@ class AccessTest : public ::testing::Test {
     const http::Reply created = post(admin_, "/v1/tokens", fmt::format(R"({{"name":"{}"}})", name));
     const Credentials caller{"token:" + name, created.member("secret"),
                              created.json()->getObject("token")->getValue<std::string>("id")};
+    if (!grant.empty()) set_grant(caller, grant);
+    return caller;
+  }
+  Credentials add_certificate(const std::string& name, const std::string& grant) {
+    Credentials caller{.principal = "cert:" + name,
+                       .certificate = testing::load_tls(authority_.client(name))};
     if (!grant.empty()) set_grant(caller, grant);
     return caller;
   }
@@ -105,13 +111,20 @@ class AccessTest : public ::testing::Test {
   }
 
   testing::TemporaryDirectory directory_{testing::TemporaryDirectory::Location::memory};
+  testing::Authority authority_;
+  const tls::Options node_ = authority_.node();
+  const std::shared_ptr<tls::Context> anonymous_tls_ = testing::load_tls({.ca_file = authority_.ca_file()});
+  const testing::InProcessCluster::Adjust adjust_;
   const std::string audit_path_ = directory_.path() + "/audit.log";
-  testing::InProcessCluster cluster_{1, directory_.path(), [this](server::ServeConfig& config) {
-                                       config.auth.enabled = true;
-                                       config.audit.file = audit_path_;
-                                       config.client.allow_admin = true;
-                                       config.sessions.timeout_ms = 600'000;
-                                     }};
+  testing::InProcessCluster cluster_{
+      1, directory_.path(), [this](server::ServeConfig& config) {
+        config.tls = {node_.ca_file, node_.cert_file, node_.key_file, config.tls.node_names};
+        config.auth.admins = "first-admin";
+        config.audit.file = audit_path_;
+        config.client.allow_admin = true;
+        config.sessions.timeout_ms = 600'000;
+        adjust_(config);
+      }};
   net::EventLoop loop_;
   Credentials admin_;
 };

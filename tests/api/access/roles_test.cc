@@ -45,7 +45,7 @@ class RoleTable : public AccessTest, public ::testing::WithParamInterface<std::s
   std::string attempt(const Credentials& caller, const Method& method) {
     if (GetParam() == "thrift") return thrift_attempts.at(method.name)(connect(caller)->client);
     const std::string path = std::regex_replace(std::string(method.path), std::regex("\\{\\w+\\}"), "x");
-    const int status = request(caller, method.verb, path).status;
+    const int status = request(caller, method.verb, path, "", forged_headers_).status;
     return status == 401 ? "unauthenticated" : status == 403 ? "forbidden" : status == 0 ? "no response" : "";
   }
   // `roles` is absent for a caller without valid credentials. Returns the number of rejections.
@@ -67,9 +67,15 @@ class RoleTable : public AccessTest, public ::testing::WithParamInterface<std::s
     return rejections;
   }
   void expect_counted(const char* code, int rejections) {
-    EXPECT_THAT(request(admin_, "GET", "/metrics").body,
-                HasSubstr(fmt::format("vow_access_rejections_total{{code=\"{}\"}} {}\n", code, rejections)));
+    const std::string sample =
+        fmt::format("vow_access_rejections_total{{code=\"{}\"}} {}\n", code, rejections);
+    EXPECT_TRUE(eventually([&] {
+      return request(admin_, "GET", "/metrics").body.find(sample) != std::string::npos;
+    })) << sample;
   }
+
+  std::string forged_headers_;
+  testing::Authority other_authority_;
 };
 
 TEST_P(RoleTable, AnonymousCallerMayOnlyPing) {
@@ -77,17 +83,62 @@ TEST_P(RoleTable, AnonymousCallerMayOnlyPing) {
 }
 
 TEST_P(RoleTable, EachRolePermitsExactlyItsCalls) {
-  int rejections = try_all_calls(add_principal("no-grant", ""), 0);
+  int rejections =
+      try_all_calls(add_principal("no-grant", ""), 0) + try_all_calls(add_certificate("no-grant", ""), 0);
   for (const access::Role role : access::all_roles) {
-    const Credentials caller =
-        add_principal(std::string(name(role)), fmt::format(R"("roles":["{}"])", name(role)));
-    rejections += try_all_calls(caller, access::Grant{"", bit(role)}.effective_roles());
+    const std::string principal(name(role)), grant = fmt::format(R"("roles":["{}"])", principal);
+    for (const Credentials& caller : {add_principal(principal, grant), add_certificate(principal, grant)})
+      rejections += try_all_calls(caller, access::Grant{"", bit(role)}.effective_roles());
   }
   expect_counted("forbidden", rejections);
 }
 
+// Both certificates have the name of the configured admin.
+TEST_P(RoleTable, InvalidCertificatesCannotMakeAnyCall) {
+  tls::Options foreign = other_authority_.client("first-admin");
+  foreign.ca_file = authority_.ca_file();
+  int attempts = 0;
+  for (const auto& certificate : {authority_.expired_client("first-admin"), testing::load_tls(foreign)}) {
+    for (const auto& [name, entry] : all_calls()) {
+      if (GetParam() == "http" && entry.method.verb.empty()) continue;
+      EXPECT_THAT(attempt({.certificate = certificate}, entry.method),
+                  ::testing::ContainsRegex("no response|certificate"))
+          << name;
+      ++attempts;
+    }
+  }
+  // The audit log writes 100 rejections per minute, and counts the rest.
+  EXPECT_TRUE(is_audited({}, "tls_handshake", "unauthenticated", "is not valid", std::min(attempts, 100)));
+  expect_counted("unauthenticated", attempts);
+}
+
+// A certificate for clients only, with the name of a node.
+TEST_P(RoleTable, ClientCertificateCannotActAsAMember) {
+  const Credentials impostor = add_certificate(tls::default_node_name, "");
+  forged_headers_ = "Vow-Principal: cert:first-admin\r\n";
+  try_all_calls(impostor, GetParam() == "http" ? std::nullopt : std::optional<access::Roles>(0));
+}
+
 INSTANTIATE_TEST_SUITE_P(Listeners, RoleTable, ::testing::Values("thrift", "http"),
                          [](const auto& test) { return test.param; });
+
+// The peer port ends the handshake, so the call does not matter.
+TEST_F(AccessTest, PeerPortRejectsEveryClient) {
+  std::vector<Credentials> callers{{},
+                                   admin_,
+                                   {.certificate = authority_.expired_client(tls::default_node_name)},
+                                   add_certificate(tls::default_node_name, R"("roles":["admin"])")};
+  testing::Authority other;
+  tls::Options foreign = other.node();
+  callers.push_back(
+      {.certificate = testing::load_tls({authority_.ca_file(), foreign.cert_file, foreign.key_file})});
+  for (const access::Role role : access::all_roles)
+    callers.push_back(add_certificate(std::string(name(role)), fmt::format(R"("roles":["{}"])", name(role))));
+  for (const Credentials& caller : callers)
+    EXPECT_FALSE(
+        connect(caller, port_of(cluster_.leader().peer_address()))->client.ping({}, call_timeout).ok());
+  EXPECT_TRUE(is_audited({}, "tls_handshake", "unauthenticated", "", std::ssize(callers)));
+}
 
 // The table above takes its expectations from the annotations, so these rules check the annotations themselves.
 TEST(RoleAnnotations, FollowTheKindOfCall) {

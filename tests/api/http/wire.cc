@@ -1,5 +1,6 @@
 #include "tests/api/http/wire.h"
 
+#include <csignal>
 #include <stdexcept>
 
 #include <Poco/JSON/Parser.h>
@@ -7,6 +8,9 @@
 #include <arpa/inet.h>
 #include <fmt/format.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <openssl/err.h>
+#include <openssl/ssl.h>
 #include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -45,11 +49,28 @@ RawClient::RawClient(std::uint16_t port, int receive_bytes)
   }
 }
 
-RawClient::~RawClient() { ::close(socket_); }
+RawClient::RawClient(std::uint16_t port, const tls::Context& context) : RawClient(port) {
+  std::signal(SIGPIPE, SIG_IGN);  // OpenSSL writes without MSG_NOSIGNAL
+  const timeval timeout{.tv_sec = read_timeout.count() / 1'000, .tv_usec = 0};
+  const int on = 1;
+  for (const int option : {SO_RCVTIMEO, SO_SNDTIMEO})
+    ::setsockopt(socket_, SOL_SOCKET, option, &timeout, sizeof timeout);
+  ::setsockopt(socket_, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+  tls_ = context.connect(socket_, "127.0.0.1", true);
+  if (SSL_do_handshake(tls_.get()) != 1) ::shutdown(socket_, SHUT_RDWR);
+}
+
+RawClient::~RawClient() {
+  ERR_clear_error();
+  ::close(socket_);
+}
+
+bool RawClient::is_encrypted() const { return tls_ && SSL_is_init_finished(tls_.get()) == 1; }
 
 bool RawClient::send(std::string_view bytes) {
   while (!bytes.empty()) {
-    const ssize_t sent = ::send(socket_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
+    const ssize_t sent = tls_ ? SSL_write(tls_.get(), bytes.data(), static_cast<int>(bytes.size()))
+                              : ::send(socket_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
     if (sent <= 0) return false;
     bytes.remove_prefix(static_cast<std::size_t>(sent));
   }
@@ -62,7 +83,8 @@ bool RawClient::receive(std::chrono::milliseconds timeout) {
   pollfd descriptor{.fd = socket_, .events = POLLIN, .revents = 0};
   if (::poll(&descriptor, 1, static_cast<int>(timeout.count())) <= 0) return false;
   char block[65'536];
-  const ssize_t size = ::recv(socket_, block, sizeof block, 0);
+  const ssize_t size =
+      tls_ ? SSL_read(tls_.get(), block, sizeof block) : ::recv(socket_, block, sizeof block, 0);
   if (size <= 0) return false;
   received_.append(block, static_cast<std::size_t>(size));
   return true;

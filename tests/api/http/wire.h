@@ -10,6 +10,8 @@
 
 #include <Poco/JSON/Object.h>
 
+#include "coordinator/common/tls/context.h"
+
 namespace vow::http {
 
 struct Reply {
@@ -28,6 +30,8 @@ class RawClient {
  public:
   // A nonzero `receive_bytes` shrinks the receive buffer, to simulate a client that does not read.
   explicit RawClient(std::uint16_t port, int receive_bytes = 0);
+  // Connects with TLS. If the handshake fails, the connection appears closed.
+  RawClient(std::uint16_t port, const tls::Context& context);
   ~RawClient();
   RawClient(const RawClient&) = delete;
   RawClient& operator=(const RawClient&) = delete;
@@ -41,6 +45,7 @@ class RawClient {
   [[nodiscard]] bool is_closed(std::chrono::milliseconds timeout);
   // Returns true if data is available to read.
   [[nodiscard]] bool has_data();
+  [[nodiscard]] bool is_encrypted() const;
 
  private:
   // Returns false on EOF or timeout.
@@ -48,6 +53,7 @@ class RawClient {
   [[nodiscard]] std::optional<std::string> take_until(std::string_view end);
 
   int socket_;
+  tls::Owned<SSL> tls_;
   std::string received_;
 };
 

@@ -48,16 +48,6 @@ class TlsTest : public ::testing::Test {
     return eventually([&] { return ::testing::Matches(Contains(HasSubstr(text)))(failures_.all()); });
   }
 
-  // Returns a context that presents a certificate which load() would reject.
-  std::shared_ptr<tls::Context> expired_client() {
-    const auto context = load_tls({.ca_file = authority_.ca_file()});
-    const auto pair = *tls::issue({.name = "old", .lifetime = -1s}, authority_.pair());
-    SSL_CTX_use_cert_and_key(context->current()->settings.get(),
-                             tls::parse_certificates(pair.certificate).front().get(),
-                             tls::parse_key(pair.key).get(), nullptr, 1);
-    return context;
-  }
-
   Authority authority_;
   const tls::Options node_ = authority_.node();
   const std::shared_ptr<tls::Context> server_tls_ = load_tls(node_);
@@ -115,9 +105,9 @@ TEST_F(TlsTest, ServerRejectsForeignAndExpiredCertificates) {
               HasSubstr("does not trust the authority of this process's certificate"));
   EXPECT_TRUE(server_reports("the client's certificate is not valid: unable to get local issuer"));
 
-  EXPECT_THAT(ping(expired_client()), HasSubstr("this process's certificate has expired"));
+  EXPECT_THAT(ping(authority_.expired_client("old")), HasSubstr("this process's certificate has expired"));
   EXPECT_TRUE(server_reports("certificate has expired"));
-  EXPECT_EQ(served_->server->stats().handshake_failures, 2u);
+  EXPECT_EQ(failures_.all().size(), 2u);
 }
 
 TEST_F(TlsTest, PeerPortAcceptsOnlyNodes) {
@@ -192,7 +182,7 @@ TEST_F(TlsTest, ClosesSilentConnections) {
 
 TEST_F(TlsTest, StalledHandshakesDoNotKeepOthersOut) {
   options_.handshake_timeout_ms = 600'000;
-  options_.max_handshakes = 4;
+  options_.max_strangers = 4;
   options_.max_connections = 1;
   start();
   std::deque<RawSocket> stalled;

@@ -11,9 +11,10 @@ using ::testing::IsEmpty;
 
 class SagaQuotaTest : public ::testing::Test {
  protected:
-  static Definition make_saga(const std::string& call, std::size_t bytes = 1'000) {
+  Definition make_saga(const std::string& call, std::size_t bytes = 1'000) const {
     Definition definition;
     definition.name = "trip";
+    definition.principal = principal_;
     definition.input = std::string(bytes, 'x');
     definition.steps.emplace_back().name = "first";
     definition.steps.back().call = call;
@@ -39,6 +40,7 @@ class SagaQuotaTest : public ::testing::Test {
   }
 
   static constexpr std::size_t max_bytes = 100'000;
+  std::string principal_;
   SagaTable sagas_;
   Quota quota_{max_bytes};
   std::uint32_t sequence_ = 0;
@@ -59,6 +61,17 @@ TEST_F(SagaQuotaTest, ClientLeavesCapacity) {
   for (const char* service : {"a/x", "b/x", "c/x", "d/x"}) started += begin(service, 1, 20);
   EXPECT_NEAR(started, 47, 3);
   EXPECT_GT(begin("e/x", 2), 15);
+}
+
+TEST_F(SagaQuotaTest, PrincipalLeavesCapacity) {
+  principal_ = "cert:greedy";
+  int started = 0;
+  for (std::uint32_t client = 1; client < 10; ++client)
+    started += begin(std::to_string(client) + "/x", client, 10);
+  EXPECT_NEAR(started, 47, 3);
+  EXPECT_TRUE(quota_.is_full(sagas_, principal_));
+  principal_ = "cert:modest";
+  EXPECT_GT(begin("e/x", 10), 15);
 }
 
 TEST_F(SagaQuotaTest, FinishedSagasFreeCapacity) {

@@ -1,0 +1,229 @@
+// The share of each principal in the leader's limits, in virtual time. The greedy principal uses a new session or lease for
+// every request, so that only its own quota can stop it.
+#include "tests/service/coordinator_fixture.h"
+
+namespace vow::services {
+namespace {
+
+using ::testing::HasSubstr;
+using txn::Reason;
+
+class QuotaTest : public NodeCoordinatorTest {
+ protected:
+  using Adjust = std::function<void(LeaderOptions&)>;
+  explicit QuotaTest(const Adjust& adjust) : NodeCoordinatorTest(adjusted(adjust)) {
+    for (const RequestContext* client : {&greedy, &modest})
+      coordinator().admin().change_access(*client->caller->grant, [](const auto&) {});
+    node.turn();
+  }
+  static CoordinatorOptions adjusted(const Adjust& adjust) {
+    CoordinatorOptions result = options();
+    result.leader.delivery.max_backlog = 1'000;
+    adjust(result.leader);
+    return result;
+  }
+  static RequestContext context_of(const std::string& principal) {
+    const access::Grant grant{principal, bit(access::Role::participant), {"*"}};
+    return {std::make_shared<Caller>(
+        Caller{.principal = principal, .grant = std::make_shared<access::Grant>(grant)})};
+  }
+
+  // Returns how often `attempt` succeeds before its first failure.
+  static int successes(const std::function<bool()>& attempt) {
+    int count = 0;
+    while (count < 2'000 && attempt()) ++count;
+    return count;
+  }
+  Result<OpenSessionResponse, Error> open_as(const RequestContext& client, std::size_t resources = 0) {
+    OpenSessionRequest request{"test", {}, 0, client.caller};
+    for (std::size_t i = 0; i < resources; ++i) request.resources.push_back({"r" + std::to_string(++names)});
+    return coordinator().sessions().open_session(request);
+  }
+  txn::Xid new_xid(const RequestContext& client) {
+    txn::Xid xid = begin();
+    const txn::SessionNumber session = open_as(client)->session;
+    xid.session = txn::session_index(session);
+    coordinator().sessions().close_session(session);
+    return xid;
+  }
+  // Returns the reason why a transaction did not commit. Its branch finishes if `is_finished` is set.
+  Reason run(const RequestContext& client, bool is_finished, const std::string& resource = "a") {
+    const txn::Xid xid = new_xid(client);
+    txn::Response response =
+        coordinator().transactions().vote({xid, preparation("a"), resource, txn::VoteKind::prepared, {}, 0});
+    if (response.verdict != Verdict::accepted) return response.reason;
+    coordinator().transactions().commit({xid, {preparation("a")}},
+                                        [&](const auto& result) { response = result; });
+    node.turn();
+    if (is_finished)
+      coordinator().sessions().report({}, {xid, preparation("a"), txn::Action::commit, true, {}});
+    node.turn();
+    return response.reason;
+  }
+  Result<wire::Lease, Error> lease(const RequestContext& client) {
+    std::optional<Result<wire::Lease, Error>> response;
+    coordinator().locks().open_lease(
+        {}, with_context(&client, [&](auto result) { response = std::move(result); }));
+    node.turn();
+    return response.value();
+  }
+  bool lock(const RequestContext& client) {
+    wire::AcquireLockRequest request;
+    request.lease = lease(client)->lease;
+    request.number = 1;
+    request.name = std::to_string(++names);
+    bool is_held = false;
+    coordinator().locks().acquire_lock(request, [&](const auto& result) { is_held = result.ok(); });
+    node.turn();
+    return is_held;
+  }
+
+  const RequestContext greedy = context_of("cert:greedy"), modest = context_of("cert:modest");
+  int names = 0;
+};
+
+// Defines a test in which one limit is 40.
+#define QUOTA_TEST(name, limit)                                                    \
+  struct name##Quota : QuotaTest {                                                 \
+    name##Quota() : QuotaTest([](LeaderOptions& leader) { leader.limit = 40; }) {} \
+  };                                                                               \
+  TEST_F(name##Quota, LeavesHalfForOthers)
+
+QUOTA_TEST(Session, max_sessions) {
+  const txn::SessionNumber large = open_as(greedy, 950)->session;
+  EXPECT_EQ(successes([&] { return open_as(greedy).ok(); }), 10) << "the first session counts ten times";
+  EXPECT_THAT(open_as(greedy).error().message,
+              ::testing::AllOf(HasSubstr("cert:greedy"), HasSubstr("sessions.max")));
+  EXPECT_TRUE(open_as(modest).ok());
+  EXPECT_EQ(rejection_count("sessions.max"), 2);
+  node.advance(50);
+  std::string findings;
+  coordinator().status().await_status({},
+                                      [&](const auto& status) { findings = status->findings.at(0).message; });
+  EXPECT_THAT(findings, HasSubstr("cert:greedy has reached its quota (sessions.max)"));
+
+  coordinator().sessions().close_session(large);
+  EXPECT_EQ(successes([&] { return open_as(greedy).ok(); }), 10);
+  node.advance(12'000);
+  EXPECT_EQ(successes([&] { return open_as(greedy).ok(); }), 20) << "after the sessions have expired";
+}
+
+QUOTA_TEST(ServedName, transactions.open.max_resources) {
+  EXPECT_EQ(successes([&] { return open_as(greedy, 5).ok(); }), 4);
+  EXPECT_TRUE(open_as(greedy).ok());
+  EXPECT_TRUE(open_as(modest, 5).ok());
+}
+
+QUOTA_TEST(DecidedName, transactions.open.max_resources) {
+  const auto with_new_name = [&] { return run(greedy, true, std::to_string(++names)) == Reason::none; };
+  EXPECT_EQ(successes(with_new_name), 20);
+  EXPECT_EQ(run(greedy, true, "1"), Reason::none);
+  EXPECT_EQ(run(modest, true), Reason::none);
+  node.advance(35'000);
+  EXPECT_EQ(successes(with_new_name), 20);
+}
+
+QUOTA_TEST(OpenTransaction, transactions.open.max_open) {
+  const auto open = [&] { return vote(new_xid(greedy), "a") == Verdict::accepted; };
+  EXPECT_EQ(successes(open), 20);
+  EXPECT_EQ(run(modest, true), Reason::none);
+  node.advance(31'000);
+  EXPECT_EQ(successes(open), 20);
+}
+
+QUOTA_TEST(Undelivered, transactions.open.max_undelivered) {
+  EXPECT_EQ(successes([&] { return run(greedy, false) == Reason::none; }), 20);
+  EXPECT_EQ(run(greedy, false), Reason::too_many_undelivered);
+  EXPECT_EQ(run(modest, false), Reason::none);
+}
+
+QUOTA_TEST(Decision, transactions.open.max_decisions) {
+  EXPECT_EQ(successes([&] { return run(greedy, true) == Reason::none; }), 20);
+  node.advance(30'000);
+  EXPECT_EQ(run(greedy, true), Reason::too_many_decisions);
+  node.advance(5'000);
+  EXPECT_EQ(successes([&] { return run(modest, true) == Reason::none; }), 20);
+  EXPECT_EQ(successes([&] { return run(greedy, true) == Reason::none; }), 10) << "its decisions were dropped";
+}
+
+QUOTA_TEST(Tombstone, transactions.open.max_tombstones) {
+  for (int i = 0; i < 100; ++i) roll_back(new_xid(greedy));
+  EXPECT_EQ(coordinator().leader_state()->transactions().open().tombstones(), 20u);
+  for (int i = 0; i < 100; ++i) {
+    const txn::Xid xid = new_xid(greedy);
+    vote(xid, "a", {}, txn::VoteKind::read_only);
+    roll_back(xid);
+  }
+  node.advance(5'000);
+  EXPECT_LE(coordinator().leader_state()->transactions().open().tombstones(), 20u);
+
+  txn::Xid xid = new_xid(modest);
+  for (int i = 0; i < 3; ++i, ++xid.sequence) roll_back(xid);
+  EXPECT_EQ(vote(xid, "a"), Verdict::accepted) << "its session has no abort watermark";
+}
+
+QUOTA_TEST(Lease, locks.max_leases) {
+  int opened = 0;
+  for (int i = 0; i < 40; ++i)
+    coordinator().locks().open_lease(
+        {}, with_context(&greedy, [&](const auto& result) { opened += result.ok(); }));
+  node.turn();
+  EXPECT_EQ(opened, 20) << "proposed leases count too";
+  node.restart();
+  node.run_until_leader();
+  EXPECT_THAT(lease(greedy).error().message, HasSubstr("locks.max_leases"));
+  EXPECT_TRUE(lease(modest).ok());
+  node.advance(12'000);
+  EXPECT_EQ(successes([&] { return lease(greedy).ok(); }), 20);
+}
+
+QUOTA_TEST(LockRequest, locks.max_requests) {
+  EXPECT_EQ(successes([&] { return lock(greedy); }), 20);
+  EXPECT_TRUE(lock(modest));
+  node.advance(12'000);
+  EXPECT_EQ(successes([&] { return lock(greedy); }), 20);
+}
+
+struct FixedQuota : QuotaTest {
+  FixedQuota() : QuotaTest([](LeaderOptions&) {}) {}
+};
+
+TEST_F(FixedQuota, StatusWaiters) {
+  wire::StatusRequest request;
+  request.wait_ms = 60'000;
+  coordinator().status().await_status(request, [&](const auto& status) { request.after = status->version; });
+  const auto rejections = std::make_shared<int>(0);
+  const auto waits = [&](const RequestContext& client) {
+    const int before = *rejections;
+    coordinator().status().await_status(request,
+                                        with_context(&client, [rejections](const auto&) { ++*rejections; }));
+    return *rejections == before;
+  };
+  EXPECT_EQ(successes([&] { return waits(greedy); }), 500);
+  EXPECT_TRUE(waits(modest));
+}
+
+TEST_F(FixedQuota, LockWaits) {
+  const auto reports = [&](const RequestContext& client) {
+    return coordinator()
+        .sessions()
+        .find_deadlocks(open_as(client)->session, std::vector<wire::LockWait>(1'000))
+        .ok();
+  };
+  EXPECT_EQ(successes([&] { return reports(greedy); }), 10);
+  EXPECT_TRUE(reports(modest));
+}
+
+TEST(CallBudgetQuota, LeavesCapacityForTheWaitingCallsOfOthers) {
+  CallBudget budget(1'000);
+  PrincipalUsage greedy, modest;
+  while (budget.try_charge(0, "rollbacks", 10, CallBudget::Share::reserved, &greedy)) {
+  }
+  EXPECT_EQ(greedy.pending_bytes, 400u);
+  EXPECT_TRUE(budget.try_charge(1, "commit", 30, CallBudget::Share::waiting, &modest));
+  budget.release(0, 400, &greedy);
+  EXPECT_EQ(greedy.pending_bytes, 0u);
+}
+
+}  // namespace
+}  // namespace vow::services
