@@ -22,5 +22,5 @@ vow_library(service
     saga/dynamic_sagas.cc saga/http_step_client.cc saga/http_step_executor.cc saga/saga_service.cc saga/saga_view.cc saga/session_step_executor.cc
     session/session_service.cc
     status/contention.cc status/diagnostics.cc status/metrics.cc status/monitor.cc status/status_service.cc status/time_series.cc
-    txn/deadlock_detector.cc txn/outcome_waiters.cc txn/txn_background.cc txn/txn_service.cc txn/txn_view.cc
+    txn/commit_quotas.cc txn/deadlock_detector.cc txn/outcome_waiters.cc txn/txn_background.cc txn/txn_service.cc txn/txn_view.cc
   DEPENDS delivery service_types machine node)

@@ -31,6 +31,7 @@ class Call : public std::enable_shared_from_this<Call> {
   Call(const Method& target, std::size_t requests) : method(target), requests_(requests) {}
   virtual ~Call();
 
+  [[nodiscard]] std::size_t size() const { return requests_; }
   // Returns true if the response is ready. An invalid or empty call is complete without being executed.
   [[nodiscard]] bool is_complete() const { return pending_ == 0; }
   // Sets the caller, and rejects the call unless the caller has a required role. `audit` receives the call's

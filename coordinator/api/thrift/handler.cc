@@ -86,6 +86,8 @@ struct ConnectionState {
 struct Handler::PerIo {
   explicit PerIo(const net::MessageLimits& limits) : reader(limits) {}
   net::MessageReader reader;
+  // An empty request in a batch takes one byte, and has a large response.
+  net::MessageReader stranger_reader{net::MessageLimits{.max_container_elements = 256}};
   net::MessageWriter writer;
   std::vector<CallPtr> burst;
   std::unordered_map<std::uint32_t, ConnectionState> connections;  // by slot
@@ -193,7 +195,9 @@ void Handler::on_open(net::Io& io, const CallId& connection) {
 
 std::string Handler::call(net::Io& io, CallId id, net::Bytes message) {
   PerIo& local = *shared_->per_io[id.io];
-  const auto head = local.reader.begin(message);
+  net::ConnectionSlot& slot = *io.slot(id);
+  net::MessageReader& reader = slot.is_stranger() ? local.stranger_reader : local.reader;
+  const auto head = reader.begin(message);
   if (!head) return "not a Thrift binary protocol message";
   if (head->type != protocol::T_CALL) return "the message is not a call";
   id.seqid = head->seqid;
@@ -210,10 +214,11 @@ std::string Handler::call(net::Io& io, CallId id, net::Bytes message) {
     return {};
   }
   Incoming incoming{entry->second, nullptr};
-  if (std::string error = local.reader.read(incoming); !error.empty())
+  if (std::string error = reader.read(incoming); !error.empty())
     return fmt::format("{}: {}", entry->first, error);
   CallPtr& call = incoming.call;
   call->id = id;
+  if (call->size() > 1) (void)slot.count_request(call->size() * net::ConnectionSlot::min_request_bytes);
   ConnectionState& connection = local.connection(io, *call, options_);
   call->set_caller(connection.identity, options_.audit);
   call->context.cancellation = connection.cancellation.get_token();

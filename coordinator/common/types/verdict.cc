@@ -114,6 +114,8 @@ std::string_view limit_setting(Reason reason) {
       return "delivery.max_backlog";
     case Reason::too_many_decisions:
       return "transactions.max_decisions";
+    case Reason::too_many_tombstones:
+      return "transactions.max_tombstones";
     case Reason::too_many_sagas:
       return "sagas.max_bytes";
     default:

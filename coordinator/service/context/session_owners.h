@@ -11,6 +11,7 @@
 #include <memory>
 #include <string>
 #include <unordered_map>
+#include <unordered_set>
 #include <utility>
 #include <vector>
 
@@ -30,6 +31,14 @@ struct Account {
   std::size_t decided_names = 0;    // resource names that it has added to the decisions
   std::size_t leases = 0;
   std::size_t lock_requests = 0;
+  std::size_t held_saga_bytes = 0;  // of commits that wait for votes
+
+  struct BitmapUsage {
+    std::uint64_t hour = 0;
+    std::size_t commits = 0;
+    std::unordered_set<std::uint64_t> chunks{};
+  };
+  BitmapUsage bitmap{};
 
   struct ClosedSession {
     std::uint64_t at_ms = 0;

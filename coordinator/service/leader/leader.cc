@@ -26,7 +26,12 @@ void Leader::on_applied(const machine::Command& command, machine::Effect effect)
   if (std::holds_alternative<access::Record>(command)) access_.check_sessions();
   const auto* const decide = std::get_if<machine::Decide>(&command);
   if (decide == nullptr) return;
-  if (effect == machine::Effect::rejected) transactions_.on_decision_rejected(decide->xid);
+  // A client that reuses a sequence number can make a decision look like the duplicate of a compacted one.
+  const txn::Transaction* const open =
+      effect == machine::Effect::ignored ? transactions_.open().find(decide->xid) : nullptr;
+  const bool is_alias = open != nullptr && open->state == txn::State::deciding &&
+                        context_.machine.decisions().has_bit(decide->xid);
+  if (effect == machine::Effect::rejected || is_alias) transactions_.on_decision_rejected(decide->xid);
   if (effect != machine::Effect::applied) return;
   transactions_.on_decided(*decide);
   if (decide->step) sagas_.on_applied(*decide->step);

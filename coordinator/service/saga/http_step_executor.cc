@@ -20,7 +20,7 @@ void HttpStepExecutor::start(const sagas::Attempt& attempt, const sagas::Step& s
                       {sagas::AttemptResult::Kind::error, "HTTP steps are not enabled on this coordinator"});
   const std::string host(sagas::service_name(attempt.task.compensation ? *step.compensation : step.call));
   waiting_[{attempt.saga, attempt.task}] = attempt.number;
-  hosts_[host].waiting.push_back(attempt);
+  hosts_[host].waiting.push(leader_.machine.sagas().find(attempt.saga)->definition().principal, attempt);
   send_queued(host);
 }
 
@@ -37,8 +37,7 @@ bool HttpStepExecutor::has_capacity(const std::string& name, const Host& host) c
 void HttpStepExecutor::send_queued(const std::string& name) {
   Host& host = hosts_[name];
   while (has_capacity(name, host) && !host.waiting.empty()) {
-    const sagas::Attempt next = host.waiting.front();
-    host.waiting.pop_front();
+    const sagas::Attempt next = host.waiting.pop();
     const auto it = waiting_.find({next.saga, next.task});
     if (it == waiting_.end() || it->second != next.number) continue;  // cancelled
     waiting_.erase(it);

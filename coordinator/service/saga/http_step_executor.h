@@ -8,6 +8,7 @@
 #include "coordinator/service/context/leader_context.h"
 #include "coordinator/service/saga/http_step_client.h"
 #include "coordinator/service/saga/step_executor.h"
+#include "coordinator/service/types/fair_queue.h"
 
 namespace vow::services {
 
@@ -29,8 +30,9 @@ class HttpStepExecutor final : public StepExecutor {
  private:
   struct Host {
     std::size_t in_flight = 0;
-    std::deque<sagas::Attempt> waiting;  // includes cancelled attempts, which are missing from waiting_
-    bool is_blocked = false;             // listed in blocked_
+    FairQueue<std::string, sagas::Attempt>
+        waiting;              // by principal; includes cancelled attempts, which are missing from waiting_
+    bool is_blocked = false;  // listed in blocked_
   };
 
   [[nodiscard]] bool has_capacity(const std::string& name, const Host& host) const;

@@ -12,6 +12,7 @@ namespace {
 struct WaitingTransaction {
   std::set<std::string> held_resources;
   std::set<std::string> awaited_resources;
+  std::size_t* steps_left = nullptr;  // of the principal that reported it
 };
 
 // An acyclic graph of resources. Each edge is labeled with the first transaction that added it.
@@ -110,9 +111,11 @@ std::vector<const wire::LockWait*> DeadlockDetector::waits(std::uint64_t now_ms)
 
 void DeadlockDetector::search(std::uint64_t now_ms) {
   std::map<std::pair<std::int64_t, std::string>, WaitingTransaction> by_age;
+  std::map<std::string, std::size_t> budgets;  // by principal
   for (const auto& [session, reported] : reported_) {
     for (const wire::LockWait& item : reported.waits) {
       WaitingTransaction& entry = by_age[{item.start_time_ms, item.xid}];
+      entry.steps_left = &budgets[reported.principal];
       entry.awaited_resources.insert(item.awaited_resource);
       entry.held_resources.insert(item.held_resources.begin(), item.held_resources.end());
     }
@@ -120,10 +123,11 @@ void DeadlockDetector::search(std::uint64_t now_ms) {
 
   // Add edges oldest first. A transaction that would close a cycle is a victim and adds no edges.
   WaitForGraph graph;
-  std::size_t steps_left = max_steps;
+  for (auto& [principal, steps] : budgets) steps = max_steps / budgets.size();
   std::map<std::string, std::string> victims;
   for (const auto& [age, entry] : by_age) {
     const std::string& xid = age.second;
+    std::size_t& steps_left = *entry.steps_left;
     std::vector<std::pair<std::string, std::string>> new_edges;
     const std::string* older = nullptr;
     std::size_t closing_edge = 0;  // index of the new edge that closes the cycle
@@ -151,7 +155,9 @@ void DeadlockDetector::search(std::uint64_t now_ms) {
     victims.emplace(xid, *older);
   }
   victims_ = std::move(victims);
-  next_search_ms_ = now_ms + search_interval_ms + (names_ + max_steps - steps_left) / steps_per_ms;
+  std::size_t cost = names_;
+  for (const auto& [principal, steps] : budgets) cost += max_steps / budgets.size() - steps;
+  next_search_ms_ = now_ms + search_interval_ms + cost / steps_per_ms;
 }
 
 }  // namespace vow::services

@@ -62,7 +62,7 @@ class DeadlockDetector {
     std::uint64_t at_ms = 0;
     std::string principal;
   };
-  // A search takes at most `max_steps`, and delays the next search by 1 ms per `steps_per_ms`, so that a
+  // A search takes at most `max_steps`, divided equally among the principals, and delays the next search by 1 ms per `steps_per_ms`, so that a
   // large graph cannot monopolize the event loop. Lock timeouts resolve the deadlocks that are missed.
   static constexpr std::size_t max_steps = 50'000;
   static constexpr std::size_t steps_per_ms = 200;

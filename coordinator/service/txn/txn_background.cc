@@ -31,6 +31,7 @@ std::vector<txn::Xid> TxnService::process_output() {
 }
 
 void TxnService::propose(txn::Decide decide) {
+  quotas_.release_sagas(decide.xid);
   const auto details = details_.extract(decide.xid);
   if (details.empty()) return leader_.propose(machine::Command(machine::Decide{std::move(decide)}));
   machine::Decide record{std::move(decide), std::move(details.mapped().name), {}};
@@ -57,6 +58,7 @@ void TxnService::on_outcome(txn::OutcomeEvent event) {
     ++counters_.unserved;
   if (event.response.verdict == txn::Verdict::nothing_to_commit) ++counters_.all_read_only;
   leader_.delivery.cancel(event.xid);
+  quotas_.release_sagas(event.xid);
   const auto details = details_.extract(event.xid);
   const bool is_rollback = event.response.verdict == txn::Verdict::rolled_back;
   RecentTransactions::Entry ended{event.xid, event.response, leader_.clock_ms(), std::move(event.branches)};
@@ -81,20 +83,7 @@ void TxnService::tick() {
       !finished_.empty() && leader_.monotonic_ms() >= finished_since_ms_ + options_.finish_batch_delay_ms;
   if (is_due) record_finished();
   propose_advance_time();
-  release_unused_names();
-}
-
-void TxnService::release_unused_names() {
-  const std::uint64_t now_ms = leader_.clock_ms();
-  if (now_ms < next_name_release_ms_) return;
-  next_name_release_ms_ = now_ms + 1'000;
-  std::erase_if(charged_names_, [&](const auto& entry) {
-    const auto& [name, charge] = entry;
-    const bool is_unused =
-        charge.until_ms < now_ms && !leader_.machine.decisions().resources().contains(name);
-    if (is_unused) --charge.account->decided_names;
-    return is_unused;
-  });
+  quotas_.tick();
 }
 
 void TxnService::record_finished() {

@@ -1,7 +1,6 @@
 // Request handlers of TxnService.
 #include "coordinator/service/txn/txn_service.h"
 
-#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
@@ -31,7 +30,9 @@ TxnService::TxnService(const TxnServiceOptions& options, LeaderContext& leader)
       leader_(leader),
       recent_(leader.local.recent_transactions),
       table_(options.open, leader.term, leader.machine.decisions()),
-      saga_quota_(options.max_saga_bytes) {
+      saga_quota_(options.max_saga_bytes),
+      quotas_({options.open.max_resources, options.max_saga_bytes / 4, options.committed_bits_bytes},
+              leader) {
   update_time();
   table_.set_principals([&owners = leader.owners](std::uint32_t session) {
     Account* const account = owners.find(session);
@@ -93,27 +94,10 @@ bool TxnService::is_open_or_new(const txn::Xid& xid) const {
 txn::Response TxnService::count_if_overloaded(const txn::Xid& xid, const txn::Response& response) {
   if (response.verdict != txn::Verdict::overloaded) return response;
   const std::string_view setting = txn::limit_setting(response.reason);
-  const Account* const account = response == backlog_full ? nullptr : leader_.owners.find(xid.session);
+  const bool is_shared = response == backlog_full || response.reason == txn::Reason::too_many_resources;
+  const Account* const account = is_shared ? nullptr : leader_.owners.find(xid.session);
   account != nullptr ? leader_.count_rejection(setting, *account) : leader_.count_rejection(setting);
   return response;
-}
-
-bool TxnService::charge_new_names(const txn::Xid& xid) {
-  Account* const account = leader_.owners.find(xid.session);
-  const txn::Transaction* const transaction = account != nullptr ? table_.find(xid) : nullptr;
-  if (transaction == nullptr || transaction->state != txn::State::open) return true;
-  const txn::ResourceNames& names = leader_.machine.decisions().resources();
-  for (const txn::OpenBranch& branch : transaction->branches) {
-    if (names.contains(branch.resource)) continue;
-    if (!charged_names_.contains(branch.resource)) {
-      const std::size_t total = std::max(names.size(), charged_names_.size());
-      if (!is_within_share(account->decided_names, total, options_.open.max_resources)) return false;
-      ++account->decided_names;
-    }
-    NameCharge& charge = charged_names_.try_emplace(branch.resource, NameCharge{account}).first->second;
-    charge.until_ms = std::max(charge.until_ms, xid.deadline_ms());
-  }
-  return true;
 }
 
 txn::Response TxnService::enlist(const txn::Enlistment& enlistment) {
@@ -138,12 +122,16 @@ void TxnService::commit(CommitRequest commit, OutcomeCallback done) {
     done = confirm_leadership(leader_.node, std::move(done));
   resume(xid);
   const bool begins_sagas = !commit.sagas.empty();
-  if (begins_sagas && is_open_or_new(xid) && saga_quota_.rejects(commit.sagas, xid, leader_.machine.sagas()))
+  const bool is_first = is_open_or_new(xid);
+  const sagas::SagaTable& running = leader_.machine.sagas();
+  if (is_first &&
+      ((begins_sagas && saga_quota_.rejects(commit.sagas, xid, running)) ||
+       (commit.step && !saga_quota_.admit_output(commit.step->saga, commit.step->output.size(), running))))
     return done(count_if_overloaded(xid, {txn::Verdict::overloaded, txn::Reason::too_many_sagas}));
-  if (!charge_new_names(xid))
-    return done(count_if_overloaded(xid, {txn::Verdict::overloaded, txn::Reason::too_many_resources}));
+  if (const auto reason = is_first ? quotas_.admit(commit, table_.find(xid)) : std::nullopt)
+    return done({txn::Verdict::overloaded, *reason});
   const bool involves_saga = begins_sagas || commit.step;
-  const bool has_details = (involves_saga || !commit.name.empty()) && is_open_or_new(xid);
+  const bool has_details = (involves_saga || !commit.name.empty()) && is_first;
   const txn::Response response = count_if_overloaded(
       xid, table_.commit(xid, std::move(commit.preparations), leader_.clock_ms(), involves_saga));
   if (has_details)
@@ -174,9 +162,12 @@ void TxnService::rollback(RollbackRequest rollback, OutcomeCallback done) {
 // Saves the details only if the request changed the transaction's state; otherwise nothing would remove them.
 void TxnService::save_details(const txn::Xid& xid, RequestDetails details) {
   const txn::Transaction* const transaction = table_.find(xid);
-  if (transaction != nullptr && transaction->state != txn::State::open &&
-      transaction->state != txn::State::committing)
-    details_.try_emplace(xid, std::move(details));
+  if (transaction == nullptr || transaction->state == txn::State::open ||
+      transaction->state == txn::State::committing)
+    return;
+  if (transaction->state == txn::State::rolling_back)
+    details = {std::move(details.name), std::move(details.reason), {}, {}};
+  details_.try_emplace(xid, std::move(details));
 }
 
 txn::Response TxnService::outcome(const txn::Xid& xid, const std::optional<txn::Preparation>& preparation,

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "coordinator/service/context/leader_context.h"
+#include "coordinator/service/txn/commit_quotas.h"
 #include "coordinator/service/txn/decision_latency.h"
 #include "coordinator/service/txn/outcome_waiters.h"
 #include "coordinator/service/types/interfaces.h"
@@ -57,7 +58,7 @@ class TxnService final : public TxnApi {
   void on_session_opened(txn::SessionNumber session);
   void retire_session(std::uint32_t session) { table_.retire_session(session); }
   void on_decided(const txn::Decide& decide);
-  // Handles a decision that the state machine rejected.
+  // Handles a decision that the state machine rejected or ignored.
   void on_decision_rejected(const txn::Xid& xid);
   void on_forced(const txn::ForceBranch& force);
   void on_confirmed(const Delivery::Confirmed& event);
@@ -105,10 +106,6 @@ class TxnService final : public TxnApi {
   void propose(txn::Decide decide);
   // Returns `response`, and counts it if it is an overload rejection.
   [[nodiscard]] txn::Response count_if_overloaded(const txn::Xid& xid, const txn::Response& response);
-  // Charges the transaction's principal for the resource names that its decision would add. Returns false if they exceed
-  // the principal's share.
-  [[nodiscard]] bool charge_new_names(const txn::Xid& xid);
-  void release_unused_names();
   void record_finished();
   void propose_advance_time();
   // Resumes a decision of an earlier term ahead of the scan. Must precede any response about the transaction.
@@ -122,6 +119,7 @@ class TxnService final : public TxnApi {
   OutcomeWaiters waiters_;
   std::function<void(const txn::Xid&)> on_finished_ = [](const txn::Xid&) {};
   sagas::Quota saga_quota_;
+  CommitQuotas quotas_;
   std::unordered_map<txn::Xid, RequestDetails>
       details_;  // kept until the decision is proposed or the rollback finishes
   Counters counters_;
@@ -133,12 +131,6 @@ class TxnService final : public TxnApi {
     std::uint64_t second = 0;  // when the session was allocated
   };
   std::map<std::string, XidSession> xid_sessions_;  // by principal
-  struct NameCharge {
-    Account* account = nullptr;
-    std::uint64_t until_ms = 0;  // until which a decision may still add the name
-  };
-  std::unordered_map<std::string, NameCharge> charged_names_;
-  std::uint64_t next_name_release_ms_ = 0;
   std::vector<txn::Xid> finished_;
   std::uint64_t finished_since_ms_ = 0;
   std::uint64_t advanced_to_ms_ = 0;  // time in the last proposed AdvanceTime

@@ -9,6 +9,7 @@ namespace {
 
 // Scanning this many takes about a millisecond.
 constexpr std::size_t sagas_per_scan = 4'096;
+const std::map<std::string, std::size_t, std::less<>> no_services;
 
 }  // namespace
 
@@ -24,12 +25,15 @@ void Quota::scan(const SagaTable& table) {
     if (running == nullptr) continue;
     const std::size_t bytes = running->saga.bytes();
     pending_usage_.clients[{running->id.xid.term, running->id.xid.session}] += bytes;
-    if (const std::string& principal = running->saga.definition().principal; !principal.empty())
-      pending_usage_.principals[principal] += bytes;
+    PrincipalUsage& principal = pending_usage_.principals[running->saga.definition().principal];
+    principal.bytes += bytes;
+    principal.oldest = std::min(principal.oldest.value_or(running->id), running->id);
     const std::vector<Task> tasks = running->saga.tasks();
     if (tasks.empty()) continue;
     const Step& step = running->saga.definition().steps[tasks.front().step];
-    pending_usage_.services[std::string(service_name(step.call))] += bytes;
+    const std::string service(service_name(step.call));
+    pending_usage_.services[service] += bytes;
+    principal.services[service] += bytes;
   }
   if (next_slot_ < table.slots()) return;
   next_slot_ = 0;
@@ -38,31 +42,41 @@ void Quota::scan(const SagaTable& table) {
   for (auto& [service, is_rejected] : rejected_) is_rejected = false;
 }
 
-template <class UsageMap>
-bool Quota::is_exhausted(const UsageMap& usage, const typename UsageMap::key_type& key,
-                         const SagaTable& table) const {
-  const auto it = usage.find(key);
-  return it != usage.end() && it->second >= max_bytes_ - std::min(table.bytes(), max_bytes_);
+bool Quota::is_full(const SagaTable& table, const std::string& principal) const {
+  const auto it = principal.empty() ? usage_.principals.end() : usage_.principals.find(principal);
+  return (it == usage_.principals.end() ? 0 : it->second.bytes) >= free_bytes(table);
 }
 
-bool Quota::is_full(const SagaTable& table, const std::string& principal) const {
-  return table.bytes() >= max_bytes_ || is_exhausted(usage_.principals, principal, table);
+bool Quota::admit_output(const SagaId& id, std::size_t bytes, const SagaTable& table) {
+  constexpr std::size_t small_bytes = 32;
+  const Saga* const saga = table.find(id);
+  if (bytes <= small_bytes || saga == nullptr || saga->definition().principal.empty()) return true;
+  PrincipalUsage& usage = usage_.principals[saga->definition().principal];
+  if (usage.bytes > 3 * free_bytes(table) && usage.oldest != id) return false;
+  usage.bytes += bytes;
+  return true;
 }
 
 bool Quota::rejects(const std::vector<Definition>& definitions, const txn::Xid& xid, const SagaTable& table) {
-  if (is_exhausted(usage_.clients, Client(xid.term, xid.session), table)) return true;
+  const auto client = usage_.clients.find({xid.term, xid.session});
+  if (client != usage_.clients.end() && client->second >= free_bytes(table)) return true;
   for (const Definition& entry : definitions) {
     if (is_full(table, entry.principal)) return true;
+    const auto principal = usage_.principals.find(entry.principal);
+    const auto& services = principal == usage_.principals.end() ? no_services : principal->second.services;
     for (const Step& step : entry.steps) {
-      const std::string service(service_name(step.call));
-      if (!is_exhausted(usage_.services, service, table)) continue;
-      const auto [it, is_new] = rejected_.try_emplace(service);
+      const auto service = services.find(service_name(step.call));
+      // A service must not use up the share of its principal, which is half of what an anonymous client gets.
+      if (service == services.end() ||
+          service->second * (entry.principal.empty() ? 1 : 2) < free_bytes(table))
+        continue;
+      const auto [it, is_new] = rejected_.try_emplace(service->first);
       it->second = true;
       if (is_new)
         warnings_.push_back(fmt::format(
             "sagas waiting for {} use {} of {} bytes (sagas.max_bytes); new sagas that call this service "
             "are rejected until it makes progress",
-            service, usage_.services.at(service), max_bytes_));
+            service->first, service->second, max_bytes_));
       return true;
     }
   }

@@ -5,8 +5,10 @@
 // measured by scanning the sagas incrementally.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -27,6 +29,9 @@ class Quota {
   void scan(const SagaTable& table);
   // Returns whether no saga of this principal may start or grow.
   [[nodiscard]] bool is_full(const SagaTable& table, const std::string& principal = {}) const;
+  // Charges a step's output. Returns false if the saga's principal uses three times as much as remains free. Its oldest
+  // saga is exempt, so that the principal's sagas still finish, one after another.
+  [[nodiscard]] bool admit_output(const SagaId& id, std::size_t bytes, const SagaTable& table);
   // Returns whether the transaction `xid` must not start these sagas now.
   [[nodiscard]] bool rejects(const std::vector<Definition>& definitions, const txn::Xid& xid,
                              const SagaTable& table);
@@ -40,14 +45,19 @@ class Quota {
 
  private:
   using Client = std::pair<std::uint32_t, std::uint32_t>;  // term and session
+  struct PrincipalUsage {
+    std::size_t bytes = 0;
+    std::optional<SagaId> oldest;
+    std::map<std::string, std::size_t, std::less<>> services;
+  };
   struct Usage {
     std::map<std::string, std::size_t, std::less<>> services;
     std::map<Client, std::size_t> clients;
-    std::map<std::string, std::size_t> principals;
+    std::map<std::string, PrincipalUsage> principals;  // anonymous sagas have the empty name
   };
-  template <class UsageMap>
-  [[nodiscard]] bool is_exhausted(const UsageMap& usage, const typename UsageMap::key_type& key,
-                                  const SagaTable& table) const;
+  [[nodiscard]] std::size_t free_bytes(const SagaTable& table) const {
+    return max_bytes_ - std::min(table.bytes(), max_bytes_);
+  }
 
   const std::size_t max_bytes_;
   Usage usage_;

@@ -101,7 +101,7 @@ void OpenTransactions::decided(const Xid& xid) {
   VOW_CHECK(transaction != nullptr && transaction->state == State::deciding,
             "applied a decision for {} that this leader did not propose", to_string(xid));
   set_state(xid, *transaction, State::committing);
-  if (PrincipalCounts* principal = counts_of(xid).principal) ++principal->decisions;
+  if (PrincipalCounts* principal = counts_of(xid).principal) principal->decisions += transaction->weight;
   transaction->decided = {xid, event_ms_};
   for (const OpenBranch& branch : transaction->branches) {
     if (branch.state == BranchState::prepared) instruct(Action::commit, xid, branch);
@@ -114,7 +114,7 @@ void OpenTransactions::decision_rejected(const Xid& xid) {
   Transaction* transaction = table_.find(xid);
   VOW_CHECK(transaction != nullptr && transaction->state == State::deciding,
             "rejected a decision for {} that this leader did not propose", to_string(xid));
-  abort(xid, *transaction, Reason::step_obsolete);
+  abort(xid, *transaction, decisions_.has_bit(xid) ? Reason::decision_compacted : Reason::step_obsolete);
 }
 
 void OpenTransactions::resume(const Decision& decision) {
@@ -160,7 +160,8 @@ Response OpenTransactions::outcome(const Xid& xid, const std::optional<Preparati
 
 Response OpenTransactions::abort(const Xid& xid, Transaction& transaction, Reason reason) {
   VOW_CHECK(transaction.state == State::open || transaction.state == State::preparing ||
-                reason == Reason::step_obsolete || VOW_INJECTED_BUG(aborts_deciding_by_deadline) ||
+                reason == Reason::step_obsolete || reason == Reason::decision_compacted ||
+                VOW_INJECTED_BUG(aborts_deciding_by_deadline) ||
                 VOW_INJECTED_BUG(aborts_deciding_by_rollback),
             "cannot abort {} in state {}", to_string(xid), name(transaction.state));
   transaction.reason = reason;
@@ -207,7 +208,8 @@ void OpenTransactions::finish_if_done(const Xid& xid, Transaction& transaction) 
   if (transaction.state == State::committing) {
     output_.finished.push_back(xid);
     if (PrincipalCounts* principal = counts_of(xid).principal)
-      ++retained_decisions_[{(xid.deadline_ms() + decisions_.grace_period_ms()) / 1'000 + 1, principal}];
+      retained_decisions_[{(xid.deadline_ms() + decisions_.grace_period_ms()) / 1'000 + 1, principal}] +=
+          transaction.weight;
     report_outcome(xid, transaction, {Verdict::committed}, std::move(transaction.branches));
     return erase(xid, transaction);
   }
@@ -219,16 +221,20 @@ void OpenTransactions::finish_if_done(const Xid& xid, Transaction& transaction) 
 }
 
 void OpenTransactions::tick(std::uint64_t now_ms) {
-  constexpr std::size_t max_per_tick = 20'000;
+  constexpr std::size_t max_weight_per_tick = 20'000;
   std::size_t processed = 0;
   while (!deadline_buckets_.empty() && deadline_buckets_.begin()->first * bucket_ms <= now_ms &&
-         processed < max_per_tick) {
-    const auto due = deadline_buckets_.extract(deadline_buckets_.begin());
-    last_bucket_ = std::max(last_bucket_, due.key());
-    processed += due.mapped().size();
-    for (const Xid& xid : due.mapped()) {
-      if (Transaction* transaction = table_.find(xid)) handle_deadline(xid, *transaction);
+         processed < max_weight_per_tick) {
+    auto& [bucket, due] = *deadline_buckets_.begin();
+    last_bucket_ = std::max(last_bucket_, bucket);
+    auto next = due.begin();
+    for (; next != due.end() && processed < max_weight_per_tick; ++next) {
+      Transaction* const transaction = table_.find(*next);
+      processed += transaction != nullptr ? transaction->weight : 1;
+      if (transaction != nullptr) handle_deadline(*next, *transaction);
     }
+    due.erase(due.begin(), next);
+    if (due.empty()) deadline_buckets_.erase(deadline_buckets_.begin());
   }
   update_watermarks(now_ms);
   while (!retained_decisions_.empty() && retained_decisions_.begin()->first.first <= now_ms / 1'000) {
@@ -259,15 +265,21 @@ void OpenTransactions::report_outcome(const Xid& xid, const Transaction& transac
 }
 
 void OpenTransactions::set_state(const Xid& xid, Transaction& transaction, State to) {
-  if (is_finalizing(transaction.state)) finalizing_branches_ -= transaction.branches.size();
-  if (is_finalizing(to)) finalizing_branches_ += transaction.branches.size();
-  increment_counts(xid, to);
-  decrement_counts(xid, transaction.state);
+  if (is_finalizing(to) != is_finalizing(transaction.state)) {
+    for (OpenBranch& branch : transaction.branches) {
+      if (branch.has_pending_name && --pending_names_[branch.resource] == 0)
+        pending_names_.erase(branch.resource);
+      branch.has_pending_name = is_finalizing(to) && !decisions_.resources().contains(branch.resource);
+      if (branch.has_pending_name) ++pending_names_[branch.resource];
+    }
+  }
+  increment_counts(xid, to, transaction.weight);
+  decrement_counts(xid, transaction.state, transaction.weight);
   transaction.state = to;
 }
 
 void OpenTransactions::erase(const Xid& xid, Transaction& transaction) {
-  decrement_counts(xid, transaction.state);
+  decrement_counts(xid, transaction.state, transaction.weight);
   table_.erase(xid);
 }
 
@@ -322,7 +334,7 @@ std::string_view name(Action action) {
 void OpenTransactions::check_invariants() const {
   std::array<std::size_t, 6> counted{};
   std::unordered_map<std::uint32_t, SessionCounts> sessions;
-  std::size_t finalizing_branches = 0;
+  std::unordered_map<std::string, std::size_t> pending_names;
   table_.for_each([&](const Xid& xid, const Transaction& transaction) {
     ++counted[static_cast<std::size_t>(transaction.state)];
     const bool is_tombstone =
@@ -330,10 +342,14 @@ void OpenTransactions::check_invariants() const {
     if (xid.deciding_term() == own_term_) {
       SessionCounts& session = sessions[xid.session];
       const bool is_committing = transaction.state == State::committing;
-      ++(is_tombstone ? session.tombstones : is_committing ? session.committing : session.undecided);
+      (is_tombstone    ? session.tombstones
+       : is_committing ? session.committing
+                       : session.undecided) += transaction.weight;
     }
-    if (is_finalizing(transaction.state)) finalizing_branches += transaction.branches.size();
-    const bool decided = decisions_.find(xid) != nullptr || decisions_.has_bit(xid);
+    for (const OpenBranch& branch : transaction.branches)
+      if (branch.has_pending_name) ++pending_names[branch.resource];
+    // The bit may belong to another transaction with the same sequence number.
+    const bool decided = decisions_.find(xid) != nullptr;
     switch (transaction.state) {
       case State::open:
       case State::preparing:
@@ -358,9 +374,8 @@ void OpenTransactions::check_invariants() const {
               "{} is rolled_back but has unfinished branches", to_string(xid));
   });
   VOW_CHECK(counted == counts_, "state counters do not match the {} transactions", table_.size());
-  VOW_CHECK(finalizing_branches == finalizing_branches_,
-            "{} branches are preparing or deciding, but the counter is {}", finalizing_branches,
-            finalizing_branches_);
+  VOW_CHECK(pending_names == pending_names_, "the {} pending resource names do not match the table",
+            pending_names_.size());
   VOW_CHECK(sessions == sessions_, "the counters of {} sessions do not match the table", sessions_.size());
 }
 

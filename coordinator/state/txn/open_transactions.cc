@@ -4,13 +4,19 @@
 #include <algorithm>
 
 #include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/fair_share.h"
 #include "coordinator/state/txn/resolve.h"
 
 namespace vow::txn {
 namespace {
 
 using BranchState = OpenBranch::BranchState;
+
+constexpr std::size_t branches_per_weight = 2;
+
+// `own` is a weight, so it may exceed `total`, which is a count.
+bool exceeds_share(std::size_t own, std::size_t total, std::size_t max) {
+  return own > 0 && own + total >= max;
+}
 
 BranchState state_for_vote(VoteKind vote_kind) {
   switch (vote_kind) {
@@ -77,8 +83,7 @@ Response OpenTransactions::vote(const Vote& vote, std::uint64_t now_ms) {
     if (const auto rejection = this->check_admission(vote.xid, now_ms)) return *rejection;
     transaction = &add(vote.xid, State::open);
   }
-  if (transaction->branches.size() >= options_.max_branches)
-    return {Verdict::invalid, Reason::too_many_branches};
+  if (const auto rejection = admit_branch(vote.xid, *transaction)) return *rejection;
   add_vote(vote, *transaction);
   return {Verdict::accepted};
 }
@@ -142,9 +147,7 @@ Response OpenTransactions::enlist(const Enlistment& enlistment, std::uint64_t no
     if (const auto rejection = this->check_admission(enlistment.xid, now_ms)) return *rejection;
     transaction = &add(enlistment.xid, State::open);
   }
-  if (transaction->branches.size() >= options_.max_branches) {
-    return {Verdict::invalid, Reason::too_many_branches};
-  }
+  if (const auto rejection = admit_branch(enlistment.xid, *transaction)) return *rejection;
   transaction->branches.push_back({.preparation = {enlistment.branch, Nonce()},
                                    .resource = enlistment.resource,
                                    .session = enlistment.session,
@@ -188,19 +191,33 @@ std::optional<Response> OpenTransactions::check_admission(const Xid& xid, std::u
   if (xid.timeout_s > options_.max_timeout_s) return Response{Verdict::invalid, Reason::timeout_too_long};
   if (const auto rejection = this->reject_if_not_issued(xid, now_ms)) return rejection;
   const SessionCounts session = counts_of(xid);
-  const auto is_exhausted = [&](std::size_t of_session, std::size_t PrincipalCounts::*counter,
-                                std::size_t used, std::size_t max) {
-    return of_session >= session_quota(max, used) ||
-           (session.principal != nullptr && !is_within_share(session.principal->*counter, used, max));
-  };
-  if (is_exhausted(session.undecided, &PrincipalCounts::undecided, undecided(), options_.max_open))
-    return Response{Verdict::overloaded, Reason::too_many_open};
-  if (is_exhausted(decisions_.session_size(xid), &PrincipalCounts::decisions, decisions_.size(),
-                   options_.max_decisions))
+  const PrincipalCounts principal = session.principal != nullptr ? *session.principal : PrincipalCounts();
+  if (has_too_many_undecided(session)) return Response{Verdict::overloaded, Reason::too_many_open};
+  if (decisions_.session_size(xid) >= session_quota(options_.max_decisions, decisions_.size()) ||
+      exceeds_share(principal.decisions, decisions_.size(), options_.max_decisions))
     return Response{Verdict::overloaded, Reason::too_many_decisions};
-  if (is_exhausted(session.committing, &PrincipalCounts::committing, count(State::committing),
-                   options_.max_undelivered))
+  if (session.committing >= session_quota(options_.max_undelivered, count(State::committing)) ||
+      exceeds_share(principal.committing, count(State::committing), options_.max_undelivered))
     return Response{Verdict::overloaded, Reason::too_many_undelivered};
+  // Watermarks remove tombstones from half of the limit on, but not those that await a confirmation.
+  if (exceeds_share(principal.tombstones / 2, tombstones(), options_.max_tombstones))
+    return Response{Verdict::overloaded, Reason::too_many_tombstones};
+  return std::nullopt;
+}
+
+bool OpenTransactions::has_too_many_undecided(const SessionCounts& session) const {
+  return session.undecided >= session_quota(options_.max_open, undecided()) ||
+         (session.principal != nullptr &&
+          exceeds_share(session.principal->undecided, undecided(), options_.max_open));
+}
+
+std::optional<Response> OpenTransactions::admit_branch(const Xid& xid, Transaction& transaction) {
+  if (transaction.branches.size() >= options_.max_branches)
+    return Response{Verdict::invalid, Reason::too_many_branches};
+  if (transaction.branches.size() < transaction.weight * branches_per_weight) return std::nullopt;
+  if (has_too_many_undecided(counts_of(xid))) return Response{Verdict::overloaded, Reason::too_many_open};
+  increment_counts(xid, transaction.state, transaction.weight + 1);
+  decrement_counts(xid, transaction.state, transaction.weight++);
   return std::nullopt;
 }
 
@@ -211,14 +228,15 @@ std::optional<Response> OpenTransactions::check_admission(const std::string& res
   return std::nullopt;
 }
 
-// Branches of in-flight decisions are counted as if each had a new name. The overestimate matters only near
-// the limit.
+// Two branches with the same new name count twice. The overestimate matters only near the limit.
 bool OpenTransactions::exceeds_resource_limit(const Transaction& transaction) const {
   const ResourceNames& resources = decisions_.resources();
-  if (resources.size() + finalizing_branches_ + transaction.branches.size() <= options_.max_resources)
-    return false;
-  return std::any_of(transaction.branches.begin(), transaction.branches.end(),
-                     [&](const OpenBranch& branch) { return !resources.contains(branch.resource); });
+  const std::size_t used = resources.size() + pending_names_.size();
+  if (used + transaction.branches.size() <= options_.max_resources) return false;
+  const auto added = std::ranges::count_if(transaction.branches, [&](const OpenBranch& branch) {
+    return !resources.contains(branch.resource) && !pending_names_.contains(branch.resource);
+  });
+  return added > 0 && used + static_cast<std::size_t>(added) > options_.max_resources;
 }
 
 std::optional<Response> OpenTransactions::known_response(
@@ -275,7 +293,7 @@ const Transaction* OpenTransactions::find(const Xid& xid) const { return table_.
 Transaction& OpenTransactions::add(const Xid& xid, State state) {
   Transaction& transaction = table_[xid];
   transaction.state = state;
-  increment_counts(xid, state);
+  increment_counts(xid, state, transaction.weight);
   if (state != State::committing && xid.timeout_s <= max_bucketed_timeout_s)
     deadline_buckets_[xid.deadline_ms() / bucket_ms + 1].push_back(xid);
   return transaction;
@@ -308,21 +326,21 @@ Response OpenTransactions::add_tombstone(const Xid& xid, Reason reason, std::uin
   return response;
 }
 
-void OpenTransactions::increment_counts(const Xid& xid, State state) {
+void OpenTransactions::increment_counts(const Xid& xid, State state, std::size_t weight) {
   ++counts_[static_cast<std::size_t>(state)];
   if (xid.deciding_term() != own_term_) return;  // the session belongs to an earlier term
   const auto [session, is_new] = sessions_.try_emplace(xid.session);
   if (is_new) session->second.principal = find_principal_(xid.session);
-  ++state_counter(state, session->second);
-  if (PrincipalCounts* principal = session->second.principal) ++state_counter(state, *principal);
+  state_counter(state, session->second) += weight;
+  if (PrincipalCounts* principal = session->second.principal) state_counter(state, *principal) += weight;
 }
 
-void OpenTransactions::decrement_counts(const Xid& xid, State state) {
+void OpenTransactions::decrement_counts(const Xid& xid, State state, std::size_t weight) {
   --counts_[static_cast<std::size_t>(state)];
   if (xid.deciding_term() != own_term_) return;
   const auto session = sessions_.find(xid.session);
-  --state_counter(state, session->second);
-  if (PrincipalCounts* principal = session->second.principal) --state_counter(state, *principal);
+  state_counter(state, session->second) -= weight;
+  if (PrincipalCounts* principal = session->second.principal) state_counter(state, *principal) -= weight;
   if (session->second == SessionCounts()) sessions_.erase(session);
 }
 
@@ -334,8 +352,7 @@ OpenTransactions::SessionCounts OpenTransactions::counts_of(const Xid& xid) cons
 }
 
 bool OpenTransactions::has_too_many_tombstones(const PrincipalCounts* principal) const {
-  return principal != nullptr && principal->tombstones > 0 &&
-         !is_within_share(principal->tombstones, tombstones(), options_.max_tombstones);
+  return principal != nullptr && exceeds_share(principal->tombstones, tombstones(), options_.max_tombstones);
 }
 
 void OpenTransactions::update_watermarks(std::uint64_t now_ms) {

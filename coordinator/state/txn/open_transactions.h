@@ -115,7 +115,7 @@ struct TransactionLimits {
   std::uint64_t unserved_timeout_ms = 60'000;
 };
 
-// The transactions of all sessions of one principal in this term.
+// The weight of the transactions of all sessions of one principal in this term.
 struct PrincipalCounts {
   std::size_t undecided = 0;
   std::size_t tombstones = 0;
@@ -154,6 +154,7 @@ struct OpenBranch {
   SessionNumber session;
   std::uint64_t enlistment = 0;
   BranchState state = BranchState::prepared;
+  bool has_pending_name = false;  // the transaction's decision would add the resource's name
   EventTime voted{};
   EventTime confirmed{};
 
@@ -178,6 +179,7 @@ struct Transaction {
   Reason reason = Reason::none;  // set in rolling_back and rolled_back
   bool involves_saga = false;  // starts sagas or is a saga step, so it needs a decision even without branches
   EventTime decided{};
+  std::size_t weight = 1;  // in the quotas of its session and principal: 1 for every two branches
   std::vector<OpenBranch> branches;
 
   void clear() {
@@ -185,6 +187,7 @@ struct Transaction {
     reason = Reason::none;
     involves_saga = false;
     decided = {};
+    weight = 1;
     branches.clear();
   }
   // Returns the number of branches that have yet to confirm the outcome.
@@ -215,7 +218,7 @@ class OpenTransactions {
   void confirm(const Xid& xid, const Preparation& preparation, Action action);
   // Starts phase two after the proposed Decide was applied.
   void decided(const Xid& xid);
-  // Rolls back a transaction whose proposed Decide was rejected by the state machine.
+  // Rolls back a transaction whose proposed Decide had no effect on the state machine.
   void decision_rejected(const Xid& xid);
   // Resumes phase two for an unfinished decision of an earlier term.
   void resume(const Decision& decision);
@@ -288,6 +291,9 @@ class OpenTransactions {
     }
   };
   [[nodiscard]] SessionCounts counts_of(const Xid& xid) const;
+  [[nodiscard]] bool has_too_many_undecided(const SessionCounts& session) const;
+  // Returns a rejection if the open transaction may not have another branch. Otherwise updates its weight.
+  [[nodiscard]] std::optional<Response> admit_branch(const Xid& xid, Transaction& transaction);
   [[nodiscard]] bool has_too_many_tombstones(const PrincipalCounts* principal) const;
   // Returns a rejection if a new transaction or resource is invalid or exceeds a limit.
   [[nodiscard]] std::optional<Response> check_admission(const Xid& xid, std::uint64_t now_ms) const;
@@ -312,8 +318,8 @@ class OpenTransactions {
   Transaction& add(const Xid& xid, State state);
   void set_state(const Xid& xid, Transaction& transaction, State to);
   void erase(const Xid& xid, Transaction& transaction);
-  void increment_counts(const Xid& xid, State state);
-  void decrement_counts(const Xid& xid, State state);
+  void increment_counts(const Xid& xid, State state, std::size_t weight);
+  void decrement_counts(const Xid& xid, State state, std::size_t weight);
   void handle_deadline(const Xid& xid, Transaction& transaction);
   void update_watermarks(std::uint64_t now_ms);
   [[nodiscard]] bool needs_sweep(const Xid& xid, const Transaction& transaction, std::uint64_t now_ms,
@@ -336,7 +342,8 @@ class OpenTransactions {
   std::uint64_t event_ms_ = 0;
   SlotMap<Xid, Transaction> table_;
   std::array<std::size_t, 6> counts_{};
-  std::size_t finalizing_branches_ = 0;  // branches of transactions in preparing or deciding
+  // The new resource names of transactions in preparing or deciding, with the number of their branches.
+  std::unordered_map<std::string, std::size_t> pending_names_;
   std::unordered_map<std::uint32_t, SessionCounts> sessions_;  // only sessions with a nonzero counter
   std::unordered_map<std::uint32_t, std::uint64_t> abort_watermarks_ms_;  // by session
   FindPrincipal find_principal_ = [](std::uint32_t) { return nullptr; };

@@ -81,6 +81,12 @@ TEST_F(ListenerQuota, StrangersAreDisconnectedAfterTheirAllowance) {
   EXPECT_EQ(responses, 128);
 }
 
+TEST_F(ListenerQuota, OnlyPrincipalsMaySendLargeBatches) {
+  const std::vector<wire::Vote> votes(300);
+  EXPECT_TRUE(connect(greedy_)->client.votes(votes, call_timeout).ok());
+  EXPECT_FALSE(connect({})->client.votes(votes, call_timeout).ok());
+}
+
 TEST_F(ListenerQuota, OnlyPrincipalsMaySendLargeRequests) {
   wire::OpenSessionRequest open;
   open.process = "p";

@@ -60,6 +60,17 @@ class QuotaTest : public NodeCoordinatorTest {
     node.turn();
     return response.reason;
   }
+  // Requests the commit of a transaction whose branch never votes.
+  txn::Response park(const RequestContext& client, std::vector<sagas::Definition> sagas) {
+    const txn::Xid xid = new_xid(client);
+    const txn::Preparation branch = preparation("a", 0);
+    EXPECT_EQ(coordinator().transactions().enlist({xid, branch.branch, "a", {}, 1}).verdict,
+              Verdict::accepted);
+    responses = {{Verdict::pending}};
+    coordinator().transactions().commit({xid, {branch}, 0, std::move(sagas)},
+                                        [this](const auto& result) { responses.push_back(result); });
+    return responses.back();
+  }
   Result<wire::Lease, Error> lease(const RequestContext& client) {
     std::optional<Result<wire::Lease, Error>> response;
     coordinator().locks().open_lease(
@@ -184,6 +195,58 @@ QUOTA_TEST(LockRequest, locks.max_requests) {
   EXPECT_EQ(successes([&] { return lock(greedy); }), 20);
 }
 
+QUOTA_TEST(Branch, transactions.open.max_open) {
+  std::vector<txn::Xid> xids;
+  for (int i = 0; i < 10; ++i) vote(xids.emplace_back(new_xid(greedy)), "a");
+  int branches = 0;
+  const auto grow = [&] {
+    ++branches;
+    return vote(xids[branches % 10], ("b" + std::to_string(branches)).c_str()) == Verdict::accepted;
+  };
+  EXPECT_EQ(successes(grow), 50) << "ten transactions with a weight of three";
+  EXPECT_EQ(run(modest, true), Reason::none);
+}
+
+QUOTA_TEST(UnconfirmedRollback, transactions.open.max_tombstones) {
+  const auto abandon = [&] {
+    const txn::Xid xid = new_xid(greedy);
+    const bool is_accepted = vote(xid, "a") == Verdict::accepted;
+    roll_back(xid);
+    return is_accepted;
+  };
+  EXPECT_EQ(successes(abandon), 27);
+  EXPECT_EQ(run(modest, true), Reason::none);
+}
+
+QUOTA_TEST(PendingName, transactions.open.max_resources) {
+  for (int i = 0; i < 50; ++i) ASSERT_EQ(park(greedy, {}).verdict, Verdict::pending);
+  EXPECT_EQ(run(modest, true, "new"), Reason::none);
+}
+
+struct ByteQuota : QuotaTest {
+  ByteQuota()
+      : QuotaTest([](LeaderOptions& leader) {
+          leader.transactions.max_saga_bytes = 800'000;
+          leader.transactions.committed_bits_bytes = 4 * 30 * sizeof(txn::CommittedBits::Chunk);
+        }) {}
+};
+
+TEST_F(ByteQuota, SagasOfCommitsThatWaitForVotes) {
+  sagas::Definition saga;
+  saga.input.assign(20'000, 'x');
+  const auto parks = [&] { return park(greedy, {saga}).verdict == Verdict::pending; };
+  EXPECT_EQ(successes(parks), 5);
+  EXPECT_EQ(park(modest, {saga}).verdict, Verdict::pending);
+  node.advance(100'000);
+  EXPECT_EQ(successes(parks), 5);
+}
+
+TEST_F(ByteQuota, SparseCommitBitmap) {
+  EXPECT_EQ(successes([&] { return run(greedy, true) == Reason::none; }), 30);
+  EXPECT_EQ(rejection_count("memory.committed_bits"), 1);
+  EXPECT_EQ(run(modest, true), Reason::none);
+}
+
 struct FixedQuota : QuotaTest {
   FixedQuota() : QuotaTest([](LeaderOptions&) {}) {}
 };
@@ -212,6 +275,58 @@ TEST_F(FixedQuota, LockWaits) {
   };
   EXPECT_EQ(successes([&] { return reports(greedy); }), 10);
   EXPECT_TRUE(reports(modest));
+}
+
+TEST_F(FixedQuota, DeadlockSearch) {
+  const auto wait = [](const std::string& xid, std::int64_t start_ms, std::vector<std::string> held,
+                       const std::string& awaited) {
+    wire::LockWait result;
+    result.xid = xid;
+    result.start_time_ms = start_ms;
+    result.held_resources = std::move(held);
+    result.awaited_resource = awaited;
+    return result;
+  };
+  std::vector<wire::LockWait> expensive;
+  for (int i = 0; i < 300; ++i)
+    expensive.push_back(wait("x", 1, {"h" + std::to_string(i)}, "w" + std::to_string(i)));
+  DeadlockDetector detector;
+  (void)detector.report(txn::SessionNumber(1), expensive, 0, "cert:greedy");
+  const std::vector<wire::LockWait> cycle{wait("y", 2, {"a"}, "b"), wait("z", 3, {"b"}, "a")};
+  std::size_t victims = 0;
+  for (std::uint64_t now_ms = 10; now_ms < 400; now_ms += 10) {
+    (void)detector.report(txn::SessionNumber(1), expensive, now_ms, "cert:greedy");
+    victims = detector.report(txn::SessionNumber(2), cycle, now_ms, "cert:modest")->size();
+  }
+  EXPECT_EQ(victims, 1u);
+}
+
+TEST_F(FixedQuota, ExpiryOfManyBranchesIsSpreadOverTicks) {
+  txn::Xid xid = new_xid(greedy);
+  for (int i = 0; i < 1'500; ++i, ++xid.sequence) {
+    for (int branch = 0; branch < 32; ++branch) vote(xid, ("b" + std::to_string(branch)).c_str());
+  }
+  const txn::OpenTransactions& table = coordinator().leader_state()->transactions().open();
+  coordinator().wake({node.now().monotonic_ms + 31'000, node.now().wall_ms + 31'000});
+  coordinator().tick();
+  EXPECT_GT(table.undecided(), 100u);
+  coordinator().tick();
+  EXPECT_EQ(table.undecided(), 0u);
+}
+
+TEST_F(FixedQuota, ReusedSequenceNumberIsRolledBack) {
+  txn::Xid first = new_xid(greedy), second = first;
+  first.timeout_s = 1;
+  for (const txn::Xid& xid : {first, second})
+    for (const char* branch : {"a", "b"}) vote(xid, branch);
+  commit(first);
+  node.turn();
+  for (const char* branch : {"a", "b"})
+    coordinator().sessions().report({}, {first, preparation(branch), txn::Action::commit, true, {}});
+  node.advance(5'000);
+  commit(second);
+  node.turn();
+  EXPECT_EQ(responses.back(), (txn::Response{Verdict::rolled_back, Reason::decision_compacted, 2}));
 }
 
 TEST(CallBudgetQuota, LeavesCapacityForTheWaitingCallsOfOthers) {

@@ -74,6 +74,25 @@ TEST_F(SagaQuotaTest, PrincipalLeavesCapacity) {
   EXPECT_GT(begin("e/x", 10), 15);
 }
 
+TEST_F(SagaQuotaTest, ServiceIsCountedForEachPrincipal) {
+  principal_ = "cert:greedy";
+  EXPECT_NEAR(begin("hotels/a", 1), 31, 3) << "a third of the capacity";
+  EXPECT_GT(begin("flights/book", 1), 5);
+  principal_ = "cert:modest";
+  EXPECT_GT(begin("hotels/b", 2), 10);
+}
+
+TEST_F(SagaQuotaTest, OutputsAreLimitedExceptInTheOldestSaga) {
+  principal_ = "cert:greedy";
+  ASSERT_EQ(begin("hotels/book", 1, 2), 2);
+  const SagaId oldest{client_xid(1, 1), 0}, newest{client_xid(1, 2), 0};
+  int outputs = 0;
+  while (outputs < 100 && quota_.admit_output(newest, 64'000, sagas_)) ++outputs;
+  EXPECT_EQ(outputs, 5) << "three times the free capacity, because none has been applied";
+  EXPECT_TRUE(quota_.admit_output(newest, 10, sagas_));
+  EXPECT_TRUE(quota_.admit_output(oldest, 64'000, sagas_));
+}
+
 TEST_F(SagaQuotaTest, FinishedSagasFreeCapacity) {
   const int before = begin("hotels/book", 1);
   for (std::uint32_t index = 1; index <= sequence_; ++index)
