@@ -54,7 +54,7 @@ class EchoPipeline {
   void stop();
 
  private:
-  static void on_readable(bufferevent* events, void* self);
+  static void on_readable(bufferevent* events, void* pipeline);
 
   const std::string frame_;
   std::function<void()> on_response_;

@@ -48,8 +48,8 @@ T value_or_exit(storage::Result<T> result) {
 
 Options parse(int argc, char** argv) {
   const Flags flags(argc, argv, {{"seconds", "30"}, {"batch", "64"}, {"bytes", "200"}, {"dir", "."}});
-  const Options options{flags.seconds(), flags.count("batch"), flags.count("bytes"), flags.text("dir"),
-                        flags.text("json")};
+  Options options{flags.seconds(), flags.count("batch"), flags.count("bytes"), flags.text("dir"),
+                  flags.text("json")};
   if (options.batch > 100'000 || options.bytes > 1u << 20)
     fatal("--batch must be at most 100000, and --bytes at most 1048576");
   return options;

@@ -53,10 +53,9 @@ class MariadbAccounts : public Accounts {
     mysql::run(connection.get(), "CREATE TABLE account (id INT PRIMARY KEY, balance BIGINT NOT NULL)");
     mysql::run(connection.get(), "INSERT INTO account VALUES (0, 0)");
     for (std::size_t rows = 1; rows < max_accounts; rows *= 2) {
-      const std::string offset = std::to_string(rows);
-      mysql::run(connection.get(), "INSERT INTO account SELECT id + " + offset +
-                                       ", 0 FROM account WHERE id + " + offset + " < " +
-                                       std::to_string(max_accounts));
+      mysql::run(connection.get(),
+                 fmt::format("INSERT INTO account SELECT id + {0}, 0 FROM account WHERE id + {0} < {1}", rows,
+                             max_accounts));
     }
   }
 

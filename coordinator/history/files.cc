@@ -149,17 +149,17 @@ Result<void> FileSeries::append(const Block& block) {
   const bool is_full = active_file_ != nullptr && files_.back().size > 0 &&
                        files_.back().size + bytes.size() > options_.file_bytes;
   if (active_file_ == nullptr || is_full) {
-    if (const auto started = start_file(block.first_ms); !started) return started;
+    if (auto started = start_file(block.first_ms); !started) return started;
   }
   FileInfo& last = files_.back();
-  if (const auto written = active_file_->write(last.size, bytes); !written) return written;
+  if (auto written = active_file_->write(last.size, bytes); !written) return written;
   if (last.size == 0 || !last.extents.empty()) last.index_block(bytes.size(), block.first_ms, block.last_ms);
   last.size += bytes.size();
   bytes_ += bytes.size();
   applied_ = block.applied;
   last_ms_ = block.last_ms;
   while (bytes_ > options_.max_bytes && files_.size() > 1) {
-    if (const auto removed = remove_oldest(); !removed) return removed;
+    if (auto removed = remove_oldest(); !removed) return removed;
   }
   return {};
 }
@@ -173,7 +173,7 @@ Result<void> FileSeries::remove_oldest() {
 
 Result<void> FileSeries::remove_before(std::uint64_t ms) {
   while (files_.size() > 1 && files_[1].first_ms + overlap_ms < ms) {
-    if (const auto removed = remove_oldest(); !removed) return removed;
+    if (auto removed = remove_oldest(); !removed) return removed;
   }
   return {};
 }

@@ -58,8 +58,10 @@ bool CommandDispatcher::accept(std::vector<wire::Command> commands) {
       // A new leader may resend a long-running step with a different nonce.
       if (is_step) {
         const auto [running, is_new] = running_steps_.try_emplace(step_key(command));
-        if (!is_new) running->second = std::move(command);
-        if (!is_new) continue;
+        if (!is_new) {
+          running->second = std::move(command);
+          continue;
+        }
       }
       if (phase_two_.has_finished(lock, name, command.action)) {
         reports.push_back(make_report(command));

@@ -23,6 +23,7 @@ std::shared_ptr<HeldBranch> PhaseTwo::prepare(const std::string& resource, const
   if (held) held_[held->id.name()] = held;
   lock.unlock();
   if (failure) std::rethrow_exception(failure);
+  // NOLINTNEXTLINE(bugprone-use-after-move): `work` was moved only if `held` is set
   if (!held) work->notify_completion(std::nullopt);
   work.reset();
   return held;

@@ -1,6 +1,7 @@
 #include "vow/client.h"
 
 #include <cstdlib>
+#include <new>
 
 #include "coordinator/common/base/endpoint.h"
 #include "coordinator/common/types/xid.h"
@@ -63,11 +64,12 @@ client::~client() {
     core_->runs().finish();
     core_->tasks().finish();
   } else {
-    (void)new std::shared_ptr<sdk::ClientCore>(std::move(core_));
+    (void)new (std::nothrow) std::shared_ptr<sdk::ClientCore>(std::move(core_));
   }
 }
 
-vow::outcome client::wait(const std::string& xid, std::chrono::milliseconds timeout, std::stop_token stop) {
+vow::outcome client::wait(const std::string& xid, std::chrono::milliseconds timeout,
+                          const std::stop_token& stop) {
   return core_->outcomes().wait(xid, core_->clock().now() + timeout, stop);
 }
 

@@ -1,5 +1,6 @@
 #include "vow/resource.h"
 
+#include <new>
 #include <utility>
 
 #include "participant-sdk/support/errors.h"
@@ -50,7 +51,7 @@ resource::resource(client& owner, const std::string& name)
 // A forked child must not close its parent's connections.
 resource::~resource() {
   core_->remove(name_);
-  if (!core_->is_owner_process()) (void)new std::shared_ptr<database>(std::move(database_));
+  if (!core_->is_owner_process()) (void)new (std::nothrow) std::shared_ptr<database>(std::move(database_));
 }
 
 std::shared_ptr<const void> resource::branch_dependencies() const {

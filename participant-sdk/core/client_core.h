@@ -14,7 +14,7 @@ class ClientCore final : public Runtime, private ProbeTarget {
  public:
   // Saga steps may run transactions, which depend on this class, so the owner passes that function in.
   using RunSagaStep = void (*)(ClientCore&, const wire::Command&, std::stop_token, const SagaStepBody&);
-  ClientCore(client_options options, RunSagaStep run_saga_step);
+  ClientCore(client_options config, RunSagaStep run_saga_step);
   ~ClientCore();
 
   [[nodiscard]] CoordinatorSession& session() { return session_; }

@@ -70,7 +70,7 @@ class SagaRun {
   SagaRun(ClientCore& core, std::string name, std::string id, const saga_options& options)
       : core_(core), name_(std::move(name)), id_(std::move(id)), options_(options) {}
 
-  std::string step(const std::string& name, const saga_call& target, std::string input);
+  std::string step(const std::string& name, const saga_call& target, const std::string& input);
   // Completes the saga after its body returned. Throws if the saga was aborted.
   void complete();
   // Aborts the saga. If no coordinator responds, retries in the background.
@@ -102,7 +102,7 @@ void SagaRun::check_not_aborted(const wire::SagaStatus& status) {
                                      : "all steps are compensated");
 }
 
-std::string SagaRun::step(const std::string& name, const saga_call& target, std::string input) {
+std::string SagaRun::step(const std::string& name, const saga_call& target, const std::string& input) {
   if (is_complete_)
     throw bad_options(
         fmt::format("step '{}' is not allowed after the pivot of saga '{}'", name, name_),
@@ -114,7 +114,7 @@ std::string SagaRun::step(const std::string& name, const saga_call& target, std:
   request.name = uses == 0 ? name : fmt::format("{}-{}", name, uses + 1);
   request.call = target.call;
   if (!target.compensate.empty()) request.__set_compensate(target.compensate);
-  if (!input.empty()) request.__set_input(std::move(input));
+  if (!input.empty()) request.__set_input(input);
   request.pivot = target.pivot;
   request.wait_ms = static_cast<std::int32_t>(saga_wait.count());
   const auto send_request = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
@@ -172,8 +172,8 @@ void SagaRun::abort(const std::string& reason) {
 
 namespace vow {
 
-std::string saga::step(const std::string& name, const saga_call& target, std::string input) {
-  return run_->step(name, target, std::move(input));
+std::string saga::step(const std::string& name, const saga_call& target, const std::string& input) {
+  return run_->step(name, target, input);
 }
 const std::string& saga::id() const { return run_->id(); }
 
@@ -221,7 +221,7 @@ std::string client::saga(std::string_view name, const saga_options& options,
 }
 
 saga_state client::wait_for_saga(const std::string& id, std::chrono::milliseconds timeout,
-                                 std::stop_token stop) {
+                                 const std::stop_token& stop) {
   const sdk::Instant until = core_->clock().now() + timeout;
   while (true) {
     const auto remaining =

@@ -139,7 +139,7 @@ void CoordinatorSession::throw_if_denied(const std::string& name) const {
 
 std::optional<wire::TransactionResponse> CoordinatorSession::request(const Call& call, Instant until,
                                                                      const std::stop_token& stop) {
-  const auto response = request_unless_stopped(call, until, stop);
+  auto response = request_unless_stopped(call, until, stop);
   if (response || !stop.stop_requested()) return response;
   return request_unless_stopped(call, std::min(until, clock_.now() + options_.call_timeout), {});
 }

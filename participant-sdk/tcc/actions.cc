@@ -64,7 +64,7 @@ std::shared_ptr<const ActionDefinition> Actions::add(ActionDefinition definition
   if (!definition.on_try || (!is_step && (!definition.on_confirm || !definition.on_cancel)))
     throw bad_options("missing callback in action " + definition.name,
                       "provide all three callbacks; use a no-op where there is nothing to do");
-  const auto shared = std::make_shared<const ActionDefinition>(std::move(definition));
+  auto shared = std::make_shared<const ActionDefinition>(std::move(definition));
   const std::lock_guard lock(mutex_);
   if (!definitions_.try_emplace(shared->name, shared).second)
     throw bad_options("action '" + shared->name + "' is already registered on this resource",

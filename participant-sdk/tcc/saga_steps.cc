@@ -15,7 +15,7 @@ namespace {
 using record::state;
 
 // The coordinator's limit on a step's output.
-constexpr std::size_t max_output_bytes = 64 * 1024;
+constexpr std::size_t max_output_bytes = std::size_t{64} * 1024;
 
 branch_info make_branch_info(const StepRequest& request, const CallbackContext* step = nullptr) {
   return {.xid = request.id.xid,

@@ -44,7 +44,7 @@ void FaultyChannel::call_and_wait(rpc::CallFrame& frame, rpc::CallTimeout timeou
         done(outcome);
         finished->set_value();
       },
-      [&](rpc::CallCallback callback) { target_.call_and_wait(frame, timeout, callback); });
+      [&](const rpc::CallCallback& callback) { target_.call_and_wait(frame, timeout, callback); });
   finished->get_future().get();
 }
 

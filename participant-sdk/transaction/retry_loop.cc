@@ -87,7 +87,7 @@ void run_saga_step(ClientCore& core, const wire::Command& command, std::stop_tok
     step.xid = command.xid;
     step.branch = command.preparation.branch;
     step.compensation = command.action == wire::Action::compensate_step;
-    if (std::string output = body(txn); !output.empty()) step.__set_output(std::move(output));
+    if (const std::string output = body(txn); !output.empty()) step.__set_output(output);
     txn.impl().set_saga_step(std::move(step));
   });
 }

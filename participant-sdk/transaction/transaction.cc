@@ -105,7 +105,8 @@ std::string transaction::start_saga(std::string saga, std::string input, std::in
                       "call it in the process that begins the transaction");
   wire::NewSaga& entry = sagas_.emplace_back();
   entry.saga = std::move(saga);
-  if (!input.empty()) entry.__set_input(std::move(input));
+  entry.__isset.input = !input.empty();
+  entry.input = std::move(input);
   if (owner != 0) entry.__set_owner(owner);
   return expose_xid() + (sagas_.size() == 1 ? "" : fmt::format(".{}", sagas_.size() - 1));
 }
@@ -319,8 +320,9 @@ void transaction::before_prepare(std::function<void()> work) {
 void transaction::begin_commit() {
   core_.throw_if_forked();
   if (failure_) std::rethrow_exception(failure_);
+  // NOLINTNEXTLINE(modernize-loop-convert): a callback may add more callbacks
   for (std::size_t i = 0; i < before_prepare_.size(); ++i) {
-    const auto next = std::move(before_prepare_[i]);  // It may add more callbacks.
+    const auto next = std::move(before_prepare_[i]);
     next();
   }
   before_prepare_.clear();

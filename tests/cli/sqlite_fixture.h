@@ -47,7 +47,7 @@ class TestSqlite {
   [[nodiscard]] std::string query(const std::string& sql) {
     sqlite3* file = nullptr;
     EXPECT_EQ(sqlite3_open(path_.c_str(), &file), SQLITE_OK);
-    const std::string value = sqlite::query_text(file, sql);
+    std::string value = sqlite::query_text(file, sql);
     sqlite3_close(file);
     return value;
   }

@@ -18,7 +18,7 @@ const Poco::Timespan poll_interval(0, 100'000);
 
 // Forwards one chunk. Returns false if `from` was closed.
 bool forward_chunk(StreamSocket& from, StreamSocket& to) {
-  std::array<char, 16 * 1024> bytes{};
+  std::array<char, std::size_t{16} * 1024> bytes{};
   const int size = from.receiveBytes(bytes.data(), static_cast<int>(bytes.size()));
   for (int sent = 0; sent < size;) sent += to.sendBytes(bytes.data() + sent, size - sent);
   return size > 0;

@@ -26,7 +26,7 @@ class Model {
   void enabled_steps(const World& world, std::vector<Step>& steps) const;
   // Returns the state after `step`, and describes the step in `description` unless that is null. Throws
   // InvariantViolation.
-  [[nodiscard]] World apply_step(const World& world, Step step, std::string* description = nullptr);
+  [[nodiscard]] World apply_step(const World& before, Step step, std::string* description = nullptr);
 
   // Runs from `world` without faults, under the latest leader or, with `fail_over`, under the next one.
   // Throws InvariantViolation if work remains.

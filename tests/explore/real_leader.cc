@@ -12,7 +12,7 @@ using txn::VoteKind;
 
 constexpr std::uint64_t begin_ms = 1'700'000'000'000;
 constexpr std::uint32_t timeout_s = 30;
-constexpr std::uint64_t deadline_ms = begin_ms + timeout_s * 1'000;
+constexpr std::uint64_t deadline_ms = begin_ms + std::uint64_t{timeout_s} * 1'000;
 constexpr std::uint64_t noticed_ms = deadline_ms + 1'000;
 constexpr std::uint64_t other_noticed_ms = begin_ms + 3'000;
 constexpr std::uint64_t grace_past_ms = deadline_ms + 62'000;

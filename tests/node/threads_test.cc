@@ -113,7 +113,7 @@ class Threads : public ::testing::Test {
             })) {
           continue;
         }
-        const CommandResult response = future.get();
+        CommandResult response = future.get();
         if (response.outcome == Outcome::applied) return response;
         EXPECT_EQ(response.outcome, Outcome::rejected)
             << "no fault was injected, so the outcome must be known";

@@ -20,40 +20,40 @@ class ScriptWorld {
   // `options`, apart from their ID and version.
   void start(const Membership& members, const std::set<NodeId>& joiners, const Options& options);
 
-  void tick(NodeId node, std::uint32_t times);
+  void tick(NodeId id, std::uint32_t times);
   // Ticks until the node campaigns.
-  void time_out(NodeId node);
-  void propose(NodeId node, const std::string& command);
-  void read(NodeId node, ReadId id);
-  void change_membership(NodeId node, const Membership& target);
-  void transfer(NodeId node, NodeId to);
-  void set_writable(NodeId node, bool writable);
+  void time_out(NodeId id);
+  void propose(NodeId id, const std::string& command);
+  void read(NodeId id, ReadId read);
+  void change_membership(NodeId id, const Membership& target);
+  void transfer(NodeId id, NodeId to);
+  void set_writable(NodeId id, bool writable);
   // While the disk is stalled, writes neither complete nor fail.
-  void set_disk_stalled(NodeId node, bool stalled);
+  void set_disk_stalled(NodeId id, bool stalled);
 
   // Completes up to `count` of the node's oldest pending writes.
-  void persist(NodeId node, std::size_t count);
+  void persist(NodeId id, std::size_t count);
   // Stops the node and discards its state that is not durable.
-  void crash(NodeId node);
-  void restart(NodeId node);
+  void crash(NodeId id);
+  void restart(NodeId id);
   // Restarts the node with support for records up to `version`.
-  void upgrade(NodeId node, std::uint32_t version);
+  void upgrade(NodeId id, std::uint32_t version);
 
   enum class Action { deliver, drop, duplicate };
   // Applies `action` to the in-flight messages on a link whose text contains `substring`. 0 matches any node.
   void process_messages(NodeId from, NodeId to, Action action, const std::string& substring);
   // Persists writes and delivers messages until the cluster is idle.
   void stabilize();
-  void isolate(NodeId node);
+  void isolate(NodeId id);
   void heal();
 
   // Takes a durable snapshot of all delivered entries and compacts the log up to it.
-  void compact(NodeId node);
+  void compact(NodeId id);
   // Delivers the latest snapshot of `from` to `to`.
   void send_snapshot(NodeId from, NodeId to);
 
   void show_status();
-  void show_log(NodeId node);
+  void show_log(NodeId id);
   void show_in_flight();
 
   [[nodiscard]] std::string take_trace() { return std::exchange(trace_, {}); }

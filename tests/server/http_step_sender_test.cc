@@ -47,7 +47,9 @@ class HttpStepSenderTest : public ::testing::Test {
   [[nodiscard]] std::string url(const std::string& path) const {
     return fmt::format("http://127.0.0.1:{}/{}", server_.port(), path);
   }
-  void allow(HttpStepSender::Options options) { sender_ = std::make_unique<HttpStepSender>(options, loop_); }
+  void allow(const HttpStepSender::Options& options) {
+    sender_ = std::make_unique<HttpStepSender>(options, loop_);
+  }
 
   vow::testing::HttpService server_{handle_request};
   vow::testing::ScriptedCoordinator coordinator_;

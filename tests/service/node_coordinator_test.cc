@@ -89,7 +89,7 @@ TEST_F(NodeCoordinatorTest, ForcedBranchIsReplicatedAndUnblocksCommit) {
   commit(xid);
   node.turn();
   std::vector<bool> forced;
-  const auto done = [&](Result<void, Error> result) { forced.push_back(result.ok()); };
+  const auto done = [&](const Result<void, Error>& result) { forced.push_back(result.ok()); };
   coordinator().admin().force(xid, *txn::BranchName::parse("zz"), true, {"ann", "typing error"}, done);
   coordinator().admin().force(xid, *txn::BranchName::parse("a"), true, {"ann", "database is gone"}, done);
   coordinator().admin().force(xid, *txn::BranchName::parse("b"), false, {"ann", "database is gone"}, done);

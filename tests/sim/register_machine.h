@@ -44,7 +44,7 @@ class RegisterMachine final : public node::StateMachine {
  public:
   explicit RegisterMachine(std::uint64_t ballast) { registers_.ballast = ballast; }
 
-  std::string apply(storage::LogPosition at, std::string_view command) override;
+  std::string apply(storage::LogPosition at, std::string_view bytes) override;
   [[nodiscard]] std::unique_ptr<Frozen> freeze() override;
   [[nodiscard]] std::unique_ptr<Loader> begin_load() override;
   void adopt(std::unique_ptr<Loader> loaded) override;

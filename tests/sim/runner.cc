@@ -1,13 +1,13 @@
 #include "tests/sim/runner.h"
 
 #include <cerrno>
+#include <csignal>
 #include <cstring>
 #include <map>
 #include <string>
 
 #include <fmt/format.h>
 #include <poll.h>
-#include <signal.h>
 #include <sys/time.h>
 #include <sys/wait.h>
 #include <unistd.h>

@@ -95,7 +95,7 @@ class Simulation {
   }
 
   std::optional<std::string> pending_work() {
-    if (const auto pending = scenario_->pending_work()) return pending;
+    if (auto pending = scenario_->pending_work()) return pending;
     if (!cluster_.lost_members().empty()) return "a node without a disk is still a member";
     const raft::Configuration& members = cluster_.checker().configuration();
     if (members.joint()) return "the configuration is still joint";

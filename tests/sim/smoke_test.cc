@@ -26,7 +26,7 @@ TEST(SimSmoke, FixedSeedsPassAndDoWork) {
   std::vector<Job> jobs;
   for (std::uint64_t seed = 1; seed <= 60; ++seed) jobs.push_back({seed, {}});
   const Counters counters = run_all(jobs).counters();
-  EXPECT_GE(counters.virtual_us, 60 * 60 * second);
+  EXPECT_GE(counters.virtual_us, second * 60 * 60);
   EXPECT_GE(counters.operations, 20 * 300u);
   EXPECT_GE(counters.transactions, 20 * 100u);
   EXPECT_GE(counters.transactions_committed, 20 * 20u);

@@ -28,8 +28,7 @@ void Workload::start_clients() {
 
 void Workload::finish_with(std::uint64_t operations) {
   finishing_ = true;
-  for (std::size_t client_index = 0; client_index < clients_.size(); ++client_index)
-    clients_[client_index].remaining = operations;
+  for (Client& client : clients_) client.remaining = operations;
 }
 
 bool Workload::is_finished() const {

@@ -199,7 +199,7 @@ MYSQL* MysqlServer::connect(const std::string& database) const {
 }
 
 std::string MysqlServer::new_database() {
-  const std::string name = "test_" + std::to_string(++databases_);
+  std::string name = "test_" + std::to_string(++databases_);
   MYSQL* const connection = connect();
   const bool created =
       connection != nullptr && ::mysql_query(connection, ("CREATE DATABASE " + name).c_str()) == 0;

@@ -129,7 +129,7 @@ void PostgresServer::init_data_directory(const PostgresServer* primary) {
   if (primary != nullptr)
     command = {binaries_ + "/pg_basebackup", pgdata_argument,      "--dbname=" + primary->dsn(),
                "--checkpoint=fast",          "--wal-method=fetch", "--write-recovery-conf"};
-  command.push_back("--no-sync");
+  command.emplace_back("--no-sync");
   const int status = wait_for(run(command));
   VOW_CHECK(WIFEXITED(status) && WEXITSTATUS(status) == 0,
             "cannot initialize the PostgreSQL data directory: {}", log());

@@ -154,7 +154,7 @@ struct SqliteVfsCalls {
     return SQLITE_OK;
   }
   static int check_reserved_lock(sqlite3_file* file, int* held) {
-    *held = open_file(file).vfs->lock_holders_.count(open_file(file).name) != 0 ? 1 : 0;
+    *held = open_file(file).vfs->lock_holders_.contains(open_file(file).name) ? 1 : 0;
     return SQLITE_OK;
   }
   static int control(sqlite3_file*, int, void*) { return SQLITE_NOTFOUND; }

@@ -170,7 +170,7 @@ auto list_locks(Coordinator& coordinator, const wire::ListLocksRequest& request)
 constexpr auto show_status = &StatusApi::await_status;
 constexpr auto list_samples = &StatusApi::samples;
 void search_history(Coordinator& coordinator, const wire::SearchHistoryRequest& request,
-                    Callback<wire::SearchHistoryResponse> done) {
+                    const Callback<wire::SearchHistoryResponse>& done) {
   const auto add_node = [node = to_string(coordinator.node().self()),
                          done](Result<wire::SearchHistoryResponse, Error> found) {
     if (found) found->node = node;

@@ -145,8 +145,9 @@ class TypedCall final : public Call {
     if constexpr (is_poll) poll = &exchanges_[index].request;
     if constexpr (std::is_null_pointer_v<decltype(handler)>) --pending_;
     auto request = from_wire(from);
-    if (request) exchanges_[index].request = *std::move(request);
-    return request || error.set(request.error());
+    if (!request) return error.set(request.error());
+    exchanges_[index].request = *std::move(request);
+    return true;
   }
 
   AuditEntry describe(std::size_t index) const override {

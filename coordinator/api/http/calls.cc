@@ -92,7 +92,7 @@ DeferredResponse defer(const RouteContext& context, const std::shared_ptr<Exchan
 RouteResult execute_call(const RouteContext& context) {
   const auto read_call = read(context);
   if (!read_call) return error_response(Code::invalid, read_call.error());
-  const std::shared_ptr<api::Call> call = *read_call;
+  const std::shared_ptr<api::Call>& call = *read_call;
   if (call->is_complete()) return response_to(*call);
   const auto exchange = std::make_shared<Exchange>();
   exchange->call = call;

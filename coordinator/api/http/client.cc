@@ -182,7 +182,7 @@ class Client::Worker {
     }
     for (auto& transfer : batch) {
       const auto [host, port] = host_and_port(transfer->request.url);
-      transfer->host = host.empty() ? "(invalid URL)" : host + ':' + port;
+      transfer->host = host.empty() ? "(invalid URL)" : fmt::format("{}:{}", host, port);
       std::string error = options_.check_host(host, transfer->host);
       if (in_flight_.size() >= options_.max_connections) error = "too many concurrent requests";
       if (!error.empty()) {
@@ -199,8 +199,10 @@ class Client::Worker {
     transfer->handle = std::move(free_.back());
     free_.pop_back();
     CURL* const handle = transfer->handle.get();
-    for (const auto& [name, value] : transfer->request.headers)
-      transfer->headers.reset(curl_slist_append(transfer->headers.release(), (name + ": " + value).c_str()));
+    for (const auto& [name, value] : transfer->request.headers) {
+      const std::string line = fmt::format("{}: {}", name, value);
+      transfer->headers.reset(curl_slist_append(transfer->headers.release(), line.c_str()));
+    }
     transfer->headers.reset(
         curl_slist_append(transfer->headers.release(), "expect:"));  // avoids a 1 s delay for large bodies
     curl_easy_setopt(handle, CURLOPT_URL, transfer->request.url.c_str());

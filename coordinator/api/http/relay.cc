@@ -61,7 +61,7 @@ Result<std::shared_ptr<Relay::Job>, std::string> Relay::prepare(const Request& r
   if (!member.empty() && member != "leader" && !api::is_node(member))
     return Failure{
         fmt::format("Vow-Member: expected a node ID, \"leader\" or \"self\", got {}", vow::quoted(member))};
-  const auto job = std::make_shared<Job>();
+  auto job = std::make_shared<Job>();
   job->exchange = exchange;
   job->request = {.method = request.method == "HEAD" ? "GET" : request.method,
                   .url = request.target,

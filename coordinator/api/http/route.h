@@ -54,7 +54,7 @@ inline constexpr std::chrono::milliseconds loop_timeout{1000};
 // not respond.
 template <class Query, class Render>
 RouteResult query_loop(const RouteContext& context, Query query, Render render,
-                       std::function<Response()> fallback) {
+                       const std::function<Response()>& fallback) {
   using Value = decltype(query(std::declval<services::Coordinator&>()));
   const auto value = std::make_shared<Value>();
   const bool is_posted =

@@ -111,7 +111,7 @@ Reply<Info> find_with_history(const Context& context, ApiCall<Request, Info> sho
 }  // namespace
 
 HistoryResult query_history(const Client& client, const std::string& error_prefix,
-                            wire::SearchHistoryRequest query) {
+                            const wire::SearchHistoryRequest& query) {
   HistoryResult result;
   history::ResultMerger merged;
   std::vector<wire::SearchHistoryResponse> responses;

@@ -18,7 +18,7 @@ struct HistoryResult {
 
 // Searches the history of every member. Throws CommandFailed if no node responds.
 [[nodiscard]] HistoryResult query_history(const Client& client, const std::string& error_prefix,
-                                          wire::SearchHistoryRequest query);
+                                          const wire::SearchHistoryRequest& query);
 
 // Fills in the names of committed transactions, which the leader does not keep, from one node's history. Best effort.
 void add_names(const Client& client, const Endpoint& node, std::span<wire::TransactionInfo> transactions);

@@ -80,7 +80,7 @@ class ProcessGroup {
   // Forks a child that waits for begin(), so that the watchdog learns its PID first.
   ProcessGroup(std::vector<std::string>& command, const Environment& environment) {
     std::vector<std::string> variables;
-    for (const auto& [name, value] : environment) variables.push_back(name + "=" + value);
+    for (const auto& [name, value] : environment) variables.emplace_back(name).append("=").append(value);
     std::signal(SIGCHLD, SIG_DFL);  // ignoring SIGCHLD would discard the exit status
     const std::vector<char*> arguments = to_argv(command);
     const std::vector<char*> envp = to_argv(variables);

@@ -40,7 +40,7 @@ std::string without_password_parameter(std::string text) {
 Result<DatabaseUrl, std::string> parse_mysql(const std::string& text, DatabaseUrl url) {
   try {
     const Poco::URI uri(text);
-    const std::string user_info = uri.getUserInfo();
+    const std::string& user_info = uri.getUserInfo();
     const std::size_t colon = user_info.find(':');
     url.user = percent_decode(user_info.substr(0, colon));
     if (colon != std::string::npos) url.password = percent_decode(user_info.substr(colon + 1));

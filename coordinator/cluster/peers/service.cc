@@ -127,7 +127,7 @@ PeerLinks::Admission PeerService::handle_frame(const std::string& frame) {
     invitation_ = header;
     return {Verdict::not_ready};
   }
-  const PeerLinks::Admission admission = links_->admit(header);
+  PeerLinks::Admission admission = links_->admit(header);
   if (admission.verdict == Verdict::wrong_cluster) {
     log_rejection(fmt::format(
         "node {} at '{}' belongs to cluster {}, but this node to cluster {}; one of them is "

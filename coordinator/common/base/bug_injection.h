@@ -15,6 +15,7 @@ bool is_active(const char* name);
 
 #else
 
-#define VOW_INJECTED_BUG(name) false
+// Not a literal, because clang-tidy would report the conditions that contain it as redundant.
+#define VOW_INJECTED_BUG(name) (bool{})
 
 #endif

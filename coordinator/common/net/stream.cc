@@ -21,7 +21,7 @@ constexpr std::size_t max_record_bytes = SSL3_RT_MAX_PLAIN_LENGTH;
 // In TLS 1.3, a client learns only after its handshake that the server rejected its certificate.
 std::string last_tls_error() {
   const int alert = ERR_GET_REASON(ERR_peek_error()) - SSL_AD_REASON_OFFSET;
-  const std::string reason = tls::take_error();
+  std::string reason = tls::take_error();
   if (alert == SSL_AD_CERTIFICATE_EXPIRED) return "this process's certificate has expired; issue a new one";
   if (alert == SSL_AD_UNKNOWN_CA)
     return "the peer does not trust the authority of this process's certificate";

@@ -61,6 +61,7 @@ void Channel::Link::call(CallFrame& frame, CallTimeout timeout, CallCallback don
       must_schedule = !std::exchange(scheduled_, true);
     }
   }
+  // NOLINTNEXTLINE(bugprone-use-after-move): `done` was moved only if there is no failure
   if (!failure.message.empty()) return done({nullptr, &failure});
   if (must_schedule) loop_.post([self = shared_from_this()] { self->flush(); });
 }

@@ -23,7 +23,7 @@ constexpr long max_chain_bytes = 32 << 10;
 std::shared_ptr<SSL_CTX> new_settings() {
   // Threads of the SDK may still use OpenSSL while the application exits.
   OPENSSL_init_ssl(OPENSSL_INIT_NO_ATEXIT, nullptr);
-  const std::shared_ptr<SSL_CTX> owned(SSL_CTX_new(TLS_method()), SSL_CTX_free);
+  std::shared_ptr<SSL_CTX> owned(SSL_CTX_new(TLS_method()), SSL_CTX_free);
   SSL_CTX* const settings = owned.get();
   if (settings == nullptr) return nullptr;
   SSL_CTX_set_min_proto_version(settings, TLS1_2_VERSION);

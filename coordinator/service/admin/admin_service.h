@@ -14,7 +14,7 @@ class AdminService final : public AdminApi {
   Result<void, Error> retry(const sagas::SagaId& saga) override;
   void force(const txn::Xid& xid, txn::BranchName branch, bool committed, AuditInfo audit,
              Callback<void> done) override;
-  void manage_saga(const sagas::SagaId& saga, sagas::AdminAction action, const std::string& step,
+  void manage_saga(const sagas::SagaId& id, sagas::AdminAction action, const std::string& step,
                    Callback<void> done) override;
   void add_member(NodeId node, MemberAddresses addresses, Callback<void> done) override;
   void promote_member(NodeId node, Callback<void> done) override;

@@ -56,14 +56,14 @@ class LeaderContext {
   void propose(const machine::Command& command) { propose(Payload(machine::encode(command))); }
   // Replicates the command, after which Leader::on_applied() is called. A command is never withdrawn: if the log has no
   // capacity for it, it is proposed again at the next tick. An unknown outcome means that leadership is lost.
-  void propose(Payload command) {
+  void propose(const Payload& command) {
     has_proposed_ = true;
     node.submit(command, [this, alive = lifetime(), command](const node::CommandResult& result) {
       if (result.outcome == node::Outcome::rejected && !alive.expired()) rejected_.push_back(command);
     });
   }
   void retry_rejected() {
-    for (Payload& command : std::exchange(rejected_, {})) propose(std::move(command));
+    for (const Payload& command : std::exchange(rejected_, {})) propose(command);
   }
   // Returns true if a command was proposed since the last call.
   [[nodiscard]] bool take_proposed_flag() { return std::exchange(has_proposed_, false); }

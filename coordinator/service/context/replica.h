@@ -42,7 +42,7 @@ class Replica final : public node::StateMachine {
   // Sets the initial state of a new cluster. Must be called before bootstrap.
   void initialize(const machine::Bootstrap& bootstrap, const machine::Members& members);
 
-  std::string apply(storage::LogPosition position, std::string_view command) override;
+  std::string apply(storage::LogPosition position, std::string_view bytes) override;
   void applied_to(storage::LogPosition position) override;
   [[nodiscard]] std::unique_ptr<Frozen> freeze() override;
   [[nodiscard]] std::unique_ptr<Loader> begin_load() override;

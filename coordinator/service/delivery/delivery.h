@@ -49,19 +49,19 @@ class Delivery : public DeliveryState {
   Delivery(const DeliveryOptions& options, Random random) : DeliveryState(options), random_(random) {}
 
   // The caller assigns session numbers and limits the number of sessions.
-  void open(txn::SessionNumber session, const OpenSessionRequest& request, std::uint64_t now_ms);
+  void open(txn::SessionNumber number, const OpenSessionRequest& request, std::uint64_t now_ms);
   void close(txn::SessionNumber number, std::uint64_t now_ms);
   // Shortens the session's timeout because the connection of its last poll has closed: a live process polls
   // again promptly. Has no effect if the session has since moved to another connection.
-  void on_disconnect(txn::SessionNumber session, std::uint64_t connection_id, std::uint64_t now_ms);
+  void on_disconnect(txn::SessionNumber number, std::uint64_t connection_id, std::uint64_t now_ms);
   // Registers a poll, whose result appears in the output exactly once. A second poll of a session completes
   // the first without commands.
   void poll(const PollRequest& poll, PollToken token, std::uint64_t now_ms);
   // Completes the poll without commands, unless it is complete already.
-  void end_poll(txn::SessionNumber session, PollToken token, std::uint64_t now_ms);
+  void end_poll(txn::SessionNumber number, PollToken token, std::uint64_t now_ms);
   // Handles a report. Success is accepted from any session at any time; failure only from the session that
   // holds the command.
-  void report(txn::SessionNumber session, const Report& report, std::uint64_t now_ms);
+  void report(txn::SessionNumber number, const Report& report, std::uint64_t now_ms);
 
   // Queues a command for a branch. A commit or rollback replaces a pending `prepare` for the same branch.
   // Idempotent.

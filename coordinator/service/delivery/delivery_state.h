@@ -39,7 +39,7 @@ class DeliveryState {
  public:
   [[nodiscard]] const DeliveryOptions& options() const { return options_; }
   // Returns true if the resource's backlog is full, in which case new votes for it should be rejected.
-  [[nodiscard]] bool is_overloaded(const std::string& resource) const;
+  [[nodiscard]] bool is_overloaded(const std::string& name) const;
   [[nodiscard]] std::size_t undelivered() const { return table_.size(); }
   [[nodiscard]] std::size_t session_count() const { return sessions_.size(); }
   [[nodiscard]] std::size_t sessions_weight() const { return sessions_weight_; }
@@ -48,7 +48,7 @@ class DeliveryState {
   [[nodiscard]] bool has_session(txn::SessionNumber session) const { return sessions_.contains(session); }
 
   // Returns the session's process name, or an empty string if the session does not exist.
-  [[nodiscard]] std::string process_name(txn::SessionNumber session) const;
+  [[nodiscard]] std::string process_name(txn::SessionNumber number) const;
 
   struct Progress {
     CommandState state = CommandState::waiting;
@@ -63,7 +63,7 @@ class DeliveryState {
   [[nodiscard]] std::optional<Progress> find_progress(const txn::Xid& xid, const WorkKey& key) const;
   // Returns the resource of the pending command, or null if there is none.
   [[nodiscard]] const std::string* find_resource(const txn::Xid& xid, const WorkKey& key) const;
-  [[nodiscard]] std::size_t instance_count(const std::string& resource) const;
+  [[nodiscard]] std::size_t instance_count(const std::string& name) const;
   [[nodiscard]] std::size_t resource_count() const { return resources_.size(); }
   // Return the number of resources with an instance: currently, and after adding `resources`.
   [[nodiscard]] std::size_t served_count() const { return served_count_; }

@@ -36,7 +36,7 @@ class HttpStepExecutor final : public StepExecutor {
   };
 
   [[nodiscard]] bool has_capacity(const std::string& name, const Host& host) const;
-  void send_queued(const std::string& host);
+  void send_queued(const std::string& name);
   void on_response(const std::string& host);
   void send(const sagas::Attempt& attempt, const std::string& host);
 

@@ -31,10 +31,10 @@ class SagaService final : public SagaApi {
   SagaService& operator=(const SagaService&) = delete;
 
   wire::SagaXids running(const wire::SagaXids& request) const override;
-  void add_step(sagas::AddStep step, std::uint32_t wait_ms, SagaStatusCallback done) override;
-  void end_saga(const sagas::SagaId& saga, std::optional<std::string> abort_reason,
+  void add_step(sagas::AddStep request, std::uint32_t wait_ms, SagaStatusCallback done) override;
+  void end_saga(const sagas::SagaId& id, std::optional<std::string> abort_reason,
                 SagaStatusCallback done) override;
-  void await_saga(const sagas::SagaId& saga, std::uint32_t wait_ms, SagaStatusCallback done) override;
+  void await_saga(const sagas::SagaId& id, std::uint32_t wait_ms, SagaStatusCallback done) override;
 
   // Must be called for every applied saga record, even if it had no effect.
   void on_applied(const sagas::Record& record);
@@ -92,14 +92,14 @@ class SagaService final : public SagaApi {
     return leader_.machine.sagas().find(saga) != nullptr;
   }
   // Returns the response for a saga that has ended or has not begun. `step` selects the output to include.
-  [[nodiscard]] Result<SagaStatus, Error> status_of_absent(const sagas::SagaId& saga,
+  [[nodiscard]] Result<SagaStatus, Error> status_of_absent(const sagas::SagaId& id,
                                                            std::optional<std::size_t> step = {});
   // Aborts the saga if that is still possible.
-  void request_abort(const sagas::SagaId& saga, std::string reason);
-  void wait(const sagas::SagaId& saga, Waiter waiter);
+  void request_abort(const sagas::SagaId& id, std::string reason);
+  void wait(const sagas::SagaId& id, Waiter waiter);
   void notify_waiters(const sagas::SagaId& id, const sagas::Saga& saga);
   // Tracks the saga under its owner while steps can still be added.
-  void track_owner(const sagas::SagaId& saga);
+  void track_owner(const sagas::SagaId& id);
   void expire_owners();
 
   LeaderContext& leader_;

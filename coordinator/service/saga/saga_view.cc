@@ -34,7 +34,7 @@ std::string add_progress(wire::StepInfo& info, const sagas::SagaId& id, const sa
   const bool is_compensation = progress.task.compensation;
   info.attempts = number(std::uint64_t{progress.attempts});
   info.last_error = progress.last_error;
-  const std::string subject =
+  std::string subject =
       fmt::format("step {} to be {}", step.name, is_compensation ? "compensated" : "executed");
   if (progress.next_ms) {
     const std::uint64_t now_ms = leader.clock_ms();

@@ -25,7 +25,7 @@ class StatusService final : public StatusApi {
   std::vector<TransactionInfo> list_transactions(const TransactionFilter& filter) const override;
   std::optional<TransactionInfo> show(const txn::Xid& xid) const override;
   std::vector<SagaInfo> list_sagas(const SagaFilter& filter) const override;
-  std::optional<SagaInfo> show(const sagas::SagaId& saga) const override;
+  std::optional<SagaInfo> show(const sagas::SagaId& id) const override;
   std::vector<wire::LockInfo> list_locks(const wire::ListLocksRequest& request) const override;
   std::vector<SessionInfo> list_sessions() const override;
   std::vector<ResourceInfo> list_resources() const override;

@@ -132,8 +132,8 @@ void TxnService::commit(CommitRequest commit, OutcomeCallback done) {
     return done({txn::Verdict::overloaded, *reason});
   const bool involves_saga = begins_sagas || commit.step;
   const bool has_details = (involves_saga || !commit.name.empty()) && is_first;
-  const txn::Response response = count_if_overloaded(
-      xid, table_.commit(xid, std::move(commit.preparations), leader_.clock_ms(), involves_saga));
+  const txn::Response response =
+      count_if_overloaded(xid, table_.commit(xid, commit.preparations, leader_.clock_ms(), involves_saga));
   if (has_details)
     save_details(xid, {std::move(commit.name), {}, std::move(commit.sagas), std::move(commit.step)});
   const bool waits = commit.wait_finished_ms > 0;
@@ -160,7 +160,7 @@ void TxnService::rollback(RollbackRequest rollback, OutcomeCallback done) {
 }
 
 // Saves the details only if the request changed the transaction's state; otherwise nothing would remove them.
-void TxnService::save_details(const txn::Xid& xid, RequestDetails details) {
+void TxnService::save_details(const txn::Xid& xid, RequestDetails&& details) {
   const txn::Transaction* const transaction = table_.find(xid);
   if (transaction == nullptr || transaction->state == txn::State::open ||
       transaction->state == txn::State::committing)

@@ -102,7 +102,7 @@ class TxnService final : public TxnApi {
   };
   [[nodiscard]] bool is_overloaded(const txn::Xid& xid, const std::string& resource) const;
   [[nodiscard]] bool is_open_or_new(const txn::Xid& xid) const;
-  void save_details(const txn::Xid& xid, RequestDetails details);
+  void save_details(const txn::Xid& xid, RequestDetails&& details);
   void propose(txn::Decide decide);
   // Returns `response`, and counts it if it is an overload rejection.
   [[nodiscard]] txn::Response count_if_overloaded(const txn::Xid& xid, const txn::Response& response);

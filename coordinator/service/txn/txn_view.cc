@@ -61,7 +61,7 @@ std::string format_seconds(std::int64_t ms) {
 // Describes the branch that blocks a transaction, with the cause if known.
 std::string describe_blocking_branch(const BranchInfo& branch, std::string_view action,
                                      const Delivery& delivery) {
-  const std::string subject = fmt::format("branch {} of {} to {}", branch.branch, branch.resource, action);
+  std::string subject = fmt::format("branch {} of {} to {}", branch.branch, branch.resource, action);
   if (!branch.last_error.empty() && branch.next_attempt_in_ms == 0 &&
       delivery.instance_count(branch.resource) > 0)
     return fmt::format("{}: the last attempt failed ({}); the next retry is in progress", subject,

@@ -32,6 +32,7 @@ class HistorySink {
   virtual void attempted(const sagas::SagaId&, const std::string& /*name*/, const wire::AttemptInfo&) {}
 
   // `done` is called on the loop.
+  // NOLINTNEXTLINE(performance-unnecessary-value-param): overrides take ownership of `done`
   virtual void search(const wire::SearchHistoryRequest&, HistoryCallback done) {
     done(wire::SearchHistoryResponse());
   }

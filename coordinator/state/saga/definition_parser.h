@@ -23,7 +23,7 @@
 namespace vow::sagas {
 
 // Limit on the size of a definition, including its inputs.
-inline constexpr std::size_t max_definition_bytes = 256 * 1024;
+inline constexpr std::size_t max_definition_bytes = std::size_t{256} * 1024;
 
 // Returns the validated definition, or its errors with their locations. `owner` sets Definition::owner; a
 // saga with an owner starts without steps.

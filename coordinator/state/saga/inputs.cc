@@ -91,7 +91,7 @@ std::optional<std::size_t> find_step(const std::vector<Step>& steps, const std::
 // times.
 class Budget {
  public:
-  Var spend(Var value) {
+  Var spend(const Var& value) {
     const std::size_t bytes = json::print(value).size();
     if (bytes > remaining_)
       throw ReferenceError{fmt::format("the referenced values exceed {} bytes", max_referenced_bytes)};

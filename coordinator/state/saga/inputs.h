@@ -15,7 +15,7 @@
 
 namespace vow::sagas {
 
-inline constexpr std::size_t max_referenced_bytes = 256 * 1024;
+inline constexpr std::size_t max_referenced_bytes = std::size_t{256} * 1024;
 
 // Returns the JSON to send for the task, or an error that names the unresolved reference. A compensation
 // receives both the input and the output of its step.

@@ -158,7 +158,8 @@ std::optional<std::uint64_t> StepScheduler::next_ms() const {
 void StepScheduler::abort(const SagaId& saga, std::string reason) {
   const auto it = running_.find(saga);
   if (it == running_.end() || std::exchange(it->second.abort_proposed, true)) return;
-  output_.records.push_back(AbortSaga{saga, {.refused_step = {}, .message = std::move(reason)}, own_term_});
+  output_.records.emplace_back(
+      AbortSaga{saga, {.refused_step = {}, .message = std::move(reason)}, own_term_});
 }
 
 std::optional<std::uint64_t> StepScheduler::on_result(const Attempt& attempt, AttemptResult result,
@@ -184,10 +185,10 @@ std::optional<std::uint64_t> StepScheduler::on_result(const Attempt& attempt, At
   if (result.kind == AttemptResult::Kind::completed) {
     state.phase = Phase::proposed;
     if (compensation) {
-      output_.records.push_back(
+      output_.records.emplace_back(
           CompensateStep{attempt.saga, step, state.was_completed, attempt.awaited_xid.has_value()});
     } else {
-      output_.records.push_back(
+      output_.records.emplace_back(
           CompleteStep{attempt.saga, step, std::move(result.text), attempt.awaited_xid.has_value()});
     }
     return start_time_ms;
@@ -199,7 +200,7 @@ std::optional<std::uint64_t> StepScheduler::on_result(const Attempt& attempt, At
   if (is_refusal && !compensation && (has_aborted || saga->may_refuse(step))) {
     state.phase = Phase::proposed;
     // Propose this even if another abort is pending: that one may be ignored, but a refusal never is.
-    output_.records.push_back(
+    output_.records.emplace_back(
         AbortSaga{attempt.saga, {.refused_step = step, .message = std::move(result.text)}, {}});
   } else if (has_aborted) {
     task_states.erase(found);
@@ -225,8 +226,8 @@ void StepScheduler::on_error(const Saga& saga, const Attempt& attempt, TaskState
                                           : fmt::format("step {} failed {} times; last error: {}", step.name,
                                                         state.errors, reason));
   if (VOW_INJECTED_BUG(saga_abandons_compensation) && attempt.task.compensation && state.errors >= 3)
-    output_.records.push_back(CompensateStep{attempt.saga, attempt.task.step, state.was_completed,
-                                             attempt.awaited_xid.has_value()});
+    output_.records.emplace_back(CompensateStep{attempt.saga, attempt.task.step, state.was_completed,
+                                                attempt.awaited_xid.has_value()});
   back_off(saga, attempt, state, now_ms);
 }
 

@@ -62,7 +62,7 @@ class StepScheduler {
  public:
   // Longer messages are truncated. A longer output is dropped, because the step has completed regardless.
   static constexpr std::size_t max_message_bytes = 500;
-  static constexpr std::size_t max_output_bytes = 64 * 1024;
+  static constexpr std::size_t max_output_bytes = std::size_t{64} * 1024;
 
   struct Output {
     std::vector<Attempt> attempts;  // to be sent
@@ -75,7 +75,7 @@ class StepScheduler {
 
   // Starts or updates the scheduling of a saga. A new leader calls it for every saga, in batches if there are
   // many.
-  void schedule(const SagaId& saga, std::uint64_t now_ms);
+  void schedule(const SagaId& id, std::uint64_t now_ms);
   // Must be called after each applied command.
   void applied(const Record& record, std::uint64_t now_ms);
   [[nodiscard]] bool contains(const SagaId& saga) const { return running_.contains(saga); }
@@ -98,7 +98,7 @@ class StepScheduler {
     Attempt attempt;
     bool is_needed = true;
   };
-  [[nodiscard]] std::vector<InFlight> in_flight(const SagaId& saga) const;
+  [[nodiscard]] std::vector<InFlight> in_flight(const SagaId& id) const;
 
   // The progress of a runnable task.
   struct Progress {

@@ -41,8 +41,8 @@ bool is_finalizing(State state) { return state == State::preparing || state == S
 
 }  // namespace
 
-Response OpenTransactions::commit(const Xid& xid, std::vector<Preparation> listed, std::uint64_t now_ms,
-                                  bool involves_saga) {
+Response OpenTransactions::commit(const Xid& xid, const std::vector<Preparation>& listed,
+                                  std::uint64_t now_ms, bool involves_saga) {
   if (const auto known = known_response(xid, std::nullopt)) return *known;
   Transaction* transaction = table_.find(xid);
   if (transaction == nullptr) {

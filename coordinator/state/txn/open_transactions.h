@@ -208,7 +208,7 @@ class OpenTransactions {
   // OutcomeEvent reports the outcome later. `now_ms` comes from the term clock.
   [[nodiscard]] Response vote(const Vote& vote, std::uint64_t now_ms);
   [[nodiscard]] Response enlist(const Enlistment& enlistment, std::uint64_t now_ms);
-  [[nodiscard]] Response commit(const Xid& xid, std::vector<Preparation> listed, std::uint64_t now_ms,
+  [[nodiscard]] Response commit(const Xid& xid, const std::vector<Preparation>& listed, std::uint64_t now_ms,
                                 bool involves_saga = false);
   [[nodiscard]] Response rollback(const Xid& xid, std::uint64_t now_ms);
   // Returns the outcome of a transaction, or of one of its preparations.
@@ -223,7 +223,7 @@ class OpenTransactions {
   // Resumes phase two for an unfinished decision of an earlier term.
   void resume(const Decision& decision);
   // Treats a branch as confirmed after a ForceBranch command was applied.
-  void force(const Xid& xid, const BranchName& branch);
+  void force(const Xid& xid, const BranchName& name);
   // Processes expired deadlines.
   void tick(std::uint64_t now_ms);
   // sweep() scans part of the table on each call for cases that tick() misses: distant deadlines, tombstones

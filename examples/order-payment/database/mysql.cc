@@ -75,7 +75,7 @@ class MysqlDatabase final : public Database {
 
 vow::mysql::parameters parse_url(const std::string& url) {
   const Poco::URI uri(url);
-  const std::string login = uri.getUserInfo();
+  const std::string& login = uri.getUserInfo();
   const auto colon = login.find(':');
   vow::mysql::parameters parameters;
   parameters.host = uri.getHost();

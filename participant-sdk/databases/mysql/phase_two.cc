@@ -49,7 +49,7 @@ std::optional<sql::error_info> try_finish(server& owner, const preparation& id, 
     throw attached_error(id, decision, lock_holder(conn, lock_name(id)));
   }
   if (!conn.server().detaches_at_prepare) wait_for_release(conn, id, owner.released());
-  const auto problem = conn.try_run(xa_statement(decision) + " " + name);
+  auto problem = conn.try_run(xa_statement(decision) + " " + name);
   if (!problem || problem->code == code::xa_rolled_back) return std::nullopt;
   if (mysql::is_connection_lost(*problem)) return problem;
   if (problem->code != code::xa_unknown) throw phase_two_error(*problem, id, decision);

@@ -31,8 +31,7 @@ void finish_by_name(server& owner, const preparation& id, xa_decision decision,
                     const std::string& prepared_on = {});
 
 // Returns the error for a failed phase two. If the connection was lost, the branch may be finished.
-[[nodiscard]] error phase_two_error(const sql::error_info& cause, const preparation& id,
-                                    xa_decision decision);
+[[nodiscard]] error phase_two_error(const sql::error_info& info, const preparation& id, xa_decision decision);
 
 // Returns true if XA RECOVER lists the branch, whether or not a session holds it.
 [[nodiscard]] bool is_listed(session& conn, const preparation& id);

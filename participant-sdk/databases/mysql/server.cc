@@ -105,7 +105,8 @@ server::lease server::acquire_with_lock(const std::string& lock, instant deadlin
                                  sessions_.reserve(), stop);
   while (conn.is_reused()) {
     const std::string is_unchanged = conn->unchanged_condition();
-    const std::string lock_condition = is_unchanged + " AND COALESCE(GET_LOCK('" + lock + "',0),0)=1";
+    const std::string lock_condition =
+        fmt::format("{} AND COALESCE(GET_LOCK('{}',0),0)=1", is_unchanged, lock);
     has_lock = !conn->try_run(setup_sql(*conn, deadline, lock_condition, options_.isolation), next_statement);
     if (has_lock) return conn;
     if (!conn->try_run(setup_sql(*conn, deadline, is_unchanged, options_.isolation)))

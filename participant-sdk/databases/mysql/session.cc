@@ -19,7 +19,7 @@ std::string capture_settings_sql(const std::string& isolation_variable) {
   for (const std::string& text :
        {std::string("time_zone"), std::string("sql_mode"), std::string("character_set_client"),
         std::string("character_set_results"), std::string("lc_time_names"), isolation_variable})
-    expression += "'" + text + "=',QUOTE(@@" + text + "),',',";
+    expression.append("'").append(text).append("=',QUOTE(@@").append(text).append("),',',");
   return expression + "'collation_connection=',QUOTE(@@collation_connection))";
 }
 

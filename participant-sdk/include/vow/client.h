@@ -201,7 +201,7 @@ class VOW_EXPORT client {
   /// Waits for a saga from saga() or tx::start_saga() to finish and returns its state. After `timeout`, returns the
   /// current state.
   [[nodiscard]] saga_state wait_for_saga(const std::string& id, std::chrono::milliseconds timeout,
-                                         std::stop_token stop = {});
+                                         const std::stop_token& stop = {});
 
   /// Acquires a named lock (see lock.h). Waiters are served in FIFO order. `name` has 1 to 200 bytes and no
   /// control characters. Locks are not reentrant: a second request waits for the first, even in the same
@@ -241,7 +241,7 @@ class VOW_EXPORT client {
 
   /// Waits for the final outcome of a transaction. Returns `unknown` after `timeout`.
   [[nodiscard]] vow::outcome wait(const std::string& xid, std::chrono::milliseconds timeout,
-                                  std::stop_token stop = {});
+                                  const std::stop_token& stop = {});
 
   /// @private
   [[nodiscard]] const std::shared_ptr<sdk::ClientCore>& core() const { return core_; }

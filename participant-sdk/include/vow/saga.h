@@ -58,7 +58,7 @@ class VOW_EXPORT saga {
   /// Executes a step, with retries, and returns its JSON output. `input` is JSON; empty means null. A
   /// repeated name, as in a loop, gets a numeric suffix. Throws saga_aborted if the step was refused or ran
   /// out of attempts, the saga timed out, or an operator aborted it.
-  std::string step(const std::string& name, const saga_call& target, std::string input = {});
+  std::string step(const std::string& name, const saga_call& target, const std::string& input = {});
   /// Returns the saga's id, for `vow saga show` and client::wait_for_saga().
   [[nodiscard]] const std::string& id() const;
 

@@ -37,7 +37,7 @@ class resource final : public basic_resource<sqlite3*> {
   /// Uses an existing connection, such as that of a SQLiteCpp database. While the resource exists, the
   /// application may use the connection only after enlist(). The connection must have no preupdate or commit
   /// hook, and any authorizer on it is replaced.
-  resource(client& owner, std::string name, std::shared_ptr<sqlite3> conn, options opts = {})
+  resource(client& owner, std::string name, const std::shared_ptr<sqlite3>& conn, options opts = {})
       : resource(owner, std::move(name), path_of(conn.get()), with_connection(conn, std::move(opts))) {}
 
  private:

@@ -75,8 +75,8 @@ class AccessTest : public ::testing::Test {
   // Creates a principal. `grant` holds the members of its SetGrantRequest in JSON, or is empty for no grant.
   Credentials add_principal(const std::string& name, const std::string& grant) {
     const http::Reply created = post(admin_, "/v1/tokens", fmt::format(R"({{"name":"{}"}})", name));
-    const Credentials caller{"token:" + name, created.member("secret"),
-                             created.json()->getObject("token")->getValue<std::string>("id")};
+    Credentials caller{"token:" + name, created.member("secret"),
+                       created.json()->getObject("token")->getValue<std::string>("id")};
     if (!grant.empty()) set_grant(caller, grant);
     return caller;
   }

@@ -185,7 +185,7 @@ TEST(Calls, ThriftAndJsonGiveSameResults) {
 // Thrift silently default-initializes a missing field.
 TEST(Calls, RejectMissingRequiredThriftField) {
   struct IncompleteForce : wire::ForceRequest {
-    std::uint32_t write(apache::thrift::protocol::TProtocol* to) const {
+    std::uint32_t write(apache::thrift::protocol::TProtocol* to) const override {
       to->writeStructBegin("Force");
       for (const auto& [number, text] :
            {std::pair(1, xid), std::pair(2, branch), std::pair(4, operator_name), std::pair(5, reason)}) {

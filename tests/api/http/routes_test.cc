@@ -19,6 +19,7 @@ struct Example {
   std::string path;
   std::string body;
 };
+// NOLINTNEXTLINE(readability-function-size): a table with one entry for each operation
 const std::map<std::string, Example>& examples() {
   const std::string x = "/v1/transactions/{xid}";
   const std::string xid = to_string(FakeCoordinator::some_xid());

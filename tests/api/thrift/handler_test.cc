@@ -109,7 +109,7 @@ TEST(Handler, PassesRollbackAndOutcome) {
   TestServer served;
   std::uint32_t waited = 0;
   served.coordinator.on_rollback = [&](const txn::Xid&, std::uint32_t wait_ms,
-                                       services::OutcomeCallback done) {
+                                       const services::OutcomeCallback& done) {
     waited = wait_ms;
     done({Verdict::rolled_back, Reason::requested});
   };
@@ -177,7 +177,7 @@ TEST(Handler, PassesSessionCalls) {
 
 TEST(Handler, PassesPollsAndReports) {
   TestServer served;
-  served.coordinator.on_poll = [&](const services::PollRequest& poll, services::PollCallback done) {
+  served.coordinator.on_poll = [&](const services::PollRequest& poll, const services::PollCallback& done) {
     EXPECT_EQ(poll.session, txn::SessionNumber(12));
     EXPECT_EQ(poll.max_commands, 10u);
     EXPECT_EQ(poll.wait_ms, 500u);
@@ -369,7 +369,7 @@ TEST(Handler, ErrorsIncludeLeaderAddress) {
   TestServer served;
   served.coordinator.leader_addresses.client = "node-2:7400";
   served.coordinator.on_vote = [](const txn::Vote&) { return txn::Response{Verdict::not_leader}; };
-  served.coordinator.on_poll = [](const auto&, services::PollCallback done) {
+  served.coordinator.on_poll = [](const auto&, const services::PollCallback& done) {
     done(Failure{services::Error{services::Error::Code::no_session, "open another", "node-3:7400"}});
   };
   served.start();

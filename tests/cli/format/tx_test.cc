@@ -36,8 +36,8 @@ wire::TransactionInfo make_transaction(const Fields& fields) {
   return parsed;
 }
 
-std::string render(const Fields& fields, std::uint64_t now_ms = 22'000) {
-  return describe(make_transaction(fields), now_ms, /*colour=*/false);
+std::string render(const Fields& fields, std::int64_t now_ms = 22'000) {
+  return describe(make_transaction(fields), now_ms, /*color=*/false);
 }
 
 const std::string failing_branch =

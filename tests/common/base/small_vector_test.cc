@@ -44,7 +44,7 @@ TEST(SmallVector, MovedFromVectorIsEmptyAndUsable) {
     List to = up_to(7);
     to = std::move(from);
     EXPECT_EQ(to.size(), static_cast<std::size_t>(size));
-    EXPECT_TRUE(from.empty());
+    EXPECT_TRUE(from.empty());  // NOLINT(bugprone-use-after-move): the moved-from state is under test
     for (int i = 1; i <= 5; ++i) from.push_back(i);
     EXPECT_THAT(from, ElementsAre(1, 2, 3, 4, 5));
   }

@@ -40,7 +40,7 @@ class LogLines {
 
 class TestServer {
  public:
-  explicit TestServer(net::ServerOptions options = {}, HandlerOptions handler = {},
+  explicit TestServer(net::ServerOptions options = {}, const HandlerOptions& handler = {},
                       std::size_t max_tasks = 65'536)
       : loop(coordinator, max_tasks) {
     options.log = [this](std::string line) { lines.add(std::move(line)); };

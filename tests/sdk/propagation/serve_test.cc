@@ -208,7 +208,7 @@ TEST_F(ServeTest, DeduplicatesConcurrentRetry) {
     order(txn, [&](const headers& request) {
       headers other;
       std::thread repeated([&] { other = pay(request).headers; });
-      const headers first = pay(request).headers;
+      headers first = pay(request).headers;
       repeated.join();
       EXPECT_EQ(first, other);
       return first;

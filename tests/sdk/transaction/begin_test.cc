@@ -25,7 +25,7 @@ class BeginTest : public ClusterFixture {
   std::future<std::exception_ptr> commit_async(tx txn) {
     auto result = std::make_shared<std::promise<std::exception_ptr>>();
     client_->commit_async(std::move(txn),
-                          [result](std::exception_ptr failure) { result->set_value(failure); });
+                          [result](const std::exception_ptr& failure) { result->set_value(failure); });
     return result->get_future();
   }
   static std::string error_message(const std::exception_ptr& failure) {
@@ -101,7 +101,7 @@ TEST_F(BeginTest, DroppedTransactionMayOutliveResource) {
 TEST_F(BeginTest, CommitsAsyncOnAnotherThread) {
   const auto caller_thread = std::this_thread::get_id();
   std::promise<std::thread::id> callback_thread;
-  client_->commit_async(work(), [&](std::exception_ptr failure) {
+  client_->commit_async(work(), [&](const std::exception_ptr& failure) {
     EXPECT_EQ(failure, nullptr);
     callback_thread.set_value(std::this_thread::get_id());
   });
@@ -137,7 +137,7 @@ TEST_F(BeginTest, DestructorWaitsForAsyncRuns) {
       stock_->enlist(txn).add("thing", -1);
       orders_->enlist(txn).add("thing", 1);
     };
-    client_->run_async("move", move, [&](std::exception_ptr failure) {
+    client_->run_async("move", move, [&](const std::exception_ptr& failure) {
       EXPECT_EQ(error_message(failure), "");
       ++done;
     });
@@ -152,7 +152,7 @@ TEST_F(BeginTest, RunAsyncReportsError) {
   std::promise<std::string> message;
   client_->run_async(
       "fail", [](tx&) { throw std::logic_error("no"); },
-      [&](std::exception_ptr failure) { message.set_value(error_message(failure)); });
+      [&](const std::exception_ptr& failure) { message.set_value(error_message(failure)); });
   EXPECT_EQ(message.get_future().get(), "no");
 }
 

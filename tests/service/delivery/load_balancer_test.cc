@@ -124,7 +124,7 @@ TEST_F(BalancingTest, ConsistentHashMovesOnlyRemovedShare) {
     EXPECT_EQ(moves, before[i] == 5) << "transaction " << i;
     moved += moves ? 1 : 0;
   }
-  EXPECT_NEAR(moved, count / 10, 150);
+  EXPECT_NEAR(moved, count / 10.0, 150);
 }
 
 TEST_F(BalancingTest, ConsistentHashIsStableAcrossSessions) {

@@ -69,7 +69,7 @@ class DeliverySimulation {
   void take_command(txn::SessionNumber session, const Command& command);
   void enqueue();
   void supersede();
-  void open(Process::Behavior behavior, const std::vector<std::string>& resources);
+  void open(Process::Behavior behavior, const std::vector<std::string>& served);
   void poll(txn::SessionNumber session, Process& process);
   void report(txn::SessionNumber session, Process& process);
   void send(txn::SessionNumber session, const Command& command, bool done, bool reassign);

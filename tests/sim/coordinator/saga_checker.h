@@ -34,7 +34,7 @@ class SagaChecker {
   // Returns the transaction that executed or compensated the step in `command`, if any.
   [[nodiscard]] std::optional<txn::Xid> transaction_of(const machine::Command& command) const;
   // Records that a step has durably taken effect, or that it has no effect and never will.
-  void record_effect(const BranchKey& step, bool has_effect);
+  void record_effect(const BranchKey& key, bool has_effect);
   void check_end() const;
 
  private:

@@ -66,24 +66,24 @@ std::vector<Command> random_commands(Random& random, std::size_t count) {
       case 1: {
         Decide decide = make_decide(make_xid(i, 1'000'000));
         decide.timestamp_ms = now;
-        commands.push_back(decide);
+        commands.emplace_back(decide);
         break;
       }
       case 2:
-        commands.push_back(txn::Finish{now, {any(), any(), any()}});
+        commands.emplace_back(txn::Finish{now, {any(), any(), any()}});
         break;
       case 3:
-        commands.push_back(txn::AdvanceTime{now, random.below(now)});
+        commands.emplace_back(txn::AdvanceTime{now, random.below(now)});
         break;
       case 4:
-        commands.push_back(
+        commands.emplace_back(
             txn::ForceBranch{now, any(), *txn::BranchName::parse("a"), random.chance(0.5), "ann", "gone"});
         break;
       case 5:
-        commands.push_back(UpdateMember{NodeId(random.below(3)), {"p:1", "c:2", std::to_string(i)}});
+        commands.emplace_back(UpdateMember{NodeId(random.below(3)), {"p:1", "c:2", std::to_string(i)}});
         break;
       case 6:
-        if (random.chance(0.1)) commands.push_back(txn::ResetTime{now - random.below(400'000)});
+        if (random.chance(0.1)) commands.emplace_back(txn::ResetTime{now - random.below(400'000)});
         break;
       case 7: {
         Decide decide{make_core(make_xid(i, 1'000'000)), random.chance(0.5) ? "order" : "", {}};
@@ -92,22 +92,22 @@ std::vector<Command> random_commands(Random& random, std::size_t count) {
         decide.timestamp_ms = now;
         for (std::uint32_t index = 0; index < random.below(3); ++index)
           decide.sagas.push_back({{decide.xid, index}, trip(), now});
-        commands.push_back(std::move(decide));
+        commands.emplace_back(std::move(decide));
         break;
       }
       case 8:
-        commands.push_back(
+        commands.emplace_back(
             sagas::CompleteStep{any_saga(), random.below(3), "\"room 12\"", random.chance(0.5)});
         break;
       case 9:
-        commands.push_back(
+        commands.emplace_back(
             sagas::CompensateStep{any_saga(), random.below(3), random.chance(0.5), random.chance(0.5)});
         break;
       case 10:
         if (random.chance(0.5)) {
-          commands.push_back(sagas::AbortSaga{any_saga(), {random.below(3), "sold out"}, {}});
+          commands.emplace_back(sagas::AbortSaga{any_saga(), {random.below(3), "sold out"}, {}});
         } else {
-          commands.push_back(sagas::AbortSaga{any_saga(), {{}, "too late"}, Term(term + random.below(2))});
+          commands.emplace_back(sagas::AbortSaga{any_saga(), {{}, "too late"}, Term(term + random.below(2))});
         }
         break;
     }

@@ -75,14 +75,14 @@ class ScriptRunner {
     std::string name;
     words >> verb >> name;
     if (verb == "begins") begin("", 1);
-    if (verb == "returns") proposed_.push_back(CloseSaga{trip});
+    if (verb == "returns") proposed_.emplace_back(CloseSaga{trip});
     if (verb == "throws") leader_->request_abort(trip, "no money");
     if (verb != "adds") return;
     Definition single{.name = "trip", .input = {}, .steps = parse_steps(name), .timeout_ms = 1, .owner = 0};
     for (const std::string& error : validate(single)) print(error);
     const std::size_t index = words >> verb ? step_index(steps(), name) : steps().size();
     single.steps[0].retry_policy.max_attempts = 3;
-    proposed_.push_back(AddStep{trip, index, single.steps[0]});
+    proposed_.emplace_back(AddStep{trip, index, single.steps[0]});
   }
   // Executes an action of the operator Ann, such as "pauses it" or "skips flight 7".
   void run_operator(const std::string& text_line) {
@@ -100,7 +100,7 @@ class ScriptRunner {
     action.output = action.kind == Kind::skip ? action.output : "";
     const Saga* const seen = sagas_.find(trip);
     action.compensation = seen != nullptr && seen->state() == State::compensating;
-    proposed_.push_back(AdministerSaga{trip, std::move(action)});
+    proposed_.emplace_back(AdministerSaga{trip, std::move(action)});
   }
   // Reports a result, such as "hotel completes 7" or "compensate hotel fails down".
   void report_result(std::string name, std::string rest) {

@@ -240,7 +240,7 @@ class World {
     const std::size_t index = saga->steps().size();
     if (!faults_stopped_ && random_.chance(0.05))
       return leader_->request_abort(id, "the owner threw an exception");
-    if (index > 0 && random_.chance(0.2)) log_.push_back(AddStep{id, index - 1, steps.at(index - 1)});
+    if (index > 0 && random_.chance(0.2)) log_.emplace_back(AddStep{id, index - 1, steps.at(index - 1)});
     log_.push_back(index < steps.size() ? Record(AddStep{id, index, steps[index]}) : Record(CloseSaga{id}));
   }
   template <class T>
@@ -271,7 +271,7 @@ class World {
     if (roll == 0) return {AttemptResult::Kind::error, "the database is down"};
     if (roll == 1) return {AttemptResult::Kind::refused, "sold out"};
     const txn::Xid xid{.term = static_cast<std::uint32_t>(term_.value()), .sequence = ++last_transaction_};
-    log_.push_back(TransactionalStep{call.attempt.saga, call.attempt.task, "committed", xid});
+    log_.emplace_back(TransactionalStep{call.attempt.saga, call.attempt.task, "committed", xid});
     return {AttemptResult::Kind::error, "timed out"};
   }
   void confirm(const txn::Xid& xid) {

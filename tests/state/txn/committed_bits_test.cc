@@ -25,7 +25,7 @@ Xid random_xid(Random& random) {
   xid.term += static_cast<std::uint32_t>(random.below(2));
   xid.session += static_cast<std::uint32_t>(random.below(3));
   // The begin time follows from the other fields, because a session never reuses a sequence number.
-  xid.begin_ms += (xid.sequence * 7 + xid.session * 13 + xid.term) % 50 * 1'000;
+  xid.begin_ms += (xid.sequence * 7 + xid.session * 13 + xid.term) % 50 * std::uint64_t{1'000};
   return xid;
 }
 
@@ -104,7 +104,7 @@ TEST(CommittedBits, MedianExpirySplitsChunksInHalf) {
   CommittedBits bits;
   for (std::uint32_t i = 0; i < 10; ++i) {
     Xid xid = make_xid(i * chunk);
-    xid.begin_ms += i * 60'000;
+    xid.begin_ms += i * std::uint64_t{60'000};
     bits.set(xid, xid.deadline_ms());
   }
   const std::size_t before = bits.bytes();

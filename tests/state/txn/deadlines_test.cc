@@ -61,7 +61,7 @@ TEST_F(DeadlineTest, ExpiresManyOverSeveralTicks) {
   }
   std::size_t ticks = 0;
   for (; leader.table.count(State::open) > 0 && ticks < 100; ++ticks)
-    leader.advance_to(deadline_ms + 2 * many);
+    leader.advance_to(deadline_ms + std::uint64_t{2} * many);
   EXPECT_EQ(leader.table.count(State::rolling_back), many);
   EXPECT_GT(ticks, 1u) << "the work per tick is bounded";
 }

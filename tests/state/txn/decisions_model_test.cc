@@ -97,7 +97,7 @@ class CommandGenerator {
     Xid xid = make_xid(static_cast<std::uint32_t>(random_.below(60)));
     xid.session = 1 + static_cast<std::uint32_t>(random_.below(2));
     xid.term = term + static_cast<std::uint32_t>(random_.below(2));
-    xid.begin_ms += (xid.sequence * 31 + xid.session + xid.term) % 50 * 60'000;
+    xid.begin_ms += (xid.sequence * 31 + xid.session + xid.term) % 50 * std::uint64_t{60'000};
     if (random_.chance(0.02)) xid.cluster_id += 1;
     if (random_.chance(0.02)) xid.incarnation += 1;
     return xid;

@@ -180,7 +180,7 @@ TEST_F(DecisionsTest, DropsBoundedBatchInFinishOrder) {
 TEST_F(DecisionsTest, ReleasesResourceNameWithLastDecision) {
   for (std::uint32_t i = 0; i < 300; ++i) {
     Xid xid = make_xid(i);
-    xid.begin_ms += i * 60'000;
+    xid.begin_ms += i * std::uint64_t{60'000};
     Decide decide = make_decide(xid, {prep("a"), prep("b")}, xid.begin_ms);
     decide.branches[1].resource = "pod-" + std::to_string(i);
     ASSERT_EQ(decisions.decide(decide, Term(term)), Decisions::DecideResult::applied);
@@ -217,7 +217,7 @@ TEST_F(DecisionsTest, DropsBitOnlyAfterHorizonPassesDeadline) {
 TEST_F(DecisionsTest, ProposesHorizonOnlyOverBudget) {
   for (std::uint32_t i = 0; i < 10; ++i) {
     Xid xid = make_xid(i * CommittedBits::chunk_bits);
-    xid.begin_ms += i * 60'000;
+    xid.begin_ms += i * std::uint64_t{60'000};
     (void)decide(xid);
     finish(xid);
   }

@@ -28,7 +28,7 @@ inline constexpr std::uint32_t incarnation = 3;
 inline constexpr std::uint32_t term = 5;
 inline constexpr std::uint64_t begin_ms = 1'700'000'000'000;
 inline constexpr std::uint32_t timeout_s = 30;
-inline constexpr std::uint64_t deadline_ms = begin_ms + timeout_s * 1000;
+inline constexpr std::uint64_t deadline_ms = begin_ms + std::uint64_t{timeout_s} * 1000;
 // A time by which the deadline's bucket has certainly been processed.
 inline constexpr std::uint64_t after_deadline_ms = deadline_ms + 1'000;
 
@@ -78,7 +78,7 @@ struct Leader {
   Response enlist(std::string_view name, std::uint64_t enlistment) {
     return table.enlist({xid, branch(name), "stock", SessionNumber(2), enlistment}, now_ms);
   }
-  Response commit(std::vector<Preparation> listed) { return table.commit(xid, std::move(listed), now_ms); }
+  Response commit(const std::vector<Preparation>& listed) { return table.commit(xid, listed, now_ms); }
   Response rollback() { return table.rollback(xid, now_ms); }
   Response outcome() { return table.outcome(xid, std::nullopt, CallerRole::involved, now_ms); }
   Response outcome(const Preparation& preparation) {

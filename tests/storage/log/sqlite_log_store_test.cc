@@ -167,7 +167,7 @@ TEST_F(SqliteLog, DetectsCorruptEarlierCommitWithStaleWitness) {
   append(3);
   medium_.close();
   overwrite(log_witness_name, 0, old);
-  disk().flip_bit(log_wal_name, 100 * 8);
+  disk().flip_bit(log_wal_name, std::uint64_t{100} * 8);
   EXPECT_EQ(open_fault(), Fault::corrupt);
 }
 
@@ -178,7 +178,7 @@ TEST_F(SqliteLog, DetectsCorruptWalHeaderWithStaleWitness) {
   append(4);
   medium_.close();
   overwrite(log_witness_name, 0, old);
-  disk().flip_bit(log_wal_name, 20 * 8);
+  disk().flip_bit(log_wal_name, std::uint64_t{20} * 8);
   EXPECT_EQ(open_fault(), Fault::corrupt);
 }
 

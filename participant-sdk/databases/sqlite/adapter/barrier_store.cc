@@ -22,7 +22,7 @@ class record_rows final : public record::rows {
     return db_.as_adapter([&] { return records::add(conn_, entry); });
   }
   std::optional<record::row> find(const preparation& id) override {
-    const auto found = db_.as_adapter([&] { return records::find(conn_, id); });
+    auto found = db_.as_adapter([&] { return records::find(conn_, id); });
     if (found && would_run_callback(*found))
       throw failures::busy(id, db_.path(), "it is held by a branch of the same transaction");
     return found;

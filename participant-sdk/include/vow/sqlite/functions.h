@@ -28,6 +28,7 @@ int sqlite3_preupdate_new(sqlite3*, int, sqlite3_value**);
 
 namespace vow::sqlite {
 
+// NOLINTNEXTLINE(bugprone-macro-parentheses): the argument is a declarator
 #define VOW_SQLITE_MEMBER(name) decltype(&::sqlite3_##name) name;
 struct functions {
   VOW_SQLITE_FUNCTIONS(VOW_SQLITE_MEMBER)

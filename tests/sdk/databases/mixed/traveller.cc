@@ -99,7 +99,9 @@ int main(int argc, char** argv) {
   add_step(money, [](MYSQL* db, const std::string& sql) { vow::mysql::run(db, sql); });
   add_step(stock, &vow::sdk::stores::run_sqlite);
   add_pair(orders, money, stock);
-  while (argc > 6) ::pause();
+  if (argc > 6) {
+    for (;;) ::pause();
+  }
   std::vector<std::jthread> functions;
   for (int i = 0; i < 3; ++i)
     functions.emplace_back([&] {

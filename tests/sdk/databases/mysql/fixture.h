@@ -91,7 +91,7 @@ inline bool prepared_stays_attached() { return vow::testing::MysqlServer::is_mar
 class Database {
  public:
   explicit Database(vow::testing::MysqlServer& server,
-                    options opts = {.release_timeout = 3s, .ignored_findings = {}})
+                    const options& opts = {.release_timeout = 3s, .ignored_findings = {}})
       : server_(server), name_(server.new_database()), adapter_(open_adapter(opts)) {
     sql("CREATE TABLE accounts (id INT PRIMARY KEY, cents INT NOT NULL) ENGINE=InnoDB");
     sql("INSERT INTO accounts VALUES (1,100),(2,100),(3,100)");

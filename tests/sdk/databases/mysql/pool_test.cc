@@ -21,7 +21,7 @@ class Connections : public OnSharedServer {
     return run(conn, "SELECT CONNECTION_ID()")[0][0];
   }
   [[nodiscard]] std::string kill(MYSQL* conn) const {
-    const std::string id = std::to_string(::mysql_thread_id(conn));
+    std::string id = std::to_string(::mysql_thread_id(conn));
     database_.sql("KILL " + id);
     EXPECT_TRUE(eventually([&] {
       return database_.sql("SELECT id FROM information_schema.processlist WHERE id = " + id).empty();

@@ -22,7 +22,7 @@ TEST_F(PoolOnPostgres, IsBoundedWithTimeout) {
 TEST_F(PoolOnPostgres, WaiterGetsReleasedSession) {
   server one(connecting(), {.max_connections = 1, .connection_timeout = milliseconds(20'000)});
   auto first = one.acquire();
-  const int backend = first->process().pid;
+  const auto backend = first->process().pid;
   auto second = std::async(std::launch::async, [&] { return one.acquire()->process().pid; });
   first.release();
   EXPECT_EQ(second.get(), backend);
@@ -41,7 +41,7 @@ TEST_F(PoolOnPostgres, FailedConnectFreesSlot) {
 }
 
 TEST_F(PoolOnPostgres, ClosesUnreleasedSession) {
-  const int backend = adapter().acquire()->process().pid;
+  const auto backend = adapter().acquire()->process().pid;
   EXPECT_EQ(adapter().idle(), 0u);
   EXPECT_TRUE(eventually_true([&] {
     return query("select count(*) from pg_stat_activity where pid = " + std::to_string(backend)) == "0";

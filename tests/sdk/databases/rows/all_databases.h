@@ -14,6 +14,7 @@ using Databases = ::testing::Types<InPostgres, InMariadb, InSqlite>;
 class NameOfDatabase {
  public:
   template <class Database>
+  // NOLINTNEXTLINE(readability-identifier-naming): GoogleTest requires this name
   static std::string GetName(int) {
     if (std::is_same_v<Database, InPostgres>) return "Postgres";
     return std::is_same_v<Database, InMariadb> ? "Mariadb" : "Sqlite";

@@ -40,7 +40,7 @@ struct InPostgres {
   }
   // Runs a statement on a new connection, without waiting for locks.
   std::string outside(const std::string& sql) const {
-    pqxx::connection other(dsn);
+    pqxx::connection other(dsn_);
     pqxx::nontransaction work(other);
     work.exec("set lock_timeout = 1");
     return query(work, sql);
@@ -61,7 +61,7 @@ struct InPostgres {
     return instance;
   }
   [[nodiscard]] postgres::connect_function connect(const std::string& setup = {}) const {
-    return [dsn = dsn, setup] {
+    return [dsn = dsn_, setup] {
       auto created = std::make_unique<pqxx::connection>(dsn);
       if (!setup.empty()) pqxx::nontransaction(*created).exec(setup);
       return created;
@@ -69,7 +69,7 @@ struct InPostgres {
   }
   static inline const postgres::options non_durable{.lock_timeout = long_lock_timeout,
                                                     .allow_non_durable = true};
-  const std::string dsn = server().dsn(server().new_database());
+  const std::string dsn_ = server().dsn(server().new_database());
 };
 
 struct InMariadb {
@@ -104,9 +104,9 @@ struct InMariadb {
   }
   [[nodiscard]] mysql::connect_function connect() const {
     return mysql::connect_to(
-        {.socket = server().socket(), .user = "root", .password = {}, .database = schema});
+        {.socket = server().socket(), .user = "root", .password = {}, .database = schema_});
   }
-  const std::string schema = server().new_database();
+  const std::string schema_ = server().new_database();
 };
 
 struct InSqlite {
@@ -125,18 +125,18 @@ struct InSqlite {
   }
   std::string outside(const std::string& sql) const {
     sqlite3* opened = nullptr;
-    sqlite3_open(path.c_str(), &opened);
+    sqlite3_open(path_.c_str(), &opened);
     const std::unique_ptr<sqlite3, int (*)(sqlite3*)> other(opened, sqlite3_close);
     return query(opened, sql);
   }
   [[nodiscard]] std::unique_ptr<resource> serve(client& owner, const std::string& name = "prices") const {
-    return std::make_unique<resource>(owner, name, path, sqlite::options{.lock_timeout = long_lock_timeout});
+    return std::make_unique<resource>(owner, name, path_, sqlite::options{.lock_timeout = long_lock_timeout});
   }
-  [[nodiscard]] std::unique_ptr<database> open() const { return sqlite::open(sqlite::linked, path, {}); }
+  [[nodiscard]] std::unique_ptr<database> open() const { return sqlite::open(sqlite::linked, path_, {}); }
 
  private:
-  const testing::TemporaryDirectory directory{testing::TemporaryDirectory::Location::memory};
-  const std::string path = directory.path() + "/prices.db";
+  const testing::TemporaryDirectory directory_{testing::TemporaryDirectory::Location::memory};
+  const std::string path_ = directory_.path() + "/prices.db";
 };
 
 }  // namespace vow::sdk

@@ -114,7 +114,7 @@ inline std::string content(const std::string& path) {
 
 // Runs `work` in a branch and prepares it.
 inline preparation prepare(database& db, const std::string& work) {
-  const preparation id = new_preparation();
+  preparation id = new_preparation();
   xa_branch branch(db, id, soon());
   run(branch.connection(), work);
   EXPECT_EQ(branch.prepare(), prepare_result::prepared);

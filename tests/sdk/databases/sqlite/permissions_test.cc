@@ -65,11 +65,11 @@ TEST_F(PermissionsOnSqlite, RejectsUnsupportedStatements) {
 TEST_F(PermissionsOnSqlite, AllowsReadsAndReadOnlyPragmas) {
   database db(path_);
   xa_branch branch(db, new_preparation(), soon());
-  for (const char* sql : {"SELECT * FROM words WHERE words MATCH 'x'", "PRAGMA table_info(t)",
-                          "PRAGMA user_version", "SELECT count(*) FROM vow_branch",
-                          "WITH RECURSIVE c(n) AS (SELECT 1 UNION SELECT n+1 FROM c "
-                          "WHERE n<5) SELECT * FROM c",
-                          "INSERT INTO t(a) VALUES (5) RETURNING id"}) {
+  for (const char* sql :
+       {"SELECT * FROM words WHERE words MATCH 'x'", "PRAGMA table_info(t)", "PRAGMA user_version",
+        "SELECT count(*) FROM vow_branch",
+        "WITH RECURSIVE c(n) AS (SELECT 1 UNION SELECT n+1 FROM c WHERE n<5) SELECT * FROM c",
+        "INSERT INTO t(a) VALUES (5) RETURNING id"}) {
     EXPECT_EQ(code_of([&] { run(branch.connection(), sql); }), "") << sql;
   }
 }
