@@ -27,7 +27,6 @@ void Quota::scan(const SagaTable& table) {
     pending_usage_.clients[{running->id.xid.term, running->id.xid.session}] += bytes;
     PrincipalUsage& principal = pending_usage_.principals[running->saga.definition().principal];
     principal.bytes += bytes;
-    principal.oldest = std::min(principal.oldest.value_or(running->id), running->id);
     const std::vector<Task> tasks = running->saga.tasks();
     if (tasks.empty()) continue;
     const Step& step = running->saga.definition().steps[tasks.front().step];
@@ -51,8 +50,16 @@ bool Quota::admit_output(const SagaId& id, std::size_t bytes, const SagaTable& t
   constexpr std::size_t small_bytes = 32;
   const Saga* const saga = table.find(id);
   if (bytes <= small_bytes || saga == nullptr || saga->definition().principal.empty()) return true;
+  const auto is_unfinished = [](const Saga::StepStatus& step) { return step.state != StepState::completed; };
+  if (!saga->is_open() && std::ranges::count_if(saga->steps(), is_unfinished) == 1)
+    return true;  // the saga ends
   PrincipalUsage& usage = usage_.principals[saga->definition().principal];
-  if (usage.bytes > 3 * free_bytes(table) && usage.oldest != id) return false;
+  if (usage.bytes > 3 * free_bytes(table)) {
+    std::set<SagaId>& exempt = exempt_[saga->definition().principal];
+    std::erase_if(exempt, [&](const SagaId& other) { return table.find(other) == nullptr; });
+    if (exempt.size() < max_exempt_sagas) exempt.insert(id);
+    if (!exempt.contains(id)) return false;
+  }
   usage.bytes += bytes;
   return true;
 }

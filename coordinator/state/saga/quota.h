@@ -8,7 +8,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <map>
-#include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -29,8 +29,9 @@ class Quota {
   void scan(const SagaTable& table);
   // Returns whether no saga of this principal may start or grow.
   [[nodiscard]] bool is_full(const SagaTable& table, const std::string& principal = {}) const;
-  // Charges a step's output. Returns false if the saga's principal uses three times as much as remains free. Its oldest
-  // saga is exempt, so that the principal's sagas still finish, one after another.
+  // Charges a step's output. Returns false if the saga's principal uses three times as much as remains free. A few of its
+  // sagas are exempt until they finish, and so is the last step of each, so that its sagas still make progress.
+  static constexpr std::size_t max_exempt_sagas = 4;
   [[nodiscard]] bool admit_output(const SagaId& id, std::size_t bytes, const SagaTable& table);
   // Returns whether the transaction `xid` must not start these sagas now.
   [[nodiscard]] bool rejects(const std::vector<Definition>& definitions, const txn::Xid& xid,
@@ -47,7 +48,6 @@ class Quota {
   using Client = std::pair<std::uint32_t, std::uint32_t>;  // term and session
   struct PrincipalUsage {
     std::size_t bytes = 0;
-    std::optional<SagaId> oldest;
     std::map<std::string, std::size_t, std::less<>> services;
   };
   struct Usage {
@@ -62,6 +62,7 @@ class Quota {
   const std::size_t max_bytes_;
   Usage usage_;
   Usage pending_usage_;
+  std::map<std::string, std::set<SagaId>> exempt_;  // by principal
   std::size_t next_slot_ = 0;
   // By service; false if no saga was rejected since the last scan ended.
   std::map<std::string, bool> rejected_;

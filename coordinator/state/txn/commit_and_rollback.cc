@@ -101,7 +101,9 @@ void OpenTransactions::decided(const Xid& xid) {
   VOW_CHECK(transaction != nullptr && transaction->state == State::deciding,
             "applied a decision for {} that this leader did not propose", to_string(xid));
   set_state(xid, *transaction, State::committing);
-  if (PrincipalCounts* principal = counts_of(xid).principal) principal->decisions += transaction->weight;
+  if (PrincipalCounts* principal = counts_of(xid).principal) {
+    for (PrincipalCounts* counts : {principal, &total_}) counts->decisions += transaction->weight;
+  }
   transaction->decided = {xid, event_ms_};
   for (const OpenBranch& branch : transaction->branches) {
     if (branch.state == BranchState::prepared) instruct(Action::commit, xid, branch);
@@ -114,7 +116,7 @@ void OpenTransactions::decision_rejected(const Xid& xid) {
   Transaction* transaction = table_.find(xid);
   VOW_CHECK(transaction != nullptr && transaction->state == State::deciding,
             "rejected a decision for {} that this leader did not propose", to_string(xid));
-  abort(xid, *transaction, decisions_.has_bit(xid) ? Reason::decision_compacted : Reason::step_obsolete);
+  abort(xid, *transaction, decisions_.has_bit(xid) ? Reason::preparation_mismatch : Reason::step_obsolete);
 }
 
 void OpenTransactions::resume(const Decision& decision) {
@@ -160,7 +162,7 @@ Response OpenTransactions::outcome(const Xid& xid, const std::optional<Preparati
 
 Response OpenTransactions::abort(const Xid& xid, Transaction& transaction, Reason reason) {
   VOW_CHECK(transaction.state == State::open || transaction.state == State::preparing ||
-                reason == Reason::step_obsolete || reason == Reason::decision_compacted ||
+                reason == Reason::step_obsolete || reason == Reason::preparation_mismatch ||
                 VOW_INJECTED_BUG(aborts_deciding_by_deadline) ||
                 VOW_INJECTED_BUG(aborts_deciding_by_rollback),
             "cannot abort {} in state {}", to_string(xid), name(transaction.state));
@@ -239,7 +241,7 @@ void OpenTransactions::tick(std::uint64_t now_ms) {
   update_watermarks(now_ms);
   while (!retained_decisions_.empty() && retained_decisions_.begin()->first.first <= now_ms / 1'000) {
     const auto dropped = retained_decisions_.extract(retained_decisions_.begin());
-    dropped.key().second->decisions -= dropped.mapped();
+    for (PrincipalCounts* counts : {dropped.key().second, &total_}) counts->decisions -= dropped.mapped();
   }
 }
 

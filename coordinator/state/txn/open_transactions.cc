@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "coordinator/common/base/bug_injection.h"
+#include "coordinator/common/base/fair_share.h"
 #include "coordinator/state/txn/resolve.h"
 
 namespace vow::txn {
@@ -12,11 +13,6 @@ namespace {
 using BranchState = OpenBranch::BranchState;
 
 constexpr std::size_t branches_per_weight = 2;
-
-// `own` is a weight, so it may exceed `total`, which is a count.
-bool exceeds_share(std::size_t own, std::size_t total, std::size_t max) {
-  return own > 0 && own + total >= max;
-}
 
 BranchState state_for_vote(VoteKind vote_kind) {
   switch (vote_kind) {
@@ -191,24 +187,31 @@ std::optional<Response> OpenTransactions::check_admission(const Xid& xid, std::u
   if (xid.timeout_s > options_.max_timeout_s) return Response{Verdict::invalid, Reason::timeout_too_long};
   if (const auto rejection = this->reject_if_not_issued(xid, now_ms)) return rejection;
   const SessionCounts session = counts_of(xid);
-  const PrincipalCounts principal = session.principal != nullptr ? *session.principal : PrincipalCounts();
   if (has_too_many_undecided(session)) return Response{Verdict::overloaded, Reason::too_many_open};
   if (decisions_.session_size(xid) >= session_quota(options_.max_decisions, decisions_.size()) ||
-      exceeds_share(principal.decisions, decisions_.size(), options_.max_decisions))
+      exceeds_share(session.principal, &PrincipalCounts::decisions, decisions_.size(),
+                    options_.max_decisions))
     return Response{Verdict::overloaded, Reason::too_many_decisions};
   if (session.committing >= session_quota(options_.max_undelivered, count(State::committing)) ||
-      exceeds_share(principal.committing, count(State::committing), options_.max_undelivered))
+      exceeds_share(session.principal, &PrincipalCounts::committing, count(State::committing),
+                    options_.max_undelivered))
     return Response{Verdict::overloaded, Reason::too_many_undelivered};
   // Watermarks remove tombstones from half of the limit on, but not those that await a confirmation.
-  if (exceeds_share(principal.tombstones / 2, tombstones(), options_.max_tombstones))
+  if (session.principal != nullptr &&
+      !is_within_share(session.principal->tombstones / 2, total_.tombstones, options_.max_tombstones))
     return Response{Verdict::overloaded, Reason::too_many_tombstones};
   return std::nullopt;
 }
 
+bool OpenTransactions::exceeds_share(const PrincipalCounts* principal, std::size_t PrincipalCounts::*kind,
+                                     std::size_t count, std::size_t max) const {
+  return principal != nullptr && principal->*kind > 0 &&
+         !is_within_share(principal->*kind, std::max(total_.*kind, count), max);
+}
+
 bool OpenTransactions::has_too_many_undecided(const SessionCounts& session) const {
   return session.undecided >= session_quota(options_.max_open, undecided()) ||
-         (session.principal != nullptr &&
-          exceeds_share(session.principal->undecided, undecided(), options_.max_open));
+         exceeds_share(session.principal, &PrincipalCounts::undecided, undecided(), options_.max_open);
 }
 
 std::optional<Response> OpenTransactions::admit_branch(const Xid& xid, Transaction& transaction) {
@@ -332,7 +335,9 @@ void OpenTransactions::increment_counts(const Xid& xid, State state, std::size_t
   const auto [session, is_new] = sessions_.try_emplace(xid.session);
   if (is_new) session->second.principal = find_principal_(xid.session);
   state_counter(state, session->second) += weight;
-  if (PrincipalCounts* principal = session->second.principal) state_counter(state, *principal) += weight;
+  if (PrincipalCounts* principal = session->second.principal) {
+    for (PrincipalCounts* counts : {principal, &total_}) state_counter(state, *counts) += weight;
+  }
 }
 
 void OpenTransactions::decrement_counts(const Xid& xid, State state, std::size_t weight) {
@@ -340,7 +345,9 @@ void OpenTransactions::decrement_counts(const Xid& xid, State state, std::size_t
   if (xid.deciding_term() != own_term_) return;
   const auto session = sessions_.find(xid.session);
   state_counter(state, session->second) -= weight;
-  if (PrincipalCounts* principal = session->second.principal) state_counter(state, *principal) -= weight;
+  if (PrincipalCounts* principal = session->second.principal) {
+    for (PrincipalCounts* counts : {principal, &total_}) state_counter(state, *counts) -= weight;
+  }
   if (session->second == SessionCounts()) sessions_.erase(session);
 }
 
@@ -352,14 +359,14 @@ OpenTransactions::SessionCounts OpenTransactions::counts_of(const Xid& xid) cons
 }
 
 bool OpenTransactions::has_too_many_tombstones(const PrincipalCounts* principal) const {
-  return principal != nullptr && exceeds_share(principal->tombstones, tombstones(), options_.max_tombstones);
+  return exceeds_share(principal, &PrincipalCounts::tombstones, tombstones(), options_.max_tombstones);
 }
 
 void OpenTransactions::update_watermarks(std::uint64_t now_ms) {
   // Minimum interval between increases of a session's watermark. The session may add tombstones meanwhile.
   constexpr std::uint64_t min_interval_ms = 1'000;
   const std::size_t max = session_quota(options_.max_tombstones, tombstones());
-  if (tombstones() > max) {
+  if (std::max(tombstones(), 2 * total_.tombstones) > max) {
     for (const auto& [session, counts] : sessions_) {
       if (counts.tombstones <= max && !has_too_many_tombstones(counts.principal)) continue;
       std::uint64_t& watermark_ms = abort_watermarks_ms_[session];

@@ -291,6 +291,9 @@ class OpenTransactions {
     }
   };
   [[nodiscard]] SessionCounts counts_of(const Xid& xid) const;
+  // `count` is the number of all transactions of this kind, including those of earlier terms.
+  [[nodiscard]] bool exceeds_share(const PrincipalCounts* principal, std::size_t PrincipalCounts::*kind,
+                                   std::size_t count, std::size_t max) const;
   [[nodiscard]] bool has_too_many_undecided(const SessionCounts& session) const;
   // Returns a rejection if the open transaction may not have another branch. Otherwise updates its weight.
   [[nodiscard]] std::optional<Response> admit_branch(const Xid& xid, Transaction& transaction);
@@ -346,6 +349,7 @@ class OpenTransactions {
   std::unordered_map<std::string, std::size_t> pending_names_;
   std::unordered_map<std::uint32_t, SessionCounts> sessions_;  // only sessions with a nonzero counter
   std::unordered_map<std::uint32_t, std::uint64_t> abort_watermarks_ms_;  // by session
+  PrincipalCounts total_;                                                 // of all principals
   FindPrincipal find_principal_ = [](std::uint32_t) { return nullptr; };
   // The number of finished decisions by principal and by the second in which they are dropped.
   std::map<std::pair<std::uint64_t, PrincipalCounts*>, std::size_t> retained_decisions_;

@@ -203,7 +203,7 @@ QUOTA_TEST(Branch, transactions.open.max_open) {
     ++branches;
     return vote(xids[branches % 10], ("b" + std::to_string(branches)).c_str()) == Verdict::accepted;
   };
-  EXPECT_EQ(successes(grow), 50) << "ten transactions with a weight of three";
+  EXPECT_EQ(successes(grow), 30) << "ten transactions with a weight of two";
   EXPECT_EQ(run(modest, true), Reason::none);
 }
 
@@ -326,7 +326,7 @@ TEST_F(FixedQuota, ReusedSequenceNumberIsRolledBack) {
   node.advance(5'000);
   commit(second);
   node.turn();
-  EXPECT_EQ(responses.back(), (txn::Response{Verdict::rolled_back, Reason::decision_compacted, 2}));
+  EXPECT_EQ(responses.back(), (txn::Response{Verdict::rolled_back, Reason::preparation_mismatch, 2}));
 }
 
 TEST(CallBudgetQuota, LeavesCapacityForTheWaitingCallsOfOthers) {

@@ -82,15 +82,24 @@ TEST_F(SagaQuotaTest, ServiceIsCountedForEachPrincipal) {
   EXPECT_GT(begin("hotels/b", 2), 10);
 }
 
-TEST_F(SagaQuotaTest, OutputsAreLimitedExceptInTheOldestSaga) {
+TEST_F(SagaQuotaTest, OutputsAreLimitedExceptInAFewSagas) {
   principal_ = "cert:greedy";
-  ASSERT_EQ(begin("hotels/book", 1, 2), 2);
-  const SagaId oldest{client_xid(1, 1), 0}, newest{client_xid(1, 2), 0};
-  int outputs = 0;
-  while (outputs < 100 && quota_.admit_output(newest, 64'000, sagas_)) ++outputs;
-  EXPECT_EQ(outputs, 5) << "three times the free capacity, because none has been applied";
-  EXPECT_TRUE(quota_.admit_output(newest, 10, sagas_));
-  EXPECT_TRUE(quota_.admit_output(oldest, 64'000, sagas_));
+  Definition two_steps = make_saga("hotels/book");
+  two_steps.steps.push_back(two_steps.steps.front());
+  const auto id = [](std::uint32_t sequence) { return SagaId{client_xid(1, sequence), 0}; };
+  for (std::uint32_t i = 0; i < 20; ++i) (void)sagas_.apply(StartSaga{id(i), two_steps, 1}, Term(1));
+  std::uint32_t admitted = 0;
+  while (admitted < 19 && quota_.admit_output(id(admitted), 64'000, sagas_)) ++admitted;
+  EXPECT_EQ(admitted, 4 + Quota::max_exempt_sagas)
+      << "three times the free capacity, because none has been applied";
+  EXPECT_TRUE(quota_.admit_output(id(19), 10, sagas_));
+  EXPECT_TRUE(quota_.admit_output(id(4), 64'000, sagas_));
+
+  for (const std::uint32_t sequence : {4, 18}) (void)sagas_.apply(CompleteStep{id(sequence), 0, ""}, Term(1));
+  EXPECT_TRUE(quota_.admit_output(id(18), 64'000, sagas_)) << "its last step";
+  EXPECT_FALSE(quota_.admit_output(id(19), 64'000, sagas_));
+  (void)sagas_.apply(CompleteStep{id(4), 1, ""}, Term(1));
+  EXPECT_TRUE(quota_.admit_output(id(19), 64'000, sagas_));
 }
 
 TEST_F(SagaQuotaTest, FinishedSagasFreeCapacity) {
