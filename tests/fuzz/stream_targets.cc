@@ -92,9 +92,9 @@ class BusyRouter final : private services::Loop {
     options_.authenticator = authenticator;
   }
   http::Response respond(http::Request request) {
-    request.peer = {.address = "10.0.0.7:1", .is_encrypted = true, .certificate_name = "a", .is_node = true};
+    request.peer = {.address = "10.0.0.7:1", .certificate_name = "a", .is_node = true};
     http::RouteLabels labels;
-    return std::get<http::Response>(router_.dispatch(request, {}, labels));
+    return std::get<http::Response>(router_.dispatch(request, router_.identify(request), {}, labels));
   }
 
  private:

@@ -73,7 +73,6 @@ void Handshake::proceed() {
                                       vow::quoted(identity.name))});
   }
   transport_.peer = {.address = std::move(transport_.peer.address),
-                     .is_encrypted = true,
                      .certificate_name = std::move(identity.name),
                      .certificate_expiry_ms = identity.expiry_ms,
                      .is_node = identity.is_node};

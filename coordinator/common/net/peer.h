@@ -8,7 +8,6 @@ namespace vow::net {
 
 struct Peer {
   std::string address;  // "10.0.0.7:51234"
-  bool is_encrypted = false;
 
   // These fields describe the verified certificate. The name is empty if the peer presented none.
   std::string certificate_name{};
