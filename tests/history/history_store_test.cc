@@ -145,8 +145,8 @@ TEST_F(HistoryStoreTest, SearchesTakeTurnsByClientAndSkipCancelledOnes) {
   std::stop_source cancellation;
   const auto context_of = [](std::string address, std::stop_token token) {
     return services::RequestContext{
-        .caller = std::make_shared<services::Caller>(services::Caller{.address = address}),
-        .cancellation = token};
+        .caller = std::make_shared<services::Caller>(services::Caller{.address = std::move(address)}),
+        .cancellation = std::move(token)};
   };
   const auto attacker = context_of("10.0.0.1:1", cancellation.get_token());
   const auto admin = context_of("10.0.0.2:1", {});
