@@ -72,7 +72,7 @@ void print_table(const Context& context, const PerfResults& results, const std::
 Result<Endpoint, std::string> measure_first_node(const Client& client, std::chrono::milliseconds duration,
                                                  PerfResults& results) {
   try {
-    const Endpoint node = client.client_addresses("cannot measure the node").front();
+    Endpoint node = client.client_addresses("cannot measure the node").front();
     const auto latency = measure_node(node, client.credentials(), duration);
     if (!latency) return Failure{fmt::format("{}: {}", to_string(node), latency.error())};
     results.node = *latency;
