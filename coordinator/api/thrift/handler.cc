@@ -72,7 +72,7 @@ struct ConnectionState {
     return identity.caller->grant ? identity.caller->principal : identity.caller->address;
   }
 
-  void track_poll(const CallId& id, services::PollRequest& poll) {
+  void track_poll(services::PollRequest& poll) {
     poll.connection_id = connection_key(id);
     if (std::find(polled.begin(), polled.end(), poll.session) != polled.end()) return;
     if (polled.size() == max_sessions_per_connection) polled.erase(polled.begin());
@@ -234,7 +234,7 @@ std::string Handler::call(net::Io& io, CallId id, net::Bytes message) {
     local.respond(io, call);
     return {};
   }
-  if (call->poll != nullptr) connection.track_poll(id, *call->poll);
+  if (call->poll != nullptr) connection.track_poll(*call->poll);
   if (call->method.is_expensive)
     local.expensive.push(connection.queue_key(), std::move(call));
   else

@@ -76,8 +76,7 @@ TEST_F(ConsoleLogin, WritesWithTheCookieNeedTheOriginOfTheConsole) {
 }
 
 TEST_F(ConsoleLogin, UnknownHostIsAuditedWithoutTheQuery) {
-  const std::string address = cluster_.leader().http_address();
-  http::RawClient client(static_cast<std::uint16_t>(std::stoi(address.substr(address.rfind(':') + 1))));
+  http::RawClient client(http_port(), *anonymous_tls_);
   client.send("GET /v1/status?secret=1 HTTP/1.1\r\nHost: evil.example\r\n\r\n");
   EXPECT_THAT(client.read().error(), HasSubstr("http.allowed_hosts"));
   EXPECT_TRUE(is_audited({}, "http_request", "forbidden", R"("target":"/v1/status",)"));
