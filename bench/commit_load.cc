@@ -303,8 +303,12 @@ double SynchronousCommit::commit() {
         wire::Verdict::accepted, "a vote");
   }
   const auto begin = Clock::now();
-  expect_verdict(value_or_exit(impl_->client.commit(make_commit(xid, shape_), call_timeout), "a commit"),
-                 wire::Verdict::committed, "a commit");
+  wire::TransactionResponse response;
+  // An overloaded node ends waits early. The SDK repeats the request too.
+  do {
+    response = value_or_exit(impl_->client.commit(make_commit(xid, shape_), call_timeout), "a commit");
+  } while (response.verdict == wire::Verdict::pending);
+  expect_verdict(response, wire::Verdict::committed, "a commit");
   return microseconds(Clock::now() - begin);
 }
 

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include <fmt/format.h>
+#include <openssl/ssl.h>
 
 #include "bench/commit_load.h"
 #include "coordinator/cluster/peers/codec.h"
@@ -308,6 +309,7 @@ constexpr Attack with_tls[] = {
     {"incomplete large requests", send_partial_requests<&Target::principal>},
     {"abandoned hour-long waits", abandon_waits},
     {"pipelined lists of 10,000 lock requests", list_many_locks},
+    {"day-long commits, unserved resource", commit_long_lived, 2},
     {"twelve history searchers", search_continuously, 12},
     {"up to 10,000 HTTP polls", hold_http_polls, 4},
     {"sessions with 10,000 resources", open_large_sessions, 2},
@@ -320,9 +322,20 @@ std::span<const Attack> anonymous_attacks() { return without_tls; }
 std::span<const Attack> authenticated_attacks() { return with_tls; }
 
 void flood_handshakes(const Target& target) {
+  const tls::Owned<SSL> client(SSL_new(target.stranger->current()->settings.get()));
+  BIO* const output = BIO_new(BIO_s_mem());
+  SSL_set_bio(client.get(), BIO_new(BIO_s_mem()), output);
+  SSL_set1_groups_list(client.get(), "X25519");  // the cheapest group gives the highest rate
+  SSL_connect(client.get());
+  std::string hello(BIO_ctrl_pending(output), '\0');
+  BIO_read(output, hello.data(), static_cast<int>(hello.size()));
   while (!target.stopping) {
-    for (const std::uint16_t port : {target.client_port, target.http_port, target.peer_port})
-      target.handshakes += http::RawClient(port, *target.stranger).is_encrypted() ? 1 : 0;
+    for (const std::uint16_t port : {target.client_port, target.http_port, target.peer_port}) {
+      RawSocket socket = RawSocket::connect(port);
+      socket.send(hello);
+      constexpr char handshake_record = 22;
+      if (socket.receive().value_or("").starts_with(handshake_record)) ++target.handshakes;
+    }
   }
 }
 

@@ -33,7 +33,7 @@ struct Attack {
 [[nodiscard]] std::span<const Attack> anonymous_attacks();
 // Attacks by a principal with all roles of a service, and by strangers on a node with TLS.
 [[nodiscard]] std::span<const Attack> authenticated_attacks();
-// Performs full TLS handshakes on all ports in turn.
+// Replays a ClientHello on all ports in turn, which costs the node a key exchange and a signature, and the attacker little.
 void flood_handshakes(const Target& target);
 
 }  // namespace vow::bench

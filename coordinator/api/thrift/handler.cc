@@ -10,6 +10,7 @@
 
 #include "coordinator/api/calls/call.h"
 #include "coordinator/common/base/check.h"
+#include "coordinator/common/net/clock.h"
 #include "coordinator/service/types/fair_queue.h"
 
 namespace vow::rpc {
@@ -20,6 +21,9 @@ namespace {
 
 // Beyond this limit, a connection's oldest sessions are not reported as disconnected and expire normally.
 constexpr std::size_t max_sessions_per_connection = 16;
+
+// Limits the responses to expensive calls to about a third of the rate at which a thread can encode and encrypt them.
+constexpr std::size_t expensive_bytes_per_ms = 64u << 10;
 
 std::uint64_t connection_key(const CallId& id) {
   return (std::uint64_t{id.io} + 1) << 56 | std::uint64_t{id.connection} << 32 |
@@ -93,6 +97,7 @@ struct Handler::PerIo {
   std::unordered_map<std::uint32_t, ConnectionState> connections;  // by slot
   services::FairQueue<std::string, CallPtr> expensive;
   bool has_expensive_in_flight = false;
+  std::uint64_t expensive_paused_until_ms = 0;
 
   // Returns the state of the call's connection, with its current identity.
   ConnectionState& connection(net::Io& io, const api::Call& call, const HandlerOptions& options) {
@@ -118,6 +123,8 @@ struct Handler::PerIo {
   // Adds the next expensive call to the burst, unless one is in flight. Drops those of closed connections.
   void start_expensive(net::Io& io) {
     while (!has_expensive_in_flight && !expensive.empty()) {
+      if (const std::uint64_t now_ms = net::steady_ms(); now_ms < expensive_paused_until_ms)
+        return io.wake_after(expensive_paused_until_ms - now_ms);
       CallPtr call = expensive.pop();
       if (io.peer(call->id) == nullptr) continue;
       has_expensive_in_flight = true;
@@ -127,7 +134,11 @@ struct Handler::PerIo {
   void respond(net::Io& io, const CallPtr& call) {
     std::string* out = io.begin_response(call->id);
     if (out == nullptr) return;
+    const std::size_t before = out->size();
     writer.write(*out, protocol::T_REPLY, call->method.name, call->id.seqid, *call);
+    if (call->method.is_expensive)
+      expensive_paused_until_ms = std::max(
+          expensive_paused_until_ms, net::steady_ms() + (out->size() - before) / expensive_bytes_per_ms);
     io.end_response(call->id);
   }
 };

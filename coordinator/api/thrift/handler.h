@@ -6,7 +6,7 @@
 //    I/O thread   writes the responses
 //
 // If the loop's queue is full, every call in the burst fails with `overloaded`. Each I/O thread has one `expensive`
-// call in flight, and queues the others by client. When a connection closes, its calls are cancelled and the
+// call in flight, and queues the others by client. It pauses them after a large response, whose encoding delays other calls. When a connection closes, its calls are cancelled and the
 // sessions that polled over it are reported as disconnected. Calls may outlive their connection and this object;
 // their responses are then dropped.
 //

@@ -130,7 +130,7 @@ const Key keys[] = {
      "Maximum number of commit decisions, each kept until its deadline plus the grace period; one session "
      "may use at most as many as remain free",
      [](C& c) -> Target { return &c.transactions.max_decisions; }, 1, 1000 * million},
-    {"transactions.max_undelivered", Kind::count, "4000000",
+    {"transactions.max_undelivered", Kind::count, "500000",
      "Maximum number of committed transactions with unconfirmed branches",
      [](C& c) -> Target { return &c.transactions.max_undelivered; }, 1, 100 * million},
     {"transactions.max_branches", Kind::count, "256", "Maximum number of branches per transaction",
@@ -141,7 +141,7 @@ const Key keys[] = {
     {"delivery.default_policy", Kind::choice, "round_robin",
      "Load-balancing policy for the instances of a resource; `delivery.policy.RESOURCE` overrides it",
      [](C& c) -> Target { return &c.delivery.default_policy; }, 0, 0, policies},
-    {"delivery.max_backlog", Kind::count, "1000000",
+    {"delivery.max_backlog", Kind::count, "250000",
      "Maximum number of queued commands per resource; further votes for it are rejected as overloaded",
      [](C& c) -> Target { return &c.delivery.max_backlog; }, 1, 100 * million},
     {"delivery.max_backoff", Kind::duration, "30s", "Maximum backoff before a failed command is retried",

@@ -49,6 +49,7 @@ class IoThread final : public Io {
   void post(std::function<void()> task) override { loop_.post(std::move(task)); }
   [[nodiscard]] std::string* begin_response(const CallId& call) override;
   void end_response(const CallId& call) override;
+  void wake_after(std::uint64_t ms) override { wakeup_.enable_after(ms); }
   [[nodiscard]] const Peer* peer(const CallId& id) override;
   [[nodiscard]] ConnectionSlot* slot(const CallId& id) override;
   void close(const CallId& id, std::string_view reason) override;
@@ -83,6 +84,7 @@ class IoThread final : public Io {
   bool is_stopped_ = false;
   EventLoop loop_;
   Event iteration_end_{loop_, [this] { end_iteration(); }};
+  Event wakeup_{loop_, [this] { iteration_end_.activate(); }};
   Event sweeper_{loop_, [this] { sweep(); }};
 };
 

@@ -41,6 +41,9 @@ class Io {
   [[nodiscard]] virtual std::string* begin_response(const CallId& call) = 0;
   virtual void end_response(const CallId& call) = 0;
 
+  // Calls Service::on_batch_end() after this delay, even if no call arrives. Replaces an earlier request.
+  virtual void wake_after(std::uint64_t ms) = 0;
+
   // These two functions return null if the connection has closed.
   [[nodiscard]] virtual const Peer* peer(const CallId& connection) = 0;
   [[nodiscard]] virtual ConnectionSlot* slot(const CallId& connection) = 0;

@@ -26,7 +26,7 @@ struct DeliveryOptions {
   BackoffOptions backoff;
   std::size_t max_in_flight = 10'000;  // per session
   std::size_t max_assigned = 20'000;   // per session, queued and in flight
-  std::size_t max_backlog = 1'000'000;
+  std::size_t max_backlog = 250'000;
   std::uint32_t max_voter_failures = 3;  // before other instances are tried
   std::size_t max_error_size = 500;
   // Maximum number of commands and resources to process in each phase of a loop iteration.

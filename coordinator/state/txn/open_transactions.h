@@ -103,10 +103,10 @@ enum class CallerRole : std::uint8_t {
 
 struct TransactionLimits {
   // The next four limits are shared among principals (fair_share.h), and among sessions; see session_quota().
-  std::size_t max_open = 200'000;           // open, preparing, deciding
-  std::size_t max_tombstones = 1'000'000;   // rolling_back, rolled_back
-  std::size_t max_decisions = 20'000'000;   // retained decisions, including finished ones
-  std::size_t max_undelivered = 4'000'000;  // committing
+  std::size_t max_open = 200'000;          // open, preparing, deciding
+  std::size_t max_tombstones = 1'000'000;  // rolling_back, rolled_back
+  std::size_t max_decisions = 20'000'000;  // retained decisions, including finished ones
+  std::size_t max_undelivered = 500'000;   // committing
   std::size_t max_branches = 256;
   std::size_t max_resources = 65'536;
   std::uint32_t max_timeout_s = 24 * 3600;

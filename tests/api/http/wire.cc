@@ -65,8 +65,6 @@ RawClient::~RawClient() {
   ::close(socket_);
 }
 
-bool RawClient::is_encrypted() const { return tls_ && SSL_is_init_finished(tls_.get()) == 1; }
-
 bool RawClient::send(std::string_view bytes) {
   while (!bytes.empty()) {
     const ssize_t sent = tls_ ? SSL_write(tls_.get(), bytes.data(), static_cast<int>(bytes.size()))

@@ -45,7 +45,6 @@ class RawClient {
   [[nodiscard]] bool is_closed(std::chrono::milliseconds timeout);
   // Returns true if data is available to read.
   [[nodiscard]] bool has_data();
-  [[nodiscard]] bool is_encrypted() const;
 
  private:
   // Returns false on EOF or timeout.
