@@ -30,8 +30,8 @@
 //
 // A session that exceeds its share of tombstones gets an *abort watermark*: every transaction that it began
 // up to that time and that has no votes is rolled back. This one timestamp replaces its tombstones for as
-// long as any of them would have been kept. A client therefore cannot fill the table with rollbacks, and no
-// request is rejected for lack of tombstone capacity.
+// long as any of them would have been kept. A client therefore cannot fill the table with rollbacks. Only a
+// principal whose tombstones keep growing beyond its share has its new transactions rejected.
 //
 // A *retired* session has a watermark that never ends, and its open transactions are aborted.
 // The leader retires a closed session when it forgets the session's principal.
