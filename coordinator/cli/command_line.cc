@@ -6,6 +6,7 @@
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
+#include "coordinator/cli/commands/config_flags.h"
 #include "coordinator/cli/commands/flags.h"
 #include "coordinator/common/base/strings.h"
 
@@ -177,6 +178,26 @@ Exit run(std::vector<std::string> arguments, Context& context, const ServeFuncti
     choose_format();
     context.report(failed.diagnostic());
     return failed.exit();
+  }
+}
+
+bool serves_with_json_log(const std::vector<std::string>& arguments, const Context& context) {
+  if (arguments.empty() || arguments.front() != "serve") return false;
+  const auto setting = [&](const std::string& flag, const char* variable) {
+    for (std::size_t i = 1; i < arguments.size(); ++i) {
+      if (arguments[i - 1] == flag) return arguments[i];
+      if (arguments[i].starts_with(flag + "=")) return arguments[i].substr(flag.size() + 1);
+    }
+    return context.variable(variable);
+  };
+  if (const std::string format = setting("--log.format", "VOW_LOG_FORMAT"); !format.empty())
+    return format == "json";
+  try {
+    return std::ranges::any_of(
+        read_config_file(setting("--config", "VOW_CONFIG")).settings,
+        [](const RawSetting& raw) { return raw.key == "log.format" && raw.value == "json"; });
+  } catch (const CommandFailed&) {
+    return false;
   }
 }
 

@@ -10,6 +10,8 @@
 #include <pthread.h>
 #include <unistd.h>
 
+#include "coordinator/server/log_lines.h"
+
 namespace vow::server {
 namespace {
 
@@ -91,7 +93,7 @@ void AuditWriter::write(const std::vector<std::string>& lines) const {
     log_(LogLevel::error, error);
   }
   for (const std::string& line : lines)
-    log_(path_.empty() ? LogLevel::info : LogLevel::warning, "audit: " + line);
+    log_(path_.empty() ? LogLevel::info : LogLevel::warning, std::string(audit_prefix) + line);
 }
 
 }  // namespace vow::server

@@ -1,52 +1,139 @@
 #include "coordinator/server/log.h"
 
-#include <fmt/format.h>
+#include <atomic>
+#include <cerrno>
+#include <chrono>
+#include <cstdio>
+#include <iostream>
+#include <mutex>
+#include <utility>
+
+#include <ext/stdio_sync_filebuf.h>
+#include <fcntl.h>
 #include <glog/logging.h>
+#include <unistd.h>
+
+#include "coordinator/common/net/clock.h"
+#include "coordinator/server/log_lines.h"
 
 namespace vow::server {
 namespace {
+
+struct LogState {
+  // Set by init_log().
+  LogLevel min_level = LogLevel::info;
+  LogFormat format = LogFormat::text;
+  std::string json_file;  // empty for standard error
+
+  std::atomic<std::uint32_t> cluster_id{0};
+  std::atomic<std::uint64_t> node{0};
+  std::mutex output_mutex;  // keeps long lines from interleaving
+  std::mutex limiter_mutex;
+  RepeatLimiter limiter;
+  std::string partial_line;  // guarded by the lock of `stderr`
+};
+
+// The state is never destroyed, because libraries may write to `stderr` during exit.
+LogState& log_state() {
+  static LogState* const state = new LogState;
+  return *state;
+}
 
 google::LogSeverity severity(LogLevel level) {
   if (level == LogLevel::error) return google::GLOG_ERROR;
   return level == LogLevel::warning ? google::GLOG_WARNING : google::GLOG_INFO;
 }
 
+bool write_line(int fd, std::string_view line) {
+  while (!line.empty()) {
+    const ssize_t written = ::write(fd, line.data(), line.size());
+    if (written >= 0) line.remove_prefix(static_cast<std::size_t>(written));
+    if (written < 0 && errno != EINTR) return false;
+  }
+  return true;
+}
+
+// Errors go to standard error even if there is a log file, as they do in glog.
+void write_json(LogLevel level, std::string_view message) {
+  LogState& state = log_state();
+  const auto now = std::chrono::system_clock::now().time_since_epoch();
+  const auto now_ms = static_cast<std::uint64_t>(now / std::chrono::milliseconds(1));
+  const std::string line = json_log_line(now_ms, level, message, state.cluster_id, state.node) + '\n';
+  const std::lock_guard lock(state.output_mutex);
+  const int fd = state.json_file.empty()
+                     ? -1
+                     : ::open(state.json_file.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0640);
+  const bool is_in_file = fd >= 0 && write_line(fd, line);
+  if (fd >= 0) ::close(fd);
+  if (!is_in_file || level == LogLevel::error) write_line(STDERR_FILENO, line);
+}
+
+void write_message(LogLevel level, std::string_view message) {
+  if (log_state().format == LogFormat::json) return write_json(level, message);
+  google::LogMessage("vow", 0, severity(level)).stream() << escape_control_chars(message);
+}
+
+// A message ends with the first write that ends in a newline, so a multi-line error stays one message.
+ssize_t on_stderr_write(void*, const char* bytes, std::size_t size) {
+  std::string& text = log_state().partial_line;
+  text.append(bytes, size);
+  if (text.ends_with('\n')) {
+    text.pop_back();
+    log(LogLevel::error, std::exchange(text, {}));
+  }
+  return static_cast<ssize_t>(size);
+}
+
 }  // namespace
 
-void init_log(LogLevel min_level, const std::string& directory) {
+void init_log(LogLevel min_level, const std::string& directory, LogFormat format) {
   // glog aborts if it is initialized twice.
   static bool started = false;
   if (started) return;
   started = true;
+  const bool is_json = format == LogFormat::json;
+  log_state().min_level = min_level;
+  if (is_json && !directory.empty()) log_state().json_file = directory + "/vow.jsonl";
+  if (is_json) convert_stderr_to_json();
   FLAGS_minloglevel = severity(min_level);
-  FLAGS_logtostderr = directory.empty();
+  FLAGS_logtostderr = is_json || directory.empty();
   FLAGS_log_dir = directory;
   FLAGS_colorlogtostderr = false;
   FLAGS_logbufsecs = 1;
   google::InitGoogleLogging("vow");
 }
 
-void log(LogLevel level, std::string_view message) {
-  google::LogMessage("vow", 0, severity(level)).stream() << escape_control_chars(message);
+// Replaces the stream instead of redirecting the descriptor to a pipe: a thread that reads a pipe would lose the
+// message that precedes abort().
+void convert_stderr_to_json() {
+  if (std::exchange(log_state().format, LogFormat::json) == LogFormat::json) return;
+  FILE* const stream = ::fopencookie(nullptr, "w", {nullptr, on_stderr_write, nullptr, nullptr});
+  if (stream == nullptr) return;
+  std::setvbuf(stream, nullptr, _IONBF, 0);
+  stderr = stream;
+  std::cerr.rdbuf(new __gnu_cxx::stdio_sync_filebuf<char>(stream));
 }
 
-std::string escape_control_chars(std::string_view text) {
-  std::string out;
-  out.reserve(text.size());
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    const auto byte = static_cast<unsigned char>(text[i]);
-    // Some terminals also interpret the C1 controls U+0080 to U+009F, which are two bytes in UTF-8.
-    const bool is_c1_control =
-        byte == 0xc2 && i + 1 < text.size() && static_cast<unsigned char>(text[i + 1]) < 0xa0;
-    if (byte == '\n') {
-      out += "\\n";
-    } else if (byte < 0x20 || byte == 0x7f || is_c1_control) {
-      out += fmt::format("\\x{:02x}", is_c1_control ? static_cast<unsigned char>(text[++i]) : byte);
-    } else {
-      out += text[i];
-    }
-  }
-  return out;
+void set_log_identity(std::uint32_t cluster_id, std::uint64_t node) {
+  log_state().cluster_id = cluster_id;
+  log_state().node = node;
+}
+
+void log(LogLevel level, std::string_view message) {
+  LogState& state = log_state();
+  if (level < state.min_level) return;
+  log_suppressed_messages();
+  std::unique_lock lock(state.limiter_mutex);
+  if (!state.limiter.admit(level, message)) return;
+  lock.unlock();
+  write_message(level, message);
+}
+
+void log_suppressed_messages() {
+  std::unique_lock lock(log_state().limiter_mutex);
+  const auto summaries = log_state().limiter.advance(net::steady_ms());
+  lock.unlock();
+  for (const auto& [level, message] : summaries) write_message(level, message);
 }
 
 void flush_log() { google::FlushLogFiles(google::GLOG_INFO); }

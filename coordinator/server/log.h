@@ -1,19 +1,26 @@
 // The server log. This is the only user of glog.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 
 namespace vow::server {
 
 enum class LogLevel { info, warning, error };
+enum class LogFormat { text, json };
 
 // Initializes logging; call it before the first message. An empty `directory` selects standard error.
-void init_log(LogLevel min_level, const std::string& directory);
-// Writes `message` as one line, escaping control characters from untrusted input.
+void init_log(LogLevel min_level, const std::string& directory, LogFormat format = LogFormat::text);
+// Converts all later output to `stderr` and std::cerr into JSON log lines. This covers failed checks, uncaught
+// exceptions and libraries. Idempotent; call it before starting threads.
+void convert_stderr_to_json();
+// Sets the ids that JSON lines carry. An id of 0 is unknown.
+void set_log_identity(std::uint32_t cluster_id, std::uint64_t node);
+// Writes `message` as one line, escaping control characters from untrusted input. Limits repetitions.
 void log(LogLevel level, std::string_view message);
-// Escapes newlines and terminal control characters, such as \n and \x1b.
-[[nodiscard]] std::string escape_control_chars(std::string_view text);
+// Logs the number of suppressed repetitions if it is due. Call it periodically.
+void log_suppressed_messages();
 // Flushes buffered messages to the log file.
 void flush_log();
 

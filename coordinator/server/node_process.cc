@@ -17,6 +17,7 @@
 #include "coordinator/node/disk_thread.h"
 #include "coordinator/server/audit_writer.h"
 #include "coordinator/server/certificate_watcher.h"
+#include "coordinator/server/election_log.h"
 #include "coordinator/server/fd_limits.h"
 #include "coordinator/server/http_step_sender.h"
 #include "coordinator/server/node_options.h"
@@ -196,6 +197,7 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::init_cluster(const discovery::I
   const auto initialized = store->init_cluster(cluster.identity.cluster_id, cluster.identity.incarnation,
                                                initial_replica, configuration);
   if (!initialized) return with_code(initialized.error());
+  set_log_identity(store->identity().cluster_id, store->identity().node.value());
   log(LogLevel::info,
       fmt::format("node {} joined cluster {} with {} initial members", store->identity().node.value(),
                   cluster.identity.cluster_id, cluster.members.size()));
@@ -245,6 +247,9 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::run(const std::atomic<bool>& st
   auto node = std::make_unique<node::Node>(node_options(config, self), *std::move(restored),
                                            node::Node::Dependencies{*links, *disk, *replica}, random.fork());
   loop->on_iteration_end([this] { refresh_membership(); });
+  loop->on_iteration_end([this, elections = ElectionLog(self, log)]() mutable {
+    elections.observe(coordinator->node().raft(), coordinator->machine().members());
+  });
   coordinator->status().on_disk_changed([log = log](const services::Check& check) {
     log(check.ok ? LogLevel::info : LogLevel::warning, check.detail);
   });
@@ -404,6 +409,7 @@ Result<std::unique_ptr<NodeProcess>, std::string> NodeProcess::start(const Serve
   auto opened = NodeStore::open(config.node.data, impl->random.fork());
   if (!opened) return Failure{with_code(opened.error())};
   impl->store = *std::move(opened);
+  set_log_identity(impl->store->identity().cluster_id, impl->store->identity().node.value());
   auto audit = AuditWriter::start(config.audit.file, impl->log);
   if (!audit) return Failure{audit.error()};
   impl->audit = *std::move(audit);

@@ -7,7 +7,6 @@
 #include <thread>
 
 #include <fmt/format.h>
-#include <fmt/ostream.h>
 
 #include "coordinator/server/fd_limits.h"
 #include "coordinator/server/log.h"
@@ -49,9 +48,8 @@ void log_fd_limit(const ServeConfig& config) {
                   message, client_limit, config.client.max_connections));
 }
 
-void print_welcome(const NodeProcess& node, bool has_tls) {
-  fmt::print(
-      std::cout,
+void print_welcome(const NodeProcess& node, bool has_tls, LogFormat format) {
+  const std::string text = fmt::format(
       "vow is ready: single development node with data in ./.vow-dev\n"
       "  clients  {clients}\n"
       "  {protocol:8} {http}\n"
@@ -66,14 +64,16 @@ void print_welcome(const NodeProcess& node, bool has_tls) {
       fmt::arg("curl", has_tls ? R"(--cacert "$VOW_CA_FILE" --cert "$VOW_CERT_FILE" --key "$VOW_KEY_FILE")"
                                : "-X POST"),
       fmt::arg("call", has_tls ? "caller" : R"(transactions -d '{"timeout_s": 60}')"));
-  std::cout.flush();
+  if (format == LogFormat::json) return log(LogLevel::info, text);
+  std::cout << text << std::flush;
 }
 
 }  // namespace
 
 int serve(const ServeConfig& config) {
   install_signal_handlers();
-  init_log(parse_log_level(config.log.level), config.log.dir);
+  const LogFormat format = config.log.format == "json" ? LogFormat::json : LogFormat::text;
+  init_log(parse_log_level(config.log.level), config.log.dir, format);
   raise_fd_limit();
   log_fd_limit(config);
   if (config.node.insecure)
@@ -82,7 +82,7 @@ int serve(const ServeConfig& config) {
   auto started = NodeProcess::start(
       config, [](LogLevel level, const std::string& message) { log(level, message); }, stop_requested);
   if (!started) {
-    fmt::print(std::cerr, "vow serve cannot start: {}\n", started.error());
+    log(LogLevel::error, "vow serve cannot start: " + started.error());
     flush_log();
     return 1;
   }
@@ -92,17 +92,19 @@ int serve(const ServeConfig& config) {
   log(LogLevel::info, fmt::format("node {}{} is serving clients on {}, peers on {} and {} on {}",
                                   node.node().value(), name, node.client_address(), node.peer_address(),
                                   has_tls ? "HTTPS" : "HTTP", node.http_address()));
-  if (config.dev) print_welcome(node, has_tls);
+  if (config.dev) print_welcome(node, has_tls, format);
 
-  while (!stop_requested && node.stop_reason().empty()) std::this_thread::sleep_for(50ms);
+  while (!stop_requested && node.stop_reason().empty()) {
+    log_suppressed_messages();
+    std::this_thread::sleep_for(50ms);
+  }
   const std::string reason = node.stop_reason();
   if (reason.empty()) {
     log(LogLevel::info, "shutting down: transferring leadership and draining requests");
     node.drain(drain_timeout);
     log(LogLevel::info, "stopped");
   } else {
-    fmt::print(std::cerr, "vow serve stopped: {}\n", escape_control_chars(reason));
-    log(LogLevel::error, reason);
+    log(LogLevel::error, "vow serve stopped: " + reason);
   }
   flush_log();
   return reason.empty() ? 0 : 1;

@@ -57,8 +57,9 @@ struct ServeConfig {
     std::uint64_t snapshot_entries = 0;
     std::uint64_t snapshot_bytes = 0;
     std::uint64_t trailing_entries = 0;
-    std::string level;  // info, warning or error
-    std::string dir;    // empty for standard error
+    std::string level;   // info, warning or error
+    std::string dir;     // empty for standard error
+    std::string format;  // text or json
   } log;
   struct Transactions {
     std::uint64_t default_timeout_ms = 0;

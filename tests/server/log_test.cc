@@ -1,8 +1,14 @@
 #include "coordinator/server/log.h"
 
 #include <algorithm>
+#include <cstdio>
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
+
+#include "coordinator/common/base/check.h"
+#include "coordinator/common/types/xid.h"
+#include "coordinator/server/log_lines.h"
 
 namespace vow::server {
 namespace {
@@ -24,6 +30,60 @@ TEST(Log, WritesMessageAsOneLine) {
   const std::string written = ::testing::internal::GetCapturedStderr();
   EXPECT_EQ(std::count(written.begin(), written.end(), '\n'), 1) << written;
   EXPECT_NE(written.find("(done)\\nE1217"), std::string::npos) << written;
+}
+
+TEST(Log, SuppressesRepetitions) {
+  init_log(LogLevel::info, "");
+  ::testing::internal::CaptureStderr();
+  for (int i = 0; i < 100; ++i) log(LogLevel::warning, "the disk is slow");
+  const std::string written = ::testing::internal::GetCapturedStderr();
+  EXPECT_LT(std::count(written.begin(), written.end(), '\n'), 12) << written;
+}
+
+TEST(Log, FormatsJsonWithKnownFields) {
+  const std::string xid = txn::to_string({.cluster_id = 7, .term = 2, .timeout_s = 60, .begin_ms = 1'000});
+  const std::string message = "cert:orders cannot finish " + xid + ": see `vow explain VOW-2004`";
+  EXPECT_EQ(json_log_line(86'400'005, LogLevel::warning, message, 7, 9),
+            R"({"time":"1970-01-02T00:00:00.005Z","level":"warning","message":")" + message +
+                R"(","cluster":"7","node":"9","code":"VOW-2004","xid":")" + xid +
+                R"(","principal":"cert:orders"})");
+  EXPECT_EQ(json_log_line(0, LogLevel::error, "a\n\"b\" \xff", 0, 0),
+            "{\"time\":\"1970-01-01T00:00:00.000Z\",\"level\":\"error\",\"message\":\"a\\n\\\"b\\\" "
+            "\xef\xbf\xbd\"}");
+}
+
+TEST(Log, TakesPrincipalOfAuditEntryFromItsField) {
+  EXPECT_THAT(json_log_line(0, LogLevel::info, R"(audit: {"target":"cert:admin"})", 0, 0),
+              ::testing::EndsWith(R"("message":"audit","audit":{"target":"cert:admin"}})"));
+  EXPECT_THAT(json_log_line(0, LogLevel::info, R"(audit: {"principal":"cert:Ann Lee"})", 0, 0),
+              ::testing::HasSubstr(R"("message":"audit","principal":"cert:Ann Lee",)"));
+}
+
+TEST(LogDeathTest, WritesLibraryOutputAndFailedChecksAsJson) {
+  const auto fail = [] {
+    convert_stderr_to_json();
+    std::fputs("[warn] ", stderr);
+    std::fputs("from a library\n", stderr);
+    check_failed("file.cc", 1, "false", "one\ntwo");
+  };
+  GTEST_FLAG_SET(death_test_style, "threadsafe");
+  EXPECT_DEATH(fail(), R"(^\{[^}]*"message":"\[warn\] from a library"\}.)"
+                       R"(\{[^}]*"message":"file.cc:1: check failed: false: one\\ntwo"\})");
+}
+
+TEST(RepeatLimiter, SummarizesEachSuppressedMessageOncePerInterval) {
+  RepeatLimiter limiter;
+  EXPECT_TRUE(limiter.advance(1).empty());
+  for (std::uint64_t i = 0; i < RepeatLimiter::max_repetitions + 3; ++i) {
+    EXPECT_EQ(limiter.admit(LogLevel::warning, "again"), i < RepeatLimiter::max_repetitions);
+    EXPECT_TRUE(limiter.admit(LogLevel::info, "audit: {}"));
+  }
+  EXPECT_TRUE(limiter.admit(LogLevel::warning, "once"));
+  EXPECT_TRUE(limiter.advance(RepeatLimiter::interval_ms).empty());
+  EXPECT_THAT(
+      limiter.advance(RepeatLimiter::interval_ms + 1),
+      ::testing::ElementsAre(RepeatLimiter::Message(LogLevel::warning, "again (3 repetitions suppressed)")));
+  EXPECT_TRUE(limiter.admit(LogLevel::warning, "again"));
 }
 
 }  // namespace

@@ -23,6 +23,7 @@ constexpr std::uint64_t million = 1'000'000;
 constexpr std::string_view policies[] = {"round_robin",       "weighted",        "random",
                                          "least_outstanding", "consistent_hash", "least_latency"};
 constexpr std::string_view levels[] = {"info", "warning", "error"};
+constexpr std::string_view log_formats[] = {"text", "json"};
 
 // The optional trailing fields are the bounds and the choices.
 const Key keys[] = {
@@ -108,6 +109,8 @@ const Key keys[] = {
      [](C& c) -> Target { return &c.log.trailing_entries; }, 0, 100 * million},
     {"log.level", Kind::choice, "info", "Minimum severity of log messages",
      [](C& c) -> Target { return &c.log.level; }, 0, 0, levels},
+    {"log.format", Kind::choice, "text", "Format of log messages; json writes one object per line",
+     [](C& c) -> Target { return &c.log.format; }, 0, 0, log_formats},
     {"log.dir", Kind::string, "", "Directory for log files; defaults to standard error",
      [](C& c) -> Target { return &c.log.dir; }},
 
