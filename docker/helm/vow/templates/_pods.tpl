@@ -1,0 +1,134 @@
+{{/* Parts of pod specifications. Unless stated otherwise, a template takes the root context. */}}
+
+{{/* Takes (list ROOT PLACEMENT), where PLACEMENT has a nodeSelector and tolerations. */}}
+{{- define "vow.pod" -}}
+{{- $ := first . -}}
+automountServiceAccountToken: false
+enableServiceLinks: false
+securityContext: {{- toYaml $.Values.podSecurityContext | nindent 2 }}
+{{- with $.Values.image.pullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - name: {{ . | quote }}
+  {{- end }}
+{{- end }}
+{{- with (last .).nodeSelector }}
+nodeSelector: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with (last .).tolerations }}
+tolerations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end -}}
+
+{{- define "vow.container" -}}
+image: {{ include "vow.image" . | quote }}
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+securityContext: {{- toYaml .Values.securityContext | nindent 2 }}
+terminationMessagePolicy: FallbackToLogsOnError
+{{- end -}}
+
+{{/* The container of a node, without its command. Takes (list ROOT POD_NAME); an empty name selects the pod's own. */}}
+{{- define "vow.nodeContainer" -}}
+{{- $ := first . -}}
+{{ include "vow.container" $ }}
+resources: {{- toYaml $.Values.resources | nindent 2 }}
+env:
+  - name: VOW_NODE_NAME
+    {{- with last . }}
+    value: {{ . }}
+    {{- else }}
+    valueFrom: {fieldRef: {fieldPath: metadata.name}}
+    {{- end }}
+  {{- range $listener, $port := dict "CLIENT" 7400 "PEER" 7401 "HTTP" 7480 }}
+  - name: VOW_{{ $listener }}_ADVERTISE
+    value: $(VOW_NODE_NAME).{{ include "vow.domain" $ }}:{{ $port }}
+  {{- end }}
+  - name: VOW_CLUSTER_INITIAL
+    valueFrom: {configMapKeyRef: {name: {{ include "vow.fullname" $ }}, key: initial}}
+  # A subdirectory, because the root of a volume may contain lost+found.
+  - {name: VOW_NODE_DATA, value: /var/lib/vow/data}
+  - {name: VOW_CONFIG, value: /etc/vow/config/vow.toml}
+  {{- with $.Values.extraEnv }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+volumeMounts:
+  - {name: data, mountPath: /var/lib/vow}
+  - {name: config, mountPath: /etc/vow/config, readOnly: true}
+  - {name: tls, mountPath: /etc/vow/tls, readOnly: true}
+  - {name: tmp, mountPath: /tmp}
+  {{- with $.Values.extraVolumeMounts }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+{{- end -}}
+
+{{- define "vow.nodeVolumes" -}}
+- name: config
+  configMap: {name: {{ include "vow.fullname" . }}}
+- name: tls
+  secret: {secretName: {{ include "vow.nodeSecret" . }}, defaultMode: 288}  # 0440
+- name: tmp
+  emptyDir: {}
+{{- with .Values.extraVolumes }}
+{{ toYaml . }}
+{{- end }}
+{{- end -}}
+
+{{/* A container that runs the command line as the admin, without its command. Takes (list ROOT ENDPOINTS). */}}
+{{- define "vow.adminContainer" -}}
+{{- $ := first . -}}
+{{ include "vow.container" $ }}
+resources: {{- toYaml $.Values.tools.resources | nindent 2 }}
+workingDir: /tmp
+env:
+  - {name: VOW_ENDPOINTS, value: {{ last . | quote }}}
+  - {name: VOW_CA_FILE, value: /etc/vow/tls/ca.crt}
+  - {name: VOW_CERT_FILE, value: /etc/vow/tls/tls.crt}
+  - {name: VOW_KEY_FILE, value: /etc/vow/tls/tls.key}
+volumeMounts:
+  - {name: tls, mountPath: /etc/vow/tls, readOnly: true}
+  - {name: tmp, mountPath: /tmp}
+{{- end -}}
+
+{{/* Takes (list ROOT IS_SECRET_OPTIONAL). */}}
+{{- define "vow.adminVolumes" -}}
+- name: tls
+  secret: {secretName: {{ include "vow.adminSecret" (first .) }}, optional: {{ last . }}, defaultMode: 288}  # 0440
+- name: tmp
+  emptyDir: {}
+{{- end -}}
+
+{{/* Defines the shell function has_nodes, which succeeds if any node has a pod. Exits if DNS does not work. */}}
+{{- define "vow.hasNodesFunction" -}}
+has_nodes() {
+  getent hosts {{ include "vow.domain" . }}. >/dev/null && return
+  getent hosts kubernetes.default.svc.{{ .Values.clusterDomain }}. >/dev/null && return 1
+  echo "Cannot resolve names in {{ .Values.clusterDomain }}. Check the cluster's DNS and the value clusterDomain." >&2
+  exit 1
+}
+{{- end -}}
+
+{{/* Takes (list KEY_PREFIX SETTINGS), and returns TOML with dotted keys. toToml would write 4 as 4.0. */}}
+{{- define "vow.toml" -}}
+{{- range $key, $value := last . }}
+{{- $name := print (first $) (ternary $key (quote $key) (regexMatch "^[a-z_]+$" $key)) }}
+{{- if kindIs "map" $value }}
+{{- include "vow.toml" (list (print $name ".") $value) }}
+{{- else if not (kindIs "invalid" $value) }}
+{{ $name }} = {{ if kindIs "float64" $value }}{{ int64 $value }}{{ else }}{{ toRawJson $value }}{{ end }}
+{{- end }}
+{{- end }}
+{{- end -}}
+
+{{/* The configuration file. Lists in the user's settings are extended, not replaced. */}}
+{{- define "vow.config" -}}
+{{- $config := deepCopy .Values.config -}}
+{{- $nodeNames := ternary (list) (list "vow-node") .Values.tls.certManager.enabled -}}
+{{- $nodeNames = .Values.tls.nodeNames | default (append $nodeNames (include "vow.domain" .)) -}}
+{{- $admins := list (include "vow.adminName" .) (dig "auth" "admins" "" $config) -}}
+{{- $hosts := list (include "vow.sharedHosts" .) (dig "http" "allowed_hosts" "" $config) -}}
+{{- $tls := dict "ca_file" "/etc/vow/tls/ca.crt" "cert_file" "/etc/vow/tls/tls.crt" "key_file" "/etc/vow/tls/tls.key" -}}
+{{- $_ := set $tls "node_names" (join "," $nodeNames) -}}
+{{- $auth := dict "admins" (compact $admins | join ",") -}}
+{{- $http := dict "allowed_hosts" (compact $hosts | join ",") -}}
+{{- include "vow.toml" (list "" (mergeOverwrite $config (dict "tls" $tls "auth" $auth "http" $http))) | trim -}}
+{{- end -}}

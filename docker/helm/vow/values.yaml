@@ -1,0 +1,144 @@
+# README.md explains how these values work together, and values.schema.json validates them.
+
+# The number of voters: 1, 3, 5 or 7. Change it with `helm upgrade`, not with `kubectl scale`.
+voters: 3
+# The number of standbys, which replicate the state but do not vote.
+standbys: 0
+# Stops all nodes and backups, and keeps the volumes. A restore requires it.
+stopped: false
+
+image:
+  repository: vow
+  tag: ""  # defaults to the chart's appVersion
+  digest: ""  # takes precedence over the tag
+  pullPolicy: IfNotPresent
+  pullSecrets: []  # names of Secrets
+
+# Settings of `vow serve`, by section; see docs/configuration.md. The chart sets the addresses, the data directory and
+# the TLS files. A change restarts the nodes one at a time.
+config:
+  cluster:
+    # With `auto`, empty volumes form a new cluster without `vow cluster init`. Use it only for development.
+    bootstrap: manual
+  log:
+    format: json
+
+tls:
+  # Secrets with the keys ca.crt, tls.crt and tls.key. The defaults are FULLNAME-node-tls and FULLNAME-admin-tls.
+  nodeSecret: ""
+  adminSecret: ""
+  # The name in the admin's certificate. The default is `admin`, or FULLNAME-admin.NAMESPACE with cert-manager.
+  adminName: ""
+  # Certificate names that identify a node. The default is the full name of the headless Service, and without
+  # cert-manager also `vow-node`, which `vow cert create-node` uses.
+  nodeNames: []
+  # Further names of the nodes, such as that of a load balancer. They must be in the node certificate.
+  extraHosts: []
+  certManager:
+    # Creates the Secrets with cert-manager.
+    enabled: false
+    # The issuer, such as {kind: ClusterIssuer, name: internal}. By default, the chart creates a private authority.
+    issuerRef: {}
+    duration: 2160h
+
+# Kubernetes does not allow changes to these values after the installation.
+persistence:
+  size: 10Gi
+  storageClass: ""  # defaults to the cluster's default class
+
+# The memory limit is the node's memory budget, and must be at least 512Mi. A CPU limit would delay heartbeats.
+resources:
+  requests: {cpu: "1", memory: 2Gi}
+  limits: {memory: 2Gi}
+
+# Whether the voters are spread across Kubernetes nodes and zones: required, preferred or none.
+spread:
+  nodes: required
+  zones: preferred
+
+# The placement of the voters. `affinity` is merged with the rule that `spread.nodes` generates.
+nodeSelector: {}
+tolerations: []
+affinity: {}
+standbyPlacement:
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
+
+service:
+  type: ClusterIP
+  annotations: {}
+
+podDisruptionBudget:
+  enabled: true
+
+# The Job that checks the voters and sets the members before each upgrade.
+upgradeHook:
+  enabled: true
+  requireHealthy: true
+  timeoutSeconds: 240  # keep it below Helm's --timeout
+
+# A pod with the command line and the admin's certificate: kubectl exec deploy/FULLNAME-admin -- vow status
+adminPod:
+  enabled: true
+
+backup:
+  enabled: false
+  schedule: "*/15 * * * *"
+  suspend: false
+  keep: 96  # the number of backups
+  existingClaim: ""  # by default, the chart creates a claim, which survives `helm uninstall`
+  size: 20Gi
+  storageClass: ""
+  accessMode: ReadWriteOnce
+
+# Settings of the admin pod, the upgrade hook and the backup Job.
+tools:
+  resources:
+    requests: {cpu: 10m, memory: 64Mi}
+  nodeSelector: {}
+  tolerations: []
+
+# These require the Prometheus Operator.
+metrics:
+  serviceMonitor:
+    enabled: false
+    labels: {}
+    interval: 15s
+    # A Secret with the client certificate of Prometheus, which needs the viewer role. The default is
+    # FULLNAME-metrics-tls.
+    tlsSecret: ""
+  prometheusRule:
+    enabled: false
+    labels: {}
+
+# The timing of the probes. The startup probe allows ten minutes for loading the data.
+startupProbe: {periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 300}
+livenessProbe: {periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
+readinessProbe: {periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 3}
+
+# These defaults meet the Pod Security Standard `restricted`. On OpenShift, set the three ids to null.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 7400
+  runAsGroup: 7400
+  fsGroup: 7400
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+
+# Further settings of the nodes' pods.
+podLabels: {}
+podAnnotations: {}
+priorityClassName: ""
+serviceAccountName: ""  # Vow does not use the Kubernetes API, so no token is mounted
+shareProcessNamespace: false
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+
+fullnameOverride: ""
+clusterDomain: cluster.local
