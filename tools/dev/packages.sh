@@ -16,6 +16,7 @@ packages_of() { # COMMAND
     build | sim | cluster) echo "${build[@]}" ;;
     image) echo docker.io ;;
     compose-test) echo docker.io docker-compose curl sqlite3 ;;
+    k8s-test) echo jq ;;
     # The README's example creates its databases with sqlite3.
     install) echo "${build[@]}" sqlite3 ;;
     demo) echo "${build[@]}" sqlite3 ;;

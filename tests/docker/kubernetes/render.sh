@@ -1,0 +1,47 @@
+# shellcheck shell=bash
+# Checks of the charts that need no cluster.
+
+render() { command helm template vow docker/helm/vow --namespace prod "$@"; }
+renders() { # TEMPLATE TEXT HELM_FLAG...
+  render --show-only "templates/$1.yaml" "${@:3}" 2>render.txt | grep -F -- "$2" >/dev/null || { cat render.txt && false; }
+}
+is_invalid() { prints schema render --set "$1"; } # ASSIGNMENT
+lints() { command helm lint --strict "$@" >lint.txt 2>&1 || { cat lint.txt && false; }; }
+pod_template() { render --show-only templates/statefulsets.yaml "$@" 2>/dev/null | sed -n '/^  template:/,$p'; }
+rule_names() { sed -n 's/^ *- alert: //p'; }
+
+test_rendering() {
+  local assignment
+  local managed=(--set tls.certManager.enabled=true) monitored=(--set metrics.serviceMonitor.enabled=true)
+  check "the chart passes helm lint" lints docker/helm/vow
+  check "the chart passes with all options" lints docker/helm/vow "${managed[@]}" "${monitored[@]}" \
+    --set metrics.prometheusRule.enabled=true,backup.enabled=true,standbys=2
+  check "the shop passes helm lint" lints docker/helm/shop
+
+  check "cert-manager issues a wildcard for the nodes" \
+    renders certificates "'*.vow-peers.prod.svc.cluster.local'" "${managed[@]}"
+  check "only that certificate identifies a node" \
+    renders configmap 'tls.node_names = "vow-peers.prod.svc.cluster.local"' "${managed[@]}"
+  check "cert-manager issues the admin's certificate" renders certificates 'commonName: vow-admin.prod' "${managed[@]}"
+  check "that certificate has the admin role" renders configmap 'auth.admins = "vow-admin.prod"' "${managed[@]}"
+  check "a given issuer replaces the private authority" fails renders certificates 'kind: Issuer' "${managed[@]}" \
+    --set tls.certManager.issuerRef.kind=ClusterIssuer,tls.certManager.issuerRef.name=internal
+  check "the ServiceMonitor presents a certificate" renders monitoring 'keySecret: {name: vow-metrics-tls' "${monitored[@]}"
+  check "cert-manager issues it" renders certificates 'secretName: vow-metrics-tls' "${managed[@]}" "${monitored[@]}"
+  check "the PrometheusRule has all alerts" cmp <(rule_names <docker/prometheus/alerts.yml) \
+    <(render --set metrics.prometheusRule.enabled=true 2>/dev/null | rule_names)
+
+  check "zones are preferred by default" renders statefulsets 'whenUnsatisfiable: ScheduleAnyway'
+  check "zones can be required" renders statefulsets 'whenUnsatisfiable: DoNotSchedule' --set spread.zones=required
+  check "each voter needs its own machine" renders statefulsets 'requiredDuringSchedulingIgnoredDuringExecution'
+  check "the budget counts only voters" renders disruption-budget 'minAvailable: 4' --set voters=5,standbys=2
+  check "scaling does not change the pods" cmp <(pod_template) <(pod_template --set voters=5)
+  check "a setting changes the pods" fails cmp <(pod_template) <(pod_template --set config.log.level=error)
+  check "large integers keep their digits" \
+    renders configmap 'transactions.max_open = 2000000' --set-json config.transactions.max_open=2000000
+
+  for assignment in voters=2 voter=3 resources.limits.memory=256Mi spread.zones=always config.cluster.initial=a:7401 \
+    config.peer.advertise=a:7401 backup.keep=0; do
+    check "the schema rejects $assignment" is_invalid $assignment
+  done
+}

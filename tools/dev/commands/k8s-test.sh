@@ -1,0 +1,29 @@
+# shellcheck shell=bash
+# ./dev k8s-test [SCENARIO...] [OPTION...]
+# Tests the Helm chart and the runbooks on the Kubernetes cluster that kubectl reaches, under the example's load.
+#
+# Scenarios, which run in this order; the default is all of them:
+#   render          lint and render the charts; needs no cluster
+#   init            delay `vow cluster init`
+#   scale           scale up and down, replace a volume, evict a pod, and reuse retained volumes
+#   join            join from an undeclared address and with a client certificate, then add a standby
+#   flood           flood nodes that have 512 MiB each
+#   restore         destroy all volumes, restore an older backup, and resolve the branches in doubt
+#   partition       upgrade, replace a leader that is cut off, and let it return
+#   lose-volumes    delete two volumes, then all, and initialize a new cluster
+#
+#   --init-delay SECONDS    the delay in the scenario init (default 300)
+#   --flood-time SECONDS    the duration of the flood (default 300)
+#   --values FILE           further values for the Vow chart
+#   --keep                  keep the namespace
+#
+# The test needs kubectl and Helm. It creates and deletes its own namespace. The cluster must be able to run the images in
+# the variables VOW_IMAGE, SHOP_IMAGE, POSTGRES_IMAGE and MARIADB_IMAGE; see tests/docker/README.md. The flood builds
+# bench_memory and copies it into a pod, unless FLOOD_BINARY names that binary.
+
+command -v jq >/dev/null || need_packages_of k8s-test
+if [ -z "${FLOOD_BINARY:-}" ] && [[ ${1:--} == -* || " $* " == *" flood "* ]]; then
+  build release bench_memory || die "cannot build bench_memory; see the errors above"
+fi
+tests/docker/kubernetes/k8s_test "$@" || die "the Kubernetes test failed; see the output above"
+report_success "the Kubernetes test passed"
