@@ -804,6 +804,14 @@ struct MemberInfo {
   8: string name = "" (max = "128"),
 }
 
+/** Peer addresses that should be members. */
+struct DeclaredMembers {
+  1: list<string> voters,
+  2: list<string> standbys,
+  /** Human-readable differences from the actual members. Reported only by the leader. */
+  3: list<string> pending,
+}
+
 /** One node's view of the cluster. */
 struct ClusterInfo {
   /** ID of the responding node. */
@@ -819,6 +827,8 @@ struct ClusterInfo {
   /** Log index of the latest snapshot. */
   7: i64 snapshot,
   8: list<MemberInfo> members,
+  40: i64 cluster_id = 0,
+  41: optional DeclaredMembers declared,
 }
 
 /** Record format support of one member. */
@@ -865,19 +875,36 @@ struct ForceRequest {
   5: string reason (min = "1", max = "1024"),
 }
 
-/** Request to add a node with the given peer, Thrift and HTTP addresses. */
+/** Request to bootstrap a cluster. */
+struct InitClusterRequest {
+  /** Name of the operator, for the audit log. With authentication, the principal replaces it. */
+  1: string operator_name (min = "1", max = "128"),
+  /** Justification, for the audit log. */
+  2: string reason (min = "1", max = "1024"),
+}
+
+/** Request to declare the peer addresses of all members. */
+struct SetMembersRequest {
+  1: list<string> voters (check = "address", max = "300", count = "14"),
+  /** Members that replicate the log but do not vote. */
+  2: list<string> standbys = [] (check = "address", max = "300", count = "14"),
+  /** Name of the operator, for the audit log. With authentication, the principal replaces it. */
+  3: string operator_name (min = "1", max = "128"),
+  /** Justification, for the audit log. */
+  4: string reason (min = "1", max = "1024"),
+}
+
+/** Request to admit the node at a declared peer address. */
 struct AddMemberRequest {
   1: string node (check = "node"),
   2: string peer (check = "address", max = "300"),
-  3: optional string client (check = "address", max = "300"),
-  4: optional string http (check = "address", max = "300"),
   /** Name of the operator, for the audit log. With authentication, the principal replaces it. */
-  5: string operator_name (min = "1", max = "128"),
+  3: string operator_name (min = "1", max = "128"),
   /** Justification, for the audit log. */
-  6: string reason (min = "1", max = "1024"),
+  4: string reason (min = "1", max = "1024"),
 }
 
-/** Request to promote, remove or transfer leadership to a member. */
+/** Request to transfer leadership to a member. */
 struct ChangeMemberRequest {
   1: string node (check = "node"),
   /** Name of the operator, for the audit log. With authentication, the principal replaces it. */
@@ -1392,15 +1419,18 @@ service Coordinator {
    */
   Empty force(1: ForceRequest request) throws (1: Error error)
     (http = "POST /v1/transactions/{xid}/branches/{branch}/force", role = "operator", leader_only = "true"),
-  /** Adds a node as a learner. */
+  /**
+   * Lets the empty nodes bootstrap a cluster (cluster.bootstrap = manual). Fails with not_ready unless all initial
+   * members are empty and respond. Has no effect on a member. An empty node serves only HTTP.
+   */
+  Empty init_cluster(1: InitClusterRequest request) throws (1: Error error)
+    (http = "POST /v1/cluster/init", role = "admin", idempotent = "true"),
+  /** Replaces the declared members. The leader then admits, promotes, replaces and removes nodes to match them. */
+  Empty set_members(1: SetMembersRequest request) throws (1: Error error)
+    (http = "POST /v1/cluster/declared-members", role = "admin", leader_only = "true"),
+  /** Admits an empty node. Needed only without TLS, where no certificate proves a node's address. */
   Empty add_member(1: AddMemberRequest request) throws (1: Error error)
     (http = "POST /v1/cluster/members", role = "admin", leader_only = "true"),
-  /** Promotes a learner to voter. */
-  Empty promote_member(1: ChangeMemberRequest request) throws (1: Error error)
-    (http = "POST /v1/cluster/members/{node}/promote", role = "admin", leader_only = "true"),
-  /** Removes a node from the cluster. */
-  Empty remove_member(1: ChangeMemberRequest request) throws (1: Error error)
-    (http = "DELETE /v1/cluster/members/{node}", role = "admin", leader_only = "true"),
   /** Transfers leadership to another voter. */
   Empty transfer_leadership(1: ChangeMemberRequest request) throws (1: Error error)
     (http = "POST /v1/cluster/transfer", role = "admin", leader_only = "true"),

@@ -10,6 +10,7 @@ enum Verdict {
   corrupt = 4,         // the frame is corrupt or truncated
   not_ready = 5,       // the receiver is starting, stopping or overloaded, or has not verified the sender yet
   duplicate = 6,       // the receiver accepts another process with the sender's id
+  removed = 7,         // the replicated state lists the sender as a removed member
 }
 
 struct DeliverResponse {
@@ -33,10 +34,22 @@ struct DiscoveryResponse {
   3: set<string> initial,    // the node's cluster.initial
   4: map<string, i64> view,  // the node id that last responded at each address
   5: optional Cluster formed,   // set if the node belongs to a cluster
+  6: string leader,             // the peer address of that cluster's leader, if known
+}
+
+// An empty node's request to become a member.
+struct JoinRequest {
+  1: i64 node,
+  2: string address,  // the node's peer address
+}
+
+struct JoinResponse {
+  1: string blocked_on,  // the reason why the node was not admitted, or empty
 }
 
 service Peer {
   // Delivers a batch of Raft messages, encoded as in coordinator/cluster/peers/codec.h.
   DeliverResponse deliver(1: binary frame),
   DiscoveryResponse discover(),
+  JoinResponse join(1: JoinRequest request),
 }

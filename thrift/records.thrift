@@ -55,6 +55,8 @@ enum CommandKind {
   /** Followed by a Token. */
   add_token = 21,
   revoke_token = 22,
+  declare_members = 40,
+  remove_member = 41,
 }
 
 /** The first byte of a snapshot chunk. Structs of the given type follow until the chunk ends. */
@@ -93,6 +95,17 @@ struct UpdateMember {
   4: string http_address,
   /** For display; node.name in the member's configuration. */
   5: string name,
+}
+
+/** Sets the peer addresses that should be members. */
+struct DeclareMembers {
+  1: list<string> voters,
+  2: list<string> standbys,
+}
+
+/** Records that a node has left the committed configuration, and drops its addresses. */
+struct RemoveMember {
+  1: i64 node_id,
 }
 
 /** Records that all branches of these transactions have confirmed their commit. */
@@ -350,6 +363,9 @@ struct SnapshotHeader {
   9: list<string> resources,
   /** The highest lease id or LockRequest.position so far. */
   10: i64 lock_counter,
+  40: DeclareMembers declared_members,
+  /** The ids of the most recently removed members, oldest first. */
+  41: list<i64> removed_members,
 }
 
 struct DecidedBranch {

@@ -149,7 +149,9 @@ void Node::receive(const PeerMessage& message) {
 }
 
 void Node::receive(const raft::Message& message) {
-  if (const auto error = raft_.step(message)) deps_.transport.on_rejected(message.from, *error);
+  if (const auto error = raft_.step(message)) return deps_.transport.on_rejected(message.from, *error);
+  const auto* append = std::get_if<raft::Append>(&message.body);
+  if (append != nullptr && message.term == raft_.term()) leader_commit_ = append->commit;
 }
 
 void Node::broadcast_clock() {

@@ -18,6 +18,7 @@
 // Not thread-safe. A node is owned by one event loop (runner.h) or by the simulator.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -112,6 +113,8 @@ class Node {
   }
   // Returns the position of the last applied entry.
   [[nodiscard]] storage::LogPosition applied() const { return applied_; }
+  // Returns the highest commit index known here. On a follower that is catching up, it exceeds that of Raft.
+  [[nodiscard]] Index known_commit() const { return std::max(raft_.commit(), leader_commit_); }
   // Returns the position of the latest durable snapshot.
   [[nodiscard]] storage::LogPosition snapshot() const { return snapshot_; }
   void check_invariants() const;
@@ -169,6 +172,7 @@ class Node {
   Dependencies deps_;
   storage::LogPosition applied_;
   storage::LogPosition snapshot_;
+  Index leader_commit_;  // from the last append
   raft::Raft raft_;
   SnapshotSender snapshot_sender_;
   MemberClocks clocks_;

@@ -40,6 +40,7 @@ services::CoordinatorOptions coordinator_options(const ServeConfig& config,
 
   transactions.max_saga_bytes = config.sagas.max_bytes;
 
+  options.leader.replace_after_ms = config.cluster.replace_after_ms;
   options.leader.max_sessions = config.sessions.max;
   options.leader.locks = {.max_requests = config.locks.max_requests, .max_leases = config.locks.max_leases};
   options.leader.max_concurrent_requests = config.sagas.max_concurrent_requests;

@@ -8,8 +8,6 @@
 #include "coordinator/api/http/server.h"
 #include "coordinator/api/thrift/handler.h"
 #include "coordinator/cluster/discovery/bootstrap.h"
-#include "coordinator/cluster/peers/links.h"
-#include "coordinator/cluster/peers/service.h"
 #include "coordinator/common/base/strings.h"
 #include "coordinator/common/net/server.h"
 #include "coordinator/history/history_store.h"
@@ -22,6 +20,7 @@
 #include "coordinator/server/http_step_sender.h"
 #include "coordinator/server/node_options.h"
 #include "coordinator/server/node_store.h"
+#include "coordinator/server/peer_network.h"
 #include "coordinator/service/coordinator_loop.h"
 
 namespace vow::server {
@@ -71,17 +70,17 @@ struct NodeProcess::Impl {
   // Sets the options that all listeners share.
   void configure(net::ListenOptions& options, int max_descriptors) const;
   [[nodiscard]] MaybeError start_peer_server();
-  [[nodiscard]] MaybeError ensure_cluster(const std::atomic<bool>& stop);
-  [[nodiscard]] MaybeError init_cluster(const discovery::InitCluster& init);
-  [[nodiscard]] MaybeError run(const std::atomic<bool>& stop);
+  void create_coordinator();
   void enable_authentication();
+  [[nodiscard]] MaybeError start_discovery();
+  [[nodiscard]] MaybeError start_http_server();
+  // Describes a node whose loop has not started. Thread-safe.
+  [[nodiscard]] std::optional<std::string> startup_state() const;
+  [[nodiscard]] MaybeError ensure_cluster(const std::atomic<bool>& stop);
+  [[nodiscard]] MaybeError run(const std::atomic<bool>& stop);
   void start_history();
-  [[nodiscard]] MaybeError start_client_servers();
-  [[nodiscard]] MaybeError await_old_address_vacated(const std::atomic<bool>& stop) const;
-  [[nodiscard]] std::string duplicate_error() const;
-  void apply_membership(const raft::Configuration& configuration, const machine::Members& members);
-  void refresh_membership();
-  void publish_addresses();
+  [[nodiscard]] MaybeError start_client_server();
+  void allow_member_hosts(const machine::Members& members) const;
 
   [[nodiscard]] std::function<void(std::string)> log_at(LogLevel level) const {
     return [log = log, level](const std::string& message) { log(level, message); };
@@ -97,8 +96,9 @@ struct NodeProcess::Impl {
   std::shared_ptr<tls::Context> tls;                  // null if TLS is disabled
   std::unique_ptr<CertificateWatcher> certificate_watcher;
   std::unique_ptr<NodeStore> store;
-  std::shared_ptr<peers::PeerService> peer_service;
-  std::unique_ptr<net::Server> peer_server;
+  NodeId self;
+  std::unique_ptr<PeerNetwork> network;
+  std::unique_ptr<discovery::ClusterDiscovery> cluster_discovery;  // null if the node started with a cluster
   MemberAddresses own_addresses;
   std::unique_ptr<services::Replica> replica;
   std::unique_ptr<services::NodeCoordinator> coordinator;
@@ -109,23 +109,15 @@ struct NodeProcess::Impl {
       std::make_shared<http::AllowedHosts>(config.http.allowed_hosts);
   std::unique_ptr<services::HistorySink> history;
   std::unique_ptr<node::DiskThread> disk;
-  std::unique_ptr<peers::PeerLinks> links;
   std::unique_ptr<net::Server> client_server;
   std::unique_ptr<http::Server> http_server;
-  // The membership last passed to the links. Used on the loop.
-  raft::Configuration linked_configuration;
-  machine::Members linked_members;
-  // The membership in the log at startup. It applies until the log is applied up to `logged_until`.
-  machine::Members logged_members;
-  Index logged_until;
-  std::chrono::steady_clock::time_point last_published_at;
+  std::atomic<bool> is_running = false;
 };
 
 NodeProcess::Impl::~Impl() {
   if (http_server) http_server->stop();
   if (client_server) client_server->stop();
-  if (peer_service) peer_service->stop_delivery();
-  if (peer_server) peer_server->stop();
+  if (network) network->stop();
   if (loop) loop->stop();
 }
 
@@ -149,40 +141,72 @@ void NodeProcess::Impl::configure(net::ListenOptions& options, int max_descripto
 }
 
 NodeProcess::Impl::MaybeError NodeProcess::Impl::start_peer_server() {
-  peer_service =
-      std::make_shared<peers::PeerService>(store->identity().node, log_at(LogLevel::warning), process_id);
   net::ServerOptions options = peers::peer_server_options();
   options.address = config.peer.listen.host;
   options.port = config.peer.listen.port;
   configure(options, fd_thresholds(max_open_files()).peers);
-  peer_server = std::make_unique<net::Server>(options, peer_service);
-  const auto port = peer_server->start();
+  network = std::make_unique<PeerNetwork>(PeerNetwork::Options{
+      .self = self,
+      .process_id = process_id,
+      .data_directory = config.node.data,
+      .server = options,
+      .log = log,
+      .on_members = [this](const machine::Members& members) { allow_member_hosts(members); }});
+  const auto port = network->listen();
   if (!port) return with_code(port.error(), "VOW-1010");
-  own_addresses.peer = with_port(config.peer.advertise, *port);
+  // Members are matched with the declared addresses by their canonical form.
+  const auto address = peers::parse_peer_address(with_port(config.peer.advertise, *port));
+  if (!address) return address.error();
+  own_addresses.peer = to_string(*address);
   return std::nullopt;
 }
 
-NodeProcess::Impl::MaybeError NodeProcess::Impl::ensure_cluster(const std::atomic<bool>& stop) {
+void NodeProcess::Impl::create_coordinator() {
+  own_addresses.name = config.node.name;
+  own_addresses.client = to_string(config.client.advertise);
+  own_addresses.http = to_string(config.http.advertise);
+  replica = std::make_unique<services::Replica>(decision_options(config));
+  coordinator = std::make_unique<services::NodeCoordinator>(coordinator_options(config, own_addresses),
+                                                            *replica, random.fork());
+  coordinator->on_warning(log_at(LogLevel::warning));
+  coordinator->on_membership_change(log_at(LogLevel::info));
+  if (tls) enable_authentication();
+  if (tls) coordinator->status().set_certificates([this] { return certificate_status(*tls); });
+  loop = std::make_unique<services::CoordinatorLoop>(
+      node::Runner::Options{.tick = std::chrono::milliseconds(config.raft.tick_ms)}, *coordinator);
+}
+
+NodeProcess::Impl::MaybeError NodeProcess::Impl::start_discovery() {
   if (store->has_cluster()) return std::nullopt;
   std::vector<std::string> addresses;
   for (const Endpoint& endpoint : config.cluster.initial) addresses.push_back(to_string(endpoint));
   if (addresses.empty()) addresses.push_back(own_addresses.peer);
   auto initial = peers::parse_peer_list(addresses);
   if (!initial) return initial.error();
-  const discovery::DiscoveryOptions options{
-      .self = store->identity().node,
-      .initial = *initial,
-      .process_id = process_id,
-      .tls = tls,
-      .log = log_at(config.cluster.join ? LogLevel::warning : LogLevel::info)};
-  auto discovered = config.cluster.join ? discovery::wait_to_join(options, *peer_service, stop)
-                                        : discovery::discover_cluster(options, *peer_service, stop);
-  if (!discovered) return discovered.error();
-  if (!*discovered) return "stopped before joining a cluster";
-  return init_cluster(**discovered);
+  cluster_discovery = std::make_unique<discovery::ClusterDiscovery>(
+      discovery::DiscoveryOptions{.self = self,
+                                  .address = own_addresses.peer,
+                                  .initial = *initial,
+                                  .is_manual = config.cluster.bootstrap == "manual",
+                                  .process_id = process_id,
+                                  .tls = tls,
+                                  .log = log_at(LogLevel::info)},
+      network->service());
+  return std::nullopt;
 }
 
-NodeProcess::Impl::MaybeError NodeProcess::Impl::init_cluster(const discovery::InitCluster& init) {
+std::optional<std::string> NodeProcess::Impl::startup_state() const {
+  if (is_running) return std::nullopt;
+  if (auto blocked_on = cluster_discovery ? cluster_discovery->blocked_on() : std::nullopt) return blocked_on;
+  return fmt::format("node {} is starting", self.value());
+}
+
+NodeProcess::Impl::MaybeError NodeProcess::Impl::ensure_cluster(const std::atomic<bool>& stop) {
+  if (!cluster_discovery) return std::nullopt;
+  const auto discovered = cluster_discovery->wait(stop);
+  if (!discovered) return discovered.error();
+  if (!*discovered) return "stopped before joining a cluster";
+  const discovery::InitCluster& init = **discovered;
   const discovery::FormedCluster& cluster = init.cluster;
   services::Replica initial_replica(decision_options(config));
   raft::Configuration configuration;
@@ -199,54 +223,33 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::init_cluster(const discovery::I
   if (!initialized) return with_code(initialized.error());
   set_log_identity(store->identity().cluster_id, store->identity().node.value());
   log(LogLevel::info,
-      fmt::format("node {} joined cluster {} with {} initial members", store->identity().node.value(),
-                  cluster.identity.cluster_id, cluster.members.size()));
+      fmt::format("node {} joined cluster {} as {}", self.value(), cluster.identity.cluster_id,
+                  init.has_initial_members ? "an initial member" : "a new member"));
   return std::nullopt;
 }
 
 NodeProcess::Impl::MaybeError NodeProcess::Impl::run(const std::atomic<bool>& stop) {
   if (const auto opened = store->open_log(); !opened) return with_code(opened.error());
-  const NodeId self = store->identity().node;
-  replica = std::make_unique<services::Replica>(decision_options(config));
   auto restored = node::recover(store->log(), store->snapshots(), *replica);
   if (!restored) return with_code(restored.error());
 
-  own_addresses.name = config.node.name;
-  own_addresses.client = to_string(config.client.advertise);
-  own_addresses.http = to_string(config.http.advertise);
-  coordinator = std::make_unique<services::NodeCoordinator>(coordinator_options(config, own_addresses),
-                                                            *replica, random.fork());
-  coordinator->on_warning(log_at(LogLevel::warning));
-  if (tls) enable_authentication();
-  if (tls) coordinator->status().set_certificates([this] { return certificate_status(*tls); });
-  loop = std::make_unique<services::CoordinatorLoop>(
-      node::Runner::Options{.tick = std::chrono::milliseconds(config.raft.tick_ms)}, *coordinator);
   step_sender = std::make_unique<HttpStepSender>(step_sender_options(config), *loop);
   coordinator->set_http_step_client(*step_sender);
   start_history();
   disk = std::make_unique<node::DiskThread>(
       store->log(), store->snapshots(), [this](node::DiskEvent event) { loop->report(std::move(event)); });
-  if (auto error = start_client_servers()) return error;
-  const peers::PeerLinkOptions link_options{.tls = tls};
-  links = std::make_unique<peers::PeerLinks>(
-      peers::PeerLinks::Options{.self = self,
-                                .cluster_id = ClusterId(store->identity().cluster_id),
-                                .address = own_addresses.peer,
-                                .client_address = own_addresses.client,
-                                .http_address = own_addresses.http,
-                                .name = own_addresses.name,
-                                .process_id = process_id,
-                                .seed = random.next(),
-                                .link = link_options,
-                                .log = log_at(LogLevel::info),
-                                .alarm = log_at(LogLevel::error)});
-  logged_members = replica->latest_members(*restored);
-  if (!restored->entries.empty()) logged_until = restored->entries.back().index;
-  apply_membership(restored->configuration, logged_members);
-  if (auto error = await_old_address_vacated(stop)) return error;
+  if (auto error = start_client_server()) return error;
+  coordinator->set_own_addresses(own_addresses);
+  network->connect(store->identity(), own_addresses, *replica, *restored, random.next());
+  if (auto error = network->await_old_address_vacated(stop)) return error;
   auto node = std::make_unique<node::Node>(node_options(config, self), *std::move(restored),
-                                           node::Node::Dependencies{*links, *disk, *replica}, random.fork());
-  loop->on_iteration_end([this] { refresh_membership(); });
+                                           node::Node::Dependencies{network->transport(), *disk, *replica},
+                                           random.fork());
+  loop->on_iteration_end([this] {
+    network->refresh(*coordinator);
+    if (authenticator)
+      authenticator->set_stale(network->is_replaying() || coordinator->machine().applied().index == Index());
+  });
   loop->on_iteration_end([this, elections = ElectionLog(self, log)]() mutable {
     elections.observe(coordinator->node().raft(), coordinator->machine().members());
   });
@@ -254,8 +257,8 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::run(const std::atomic<bool>& st
     log(check.ok ? LogLevel::info : LogLevel::warning, check.detail);
   });
   loop->start(std::move(node));
-  peer_service->start_delivery(
-      *links, [this](std::vector<node::PeerMessage> messages) { return loop->deliver(std::move(messages)); });
+  network->start_delivery(*loop, *coordinator);
+  is_running = true;
   return std::nullopt;
 }
 
@@ -279,46 +282,10 @@ void NodeProcess::Impl::start_history() {
   coordinator->set_history(*history);
 }
 
-// Handles a restart at a new peer address. Normally the other members detect whether the original process is
-// still running and this one has a copied disk. A sole voter must check the old address itself.
-NodeProcess::Impl::MaybeError NodeProcess::Impl::await_old_address_vacated(
-    const std::atomic<bool>& stop) const {
-  const NodeId self = store->identity().node;
-  const auto known = linked_members.find(self);
-  if (known == linked_members.end() || known->second.peer.empty() || known->second.peer == own_addresses.peer)
-    return std::nullopt;
-  log(LogLevel::warning,
-      fmt::format(
-          "this node's peer address changed from {} to {}. It rejoins once the old address has been "
-          "unresponsive for several seconds and a majority of the voters, not counting this node, agrees. If "
-          "too many voters are down, start them first, or restart this node at its old address",
-          known->second.peer, own_addresses.peer));
-  const bool is_alone =
-      linked_configuration.voters == std::set<NodeId>{self} && !linked_configuration.joint();
-  while (is_alone && !links->is_old_address_vacated()) {
-    if (stop) return "stopped while checking that this node is not also running at its old address";
-    if (std::string reason = duplicate_error(); !reason.empty()) return reason;
-    std::this_thread::sleep_for(20ms);
-  }
-  return std::nullopt;
-}
-
-// Returns an error message if another process is accepted as this node, or an empty string.
-std::string NodeProcess::Impl::duplicate_error() const {
-  const auto other = links->replaced_by();
-  if (!other) return {};
-  return fmt::format(
-      "VOW-1013: node {} is running twice, here at {} and at {}, because its data directory was copied. The "
-      "other process remains the member. Restart this node with an empty directory instead of {} and with "
-      "cluster.join = true, then add it as a new member (`vow explain VOW-1013`)",
-      store->identity().node.value(), own_addresses.peer, *other, config.node.data);
-}
-
-// The servers accept calls before the loop starts; such calls are queued.
-NodeProcess::Impl::MaybeError NodeProcess::Impl::start_client_servers() {
-  const FdThresholds thresholds = fd_thresholds(max_open_files());
+// The server accepts calls before the loop starts; such calls are queued.
+NodeProcess::Impl::MaybeError NodeProcess::Impl::start_client_server() {
   net::ServerOptions options = client_server_options(config);
-  configure(options, thresholds.clients);
+  configure(options, fd_thresholds(max_open_files()).clients);
   options.requires_authentication = authenticator != nullptr;
   const rpc::HandlerOptions handler_options{.limits = {},
                                             .budget = coordinator->call_budget(),
@@ -330,14 +297,23 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_client_servers() {
   const auto client_port = client_server->start();
   if (!client_port) return with_code(client_port.error(), "VOW-1010");
   own_addresses.client = with_port(config.client.advertise, *client_port);
+  return std::nullopt;
+}
 
+// The server starts before the node has a cluster, so that probes succeed and an admin can bootstrap one.
+NodeProcess::Impl::MaybeError NodeProcess::Impl::start_http_server() {
   http::Options http_options = http_server_options(config);
   http_options.budget = coordinator->call_budget();
-  configure(http_options, thresholds.http);
+  configure(http_options, fd_thresholds(max_open_files()).http);
   http_options.process_metrics = [this] {
-    std::vector<services::Metric> metrics = connection_metrics(client_server->stats(), peer_server->stats());
+    std::vector<services::Metric> metrics =
+        connection_metrics(client_server->stats(), network->server_stats());
     for (services::Metric& metric : audit->audit_log()->metrics()) metrics.push_back(std::move(metric));
     return metrics;
+  };
+  http_options.startup_state = [this] { return startup_state(); };
+  http_options.request_init = [this] {
+    return cluster_discovery ? cluster_discovery->request_init() : std::nullopt;
   };
   http_options.authenticator = authenticator;
   http_options.requires_authentication = authenticator != nullptr;
@@ -348,58 +324,20 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_client_servers() {
   relay = std::make_unique<http::Relay>(relay_options, *loop, coordinator->call_budget());
   http_options.relay = relay.get();
   http_options.allowed_hosts = allowed_hosts;
+  allow_member_hosts({});
   http_server = std::make_unique<http::Server>(http_options, *loop);
   const auto http_port = http_server->start();
   if (!http_port) return with_code(http_port.error(), "VOW-1010");
   own_addresses.http = with_port(config.http.advertise, *http_port);
-  coordinator->set_own_addresses(own_addresses);
   return std::nullopt;
 }
 
-void NodeProcess::Impl::refresh_membership() {
-  const raft::Configuration& configuration = coordinator->node().raft().configuration();
-  const Index applied = coordinator->machine().applied().index;
-  // The log may have been truncated since startup.
-  if (applied >= std::min(logged_until, coordinator->node().raft().log().last().index))
-    logged_until = Index();
-  if (authenticator) authenticator->set_stale(logged_until != Index() || applied == Index());
-  const machine::Members& members =
-      logged_until == Index() ? coordinator->machine().members() : logged_members;
-  if (configuration != linked_configuration || members != linked_members)
-    apply_membership(configuration, members);
-  publish_addresses();
-}
-
-// Only the leader replicates the addresses that members advertise.
-void NodeProcess::Impl::publish_addresses() {
-  const auto now = std::chrono::steady_clock::now();
-  if (!coordinator->is_leader() || now < last_published_at + 500ms) return;
-  last_published_at = now;
-  for (const auto& [node, addresses] : links->advertised_addresses()) {
-    if (linked_configuration.is_member(node)) coordinator->on_peer_addresses(node, addresses);
-  }
-}
-
-void NodeProcess::Impl::apply_membership(const raft::Configuration& configuration,
-                                         const machine::Members& members) {
-  linked_configuration = configuration;
-  linked_members = members;
+void NodeProcess::Impl::allow_member_hosts(const machine::Members& members) const {
   std::vector<std::string> addresses{to_string(config.http.listen), own_addresses.http, own_addresses.client,
                                      own_addresses.peer};
   for (const auto& [node, member] : members)
     addresses.insert(addresses.end(), {member.http, member.client, member.peer});
   allowed_hosts->set_node_addresses(addresses);
-  std::map<NodeId, std::string> peers;
-  discovery::FormedCluster cluster{{store->identity().cluster_id, store->identity().incarnation}, {}};
-  for (const NodeId node : configuration.members()) {
-    const auto known = members.find(node);
-    peers[node] = known == members.end() ? std::string() : known->second.peer;
-    cluster.members[node] = peers[node];
-  }
-  std::set<NodeId> voters = configuration.voters;
-  voters.insert(configuration.voters_outgoing.begin(), configuration.voters_outgoing.end());
-  links->set_peers(peers, voters);
-  peer_service->set_discovery_response(discovery::formed_response(store->identity().node, cluster));
 }
 
 Result<std::unique_ptr<NodeProcess>, std::string> NodeProcess::start(const ServeConfig& config, Log log,
@@ -410,10 +348,14 @@ Result<std::unique_ptr<NodeProcess>, std::string> NodeProcess::start(const Serve
   if (!opened) return Failure{with_code(opened.error())};
   impl->store = *std::move(opened);
   set_log_identity(impl->store->identity().cluster_id, impl->store->identity().node.value());
+  impl->self = impl->store->identity().node;
   auto audit = AuditWriter::start(config.audit.file, impl->log);
   if (!audit) return Failure{audit.error()};
   impl->audit = *std::move(audit);
   if (auto error = impl->start_peer_server()) return Failure{*error};
+  impl->create_coordinator();
+  if (auto error = impl->start_discovery()) return Failure{*error};
+  if (auto error = impl->start_http_server()) return Failure{*error};
   if (auto error = impl->ensure_cluster(stop)) return Failure{*error};
   if (auto error = impl->run(stop)) return Failure{*error};
   return std::unique_ptr<NodeProcess>(new NodeProcess(std::move(impl)));
@@ -434,7 +376,7 @@ void NodeProcess::drain(std::chrono::milliseconds timeout) {
   }
 }
 
-NodeId NodeProcess::node() const { return impl_->store->identity().node; }
+NodeId NodeProcess::node() const { return impl_->self; }
 std::string NodeProcess::client_address() const { return impl_->own_addresses.client; }
 std::string NodeProcess::peer_address() const { return impl_->own_addresses.peer; }
 std::string NodeProcess::http_address() const { return impl_->own_addresses.http; }
@@ -444,7 +386,7 @@ std::uint64_t NodeProcess::log_syncs() const { return impl_->disk->log_syncs(); 
 
 std::string NodeProcess::stop_reason() const {
   const auto reason = impl_->loop->fatal_error();
-  return reason ? reason->message : impl_->duplicate_error();
+  return reason ? reason->message : impl_->network->duplicate_error();
 }
 
 }  // namespace vow::server

@@ -32,8 +32,8 @@ class NodeProcess {
  public:
   using Log = std::function<void(LogLevel, const std::string&)>;
 
-  // Starts a node and returns once it belongs to a cluster and is listening. A new node may wait for the
-  // other initial members. Returns an error if startup fails or `stop` is set.
+  // Starts a node and returns once it belongs to a cluster and is listening. An empty node serves only
+  // its HTTP probes and `vow cluster init` until then. Returns an error if startup fails or `stop` is set.
   [[nodiscard]] static Result<std::unique_ptr<NodeProcess>, std::string> start(const ServeConfig& config,
                                                                                Log log,
                                                                                const std::atomic<bool>& stop);

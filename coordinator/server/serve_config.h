@@ -44,8 +44,9 @@ struct ServeConfig {
     std::string allowed_hosts;  // comma-separated
   } http;
   struct Cluster {
-    std::vector<Endpoint> initial;  // peer addresses; empty for a single node or a joining node
-    bool join = false;
+    std::vector<Endpoint> initial;  // peer addresses; empty for a single node
+    std::string bootstrap;          // auto or manual
+    std::uint64_t replace_after_ms = 0;
   } cluster;
   struct Raft {
     std::uint64_t tick_ms = 0;

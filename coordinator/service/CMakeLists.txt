@@ -19,6 +19,7 @@ vow_library(service
     context/node_context.cc context/replica.cc
     leader/leader.cc
     lock/lock_background.cc lock/lock_service.cc
+    membership/membership_checks.cc membership/membership_service.cc membership/plan.cc
     saga/dynamic_sagas.cc saga/http_step_client.cc saga/http_step_executor.cc saga/saga_service.cc saga/saga_view.cc saga/session_step_executor.cc
     session/session_service.cc
     status/contention.cc status/diagnostics.cc status/metrics.cc status/monitor.cc status/status_service.cc status/time_series.cc

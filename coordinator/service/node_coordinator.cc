@@ -113,6 +113,11 @@ void NodeCoordinator::on_peer_addresses(NodeId node, const MemberAddresses& addr
   if (leader_) leader_->admin().set_addresses(node, addresses);
 }
 
+Result<void, JoinError> NodeCoordinator::on_join_request(const JoinRequest& request) {
+  if (!leader_) return Failure{JoinError{"the leader has changed", true}};
+  return leader_->membership().admit(request, [](const node::CommandResult&) {});
+}
+
 // Deadlines use the term clock, which never jumps, so the leader must step down if that clock drifts too far
 // from real time. It also steps down if the system clock is skewed, because the node then knows the real time
 // only while it can reach other members.

@@ -39,6 +39,10 @@ class NodeCoordinator final : public Coordinator {
   void set_history(HistorySink& history) { local_.history = &history; }
   // Sets the callback for warnings to log. It runs on the loop.
   void on_warning(std::function<void(const std::string&)> warn) { warn_ = std::move(warn); }
+  // Sets the callback for the log line of each membership change that this node starts. It runs on the loop.
+  void on_membership_change(std::function<void(const std::string&)> log) {
+    local_.log_membership = std::move(log);
+  }
   // Passes the grants and tokens to `publish` now, and after each change before the change is acknowledged.
   using AccessCallback = std::function<void(const std::shared_ptr<const access::AccessTable>&)>;
   void on_access_changed(AccessCallback publish) {
@@ -53,6 +57,9 @@ class NodeCoordinator final : public Coordinator {
   bool turn();
   // Handles a peer's announcement of its addresses.
   void on_peer_addresses(NodeId node, const MemberAddresses& addresses);
+  void set_peer_health(PeerHealth health) { local_.peers = std::move(health); }
+  // Handles an empty node's request to join. Success means that its admission has been proposed.
+  [[nodiscard]] Result<void, JoinError> on_join_request(const JoinRequest& request);
   // Prepares for shutdown: rejects new work and transfers leadership. Returns true while a transfer is
   // pending or a decision is being replicated.
   bool drain();

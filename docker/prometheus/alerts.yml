@@ -55,6 +55,14 @@ groups:
           summary: "{{ $labels.instance }} is {{ $value }} entries behind"
           runbook: docs/operations.md#vownodelagging
 
+      - alert: VowMembershipPending
+        expr: max(vow_membership_pending) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The members differ from the declared ones
+          runbook: docs/operations.md#vowmembershippending
+
       - alert: VowFrequentLeaderChanges
         expr: sum(increase(vow_terms_led_total[15m])) > 3.5
         labels: {severity: warning}

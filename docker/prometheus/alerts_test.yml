@@ -105,6 +105,19 @@ tests:
           - {labels: '{alertname="VowNodeNotReady", instance="c"}', value: 1}
           - {labels: '{alertname="VowNodeLagging", instance="c"}', value: 1}
 
+  - name: membership that does not converge
+    interval: 1m
+    input_series:
+      - {series: 'vow_is_leader{instance="a"}', values: "1x20"}
+      - {series: 'vow_membership_pending{instance="a"}', values: "1x20"}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 11m
+        exp_samples: [{labels: '{alertname="VowMembershipPending"}', value: 1}]
+
   - name: frequent leader changes
     interval: 1m
     input_series:

@@ -4,6 +4,7 @@
 #include <new>
 
 #include "coordinator/common/base/endpoint.h"
+#include "coordinator/common/base/strings.h"
 #include "coordinator/common/types/xid.h"
 #include "participant-sdk/lock/locks.h"
 #include "participant-sdk/support/errors.h"
@@ -46,6 +47,13 @@ client_options client_options::from_env() {
     if (!addresses)
       throw sdk::bad_options("VOW_ENDPOINTS: " + addresses.error().message, addresses.error().remedy);
     options.endpoints = *addresses;
+  }
+  if (const char* const value = std::getenv("VOW_CLUSTER_ID"); value != nullptr && *value != 0) {
+    const auto cluster_id = parse_number(value);
+    if (!cluster_id || *cluster_id > UINT32_MAX)
+      throw sdk::bad_options("VOW_CLUSTER_ID is not a cluster ID",
+                             "Use the number that `vow cluster members` shows.");
+    options.cluster_id = static_cast<std::uint32_t>(*cluster_id);
   }
   for (const auto& [name, option] :
        {std::pair("VOW_PROCESS", &options.process), std::pair("VOW_CA_FILE", &options.ca_file),

@@ -129,7 +129,7 @@ void CoordinatorSession::abandon(const std::shared_ptr<Connection>& connection, 
 
 std::string CoordinatorSession::last_error() const {
   const std::lock_guard lock(mutex_);
-  return denial_.empty() ? last_error_ : denial_;
+  return !wrong_cluster_.empty() ? wrong_cluster_ : !denial_.empty() ? denial_ : last_error_;
 }
 
 void CoordinatorSession::throw_if_denied(const std::string& name) const {
@@ -195,6 +195,7 @@ void CoordinatorSession::publish(const std::shared_ptr<Connection>& connection) 
     const std::lock_guard lock(mutex_);
     connection_ = connection;
     denial_.clear();
+    wrong_cluster_.clear();
     sends = sends_;
   }
   changed_.notify_all();
@@ -259,7 +260,7 @@ std::shared_ptr<Connection> CoordinatorSession::open_session(const std::string& 
   const bool is_valid = opened && XidGenerator::is_valid(to_session(*opened), clock_ms);
   if (is_valid && !is_late) {
     connection->xids.emplace(to_session(*opened), clock_ms, now);
-    return connection;
+    return check_cluster(*connection) ? connection : nullptr;
   }
   if (!opened && opened.error().server_error() != nullptr) redirect = opened.error().server_error()->leader;
   const std::string message = fmt::format("{}: {}", address,
@@ -275,6 +276,23 @@ std::shared_ptr<Connection> CoordinatorSession::open_session(const std::string& 
   }
   last_error_ = message;
   return nullptr;
+}
+
+bool CoordinatorSession::check_cluster(Connection& connection) {
+  const std::uint32_t found = connection.xids->session().cluster_id;
+  if (cluster_id_ == 0) cluster_id_ = found;
+  if (found == cluster_id_) return true;
+  wire::CloseSessionRequest request;
+  request.session = connection.session();
+  (void)connection.client().close_session(request, close_session_timeout);
+  const std::string message = fmt::format(
+      "{} belongs to cluster {}, but this client uses cluster {}: the endpoints are wrong, or the cluster "
+      "has lost its "
+      "data and was initialized again (`vow explain VOW-1018`)",
+      connection.address, found, cluster_id_);
+  const std::lock_guard lock(mutex_);
+  if (std::exchange(wrong_cluster_, message).empty()) runtime_.log(log_level::error, message);
+  return false;
 }
 
 void CoordinatorSession::poll(const std::shared_ptr<Connection>& connection) {

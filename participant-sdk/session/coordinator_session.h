@@ -188,6 +188,8 @@ class CoordinatorSession {
   [[nodiscard]] std::shared_ptr<Connection> open_session(const std::string& address, std::uint32_t round,
                                                          std::string& redirect);
   // Polls until the connection is abandoned or the served resources change.
+  // Pins the cluster of the first session. Closes a session with any other cluster, and returns false.
+  [[nodiscard]] bool check_cluster(Connection& connection);
   void poll(const std::shared_ptr<Connection>& connection);
   // Waits for the poll's response and sends reports meanwhile. Returns nullopt if the connection is abandoned
   // or the session is outdated.
@@ -215,15 +217,17 @@ class CoordinatorSession {
   bool reopen_ = false;      // the served resources changed after the session opened
   std::string leader_hint_;  // the presumed leader's address
   std::string last_error_ = "no coordinator has responded yet";
-  std::string denial_;  // the access error of the current or last round of discovery, if any
+  std::string denial_;         // the access error of the current or last round of discovery, if any
+  std::string wrong_cluster_;  // set if another cluster has responded since the last session
   std::vector<std::weak_ptr<Send>> sends_;
   std::vector<wire::Report> reports_;
   bool reporting_ = false;       // a batch is in flight
   Instant next_report_at_ = {};  // the earliest time for the next batch
 
-  Random random_;                   // session thread only
-  std::uint32_t denied_round_ = 0;  // session thread only; the round that set `denial_`
-  std::string unresponsive_;        // session thread only; the member that did not respond to close_session
+  Random random_;                                   // session thread only
+  std::uint32_t cluster_id_ = options_.cluster_id;  // session thread only; 0 until it is pinned
+  std::uint32_t denied_round_ = 0;                  // session thread only; the round that set `denial_`
+  std::string unresponsive_;  // session thread only; the member that did not respond to close_session
   std::thread thread_;
 };
 

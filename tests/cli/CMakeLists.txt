@@ -20,7 +20,7 @@ vow_test(cli
     inspect/audit_rules_test.cc
     inspect/database_url_test.cc
     inspect/perf_report_test.cc
-  DEPENDS cli discovery test_support
+  DEPENDS cli service test_support
   LABELS asan)
 
 # Tests against an in-process cluster.

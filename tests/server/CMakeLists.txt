@@ -6,6 +6,7 @@ find_package(Poco REQUIRED COMPONENTS Foundation Net)
 vow_test(step_requests SOURCES http_step_sender_test.cc DEPENDS server test_support LINKS Poco::Net Poco::Foundation LABELS asan tsan)
 vow_test(member_names SOURCES member_names_test.cc DEPENDS in_process_cluster test_support)
 vow_test(secure_cluster SOURCES secure_cluster_test.cc DEPENDS in_process_cluster sdk_sqlite test_support LABELS asan)
+vow_test(membership SOURCES membership_test.cc DEPENDS cli server sdk test_support LABELS asan)
 
 if(NOT VOW_SANITIZED)
   add_test(NAME json_log COMMAND tests/server/json_log_test $<TARGET_FILE:vow> WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})

@@ -1,7 +1,7 @@
 vow_library(simulator SIMULATES
   SOURCES
     arguments.cc
-    coordinator/nemesis.cc coordinator/operator.cc coordinator/options.cc coordinator/program.cc coordinator/scenario.cc
+    coordinator/membership_operator.cc coordinator/nemesis.cc coordinator/operator.cc coordinator/options.cc coordinator/program.cc coordinator/scenario.cc
     coordinator/access_checker.cc coordinator/client.cc coordinator/database.cc coordinator/initiator.cc coordinator/lock_checker.cc coordinator/lock_client.cc coordinator/outcome_checker.cc coordinator/participant.cc
     coordinator/participant_phase_two.cc coordinator/participant_sagas.cc coordinator/process.cc coordinator/saga_checker.cc coordinator/watcher.cc coordinator/wire.cc
     cluster.cc event_queue.cc history.cc host.cc host_loop.cc imaged_log_store.cc ledger.cc linearizability.cc

@@ -28,7 +28,7 @@ void promote(raft::Membership& members, NodeId node) {
 void Operator::start() {
   if (world_.options.has_fault(Chaos::membership)) schedule_change();
   if (world_.options.has_fault(Chaos::transfer)) schedule_transfer();
-  schedule_repair();
+  if (!world_.options.declares_members) schedule_repair();
 }
 
 void Operator::schedule_change() {

@@ -112,12 +112,20 @@ Options draw_options(std::uint64_t seed, const Restrictions& restrictions) {
   options.liveness = (options.kind == ScenarioKind::coordinator ? 60 : 30) * second;
   options.node.raft.write_timeout_ticks = static_cast<std::uint32_t>(random.between(10, 40));
   options.until = restrictions.until;
+  options.declares_members = options.kind == ScenarioKind::coordinator && seed % 4 == 3;
+  // These faults are survivable only if they are chosen together with each membership change.
+  if (options.declares_members) {
+    for (const Chaos fault :
+         {Chaos::wipe, Chaos::bit_flip, Chaos::hung_disk, Chaos::forged_terms, Chaos::membership})
+      options.chaos.erase(fault);
+  }
   return options;
 }
 
 std::string describe(const Options& options) {
   std::string chaos;
   for (const Chaos fault : options.chaos) chaos += std::string(" ") + to_string(fault);
+  if (options.declares_members) chaos += " (declared members)";
   return fmt::format(
       "{}: {} nodes on {}, tick {} us, election {} ticks, snapshot every {} entries keeping {}, {} clients; "
       "faults:{}",

@@ -101,6 +101,7 @@ struct Options {
   ScenarioKind kind = ScenarioKind::registers;
   std::size_t nodes = 0;
   bool sqlite = false;
+  bool declares_members = false;  // the leader changes the members itself (coordinator/membership_operator.h)
   std::set<Chaos> chaos;
   double fault_rate = 1;  // multiplier of the fault frequency
   Time tick = 0;

@@ -1,8 +1,11 @@
 // Handlers for the calls in thrift/client.thrift. A handler is named after its call and runs on the loop with
 // a validated request. It returns the response or passes it to `done` later. Its first parameter, or its
 // class, selects the service that it receives. It may declare a `const RequestContext&` after the request.
+#include <cctype>
+
 #include "coordinator/api/calls/cluster_view.h"
 #include "coordinator/api/calls/typed_call.h"
+#include "coordinator/common/base/endpoint.h"
 #include "thrift/gen/client/Coordinator.h"
 #include "thrift/gen/client/calls.h"
 
@@ -12,6 +15,12 @@ namespace {
 using namespace services;
 
 NodeId to_node_id(const std::string& text) { return NodeId(std::stoull(text)); }
+// Returns the form in which nodes advertise their peer address. `text` must be a valid address.
+std::string to_peer_address(const std::string& text) {
+  std::string address = to_string(*parse_endpoint(text));
+  for (char& c : address) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  return address;
+}
 sagas::SagaId to_saga_id(const std::string& text) {
   return sagas::parse_saga_id(text).value_or(sagas::SagaId());
 }
@@ -204,7 +213,11 @@ auto list_resources(Coordinator& coordinator, const wire::Empty&) {
   return make_list(coordinator, &wire::ListResourcesResponse::resources,
                    coordinator.status().list_resources());
 }
-auto show_cluster(Coordinator& coordinator, const wire::Empty&) { return view_cluster(coordinator); }
+auto show_cluster(Coordinator& coordinator, const wire::Empty&) {
+  wire::ClusterInfo cluster = view_cluster(coordinator);
+  coordinator.status().describe_membership(cluster);
+  return cluster;
+}
 auto show_versions(Coordinator& coordinator, const wire::Empty&) { return view_versions(coordinator); }
 auto retry_branches(AdminApi& service, const wire::RetryRequest& request) {
   return service.retry(to_xid(request.xid));
@@ -219,15 +232,16 @@ void force(AdminApi& service, const wire::ForceRequest& request, Callback<void> 
   service.force(to_xid(request.xid), *txn::BranchName::parse(request.branch), request.committed,
                 {.operator_name = request.operator_name, .reason = request.reason}, std::move(done));
 }
+// The loop runs only once the node has a cluster. Before that, the HTTP server passes the call to discovery.
+wire::Empty init_cluster(Coordinator&, const wire::InitClusterRequest&) { return {}; }
+void set_members(AdminApi& service, const wire::SetMembersRequest& request, Callback<void> done) {
+  machine::DeclareMembers declared;
+  for (const std::string& address : request.voters) declared.voters.push_back(to_peer_address(address));
+  for (const std::string& address : request.standbys) declared.standbys.push_back(to_peer_address(address));
+  service.set_members(std::move(declared), std::move(done));
+}
 void add_member(AdminApi& service, const wire::AddMemberRequest& request, Callback<void> done) {
-  service.add_member(to_node_id(request.node),
-                     {.peer = request.peer, .client = request.client, .http = request.http}, std::move(done));
-}
-void promote_member(AdminApi& service, const wire::ChangeMemberRequest& request, Callback<void> done) {
-  service.promote_member(to_node_id(request.node), std::move(done));
-}
-void remove_member(AdminApi& service, const wire::ChangeMemberRequest& request, Callback<void> done) {
-  service.remove_member(to_node_id(request.node), std::move(done));
+  service.add_member(to_node_id(request.node), to_peer_address(request.peer), std::move(done));
 }
 auto transfer_leadership(AdminApi& service, const wire::ChangeMemberRequest& request) {
   return service.transfer_leadership(to_node_id(request.node));

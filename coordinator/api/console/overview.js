@@ -103,11 +103,16 @@ function health(member) {
   return tag(finding.kind === "node_lagging" ? `${behind} behind` : "not ready", "warning");
 }
 
-function nodes({ members, term }) {
+function roleName({ role, peer }, { term, declared }) {
+  if (role === "leader") return h("b", `leader in term ${term}`);
+  return role === "learner" && declared?.standbys.includes(peer) ? "standby" : role.replace("voter", "follower");
+}
+
+function nodes({ members, ...cluster }) {
   const sorted = [...members].sort((a, b) => a.http.localeCompare(b.http));
   return table(sorted, {
     Node: (row) => (row.name ? `${row.name} (${row.http})` : row.http),
-    Role: (row) => (row.role === "leader" ? h("b", `leader in term ${term}`) : row.role.replace("voter", "follower")),
+    Role: (row) => roleName(row, cluster),
     State: health,
     ID: (row) => h("span.id", row.node),
   });

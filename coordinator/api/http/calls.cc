@@ -64,6 +64,13 @@ void admit(const RouteContext& context, api::Call& call) {
   call.admit(options.budget);
 }
 
+// Rejects the call if the node's loop has not started. An accepted init_cluster call waits for the loop.
+void admit_during_startup(const Options& options, api::Call& call) {
+  std::optional<std::string> reason = options.startup_state();
+  if (reason && call.method.name == init_call) reason = options.request_init();
+  if (reason) call.reject(wire::ErrorCode::not_ready, *reason);
+}
+
 // Returns the front end's part of a call that the loop completes.
 DeferredResponse defer(const RouteContext& context, const std::shared_ptr<Exchange>& exchange,
                        std::chrono::milliseconds timeout) {
@@ -102,6 +109,7 @@ RouteResult execute_call(const RouteContext& context) {
   call->context.trace = trace_context(context.request);
   call->context.cancellation = exchange->ended.get_token();
   admit(context, *call);
+  if (!call->is_complete()) admit_during_startup(context.options, *call);
   if (call->is_complete()) return response_to(*call);
 
   const std::uint32_t timeout_ms =

@@ -22,12 +22,16 @@ Response loop_timeout_response() {
 }  // namespace
 
 RouteResult livez(const RouteContext& context) {
+  if (context.options.startup_state()) return plain(200, "ok\n");
   return query_loop(
       context, [](const Coordinator&) { return true; }, [](bool) { return plain(200, "ok\n"); },
       loop_timeout_response);
 }
 
 RouteResult readyz(const RouteContext& context) {
+  // A starting node has no grants with which it could recognize a viewer.
+  if (const auto state = context.options.startup_state())
+    return plain(503, fmt::format("[not ok] member: {}\nnot ready\n", *state));
   const bool is_verbose = std::any_of(
       context.parameters.begin(), context.parameters.end(),
       [](const auto& parameter) { return parameter.first == "verbose" && parameter.second != "false"; });
@@ -48,6 +52,7 @@ RouteResult readyz(const RouteContext& context) {
 }
 
 RouteResult metrics(const RouteContext& context) {
+  if (const auto state = context.options.startup_state()) return plain(503, *state + "\n");
   // The server's own metrics matter most while the loop is unresponsive.
   const auto render = [&options = context.options, own = context.own_metrics](std::vector<Metric> samples,
                                                                               bool is_responsive) {

@@ -80,6 +80,7 @@ RouteResult console_file(const RouteContext& context);
 RouteResult console_login(const RouteContext& context);
 RouteResult console_logout(const RouteContext& context);
 // calls.cc: handles any API call.
+inline constexpr std::string_view init_call = "init_cluster";
 RouteResult execute_call(const RouteContext& context);
 
 }  // namespace vow::http

@@ -132,8 +132,15 @@ RouteResult Router::dispatch(const Request& request, api::Identity identity, std
     if (route.verb != (request.method == "HEAD" ? "GET" : request.method)) continue;
     labels = {route.verb, route.pattern};
     const std::string_view action = route.call ? route.call->method.name : route.pattern;
-    if (const auto error = route.roles ? identity.check(*route.roles, action) : std::nullopt)
+    // Waiting does not help a caller of a node that has no cluster, and therefore no grants.
+    const bool precedes_grants = action == init_call && options_.startup_state();
+    if (precedes_grants) identity.is_stale = false;
+    if (auto error = route.roles ? identity.check(*route.roles, action) : std::nullopt) {
+      if (precedes_grants)
+        error->message =
+            "until this node has joined a cluster, it accepts only a client certificate named in auth.admins";
       return reject(action, *error);
+    }
     parameters->insert(parameters->end(), target->query.begin(), target->query.end());
     try {
       return route.handler({options_, loop_, request, std::move(identity), route.call, *std::move(parameters),

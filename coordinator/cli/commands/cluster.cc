@@ -1,16 +1,20 @@
-// vow cluster members|status|versions|add|promote|remove|transfer-leadership
+// vow cluster init|members|members set|status|versions|add|transfer-leadership
 #include "coordinator/cli/format/cluster.h"
 
 #include <algorithm>
 #include <map>
 #include <memory>
+#include <thread>
 
 #include <fmt/format.h>
+#include <fmt/ostream.h>
 
 #include "coordinator/cli/client/ids.h"
 #include "coordinator/cli/commands/commands.h"
 #include "coordinator/cli/commands/flags.h"
+#include "coordinator/cli/errors/catalog.h"
 #include "coordinator/cli/format/table.h"
+#include "coordinator/common/base/strings.h"
 
 namespace vow::cli {
 namespace {
@@ -18,19 +22,79 @@ namespace {
 struct ClusterFlags {
   std::string node;
   std::string peer;
-  std::string client;
-  std::string http;
+  std::string voters;
+  std::string standbys;
+  std::string wait;
+  std::string timeout = "60s";
 };
+
+// Calls `blocked_on` until it returns an empty string, and prints each new reason for waiting. Retries after errors
+// that go away while a cluster starts or elects a leader.
+void wait_until_unblocked(const Context& context, std::chrono::milliseconds timeout,
+                          const std::string& error_prefix, const std::function<std::string()>& blocked_on) {
+  const auto deadline = std::chrono::steady_clock::now() + timeout;
+  for (std::string previous;; std::this_thread::sleep_for(std::chrono::milliseconds(200))) {
+    std::string reason;
+    try {
+      reason = blocked_on();
+    } catch (const CommandFailed& failed) {
+      const Diagnostic& error = failed.diagnostic();
+      const bool is_transient = error.code == "VOW-4001" || error.code == "VOW-4003" ||
+                                error.code == find_explanation("not_ready")->code ||
+                                error.code == find_explanation("not_leader")->code;
+      if (!is_transient) throw;
+      reason = error.cause;
+    }
+    if (reason.empty()) return;
+    if (std::chrono::steady_clock::now() >= deadline) {
+      throw CommandFailed(
+          {error_prefix, "", "timed out: " + reason,
+           "Fix the cause, then repeat the command. See `vow cluster members` and the nodes' /readyz.",
+           "VOW-1019"});
+    }
+    if (std::exchange(previous, reason) != reason && !context.as_json())
+      fmt::print(context.err, "Waiting: {}\n", sanitize(reason));
+  }
+}
+
+// These actions have a default reason, because deployment tools run them.
+template <class Request>
+Request deployment_request(const Context& context, const char* default_reason) {
+  Request request;
+  request.operator_name = operator_identity();
+  request.reason = context.reason.empty() ? default_reason : context.reason;
+  return request;
+}
+
+Exit init(const Context& context, const ClusterFlags& flags) {
+  const std::string error_prefix = "cannot initialize the cluster";
+  const auto request = deployment_request<wire::InitClusterRequest>(context, "initialize the cluster");
+  const Client client = context.client();
+  bool is_accepted = false;
+  wait_until_unblocked(
+      context, parse_duration_flag("--timeout", flags.timeout), error_prefix, [&]() -> std::string {
+        if (!is_accepted) (void)client.call(error_prefix, calls::init_cluster, request);
+        is_accepted = true;
+        const auto cluster = client.call_leader(error_prefix, calls::show_cluster);
+        if (!cluster->is_leader)
+          return fmt::format("cluster {} exists, but has no leader", cluster->cluster_id);
+        context.print(cluster.json,
+                      fmt::format("Cluster {} is initialized and has a leader.\n{}", cluster->cluster_id,
+                                  members_table(cluster.body, context.color)));
+        return {};
+      });
+  return Exit::ok;
+}
 
 Exit list_members(const Context& context, const ClusterFlags&) {
   const auto cluster = context.client().call_leader("cannot list the members", calls::show_cluster);
-  context.print(cluster.json, members_table(cluster.body, context.color));
+  context.print(cluster.json, members_table(cluster.body, context.color) + declared_members(cluster.body));
   return Exit::ok;
 }
 
 Exit status(const Context& context, const ClusterFlags&) {
   const auto cluster = context.client().call_leader("cannot show the cluster's status", calls::show_cluster);
-  std::string text = members_table(cluster.body, context.color);
+  std::string text = members_table(cluster.body, context.color) + declared_members(cluster.body);
   if (!cluster->leader.empty()) {
     const auto leader = std::ranges::find(cluster->members, cluster->leader, &wire::MemberInfo::node);
     text += fmt::format("Leader: {}. Term: {}. Commit index: {}. Snapshot index: {}.\n",
@@ -71,51 +135,96 @@ std::string checked_address(const char* flag, const std::string& address) {
                        "expected a HOST:PORT that other members can reach", "", "VOW-4005"});
 }
 
+std::vector<std::string> checked_addresses(const char* flag, const std::string& list) {
+  std::vector<std::string> addresses;
+  if (list.empty()) return addresses;
+  for (const std::string_view address : split_at(list, ','))
+    addresses.push_back(checked_address(flag, std::string(trim_blanks(address))));
+  return addresses;
+}
+
+// Describes a member that the leader has yet to remove, or returns an empty string.
+std::string pending_removal(const wire::ClusterInfo& cluster) {
+  if (!cluster.is_leader) return "the cluster has no leader";
+  for (const wire::MemberInfo& member : cluster.members) {
+    const bool is_declared = std::ranges::count(cluster.declared.voters, member.peer) +
+                                 std::ranges::count(cluster.declared.standbys, member.peer) >
+                             0;
+    if (!is_declared)
+      return fmt::format("node {} at {} has not been removed yet", display_name(member), member.peer);
+  }
+  return {};
+}
+
+Exit set_members(const Context& context, const ClusterFlags& flags) {
+  auto request = deployment_request<wire::SetMembersRequest>(context, "declare the members");
+  request.voters = checked_addresses("--voters", flags.voters);
+  request.standbys = checked_addresses("--standbys", flags.standbys);
+  const auto wait =
+      flags.wait.empty() ? std::nullopt : std::optional(parse_duration_flag("--wait", flags.wait));
+  const Client client = context.client();
+  const auto response = client.call("cannot set the members", calls::set_members, request);
+  if (wait) {
+    const std::string error_prefix = "the members are declared, but undeclared ones remain";
+    wait_until_unblocked(context, *wait, error_prefix, [&] {
+      return pending_removal(client.call_leader(error_prefix, calls::show_cluster).body);
+    });
+  }
+  context.print(response.json,
+                fmt::format("Declared voters: {}. Declared standbys: {}. {}See: vow cluster members\n",
+                            request.voters.size(), request.standbys.size(),
+                            wait ? "No undeclared member remains. " : ""));
+  return Exit::ok;
+}
+
 Exit add(const Context& context, const ClusterFlags& flags) {
   if (!api::is_node(flags.node)) {
     throw CommandFailed({fmt::format("invalid node ID '{}'", flags.node), "",
                          "expected the number that the node generated for its data directory",
-                         "A node started with cluster.join logs its ID.", "VOW-4005"});
+                         "An empty node shows its ID in its log and at /readyz.", "VOW-4005"});
   }
   auto request = context.admin_request<wire::AddMemberRequest>("add a member");
   request.node = flags.node;
   request.peer = checked_address("--peer", flags.peer);
-  request.__set_client(checked_address("--client", flags.client));
-  request.__set_http(checked_address("--http", flags.http));
   context.print(
       context.client().call("cannot add node " + flags.node, calls::add_member, request).json,
       fmt::format(
-          "Node {0} added as a learner. When it has caught up, run: vow cluster promote {0} --reason ...\n",
+          "Node {} admitted. It takes its declared role when it has caught up. See: vow cluster members\n",
           flags.node));
   return Exit::ok;
 }
 
-// Prints "Node NAME `result`" on success.
-Exit change_member(const Context& context, const ClusterFlags& flags,
-                   ApiCall<wire::ChangeMemberRequest, wire::Empty> change, const std::string& action,
-                   const char* result) {
-  auto request = context.admin_request<wire::ChangeMemberRequest>(action + " a member");
+Exit transfer(const Context& context, const ClusterFlags& flags) {
+  auto request = context.admin_request<wire::ChangeMemberRequest>("transfer leadership to a member");
   const Client client = context.client();
   const wire::MemberInfo member = resolve_member(client, flags.node);
   request.node = member.node;
+  const std::string name = display_name(member);
   context.print(
-      client.call(fmt::format("cannot {} node {}", action, display_name(member)), change, request).json,
-      fmt::format("Node {} {}\n", display_name(member), result));
+      client.call("cannot transfer leadership to node " + name, calls::transfer_leadership, request).json,
+      fmt::format("Node {} was requested to take over as leader. See: vow cluster status\n", name));
   return Exit::ok;
 }
 
-Exit remove(const Context& context, const ClusterFlags& flags) {
-  return change_member(context, flags, calls::remove_member, "remove",
-                       "removed. To rejoin, it must start with an empty data directory.");
-}
-
-Exit promote(const Context& context, const ClusterFlags& flags) {
-  return change_member(context, flags, calls::promote_member, "promote", "promoted to voter.");
-}
-
-Exit transfer(const Context& context, const ClusterFlags& flags) {
-  return change_member(context, flags, calls::transfer_leadership, "transfer leadership to",
-                       "was requested to take over as leader. See: vow cluster status");
+void add_members(CLI::App& cluster, Context& context, const std::shared_ptr<ClusterFlags>& flags) {
+  CLI::App* members = subcommand_adder(cluster, context, flags)(
+      "members", "List the actual and the declared members", "vow cluster members", list_members);
+  CLI::App* set = subcommand_adder(*members, context, flags)(
+      "set", "Declare the peer addresses of all members; the leader adds and removes nodes to match",
+      "vow cluster members set --voters a:7401,b:7401,d:7401 --wait 2m", set_members);
+  // This callback runs after that of `set`, and must not replace its selection.
+  members->callback([&context, flags, set] {
+    if (!set->parsed()) context.selected = [&context, flags] { return list_members(context, *flags); };
+  });
+  as_admin_action(set, context)->get_option("--reason")->description("Reason for the audit log");
+  set->add_option("--voters", flags->voters, "Comma-separated peer addresses of the voters")
+      ->required()
+      ->option_text("LIST");
+  set->add_option("--standbys", flags->standbys, "Comma-separated peer addresses of members that do not vote")
+      ->option_text("LIST");
+  set->add_option("--wait", flags->wait,
+                  "Wait this long for the removal of undeclared members, but not for new ones")
+      ->option_text("DURATION");
 }
 
 }  // namespace
@@ -129,23 +238,22 @@ void add_cluster(CLI::App& app, Context& context) {
     return as_admin_action(added, context);
   };
 
-  add_command("members", "List members", "vow cluster members", list_members);
+  CLI::App* initialize =
+      add_command("init", "Bootstrap a cluster of empty nodes with cluster.bootstrap = manual",
+                  "vow cluster init --endpoints node-a", init);
+  as_admin_action(initialize, context)->get_option("--reason")->description("Reason for the audit log");
+  initialize
+      ->add_option("--timeout", flags->timeout, "Time to wait for the nodes and for a leader (default: 60s)")
+      ->option_text("DURATION");
+  add_members(*cluster, context, flags);
   add_command("status", "Show the leader and member health (exit 2 if degraded)",
               "vow cluster status --endpoints node-a,node-b", status);
   add_command("versions", "Show the record version that each member supports (exit 2 if they differ)",
               "vow cluster versions", versions);
-  CLI::App* added = with_node(add_command(
-      "add", "Add a node started with cluster.join as a learner",
-      "vow cluster add 7315293829 --peer d:7401 --client d:7400 --http d:7480 --reason 'replaces c'", add));
+  CLI::App* added =
+      with_node(add_command("add", "Admit an empty node at a declared address; needed only without TLS",
+                            "vow cluster add 7315293829 --peer d:7401 --reason 'replaces c'", add));
   added->add_option("--peer", flags->peer, "Advertised peer address")->required()->option_text("HOST:PORT");
-  added->add_option("--client", flags->client, "Advertised client address")
-      ->required()
-      ->option_text("HOST:PORT");
-  added->add_option("--http", flags->http, "Advertised HTTP address")->required()->option_text("HOST:PORT");
-  with_node(add_command("promote", "Promote a learner that has caught up to voter",
-                        "vow cluster promote 7315293829 --reason 'replaces c'", promote));
-  with_node(add_command("remove", "Remove a member permanently",
-                        "vow cluster remove 5512345678 --reason 'disk failed'", remove));
   with_node(add_command("transfer-leadership", "Transfer leadership to a member",
                         "vow cluster transfer-leadership node-b --reason 'maintenance of a'", transfer));
 }

@@ -101,22 +101,11 @@ std::vector<Diagnostic> find_conflicts(const server::ServeConfig& config) {
                                     "Raise the maximum or lower the default."));
   }
   const auto& initial = config.cluster.initial;
-  if (config.cluster.join && !initial.empty()) {
-    errors.push_back(
-        conflict_error("cluster.join and cluster.initial are mutually exclusive",
-                       "a node either bootstraps a new cluster or joins an existing one",
-                       "Set cluster.initial on the initial members and cluster.join on nodes added later."));
-  }
-  if (config.cluster.join || initial.size() > 1) {
+  const auto is_other_node = [&](const Endpoint& endpoint) { return endpoint != config.peer.advertise; };
+  if (std::ranges::any_of(initial, is_other_node)) {
     require_dialable("client", config.client.advertise, errors);
     require_dialable("peer", config.peer.advertise, errors);
     require_dialable("http", config.http.advertise, errors);
-  }
-  if (!initial.empty() && std::find(initial.begin(), initial.end(), config.peer.advertise) == initial.end()) {
-    errors.push_back(conflict_error(
-        "cluster.initial does not include this node",
-        fmt::format("its peer address {} is not in {}", to_string(config.peer.advertise), to_string(initial)),
-        "Set peer.advertise to this node's address exactly as it appears in the list."));
   }
   check_security(config, errors);
   return errors;
@@ -137,6 +126,7 @@ ParsedSettings settings_from_environment(const Environment& environment) {
       continue;
     }
     if (!variable.starts_with("VOW_") || is_from_kubernetes(variable)) continue;
+    if (variable == "VOW_CLUSTER_ID") continue;  // an option of the SDK
     const std::string suggestion = nearest(variable, variables);
     if (!has_section_prefix(variable) && edit_distance(variable, suggestion) > 2) continue;
     parsed.errors.push_back({fmt::format("unknown environment variable {}", variable), "environment", "",

@@ -22,6 +22,7 @@ constexpr std::uint64_t million = 1'000'000;
 
 constexpr std::string_view policies[] = {"round_robin",       "weighted",        "random",
                                          "least_outstanding", "consistent_hash", "least_latency"};
+constexpr std::string_view bootstrap_modes[] = {"auto", "manual"};
 constexpr std::string_view levels[] = {"info", "warning", "error"};
 constexpr std::string_view log_formats[] = {"text", "json"};
 
@@ -84,10 +85,14 @@ const Key keys[] = {
      [](C& c) -> Target { return &c.http.allowed_hosts; }},
 
     {"cluster.initial", Kind::addresses, "",
-     "Peer addresses of the initial members, identical on each; leave empty for a single node",
+     "Peer addresses at which an empty node bootstraps or joins a cluster; leave empty for a single node",
      [](C& c) -> Target { return &c.cluster.initial; }},
-    {"cluster.join", Kind::boolean, "false", "Wait to be added to an existing cluster with `vow cluster add`",
-     [](C& c) -> Target { return &c.cluster.join; }},
+    {"cluster.bootstrap", Kind::choice, "auto",
+     "Whether empty initial members bootstrap a cluster automatically or wait for `vow cluster init`",
+     [](C& c) -> Target { return &c.cluster.bootstrap; }, 0, 0, bootstrap_modes},
+    {"cluster.replace_after", Kind::duration, "30s",
+     "Time for which a member must be silent before a new node at its address replaces it",
+     [](C& c) -> Target { return &c.cluster.replace_after_ms; }, 100, 3600 * second},
 
     {"raft.tick", Kind::duration, "50ms", "Tick interval, the time unit of the other Raft settings",
      [](C& c) -> Target { return &c.raft.tick_ms; }, 1, 10 * second},

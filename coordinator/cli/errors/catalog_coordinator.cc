@@ -32,8 +32,8 @@ const Explanation entries[] = {
     {"VOW-1008", "corrupt data", "Data on disk is corrupt or missing.",
      "A checksum does not match, or acknowledged writes are missing. The disk may be failing, or a file was "
      "copied or truncated. Starting anyway could lose acknowledged commits.",
-     "Keep the directory. If the cluster has other members, they have the same data: remove this member, "
-     "start a node with an empty directory and cluster.join = true, and add it. A single-node cluster has no "
+     "Keep the directory. If the cluster has other members, they have the same data: start this node "
+     "with an empty directory, and it replaces its former self as a new member. A single-node cluster has no "
      "safe restore yet. Never start it from an earlier copy of its directory: it would report commits that "
      "are newer than the copy as rolled back, and participants would roll back their prepared branches. With "
      "the node still down, list the prepared branches (`vow doctor --orphans --offline`) and finish each "
@@ -46,19 +46,23 @@ const Explanation entries[] = {
     {"VOW-1010", "cannot listen", "The node cannot listen on one of its addresses.",
      "Another process, often another Vow node, is listening on it, or the address is not local.",
      "Stop that process, or change client.listen, peer.listen and http.listen."},
-    {"VOW-1011", "cluster already bootstrapped",
-     "The members in cluster.initial have already bootstrapped a cluster without this data directory.",
-     "The directory is new or was emptied. It stores the node's identity, so this node counts as a new one.",
-     "Remove the old member with `vow cluster remove`, start this node with cluster.join = true and without "
-     "cluster.initial, and add it with `vow cluster add`."},
+    {"VOW-1011", "node not admitted", "An empty node has found a cluster, but the leader does not admit it.",
+     "The leader admits a node only at a declared address, and only if the node's certificate is valid for "
+     "that "
+     "address. Without TLS, an admin must confirm each node.",
+     "Follow the message, which the node also shows at /readyz: declare the address with `vow cluster "
+     "members set`, "
+     "issue a certificate for it, or confirm the node with `vow cluster add`. The node retries "
+     "automatically."},
     {"VOW-1012", "initial members differ", "The initial members have different values of cluster.initial.",
      "The lists must be identical; otherwise two clusters could be bootstrapped.",
      "Set the same cluster.initial on all initial members and restart them."},
     {"VOW-1013", "duplicate node ID", "Another process has the same node ID and remains the member.",
      "The data directory was copied, for example by restoring a machine or cloning a volume. Both processes "
      "could vote in one election, so only the one at the member's registered address is accepted.",
-     "Start the rejected node with an empty directory and cluster.join = true, then add it with `vow cluster "
-     "add`. To move a member to another machine, stop it before starting it there."},
+     "Start the rejected node with an empty directory, and declare its address with `vow cluster members "
+     "set`. "
+     "To move a member to another machine, stop it before starting it there."},
     {"VOW-1014", "TLS required", "The node would listen beyond loopback without TLS.",
      "Without TLS there is no authentication, so anyone who reaches a port has all rights.",
      "Create certificates with `vow cert` and set tls.ca_file, tls.cert_file and tls.key_file. On an "
@@ -70,6 +74,38 @@ const Explanation entries[] = {
      "not valid for a node.",
      "Fix the file that the message names. A running node keeps its previous certificates until the files "
      "are valid."},
+    {"VOW-1016", "node removed", "The node was removed from its cluster, and stays unready.",
+     "Its address was no longer declared, or a new node replaced it. A removed node never rejoins, and Vow "
+     "never "
+     "deletes its data.",
+     "Check with `vow cluster status` that the cluster is healthy. Then stop the node and delete its data "
+     "directory or "
+     "volume. If its address is declared, restart it: it joins as a new member."},
+    {"VOW-1017", "majority lost", "Too many voters have lost their data for a leader to be elected.",
+     "New nodes respond at the addresses of these voters. Replacing a member needs a majority of the current "
+     "voters, "
+     "because the remaining nodes may lack acknowledged commits.",
+     "Keep the data of the remaining nodes. Reattach the original volumes if they exist. Otherwise, restore "
+     "the cluster "
+     "from a remaining node or a backup with `vow snapshot restore`."},
+    {"VOW-1018", "wrong cluster", "A client has reached another cluster than the one that it is pinned to.",
+     "A client uses only the cluster in client_options::cluster_id, or else that of its first session. The "
+     "endpoints "
+     "lead to another cluster, or the cluster has lost all data and was initialized again. A new cluster "
+     "knows "
+     "neither the outcomes of prepared branches nor the holders of locks.",
+     "Correct the endpoints, or restore the original cluster. To move to the new cluster, resolve the "
+     "prepared "
+     "branches of the old one (`vow doctor --orphans`), update VOW_CLUSTER_ID if it is set, and restart all "
+     "clients."},
+    {"VOW-1019", "membership change timed out",
+     "`vow cluster init` or `vow cluster members set --wait` timed out.",
+     "A bootstrap needs all initial members to respond and to be empty. A voter is removed only while a "
+     "majority of "
+     "the declared voters is healthy.",
+     "Fix the cause in the message, and repeat the command; both commands are idempotent. Declared members "
+     "stay in "
+     "effect after a timeout."},
 
     {"VOW-2004", "forgotten", "The transaction's outcome is no longer retained.",
      "A finished decision is compacted to one bit, and the oldest bits are dropped when "

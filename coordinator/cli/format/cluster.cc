@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "coordinator/cli/format/table.h"
 
@@ -27,6 +28,19 @@ std::string members_table(const wire::ClusterInfo& cluster, bool color) {
                is_known ? (is_active(member) ? "yes" : "no") : ""});
   }
   return table.text(color);
+}
+
+std::string declared_members(const wire::ClusterInfo& cluster) {
+  const wire::DeclaredMembers& declared = cluster.declared;
+  if (declared.voters.empty()) return {};
+  const auto list = [](const std::vector<std::string>& addresses) {
+    return addresses.empty() ? "none" : sanitize(fmt::format("{}", fmt::join(addresses, ",")));
+  };
+  std::string text = fmt::format("Cluster ID: {}. Declared voters: {}. Declared standbys: {}.\n",
+                                 cluster.cluster_id, list(declared.voters), list(declared.standbys));
+  for (const std::string& difference : declared.pending)
+    text += fmt::format("Pending: {}.\n", sanitize(difference));
+  return text;
 }
 
 std::string cluster_warnings(const wire::ClusterInfo& cluster) {

@@ -12,5 +12,7 @@ namespace vow::cli {
 [[nodiscard]] std::string members_table(const wire::ClusterInfo& cluster, bool color);
 // Returns sentences about missing members or a missing leader; an empty string if the cluster is healthy.
 [[nodiscard]] std::string cluster_warnings(const wire::ClusterInfo& cluster);
+// Describes the declared members and their differences from the actual ones.
+[[nodiscard]] std::string declared_members(const wire::ClusterInfo& cluster);
 
 }  // namespace vow::cli

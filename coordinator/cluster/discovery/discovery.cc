@@ -34,8 +34,8 @@ ClusterIdentity derive_identity(const std::set<NodeId>& initial_members) {
   return {cluster_id == 0 ? 1 : cluster_id, incarnation == 0 ? 1 : incarnation};
 }
 
-Discovery::Discovery(NodeId self, std::uint64_t process_id, peers::PeerList initial)
-    : self_(self), process_(process_id), initial_(std::move(initial)) {
+Discovery::Discovery(NodeId self, std::uint64_t process_id, peers::PeerList initial, BootstrapMode mode)
+    : self_(self), process_(process_id), initial_(std::move(initial)), mode_(mode) {
   VOW_CHECK(!self.is_zero(), "discovery requires a node id");
 }
 
@@ -45,12 +45,35 @@ void Discovery::on_response(const std::string& address, DiscoveryResponse respon
 }
 
 DiscoveryResponse Discovery::response() const {
-  return {.node = self_, .process_id = process_, .initial = initial_, .view = view(), .formed = {}};
+  return {.node = self_,
+          .process_id = process_,
+          .initial = mode_ == BootstrapMode::never ? peers::PeerList() : initial_,
+          .view = view(),
+          .formed = {}};
+}
+
+bool Discovery::approve() {
+  const BootstrapMode before = mode_;
+  if (mode_ == BootstrapMode::manual) mode_ = BootstrapMode::automatic;
+  if (std::holds_alternative<InitCluster>(step())) return true;
+  mode_ = before;
+  return false;
+}
+
+DiscoveryStep Discovery::bootstrap() const {
+  if (mode_ == BootstrapMode::manual)
+    return KeepPolling{"`vow cluster init`, because cluster.bootstrap is manual"};
+  return InitCluster{.cluster = new_cluster()};
 }
 
 DiscoveryStep Discovery::step() const {
-  if (initial_.size() <= 1) return InitCluster{.cluster = new_cluster()};
   if (const auto joined = join_formed()) return *joined;
+  if (mode_ == BootstrapMode::never) {
+    return KeepPolling{
+        fmt::format("a cluster at {}, because cluster.initial does not list this node's peer.advertise",
+                    peers::to_string(initial_))};
+  }
+  if (initial_.size() <= 1) return bootstrap();
   if (const auto reason = find_conflict()) return AbortDiscovery{*reason};
 
   const std::map<std::string, NodeId> own_view = view();
@@ -75,62 +98,35 @@ DiscoveryStep Discovery::step() const {
                     peers::to_string(initial_))};
   }
   if (!behind.empty()) return KeepPolling{join_names(behind) + " to reach all other members"};
-  return InitCluster{.cluster = new_cluster()};
+  return bootstrap();
 }
 
 // Returns nullopt if no peer has a cluster.
 std::optional<DiscoveryStep> Discovery::join_formed() const {
   const std::string* first = nullptr;
-  const std::string* excluding_address = nullptr;
   const FormedCluster* own_cluster = nullptr;
   for (const auto& [address, response] : responses_) {
     if (!response.formed) continue;
     if (first == nullptr) first = &address;
-    if (const auto& other = responses_.at(*first);
-        response.formed->identity.cluster_id != other.formed->identity.cluster_id) {
-      return AbortDiscovery{fmt::format(
-          "{} belongs to cluster {} and {} to cluster {}; remove the members of the wrong cluster from "
-          "cluster.initial, or give them empty data directories",
-          *first, other.formed->identity.cluster_id, address, response.formed->identity.cluster_id)};
+    if (const auto& other = responses_.at(*first); response.formed->identity != other.formed->identity) {
+      return AbortDiscovery{
+          fmt::format("{} belongs to cluster {} (incarnation {}) and {} to cluster {} (incarnation {}); "
+                      "remove the members of the wrong cluster from "
+                      "cluster.initial, or give them empty data directories",
+                      *first, other.formed->identity.cluster_id, other.formed->identity.incarnation, address,
+                      response.formed->identity.cluster_id, response.formed->identity.incarnation)};
     }
-    if (response.formed->members.contains(self_)) {
-      own_cluster = &*response.formed;
-    } else {
-      excluding_address = &address;
-    }
+    // An admission is final once the member's address is replicated.
+    const auto member = response.formed->members.find(self_);
+    if (member != response.formed->members.end() && !member->second.empty()) own_cluster = &*response.formed;
   }
   if (own_cluster != nullptr) {
     std::set<NodeId> ids;
     for (const auto& [node, address] : own_cluster->members) ids.insert(node);
     return InitCluster{*own_cluster, derive_identity(ids) == own_cluster->identity};
   }
-  if (excluding_address != nullptr)
-    return AbortDiscovery{not_a_member_error(*excluding_address, *responses_.at(*excluding_address).formed)};
+  if (first != nullptr) return RequestJoin{responses_.at(*first).formed->identity.cluster_id};
   return std::nullopt;
-}
-
-std::string add_member_command(NodeId node, const std::string& peer) {
-  return fmt::format(
-      "`vow cluster add {} --peer {} --client HOST:PORT --http HOST:PORT --reason TEXT`, with this node's "
-      "addresses,",
-      node.value(), peer);
-}
-
-std::string Discovery::not_a_member_error(const std::string& address, const FormedCluster& cluster) const {
-  std::string own_address = "HOST:PORT";
-  for (const auto& [member_address, response] : responses_) {
-    if (response.node == self_) own_address = member_address;
-  }
-  std::string remove;
-  for (const auto& [node, member_address] : cluster.members) {
-    if (member_address == own_address)
-      remove = fmt::format("`vow cluster remove {} --reason TEXT` and ", node.value());
-  }
-  return fmt::format(
-      "{} belongs to cluster {}, which does not include this node (id {}) because its data directory is new; "
-      "to replace the old member, run {}{} on a member, and set cluster.join = true on this node "
-      "(`vow explain VOW-1011`)",
-      address, cluster.identity.cluster_id, self_.value(), remove, add_member_command(self_, own_address));
 }
 
 std::optional<std::string> Discovery::find_conflict() const {
@@ -138,11 +134,13 @@ std::optional<std::string> Discovery::find_conflict() const {
   for (const auto& [address, response] : responses_) {
     if (response.initial.empty()) {
       return fmt::format(
-          "{} is waiting to join a cluster (cluster.join = true) and cannot bootstrap one; "
-          "set cluster.initial = {} on that node, or remove it from the list on this node",
+          "{} cannot bootstrap a cluster, because its peer.advertise is not in its cluster.initial; "
+          "set cluster.initial = {} and a matching peer.advertise on that node, or remove it from the list "
+          "on this node",
           address, peers::to_string(initial_));
     }
-    if (response.initial != initial_) {
+    // The lists differ while a cluster is being scaled, and one of its members may be yet to respond.
+    if (response.initial != initial_ && responses_.size() == initial_.size()) {
       return fmt::format(
           "initial member lists differ: cluster.initial is {} on this node and {} on {}; use the same list "
           "on all nodes (`vow explain VOW-1012`)",

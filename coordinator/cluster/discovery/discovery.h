@@ -8,8 +8,13 @@
 //    polling ───────────────────────────────────────────────────────────────────▶ bootstrap a new cluster
 //      │  a peer has a cluster that includes this node
 //      ├────────────────────────────────────────────────────────────────────────▶ adopt that cluster
-//      │  a peer has a cluster without this node; lists differ; one id at two addresses
+//      │  a peer has a cluster without this node
+//      ├────────────────────────────────────────────────────────────────────────▶ request to join, and keep polling
+//      │  lists differ; one id at two addresses; two clusters
 //      └────────────────────────────────────────────────────────────────────────▶ abort
+//
+// With a manual bootstrap, the first transition also needs an admin's approval on one node; the other nodes adopt the
+// cluster from that one. A node that is not in its own list never takes the first transition.
 //
 // A node persists its cluster before announcing it. If it crashes earlier, it resumes polling with the same
 // id. A node that loses its disk gets a new id.
@@ -55,9 +60,10 @@ struct FormedCluster {
 struct DiscoveryResponse {
   NodeId node;
   std::uint64_t process_id = 0;  // random per start; distinguishes one node reached twice from a copied disk
-  peers::PeerList initial;       // empty if the node is waiting to join a cluster
+  peers::PeerList initial;       // empty if the node never bootstraps
   std::map<std::string, NodeId> view;
   std::optional<FormedCluster> formed;
+  std::string leader{};  // the peer address of the leader of `formed`, if known
   bool operator==(const DiscoveryResponse&) const = default;
 };
 
@@ -70,20 +76,25 @@ struct InitCluster {
   // like a newly added member, and learns the configuration from the leader.
   bool has_initial_members = true;
 };
+struct RequestJoin {
+  std::uint32_t cluster_id = 0;
+};
 struct AbortDiscovery {
   std::string reason;
 };
-using DiscoveryStep = std::variant<KeepPolling, InitCluster, AbortDiscovery>;
+using DiscoveryStep = std::variant<KeepPolling, InitCluster, RequestJoin, AbortDiscovery>;
 
-// Returns the command that an operator runs to add the node. `peer` is its address, or a placeholder.
-[[nodiscard]] std::string add_member_command(NodeId node, const std::string& peer);
+enum class BootstrapMode : std::uint8_t { automatic, manual, never };
 
 class Discovery {
  public:
-  // `self` is the persistent node id. A list of at most one address bootstraps a single-node cluster
-  // immediately.
-  Discovery(NodeId self, std::uint64_t process_id, peers::PeerList initial);
+  // `self` is the persistent node id. If the node may bootstrap, a list of at most one address needs no responses.
+  Discovery(NodeId self, std::uint64_t process_id, peers::PeerList initial,
+            BootstrapMode mode = BootstrapMode::automatic);
 
+  // Approves a manual bootstrap. Returns true if the step is now InitCluster. Otherwise the approval is discarded, so
+  // that it cannot take effect after a later loss of data.
+  [[nodiscard]] bool approve();
   // Records the response from `address`, which must be in the list. The caller must not query an address
   // again until it has recorded or abandoned the previous query.
   void on_response(const std::string& address, DiscoveryResponse response);
@@ -94,14 +105,14 @@ class Discovery {
  private:
   [[nodiscard]] std::optional<DiscoveryStep> join_formed() const;
   [[nodiscard]] std::optional<std::string> find_conflict() const;
-  [[nodiscard]] std::string not_a_member_error(const std::string& address,
-                                               const FormedCluster& cluster) const;
+  [[nodiscard]] DiscoveryStep bootstrap() const;
   [[nodiscard]] std::map<std::string, NodeId> view() const;
   [[nodiscard]] FormedCluster new_cluster() const;
 
   NodeId self_;
   std::uint64_t process_;
   peers::PeerList initial_;
+  BootstrapMode mode_;
   std::map<std::string, DiscoveryResponse> responses_;
 };
 

@@ -7,20 +7,13 @@
 namespace vow::discovery {
 namespace {
 
-QueryResult read(const rpc::CallOutcome& outcome) {
-  if (outcome.response == nullptr) return Failure{outcome.failure->message};
-  wire::peer::DiscoveryResponse message;
-  wire::peer::Peer_discover_presult result;
-  result.success = &message;
-  if (outcome.response->read(result).empty() && result.__isset.success)
-    if (auto response = from_wire(message)) return *std::move(response);
-  return Failure{std::string("the node is not ready yet, or its response is invalid")};
-}
+constexpr std::string_view invalid_response = "the node is not ready yet, or its response is invalid";
 
-}  // namespace
-
-QueryResult query_peer(const std::string& address, std::uint64_t timeout_ms,
-                       std::shared_ptr<const tls::Context> tls, std::size_t attempt) {
+// `Results` is the generated struct that points to the `Response`.
+template <class Response, class Results>
+Result<Response, std::string> call_peer(const std::string& address, std::string_view method,
+                                        const auto& arguments, std::uint64_t timeout_ms,
+                                        std::shared_ptr<const tls::Context> tls, std::size_t attempt) {
   const auto parsed = peers::parse_peer_address(address);
   if (!parsed) return Failure{parsed.error()};
   net::EventLoop loop("vow-discovery");
@@ -32,11 +25,42 @@ QueryResult query_peer(const std::string& address, std::uint64_t timeout_ms,
                               .first_address = attempt,
                               .tls = std::move(tls),
                               .requires_node = true});
-  QueryResult response = Failure{std::string()};
-  channel.call_and_wait(rpc::CallFrame::encode("discover", wire::peer::Peer_discover_pargs()),
-                        rpc::CallTimeout(timeout_ms),
-                        [&](const rpc::CallOutcome& outcome) { response = read(outcome); });
+  Response response;
+  std::optional<std::string> error;
+  // The call outlasts the connection attempt, whose error names the cause, such as a slow name lookup.
+  channel.call_and_wait(rpc::CallFrame::encode(method, arguments), rpc::CallTimeout(2 * timeout_ms),
+                        [&](const rpc::CallOutcome& outcome) {
+                          Results results;
+                          results.success = &response;
+                          if (outcome.response == nullptr)
+                            error = outcome.failure->message;
+                          else if (!outcome.response->read(results).empty() || !results.__isset.success)
+                            error = invalid_response;
+                        });
+  if (error) return Failure{*error};
   return response;
+}
+
+}  // namespace
+
+QueryResult query_peer(const std::string& address, std::uint64_t timeout_ms,
+                       std::shared_ptr<const tls::Context> tls, std::size_t attempt) {
+  const auto message = call_peer<wire::peer::DiscoveryResponse, wire::peer::Peer_discover_presult>(
+      address, "discover", wire::peer::Peer_discover_pargs(), timeout_ms, std::move(tls), attempt);
+  if (!message) return Failure{message.error()};
+  if (auto response = from_wire(*message)) return *std::move(response);
+  return Failure{std::string(invalid_response)};
+}
+
+std::string request_join(const std::string& address, NodeId self, const std::string& own_address,
+                         std::uint64_t timeout_ms, std::shared_ptr<const tls::Context> tls,
+                         std::size_t attempt) {
+  wire::peer::Peer_join_args arguments;
+  arguments.request.node = static_cast<std::int64_t>(self.value());
+  arguments.request.address = own_address;
+  const auto response = call_peer<wire::peer::JoinResponse, wire::peer::Peer_join_presult>(
+      address, "join", arguments, timeout_ms, std::move(tls), attempt);
+  return response ? response->blocked_on : response.error();
 }
 
 }  // namespace vow::discovery

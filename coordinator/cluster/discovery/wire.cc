@@ -32,6 +32,7 @@ wire::peer::DiscoveryResponse to_wire(const DiscoveryResponse& response) {
   message.node = to_wire(response.node);
   message.process_id = static_cast<std::int64_t>(response.process_id);
   message.initial = response.initial;
+  message.leader = response.leader;
   for (const auto& [address, node] : response.view) message.view.emplace(address, to_wire(node));
   if (response.formed) {
     wire::peer::Cluster cluster;
@@ -51,6 +52,7 @@ std::optional<DiscoveryResponse> from_wire(const wire::peer::DiscoveryResponse& 
                              .initial = {},
                              .view = {},
                              .formed = {}};
+  if (is_address(message.leader)) response.leader = message.leader;
   for (const std::string& address : message.initial) {
     if (!is_address(address)) return std::nullopt;
     response.initial.insert(address);

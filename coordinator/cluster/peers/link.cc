@@ -41,7 +41,7 @@ void PeerLink::set_address(const std::string& address) {
   address_ = address;
   outbox_->update_stats([&](PeerStats& stats) { stats.address = address; });
   failures_ = 0;
-  error_logged_ = false;
+  error_logged_ = unresolved_logged_ = false;
   if (address_.empty()) {
     timer_.disable();
   } else {
@@ -124,10 +124,14 @@ void PeerLink::handle_response(std::int32_t seqid, const wire::peer::DeliverResp
       // The ids are equal if this node is probing its previous address.
       if (static_cast<std::uint64_t>(response.node) == peer_.value())
         return disconnect("another process at that address has this node's id");
-      return fail(fmt::format("that address belongs to node {}; correct this member's peer address, or start "
-                              "the right node there",
-                              static_cast<std::uint64_t>(response.node)),
-                  ProbeFailure::refused);
+      context_.on_probe_failure(peer_, address_, ProbeFailure::refused);
+      return disconnect(
+          fmt::format("that address belongs to node {}; unless that node replaces the member, correct "
+                      "this member's peer address, or start the right node there",
+                      static_cast<std::uint64_t>(response.node)),
+          true);
+    case Verdict::removed:
+      return disconnect("this node was removed from the cluster");
     case Verdict::wrong_cluster:
       return fail("the peer belongs to another cluster; correct this member's peer address",
                   ProbeFailure::refused);
@@ -146,8 +150,10 @@ void PeerLink::handle_response(std::int32_t seqid, const wire::peer::DeliverResp
 
 void PeerLink::finish_handshake(bool is_ready) {
   if (!is_ready) {
-    outbox_->update_stats(
-        [](PeerStats& stats) { stats.last_error = "the peer is starting or has no cluster yet"; });
+    outbox_->update_stats([](PeerStats& stats) {
+      stats.last_error = "the peer is starting or has no cluster yet";
+      stats.is_displaced = false;
+    });
     timer_.enable_after(context_.options.handshake_retry_ms);
     return;
   }
@@ -156,7 +162,7 @@ void PeerLink::finish_handshake(bool is_ready) {
   outbox_->update_stats([](PeerStats& stats) { ++stats.connects; });
   outbox_->set_online(true);
   context_.log(fmt::format("connected to node {} at {}", peer_.value(), address_));
-  error_logged_ = false;
+  error_logged_ = unresolved_logged_ = false;
   timer_.enable_after(context_.options.keepalive_interval_ms / 2);
   pump();
 }
@@ -227,7 +233,7 @@ void PeerLink::fail(const std::string& reason, ProbeFailure failure) {
   disconnect(reason);
 }
 
-void PeerLink::disconnect(const std::string& reason) {
+void PeerLink::disconnect(const std::string& reason, bool is_displaced) {
   std::size_t messages = 0;
   for (const auto& [seqid, flight] : pending_frames_) messages += flight.messages;
   pending_frames_.clear();
@@ -238,8 +244,12 @@ void PeerLink::disconnect(const std::string& reason) {
   outbox_->update_stats([&](PeerStats& stats) {
     stats.messages_lost += messages;
     stats.last_error = reason;
+    stats.is_displaced = is_displaced;
   });
-  if (!error_logged_) {
+  // A name often stops resolving only after its connection has closed.
+  const bool is_newly_unresolved =
+      reason.starts_with("cannot resolve") && !std::exchange(unresolved_logged_, true);
+  if (!error_logged_ || is_newly_unresolved) {
     context_.log(
         fmt::format("no connection to node {} at {}: {}; retrying", peer_.value(), address_, reason));
     error_logged_ = true;

@@ -61,6 +61,7 @@ struct PeerStats {
   std::uint64_t messages_dropped = 0;  // locally, because the queue was full or there was no connection
   std::uint64_t messages_lost = 0;     // sent, but rejected or never acknowledged
   std::string last_error;              // the reason for the last disconnect
+  bool is_displaced = false;           // that reason is another node at the address
 };
 
 // The per-peer state that is shared between threads.
@@ -154,7 +155,7 @@ class PeerLink final : private net::Stream::Handler {
   void on_timer();
   void send(const PeerQueue::Batch& batch);
   void fail(const std::string& reason, ProbeFailure failure = ProbeFailure::unreachable);
-  void disconnect(const std::string& reason);
+  void disconnect(const std::string& reason, bool is_displaced = false);
   void wait(std::uint64_t ms);
 
   const NodeId peer_;
@@ -168,7 +169,8 @@ class PeerLink final : private net::Stream::Handler {
   std::uint32_t failures_ = 0;  // consecutive
   std::uint64_t attempts_ = 0;
   std::uint64_t state_since_ms_ = 0;
-  bool error_logged_ = false;  // since the last successful connection
+  bool error_logged_ = false;       // since the last successful connection
+  bool unresolved_logged_ = false;  // the same, for a host name that does not resolve
   std::optional<net::Dialer> dialer_;
   std::optional<net::Stream> stream_;
   net::FrameReader responses_{0};

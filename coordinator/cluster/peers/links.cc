@@ -70,6 +70,16 @@ void PeerLinks::set_peers(const std::map<NodeId, std::string>& peers, const std:
   });
 }
 
+void PeerLinks::set_removed(std::vector<NodeId> removed) {
+  const std::lock_guard lock(mutex_);
+  removed_ = std::move(removed);
+}
+
+bool PeerLinks::is_from_removed_member(const FrameHeader& header) const {
+  const std::lock_guard lock(mutex_);
+  return header.cluster_id == cluster_id() && std::ranges::count(removed_, header.from) > 0;
+}
+
 PeerLinks::Admission PeerLinks::admit(const FrameHeader& header) {
   std::uint64_t known = 0;
   if (!cluster_id_.compare_exchange_strong(known, header.cluster_id.value()) &&
@@ -130,6 +140,12 @@ void PeerLinks::on_response(NodeId node, const std::string& address,
                             const wire::peer::DeliverResponse& response, std::uint64_t sent_ms) {
   const auto responder = NodeId(static_cast<std::uint64_t>(response.node));
   const auto process_id = static_cast<std::uint64_t>(response.process_id);
+  if (response.verdict == Verdict::removed && !is_removed_.exchange(true)) {
+    options_.alarm(
+        fmt::format("this node ({}) was removed from the cluster. It stays unready and keeps its data. To "
+                    "rejoin, delete its data directory and restart it (`vow explain VOW-1016`)",
+                    options_.self.value()));
+  }
   if (responder != node || response.verdict == Verdict::wrong_cluster) return;  // a different node responded
   const std::lock_guard lock(mutex_);
   const auto found = peers_.find(node);

@@ -63,6 +63,12 @@ class PeerLinks final : public node::Transport {
   // duplicate process.
   void set_peers(const std::map<NodeId, std::string>& peers, const std::set<NodeId>& voters = {});
 
+  // Sets the replicated ids of removed members, whose frames are rejected with a notice of their removal.
+  void set_removed(std::vector<NodeId> removed);
+  [[nodiscard]] bool is_from_removed_member(const FrameHeader& header) const;
+  // Returns true once a member has reported that this node was removed.
+  [[nodiscard]] bool is_removed() const { return is_removed_; }
+
   struct Admission {
     wire::peer::Verdict::type verdict = wire::peer::Verdict::accepted;
     bool accepts_messages = true;    // false if only an empty frame is accepted
@@ -114,9 +120,11 @@ class PeerLinks final : public node::Transport {
   const Options options_;
   net::ThrottledLog throttled_log_;
   std::atomic<std::uint64_t> cluster_id_;
+  std::atomic<bool> is_removed_ = false;
 
   mutable std::mutex mutex_;  // guards the members below
   std::map<NodeId, Peer> peers_;
+  std::vector<NodeId> removed_;
   std::optional<Replacement> replaced_;
   std::uint64_t rejected_process_id_ = 0;  // the last one logged
   bool is_pump_posted_ = false;

@@ -12,28 +12,25 @@ namespace vow::peers {
 using wire::peer::Verdict;
 
 PeerService::PeerService(NodeId self, std::function<void(const std::string&)> log, std::uint64_t process_id)
-    : self_(self), process_id_(process_id), log_(std::move(log)) {}
+    : self_(self), process_id_(process_id), log_(log), join_log_(std::move(log), limits::max_members) {}
 
 void PeerService::set_discovery_response(wire::peer::DiscoveryResponse response) {
   const std::lock_guard lock(mutex_);
   discovery_response_ = std::move(response);
 }
 
-void PeerService::start_delivery(PeerLinks& links, Deliver deliver) {
+void PeerService::start_delivery(PeerLinks& links, Deliver deliver, Join join) {
   const std::lock_guard lock(delivery_mutex_);
   links_ = &links;
   deliver_ = std::move(deliver);
+  join_ = std::move(join);
 }
 
 void PeerService::stop_delivery() {
   const std::lock_guard lock(delivery_mutex_);
   links_ = nullptr;
   deliver_ = nullptr;
-}
-
-std::optional<FrameHeader> PeerService::invitation() const {
-  const std::lock_guard lock(mutex_);
-  return invitation_;
+  join_ = nullptr;
 }
 
 PeerService::Stats PeerService::stats() const {
@@ -49,6 +46,7 @@ wire::peer::DiscoveryResponse PeerService::discovery_response() const {
 void PeerService::on_start(const std::vector<std::shared_ptr<net::Io>>& ios) {
   constexpr net::MessageLimits message_limits{.max_string_bytes = max_peer_frame_bytes,
                                               .max_container_elements = 2 * limits::max_members};
+  ios_ = ios;
   while (codecs_.size() < ios.size()) codecs_.push_back({net::MessageReader(message_limits), {}});
 }
 
@@ -59,13 +57,15 @@ std::string PeerService::call(net::Io& io, CallId id, net::Bytes message) {
   const auto head = codec.reader.begin(message);
   if (!head || head->type != protocol::T_CALL) return "the message is not a call in Thrift's binary protocol";
   id.seqid = head->seqid;
-  const auto respond = [&](protocol::TMessageType type, const auto& body) {
+  // These two functions capture by value, because the response to a join request comes later.
+  const auto respond = [&codec, &io, id, name = std::string(head->name.substr(0, 64))](
+                           protocol::TMessageType type, const auto& body) {
     std::string* const out = io.begin_response(id);
     if (out == nullptr) return;
-    codec.writer.write(*out, type, head->name.substr(0, 64), id.seqid, body);
+    codec.writer.write(*out, type, name, id.seqid, body);
     io.end_response(id);
   };
-  const auto reply = [&](auto result, auto value) {
+  const auto reply = [respond](auto result, auto value) {
     result.success = std::move(value);
     result.__isset.success = true;
     respond(protocol::T_REPLY, result);
@@ -78,11 +78,54 @@ std::string PeerService::call(net::Io& io, CallId id, net::Bytes message) {
     wire::peer::Peer_discover_args arguments;
     if (std::string error = codec.reader.read(arguments); !error.empty()) return error;
     reply(wire::peer::Peer_discover_result(), discovery_response());
+  } else if (head->name == "join") {
+    wire::peer::Peer_join_args arguments;
+    if (std::string error = codec.reader.read(arguments); !error.empty()) return error;
+    const net::Peer* const peer = io.peer(id);
+    if (peer == nullptr) return {};
+    join(*peer, arguments.request, [reply, thread = ios_[id.io]](JoinResult result) {
+      wire::peer::JoinResponse response;
+      response.blocked_on = std::move(result.blocked_on);
+      thread->post([reply, response] { reply(wire::peer::Peer_join_result(), response); });
+    });
   } else {
     respond(protocol::T_EXCEPTION, TApplicationException(TApplicationException::UNKNOWN_METHOD,
                                                          "unknown method: this is the peer port"));
   }
   return {};
+}
+
+void PeerService::join(const net::Peer& peer, const wire::peer::JoinRequest& request,
+                       const std::function<void(JoinResult)>& done) {
+  const NodeId node(static_cast<std::uint64_t>(request.node));
+  const auto endpoint = parse_peer_address(request.address);
+  if (node.is_zero() || !endpoint) return done({"the node id or the peer address is invalid"});
+  const std::string address = to_string(*endpoint);
+  const auto finish = [this, done, node, address](JoinResult result) {
+    if (result.is_rejected) {
+      log_join_rejection(fmt::format("rejected the request of node {} at {} to join: {} (VOW-1011)",
+                                     node.value(), address, result.blocked_on));
+    }
+    done(std::move(result));
+  };
+  if (peer.is_node && !peer.certificate_covers(endpoint->host)) {
+    return finish(
+        {fmt::format("the node's certificate is not valid for {}; issue one that is", endpoint->host), true});
+  }
+  const std::shared_lock lock(delivery_mutex_);
+  if (!join_) return finish({"the member is starting or stopping"});
+  join_({node, address, peer.is_node}, finish);
+}
+
+// A rejected node repeats its request several times a second.
+void PeerService::log_join_rejection(const std::string& line) {
+  constexpr std::size_t max_remembered = 64;
+  {
+    const std::lock_guard lock(mutex_);
+    if (logged_join_rejections_.size() >= max_remembered) logged_join_rejections_.clear();
+    if (!logged_join_rejections_.insert(line).second) return;
+  }
+  join_log_(line);
 }
 
 wire::peer::DeliverResponse PeerService::deliver(const std::string& frame) {
@@ -105,9 +148,13 @@ PeerLinks::Admission PeerService::handle_frame(const std::string& frame) {
     return {Verdict::corrupt};
   }
   const FrameHeader& header = reader->header();
+  const std::shared_lock lock(delivery_mutex_);
+  // Checked first, because the members that a removed node remembers may all have been replaced.
+  if (links_ != nullptr && links_->is_from_removed_member(header)) return {Verdict::removed};
   if (header.to != self_) {
     log_rejection(
-        fmt::format("node {} at '{}' sent this node ({}) a message for node {}; correct that member's peer "
+        fmt::format("node {} at '{}' sent this node ({}) a message for node {}; unless this node replaces "
+                    "that one, correct that member's peer "
                     "address, or start the right node here",
                     header.from.value(), header.address, self_.value(), header.to.value()));
     return {Verdict::wrong_receiver};
@@ -121,12 +168,7 @@ PeerLinks::Admission PeerService::handle_frame(const std::string& frame) {
         header.address, self_.value()));
     return {Verdict::wrong_receiver};
   }
-  const std::shared_lock lock(delivery_mutex_);
-  if (links_ == nullptr) {
-    const std::lock_guard invitation_lock(mutex_);
-    invitation_ = header;
-    return {Verdict::not_ready};
-  }
+  if (links_ == nullptr) return {Verdict::not_ready};
   PeerLinks::Admission admission = links_->admit(header);
   if (admission.verdict == Verdict::wrong_cluster) {
     log_rejection(fmt::format(

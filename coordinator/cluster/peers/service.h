@@ -1,4 +1,4 @@
-// The server side of the peer port: receives frames and discovery queries. Serve it with a
+// The server side of the peer port: receives frames, discovery queries and join requests. Serve it with a
 // net::Server and peer_server_options().
 //
 // A frame for another node or cluster is rejected and logged, with rate limiting. It indicates a duplicate
@@ -7,8 +7,9 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <mutex>
-#include <optional>
+#include <set>
 #include <shared_mutex>
 #include <string>
 #include <vector>
@@ -28,6 +29,19 @@ class PeerService final : public net::Service {
   // thread. Returns false if the messages were dropped.
   using Deliver = std::function<bool(std::vector<node::PeerMessage>)>;
 
+  // A request of an empty node. With TLS, it gets this far only if the node's certificate covers the address.
+  struct JoinRequest {
+    NodeId node;
+    std::string address;
+    bool is_verified = false;  // false without TLS
+  };
+  struct JoinResult {
+    std::string blocked_on{};  // empty if the node is being admitted
+    bool is_rejected = false;  // the node needs an admin action
+  };
+  // Decides on a request. Called on any server thread. The callback may be called on any thread.
+  using Join = std::function<void(const JoinRequest&, std::function<void(JoinResult)>)>;
+
   struct Stats {
     std::uint64_t frames = 0;
     std::uint64_t rejected = 0;  // frames, for any reason
@@ -38,13 +52,10 @@ class PeerService final : public net::Service {
 
   // Sets the response of discover(), which is initially empty.
   void set_discovery_response(wire::peer::DiscoveryResponse response);
-  // Starts accepting frames. `links` must remain valid until stop_delivery().
-  void start_delivery(PeerLinks& links, Deliver deliver);
+  // Starts accepting frames and join requests. `links` must remain valid until stop_delivery().
+  void start_delivery(PeerLinks& links, Deliver deliver, Join join = {});
   // Stops accepting frames, and waits until the links and `deliver` are no longer in use.
   void stop_delivery();
-  // Returns the header of the last frame received while delivery was stopped. Its sender considers this node
-  // a peer.
-  [[nodiscard]] std::optional<FrameHeader> invitation() const;
   [[nodiscard]] Stats stats() const;
 
   // Passes the messages of one frame to the node, and returns the response for the sender.
@@ -63,20 +74,26 @@ class PeerService final : public net::Service {
   [[nodiscard]] wire::peer::DiscoveryResponse discovery_response() const;
   [[nodiscard]] PeerLinks::Admission handle_frame(const std::string& frame);
   [[nodiscard]] wire::peer::Verdict::type deliver_messages(FrameReader& reader);
+  void join(const net::Peer& peer, const wire::peer::JoinRequest& request,
+            const std::function<void(JoinResult)>& done);
+  void log_join_rejection(const std::string& line);
   void log_rejection(const std::string& reason);
 
   const NodeId self_;
   const std::uint64_t process_id_;
   net::ThrottledLog log_;
+  net::ThrottledLog join_log_;
+  std::vector<std::shared_ptr<net::Io>> ios_;
   std::vector<Codec> codecs_;  // one for each I/O thread
 
-  std::shared_mutex delivery_mutex_;  // guards the next two members; held shared during delivery
+  std::shared_mutex delivery_mutex_;  // guards the next three members; held shared during delivery
   PeerLinks* links_ = nullptr;
   Deliver deliver_;
+  Join join_;
 
   mutable std::mutex mutex_;  // guards the members below
   wire::peer::DiscoveryResponse discovery_response_;
-  std::optional<FrameHeader> invitation_;
+  std::set<std::string> logged_join_rejections_;
   Stats stats_;
 };
 

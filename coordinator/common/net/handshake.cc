@@ -75,7 +75,8 @@ void Handshake::proceed() {
   transport_.peer = {.address = std::move(transport_.peer.address),
                      .certificate_name = std::move(identity.name),
                      .certificate_expiry_ms = identity.expiry_ms,
-                     .is_node = identity.is_node};
+                     .is_node = identity.is_node,
+                     .certificate_covers = std::move(identity.covers)};
   finish(std::move(transport_));
 }
 

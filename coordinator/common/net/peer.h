@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 
 namespace vow::net {
@@ -13,6 +14,7 @@ struct Peer {
   std::string certificate_name{};
   std::uint64_t certificate_expiry_ms = 0;  // since the Unix epoch
   bool is_node = false;                     // the certificate is valid for a member of the cluster
+  std::function<bool(const std::string& host)> certificate_covers{};  // set if `is_node`
 };
 
 }  // namespace vow::net

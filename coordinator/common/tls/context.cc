@@ -17,6 +17,9 @@
 namespace vow::tls {
 namespace {
 
+constexpr unsigned host_check_flags =
+    X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS;
+
 // Bounds the memory that a stranger's certificate chain occupies during a handshake.
 constexpr long max_chain_bytes = 32 << 10;
 
@@ -193,8 +196,7 @@ Owned<SSL> Context::connect(int socket, const std::string& host, bool is_ip_addr
   Owned<SSL> connection(SSL_new(current()->settings.get()));
   if (!connection || SSL_set_fd(connection.get(), socket) != 1) return nullptr;
   X509_VERIFY_PARAM* const checks = SSL_get0_param(connection.get());
-  X509_VERIFY_PARAM_set_hostflags(checks,
-                                  X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
+  X509_VERIFY_PARAM_set_hostflags(checks, host_check_flags);
   // OpenSSL would skip the check for an empty name, and take a leading dot to mean any subdomain.
   const bool has_host = is_ip_address
                             ? X509_VERIFY_PARAM_set1_ip_asc(checks, host.c_str()) == 1
@@ -212,7 +214,18 @@ Identity Context::identify(const SSL& connection) const {
   X509* const certificate = SSL_get0_peer_certificate(&connection);
   if (certificate == nullptr) return {};
   const std::vector<std::string> names = names_of(*certificate);
-  return {names.empty() ? "" : names.front(), validity_of(*certificate).expiry_ms, is_node(*certificate)};
+  Identity identity{names.empty() ? "" : names.front(), validity_of(*certificate).expiry_ms,
+                    is_node(*certificate)};
+  if (!identity.is_node) return identity;
+  const std::shared_ptr<X509> shared(SSL_get1_peer_certificate(&connection), Free());
+  identity.covers = [shared](const std::string& host) {
+    constexpr int not_an_ip_address = -2;
+    const int matches_ip = X509_check_ip_asc(shared.get(), host.c_str(), 0);
+    if (matches_ip != not_an_ip_address) return matches_ip == 1;
+    return !host.empty() && host.front() != '.' &&
+           X509_check_host(shared.get(), host.data(), host.size(), host_check_flags, nullptr) == 1;
+  };
+  return identity;
 }
 
 }  // namespace vow::tls

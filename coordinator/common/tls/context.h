@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -36,6 +37,8 @@ struct Identity {
   std::string name;  // the common name, or else the first alternative name; empty without a certificate
   std::uint64_t expiry_ms = 0;
   bool is_node = false;
+  // Returns true if the certificate is valid for a host name or an IP address. Set only for a node.
+  std::function<bool(const std::string& host)> covers{};
 };
 
 class Context {

@@ -21,25 +21,15 @@ Error to_error(raft::RejectReason reason, NodeId node) {
       return {Code::overloaded, "too many proposals are pending; retry later", {}};
     case RejectReason::not_ready:
       return {Code::not_ready, "the new leader is not ready yet; retry the request", {}};
-    case RejectReason::change_in_progress:
-      return {Code::not_ready, "another membership change is in progress; retry later", {}};
-    case RejectReason::learner_behind:
-      return {
-          Code::not_ready,
-          fmt::format("node {} has not caught up yet; `vow cluster status` shows its progress", node.value()),
-          {}};
-    case RejectReason::version_too_old:
-      return {Code::not_ready,
-              fmt::format("node {} runs an older version that cannot read all records of this cluster; "
-                          "upgrade it to the version of the other members (see `vow cluster versions`)",
-                          node.value()),
-              {}};
-    case RejectReason::invalid:
-      return {Code::invalid, "the change would leave the cluster with no voters or too many members", {}};
     case RejectReason::unchanged:
       return {Code::invalid, "the cluster already has the requested configuration", {}};
     case RejectReason::unknown_node:
       return {Code::not_found, fmt::format("node {} is not a voter of this cluster", node.value()), {}};
+    case RejectReason::invalid:
+    case RejectReason::change_in_progress:
+    case RejectReason::learner_behind:
+    case RejectReason::version_too_old:
+      break;
   }
   return {Code::invalid, "the request was rejected", {}};
 }
@@ -107,10 +97,6 @@ Failure<Error> ignored_error(const access::Record& record) {
 Failure<Error> saga_not_found(const sagas::SagaId& saga) {
   return reject(Code::not_found,
                 fmt::format("saga {} is not running: it has finished or never started", to_string(saga)));
-}
-
-raft::Membership to_membership(const raft::Configuration& configuration) {
-  return {.voters = configuration.voters, .learners = configuration.learners};
 }
 
 }  // namespace
@@ -191,31 +177,15 @@ void AdminService::change_access(access::Record record, Callback<void> done) {
                       to_command_callback(std::move(done), ignored_error(record)));
 }
 
-void AdminService::add_member(NodeId node, MemberAddresses addresses, Callback<void> done) {
-  raft::Membership membership = to_membership(leader_.node.raft().configuration());
-  if (membership.voters.contains(node) || membership.learners.contains(node))
-    return done(Failure{to_error(raft::RejectReason::unchanged, node)});
-  membership.learners.insert(node);
-  // Members must know the new member's addresses before they send it messages.
-  set_addresses(node, addresses);
-  leader_.node.change_membership(membership, to_command_callback(std::move(done), node));
+void AdminService::set_members(machine::DeclareMembers declared, Callback<void> done) {
+  const auto proposed = membership_.declare(std::move(declared), to_command_callback(done, NodeId()));
+  if (!proposed) done(reject(Code::invalid, proposed.error()));
 }
 
-void AdminService::promote_member(NodeId node, Callback<void> done) {
-  raft::Membership membership = to_membership(leader_.node.raft().configuration());
-  if (membership.learners.erase(node) == 0)
-    return done(reject(Code::not_found,
-                       fmt::format("node {} is not a learner of this cluster; add it first", node.value())));
-  membership.voters.insert(node);
-  leader_.node.change_membership(membership, to_command_callback(std::move(done), node));
-}
-
-void AdminService::remove_member(NodeId node, Callback<void> done) {
-  raft::Membership membership = to_membership(leader_.node.raft().configuration());
-  if (membership.voters.erase(node) + membership.learners.erase(node) == 0)
-    return done(
-        reject(Code::not_found, fmt::format("node {} is not a member of this cluster", node.value())));
-  leader_.node.change_membership(membership, to_command_callback(std::move(done), node));
+void AdminService::add_member(NodeId node, const std::string& address, Callback<void> done) {
+  const auto admitted = membership_.admit({node, address, true}, to_command_callback(done, node));
+  if (!admitted)
+    done(reject(admitted.error().is_transient ? Code::not_ready : Code::invalid, admitted.error().message));
 }
 
 void AdminService::set_addresses(NodeId node, const MemberAddresses& addresses) {

@@ -1,14 +1,16 @@
 // Executes admin actions on the leader: on transactions, on sagas, on the cluster's membership, and on grants and tokens.
 #pragma once
 
+#include "coordinator/service/membership/membership_service.h"
 #include "coordinator/service/saga/saga_service.h"
 
 namespace vow::services {
 
 class AdminService final : public AdminApi {
  public:
-  AdminService(LeaderContext& leader, const TxnService& transactions, SagaService& sagas)
-      : leader_(leader), transactions_(transactions), sagas_(sagas) {}
+  AdminService(LeaderContext& leader, const TxnService& transactions, SagaService& sagas,
+               MembershipService& membership)
+      : leader_(leader), transactions_(transactions), sagas_(sagas), membership_(membership) {}
 
   Result<void, Error> retry(const txn::Xid& xid) override;
   Result<void, Error> retry(const sagas::SagaId& saga) override;
@@ -16,9 +18,8 @@ class AdminService final : public AdminApi {
              Callback<void> done) override;
   void manage_saga(const sagas::SagaId& id, sagas::AdminAction action, const std::string& step,
                    Callback<void> done) override;
-  void add_member(NodeId node, MemberAddresses addresses, Callback<void> done) override;
-  void promote_member(NodeId node, Callback<void> done) override;
-  void remove_member(NodeId node, Callback<void> done) override;
+  void set_members(machine::DeclareMembers declared, Callback<void> done) override;
+  void add_member(NodeId node, const std::string& address, Callback<void> done) override;
   Result<void, Error> transfer_leadership(NodeId target) override;
   void change_access(access::Record record, Callback<void> done) override;
 
@@ -29,6 +30,7 @@ class AdminService final : public AdminApi {
   LeaderContext& leader_;
   const TxnService& transactions_;
   SagaService& sagas_;
+  MembershipService& membership_;
 };
 
 }  // namespace vow::services

@@ -2,8 +2,12 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
+#include <map>
 #include <memory>
 #include <optional>
+#include <set>
+#include <string>
 
 #include "coordinator/node/node.h"
 #include "coordinator/service/context/replica.h"
@@ -13,6 +17,13 @@
 #include "coordinator/state/txn/term_clock.h"
 
 namespace vow::services {
+
+// The observations of the peer transport.
+struct PeerHealth {
+  std::map<NodeId, std::string> errors{};  // of the members without a connection
+  std::set<NodeId> displaced{};            // members at whose address another node responds
+  bool is_removed = false;                 // a member has reported that this node was removed
+};
 
 struct NodeContext {
   NodeContext(const Replica& state, std::size_t max_recent)
@@ -33,6 +44,8 @@ struct NodeContext {
   HistorySink* history = &HistorySink::none();
   std::shared_ptr<CallBudget> call_budget;
   txn::ClockTime now;
+  PeerHealth peers;
+  std::function<void(const std::string&)> log_membership = [](const std::string&) {};
   RecentTransactions recent_transactions;
   RecentSagas recent_sagas;
   std::uint64_t terms_led = 0;  // number of times this process became the leader

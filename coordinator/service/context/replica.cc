@@ -1,5 +1,7 @@
 #include "coordinator/service/context/replica.h"
 
+#include <algorithm>
+
 #include "coordinator/common/base/check.h"
 #include "coordinator/node/batch.h"
 #include "coordinator/state/machine/snapshot.h"
@@ -31,9 +33,13 @@ class StateLoader final : public node::StateMachine::Loader {
 void Replica::initialize(const machine::Bootstrap& bootstrap, const machine::Members& members) {
   const storage::LogPosition initial_position;
   machine_.apply(initial_position, bootstrap);
+  machine::DeclareMembers declared;
   for (const auto& [node, addresses] : members) {
     machine_.apply(initial_position, machine::UpdateMember{node, addresses});
+    declared.voters.push_back(addresses.peer);
   }
+  std::ranges::sort(declared.voters);
+  machine_.apply(initial_position, declared);
 }
 
 machine::Members Replica::latest_members(const raft::RecoveredState& recovered) const {

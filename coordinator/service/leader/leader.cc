@@ -10,7 +10,8 @@ Leader::Leader(const LeaderOptions& options, Term term, NodeContext& local, Rand
              random.fork()),
       locks_(options.locks, context_, transactions_),
       sessions_(options.max_sessions, context_, transactions_, sagas_),
-      admin_(context_, transactions_, sagas_),
+      membership_(options.replace_after_ms, context_),
+      admin_(context_, transactions_, sagas_, membership_),
       access_(options.max_closed_sessions, context_, transactions_) {}
 
 void Leader::on_applied(const machine::Command& command, machine::Effect effect) {
@@ -56,6 +57,7 @@ void Leader::tick() {
   sagas_.tick();
   locks_.tick();
   access_.tick();
+  membership_.tick();
   sessions_.tick();
   context_.delivery.tick(context_.monotonic_ms());
 }

@@ -25,6 +25,7 @@ struct LeaderOptions {
   // Client for HTTP saga steps, or null if they are unsupported. Must outlive the leader.
   HttpStepClient* http_step_client = nullptr;
   std::size_t max_concurrent_requests = 1'000;  // HTTP steps per host
+  std::uint64_t replace_after_ms = 30'000;      // silence after which a new node may replace a member
 };
 
 class Leader {
@@ -42,6 +43,8 @@ class Leader {
 
   [[nodiscard]] SessionService& sessions() { return sessions_; }
   [[nodiscard]] AdminService& admin() { return admin_; }
+  [[nodiscard]] MembershipService& membership() { return membership_; }
+  [[nodiscard]] const MembershipService& membership() const { return membership_; }
   [[nodiscard]] const AccessService& access() const { return access_; }
   [[nodiscard]] TxnService& transactions() { return transactions_; }
   [[nodiscard]] const TxnService& transactions() const { return transactions_; }
@@ -77,6 +80,7 @@ class Leader {
   SagaService sagas_;
   LockService locks_;
   SessionService sessions_;
+  MembershipService membership_;
   AdminService admin_;
   AccessService access_;
 };

@@ -56,7 +56,8 @@ void diagnose_readiness(const StatusService& service, Findings& findings) {
           findings, "no_leader", Severity::critical,
           "The cluster has no leader, so transactions cannot commit.",
           "No data is lost. An election takes a few seconds. If this persists, start the nodes that are "
-          "down: a majority must be up and able to reach each other.");
+          "down: a majority must be up and able to reach each other.")
+          .__set_error(check.detail);
       continue;
     }
     add_finding(
@@ -102,6 +103,8 @@ void diagnose_members(const StatusService& service, const Trends& trends, Findin
           findings, "node_unreachable", Severity::warning, fmt::format("Node {} is unreachable.", name),
           "The cluster is available while a majority is up. Restart the node with its data, or check the "
           "network between it and the leader.");
+      if (const auto error = service.peers().errors.find(entry.node); error != service.peers().errors.end())
+        findings.back().__set_error(error->second);
     } else if (entry.match < trends.past_commit_index) {
       add_finding(
           findings, "node_lagging", Severity::warning,
@@ -118,6 +121,16 @@ void diagnose_members(const StatusService& service, const Trends& trends, Findin
       continue;
     }
     findings.back().__set_node(to_string(entry.node));
+  }
+}
+
+void diagnose_membership(const MembershipService& membership, Findings& findings) {
+  if (number(membership.diverged_for_ms()) < slow_after_ms) return;
+  for (const std::string& difference : membership.differences()) {
+    add_finding(
+        findings, "membership_pending", Severity::warning,
+        fmt::format("The members differ from the declared ones: {}.", difference),
+        "Start the missing nodes and see their /readyz, or correct the list with `vow cluster members set`.");
   }
 }
 
@@ -277,6 +290,7 @@ std::vector<wire::Finding> diagnose(const StatusService& status, const Trends& t
   diagnose_certificates(status, findings);
   if (const Leader* const leader = status.leader_state()) {
     diagnose_members(status, trends, findings);
+    diagnose_membership(leader->membership(), findings);
     diagnose_limits(*leader, findings);
     diagnose_resources(status.list_resources(), findings);
     diagnose_sagas(status, findings);

@@ -89,6 +89,9 @@ std::vector<Metric> StatusService::metrics() const {
 }
 
 void StatusService::add_leader_metrics(std::vector<Metric>& result) const {
+  result.push_back(gauge("vow_membership_pending",
+                         "Number of differences between the declared and the actual members",
+                         leader_->membership().differences().size()));
   const TxnService& transactions = leader_->transactions();
   for (const txn::State state : {txn::State::open, txn::State::preparing, txn::State::deciding,
                                  txn::State::committing, txn::State::rolling_back, txn::State::rolled_back}) {

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "coordinator/service/membership/membership_checks.h"
 #include "coordinator/service/saga/saga_view.h"
 #include "coordinator/service/txn/txn_view.h"
 
@@ -227,18 +228,20 @@ Check StatusService::check_disk() const {
                   static_cast<double>(waited_ms) / 1000));
 }
 
+void StatusService::describe_membership(wire::ClusterInfo& cluster) const {
+  cluster.cluster_id = machine().decisions().cluster_id();
+  wire::DeclaredMembers declared;
+  declared.voters = machine().roster().declared.voters;
+  declared.standbys = machine().roster().declared.standbys;
+  if (leader_) declared.pending = leader_->membership().differences();
+  cluster.__set_declared(declared);
+}
+
 std::vector<Check> StatusService::checks() const {
-  std::vector<Check> result{check_disk()};
+  std::vector<Check> result{check_disk(), check_member(local_), check_leader(local_)};
 
   const raft::Leadership leadership = node().raft().leadership();
-  const bool has_leader = !leadership.leader.is_zero();
-  result.push_back(
-      {"leader", has_leader,
-       has_leader ? fmt::format("node {} is the leader in term {}", leadership.leader.value(),
-                                leadership.term.value())
-                  : "no leader is known: a majority of the members must be up and able to reach each other"});
-
-  const Index committed = node().raft().commit();
+  const Index committed = node().known_commit();
   const Index applied = node().applied().index;
   const bool caught_up = applied + 1'000 >= committed;
   result.push_back({"applied", caught_up,

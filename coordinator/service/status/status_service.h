@@ -39,6 +39,7 @@ class StatusService final : public StatusApi {
     return monitor_.time_series().between(static_cast<std::uint64_t>(request.since_ms), local_.now.wall_ms);
   }
   std::vector<Metric> metrics() const override;
+  void describe_membership(wire::ClusterInfo& cluster) const override;
   std::vector<Check> checks() const override;
 
   void tick();
@@ -55,6 +56,7 @@ class StatusService final : public StatusApi {
   [[nodiscard]] std::vector<CertificateStatus> certificates() const { return certificates_(); }
   [[nodiscard]] std::uint64_t wall_ms() const { return local_.now.wall_ms; }
 
+  [[nodiscard]] const PeerHealth& peers() const { return local_.peers; }
   [[nodiscard]] Monitor& monitor() { return monitor_; }
   [[nodiscard]] const Leader* leader_state() const { return leader_.get(); }
   [[nodiscard]] const node::Node& node() const { return *local_.node; }

@@ -92,10 +92,9 @@ class AdminApi {
   // Applies an admin action to a saga. `step` names the step if the action needs one.
   virtual void manage_saga(const sagas::SagaId& saga, sagas::AdminAction action, const std::string& step,
                            Callback<void> done) = 0;
-  // Adds the node as a learner.
-  virtual void add_member(NodeId node, MemberAddresses addresses, Callback<void> done) = 0;
-  virtual void promote_member(NodeId node, Callback<void> done) = 0;
-  virtual void remove_member(NodeId node, Callback<void> done) = 0;
+  virtual void set_members(machine::DeclareMembers declared, Callback<void> done) = 0;
+  // Admits the node at a declared peer address as a learner.
+  virtual void add_member(NodeId node, const std::string& address, Callback<void> done) = 0;
   [[nodiscard]] virtual Result<void, Error> transfer_leadership(NodeId target) = 0;
   // Changes a grant or a token.
   virtual void change_access(access::Record record, Callback<void> done) = 0;
@@ -141,6 +140,8 @@ class StatusApi {
   virtual void await_status(const wire::StatusRequest& request, Callback<wire::Status> done) = 0;
   [[nodiscard]] virtual wire::ListSamplesResponse samples(const wire::ListSamplesRequest& request) const = 0;
   [[nodiscard]] virtual std::vector<Metric> metrics() const = 0;
+  // Fills in the cluster ID and the declared members.
+  virtual void describe_membership(wire::ClusterInfo& cluster) const = 0;
   // Returns the checks of /readyz. The node is ready when all of them pass.
   [[nodiscard]] virtual std::vector<Check> checks() const = 0;
 };

@@ -32,6 +32,8 @@ constexpr std::tuple struct_commands{
     KindOf<txn::ForceBranch>{CommandKind::force_branch},
     KindOf<Bootstrap>{CommandKind::bootstrap},
     KindOf<UpdateMember>{CommandKind::update_member},
+    KindOf<DeclareMembers>{CommandKind::declare_members},
+    KindOf<RemoveMember>{CommandKind::remove_member},
     KindOf<txn::ResetTime>{CommandKind::reset_time},
     KindOf<sagas::CompleteStep>{CommandKind::complete_step},
     KindOf<sagas::CompensateStep>{CommandKind::compensate_step},

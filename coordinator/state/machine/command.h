@@ -39,10 +39,16 @@ struct UpdateMember {
   bool operator==(const UpdateMember&) const = default;
 };
 
-using Command =
-    std::variant<Decide, txn::Finish, txn::AdvanceTime, txn::ForceBranch, Bootstrap, UpdateMember,
-                 txn::ResetTime, sagas::CompleteStep, sagas::CompensateStep, sagas::AbortSaga,
-                 sagas::AdministerSaga, sagas::AddStep, sagas::CloseSaga, locks::Record, access::Record>;
+// Records that a node has left the committed configuration, and drops its addresses.
+struct RemoveMember {
+  NodeId node_id;
+  bool operator==(const RemoveMember&) const = default;
+};
+
+using Command = std::variant<Decide, txn::Finish, txn::AdvanceTime, txn::ForceBranch, Bootstrap, UpdateMember,
+                             txn::ResetTime, sagas::CompleteStep, sagas::CompensateStep, sagas::AbortSaga,
+                             sagas::AdministerSaga, sagas::AddStep, sagas::CloseSaga, locks::Record,
+                             access::Record, DeclareMembers, RemoveMember>;
 
 [[nodiscard]] std::string encode(const Command& command);
 // Returns nothing if the bytes are malformed, or use a command or field that this binary does not know.

@@ -1,5 +1,8 @@
 #include "coordinator/state/machine/machine.h"
 
+#include <algorithm>
+#include <utility>
+
 #include "coordinator/common/base/bug_injection.h"
 
 namespace vow::machine {
@@ -64,12 +67,39 @@ Effect Machine::apply(storage::LogPosition position, const Command& command) {
       return effect_if(is_new);
     }
     Effect operator()(const UpdateMember& update) const {
-      machine.members_[update.node_id] = update.addresses;
+      machine.update_member(update);
+      return Effect::applied;
+    }
+    Effect operator()(const DeclareMembers& declared) const {
+      machine.roster_.declared = declared;
+      return Effect::applied;
+    }
+    Effect operator()(const RemoveMember& removal) const {
+      machine.remove_member(removal.node_id);
       return Effect::applied;
     }
   };
   finished_saga_.reset();
   return std::visit(Visitor{*this, position}, command);
+}
+
+// A member that moves takes its declared address along, unless a replacement has already taken that address over.
+// Otherwise the leader would remove the member as undeclared.
+void Machine::update_member(const UpdateMember& update) {
+  const std::string previous = std::exchange(members_[update.node_id], update.addresses).peer;
+  const std::string& current = update.addresses.peer;
+  DeclareMembers& declared = roster_.declared;
+  const auto uses_previous = [&](const auto& member) { return member.second.peer == previous; };
+  if (current.empty() || declared.contains(current) || std::ranges::any_of(members_, uses_previous)) return;
+  std::ranges::replace(declared.voters, previous, current);
+  std::ranges::replace(declared.standbys, previous, current);
+}
+
+void Machine::remove_member(NodeId node) {
+  members_.erase(node);
+  if (roster_.is_removed(node)) return;
+  roster_.removed.push_back(node);
+  if (roster_.removed.size() > Roster::max_removed) roster_.removed.erase(roster_.removed.begin());
 }
 
 }  // namespace vow::machine

@@ -38,6 +38,7 @@ class Machine {
   // Returns the result of the last lock command. It is not part of the replicated state.
   [[nodiscard]] const locks::Effect& lock_effect() const { return lock_effect_; }
   [[nodiscard]] const Members& members() const { return members_; }
+  [[nodiscard]] const Roster& roster() const { return roster_; }
   // Returns the grants and tokens. The table is immutable; a change replaces the pointer.
   [[nodiscard]] const std::shared_ptr<const access::AccessTable>& access() const { return access_; }
   // Returns the position of the last applied entry.
@@ -52,11 +53,13 @@ class Machine {
     sagas::SagaTable::Storage::Frozen sagas;
     locks::LockTable::Frozen locks;
     std::shared_ptr<const access::AccessTable> access;
+    Roster roster;
   };
   [[nodiscard]] Frozen freeze() {
-    return {members_, decisions_.freeze(), sagas_.freeze(), locks_.freeze(), access_};
+    return {members_, decisions_.freeze(), sagas_.freeze(), locks_.freeze(), access_, roster_};
   }
   void restore(Members members) { members_ = std::move(members); }
+  void restore(Roster roster) { roster_ = std::move(roster); }
   void restore(access::AccessTable table) {
     access_ = std::make_shared<access::AccessTable>(std::move(table));
   }
@@ -65,8 +68,12 @@ class Machine {
   [[nodiscard]] locks::LockTable& mutable_locks() { return locks_; }
 
  private:
+  void update_member(const UpdateMember& update);
+  void remove_member(NodeId node);
+
   storage::LogPosition applied_;
   Members members_;
+  Roster roster_;
   txn::Decisions decisions_;
   sagas::SagaTable sagas_;
   std::optional<sagas::SagaTable::Entry> finished_saga_;

@@ -15,6 +15,10 @@ void map_fields(auto& codec, Is<UpdateMember> auto& v) {
   schema::UpdateMember(codec, v.node_id, v.addresses.peer, v.addresses.client, v.addresses.http,
                        v.addresses.name);
 }
+void map_fields(auto& codec, Is<DeclareMembers> auto& v) {
+  schema::DeclareMembers(codec, v.voters, v.standbys);
+}
+void map_fields(auto& codec, Is<RemoveMember> auto& v) { schema::RemoveMember(codec, v.node_id); }
 void map_fields(auto& codec, Is<txn::Finish> auto& v) { schema::Finish(codec, v.timestamp_ms, v.xids); }
 void map_fields(auto& codec, Is<txn::AdvanceTime> auto& v) {
   schema::AdvanceTime(codec, v.timestamp_ms, v.horizon_ms);

@@ -15,17 +15,19 @@ struct SnapshotHeader {
   txn::Decisions::Header decisions;
   std::vector<UpdateMember> members{};
   std::uint64_t lock_counter = 0;
+  Roster roster{};
 };
 
 void map_fields(auto& codec, Is<SnapshotHeader> auto& v) {
   auto& head = v.decisions;
   schema::SnapshotHeader(codec, head.cluster_id, head.incarnations, v.members, head.grace_period_ms,
                          head.horizon_ms, head.time_ms, head.time_resets, head.finished_count, head.resources,
-                         v.lock_counter);
+                         v.lock_counter, v.roster.declared, v.roster.removed);
 }
 
 std::string encode_header(Machine::Frozen& state) {
   SnapshotHeader header{.decisions = std::move(state.decisions.header), .lock_counter = state.locks.counter};
+  header.roster = std::move(state.roster);
   for (const auto& [node, addresses] : state.members) header.members.push_back({node, addresses});
   return encode_struct(header, {static_cast<char>(ChunkKind::header)});
 }
@@ -134,6 +136,7 @@ bool SnapshotReader::restore_header(std::string_view bytes) {
   for (const UpdateMember& member : header.members) members[member.node_id] = member.addresses;
   resources_ = header.decisions.resources;
   machine_->restore(std::move(members));
+  machine_->restore(std::move(header.roster));
   machine_->mutable_decisions().restore(std::move(header.decisions));
   machine_->mutable_locks().restore_counter(header.lock_counter);
   has_header_ = true;

@@ -47,6 +47,9 @@ class Probe;
 struct VOW_EXPORT client_options {
   /// Addresses ("host:port") of cluster members. The client discovers the leader through any of them.
   std::vector<std::string> endpoints{"127.0.0.1:7400"};
+  /// The only cluster that the client uses, as shown by `vow cluster members`. With 0, the client pins the cluster of
+  /// its first session.
+  std::uint32_t cluster_id = 0;
   /// The process name shown by `vow participants`. Defaults to the program name, process id and host.
   std::string process;
   /// The number of threads per resource that execute the coordinator's commands.
@@ -74,7 +77,7 @@ struct VOW_EXPORT client_options {
   std::function<std::shared_ptr<sdk::Probe>(const std::string& process)> probe;
 
   /// Returns the defaults, overridden by the environment variables VOW_ENDPOINTS ("a,b:7400,vow://c:7400"),
-  /// VOW_PROCESS, VOW_CA_FILE, VOW_CERT_FILE, VOW_KEY_FILE and VOW_TOKEN.
+  /// VOW_CLUSTER_ID, VOW_PROCESS, VOW_CA_FILE, VOW_CERT_FILE, VOW_KEY_FILE and VOW_TOKEN.
   [[nodiscard]] static client_options from_env();
 };
 

@@ -25,10 +25,11 @@ const std::vector<AdminCall>& admin_calls() {
        R"({"committed":true,"operator_name":"ann","reason":"disk lost"})",
        "force " + xid + " a-1 committed=true ann: disk lost"},
       {"POST", "/v1/cluster/members",
-       R"({"node":"18446744073709551615","peer":"h:1","client":"[::1]:2","operator_name":"ann","reason":"disk lost"})",
-       "add 18446744073709551615 peer=h:1 client=[::1]:2 http="},
-      {"POST", "/v1/cluster/members/43/promote", signed_by_ann, "promote 43"},
-      {"DELETE", "/v1/cluster/members/43", signed_by_ann, "remove 43"},
+       R"({"node":"18446744073709551615","peer":"h:1","operator_name":"ann","reason":"disk lost"})",
+       "add 18446744073709551615 peer=h:1"},
+      {"POST", "/v1/cluster/declared-members",
+       R"({"voters":["H:1","[::1]:2"],"standbys":["s:3"],"operator_name":"ann","reason":"disk lost"})",
+       "set voters=h:1,[::1]:2 standbys=s:3"},
       {"POST", "/v1/cluster/transfer", R"({"node":"43","operator_name":"ann","reason":"disk lost"})",
        "transfer 43"},
   };
@@ -91,7 +92,7 @@ TEST(Cluster, LeaderViewIncludesProgress) {
       R"({"node":"43","role":"learner","peer":"10.0.0.2:7401","client":"10.0.0.2:7400",)"
       R"("http":"10.0.0.2:7480","matched":0,"active":false,"name":""},)"
       R"({"node":"18000000000000000001","role":"leader","peer":"10.0.0.1:7401","client":"10.0.0.1:7400",)"
-      R"("http":"10.0.0.1:7480","matched":1,"active":true,"name":"vow-1"}]})"
+      R"("http":"10.0.0.1:7480","matched":1,"active":true,"name":"vow-1"}],"cluster_id":0})"
       "\n");
 }
 

@@ -1,6 +1,7 @@
 #include "tests/api/http/fake_coordinator.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 namespace vow::http {
 
@@ -53,20 +54,14 @@ void FakeCoordinator::force(const Xid& xid, txn::BranchName branch, bool is_comm
   done(admin_result);
 }
 
-void FakeCoordinator::add_member(NodeId node, services::MemberAddresses addresses,
-                                 services::Callback<void> done) {
-  admin_actions.push_back(fmt::format("add {} peer={} client={} http={}", to_string(node), addresses.peer,
-                                      addresses.client, addresses.http));
+void FakeCoordinator::set_members(machine::DeclareMembers declared, services::Callback<void> done) {
+  admin_actions.push_back(fmt::format("set voters={} standbys={}", fmt::join(declared.voters, ","),
+                                      fmt::join(declared.standbys, ",")));
   done(admin_result);
 }
 
-void FakeCoordinator::promote_member(NodeId node, services::Callback<void> done) {
-  admin_actions.push_back("promote " + to_string(node));
-  done(admin_result);
-}
-
-void FakeCoordinator::remove_member(NodeId node, services::Callback<void> done) {
-  admin_actions.push_back("remove " + to_string(node));
+void FakeCoordinator::add_member(NodeId node, const std::string& address, services::Callback<void> done) {
+  admin_actions.push_back(fmt::format("add {} peer={}", to_string(node), address));
   done(admin_result);
 }
 

@@ -61,9 +61,8 @@ class FakeCoordinator final : public testing::ScriptedCoordinator {
   ApiResult<void> retry(const Xid& xid) override;
   void force(const Xid& xid, txn::BranchName branch, bool is_committed, services::AuditInfo audit,
              services::Callback<void> done) override;
-  void add_member(NodeId node, services::MemberAddresses addresses, services::Callback<void> done) override;
-  void promote_member(NodeId node, services::Callback<void> done) override;
-  void remove_member(NodeId node, services::Callback<void> done) override;
+  void set_members(machine::DeclareMembers declared, services::Callback<void> done) override;
+  void add_member(NodeId node, const std::string& address, services::Callback<void> done) override;
   ApiResult<void> transfer_leadership(NodeId to) override;
 };
 

@@ -1,7 +1,7 @@
 // vow cluster
 #include <sstream>
 
-#include "coordinator/cluster/discovery/discovery.h"
+#include "coordinator/service/membership/plan.h"
 #include "tests/cli/commands/fixture.h"
 
 namespace vow::cli {
@@ -70,32 +70,48 @@ TEST_F(Subcommands, VersionsAreDegradedWhileTheyDiffer) {
 
 TEST_F(Subcommands, MembersAreChangedByTheirIds) {
   node_.set_response("POST", "/v1/cluster/members", "{}");
-  node_.set_response("POST", "/v1/cluster/members/18446744073709551615/promote", "{}");
-  node_.set_response("DELETE", "/v1/cluster/members/7", "{}");
   node_.set_response("POST", "/v1/cluster/transfer", "{}");
-  EXPECT_EQ(
-      run_cli({"cluster", "add", "7", "--peer", "d:1", "--client", "d:2", "--http", "d:3", "--reason", "x"})
-          .exit,
-      Exit::ok);
-  EXPECT_EQ(run_cli({"cluster", "promote", "18446744073709551615", "--reason", "x"}).exit, Exit::ok);
-  EXPECT_EQ(run_cli({"cluster", "remove", "7", "--reason", "x"}).exit, Exit::ok);
+  EXPECT_EQ(run_cli({"cluster", "add", "18446744073709551615", "--peer", "d:1", "--reason", "x"}).exit,
+            Exit::ok);
   EXPECT_EQ(run_cli({"cluster", "transfer-leadership", "7", "--reason", "x"}).exit, Exit::ok);
-  ASSERT_THAT(node_.changes(), SizeIs(4));
+  ASSERT_THAT(node_.changes(), SizeIs(2));
   const Json added = Json::parse(node_.changes()[0].body);
-  EXPECT_EQ(added.text("node"), "7");
-  EXPECT_EQ(added.text("peer") + added.text("client") + added.text("http"), "d:1d:2d:3");
-  EXPECT_EQ(Json::parse(node_.changes()[2].body).text("reason"), "x");
-  EXPECT_EQ(Json::parse(node_.changes()[3].body).text("node"), "7");
+  EXPECT_EQ(added.text("node"), "18446744073709551615");
+  EXPECT_EQ(added.text("peer"), "d:1");
+  EXPECT_EQ(added.text("reason"), "x");
+  EXPECT_EQ(Json::parse(node_.changes()[1].body).text("node"), "7");
 }
 
-// The command that a new node logs must work as printed, apart from the address placeholders.
+TEST_F(Subcommands, MembersSetWaitsForRemovalsButNotForAdditions) {
+  const auto set_and_wait = [this](const std::string& voters) {
+    std::string cluster = cluster_of_three("true");
+    cluster.insert(
+        1, R"("declared":{"voters":[)" + voters + R"(],"standbys":["d:7401"],"pending":["e is missing"]},)");
+    node_.set_response("GET", "/v1/cluster", cluster);
+    return run_cli(
+        {"cluster", "members", "set", "--voters", "a:7401, b:7401", "--standbys", "d:7401", "--wait", "1ms"});
+  };
+  node_.set_response("POST", "/v1/cluster/declared-members", "{}");
+  const CliResult timed_out = set_and_wait(R"("a:7401","b:7401")");
+  EXPECT_EQ(timed_out.exit, Exit::error);
+  EXPECT_THAT(timed_out.err,
+              AllOf(HasSubstr("node 3 at c:7401 has not been removed"), HasSubstr("VOW-1019")));
+  EXPECT_THAT(node_.changes()[0].body,
+              AllOf(HasSubstr(R"(["a:7401","b:7401"])"), HasSubstr(R"(["d:7401"])")));
+  EXPECT_EQ(set_and_wait(R"("a:7401","b:7401","c:7401","e:7401")").exit, Exit::ok);
+  EXPECT_THAT(run_cli({"cluster", "members"}).out,
+              AllOf(HasSubstr("Declared standbys: d:7401."), HasSubstr("Pending: e is missing.")));
+}
+
+// The command that a new node logs must work as printed.
 TEST_F(Subcommands, LoggedAddCommandIsValid) {
   node_.set_response("POST", "/v1/cluster/members", "{}");
-  const std::string advice = discovery::add_member_command(NodeId(7), "d:1");
+  const std::string advice =
+      services::plan_admission({{.voters = {"d:1"}}}, {}, {NodeId(7), "d:1"}).error().message;
   const std::size_t begin = advice.find("`vow ") + 5;
   std::istringstream words(advice.substr(begin, advice.find('`', begin) - begin));
   std::vector<std::string> arguments;
-  for (std::string word; words >> word;) arguments.push_back(word == "HOST:PORT" ? "d:2" : word);
+  for (std::string word; words >> word;) arguments.push_back(word);
   const CliResult result = run_cli(arguments);
   EXPECT_EQ(result.exit, Exit::ok) << result.err;
   ASSERT_THAT(node_.changes(), SizeIs(1));
@@ -104,11 +120,10 @@ TEST_F(Subcommands, LoggedAddCommandIsValid) {
 
 TEST_F(Subcommands, RejectsInvalidNodeIdOrAddress) {
   for (const char* node : {"a", "0", "-1", "18446744073709551616"})
-    EXPECT_EQ(run_cli({"cluster", "promote", "--reason", "x", "--", node}).exit, Exit::error) << node;
-  EXPECT_EQ(
-      run_cli({"cluster", "add", "7", "--peer", "d", "--client", "d:2", "--http", "d:3", "--reason", "x"})
-          .exit,
-      Exit::error);
+    EXPECT_EQ(run_cli({"cluster", "transfer-leadership", "--reason", "x", "--", node}).exit, Exit::error)
+        << node;
+  EXPECT_EQ(run_cli({"cluster", "add", "7", "--peer", "d", "--reason", "x"}).exit, Exit::error);
+  EXPECT_EQ(run_cli({"cluster", "members", "set", "--voters", "a:1,b"}).exit, Exit::error);
   EXPECT_THAT(node_.changes(), IsEmpty());
 }
 
@@ -121,11 +136,12 @@ TEST_F(Subcommands, MembersAreListedRegardlessOfHealth) {
 
 TEST_F(Subcommands, MemberIsFoundByName) {
   node_.set_response("GET", "/v1/cluster", cluster_of_three("true"));
-  node_.set_response("DELETE", "/v1/cluster/members/2", "{}");
-  EXPECT_THAT(run_cli({"cluster", "remove", "node-b", "--reason", "x"}).out,
-              HasSubstr("Node node-b (2) removed"));
+  node_.set_response("POST", "/v1/cluster/transfer", "{}");
+  EXPECT_THAT(run_cli({"cluster", "transfer-leadership", "node-b", "--reason", "x"}).out,
+              HasSubstr("Node node-b (2) was requested"));
   for (const char* unknown : {"node-", ""})
-    EXPECT_THAT(run_cli({"cluster", "remove", unknown, "--reason", "x"}).err, HasSubstr("no member has"));
+    EXPECT_THAT(run_cli({"cluster", "transfer-leadership", unknown, "--reason", "x"}).err,
+                HasSubstr("no member has"));
   EXPECT_THAT(node_.changes(), SizeIs(1));
 }
 
@@ -133,7 +149,7 @@ TEST_F(Subcommands, DuplicateMemberNameIsAmbiguous) {
   std::string cluster = cluster_of_three("true");
   node_.set_response("GET", "/v1/cluster",
                      cluster.insert(cluster.find(R"("node":"3")"), R"("name":"node-b",)"));
-  EXPECT_THAT(run_cli({"cluster", "remove", "node-b", "--reason", "x"}).err,
+  EXPECT_THAT(run_cli({"cluster", "transfer-leadership", "node-b", "--reason", "x"}).err,
               HasSubstr("node-b (2), node-b (3)"));
   EXPECT_THAT(node_.changes(), IsEmpty());
 }

@@ -125,10 +125,8 @@ TEST_F(Subcommands, AdminActionsRequireReason) {
       {"saga", "abort", xid},
       {"lock", "revoke", "a"},
       {"tx", "resolve", xid, "b", "--committed"},
-      {"cluster", "remove", "7"},
-      {"cluster", "promote", "7"},
       {"cluster", "transfer-leadership", "7"},
-      {"cluster", "add", "7", "--peer", "a:1", "--client", "a:2", "--http", "a:3"},
+      {"cluster", "add", "7", "--peer", "a:1"},
       {"tx", "retry", xid, "--reason", "  "}};
   for (const auto& change : changes) {
     const CliResult result = run_cli(change);

@@ -96,7 +96,7 @@ TEST(Config, InvalidValueErrorHasKeyOriginAndRange) {
                     HasSubstr("1 to 64")));
   EXPECT_THAT(resolve_errors({{"raft.tick", "50", "vow.toml:1"}}), HasSubstr("250ms"));
   EXPECT_THAT(resolve_errors({{"delivery.default_policy", "fastest", "f:1"}}), HasSubstr("least_latency"));
-  EXPECT_THAT(resolve_errors({{"cluster.join", "yes", "f:1"}}), HasSubstr("true or false"));
+  EXPECT_THAT(resolve_errors({{"node.insecure", "yes", "f:1"}}), HasSubstr("true or false"));
   EXPECT_THAT(resolve_errors({{"client.listen", "", "f:1"}}), HasSubstr("an address"));
 }
 
@@ -119,14 +119,14 @@ TEST(Config, SupportsPerResourcePolicy) {
               HasSubstr("payments-db value 'fair'"));
 }
 
-TEST(Config, InitialMembersMustIncludeSelf) {
+TEST(Config, InitialMembersNeedNotIncludeSelf) {
   const RawSetting initial{"cluster.initial", "a:7401,b:7401,c:7401", "f:1"};
-  EXPECT_THAT(resolve_errors({initial}), HasSubstr("does not include this node"));
+  EXPECT_TRUE(resolve({initial}).ok());
   EXPECT_THAT(resolve_config({initial, {"peer.advertise", "b:7401", "f:2"}}).cluster.initial, SizeIs(3));
 }
 
 TEST(Config, WildcardListenRequiresAdvertise) {
-  const RawSetting join{"cluster.join", "true", "f:1"};
+  const RawSetting join{"cluster.initial", "b:7401", "f:1"};
   const RawSetting wildcard{"http.listen", "0.0.0.0:7480", "f:2"};
   const RawSetting insecure{"node.insecure", "true", "f:4"};
   EXPECT_THAT(resolve_errors({join, wildcard, insecure}), HasSubstr("http.advertise is not set"));
@@ -162,8 +162,6 @@ TEST(Config, LimitsTheLengthOfTheNodeName) {
 TEST(Config, RejectsConflictingSettings) {
   EXPECT_THAT(resolve_errors({{"raft.heartbeat_ticks", "5", "f:1"}}), HasSubstr("raft.election_ticks"));
   EXPECT_THAT(resolve_errors({{"transactions.max_timeout", "30s", "f:1"}}), HasSubstr("default_timeout"));
-  EXPECT_THAT(resolve_errors({{"cluster.join", "true", "f:1"}, {"cluster.initial", "127.0.0.1:7401", "f:2"}}),
-              HasSubstr("mutually exclusive"));
 }
 
 TEST(Variables, AreNamedAfterTheirKeys) {

@@ -26,6 +26,7 @@ struct NewNode {
   DiscoveryOptions options(const peers::PeerList& initial) {
     return {
         .self = host.links->self(),
+        .address = host.address(),
         .initial = initial,
         .process_id = host.links->self().value(),
         .query_interval_ms = 5,
@@ -34,12 +35,13 @@ struct NewNode {
         .log = [this](const std::string& line) { host.monitor.change([&] { host.lines.push_back(line); }); }};
   }
   void start_discovery(const peers::PeerList& initial) {
-    thread = std::thread(
-        [this, options = options(initial)] { set_result(discover_cluster(options, *host.service, stop)); });
+    thread = std::thread([this, options = options(initial)] {
+      set_result(ClusterDiscovery(options, *host.service).wait(stop));
+    });
   }
-  void start_join() {
-    thread = std::thread(
-        [this, options = options({})] { set_result(discovery::wait_to_join(options, *host.service, stop)); });
+  [[nodiscard]] bool has_logged(const std::string& text) {
+    return host.wait(
+        [&] { return !host.lines.empty() && host.lines.back().find(text) != std::string::npos; });
   }
   void set_result(DiscoveryResult outcome) {
     host.monitor.change([&] { result.emplace(std::move(outcome)); });
@@ -95,7 +97,7 @@ TEST_F(ClusterDiscoveryTest, LogsMissingMember) {
   const std::string missing = host(2).address();
   EXPECT_TRUE(host(0).wait([&] {
     return !host(0).lines.empty() &&
-           host(0).lines.back() == "bootstrapping cluster: waiting for " + missing + " to respond; " +
+           host(0).lines.back() == "node 1 has no cluster and is waiting for " + missing + " to respond; " +
                                        missing + ": the node is not ready yet, or its response is invalid";
   }));
   EXPECT_FALSE(nodes_[1]->result.has_value());
@@ -126,7 +128,7 @@ TEST_F(ClusterDiscoveryTest, LateMemberAdoptsExistingCluster) {
   EXPECT_EQ(nodes_[2]->cluster(), cluster);
 }
 
-TEST_F(ClusterDiscoveryTest, RejectsMemberThatLostItsDisk) {
+TEST_F(ClusterDiscoveryTest, MemberThatLostItsDiskWaitsToJoin) {
   for (auto& node : nodes_) node->start_discovery(initial_);
   for (auto& node : nodes_) ASSERT_TRUE(node->wait());
   announce_cluster(0);
@@ -134,39 +136,33 @@ TEST_F(ClusterDiscoveryTest, RejectsMemberThatLostItsDisk) {
   nodes_[2].reset();
   nodes_[2] = std::make_unique<NewNode>(NodeId(33), port);
   nodes_[2]->start_discovery(initial_);
-  ASSERT_TRUE(nodes_[2]->wait());
-  ASSERT_FALSE(nodes_[2]->result->ok());
-  EXPECT_THAT(nodes_[2]->result->error(), HasSubstr("its data directory is new"));
+  EXPECT_TRUE(nodes_[2]->has_logged("the cluster has no leader"));
 }
 
-TEST_F(ClusterDiscoveryTest, JoinsClusterThatContactsIt) {
-  nodes_[0]->start_discovery({});
-  const FormedCluster cluster = nodes_[0]->cluster();
-  EXPECT_EQ(cluster.members.size(), 1U);
-  announce_cluster(0);
-  host(0).links->set_cluster_id(ClusterId(cluster.identity.cluster_id));
-  nodes_[1]->start_join();
-  const std::string advice = "`vow cluster add 2 --peer HOST:PORT";
-  EXPECT_TRUE(host(1).wait(
-      [&] { return !host(1).lines.empty() && host(1).lines.front().find(advice) != std::string::npos; }));
-  EXPECT_FALSE(nodes_[1]->result.has_value());
+TEST_F(ClusterDiscoveryTest, RequestsToJoinAtLeaderOutsideItsList) {
+  FormedCluster cluster{{7, 1}, {{NodeId(1), host(0).address()}, {NodeId(3), host(2).address()}}};
+  const auto announce = [&] {
+    host(0).service->set_discovery_response(formed_response(NodeId(1), cluster, host(2).address()));
+  };
+  announce();
+  host(2).service->start_delivery(
+      *host(2).links, {}, [](const peers::PeerService::JoinRequest& request, const auto& done) {
+        done({fmt::format("{} at {} is unknown", request.node.value(), request.address), true});
+      });
+  nodes_[1]->start_discovery({host(0).address()});
+  EXPECT_TRUE(nodes_[1]->has_logged("waiting to join cluster 7: 2 at " + host(1).address() + " is unknown"));
+  EXPECT_TRUE(host(2).wait_for_lines("rejected the request of node 2"));
 
-  FormedCluster grown = cluster;
-  grown.members.emplace(NodeId(2), host(1).address());
-  host(0).links->set_peers(grown.members);
-  ASSERT_TRUE(host(1).wait([&] { return host(1).service->invitation().has_value(); }));
-  const std::size_t lines = host(1).count_lines();
-  ASSERT_TRUE(host(1).wait([&] { return host(1).lines.size() > lines + 3; }))
-      << "contacted, but not yet a member";
-  host(0).service->set_discovery_response(formed_response(NodeId(1), grown));
-  EXPECT_EQ(nodes_[1]->cluster(), grown);
+  cluster.members.emplace(NodeId(2), host(1).address());
+  announce();
+  EXPECT_EQ(nodes_[1]->cluster(), cluster);
   EXPECT_FALSE(nodes_[1]->result->value()->has_initial_members) << "it learns the members from the log";
 }
 
 TEST(QueryPeer, ReturnsNothingWithoutReadyPeer) {
   peers::PeerHost not_ready({.id = NodeId(1)});
   EXPECT_FALSE(query_peer(not_ready.address(), 1000)) << "no discovery response is set yet";
-  EXPECT_FALSE(query_peer("no-such-host.invalid:7401", 1000));
+  EXPECT_THAT(query_peer("no-such-host.invalid:7401", 1000).error(), HasSubstr("cannot resolve host"));
   EXPECT_FALSE(query_peer("nonsense:port", 1000));
 }
 
@@ -177,12 +173,12 @@ TEST(DiscoveryWire, RoundTrips) {
                                .view = {{"a:7401", NodeId(~0ull)}},
                                .formed = {}};
   EXPECT_EQ(from_wire(to_wire(open)), open);
-  const DiscoveryResponse formed{
-      .node = NodeId(1),
-      .process_id = 0,
-      .initial = {},
-      .view = {},
-      .formed = FormedCluster{{0xffffffff, 0xffffff}, {{NodeId(~0ull), "a:7401"}}}};
+  const DiscoveryResponse formed{.node = NodeId(1),
+                                 .process_id = 0,
+                                 .initial = {},
+                                 .view = {},
+                                 .formed = FormedCluster{{0xffffffff, 0xffffff}, {{NodeId(~0ull), "a:7401"}}},
+                                 .leader = "a:7401"};
   EXPECT_EQ(from_wire(to_wire(formed)), formed);
 }
 

@@ -39,16 +39,16 @@ class Member {
     runner_.stop();
   }
 
-  // Initializes a new disk by bootstrapping, or by joining if `initial` is empty.
+  // Initializes a new disk by bootstrapping, or by joining if `initial` does not list this node.
   void init(const peers::PeerList& initial) {
     const DiscoveryOptions options{.self = id_,
+                                   .address = host_.address(),
                                    .initial = initial,
                                    .process_id = id_.value(),
                                    .query_interval_ms = 5,
                                    .log = [](const std::string&) {}};
     const std::atomic<bool> stop = false;
-    const auto discovered = initial.empty() ? wait_to_join(options, *host_.service, stop)
-                                            : discover_cluster(options, *host_.service, stop);
+    const auto discovered = ClusterDiscovery(options, *host_.service).wait(stop);
     ASSERT_TRUE(discovered.ok() && discovered->has_value());
     const InitCluster& initial_state = **discovered;
     raft::Configuration configuration;
@@ -281,7 +281,7 @@ TEST_F(PeerCluster, IgnoresCopyOfMemberDisk) {
 TEST_F(PeerCluster, AddsJoiningNode) {
   submit(100);
   add_machine();
-  std::thread joining([this] { member(3).init({}); });
+  std::thread joining([this] { member(3).init({member(0).host().address()}); });
   cluster_.members.emplace(id(3), member(3).host().address());
   for (std::size_t i = 0; i < 3; ++i) member(i).set_membership(cluster_);
   raft::Membership target{.voters = {id(0), id(1), id(2)}, .learners = {id(3)}};

@@ -131,15 +131,38 @@ TEST(Discovery, DetectsChangedMembership) {
   EXPECT_FALSE(begin->has_initial_members);
 }
 
-TEST(Discovery, RejectsClusterWithoutThisNode) {
-  Discovery discovery(NodeId(0xa2), 1, abc);
+TEST(Discovery, RequestsToJoinClusterUntilItsAddressIsReplicated) {
+  const NodeId replacement(0xa2);
+  Discovery discovery(replacement, 1, abc);
+  FormedCluster cluster = existing_cluster;
+  discovery.on_response("b:7401", formed_response_from(b, cluster));
+  EXPECT_TRUE(std::holds_alternative<RequestJoin>(discovery.step()));
+  cluster.members[replacement] = "";
+  discovery.on_response("b:7401", formed_response_from(b, cluster));
+  EXPECT_TRUE(std::holds_alternative<RequestJoin>(discovery.step()));
+  cluster.members[replacement] = "a:7401";
+  discovery.on_response("b:7401", formed_response_from(b, cluster));
+  EXPECT_TRUE(init_step(discovery));
+}
+
+TEST(Discovery, ManualBootstrapNeedsApprovalWhileAllMembersAreEmpty) {
+  Discovery discovery(a, a.value(), abc, BootstrapMode::manual);
   discovery.on_response("a:7401", discovery.response());
-  discovery.on_response("b:7401", formed_response_from(b, existing_cluster));
-  EXPECT_THAT(abort_reason(discovery),
-              AllOf(HasSubstr("b:7401 belongs to cluster"), HasSubstr("does not include this node (id 162)"),
-                    HasSubstr("its data directory is new"), HasSubstr("VOW-1011"),
-                    HasSubstr("`vow cluster remove 161 --reason TEXT`"),
-                    HasSubstr("`vow cluster add 162 --peer a:7401 --client HOST:PORT")));
+  discovery.on_response("b:7401", response_from(b, full_view));
+  EXPECT_FALSE(discovery.approve());
+  discovery.on_response("c:7401", formed_response_from(NodeId(0xc0), {{7, 1}, {{NodeId(0xc0), "c:7401"}}}));
+  EXPECT_FALSE(discovery.approve());
+  discovery.on_response("c:7401", response_from(c, full_view));
+  EXPECT_THAT(blocked_on_text(discovery), HasSubstr("vow cluster init")) << "earlier approvals have lapsed";
+  EXPECT_TRUE(discovery.approve());
+  EXPECT_TRUE(init_step(discovery));
+  EXPECT_FALSE(init_step(Discovery(a, 1, {"a:7401"}, BootstrapMode::manual)));
+}
+
+TEST(Discovery, NodeOutsideItsListNeverBootstraps) {
+  Discovery discovery(b, 1, {"a:7401"}, BootstrapMode::never);
+  EXPECT_FALSE(discovery.approve());
+  EXPECT_TRUE(discovery.response().initial.empty());
 }
 
 TEST(Discovery, RejectsMembersOfDifferentClusters) {
@@ -154,6 +177,9 @@ TEST(Discovery, RejectsMembersOfDifferentClusters) {
 TEST(Discovery, RejectsDifferentInitialLists) {
   Discovery discovery = node_a();
   discovery.on_response("b:7401", response_from(b, {}, {"a:7401", "b:7401", "d:7401"}));
+  EXPECT_EQ(blocked_on_text(discovery), "c:7401 to respond")
+      << "c may belong to a cluster that is being scaled";
+  discovery.on_response("c:7401", response_from(c));
   EXPECT_THAT(abort_reason(discovery),
               AllOf(HasSubstr("a:7401, b:7401, c:7401 on this node"), HasSubstr("VOW-1012"),
                     HasSubstr("a:7401, b:7401, d:7401 on b:7401")));
@@ -162,8 +188,7 @@ TEST(Discovery, RejectsDifferentInitialLists) {
 TEST(Discovery, RejectsJoiningNodeAsInitialMember) {
   Discovery discovery = node_a();
   discovery.on_response("b:7401", response_from(b, {}, {}));
-  EXPECT_THAT(abort_reason(discovery),
-              HasSubstr("b:7401 is waiting to join a cluster (cluster.join = true)"));
+  EXPECT_THAT(abort_reason(discovery), HasSubstr("b:7401 cannot bootstrap a cluster"));
 }
 
 TEST(Discovery, RejectsDuplicateNodeId) {

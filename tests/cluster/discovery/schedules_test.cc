@@ -1,5 +1,5 @@
 // Randomized tests of bootstrap under crashes, disk loss and delays. Safety: no two disks hold different
-// clusters. Liveness: once faults stop, every node has the cluster or was rejected by a node that has it.
+// clusters. Liveness: once faults stop, every node has the cluster or requests to join it.
 #include <algorithm>
 #include <optional>
 #include <vector>
@@ -25,7 +25,7 @@ struct Machine {
   std::uint64_t process_id = 0;        // 0 if down
   std::optional<Discovery> discovery;  // set while the process runs without a cluster
   std::optional<InitCluster> being_written;
-  bool rejected = false;
+  bool rejected = false;              // the cluster that the node last saw does not include it
   std::vector<bool> query_in_flight;  // per address: whether a query is in flight
 };
 
@@ -58,12 +58,7 @@ class World {
       step(i);
     }
   }
-  // A rejected node has exited and is restarted occasionally.
-  void step_without_faults() {
-    const std::size_t i = random_.below(machines_.size());
-    if (machines_[i].rejected && random_.chance(0.01)) crash(i);
-    step(i);
-  }
+  void step_without_faults() { step(random_.below(machines_.size())); }
 
   // Returns true if every node has the cluster or was correctly rejected.
   [[nodiscard]] bool settled() const {
@@ -142,10 +137,10 @@ class World {
       machine.disk = machine.being_written;
       machine.being_written.reset();
       machine.discovery.reset();
-    } else if (machine.discovery && !machine.rejected) {
+    } else if (machine.discovery) {
       const DiscoveryStep next = machine.discovery->step();
       if (const auto* begin = std::get_if<InitCluster>(&next)) machine.being_written = *begin;
-      if (std::holds_alternative<AbortDiscovery>(next)) machine.rejected = true;
+      machine.rejected = std::holds_alternative<RequestJoin>(next);
     }
   }
   void send_query(std::size_t sender, std::size_t target) {

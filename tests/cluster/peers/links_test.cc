@@ -257,15 +257,16 @@ TEST(PeerLinks, DeliversPrefixOfCorruptFrame) {
   EXPECT_EQ(heartbeat_number(host_b.received[0]), 1U);
 }
 
-TEST(PeerLinks, RecordsInvitationBeforeDeliveryStarts) {
-  PeerHost host_a({.id = a});
-  PeerHost host_b({.id = b});
-  EXPECT_FALSE(host_b.service->invitation());
-  connect(host_a, host_b);
-  ASSERT_TRUE(host_b.wait([&] { return host_b.service->invitation().has_value(); }));
-  FrameHeader expected{ClusterId(7), a, b, host_a.address()};
-  expected.process_id = a.value();
-  EXPECT_EQ(*host_b.service->invitation(), expected);
+TEST(PeerLinks, NotifiesRemovedMemberEvenAtTheAddressOfAnotherNode) {
+  PeerHost removed({.id = a});
+  PeerHost successor({.id = c});
+  successor.listen();
+  removed.links->set_peers({{b, successor.address()}});
+  ASSERT_TRUE(removed.wait([&] { return removed.stats(b).is_displaced; }));
+  EXPECT_FALSE(removed.links->is_removed());
+  successor.links->set_removed({a});
+  EXPECT_TRUE(removed.wait_for_lines("VOW-1016"));
+  EXPECT_TRUE(removed.links->is_removed());
 }
 
 // Queues 40 chunks, small enough to fit in the kernel's buffer. While the peer is blocked, only the in-flight

@@ -139,22 +139,6 @@ TEST_F(NodeCoordinatorTest, ShowsRollbackReason) {
   EXPECT_EQ(info->reason, "vote_refused");
 }
 
-TEST_F(NodeCoordinatorTest, RejectsPromotionOfLaggingLearner) {
-  constexpr NodeId newcomer(92);
-  node.set_absent(newcomer);
-  std::vector<Result<void, Error>> results;
-  const auto done = [&](const Result<void, Error>& result) { results.push_back(result); };
-  coordinator().admin().add_member(newcomer, {}, done);
-  node.turn();
-  coordinator().admin().promote_member(newcomer, done);
-  node.turn();
-  ASSERT_EQ(results.size(), 2u);
-  EXPECT_TRUE(results[0].ok());
-  ASSERT_FALSE(results[1].ok());
-  EXPECT_EQ(results[1].error().message,
-            "node 92 has not caught up yet; `vow cluster status` shows its progress");
-}
-
 TEST_F(NodeCoordinatorTest, PublishesOwnAddress) { EXPECT_EQ(coordinator().leader().client, "client:1"); }
 
 TEST_F(NodeCoordinatorTest, IsReadyWhenAllChecksPass) {

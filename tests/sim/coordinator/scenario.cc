@@ -43,13 +43,17 @@ CoordinatorScenario::CoordinatorScenario(World& world)
     : world_(world),
       options_(draw_scenario_options(world.options)),
       checker_(world, identity),
-      next_process_(first_process) {}
+      next_process_(first_process) {
+  if (world.options.declares_members) membership_.emplace(world, Random(world.options.seed));
+}
 
 CoordinatorScenario::~CoordinatorScenario() = default;
 
 std::unique_ptr<Program> CoordinatorScenario::make(NodeId node, Random random) {
   services::CoordinatorOptions options = options_.coordinator;
   options.own_addresses.client = to_string(node);
+  if (membership_) options.own_addresses.peer = membership_->address_of(node);
+  options.leader.replace_after_ms = 2'000;
   auto program =
       std::make_unique<CoordinatorProgram>(world_, access_checker_, options_.decisions, options, random);
   program->on_leader_ready([this](NodeId leader) {
@@ -61,7 +65,9 @@ std::unique_ptr<Program> CoordinatorScenario::make(NodeId node, Random random) {
 std::unique_ptr<Program> CoordinatorScenario::make_initial(bool is_initial_member) {
   auto program = std::make_unique<CoordinatorProgram>(world_, access_checker_, options_.decisions,
                                                       options_.coordinator, Random(0));
-  if (is_initial_member) program->machine().initialize(identity, {});
+  if (is_initial_member)
+    program->machine().initialize(identity,
+                                  membership_ ? membership_->initial_members() : machine::Members());
   return program;
 }
 
@@ -94,6 +100,7 @@ void CoordinatorScenario::start(const Context& context) {
   nemesis_->start();
   operator_ = std::make_unique<TransactionOperator>(context, checker_, std::move(databases), random.fork());
   operator_->start();
+  if (membership_) membership_->start(context);
 }
 
 void CoordinatorScenario::add_participants(const Client::Environment& env, Random& random) {
@@ -129,11 +136,13 @@ void CoordinatorScenario::settle() {
   for (const auto& process : initiators_) process->finish_with(2);
   for (const auto& process : lock_clients_) process->finish();
   operator_->settle();
+  if (membership_) membership_->settle();
   nemesis_->heal_all();
 }
 
 std::optional<std::string> CoordinatorScenario::pending_work() {
   if (auto pending = pending_client_work()) return pending;
+  if (auto pending = membership_ ? membership_->pending_work() : std::nullopt) return pending;
   if (auto pending = pending_leader_work()) return pending;
   auto retained = retained_decisions();
   if (!retained) return recent_writes();

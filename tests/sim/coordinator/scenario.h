@@ -9,6 +9,7 @@
 
 #include "tests/sim/coordinator/access_checker.h"
 #include "tests/sim/coordinator/lock_client.h"
+#include "tests/sim/coordinator/membership_operator.h"
 #include "tests/sim/coordinator/nemesis.h"
 #include "tests/sim/coordinator/operator.h"
 #include "tests/sim/coordinator/options.h"
@@ -60,6 +61,7 @@ class CoordinatorScenario final : public Scenario {
   std::unique_ptr<Watcher> watcher_;
   std::unique_ptr<ClientNemesis> nemesis_;
   std::unique_ptr<TransactionOperator> operator_;
+  std::optional<MembershipOperator> membership_;  // set if the run declares its members
   NodeId next_process_;
   std::optional<Time> skipped_at_;  // when time last skipped past all deadlines to trigger compaction
   std::optional<std::pair<Time, Index>> idle_since_;

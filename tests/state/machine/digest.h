@@ -18,6 +18,8 @@ inline std::uint64_t digest_of(const Machine& machine) {
                                txn::table_digest(machine.locks().leases(), encode_record) +
                                txn::table_digest(machine.locks().entries(), encode_record);
   for (const auto& [node, addresses] : machine.members()) encoder.write(UpdateMember{node, addresses});
+  encoder.write(machine.roster().declared);
+  encoder.write(machine.roster().removed);
   for (const auto& [principal, grant] : machine.access()->grants()) encoder.write(*grant);
   for (const auto& [id, token] : machine.access()->tokens()) encoder.write(*token);
   encoder.write(tables + machine.locks().counter());

@@ -73,6 +73,9 @@ VOW_REFLECT(access::Token, id, principal, hash, created_ms, expiry_ms)
 VOW_REFLECT(access::RevokeToken, id)
 VOW_REFLECT(MemberAddresses, peer, client, http, name)
 VOW_REFLECT(UpdateMember, node_id, addresses)
+VOW_REFLECT(DeclareMembers, voters, standbys)
+VOW_REFLECT(RemoveMember, node_id)
+VOW_REFLECT(Roster, declared, removed)
 VOW_REFLECT(Bootstrap, cluster_id, incarnation)
 
 void reflect(auto& visit, Decide& decide) {

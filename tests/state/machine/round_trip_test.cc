@@ -42,6 +42,7 @@ std::multiset<std::string> print_state(Machine& machine, Printer& printer) {
   std::ranges::sort(state.decisions.header.resources);
   lines.insert(printer.print(state.decisions.header));
   lines.insert(printer.field("members", state.members));
+  lines.insert(printer.print(state.roster));
   lines.insert(printer.field("lock counter", state.locks.counter));
   return lines;
 }
