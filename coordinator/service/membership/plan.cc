@@ -62,7 +62,9 @@ std::optional<MembershipChange> plan_learner(const machine::DeclareMembers& decl
   if (!declared.contains(learner.address))
     return MembershipChange{target, fmt::format("removing {}, which is not declared", member_label(learner))};
   const MemberState* const successor = find_rival(members, learner, [&](const MemberState& other) {
-    return other.responds() && (other.is_voter || learner.health == Health::silent);
+    // Two nodes can both respond over connections that were opened at different times.
+    const bool wins_tie = learner.responds() && other.node < learner.node;
+    return other.responds() && (other.is_voter || learner.health == Health::silent || wins_tie);
   });
   if (successor != nullptr) {
     return MembershipChange{target, fmt::format("removing {}, because node {} responds at that address",

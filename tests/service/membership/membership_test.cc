@@ -40,6 +40,8 @@ TEST(MembershipPlan, ReplacesVoterInOneChangeOnlyWhenItIsSilentAndItsSuccessorIs
   EXPECT_EQ(planned({{"a"}, {"b"}},
                     {voter_at(1, "a"), learner_at(2, "b", MemberHealth::silent), learner_at(3, "b")}),
             "1, learners 3");
+  EXPECT_EQ(planned({{"a"}, {"b"}}, {voter_at(1, "a"), learner_at(2, "b"), learner_at(3, "b")}),
+            "1, learners 2");
 }
 
 TEST(MembershipPlan, SilenceAloneRemovesNoMember) {
