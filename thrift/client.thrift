@@ -429,9 +429,79 @@ struct FindDeadlocksResponse {
   1: list<DeadlockVictim> victims = [],
 }
 
-/** List of transactions that started sagas. */
-struct SagaXids {
-  1: list<string> xids (count = "10000", check = "xid"),
+/** State in which a participant has found a branch. */
+enum FoundState {
+  /** A prepared transaction, or a row of vow_branch that is neither committed nor cancelled. */
+  prepared = 1,
+  /** The same, but the reporting process is still working on the branch, so it must not be finished. */
+  in_use = 2,
+  /** The committed and cancelled rows of one transaction in vow_branch. */
+  finished = 3,
+}
+
+/** Branch that a participant has found in its database. */
+struct FoundBranch {
+  /**
+   * "vow.<xid>.<branch>.<nonce>", as pg_prepared_xacts and XA RECOVER list it. For `finished`, the xid alone.
+   * The names of other applications may be included, and are kept.
+   */
+  1: string name (max = "200"),
+  2: FoundState state = FoundState.prepared,
+  /** Time since the branch was prepared; 0 if the database does not report it. */
+  3: i64 age_ms = 0,
+  /** Error of the last attempt to commit or roll back the branch, truncated to 500 bytes. */
+  4: string error = "",
+}
+
+/** One page of a participant's scan for unfinished branches. */
+struct ReconcileRequest {
+  1: string resource (check = "name", max = "64"),
+  /** Display name of the process. */
+  2: string process (min = "1", max = "256"),
+  3: list<FoundBranch> branches = [] (count = "1000"),
+  /**
+   * Position in a scan that lists all prepared branches of the resource, starting at 1. Only a complete scan
+   * clears findings. 0 if the request is not part of such a scan.
+   */
+  4: i32 page = 1,
+  /** True if another page follows. */
+  5: bool has_more = false,
+  /** Error of the last scan, if it failed, truncated to 500 bytes. */
+  6: string error = "",
+  /** Younger branches are kept, because the process that prepared them is probably about to finish them. */
+  7: i64 min_age_ms = 3000,
+  /** Time between scans. The leader reports a resource whose scans are overdue. */
+  8: i64 interval_ms = 5000,
+}
+
+/** Operation that a participant must perform on a branch that it has found. Clients treat unknown values as `keep`. */
+enum RecoveryAction {
+  /** Change nothing, and list the branch again in the next scan. */
+  keep = 1,
+  commit = 2,
+  rollback = 3,
+  /**
+   * The transaction has passed its deadline and has no running saga. Delete its finished rows after the retention
+   * period, counted from now.
+   */
+  delete_rows = 4,
+  /** This cluster cannot determine the outcome. Proceed as for `keep`, and log the message. */
+  needs_operator = 5,
+}
+
+/** Instruction for one branch. */
+struct BranchResolution {
+  1: RecoveryAction action = RecoveryAction.keep,
+  /** Outcome on which the action is based; `invalid` if the name is not one of Vow's. Informational. */
+  2: Verdict verdict = Verdict.invalid,
+  3: Reason reason = Reason.none,
+  /** For needs_operator: human-readable cause. */
+  4: optional string message,
+}
+
+/** One instruction for each branch, in the order of the request. */
+struct ReconcileResponse {
+  1: list<BranchResolution> resolutions = [],
 }
 
 // Operators
@@ -1286,11 +1356,11 @@ service Coordinator {
     (http = "POST /v1/sessions/{session}/waits", role = "participant, initiator", idempotent = "true", leader_only = "true"),
 
   /**
-   * Returns those of the given xids that still have a running saga. Participants must keep the step records
-   * of these sagas.
+   * Reports the branches that a participant finds in its database, and returns an action for each. Call it every
+   * few seconds, even with an empty list, and after each leader change. Old branches and errors become findings.
    */
-  SagaXids running_sagas(1: SagaXids request) throws (1: Error error)
-    (http = "POST /v1/sagas/running", role = "participant", idempotent = "true", leader_only = "true"),
+  ReconcileResponse reconcile(1: ReconcileRequest request) throws (1: Error error)
+    (http = "POST /v1/reconcile", role = "participant", idempotent = "true", leader_only = "true", reserved = "true"),
 
   // Dynamic sagas
 

@@ -96,6 +96,69 @@ groups:
           summary: "{{ $value }} commands for {{ $labels.resource }} failed and are being retried"
           runbook: docs/operations.md#vowresourcefailing
 
+      # max_over_time bridges the time that a new leader needs to receive the scans.
+      - alert: VowPreparedBranchesStuck
+        expr: >-
+          max by (resource) (max_over_time(vow_recovery_stuck_branches[1m])) > 0
+          unless on (resource) max_over_time(vow_recovery_operator_branches[1m])
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Recovery has not finished {{ $value }} prepared branches in {{ $labels.resource }}"
+          description: Their rows stay locked. `vow status` shows the oldest branch and the database's error.
+          runbook: docs/operations.md#vowpreparedbranchesstuck
+
+      - alert: VowBranchNeedsOperator
+        expr: max by (resource, reason) (max_over_time(vow_recovery_operator_branches[1m])) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} prepared branches in {{ $labels.resource }} need an operator: {{ $labels.reason }}"
+          description: The cluster cannot determine their outcome, and their rows stay locked.
+          runbook: docs/operations.md#vowbranchneedsoperator
+
+      - alert: VowStuckBranchesUnreported
+        expr: >-
+          last_over_time(max by (resource) (vow_recovery_stuck_branches)[1d:1m]) > 0
+          unless on (resource) vow_recovery_stuck_branches
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.resource }} had stuck branches, and no process reports on it any more"
+          runbook: docs/operations.md#vowstuckbranchesunreported
+
+      - alert: VowRecoveryFailing
+        expr: max by (resource) (max_over_time(vow_recovery_failing[1m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The scans for prepared branches in {{ $labels.resource }} are failing or have stopped"
+          runbook: docs/operations.md#vowrecoveryfailing
+
+      - alert: VowLongLockWait
+        expr: max(vow_locks_oldest_wait_seconds) > 300
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A request has waited {{ $value | printf \"%.0f\" }} s for a named lock"
+          runbook: docs/operations.md#vowlonglockwait
+
+      - alert: VowLeasesExpiring
+        expr: sum(increase(vow_leases_expired_total[15m])) > 2.5
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | printf \"%.0f\" }} leases with locks expired in 15 minutes"
+          description: Their holders crashed, paused or were partitioned, and their locks passed to other processes.
+          runbook: docs/operations.md#vowleasesexpiring
+
+      - alert: VowLockDeadlocks
+        expr: sum(rate(vow_lock_deadlocks_total[5m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Requests for named locks keep being rejected because of deadlocks
+          runbook: docs/operations.md#vowlockdeadlocks
+
       - alert: VowCompensationFailing
         expr: max(vow_saga_steps_failing{phase="compensate"}) > 0
         for: 5m

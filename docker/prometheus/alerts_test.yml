@@ -20,6 +20,12 @@ tests:
       - {series: 'vow_resource_instances{resource="r"}', values: "2x40"}
       - {series: 'vow_resource_oldest_seconds{resource="r"}', values: "0.2x40"}
       - {series: 'vow_resource_failing{resource="r"}', values: "0 3 0 2 0x36"}
+      # Recovery finishes the branches of a crashed process, and one scan fails.
+      - {series: 'vow_recovery_stuck_branches{resource="r"}', values: "0x33 4 4 0x4"}
+      - {series: 'vow_recovery_failing{resource="r"}', values: "0x36 1 0x2"}
+      - {series: 'vow_locks_oldest_wait_seconds', values: "20x40"}
+      - {series: 'vow_leases_expired_total', values: "0x20 1x20"}
+      - {series: 'vow_lock_deadlocks_total', values: "0x30 1x10"}
       - {series: 'vow_overloaded_total', values: "5x40"}
       - {series: 'vow_decision_duration_seconds_bucket{le="0.25"}', values: "0+10x40"}
       - {series: 'vow_decision_duration_seconds_bucket{le="+Inf"}', values: "0+10x40"}
@@ -31,6 +37,85 @@ tests:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 10m
         exp_samples: []
+
+  - name: a stuck branch is reported across a leader change, until it is finished
+    interval: 15s
+    input_series:
+      - {series: 'vow_is_leader{instance="a"}', values: "1x90"}
+      - {series: 'vow_recovery_stuck_branches{instance="a",resource="r"}', values: "1x11 stale"}
+      - {series: 'vow_recovery_stuck_branches{instance="b",resource="r"}', values: "_x14 1x10 0x60"}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 105s
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 2m
+        exp_samples:
+          - {labels: '{alertname="VowPreparedBranchesStuck"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 195s
+        exp_samples:
+          - {labels: '{alertname="VowPreparedBranchesStuck"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 12m
+        exp_samples: []
+
+  - name: a stuck branch loses its reporter and its leader
+    interval: 15s
+    input_series:
+      - {series: 'vow_is_leader{instance="a"}', values: "1x90"}
+      - {series: 'vow_recovery_stuck_branches{resource="r"}', values: "1x12 stale"}
+      - {series: 'vow_recovery_stuck_branches{resource="retired"}', values: "1x2 0x9 stale"}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="VowStuckBranchesUnreported"}', value: 1}
+
+  - name: a branch needs an operator, and scans fail
+    interval: 15s
+    input_series:
+      - {series: 'vow_is_leader{instance="a"}', values: "1x90"}
+      - {series: 'vow_recovery_stuck_branches{resource="r"}', values: "2x40"}
+      - {series: 'vow_recovery_operator_branches{resource="r",reason="wrong_cluster"}', values: "2x40"}
+      - {series: 'vow_recovery_failing{resource="s"}', values: "1x40"}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 4m
+        exp_samples:
+          - {labels: '{alertname="VowBranchNeedsOperator"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="VowBranchNeedsOperator"}', value: 1}
+          - {labels: '{alertname="VowRecoveryFailing"}', value: 1}
+
+  - name: named locks
+    interval: 15s
+    input_series:
+      - {series: 'vow_is_leader{instance="a"}', values: "1x90"}
+      - {series: 'vow_locks_oldest_wait_seconds', values: "0+15x90"}
+      - {series: 'vow_leases_expired_total', values: "0x10 1x10 2x10 3x60"}
+      - {series: 'vow_lock_deadlocks_total', values: "0+1x90"}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 7m
+        exp_samples:
+          - {labels: '{alertname="VowLongLockWait"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="VowLongLockWait"}', value: 1}
+          - {labels: '{alertname="VowLeasesExpiring"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 16m
+        exp_samples:
+          - {labels: '{alertname="VowLongLockWait"}', value: 1}
+          - {labels: '{alertname="VowLeasesExpiring"}', value: 1}
+          - {labels: '{alertname="VowLockDeadlocks"}', value: 1}
 
   - name: no leader
     interval: 15s

@@ -142,8 +142,7 @@ std::vector<preparation> PhaseTwo::unclaimed(const std::string& resource) const 
   const auto lock = runtime_.lock();
   std::vector<preparation> result;
   for (const auto& [name, branch] : held_) {
-    if (!branch->busy && branch->resource == resource && result.size() < max_outcome_queries)
-      result.push_back(branch->id);
+    if (!branch->busy && branch->resource == resource) result.push_back(branch->id);
   }
   return result;
 }

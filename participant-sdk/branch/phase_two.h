@@ -60,7 +60,7 @@ class PhaseTwo {
   [[nodiscard]] bool defer_if_busy(const Lock&, const std::string& name, const wire::Command& command);
   // Returns whether a thread is preparing the branch or has claimed it.
   [[nodiscard]] bool is_busy(const preparation& id) const;
-  // Returns at most max_outcome_queries unclaimed branches of the resource.
+  // Returns the unclaimed branches of the resource.
   [[nodiscard]] std::vector<preparation> unclaimed(const std::string& resource) const;
   [[nodiscard]] std::vector<std::string> names() const;
   // Removes the branches of one resource, or of all. They stay prepared in the database.

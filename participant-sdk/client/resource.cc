@@ -21,7 +21,10 @@ class no_database final : public database {
   void commit_prepared(const preparation&) override { throw no_database_error(); }
   void rollback_prepared(const preparation&) override {}
   [[nodiscard]] std::vector<prepared_branch> list_prepared() override { return {}; }
-  bool try_run_exclusive(const std::function<void()>&) override { return false; }
+  bool try_run_exclusive(const std::function<void()>& task) override {
+    task();
+    return true;
+  }
 
  private:
   [[nodiscard]] misuse no_database_error() const {

@@ -2,179 +2,163 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/types/xid.h"
 #include "participant-sdk/support/errors.h"
 
 namespace vow::sdk {
 namespace {
 
-// After this many scans since startup, young prepared branches are assumed to belong to live processes.
-constexpr int startup_scans = 3;
+constexpr std::size_t max_reported_error_bytes = 500;
+constexpr std::size_t max_listed_rows = 10'000;
+// The delay of the next scan if the last one has changed the state that it reported.
+constexpr std::chrono::milliseconds follow_up_delay{1'000};
 
-wire::OutcomeRequest outcome_query(const preparation& id, std::uint64_t now_ms) {
-  wire::OutcomeRequest query;
-  query.xid = id.xid;
-  query.__set_branch(id.branch);
-  query.__set_nonce(static_cast<std::int64_t>(id.nonce));
-  // A barrier branch counts as prepared from its try on, while its transaction may still be running in another
-  // process. `involved` would roll that transaction back, so it is not set before the deadline.
-  query.involved = !id.is_barrier() || txn::parse_xid(id.xid)->deadline_ms() <= now_ms;
-  return query;
+wire::FoundBranch found_branch(std::string name, wire::FoundState::type state = wire::FoundState::prepared) {
+  wire::FoundBranch branch;
+  branch.name = std::move(name);
+  branch.state = state;
+  return branch;
 }
 
 }  // namespace
 
+// A new leader knows neither the votes nor the scans that its predecessor received, so every reconnect starts a round.
 void Recovery::run(const Resource& resource) {
+  State state;
   Instant next_scan = runtime_.clock().now();
-  std::uint64_t connections = 0;
-  int scans = 0;
-  while (runtime_.wait_for_reconnect(connections, next_scan, resource.is_removing)) {
+  for (std::uint64_t connections = 0;
+       runtime_.wait_for_reconnect(connections, next_scan, resource.is_removing);) {
     try {
-      resolve_held(resource);
-      if (runtime_.clock().now() < next_scan) continue;
-      const Scan result = scan_exclusively(resource);
+      if (state.startup_scans > 0 && runtime_.clock().now() >= next_scan) --state.startup_scans;
       const auto interval = static_cast<std::uint64_t>(runtime_.options().recovery_interval.count());
-      auto delay = std::chrono::milliseconds(interval / 2 + runtime_.random_below(interval + 1));
-      // A young branch may be left by a process that has just died, perhaps this one before it was restarted.
-      if (++scans < startup_scans) delay = std::min(delay, result.next_due);
-      next_scan = runtime_.clock().now() + delay;
+      state.delay = std::chrono::milliseconds(interval / 2 + runtime_.random_below(interval + 1));
+      Found held;
+      for (const preparation& id : phase_two_.unclaimed(resource.name))
+        held.push_back(found_branch(id.name()));
+      if (!held.empty()) reconcile(resource, state, held, false);
+      try_scan(resource, state);
+      next_scan = runtime_.clock().now() + state.delay;
     } catch (...) {
       if (!runtime_.is_dead()) throw;
     }
   }
 }
 
-// Queries the outcomes of held branches. A new leader does not know the votes that its predecessor collected,
-// so it sends no commands for them, and the branches would keep their locks.
-void Recovery::resolve_held(const Resource& resource) {
-  const std::vector<preparation> branches = phase_two_.unclaimed(resource.name);
-  if (branches.empty()) return;
-  if (const auto connection =
-          session_.connection(runtime_.clock().now() + runtime_.options().call_timeout, {}))
-    resolve(resource, connection, branches);
-}
-
-std::vector<database::prepared_branch> Recovery::list_prepared(const Resource& resource,
-                                                               Connection& connection) {
-  std::vector<database::prepared_branch> branches = resource.db.list_prepared();
-  record::store* const store = resource.db.records();
-  if (store == nullptr || !(resource.has_actions || store->table_exists())) return branches;
-  if (resource.has_actions) {
-    for (auto& item : store->list(false, max_outcome_queries))
-      branches.push_back({std::move(item.id), item.age});
-  }
-  try {
-    if (resource.has_actions) mark_finished_sagas(resource.name, *store, connection);
-    store->remove_expired();
-  } catch (const std::exception& failure) {  // Recovery must proceed even if cleanup fails.
-    runtime_.log(log_level::warning, fmt::format("cannot clean up the table vow_branch in {}: {}",
-                                                 resource.name, without_retry_advice(failure)));
-  }
-  return branches;
-}
-
-// Marks the rows of finished sagas, which are deleted once no late attempt can arrive.
-void Recovery::mark_finished_sagas(const std::string& resource, record::store& store,
-                                   Connection& connection) {
-  std::string last;
-  {
-    const auto lock = runtime_.lock();
-    last = saga_cursors_[resource];
-  }
-  wire::SagaXids request;
-  request.xids = store.list_old_sagas(last, max_outcome_queries);
-  {
-    const auto lock = runtime_.lock();
-    saga_cursors_[resource] = request.xids.size() < max_outcome_queries ? "" : request.xids.back();
-  }
-  // Another cluster may use the same database.
-  std::erase_if(request.xids, [&](const std::string& item) {
-    const auto xid = txn::parse_xid(item);
-    return !xid || xid->cluster_id != connection.xids->session().cluster_id;
-  });
-  if (request.xids.empty()) return;
-  const auto running = connection.client().running_sagas(request, runtime_.options().call_timeout);
-  if (!running) return;
-  const std::set<std::string> active(running->xids.begin(), running->xids.end());
-  std::erase_if(request.xids, [&](const std::string& xid) { return active.contains(xid); });
-  store.mark_sagas_finished(request.xids);
-}
-
 std::size_t Recovery::scan_all() {
   std::size_t found = 0;
   for (const std::string& name : resources_.names()) {
-    if (const auto resource = resources_.pin(name)) found += scan_exclusively(*resource).found;
+    State state;
+    if (const auto resource = resources_.pin(name)) try_scan(*resource, state);
+    found += state.found;
   }
   return found;
 }
 
-Recovery::Scan Recovery::scan_exclusively(const Resource& resource) {
-  Scan result;
+void Recovery::try_scan(const Resource& resource, State& state) {
   try {
-    resource.db.try_run_exclusive([&] { result = scan(resource); });
+    const bool has_scanned = resource.db.try_run_exclusive([&] { scan(resource, state); });
+    if (!std::exchange(state.scan_error, {}).empty()) state.delay = std::min(state.delay, follow_up_delay);
+    if (has_scanned) return;
   } catch (const std::exception& failure) {
-    runtime_.log(log_level::warning, fmt::format("cannot scan {} for prepared branches: {}", resource.name,
-                                                 without_retry_advice(failure)));
+    state.scan_error = without_retry_advice(failure);
+    runtime_.log(log_level::warning, fmt::format("cannot scan {}: {}", resource.name, state.scan_error));
   }
-  return result;
+  ++state.found;
+  reconcile(resource, state, {}, false);  // Reports the error, or that the leader should expect a scan.
 }
 
-// Resolves the prepared branches that are old enough.
-Recovery::Scan Recovery::scan(const Resource& resource) {
-  const Instant until = runtime_.clock().now() + runtime_.options().call_timeout;
-  const auto connection = session_.connection(until, {});
-  if (!connection) return {};  // The connection error is already logged.
-  Scan result{.found = 0};
-  std::vector<preparation> branches;
-  for (const database::prepared_branch& item : list_prepared(resource, *connection)) {
-    const auto xid = txn::parse_xid(item.id.xid);
-    const bool is_own_cluster = xid && xid->cluster_id == connection->xids->session().cluster_id;
-    result.found += is_own_cluster ? 1 : 0;
-    const auto age = runtime_.clock().adjust_age(item.age);
-    const bool is_old = age >= runtime_.options().recovery_age;
-    if (is_own_cluster && !is_old)
-      result.next_due = std::min(result.next_due, runtime_.options().recovery_age - age);
-    if (!is_own_cluster || !is_old || branches.size() == max_outcome_queries) continue;
-    if (!phase_two_.is_busy(item.id)) branches.push_back(item.id);
+void Recovery::scan(const Resource& resource, State& state) {
+  std::vector<database::prepared_branch> listed = resource.db.list_prepared();
+  record::store* const store = resource.db.records();
+  if (store != nullptr && resource.has_actions) {
+    for (auto& row : store->list(false, max_listed_rows)) listed.push_back({std::move(row.id), row.age});
   }
-  resolve(resource, connection, branches);
-  return result;
+  Found found;
+  auto errors = std::exchange(state.branch_errors, {});
+  for (const auto& [id, listed_age] : listed) {
+    const auto age = runtime_.clock().adjust_age(listed_age);
+    const auto usage = phase_two_.is_busy(id) ? wire::FoundState::in_use : wire::FoundState::prepared;
+    found.emplace_back(found_branch(id.name(), usage)).age_ms = age.count();
+    state.branch_errors.insert(errors.extract(id.name()));
+    // A young branch may be left by a process that has just died, perhaps this one before it was restarted.
+    if (state.startup_scans > 0 && age < runtime_.options().recovery_age)
+      state.delay = std::min(state.delay, runtime_.options().recovery_age - age);
+  }
+  reconcile(resource, state, found, true);
+  if (store == nullptr || !(resource.has_actions || store->table_exists())) return;
+  Found sagas;
+  if (resource.has_actions) {
+    for (std::string& xid : store->list_old_sagas(state.last_saga, max_outcome_queries))
+      sagas.push_back(found_branch(std::move(xid), wire::FoundState::finished));
+  }
+  state.last_saga = sagas.size() < max_outcome_queries ? "" : sagas.back().name;
+  if (!sagas.empty()) store->mark_sagas_finished(reconcile(resource, state, sagas, false));
+  store->remove_expired();
 }
 
-void Recovery::resolve(const Resource& resource, const std::shared_ptr<Connection>& connection,
-                       const std::vector<preparation>& branches) {
-  if (branches.empty()) return;
-  const std::uint64_t now_ms = connection->xids->clock_ms(runtime_.clock().now());
-  std::vector<wire::OutcomeRequest> queries;
-  for (const preparation& id : branches) queries.push_back(outcome_query(id, now_ms));
-  const auto responses = connection->client().outcomes(queries, runtime_.options().call_timeout);
-  if (!responses) return session_.abandon(connection);
-  for (std::size_t i = 0; i < std::min(branches.size(), responses->size()); ++i) {
-    const wire::TransactionResponse& response = (*responses)[i];
-    const bool committed = response.verdict == wire::Verdict::committed;
-    if (response.verdict == wire::Verdict::forgotten) {
-      runtime_.log(
-          log_level::error,
-          fmt::format("the outcome of {} in {} is no longer retained, so an operator must resolve it: see "
-                      "`vow explain VOW-2004`",
-                      branches[i].name(), resource.name));
+std::vector<std::string> Recovery::reconcile(const Resource& resource, State& state, const Found& found,
+                                             bool is_scan) {
+  const client_options& options = runtime_.options();
+  wire::ReconcileRequest request;
+  request.resource = resource.name;
+  request.process = options.process;
+  request.error = state.scan_error.substr(0, max_reported_error_bytes);
+  request.min_age_ms = is_scan ? options.recovery_age.count() : 0;
+  request.interval_ms = options.recovery_interval.count();
+  std::vector<std::string> expired;
+  for (std::size_t first = 0; first == 0 || first < found.size(); first += max_outcome_queries) {
+    request.page = is_scan ? static_cast<std::int32_t>(first / max_outcome_queries + 1) : 0;
+    request.has_more = first + max_outcome_queries < found.size();
+    const auto begin = found.begin() + static_cast<std::ptrdiff_t>(first);
+    request.branches.assign(begin, request.has_more ? begin + max_outcome_queries : found.end());
+    for (wire::FoundBranch& branch : request.branches) {
+      if (const auto it = state.branch_errors.find(branch.name); it != state.branch_errors.end())
+        branch.error = it->second.substr(0, max_reported_error_bytes);
     }
-    if (response.verdict == wire::Verdict::denied && i == 0) {
-      runtime_.log(log_level::error, fmt::format("{} stays prepared in {}: {}; see `vow explain VOW-2013`",
-                                                 branches[i].name(), resource.name, response.message));
+    const auto response = session_.request_idempotent<wire::ReconcileResponse>(
+        [&](rpc::Client client, auto done) {
+          client.reconcile(request, options.call_timeout, std::move(done));
+        },
+        runtime_.clock().now() + options.call_timeout, resource.removal.get_token());
+    if (!response || response->resolutions.size() != request.branches.size()) {
+      const wire::Error* const failure = response ? nullptr : response.error().server_error();
+      if (failure != nullptr &&
+          (failure->code == wire::ErrorCode::unauthenticated || failure->code == wire::ErrorCode::forbidden))
+        runtime_.log(log_level::error, fmt::format("cannot recover {}: {}; see `vow explain VOW-2013`",
+                                                   resource.name, failure->message));
+      ++state.found;
+      break;
     }
-    if (!committed && response.verdict != wire::Verdict::rolled_back) continue;
-    try {
-      const auto action = committed ? wire::Action::commit : wire::Action::rollback;
-      if (!phase_two_.finish(resource.name, branches[i], action)) continue;
-      phase_two_.acknowledge(branches[i], action, resource.name);  // Stops the coordinator's retries.
-      runtime_.log(log_level::info, fmt::format("{} was left prepared in {}: {}", branches[i].name(),
-                                                resource.name, committed ? "committed" : "rolled back"));
-    } catch (const std::exception& failure) {
-      runtime_.log(log_level::warning, fmt::format("cannot finish {} in {}: {}", branches[i].name(),
-                                                   resource.name, without_retry_advice(failure)));
+    for (std::size_t i = 0; i < request.branches.size(); ++i) {
+      const wire::BranchResolution& resolution = response->resolutions[i];
+      const std::string& name = request.branches[i].name;
+      if (is_scan && resolution.verdict != wire::Verdict::wrong_cluster) ++state.found;
+      if (resolution.action == wire::RecoveryAction::delete_rows) expired.push_back(name);
+      if (resolution.action == wire::RecoveryAction::needs_operator)
+        runtime_.log(log_level::error,
+                     fmt::format("{} stays prepared in {}: {}", name, resource.name, resolution.message));
+      if (resolution.action == wire::RecoveryAction::commit ||
+          resolution.action == wire::RecoveryAction::rollback)
+        finish(resource, state, name, resolution.action == wire::RecoveryAction::commit);
     }
   }
+  return expired;
+}
+
+void Recovery::finish(const Resource& resource, State& state, const std::string& name, bool commits) {
+  const auto action = commits ? wire::Action::commit : wire::Action::rollback;
+  try {
+    preparation id;
+    if (!preparation::parse(name, id) || !phase_two_.finish(resource.name, id, action)) return;
+    phase_two_.acknowledge(id, action, resource.name);  // Stops the coordinator's retries.
+    runtime_.log(log_level::info, fmt::format("{} was left prepared in {}: {}", name, resource.name,
+                                              commits ? "committed" : "rolled back"));
+  } catch (const std::exception& failure) {
+    const auto [entry, is_new] = state.branch_errors.insert_or_assign(name, without_retry_advice(failure));
+    runtime_.log(log_level::warning,
+                 fmt::format("cannot finish {} in {}: {}", name, resource.name, entry->second));
+    if (!is_new) return;
+  }
+  state.delay = std::min(state.delay, follow_up_delay);
 }
 
 }  // namespace vow::sdk

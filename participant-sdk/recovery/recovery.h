@@ -1,4 +1,4 @@
-// Finds branches that were left prepared in the databases, queries their outcomes and finishes them. While a
+// Reports the branches that are prepared in the databases to the coordinator, and executes its instructions. While a
 // coordinator is reachable, recovery alone finishes every branch; the other paths are only faster.
 #pragma once
 
@@ -16,31 +16,32 @@ class Recovery {
 
   // Scans the resource periodically. Returns on shutdown or when the resource is being removed.
   void run(const Resource& resource);
-  // Scans every resource once. Returns the sum of Scan::found.
+  // Scans every resource once. Returns the number of this cluster's prepared branches, plus 1 for each incomplete scan.
   std::size_t scan_all();
 
  private:
-  struct Scan {
-    // This cluster's prepared branches of any age; 1 if the scan failed or another process is scanning.
-    std::size_t found = 1;
-    // The time until the next branch is old enough to be recovered.
-    std::chrono::milliseconds next_due = std::chrono::milliseconds::max();
+  // The state that one scan of a resource passes to the next.
+  struct State {
+    std::string scan_error;
+    std::map<std::string, std::string> branch_errors;  // by name
+    std::string last_saga;                             // where the next batch of sagas starts
+    std::size_t found = 0;                             // see scan_all()
+    std::chrono::milliseconds delay{0};                // until the next scan
+    int startup_scans = 3;                             // remaining scans that wait for young branches
   };
-  [[nodiscard]] Scan scan_exclusively(const Resource& resource);
-  [[nodiscard]] Scan scan(const Resource& resource);
-  [[nodiscard]] std::vector<database::prepared_branch> list_prepared(const Resource& resource,
-                                                                     Connection& connection);
-  void mark_finished_sagas(const std::string& resource, record::store& store, Connection& connection);
-  void resolve_held(const Resource& resource);
-  void resolve(const Resource& resource, const std::shared_ptr<Connection>& connection,
-               const std::vector<preparation>& branches);
+  using Found = std::vector<wire::FoundBranch>;
+  void try_scan(const Resource& resource, State& state);
+  void scan(const Resource& resource, State& state);
+  // Sends the branches in pages and executes the instructions. `is_scan` means that they are all prepared branches
+  // of the resource. Returns the xids whose rows may expire.
+  std::vector<std::string> reconcile(const Resource& resource, State& state, const Found& found,
+                                     bool is_scan);
+  void finish(const Resource& resource, State& state, const std::string& name, bool commits);
 
   Runtime& runtime_;
   CoordinatorSession& session_;
   ResourceRegistry& resources_;
   PhaseTwo& phase_two_;
-  // The last saga queried for each resource, where the next batch starts. Guarded by the client mutex.
-  std::map<std::string, std::string> saga_cursors_;
 };
 
 }  // namespace vow::sdk

@@ -31,7 +31,7 @@
 
 namespace vow::sdk {
 
-// The maximum number of outcomes in one query.
+// The maximum number of branches in one outcome query or page of a scan.
 inline constexpr std::size_t max_outcome_queries = 1'000;
 
 // Must not be destroyed on the I/O thread, since callbacks that run there may hold a plain pointer.

@@ -19,7 +19,7 @@ namespace vow::sdk {
 // Thread-safe.
 class Runtime {
  public:
-  // A lock on the client mutex, which guards the tables of ResourceRegistry, PhaseTwo, CommandDispatcher, Recovery
+  // A lock on the client mutex, which guards the tables of ResourceRegistry, PhaseTwo, CommandDispatcher
   // and OutcomeResolver. A function with a Lock parameter requires the caller to hold it.
   using Lock = std::unique_lock<std::mutex>;
   [[nodiscard]] Lock lock() const { return Lock(mutex_); }

@@ -74,7 +74,8 @@ void add_pending_in_clients(ClusterState& clients, std::vector<std::string>& pen
 }  // namespace
 
 std::string_view name(request value) {
-  return std::array{"vote", "commit", "rollback", "outcome", "poll", "report", "acquire_lock", "release_lock"}
+  return std::array{"vote",   "commit",       "rollback",     "outcome",  "poll",
+                    "report", "acquire_lock", "release_lock", "reconcile"}
       .at(static_cast<std::size_t>(value));
 }
 

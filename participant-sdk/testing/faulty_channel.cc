@@ -17,6 +17,7 @@ std::optional<request> request_type(std::string_view method) {
   if (method == "report") return request::report;
   if (method == "acquire_lock") return request::acquire_lock;
   if (method == "release_lock") return request::release_lock;
+  if (method == "reconcile") return request::reconcile;
   return std::nullopt;
 }
 

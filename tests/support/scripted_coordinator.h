@@ -46,6 +46,8 @@ class ScriptedCoordinator : public services::Coordinator,
       };
   std::function<txn::Response(const txn::Xid&, const std::optional<txn::Preparation>&, txn::CallerRole)>
       on_outcome = [](const auto&, const auto&, auto) { return txn::Response{txn::Verdict::open}; };
+  std::function<Result<wire::ReconcileResponse, Problem>(const services::ReconcileRequest&)> on_reconcile =
+      [](const auto&) { return wire::ReconcileResponse(); };
   services::MemberAddresses leader_addresses;
 
   static txn::Response accepted() { return {txn::Verdict::accepted}; }
@@ -75,7 +77,9 @@ class ScriptedCoordinator : public services::Coordinator,
   void report(txn::SessionNumber session, const services::Report& report) override {
     on_report(session, report);
   }
-  wire::SagaXids running(const wire::SagaXids& candidates) const override { return candidates; }
+  Result<wire::ReconcileResponse, Problem> reconcile(const services::ReconcileRequest& request) override {
+    return on_reconcile(request);
+  }
   Result<wire::FindDeadlocksResponse, Problem> find_deadlocks(txn::SessionNumber,
                                                               std::vector<wire::LockWait>) override {
     return wire::FindDeadlocksResponse();

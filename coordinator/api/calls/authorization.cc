@@ -6,6 +6,7 @@
 
 #include "coordinator/api/calls/authenticator.h"
 #include "coordinator/common/base/strings.h"
+#include "coordinator/common/types/prepared_name.h"
 
 namespace vow::api {
 namespace {
@@ -150,12 +151,26 @@ Denial Authorizer::authorize(services::RollbackRequest& request) const {
   return check_owner(state.transaction_owner(request.xid), "transaction");
 }
 
+bool Authorizer::may_abort(const txn::Xid& xid) const {
+  const services::Owner owner = state.transaction_owner(xid);
+  return !owner || *owner == grant.principal || grant.serves_any_of(grant_of(*owner));
+}
+
 // Any permitted caller may read an outcome, but `involved` can abort the transaction.
 Denial Authorizer::authorize(OutcomeQuery& request) const {
-  if (request.caller != txn::CallerRole::involved) return {};
-  const services::Owner owner = state.transaction_owner(request.xid);
-  if (owner && *owner != grant.principal && !grant.serves_any_of(grant_of(*owner)))
+  if (request.caller == txn::CallerRole::involved && !may_abort(request.xid))
     request.caller = txn::CallerRole::watcher;
+  return {};
+}
+
+// A scan replaces the findings about its resource, and queries its branches as with `involved`.
+Denial Authorizer::authorize(services::ReconcileRequest& request) const {
+  if (Denial denial = check_serves(request.scan.resource)) return denial;
+  request.principal = grant.principal;
+  for (const wire::FoundBranch& branch : request.scan.branches) {
+    const auto parsed = txn::parse_prepared_name(branch.name);
+    if (parsed && !may_abort(parsed->xid)) request.protected_xids.insert(parsed->xid);
+  }
   return {};
 }
 

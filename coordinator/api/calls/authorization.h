@@ -33,6 +33,7 @@ struct Authorizer {
   [[nodiscard]] Denial authorize(services::CommitRequest& request) const;
   [[nodiscard]] Denial authorize(services::RollbackRequest& request) const;
   [[nodiscard]] Denial authorize(OutcomeQuery& request) const;
+  [[nodiscard]] Denial authorize(services::ReconcileRequest& request) const;
 
   [[nodiscard]] Denial authorize(wire::AddStepRequest& request) const;
   [[nodiscard]] Denial authorize(wire::EndSagaRequest& request) const;
@@ -45,7 +46,6 @@ struct Authorizer {
   // The role suffices for these requests.
   [[nodiscard]] static Denial authorize(wire::BeginRequest&) { return {}; }
   [[nodiscard]] static Denial authorize(wire::OpenLeaseRequest&) { return {}; }
-  [[nodiscard]] static Denial authorize(wire::SagaXids&) { return {}; }
 
  private:
   [[nodiscard]] Denial check_owner(services::Owner owner, std::string_view kind) const;
@@ -55,6 +55,8 @@ struct Authorizer {
   [[nodiscard]] Denial check_call(const std::string& call) const;
   [[nodiscard]] Denial check_branch(const txn::Xid& xid, const txn::BranchName& branch,
                                     const std::string& resource, txn::SessionNumber session) const;
+  // Returns true if the caller's query may roll back the transaction.
+  [[nodiscard]] bool may_abort(const txn::Xid& xid) const;
   // Returns the grant of a transaction's owner, which is empty if the owner has none.
   [[nodiscard]] const access::Grant& grant_of(std::string_view owner) const;
 };

@@ -95,6 +95,7 @@ wire::Empty report(Coordinator& coordinator, const Reports& request) {
 auto find_deadlocks(SessionApi& service, wire::FindDeadlocksRequest request) {
   return service.find_deadlocks(to_session(request.session), std::move(request.waits));
 }
+constexpr auto reconcile = &SessionApi::reconcile;
 
 // Transactions
 
@@ -118,7 +119,6 @@ constexpr auto outcomes = outcome;
 
 // Sagas
 
-constexpr auto running_sagas = &SagaApi::running;
 void add_step(SagaApi& service, wire::AddStepRequest request, Callback<wire::SagaStatus> done) {
   sagas::AddStep added{to_saga_id(request.saga), static_cast<std::size_t>(request.index), {}};
   added.step.name = std::move(request.name);

@@ -31,6 +31,8 @@ std::string describe_target(const Request& request) {
       }
       return true;
     });
+  } else if constexpr (requires { request.scan; }) {
+    parts.push_back("resource=" + request.scan.resource);
   } else if constexpr (requires { request.xid; }) {
     parts.push_back("xid=" + to_string(request.xid));
   } else {

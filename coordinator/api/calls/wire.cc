@@ -136,6 +136,12 @@ Result<services::PollRequest, std::string> from_wire(wire::PollRequest& from) {
                                .wait_ms = static_cast<std::uint32_t>(from.wait_ms)};
 }
 
+Result<services::ReconcileRequest, std::string> from_wire(wire::ReconcileRequest& from) {
+  from.error = from.error.substr(0, max_reason_bytes);
+  for (wire::FoundBranch& branch : from.branches) branch.error = branch.error.substr(0, max_reason_bytes);
+  return services::ReconcileRequest{.scan = std::move(from)};
+}
+
 Result<Reports, std::string> from_wire(wire::ReportRequest& from) {
   Reports to{.session = to_session(from.session), .reports = {}};
   to.reports.reserve(from.reports.size());

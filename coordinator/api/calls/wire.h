@@ -26,6 +26,7 @@ Result<services::RollbackRequest, std::string> from_wire(wire::RollbackRequest& 
 Result<OutcomeQuery, std::string> from_wire(wire::OutcomeRequest& from);
 Result<services::PollRequest, std::string> from_wire(wire::PollRequest& from);
 Result<Reports, std::string> from_wire(wire::ReportRequest& from);
+Result<services::ReconcileRequest, std::string> from_wire(wire::ReconcileRequest& from);
 // Other requests are passed to their handler unchanged.
 template <class T>
 Result<T, std::string> from_wire(T& from) {

@@ -119,7 +119,8 @@ const Explanation entries[] = {
      "Query the outcome again, for example with `vow tx watch XID`. The next leader determines it."},
     {"VOW-2010", "wrong_cluster", "The transaction belongs to another cluster.",
      "Its xid has another cluster's ID, or an incarnation that this cluster does not descend from.",
-     "Query the cluster that began the transaction, and check the service's endpoints."},
+     "Query the cluster that began the transaction, and check the service's endpoints. If that cluster is "
+     "permanently lost, resolve its prepared branches with `vow doctor --orphans --cluster-id ID`."},
     {"VOW-2013", "denied", "The caller is not authenticated or lacks a right. The request had no effect.",
      "The message names the missing credential, role or name. The verdict says nothing about the outcome, "
      "because an earlier request may have been accepted.",

@@ -53,6 +53,7 @@ class Leader {
   [[nodiscard]] LockService& locks() { return locks_; }
   [[nodiscard]] const LockService& locks() const { return locks_; }
   [[nodiscard]] const DeadlockDetector& deadlocks() const { return sessions_.deadlocks(); }
+  [[nodiscard]] const ScanReports& scan_reports() const { return sessions_.scan_reports(); }
 
   // Handles an applied command of any term.
   void on_applied(const machine::Command& command, machine::Effect effect);

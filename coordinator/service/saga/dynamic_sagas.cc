@@ -203,13 +203,4 @@ Result<SagaStatus, Error> SagaService::status_of_absent(const sagas::SagaId& id,
                 fmt::format("saga {} never started because its transaction did not commit", saga));
 }
 
-wire::SagaXids SagaService::running(const wire::SagaXids& request) const {
-  wire::SagaXids result;
-  for (const std::string& entry : request.xids) {
-    const auto xid = txn::parse_xid(entry);
-    if (xid && leader_.machine.sagas().has_sagas(*xid)) result.xids.push_back(entry);
-  }
-  return result;
-}
-
 }  // namespace vow::services

@@ -30,7 +30,6 @@ class SagaService final : public SagaApi {
   SagaService(const SagaService&) = delete;
   SagaService& operator=(const SagaService&) = delete;
 
-  wire::SagaXids running(const wire::SagaXids& request) const override;
   void add_step(sagas::AddStep request, std::uint32_t wait_ms, SagaStatusCallback done) override;
   void end_saga(const sagas::SagaId& id, std::optional<std::string> abort_reason,
                 SagaStatusCallback done) override;

@@ -84,6 +84,7 @@ void SessionService::poll(const PollRequest& poll, PollCallback done) {
 }
 
 void SessionService::tick() {
+  recovery_.tick();
   for (const auto& [token, poll] : polls_)
     if (poll.done.is_cancelled()) leader_.delivery.end_poll(poll.session, token, leader_.monotonic_ms());
 }

@@ -4,6 +4,7 @@
 
 #include <map>
 
+#include "coordinator/service/recovery/recovery_service.h"
 #include "coordinator/service/saga/saga_service.h"
 #include "coordinator/service/txn/deadlock_detector.h"
 
@@ -22,12 +23,16 @@ class SessionService final : public SessionApi {
   void report(txn::SessionNumber session, const Report& report) override;
   Result<wire::FindDeadlocksResponse, Error> find_deadlocks(txn::SessionNumber session,
                                                             std::vector<wire::LockWait> waits) override;
+  Result<wire::ReconcileResponse, Error> reconcile(const ReconcileRequest& request) override {
+    return recovery_.reconcile(request);
+  }
 
-  // Ends the polls that have been cancelled.
+  // Ends the polls that have been cancelled, and expires scan reports.
   void tick();
   // Takes the output of Delivery and dispatches it.
   void deliver();
   [[nodiscard]] const DeadlockDetector& deadlocks() const { return deadlocks_; }
+  [[nodiscard]] const ScanReports& scan_reports() const { return recovery_.reports(); }
 
  private:
   struct Poll {
@@ -42,6 +47,7 @@ class SessionService final : public SessionApi {
   TxnService& transactions_;
   SagaService& sagas_;
   DeadlockDetector deadlocks_;
+  RecoveryService recovery_{leader_, transactions_};
   std::map<PollToken, Poll> polls_;
   PollToken last_poll_;
 };

@@ -292,6 +292,7 @@ std::vector<wire::Finding> diagnose(const StatusService& status, const Trends& t
     diagnose_members(status, trends, findings);
     diagnose_membership(leader->membership(), findings);
     diagnose_limits(*leader, findings);
+    diagnose_recovery(*leader, findings);
     diagnose_resources(status.list_resources(), findings);
     diagnose_sagas(status, findings);
     diagnose_contention(trends, findings);

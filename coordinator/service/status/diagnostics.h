@@ -18,6 +18,9 @@ struct Trends {
 
 inline constexpr std::size_t max_findings = 20;
 
+// Appends the findings about the branches and errors that participants have reported (recovery_findings.cc).
+void diagnose_recovery(const Leader& leader, std::vector<wire::Finding>& findings);
+
 // Returns the findings, critical ones first. The list may be incomplete if it has more than `max_findings`
 // entries.
 [[nodiscard]] std::vector<wire::Finding> diagnose(const StatusService& status, const Trends& trends);

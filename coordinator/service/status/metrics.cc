@@ -29,6 +29,45 @@ Metric counter(std::string name, std::string help, std::uint64_t value, Labels l
           static_cast<double>(value)};
 }
 
+void add_recovery_metrics(const Leader& leader, std::vector<Metric>& result) {
+  const std::uint64_t now_ms = leader.context().monotonic_ms();
+  for (const auto& [resource, report] : leader.scan_reports().worst(max_exported_resources)) {
+    const Labels label{{"resource", *resource}};
+    std::size_t stuck = 0;
+    std::uint64_t oldest_ms = 0;
+    for (const auto& [cause, group] : report->stuck) {
+      stuck += group.count;
+      oldest_ms = std::max(oldest_ms, group.age_ms(now_ms));
+      if (cause.kind != StuckCause::Kind::needs_operator) continue;
+      result.push_back(gauge("vow_recovery_operator_branches",
+                             "Number of prepared branches whose outcome the cluster cannot determine",
+                             group.count, {{"resource", *resource}, {"reason", std::string(cause.reason)}}));
+    }
+    result.push_back(gauge("vow_recovery_stuck_branches",
+                           "Number of prepared branches that recovery has not been able to finish", stuck,
+                           label));
+    result.push_back(gauge("vow_recovery_oldest_seconds", "Age of the oldest stuck prepared branch",
+                           static_cast<double>(oldest_ms) / 1000.0, label));
+    result.push_back(gauge("vow_recovery_failing",
+                           "1 if the scans for prepared branches fail or have stopped, otherwise 0",
+                           report->is_failing() ? 1 : 0, label));
+  }
+}
+
+// Returns the time for which the oldest request for a named lock has been waiting.
+double oldest_lock_wait_seconds(const locks::LockTable& table, std::uint64_t now_ms) {
+  std::uint64_t oldest_ms = now_ms;
+  for (const auto& [name, queue] : table.queues()) {
+    for (const auto& [position, slot] : queue) {
+      const locks::Entry& entry = *table.entries().at(slot);
+      if (entry.is_held()) continue;
+      oldest_ms = std::min(oldest_ms, entry.timestamp_ms);
+      break;
+    }
+  }
+  return static_cast<double>(now_ms - oldest_ms) / 1000.0;
+}
+
 }  // namespace
 
 std::vector<Metric> StatusService::metrics() const {
@@ -85,6 +124,7 @@ std::vector<Metric> StatusService::metrics() const {
     result.push_back(gauge("vow_check_ok", "1 if the readiness check passes, otherwise 0", check.ok ? 1 : 0,
                            {{"check", check.name}}));
   if (leader_) add_leader_metrics(result);
+  if (leader_) add_recovery_metrics(*leader_, result);
   return result;
 }
 
@@ -138,6 +178,9 @@ void StatusService::add_leader_metrics(std::vector<Metric>& result) const {
   result.push_back(counter("vow_leases_expired_total",
                            "Total number of leases that expired while holding or waiting for a lock",
                            lock_counters.expired));
+  result.push_back(gauge("vow_locks_oldest_wait_seconds",
+                         "Waiting time of the oldest request for a named lock",
+                         oldest_lock_wait_seconds(machine().locks(), leader_->clock_ms())));
   const sagas::StepScheduler::FailureCounts failing = leader_->sagas().scheduler().failure_counts();
   const std::string failing_help = "Number of saga steps whose last attempt failed, by phase";
   result.push_back(gauge("vow_saga_steps_failing", failing_help, failing.steps, {{"phase", "execute"}}));

@@ -32,6 +32,8 @@ class SessionApi {
   // Returns the deadlock victims among these waiting transactions (txn/deadlock_detector.h).
   [[nodiscard]] virtual Result<wire::FindDeadlocksResponse, Error> find_deadlocks(
       txn::SessionNumber session, std::vector<wire::LockWait> waits) = 0;
+  // Returns an action for each branch that a participant has found (recovery/rules.h). Needs no session.
+  [[nodiscard]] virtual Result<wire::ReconcileResponse, Error> reconcile(const ReconcileRequest& request) = 0;
 };
 
 // Two-phase commit. A follower responds with the final outcomes of earlier terms, and otherwise with `not_leader`.
@@ -55,8 +57,6 @@ class TxnApi {
 class SagaApi {
  public:
   virtual ~SagaApi() = default;
-  // Returns the transactions in `request` that have a running saga.
-  [[nodiscard]] virtual wire::SagaXids running(const wire::SagaXids& request) const = 0;
   // Appends a step to a dynamic saga. Responds when the step completes or the saga aborts, or after `wait_ms`.
   virtual void add_step(sagas::AddStep step, std::uint32_t wait_ms, SagaStatusCallback done) = 0;
   // Completes a dynamic saga, or aborts it if `abort_reason` is set.

@@ -5,6 +5,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -55,6 +56,12 @@ struct OpenSessionRequest {
   std::vector<ServedResource> resources;   // empty if the client only initiates transactions
   std::uint64_t owner = 0;                 // saga owner ID: random, and shared by all sessions of the process
   std::shared_ptr<const Caller> caller{};  // null if authentication is disabled
+};
+
+struct ReconcileRequest {
+  wire::ReconcileRequest scan;
+  std::set<txn::Xid> protected_xids{};  // transactions that the caller has no right to abort
+  std::string principal{};              // empty if authentication is disabled
 };
 
 // The parameters that a client needs to generate xids locally.

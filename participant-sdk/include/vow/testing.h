@@ -45,7 +45,8 @@ enum class request : std::uint8_t {
   poll,
   report,
   acquire_lock,
-  release_lock
+  release_lock,
+  reconcile
 };
 /// Returns the name of the request.
 [[nodiscard]] std::string_view name(request value);

@@ -96,6 +96,21 @@ TEST_F(Ownership, OnlyParticipantsInTheInitiatorsGrantCanAbort) {
   EXPECT_EQ(outcome(orders_, begin(orders_), true), "rolled_back");
 }
 
+TEST_F(Ownership, ReconcileNeedsTheResourceAndAbortsOnlyWithinTheInitiatorsGrant) {
+  const std::string xid = begin(orders_);
+  const auto reconcile = [&](const Credentials& caller, const char* resource) {
+    return post(
+        caller, "/v1/reconcile",
+        fmt::format(
+            R"({{"resource":"{}","process":"p","branches":[{{"name":"vow.{}.a.00000001","age_ms":5000}}]}})",
+            resource, xid));
+  };
+  expect_forbidden(reconcile(intruder_, "payments-db"), intruder_, "reconcile", "--serves payments-db");
+  EXPECT_THAT(reconcile(intruder_, "other-db").body, HasSubstr(R"("action":"keep")"));
+  EXPECT_EQ(outcome(orders_, xid), "open");
+  EXPECT_THAT(reconcile(payments_, "payments-db").body, HasSubstr(R"("action":"rollback")"));
+}
+
 TEST_F(Ownership, VotesAreCheckedAgainstTheStoredBranchAndSession) {
   const std::string xid = begin(orders_);
   const std::string session = open_session(orders_);

@@ -58,7 +58,10 @@ const std::map<std::string, Example>& examples() {
        {"/v1/sessions/1/waits",
         R"({"waits":[{"xid":")" + xid +
             R"(","start_time_ms":1,"held_resources":["a","b"],"awaited_resource":"c"}]})"}},
-      {"POST /v1/sagas/running", {"/v1/sagas/running", R"({"xids":[")" + xid + R"("]})"}},
+      {"POST /v1/reconcile",
+       {"/v1/reconcile",
+        R"({"resource":"r","process":"p","branches":[{"name":"n","state":"in_use","age_ms":1}],)"
+        R"("page":1,"has_more":true,"error":"e","min_age_ms":1,"interval_ms":1})"}},
       {"GET /v1/history",
        {"/v1/history?id=" + xid +
             "&kind=saga&name=n&state=completed&resource=db&text=t&since_ms=1&until_ms=2&limit=3",

@@ -18,6 +18,9 @@ class Denied : public ::testing::Test {
     };
     server_.coordinator.on_poll = [](const auto&, const auto&) {};
     server_.coordinator.on_outcome = [](const auto&, const auto&, auto) { return denied; };
+    server_.coordinator.on_reconcile = [](const auto&) {
+      return services::reject(services::Code::forbidden, "no right");
+    };
     server_.coordinator.on_commit = [](const auto&, const auto& done) { done(denied); };
   }
   client_options start() {

@@ -84,6 +84,22 @@ TEST_F(LockServiceTest, LeaseExpiresWithTenPercentMargin) {
   EXPECT_EQ(acquire(job(ann, 2)).error().code, Error::Code::not_found);
 }
 
+TEST_F(LockServiceTest, ExportsTheLongestWait) {
+  const auto longest_wait = [this] {
+    for (const Metric& metric : coordinator().status().metrics())
+      if (metric.name == "vow_locks_oldest_wait_seconds") return metric.value;
+    return -1.0;
+  };
+  ASSERT_EQ(acquire(job(ann))->state, LockState::held);
+  node.advance(200);
+  bob_waits();
+  node.advance(500);
+  EXPECT_EQ(longest_wait(), 0.5);
+  node.advance(1'000);
+  ASSERT_TRUE(bob_holds());
+  EXPECT_EQ(longest_wait(), 0);
+}
+
 TEST_F(LockServiceTest, CancelledWaitKeepsQueuePosition) {
   ASSERT_EQ(acquire(job(ann))->state, LockState::held);
   wire::AcquireLockRequest request = job(bob);

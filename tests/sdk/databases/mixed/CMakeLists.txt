@@ -20,3 +20,8 @@ vow_test(sdk_retry_advice
   SOURCES retry_advice_test.cc
   DEPENDS sdk_mysql sdk_sqlite in_process_cluster mysql_server
   LABELS slow)
+
+vow_test(sdk_stuck_branch
+  SOURCES stuck_branch_test.cc
+  DEPENDS sdk_postgres in_process_cluster postgres_server
+  LABELS slow)

@@ -1,0 +1,41 @@
+#include "coordinator/service/recovery/recovery_service.h"
+
+#include <vector>
+
+#include <fmt/format.h>
+
+namespace vow::services {
+
+std::string describe_operator_cause(const Ruling& ruling) {
+  if (ruling.outcome.verdict == txn::Verdict::wrong_cluster)
+    return fmt::format("it has expired and belongs to the unknown cluster {} (wrong_cluster)",
+                       ruling.xid.cluster_id);
+  return fmt::format("its outcome is no longer known ({})", ruling.stuck->reason);
+}
+
+wire::ReconcileResponse RecoveryService::reconcile(const ReconcileRequest& request) {
+  wire::ReconcileResponse response;
+  std::vector<Ruling> rulings;
+  for (const wire::FoundBranch& found : request.scan.branches) {
+    const Ruling& ruling = rulings.emplace_back(reconcile_branch(found, request, *this));
+    wire::BranchResolution& resolution = response.resolutions.emplace_back();
+    resolution.action = ruling.action;
+    resolution.verdict = static_cast<wire::Verdict::type>(ruling.outcome.verdict);
+    resolution.reason = static_cast<wire::Reason::type>(ruling.outcome.reason);
+    if (ruling.action == wire::RecoveryAction::needs_operator)
+      resolution.__set_message(
+          fmt::format("{}; see `vow explain {}`", describe_operator_cause(ruling), ruling.stuck->reason));
+  }
+  if (!reports_.record(request, rulings, leader_.monotonic_ms())) leader_.count_rejection("recovery reports");
+  return response;
+}
+
+void RecoveryService::tick() {
+  if (leader_.monotonic_ms() < next_sweep_ms_) return;
+  next_sweep_ms_ = leader_.monotonic_ms() + 1'000;
+  reports_.sweep(leader_.monotonic_ms(), [this](const std::string& resource) {
+    return leader_.delivery.instance_count(resource) > 0;
+  });
+}
+
+}  // namespace vow::services

@@ -1,0 +1,86 @@
+#include "coordinator/service/recovery/rules.h"
+
+#include <algorithm>
+
+#include "coordinator/common/base/bug_injection.h"
+#include "coordinator/common/types/prepared_name.h"
+
+namespace vow::services {
+namespace {
+
+// Returns true unless it is certain that no step of a saga that the transaction started will be sent again. This is
+// the only place that decides whether participants must keep the rows of saga steps.
+bool saga_may_run(const txn::Xid& xid, const txn::Response& outcome, const RecoveryState& state) {
+  if (state.has_sagas(xid) && !VOW_INJECTED_BUG(reconcile_deletes_running_saga)) return true;
+  switch (outcome.verdict) {
+    case txn::Verdict::committed:
+    case txn::Verdict::rolled_back:
+    case txn::Verdict::nothing_to_commit:
+      return false;
+    case txn::Verdict::forgotten:
+      // Passing the horizon drops no saga. With any other reason, the saga may be missing from the state.
+      return outcome.reason != txn::Reason::none;
+    default:  // undecided, of another cluster, or of a later term that this leader has not heard of
+      return true;
+  }
+}
+
+Ruling rule_for_finished_rows(const wire::FoundBranch& found, RecoveryState& state) {
+  const auto xid = txn::parse_xid(found.name);
+  if (!xid) return {};
+  Ruling ruling{.outcome = state.outcome(*xid, std::nullopt, txn::CallerRole::watcher), .xid = *xid};
+  if (xid->deadline_ms() <= state.clock_ms() && !saga_may_run(*xid, ruling.outcome, state))
+    ruling.action = wire::RecoveryAction::delete_rows;
+  return ruling;
+}
+
+// Returns the reason why the outcome needs an operator, or an empty string.
+std::string_view operator_reason(const txn::Response& outcome, std::uint64_t expired_for_ms) {
+  if (outcome.verdict == txn::Verdict::forgotten)
+    return outcome.reason == txn::Reason::none ? name(outcome.verdict) : name(outcome.reason);
+  const bool is_abandoned =
+      outcome.verdict == txn::Verdict::wrong_cluster && expired_for_ms >= foreign_branch_grace_ms;
+  return is_abandoned ? name(outcome.verdict) : std::string_view();
+}
+
+}  // namespace
+
+Ruling reconcile_branch(const wire::FoundBranch& found, const ReconcileRequest& request,
+                        RecoveryState& state) {
+  if (found.state == wire::FoundState::finished) return rule_for_finished_rows(found, state);
+  const auto parsed = txn::parse_prepared_name(found.name);
+  // No decision lists a saga step, so a query would report it as rolled back.
+  if (!parsed || parsed->preparation.branch.is_saga_step()) return {};
+  const txn::Xid& xid = parsed->xid;
+  const bool is_expired = xid.deadline_ms() <= state.clock_ms();
+  const std::uint64_t expired_for_ms = is_expired ? state.clock_ms() - xid.deadline_ms() : 0;
+  // A branch is prepared before its deadline. That bounds the age if the database reports none, as MariaDB does.
+  const std::uint64_t age_ms = std::max(static_cast<std::uint64_t>(found.age_ms), expired_for_ms);
+  const bool is_due = found.state == wire::FoundState::prepared &&
+                      age_ms >= static_cast<std::uint64_t>(request.scan.min_age_ms);
+  // A barrier row exists from its try on, while its transaction may still be running in another process.
+  const bool is_barrier = parsed->preparation.branch.view().starts_with('-');
+  const bool may_abort = is_due && (!is_barrier || is_expired) && !request.protected_xids.contains(xid);
+
+  const auto role = may_abort ? txn::CallerRole::involved : txn::CallerRole::watcher;
+  Ruling ruling{.outcome = state.outcome(xid, parsed->preparation, role), .xid = xid, .age_ms = age_ms};
+  if (const std::string_view reason = operator_reason(ruling.outcome, expired_for_ms); !reason.empty()) {
+    ruling.action = wire::RecoveryAction::needs_operator;
+    ruling.stuck = StuckCause{StuckCause::Kind::needs_operator, reason};
+    return ruling;
+  }
+  const txn::Verdict verdict = ruling.outcome.verdict;
+  const bool is_open = verdict == txn::Verdict::open;
+  if (is_due && verdict == txn::Verdict::committed) ruling.action = wire::RecoveryAction::commit;
+  if (is_due &&
+      (verdict == txn::Verdict::rolled_back || (is_open && VOW_INJECTED_BUG(reconcile_rolls_back_open))))
+    ruling.action = wire::RecoveryAction::rollback;
+  if (is_open || verdict == txn::Verdict::wrong_cluster) return ruling;
+  if (!found.error.empty())
+    ruling.stuck = StuckCause{StuckCause::Kind::finish_failed};
+  else if (age_ms >= overdue_branch_ms)
+    ruling.stuck = StuckCause{StuckCause::Kind::overdue};
+  return ruling;
+}
+
+}  // namespace vow::services

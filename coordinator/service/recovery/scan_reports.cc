@@ -1,0 +1,112 @@
+#include "coordinator/service/recovery/scan_reports.h"
+
+#include <algorithm>
+
+#include "coordinator/common/base/bug_injection.h"
+#include "coordinator/common/base/fair_share.h"
+
+namespace vow::services {
+namespace {
+
+void add_stuck_branches(ScanReport::Groups& groups, const std::vector<wire::FoundBranch>& branches,
+                        const std::vector<Ruling>& rulings, std::uint64_t now_ms) {
+  for (std::size_t i = 0; i < rulings.size(); ++i) {
+    if (!rulings[i].stuck) continue;
+    StuckBranches& group = groups[*rulings[i].stuck];
+    if (++group.count == 1 || rulings[i].age_ms > group.age_ms(now_ms))
+      group = {group.count, branches[i].name, branches[i].error, rulings[i], now_ms};
+  }
+}
+
+}  // namespace
+
+ScanReport* ScanReports::find_or_add(const ReconcileRequest& request, bool has_problem,
+                                     std::uint64_t now_ms) {
+  if (const auto it = reports_.find(request.scan.resource); it != reports_.end()) return &it->second;
+  const auto charged = count_by_principal_.find(request.principal);
+  const std::size_t own =
+      request.principal.empty() || charged == count_by_principal_.end() ? 0 : charged->second;
+  // Healthy resources leave half of the capacity to those with problems.
+  if (!is_within_share(own, reports_.size(), has_problem ? max_reports : max_reports / 2)) return nullptr;
+  ++count_by_principal_[request.principal];
+  ScanReport& report = reports_[request.scan.resource];
+  report.principal = request.principal;
+  report.scanned_at_ms = now_ms;
+  return &report;
+}
+
+bool ScanReports::record(const ReconcileRequest& request, const std::vector<Ruling>& rulings,
+                         std::uint64_t now_ms) {
+  const wire::ReconcileRequest& scan = request.scan;
+  ScanReport::Groups seen;
+  add_stuck_branches(seen, scan.branches, rulings, now_ms);
+  const bool has_problem = !seen.empty() || !scan.error.empty();
+  ScanReport* const report = find_or_add(request, has_problem, now_ms);
+  if (report == nullptr) {
+    if (!has_problem) return true;
+    dropped_resource_ = scan.resource;
+    dropped_at_ms_ = now_ms;
+    return false;
+  }
+  report->process = scan.process;
+  report->heard_at_ms = now_ms;
+  report->interval_ms = std::min(static_cast<std::uint64_t>(scan.interval_ms), stuck_retention_ms);
+  if (!scan.error.empty()) report->error = scan.error;
+
+  auto& pending = report->pending;
+  if (scan.page == 1) pending = {{}, scan.process, 1};
+  const bool continues_scan =
+      scan.page != 0 && scan.page == pending.next_page && scan.process == pending.process;
+  if (continues_scan) {
+    ++pending.next_page;
+    add_stuck_branches(pending.stuck, scan.branches, rulings, now_ms);
+    seen = pending.stuck;
+  }
+  if (continues_scan && (!scan.has_more || VOW_INJECTED_BUG(partial_scan_clears_findings))) {
+    pending = {};
+    report->stuck = std::move(seen);
+    report->error = scan.error;
+    report->scanned_at_ms = now_ms;
+    report->is_stalled = false;
+    return true;
+  }
+  // The branches may or may not be those that are already counted.
+  for (auto& [cause, group] : seen) {
+    StuckBranches& known = report->stuck[cause];
+    if (group.count >= known.count) known = std::move(group);
+  }
+  return true;
+}
+
+void ScanReports::sweep(std::uint64_t now_ms, const std::function<bool(const std::string&)>& is_served) {
+  if (now_ms >= dropped_at_ms_ + retention_ms) dropped_resource_.clear();
+  for (auto it = reports_.begin(); it != reports_.end();) {
+    ScanReport& report = it->second;
+    const bool served = is_served(it->first);
+    report.is_stalled = served && now_ms >= report.scanned_at_ms + 3 * report.interval_ms + stall_margin_ms;
+    if (served || now_ms < report.heard_at_ms + (report.stuck.empty() ? retention_ms : stuck_retention_ms)) {
+      ++it;
+      continue;
+    }
+    if (--count_by_principal_[report.principal] == 0) count_by_principal_.erase(report.principal);
+    it = reports_.erase(it);
+  }
+}
+
+const ScanReport* ScanReports::find(const std::string& resource) const {
+  const auto it = reports_.find(resource);
+  return it == reports_.end() ? nullptr : &it->second;
+}
+
+std::vector<std::pair<const std::string*, const ScanReport*>> ScanReports::worst(std::size_t limit) const {
+  std::vector<std::pair<const std::string*, const ScanReport*>> result;
+  for (const int rank : {0, 1, 2}) {
+    for (const auto& [resource, report] : reports_) {
+      const int own_rank = !report.stuck.empty() ? 0 : report.is_failing() ? 1 : 2;
+      if (own_rank == rank && result.size() < limit) result.emplace_back(&resource, &report);
+    }
+  }
+  return result;
+}
+
+}  // namespace vow::services

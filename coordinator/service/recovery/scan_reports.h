@@ -1,0 +1,88 @@
+// The leader's summary of the latest recovery scan of each resource, from which findings and metrics are derived. Pure.
+//
+// A report has a fixed size: a count and the oldest branch for each cause. Only a complete scan, whose pages one process
+// has sent in order, can lower a count or clear an error. Silence, a failed scan and a partial scan never do.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "coordinator/service/recovery/rules.h"
+
+namespace vow::services {
+
+// The branches of a resource that are stuck for the same cause. The other members describe the oldest one.
+struct StuckBranches {
+  std::size_t count = 0;
+  std::string name;
+  std::string error;
+  Ruling ruling;
+  std::uint64_t seen_at_ms = 0;
+
+  [[nodiscard]] std::uint64_t age_ms(std::uint64_t now_ms) const {
+    return ruling.age_ms + (now_ms - seen_at_ms);
+  }
+};
+
+struct ScanReport {
+  using Groups = std::map<StuckCause, StuckBranches>;
+
+  Groups stuck;
+  std::string error;                // of the last failed scan
+  std::string process;              // that sent the last request
+  std::string principal;            // that is charged for the report
+  std::uint64_t heard_at_ms = 0;    // time of the last request
+  std::uint64_t scanned_at_ms = 0;  // time of the last complete scan, or else of the first request
+  std::uint64_t interval_ms = 0;
+  bool is_stalled = false;  // the resource is served, but its scans are overdue
+  // The scan in progress.
+  struct {
+    Groups stuck;
+    std::string process;
+    std::int64_t next_page = 0;
+  } pending;
+
+  [[nodiscard]] bool is_failing() const { return is_stalled || !error.empty(); }
+};
+
+// All times are monotonic.
+class ScanReports {
+ public:
+  static constexpr std::size_t max_reports = 4'096;
+  // A scan is overdue after three intervals plus this time.
+  static constexpr std::uint64_t stall_margin_ms = 60'000;
+  // The time after the last request for which the report of an unserved resource is kept.
+  static constexpr std::uint64_t retention_ms = 600'000;
+  static constexpr std::uint64_t stuck_retention_ms = 24 * 3'600'000;
+
+  // Records a request, with one ruling for each of its branches. Returns false if it has stuck branches or an error,
+  // but there is no capacity for its report.
+  [[nodiscard]] bool record(const ReconcileRequest& request, const std::vector<Ruling>& rulings,
+                            std::uint64_t now_ms);
+  // Detects stalled scans and drops expired reports.
+  void sweep(std::uint64_t now_ms, const std::function<bool(const std::string& resource)>& is_served);
+
+  // Returns null if the resource has no report.
+  [[nodiscard]] const ScanReport* find(const std::string& resource) const;
+  // Returns up to `limit` resources and their reports: first those with stuck branches, then those with failing scans.
+  [[nodiscard]] std::vector<std::pair<const std::string*, const ScanReport*>> worst(std::size_t limit) const;
+  // Returns a resource whose problem was recently dropped for lack of capacity, or an empty string.
+  [[nodiscard]] const std::string& dropped_resource() const { return dropped_resource_; }
+
+ private:
+  // Returns null if the resource has no report, and there is no capacity for one.
+  [[nodiscard]] ScanReport* find_or_add(const ReconcileRequest& request, bool has_problem,
+                                        std::uint64_t now_ms);
+
+  std::map<std::string, ScanReport> reports_;
+  std::map<std::string, std::size_t> count_by_principal_;
+  std::string dropped_resource_;
+  std::uint64_t dropped_at_ms_ = 0;
+};
+
+}  // namespace vow::services

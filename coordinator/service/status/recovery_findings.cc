@@ -1,0 +1,89 @@
+// Findings about the branches and errors that participants report with `reconcile`.
+#include <fmt/format.h>
+
+#include "coordinator/common/base/units.h"
+#include "coordinator/service/status/diagnostics.h"
+
+namespace vow::services {
+namespace {
+
+wire::Finding stuck_finding(const std::string& resource, const ScanReport& report, const StuckBranches& group,
+                            std::uint64_t now_ms) {
+  const Ruling& ruling = group.ruling;
+  wire::Finding finding;
+  finding.kind = "branch_stuck";
+  finding.critical = true;
+  std::string cause;
+  if (ruling.stuck->kind == StuckCause::Kind::needs_operator) {
+    finding.kind = "branch_needs_operator";
+    cause = describe_operator_cause(ruling);
+    finding.remedy = fmt::format(
+        "Vow will not finish the branch, and its rows stay locked. List such branches with "
+        "`vow doctor --db URL --orphans`, and follow `vow explain {}`.",
+        ruling.stuck->reason);
+  } else if (ruling.stuck->kind == StuckCause::Kind::finish_failed) {
+    cause = fmt::format("recovery cannot {}",
+                        ruling.outcome.verdict == txn::Verdict::committed ? "commit it" : "roll it back");
+    finding.remedy =
+        "Fix the cause of the error, such as the service's database role. Vow retries automatically, and the "
+        "rows stay locked until it succeeds.";
+    finding.__set_error(group.error);
+  } else {
+    cause = fmt::format("the state of its transaction is {}", name(ruling.outcome.verdict));
+    finding.remedy = fmt::format(
+        "The rows stay locked until the branch is finished. Check the log of {}, and restart the "
+        "process if it hangs.",
+        report.process);
+  }
+  finding.message = fmt::format("Branch {} has been prepared in {} for {}: {}.", group.name, resource,
+                                humanize_duration(group.age_ms(now_ms)), cause);
+  if (group.count > 1) finding.message += fmt::format(" It is the oldest of {} such branches.", group.count);
+  if (now_ms > group.seen_at_ms + 3 * report.interval_ms)
+    finding.remedy +=
+        fmt::format(" No scan has confirmed this for {}; a running instance of the service updates it.",
+                    humanize_duration(now_ms - group.seen_at_ms));
+  finding.__set_resource(resource);
+  if (ruling.outcome.verdict != txn::Verdict::wrong_cluster) finding.__set_xid(to_string(ruling.xid));
+  return finding;
+}
+
+wire::Finding failing_scan_finding(const std::string& resource, const ScanReport& report,
+                                   std::uint64_t now_ms) {
+  wire::Finding finding;
+  finding.kind = "recovery_failing";
+  if (report.error.empty()) {
+    finding.message = fmt::format("No process has scanned {} for prepared branches for {}.", resource,
+                                  humanize_duration(now_ms - report.scanned_at_ms));
+    finding.remedy = "A process that hangs may hold the recovery lock in the database. Restart it.";
+  } else {
+    finding.message =
+        fmt::format("Recovery is failing in {}, so prepared branches may go unnoticed.", resource);
+    finding.remedy = "Fix the database, or the service's access to it. Vow retries automatically.";
+    finding.__set_error(report.error);
+  }
+  finding.__set_resource(resource);
+  return finding;
+}
+
+}  // namespace
+
+void diagnose_recovery(const Leader& leader, std::vector<wire::Finding>& findings) {
+  const std::uint64_t now_ms = leader.context().monotonic_ms();
+  if (const std::string& resource = leader.scan_reports().dropped_resource(); !resource.empty()) {
+    wire::Finding& finding = findings.emplace_back();
+    finding.kind = "recovery_failing";
+    finding.critical = true;
+    finding.message = fmt::format(
+        "{} has stuck branches or failing scans, but too many resources report to track it.", resource);
+    finding.remedy =
+        "See the log of its service. Do not derive resource names from ephemeral values, such as pod names.";
+    finding.__set_resource(resource);
+  }
+  for (const auto& [resource, report] : leader.scan_reports().worst(max_findings + 1)) {
+    for (const auto& [cause, group] : report->stuck)
+      findings.push_back(stuck_finding(*resource, *report, group, now_ms));
+    if (report->is_failing()) findings.push_back(failing_scan_finding(*resource, *report, now_ms));
+  }
+}
+
+}  // namespace vow::services

@@ -1,0 +1,113 @@
+// Tests `reconcile` against the leader's state, with its findings and metrics.
+#include "coordinator/common/types/prepared_name.h"
+#include "tests/service/saga/fixture.h"
+
+namespace vow::services {
+namespace {
+
+class ReconcileTest : public SagaServiceTest {
+ protected:
+  static wire::FoundBranch prepared(const txn::Xid& xid, const char* branch, std::string error = {}) {
+    wire::FoundBranch found;
+    found.name = txn::format_prepared_name(to_string(xid), branch, 1);
+    found.age_ms = 4'000;
+    found.error = std::move(error);
+    return found;
+  }
+  std::vector<std::string> scan(std::vector<wire::FoundBranch> branches, std::string error = {}) {
+    ReconcileRequest request;
+    request.scan.resource = "orders-db";
+    request.scan.process = "orders";
+    request.scan.branches = std::move(branches);
+    request.scan.error = std::move(error);
+    const auto response = coordinator().sessions().reconcile(request);
+    std::vector<std::string> actions;
+    for (const wire::BranchResolution& entry : response->resolutions)
+      actions.push_back(to_string(entry.action));
+    return actions;
+  }
+  std::vector<wire::Finding> findings() {
+    node.advance(1'000);
+    std::vector<wire::Finding> all;
+    coordinator().status().await_status(
+        {}, [&](const Result<wire::Status, Error>& status) { all = status->findings; });
+    return all;
+  }
+  double metric(const std::string& name, const std::string& reason = {}) {
+    for (const Metric& entry : coordinator().status().metrics())
+      if (entry.name == name && (reason.empty() || entry.labels.at("reason") == reason)) return entry.value;
+    return -1;
+  }
+};
+
+TEST_F(ReconcileTest, ResolvesEachPreparation) {
+  const txn::Xid committed = begin_with_votes(), voted = begin_with_votes(), unseen = begin();
+  commit(committed);
+  node.turn();
+  EXPECT_THAT(
+      scan({prepared(committed, "a"), prepared(committed, "c"), prepared(voted, "a"), prepared(unseen, "a")}),
+      ::testing::ElementsAre("commit", "rollback", "keep", "rollback"));
+  EXPECT_EQ(vote(unseen, "a"), Verdict::rolled_back);
+}
+
+TEST_F(ReconcileTest, KeepsTheRowsOfARunningSaga) {
+  const txn::SessionNumber session = open_session({{"hotels/book"}});
+  wire::FoundBranch rows;
+  rows.name = to_string(
+      start(R"({"name": "hotel", "call": "hotels/book"})", {}, coordinator().transactions().begin(1)->xid)
+          .xid);
+  rows.state = wire::FoundState::finished;
+  node.advance(2'000);
+  EXPECT_THAT(scan({rows}), ::testing::ElementsAre("keep"));
+  report(session, poll(session).commands.at(0), done());
+  EXPECT_THAT(scan({rows}), ::testing::ElementsAre("delete_rows"));
+}
+
+TEST_F(ReconcileTest, ReportsAFailedRollbackOfAnEarlierTerm) {
+  const txn::Xid xid = begin_with_votes();
+  node.restart();
+  node.run_until_leader();
+  EXPECT_THAT(scan({prepared(xid, "a", "permission denied"), prepared(xid, "b", "permission denied")}),
+              ::testing::Each("rollback"));
+  node.advance(20'000);  // the reporter has died
+  const std::vector<wire::Finding> all = findings();
+  ASSERT_EQ(all.size(), 1u);
+  EXPECT_TRUE(all[0].critical);
+  EXPECT_EQ(all[0].kind, "branch_stuck");
+  EXPECT_EQ(all[0].resource, "orders-db");
+  EXPECT_EQ(all[0].xid, to_string(xid));
+  EXPECT_EQ(all[0].error, "permission denied");
+  EXPECT_THAT(all[0].message, ::testing::ContainsRegex("for 25.*cannot roll it back.*oldest of 2"));
+  EXPECT_THAT(all[0].remedy, ::testing::HasSubstr("No scan has confirmed this for 21"));
+  EXPECT_EQ(metric("vow_recovery_stuck_branches"), 2);
+  EXPECT_EQ(metric("vow_recovery_oldest_seconds"), 25);
+  scan({});
+  EXPECT_THAT(findings(), ::testing::IsEmpty());
+  EXPECT_EQ(metric("vow_recovery_stuck_branches"), 0);
+}
+
+TEST_F(ReconcileTest, ReportsAnExpiredBranchOfAnUnknownCluster) {
+  txn::Xid xid = begin();
+  xid.cluster_id = 99;
+  xid.begin_ms -= 3'600'000;
+  EXPECT_THAT(scan({prepared(xid, "a")}), ::testing::ElementsAre("needs_operator"));
+  const wire::Finding finding = findings().at(0);
+  EXPECT_EQ(finding.kind, "branch_needs_operator");
+  EXPECT_THAT(finding.message, ::testing::HasSubstr("unknown cluster 99"));
+  EXPECT_EQ(metric("vow_recovery_operator_branches", "wrong_cluster"), 1);
+}
+
+TEST_F(ReconcileTest, ReportsFailingAndMissingScans) {
+  scan({}, "connection refused");
+  EXPECT_EQ(findings().at(0).error, "connection refused");
+  EXPECT_EQ(metric("vow_recovery_failing"), 1);
+  scan({});
+  EXPECT_EQ(metric("vow_recovery_failing"), 0);
+  node.advance(75'000);
+  EXPECT_THAT(findings(), ::testing::IsEmpty()) << "no process serves the resource";
+  open_session({{"orders-db"}});
+  EXPECT_THAT(findings().at(0).message, ::testing::StartsWith("No process has scanned orders-db"));
+}
+
+}  // namespace
+}  // namespace vow::services
