@@ -59,7 +59,10 @@ void Client::send_request(NodeId to, Time timeout, Request<T> request,
   });
 }
 
-// Instantiations for LockClient.
+// Instantiations for Participant and LockClient.
+template void Client::send_request(
+    NodeId, Time, Request<Result<wire::ReconcileResponse, Error>>,
+    std::function<void(std::optional<Result<wire::ReconcileResponse, Error>>)>);
 template void Client::send_request(NodeId, Time, Request<Result<wire::Lease, Error>>,
                                    std::function<void(std::optional<Result<wire::Lease, Error>>)>);
 template void Client::send_request(

@@ -34,6 +34,14 @@ void Database::settle_step(const BranchKey& key, bool has_effect, std::function<
   write(key, row, std::move(durable));
 }
 
+std::vector<BranchKey> Database::recent_steps(std::size_t limit) const {
+  std::vector<BranchKey> keys;
+  for (auto it = visible_.rbegin(); it != visible_.rend() && keys.size() < limit; ++it) {
+    if (it->first.preparation.branch.is_saga_step()) keys.push_back(it->first);
+  }
+  return keys;
+}
+
 // Group commit: writes that arrive during a sync share the next one.
 Time Database::next_sync_end() {
   const Time now = world_.clock.now();

@@ -60,6 +60,8 @@ class Database {
   // Returns the latest preparation of the branch that was not rolled back, or null.
   [[nodiscard]] const BranchKey* find_branch(const txn::Xid& xid, const txn::BranchName& branch) const;
   [[nodiscard]] std::vector<BranchKey> prepared() const;
+  // Returns up to `limit` rows of saga steps, newest transaction first.
+  [[nodiscard]] std::vector<BranchKey> recent_steps(std::size_t limit) const;
 
   // Drops unsynced writes and all connections.
   void crash();

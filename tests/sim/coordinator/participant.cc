@@ -25,7 +25,7 @@ void Participant::on_start() {
     else
       resolve(key);
   }
-  schedule_resolution();
+  schedule_recovery();
 }
 
 // Votes for a branch that was prepared before a crash. Its row has all the necessary data.

@@ -1,5 +1,5 @@
 // A process that serves a resource as the SDK does: it prepares branches, retries its vote until it gets a
-// response, executes commands, and queries the outcome of in-doubt branches. A crash loses everything except
+// response, executes commands, and reconciles the branches in its database. A crash loses everything except
 // the contents of its database.
 //
 //    called ──▶ working ──▶ prepared, voting ──accepted──▶ prepared, in doubt ──▶ committed or rolled back
@@ -120,13 +120,19 @@ class Participant final : public Client {
                    const std::vector<txn::Preparation>& listed);
   void prepare_on_command(const services::Command& command);
   void report_result(const services::Command& command, bool done, bool reassign = false);
-  void schedule_resolution();
-  [[nodiscard]] bool maybe_repeat_vote(const BranchKey& key);
+  void maybe_repeat_vote(const BranchKey& key);
   void resolve(const BranchKey& key);
   void handle_outcome(const BranchKey& key, const std::optional<txn::Response>& response);
   void finish(const BranchKey& key, bool committed);
   // Drops the in-memory state of a branch whose outcome is being written to the database.
   void release(const BranchKey& key);
+
+  // Recovery (participant_recovery.cc).
+  void schedule_recovery();
+  [[nodiscard]] wire::FoundBranch describe(const BranchKey& key) const;
+  // Sends some of the branches, and the others after the response.
+  void send_scan_page(std::vector<BranchKey> remaining, std::int32_t page);
+  void execute_resolution(const BranchKey& key, const wire::BranchResolution& resolution);
 
   const Behavior behavior_;
   Database& database_;

@@ -75,29 +75,15 @@ void Participant::report_result(const services::Command& command, bool done, boo
            .reassign = reassign}});
 }
 
-// Periodically resolves the branches that any instance prepared some time ago.
-void Participant::schedule_resolution() {
-  after(jitter(random_, behavior_.in_doubt_timeout), [this] {
-    drop_stale_branches();
-    repeat_enlistments();
-    for (const BranchKey& key : database_.prepared()) {
-      if (world_.clock.now() < database_.find(key)->since + behavior_.in_doubt_timeout) continue;
-      if (!maybe_repeat_vote(key)) resolve(key);
-    }
-    schedule_resolution();
-  });
-}
-
-// Randomly repeats the vote, whose response also carries the outcome. Returns true if it did.
-bool Participant::maybe_repeat_vote(const BranchKey& key) {
+// Randomly repeats the vote, whose response also carries the outcome.
+void Participant::maybe_repeat_vote(const BranchKey& key) {
   const Attempt attempt = find_attempt(key.xid, key.preparation.branch);
   Branch* branch_state = find(attempt);
   const bool has_voted = branch_state != nullptr && branch_state->stage == Stage::voted &&
                          branch_state->nonce == key.preparation.nonce;
-  if (!has_voted || !random_.chance(0.4)) return false;
+  if (!has_voted || !random_.chance(0.4)) return;
   branch_state->stage = Stage::voting;
   vote_with_retry(attempt);
-  return true;
 }
 
 void Participant::resolve(const BranchKey& key) {

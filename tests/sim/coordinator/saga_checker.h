@@ -35,6 +35,7 @@ class SagaChecker {
   [[nodiscard]] std::optional<txn::Xid> transaction_of(const machine::Command& command) const;
   // Records that a step has durably taken effect, or that it has no effect and never will.
   void record_effect(const BranchKey& key, bool has_effect);
+  [[nodiscard]] bool is_running(const txn::Xid& xid) const { return sagas_.has_sagas(xid); }
   void check_end() const;
 
  private:

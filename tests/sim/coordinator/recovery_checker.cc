@@ -1,0 +1,68 @@
+#include "tests/sim/coordinator/recovery_checker.h"
+
+#include <fmt/format.h>
+
+#include "tests/sim/violation.h"
+
+namespace vow::sim::coordinator {
+namespace {
+
+std::size_t reported_as_stuck(const services::NodeCoordinator& leader, const std::string& resource) {
+  std::size_t count = 0;
+  if (const services::ScanReport* report = leader.leader_state()->scan_reports().find(resource)) {
+    for (const auto& [cause, group] : report->stuck) count += group.count;
+  }
+  return count;
+}
+
+void check_resolution(OutcomeChecker& checker, NodeId node, const BranchKey& key,
+                      const wire::BranchResolution& resolution) {
+  const std::string source =
+      fmt::format("node {} responded {} for {}", node.value(), to_string(resolution.action), brief(key));
+  if (key.preparation.branch.is_saga_step()) {
+    if (resolution.action == wire::RecoveryAction::keep) return;
+    if (resolution.action != wire::RecoveryAction::delete_rows || checker.sagas().is_running(key.xid))
+      throw Violation("the rows of a saga are kept while it runs", source);
+    return;
+  }
+  txn::Response implied{static_cast<txn::Verdict>(resolution.verdict),
+                        static_cast<txn::Reason>(resolution.reason)};
+  if (resolution.action == wire::RecoveryAction::commit) implied.verdict = txn::Verdict::committed;
+  if (resolution.action == wire::RecoveryAction::rollback) implied.verdict = txn::Verdict::rolled_back;
+  if ((resolution.action == wire::RecoveryAction::needs_operator) !=
+      (implied.verdict == txn::Verdict::forgotten))
+    throw Violation("a branch needs an operator if and only if its outcome is unknown", source);
+  checker.check_response(node, key.xid, key.preparation, implied);
+}
+
+}  // namespace
+
+wire::ReconcileResponse reconcile_and_check(OutcomeChecker& checker, NodeId node,
+                                            services::NodeCoordinator& leader,
+                                            const services::ReconcileRequest& request,
+                                            const std::vector<BranchKey>& keys) {
+  const wire::ReconcileRequest& scan = request.scan;
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    const bool is_old = scan.branches[i].age_ms >= scan.min_age_ms ||
+                        keys[i].xid.deadline_ms() <= leader.leader_state()->clock_ms();
+    if (is_old && scan.branches[i].state == wire::FoundState::prepared)
+      checker.record_involved_query(keys[i].xid);
+  }
+  const std::size_t before = reported_as_stuck(leader, scan.resource);
+  wire::ReconcileResponse response = *leader.sessions().reconcile(request);
+  std::size_t failing = 0;
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    const wire::BranchResolution& resolution = response.resolutions.at(i);
+    check_resolution(checker, node, keys[i], resolution);
+    if (resolution.action != wire::RecoveryAction::keep && !scan.branches[i].error.empty()) ++failing;
+  }
+  const std::size_t after = reported_as_stuck(leader, scan.resource);
+  if (after < failing || (scan.has_more && after < before)) {
+    throw Violation("the leader reports stuck branches until a complete scan omits them",
+                    fmt::format("node {} went from {} to {} in {} after page {}, which has {}", node.value(),
+                                before, after, scan.resource, scan.page, failing));
+  }
+  return response;
+}
+
+}  // namespace vow::sim::coordinator
