@@ -112,7 +112,8 @@ void PeerNetwork::refresh(services::NodeCoordinator& coordinator) {
     announce_cluster();
 
   const auto now = std::chrono::steady_clock::now();
-  if (now < next_report_at_) return;
+  const bool has_same_role = std::exchange(was_leader_, coordinator.is_leader()) == coordinator.is_leader();
+  if (has_same_role && now < next_report_at_) return;
   next_report_at_ = now + std::chrono::milliseconds(500);
   links_->set_removed(state.roster().removed);
   coordinator.set_peer_health(health());

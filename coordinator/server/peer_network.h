@@ -71,6 +71,7 @@ class PeerNetwork {
   raft::Configuration configuration_;
   machine::Members members_;
   NodeId leader_;
+  bool was_leader_ = false;
   // The membership in the log at startup. It applies until the log is applied up to `logged_until_`.
   machine::Members logged_members_;
   Index logged_until_;
