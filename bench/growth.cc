@@ -58,7 +58,7 @@ void run(const Options& options) {
   // Take frequent snapshots: one per 4 MiB of log.
   InProcessCluster cluster(1, options.dir, [](server::ServeConfig& config) {
     config.log.snapshot_bytes = 4u << 20;
-    config.delivery.max_backlog = config.transactions.max_undelivered = 10'000'000;
+    config.memory.shares.state = config.memory.shares.undelivered = std::size_t{16} << 30;
   });
   const auto interval = std::chrono::milliseconds(static_cast<std::int64_t>(options.seconds * 1000 / 12));
 

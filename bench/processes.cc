@@ -20,16 +20,18 @@
 namespace vow::bench {
 
 ProcessCluster::ProcessCluster(const std::string& dir, std::size_t nodes, std::vector<std::uint16_t> relays,
-                               Credentials* credentials)
+                               Credentials* credentials, std::vector<std::string> flags)
     : dir_(fmt::format("{}/vow-nodes-{}", dir, ::getpid())),
       pids_(nodes),
       ports_(testing::free_ports(3 * nodes)),
-      relays_(std::move(relays)) {
+      relays_(std::move(relays)),
+      flags_(std::move(flags)) {
   if (credentials != nullptr) {
     const tls::Options& node = credentials->node();
-    tls_flags_ = {"--tls.ca_file=" + node.ca_file, "--tls.cert_file=" + node.cert_file,
-                  "--tls.key_file=" + node.key_file, std::string("--auth.admins=") + Credentials::admin,
-                  "--client.allow_admin=true"};
+    flags_.insert(flags_.end(),
+                  {"--tls.ca_file=" + node.ca_file, "--tls.cert_file=" + node.cert_file,
+                   "--tls.key_file=" + node.key_file, std::string("--auth.admins=") + Credentials::admin,
+                   "--client.allow_admin=true"});
     admin_ = credentials->certificate(Credentials::admin);
   }
   std::filesystem::create_directories(dir_);
@@ -55,7 +57,7 @@ void ProcessCluster::start(std::size_t index) {
                                 "--http.listen",     fmt::format("127.0.0.1:{}", http_port(index)),
                                 "--peer.advertise",  advertised(index),
                                 "--cluster.initial", initial};
-  args.insert(args.end(), tls_flags_.begin(), tls_flags_.end());
+  args.insert(args.end(), flags_.begin(), flags_.end());
   pids_[index] = spawn(args, fmt::format("{}/{}.log", dir_, index));
 }
 

@@ -22,9 +22,9 @@ void wait_until(const std::string& description, const std::function<bool()>& con
 class ProcessCluster {
  public:
   // Starts the nodes, with their data in a temporary subdirectory of `dir`. If `relays` is given, it holds
-  // one port per node, which that node advertises to its peers. With `credentials`, the nodes use TLS.
+  // one port per node, which that node advertises to its peers. With `credentials`, the nodes use TLS. Each node also gets `flags`.
   ProcessCluster(const std::string& dir, std::size_t nodes, std::vector<std::uint16_t> relays = {},
-                 Credentials* credentials = nullptr);
+                 Credentials* credentials = nullptr, std::vector<std::string> flags = {});
   ~ProcessCluster();
   ProcessCluster(const ProcessCluster&) = delete;
   ProcessCluster& operator=(const ProcessCluster&) = delete;
@@ -55,7 +55,7 @@ class ProcessCluster {
   std::vector<std::atomic<pid_t>> pids_;  // 0 if not running
   std::vector<std::uint16_t> ports_;
   std::vector<std::uint16_t> relays_;
-  std::vector<std::string> tls_flags_;
+  std::vector<std::string> flags_;
   std::shared_ptr<tls::Context> admin_;  // null without TLS
 };
 

@@ -28,7 +28,7 @@ double seconds_since(Clock::time_point begin) {
 
 class Cluster {
  public:
-  explicit Cluster(const std::string& dir) : nodes_(dir, count) {}
+  explicit Cluster(const std::string& dir) : nodes_(dir, count, {}, nullptr, {"--memory.budget=16GiB"}) {}
   static constexpr std::size_t count = 3;
 
   // Waits until the node has exactly `expected` sagas.

@@ -100,7 +100,7 @@ enum Reason {
   too_many_undelivered = 32,
   too_many_resources = 33,
   backlog_full = 34,
-  too_many_decisions = 35,
+  state_quota_full = 35,
   too_many_sagas = 36,
   members_too_old = 37,
 }
@@ -1191,6 +1191,12 @@ struct Status {
   9: list<HotRow> hot_rows,
   /** Most recent deadlocks resolved by this leader. */
   10: list<DeadlockInfo> deadlocks,
+  /** This node's `memory.budget`. */
+  50: i64 memory_budget_bytes,
+  /** The part of the budget for transactions, decisions, sagas and locks. New work is rejected from 90 % of it. */
+  51: i64 state_quota_bytes,
+  /** Estimated usage of the state quota. */
+  52: i64 state_bytes,
 }
 
 /** Selects the samples since a given time. */

@@ -4,7 +4,7 @@ find_package(CURL REQUIRED)
 find_package(tomlplusplus REQUIRED)
 
 vow_library(config
-  SOURCES config/config.cc config/config_file.cc config/config_keys.cc
+  SOURCES config/config.cc config/config_file.cc config/config_keys.cc config/memory_limit.cc
   DEPENDS net
   LINKS tomlplusplus::tomlplusplus)
 

@@ -20,9 +20,8 @@ namespace {
 
 using Clock = std::chrono::steady_clock;
 
-// Buffer sizes at which entries are flushed early, and at which new entries are dropped.
+// Buffer size at which entries are flushed early.
 constexpr std::size_t flush_threshold_bytes = 256u << 10;
-constexpr std::size_t max_buffered_bytes = 64u << 20;
 // An idle node records its applied index at this interval, so that a restart can verify that nothing is
 // missing.
 constexpr std::uint64_t progress_interval_ms = 60'000;
@@ -162,7 +161,7 @@ class HistoryStore final : public services::HistorySink {
     wake_if_needed();
   }
   [[nodiscard]] bool has_capacity(std::uint64_t at_ms) {
-    if (batch_.bytes() < max_buffered_bytes) return true;
+    if (batch_.bytes() < options_.max_buffered_bytes) return true;
     if (!dropping_since_ms_) dropping_since_ms_ = at_ms;
     return false;
   }

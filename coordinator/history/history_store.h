@@ -17,7 +17,8 @@
 namespace vow::history {
 
 struct StoreOptions {
-  std::uint64_t max_bytes = 1u << 30;  // commits may use half
+  std::uint64_t max_bytes = 1u << 30;          // commits may use half
+  std::size_t max_buffered_bytes = 64u << 20;  // further entries are dropped
   std::uint64_t retention_ms = 30ull * 24 * 3'600 * 1'000;
   std::chrono::milliseconds flush_interval{1'000};
   // A search that exceeds this time returns partial results. Concurrent searches share it.

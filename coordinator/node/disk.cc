@@ -75,7 +75,10 @@ storage::Result<storage::SnapshotMeta> load_latest(storage::SnapshotStore& store
   while (true) {
     auto chunk = (*reader)->next();
     if (!chunk) return Failure{chunk.error()};
-    if (!*chunk) return **std::move(latest);
+    if (!*chunk) {
+      if (auto error = loader.error()) return storage::failure(Fault::failed, *std::move(error));
+      return **std::move(latest);
+    }
     if (!loader.add_chunk(**chunk)) {
       return storage::failure(Fault::corrupt,
                               fmt::format("the snapshot at index {} has valid checksums but cannot be "

@@ -72,7 +72,7 @@ void Node::handle(const SnapshotSaved& event) {
 
 // Returns the index up to which to compact. Some entries that the snapshot covers are always retained for
 // slow followers. A follower that is catching up keeps all the entries it needs, unless they are larger than
-// a new snapshot would be. If more than a snapshot's size is appended during one transfer, the follower
+// a new snapshot would be, or than their share of the memory. If more than a snapshot's size is appended during one transfer, the follower
 // cannot keep up with the cluster anyway.
 Index Node::compaction_point(const storage::SnapshotId& saved) const {
   const raft::Log& log = raft_.log();
@@ -81,7 +81,8 @@ Index Node::compaction_point(const storage::SnapshotId& saved) const {
       log.compaction_point(snapshot_index, options_.log_trailing_entries, options_.snapshot_bytes);
   const Index needed = needed_by_followers();
   if (needed >= default_point) return default_point;
-  const std::size_t max_bytes = std::max<std::size_t>(options_.snapshot_bytes, saved.size);
+  const std::size_t max_bytes =
+      std::max(options_.snapshot_bytes, std::min<std::size_t>(saved.size, options_.max_log_bytes / 2));
   const Index retained_point = log.compaction_point(snapshot_index, snapshot_index - needed, max_bytes);
   return retained_point <= needed ? retained_point : default_point;
 }

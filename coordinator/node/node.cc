@@ -4,6 +4,7 @@
 
 #include "coordinator/common/base/bug_injection.h"
 #include "coordinator/common/base/check.h"
+#include "coordinator/common/base/limits.h"
 #include "coordinator/node/batch.h"
 
 namespace vow::node {
@@ -17,12 +18,15 @@ Node::Node(const Options& options, raft::RecoveredState restored, Dependencies d
       snapshot_(restored.snapshot),
       raft_(options.raft, std::move(restored), random),
       snapshot_sender_(options.raft.self, options.transfer_retry_ticks),
-      clocks_(options.raft.self) {
+      clocks_(options.raft.self),
+      memory_budgets_{{options.raft.self, options.memory_budget_bytes}} {
   deps_.machine.applied_to(applied_);
 }
 
 void Node::process() {
   while (!stopped_) {
+    // Without a pending snapshot, only further entries can lead to compaction.
+    raft_.set_max_log_bytes(saving_ || pending_loads_ > 0 ? options_.max_log_bytes : ~std::size_t{0});
     propose_waiting();
     raft::Output output = raft_.take_output();
     if (output.empty()) break;
@@ -75,7 +79,7 @@ void Node::apply_committed() {
 void Node::apply(const storage::Entry& entry) {
   applied_ = entry.position();
   ++entries_since_snapshot_;
-  bytes_since_snapshot_ += entry.payload.size();
+  bytes_since_snapshot_ += entry.payload.size() + limits::entry_memory_bytes;
 
   std::vector<CommandCallback> waiting;
   if (!proposals_.empty() && proposals_.front().position.index == entry.index) {
@@ -158,12 +162,16 @@ void Node::broadcast_clock() {
   ticks_since_clock_ = 0;
   if (clocks_.local().wall_ms == 0) return;  // the local time has not been set yet
   for (const NodeId member : raft_.configuration().members()) {
-    if (member != self()) deps_.transport.send(ClockReading{self(), member, clocks_.local().wall_ms});
+    if (member != self())
+      deps_.transport.send(
+          ClockReading{self(), member, clocks_.local().wall_ms, options_.memory_budget_bytes});
   }
 }
 
 void Node::receive(const ClockReading& reading) {
-  if (raft_.configuration().is_member(reading.from)) clocks_.observe(reading.from, reading.wall_ms);
+  if (!raft_.configuration().is_member(reading.from)) return;
+  clocks_.observe(reading.from, reading.wall_ms);
+  memory_budgets_[reading.from] = reading.memory_budget_bytes;
 }
 
 void Node::stop(storage::Error error) {

@@ -41,6 +41,11 @@ struct Options {
   // A snapshot is taken after this many entries or bytes have been applied since the last one.
   std::uint64_t snapshot_entries = 100'000;
   std::size_t snapshot_bytes = 64u << 20;
+  // Memory of the log above which the node accepts no entries until a pending snapshot is written or loaded. Half of it
+  // may be retained for followers that are catching up.
+  std::size_t max_log_bytes = std::size_t{1} << 30;
+  // Reported to the other members, for diagnosis.
+  std::uint64_t memory_budget_bytes = 0;
   // Entries retained after a snapshot covers them, so that slow followers can catch up from the log.
   std::uint64_t log_trailing_entries = 10'000;
   // Delay before retrying a write that failed because the disk was full.
@@ -111,6 +116,11 @@ class Node {
   [[nodiscard]] std::optional<std::int64_t> clock_skew_ms(NodeId member) const {
     return clocks_.skew_ms(member, raft_.configuration().voters);
   }
+  // Returns the memory budget that a member, or this node, has reported, or 0.
+  [[nodiscard]] std::uint64_t memory_budget_bytes(NodeId member) const {
+    const auto it = memory_budgets_.find(member);
+    return it == memory_budgets_.end() ? 0 : it->second;
+  }
   // Returns the position of the last applied entry.
   [[nodiscard]] storage::LogPosition applied() const { return applied_; }
   // Returns the highest commit index known here. On a follower that is catching up, it exceeds that of Raft.
@@ -176,6 +186,7 @@ class Node {
   raft::Raft raft_;
   SnapshotSender snapshot_sender_;
   MemberClocks clocks_;
+  std::map<NodeId, std::uint64_t> memory_budgets_;
   std::uint32_t ticks_since_clock_ = clock_interval_ticks;
   std::optional<storage::Error> stopped_;
 

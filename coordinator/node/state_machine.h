@@ -27,6 +27,8 @@ class StateMachine {
     virtual ~Loader() = default;
     // Returns false if the chunk cannot be decoded, which means that another program wrote the snapshot.
     [[nodiscard]] virtual bool add_chunk(std::string_view chunk) = 0;
+    // Returns the reason why this node cannot adopt the state, if any. Called after the last chunk.
+    [[nodiscard]] virtual std::optional<std::string> error() const { return std::nullopt; }
   };
 
   virtual ~StateMachine() = default;

@@ -30,11 +30,12 @@ struct SnapshotAck {
   bool installed = false;
 };
 
-// A reading of the sender's wall clock.
+// A periodic reading of the sender's wall clock, with its memory budget.
 struct ClockReading {
   NodeId from;
   NodeId to;
   std::uint64_t wall_ms = 0;
+  std::uint64_t memory_budget_bytes = 0;
 };
 
 using PeerMessage = std::variant<raft::Message, SnapshotChunk, SnapshotAck, ClockReading>;

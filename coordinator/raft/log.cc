@@ -12,6 +12,7 @@ Log::Log(LogPosition base, std::vector<Entry> entries)
     : base_(base),
       entries_(std::make_move_iterator(entries.begin()), std::make_move_iterator(entries.end())) {
   stable_ = written_ = last().index;
+  for (const Entry& entry : entries_) payload_bytes_ += entry.payload.size();
   check_invariants();
 }
 
@@ -67,6 +68,7 @@ void Log::append(Entry entry) {
             last().index.value());
   VOW_CHECK(entry.term >= last().term, "entry {} of term {} follows an entry of term {}", entry.index.value(),
             entry.term.value(), last().term.value());
+  payload_bytes_ += entry.payload.size();
   unwritten_bytes_ += entry.payload.size();
   unpersisted_bytes_ += entry.payload.size();
   entries_.push_back(std::move(entry));
@@ -80,6 +82,7 @@ void Log::truncate_from(Index index) {
       unwritten_bytes_ -= entries_.back().payload.size();
       unpersisted_bytes_ -= entries_.back().payload.size();
     }
+    payload_bytes_ -= entries_.back().payload.size();
     entries_.pop_back();
   }
   if (index <= written_) {
@@ -96,13 +99,15 @@ void Log::compact(LogPosition to) {
   VOW_CHECK(contains(to), "cannot compact to {}, which is not in the log", describe(to));
   VOW_CHECK(to.index <= stable_, "cannot compact to {}: the log is durable only up to {}", describe(to),
             stable_.value());
-  while (!entries_.empty() && entries_.front().index <= to.index) entries_.pop_front();
+  for (; !entries_.empty() && entries_.front().index <= to.index; entries_.pop_front())
+    payload_bytes_ -= entries_.front().payload.size();
   base_ = to;
   unwritten_compaction_ = to;
 }
 
 void Log::restart_at(LogPosition position) {
   entries_.clear();
+  payload_bytes_ = 0;
   base_ = position;
   stable_ = written_ = position.index;
   for (auto& write : pending_writes_) write.last = Index();
@@ -138,7 +143,8 @@ void Log::persisted(PersistSeq seq) {
 
 bool Log::is_backlogged() const {
   return unpersisted_bytes_ > limits::max_unpersisted_bytes ||
-         pending_writes_.size() > limits::max_unpersisted_writes;
+         pending_writes_.size() > limits::max_unpersisted_writes ||
+         payload_bytes_ + entries_.size() * limits::entry_memory_bytes > max_bytes_;
 }
 
 void Log::check_invariants() const {
@@ -146,11 +152,14 @@ void Log::check_invariants() const {
             "base {} stable {} written {} last {}", base_.index.value(), stable_.value(), written_.value(),
             last().index.value());
   LogPosition previous = base_;
+  std::size_t payload_bytes = 0;
   for (const Entry& entry : entries_) {
     VOW_CHECK(entry.index == previous.index.next() && entry.term >= previous.term, "entry {} after {}",
               describe(entry.position()), describe(previous));
     previous = entry.position();
+    payload_bytes += entry.payload.size();
   }
+  VOW_CHECK(payload_bytes == payload_bytes_, "{} bytes are counted as {}", payload_bytes, payload_bytes_);
   VOW_CHECK(unwritten_bytes_ <= unpersisted_bytes_, "{} unwritten of {} unpersisted bytes", unwritten_bytes_,
             unpersisted_bytes_);
 }

@@ -59,8 +59,10 @@ class Log {
   // Marks all writes up to `seq` as durable.
   void persisted(PersistSeq seq);
   [[nodiscard]] bool has_pending_writes() const { return !pending_writes_.empty(); }
-  // Returns true if the backlog of unpersisted writes is too large to accept more entries.
+  // Returns true if the backlog of unpersisted writes is too large to accept more entries, or if the log has
+  // reached the size from set_max_bytes().
   [[nodiscard]] bool is_backlogged() const;
+  void set_max_bytes(std::size_t bytes) { max_bytes_ = bytes; }
   [[nodiscard]] std::size_t unpersisted_bytes() const { return unpersisted_bytes_; }
 
   void check_invariants() const;
@@ -82,6 +84,8 @@ class Log {
   std::optional<Index> unwritten_truncation_;
   std::optional<LogPosition> unwritten_compaction_;
   std::deque<PendingWrite> pending_writes_;
+  std::size_t payload_bytes_ = 0;  // of all entries
+  std::size_t max_bytes_ = ~std::size_t{0};
   std::size_t unwritten_bytes_ = 0;
   std::size_t unpersisted_bytes_ = 0;
 };

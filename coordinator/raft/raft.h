@@ -96,6 +96,8 @@ class Raft {
   void persisted(PersistSeq seq);
   // Reports whether the disk has space. While it does not, the node steps down and accepts no entries.
   void set_writable(bool writable);
+  // While the log takes more memory than this, a leader rejects proposals and a follower drops appends.
+  void set_max_log_bytes(std::size_t bytes) { log_.set_max_bytes(bytes); }
   [[nodiscard]] bool is_writable() const { return writable_; }
   // Returns true if a write is pending and none has completed within the write timeout.
   [[nodiscard]] bool is_disk_stalled() const { return ticks_without_write_ >= options_.write_timeout_ticks; }

@@ -57,7 +57,7 @@ AuditWriter::~AuditWriter() {
 }
 
 void AuditWriter::enqueue(const std::string& line) {
-  constexpr std::size_t max_queued_bytes = 16u << 20;
+  constexpr std::size_t max_queued_bytes = 2u << 20;
   const std::lock_guard lock(mutex_);
   if (queued_bytes_ >= max_queued_bytes) {
     ++dropped_;

@@ -1,5 +1,6 @@
 #include "coordinator/server/node_options.h"
 
+#include <algorithm>
 #include <sstream>
 
 #include "coordinator/common/base/check.h"
@@ -25,23 +26,26 @@ services::CoordinatorOptions coordinator_options(const ServeConfig& config,
                                                  const MemberAddresses& own_addresses) {
   services::CoordinatorOptions options;
   options.own_addresses = own_addresses;
-  options.max_pending_bytes = config.memory.max_pending_bytes;
+  const MemoryShares& shares = config.memory.shares;
+  options.max_pending_bytes = shares.calls;
+  options.max_recent_bytes = shares.recent;
 
   services::TxnServiceOptions& transactions = options.leader.transactions;
   transactions.default_timeout_s = static_cast<std::uint32_t>(config.transactions.default_timeout_ms / 1000);
-  transactions.committed_bits_bytes = config.memory.committed_bits_bytes;
-  transactions.open.max_open = config.transactions.max_open;
-  transactions.open.max_tombstones = config.transactions.max_tombstones;
-  transactions.open.max_decisions = config.transactions.max_decisions;
-  transactions.open.max_undelivered = config.transactions.max_undelivered;
+  transactions.committed_bits_bytes = shares.committed_bits;
+  transactions.open.max_open = shares.open / txn::weight_bytes;
+  transactions.open.max_tombstones = shares.tombstones / txn::rolled_back_weight_bytes;
+  transactions.open.max_state_bytes = shares.state;
+  transactions.open.max_undelivered = shares.undelivered / txn::weight_bytes;
   transactions.open.max_branches = config.transactions.max_branches;
   transactions.open.max_resources = config.transactions.max_resources;
   transactions.open.max_timeout_s = static_cast<std::uint32_t>(config.transactions.max_timeout_ms / 1000);
 
-  transactions.max_saga_bytes = config.sagas.max_bytes;
+  transactions.max_saga_bytes = shares.sagas;
 
   options.leader.replace_after_ms = config.cluster.replace_after_ms;
   options.leader.max_sessions = config.sessions.max;
+  options.leader.max_closed_sessions = std::min(options.leader.max_closed_sessions, shares.sessions / 256);
   options.leader.locks = {.max_requests = config.locks.max_requests, .max_leases = config.locks.max_leases};
   options.leader.max_concurrent_requests = config.sagas.max_concurrent_requests;
   services::DeliveryOptions& delivery = options.leader.delivery;
@@ -49,7 +53,7 @@ services::CoordinatorOptions coordinator_options(const ServeConfig& config,
   delivery.report_timeout_ms = config.delivery.report_timeout_ms;
   delivery.backoff.cap_ms = config.delivery.max_backoff_ms;
   delivery.max_in_flight = config.delivery.max_in_flight;
-  delivery.max_backlog = config.delivery.max_backlog;
+  delivery.max_backlog = transactions.open.max_undelivered / 2;
   delivery.policy = parse_policy(config.delivery.default_policy);
   for (const auto& [resource, policy] : config.delivery.resource_policies)
     delivery.policies[resource] = parse_policy(policy);
@@ -59,7 +63,8 @@ services::CoordinatorOptions coordinator_options(const ServeConfig& config,
 HttpStepSender::Options step_sender_options(const ServeConfig& config) {
   HttpStepSender::Options options;
   options.timeout = std::chrono::milliseconds(config.sagas.http_timeout_ms);
-  options.max_connections = max_outgoing_connections(max_open_files());
+  options.max_connections = std::min(max_outgoing_connections(max_open_files()),
+                                     config.memory.shares.step_connections / item_bytes::outgoing_connection);
   std::istringstream hosts(config.sagas.allowed_hosts);
   for (std::string host; std::getline(hosts >> std::ws, host, ',');) options.hosts.push_back(host);
   if (config.dev) options.hosts.insert(options.hosts.end(), {"127.0.0.1", "localhost", "[::1]"});
@@ -74,6 +79,8 @@ node::Options node_options(const ServeConfig& config, NodeId self) {
   options.raft.write_timeout_ticks = static_cast<std::uint32_t>(config.raft.write_timeout_ticks);
   options.snapshot_entries = config.log.snapshot_entries;
   options.snapshot_bytes = config.log.snapshot_bytes;
+  options.max_log_bytes = config.memory.shares.log;
+  options.memory_budget_bytes = config.memory.budget_bytes;
   options.log_trailing_entries = config.log.trailing_entries;
   return options;
 }
@@ -91,6 +98,8 @@ net::ServerOptions client_server_options(const ServeConfig& config) {
   options.port = config.client.listen.port;
   options.io_threads = config.client.threads;
   options.max_connections = config.client.max_connections;
+  options.max_total_partial_bytes = config.memory.shares.client_requests;
+  options.max_total_unsent_bytes = config.memory.shares.client_responses;
   options.max_frame_bytes = static_cast<std::uint32_t>(config.client.max_frame_bytes);
   return options;
 }
@@ -100,6 +109,8 @@ http::Options http_server_options(const ServeConfig& config) {
   options.address = config.http.listen.host;
   options.port = config.http.listen.port;
   options.max_connections = config.http.max_connections;
+  options.max_total_partial_bytes = config.memory.shares.http_requests;
+  options.max_total_unsent_bytes = config.memory.shares.http_responses;
   return options;
 }
 

@@ -21,6 +21,7 @@
 #include "coordinator/server/node_options.h"
 #include "coordinator/server/node_store.h"
 #include "coordinator/server/peer_network.h"
+#include "coordinator/server/process_memory.h"
 #include "coordinator/service/coordinator_loop.h"
 
 namespace vow::server {
@@ -132,6 +133,8 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::load_certificates() {
 
 void NodeProcess::Impl::configure(net::ListenOptions& options, int max_descriptors) const {
   options.max_descriptors = max_descriptors;
+  options.max_strangers =
+      std::min(options.max_strangers, config.memory.shares.strangers / 3 / item_bytes::stranger);
   options.log = log_at(LogLevel::warning);
   options.tls = tls;
   options.on_handshake_failure = [this](const std::string& address, const std::string& reason) {
@@ -165,7 +168,7 @@ void NodeProcess::Impl::create_coordinator() {
   own_addresses.name = config.node.name;
   own_addresses.client = to_string(config.client.advertise);
   own_addresses.http = to_string(config.http.advertise);
-  replica = std::make_unique<services::Replica>(decision_options(config));
+  replica = std::make_unique<services::Replica>(decision_options(config), config.memory.shares.state);
   coordinator = std::make_unique<services::NodeCoordinator>(coordinator_options(config, own_addresses),
                                                             *replica, random.fork());
   coordinator->on_warning(log_at(LogLevel::warning));
@@ -276,6 +279,8 @@ void NodeProcess::Impl::start_history() {
   auto opened = store->open_history();
   if (!opened) return log(LogLevel::warning, "history is disabled: " + opened.error().message);
   const history::StoreOptions options{.max_bytes = config.history.max_bytes,
+                                      // One batch fills while another is encoded and written.
+                                      .max_buffered_bytes = config.memory.shares.history / 3,
                                       .retention_ms = config.history.retention_ms,
                                       .warn = log_at(LogLevel::warning)};
   history = history::open_store(options, *std::move(opened), *loop);
@@ -309,6 +314,11 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_http_server() {
     std::vector<services::Metric> metrics =
         connection_metrics(client_server->stats(), network->server_stats());
     for (services::Metric& metric : audit->audit_log()->metrics()) metrics.push_back(std::move(metric));
+    metrics.push_back({.name = "vow_resident_memory_bytes",
+                       .help = "Resident memory of the process",
+                       .kind = services::Metric::Kind::gauge,
+                       .labels = {},
+                       .value = static_cast<double>(resident_bytes())});
     return metrics;
   };
   http_options.startup_state = [this] { return startup_state(); };
@@ -319,7 +329,9 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_http_server() {
   http_options.requires_authentication = authenticator != nullptr;
   http_options.audit = audit->audit_log();
   http::Relay::Options relay_options;
-  relay_options.client.max_connections = max_outgoing_connections(max_open_files());
+  relay_options.client.max_connections =
+      std::min(max_outgoing_connections(max_open_files()),
+               config.memory.shares.relay_connections / item_bytes::outgoing_connection);
   relay_options.client.tls = tls;
   relay = std::make_unique<http::Relay>(relay_options, *loop, coordinator->call_budget());
   http_options.relay = relay.get();

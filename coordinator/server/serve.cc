@@ -11,6 +11,7 @@
 #include "coordinator/server/fd_limits.h"
 #include "coordinator/server/log.h"
 #include "coordinator/server/node_process.h"
+#include "coordinator/server/process_memory.h"
 
 namespace vow::server {
 namespace {
@@ -71,11 +72,16 @@ void print_welcome(const NodeProcess& node, bool has_tls, LogFormat format) {
 }  // namespace
 
 int serve(const ServeConfig& config) {
+  HeapTrimmer heap(config.memory.budget_bytes);
   install_signal_handlers();
   const LogFormat format = config.log.format == "json" ? LogFormat::json : LogFormat::text;
   init_log(parse_log_level(config.log.level), config.log.dir, format);
   raise_fd_limit();
   log_fd_limit(config);
+  log(LogLevel::info,
+      fmt::format("memory budget is {} MiB: up to {} MiB of state, {} client connections and {} sessions",
+                  config.memory.budget_bytes >> 20, config.memory.shares.state >> 20,
+                  config.client.max_connections, config.sessions.max));
   if (config.node.insecure)
     log(LogLevel::warning,
         "running without TLS and authentication: anyone who reaches a port has all rights");
@@ -96,6 +102,7 @@ int serve(const ServeConfig& config) {
 
   while (!stop_requested && node.stop_reason().empty()) {
     log_suppressed_messages();
+    heap.tick();
     std::this_thread::sleep_for(50ms);
   }
   const std::string reason = node.stop_reason();

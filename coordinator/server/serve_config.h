@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "coordinator/common/base/endpoint.h"
+#include "coordinator/server/memory_budget.h"
 
 namespace vow::server {
 
@@ -66,17 +67,12 @@ struct ServeConfig {
     std::uint64_t default_timeout_ms = 0;
     std::uint64_t max_timeout_ms = 0;
     std::uint64_t grace_period_ms = 0;
-    std::uint64_t max_open = 0;
-    std::uint64_t max_tombstones = 0;
-    std::uint64_t max_decisions = 0;
-    std::uint64_t max_undelivered = 0;
     std::uint64_t max_branches = 0;
     std::uint64_t max_resources = 0;
   } transactions;
   struct Delivery {
     std::string default_policy;
     std::map<std::string, std::string> resource_policies;  // per-resource overrides
-    std::uint64_t max_backlog = 0;
     std::uint64_t max_backoff_ms = 0;
     std::uint64_t report_timeout_ms = 0;
     std::uint64_t max_in_flight = 0;
@@ -86,7 +82,6 @@ struct ServeConfig {
     std::uint64_t max = 0;
   } sessions;
   struct Sagas {
-    std::uint64_t max_bytes = 0;
     std::string allowed_hosts;  // comma-separated
     std::uint64_t http_timeout_ms = 0;
     std::uint64_t max_concurrent_requests = 0;
@@ -106,8 +101,8 @@ struct ServeConfig {
     std::string file;  // empty for the server log
   } audit;
   struct Memory {
-    std::uint64_t committed_bits_bytes = 0;
-    std::uint64_t max_pending_bytes = 0;
+    std::uint64_t budget_bytes = 0;
+    MemoryShares shares;  // derived from the budget
   } memory;
   // --dev: a single node that stores its data in ./.vow-dev and prints example commands.
   bool dev = false;

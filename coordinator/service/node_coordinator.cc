@@ -8,7 +8,8 @@
 namespace vow::services {
 
 NodeCoordinator::NodeCoordinator(const CoordinatorOptions& options, Replica& replica, Random random)
-    : options_(options), random_(random), local_(replica, options.max_history) {
+    : options_(options), random_(random), local_(replica, options.max_history, options.max_recent_bytes) {
+  local_.state_quota_bytes = options.leader.transactions.open.max_state_bytes;
   local_.call_budget = std::make_shared<CallBudget>(options.max_pending_bytes);
   replica.on_applied([this](const Replica::Change& change) {
     if (std::holds_alternative<access::Record>(change.command)) publish_access_(machine().access());

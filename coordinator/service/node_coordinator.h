@@ -24,6 +24,7 @@ struct CoordinatorOptions {
   LeaderOptions leader;
   MemberAddresses own_addresses;
   std::size_t max_history = 100'000;
+  std::size_t max_recent_bytes = 128u << 20;  // of the finished transactions and sagas in memory
   std::size_t max_pending_bytes = CallBudget::default_bytes;
 };
 

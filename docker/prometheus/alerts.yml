@@ -176,6 +176,22 @@ groups:
           summary: "Requests are being rejected: {{ $labels.limit }} was reached"
           runbook: docs/operations.md#vowoverloaded
 
+      - alert: VowStateQuotaFilling
+        expr: max(vow_state_bytes / vow_state_quota_bytes) > 0.7
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The state uses {{ $value | humanizePercentage }} of its quota; new work is rejected from 90%"
+          runbook: docs/operations.md#vowstatequotafilling
+
+      - alert: VowMemoryNearBudget
+        expr: vow_resident_memory_bytes / vow_memory_budget_bytes > 0.9
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory budget"
+          runbook: docs/operations.md#vowmemorynearbudget
+
       - alert: VowHighDecisionLatency
         expr: histogram_quantile(0.9, sum by (le) (rate(vow_decision_duration_seconds_bucket[5m]))) > 0.25
         for: 5m
@@ -185,11 +201,11 @@ groups:
           runbook: docs/operations.md#vowhighdecisionlatency
 
       - alert: VowTooManyOpenTransactions
-        expr: sum(vow_transactions{state=~"open|preparing|deciding"}) > 100000
+        expr: max(vow_limit_used_ratio{limit="budget.open"}) > 0.4
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} transactions are open; new ones are rejected at transactions.max_open (200,000)"
+          summary: "Open transactions use {{ $value | humanizePercentage }} of their limit"
           runbook: docs/operations.md#vowtoomanyopentransactions
 
       - alert: VowHttpConnectionsDropped

@@ -265,7 +265,7 @@ tests:
       - {series: 'vow_decision_duration_seconds_bucket{le="0.25"}', values: "0+1x60"}
       - {series: 'vow_decision_duration_seconds_bucket{le="0.5"}', values: "0+9x60"}
       - {series: 'vow_decision_duration_seconds_bucket{le="+Inf"}', values: "0+10x60"}
-      - {series: 'vow_transactions{state="open"}', values: "150000x60"}
+      - {series: 'vow_limit_used_ratio{limit="budget.open"}', values: "0.45x60"}
       - {series: 'vow_http_connections_dropped_total{instance="a",reason="slow"}', values: "0+1x60"}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 4m, exp_samples: []}
@@ -275,6 +275,26 @@ tests:
           - {labels: '{alertname="VowHighDecisionLatency"}', value: 1}
           - {labels: '{alertname="VowTooManyOpenTransactions"}', value: 1}
           - {labels: '{alertname="VowHttpConnectionsDropped"}', value: 1}
+
+  - name: the state grows, and then one node approaches its memory budget
+    interval: 15s
+    input_series:
+      - {series: 'vow_is_leader{instance="a"}', values: "1x60"}
+      - {series: 'vow_state_quota_bytes{instance="a"}', values: "100x60"}
+      - {series: 'vow_state_bytes{instance="a"}', values: "65x19 85x40"}
+      - {series: 'vow_memory_budget_bytes{instance="a"}', values: "300x60"}
+      - {series: 'vow_resident_memory_bytes{instance="a"}', values: "260x39 280x20"}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 4m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 8m
+        exp_samples:
+          - {labels: '{alertname="VowStateQuotaFilling"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="VowStateQuotaFilling"}', value: 1}
+          - {labels: '{alertname="VowMemoryNearBudget"}', value: 1}
 
   - name: a certificate is due for renewal, and is replaced after 15 minutes
     interval: 15s

@@ -55,6 +55,12 @@ Result<std::string> PosixFile::read(std::uint64_t offset, std::size_t bytes) {
 }
 
 Result<void> PosixFile::write(std::uint64_t offset, std::string_view bytes) {
+  // Dirty pages count against a container's memory limit and cannot be reclaimed, so a growing file keeps few of them.
+  constexpr std::uint64_t writeback_bytes = 1u << 20;
+  if (offset / writeback_bytes != (offset + bytes.size()) / writeback_bytes &&
+      ::sync_file_range(descriptor_, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE) == -1 &&
+      errno != ENOSYS)
+    return posix_failure("sync", path_, errno);
   while (!bytes.empty()) {
     const ssize_t n = retry_on_eintr(
         [&] { return ::pwrite(descriptor_, bytes.data(), bytes.size(), static_cast<off_t>(offset)); });

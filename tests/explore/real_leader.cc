@@ -200,9 +200,8 @@ void RealLeader::apply(Input input) {
 // Mirrors coordinator/service/txn/txn_background.cc.
 void RealLeader::resume_decisions() {
   for (std::size_t slot = 0; slot < decisions_.slots(); ++slot) {
-    const txn::Decision* decision = decisions_.at(slot);
-    if (decision != nullptr && !decision->is_finished() && decision->xid.term != own_term_)
-      table_->resume(*decision);
+    const auto decision = decisions_.at(slot);
+    if (decision && !decision->is_finished() && decision->xid.term != own_term_) table_->resume(*decision);
   }
 }
 
@@ -239,7 +238,7 @@ std::string RealLeader::key() const {
   put(decisions_.has_bit(xid_));
   put(decisions_.is_beyond_horizon(xid_));
   put(decisions_.time_ms() >= grace_past_ms);
-  if (const txn::Decision* decision = decisions_.find(xid_)) {
+  if (const auto decision = decisions_.find(xid_)) {
     put(decision->is_finished() ? 2 : 1);
     for (std::uint8_t p = 0; p < preparations; ++p) put(decision->includes(preparation_of(p)));
   }
@@ -267,7 +266,7 @@ std::string RealLeader::key() const {
 
 std::string RealLeader::describe() const {
   std::string text;
-  if (const txn::Decision* decision = decisions_.find(xid_)) {
+  if (const auto decision = decisions_.find(xid_)) {
     text = decision->is_finished() ? "decided and finished" : "decided";
   } else if (decisions_.has_bit(xid_)) {
     text = "compacted to its committed bit";
@@ -280,8 +279,8 @@ std::string RealLeader::describe() const {
 }
 
 bool RealLeader::is_idle() const {
-  const txn::Decision* decision = decisions_.find(xid_);
-  const bool decided = decision != nullptr && !decision->is_finished();
+  const auto decision = decisions_.find(xid_);
+  const bool decided = decision && !decision->is_finished();
   return !decided && (!table_ || table_->find(xid_) == nullptr);
 }
 

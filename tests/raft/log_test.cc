@@ -52,6 +52,15 @@ TEST(Log, TruncationLimitsPendingWrite) {
   EXPECT_EQ(log.stable(), Index(2));
 }
 
+TEST(Log, ReportsBacklogAtItsMemoryLimitUntilCompaction) {
+  Log log({}, {entry(1, 1, 1'000), entry(2, 1, 1'000)});
+  EXPECT_FALSE(log.is_backlogged());
+  log.set_max_bytes(2'000);
+  EXPECT_TRUE(log.is_backlogged());
+  log.compact({Index(1), Term(1)});
+  EXPECT_FALSE(log.is_backlogged());
+}
+
 TEST(Log, ReportsBacklogInBytesOrWrites) {
   Log log({}, {});
   log.append(entry(1, 1, limits::max_unpersisted_bytes + 1));

@@ -19,6 +19,7 @@ class SingleNode final : private node::Transport, private node::Disk {
  public:
   static constexpr std::uint32_t cluster_id = 7;
   static constexpr std::uint32_t incarnation = 3;
+  static constexpr std::uint64_t memory_budget_bytes = 1u << 30;
   static constexpr std::uint64_t start_ms = 1'700'000'000'000;
 
   explicit SingleNode(const CoordinatorOptions& options = {})
@@ -91,6 +92,7 @@ class SingleNode final : private node::Transport, private node::Disk {
     coordinator_ = std::make_unique<NodeCoordinator>(options_, *replica_, Random(1));
     node::Options options;
     options.raft.self = id;
+    options.memory_budget_bytes = memory_budget_bytes;
     node_ = std::make_unique<node::Node>(options, *std::move(recovered),
                                          node::Node::Dependencies{*this, *this, *replica_}, Random(2));
     coordinator_->attach(*node_);

@@ -18,6 +18,8 @@ constexpr std::array all = {
                 "a follower acknowledges entries before they are durable"},
     InjectedBug{"acknowledges_before_durable", transactions,
                 "a participant acknowledges a commit before it is durable"},
+    InjectedBug{"admits_beyond_state_quota", transactions,
+                "a leader admits work although its state quota is full"},
     InjectedBug{"responds_before_own_entry", transactions,
                 "a new leader responds before it has applied an entry of its own term"},
     InjectedBug{"resolves_later_term", transactions,

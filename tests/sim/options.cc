@@ -50,6 +50,7 @@ node::Options draw_node(Random& random, Time tick) {
   node.raft.max_promotion_lag = random.between(10, 1'000);
   node.snapshot_entries = random.chance(0.5) ? random.between(10, 40) : random.between(40, 300);
   node.snapshot_bytes = random.chance(0.3) ? random.between(1'000, 20'000) : std::size_t{1} << 20;
+  if (node.snapshot_entries % 4 == 0) node.max_log_bytes = node.snapshot_entries * 200;
   node.log_trailing_entries = random.chance(0.5) ? random.below(5) : random.below(50);
   node.disk_retry_ticks = static_cast<std::uint32_t>(1 + random.below(20 * millisecond * 10 / tick + 1));
   node.transfer_retry_ticks = static_cast<std::uint32_t>(random.between(5, 20));

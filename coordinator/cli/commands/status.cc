@@ -33,6 +33,10 @@ Exit show_findings(const Context& context) {
                  is_healthy ? "No problems found. " : "", status->transactions, status->sagas);
     else
       context.out << "No leader responded; the state of transactions and participants is unknown.\n";
+    if (status->state_quota_bytes > 0)
+      fmt::print(context.out, "Memory budget: {} MiB. The state uses {} of its {} MiB ({} %).\n",
+                 status->memory_budget_bytes >> 20, status->state_bytes >> 20,
+                 status->state_quota_bytes >> 20, status->state_bytes * 100 / status->state_quota_bytes);
   }
   return is_healthy ? Exit::ok : Exit::degraded;
 }

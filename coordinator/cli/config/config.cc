@@ -5,8 +5,10 @@
 #include <fmt/format.h>
 
 #include "coordinator/cli/config/config_keys.h"
+#include "coordinator/cli/config/memory_limit.h"
 #include "coordinator/cli/errors/did_you_mean.h"
 #include "coordinator/common/base/strings.h"
+#include "coordinator/common/base/units.h"
 #include "coordinator/common/net/socket.h"
 #include "coordinator/state/machine/members.h"
 
@@ -77,6 +79,40 @@ void check_security(const server::ServeConfig& config, std::vector<Diagnostic>& 
                              "create-client admin`, and add the "
                              "flags that they print. On an isolated network, add --insecure instead.",
                              "VOW-1014"});
+  }
+}
+
+// Divides the memory budget, and lowers the settings that exceed their share.
+void apply_memory_budget(EffectiveConfig& effective, std::vector<Diagnostic>& errors) {
+  const auto setting = [&](std::string_view key) -> RawSetting& {
+    return *std::ranges::find(effective.settings, key, &RawSetting::key);
+  };
+  auto& [budget, shares] = effective.config.memory;
+  if (budget == 0) {
+    const MemoryLimit limit = default_memory_budget();
+    budget = limit.bytes;
+    setting("memory.budget") = {"memory.budget", format_size(budget), limit.origin};
+  }
+  if (budget < server::min_memory_budget_bytes) {
+    return errors.push_back(
+        {fmt::format("the memory budget of {} is too small", format_size(budget)),
+         setting("memory.budget").origin,
+         fmt::format("a node needs at least {}", format_size(server::min_memory_budget_bytes)),
+         "Raise the container's memory limit, or memory.budget if it is set.", "VOW-1026"});
+  }
+  shares = server::divide_memory(budget);
+  namespace item = server::item_bytes;
+  for (const auto& [name, max] :
+       {std::pair("client.max_connections", shares.client_connections / item::connection),
+        std::pair("http.max_connections", shares.http_connections / item::connection),
+        std::pair("sessions.max", shares.sessions / item::session),
+        std::pair("transactions.max_resources", shares.resources / item::resource),
+        std::pair("log.snapshot_bytes", shares.log / 4 >> 20 << 20)}) {
+    const Key& key = *find_key(name);
+    std::uint64_t& value = *std::get<std::uint64_t*>(key.target(effective.config));
+    if (value <= max) continue;
+    value = max;
+    setting(name) = {name, key.kind == Kind::size ? format_size(max) : std::to_string(max), "memory.budget"};
   }
 }
 
@@ -169,6 +205,7 @@ Result<EffectiveConfig, std::vector<Diagnostic>> resolve(const std::vector<RawSe
   if (!config.peer.advertise.is_set()) config.peer.advertise = config.peer.listen;
   if (!config.http.advertise.is_set()) config.http.advertise = config.http.listen;
   if (errors.empty()) errors = find_conflicts(config);
+  if (errors.empty()) apply_memory_budget(effective, errors);
   if (!errors.empty()) return Failure{errors};
   return effective;
 }

@@ -59,7 +59,7 @@ const Key keys[] = {
      "Accept admin actions on the client port as well as over HTTP",
      [](C& c) -> Target { return &c.client.allow_admin; }},
     {"client.max_connections", Kind::count, "10000",
-     "Maximum number of client connections; further ones are rejected",
+     "Maximum number of client connections; further ones are rejected; memory.budget may lower it",
      [](C& c) -> Target { return &c.client.max_connections; }, 1, million},
     {"client.max_frame_bytes", Kind::size, "4MiB",
      "Maximum request size; a larger request closes its connection",
@@ -76,7 +76,8 @@ const Key keys[] = {
     {"http.advertise", Kind::address, "", "Advertised HTTP address; defaults to http.listen",
      [](C& c) -> Target { return &c.http.advertise; }},
     {"http.max_connections", Kind::count, "10000",
-     "Maximum number of HTTP connections; at the limit, idle ones are closed to admit new ones",
+     "Maximum number of HTTP connections; at the limit, idle ones are closed to admit new ones; "
+     "memory.budget may lower it",
      [](C& c) -> Target { return &c.http.max_connections; }, 1, million},
     {"http.allowed_hosts", Kind::string, "",
      "Further DNS names of this node or its proxy, such as vow.example.com,vow-lb:8443; requests for other "
@@ -107,7 +108,8 @@ const Key keys[] = {
 
     {"log.snapshot_entries", Kind::count, "100000", "Number of log entries that triggers a snapshot",
      [](C& c) -> Target { return &c.log.snapshot_entries; }, 100, 100 * million},
-    {"log.snapshot_bytes", Kind::size, "64MiB", "Size of new log entries that triggers a snapshot",
+    {"log.snapshot_bytes", Kind::size, "64MiB",
+     "Size of new log entries that triggers a snapshot; memory.budget may lower it",
      [](C& c) -> Target { return &c.log.snapshot_bytes; }, 64 * kib, 16 * gib},
     {"log.trailing_entries", Kind::count, "10000",
      "Number of log entries retained after a snapshot so that slow followers can catch up",
@@ -127,31 +129,15 @@ const Key keys[] = {
     {"transactions.grace_period", Kind::duration, "60s",
      "Time after the deadline before a finished decision is compacted; fixed at cluster bootstrap",
      [](C& c) -> Target { return &c.transactions.grace_period_ms; }, second, 24 * hour},
-    {"transactions.max_open", Kind::count, "200000",
-     "Maximum number of undecided transactions; further ones are rejected as overloaded",
-     [](C& c) -> Target { return &c.transactions.max_open; }, 1, 100 * million},
-    {"transactions.max_tombstones", Kind::count, "1000000",
-     "Maximum number of abort tombstones, each kept until its transaction's deadline; a session with too "
-     "many has its earlier transactions rolled back",
-     [](C& c) -> Target { return &c.transactions.max_tombstones; }, 1, 100 * million},
-    {"transactions.max_decisions", Kind::count, "20000000",
-     "Maximum number of commit decisions, each kept until its deadline plus the grace period; one session "
-     "may use at most as many as remain free",
-     [](C& c) -> Target { return &c.transactions.max_decisions; }, 1, 1000 * million},
-    {"transactions.max_undelivered", Kind::count, "500000",
-     "Maximum number of committed transactions with unconfirmed branches",
-     [](C& c) -> Target { return &c.transactions.max_undelivered; }, 1, 100 * million},
     {"transactions.max_branches", Kind::count, "256", "Maximum number of branches per transaction",
      [](C& c) -> Target { return &c.transactions.max_branches; }, 1, 4096},
-    {"transactions.max_resources", Kind::count, "65536", "Maximum number of distinct resources in use",
+    {"transactions.max_resources", Kind::count, "65536",
+     "Maximum number of distinct resources in use; memory.budget may lower it",
      [](C& c) -> Target { return &c.transactions.max_resources; }, 1, million},
 
     {"delivery.default_policy", Kind::choice, "round_robin",
      "Load-balancing policy for the instances of a resource; `delivery.policy.RESOURCE` overrides it",
      [](C& c) -> Target { return &c.delivery.default_policy; }, 0, 0, policies},
-    {"delivery.max_backlog", Kind::count, "250000",
-     "Maximum number of queued commands per resource; further votes for it are rejected as overloaded",
-     [](C& c) -> Target { return &c.delivery.max_backlog; }, 1, 100 * million},
     {"delivery.max_backoff", Kind::duration, "30s", "Maximum backoff before a failed command is retried",
      [](C& c) -> Target { return &c.delivery.max_backoff_ms; }, 50, hour},
     {"delivery.report_timeout", Kind::duration, "5s",
@@ -163,13 +149,10 @@ const Key keys[] = {
     {"sessions.timeout", Kind::duration, "10s", "Idle time after which a session expires",
      [](C& c) -> Target { return &c.sessions.timeout_ms; }, second, hour},
     {"sessions.max", Kind::count, "10000",
-     "Maximum number of sessions; a session counts once more for every 100 resources that it serves",
+     "Maximum number of sessions; a session counts once more for every 100 resources that it serves; "
+     "memory.budget may lower it",
      [](C& c) -> Target { return &c.sessions.max; }, 1, million},
 
-    {"sagas.max_bytes", Kind::size, "1GiB",
-     "Memory limit for the definitions, inputs and outputs of running sagas; the sagas of one service or "
-     "client may use at most as much as remains free, and further ones are rejected",
-     [](C& c) -> Target { return &c.sagas.max_bytes; }, mib, 64 * gib},
     {"sagas.allowed_hosts", Kind::string, "",
      "Hosts that HTTP steps may call, such as flights,hotels:8080; --dev also allows the local machine",
      [](C& c) -> Target { return &c.sagas.allowed_hosts; }},
@@ -197,12 +180,11 @@ const Key keys[] = {
     {"audit.file", Kind::string, "", "File for the audit log; defaults to the server log",
      [](C& c) -> Target { return &c.audit.file; }},
 
-    {"memory.committed_bits", Kind::size, "64MiB",
-     "Memory for the outcome bits of compacted decisions; when it is full, the oldest are forgotten",
-     [](C& c) -> Target { return &c.memory.committed_bits_bytes; }, mib, 64 * gib},
-    {"memory.max_pending_bytes", Kind::size, "128MiB",
-     "Memory for calls in progress and their responses; waiting calls may use half of it",
-     [](C& c) -> Target { return &c.memory.max_pending_bytes; }, mib, 64 * gib},
+    {"memory.budget", Kind::size, "0",
+     "Memory that the node may use, at least 512MiB; 0 selects the container's memory limit, or else half of "
+     "the "
+     "physical memory",
+     [](C& c) -> Target { return &c.memory.budget_bytes; }, 0, 16'384 * gib},
 };
 
 std::string format_bounds(const Key& key, std::string (*format)(std::uint64_t)) {

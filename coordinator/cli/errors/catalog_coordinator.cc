@@ -106,10 +106,21 @@ const Explanation entries[] = {
      "Fix the cause in the message, and repeat the command; both commands are idempotent. Declared members "
      "stay in "
      "effect after a timeout."},
+    {"VOW-1026", "memory budget too small", "The memory budget is below the minimum of 512 MiB.",
+     "memory.budget defaults to the container's memory limit, or else to half of the physical memory.",
+     "Raise the container's memory limit, or set memory.budget to memory that the node really has."},
+    {"VOW-1027", "snapshot exceeds the memory budget",
+     "The state in a snapshot does not fit the node's memory budget.",
+     "The budget was lowered, or the leader has a larger one. The node stops instead of running out of "
+     "memory.",
+     "Restart the node with the budget that the message names, or with that of the other members. To lower "
+     "the "
+     "budget of a cluster, first reduce the load until `vow status` shows that the state fits a third of "
+     "it."},
 
     {"VOW-2004", "forgotten", "The transaction's outcome is no longer retained.",
      "A finished decision is compacted to one bit, and the oldest bits are dropped when "
-     "memory.committed_bits is full. A branch that queries this late usually comes from a database restored "
+     "budget.committed_bits is full. A branch that queries this late usually comes from a database restored "
      "from a backup.",
      "Run `vow tx show XID`; the history may still have the transaction. Then commit or roll back the branch "
      "manually in its database."},
@@ -174,7 +185,7 @@ const Explanation entries[] = {
      "Run `vow tx show XID`; the history may still have the preparations. Compare the branch with the other "
      "databases, then commit or roll it back manually."},
     {"VOW-2114", "too_many_tombstones", "The transaction's session exceeded its share of abort tombstones.",
-     "A rolled-back transaction leaves a tombstone until its deadline, up to transactions.max_tombstones. "
+     "A rolled-back transaction leaves a tombstone until its deadline, up to budget.tombstones. "
      "When a session has too many, all of its transactions without a vote are rolled back. Other sessions "
      "are not affected.",
      "Retry the transaction. Investigate the rollbacks with `vow tx list --state rolled_back`. Shorter "
@@ -208,29 +219,32 @@ const Explanation entries[] = {
     {"VOW-2126", "reserved_branch_name", "The branch name is reserved for saga steps.",
      "The client chose a name such as -0_1.", "Use branch names that do not start with '-'."},
 
-    {"VOW-2130", "too_many_open", "The limit transactions.max_open is reached.",
+    {"VOW-2130", "too_many_open", "The limit budget.open is reached.",
      "Too many transactions are undecided, or this session uses as much of the limit as remains free, in "
      "which case only this session is rejected. Usually a service begins transactions without finishing "
      "them.",
      "Retry later. Find the source with `vow tx list --state open`. Shorter timeouts free capacity sooner."},
-    {"VOW-2132", "too_many_undelivered", "The limit transactions.max_undelivered is reached.",
+    {"VOW-2132", "too_many_undelivered", "The limit budget.undelivered is reached.",
      "Too many committed transactions have unconfirmed branches, because a participant is down or slow.",
      "Retry later. `vow participants` shows which resource has the backlog."},
     {"VOW-2133", "too_many_resources", "The limit transactions.max_resources is reached.",
      "The retained decisions refer to too many distinct resource names.",
      "Name resources after databases, not after processes or pods, or raise the limit. A name is freed when "
      "the decisions that use it are compacted."},
-    {"VOW-2134", "backlog_full", "The limit delivery.max_backlog is reached for this resource.",
+    {"VOW-2134", "backlog_full", "The limit budget.backlog is reached for this resource.",
      "The resource's instances finish branches more slowly than transactions are decided.",
      "Retry later. Start more instances, or find out why the database is slow. See `vow participants`."},
-    {"VOW-2135", "too_many_decisions", "The limit transactions.max_decisions is reached.",
-     "A commit decision is retained until its deadline plus transactions.grace_period. There are too many, "
-     "or this session uses as much of the limit as remains free, in which case only this session is "
-     "rejected. Usually the timeouts are far longer than the transactions.",
-     "Lower run_options::timeout or transactions.default_timeout, or raise the limit. A decision uses about "
-     "250 bytes on each node."},
+    {"VOW-2135", "state_quota_full", "The limit budget.state is reached, which is a third of memory.budget.",
+     "Decisions, transactions, sagas and locks use 90 % of the state quota, or this principal or session "
+     "uses as "
+     "much as remains free, in which case only it is rejected. A decision is retained until its deadline "
+     "plus "
+     "transactions.grace_period, so usually the timeouts are far longer than the transactions.",
+     "Retry later; admission resumes automatically. Lower run_options::timeout or "
+     "transactions.default_timeout, or "
+     "raise memory.budget on all nodes. A decision with two branches uses about 100 bytes."},
     {"VOW-2136", "too_many_sagas",
-     "The limit sagas.max_bytes is reached, in total or for one service or client.",
+     "The limit budget.sagas is reached, in total or for one service or client.",
      "Sagas are accumulating because a service is down or slow, or they have large inputs.",
      "Retry later. The leader's log names the service, and the metric vow_sagas_waiting_bytes shows its "
      "backlog. Pass large data by reference."},

@@ -121,6 +121,7 @@ void peer_fields(V& visit, M& m) {
 template <class V, MaybeConst<node::ClockReading> M>
 void peer_fields(V& visit, M& m) {
   visit(m.wall_ms);
+  visit(m.memory_budget_bytes);
 }
 
 }  // namespace vow::peers

@@ -12,4 +12,10 @@ namespace vow {
   return std::min(own, total) + total < max;
 }
 
+// Returns how much of the limit `max` one of `sessions` sessions may use: as much as remains free, but at least an equal
+// part. It applies with and without principals.
+[[nodiscard]] constexpr std::size_t session_share(std::size_t total, std::size_t max, std::size_t sessions) {
+  return std::max(max - std::min(max, total), max / (std::max<std::size_t>(sessions, 1) + 1));
+}
+
 }  // namespace vow

@@ -8,6 +8,8 @@ namespace vow::limits {
 
 // Payload of one entry. Each loop iteration batches its commands into one entry up to this size.
 inline constexpr std::size_t max_entry_bytes = 1u << 20;
+// Memory of an entry in the log, apart from its payload.
+inline constexpr std::size_t entry_memory_bytes = 128;
 // Entries in one append message. A larger entry is sent alone.
 inline constexpr std::size_t max_append_bytes = 1u << 20;
 inline constexpr std::size_t max_append_entries = 4096;
@@ -15,9 +17,9 @@ inline constexpr std::size_t max_append_entries = 4096;
 inline constexpr std::size_t max_inflight_messages = 64;
 inline constexpr std::size_t max_inflight_bytes = 8u << 20;
 // Proposed but uncommitted entries. Further proposals are rejected as overloaded.
-inline constexpr std::size_t max_uncommitted_bytes = 64u << 20;
+inline constexpr std::size_t max_uncommitted_bytes = 8u << 20;
 // Writes that are not yet durable. Above these limits, a follower drops appends and a leader is overloaded.
-inline constexpr std::size_t max_unpersisted_bytes = 64u << 20;
+inline constexpr std::size_t max_unpersisted_bytes = 4u << 20;
 inline constexpr std::size_t max_unpersisted_writes = 16'384;
 // Committed entries in one Raft output.
 inline constexpr std::size_t max_apply_bytes = 4u << 20;

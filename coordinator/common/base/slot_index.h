@@ -1,7 +1,7 @@
 // A hash index from keys to slot numbers. It stores no keys; the caller compares them.
 //
 // An entry has eight bytes: the slot and part of the hash. Open addressing lets most lookups, including
-// misses, touch one cache line. The index is sharded into small tables that grow independently, so a rehash
+// misses, touch one cache line. The index is sharded into small tables that grow and shrink independently, so a rehash
 // takes microseconds.
 //
 // Invariant: there is no empty bucket between an entry's home bucket and its actual bucket.
@@ -20,6 +20,8 @@ class SlotIndex {
  public:
   using Slot = std::uint32_t;
   static constexpr Slot no_slot = ~Slot{0};
+  // The memory per entry at the lowest load factor of a growing index, which is 3/8.
+  static constexpr std::size_t entry_bytes = 22;
 
   // Returns the first slot with this hash for which `matches` is true, or no_slot.
   template <class Predicate>
@@ -37,7 +39,8 @@ class SlotIndex {
   void insert(std::size_t hash, Slot slot) {
     VOW_CHECK(slot != no_slot, "the limit of {} slots is reached", no_slot);
     Table& table = tables_[table_index(hash)];
-    if ((table.size + 1) * 4 > table.entries.size() * 3) table.grow();
+    if ((table.size + 1) * 4 > table.entries.size() * 3)
+      table.resize(table.entries.empty() ? min_buckets : table.entries.size() * 2);
     table.place({static_cast<std::uint32_t>(hash), slot});
     ++size_;
   }
@@ -52,6 +55,8 @@ class SlotIndex {
       bucket = (bucket + 1) & table.mask();
     }
     table.vacate(bucket);
+    if (table.size * 4 < table.entries.size() && table.entries.size() > min_buckets)
+      table.resize(table.entries.size() / 2);
     --size_;
   }
   [[nodiscard]] std::size_t size() const { return size_; }
@@ -85,14 +90,15 @@ class SlotIndex {
       entries[hole] = {};
       --size;
     }
-    void grow() {
-      const auto old = std::exchange(entries, std::vector<Entry>(entries.empty() ? 4 : entries.size() * 2));
+    void resize(std::size_t buckets) {
+      const auto old = std::exchange(entries, std::vector<Entry>(buckets));
       size = 0;
       for (const Entry& entry : old) {
         if (entry.slot != no_slot) place(entry);
       }
     }
   };
+  static constexpr std::size_t min_buckets = 16;
   // Small enough for the table headers to stay in the CPU cache.
   static constexpr std::size_t table_count = 128;
   // Uses different hash bits from those that select the bucket.

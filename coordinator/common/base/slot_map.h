@@ -6,6 +6,7 @@
 
 #include <functional>
 #include <memory>
+#include <utility>
 #include <vector>
 
 #include "coordinator/common/base/slot_index.h"
@@ -15,6 +16,8 @@ namespace vow {
 template <class Key, class Value>
 class SlotMap {
  public:
+  using Slot = SlotIndex::Slot;
+
   // Returns null if the key is absent.
   [[nodiscard]] Value* find(const Key& key) {
     const Slot slot = find_slot(key, std::hash<Key>{}(key));
@@ -22,7 +25,9 @@ class SlotMap {
   }
   [[nodiscard]] const Value* find(const Key& key) const { return const_cast<SlotMap*>(this)->find(key); }
   // Inserts an empty value if the key is absent.
-  [[nodiscard]] Value& operator[](const Key& key) {
+  [[nodiscard]] Value& operator[](const Key& key) { return *insert(key).second; }
+  // Inserts an empty value if the key is absent. Returns the key's slot, which is reused after erase(), and its value.
+  std::pair<Slot, Value*> insert(const Key& key) {
     const std::size_t hash = std::hash<Key>{}(key);
     Slot slot = find_slot(key, hash);
     if (slot == SlotIndex::no_slot) {
@@ -31,7 +36,13 @@ class SlotMap {
       record(slot).is_used = true;
       index_.insert(hash, slot);
     }
-    return record(slot).value;
+    return {slot, &record(slot).value};
+  }
+  // Returns the key that occupies a slot from insert() now, and its value, or two null pointers.
+  [[nodiscard]] std::pair<const Key*, Value*> at(Slot slot) {
+    Record& entry = record(slot);
+    if (!entry.is_used) return {nullptr, nullptr};
+    return {&entry.key, &entry.value};
   }
   // `key` may refer to the key that is erased.
   bool erase(const Key& key) {
@@ -62,7 +73,6 @@ class SlotMap {
   }
 
  private:
-  using Slot = SlotIndex::Slot;
   static constexpr std::size_t page_records = 256;
   struct Record {
     Key key;

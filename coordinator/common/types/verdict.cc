@@ -86,8 +86,8 @@ std::string_view name(Reason reason) {
       return "too_many_resources";
     case Reason::backlog_full:
       return "backlog_full";
-    case Reason::too_many_decisions:
-      return "too_many_decisions";
+    case Reason::state_quota_full:
+      return "state_quota_full";
     case Reason::too_many_sagas:
       return "too_many_sagas";
     case Reason::step_obsolete:
@@ -105,19 +105,19 @@ std::string_view name(Reason reason) {
 std::string_view limit_setting(Reason reason) {
   switch (reason) {
     case Reason::too_many_open:
-      return "transactions.max_open";
+      return "budget.open";
     case Reason::too_many_undelivered:
-      return "transactions.max_undelivered";
+      return "budget.undelivered";
     case Reason::too_many_resources:
       return "transactions.max_resources";
     case Reason::backlog_full:
-      return "delivery.max_backlog";
-    case Reason::too_many_decisions:
-      return "transactions.max_decisions";
+      return "budget.backlog";
+    case Reason::state_quota_full:
+      return "budget.state";
     case Reason::too_many_tombstones:
-      return "transactions.max_tombstones";
+      return "budget.tombstones";
     case Reason::too_many_sagas:
-      return "sagas.max_bytes";
+      return "budget.sagas";
     default:
       return {};
   }

@@ -61,7 +61,7 @@ enum class Reason : std::uint8_t {
   too_many_undelivered = 32,
   too_many_resources = 33,
   backlog_full = 34,  // the resource's backlog
-  too_many_decisions = 35,
+  state_quota_full = 35,
   too_many_sagas = 36,
   members_too_old = 37,  // some members do not support the record version
 };

@@ -40,6 +40,8 @@ class LeaderContext {
   HistorySink& history;
   Delivery delivery;
   SessionOwners owners;
+  // The usage of the state quota by proposals that are not applied yet, and by the requests of HTTP steps.
+  std::size_t in_flight_bytes = 0;
 
   // Returns a token that expires with the leader, for callbacks that may outlive it.
   [[nodiscard]] std::weak_ptr<void> lifetime() const { return lifetime_; }
@@ -57,13 +59,11 @@ class LeaderContext {
   // Replicates the command, after which Leader::on_applied() is called. A command is never withdrawn: if the log has no
   // capacity for it, it is proposed again at the next tick. An unknown outcome means that leadership is lost.
   void propose(const Payload& command) {
-    has_proposed_ = true;
-    node.submit(command, [this, alive = lifetime(), command](const node::CommandResult& result) {
-      if (result.outcome == node::Outcome::rejected && !alive.expired()) rejected_.push_back(command);
-    });
+    in_flight_bytes += command.size();
+    submit(command);
   }
   void retry_rejected() {
-    for (const Payload& command : std::exchange(rejected_, {})) propose(command);
+    for (const Payload& command : std::exchange(rejected_, {})) submit(command);
   }
   // Returns true if a command was proposed since the last call.
   [[nodiscard]] bool take_proposed_flag() { return std::exchange(has_proposed_, false); }
@@ -100,6 +100,15 @@ class LeaderContext {
   }
 
  private:
+  void submit(const Payload& command) {
+    has_proposed_ = true;
+    node.submit(command, [this, alive = lifetime(), command](const node::CommandResult& result) {
+      if (alive.expired()) return;
+      if (result.outcome == node::Outcome::rejected) return rejected_.push_back(command);
+      in_flight_bytes -= command.size();
+    });
+  }
+
   const std::shared_ptr<void> lifetime_ = std::make_shared<char>();
   txn::ClockTime now_;
   txn::TermClock clock_;
@@ -107,9 +116,9 @@ class LeaderContext {
   bool has_proposed_ = false;
   std::uint32_t last_session_ = 0;
   RejectionCounts rejections_{
-      {"delivery.max_backlog", 0},         {"sagas.max_bytes", 0},       {"sessions.max", 0},
-      {"transactions.max_decisions", 0},   {"transactions.max_open", 0}, {"transactions.max_resources", 0},
-      {"transactions.max_undelivered", 0}, {"locks.max_leases", 0},      {"locks.max_requests", 0},
+      {"budget.backlog", 0},     {"budget.sagas", 0},     {"sessions.max", 0},
+      {"budget.state", 0},       {"budget.open", 0},      {"transactions.max_resources", 0},
+      {"budget.undelivered", 0}, {"locks.max_leases", 0}, {"locks.max_requests", 0},
   };
 };
 

@@ -26,8 +26,10 @@ struct PeerHealth {
 };
 
 struct NodeContext {
-  NodeContext(const Replica& state, std::size_t max_recent)
-      : replica(state), recent_transactions(max_recent) {}
+  NodeContext(const Replica& state, std::size_t max_recent, std::size_t max_recent_bytes)
+      : replica(state),
+        recent_transactions(max_recent, max_recent_bytes / 2),
+        recent_sagas(max_recent_bytes / 2) {}
 
   [[nodiscard]] const machine::Machine& machine() const { return replica.machine(); }
   // Returns the outcome as far as the replicated state alone determines it.
@@ -43,6 +45,7 @@ struct NodeContext {
   node::Node* node = nullptr;
   HistorySink* history = &HistorySink::none();
   std::shared_ptr<CallBudget> call_budget;
+  std::size_t state_quota_bytes = 0;
   txn::ClockTime now;
   PeerHealth peers;
   std::function<void(const std::string&)> log_membership = [](const std::string&) {};

@@ -18,14 +18,39 @@ class FrozenState final : public node::StateMachine::Frozen {
   machine::SnapshotWriter writer_;
 };
 
+// Once the state exceeds its limit, the loader discards it and only measures the remaining chunks.
 class StateLoader final : public node::StateMachine::Loader {
  public:
-  explicit StateLoader(const txn::DecisionOptions& options) : reader_(options) {}
-  bool add_chunk(std::string_view chunk) override { return reader_.add_chunk(chunk); }
+  // The limit is above the quota, so that a node never rejects a state that it could have admitted itself.
+  StateLoader(const txn::DecisionOptions& options, std::size_t quota_bytes)
+      : options_(options), max_bytes_(quota_bytes + quota_bytes / 4), reader_(options) {}
+
+  bool add_chunk(std::string_view chunk) override {
+    if (header_.empty()) header_ = chunk;
+    const bool is_valid = reader_.add_chunk(chunk);
+    if (discarded_bytes_ == 0 && (!is_valid || max_bytes_ == 0 || reader_.state_bytes() <= max_bytes_))
+      return is_valid;
+    discarded_bytes_ += reader_.state_bytes();
+    reader_ = machine::SnapshotReader(options_);
+    return reader_.add_chunk(header_);
+  }
+  std::optional<std::string> error() const override {
+    if (discarded_bytes_ == 0) return std::nullopt;
+    const std::size_t state_mib = (discarded_bytes_ >> 20) + 1;
+    return fmt::format(
+        "VOW-1027: the state in the snapshot takes {} MiB, which does not fit this node's memory.budget; "
+        "raise the "
+        "budget, or the container's memory limit, to at least {}MiB (`vow explain VOW-1027`)",
+        state_mib, 3 * state_mib);
+  }
   std::unique_ptr<machine::Machine> finish() { return reader_.finish(); }
 
  private:
+  const txn::DecisionOptions options_;
+  const std::size_t max_bytes_;
   machine::SnapshotReader reader_;
+  std::string header_;  // the first chunk
+  std::size_t discarded_bytes_ = 0;
 };
 
 }  // namespace
@@ -74,7 +99,9 @@ std::unique_ptr<Replica::Frozen> Replica::freeze() {
   return std::make_unique<FrozenState>(machine_.freeze());
 }
 
-std::unique_ptr<Replica::Loader> Replica::begin_load() { return std::make_unique<StateLoader>(options_); }
+std::unique_ptr<Replica::Loader> Replica::begin_load() {
+  return std::make_unique<StateLoader>(options_, state_quota_bytes_);
+}
 
 void Replica::adopt(std::unique_ptr<Loader> loader) {
   machine_ = std::move(*static_cast<StateLoader&>(*loader).finish());

@@ -23,7 +23,9 @@ class Replica final : public node::StateMachine {
   };
   using AppliedCallback = std::function<void(const Change&)>;
 
-  explicit Replica(const txn::DecisionOptions& options = {}) : options_(options), machine_(options) {}
+  // With a `state_quota_bytes` other than 0, the replica rejects a snapshot whose state is far larger.
+  explicit Replica(const txn::DecisionOptions& options = {}, std::size_t state_quota_bytes = 0)
+      : options_(options), state_quota_bytes_(state_quota_bytes), machine_(options) {}
 
   void on_applied(AppliedCallback callback) { on_applied_ = std::move(callback); }
   // Sets the callback for when a snapshot has replaced the state. The machine's applied position is current
@@ -50,6 +52,7 @@ class Replica final : public node::StateMachine {
 
  private:
   txn::DecisionOptions options_;
+  std::size_t state_quota_bytes_;
   machine::Machine machine_;
   AppliedCallback on_applied_;
   std::function<void()> on_adopted_;

@@ -31,7 +31,7 @@ struct Account {
   std::size_t decided_names = 0;    // resource names that it has added to the decisions
   std::size_t leases = 0;
   std::size_t lock_requests = 0;
-  std::size_t held_saga_bytes = 0;  // of commits that wait for votes
+  std::size_t held_saga_bytes = 0;  // of commits that are not decided yet
 
   struct BitmapUsage {
     std::uint64_t hour = 0;
@@ -100,6 +100,7 @@ class SessionOwners {
     return forgotten;
   }
 
+  [[nodiscard]] std::map<std::string, Account>& accounts() { return accounts_; }
   [[nodiscard]] const std::map<std::uint32_t, OpenSession>& open_sessions() const { return open_; }
 
  private:

@@ -164,7 +164,10 @@ void Delivery::count_failure(PendingCommand& record, std::string error) {
   if (record.failures < 255) ++record.failures;
   error.resize(std::min(error.size(), options_.max_error_size));
   resources_[record.resource].last_error = error;
-  record.error = std::make_unique<std::string>(std::move(error));
+  // The state quota allows for only a short error in each command of a large backlog.
+  constexpr std::size_t large_backlog = 2'048, short_error_size = 64;
+  record.error = std::make_unique<std::string>(
+      error, 0, table_.size() > large_backlog ? short_error_size : error.size());
 }
 
 bool Delivery::has_other_instance(const PendingCommand& record) const {

@@ -59,9 +59,11 @@ void LockService::replicate(locks::Record replicate, Callback<Response> done, On
       open != nullptr ? leader_.owners.account(open->principal) : account_of(target_lease);
   const auto adjust_counts = [this, is_open_lease = open != nullptr, target_lease, account](int delta) {
     if (is_open_lease) proposed_.leases += delta;
+    if (is_open_lease) leader_.in_flight_bytes += delta * locks::LockTable::lease_bytes;
     if (account != nullptr) (is_open_lease ? account->leases : account->lock_requests) += delta;
     if (target_lease.is_zero()) return;
     proposed_.requests += delta;
+    leader_.in_flight_bytes += delta * locks::LockTable::request_bytes;
     if ((proposed_.requests_by_lease[target_lease] += delta) == 0)
       proposed_.requests_by_lease.erase(target_lease);
   };
@@ -95,6 +97,8 @@ void LockService::open_lease(const wire::OpenLeaseRequest& request, Callback<wir
             leader_.check_quota(*account, account->leases, {"locks.max_leases", used, options_.max_leases}))
       return done(Failure{*std::move(error)});
   }
+  if (auto error = transactions_.check_state_quota(leader_.owners.account(open.principal)))
+    return done(Failure{*std::move(error)});
   replicate(open, std::move(done), [this](const locks::Effect& effect, auto& respond) {
     respond(lease_response(*table().find(effect.opened), table()));
   });
@@ -144,7 +148,7 @@ void LockService::acquire_lock(const wire::AcquireLockRequest& request,
       table().request_count(lease) +
       (proposed_.requests_by_lease.contains(lease) ? proposed_.requests_by_lease[lease] : 0);
   const std::size_t used = table().entries().size() + proposed_.requests;
-  if (lease_used + used >= options_.max_requests) {
+  if (!is_within_share(lease_used, used, options_.max_requests)) {
     leader_.count_rejection("locks.max_requests");
     return done(reject(Code::overloaded, fmt::format("too many lock requests: {} are held or waiting, "
                                                      "{} of them under this lease (locks.max_requests)",
@@ -155,6 +159,8 @@ void LockService::acquire_lock(const wire::AcquireLockRequest& request,
                                          {"locks.max_requests", used, options_.max_requests}))
       return done(Failure{*std::move(error)});
   }
+  if (auto error = transactions_.check_state_quota(account_of(lease)))
+    return done(Failure{*std::move(error)});
   replicate(acquire, std::move(done), [this, acquire, wait_ms](const locks::Effect& effect, auto& respond) {
     respond_to_acquire(acquire, effect, wait_ms, std::move(respond));
   });

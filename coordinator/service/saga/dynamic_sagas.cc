@@ -63,10 +63,11 @@ void SagaService::add_step(sagas::AddStep request, std::uint32_t wait_ms, SagaSt
   if (request.index == steps.size() && saga.is_open()) {
     if (std::string error = validate_step(request.step, saga); !error.empty())
       return waiter.done(reject(Code::invalid, std::move(error)));
-    if (transactions_.saga_quota().is_full(leader_.machine.sagas(), saga.definition().principal)) {
-      leader_.count_rejection("sagas.max_bytes");
+    if (transactions_.saga_quota().is_full(leader_.machine.sagas(), saga.definition().principal) ||
+        transactions_.open().is_exhausted()) {
+      leader_.count_rejection("budget.sagas");
       return waiter.done(
-          reject(Code::overloaded, "running sagas have reached their size limit (sagas.max_bytes)"));
+          reject(Code::overloaded, "running sagas have reached their size limit (budget.sagas)"));
     }
     propose_once(id, std::move(request));
   } else if (request.index == steps.size() && saga.state() == sagas::State::running) {

@@ -89,12 +89,15 @@ void HttpStepExecutor::send(const sagas::Attempt& attempt, const std::string& ho
   ++hosts_[host].in_flight;
   ++in_flight_;
   ++in_flight_by_host_name_[without_port(host)];
-  options_.client->call(std::move(request),
-                        [this, alive = leader_.lifetime(), attempt, host](sagas::AttemptResult result) {
-                          if (alive.expired()) return;
-                          on_result_(attempt, std::move(result));
-                          on_response(host);
-                        });
+  const std::size_t bytes = request.body.size();
+  leader_.in_flight_bytes += bytes;
+  options_.client->call(std::move(request), [this, alive = leader_.lifetime(), attempt, host,
+                                             bytes](sagas::AttemptResult result) {
+    if (alive.expired()) return;
+    leader_.in_flight_bytes -= bytes;
+    on_result_(attempt, std::move(result));
+    on_response(host);
+  });
 }
 
 }  // namespace vow::services

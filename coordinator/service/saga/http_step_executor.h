@@ -19,7 +19,7 @@ struct HttpStepOptions {
 
 class HttpStepExecutor final : public StepExecutor {
  public:
-  HttpStepExecutor(const LeaderContext& leader, HttpStepOptions options, OnResult on_result)
+  HttpStepExecutor(LeaderContext& leader, HttpStepOptions options, OnResult on_result)
       : StepExecutor(std::move(on_result)), leader_(leader), options_(options) {}
 
   void start(const sagas::Attempt& attempt, const sagas::Step& step) override;
@@ -40,7 +40,7 @@ class HttpStepExecutor final : public StepExecutor {
   void on_response(const std::string& host);
   void send(const sagas::Attempt& attempt, const std::string& host);
 
-  const LeaderContext& leader_;
+  LeaderContext& leader_;
   const HttpStepOptions options_;
   std::map<std::string, Host> hosts_;  // by host name and port
   std::size_t in_flight_ = 0;

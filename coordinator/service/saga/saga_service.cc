@@ -89,11 +89,11 @@ void SagaService::on_result(const sagas::Attempt& attempt, sagas::AttemptResult 
   const bool has_new_output = result.kind == sagas::AttemptResult::Kind::completed &&
                               !attempt.task.compensation && !attempt.awaited_xid;
   if (has_new_output &&
-      !transactions_.saga_quota().admit_output(attempt.saga, result.text.size(), leader_.machine.sagas())) {
-    leader_.count_rejection("sagas.max_bytes");
+      !transactions_.saga_quota().admit_output(attempt.saga, result.text.size(), leader_.machine.sagas(),
+                                               transactions_.open().is_exhausted())) {
+    leader_.count_rejection("budget.sagas");
     // The step is idempotent, so a later attempt returns the output again.
-    result = {sagas::AttemptResult::Kind::pending,
-              "the output exceeds the principal's quota (sagas.max_bytes)"};
+    result = {sagas::AttemptResult::Kind::pending, "there is no memory for the output (budget.sagas)"};
   }
   const std::uint64_t now_ms = leader_.clock_ms();
   wire::AttemptInfo info;

@@ -90,7 +90,8 @@ void diagnose_overload(const StatusService& service, Findings& findings) {
       fmt::format("Node {} is overloaded: {}.", node_label(service, service.node().self()),
                   service.overload_cause()),
       "The node rejects new calls or ends their waits early, but still finishes transactions. Stop the "
-      "clients that send these calls, or raise this setting.")
+      "clients that send these calls, or raise this limit. The limits named budget.* grow with "
+      "memory.budget.")
       .__set_node(to_string(service.node().self()));
 }
 
@@ -134,13 +135,30 @@ void diagnose_membership(const MembershipService& membership, Findings& findings
   }
 }
 
+// Ignores small differences, which the physical memory of equal machines also has.
+void diagnose_budgets(const StatusService& service, Findings& findings) {
+  const std::uint64_t own = service.memory_budget_bytes();
+  for (const NodeId member : service.node().raft().configuration().members()) {
+    const std::uint64_t other = service.node().memory_budget_bytes(member);
+    if (other == 0 || std::max(own, other) - std::min(own, other) <= own / 50) continue;
+    add_finding(
+        findings, "memory_budget_differs", Severity::warning,
+        fmt::format("Node {} has a memory budget of {} MiB, but the leader has {} MiB.",
+                    node_label(service, member), other >> 20, own >> 20),
+        "Give all members the same memory.budget or container limit. A member with a smaller budget can run "
+        "out of memory, because it holds all state that the leader admits.")
+        .__set_node(to_string(member));
+  }
+}
+
 void diagnose_limits(const Leader& leader, Findings& findings) {
   for (const Limit& limit : leader.limits()) {
     if (limit.level() == Limit::Level::normal) continue;
     add_finding(findings, "limit",
                 limit.level() == Limit::Level::reached ? Severity::critical : Severity::warning,
                 describe_usage(limit) + ".",
-                "Identify the clients that cause the load, or raise this setting on all nodes.");
+                "Identify the clients that cause the load, or raise this limit on all nodes. The limits "
+                "named budget.* grow with memory.budget.");
   }
 }
 
@@ -291,6 +309,7 @@ std::vector<wire::Finding> diagnose(const StatusService& status, const Trends& t
   if (const Leader* const leader = status.leader_state()) {
     diagnose_members(status, trends, findings);
     diagnose_membership(leader->membership(), findings);
+    diagnose_budgets(status, findings);
     diagnose_limits(*leader, findings);
     diagnose_recovery(*leader, findings);
     diagnose_resources(status.list_resources(), findings);

@@ -68,6 +68,9 @@ void Monitor::refresh(txn::ClockTime now) {
   status_.node = to_string(service_.node().self());
   status_.is_leader = leader != nullptr;
   status_.sagas = number(service_.machine().sagas().size());
+  status_.memory_budget_bytes = number(service_.memory_budget_bytes());
+  status_.state_quota_bytes = number(service_.state_quota_bytes());
+  status_.state_bytes = number(service_.state_bytes());
   Trends trends;
   if (leader != nullptr) {
     sample(*leader, now);

@@ -97,7 +97,7 @@ std::optional<TransactionInfo> StatusService::show(const txn::Xid& xid) const {
     if (ended != nullptr) info.branches = to_info(*ended).branches;
   } else if (const RecentTransactions::Entry* ended = local_.recent_transactions.find(xid)) {
     info = to_info(*ended);
-  } else if (const txn::Decision* decision = machine().decisions().find(xid)) {
+  } else if (const auto decision = machine().decisions().find(xid)) {
     info = to_info(*decision, machine().decisions().resources());
   } else {
     const txn::Response response =

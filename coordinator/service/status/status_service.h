@@ -57,6 +57,15 @@ class StatusService final : public StatusApi {
   [[nodiscard]] std::uint64_t wall_ms() const { return local_.now.wall_ms; }
 
   [[nodiscard]] const PeerHealth& peers() const { return local_.peers; }
+  [[nodiscard]] std::uint64_t memory_budget_bytes() const {
+    return node().memory_budget_bytes(node().self());
+  }
+  [[nodiscard]] std::size_t state_quota_bytes() const { return local_.state_quota_bytes; }
+  // Returns the usage of the state quota, which on the leader includes the transactions in progress.
+  [[nodiscard]] std::size_t state_bytes() const {
+    return leader_ ? leader_->transactions().open().state_bytes() : machine().bytes();
+  }
+
   [[nodiscard]] Monitor& monitor() { return monitor_; }
   [[nodiscard]] const Leader* leader_state() const { return leader_.get(); }
   [[nodiscard]] const node::Node& node() const { return *local_.node; }

@@ -7,18 +7,15 @@ namespace vow::services {
 std::optional<txn::Reason> CommitQuotas::admit(const CommitRequest& commit,
                                                const txn::Transaction* transaction) {
   Account* const account = leader_.owners.find(commit.xid.session);
-  if (account == nullptr) return std::nullopt;
   const auto rejection = [&](std::string_view setting, txn::Reason reason) {
-    leader_.count_rejection(setting, *account);
+    account != nullptr ? leader_.count_rejection(setting, *account) : leader_.count_rejection(setting);
     return reason;
   };
-  if (!charge_bitmap(*account, commit.xid))
-    return rejection("memory.committed_bits", txn::Reason::too_many_decisions);
-  if (transaction == nullptr) return std::nullopt;
-  if (!charge_names(*account, commit.xid, *transaction))
+  if (account != nullptr && !charge_bitmap(*account, commit.xid))
+    return rejection("budget.committed_bits", txn::Reason::state_quota_full);
+  if (account != nullptr && transaction != nullptr && !charge_names(*account, commit.xid, *transaction))
     return rejection("transactions.max_resources", txn::Reason::too_many_resources);
-  if (transaction->awaits_votes() && !charge_sagas(*account, commit))
-    return rejection("sagas.max_bytes", txn::Reason::too_many_sagas);
+  if (!charge_sagas(account, commit)) return rejection("budget.sagas", txn::Reason::too_many_sagas);
   return std::nullopt;
 }
 
@@ -55,14 +52,16 @@ bool CommitQuotas::charge_bitmap(Account& account, const txn::Xid& xid) const {
   return true;
 }
 
-bool CommitQuotas::charge_sagas(Account& account, const CommitRequest& commit) {
+bool CommitQuotas::charge_sagas(Account* account, const CommitRequest& commit) {
   std::size_t bytes = commit.step ? commit.step->output.size() : 0;
-  for (const sagas::Definition& saga : commit.sagas) bytes += saga.bytes();
+  for (const sagas::Definition& saga : commit.sagas) bytes += saga.memory_bytes();
   if (bytes == 0) return true;
-  release_sagas(commit.xid);  // of an earlier request that was rejected
-  if (!is_within_share(account.held_saga_bytes, saga_bytes_, limits_.held_saga_bytes)) return false;
-  sagas_[commit.xid] = {&account, bytes};
-  account.held_saga_bytes += bytes;
+  if (!is_within_share(account != nullptr ? account->held_saga_bytes : 0, saga_bytes_,
+                       limits_.saga_bytes / 4) ||
+      (!commit.sagas.empty() && leader_.machine.sagas().bytes() + saga_bytes_ >= limits_.saga_bytes))
+    return false;
+  sagas_[commit.xid] = {account, bytes};
+  if (account != nullptr) account->held_saga_bytes += bytes;
   saga_bytes_ += bytes;
   return true;
 }
@@ -71,7 +70,7 @@ void CommitQuotas::release_sagas(const txn::Xid& xid) {
   if (sagas_.empty()) return;
   const auto charge = sagas_.extract(xid);
   if (charge.empty()) return;
-  charge.mapped().account->held_saga_bytes -= charge.mapped().amount;
+  if (Account* const account = charge.mapped().account) account->held_saga_bytes -= charge.mapped().amount;
   saga_bytes_ -= charge.mapped().amount;
 }
 

@@ -16,7 +16,7 @@ class CommitQuotas {
  public:
   struct Limits {
     std::size_t resource_names = 0;
-    std::size_t held_saga_bytes = 0;  // of commits that wait for votes
+    std::size_t saga_bytes = 0;  // commits that are not decided yet may hold a quarter
     std::size_t committed_bits_bytes = 0;
   };
   CommitQuotas(const Limits& limits, LeaderContext& leader) : limits_(limits), leader_(leader) {}
@@ -25,14 +25,15 @@ class CommitQuotas {
   // reached a quota. `transaction` may be null.
   [[nodiscard]] std::optional<txn::Reason> admit(const CommitRequest& commit,
                                                  const txn::Transaction* transaction);
-  // Releases the sagas of a transaction that has been proposed or rolled back.
+  // Releases the sagas of a transaction that has been decided or rolled back, or whose commit was rejected.
   void release_sagas(const txn::Xid& xid);
+  [[nodiscard]] std::size_t saga_bytes() const { return saga_bytes_; }
   void tick();
 
  private:
   [[nodiscard]] bool charge_names(Account& account, const txn::Xid& xid, const txn::Transaction& transaction);
   [[nodiscard]] bool charge_bitmap(Account& account, const txn::Xid& xid) const;
-  [[nodiscard]] bool charge_sagas(Account& account, const CommitRequest& commit);
+  [[nodiscard]] bool charge_sagas(Account* account, const CommitRequest& commit);
 
   struct Charge {
     Account* account = nullptr;

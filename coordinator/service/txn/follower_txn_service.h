@@ -24,8 +24,8 @@ class FollowerTxnService final : public TxnApi {
   }
   void commit(CommitRequest commit, OutcomeCallback done) override {
     // Only the leader learns when the branches finish.
-    const txn::Decision* decision = local_.machine().decisions().find(commit.xid);
-    const bool waits = commit.wait_finished_ms > 0 && decision != nullptr && !decision->is_finished();
+    const auto decision = local_.machine().decisions().find(commit.xid);
+    const bool waits = commit.wait_finished_ms > 0 && decision && !decision->is_finished();
     done(waits ? txn::Response{txn::Verdict::not_leader} : local_.replicated_outcome(commit.xid));
   }
   void rollback(RollbackRequest rollback, OutcomeCallback done) override {

@@ -26,12 +26,11 @@ std::vector<txn::Xid> TxnService::process_output() {
   if (!output.finished.empty() && finished_.empty()) finished_since_ms_ = leader_.monotonic_ms();
   finished_.insert(finished_.end(), output.finished.begin(), output.finished.end());
   for (txn::OutcomeEvent& event : output.outcome_events) on_outcome(std::move(event));
-  if (finished_.size() >= options_.finish_batch_size) record_finished();
+  if (std::max(finished_.size(), finished_branches_ / 8) >= options_.finish_batch_size) record_finished();
   return std::move(output.finished);
 }
 
 void TxnService::propose(txn::Decide decide) {
-  quotas_.release_sagas(decide.xid);
   const auto details = details_.extract(decide.xid);
   if (details.empty()) return leader_.propose(machine::Command(machine::Decide{std::move(decide)}));
   machine::Decide record{std::move(decide), std::move(details.mapped().name), {}};
@@ -52,6 +51,7 @@ void TxnService::on_outcome(txn::OutcomeEvent event) {
   if (event.response.verdict == txn::Verdict::committed)
     ++(event.finished ? counters_.finished : counters_.committed);
   if (!event.finished) return;
+  if (event.response.verdict == txn::Verdict::committed) finished_branches_ += event.branches.size();
   on_finished_(event.xid);
   if (event.response.verdict == txn::Verdict::rolled_back) ++counters_.rolled_back;
   if (event.response.verdict == txn::Verdict::rolled_back && event.response.unfinished > 0)
@@ -74,6 +74,7 @@ void TxnService::on_outcome(txn::OutcomeEvent event) {
 void TxnService::tick() {
   table_.tick(leader_.clock_ms());
   saga_quota_.scan(leader_.machine.sagas());
+  for (auto& [principal, account] : leader_.owners.accounts()) update_usage(account);
   table_.sweep(leader_.clock_ms(), [this](const txn::OpenBranch& branch) {
     return leader_.delivery.has_session(leader_.local_session(branch.session)) ||
            leader_.delivery.instance_count(branch.resource) > 0;
@@ -88,6 +89,7 @@ void TxnService::tick() {
 
 void TxnService::record_finished() {
   const std::vector<txn::Xid> finished = std::exchange(finished_, {});
+  finished_branches_ = 0;
   for (auto from = finished.begin(); from != finished.end();) {
     const auto remaining = static_cast<std::size_t>(finished.end() - from);
     const auto to = from + static_cast<std::ptrdiff_t>(std::min(remaining, max_finish_xids));
@@ -116,16 +118,15 @@ void TxnService::propose_advance_time() {
 void TxnService::resume(const txn::Xid& xid) {
   if (!is_resuming() || xid.deciding_term() == leader_.term || VOW_INJECTED_BUG(finished_before_resumed))
     return;
-  if (const txn::Decision* decision = leader_.machine.decisions().find(xid)) table_.resume(*decision);
+  if (const auto decision = leader_.machine.decisions().find(xid)) table_.resume(*decision);
 }
 
 // Skips decisions of this term, which are either in the table or finished.
 void TxnService::resume_batch() {
   const txn::Decisions& decisions = leader_.machine.decisions();
   for (std::size_t n = 0; n < options_.resume_batch_size && is_resuming(); ++n, ++resume_slot_) {
-    const txn::Decision* decision = decisions.at(resume_slot_);
-    if (decision == nullptr || decision->is_finished() || decision->xid.deciding_term() == leader_.term)
-      continue;
+    const auto decision = decisions.at(resume_slot_);
+    if (!decision || decision->is_finished() || decision->xid.deciding_term() == leader_.term) continue;
     table_.resume(*decision);
     ++counters_.resumed;
   }
@@ -135,6 +136,7 @@ void TxnService::on_decided(const txn::Decide& decide) {
   if (decide.xid.deciding_term() != leader_.term) return;
   const std::uint64_t now_ms = leader_.clock_ms();
   decision_latency_.observe(now_ms - std::min(decide.timestamp_ms, now_ms));
+  quotas_.release_sagas(decide.xid);
   table_.decided(decide.xid);
 }
 

@@ -31,12 +31,15 @@ TxnService::TxnService(const TxnServiceOptions& options, LeaderContext& leader)
       recent_(leader.local.recent_transactions),
       table_(options.open, leader.term, leader.machine.decisions()),
       saga_quota_(options.max_saga_bytes),
-      quotas_({options.open.max_resources, options.max_saga_bytes / 4, options.committed_bits_bytes},
-              leader) {
+      quotas_({options.open.max_resources, options.max_saga_bytes, options.committed_bits_bytes}, leader) {
   update_time();
   table_.set_principals([&owners = leader.owners](std::uint32_t session) {
     Account* const account = owners.find(session);
     return account != nullptr ? &account->transactions : nullptr;
+  });
+  table_.set_other_bytes([this] {
+    return leader_.machine.sagas().bytes() + leader_.machine.locks().bytes() + quotas_.saga_bytes() +
+           leader_.in_flight_bytes;
   });
   on_session_opened(xid_sessions_[""].number = leader.next_session());
 }
@@ -78,6 +81,22 @@ Result<BeginResponse, Error> TxnService::begin(std::uint32_t timeout_s, const st
   return BeginResponse{xid};
 }
 
+void TxnService::update_usage(Account& account) const {
+  account.transactions.other_bytes = saga_quota_.principal_bytes(account.principal) +
+                                     account.held_saga_bytes +
+                                     account.leases * locks::LockTable::lease_bytes +
+                                     account.lock_requests * locks::LockTable::request_bytes;
+}
+
+std::optional<Error> TxnService::check_state_quota(Account* account) {
+  if (account != nullptr) update_usage(*account);
+  if (table_.admits(account != nullptr ? &account->transactions : nullptr)) return std::nullopt;
+  const Limit limit{"budget.state", table_.state_bytes(), options_.open.admission_bytes()};
+  if (account != nullptr) return leader_.check_quota(*account, limit.used, limit);
+  leader_.count_rejection(limit.setting);
+  return Error{Code::overloaded, describe_usage(limit), {}};
+}
+
 bool TxnService::is_overloaded(const txn::Xid& xid, const std::string& resource) const {
   return leader_.delivery.is_overloaded(resource) && is_open_or_new(xid);
 }
@@ -87,7 +106,7 @@ bool TxnService::is_open_or_new(const txn::Xid& xid) const {
   // term, gets its outcome.
   if (xid.deciding_term() != leader_.term) return false;
   const txn::Transaction* transaction = table_.find(xid);
-  return transaction == nullptr ? leader_.machine.decisions().find(xid) == nullptr
+  return transaction == nullptr ? !leader_.machine.decisions().contains(xid)
                                 : transaction->state == txn::State::open;
 }
 
@@ -124,9 +143,13 @@ void TxnService::commit(CommitRequest commit, OutcomeCallback done) {
   const bool begins_sagas = !commit.sagas.empty();
   const bool is_first = is_open_or_new(xid);
   const sagas::SagaTable& running = leader_.machine.sagas();
-  if (is_first &&
-      ((begins_sagas && saga_quota_.rejects(commit.sagas, xid, running)) ||
-       (commit.step && !saga_quota_.admit_output(commit.step->saga, commit.step->output.size(), running))))
+  // The table itself checks the state quota for a new transaction.
+  if (is_first && begins_sagas && table_.find(xid) != nullptr &&
+      check_state_quota(leader_.owners.find(xid.session)))
+    return done({txn::Verdict::overloaded, txn::Reason::state_quota_full});
+  if (is_first && ((begins_sagas && saga_quota_.rejects(commit.sagas, xid, running)) ||
+                   (commit.step && !saga_quota_.admit_output(commit.step->saga, commit.step->output.size(),
+                                                             running, table_.is_exhausted()))))
     return done(count_if_overloaded(xid, {txn::Verdict::overloaded, txn::Reason::too_many_sagas}));
   if (const auto reason = is_first ? quotas_.admit(commit, table_.find(xid)) : std::nullopt)
     return done({txn::Verdict::overloaded, *reason});
@@ -134,6 +157,7 @@ void TxnService::commit(CommitRequest commit, OutcomeCallback done) {
   const bool has_details = (involves_saga || !commit.name.empty()) && is_first;
   const txn::Response response =
       count_if_overloaded(xid, table_.commit(xid, commit.preparations, leader_.clock_ms(), involves_saga));
+  if (is_first && response.verdict != txn::Verdict::pending) quotas_.release_sagas(xid);
   if (has_details)
     save_details(xid, {std::move(commit.name), {}, std::move(commit.sagas), std::move(commit.step)});
   const bool waits = commit.wait_finished_ms > 0;
@@ -194,13 +218,12 @@ bool TxnService::is_open(const txn::Xid& xid) {
 }
 
 std::vector<Limit> TxnService::limits() const {
-  return {
-      {"transactions.max_decisions", leader_.machine.decisions().size(), options_.open.max_decisions},
-      {"transactions.max_open", table_.undecided(), options_.open.max_open},
-      {"transactions.max_resources", leader_.machine.decisions().resources().size(),
-       options_.open.max_resources},
-      {"sagas.max_bytes", leader_.machine.sagas().bytes(), options_.max_saga_bytes},
-      {"transactions.max_undelivered", table_.count(txn::State::committing), options_.open.max_undelivered}};
+  return {{"budget.state", table_.state_bytes(), options_.open.admission_bytes()},
+          {"budget.open", table_.weights().undecided, options_.open.max_open},
+          {"transactions.max_resources", leader_.machine.decisions().resources().size(),
+           options_.open.max_resources},
+          {"budget.sagas", leader_.machine.sagas().bytes(), options_.max_saga_bytes},
+          {"budget.undelivered", table_.weights().committing, options_.open.max_undelivered}};
 }
 
 }  // namespace vow::services

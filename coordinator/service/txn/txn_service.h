@@ -51,6 +51,9 @@ class TxnService final : public TxnApi {
   // Returns true if the transaction began in this term and can still commit.
   [[nodiscard]] bool is_open(const txn::Xid& xid);
 
+  // Returns an error, and counts it, if the state quota admits no new work of this account, which may be null.
+  [[nodiscard]] std::optional<Error> check_state_quota(Account* account);
+
   // Sets the callback for when a transaction has committed or rolled back, and all of its known branches have
   // finished.
   void on_finished(std::function<void(const txn::Xid&)> callback) { on_finished_ = std::move(callback); }
@@ -106,6 +109,8 @@ class TxnService final : public TxnApi {
   void propose(txn::Decide decide);
   // Returns `response`, and counts it if it is an overload rejection.
   [[nodiscard]] txn::Response count_if_overloaded(const txn::Xid& xid, const txn::Response& response);
+  // Charges the account's sagas and locks to its share of the state quota.
+  void update_usage(Account& account) const;
   void record_finished();
   void propose_advance_time();
   // Resumes a decision of an earlier term ahead of the scan. Must precede any response about the transaction.
@@ -132,6 +137,7 @@ class TxnService final : public TxnApi {
   };
   std::map<std::string, XidSession> xid_sessions_;  // by principal
   std::vector<txn::Xid> finished_;
+  std::size_t finished_branches_ = 0;  // a new leader would resume them all
   std::uint64_t finished_since_ms_ = 0;
   std::uint64_t advanced_to_ms_ = 0;  // time in the last proposed AdvanceTime
   std::size_t resume_slot_ = 0;

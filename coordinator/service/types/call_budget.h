@@ -25,7 +25,7 @@ namespace vow::services {
 // Thread-safe.
 class CallBudget {
  public:
-  static constexpr std::string_view setting = "memory.max_pending_bytes";
+  static constexpr std::string_view setting = "budget.calls";
   static constexpr std::size_t default_bytes = 128u << 20;
   static constexpr std::size_t max_methods = 128;
   // The usage up to which a charge succeeds.

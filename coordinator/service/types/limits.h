@@ -13,7 +13,7 @@ namespace vow::services {
 struct Limit {
   enum class Level : std::uint8_t { normal, near, reached };
 
-  std::string_view setting;  // name of the configuration setting
+  std::string_view setting;  // a configuration setting, or a share of the memory budget such as budget.state
   std::size_t used = 0;
   std::size_t max = 1;
 

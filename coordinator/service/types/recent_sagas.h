@@ -15,13 +15,15 @@ class RecentSagas {
     std::uint64_t at_ms = 0;
   };
   static constexpr std::size_t max_count = 10'000;
-  static constexpr std::size_t max_bytes = 64u << 20;
 
+  explicit RecentSagas(std::size_t max_bytes) : max_bytes_(max_bytes) {}
+
+  // The newest saga is always kept.
   void add(const sagas::SagaTable::Entry& finished, std::uint64_t at_ms) {
-    bytes_ += finished.saga.bytes();
+    bytes_ += finished.saga.memory_bytes();
     entries_.push_front(Finished{finished, at_ms});
-    while (entries_.size() > max_count || bytes_ > max_bytes) {
-      bytes_ -= entries_.back().saga.bytes();
+    while (entries_.size() > max_count || (bytes_ > max_bytes_ && entries_.size() > 1)) {
+      bytes_ -= entries_.back().saga.memory_bytes();
       entries_.pop_back();
     }
   }
@@ -29,6 +31,7 @@ class RecentSagas {
   [[nodiscard]] const std::deque<Finished>& all() const { return entries_; }
 
  private:
+  std::size_t max_bytes_;
   std::deque<Finished> entries_;
   std::size_t bytes_ = 0;
 };

@@ -4,33 +4,43 @@
 #include <utility>
 
 namespace vow::services {
+namespace {
+
+std::size_t entry_bytes(const RecentTransactions::Entry& entry) {
+  constexpr std::size_t allocation_bytes = 24;
+  const auto heap = [](const std::string& text) {
+    return text.size() < 16 ? 0 : text.size() + allocation_bytes;
+  };
+  std::size_t bytes = sizeof(entry) + SlotIndex::entry_bytes + heap(entry.name) + heap(entry.reason) +
+                      entry.branches.capacity() * sizeof(txn::OpenBranch) + allocation_bytes;
+  for (const txn::OpenBranch& branch : entry.branches) bytes += heap(branch.resource);
+  return bytes;
+}
+
+}  // namespace
 
 void RecentTransactions::add(Entry entry) {
-  if (capacity_ == 0) return;
-  const auto slot = static_cast<SlotIndex::Slot>(next_);
-  if (next_ == entries_.size()) {
-    entries_.emplace_back();
-  } else {
-    unindex(entries_[next_].xid, slot);
+  const std::size_t hash = std::hash<txn::Xid>{}(entry.xid);
+  if (const SlotIndex::Slot earlier = find_slot(entry.xid); earlier != SlotIndex::no_slot)
+    index_.erase(hash, earlier);
+  index_.insert(hash, static_cast<SlotIndex::Slot>(first_slot_ + entries_.size()) & slot_mask);
+  bytes_ += entry_bytes(entries_.emplace_back(std::move(entry)));
+  while (entries_.size() > capacity_ || bytes_ > max_bytes_) {
+    const Entry& oldest = entries_.front();
+    if (find_slot(oldest.xid) == first_slot_) index_.erase(std::hash<txn::Xid>{}(oldest.xid), first_slot_);
+    bytes_ -= entry_bytes(oldest);
+    entries_.pop_front();
+    first_slot_ = (first_slot_ + 1) & slot_mask;
   }
-  unindex(entry.xid, find_slot(entry.xid));
-  index_.insert(std::hash<txn::Xid>{}(entry.xid), slot);
-  entries_[next_] = std::move(entry);
-  next_ = (next_ + 1) % capacity_;
 }
 
 SlotIndex::Slot RecentTransactions::find_slot(const txn::Xid& xid) const {
-  return index_.find(std::hash<txn::Xid>{}(xid),
-                     [&](SlotIndex::Slot slot) { return entries_[slot].xid == xid; });
-}
-
-void RecentTransactions::unindex(const txn::Xid& xid, SlotIndex::Slot slot) {
-  if (slot != SlotIndex::no_slot && find_slot(xid) == slot) index_.erase(std::hash<txn::Xid>{}(xid), slot);
+  return index_.find(std::hash<txn::Xid>{}(xid), [&](SlotIndex::Slot slot) { return at(slot).xid == xid; });
 }
 
 const RecentTransactions::Entry* RecentTransactions::find(const txn::Xid& xid) const {
   const SlotIndex::Slot slot = find_slot(xid);
-  return slot == SlotIndex::no_slot ? nullptr : &entries_[slot];
+  return slot == SlotIndex::no_slot ? nullptr : &at(slot);
 }
 
 std::optional<bool> RecentTransactions::committed_with(const txn::Xid& xid,

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <optional>
 #include <string>
 #include <vector>
@@ -25,7 +26,8 @@ class RecentTransactions {
     txn::EventTime decided{};
   };
 
-  explicit RecentTransactions(std::size_t capacity) : capacity_(capacity) { entries_.reserve(capacity); }
+  explicit RecentTransactions(std::size_t capacity, std::size_t max_bytes = ~std::size_t{0})
+      : capacity_(capacity), max_bytes_(max_bytes) {}
 
   void add(Entry entry);
   // Returns null if the transaction is not cached.
@@ -36,18 +38,23 @@ class RecentTransactions {
                                                    const txn::Preparation& preparation) const;
   [[nodiscard]] std::size_t size() const { return entries_.size(); }
   // Returns the entry at `index`, where 0 is the newest.
-  [[nodiscard]] const Entry& latest(std::size_t index) const {
-    return entries_[(next_ + entries_.size() - 1 - index) % entries_.size()];
-  }
+  [[nodiscard]] const Entry& latest(std::size_t index) const { return entries_[entries_.size() - 1 - index]; }
 
  private:
+  // Slots number the entries in order of arrival, and wrap around.
+  static constexpr SlotIndex::Slot slot_mask = SlotIndex::no_slot >> 1;
+
+  [[nodiscard]] const Entry& at(SlotIndex::Slot slot) const {
+    return entries_[(slot - first_slot_) & slot_mask];
+  }
   [[nodiscard]] SlotIndex::Slot find_slot(const txn::Xid& xid) const;
-  void unindex(const txn::Xid& xid, SlotIndex::Slot slot);
 
   std::size_t capacity_;
-  std::vector<Entry> entries_;  // ring buffer
-  std::size_t next_ = 0;        // next position to write
-  SlotIndex index_;             // into entries_; points to the later entry of a duplicate xid
+  std::size_t max_bytes_;
+  std::size_t bytes_ = 0;
+  std::deque<Entry> entries_;  // oldest first
+  SlotIndex::Slot first_slot_ = 0;
+  SlotIndex index_;  // points to the later entry of a duplicate xid
 };
 
 }  // namespace vow::services

@@ -80,6 +80,13 @@ class LockTable {
   [[nodiscard]] std::size_t request_count(LeaseId lease) const;
   [[nodiscard]] std::size_t held_count() const { return held_count_; }
 
+  // Upper bounds on the memory of a lease and of a request, with their index entries and the leader's data.
+  static constexpr std::size_t lease_bytes = 1'024 + 2 * SequenceSet::max_ranges * sizeof(SequenceSet::Range);
+  static constexpr std::size_t request_bytes = 2'048;
+  [[nodiscard]] std::size_t bytes() const {
+    return leases_.size() * lease_bytes + entries_.size() * request_bytes;
+  }
+
   [[nodiscard]] const Queues& queues() const { return queues_; }
   [[nodiscard]] const Entries& entries() const { return entries_; }
   [[nodiscard]] const PagedArray<Lease, 16>& leases() const { return leases_; }

@@ -44,6 +44,9 @@ class Machine {
   // Returns the position of the last applied entry.
   [[nodiscard]] storage::LogPosition applied() const { return applied_; }
 
+  // Returns an upper estimate of the memory of the decisions, sagas and locks.
+  [[nodiscard]] std::size_t bytes() const { return decisions_.bytes() + sagas_.bytes() + locks_.bytes(); }
+
   void check_invariants() const { decisions_.check_invariants(); }
 
   // For snapshots (snapshot.h).

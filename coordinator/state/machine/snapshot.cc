@@ -50,7 +50,7 @@ struct VectorTable {
 std::optional<std::string> encode_chunk(ChunkKind kind, const auto& table, std::size_t& slot) {
   Encoder encoder;
   for (; slot < table.slots() && encoder.size() < target_chunk_bytes; ++slot) {
-    if (const auto* record = table.at(slot)) encoder.write(*record);
+    if (const auto record = table.at(slot)) encoder.write(*record);
   }
   if (encoder.size() == 0) return std::nullopt;
   return encoder.take({static_cast<char>(kind)});
@@ -121,7 +121,7 @@ bool SnapshotReader::add_chunk(std::string_view chunk) {
       return restore_each<access::Token>(bytes, add_to_access);
     case ChunkKind::forced_branches:
       return restore_each<txn::ForceBranch>(bytes, [this](const txn::ForceBranch& force) {
-        if (machine_->decisions().find(force.xid) == nullptr) return false;
+        if (!machine_->decisions().contains(force.xid)) return false;
         machine_->mutable_decisions().restore(force);
         return true;
       });
@@ -148,7 +148,7 @@ bool SnapshotReader::restore_decision(txn::Decision decision) {
     const auto index = static_cast<std::size_t>(branch.resource_index);
     if (index >= resources_.size() || resources_[index].empty()) return false;
   }
-  if (machine_->decisions().find(decision.xid) != nullptr) return false;
+  if (machine_->decisions().contains(decision.xid)) return false;
   machine_->mutable_decisions().restore(std::move(decision));
   return true;
 }

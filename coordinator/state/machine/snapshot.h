@@ -37,6 +37,8 @@ class SnapshotReader {
       : machine_(std::make_unique<Machine>(options)) {}
   // Adds the next chunk to the state. Returns false if it is malformed or inconsistent with earlier chunks.
   [[nodiscard]] bool add_chunk(std::string_view chunk);
+  // Returns the memory of the state so far.
+  [[nodiscard]] std::size_t state_bytes() const { return machine_->bytes(); }
   // Returns the restored machine. Call it after the last chunk.
   [[nodiscard]] std::unique_ptr<Machine> finish();
 

@@ -45,6 +45,8 @@ struct Definition {
   std::string principal{};  // the caller that started the saga; empty if authentication is disabled
 
   [[nodiscard]] std::size_t bytes() const;  // approximate encoded size
+  // Returns an upper estimate of the memory of a saga that has just started, including the leader's data for its steps.
+  [[nodiscard]] std::size_t memory_bytes() const { return bytes() + 1'024 + 768 * steps.size(); }
   bool operator==(const Definition&) const = default;
 };
 

@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "coordinator/common/base/fair_share.h"
+
 namespace vow::sagas {
 namespace {
 
@@ -23,7 +25,7 @@ void Quota::scan(const SagaTable& table) {
   for (std::size_t n = 0; n < sagas_per_scan && next_slot_ < table.slots(); ++n, ++next_slot_) {
     const SagaTable::Entry* const running = table.at(next_slot_);
     if (running == nullptr) continue;
-    const std::size_t bytes = running->saga.bytes();
+    const std::size_t bytes = running->saga.memory_bytes();
     pending_usage_.clients[{running->id.xid.term, running->id.xid.session}] += bytes;
     PrincipalUsage& principal = pending_usage_.principals[running->saga.definition().principal];
     principal.bytes += bytes;
@@ -41,32 +43,37 @@ void Quota::scan(const SagaTable& table) {
   for (auto& [service, is_rejected] : rejected_) is_rejected = false;
 }
 
-bool Quota::is_full(const SagaTable& table, const std::string& principal) const {
+std::size_t Quota::principal_bytes(const std::string& principal) const {
   const auto it = principal.empty() ? usage_.principals.end() : usage_.principals.find(principal);
-  return (it == usage_.principals.end() ? 0 : it->second.bytes) >= free_bytes(table);
+  return it == usage_.principals.end() ? 0 : it->second.bytes;
 }
 
-bool Quota::admit_output(const SagaId& id, std::size_t bytes, const SagaTable& table) {
+bool Quota::is_full(const SagaTable& table, const std::string& principal) const {
+  return !is_within_share(principal_bytes(principal), table.bytes(), max_bytes_);
+}
+
+bool Quota::admit_output(const SagaId& id, std::size_t bytes, const SagaTable& table, bool is_exhausted) {
   constexpr std::size_t small_bytes = 32;
   const Saga* const saga = table.find(id);
-  if (bytes <= small_bytes || saga == nullptr || saga->definition().principal.empty()) return true;
+  if (bytes <= small_bytes || saga == nullptr) return true;
   const auto is_unfinished = [](const Saga::StepStatus& step) { return step.state != StepState::completed; };
   if (!saga->is_open() && std::ranges::count_if(saga->steps(), is_unfinished) == 1)
     return true;  // the saga ends
-  PrincipalUsage& usage = usage_.principals[saga->definition().principal];
-  if (usage.bytes > 3 * free_bytes(table)) {
-    std::set<SagaId>& exempt = exempt_[saga->definition().principal];
+  const std::string& principal = saga->definition().principal;
+  if (is_exhausted || free_bytes(table) == 0 || principal_bytes(principal) > 3 * free_bytes(table)) {
+    std::set<SagaId>& exempt = exempt_[principal];
     std::erase_if(exempt, [&](const SagaId& other) { return table.find(other) == nullptr; });
     if (exempt.size() < max_exempt_sagas) exempt.insert(id);
     if (!exempt.contains(id)) return false;
   }
-  usage.bytes += bytes;
+  usage_.principals[principal].bytes += bytes;
   return true;
 }
 
 bool Quota::rejects(const std::vector<Definition>& definitions, const txn::Xid& xid, const SagaTable& table) {
   const auto client = usage_.clients.find({xid.term, xid.session});
-  if (client != usage_.clients.end() && client->second >= free_bytes(table)) return true;
+  if (client != usage_.clients.end() && !is_within_share(client->second, table.bytes(), max_bytes_))
+    return true;
   for (const Definition& entry : definitions) {
     if (is_full(table, entry.principal)) return true;
     const auto principal = usage_.principals.find(entry.principal);
@@ -81,7 +88,7 @@ bool Quota::rejects(const std::vector<Definition>& definitions, const txn::Xid& 
       it->second = true;
       if (is_new)
         warnings_.push_back(fmt::format(
-            "sagas waiting for {} use {} of {} bytes (sagas.max_bytes); new sagas that call this service "
+            "sagas waiting for {} use {} of {} bytes (budget.sagas); new sagas that call this service "
             "are rejected until it makes progress",
             service->first, service->second, max_bytes_));
       return true;

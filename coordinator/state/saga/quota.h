@@ -27,12 +27,16 @@ class Quota {
 
   // Scans the next part of the table. Must be called periodically.
   void scan(const SagaTable& table);
+  // Returns the memory of the principal's sagas, as of the last scan.
+  [[nodiscard]] std::size_t principal_bytes(const std::string& principal) const;
   // Returns whether no saga of this principal may start or grow.
   [[nodiscard]] bool is_full(const SagaTable& table, const std::string& principal = {}) const;
-  // Charges a step's output. Returns false if the saga's principal uses three times as much as remains free. A few of its
-  // sagas are exempt until they finish, and so is the last step of each, so that its sagas still make progress.
+  // Charges a step's output. Returns false if the saga's principal uses three times as much as remains free, if nothing
+  // remains free, or if the state quota `is_exhausted`. A few of the principal's sagas are exempt until they finish, and
+  // so is the last step of each, so that its sagas still make progress.
   static constexpr std::size_t max_exempt_sagas = 4;
-  [[nodiscard]] bool admit_output(const SagaId& id, std::size_t bytes, const SagaTable& table);
+  [[nodiscard]] bool admit_output(const SagaId& id, std::size_t bytes, const SagaTable& table,
+                                  bool is_exhausted = false);
   // Returns whether the transaction `xid` must not start these sagas now.
   [[nodiscard]] bool rejects(const std::vector<Definition>& definitions, const txn::Xid& xid,
                              const SagaTable& table);

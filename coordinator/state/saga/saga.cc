@@ -51,10 +51,11 @@ Saga::Saga(Definition definition, std::uint64_t start_time_ms)
   }
 }
 
-std::size_t Saga::bytes() const {
-  std::size_t bytes = definition_.bytes() + (abort_reason_ ? abort_reason_->message.size() : 0);
+std::size_t Saga::progress_bytes() const {
+  std::size_t bytes = abort_reason_ ? abort_reason_->message.size() : 0;
   for (const StepStatus& entry : steps_) bytes += entry.output.size();
-  for (const AdminAction& entry : actions_) bytes += entry.operator_name.size() + entry.reason.size();
+  for (const AdminAction& entry : actions_)
+    bytes += entry.operator_name.size() + entry.reason.size() + entry.output.size();
   return bytes;
 }
 

@@ -131,8 +131,12 @@ class Saga {
   [[nodiscard]] bool can_abort() const;
 
   [[nodiscard]] const Definition& definition() const { return definition_; }
-  // Returns the approximate size of the saga, for quotas.
-  [[nodiscard]] std::size_t bytes() const;
+  // Returns the approximate encoded size.
+  [[nodiscard]] std::size_t bytes() const { return definition_.bytes() + progress_bytes(); }
+  // Returns an upper estimate of the memory, for quotas.
+  [[nodiscard]] std::size_t memory_bytes() const {
+    return definition_.memory_bytes() + progress_bytes() + 2 * actions_.size() * sizeof(AdminAction);
+  }
   [[nodiscard]] std::uint64_t start_time_ms() const { return start_time_ms_; }
   [[nodiscard]] std::uint64_t deadline_ms() const { return start_time_ms_ + definition_.timeout_ms; }
   // Adjusts the start time after the replicated time was set back.
@@ -153,6 +157,7 @@ class Saga {
   [[nodiscard]] bool may_refuse(std::size_t step) const;
 
  private:
+  [[nodiscard]] std::size_t progress_bytes() const;
   [[nodiscard]] bool may_have_started(std::size_t step) const;
   [[nodiscard]] bool may_be_running(std::size_t step) const;
   [[nodiscard]] bool may_have_effect(std::size_t step) const {

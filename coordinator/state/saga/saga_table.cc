@@ -46,7 +46,7 @@ const Saga* SagaTable::find(const SagaId& saga) const {
 bool SagaTable::restore(Entry entry) {
   const auto [it, is_new] = slots_.try_emplace(entry.id);
   if (!is_new) return false;
-  bytes_ += entry.saga.bytes();
+  bytes_ += entry.saga.memory_bytes();
   it->second = entries_.insert(std::move(entry));
   return true;
 }
@@ -68,7 +68,7 @@ SagaTable::Effect SagaTable::apply(const Record& record, Term entry_term) {
   const auto it = slots_.find(effect.saga);
   if (it == slots_.end()) return effect;  // already finished
   Saga& saga = entries_.edit(it->second).saga;
-  bytes_ -= saga.bytes();
+  bytes_ -= saga.memory_bytes();
   const std::size_t steps = saga.steps().size();
   if (const auto* completed = std::get_if<CompleteStep>(&record))
     effect.changed =
@@ -102,7 +102,7 @@ SagaTable::Effect SagaTable::apply(const Record& record, Term entry_term) {
     entries_.erase(it->second);
     slots_.erase(it);
   } else {
-    bytes_ += saga.bytes();
+    bytes_ += saga.memory_bytes();
   }
   return effect;
 }

@@ -30,7 +30,7 @@ class SagaTable {
     return it != slots_.end() && it->first.xid == xid;
   }
   [[nodiscard]] std::size_t size() const { return entries_.size(); }
-  [[nodiscard]] std::size_t bytes() const { return bytes_; }  // sum of Saga::bytes()
+  [[nodiscard]] std::size_t bytes() const { return bytes_; }  // sum of Saga::memory_bytes()
 
   struct Entry {
     SagaId id;

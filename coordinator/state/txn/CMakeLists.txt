@@ -3,7 +3,9 @@ set(CMAKE_UNITY_BUILD OFF)
 
 vow_library(txn
   SOURCES
+    admission.cc
     committed_bits.cc
+    decision_table.cc
     decisions.cc
     decisions_snapshot.cc
     commit_and_rollback.cc

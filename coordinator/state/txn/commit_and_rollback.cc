@@ -101,9 +101,8 @@ void OpenTransactions::decided(const Xid& xid) {
   VOW_CHECK(transaction != nullptr && transaction->state == State::deciding,
             "applied a decision for {} that this leader did not propose", to_string(xid));
   set_state(xid, *transaction, State::committing);
-  if (PrincipalCounts* principal = counts_of(xid).principal) {
-    for (PrincipalCounts* counts : {principal, &total_}) counts->decisions += transaction->weight;
-  }
+  if (PrincipalCounts* principal = counts_of(xid).principal)
+    principal->decision_bytes += decisions_.decision_bytes(xid);
   transaction->decided = {xid, event_ms_};
   for (const OpenBranch& branch : transaction->branches) {
     if (branch.state == BranchState::prepared) instruct(Action::commit, xid, branch);
@@ -123,6 +122,9 @@ void OpenTransactions::resume(const Decision& decision) {
   if (decision.is_finished() || table_.find(decision.xid) != nullptr) return;
   Transaction& transaction = add(decision.xid, State::committing);
   transaction.decided = {decision.xid, decision.decided_ms};
+  const std::size_t weight = std::max<std::size_t>((decision.branches.size() + 1) / branches_per_weight, 1);
+  increment_counts(decision.xid, State::committing, weight);
+  decrement_counts(decision.xid, State::committing, std::exchange(transaction.weight, weight));
   for (const DecidedBranch& branch : decision.branches) {
     transaction.branches.push_back({.preparation = branch.preparation,
                                     .resource = decisions_.resources().name(branch.resource_index),
@@ -211,7 +213,7 @@ void OpenTransactions::finish_if_done(const Xid& xid, Transaction& transaction) 
     output_.finished.push_back(xid);
     if (PrincipalCounts* principal = counts_of(xid).principal)
       retained_decisions_[{(xid.deadline_ms() + decisions_.grace_period_ms()) / 1'000 + 1, principal}] +=
-          transaction.weight;
+          decisions_.decision_bytes(xid);
     report_outcome(xid, transaction, {Verdict::committed}, std::move(transaction.branches));
     return erase(xid, transaction);
   }
@@ -231,17 +233,20 @@ void OpenTransactions::tick(std::uint64_t now_ms) {
     last_bucket_ = std::max(last_bucket_, bucket);
     auto next = due.begin();
     for (; next != due.end() && processed < max_weight_per_tick; ++next) {
-      Transaction* const transaction = table_.find(*next);
-      processed += transaction != nullptr ? transaction->weight : 1;
-      if (transaction != nullptr) handle_deadline(*next, *transaction);
+      const auto [xid, transaction] = table_.at(*next);
+      const bool is_due = xid != nullptr && (xid->deadline_ms() / bucket_ms + 1 == bucket ||
+                                             (bucket == 0 && VOW_INJECTED_BUG(drops_tombstones_early)));
+      processed += is_due ? transaction->weight : 1;
+      if (is_due) handle_deadline(Xid(*xid), *transaction);
     }
+    bucket_entries_ -= static_cast<std::size_t>(next - due.begin());
     due.erase(due.begin(), next);
     if (due.empty()) deadline_buckets_.erase(deadline_buckets_.begin());
   }
   update_watermarks(now_ms);
   while (!retained_decisions_.empty() && retained_decisions_.begin()->first.first <= now_ms / 1'000) {
     const auto dropped = retained_decisions_.extract(retained_decisions_.begin());
-    for (PrincipalCounts* counts : {dropped.key().second, &total_}) counts->decisions -= dropped.mapped();
+    dropped.key().second->decision_bytes -= dropped.mapped();
   }
 }
 
@@ -337,8 +342,10 @@ void OpenTransactions::check_invariants() const {
   std::array<std::size_t, 6> counted{};
   std::unordered_map<std::uint32_t, SessionCounts> sessions;
   std::unordered_map<std::string, std::size_t> pending_names;
+  std::size_t weight = 0;
   table_.for_each([&](const Xid& xid, const Transaction& transaction) {
     ++counted[static_cast<std::size_t>(transaction.state)];
+    weight += transaction.weight;
     const bool is_tombstone =
         transaction.state == State::rolling_back || transaction.state == State::rolled_back;
     if (xid.deciding_term() == own_term_) {
@@ -351,7 +358,7 @@ void OpenTransactions::check_invariants() const {
     for (const OpenBranch& branch : transaction.branches)
       if (branch.has_pending_name) ++pending_names[branch.resource];
     // The bit may belong to another transaction with the same sequence number.
-    const bool decided = decisions_.find(xid) != nullptr;
+    const bool decided = decisions_.contains(xid);
     switch (transaction.state) {
       case State::open:
       case State::preparing:
@@ -375,7 +382,8 @@ void OpenTransactions::check_invariants() const {
     VOW_CHECK(transaction.state != State::rolled_back || transaction.unfinished() == 0,
               "{} is rolled_back but has unfinished branches", to_string(xid));
   });
-  VOW_CHECK(counted == counts_, "state counters do not match the {} transactions", table_.size());
+  VOW_CHECK(counted == counts_ && weight == total_.undecided + total_.tombstones + total_.committing,
+            "state counters do not match the {} transactions", table_.size());
   VOW_CHECK(pending_names == pending_names_, "the {} pending resource names do not match the table",
             pending_names_.size());
   VOW_CHECK(sessions == sessions_, "the counters of {} sessions do not match the table", sessions_.size());

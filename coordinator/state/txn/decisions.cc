@@ -42,7 +42,7 @@ Decisions::DecideResult Decisions::check_decide(const Xid& xid, Term entry_term)
   if (!is_local(xid)) return DecideResult::ignored;
   if (xid.deciding_term() != entry_term && !VOW_INJECTED_BUG(leftover_decision_applied))
     return DecideResult::ignored;
-  return find(xid) != nullptr || bits_.contains(xid) ? DecideResult::duplicate : DecideResult::applied;
+  return contains(xid) || bits_.contains(xid) ? DecideResult::duplicate : DecideResult::applied;
 }
 
 Decisions::DecideResult Decisions::decide(const Decide& decide, Term entry_term) {
@@ -57,18 +57,31 @@ Decisions::DecideResult Decisions::decide(const Decide& decide, Term entry_term)
   for (const ProposedBranch& branch : decide.branches) {
     decision.branches.push_back({branch.preparation, resources_.acquire(branch.resource), false});
   }
-  index_.insert(std::hash<Xid>{}(decide.xid), decisions_.insert(std::move(decision)));
-  ++by_session_[session_of(decide.xid)];
-  ++unfinished_;
+  insert(decision);
   return DecideResult::applied;
+}
+
+void Decisions::insert(const Decision& decision) {
+  const std::size_t added = slot_bytes(decisions_.insert(decision));
+  decision_bytes_ += added;
+  by_session_[session_of(decision.xid)] += added;
+  unfinished_ += decision.is_finished() ? 0 : 1;
+}
+
+std::size_t Decisions::bytes() const {
+  constexpr std::size_t chunk_bytes = sizeof(CommittedBits::Chunk) + 96;  // with its index entry
+  // A session is charged in advance for the chunk that its decisions leave behind.
+  constexpr std::size_t per_session = chunk_bytes + 64, per_name = 320, per_forced = 1'536;
+  return decision_bytes_ + bits_.chunks().size() * chunk_bytes + by_session_.size() * per_session +
+         resources_.size() * per_name + forced_.size() * per_forced;
 }
 
 void Decisions::finish(const Finish& finish) {
   observe_time(finish.timestamp_ms);
   for (const Xid& xid : finish.xids) {
-    const Slot slot = find_slot(xid);
-    if (slot == SlotIndex::no_slot || decisions_.at(slot)->is_finished()) continue;
-    decisions_.edit(slot).finish_order = ++finished_count_;
+    const Slot slot = decisions_.find(xid);
+    if (slot == DecisionTable::no_slot || decisions_.is_finished(slot)) continue;
+    decisions_.set_finish_order(slot, ++finished_count_);
     --unfinished_;
     drop_queue_[drop_second(xid)].push_back(slot);
   }
@@ -105,33 +118,31 @@ void Decisions::drop_expired(std::size_t limit) {
 }
 
 void Decisions::drop(Slot slot) {
-  const Xid xid = decisions_.at(slot)->xid;
-  for (const DecidedBranch& branch : decisions_.at(slot)->branches) resources_.release(branch.resource_index);
+  const std::optional<Decision> decision = decisions_.at(slot);
+  const Xid& xid = decision->xid;
+  for (const DecidedBranch& branch : decision->branches) resources_.release(branch.resource_index);
   if (!VOW_INJECTED_BUG(compacts_without_committed_bit)) bits_.set(xid, resets_.expiry_time_ms(xid));
-  index_.erase(std::hash<Xid>{}(xid), slot);
   forced_.erase(xid);
   const auto session = by_session_.find(session_of(xid));
-  if (--session->second == 0) by_session_.erase(session);
-  decisions_.erase(slot);
+  decision_bytes_ -= slot_bytes(slot);
+  if ((session->second -= slot_bytes(slot)) == 0) by_session_.erase(session);
+  decisions_.erase(slot, xid);
 }
 
 bool Decisions::force(const ForceBranch& force) {
   observe_time(force.timestamp_ms);
-  const Slot slot = find_slot(force.xid);
-  if (slot == SlotIndex::no_slot) return false;
-  for (DecidedBranch& branch : decisions_.edit(slot).branches) {
+  const Slot slot = decisions_.find(force.xid);
+  std::optional<Decision> decision = decisions_.at(slot);
+  if (!decision) return false;
+  for (DecidedBranch& branch : decision->branches) {
     if (branch.preparation.branch != force.branch) continue;
     if (branch.forced) return true;
     branch.forced = true;
+    decisions_.update(slot, *decision);
     forced_[force.xid].emplace_back(force).timestamp_ms = time_ms_;
     return true;
   }
   return false;
-}
-
-const Decision* Decisions::find(const Xid& xid) const {
-  const Slot slot = find_slot(xid);
-  return slot == SlotIndex::no_slot ? nullptr : decisions_.at(slot);
 }
 
 const std::vector<ForceBranch>* Decisions::forced(const Xid& xid) const {

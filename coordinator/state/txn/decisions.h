@@ -26,9 +26,9 @@
 #include <vector>
 
 #include "coordinator/common/base/paged_array.h"
-#include "coordinator/common/base/slot_index.h"
 #include "coordinator/state/txn/committed_bits.h"
 #include "coordinator/state/txn/decision.h"
+#include "coordinator/state/txn/decision_table.h"
 #include "coordinator/state/txn/resource_names.h"
 #include "coordinator/state/txn/time_resets.h"
 
@@ -62,7 +62,11 @@ class Decisions {
   // Returns false if the decision or the branch does not exist.
   bool force(const ForceBranch& force);
 
-  [[nodiscard]] const Decision* find(const Xid& xid) const;
+  // Returns a copy of the decision. contains() is cheaper.
+  [[nodiscard]] std::optional<Decision> find(const Xid& xid) const {
+    return decisions_.at(decisions_.find(xid));
+  }
+  [[nodiscard]] bool contains(const Xid& xid) const { return decisions_.find(xid) != DecisionTable::no_slot; }
   // Returns whether the decision was compacted to a bit.
   [[nodiscard]] bool has_bit(const Xid& xid) const { return bits_.contains(xid); }
   // Returns the branches that an operator finished manually, or null if there are none.
@@ -81,8 +85,12 @@ class Decisions {
   [[nodiscard]] std::uint64_t time_ms() const { return time_ms_; }
   [[nodiscard]] std::uint64_t grace_period_ms() const { return options_.grace_period_ms; }
   [[nodiscard]] std::size_t size() const { return decisions_.size(); }
-  // Returns the number of decisions from the session that began `xid`.
-  [[nodiscard]] std::size_t session_size(const Xid& xid) const {
+  // Returns an upper estimate of the memory of the decisions, their resource names and the committed bits.
+  [[nodiscard]] std::size_t bytes() const;
+  // Returns the memory of one decision, which must exist.
+  [[nodiscard]] std::size_t decision_bytes(const Xid& xid) const { return slot_bytes(decisions_.find(xid)); }
+  // Returns the memory of the decisions from the session that began `xid`.
+  [[nodiscard]] std::size_t session_bytes(const Xid& xid) const {
     const auto session = by_session_.find(session_of(xid));
     return session == by_session_.end() ? 0 : session->second;
   }
@@ -96,7 +104,7 @@ class Decisions {
 
   // Slots in [0, slots()) allow incremental iteration while the decisions change.
   [[nodiscard]] std::size_t slots() const { return decisions_.slots(); }
-  [[nodiscard]] const Decision* at(std::size_t slot) const { return decisions_.at(slot); }
+  [[nodiscard]] std::optional<Decision> at(std::size_t slot) const { return decisions_.at(slot); }
 
   void check_invariants() const;
 
@@ -114,7 +122,7 @@ class Decisions {
   };
   struct Frozen {
     Header header;
-    PagedArray<Decision>::Frozen decisions;
+    DecisionTable::Frozen decisions;
     PagedArray<CommittedBits::Chunk>::Frozen bits;
   };
   [[nodiscard]] Header header() const;
@@ -128,11 +136,11 @@ class Decisions {
   void finish_restore();
 
  private:
-  using Slot = PagedArray<Decision>::Slot;
+  using Slot = DecisionTable::Slot;
 
-  [[nodiscard]] Slot find_slot(const Xid& xid) const {
-    return index_.find(std::hash<Xid>{}(xid), [&](Slot slot) { return decisions_.at(slot)->xid == xid; });
-  }
+  // Includes the entry in the drop queue.
+  [[nodiscard]] std::size_t slot_bytes(Slot slot) const { return decisions_.bytes(slot) + sizeof(Slot) + 1; }
+  void insert(const Decision& decision);
   [[nodiscard]] static SessionNumber session_of(const Xid& xid) {
     return session_number(xid.deciding_term(), xid.session);
   }
@@ -154,9 +162,9 @@ class Decisions {
   std::size_t unfinished_ = 0;
   ResourceNames resources_;
   std::vector<std::string> restoring_resources_;  // indexed by the snapshot's numbers
-  PagedArray<Decision> decisions_;
-  SlotIndex index_;  // maps xids to slots of decisions_
-  std::unordered_map<SessionNumber, std::size_t> by_session_;
+  DecisionTable decisions_;
+  std::size_t decision_bytes_ = 0;
+  std::unordered_map<SessionNumber, std::size_t> by_session_;  // the parts of decision_bytes_
   std::map<Xid, std::vector<ForceBranch>> forced_;
   CommittedBits bits_;
   // Finished decisions, keyed by drop_second(). Each queue is in finish order, so that all replicas drop the

@@ -36,14 +36,11 @@ void Decisions::restore(Header header) {
 }
 
 void Decisions::restore(Decision decision) {
-  const Xid xid = decision.xid;
-  unfinished_ += decision.is_finished() ? 0 : 1;
-  ++by_session_[session_of(xid)];
   for (DecidedBranch& branch : decision.branches)
     branch.resource_index =
         resources_.acquire(restoring_resources_.at(static_cast<std::size_t>(branch.resource_index)));
-  VOW_CHECK(find(xid) == nullptr, "duplicate decision for {}", to_string(xid));
-  index_.insert(std::hash<Xid>{}(xid), decisions_.insert(std::move(decision)));
+  VOW_CHECK(!contains(decision.xid), "duplicate decision for {}", to_string(decision.xid));
+  insert(decision);
 }
 
 void Decisions::finish_restore() {
@@ -54,9 +51,10 @@ void Decisions::finish_restore() {
 void Decisions::rebuild_drop_queue() {
   drop_queue_.clear();
   std::vector<std::pair<std::uint64_t, Slot>> finished;
+  finished.reserve(size() - unfinished_);
   for (std::size_t slot = 0; slot < decisions_.slots(); ++slot) {
-    const Decision* decision = decisions_.at(slot);
-    if (decision == nullptr || !decision->is_finished()) continue;
+    const std::optional<Decision> decision = decisions_.at(slot);
+    if (!decision || !decision->is_finished()) continue;
     finished.emplace_back(decision->finish_order, static_cast<Slot>(slot));
   }
   std::sort(finished.begin(), finished.end());
@@ -66,23 +64,26 @@ void Decisions::rebuild_drop_queue() {
 
 void Decisions::check_invariants() const {
   VOW_CHECK(horizon_ms_ <= time_ms_, "the horizon {} is after the time {}", horizon_ms_, time_ms_);
-  VOW_CHECK(index_.size() == decisions_.size(), "the index has {} entries for {} decisions", index_.size(),
-            decisions_.size());
+  std::size_t total_bytes = 0;
   std::size_t unfinished = 0;
   std::size_t finished = 0;
   std::set<std::string> resources;
   std::unordered_map<SessionNumber, std::size_t> by_session;
   for (std::size_t slot = 0; slot < decisions_.slots(); ++slot) {
-    const Decision* decision = decisions_.at(slot);
-    if (decision == nullptr) continue;
-    VOW_CHECK(find_slot(decision->xid) == slot, "{} is indexed under the wrong slot",
+    const std::optional<Decision> decision = decisions_.at(slot);
+    if (!decision) continue;
+    VOW_CHECK(decisions_.find(decision->xid) == slot, "{} is indexed under the wrong slot",
               to_string(decision->xid));
     VOW_CHECK(!bits_.contains(decision->xid), "{} has both a decision and a bit", to_string(decision->xid));
     ++(decision->is_finished() ? finished : unfinished);
-    ++by_session[session_of(decision->xid)];
+    by_session[session_of(decision->xid)] += slot_bytes(static_cast<Slot>(slot));
+    total_bytes += slot_bytes(static_cast<Slot>(slot));
     for (const DecidedBranch& branch : decision->branches)
       resources.insert(resources_.name(branch.resource_index));
   }
+  VOW_CHECK(finished + unfinished == size() && total_bytes == decision_bytes_,
+            "{} decisions take {} bytes, but the counters are {} and {}", finished + unfinished, total_bytes,
+            size(), decision_bytes_);
   VOW_CHECK(resources.size() == resources_.size(), "{} resources are referenced, but {} names are interned",
             resources.size(), resources_.size());
   VOW_CHECK(by_session == by_session_, "the decision counters of {} sessions are wrong", by_session_.size());

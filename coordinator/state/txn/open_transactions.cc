@@ -1,18 +1,15 @@
-// The leader's table of transactions: votes, enlistments, admission limits and abort tombstones.
+// The leader's table of transactions: votes, enlistments and abort tombstones.
 #include "coordinator/state/txn/open_transactions.h"
 
 #include <algorithm>
 
 #include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/fair_share.h"
 #include "coordinator/state/txn/resolve.h"
 
 namespace vow::txn {
 namespace {
 
 using BranchState = OpenBranch::BranchState;
-
-constexpr std::size_t branches_per_weight = 2;
 
 BranchState state_for_vote(VoteKind vote_kind) {
   switch (vote_kind) {
@@ -119,8 +116,7 @@ Response OpenTransactions::enlist(const Enlistment& enlistment, std::uint64_t no
   if (const auto known = known_response(enlistment.xid, std::nullopt)) {
     const bool fixed = known->verdict == Verdict::pending || known->verdict == Verdict::committed;
     if (!fixed) return *known;
-    const bool is_compacted =
-        known->verdict == Verdict::committed && decisions_.find(enlistment.xid) == nullptr;
+    const bool is_compacted = known->verdict == Verdict::committed && !decisions_.contains(enlistment.xid);
     if (is_compacted) return {Verdict::forgotten, Reason::decision_compacted};
     // Work under another enlistment or branch name is not in the decision, and never will be.
     return is_in_decision(enlistment) ? Response{Verdict::accepted}
@@ -163,8 +159,8 @@ bool OpenTransactions::is_in_decision(const Enlistment& enlistment) const {
     }
   }
   // An applied decision does not record enlistment numbers.
-  const Decision* decision = decisions_.find(enlistment.xid);
-  return decision != nullptr &&
+  const std::optional<Decision> decision = decisions_.find(enlistment.xid);
+  return decision &&
          std::any_of(decision->branches.begin(), decision->branches.end(), [&](const DecidedBranch& branch) {
            return branch.preparation.branch == enlistment.branch;
          });
@@ -177,69 +173,6 @@ std::optional<Response> OpenTransactions::reject_if_not_issued(const Xid& xid, s
     return Response{Verdict::invalid, Reason::unknown_session};
   }
   return std::nullopt;
-}
-
-std::size_t OpenTransactions::session_quota(std::size_t max, std::size_t used) const {
-  return std::max(max - std::min(max, used), max / (std::max<std::size_t>(sessions_.size(), 1) + 1));
-}
-
-std::optional<Response> OpenTransactions::check_admission(const Xid& xid, std::uint64_t now_ms) const {
-  if (xid.timeout_s > options_.max_timeout_s) return Response{Verdict::invalid, Reason::timeout_too_long};
-  if (const auto rejection = this->reject_if_not_issued(xid, now_ms)) return rejection;
-  const SessionCounts session = counts_of(xid);
-  if (has_too_many_undecided(session)) return Response{Verdict::overloaded, Reason::too_many_open};
-  if (decisions_.session_size(xid) >= session_quota(options_.max_decisions, decisions_.size()) ||
-      exceeds_share(session.principal, &PrincipalCounts::decisions, decisions_.size(),
-                    options_.max_decisions))
-    return Response{Verdict::overloaded, Reason::too_many_decisions};
-  if (session.committing >= session_quota(options_.max_undelivered, count(State::committing)) ||
-      exceeds_share(session.principal, &PrincipalCounts::committing, count(State::committing),
-                    options_.max_undelivered))
-    return Response{Verdict::overloaded, Reason::too_many_undelivered};
-  // Watermarks remove tombstones from half of the limit on, but not those that await a confirmation.
-  if (session.principal != nullptr &&
-      !is_within_share(session.principal->tombstones / 2, total_.tombstones, options_.max_tombstones))
-    return Response{Verdict::overloaded, Reason::too_many_tombstones};
-  return std::nullopt;
-}
-
-bool OpenTransactions::exceeds_share(const PrincipalCounts* principal, std::size_t PrincipalCounts::*kind,
-                                     std::size_t count, std::size_t max) const {
-  return principal != nullptr && principal->*kind > 0 &&
-         !is_within_share(principal->*kind, std::max(total_.*kind, count), max);
-}
-
-bool OpenTransactions::has_too_many_undecided(const SessionCounts& session) const {
-  return session.undecided >= session_quota(options_.max_open, undecided()) ||
-         exceeds_share(session.principal, &PrincipalCounts::undecided, undecided(), options_.max_open);
-}
-
-std::optional<Response> OpenTransactions::admit_branch(const Xid& xid, Transaction& transaction) {
-  if (transaction.branches.size() >= options_.max_branches)
-    return Response{Verdict::invalid, Reason::too_many_branches};
-  if (transaction.branches.size() < transaction.weight * branches_per_weight) return std::nullopt;
-  if (has_too_many_undecided(counts_of(xid))) return Response{Verdict::overloaded, Reason::too_many_open};
-  increment_counts(xid, transaction.state, transaction.weight + 1);
-  decrement_counts(xid, transaction.state, transaction.weight++);
-  return std::nullopt;
-}
-
-std::optional<Response> OpenTransactions::check_admission(const std::string& resource) const {
-  const ResourceNames& resources = decisions_.resources();
-  if (resources.size() >= options_.max_resources && !resources.contains(resource))
-    return Response{Verdict::overloaded, Reason::too_many_resources};
-  return std::nullopt;
-}
-
-// Two branches with the same new name count twice. The overestimate matters only near the limit.
-bool OpenTransactions::exceeds_resource_limit(const Transaction& transaction) const {
-  const ResourceNames& resources = decisions_.resources();
-  const std::size_t used = resources.size() + pending_names_.size();
-  if (used + transaction.branches.size() <= options_.max_resources) return false;
-  const auto added = std::ranges::count_if(transaction.branches, [&](const OpenBranch& branch) {
-    return !resources.contains(branch.resource) && !pending_names_.contains(branch.resource);
-  });
-  return added > 0 && used + static_cast<std::size_t>(added) > options_.max_resources;
 }
 
 std::optional<Response> OpenTransactions::known_response(
@@ -277,10 +210,10 @@ std::optional<Response> OpenTransactions::known_response(
   return std::nullopt;
 }
 
-Response OpenTransactions::response_from_decision(const Xid& xid, const Decision* decision,
+Response OpenTransactions::response_from_decision(const Xid& xid, const std::optional<Decision>& decision,
                                                   const std::optional<Preparation>& preparation) const {
   // The bit shows that the transaction committed, but not with which preparations.
-  if (decision == nullptr) {
+  if (!decision) {
     return preparation ? Response{Verdict::forgotten, Reason::decision_compacted}
                        : Response{Verdict::committed};
   }
@@ -294,12 +227,15 @@ Response OpenTransactions::response_from_decision(const Xid& xid, const Decision
 const Transaction* OpenTransactions::find(const Xid& xid) const { return table_.find(xid); }
 
 Transaction& OpenTransactions::add(const Xid& xid, State state) {
-  Transaction& transaction = table_[xid];
-  transaction.state = state;
-  increment_counts(xid, state, transaction.weight);
-  if (state != State::committing && xid.timeout_s <= max_bucketed_timeout_s)
-    deadline_buckets_[xid.deadline_ms() / bucket_ms + 1].push_back(xid);
-  return transaction;
+  const auto [slot, transaction] = table_.insert(xid);
+  transaction->state = state;
+  increment_counts(xid, state, transaction->weight);
+  if (state != State::committing && xid.timeout_s <= max_bucketed_timeout_s) {
+    const bool is_early = state == State::rolled_back && VOW_INJECTED_BUG(drops_tombstones_early);
+    deadline_buckets_[is_early ? 0 : xid.deadline_ms() / bucket_ms + 1].push_back(slot);
+    ++bucket_entries_;
+  }
+  return *transaction;
 }
 
 Response OpenTransactions::add_tombstone(const Xid& xid, Reason reason, std::uint64_t now_ms) {
@@ -311,11 +247,8 @@ Response OpenTransactions::add_tombstone(const Xid& xid, Reason reason, std::uin
   if (xid.timeout_s > options_.max_timeout_s) return {Verdict::rolled_back, Reason::timeout_too_long};
   // An xid that was never issued (unknown session, future begin time) may be issued later: give no outcome.
   if (const auto rejection = reject_if_not_issued(xid, now_ms)) return *rejection;
-  const SessionCounts session = counts_of(xid);
-  if ((session.tombstones > 0 &&
-       session.tombstones >= session_quota(options_.max_tombstones, tombstones())) ||
-      has_too_many_tombstones(session.principal)) {
-    // Raise the session's watermark instead. It must not cover transactions that have yet to begin.
+  if (needs_watermark(counts_of(xid))) {
+    // The watermark must not cover transactions that have yet to begin.
     if (xid.begin_ms > now_ms) return {Verdict::unknown};
     std::uint64_t& watermark_ms = abort_watermarks_ms_[xid.session];
     if (!VOW_INJECTED_BUG(tombstones_evicted)) watermark_ms = std::max(watermark_ms, xid.begin_ms);
@@ -324,30 +257,29 @@ Response OpenTransactions::add_tombstone(const Xid& xid, Reason reason, std::uin
   }
   Transaction& transaction = add(xid, State::rolled_back);
   transaction.reason = reason;
-  if (VOW_INJECTED_BUG(drops_tombstones_early)) deadline_buckets_[0].push_back(xid);
   report_outcome(xid, transaction, response, transaction.branches);
   return response;
 }
 
 void OpenTransactions::increment_counts(const Xid& xid, State state, std::size_t weight) {
   ++counts_[static_cast<std::size_t>(state)];
+  state_counter(state, total_) += weight;
+  if (state == State::rolled_back) rolled_back_weight_ += weight;
   if (xid.deciding_term() != own_term_) return;  // the session belongs to an earlier term
   const auto [session, is_new] = sessions_.try_emplace(xid.session);
   if (is_new) session->second.principal = find_principal_(xid.session);
   state_counter(state, session->second) += weight;
-  if (PrincipalCounts* principal = session->second.principal) {
-    for (PrincipalCounts* counts : {principal, &total_}) state_counter(state, *counts) += weight;
-  }
+  if (PrincipalCounts* principal = session->second.principal) state_counter(state, *principal) += weight;
 }
 
 void OpenTransactions::decrement_counts(const Xid& xid, State state, std::size_t weight) {
   --counts_[static_cast<std::size_t>(state)];
+  state_counter(state, total_) -= weight;
+  if (state == State::rolled_back) rolled_back_weight_ -= weight;
   if (xid.deciding_term() != own_term_) return;
   const auto session = sessions_.find(xid.session);
   state_counter(state, session->second) -= weight;
-  if (PrincipalCounts* principal = session->second.principal) {
-    for (PrincipalCounts* counts : {principal, &total_}) state_counter(state, *counts) -= weight;
-  }
+  if (PrincipalCounts* principal = session->second.principal) state_counter(state, *principal) -= weight;
   if (session->second == SessionCounts()) sessions_.erase(session);
 }
 
@@ -358,15 +290,11 @@ OpenTransactions::SessionCounts OpenTransactions::counts_of(const Xid& xid) cons
                                     : session->second;
 }
 
-bool OpenTransactions::has_too_many_tombstones(const PrincipalCounts* principal) const {
-  return exceeds_share(principal, &PrincipalCounts::tombstones, tombstones(), options_.max_tombstones);
-}
-
 void OpenTransactions::update_watermarks(std::uint64_t now_ms) {
   // Minimum interval between increases of a session's watermark. The session may add tombstones meanwhile.
   constexpr std::uint64_t min_interval_ms = 1'000;
-  const std::size_t max = session_quota(options_.max_tombstones, tombstones());
-  if (std::max(tombstones(), 2 * total_.tombstones) > max) {
+  const std::size_t max = max_session_tombstones();
+  if (2 * total_.tombstones > max) {
     for (const auto& [session, counts] : sessions_) {
       if (counts.tombstones <= max && !has_too_many_tombstones(counts.principal)) continue;
       std::uint64_t& watermark_ms = abort_watermarks_ms_[session];

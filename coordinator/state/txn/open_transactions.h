@@ -102,25 +102,35 @@ enum class CallerRole : std::uint8_t {
 };
 
 struct TransactionLimits {
-  // The next four limits are shared among principals (fair_share.h), and among sessions; see session_quota().
+  // The next four limits are shared among principals and among sessions (fair_share.h). The first three count weights.
   std::size_t max_open = 200'000;          // open, preparing, deciding
   std::size_t max_tombstones = 1'000'000;  // rolling_back, rolled_back
-  std::size_t max_decisions = 20'000'000;  // retained decisions, including finished ones
   std::size_t max_undelivered = 500'000;   // committing
+  // The state quota, which covers this table, the decisions and the other usage (OpenTransactions::set_other_bytes()).
+  std::size_t max_state_bytes = std::size_t{4} << 30;
   std::size_t max_branches = 256;
   std::size_t max_resources = 65'536;
   std::uint32_t max_timeout_s = 24 * 3600;
   std::uint64_t max_clock_skew_ms = 5'000;  // how far in the future a begin time may be
   // Time after its deadline for which a rollback waits for a process that can execute it.
   std::uint64_t unserved_timeout_ms = 60'000;
+
+  // Returns the usage from which new work is rejected. The rest of the state quota is for admitted work.
+  [[nodiscard]] std::size_t admission_bytes() const { return max_state_bytes - max_state_bytes / 10; }
 };
 
-// The weight of the transactions of all sessions of one principal in this term.
+// A transaction has a weight of 1 for every two branches. The memory of one unit includes their phase-two commands.
+inline constexpr std::size_t branches_per_weight = 2;
+inline constexpr std::size_t weight_bytes = 1'280;
+inline constexpr std::size_t rolled_back_weight_bytes = 512;
+
+// The usage of all sessions of one principal in this term. Transactions are counted by weight.
 struct PrincipalCounts {
   std::size_t undecided = 0;
   std::size_t tombstones = 0;
   std::size_t committing = 0;
-  std::size_t decisions = 0;
+  std::size_t decision_bytes = 0;
+  std::size_t other_bytes = 0;  // of its sagas and locks; maintained by the owner of the table
 };
 
 // The time of a transaction event, for display. It is stored as an offset from the begin time to save space.
@@ -179,7 +189,7 @@ struct Transaction {
   Reason reason = Reason::none;  // set in rolling_back and rolled_back
   bool involves_saga = false;  // starts sagas or is a saga step, so it needs a decision even without branches
   EventTime decided{};
-  std::size_t weight = 1;  // in the quotas of its session and principal: 1 for every two branches
+  std::size_t weight = 1;
   std::vector<OpenBranch> branches;
 
   void clear() {
@@ -188,7 +198,7 @@ struct Transaction {
     involves_saga = false;
     decided = {};
     weight = 1;
-    branches.clear();
+    branches = std::vector<OpenBranch>();
   }
   // Returns the number of branches that have yet to confirm the outcome.
   [[nodiscard]] std::uint32_t unfinished() const;
@@ -236,6 +246,8 @@ class OpenTransactions {
   // Sets the function that returns the counters of a session's principal, or null. They must outlive this object.
   using FindPrincipal = std::function<PrincipalCounts*(std::uint32_t session)>;
   void set_principals(FindPrincipal find) { find_principal_ = std::move(find); }
+  // Sets the function that returns the usage of the state quota outside of this table and the decisions.
+  void set_other_bytes(std::function<std::size_t()> bytes) { other_bytes_ = std::move(bytes); }
   // Retires the session with this index. sweep() aborts its open transactions.
   void retire_session(std::uint32_t session);
   [[nodiscard]] bool is_retired(std::uint32_t session) const {
@@ -262,6 +274,14 @@ class OpenTransactions {
   [[nodiscard]] std::size_t tombstones() const {
     return count(State::rolling_back) + count(State::rolled_back);
   }
+  // Returns the weight of all transactions.
+  [[nodiscard]] const PrincipalCounts& weights() const { return total_; }
+  // Returns the usage of the state quota.
+  [[nodiscard]] std::size_t state_bytes() const;
+  // Returns whether the state quota admits new work of this principal, which may be null.
+  [[nodiscard]] bool admits(const PrincipalCounts* principal) const;
+  // Returns whether the state quota is so full that admitted work must not grow further.
+  [[nodiscard]] bool is_exhausted() const;
   // Returns whether the transaction began at or before its session's abort watermark. This does not determine
   // the outcome of a transaction that is in the table.
   [[nodiscard]] bool is_below_watermark(const Xid& xid) const;
@@ -291,9 +311,8 @@ class OpenTransactions {
     }
   };
   [[nodiscard]] SessionCounts counts_of(const Xid& xid) const;
-  // `count` is the number of all transactions of this kind, including those of earlier terms.
   [[nodiscard]] bool exceeds_share(const PrincipalCounts* principal, std::size_t PrincipalCounts::*kind,
-                                   std::size_t count, std::size_t max) const;
+                                   std::size_t max) const;
   [[nodiscard]] bool has_too_many_undecided(const SessionCounts& session) const;
   // Returns a rejection if the open transaction may not have another branch. Otherwise updates its weight.
   [[nodiscard]] std::optional<Response> admit_branch(const Xid& xid, Transaction& transaction);
@@ -301,9 +320,9 @@ class OpenTransactions {
   // Returns a rejection if a new transaction or resource is invalid or exceeds a limit.
   [[nodiscard]] std::optional<Response> check_admission(const Xid& xid, std::uint64_t now_ms) const;
   [[nodiscard]] std::optional<Response> check_admission(const std::string& resource) const;
-  // Returns how much of a limit one session may use: the amount that remains free, but at least an equal
-  // share.
-  [[nodiscard]] std::size_t session_quota(std::size_t max, std::size_t used) const;
+  [[nodiscard]] std::size_t max_session_tombstones() const;
+  // Returns whether the session must raise its abort watermark instead of adding a tombstone.
+  [[nodiscard]] bool needs_watermark(const SessionCounts& session) const;
   // Returns whether the transaction's decision would exceed the limit on resource names.
   [[nodiscard]] bool exceeds_resource_limit(const Transaction& transaction) const;
   // Returns whether a proposed or applied decision includes the work of this enlistment.
@@ -312,7 +331,7 @@ class OpenTransactions {
   // must be queried. Returns nullopt for open and unseen transactions.
   [[nodiscard]] std::optional<Response> known_response(const Xid& xid,
                                                        const std::optional<Preparation>& preparation) const;
-  [[nodiscard]] Response response_from_decision(const Xid& xid, const Decision* decision,
+  [[nodiscard]] Response response_from_decision(const Xid& xid, const std::optional<Decision>& decision,
                                                 const std::optional<Preparation>& preparation) const;
   [[nodiscard]] static bool is_expired(const Xid& xid, std::uint64_t now_ms) {
     return now_ms >= xid.deadline_ms();
@@ -349,16 +368,19 @@ class OpenTransactions {
   std::unordered_map<std::string, std::size_t> pending_names_;
   std::unordered_map<std::uint32_t, SessionCounts> sessions_;  // only sessions with a nonzero counter
   std::unordered_map<std::uint32_t, std::uint64_t> abort_watermarks_ms_;  // by session
-  PrincipalCounts total_;                                                 // of all principals
+  PrincipalCounts total_;  // including anonymous sessions and earlier terms
   FindPrincipal find_principal_ = [](std::uint32_t) { return nullptr; };
-  // The number of finished decisions by principal and by the second in which they are dropped.
+  std::size_t rolled_back_weight_ = 0;
+  std::function<std::size_t()> other_bytes_ = [] { return std::size_t{0}; };
+  // The memory of finished decisions by principal and by the second in which they are dropped.
   std::map<std::pair<std::uint64_t, PrincipalCounts*>, std::size_t> retained_decisions_;
   std::vector<bool> retired_;  // by session; at most 32 MiB
-  // Transactions by deadline, in buckets of bucket_ms. Each is in the bucket after its deadline and stays
-  // there even if it finishes earlier, so long timeouts are left to sweep().
+  // The slots of transactions by deadline, in buckets of bucket_ms. Each is in the bucket after its deadline and stays
+  // there even if it finishes earlier and the slot is reused, so long timeouts are left to sweep().
   static constexpr std::uint64_t bucket_ms = 64;
   static constexpr std::uint32_t max_bucketed_timeout_s = 900;
-  std::map<std::uint64_t, std::vector<Xid>> deadline_buckets_;
+  std::map<std::uint64_t, std::vector<SlotIndex::Slot>> deadline_buckets_;
+  std::size_t bucket_entries_ = 0;
   std::uint64_t last_bucket_ = 0;  // the last bucket processed
   std::size_t sweep_page_ = 0;     // the page that sweep() scanned last
   Output output_;

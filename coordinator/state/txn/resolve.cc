@@ -35,7 +35,7 @@ Resolution resolve(const Xid& xid, const Decisions& decisions, Term last_applied
   if (transaction != nullptr && transaction->state != State::committing)
     return {to_status(transaction->state)};
 
-  if (const Decision* decision = decisions.find(xid)) return {Status::committed, decision};
+  if (auto decision = decisions.find(xid)) return {Status::committed, std::move(decision)};
   VOW_CHECK(transaction == nullptr, "{} is committing without a decision", to_string(xid));
   if (decisions.has_bit(xid)) return {Status::committed};
   // A follower may not yet have applied the ResetTime command of a term, which lowers the horizon.
@@ -61,7 +61,7 @@ Response follower_response(const Xid& xid, const std::optional<Preparation>& pre
       return {Verdict::rolled_back, Reason::leader_changed};
     case Status::committed:
       if (!preparation) return {Verdict::committed};
-      if (resolution.decision == nullptr) return {Verdict::forgotten, Reason::decision_compacted};
+      if (!resolution.decision) return {Verdict::forgotten, Reason::decision_compacted};
       if (!resolution.decision->includes(*preparation))
         return {Verdict::rolled_back, Reason::preparation_mismatch};
       return {Verdict::committed};

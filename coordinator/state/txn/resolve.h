@@ -15,6 +15,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 
 #include "coordinator/state/txn/decisions.h"
 #include "coordinator/state/txn/open_transactions.h"
@@ -36,7 +37,7 @@ enum class Status : std::uint8_t {
 
 struct Resolution {
   Status status = Status::not_leader;
-  const Decision* decision = nullptr;  // set if committed, unless the decision was compacted to a bit
+  std::optional<Decision> decision{};  // set if committed, unless the decision was compacted to a bit
 };
 
 // `leader` is this node's table if it is the leader and has applied an entry of its own term, or else null.

@@ -14,7 +14,7 @@ class ListenerQuota : public AccessTest {
   ListenerQuota()
       : AccessTest([](server::ServeConfig& config) {
           config.client.max_connections = config.http.max_connections = 16;
-          config.memory.max_pending_bytes = 8u << 20;
+          config.memory.shares.calls = 8u << 20;
         }) {}
 
   const std::string roles_ = R"("roles":["initiator","participant","viewer"],"serves":["*"])";

@@ -1,10 +1,15 @@
 // Precedence and validation of settings.
 #include "coordinator/cli/config/config.h"
 
+#include <filesystem>
+#include <fstream>
+
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "coordinator/cli/config/config_keys.h"
+#include "coordinator/cli/config/memory_limit.h"
+#include "tests/support/temporary_directory.h"
 
 namespace vow::cli {
 namespace {
@@ -63,8 +68,51 @@ TEST(Config, DefaultsAreValidAndListenOnLoopback) {
   EXPECT_EQ(config.peer.listen, (Endpoint{"127.0.0.1", 7401}));
   EXPECT_EQ(config.http.listen, (Endpoint{"127.0.0.1", 7480}));
   EXPECT_EQ(config.transactions.max_timeout_ms, 24u * 3600 * 1000);
-  EXPECT_EQ(config.memory.committed_bits_bytes, 64u << 20);
+  EXPECT_EQ(config.memory.budget_bytes, default_memory_budget().bytes);
   EXPECT_THAT(config.cluster.initial, IsEmpty());
+}
+
+TEST(MemoryBudget, HasAMinimum) {
+  EXPECT_THAT(resolve_errors({{"memory.budget", "511MiB", "f:1"}}),
+              AllOf(HasSubstr("511MiB is too small"), HasSubstr("at least 512MiB"), HasSubstr("VOW-1026")));
+}
+
+TEST(MemoryBudget, LowersOnlySettingsThatExceedTheirShare) {
+  const std::vector<RawSetting> settings{{"memory.budget", "512MiB", "f:1"}, {"sessions.max", "50", "f:2"}};
+  EXPECT_EQ(resolve_config(settings).sessions.max, 50u);
+  EXPECT_EQ(resolve_config(settings).client.max_connections, 471u);
+  EXPECT_EQ(find_setting(settings, "client.max_connections").origin, "memory.budget");
+}
+
+TEST(MemoryBudget, SharesFitTheBudget) {
+  for (const std::size_t mib : {512, 2'048, 65'536}) {
+    const server::MemoryShares s = server::divide_memory(mib << 20);
+    const std::size_t buffers = s.log + s.calls + s.client_requests + s.client_responses + s.http_requests +
+                                s.http_responses + s.client_connections + s.http_connections + s.strangers +
+                                s.step_connections + s.relay_connections + s.sessions + s.resources +
+                                s.recent + s.history;
+    EXPECT_LE(2 * s.state + buffers, (mib - 48) << 20);
+    EXPECT_GT(s.client_requests, 2 * resolve_config({}).client.max_frame_bytes) << "a principal gets half";
+  }
+}
+
+TEST(MemoryBudget, DefaultsToLowestCgroupLimit) {
+  const testing::TemporaryDirectory root;
+  const auto budget_with = [&](const std::string& name, const std::string& content) {
+    const std::filesystem::path path = root.path() + name;
+    std::filesystem::create_directories(path.parent_path());
+    std::ofstream(path) << content << '\n';
+    return default_memory_budget(root.path());
+  };
+  EXPECT_EQ(budget_with("/proc/self/cgroup", "0::/pods/vow").origin, "half of the physical memory");
+  EXPECT_EQ(budget_with("/sys/fs/cgroup/pods/vow/memory.max", "max").origin, "half of the physical memory");
+  EXPECT_EQ(budget_with("/sys/fs/cgroup/pods/memory.max", "3000").bytes, 3'000u);
+  EXPECT_EQ(budget_with("/sys/fs/cgroup/pods/vow/memory.max", "2000").bytes, 2'000u);
+
+  (void)budget_with("/proc/self/cgroup", "5:cpu,cpuacct:/docker/a\n4:memory:/docker/a");
+  const std::string v1 = "/sys/fs/cgroup/memory/memory.limit_in_bytes";
+  EXPECT_EQ(budget_with(v1, "9223372036854771712").origin, "half of the physical memory");
+  EXPECT_EQ(budget_with(v1, "4000").bytes, 4'000u);
 }
 
 TEST(Config, AdvertiseDefaultsToListenAddress) {

@@ -74,7 +74,7 @@ inline node::PeerMessage random_message(Random& random, std::size_t kind, NodeId
   if (kind == 9)
     return node::SnapshotChunk{
         from, to, term, id, random_number(random), Payload(random_bytes(random, random.below(99)))};
-  if (kind == 10) return node::ClockReading{from, to, random_number(random)};
+  if (kind == 10) return node::ClockReading{from, to, random_number(random), random_number(random)};
   return node::SnapshotAck{from, to, term, id, random_number(random), random.chance(0.5)};
 }
 
@@ -115,7 +115,9 @@ inline bool equal(const node::SnapshotAck& x, const node::SnapshotAck& y) {
   return x.term == y.term && x.id == y.id && x.offset == y.offset && x.installed == y.installed;
 }
 
-inline bool equal(const node::ClockReading& x, const node::ClockReading& y) { return x.wall_ms == y.wall_ms; }
+inline bool equal(const node::ClockReading& x, const node::ClockReading& y) {
+  return x.wall_ms == y.wall_ms && x.memory_budget_bytes == y.memory_budget_bytes;
+}
 
 }  // namespace equality
 

@@ -38,7 +38,7 @@ test_rendering() {
   check "scaling does not change the pods" cmp <(pod_template) <(pod_template --set voters=5)
   check "a setting changes the pods" fails cmp <(pod_template) <(pod_template --set config.log.level=error)
   check "large integers keep their digits" \
-    renders configmap 'transactions.max_open = 2000000' --set-json config.transactions.max_open=2000000
+    renders configmap 'locks.max_requests = 1000000' --set-json config.locks.max_requests=1000000
 
   for assignment in voters=2 voter=3 resources.limits.memory=256Mi spread.zones=always config.cluster.initial=a:7401 \
     config.peer.advertise=a:7401 backup.keep=0; do

@@ -411,8 +411,9 @@ TEST_F(ClientTest, ReleasesBranchesWithTheirResource) {
 }
 
 TEST_F(ClientTest, ReportsRollbackWhenOverloaded) {
-  testing::InProcessCluster full(1, directory_.path() + "/full",
-                                 [](server::ServeConfig& config) { config.transactions.max_open = 1; });
+  testing::InProcessCluster full(1, directory_.path() + "/full", [](server::ServeConfig& config) {
+    config.memory.shares.open = txn::weight_bytes;
+  });
   auto full_options = options();
   full_options.endpoints = full.addresses();
   client client(full_options);
@@ -430,7 +431,7 @@ TEST_F(ClientTest, ReportsRollbackWhenOverloaded) {
   });
   ASSERT_FALSE(result.ok());
   EXPECT_EQ(result.error().code(), "VOW-2130") << result.error().what();
-  EXPECT_NE(std::string(result.error().what()).find("transactions.max_open"), std::string::npos);
+  EXPECT_NE(std::string(result.error().what()).find("budget.open"), std::string::npos);
   EXPECT_EQ(result.error().outcome(), outcome::rolled_back);
   EXPECT_TRUE(result.error().retryable());
   EXPECT_EQ(stock_store_.prepared(), 0u);

@@ -148,13 +148,63 @@ QUOTA_TEST(Undelivered, transactions.open.max_undelivered) {
   EXPECT_EQ(run(modest, false), Reason::none);
 }
 
-QUOTA_TEST(Decision, transactions.open.max_decisions) {
-  EXPECT_EQ(successes([&] { return run(greedy, true) == Reason::none; }), 20);
-  node.advance(30'000);
-  EXPECT_EQ(run(greedy, true), Reason::too_many_decisions);
-  node.advance(5'000);
-  EXPECT_EQ(successes([&] { return run(modest, true) == Reason::none; }), 20);
-  EXPECT_EQ(successes([&] { return run(greedy, true) == Reason::none; }), 10) << "its decisions were dropped";
+struct StateQuota : QuotaTest {
+  static constexpr double admitted_bytes = 180'000;
+  StateQuota()
+      : QuotaTest([](LeaderOptions& leader) { leader.transactions.open.max_state_bytes = 200'000; }) {}
+
+  // Commits in one session after another, so that only the principal's share can stop it. Returns the usage then.
+  double fill(const RequestContext& client) {
+    Reason reason = Reason::none;
+    while (reason == Reason::none) reason = run(client, true);
+    EXPECT_EQ(reason, Reason::state_quota_full);
+    return static_cast<double>(coordinator().status().state_bytes());
+  }
+};
+
+TEST_F(StateQuota, DecisionsLeaveCapacityForOthers) {
+  EXPECT_LT(fill(greedy), admitted_bytes - 20'000);
+  const std::size_t decisions = coordinator().machine().decisions().size();
+  EXPECT_FALSE(lease(greedy).ok());
+  node.advance(25'000);
+  EXPECT_EQ(run(modest, true), Reason::none);
+  EXPECT_EQ(run(greedy, true), Reason::state_quota_full);
+  node.advance(10'000);
+  ASSERT_EQ(coordinator().machine().decisions().size(), 1u);
+  EXPECT_LT(fill(greedy), admitted_bytes);
+  EXPECT_GT(coordinator().machine().decisions().size(), decisions / 4) << "its decisions were dropped";
+}
+
+TEST_F(StateQuota, LocksCountAgainstTransactions) {
+  EXPECT_EQ(successes([&] { return lease(greedy).ok(); }), 10) << "half of the quota";
+  EXPECT_THAT(lease(greedy).error().message, HasSubstr("budget.state"));
+  EXPECT_EQ(run(greedy, true), Reason::state_quota_full);
+  EXPECT_TRUE(lock(modest));
+  node.advance(12'000);
+  EXPECT_EQ(run(greedy, true), Reason::none);
+}
+
+TEST_F(StateQuota, CountsProposalsAndLetsAdmittedWorkFinish) {
+  const txn::Xid admitted = begin_with_votes(), with_saga = begin_with_votes();
+  wire::AcquireLockRequest request;
+  request.lease = lease({})->lease;
+  int held = 0;
+  for (request.number = 1; request.number <= 200; ++request.number) {
+    request.name = std::to_string(request.number);
+    coordinator().locks().acquire_lock(request, [&](const auto& result) { held += result.ok(); });
+  }
+  node.turn();
+  EXPECT_NEAR(held, 82, 1);
+  EXPECT_EQ(vote(begin(), "a"), Verdict::overloaded);
+  coordinator().transactions().commit(
+      {with_saga, {preparation("a"), preparation("b")}, 0, {sagas::Definition()}},
+      [&](const txn::Response& response) { responses.push_back(response); });
+  commit(admitted);
+  node.turn();
+  EXPECT_THAT(responses, ::testing::ElementsAre(txn::Response{Verdict::overloaded, Reason::state_quota_full},
+                                                txn::Response{Verdict::committed, Reason::none, 2}));
+  EXPECT_EQ(rejection_count("budget.state"), 202 - held);
+  EXPECT_EQ(coordinator().leader_state()->context().in_flight_bytes, 0u);
 }
 
 QUOTA_TEST(Tombstone, transactions.open.max_tombstones) {
@@ -243,7 +293,7 @@ TEST_F(ByteQuota, SagasOfCommitsThatWaitForVotes) {
 
 TEST_F(ByteQuota, SparseCommitBitmap) {
   EXPECT_EQ(successes([&] { return run(greedy, true) == Reason::none; }), 30);
-  EXPECT_EQ(rejection_count("memory.committed_bits"), 1);
+  EXPECT_EQ(rejection_count("budget.committed_bits"), 1);
   EXPECT_EQ(run(modest, true), Reason::none);
 }
 

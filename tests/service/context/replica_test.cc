@@ -1,6 +1,6 @@
 #include "coordinator/service/context/replica.h"
 
-#include <gtest/gtest.h>
+#include <gmock/gmock.h>
 
 #include "coordinator/node/batch.h"
 
@@ -51,6 +51,28 @@ TEST(Replica, ReportsIndexOfAdoptedSnapshot) {
   replica.applied_to({Index(9), Term(1)});
   replica.applied_to({Index(10), Term(1)});
   EXPECT_EQ(adopted, std::vector{Index(9)});
+}
+
+TEST(Replica, RejectsSnapshotBeyondItsQuotaAndNamesTheRequiredBudget) {
+  Replica large;
+  large.initialize({7, 1}, {});
+  for (std::uint32_t i = 0; i < 35; ++i) {
+    machine::Decide decide;
+    decide.xid = {7, 1, 1, 60, 1, 1, i};
+    sagas::Definition saga;
+    saga.input.assign(100'000, 'x');
+    saga.steps.emplace_back();
+    decide.sagas.push_back({{decide.xid, 0}, saga, 1});
+    (void)large.apply({Index(i + 1), Term(1)}, machine::encode(decide));
+  }
+  const auto load = [&](std::size_t quota_bytes) {
+    const auto loader = Replica({}, quota_bytes).begin_load();
+    const auto frozen = large.freeze();
+    while (const auto chunk = frozen->next_chunk()) EXPECT_TRUE(loader->add_chunk(*chunk));
+    return loader->error().value_or("");
+  };
+  EXPECT_EQ(load(3u << 20), "");
+  EXPECT_THAT(load(1u << 20), ::testing::ContainsRegex("VOW-1027.* takes 4 MiB.* at least 12MiB"));
 }
 
 }  // namespace

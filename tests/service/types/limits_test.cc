@@ -43,7 +43,7 @@ TEST_F(NodeCoordinatorTest, FullBacklogRejectsVotesButServesOutcomes) {
   EXPECT_EQ(vote(begin(), "a"), Verdict::overloaded);
   EXPECT_EQ(vote(begin(), "c"), Verdict::accepted) << "of a resource that keeps up";
   EXPECT_EQ(vote(earlier, "a"), Verdict::rolled_back) << "of an earlier term";
-  EXPECT_EQ(rejection_count("delivery.max_backlog"), 1);
+  EXPECT_EQ(rejection_count("budget.backlog"), 1);
 }
 
 class LimitsTest : public NodeCoordinatorTest {
@@ -63,11 +63,11 @@ TEST_F(LimitsTest, CountsRejectionsByLimit) {
   EXPECT_EQ(coordinator().transactions().enlist({begin(), *txn::BranchName::parse("a"), "a", {}, 11}).reason,
             txn::Reason::too_many_open);
   commit(begin());
-  EXPECT_EQ(rejection_count("transactions.max_open"), 3);
+  EXPECT_EQ(rejection_count("budget.open"), 3);
   (void)open_session();
   EXPECT_FALSE(coordinator().sessions().open_session({"one more", {}}).ok());
   EXPECT_EQ(rejection_count("sessions.max"), 1);
-  EXPECT_EQ(rejection_count("delivery.max_backlog"), 0);
+  EXPECT_EQ(rejection_count("budget.backlog"), 0);
 }
 
 TEST_F(LimitsTest, WarnsOnceWhenNearAndOnceWhenReached) {
@@ -84,8 +84,8 @@ TEST_F(LimitsTest, WarnsOnceWhenNearAndOnceWhenReached) {
   for (std::uint32_t i = 2; i < 9; ++i) open(i);
   EXPECT_THAT(warnings, ::testing::IsEmpty());
   open(9);
-  EXPECT_THAT(warnings, ::testing::ElementsAre(
-                            "8 of 10 in use (transactions.max_open); requests are rejected at the limit"));
+  EXPECT_THAT(warnings,
+              ::testing::ElementsAre("8 of 10 in use (budget.open); requests are rejected at the limit"));
   EXPECT_EQ(diagnose(coordinator().status(), {}).at(0).message, warnings.at(0) + ".");
   EXPECT_FALSE(diagnose(coordinator().status(), {}).at(0).critical);
   open(10);
@@ -93,7 +93,7 @@ TEST_F(LimitsTest, WarnsOnceWhenNearAndOnceWhenReached) {
   EXPECT_EQ(warnings.size(), 2u);
   for (const Check& check : coordinator().status().checks()) EXPECT_TRUE(check.ok) << check.name;
   EXPECT_TRUE(diagnose(coordinator().status(), {}).at(0).critical);
-  EXPECT_EQ(warnings.at(1), "limit transactions.max_open reached: 10 in use; further requests are rejected");
+  EXPECT_EQ(warnings.at(1), "limit budget.open reached: 10 in use; further requests are rejected");
 }
 
 TEST_F(NodeCoordinatorTest, OverloadNamesLargestConsumerAndKeepsNodeReady) {
@@ -106,10 +106,10 @@ TEST_F(NodeCoordinatorTest, OverloadNamesLargestConsumerAndKeepsNodeReady) {
     budget.count_overload();
     node.advance(100);
   }
-  const std::string cause = "pending `commits` calls hold 61440 of 131072 KiB (memory.max_pending_bytes)";
+  const std::string cause = "pending `commits` calls hold 61440 of 131072 KiB (budget.calls)";
   EXPECT_THAT(warnings, ::testing::ElementsAre(::testing::EndsWith(cause)));
   EXPECT_EQ(diagnose(coordinator().status(), {}).at(0).message, "Node http:1 is overloaded: " + cause + ".");
-  EXPECT_EQ(rejection_count("memory.max_pending_bytes"), 3);
+  EXPECT_EQ(rejection_count("budget.calls"), 3);
   for (const Check& check : coordinator().status().checks()) EXPECT_TRUE(check.ok) << check.name;
   node.advance(10'000);
   EXPECT_THAT(diagnose(coordinator().status(), {}), ::testing::IsEmpty());

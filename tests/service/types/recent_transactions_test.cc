@@ -62,6 +62,17 @@ TEST(RecentTransactions, EvictsOldestFirst) {
   }
 }
 
+TEST(RecentTransactions, EvictsBySize) {
+  RecentTransactions recent(1'000, 50'000);
+  for (std::uint32_t i = 1; i <= 5; ++i) {
+    RecentTransactions::Entry entry = make_entry(i, committed, i);
+    entry.branches.resize(256);
+    recent.add(std::move(entry));
+  }
+  EXPECT_EQ(recent.size(), 2u);
+  EXPECT_EQ(recent.latest(0).xid, make_xid(5));
+}
+
 TEST(RecentTransactions, KeepsLaterEntryOfDuplicateXid) {
   RecentTransactions recent(2);
   recent.add(make_entry(1, refused, 1));

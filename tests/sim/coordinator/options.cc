@@ -94,6 +94,9 @@ ScenarioOptions draw_scenario_options(const Options& options) {
   result.watch_interval = random.between(50, 400) * millisecond;
   result.lock_clients = random.chance(0.5) ? random.between(2, 5) : 0;
   if (random.chance(0.3)) result.coordinator.leader.max_closed_sessions = 0;
+  // A new leader starts with the decisions that its predecessor admitted, so all nodes have the same quota.
+  if (result.decisions.grace_period_ms < 3'000 && random.chance(0.4))
+    result.coordinator.leader.transactions.open.max_state_bytes = random.between(96, 160) << 10;
   return result;
 }
 

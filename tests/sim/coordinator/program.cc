@@ -17,9 +17,26 @@ bool CoordinatorProgram::run_iteration(node::Node& node) {
   access_checker_.check(node.self(), replica_.machine().applied().index, *published_);
   const services::Leader* leader = coordinator_.leader_state();
   if (leader != nullptr) check_leader(*leader, node.self());
+  check_memory(node.self());
   const bool was_skewed = std::exchange(clock_skewed_, leader != nullptr && leader->clock_has_drifted());
   if (was_skewed && leader == nullptr) world_.record_event(Rare::skewed_leader_stepped_down);
   return more;
+}
+
+// A request is admitted below a threshold and then charged, so a tiny quota can be exceeded by the largest item. A new leader
+// also resumes decisions whose branches have finished unrecorded, so its table is checked only for what it admits itself.
+void CoordinatorProgram::check_memory(NodeId node) {
+  const services::StatusService& status = coordinator_.status();
+  const services::Leader* const leader = coordinator_.leader_state();
+  const bool has_resumed = leader != nullptr && leader->transactions().counters().resumed > 0;
+  const std::size_t used = has_resumed ? replica_.machine().bytes() : status.state_bytes();
+  if (used > status.state_quota_bytes() + locks::LockTable::lease_bytes) {
+    throw Violation(
+        "the state stays within its quota",
+        fmt::format("node {} uses {} of {} bytes", node.value(), used, status.state_quota_bytes()));
+  }
+  if (leader != nullptr && !leader->transactions().open().admits(nullptr))
+    world_.record_event(Rare::state_quota_full);
 }
 
 void CoordinatorProgram::check_leader(const services::Leader& leader, NodeId node) {

@@ -38,6 +38,7 @@ class CoordinatorProgram final : public Program {
   void on_leader_ready(std::function<void(NodeId)> callback) { on_leader_ready_ = std::move(callback); }
 
  private:
+  void check_memory(NodeId node);
   void check_leader(const services::Leader& leader, NodeId node);
 
   World& world_;

@@ -219,6 +219,12 @@ void CoordinatorScenario::check_end() {
   for (Host* host : cluster_->running()) {
     services::NodeCoordinator& coordinator = coordinator_of(*host);
     coordinator.check_invariants();
+    const services::Leader* const leader = coordinator.leader_state();
+    if (leader != nullptr &&
+        (!leader->transactions().open().admits(nullptr) || leader->context().in_flight_bytes > 0)) {
+      throw Violation("admission resumes once all work has finished",
+                      fmt::format("the leader still charges {} bytes", coordinator.status().state_bytes()));
+    }
     for (const txn::Xid& xid : registry_.transactions) {
       const txn::Response response =
           coordinator.transactions().outcome(xid, std::nullopt, txn::CallerRole::watcher);

@@ -57,9 +57,9 @@ class Generator {
   // Returns a random record of a table, or null.
   auto pick(const auto& table) -> decltype(table.at(0)) {
     for (int attempt = 0; attempt < 20 && table.slots() > 0; ++attempt) {
-      if (const auto* record = table.at(random_.below(table.slots()))) return record;
+      if (auto record = table.at(random_.below(table.slots()))) return record;
     }
-    return nullptr;
+    return {};
   }
 
   txn::Xid new_xid() {
@@ -87,7 +87,7 @@ class Generator {
     name = *txn::BranchName::parse(std::array{"a", "b-1", "0123456789"}[random_.below(3)]);
   }
   void fill(txn::Xid& xid) {
-    const txn::Decision* decision = machine_ ? pick(machine_->decisions()) : nullptr;
+    const auto decision = machine_ ? pick(machine_->decisions()) : std::nullopt;
     xid = decision ? decision->xid : new_xid();
   }
   void fill(sagas::AdminAction::Kind& kind) { kind = static_cast<sagas::AdminAction::Kind>(between(1, 5)); }

@@ -149,8 +149,8 @@ TEST(Machine, AppliesDecisionOnceAndOnlyInItsTerm) {
   EXPECT_EQ(machine.apply(position(2), make_decide(make_xid(1))), Effect::applied);
   EXPECT_EQ(machine.apply(position(3), make_decide(make_xid(1))), Effect::ignored);
   EXPECT_EQ(machine.apply({Index(4), Term(term + 1)}, make_decide(make_xid(2))), Effect::ignored);
-  EXPECT_NE(machine.decisions().find(make_xid(1)), nullptr);
-  EXPECT_EQ(machine.decisions().find(make_xid(2)), nullptr);
+  EXPECT_TRUE(machine.decisions().find(make_xid(1)));
+  EXPECT_FALSE(machine.decisions().find(make_xid(2)));
 }
 
 TEST(Machine, StartsSagasOnceWithTheirTransaction) {
@@ -186,9 +186,8 @@ TEST(Machine, CommitsTransactionalStepOnlyIfNeeded) {
   EXPECT_EQ(machine.apply(position(5), decide(4, execution)), Effect::applied);
   EXPECT_EQ(machine.apply(position(6), decide(4, execution)), Effect::ignored) << "a duplicate";
   EXPECT_EQ(machine.apply(position(7), decide(5, execution)), Effect::rejected) << "another attempt";
-  EXPECT_NE(machine.decisions().find(make_xid(4)), nullptr);
-  for (const int rejected : {2, 3, 5})
-    EXPECT_EQ(machine.decisions().find(make_xid(rejected)), nullptr) << rejected;
+  EXPECT_TRUE(machine.decisions().find(make_xid(4)));
+  for (const int rejected : {2, 3, 5}) EXPECT_FALSE(machine.decisions().find(make_xid(rejected))) << rejected;
   EXPECT_EQ(machine.sagas().find(saga)->step_state(0), sagas::StepState::waiting)
       << "not all databases have confirmed";
   EXPECT_EQ(machine.apply(position(8), sagas::CompleteStep{saga, 0, "8"}), Effect::ignored)

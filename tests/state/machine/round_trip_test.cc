@@ -19,7 +19,7 @@ std::multiset<std::string> print_state(Machine& machine, Printer& printer) {
   std::multiset<std::string> lines;
   const auto add_table = [&](const std::string& name, const auto& table, auto normalize) {
     for (std::size_t slot = 0; slot < table.slots(); ++slot) {
-      if (const auto* record = table.at(slot)) lines.insert(printer.print(normalize(*record)));
+      if (const auto record = table.at(slot)) lines.insert(printer.print(normalize(*record)));
     }
     lines.insert(printer.field(name, lines.size()));
   };
@@ -64,7 +64,7 @@ TEST(RoundTrip, PreservesEveryFieldOfEveryCommand) {
     const std::string text = printer.print(command);
     ASSERT_TRUE(decode(encode(command)) == command) << text;
     kinds.insert(command.index());
-    if (const auto* record = std::get_if<locks::Record>(&command)) lock_kinds.insert(record->index());
+    if (const auto record = std::get_if<locks::Record>(&command)) lock_kinds.insert(record->index());
   }
   EXPECT_EQ(kinds.size(), std::variant_size_v<Command>);
   EXPECT_EQ(lock_kinds.size(), std::variant_size_v<locks::Record>);

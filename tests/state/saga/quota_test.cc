@@ -39,7 +39,7 @@ class SagaQuotaTest : public ::testing::Test {
     return started;
   }
 
-  static constexpr std::size_t max_bytes = 100'000;
+  static constexpr std::size_t max_bytes = 270'000;  // 94 sagas
   std::string principal_;
   SagaTable sagas_;
   Quota quota_{max_bytes};
@@ -89,17 +89,28 @@ TEST_F(SagaQuotaTest, OutputsAreLimitedExceptInAFewSagas) {
   const auto id = [](std::uint32_t sequence) { return SagaId{client_xid(1, sequence), 0}; };
   for (std::uint32_t i = 0; i < 20; ++i) (void)sagas_.apply(StartSaga{id(i), two_steps, 1}, Term(1));
   std::uint32_t admitted = 0;
-  while (admitted < 19 && quota_.admit_output(id(admitted), 64'000, sagas_)) ++admitted;
+  while (admitted < 19 && quota_.admit_output(id(admitted), 160'000, sagas_)) ++admitted;
   EXPECT_EQ(admitted, 4 + Quota::max_exempt_sagas)
       << "three times the free capacity, because none has been applied";
   EXPECT_TRUE(quota_.admit_output(id(19), 10, sagas_));
-  EXPECT_TRUE(quota_.admit_output(id(4), 64'000, sagas_));
+  EXPECT_TRUE(quota_.admit_output(id(4), 160'000, sagas_));
 
   for (const std::uint32_t sequence : {4, 18}) (void)sagas_.apply(CompleteStep{id(sequence), 0, ""}, Term(1));
-  EXPECT_TRUE(quota_.admit_output(id(18), 64'000, sagas_)) << "its last step";
-  EXPECT_FALSE(quota_.admit_output(id(19), 64'000, sagas_));
+  EXPECT_TRUE(quota_.admit_output(id(18), 160'000, sagas_)) << "its last step";
+  EXPECT_FALSE(quota_.admit_output(id(19), 160'000, sagas_));
   (void)sagas_.apply(CompleteStep{id(4), 1, ""}, Term(1));
-  EXPECT_TRUE(quota_.admit_output(id(19), 64'000, sagas_));
+  EXPECT_TRUE(quota_.admit_output(id(19), 160'000, sagas_));
+}
+
+TEST_F(SagaQuotaTest, AnonymousOutputsAreLimitedByTheStateQuota) {
+  Definition two_steps = make_saga("hotels/book");
+  two_steps.steps.push_back(two_steps.steps.front());
+  for (std::uint32_t i = 0; i <= Quota::max_exempt_sagas; ++i) {
+    const SagaId id{client_xid(1, i), 0};
+    (void)sagas_.apply(StartSaga{id, two_steps, 1}, Term(1));
+    EXPECT_TRUE(quota_.admit_output(id, 160'000, sagas_));
+    EXPECT_EQ(quota_.admit_output(id, 1'000, sagas_, true), i < Quota::max_exempt_sagas);
+  }
 }
 
 TEST_F(SagaQuotaTest, FinishedSagasFreeCapacity) {

@@ -3,6 +3,7 @@ vow_test(txn
     commit_test.cc
     committed_bits_test.cc
     deadlines_test.cc
+    decision_memory_test.cc
     decisions_model_test.cc
     decisions_test.cc
     completion_test.cc

@@ -276,7 +276,7 @@ class NewLeaderTest : public ::testing::Test {
     former.decide({prep("a"), prep("b")});
     later.set_last_session(SessionNumber(1));
   }
-  const Decision& decision() { return *former.decisions.find(former.xid); }
+  Decision decision() { return *former.decisions.find(former.xid); }
 
   Leader former;
   OpenTransactions later{TransactionLimits(), Term(term + 1), former.decisions};

@@ -142,7 +142,7 @@ std::unique_ptr<Decisions> restore_from_snapshot(Decisions& from) {
   to->restore(std::move(frozen.header));
   // Restore in reverse slot order.
   for (std::size_t slot = frozen.decisions.slots(); slot-- > 0;) {
-    if (const Decision* decision = frozen.decisions.at(slot)) to->restore(Decision(*decision));
+    if (const auto decision = frozen.decisions.at(slot)) to->restore(Decision(*decision));
   }
   for (std::size_t slot = frozen.bits.slots(); slot-- > 0;) {
     if (const CommittedBits::Chunk* chunk = frozen.bits.at(slot)) to->restore(*chunk);
@@ -154,13 +154,13 @@ std::unique_ptr<Decisions> restore_from_snapshot(Decisions& from) {
 void expect_same(const Decisions& decisions, const Model& model, const Xid& xid) {
   // Bits are keyed by session and sequence number, so they are meaningless for foreign xids.
   if (!decisions.is_local(xid)) {
-    ASSERT_EQ(decisions.find(xid), nullptr);
+    ASSERT_FALSE(decisions.find(xid));
     return;
   }
-  const Decision* decision = decisions.find(xid);
+  const auto decision = decisions.find(xid);
   const Decide* expected = model.find(xid);
-  ASSERT_EQ(decision != nullptr, expected != nullptr) << to_string(xid);
-  if (decision != nullptr) {
+  ASSERT_EQ(decision.has_value(), expected != nullptr) << to_string(xid);
+  if (decision) {
     ASSERT_EQ(decision->branches.size(), expected->branches.size());
     for (const ProposedBranch& listed : expected->branches)
       ASSERT_TRUE(decision->includes(listed.preparation));
@@ -185,7 +185,7 @@ TEST(DecisionsModel, MatchesDecisions) {
       for (int n = 0; n < 5; ++n) {
         const Xid xid = generator.random_xid();
         ASSERT_NO_FATAL_FAILURE(expect_same(*decisions, model, xid)) << "seed " << seed << ", step " << i;
-        retained += decisions->find(xid) != nullptr ? 1 : 0;
+        retained += decisions->contains(xid) ? 1 : 0;
         compacted += decisions->has_bit(xid) ? 1 : 0;
       }
       ASSERT_EQ(decisions->unfinished(), model.unfinished());
@@ -261,7 +261,7 @@ TEST(DecisionsSnapshot, IgnoresLaterChanges) {
   Decisions loaded;
   loaded.restore(Decisions::Header(frozen.header));
   for (std::size_t slot = 0; slot < frozen.decisions.slots(); ++slot) {
-    if (const Decision* decision = frozen.decisions.at(slot)) loaded.restore(Decision(*decision));
+    if (const auto decision = frozen.decisions.at(slot)) loaded.restore(Decision(*decision));
   }
   loaded.finish_restore();
   EXPECT_EQ(digest_of(loaded), digest);

@@ -34,8 +34,8 @@ class DecisionsTest : public ::testing::Test {
 
 TEST_F(DecisionsTest, StoresProposedPreparations) {
   EXPECT_EQ(decide(make_xid()), Decisions::DecideResult::applied);
-  const Decision* decision = decisions.find(make_xid());
-  ASSERT_NE(decision, nullptr);
+  const auto decision = decisions.find(make_xid());
+  ASSERT_TRUE(decision);
   EXPECT_EQ(decision->branches.size(), 2u);
   EXPECT_TRUE(decision->includes(prep("a")));
   EXPECT_TRUE(decision->includes(prep("b")));
@@ -49,7 +49,7 @@ TEST_F(DecisionsTest, IgnoresDecisionFromOtherTerm) {
   EXPECT_EQ(decide(make_xid(), Term(term + 1)), Decisions::DecideResult::ignored)
       << "left over by a deposed leader";
   EXPECT_EQ(decide(make_xid(), Term(term - 1)), Decisions::DecideResult::ignored);
-  EXPECT_EQ(decisions.find(make_xid()), nullptr);
+  EXPECT_FALSE(decisions.find(make_xid()));
   EXPECT_EQ(decide(make_xid()), Decisions::DecideResult::applied)
       << "an ignored decision does not block the valid one";
 }
@@ -105,16 +105,16 @@ TEST_F(DecisionsTest, IgnoresDuplicateAfterCompaction) {
   (void)decide(make_xid());
   finish(make_xid());
   advance(drop_time_ms);
-  ASSERT_EQ(decisions.find(make_xid()), nullptr);
+  ASSERT_FALSE(decisions.find(make_xid()));
   EXPECT_EQ(decisions.decide(make_decide(make_xid(), {prep("a", 2)}), Term(term)),
             Decisions::DecideResult::duplicate);
-  EXPECT_EQ(decisions.find(make_xid()), nullptr);
+  EXPECT_FALSE(decisions.find(make_xid()));
 }
 
 TEST_F(DecisionsTest, NeverDropsUnfinishedDecision) {
   (void)decide(make_xid());
   advance(drop_time_ms + 1'000 * hour_ms, ~std::uint64_t{0});
-  ASSERT_NE(decisions.find(make_xid()), nullptr);
+  ASSERT_TRUE(decisions.find(make_xid()));
   EXPECT_EQ(decisions.unfinished(), 1u);
   EXPECT_EQ(decisions.advances_due(~std::uint64_t{0} / 2, 1), 0u);
 }
@@ -125,10 +125,10 @@ TEST_F(DecisionsTest, RetainsUntilDeadlinePlusGracePeriod) {
   EXPECT_EQ(decisions.unfinished(), 0u);
   EXPECT_EQ(decisions.advances_due(drop_time_ms - 1, 1), 0u);
   advance(drop_time_ms - 1);
-  EXPECT_NE(decisions.find(make_xid()), nullptr);
+  EXPECT_TRUE(decisions.find(make_xid()));
   EXPECT_EQ(decisions.advances_due(drop_time_ms, 1), 1u);
   advance(drop_time_ms);
-  EXPECT_EQ(decisions.find(make_xid()), nullptr);
+  EXPECT_FALSE(decisions.find(make_xid()));
 }
 
 TEST_F(DecisionsTest, SetsBitOnlyOnDrop) {
@@ -144,9 +144,9 @@ TEST_F(DecisionsTest, AnyCommandAdvancesTime) {
   (void)decide(make_xid());
   finish(make_xid());
   decisions.finish({.timestamp_ms = drop_time_ms, .xids = {}});
-  EXPECT_NE(decisions.find(make_xid()), nullptr) << "only an advance drops";
+  EXPECT_TRUE(decisions.find(make_xid())) << "only an advance drops";
   advance(begin_ms);
-  EXPECT_EQ(decisions.find(make_xid()), nullptr) << "time does not go back";
+  EXPECT_FALSE(decisions.find(make_xid())) << "time does not go back";
 }
 
 TEST_F(DecisionsTest, IgnoresDuplicateOrUnknownFinish) {
@@ -186,7 +186,7 @@ TEST_F(DecisionsTest, ReleasesResourceNameWithLastDecision) {
     ASSERT_EQ(decisions.decide(decide, Term(term)), Decisions::DecideResult::applied);
     finish(xid);
     advance(xid.begin_ms);
-    const Decision& decision = *decisions.find(xid);
+    const Decision decision = *decisions.find(xid);
     EXPECT_EQ(decisions.resources().name(decision.branches[0].resource_index), "stock");
     EXPECT_EQ(decisions.resources().name(decision.branches[1].resource_index), decide.branches[1].resource);
     EXPECT_LE(decisions.resources().size(), 4u);
@@ -263,8 +263,7 @@ TEST_F(DecisionsTest, ResetTimeExpiresEarlierTerms) {
   decisions.reset_time({.timestamp_ms = begin_ms}, Term(term + 1));
   EXPECT_EQ(decisions.time_ms(), begin_ms);
   advance(begin_ms + 59'000);
-  EXPECT_NE(decisions.find(begin_time_in_future()), nullptr)
-      << "participants may query it during the grace period";
+  EXPECT_TRUE(decisions.find(begin_time_in_future())) << "participants may query it during the grace period";
   advance(begin_ms + 62'000);
   EXPECT_TRUE(decisions.has_bit(begin_time_in_future()));
   advance(begin_ms + 3 * hour_ms, begin_ms + hour_ms);

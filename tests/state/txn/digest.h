@@ -13,7 +13,7 @@ namespace vow::txn {
 std::uint64_t table_digest(const auto& table, auto encode_record) {
   std::uint64_t sum = 0;
   for (std::size_t slot = 0; slot < table.slots(); ++slot) {
-    if (const auto* record = table.at(slot)) sum += checksum(encode_record(*record));
+    if (const auto record = table.at(slot)) sum += checksum(encode_record(*record));
   }
   return sum;
 }

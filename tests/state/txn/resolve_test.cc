@@ -65,7 +65,7 @@ TEST_F(ResolveTest, DecisionIsCommittedOnEveryNode) {
   for (const Term last_applied : {own, above}) {
     const Resolution resolution = resolve(leader.xid, leader.decisions, last_applied, nullptr);
     EXPECT_EQ(resolution.status, Status::committed);
-    ASSERT_NE(resolution.decision, nullptr);
+    ASSERT_TRUE(resolution.decision);
     EXPECT_TRUE(resolution.decision->includes(prep("a")));
   }
   EXPECT_EQ(on_leader(), Status::committed);
@@ -76,7 +76,7 @@ TEST_F(ResolveTest, BitIsCommittedWithoutPreparations) {
   drop();
   for (const Status status : {on_leader(), on_follower(own), on_follower(above)})
     EXPECT_EQ(status, Status::committed);
-  EXPECT_EQ(resolve(leader.xid, leader.decisions, above, nullptr).decision, nullptr);
+  EXPECT_FALSE(resolve(leader.xid, leader.decisions, above, nullptr).decision);
 }
 
 TEST_F(ResolveTest, UndecidedEarlierTermIsRolledBack) {

@@ -1,0 +1,31 @@
+#include "coordinator/server/process_memory.h"
+
+#include <algorithm>
+#include <fstream>
+
+#include <malloc.h>
+#include <unistd.h>
+
+namespace vow::server {
+
+std::size_t resident_bytes() {
+  std::size_t total_pages = 0, resident_pages = 0;
+  std::ifstream("/proc/self/statm") >> total_pages >> resident_pages;
+  return resident_pages * static_cast<std::size_t>(::sysconf(_SC_PAGESIZE));
+}
+
+HeapTrimmer::HeapTrimmer(std::size_t budget_bytes) : budget_bytes_(budget_bytes) {
+  // By default, these thresholds adapt until each arena keeps 64 MiB of free memory.
+  ::mallopt(M_MMAP_THRESHOLD, 2 << 20);
+  ::mallopt(M_TRIM_THRESHOLD, 4 << 20);
+}
+
+void HeapTrimmer::tick() {
+  const std::size_t resident = resident_bytes();
+  trimmed_bytes_ = std::min(trimmed_bytes_, resident);
+  if (resident < budget_bytes_ / 2 || resident < trimmed_bytes_ + budget_bytes_ / 32) return;
+  ::malloc_trim(0);
+  trimmed_bytes_ = resident_bytes();
+}
+
+}  // namespace vow::server

@@ -1,0 +1,26 @@
+// Keeps the resident memory of the process close to the memory in use.
+//
+// glibc gives each thread an arena, and memory that is free in one arena cannot serve another. A state that the snapshot
+// thread has loaded would otherwise stay resident long after the loop has replaced it.
+#pragma once
+
+#include <cstddef>
+
+namespace vow::server {
+
+[[nodiscard]] std::size_t resident_bytes();
+
+class HeapTrimmer {
+ public:
+  // Configures the allocator, so it must be created before other threads.
+  explicit HeapTrimmer(std::size_t budget_bytes);
+  // Returns free pages to the kernel if the process uses more than half of its budget and has grown since the last time.
+  // Must be called periodically.
+  void tick();
+
+ private:
+  const std::size_t budget_bytes_;
+  std::size_t trimmed_bytes_ = 0;  // the lowest resident size since the last trim
+};
+
+}  // namespace vow::server
