@@ -26,6 +26,9 @@ target_link_libraries(bench_failover PRIVATE vow_bench_processes)
 add_executable(bench_waiting_sagas waiting_sagas.cc)
 target_link_libraries(bench_waiting_sagas PRIVATE vow_bench_processes)
 
+add_executable(bench_memory memory/flood.cc memory/memory.cc)
+target_link_libraries(bench_memory PRIVATE vow_bench_processes)
+
 add_executable(bench_hostile hostile/attacks.cc hostile/hostile.cc)
 target_link_libraries(bench_hostile PRIVATE vow_bench_processes vow_peers)
 
