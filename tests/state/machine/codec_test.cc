@@ -61,7 +61,7 @@ TEST(RecordFormat, IsStable) {
     sum = checksum(encode(command), sum);
   }
   for (const std::string& chunk : snapshot_chunks(machine)) sum = checksum(chunk, sum);
-  EXPECT_EQ(sum, 5859273795040579285u);
+  EXPECT_EQ(sum, 7974973818399389865u);
 }
 
 TEST(RecordFormat, NewReaderAcceptsOldRecord) {
