@@ -131,7 +131,7 @@ std::string XidGenerator::next(std::int32_t timeout_s) {
   const auto since = std::chrono::duration_cast<std::chrono::milliseconds>(Clock::now() - opened_at_);
   txn::Xid xid;
   xid.cluster_id = static_cast<std::uint32_t>(opened_.cluster_id);
-  xid.incarnation = static_cast<std::uint32_t>(opened_.incarnation);
+  xid.epoch = static_cast<std::uint32_t>(opened_.epoch);
   xid.term = static_cast<std::uint32_t>(opened_.term);
   xid.timeout_s = static_cast<std::uint32_t>(timeout_s);
   xid.begin_ms = static_cast<std::uint64_t>(opened_.clock_ms + since.count());

@@ -47,7 +47,7 @@ enum Verdict {
   rolled_back = 2,
   /** No branch changed anything. Final. */
   nothing_to_commit = 3,
-  /** The outcome is no longer retained. */
+  /** The outcome is no longer retained, or was lost. A prepared branch must stay prepared. */
   forgotten = 4,
   /** The vote or enlistment was accepted. */
   accepted = 5,
@@ -88,6 +88,8 @@ enum Reason {
   too_many_tombstones = 14,
   step_obsolete = 15,
   session_retired = 16,
+  history_lost = 17,
+  forced = 18,
   begin_time_in_future = 20,
   timeout_too_long = 21,
   unknown_session = 22,
@@ -274,6 +276,13 @@ struct ServedResource {
   2: i32 weight = 1 (min = "1", max = "1000000"),
 }
 
+/** An epoch from the response to open_session or poll. */
+struct KnownEpoch {
+  1: i32 incarnation,
+  2: i64 term,
+  3: i32 epoch,
+}
+
 /** Request to open a session. */
 struct OpenSessionRequest {
   /** Display name of the process, such as "payments/7f3a@host". */
@@ -284,6 +293,8 @@ struct OpenSessionRequest {
   3: list<string> steps = [] (count = "1000", check = "name", max = "1000"),
   /** Random ID chosen at process start and shared by all its sessions. Required only for dynamic sagas. */
   4: optional i64 owner (min = "1", as_string = "true"),
+  /** The latest epoch that the process has seen. A cluster that was rewound to before it rejects the request. */
+  5: optional KnownEpoch known_epoch,
 }
 
 /** A new session, with the values that a client needs to generate xids. */
@@ -291,6 +302,7 @@ struct OpenSessionResponse {
   /** Session ID. Its low 28 bits are embedded in xids. */
   1: i64 session = 0 (as_string = "true"),
   2: i64 cluster_id = 0,
+  /** Random number that changes when the cluster is restored from a backup. */
   3: i32 incarnation = 0,
   /** Raft term of the leader. */
   4: i64 term = 0,
@@ -300,6 +312,10 @@ struct OpenSessionResponse {
   6: i64 expires_after_ms = 0,
   /** Longest transaction timeout that the leader accepts. */
   7: i64 max_timeout_s = 0,
+  /** Epoch for new xids, until a poll returns a later one. */
+  8: i32 epoch = 0,
+  /** Incarnations that restores have replaced. A client must never use a node of one of them again. */
+  9: list<i32> superseded_incarnations = [],
 }
 
 /** Request to close a session. */
@@ -372,6 +388,8 @@ struct PollResponse {
   1: i64 clock_ms = 0,
   2: i64 term = 0,
   3: list<Command> commands = [],
+  /** Epoch for new xids. */
+  4: i32 epoch = 0,
 }
 
 /** Result of one command. The xid, preparation and action are copied from the command. */
@@ -502,6 +520,8 @@ struct BranchResolution {
 /** One instruction for each branch, in the order of the request. */
 struct ReconcileResponse {
   1: list<BranchResolution> resolutions = [],
+  /** True in recovery mode. Delete no rows then, or if the call fails, because they may be the only evidence of a commit. */
+  2: bool keep_rows = false,
 }
 
 // Operators
@@ -657,6 +677,8 @@ struct SagaInfo {
   12: list<AdminActionInfo> actions,
   /** Filled only by search_history. */
   13: list<AttemptInfo> attempts,
+  /** True if a restore has paused the saga, including its deadline. It may have advanced after the backup. */
+  14: bool suspended = false,
 }
 
 /** Request to append a step to a dynamic saga. The step runs after the previous one. */
@@ -880,6 +902,8 @@ struct DeclaredMembers {
   2: list<string> standbys,
   /** Human-readable differences from the actual members. Reported only by the leader. */
   3: list<string> pending,
+  /** True if the listed members are part of a change that is not committed yet. */
+  4: bool is_changing = false,
 }
 
 /** One node's view of the cluster. */
@@ -897,8 +921,8 @@ struct ClusterInfo {
   /** Log index of the latest snapshot. */
   7: i64 snapshot,
   8: list<MemberInfo> members,
-  40: i64 cluster_id = 0,
-  41: optional DeclaredMembers declared,
+  9: i64 cluster_id = 0,
+  10: optional DeclaredMembers declared,
 }
 
 /** Record format support of one member. */
@@ -1221,6 +1245,79 @@ struct ListSamplesResponse {
   1: list<Sample> samples,
 }
 
+// Backup and recovery
+
+/** Request to take a snapshot for a backup. */
+struct SaveSnapshotRequest {
+  /** Name of the operator, for the audit log. With authentication, the principal replaces it. */
+  1: string operator_name = "" (max = "128"),
+  /** Justification, for the audit log. */
+  2: string reason = "" (max = "1024"),
+}
+
+/** A snapshot on one node. The node keeps it while it is being read. */
+struct SnapshotInfo {
+  /** ID of the node, which must receive the read_snapshot calls. */
+  1: string node,
+  2: string snapshot,
+  /** Size of the file in bytes. */
+  3: i64 size,
+}
+
+/** Selects a part of a snapshot file. */
+struct ReadSnapshotRequest {
+  1: string snapshot (check = "name", max = "100"),
+  2: i64 offset = 0,
+}
+
+/** Part of a snapshot file. */
+struct SnapshotData {
+  /** At least one byte, in Base64. */
+  1: string data,
+}
+
+/** Progress of the recovery after a restore. */
+struct RecoveryInfo {
+  /** True in recovery mode, in which no lock is granted. */
+  1: bool recovering,
+  /** Time of the latest restore; 0 if there was none. */
+  2: i64 restored_ms,
+  /** Time of the restored state. Later decisions are lost. */
+  3: i64 backup_ms,
+  4: string operator_name,
+  5: string reason,
+  /** Number of restored sagas that have not been resumed. */
+  6: i64 suspended_sagas,
+  7: i64 forced_outcomes,
+  /** Time until no process can hold a lock from before the restore. */
+  8: i64 leases_expire_in_ms,
+}
+
+/** Request to give an outcome to a transaction whose history was lost. */
+struct ForceOutcomeRequest {
+  1: string xid (check = "xid"),
+  2: bool committed,
+  /**
+   * For a commit: the preparations that commit. Other preparations of these branches roll back, so the nonce 0
+   * excludes a branch. The outcome of other branches stays unknown until a later request names them.
+   */
+  3: list<Preparation> preparations = [] (count = "256"),
+  /** Name of the operator, for the audit log. With authentication, the principal replaces it. */
+  4: string operator_name (min = "1", max = "128"),
+  /** Justification, for the audit log. */
+  5: string reason (min = "1", max = "1024"),
+}
+
+/** Request to leave recovery mode. */
+struct FinishRecoveryRequest {
+  /** True if every process that held a lock before the restore has stopped, so that no lease need expire. */
+  1: bool holders_stopped = false,
+  /** Name of the operator, for the audit log. With authentication, the principal replaces it. */
+  2: string operator_name (min = "1", max = "128"),
+  /** Justification, for the audit log. */
+  3: string reason (min = "1", max = "1024"),
+}
+
 // Access control
 
 /** Rights of a principal. Every list of names holds patterns: a name, or a prefix followed by "*". */
@@ -1510,6 +1607,24 @@ service Coordinator {
   /** Transfers leadership to another voter. */
   Empty transfer_leadership(1: ChangeMemberRequest request) throws (1: Error error)
     (http = "POST /v1/cluster/transfer", role = "admin", leader_only = "true"),
+
+  // Backup and recovery
+
+  /** Takes a snapshot of the applied state. Any member can do so, even without a leader. */
+  SnapshotInfo save_snapshot(1: SaveSnapshotRequest request) throws (1: Error error)
+    (http = "POST /v1/snapshots", role = "admin", idempotent = "true", prefer_leader = "true", expensive = "true"),
+  /** Returns a part of a snapshot file. The error `not_found` means that the node no longer has the snapshot. */
+  SnapshotData read_snapshot(1: ReadSnapshotRequest request) throws (1: Error error)
+    (http = "GET /v1/snapshots/{snapshot}", role = "admin", expensive = "true"),
+  /** Returns the latest restore and the progress of the recovery. */
+  RecoveryInfo show_recovery(1: Empty request) throws (1: Error error)
+    (http = "GET /v1/recovery", role = "viewer", leader_only = "true"),
+  /** Gives an outcome to a transaction whose history was lost. The outcome never changes. */
+  Empty force_outcome(1: ForceOutcomeRequest request) throws (1: Error error)
+    (http = "POST /v1/transactions/{xid}/force-outcome", role = "admin", idempotent = "true", leader_only = "true"),
+  /** Leaves recovery mode, so that locks are granted again. */
+  Empty finish_recovery(1: FinishRecoveryRequest request) throws (1: Error error)
+    (http = "POST /v1/recovery/finish", role = "admin", idempotent = "true", leader_only = "true"),
 
   // Access control
 

@@ -20,7 +20,7 @@
 // coordinator/state/machine/record_fields.h passes the members of the C++ types to those functions.
 
 /**
- * A transaction id in 32 bytes, little-endian: cluster id (4), incarnation (4), term (4), timeout in seconds (4),
+ * A transaction id in 32 bytes, little-endian: cluster id (4), epoch (4), term (4), timeout in seconds (4),
  * begin time (8), session (4), sequence number (4).
  */
 typedef binary Xid
@@ -55,8 +55,11 @@ enum CommandKind {
   /** Followed by a Token. */
   add_token = 21,
   revoke_token = 22,
-  declare_members = 40,
-  remove_member = 41,
+  begin_epoch = 23,
+  force_outcome = 24,
+  finish_recovery = 25,
+  declare_members = 26,
+  remove_member = 27,
 }
 
 /** The first byte of a snapshot chunk. Structs of the given type follow until the chunk ends. */
@@ -79,6 +82,8 @@ enum ChunkKind {
   grants = 8,
   /** Token */
   tokens = 9,
+  /** ForceOutcome */
+  forced_outcomes = 10,
 }
 
 /** Sets the identity of the cluster. Only the first one takes effect. */
@@ -123,6 +128,35 @@ struct AdvanceTime {
 
 /** Sets the replicated time back after a wrong clock has advanced it. */
 struct ResetTime {
+  1: i64 timestamp_ms,
+}
+
+/** Begins the first epoch of a term, or the successor of its latest epoch. */
+struct BeginEpoch {
+  1: i64 timestamp_ms,
+  /** The command applies only in this term. */
+  2: i64 term,
+  3: i32 epoch,
+}
+
+struct Preparation {
+  1: required BranchName branch,
+  2: i64 nonce,
+}
+
+/** Gives an outcome to a transaction whose history was lost, or adds preparations to a forced commit. */
+struct ForceOutcome {
+  1: i64 timestamp_ms,
+  2: required Xid xid,
+  3: bool committed,
+  /** Other preparations of these branches roll back. The outcome of other branches stays unknown. */
+  4: list<Preparation> preparations,
+  5: string operator_name,
+  6: string reason,
+}
+
+/** Leaves the recovery mode that follows a restore. */
+struct FinishRecovery {
   1: i64 timestamp_ms,
 }
 
@@ -346,6 +380,27 @@ struct TimeReset {
   3: i64 previous_horizon_ms,
 }
 
+/** The consecutive epochs of one term, modulo 2^24. */
+struct TermEpochs {
+  1: i64 term,
+  2: i32 first,
+  3: i32 count,
+  /** The cluster was restored from a backup that ends within this term. */
+  4: bool truncated,
+}
+
+/** The latest restore from a backup. */
+struct RestoreInfo {
+  /** 0 if the cluster was never restored. */
+  1: i64 restored_ms,
+  /** The replicated time of the backup. */
+  2: i64 backup_ms,
+  3: string operator_name,
+  4: string reason,
+  /** Recovery mode: no lock is granted. */
+  5: bool recovering,
+}
+
 /** The parts of the replicated state that are not split into chunks. */
 struct SnapshotHeader {
   1: i32 cluster_id,
@@ -363,9 +418,12 @@ struct SnapshotHeader {
   9: list<string> resources,
   /** The highest lease id or LockRequest.position so far. */
   10: i64 lock_counter,
-  40: DeclareMembers declared_members,
+  /** Ordered by term. */
+  11: list<TermEpochs> epochs,
+  12: required RestoreInfo restore,
+  13: DeclareMembers declared_members,
   /** The ids of the most recently removed members, oldest first. */
-  41: list<i64> removed_members,
+  14: list<i64> removed_members,
 }
 
 struct DecidedBranch {
@@ -387,14 +445,13 @@ struct Decision {
 
 /** The committed transactions, among 1,024 consecutive ones of a session, whose decisions were dropped. */
 struct CommitBitmap {
-  1: i32 incarnation,
-  2: i32 term,
-  3: i32 session,
+  1: i32 term,
+  2: i32 session,
   /** The first sequence number divided by 1,024. */
-  4: i32 index,
-  5: i64 max_deadline_ms,
+  3: i32 index,
+  4: i64 max_deadline_ms,
   /** 128 bytes, least significant bit first. */
-  6: required binary bits,
+  5: required binary bits,
 }
 
 enum SagaState {
@@ -441,6 +498,8 @@ struct Saga {
   8: bool paused,
   /** The owner may still add steps. */
   9: bool open,
+  /** The saga was restored from a backup and has not been resumed. Implies paused. */
+  10: bool suspended,
 }
 
 /** Both bounds are inclusive. */

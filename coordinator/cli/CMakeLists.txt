@@ -14,6 +14,7 @@ vow_library(cli
     command_line.cc commands/access.cc commands/audit.cc commands/cert.cc commands/check.cc commands/cluster.cc commands/completion.cc commands/config.cc
     commands/config_flags.cc commands/explain.cc commands/flags.cc commands/history.cc commands/saga.cc commands/tx.cc
     commands/doctor.cc commands/doctor_orphans.cc commands/lock.cc commands/participants.cc commands/serve.cc
+    backup/evidence.cc backup/recover.cc backup/snapshot.cc
     commands/status.cc commands/version.cc inspect/database_flags.cc inspect/orphans.cc
     inspect/mysql.cc inspect/postgres.cc inspect/sqlite.cc
 
@@ -23,7 +24,7 @@ vow_library(cli
     errors/catalog.cc errors/catalog_branches.cc errors/catalog_coordinator.cc errors/catalog_databases.cc
     errors/error.cc
     format/cluster.cc format/json.cc format/saga.cc format/table.cc format/tx.cc client/addresses.cc
-  DEPENDS calls certificates config service_types history rpc_client txn
+  DEPENDS calls certificates config server service_types history rpc_client txn
   LINKS CLI11::CLI11 CURL::libcurl Poco::JSON Poco::Net Poco::Foundation Threads::Threads
     vow_sdk_postgres vow_sdk_mysql vow_sdk_sqlite)
 vow_compile_in_large_units(vow_cli)

@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "coordinator/cli/command_line.h"
-#include "coordinator/server/log.h"
+#include "coordinator/server/logging/log.h"
 #include "coordinator/server/serve.h"
 
 int main(int argc, char** argv) {

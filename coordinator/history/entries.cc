@@ -40,6 +40,7 @@ std::optional<EntryInfo> decode_command(const Entry& entry) {
   if (!command) return std::nullopt;
   if (const auto* decide = std::get_if<machine::Decide>(&*command))
     return services::to_info(*decide, decide->name);
+  if (const auto* force = std::get_if<txn::ForceOutcome>(&*command)) return services::to_info(*force);
   if (const auto* force = std::get_if<txn::ForceBranch>(&*command)) return services::to_info(*force);
   return std::nullopt;
 }

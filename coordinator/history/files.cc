@@ -116,6 +116,23 @@ Result<FileSeries> FileSeries::open(storage::Disk& disk, Options options) {
   return files;
 }
 
+Result<std::vector<std::string>> FileSeries::salvage(storage::Disk& disk, const std::string& name,
+                                                     std::uint64_t since_ms,
+                                                     const std::function<void(std::string_view)>& visit) {
+  const auto files = disk.list();
+  if (!files) return Failure{files.error()};
+  std::vector<std::string> damaged;
+  for (const std::string& file : *files) {
+    if (!file.starts_with(name + "-")) continue;
+    const auto bytes = read_all(disk, file);
+    const std::vector<BlockView> blocks = bytes ? parse_blocks(*bytes) : std::vector<BlockView>();
+    if (!bytes || encoded_size(blocks) != bytes->size()) damaged.push_back(file);
+    for (const BlockView& block : blocks)
+      if (block.last_ms >= since_ms) visit(block.entries);
+  }
+  return damaged;
+}
+
 // Registers an existing file, or removes it if even its first block is corrupt.
 Result<void> FileSeries::add(std::uint64_t number) {
   auto file = disk_->open(file_name(number), storage::Disk::OpenMode::existing);

@@ -36,6 +36,11 @@ class FileSeries {
   // Opens the series, and truncates the last file after its last intact block.
   [[nodiscard]] static storage::Result<FileSeries> open(storage::Disk& disk, Options options);
 
+  // Visits the entries of all intact blocks without modifying the series. Returns the names of the damaged files.
+  [[nodiscard]] static storage::Result<std::vector<std::string>> salvage(
+      storage::Disk& disk, const std::string& name, std::uint64_t since_ms,
+      const std::function<void(std::string_view entries)>& visit);
+
   // Returns the log index of the last block.
   [[nodiscard]] Index applied() const { return applied_; }
   [[nodiscard]] std::uint64_t last_ms() const { return last_ms_; }

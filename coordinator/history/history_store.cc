@@ -87,7 +87,8 @@ class HistoryStore final : public services::HistorySink {
       add_commit(entry, {Kind::command, at_ms, machine::encode(machine::Decide{core, decide->name})});
     } else if (decide != nullptr) {
       add_commit(entry, {Kind::command, at_ms, bytes});
-    } else if (std::holds_alternative<txn::ForceBranch>(command)) {
+    } else if (std::holds_alternative<txn::ForceBranch>(command) ||
+               std::holds_alternative<txn::ForceOutcome>(command)) {
       add_applied(entry, {Kind::command, at_ms, bytes});
     } else {
       const std::lock_guard lock(mutex_);

@@ -1,6 +1,7 @@
 #include "coordinator/node/boot.h"
 
 #include "coordinator/common/base/bug_injection.h"
+#include "coordinator/node/batch.h"
 #include "coordinator/node/disk.h"
 
 namespace vow::node {
@@ -31,10 +32,21 @@ storage::Result<std::vector<storage::Entry>> read_all(storage::LogStore& log) {
   return all;
 }
 
+storage::Result<Replayed> load_state(storage::SnapshotStore& snapshots, StateMachine& machine) {
+  auto loader = machine.begin_load();
+  const auto snapshot = load_latest(snapshots, *loader);
+  if (!snapshot) return Failure{snapshot.error()};
+  machine.adopt(std::move(loader));
+  auto configuration = raft::decode_configuration(snapshot->configuration);
+  if (configuration) return Replayed{snapshot->id.position, *std::move(configuration)};
+  return storage::failure(Fault::corrupt, fmt::format("the snapshot at index {} has an invalid configuration",
+                                                      snapshot->id.position.index.value()));
+}
+
 }  // namespace
 
 storage::Result<void> bootstrap(storage::SnapshotStore& snapshots, StateMachine& machine,
-                                const raft::Configuration& configuration) {
+                                const raft::Configuration& configuration, LogPosition start) {
   const auto latest = snapshots.latest();
   if (!latest) return Failure{latest.error()};
   if (*latest) {
@@ -46,8 +58,7 @@ storage::Result<void> bootstrap(storage::SnapshotStore& snapshots, StateMachine&
   }
   // Initial members start after index 1, and no log contains that entry. A node that joins later with an
   // empty log therefore cannot catch up from entries alone and must receive a snapshot.
-  const bool is_initial_member = !configuration.members().empty();
-  const LogPosition start = is_initial_member ? LogPosition{Index(1), Term(1)} : LogPosition{};
+  if (configuration.members().empty()) start = {};
   auto writer = snapshots.begin(start, raft::encode(configuration));
   if (!writer) return Failure{writer.error()};
   const auto frozen = machine.freeze();
@@ -60,17 +71,9 @@ storage::Result<void> bootstrap(storage::SnapshotStore& snapshots, StateMachine&
 
 storage::Result<raft::RecoveredState> recover(storage::LogStore& log, storage::SnapshotStore& snapshots,
                                               StateMachine& machine) {
-  auto loader = machine.begin_load();
-  const auto snapshot = load_latest(snapshots, *loader);
-  if (!snapshot) return Failure{snapshot.error()};
-  machine.adopt(std::move(loader));
-  const LogPosition position = snapshot->id.position;
-  auto configuration = raft::decode_configuration(snapshot->configuration);
-  if (!configuration) {
-    return storage::failure(
-        Fault::corrupt,
-        fmt::format("the snapshot at index {} has an invalid configuration", position.index.value()));
-  }
+  auto loaded = load_state(snapshots, machine);
+  if (!loaded) return Failure{loaded.error()};
+  const LogPosition position = loaded->position;
   if (log.base().index > position.index) {
     return storage::corruption(fmt::format(
         "entries are missing: the log starts after index {} but the latest snapshot is at index {}",
@@ -89,8 +92,34 @@ storage::Result<raft::RecoveredState> recover(storage::LogStore& log, storage::S
   }
   auto entries = read_all(log);
   if (!entries) return Failure{entries.error()};
-  return raft::RecoveredState{log.hard_state(), position, *std::move(configuration), log.base(),
+  return raft::RecoveredState{log.hard_state(), position, std::move(loaded->configuration), log.base(),
                               *std::move(entries)};
+}
+
+storage::Result<Replayed> replay_committed(storage::LogStore& log, storage::SnapshotStore& snapshots,
+                                           StateMachine& machine) {
+  auto replayed = load_state(snapshots, machine);
+  if (!replayed) return replayed;
+  machine.applied_to(replayed->position);
+  // A log that does not continue the snapshot adds nothing to it.
+  const auto contained = log_contains(log, replayed->position);
+  if (!contained) return Failure{contained.error()};
+  if (!*contained) return replayed;
+  const auto entries = read_all(log);
+  if (!entries) return Failure{entries.error()};
+  for (const storage::Entry& entry : *entries) {
+    if (entry.index <= replayed->position.index) continue;
+    if (entry.index > log.committed() && !VOW_INJECTED_BUG(restore_applies_log_tail)) {
+      ++replayed->skipped;
+      continue;
+    }
+    if (entry.kind == storage::EntryKind::command) {
+      for (const std::string_view command : unpack(entry.payload.view()))
+        machine.apply(entry.position(), command);
+    }
+    machine.applied_to(replayed->position = entry.position());
+  }
+  return replayed;
 }
 
 }  // namespace vow::node

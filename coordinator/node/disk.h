@@ -39,7 +39,7 @@ struct LoadSnapshot {
 };
 // Reads a chunk of a snapshot file for a follower. Uses the latest snapshot if `id` is nullopt.
 struct ReadSnapshot {
-  NodeId follower;
+  NodeId follower;  // 0 for a backup
   std::optional<storage::SnapshotId> id;
   std::uint64_t offset = 0;
 };

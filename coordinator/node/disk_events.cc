@@ -48,8 +48,22 @@ void Node::maybe_snapshot() {
   saving_ = true;
   entries_since_snapshot_ = 0;
   bytes_since_snapshot_ = 0;
+  auto retained = snapshot_sender_.in_transfer();
+  if (exported_) retained.push_back(exported_);
+  if (!exports_.empty()) retained.emplace_back();  // a read of the latest snapshot may be in flight
   deps_.disk.submit(SaveSnapshot{applied_, raft::encode(raft_.configuration_at(applied_.index)),
-                                 deps_.machine.freeze(), snapshot_sender_.in_transfer()});
+                                 deps_.machine.freeze(), std::move(retained)});
+}
+
+// The snapshot lane runs its jobs in order, so the read finds the snapshot that is started here or already in flight.
+void Node::export_snapshot(std::optional<storage::SnapshotId> id, std::uint64_t offset, ExportCallback done) {
+  if (stopped_) return done({{}, {}, {}, 0, Failure{*stopped_}});
+  if (!id && !saving_ && applied_.index > snapshot_.index) {
+    entries_since_snapshot_ = options_.snapshot_entries;
+    maybe_snapshot();
+  }
+  exports_.push_back(std::move(done));
+  deps_.disk.submit(ReadSnapshot{.follower = NodeId(), .id = id, .offset = offset});
 }
 
 void Node::handle(const SnapshotSaved& event) {
@@ -128,7 +142,14 @@ void Node::handle(const SnapshotRead& event) {
     if (fault != storage::Fault::not_found && fault != storage::Fault::no_space)
       return stop(event.bytes.error());
   }
-  transfer_snapshots(snapshot_sender_.on_read(event));
+  if (!event.follower.is_zero()) return transfer_snapshots(snapshot_sender_.on_read(event));
+  if (event.bytes) {
+    exported_ = event.id;
+    export_ticks_ = export_timeout_ticks;
+  }
+  const ExportCallback done = std::move(exports_.front());
+  exports_.pop_front();
+  done(event);
 }
 
 void Node::handle(const SnapshotStored& event) {

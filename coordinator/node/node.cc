@@ -139,6 +139,7 @@ void Node::tick() {
   transfer_snapshots(snapshot_sender_.tick());
   if (++ticks_since_clock_ >= clock_interval_ticks) broadcast_clock();
   if (snapshot_retry_ticks_ > 0) --snapshot_retry_ticks_;
+  if (export_ticks_ > 0 && --export_ticks_ == 0) exported_.reset();
   if (load_retry_ticks_ > 0 && --load_retry_ticks_ == 0)
     deps_.disk.submit(LoadSnapshot{deps_.machine.begin_load()});
   if (log_full_ticks_ && ++*log_full_ticks_ >= options_.disk_retry_ticks) {
@@ -178,6 +179,7 @@ void Node::stop(storage::Error error) {
   if (stopped_) return;
   stopped_ = std::move(error);
   held_replies_.clear();
+  for (const ExportCallback& done : std::exchange(exports_, {})) done({{}, {}, {}, 0, Failure{*stopped_}});
   for (const Proposal& lost : std::exchange(proposals_, {})) {
     for (const CommandCallback& done : lost.done) done({});
   }

@@ -93,6 +93,11 @@ class Node {
   void change_membership(const raft::Membership& target, CommandCallback done);
   [[nodiscard]] Result<void, raft::RejectReason> transfer_leadership(NodeId to);
 
+  // Reads a chunk of a snapshot file for a backup. Without an id, first takes a snapshot of the applied state. The node
+  // retains the snapshot while the reads continue.
+  using ExportCallback = std::function<void(const SnapshotRead&)>;
+  void export_snapshot(std::optional<storage::SnapshotId> id, std::uint64_t offset, ExportCallback done);
+
   // Processes all pending work.
   void process();
 
@@ -132,6 +137,9 @@ class Node {
  private:
   // Short enough that a node knows the other members' clocks before it can be elected.
   static constexpr std::uint32_t clock_interval_ticks = 5;
+
+  // Time for which an exported snapshot is retained after a read.
+  static constexpr std::uint32_t export_timeout_ticks = 600;
 
   struct WaitingCommand {
     Payload command;
@@ -207,6 +215,9 @@ class Node {
   std::size_t bytes_since_snapshot_ = 0;
   std::uint32_t snapshot_retry_ticks_ = 0;  // delay before retrying a failed snapshot
   std::size_t pending_chunks_ = 0;
+  std::deque<ExportCallback> exports_;  // reads in flight, in the order of the snapshot lane
+  std::optional<storage::SnapshotId> exported_;
+  std::uint32_t export_ticks_ = 0;               // remaining time for which `exported_` is retained
   std::optional<std::uint32_t> log_full_ticks_;  // set while the disk is full
   std::string log_error_;
   std::string snapshot_error_;

@@ -68,6 +68,7 @@ Output Raft::take_output() {
       if (VOW_INJECTED_BUG(vote_not_persisted)) persist.write.hard_state->vote = NodeId();
       written_hard_state_ = hard_state_;
     }
+    persist.write.committed = commit_;
     next_seq_ = next_seq_.next();
     output.persist = std::move(persist);
   } else {

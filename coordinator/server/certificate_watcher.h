@@ -7,7 +7,7 @@
 
 #include "coordinator/common/net/event_loop.h"
 #include "coordinator/common/tls/context.h"
-#include "coordinator/server/log.h"
+#include "coordinator/server/logging/log.h"
 
 namespace vow::server {
 

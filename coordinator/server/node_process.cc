@@ -13,11 +13,11 @@
 #include "coordinator/history/history_store.h"
 #include "coordinator/node/boot.h"
 #include "coordinator/node/disk_thread.h"
-#include "coordinator/server/audit_writer.h"
 #include "coordinator/server/certificate_watcher.h"
-#include "coordinator/server/election_log.h"
 #include "coordinator/server/fd_limits.h"
 #include "coordinator/server/http_step_sender.h"
+#include "coordinator/server/logging/audit_writer.h"
+#include "coordinator/server/logging/election_log.h"
 #include "coordinator/server/node_options.h"
 #include "coordinator/server/node_store.h"
 #include "coordinator/server/peer_network.h"
@@ -186,10 +186,13 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_discovery() {
   if (addresses.empty()) addresses.push_back(own_addresses.peer);
   auto initial = peers::parse_peer_list(addresses);
   if (!initial) return initial.error();
+  peers::PeerList standbys;
+  for (const Endpoint& endpoint : config.cluster.standbys) standbys.insert(to_string(endpoint));
   cluster_discovery = std::make_unique<discovery::ClusterDiscovery>(
       discovery::DiscoveryOptions{.self = self,
                                   .address = own_addresses.peer,
                                   .initial = *initial,
+                                  .standbys = std::move(standbys),
                                   .is_manual = config.cluster.bootstrap == "manual",
                                   .process_id = process_id,
                                   .tls = tls,

@@ -67,7 +67,8 @@ storage::Result<std::unique_ptr<NodeStore>> NodeStore::open(const std::string& d
 
 storage::Result<void> NodeStore::init_cluster(std::uint32_t cluster_id, std::uint32_t incarnation,
                                               node::StateMachine& machine,
-                                              const raft::Configuration& configuration) {
+                                              const raft::Configuration& configuration,
+                                              storage::LogPosition start) {
   VOW_CHECK(!has_cluster(), "node {} already belongs to cluster {}", identity_.node.value(),
             identity_.cluster_id);
   for (storage::PosixDisk* disk : {log_disk_.get(), snapshot_disk_.get()}) {
@@ -79,7 +80,7 @@ storage::Result<void> NodeStore::init_cluster(std::uint32_t cluster_id, std::uin
 
   auto snapshots = storage::FileSnapshotStore::open_on(*snapshot_disk_);
   if (!snapshots) return Failure{snapshots.error()};
-  if (auto bootstrapped = node::bootstrap(**snapshots, machine, configuration); !bootstrapped)
+  if (auto bootstrapped = node::bootstrap(**snapshots, machine, configuration, start); !bootstrapped)
     return bootstrapped;
   const storage::Identity identity{ClusterId(cluster_id), identity_.node};
   if (auto created = storage::SqliteLogStore::create(log_location(), identity); !created) return created;

@@ -33,7 +33,8 @@ class NodeStore {
   // this is interrupted, the node has no cluster.
   [[nodiscard]] storage::Result<void> init_cluster(std::uint32_t cluster_id, std::uint32_t incarnation,
                                                    node::StateMachine& machine,
-                                                   const raft::Configuration& configuration);
+                                                   const raft::Configuration& configuration,
+                                                   storage::LogPosition start = {Index(1), Term(1)});
   // Opens the log and snapshots. Requires has_cluster(). Verifies the whole log, which can be slow.
   [[nodiscard]] storage::Result<void> open_log();
 

@@ -12,7 +12,7 @@
 #include "coordinator/cluster/peers/links.h"
 #include "coordinator/cluster/peers/service.h"
 #include "coordinator/server/identity.h"
-#include "coordinator/server/log.h"
+#include "coordinator/server/logging/log.h"
 #include "coordinator/service/coordinator_loop.h"
 
 namespace vow::server {

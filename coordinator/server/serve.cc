@@ -9,7 +9,7 @@
 #include <fmt/format.h>
 
 #include "coordinator/server/fd_limits.h"
-#include "coordinator/server/log.h"
+#include "coordinator/server/logging/log.h"
 #include "coordinator/server/node_process.h"
 #include "coordinator/server/process_memory.h"
 

@@ -46,7 +46,8 @@ struct ServeConfig {
   } http;
   struct Cluster {
     std::vector<Endpoint> initial;  // peer addresses; empty for a single node
-    std::string bootstrap;          // auto or manual
+    std::vector<Endpoint> standbys;
+    std::string bootstrap;  // auto or manual
     std::uint64_t replace_after_ms = 0;
   } cluster;
   struct Raft {

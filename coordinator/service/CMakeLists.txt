@@ -22,6 +22,7 @@ vow_library(service
     membership/membership_checks.cc membership/membership_service.cc membership/plan.cc
     recovery/recovery_service.cc recovery/rules.cc recovery/scan_reports.cc
     saga/dynamic_sagas.cc saga/http_step_client.cc saga/http_step_executor.cc saga/saga_service.cc saga/saga_view.cc saga/session_step_executor.cc
+    restore/restore_service.cc restore/snapshot_export.cc
     session/session_service.cc
     status/contention.cc status/diagnostics.cc status/metrics.cc status/monitor.cc status/recovery_findings.cc status/status_service.cc status/time_series.cc
     txn/commit_quotas.cc txn/deadlock_detector.cc txn/outcome_waiters.cc txn/txn_background.cc txn/txn_service.cc txn/txn_view.cc

@@ -17,11 +17,12 @@ class Coordinator {
   // A service may end with the current role, so callers must not keep these references beyond their task.
   [[nodiscard]] virtual TxnApi& transactions() = 0;
   [[nodiscard]] virtual StatusApi& status() = 0;
-  // These five require is_leader(). For API calls, the annotation `leader_only` in thrift/client.thrift ensures it.
+  // These require is_leader(). For API calls, the annotation `leader_only` in thrift/client.thrift ensures it.
   [[nodiscard]] virtual SessionApi& sessions() = 0;
   [[nodiscard]] virtual SagaApi& sagas() = 0;
   [[nodiscard]] virtual LockApi& locks() = 0;
   [[nodiscard]] virtual AdminApi& admin() = 0;
+  [[nodiscard]] virtual RestoreApi& restore() = 0;
   [[nodiscard]] virtual const AccessApi& access() = 0;
 
   // Returns true if the node is the leader and has applied an entry of its own term.

@@ -68,9 +68,7 @@ void NodeCoordinator::update_leadership() {
     previous->shutdown();
   }
   if (leader_ || !is_raft_leader) return;
-  const bool is_caught_up =
-      machine().applied().term == now.term || VOW_INJECTED_BUG(responds_before_own_entry);
-  if (!is_caught_up) return;
+  if (!prepare_epoch(now.term) && !VOW_INJECTED_BUG(responds_before_own_entry)) return;
 
   if (!prepare_term_clock(now.term)) return;
 
@@ -79,6 +77,16 @@ void NodeCoordinator::update_leadership() {
   leader_ = std::make_unique<Leader>(options_.leader, now.term, local_, Random(random_.next()));
   const NodeId self = local_.node->self();
   if (options_.own_addresses != MemberAddresses()) on_peer_addresses(self, options_.own_addresses);
+}
+
+// The epoch is an entry of the term, so all entries of earlier terms are applied before it.
+bool NodeCoordinator::prepare_epoch(Term term) {
+  if (machine().decisions().epochs().latest_term() == term) return true;
+  if (std::exchange(epoch_term_, term) == term) return false;
+  const auto epoch = static_cast<std::uint32_t>(random_.below(txn::Xid::max_epoch + 1));
+  local_.node->submit(Payload(machine::encode(txn::BeginEpoch{.term = term, .epoch = epoch})),
+                      [this](const node::CommandResult&) { epoch_term_ = Term(); });
+  return false;
 }
 
 // A term's clock starts no earlier than the last timestamp in the log. A timestamp far in the future comes

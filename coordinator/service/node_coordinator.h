@@ -1,6 +1,6 @@
 // The coordinator of a node: the replicated state, plus a Leader while the node is the leader.
 //
-//            elected, and an entry of its own term is applied
+//            elected, and the first epoch of its term is applied
 //   follower ────────────────────────────────────────────────▶ leader
 //            ◀────────────────────────────────────────────────
 //            the term changes, or the node steps down
@@ -74,6 +74,7 @@ class NodeCoordinator final : public Coordinator {
   SagaApi& sagas() override { return require_leader().sagas(); }
   LockApi& locks() override { return require_leader().locks(); }
   AdminApi& admin() override { return require_leader().admin(); }
+  RestoreApi& restore() override { return require_leader().restore(); }
   const AccessApi& access() override { return require_leader().access(); }
   bool is_leader() const override { return leader_ != nullptr; }
   Error not_leader_error() const override { return local_.not_leader_error(); }
@@ -91,6 +92,8 @@ class NodeCoordinator final : public Coordinator {
  private:
   [[nodiscard]] Leader& require_leader();
   void update_leadership();
+  // Returns true once the first epoch of a new term is applied.
+  [[nodiscard]] bool prepare_epoch(Term term);
   // Returns true once the clock of a new term can start.
   [[nodiscard]] bool prepare_term_clock(Term term);
   void transfer_if_stuck();
@@ -107,6 +110,7 @@ class NodeCoordinator final : public Coordinator {
   std::uint64_t last_transfer_ms_ = 0;
   std::uint64_t last_follower_ms_ = 0;  // last time this node was seen not to be the leader
   Term time_reset_term_;                // term of the pending ResetTime proposal, if any
+  Term epoch_term_;                     // term of the pending proposal of a first epoch, if any
   LimitMonitor limit_monitor_;
   std::function<void(const std::string&)> warn_ = [](const std::string&) {};
   AccessCallback publish_access_ = [](const auto&) {};

@@ -216,6 +216,14 @@ groups:
           summary: "{{ $labels.instance }} is dropping HTTP connections: {{ $labels.reason }}"
           runbook: docs/operations.md#vowhttpconnectionsdropped
 
+      - alert: VowRecoveryMode
+        expr: max(vow_recovery_mode) > 0 or max(vow_sagas_suspended) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The recovery after a restore is unfinished, so locks or sagas are blocked
+          runbook: docs/operations.md#vowrecoverymode
+
       - alert: VowCertificateExpiring
         expr: time() > vow_tls_renewal_timestamp_seconds
         for: 5m

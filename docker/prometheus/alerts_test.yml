@@ -296,6 +296,21 @@ tests:
           - {labels: '{alertname="VowStateQuotaFilling"}', value: 1}
           - {labels: '{alertname="VowMemoryNearBudget"}', value: 1}
 
+  - name: the cluster is restored, leaves recovery mode after 5 minutes, and resumes its sagas after 10
+    interval: 15s
+    input_series:
+      - {series: 'vow_is_leader{instance="a"}', values: "1x50"}
+      - {series: 'vow_recovery_mode{instance="a"}', values: "1x19 0x30"}
+      - {series: 'vow_sagas_suspended{instance="a"}', values: "0x15 3x23 0x10"}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="VowRecoveryMode"}', value: 1}]
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 8m
+        exp_samples: [{labels: '{alertname="VowRecoveryMode"}', value: 1}]
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 11m, exp_samples: []}
+
   - name: a certificate is due for renewal, and is replaced after 15 minutes
     interval: 15s
     input_series:

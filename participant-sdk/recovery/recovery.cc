@@ -36,6 +36,8 @@ void Recovery::run(const Resource& resource) {
         held.push_back(found_branch(id.name()));
       if (!held.empty()) reconcile(resource, state, held, false);
       try_scan(resource, state);
+      // A finding would otherwise outlive a process that exits now.
+      if (std::exchange(state.has_repaired, false)) try_scan(resource, state);
       next_scan = runtime_.clock().now() + state.delay;
     } catch (...) {
       if (!runtime_.is_dead()) throw;
@@ -69,14 +71,19 @@ void Recovery::try_scan(const Resource& resource, State& state) {
 void Recovery::scan(const Resource& resource, State& state) {
   std::vector<database::prepared_branch> listed = resource.db.list_prepared();
   record::store* const store = resource.db.records();
-  if (store != nullptr && resource.has_actions) {
+  const std::size_t first_row = listed.size();
+  const bool has_table = store != nullptr && (resource.has_actions || store->table_exists());
+  if (has_table) {
     for (auto& row : store->list(false, max_listed_rows)) listed.push_back({std::move(row.id), row.age});
   }
   Found found;
   auto errors = std::exchange(state.branch_errors, {});
   for (const auto& [id, listed_age] : listed) {
     const auto age = runtime_.clock().adjust_age(listed_age);
-    const auto usage = phase_two_.is_busy(id) ? wire::FoundState::in_use : wire::FoundState::prepared;
+    // A process without actions can only report a row.
+    const bool is_foreign_row = found.size() >= first_row && !resource.has_actions;
+    const auto usage =
+        is_foreign_row || phase_two_.is_busy(id) ? wire::FoundState::in_use : wire::FoundState::prepared;
     found.emplace_back(found_branch(id.name(), usage)).age_ms = age.count();
     state.branch_errors.insert(errors.extract(id.name()));
     // A young branch may be left by a process that has just died, perhaps this one before it was restarted.
@@ -84,7 +91,7 @@ void Recovery::scan(const Resource& resource, State& state) {
       state.delay = std::min(state.delay, runtime_.options().recovery_age - age);
   }
   reconcile(resource, state, found, true);
-  if (store == nullptr || !(resource.has_actions || store->table_exists())) return;
+  if (!has_table || !state.may_delete_rows) return;
   Found sagas;
   if (resource.has_actions) {
     for (std::string& xid : store->list_old_sagas(state.last_saga, max_outcome_queries))
@@ -119,12 +126,15 @@ std::vector<std::string> Recovery::reconcile(const Resource& resource, State& st
           client.reconcile(request, options.call_timeout, std::move(done));
         },
         runtime_.clock().now() + options.call_timeout, resource.removal.get_token());
+    state.may_delete_rows = response && !response->keep_rows;
     if (!response || response->resolutions.size() != request.branches.size()) {
       const wire::Error* const failure = response ? nullptr : response.error().server_error();
       if (failure != nullptr &&
           (failure->code == wire::ErrorCode::unauthenticated || failure->code == wire::ErrorCode::forbidden))
         runtime_.log(log_level::error, fmt::format("cannot recover {}: {}; see `vow explain VOW-2013`",
                                                    resource.name, failure->message));
+      if (failure != nullptr && failure->code == wire::ErrorCode::invalid)
+        runtime_.log(log_level::error, fmt::format("cannot recover {}: {}", resource.name, failure->message));
       ++state.found;
       break;
     }
@@ -138,27 +148,29 @@ std::vector<std::string> Recovery::reconcile(const Resource& resource, State& st
                      fmt::format("{} stays prepared in {}: {}", name, resource.name, resolution.message));
       if (resolution.action == wire::RecoveryAction::commit ||
           resolution.action == wire::RecoveryAction::rollback)
-        finish(resource, state, name, resolution.action == wire::RecoveryAction::commit);
+        state.has_repaired |=
+            finish(resource, state, name, resolution.action == wire::RecoveryAction::commit) && is_scan;
     }
   }
   return expired;
 }
 
-void Recovery::finish(const Resource& resource, State& state, const std::string& name, bool commits) {
+bool Recovery::finish(const Resource& resource, State& state, const std::string& name, bool commits) {
   const auto action = commits ? wire::Action::commit : wire::Action::rollback;
   try {
     preparation id;
-    if (!preparation::parse(name, id) || !phase_two_.finish(resource.name, id, action)) return;
+    if (!preparation::parse(name, id) || !phase_two_.finish(resource.name, id, action)) return false;
     phase_two_.acknowledge(id, action, resource.name);  // Stops the coordinator's retries.
     runtime_.log(log_level::info, fmt::format("{} was left prepared in {}: {}", name, resource.name,
                                               commits ? "committed" : "rolled back"));
+    return true;
   } catch (const std::exception& failure) {
     const auto [entry, is_new] = state.branch_errors.insert_or_assign(name, without_retry_advice(failure));
     runtime_.log(log_level::warning,
                  fmt::format("cannot finish {} in {}: {}", name, resource.name, entry->second));
-    if (!is_new) return;
+    if (is_new) state.delay = std::min(state.delay, follow_up_delay);
+    return false;
   }
-  state.delay = std::min(state.delay, follow_up_delay);
 }
 
 }  // namespace vow::sdk

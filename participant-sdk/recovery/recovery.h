@@ -27,6 +27,8 @@ class Recovery {
     std::string last_saga;                             // where the next batch of sagas starts
     std::size_t found = 0;                             // see scan_all()
     std::chrono::milliseconds delay{0};                // until the next scan
+    bool has_repaired = false;                         // the last scan has finished a branch that it reported
+    bool may_delete_rows = false;                      // according to the last call
     int startup_scans = 3;                             // remaining scans that wait for young branches
   };
   using Found = std::vector<wire::FoundBranch>;
@@ -36,7 +38,8 @@ class Recovery {
   // of the resource. Returns the xids whose rows may expire.
   std::vector<std::string> reconcile(const Resource& resource, State& state, const Found& found,
                                      bool is_scan);
-  void finish(const Resource& resource, State& state, const std::string& name, bool commits);
+  // Returns true if the branch is finished.
+  bool finish(const Resource& resource, State& state, const std::string& name, bool commits);
 
   Runtime& runtime_;
   CoordinatorSession& session_;

@@ -17,6 +17,8 @@ using namespace std::chrono_literals;
 
 constexpr std::uint16_t default_port = 7400;
 constexpr BackoffOptions discovery_backoff{.first_ms = 50, .cap_ms = 1'000};
+constexpr std::string_view superseded_message =
+    "this node belongs to the cluster from before a restore, and must be stopped permanently";
 constexpr auto poll_wait = 20'000ms;
 constexpr auto close_session_timeout = 200ms;
 constexpr std::int32_t max_commands_per_poll = 1'000;
@@ -33,7 +35,7 @@ rpc::ChannelOptions channel_options(const rpc::Credentials& credentials, const s
 
 XidGenerator::Session to_session(const wire::OpenSessionResponse& opened) {
   return {.cluster_id = static_cast<std::uint32_t>(opened.cluster_id),
-          .incarnation = static_cast<std::uint32_t>(opened.incarnation),
+          .epoch = static_cast<std::uint32_t>(opened.epoch),
           .term = Term(static_cast<std::uint64_t>(opened.term)),
           .number = txn::SessionNumber(static_cast<std::uint64_t>(opened.session)),
           .max_timeout_s = static_cast<std::uint32_t>(opened.max_timeout_s)};
@@ -244,6 +246,7 @@ std::shared_ptr<Connection> CoordinatorSession::open_session(const std::string& 
   wire::OpenSessionRequest request;
   request.process = options_.process;
   request.__set_owner(owner());
+  if (known_epoch_) request.__set_known_epoch(*known_epoch_);
   {
     const std::lock_guard lock(mutex_);
     if (stopping_) return nullptr;
@@ -258,13 +261,20 @@ std::shared_ptr<Connection> CoordinatorSession::open_session(const std::string& 
   const bool is_late = now - sent_at > options_.call_timeout;
   const auto clock_ms = opened ? static_cast<std::uint64_t>(opened->clock_ms) : 0;
   const bool is_valid = opened && XidGenerator::is_valid(to_session(*opened), clock_ms);
-  if (is_valid && !is_late) {
+  const bool is_superseded = opened && superseded_.contains(opened->incarnation);
+  if (is_valid && !is_late && !is_superseded) {
+    superseded_.insert(opened->superseded_incarnations.begin(), opened->superseded_incarnations.end());
+    known_epoch_.emplace();
+    known_epoch_->incarnation = opened->incarnation;
+    known_epoch_->term = opened->term;
+    known_epoch_->epoch = opened->epoch;
     connection->xids.emplace(to_session(*opened), clock_ms, now);
     return check_cluster(*connection) ? connection : nullptr;
   }
   if (!opened && opened.error().server_error() != nullptr) redirect = opened.error().server_error()->leader;
   const std::string message = fmt::format("{}: {}", address,
-                                          !opened   ? opened.error().message()
+                                          !opened         ? opened.error().message()
+                                          : is_superseded ? std::string(superseded_message)
                                           : is_late ? std::string("the response arrived too late to be used")
                                                     : describe_invalid(*opened));
   const std::lock_guard lock(mutex_);
@@ -323,6 +333,8 @@ void CoordinatorSession::poll(const std::shared_ptr<Connection>& connection) {
       return;
     }
     connection->xids->update_clock(static_cast<std::uint64_t>((*response)->clock_ms), clock_.now());
+    known_epoch_->epoch = (*response)->epoch;
+    connection->xids->update_epoch(static_cast<std::uint32_t>((*response)->epoch));
     // A process that finishes its own branches receives commands that it is about to report. Delaying the
     // next poll lets the reports arrive first.
     if (!(*response)->commands.empty() && !on_commands_(std::move((*response)->commands)))

@@ -18,6 +18,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <stop_token>
 #include <string>
 #include <thread>
@@ -228,6 +229,8 @@ class CoordinatorSession {
   std::uint32_t cluster_id_ = options_.cluster_id;  // session thread only; 0 until it is pinned
   std::uint32_t denied_round_ = 0;                  // session thread only; the round that set `denial_`
   std::string unresponsive_;  // session thread only; the member that did not respond to close_session
+  std::optional<wire::KnownEpoch> known_epoch_;  // session thread only
+  std::set<std::int32_t> superseded_;  // session thread only; incarnations that a restore has replaced
   std::thread thread_;
 };
 

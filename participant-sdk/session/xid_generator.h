@@ -18,21 +18,21 @@ class XidGenerator {
 
   struct Session {
     std::uint32_t cluster_id = 0;
-    std::uint32_t incarnation = 0;
+    std::uint32_t epoch = 0;
     Term term;
     txn::SessionNumber number;
     std::uint32_t max_timeout_s = 0;
   };
   // Returns whether the session's parameters fit in an xid.
   [[nodiscard]] static bool is_valid(const Session& session, std::uint64_t clock_ms) {
-    return session.incarnation <= txn::Xid::max_incarnation && session.term.value() <= txn::Xid::max_term &&
+    return session.epoch <= txn::Xid::max_epoch && session.term.value() <= txn::Xid::max_term &&
            txn::session_term(session.number) == session.term && txn::session_index(session.number) != 0 &&
            session.max_timeout_s >= 1 && session.max_timeout_s <= txn::Xid::max_timeout_s &&
            clock_ms <= txn::Xid::max_clock_ms;
   }
   // `clock_ms` is the leader's clock shortly before `now`.
   XidGenerator(const Session& session, std::uint64_t clock_ms, Instant now)
-      : session_(session), clock_ms_(clock_ms), read_at_(now) {}
+      : session_(session), clock_ms_(clock_ms), read_at_(now), epoch_(session.epoch) {}
 
   [[nodiscard]] const Session& session() const { return session_; }
   // Applies a new reading of the leader's clock. Ignores readings that would move time backwards or overflow
@@ -43,6 +43,11 @@ class XidGenerator {
     clock_ms_ = clock_ms;
     read_at_ = now;
   }
+  void update_epoch(std::uint32_t epoch) {
+    const std::lock_guard lock(mutex_);
+    epoch_ = epoch & txn::Xid::max_epoch;
+  }
+
   [[nodiscard]] std::uint64_t clock_ms(Instant now) const {
     const std::lock_guard lock(mutex_);
     return clock_at(now);
@@ -53,7 +58,7 @@ class XidGenerator {
     if (sequence_ == txn::Xid::max_sequence) return std::nullopt;
     txn::Xid xid;
     xid.cluster_id = session_.cluster_id;
-    xid.incarnation = session_.incarnation;
+    xid.epoch = epoch_;
     xid.term = static_cast<std::uint32_t>(session_.term.value());
     xid.begin_ms = clock_at(now);
     xid.timeout_s = timeout_seconds(timeout);
@@ -77,6 +82,7 @@ class XidGenerator {
   mutable std::mutex mutex_;  // guards the members below
   std::uint64_t clock_ms_;
   Instant read_at_;
+  std::uint32_t epoch_;
   std::uint32_t sequence_ = 0;
 };
 

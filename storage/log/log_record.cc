@@ -95,7 +95,8 @@ std::string encode_state(const LogState& state) {
   for (const std::uint64_t number :
        {state.identity.cluster.value(), state.identity.node.value(), state.hard_state.term.value(),
         state.hard_state.vote.value(), state.base.index.value(), state.base.term.value(),
-        state.last.index.value(), state.last.term.value(), state.chain, state.commits})
+        state.last.index.value(), state.last.term.value(), state.chain, state.commits,
+        state.committed.value()})
     out.u64(number);
   out.u64(checksum(out.view()));
   return out.take();
@@ -126,6 +127,7 @@ Result<LogState> decode_state(std::string_view record) {
   state.last.term = Term(in.u64());
   state.chain = in.u64();
   state.commits = in.u64();
+  state.committed = Index(in.u64());
   if (!in.at_end()) return corrupt_state();
   VOW_CHECK(state.base.index <= state.last.index, "base {} beyond last {}", state.base.index.value(),
             state.last.index.value());

@@ -51,10 +51,11 @@ struct LogState {
   LogPosition last;
   std::uint64_t chain = 0;    // checksum of the last run written
   std::uint64_t commits = 0;  // number of commits, including the creation
+  Index committed{};          // see LogStore::committed()
   bool operator==(const LogState&) const = default;
 };
 
-inline constexpr std::uint32_t log_format_version = 2;
+inline constexpr std::uint32_t log_format_version = 3;
 
 [[nodiscard]] std::string encode_state(const LogState& state);
 [[nodiscard]] Result<LogState> decode_state(std::string_view record);

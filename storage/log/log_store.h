@@ -35,6 +35,8 @@ struct LogWrite {
   std::vector<Entry> entries = {};
   // Removes this entry and all earlier ones, which a snapshot covers. The position must be in the log.
   std::optional<LogPosition> compact_to = {};
+  // Raises committed(). After this write, the log's entries up to this index must be committed ones.
+  Index committed = {};
 };
 
 class LogStore {
@@ -53,6 +55,8 @@ class LogStore {
   // Returns the position of the last entry, or base() if the log is empty.
   [[nodiscard]] virtual LogPosition last() const = 0;
   [[nodiscard]] virtual HardState hard_state() const = 0;
+  // Returns a lower bound of the commit index. Raft does not need it; a restore applies the entries up to it.
+  [[nodiscard]] virtual Index committed() const = 0;
   [[nodiscard]] virtual Identity identity() const = 0;
 };
 

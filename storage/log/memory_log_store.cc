@@ -39,6 +39,7 @@ void MemoryLogStore::apply(const LogWrite& write) {
     check_hard_state_transition(hard_state_, *write.hard_state);
     hard_state_ = *write.hard_state;
   }
+  committed_ = std::max(committed_, write.committed);
   if (write.restart_at) restart_at(*write.restart_at);
   if (write.truncate_from) truncate_from(*write.truncate_from);
   for (const Entry& entry : write.entries) append(entry);

@@ -18,6 +18,7 @@ class MemoryLogStore : public LogStore {
   [[nodiscard]] LogPosition base() const override { return base_; }
   [[nodiscard]] LogPosition last() const override;
   [[nodiscard]] HardState hard_state() const override { return hard_state_; }
+  [[nodiscard]] Index committed() const override { return committed_; }
   [[nodiscard]] Identity identity() const override { return identity_; }
 
  private:
@@ -30,6 +31,7 @@ class MemoryLogStore : public LogStore {
 
   Identity identity_;
   HardState hard_state_;
+  Index committed_;
   LogPosition base_;
   std::deque<Entry> entries_;  // contiguous, starting at base_.index + 1
 };

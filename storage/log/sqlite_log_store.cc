@@ -73,6 +73,7 @@ Result<void> SqliteLogStore::run_transaction(std::span<const LogWrite> batch, Lo
 
 Result<void> SqliteLogStore::apply(const LogWrite& write, LogState& next) {
   if (write.hard_state) next.hard_state = *write.hard_state;
+  next.committed = std::max(next.committed, write.committed);
   if (write.restart_at) {
     if (auto status = statements_.runs.remove_from(Index(0)); !status) return status;
     next.base = next.last = *write.restart_at;

@@ -47,6 +47,7 @@ class SqliteLogStore final : public LogStore {
   [[nodiscard]] LogPosition base() const override { return state_.base; }
   [[nodiscard]] LogPosition last() const override { return state_.last; }
   [[nodiscard]] HardState hard_state() const override { return state_.hard_state; }
+  [[nodiscard]] Index committed() const override { return state_.committed; }
   [[nodiscard]] Identity identity() const override { return state_.identity; }
 
   [[nodiscard]] const SqliteLogStats& stats() const { return stats_; }

@@ -36,7 +36,7 @@ Result<void> SnapshotScan::read_header() {
   if (!fixed.ok()) return Failure{fixed.error()};
   const std::string preamble = fixed->substr(0, format::preamble_bytes);
   const auto version = format::decode_preamble(preamble);
-  if (!version) return corruption_here("invalid preamble");
+  if (!version) return corruption_here("not a snapshot: invalid preamble");
   if (*version != format::version)
     return failure(
         Fault::wrong_version,

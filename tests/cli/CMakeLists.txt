@@ -25,13 +25,13 @@ vow_test(cli
 
 # Tests against an in-process cluster.
 vow_test(cli_cluster
-  SOURCES client/endpoints_test.cc commands/audit_test.cc commands/check_test.cc commands/history_test.cc
+  SOURCES backup/snapshot_test.cc client/endpoints_test.cc commands/audit_test.cc commands/check_test.cc commands/history_test.cc
     inspect/orphans_test.cc inspect/outcome_query_test.cc
   DEPENDS cli in_process_cluster)
 
 # Tests against real database servers.
 vow_test(cli_servers
-  SOURCES commands/audit_servers_test.cc commands/doctor_servers_test.cc
+  SOURCES backup/recover_test.cc commands/audit_servers_test.cc commands/doctor_servers_test.cc
   DEPENDS cli in_process_cluster postgres_server mysql_server
   LABELS slow
   SHARDS 2)

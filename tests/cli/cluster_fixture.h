@@ -1,6 +1,7 @@
 // An in-process, single-node cluster whose transactions the test decides.
 #pragma once
 
+#include <filesystem>
 #include <string>
 #include <vector>
 
@@ -60,13 +61,25 @@ class TestCluster {
     rollback.xid = prepared.xid;
     EXPECT_EQ(client_.rollback(rollback, call_timeout)->verdict, wire::Verdict::rolled_back);
   }
+  // Restarts the node after `fill(data directory, peer address)` has replaced its data. Returns the old directory.
+  std::string replace_data(const auto& fill) {
+    cluster_.stop(0);
+    std::string old_directory = cluster_.data_directory(0) + ".old";
+    std::filesystem::remove_all(old_directory);
+    std::filesystem::rename(cluster_.data_directory(0), old_directory);
+    fill(cluster_.data_directory(0), cluster_.peer_address(0));
+    cluster_.start(0);
+    (void)cluster_.leader();
+    return old_directory;
+  }
+
   // Returns a preparation whose transaction another cluster began `age_ms` ago.
   [[nodiscard]] static preparation foreign_preparation(std::uint32_t cluster_id,
                                                        std::uint64_t age_ms = 600'000) {
     static std::uint32_t sequence = 0;
     txn::Xid xid;
     xid.cluster_id = cluster_id;
-    xid.incarnation = xid.term = xid.session = 1;
+    xid.epoch = xid.term = xid.session = 1;
     xid.timeout_s = 60;
     xid.sequence = ++sequence;
     const auto now = std::chrono::system_clock::now().time_since_epoch();

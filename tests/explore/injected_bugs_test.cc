@@ -68,6 +68,10 @@ std::set<std::string> bugs_in(const std::string& directory) {
 TEST(InjectedBugs, CatalogMatchesSources) {
   std::set<std::string> in_code = bugs_in("coordinator/state/txn");
   in_code.merge(bugs_in("tests/explore"));
+  // The model has no restores and no memory budget, so only the simulator detects these.
+  for (const char* name :
+       {"admits_beyond_state_quota", "epoch_ignored", "restore_presumes_abort", "unnamed_branch_rolls_back"})
+    EXPECT_EQ(in_code.erase(name), 1u) << name;
   std::set<std::string> in_table;
   for (const InjectedBug& bug : injected_bugs()) in_table.insert(bug.name);
   EXPECT_THAT(in_table, ::testing::ContainerEq(in_code));

@@ -46,7 +46,7 @@ txn::Decide decide_of(const txn::Xid& xid, Set set) {
 
 txn::Xid xid_of_term(std::uint8_t term) {
   return {.cluster_id = cluster_id,
-          .incarnation = incarnation,
+          .epoch = incarnation,
           .term = term,
           .timeout_s = timeout_s,
           .begin_ms = begin_ms,
@@ -71,6 +71,7 @@ RealLeader::RealLeader(const Scope& scope, std::uint8_t own_term)
   other_open_.sequence = 3;
   other_open_.timeout_s = 1;
   decisions_.bootstrap(cluster_id, incarnation);
+  decisions_.begin_epoch({.term = xid_.deciding_term(), .epoch = xid_.epoch}, xid_.deciding_term());
 }
 
 Transition RealLeader::feed(Input input) {

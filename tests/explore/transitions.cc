@@ -203,9 +203,10 @@ void Model::query_non_leader(World& world, Step step, std::string* description) 
 Verdict Model::foreign_cluster_verdict(std::uint8_t preparation) const {
   txn::Decisions decisions;
   decisions.bootstrap(cluster_id + 1, incarnation);
+  const txn::Xid xid = xid_of_term(scope_.term);
+  decisions.begin_epoch({.term = xid.deciding_term(), .epoch = xid.epoch}, xid.deciding_term());
   constexpr Term later(terms + 1);
-  return txn::follower_response(xid_of_term(scope_.term), preparation_of(preparation), decisions, later)
-      .verdict;
+  return txn::follower_response(xid, preparation_of(preparation), decisions, later).verdict;
 }
 
 void Model::record_verdict(World& world, std::uint8_t preparation, Verdict verdict) {

@@ -7,7 +7,7 @@
 
 namespace vow::fuzz {
 
-inline constexpr std::string_view sample_xid = "000000e00003000000b3f7iq00000f0000080001";
+inline constexpr std::string_view sample_xid = "0000009g000005hnjpd00000o0000f0000080001";
 // The definition is also valid as its own input.
 inline constexpr std::string_view sample_saga =
     R"({"name":"trip","timeout":"10m","input":{"city":"Oslo","steps":[1,2]},"steps":[)"

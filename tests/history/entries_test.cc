@@ -98,9 +98,10 @@ TEST_F(HistoryEntries, PreserveFinishedSagas) {
     expect_view(Kind::saga, i, encode_entry(ended), services::to_info(ended));
   }
   EXPECT_EQ(final_states.size(), 3u);
-  // A saga moves the output of an admin action into the step, and a finished saga accepts no more steps.
-  EXPECT_THAT(printer_.constant_fields(),
-              ::testing::IsSubsetOf({"sagas::AdminAction.output", "sagas::Saga.open"}));
+  // A saga moves the output of an admin action into the step, and a finished saga accepts no more steps and cannot be resumed.
+  EXPECT_THAT(
+      printer_.constant_fields(),
+      ::testing::IsSubsetOf({"sagas::AdminAction.output", "sagas::Saga.open", "sagas::Saga.suspended"}));
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-#include "coordinator/server/log.h"
+#include "coordinator/server/logging/log.h"
 
 #include <algorithm>
 #include <cstdio>
@@ -8,7 +8,7 @@
 
 #include "coordinator/common/base/check.h"
 #include "coordinator/common/types/xid.h"
-#include "coordinator/server/log_lines.h"
+#include "coordinator/server/logging/log_lines.h"
 
 namespace vow::server {
 namespace {

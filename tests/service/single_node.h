@@ -37,6 +37,22 @@ class SingleNode final : private node::Transport, private node::Disk {
     events_.clear();
     start();
   }
+  // Returns the log, which a test may copy and rewind. No test writes enough for a snapshot.
+  [[nodiscard]] storage::MemoryLogStore& log() { return log_; }
+
+  // Replaces the disk with one that is restored from a copy of the log, and restarts. Works once for each node.
+  void restore(storage::MemoryLogStore copy, machine::Restore parameters) {
+    Replica state(decisions);
+    ASSERT_TRUE(node::replay_committed(copy, *snapshots_, state).ok());
+    parameters.node = id;
+    state.restore_from_backup(parameters);
+    (void)node::execute(
+        node::SaveSnapshot{state.machine().applied(), raft::encode({.voters = {id}}), state.freeze(), {}},
+        *snapshots_);
+    log_ = storage::MemoryLogStore(log_.identity());
+    restart();
+  }
+
   // Advances virtual time in small steps.
   void advance(std::uint64_t ms) {
     for (; ms > 0; ms -= std::min<std::uint64_t>(ms, step_ms)) {
@@ -89,7 +105,7 @@ class SingleNode final : private node::Transport, private node::Disk {
     replica_ = std::make_unique<Replica>(decisions);
     auto recovered = node::recover(log_, *snapshots_, *replica_);
     ASSERT_TRUE(recovered.ok());
-    coordinator_ = std::make_unique<NodeCoordinator>(options_, *replica_, Random(1));
+    coordinator_ = std::make_unique<NodeCoordinator>(options_, *replica_, Random(++starts_));
     node::Options options;
     options.raft.self = id;
     options.memory_budget_bytes = memory_budget_bytes;
@@ -122,6 +138,7 @@ class SingleNode final : private node::Transport, private node::Disk {
   std::unique_ptr<node::Node> node_;
   std::vector<node::DiskEvent> events_;
   std::vector<node::LogJob> held_;
+  std::uint64_t starts_ = 0;
   bool disk_available_ = true;
   bool drops_peer_messages_ = false;
   std::optional<NodeId> absent_;

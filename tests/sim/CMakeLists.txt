@@ -4,7 +4,7 @@ vow_library(simulator SIMULATES
     coordinator/membership_operator.cc coordinator/nemesis.cc coordinator/operator.cc coordinator/options.cc coordinator/program.cc coordinator/scenario.cc
     coordinator/access_checker.cc coordinator/client.cc coordinator/database.cc coordinator/initiator.cc coordinator/lock_checker.cc coordinator/lock_client.cc coordinator/outcome_checker.cc coordinator/participant.cc
     coordinator/participant_phase_two.cc coordinator/participant_sagas.cc coordinator/process.cc
-    coordinator/participant_recovery.cc coordinator/recovery_checker.cc coordinator/saga_checker.cc coordinator/watcher.cc coordinator/wire.cc
+    coordinator/participant_recovery.cc coordinator/recovery_checker.cc coordinator/restorer.cc coordinator/saga_checker.cc coordinator/watcher.cc coordinator/wire.cc
     cluster.cc event_queue.cc history.cc host.cc host_loop.cc imaged_log_store.cc ledger.cc linearizability.cc
     log_image.cc memory_medium.cc nemesis.cc network.cc operator.cc options.cc bug_catalog.cc register_machine.cc
     register_scenario.cc report.cc runner.cc safety_checker.cc scenario.cc shrink.cc sim_disk.cc simulation.cc

@@ -17,21 +17,34 @@ Cluster::Cluster(World& world, Network& network, ProgramFactory& programs, Rando
 void Cluster::bootstrap(std::size_t nodes) {
   raft::Configuration configuration;
   for (std::size_t i = 0; i < nodes; ++i) configuration.voters.insert(next_id_ + i);
-  for (const NodeId id : configuration.voters)
-    checker_.bootstrap(configuration, create(configuration, id, true).initial_position());
+  for (const NodeId id : configuration.voters) {
+    Host& host = create(id);
+    host.format(configuration, true);
+    checker_.bootstrap(configuration, host.initial_position());
+  }
   next_id_ = next_id_ + nodes;
 }
 
 Host& Cluster::add_joiner() {
-  Host& host = create({}, next_id_, false);
+  Host& host = create(next_id_);
+  host.format({}, false);
   next_id_ = next_id_.next();
   return host;
 }
 
-Host& Cluster::create(const raft::Configuration& configuration, NodeId id, bool is_initial_member) {
+void Cluster::restore(node::StateMachine& machine, storage::LogPosition start) {
+  while (!hosts_.empty()) retire(hosts_.begin()->first);
+  raft::Configuration configuration;
+  configuration.voters = {next_id_};
+  create(next_id_).format(configuration, machine, start);
+  checker_.bootstrap(configuration, start);
+  next_id_ = next_id_.next();
+}
+
+// The caller must format the host's disk.
+Host& Cluster::create(NodeId id) {
   const Host::Environment env{world_, network_, checker_, programs_};
   auto host = std::make_unique<Host>(env, id, logs_[id], random_.fork());
-  host->format(configuration, is_initial_member);
   host->on_stopped([this, id](const storage::Error& error) { on_node_stopped(id, error); });
   Host& created = *host;
   hosts_[id] = std::move(host);

@@ -19,6 +19,9 @@ class Cluster {
   void bootstrap(std::size_t nodes);
   // Creates a node with an empty configuration that waits to be added.
   Host& add_joiner();
+  // Destroys all hosts, and creates the only voter of a new Raft group from a restored state. Its id is next_id().
+  void restore(node::StateMachine& machine, storage::LogPosition start);
+  [[nodiscard]] NodeId next_id() const { return next_id_; }
   // Starts a stopped node after `delay`. Retries until it runs, or is lost because its disk is corrupt.
   void start_soon(NodeId node, Time delay);
   // Removes a node that is lost or no longer a member.
@@ -42,7 +45,7 @@ class Cluster {
   [[nodiscard]] std::uint64_t disk_faults() const;
 
  private:
-  Host& create(const raft::Configuration& configuration, NodeId id, bool is_initial_member);
+  Host& create(NodeId id);
   void on_node_stopped(NodeId node, const storage::Error& error);
   [[nodiscard]] bool survives(std::set<NodeId> lost, const raft::Configuration* wanted) const;
 

@@ -26,12 +26,16 @@ Host::Host(Environment env, NodeId id, ExpectedLog& expected, Random random)
       clock_(world_, random_.below(1'000'000)) {}
 
 void Host::format(const raft::Configuration& configuration, bool is_initial_member) {
+  format(configuration, env_.programs.make_initial(is_initial_member)->machine(), {Index(1), Term(1)});
+}
+
+void Host::format(const raft::Configuration& configuration, node::StateMachine& machine,
+                  storage::LogPosition start) {
   const auto formatted = log_medium_->format({cluster_id, id_});
   VOW_CHECK(formatted.ok(), "cannot create the log: {}", formatted.error().message);
   auto snapshots = storage::FileSnapshotStore::open_on(*snapshot_disk_);
   VOW_CHECK(snapshots.ok(), "cannot open the snapshot store: {}", snapshots.error().message);
-  const auto initial_program = env_.programs.make_initial(is_initial_member);
-  const auto bootstrapped = node::bootstrap(**snapshots, initial_program->machine(), configuration);
+  const auto bootstrapped = node::bootstrap(**snapshots, machine, configuration, start);
   VOW_CHECK(bootstrapped.ok(), "cannot bootstrap the disk: {}", bootstrapped.error().message);
   const auto first = (*snapshots)->latest();
   VOW_CHECK(first.ok() && first->has_value(), "the bootstrapped disk has no snapshot");

@@ -16,6 +16,7 @@
 #include <memory>
 #include <optional>
 
+#include "coordinator/node/boot.h"
 #include "coordinator/node/node.h"
 #include "tests/sim/log_medium.h"
 #include "tests/sim/machine_clock.h"
@@ -50,6 +51,13 @@ class Host final : private node::Transport {
 
   // Initializes a new disk.
   void format(const raft::Configuration& configuration, bool is_initial_member);
+  // Initializes a new disk with the state of `machine`, whose log starts after `start`.
+  void format(const raft::Configuration& configuration, node::StateMachine& machine,
+              storage::LogPosition start);
+  // Reads the disks of the running process as a restore does. A failed read may break the process's stores.
+  [[nodiscard]] storage::Result<node::Replayed> replay_committed(node::StateMachine& machine) {
+    return node::replay_committed(*log_, *snapshots_, machine);
+  }
   [[nodiscard]] StartResult start();
   // Crashes the process, possibly in the middle of a disk operation in flight.
   void crash(Crash kind);

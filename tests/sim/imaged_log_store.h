@@ -30,6 +30,7 @@ class ImagedLogStore final : public storage::LogStore {
   [[nodiscard]] storage::LogPosition base() const override { return inner_.base(); }
   [[nodiscard]] storage::LogPosition last() const override { return inner_.last(); }
   [[nodiscard]] storage::HardState hard_state() const override { return inner_.hard_state(); }
+  [[nodiscard]] Index committed() const override { return inner_.committed(); }
   [[nodiscard]] storage::Identity identity() const override { return inner_.identity(); }
 
  private:

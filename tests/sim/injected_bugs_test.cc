@@ -40,20 +40,25 @@ std::vector<InjectedBug> simulator_bugs() {
 // around, so a stale offset only costs time; the test then prints a better one.
 std::uint64_t seed_offset(std::string_view bug) {
   static const std::map<std::string_view, std::uint64_t> caught_by{
-      {"change_before_own_entry", 23},
-      {"checksum_ignored", 54},
+      {"aborts_deciding_by_rollback", 19},
+      {"admits_beyond_state_quota", 56},
+      {"change_before_own_entry", 40},
+      {"checksum_ignored", 143},
       {"drops_tombstones_early", 64},
       {"ended_session_commits", 17},
       {"failed_fsync_retried", 96},
-      {"high_term_never_approached", 18},
+      {"high_term_never_approached", 48},
       {"joint_step_skipped", 38},
       {"lease_renewed_without_majority", 18},
-      {"transaction_lock_expires_with_lease", 18},
+      {"transaction_lock_expires_with_lease", 39},
       {"lock_revoked_immediately", 18},
-      {"missing_commits_ignored", 39},
-      {"previous_entry_not_compared", 39},
+      {"missing_commits_ignored", 64},
+      {"previous_entry_not_compared", 75},
+      {"restore_applies_log_tail", 217},
+      {"restore_resumes_sagas", 34},
       {"rolls_back_on_overloaded", 86},
-      {"truncation_ignores_pending_writes", 30},
+      {"truncation_ignores_pending_writes", 63},
+      {"unnamed_branch_rolls_back", 34},
   };
   return caught_by.contains(bug) ? caught_by.at(bug) : 0;
 }

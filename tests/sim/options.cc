@@ -14,7 +14,8 @@ constexpr std::array<const char*, chaos_count> names = {
     "pause",        "clock_skew",    "clock_jump",    "slow_disk",   "disk_error",
     "sync_failure", "disk_full",     "bit_flip",      "wipe",        "membership",
     "transfer",     "process_crash", "process_pause", "process_cut", "database_crash",
-    "stuck_branch", "wall_jump",     "leap",          "hung_disk",   "forged_terms"};
+    "stuck_branch", "wall_jump",     "leap",          "hung_disk",   "forged_terms",
+    "restore"};
 
 std::set<Chaos> draw_chaos(Random& random, const Restrictions& restrictions) {
   // Some runs enable nearly all faults, others very few.
@@ -26,6 +27,8 @@ std::set<Chaos> draw_chaos(Random& random, const Restrictions& restrictions) {
   }
   // Forged terms delay every joining node, which leaves less time for the other faults to take effect.
   if (random.chance(0.8)) chosen.erase(Chaos::forged_terms);
+  // A restore leaves a single voter, which many other faults cannot affect.
+  if (random.chance(0.65)) chosen.erase(Chaos::restore);
   return chosen;
 }
 
@@ -116,8 +119,8 @@ Options draw_options(std::uint64_t seed, const Restrictions& restrictions) {
   options.declares_members = options.kind == ScenarioKind::coordinator && seed % 4 == 3;
   // These faults are survivable only if they are chosen together with each membership change.
   if (options.declares_members) {
-    for (const Chaos fault :
-         {Chaos::wipe, Chaos::bit_flip, Chaos::hung_disk, Chaos::forged_terms, Chaos::membership})
+    for (const Chaos fault : {Chaos::wipe, Chaos::bit_flip, Chaos::hung_disk, Chaos::forged_terms,
+                              Chaos::membership, Chaos::restore})
       options.chaos.erase(fault);
   }
   return options;

@@ -49,8 +49,10 @@ enum class Chaos : std::uint8_t {
   hung_disk,
   // An attacker on the peer port.
   forged_terms,
+  // The loss of the whole cluster, which is then restored from a backup.
+  restore,
 };
-inline constexpr std::size_t chaos_count = 30;
+inline constexpr std::size_t chaos_count = 31;
 [[nodiscard]] const char* to_string(Chaos chaos);
 [[nodiscard]] std::optional<Chaos> parse_chaos(std::string_view name);
 

@@ -48,6 +48,13 @@ void SafetyChecker::started(const NodeView& view) {
   check_applied(view, observed);
 }
 
+void SafetyChecker::check_committed(NodeId node, storage::LogPosition at) const {
+  const auto entry = log_.find(at.index);
+  if (entry != log_.end() && entry->second.term == at.term) return;
+  throw Violation("a restore applies only committed entries",
+                  fmt::format("the disk of node {} yields entry {}", node.value(), raft::describe(at)));
+}
+
 void SafetyChecker::check_node(const NodeView& view) {
   Observed& observed = observed_[view.id];
   check_commit(view, observed);

@@ -61,10 +61,17 @@ class SafetyChecker {
   [[nodiscard]] const std::vector<std::pair<Index, raft::Configuration>>& possible_configurations() const {
     return possible_configurations_;
   }
-  // Sets the initial configuration and log position.
+  // Checks that the entry which a restore applies from the node's disk is committed.
+  void check_committed(NodeId node, storage::LogPosition at) const;
+  // Sets the initial configuration and log position, and forgets any earlier Raft group.
   void bootstrap(const raft::Configuration& configuration, storage::LogPosition at) {
     configuration_ = configuration;
     committed_ = configuration_at_ = at.index;
+    leaders_.clear();
+    votes_.clear();
+    log_.clear();
+    possible_configurations_.clear();
+    states_.clear();
   }
 
  private:

@@ -25,6 +25,10 @@ class InProcessCluster {
   [[nodiscard]] std::uint16_t leader_port();
   // Returns the client addresses of all nodes, which stay the same across restarts.
   [[nodiscard]] std::vector<std::string> addresses() const;
+  [[nodiscard]] std::string data_directory(std::size_t index) const { return node_config(index).node.data; }
+  [[nodiscard]] std::string peer_address(std::size_t index) const {
+    return to_string(node_config(index).peer.listen);
+  }
   // Stops the leader without draining, and returns its index for start().
   [[nodiscard]] std::size_t stop_leader();
   void stop(std::size_t index) { nodes_[index].reset(); }

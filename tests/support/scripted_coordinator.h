@@ -20,6 +20,7 @@ class ScriptedCoordinator : public services::Coordinator,
                             public services::SagaApi,
                             public services::LockApi,
                             public services::AdminApi,
+                            public services::RestoreApi,
                             public services::AccessApi,
                             public services::StatusApi {
  public:
@@ -58,6 +59,7 @@ class ScriptedCoordinator : public services::Coordinator,
   services::LockApi& locks() override { return *this; }
   services::AdminApi& admin() override { return *this; }
   const services::AccessApi& access() override { return *this; }
+  services::RestoreApi& restore() override { return *this; }
   services::StatusApi& status() override { return *this; }
   Problem not_leader_error() const override {
     return {Problem::Code::not_leader, "not the leader", leader().client};
@@ -153,6 +155,17 @@ class ScriptedCoordinator : public services::Coordinator,
   }
   bool is_leader() const override { return true; }
   std::map<NodeId, services::MemberAddresses> members() const override { return {}; }
+  void save_snapshot(const wire::SaveSnapshotRequest&, services::Callback<wire::SnapshotInfo> done) override {
+    done(wire::SnapshotInfo());
+  }
+  void read_snapshot(const wire::ReadSnapshotRequest&, services::Callback<wire::SnapshotData> done) override {
+    done(wire::SnapshotData());
+  }
+  wire::RecoveryInfo show_recovery(const wire::Empty&) const override { return {}; }
+  void force_outcome(const wire::ForceOutcomeRequest&, services::Callback<void> done) override { done({}); }
+  void finish_recovery(const wire::FinishRecoveryRequest&, services::Callback<void> done) override {
+    done({});
+  }
   void await_status(const wire::StatusRequest&, services::Callback<wire::Status> done) override {
     done(wire::Status());
   }

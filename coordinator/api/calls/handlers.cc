@@ -69,6 +69,7 @@ Result<wire::OpenSessionResponse, Error> open_session(SessionApi& service,
   for (const wire::ServedResource& item : request.resources)
     open.resources.push_back({item.resource, static_cast<std::uint32_t>(item.weight)});
   for (const std::string& step : request.steps) open.resources.push_back({.resource = step});
+  if (request.__isset.known_epoch) open.known_epoch = request.known_epoch;
   const auto opened = service.open_session(open);
   if (!opened) return Failure{opened.error()};
   wire::OpenSessionResponse response;
@@ -79,6 +80,9 @@ Result<wire::OpenSessionResponse, Error> open_session(SessionApi& service,
   response.clock_ms = number(opened->clock_ms);
   response.expires_after_ms = opened->expires_after_ms;
   response.max_timeout_s = opened->max_timeout_s;
+  response.epoch = static_cast<std::int32_t>(opened->epoch);
+  response.superseded_incarnations.assign(opened->superseded_incarnations.begin(),
+                                          opened->superseded_incarnations.end());
   return response;
 }
 wire::Empty close_session(Coordinator& coordinator, const wire::CloseSessionRequest& request) {
@@ -246,6 +250,14 @@ void add_member(AdminApi& service, const wire::AddMemberRequest& request, Callba
 auto transfer_leadership(AdminApi& service, const wire::ChangeMemberRequest& request) {
   return service.transfer_leadership(to_node_id(request.node));
 }
+
+// Backup and recovery
+
+constexpr auto save_snapshot = &StatusApi::save_snapshot;
+constexpr auto read_snapshot = &StatusApi::read_snapshot;
+constexpr auto show_recovery = &RestoreApi::show_recovery;
+constexpr auto force_outcome = &RestoreApi::force_outcome;
+constexpr auto finish_recovery = &RestoreApi::finish_recovery;
 
 // Access control
 

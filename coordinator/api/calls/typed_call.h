@@ -69,6 +69,7 @@ Service service_of(services::Coordinator& coordinator) {
     if constexpr (std::is_same_v<Service, SagaApi&>) return coordinator.sagas();
     if constexpr (std::is_same_v<Service, LockApi&>) return coordinator.locks();
     if constexpr (std::is_same_v<Service, AdminApi&>) return coordinator.admin();
+    if constexpr (std::is_same_v<Service, RestoreApi&>) return coordinator.restore();
     if constexpr (std::is_same_v<Service, const AccessApi&>) return coordinator.access();
   }
 }

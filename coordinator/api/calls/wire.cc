@@ -162,6 +162,7 @@ wire::PollResponse to_wire(const services::PollResponse& from) {
   wire::PollResponse to;
   to.clock_ms = number(from.clock_ms);
   to.term = number(from.term.value());
+  to.epoch = static_cast<std::int32_t>(from.epoch);
   to.commands.reserve(from.commands.size());
   for (const services::Command& item : from.commands) {
     wire::Command& command = to.commands.emplace_back();

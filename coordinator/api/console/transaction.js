@@ -30,6 +30,7 @@ function barsOf(tx, branch) {
 
 function summary(tx) {
   const outcome = commits(tx) ? "Committed. " : cause(tx) && ["Not committed: ", untrusted(cause(tx)), ". "];
+  if (tx.reason === "history_lost") return "The outcome is unknown, because a restore lost its history. See `vow recover list`.";
   if (tx.state === "forgotten") return "The outcome is no longer retained.";
   return [outcome, tx.blocked_on && ["Waiting for ", untrusted(blockedOn(tx)), "."]];
 }

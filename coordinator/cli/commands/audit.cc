@@ -74,6 +74,7 @@ void print_json(const Context& context, const AuditResult& result, std::uint32_t
                                           {"finished", result.counts.finished},
                                           {"compacted", result.counts.compacted},
                                           {"in_flight", result.counts.in_flight},
+                                          {"lost", result.counts.lost},
                                           {"unknown", result.counts.unknown}});
   Poco::JSON::Array violations;
   for (const Violation& violation : result.violations) violations.add(to_json_object(violation));
@@ -100,9 +101,14 @@ void print_text(const Context& context, const AuditResult& result, bool passed) 
                counts.compacted);
   if (counts.unknown > 0)
     fmt::print(context.out, "Branches with an unknown outcome: {} (vow explain VOW-2004).\n", counts.unknown);
-  if (passed) context.out << "Audit passed.\n";
+  if (counts.lost > 0)
+    fmt::print(context.out,
+               "Finished branches that cannot be checked, because a restore lost their history: {}.\n",
+               counts.lost);
   if (counts.is_empty() && result.violations.empty())
-    context.out << "Nothing to audit: no prepared branches or branch records were found. Check --db.\n";
+    context.out << "No branch is left prepared. Finished `xa` branches on PostgreSQL and MySQL leave no "
+                   "record to check.\n";
+  if (passed) context.out << "Audit passed.\n";
   if (!result.violations.empty()) fmt::print(context.out, "Violations: {}.\n", result.violations.size());
 }
 
@@ -121,8 +127,7 @@ Exit audit(const Context& context, const AuditFlags& flags) {
     recheck.violations = persistent_violations(result.violations, recheck.violations);
     result = std::move(recheck);
   }
-  const bool is_conclusive = !result.counts.is_empty() && result.counts.unknown == 0;
-  const bool passed = result.violations.empty() && is_conclusive;
+  const bool passed = result.violations.empty() && result.counts.unknown == 0;
   context.as_json() ? print_json(context, result, cluster.cluster_id(), passed)
                     : print_text(context, result, passed);
   if (!result.violations.empty()) return Exit::error;

@@ -146,6 +146,7 @@ std::vector<std::string> checked_addresses(const char* flag, const std::string& 
 // Describes a member that the leader has yet to remove, or returns an empty string.
 std::string pending_removal(const wire::ClusterInfo& cluster) {
   if (!cluster.is_leader) return "the cluster has no leader";
+  if (cluster.declared.is_changing) return "a membership change is not committed yet";
   for (const wire::MemberInfo& member : cluster.members) {
     const bool is_declared = std::ranges::count(cluster.declared.voters, member.peer) +
                                  std::ranges::count(cluster.declared.standbys, member.peer) >

@@ -88,6 +88,10 @@ const Key keys[] = {
     {"cluster.initial", Kind::addresses, "",
      "Peer addresses at which an empty node bootstraps or joins a cluster; leave empty for a single node",
      [](C& c) -> Target { return &c.cluster.initial; }},
+    {"cluster.standbys", Kind::addresses, "",
+     "Peer addresses of standbys; an empty node does not bootstrap a new cluster while one of them holds a "
+     "cluster",
+     [](C& c) -> Target { return &c.cluster.standbys; }},
     {"cluster.bootstrap", Kind::choice, "auto",
      "Whether empty initial members bootstrap a cluster automatically or wait for `vow cluster init`",
      [](C& c) -> Target { return &c.cluster.bootstrap; }, 0, 0, bootstrap_modes},

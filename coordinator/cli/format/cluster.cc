@@ -49,6 +49,7 @@ std::string cluster_warnings(const wire::ClusterInfo& cluster) {
            "until then.\n";
   }
   if (!cluster.is_leader) return "The leader did not respond; showing a follower's view.\n";
+  constexpr std::int64_t max_lag = 100'000;
   std::string text;
   std::size_t voters = 0;
   std::size_t reachable_voters = 0;
@@ -60,8 +61,15 @@ std::string cluster_warnings(const wire::ClusterInfo& cluster) {
     if (!is_reachable) {
       text += fmt::format("Member {} is unreachable from the leader ({}).\n", display_name(member),
                           is_voter ? "voter" : "learner");
+    } else if (is_voter && member.__isset.matched && cluster.committed - member.matched > max_lag) {
+      text += fmt::format("Member {} is {} entries behind.\n", display_name(member),
+                          cluster.committed - member.matched);
     }
   }
+  if (const std::size_t declared = cluster.declared.voters.size();
+      voters < std::min<std::size_t>(declared, 3))
+    text += fmt::format("Only {} of {} declared voters have joined, so the cluster tolerates no failure.\n",
+                        voters, declared);
   const std::size_t tolerated_failures = reachable_voters - std::min(reachable_voters, voters / 2 + 1);
   if (reachable_voters < voters) {
     text += tolerated_failures == 0

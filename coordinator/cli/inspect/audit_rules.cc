@@ -17,6 +17,8 @@ constexpr std::uint64_t clock_slack_ms = 60'000;
 
 using CommittedXids = std::set<std::string>;  // xids that have a committed branch record
 
+bool is_unknown(Outcome outcome) { return outcome == Outcome::unknown || outcome == Outcome::undetermined; }
+
 std::optional<Violation> check_prepared(const DatabaseSnapshot& snapshot, const PreparedBranch& branch,
                                         Outcome outcome, const CommittedXids& committed,
                                         std::uint64_t now_ms) {
@@ -33,6 +35,11 @@ std::optional<Violation> check_prepared(const DatabaseSnapshot& snapshot, const 
     violation.remedy =
         "audit that cluster with --endpoints; if it is permanently lost, see `vow doctor --orphans "
         "--cluster-id`";
+    return violation;
+  }
+  if (outcome == Outcome::history_lost) {
+    violation.message = "still prepared, and a restore has lost the history of its transaction";
+    violation.remedy = "resolve it with `vow recover`";
     return violation;
   }
   if (outcome == Outcome::transaction_committed) {
@@ -125,7 +132,7 @@ AuditResult evaluate(const std::vector<DatabaseSnapshot>& snapshots, std::uint64
       xids.insert(snapshot.prepared[i].id.xid);
       ++result.counts.prepared;
       result.counts.in_flight += outcome == Outcome::open ? 1 : 0;
-      result.counts.unknown += outcome == Outcome::unknown ? 1 : 0;
+      result.counts.unknown += is_unknown(outcome) ? 1 : 0;
       add_violation(check_prepared(snapshot, snapshot.prepared[i], outcome, committed, now_ms));
     }
     for (std::size_t i = 0; i < snapshot.finished.size(); ++i) {
@@ -138,8 +145,9 @@ AuditResult evaluate(const std::vector<DatabaseSnapshot>& snapshots, std::uint64
         result.counts.compacted += outcome == Outcome::unknown ? 0 : 1;
       }
       xids.insert(snapshot.finished[i].id.xid);
-      result.counts.finished += outcome == Outcome::unknown ? 0 : 1;
-      result.counts.unknown += outcome == Outcome::unknown ? 1 : 0;
+      result.counts.finished += is_unknown(outcome) || outcome == Outcome::history_lost ? 0 : 1;
+      result.counts.lost += outcome == Outcome::history_lost ? 1 : 0;
+      result.counts.unknown += is_unknown(outcome) ? 1 : 0;
       add_violation(check_finished(snapshot, snapshot.finished[i], outcome));
     }
     for (const std::string& lock : snapshot.leaked_locks)

@@ -4,6 +4,8 @@
 //    State in the database            Outcome                  Result
 //    prepared                         open                     in flight
 //    prepared                         committed, rolled back   orphan; partial_commit if another branch committed
+//    prepared                         history lost             orphan
+//    finished record                  history lost             counted, but cannot be checked
 //    prepared, past its deadline      of another cluster       orphan
 //    committed record                 open, rolled back        outcome_mismatch
 //    cancelled record                 committed                outcome_mismatch
@@ -60,6 +62,7 @@ struct AuditCounts {
   std::uint64_t finished = 0;   // records that were compared with their outcome
   std::uint64_t compacted = 0;  // subset of `finished` whose decision was compacted
   std::uint64_t in_flight = 0;  // subset of `prepared`
+  std::uint64_t lost = 0;       // finished records whose history a restore has lost
   std::uint64_t unknown = 0;    // the outcome is forgotten or could not be determined
 
   [[nodiscard]] bool is_empty() const { return prepared + finished == 0; }

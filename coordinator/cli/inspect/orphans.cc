@@ -62,7 +62,10 @@ std::string status_text(const PreparedBranchInfo& orphan) {
       return orphan.is_orphaned ? owner + ": orphaned" : owner;
     case Outcome::transaction_committed:
       return "transaction committed, but its list of branches was compacted (VOW-2113)";
+    case Outcome::history_lost:
+      return "in doubt: see `vow recover list` (VOW-2117)";
     case Outcome::unknown:
+    case Outcome::undetermined:
       return "outcome unknown (VOW-2004)";
     default:
       return fmt::format("{}: {}", name(*orphan.outcome), orphan.is_orphaned ? "orphaned" : "finishing");

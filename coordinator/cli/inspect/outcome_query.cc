@@ -35,10 +35,11 @@ Outcome to_outcome(const wire::TransactionResponse& response) {
     case wire::Verdict::wrong_cluster:
       return Outcome::wrong_cluster;
     case wire::Verdict::forgotten:
+      if (response.reason == wire::Reason::history_lost) return Outcome::history_lost;
       return response.reason == wire::Reason::decision_compacted ? Outcome::transaction_committed
                                                                  : Outcome::unknown;
     default:
-      return Outcome::unknown;
+      return Outcome::undetermined;
   }
 }
 
@@ -63,7 +64,9 @@ const char* name(Outcome outcome) {
       return "owned by another cluster";
     case Outcome::transaction_committed:
       return "committed (compacted)";
+    case Outcome::history_lost:
     case Outcome::unknown:
+    case Outcome::undetermined:
       break;
   }
   return "unknown";
@@ -136,6 +139,7 @@ std::vector<Outcome> OutcomeQuerier::query_batch(const std::vector<preparation>&
   for (const preparation& id : batch) {
     wire::OutcomeRequest& request = requests.emplace_back();
     request.xid = id.xid;
+    if (id.branch.empty()) continue;
     request.__set_branch(id.branch);
     request.__set_nonce(static_cast<std::int64_t>(id.nonce));
   }

@@ -21,11 +21,13 @@ enum class Outcome : std::uint8_t {
   committed,
   rolled_back,
   open,           // not decided yet
-  wrong_cluster,  // of another cluster, or of an unknown incarnation
+  wrong_cluster,  // of another cluster
   // The transaction committed, but its decision was compacted, so it is unknown whether this preparation was
   // part of it. All preparations that were part of it had confirmed by then.
   transaction_committed,
-  unknown,  // forgotten, or not determined in time
+  history_lost,  // unknown until an admin forces an outcome
+  unknown,       // no longer retained
+  undetermined,  // no leader responded in time
 };
 [[nodiscard]] const char* name(Outcome outcome);
 
@@ -37,7 +39,7 @@ class OutcomeQuerier {
 
   // Returns the cluster ID, which is part of the cluster's xids.
   [[nodiscard]] std::uint32_t cluster_id() const { return cluster_id_; }
-  // Returns the outcomes of these preparations, in order. Throws CommandFailed if the leader is unavailable
+  // Returns the outcomes of these preparations, in order. An empty branch stands for the whole transaction. Throws CommandFailed if the leader is unavailable
   // for longer than the timeout.
   [[nodiscard]] std::vector<Outcome> outcomes(const std::vector<preparation>& preparations);
 

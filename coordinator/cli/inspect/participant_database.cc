@@ -31,10 +31,12 @@ class ServerDatabase final : public ParticipantDatabase {
   }
 
   std::vector<FinishedBranch> finished(std::size_t limit) override {
-    std::vector<FinishedBranch> branches;
-    for (auto& row : records(true, limit))
-      branches.push_back({std::move(row.id), std::move(row.kind), row.state == record::state::committed});
-    return branches;
+    return to_finished(records(true, limit));
+  }
+
+  std::vector<FinishedBranch> saga_steps() override {
+    if (!has_branch_table()) return {};
+    return to_finished(adapter_->records()->list_steps(max_listed_branches));
   }
 
   // Locks cannot leak here: they are released with their session or prepared transaction.
@@ -56,6 +58,13 @@ class ServerDatabase final : public ParticipantDatabase {
 };
 
 }  // namespace
+
+std::vector<FinishedBranch> to_finished(std::vector<record::store::row_summary> rows) {
+  std::vector<FinishedBranch> branches;
+  for (auto& row : rows)
+    branches.push_back({std::move(row.id), std::move(row.kind), row.state == record::state::committed});
+  return branches;
+}
 
 std::unique_ptr<ParticipantDatabase> participant_database(DatabaseUrl url, const std::string& password) {
   if (url.password.empty()) url.password = password;

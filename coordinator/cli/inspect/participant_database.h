@@ -32,6 +32,8 @@ struct FinishedBranch {
   bool committed = false;
 };
 
+[[nodiscard]] std::vector<FinishedBranch> to_finished(std::vector<record::store::row_summary> rows);
+
 // Maximum number of branches in a listing.
 inline constexpr std::size_t max_listed_branches = 1'000'000;
 
@@ -54,6 +56,8 @@ class ParticipantDatabase {
   virtual std::vector<PreparedBranch> prepared() = 0;
   // Returns the finished branches, newest first.
   virtual std::vector<FinishedBranch> finished(std::size_t limit) = 0;
+  // Returns the rows of saga steps. A cancelled one was refused or compensated.
+  virtual std::vector<FinishedBranch> saga_steps() = 0;
   // Describes locks of Vow that belong to no prepared branch.
   virtual std::vector<std::string> leaked_locks() = 0;
   // Rolls back a prepared branch that is not a row of vow_branch.

@@ -68,10 +68,12 @@ class SqliteDatabase final : public ParticipantDatabase {
   }
 
   std::vector<FinishedBranch> finished(std::size_t limit) override {
-    std::vector<FinishedBranch> branches;
-    for (auto& row : sqlite::records::list(open_read_only().get(), true, limit))
-      branches.push_back({std::move(row.id), std::move(row.kind), row.state == record::state::committed});
-    return branches;
+    return to_finished(sqlite::records::list(open_read_only().get(), true, limit));
+  }
+
+  std::vector<FinishedBranch> saga_steps() override {
+    return to_finished(
+        sqlite::records::list(open_read_only().get(), true, max_listed_branches, "kind = 'step'"));
   }
 
   // Reports guard triggers that block all writes because their table was dropped.

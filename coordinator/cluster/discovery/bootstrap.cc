@@ -27,6 +27,11 @@ ClusterDiscovery::ClusterDiscovery(DiscoveryOptions options, peers::PeerService&
       service_(service),
       discovery_(options_.self, options_.process_id, options_.initial, bootstrap_mode(options_)) {
   service_.set_discovery_response(to_wire(discovery_.response()));
+  const std::lock_guard lock(mutex_);
+  for (const std::string& address : options_.standbys) {
+    discovery_.on_standby(address, true);
+    pollers_.emplace_back([this, address] { poll_standby(address); });
+  }
   if (options_.initial == peers::PeerList{options_.address}) return;
   for (const std::string& address : options_.initial)
     pollers_.emplace_back([this, address] { poll_peer(address); });
@@ -86,12 +91,23 @@ std::optional<std::string> ClusterDiscovery::describe_wait() const {
   return text;
 }
 
+// An unreachable standby blocks the bootstrap only if its last response named a cluster.
+void ClusterDiscovery::poll_standby(const std::string& address) {
+  std::unique_lock lock(mutex_);
+  bool has_cluster = false;
+  for (std::size_t attempt = 0; !is_finished(); ++attempt) {
+    lock.unlock();
+    const auto response = query_peer(address, options_.query_timeout_ms, options_.tls, attempt);
+    lock.lock();
+    if (is_finished()) return;
+    if (response) has_cluster = response->formed.has_value();
+    discovery_.on_standby(address, has_cluster);
+    changed_.wait_for(lock, milliseconds(options_.query_interval_ms), [this] { return closing_; });
+  }
+}
+
 void ClusterDiscovery::poll_peer(const std::string& address) {
   std::unique_lock lock(mutex_);
-  // After the decision to initialize, the node keeps advertising the view on which the decision was based.
-  const auto is_finished = [this] {
-    return closing_ || std::holds_alternative<InitCluster>(discovery_.step());
-  };
   for (std::size_t attempt = 0; !is_finished(); ++attempt) {
     lock.unlock();
     auto response = query_peer(address, options_.query_timeout_ms, options_.tls, attempt);

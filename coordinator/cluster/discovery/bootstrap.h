@@ -29,6 +29,7 @@ struct DiscoveryOptions {
   NodeId self;
   std::string address;  // this node's peer address, in canonical form
   peers::PeerList initial;
+  peers::PeerList standbys{};    // one that holds a cluster prevents a bootstrap
   bool is_manual = false;        // a bootstrap needs request_init()
   std::uint64_t process_id = 0;  // random, generated at each start
   std::uint64_t query_interval_ms = 200;
@@ -60,6 +61,11 @@ class ClusterDiscovery {
 
  private:
   void poll_peer(const std::string& address);
+  void poll_standby(const std::string& address);
+  // Requires the lock. After the decision to initialize, the node keeps advertising the view on which it was based.
+  [[nodiscard]] bool is_finished() const {
+    return closing_ || std::holds_alternative<InitCluster>(discovery_.step());
+  }
   // Requires the lock.
   [[nodiscard]] std::optional<std::string> describe_wait() const;
 

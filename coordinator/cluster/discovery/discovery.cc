@@ -60,7 +60,18 @@ bool Discovery::approve() {
   return false;
 }
 
+void Discovery::on_standby(const std::string& address, bool may_have_cluster) {
+  occupied_standbys_.erase(address);
+  if (may_have_cluster) occupied_standbys_.insert(address);
+}
+
 DiscoveryStep Discovery::bootstrap() const {
+  if (!occupied_standbys_.empty()) {
+    return KeepPolling{
+        fmt::format("the standby {} to be empty; if it holds a cluster, restore from it "
+                    "(docs/runbooks/lose-the-majority.md)",
+                    *occupied_standbys_.begin())};
+  }
   if (mode_ == BootstrapMode::manual)
     return KeepPolling{"`vow cluster init`, because cluster.bootstrap is manual"};
   return InitCluster{.cluster = new_cluster()};

@@ -98,6 +98,8 @@ class Discovery {
   // Records the response from `address`, which must be in the list. The caller must not query an address
   // again until it has recorded or abandoned the previous query.
   void on_response(const std::string& address, DiscoveryResponse response);
+  // Records whether a standby may hold a cluster, in which case this node does not bootstrap another one.
+  void on_standby(const std::string& address, bool may_have_cluster);
   [[nodiscard]] DiscoveryStep step() const;
   // Returns this node's response to discovery queries until it has persisted a cluster.
   [[nodiscard]] DiscoveryResponse response() const;
@@ -114,6 +116,7 @@ class Discovery {
   peers::PeerList initial_;
   BootstrapMode mode_;
   std::map<std::string, DiscoveryResponse> responses_;
+  std::set<std::string> occupied_standbys_;
 };
 
 }  // namespace vow::discovery

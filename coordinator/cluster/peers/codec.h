@@ -1,7 +1,7 @@
 // Wire encoding of Raft messages. A frame consists of a header and any number of messages from one node to
 // another (sizes in bytes):
 //
-//    header    version 1, cluster 8, from 8, to 8, the sender's three addresses and its name
+//    header    version 1, cluster 4, incarnation 4, from 8, to 8, the sender's three addresses and its name
 //              (each length 4 + string), process id 8, confirmed 1, checksum 8
 //    message   length 4, kind 1, body, checksum 8
 //
@@ -30,6 +30,11 @@ inline constexpr std::size_t max_peer_message_bytes = 8u << 20;
 // Target frame size. A frame may exceed it by a few messages, but never exceeds max_peer_frame_bytes.
 inline constexpr std::size_t peer_frame_bytes = 1u << 20;
 inline constexpr std::size_t max_peer_frame_bytes = peer_frame_bytes + 3 * max_peer_message_bytes;
+
+// Returns the cluster id in frames. It includes the incarnation, so that a restored cluster and its old members reject each other.
+[[nodiscard]] inline ClusterId frame_cluster_id(std::uint32_t cluster_id, std::uint32_t incarnation) {
+  return ClusterId(std::uint64_t{incarnation} << 32 | cluster_id);
+}
 
 struct FrameHeader {
   ClusterId cluster_id;

@@ -77,7 +77,10 @@ void PeerLinks::set_removed(std::vector<NodeId> removed) {
 
 bool PeerLinks::is_from_removed_member(const FrameHeader& header) const {
   const std::lock_guard lock(mutex_);
-  return header.cluster_id == cluster_id() && std::ranges::count(removed_, header.from) > 0;
+  // A restore removes the members of the previous incarnation.
+  const bool is_same_cluster = static_cast<std::uint32_t>(header.cluster_id.value()) ==
+                               static_cast<std::uint32_t>(cluster_id().value());
+  return is_same_cluster && std::ranges::count(removed_, header.from) > 0;
 }
 
 PeerLinks::Admission PeerLinks::admit(const FrameHeader& header) {

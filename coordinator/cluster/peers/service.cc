@@ -171,10 +171,13 @@ PeerLinks::Admission PeerService::handle_frame(const std::string& frame) {
   if (links_ == nullptr) return {Verdict::not_ready};
   PeerLinks::Admission admission = links_->admit(header);
   if (admission.verdict == Verdict::wrong_cluster) {
+    const auto describe = [](ClusterId id) {
+      return fmt::format("{} (incarnation {})", static_cast<std::uint32_t>(id.value()), id.value() >> 32);
+    };
     log_rejection(fmt::format(
         "node {} at '{}' belongs to cluster {}, but this node to cluster {}; one of them is "
         "configured with a wrong peer address",
-        header.from.value(), header.address, header.cluster_id.value(), links_->cluster_id().value()));
+        header.from.value(), header.address, describe(header.cluster_id), describe(links_->cluster_id())));
   }
   if (admission.verdict != Verdict::accepted) return admission;
   if (!admission.accepts_messages) return {reader->next() ? Verdict::not_ready : Verdict::accepted};

@@ -92,6 +92,10 @@ std::string_view name(Reason reason) {
       return "too_many_sagas";
     case Reason::step_obsolete:
       return "step_obsolete";
+    case Reason::history_lost:
+      return "history_lost";
+    case Reason::forced:
+      return "forced";
     case Reason::session_retired:
       return "session_retired";
     case Reason::reserved_branch_name:

@@ -11,7 +11,7 @@ enum class Verdict : std::uint8_t {
   committed = 1,          // `unfinished` branches have not confirmed the commit yet
   rolled_back = 2,        // can never commit; `unfinished` branches have not confirmed the rollback yet
   nothing_to_commit = 3,  // every branch was read-only
-  forgotten = 4,          // older than the horizon; consult the history or an operator
+  forgotten = 4,          // older than the horizon, or its history was lost; needs an operator
   // Not final.
   accepted = 5,  // the vote or enlistment was accepted
   pending = 6,   // a decision is proposed; retry
@@ -44,7 +44,9 @@ enum class Reason : std::uint8_t {
   all_read_only = 12,         // accompanies nothing_to_commit rather than rolled_back
   step_obsolete = 15,         // the saga step was completed by another attempt, or the saga was aborted
   session_retired = 16,       // the session in the xid closed so long ago that its principal is forgotten
+  forced = 18,                // by an admin, after the history was lost; also accompanies committed
   // forgotten
+  history_lost = 17,         // the cluster was restored from a state that may lack the decision
   decision_compacted = 13,   // committed, but the list of preparations is gone; needs an operator
   too_many_tombstones = 14,  // rolled back with its session, which exceeded its tombstone limit
   // invalid

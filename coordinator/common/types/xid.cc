@@ -23,10 +23,10 @@ constexpr auto digit_values = make_values();
 template <class Visitor, class Xid_>
 void for_each_field(Xid_& xid, Visitor visit) {
   visit(xid.cluster_id, 0, 32);
-  visit(xid.incarnation, 32, 24);
-  visit(xid.term, 56, 28);
-  visit(xid.begin_ms, 84, 42);
-  visit(xid.timeout_s, 126, 18);
+  visit(xid.term, 32, 28);
+  visit(xid.begin_ms, 60, 42);
+  visit(xid.timeout_s, 102, 18);
+  visit(xid.epoch, 120, 24);
   visit(xid.session, 144, 28);
   visit(xid.sequence, 172, 28);
 }
@@ -46,7 +46,7 @@ std::uint64_t mix(std::uint64_t v) {
 
 std::strong_ordering Xid::operator<=>(const Xid& other) const {
   const auto order = [](const Xid& x) {
-    return std::tie(x.cluster_id, x.incarnation, x.term, x.begin_ms, x.timeout_s, x.session, x.sequence);
+    return std::tie(x.cluster_id, x.term, x.begin_ms, x.timeout_s, x.epoch, x.session, x.sequence);
   };
   return order(*this) <=> order(other);
 }
@@ -86,6 +86,6 @@ std::optional<Xid> parse_xid(std::string_view text) {
 std::size_t std::hash<vow::txn::Xid>::operator()(const vow::txn::Xid& xid) const {
   using vow::txn::mix;
   const std::uint64_t session_bits = static_cast<std::uint64_t>(xid.session) << 32 | xid.sequence;
-  const std::uint64_t term_bits = static_cast<std::uint64_t>(xid.term) << 32 | xid.incarnation;
+  const std::uint64_t term_bits = static_cast<std::uint64_t>(xid.term) << 32 | xid.epoch;
   return mix(mix(session_bits) ^ mix(term_bits + xid.begin_ms) ^ xid.timeout_s);
 }

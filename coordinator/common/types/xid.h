@@ -2,10 +2,10 @@
 // transaction needs no coordination.
 //
 //    cluster_id   32 bits   generated at cluster bootstrap
-//    incarnation  24 bits   generated at bootstrap, and again at each restore from a backup
 //    term         28 bits   of the leader that opened the session; only that leader may decide the transaction
 //    begin        42 bits   milliseconds since the Unix epoch, by that leader's clock
 //    timeout      18 bits   seconds
+//    epoch        24 bits   replicated before the xid was created; reveals lost history (state/txn/epochs.h)
 //    session      28 bits   unique within the term
 //    sequence     28 bits   unique within the session
 //
@@ -31,14 +31,14 @@ using SessionNumber = Number<struct SessionKind>;
 
 struct Xid {
   std::uint32_t cluster_id = 0;
-  std::uint32_t incarnation = 0;
+  std::uint32_t epoch = 0;
   std::uint32_t term = 0;
   std::uint32_t timeout_s = 0;
   std::uint64_t begin_ms = 0;
   std::uint32_t session = 0;
   std::uint32_t sequence = 0;
 
-  static constexpr std::uint32_t max_incarnation = (1u << 24) - 1;
+  static constexpr std::uint32_t max_epoch = (1u << 24) - 1;
   static constexpr std::uint32_t max_term = limits::max_term;
   static constexpr std::uint64_t max_begin_ms = (1ull << 42) - 1;
   // The latest plausible clock reading (in 2108). It leaves a year for a term's clock to advance before

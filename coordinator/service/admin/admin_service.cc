@@ -59,28 +59,6 @@ Error unknown_outcome_error() {
       {}};
 }
 
-// Adapts `done` to receive the result of a proposal.
-node::CommandCallback to_command_callback(Callback<void> done, NodeId node) {
-  return [done = std::move(done), node](const node::CommandResult& result) {
-    switch (result.outcome) {
-      case node::Outcome::applied:
-        return done({});
-      case node::Outcome::rejected:
-        return done(Failure{to_error(*result.reject_reason, node)});
-      case node::Outcome::unknown:
-        return done(Failure{unknown_outcome_error()});
-    }
-  };
-}
-
-// The same, but reports `if_ignored` if the command was applied without effect.
-node::CommandCallback to_command_callback(Callback<void> done, Failure<Error> if_ignored) {
-  return [done = std::move(done), if_ignored = std::move(if_ignored)](const node::CommandResult& result) {
-    if (result.outcome == node::Outcome::applied && result.response == no_effect) return done(if_ignored);
-    to_command_callback(done, NodeId())(result);
-  };
-}
-
 // Explains why a change of a grant or token had no effect.
 Failure<Error> ignored_error(const access::Record& record) {
   if (const auto* removal = std::get_if<access::RemoveGrant>(&record))
@@ -100,6 +78,26 @@ Failure<Error> saga_not_found(const sagas::SagaId& saga) {
 }
 
 }  // namespace
+
+node::CommandCallback to_command_callback(Callback<void> done, NodeId node) {
+  return [done = std::move(done), node](const node::CommandResult& result) {
+    switch (result.outcome) {
+      case node::Outcome::applied:
+        return done({});
+      case node::Outcome::rejected:
+        return done(Failure{to_error(*result.reject_reason, node)});
+      case node::Outcome::unknown:
+        return done(Failure{unknown_outcome_error()});
+    }
+  };
+}
+
+node::CommandCallback to_command_callback(Callback<void> done, Failure<Error> if_ignored) {
+  return [done = std::move(done), if_ignored = std::move(if_ignored)](const node::CommandResult& result) {
+    if (result.outcome == node::Outcome::applied && result.response == no_effect) return done(if_ignored);
+    to_command_callback(done, NodeId())(result);
+  };
+}
 
 Result<void, Error> AdminService::retry(const txn::Xid& xid) {
   if (leader_.delivery.retry(xid, leader_.monotonic_ms())) return {};

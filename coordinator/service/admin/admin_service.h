@@ -6,6 +6,11 @@
 
 namespace vow::services {
 
+// Adapts `done` to receive the result of a proposal. `node` is the member that the proposal concerns, if any.
+[[nodiscard]] node::CommandCallback to_command_callback(Callback<void> done, NodeId node);
+// The same, but reports `if_ignored` if the command was applied without effect.
+[[nodiscard]] node::CommandCallback to_command_callback(Callback<void> done, Failure<Error> if_ignored);
+
 class AdminService final : public AdminApi {
  public:
   AdminService(LeaderContext& leader, const TxnService& transactions, SagaService& sagas,

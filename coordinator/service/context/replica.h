@@ -44,6 +44,9 @@ class Replica final : public node::StateMachine {
   // Sets the initial state of a new cluster, in which the members are the declared voters. Must be called before bootstrap.
   void initialize(const machine::Bootstrap& bootstrap, const machine::Members& members);
 
+  // See Machine::restore_from_backup(). Must be called before bootstrap.
+  void restore_from_backup(const machine::Restore& restore) { machine_.restore_from_backup(restore); }
+
   std::string apply(storage::LogPosition position, std::string_view bytes) override;
   void applied_to(storage::LogPosition position) override;
   [[nodiscard]] std::unique_ptr<Frozen> freeze() override;

@@ -57,6 +57,7 @@ void Leader::tick() {
   sagas_.tick();
   locks_.tick();
   access_.tick();
+  restore_.tick();
   membership_.tick();
   sessions_.tick();
   context_.delivery.tick(context_.monotonic_ms());

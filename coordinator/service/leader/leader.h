@@ -12,6 +12,7 @@
 #include "coordinator/service/access/access_service.h"
 #include "coordinator/service/admin/admin_service.h"
 #include "coordinator/service/lock/lock_service.h"
+#include "coordinator/service/restore/restore_service.h"
 #include "coordinator/service/session/session_service.h"
 
 namespace vow::services {
@@ -43,6 +44,7 @@ class Leader {
 
   [[nodiscard]] SessionService& sessions() { return sessions_; }
   [[nodiscard]] AdminService& admin() { return admin_; }
+  [[nodiscard]] RestoreService& restore() { return restore_; }
   [[nodiscard]] MembershipService& membership() { return membership_; }
   [[nodiscard]] const MembershipService& membership() const { return membership_; }
   [[nodiscard]] const AccessService& access() const { return access_; }
@@ -84,6 +86,7 @@ class Leader {
   MembershipService membership_;
   AdminService admin_;
   AccessService access_;
+  RestoreService restore_{context_, transactions_};
 };
 
 }  // namespace vow::services

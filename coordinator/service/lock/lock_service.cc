@@ -139,6 +139,10 @@ void LockService::acquire_lock(const wire::AcquireLockRequest& request,
   const auto wait_ms = static_cast<std::uint32_t>(request.wait_ms);
   if (table().find(acquire.request) != nullptr)
     return respond_to_acquire(acquire, {}, wait_ms, std::move(done));
+  if (leader_.machine.restore_info().is_recovering)
+    return done(reject(Code::not_ready,
+                       "the cluster was restored from a backup, and grants no locks until an admin runs `vow "
+                       "recover finish`"));
   if (acquire.xid && !transactions_.is_open(*acquire.xid))
     return done(lock_response(wire::LockState::transaction_not_open));
 

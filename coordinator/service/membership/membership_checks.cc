@@ -52,7 +52,9 @@ Check check_member(const NodeContext& local) {
   const raft::Configuration& configuration = local.node->raft().configuration();
   if (configuration.is_voter(self)) return result(true, "is a voter");
   if (configuration.members().empty())
-    return result(false, "was admitted and is waiting for the leader's snapshot");
+    return result(false,
+                  "was admitted and is waiting for the leader's snapshot; if `vow cluster members` no longer "
+                  "lists it, delete its data directory or volume and restart it");
   if (!configuration.is_member(self))
     return result(false, "is not in the latest configuration that it has received");
   if (local.machine().roster().declared.has_standby(peer_address_of(local, self)))

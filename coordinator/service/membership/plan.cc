@@ -83,9 +83,17 @@ std::optional<MembershipChange> plan_learner(const machine::DeclareMembers& decl
 
 std::optional<MembershipChange> plan_voter(const machine::DeclareMembers& declared, MemberStates members,
                                            const MemberState& voter) {
-  if (declared.has_voter(voter.address) || !can_spare_voter(declared, members, voter.node))
+  // Another voter has moved to the address of a dead one.
+  const bool is_displaced =
+      voter.health == Health::silent && find_rival(members, voter, [](const MemberState& other) {
+                                          return other.is_voter && other.responds();
+                                        }) != nullptr;
+  if ((declared.has_voter(voter.address) && !is_displaced) || !can_spare_voter(declared, members, voter.node))
     return std::nullopt;
   raft::Membership target = membership_without(members, voter.node);
+  if (is_displaced)
+    return MembershipChange{target, fmt::format("removing {}, because another voter responds at that address",
+                                                member_label(voter))};
   if (!declared.has_standby(voter.address))
     return MembershipChange{target, fmt::format("removing {}, which is not declared", member_label(voter))};
   target.learners.insert(voter.node);
@@ -124,13 +132,16 @@ Result<MembershipChange, JoinError> plan_admission(const machine::Roster& roster
         "without TLS, an admin must confirm the node: `vow cluster add {} --peer {} --reason TEXT`",
         request.node.value(), request.address)}};
   }
+  NodeId abandoned;  // a learner at this address, which the node replaces if there is no capacity for both
   for (const MemberState& member : members) {
+    if (member.address == request.address && !member.is_voter && members.size() >= limits::max_members)
+      abandoned = member.node;
     if (member.address == request.address && member.responds())
       return Failure{JoinError{member_label(member) + " is a member and still responds", true}};
   }
-  if (members.size() >= limits::max_members)
+  if (members.size() >= limits::max_members && abandoned.is_zero())
     return Failure{JoinError{fmt::format("the cluster already has {} members", members.size()), true}};
-  raft::Membership target = membership_without(members, NodeId());
+  raft::Membership target = membership_without(members, abandoned);
   target.learners.insert(request.node);
   return MembershipChange{
       target, fmt::format("admitting node {} at {} as a learner", request.node.value(), request.address)};

@@ -10,11 +10,14 @@ std::string describe_operator_cause(const Ruling& ruling) {
   if (ruling.outcome.verdict == txn::Verdict::wrong_cluster)
     return fmt::format("it has expired and belongs to the unknown cluster {} (wrong_cluster)",
                        ruling.xid.cluster_id);
+  if (ruling.outcome.reason == txn::Reason::history_lost)
+    return "a restore has lost its outcome (history_lost); resolve it with `vow recover`";
   return fmt::format("its outcome is no longer known ({})", ruling.stuck->reason);
 }
 
 wire::ReconcileResponse RecoveryService::reconcile(const ReconcileRequest& request) {
   wire::ReconcileResponse response;
+  response.keep_rows = leader_.machine.restore_info().is_recovering;
   std::vector<Ruling> rulings;
   for (const wire::FoundBranch& found : request.scan.branches) {
     const Ruling& ruling = rulings.emplace_back(reconcile_branch(found, request, *this));
@@ -33,6 +36,14 @@ wire::ReconcileResponse RecoveryService::reconcile(const ReconcileRequest& reque
 void RecoveryService::tick() {
   if (leader_.monotonic_ms() < next_sweep_ms_) return;
   next_sweep_ms_ = leader_.monotonic_ms() + 1'000;
+  if (leader_.monotonic_ms() >= next_census_ms_) {
+    next_census_ms_ = leader_.monotonic_ms() + 10'000;
+    for (const ResourceInfo& served : leader_.delivery.resources(leader_.monotonic_ms())) {
+      const bool is_step = served.resource.find('/') != std::string::npos;
+      if (!is_step && leader_.delivery.instance_count(served.resource) > 0)
+        reports_.expect(served.resource, leader_.monotonic_ms());
+    }
+  }
   reports_.sweep(leader_.monotonic_ms(), [this](const std::string& resource) {
     return leader_.delivery.instance_count(resource) > 0;
   });

@@ -32,6 +32,7 @@ class RecoveryService final : private RecoveryState {
   TxnService& transactions_;
   ScanReports reports_;
   std::uint64_t next_sweep_ms_ = 0;
+  std::uint64_t next_census_ms_ = 0;
 };
 
 // Returns a human-readable cause of the action needs_operator.

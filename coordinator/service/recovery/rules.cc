@@ -16,7 +16,7 @@ bool saga_may_run(const txn::Xid& xid, const txn::Response& outcome, const Recov
     case txn::Verdict::committed:
     case txn::Verdict::rolled_back:
     case txn::Verdict::nothing_to_commit:
-      return false;
+      return outcome.reason == txn::Reason::forced;  // the saga was lost with the history
     case txn::Verdict::forgotten:
       // Passing the horizon drops no saga. With any other reason, the saga may be missing from the state.
       return outcome.reason != txn::Reason::none;
@@ -76,9 +76,9 @@ Ruling reconcile_branch(const wire::FoundBranch& found, const ReconcileRequest& 
       (verdict == txn::Verdict::rolled_back || (is_open && VOW_INJECTED_BUG(reconcile_rolls_back_open))))
     ruling.action = wire::RecoveryAction::rollback;
   if (is_open || verdict == txn::Verdict::wrong_cluster) return ruling;
-  if (!found.error.empty())
-    ruling.stuck = StuckCause{StuckCause::Kind::finish_failed};
-  else if (age_ms >= overdue_branch_ms)
+  if (!found.error.empty()) ruling.stuck = StuckCause{StuckCause::Kind::finish_failed};
+  // Before the deadline, a long transaction may have been decided just now.
+  else if (age_ms >= overdue_branch_ms && (is_expired || ruling.action == wire::RecoveryAction::rollback))
     ruling.stuck = StuckCause{StuckCause::Kind::overdue};
   return ruling;
 }

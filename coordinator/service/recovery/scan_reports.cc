@@ -35,6 +35,14 @@ ScanReport* ScanReports::find_or_add(const ReconcileRequest& request, bool has_p
   return &report;
 }
 
+void ScanReports::expect(const std::string& resource, std::uint64_t now_ms) {
+  ReconcileRequest request;
+  request.scan.resource = resource;
+  ScanReport* const report = find_or_add(request, false, now_ms);
+  if (report != nullptr && report->process.empty())
+    report->interval_ms = static_cast<std::uint64_t>(request.scan.interval_ms);
+}
+
 bool ScanReports::record(const ReconcileRequest& request, const std::vector<Ruling>& rulings,
                          std::uint64_t now_ms) {
   const wire::ReconcileRequest& scan = request.scan;
@@ -47,6 +55,10 @@ bool ScanReports::record(const ReconcileRequest& request, const std::vector<Ruli
     dropped_resource_ = scan.resource;
     dropped_at_ms_ = now_ms;
     return false;
+  }
+  if (report->principal.empty() && !request.principal.empty()) {
+    if (--count_by_principal_[""] == 0) count_by_principal_.erase("");
+    ++count_by_principal_[report->principal = request.principal];
   }
   report->process = scan.process;
   report->heard_at_ms = now_ms;
@@ -100,12 +112,14 @@ const ScanReport* ScanReports::find(const std::string& resource) const {
 
 std::vector<std::pair<const std::string*, const ScanReport*>> ScanReports::worst(std::size_t limit) const {
   std::vector<std::pair<const std::string*, const ScanReport*>> result;
-  for (const int rank : {0, 1, 2}) {
-    for (const auto& [resource, report] : reports_) {
-      const int own_rank = !report.stuck.empty() ? 0 : report.is_failing() ? 1 : 2;
-      if (own_rank == rank && result.size() < limit) result.emplace_back(&resource, &report);
-    }
+  std::map<std::pair<int, std::string_view>, std::size_t> turns;
+  std::multimap<std::pair<int, std::size_t>, std::pair<const std::string*, const ScanReport*>> ordered;
+  for (const auto& [resource, report] : reports_) {
+    const int rank = !report.stuck.empty() ? 0 : report.is_failing() ? 1 : 2;
+    ordered.insert({{rank, turns[{rank, report.principal}]++}, {&resource, &report}});
   }
+  for (const auto& [order, entry] : ordered)
+    if (result.size() < limit) result.push_back(entry);
   return result;
 }
 

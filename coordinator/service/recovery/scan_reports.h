@@ -64,12 +64,14 @@ class ScanReports {
   // but there is no capacity for its report.
   [[nodiscard]] bool record(const ReconcileRequest& request, const std::vector<Ruling>& rulings,
                             std::uint64_t now_ms);
+  // Starts waiting for the first scan of a served resource.
+  void expect(const std::string& resource, std::uint64_t now_ms);
   // Detects stalled scans and drops expired reports.
   void sweep(std::uint64_t now_ms, const std::function<bool(const std::string& resource)>& is_served);
 
   // Returns null if the resource has no report.
   [[nodiscard]] const ScanReport* find(const std::string& resource) const;
-  // Returns up to `limit` resources and their reports: first those with stuck branches, then those with failing scans.
+  // Returns up to `limit` resources and their reports: first those with stuck branches, then those with failing scans. The principals take turns.
   [[nodiscard]] std::vector<std::pair<const std::string*, const ScanReport*>> worst(std::size_t limit) const;
   // Returns a resource whose problem was recently dropped for lack of capacity, or an empty string.
   [[nodiscard]] const std::string& dropped_resource() const { return dropped_resource_; }

@@ -94,6 +94,8 @@ void SagaService::end_saga(const sagas::SagaId& id, std::optional<std::string> a
 }
 
 void SagaService::request_abort(const sagas::SagaId& id, std::string reason) {
+  const sagas::Saga* const saga = leader_.machine.sagas().find(id);
+  if (saga != nullptr && saga->is_suspended()) return;
   if (scheduler_.contains(id)) return scheduler_.request_abort(id, std::move(reason));
   // The scheduler does not have the saga yet: it cannot start, or this leader has not resumed it.
   propose_once(id, sagas::AbortSaga{id, {.refused_step = {}, .message = std::move(reason)}, leader_.term});
@@ -189,6 +191,12 @@ Result<SagaStatus, Error> SagaService::status_of_absent(const sagas::SagaId& id,
   }
   const txn::Verdict verdict = transactions_.peek_outcome(id.xid).verdict;
   const std::string saga = to_string(id);
+  if (verdict != txn::Verdict::not_leader && verdict != txn::Verdict::rolled_back &&
+      leader_.machine.decisions().is_history_lost(id.xid))
+    return reject(Code::unknown,
+                  fmt::format("the history of saga {} was lost, so its steps may have run in part; see `vow "
+                              "explain VOW-2117`",
+                              saga));
   if (verdict == txn::Verdict::committed || verdict == txn::Verdict::forgotten)
     return reject(
         Code::unknown,

@@ -88,9 +88,12 @@ bool SagaService::cancel(const sagas::Attempt& attempt) {
 void SagaService::on_result(const sagas::Attempt& attempt, sagas::AttemptResult result) {
   const bool has_new_output = result.kind == sagas::AttemptResult::Kind::completed &&
                               !attempt.task.compensation && !attempt.awaited_xid;
-  if (has_new_output &&
-      !transactions_.saga_quota().admit_output(attempt.saga, result.text.size(), leader_.machine.sagas(),
-                                               transactions_.open().is_exhausted())) {
+  const sagas::Saga* const stored = has_new_output ? leader_.machine.sagas().find(attempt.saga) : nullptr;
+  const auto is_unfinished = [](const auto& step) { return step.state != sagas::StepState::completed; };
+  // The last output frees memory, unlike that of a transactional step, which is stored until its branches confirm.
+  const bool ends_saga = stored != nullptr && stored->state() == sagas::State::running &&
+                         !stored->is_open() && std::ranges::count_if(stored->steps(), is_unfinished) == 1;
+  if (has_new_output && !ends_saga && !transactions_.admit_output(attempt.saga, result.text.size())) {
     leader_.count_rejection("budget.sagas");
     // The step is idempotent, so a later attempt returns the output again.
     result = {sagas::AttemptResult::Kind::pending, "there is no memory for the output (budget.sagas)"};

@@ -97,6 +97,7 @@ SagaInfo to_info(const sagas::SagaId& id, const sagas::Saga& saga, const SagaSer
   info.deadline_ms = number(saga.deadline_ms());
   info.input = saga.definition().input;
   info.paused = saga.is_paused();
+  info.suspended = saga.is_suspended();
   for (std::size_t i = 0; i < saga.steps().size(); ++i) {
     const sagas::Step& step = saga.definition().steps[i];
     wire::StepInfo& entry = info.steps.emplace_back();
@@ -121,6 +122,8 @@ SagaInfo to_info(const sagas::SagaId& id, const sagas::Saga& saga, const SagaSer
     info.blocked_on = fmt::format("the unfinished branches ({}) of its transaction: see `vow tx show {}`",
                                   starter->unfinished(), to_string(id.xid));
   if (saga.is_paused()) info.blocked_on = "an operator to resume it";
+  if (saga.is_suspended())
+    info.blocked_on = "an operator to check it after the restore; see `vow recover list`";
   return info;
 }
 

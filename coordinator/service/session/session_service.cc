@@ -7,6 +7,25 @@
 #include "coordinator/common/base/check.h"
 
 namespace vow::services {
+namespace {
+
+// Rejects a client that has seen more of this incarnation than this leader has. The claim could be forged, so it affects
+// only that client.
+std::optional<Error> check_history(const wire::KnownEpoch& known, const txn::Decisions& decisions) {
+  const Term term(static_cast<std::uint64_t>(known.term));
+  if (static_cast<std::uint32_t>(known.incarnation) != decisions.incarnation() ||
+      decisions.epochs().history(term, static_cast<std::uint32_t>(known.epoch)) != txn::History::missing)
+    return std::nullopt;
+  const bool may_be_deposed = term > decisions.epochs().latest_term();
+  return Error{
+      may_be_deposed ? Code::not_ready : Code::invalid,
+      fmt::format("this node lacks an epoch of term {} that the client has seen: {}the cluster was started "
+                  "from a copy of its data and has lost history (`vow explain VOW-2117`)",
+                  known.term, may_be_deposed ? "it is no longer the leader, or " : ""),
+      {}};
+}
+
+}  // namespace
 
 std::optional<Error> SessionService::check_limits(const OpenSessionRequest& request) {
   const Delivery& delivery = leader_.delivery;
@@ -49,6 +68,10 @@ std::optional<Error> SessionService::check_limits(const OpenSessionRequest& requ
 
 Result<OpenSessionResponse, Error> SessionService::open_session(const OpenSessionRequest& request) {
   if (leader_.local.draining) return Failure{leader_.local.not_leader_error()};
+  const txn::Decisions& decisions = leader_.machine.decisions();
+  if (request.known_epoch) {
+    if (auto error = check_history(*request.known_epoch, decisions)) return Failure{*std::move(error)};
+  }
   if (auto error = check_limits(request)) return Failure{*std::move(error)};
   const txn::SessionNumber session = leader_.next_session();
   transactions_.on_session_opened(session);
@@ -58,12 +81,14 @@ Result<OpenSessionResponse, Error> SessionService::open_session(const OpenSessio
                         {request.caller, request.resources.size()});
   return OpenSessionResponse{
       .session = txn::session_number(leader_.term, static_cast<std::uint32_t>(session.value())),
-      .cluster_id = leader_.machine.decisions().cluster_id(),
-      .incarnation = leader_.machine.decisions().incarnation(),
+      .cluster_id = decisions.cluster_id(),
+      .incarnation = decisions.incarnation(),
       .term = leader_.term,
       .clock_ms = leader_.clock_ms(),
       .expires_after_ms = static_cast<std::uint32_t>(leader_.delivery.options().session_timeout_ms),
-      .max_timeout_s = transactions_.options().open.max_timeout_s};
+      .max_timeout_s = transactions_.options().open.max_timeout_s,
+      .epoch = decisions.epochs().latest(),
+      .superseded_incarnations = {decisions.incarnations().begin(), decisions.incarnations().end() - 1}};
 }
 
 void SessionService::on_disconnect(txn::SessionNumber session, std::uint64_t connection_id) {
@@ -136,7 +161,8 @@ Result<PollResponse, Error> SessionService::make_response(Delivery::PollResult p
     return reject(Code::no_session,
                   "the session has expired or was not opened in this term; open a new session");
   sagas_.session_executor().attach_inputs(poll.commands);
-  return PollResponse{leader_.clock_ms(), leader_.term, std::move(poll.commands)};
+  return PollResponse{leader_.clock_ms(), leader_.term, std::move(poll.commands),
+                      leader_.machine.decisions().epochs().latest()};
 }
 
 }  // namespace vow::services

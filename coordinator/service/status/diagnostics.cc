@@ -273,6 +273,19 @@ void diagnose_contention(const Trends& trends, Findings& findings) {
   }
 }
 
+void diagnose_restore(const machine::Machine& state, Findings& findings) {
+  if (state.restore_info().is_recovering)
+    add_finding(findings, "recovery_mode", Severity::critical,
+                "The cluster was restored from a backup, and grants no locks.",
+                "Run `vow recover status`, which lists the remaining steps.");
+  if (const std::size_t suspended = state.sagas().suspended(); suspended > 0)
+    add_finding(
+        findings, "sagas_suspended", Severity::warning,
+        fmt::format("{} suspended by a restore.", pluralize(number(suspended), "saga is", "sagas are")),
+        "Run `vow recover list` to compare each saga with its databases. Skip its completed steps, then "
+        "resume it.");
+}
+
 void diagnose_transactions(const StatusService& service, const Trends& trends, Findings& findings) {
   for (const TransactionInfo& oldest :
        service.list_transactions({.state = "open", .resource = {}, .limit = 1, .unfinished = true})) {
@@ -311,9 +324,10 @@ std::vector<wire::Finding> diagnose(const StatusService& status, const Trends& t
     diagnose_membership(leader->membership(), findings);
     diagnose_budgets(status, findings);
     diagnose_limits(*leader, findings);
-    diagnose_recovery(*leader, findings);
     diagnose_resources(status.list_resources(), findings);
     diagnose_sagas(status, findings);
+    diagnose_restore(status.machine(), findings);
+    diagnose_recovery(*leader, findings);
     diagnose_contention(trends, findings);
     diagnose_transactions(status, trends, findings);
   }

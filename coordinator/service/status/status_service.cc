@@ -108,6 +108,8 @@ std::optional<TransactionInfo> StatusService::show(const txn::Xid& xid) const {
     if (!is_known) return std::nullopt;
     info = to_info(xid, response);
   }
+  if (const txn::ForceOutcome* outcome = machine().decisions().forced_outcomes().find(xid))
+    info = to_info(*outcome);
   if (const auto* forced = machine().decisions().forced(xid)) {
     for (const txn::ForceBranch& entry : *forced) info.forced.push_back(to_forced_info(entry));
     for (BranchInfo& branch : info.branches) {
@@ -233,6 +235,7 @@ void StatusService::describe_membership(wire::ClusterInfo& cluster) const {
   wire::DeclaredMembers declared;
   declared.voters = machine().roster().declared.voters;
   declared.standbys = machine().roster().declared.standbys;
+  declared.is_changing = local_.node->raft().status().configuration_index > local_.node->applied().index;
   if (leader_) declared.pending = leader_->membership().differences();
   cluster.__set_declared(declared);
 }

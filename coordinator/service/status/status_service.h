@@ -5,6 +5,7 @@
 #include <memory>
 
 #include "coordinator/service/leader/leader.h"
+#include "coordinator/service/restore/snapshot_export.h"
 #include "coordinator/service/status/monitor.h"
 
 namespace vow::services {
@@ -31,6 +32,12 @@ class StatusService final : public StatusApi {
   std::vector<ResourceInfo> list_resources() const override;
   void search(const wire::SearchHistoryRequest& request, HistoryCallback done) override {
     local_.history->search(request, std::move(done));
+  }
+  void save_snapshot(const wire::SaveSnapshotRequest&, Callback<wire::SnapshotInfo> done) override {
+    services::save_snapshot(local_, std::move(done));
+  }
+  void read_snapshot(const wire::ReadSnapshotRequest& request, Callback<wire::SnapshotData> done) override {
+    services::read_snapshot(local_, request, std::move(done));
   }
   void await_status(const wire::StatusRequest& request, Callback<wire::Status> done) override {
     monitor_.await(request, local_.now, std::move(done));

@@ -72,7 +72,7 @@ Result<BeginResponse, Error> TxnService::begin(std::uint32_t timeout_s, const st
   }
   txn::Xid xid;
   xid.cluster_id = leader_.machine.decisions().cluster_id();
-  xid.incarnation = leader_.machine.decisions().incarnation();
+  xid.epoch = leader_.machine.decisions().epochs().latest();
   xid.term = static_cast<std::uint32_t>(leader_.term.value());
   xid.begin_ms = leader_.clock_ms();
   xid.timeout_s = timeout_s;
@@ -82,10 +82,25 @@ Result<BeginResponse, Error> TxnService::begin(std::uint32_t timeout_s, const st
 }
 
 void TxnService::update_usage(Account& account) const {
-  account.transactions.other_bytes = saga_quota_.principal_bytes(account.principal) +
-                                     account.held_saga_bytes +
-                                     account.leases * locks::LockTable::lease_bytes +
-                                     account.lock_requests * locks::LockTable::request_bytes;
+  account.transactions.saga_bytes = saga_quota_.principal_bytes(account.principal) + account.held_saga_bytes;
+  account.transactions.lock_bytes = account.leases * locks::LockTable::lease_bytes +
+                                    account.lock_requests * locks::LockTable::request_bytes;
+}
+
+bool TxnService::admit_output(const sagas::SagaId& id, std::size_t bytes) {
+  using enum sagas::Quota::Pressure;
+  const sagas::Saga* const saga = leader_.machine.sagas().find(id);
+  Account* const account = saga != nullptr ? leader_.owners.account(saga->definition().principal) : nullptr;
+  if (account != nullptr) update_usage(*account);
+  const std::size_t quota = options_.open.max_state_bytes;
+  const bool is_full =
+      table_.is_exhausted() || (account != nullptr && !table_.admits(&account->transactions));
+  const bool is_exceeded =
+      is_full && table_.state_bytes() - std::min(table_.state_bytes(), quota) > quota / 8;
+  return saga_quota_.admit_output(id, bytes, leader_.machine.sagas(),
+                                  is_exceeded ? exceeded
+                                  : is_full   ? full
+                                              : none);
 }
 
 std::optional<Error> TxnService::check_state_quota(Account* account) {
@@ -106,11 +121,13 @@ bool TxnService::is_open_or_new(const txn::Xid& xid) const {
   // term, gets its outcome.
   if (xid.deciding_term() != leader_.term) return false;
   const txn::Transaction* transaction = table_.find(xid);
-  return transaction == nullptr ? !leader_.machine.decisions().contains(xid)
-                                : transaction->state == txn::State::open;
+  return transaction == nullptr
+             ? !leader_.machine.decisions().contains(xid) && !leader_.machine.decisions().has_bit(xid)
+             : transaction->state == txn::State::open;
 }
 
-txn::Response TxnService::count_if_overloaded(const txn::Xid& xid, const txn::Response& response) {
+txn::Response TxnService::finish_response(const txn::Xid& xid, const txn::Response& response) {
+  if (response.verdict == txn::Verdict::not_leader) return later_terms_.respond(xid);
   if (response.verdict != txn::Verdict::overloaded) return response;
   const std::string_view setting = txn::limit_setting(response.reason);
   const bool is_shared = response == backlog_full || response.reason == txn::Reason::too_many_resources;
@@ -122,8 +139,8 @@ txn::Response TxnService::count_if_overloaded(const txn::Xid& xid, const txn::Re
 txn::Response TxnService::enlist(const txn::Enlistment& enlistment) {
   if (enlistment.branch.is_saga_step()) return {txn::Verdict::invalid, txn::Reason::reserved_branch_name};
   if (is_overloaded(enlistment.xid, enlistment.resource))
-    return count_if_overloaded(enlistment.xid, backlog_full);
-  return count_if_overloaded(enlistment.xid, table_.enlist(enlistment, leader_.clock_ms()));
+    return finish_response(enlistment.xid, backlog_full);
+  return finish_response(enlistment.xid, table_.enlist(enlistment, leader_.clock_ms()));
 }
 
 txn::Response TxnService::vote(const txn::Vote& vote) {
@@ -131,8 +148,8 @@ txn::Response TxnService::vote(const txn::Vote& vote) {
   if (vote.preparation.branch.is_saga_step())
     return {txn::Verdict::invalid, txn::Reason::reserved_branch_name};
   if (vote.vote_kind == txn::VoteKind::prepared && is_overloaded(vote.xid, vote.resource))
-    return count_if_overloaded(vote.xid, backlog_full);
-  return count_if_overloaded(vote.xid, table_.vote(vote, leader_.clock_ms()));
+    return finish_response(vote.xid, backlog_full);
+  return finish_response(vote.xid, table_.vote(vote, leader_.clock_ms()));
 }
 
 void TxnService::commit(CommitRequest commit, OutcomeCallback done) {
@@ -143,20 +160,17 @@ void TxnService::commit(CommitRequest commit, OutcomeCallback done) {
   const bool begins_sagas = !commit.sagas.empty();
   const bool is_first = is_open_or_new(xid);
   const sagas::SagaTable& running = leader_.machine.sagas();
-  // The table itself checks the state quota for a new transaction.
-  if (is_first && begins_sagas && table_.find(xid) != nullptr &&
-      check_state_quota(leader_.owners.find(xid.session)))
+  if (is_first && begins_sagas && check_state_quota(leader_.owners.find(xid.session)))
     return done({txn::Verdict::overloaded, txn::Reason::state_quota_full});
   if (is_first && ((begins_sagas && saga_quota_.rejects(commit.sagas, xid, running)) ||
-                   (commit.step && !saga_quota_.admit_output(commit.step->saga, commit.step->output.size(),
-                                                             running, table_.is_exhausted()))))
-    return done(count_if_overloaded(xid, {txn::Verdict::overloaded, txn::Reason::too_many_sagas}));
+                   (commit.step && !admit_output(commit.step->saga, commit.step->output.size()))))
+    return done(finish_response(xid, {txn::Verdict::overloaded, txn::Reason::too_many_sagas}));
   if (const auto reason = is_first ? quotas_.admit(commit, table_.find(xid)) : std::nullopt)
     return done({txn::Verdict::overloaded, *reason});
   const bool involves_saga = begins_sagas || commit.step;
   const bool has_details = (involves_saga || !commit.name.empty()) && is_first;
   const txn::Response response =
-      count_if_overloaded(xid, table_.commit(xid, commit.preparations, leader_.clock_ms(), involves_saga));
+      finish_response(xid, table_.commit(xid, commit.preparations, leader_.clock_ms(), involves_saga));
   if (is_first && response.verdict != txn::Verdict::pending) quotas_.release_sagas(xid);
   if (has_details)
     save_details(xid, {std::move(commit.name), {}, std::move(commit.sagas), std::move(commit.step)});
@@ -174,7 +188,7 @@ void TxnService::rollback(RollbackRequest rollback, OutcomeCallback done) {
   const txn::Xid xid = rollback.xid;
   resume(xid);
   const bool has_details = !(rollback.name.empty() && rollback.reason.empty()) && is_open_or_new(xid);
-  const txn::Response response = count_if_overloaded(xid, table_.rollback(xid, leader_.clock_ms()));
+  const txn::Response response = finish_response(xid, table_.rollback(xid, leader_.clock_ms()));
   if (has_details) save_details(xid, {std::move(rollback.name), std::move(rollback.reason), {}, {}});
   const bool must_wait = rollback.wait_finished_ms > 0 && response.verdict == txn::Verdict::rolled_back &&
                          response.unfinished > 0;
@@ -198,7 +212,7 @@ txn::Response TxnService::outcome(const txn::Xid& xid, const std::optional<txn::
                                   txn::CallerRole role) {
   resume(xid);
   const txn::Response response =
-      count_if_overloaded(xid, table_.outcome(xid, preparation, role, leader_.clock_ms()));
+      finish_response(xid, table_.outcome(xid, preparation, role, leader_.clock_ms()));
   if (response.verdict != txn::Verdict::forgotten || !preparation) return response;
   // The decision has been compacted, but this node may still have it cached.
   const auto cached = recent_.committed_with(xid, *preparation);
@@ -209,7 +223,9 @@ txn::Response TxnService::outcome(const txn::Xid& xid, const std::optional<txn::
 
 txn::Response TxnService::peek_outcome(const txn::Xid& xid) {
   resume(xid);
-  return table_.outcome(xid, std::nullopt, txn::CallerRole::watcher, leader_.clock_ms());
+  const txn::Response response =
+      table_.outcome(xid, std::nullopt, txn::CallerRole::watcher, leader_.clock_ms());
+  return response.verdict == txn::Verdict::not_leader ? later_terms_.respond(xid) : response;
 }
 
 bool TxnService::is_open(const txn::Xid& xid) {

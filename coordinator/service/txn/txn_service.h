@@ -11,6 +11,7 @@
 #include "coordinator/service/context/leader_context.h"
 #include "coordinator/service/txn/commit_quotas.h"
 #include "coordinator/service/txn/decision_latency.h"
+#include "coordinator/service/txn/later_terms.h"
 #include "coordinator/service/txn/outcome_waiters.h"
 #include "coordinator/service/types/interfaces.h"
 #include "coordinator/service/types/limits.h"
@@ -53,6 +54,8 @@ class TxnService final : public TxnApi {
 
   // Returns an error, and counts it, if the state quota admits no new work of this account, which may be null.
   [[nodiscard]] std::optional<Error> check_state_quota(Account* account);
+  // Returns whether the saga may store an output of this size.
+  [[nodiscard]] bool admit_output(const sagas::SagaId& id, std::size_t bytes);
 
   // Sets the callback for when a transaction has committed or rolled back, and all of its known branches have
   // finished.
@@ -107,8 +110,8 @@ class TxnService final : public TxnApi {
   [[nodiscard]] bool is_open_or_new(const txn::Xid& xid) const;
   void save_details(const txn::Xid& xid, RequestDetails&& details);
   void propose(txn::Decide decide);
-  // Returns `response`, and counts it if it is an overload rejection.
-  [[nodiscard]] txn::Response count_if_overloaded(const txn::Xid& xid, const txn::Response& response);
+  // Counts an overload rejection, and resolves an xid of a later term. Returns the response for the caller.
+  [[nodiscard]] txn::Response finish_response(const txn::Xid& xid, const txn::Response& response);
   // Charges the account's sagas and locks to its share of the state quota.
   void update_usage(Account& account) const;
   void record_finished();
@@ -122,6 +125,7 @@ class TxnService final : public TxnApi {
   RecentTransactions& recent_;
   txn::OpenTransactions table_;
   OutcomeWaiters waiters_;
+  LaterTerms later_terms_{leader_};
   std::function<void(const txn::Xid&)> on_finished_ = [](const txn::Xid&) {};
   sagas::Quota saga_quota_;
   CommitQuotas quotas_;

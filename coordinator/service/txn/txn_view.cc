@@ -165,6 +165,17 @@ TransactionInfo to_info(const txn::ForceBranch& force) {
   return entry;
 }
 
+TransactionInfo to_info(const txn::ForceOutcome& force) {
+  TransactionInfo info =
+      make_info(force.xid, name(force.committed ? txn::Verdict::committed : txn::Verdict::rolled_back),
+                txn::Reason::forced);
+  info.decided_ms = info.end_time_ms = number(force.timestamp_ms);
+  info.message = fmt::format("operator {}: {}", force.operator_name, force.reason);
+  for (const txn::Preparation& preparation : force.preparations)
+    info.branches.push_back(make_info(preparation, "", preparation.nonce.is_zero() ? "excluded" : "forced"));
+  return info;
+}
+
 wire::ForcedBranchInfo to_forced_info(const txn::ForceBranch& forced) {
   wire::ForcedBranchInfo info;
   info.branch = forced.branch.view();

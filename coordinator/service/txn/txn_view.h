@@ -17,6 +17,7 @@ namespace vow::services {
 // Format log records: a commit decision, and a forced branch.
 [[nodiscard]] TransactionInfo to_info(const txn::Decide& decide, const std::string& name);
 [[nodiscard]] TransactionInfo to_info(const txn::ForceBranch& force);
+[[nodiscard]] TransactionInfo to_info(const txn::ForceOutcome& force);
 // Formats a transaction of which only the outcome is known.
 [[nodiscard]] TransactionInfo to_info(const txn::Xid& xid, const txn::Response& response);
 

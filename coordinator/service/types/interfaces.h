@@ -100,6 +100,16 @@ class AdminApi {
   virtual void change_access(access::Record record, Callback<void> done) = 0;
 };
 
+// Recovery after a restore from a backup. Leader only.
+class RestoreApi {
+ public:
+  virtual ~RestoreApi() = default;
+
+  [[nodiscard]] virtual wire::RecoveryInfo show_recovery(const wire::Empty& request) const = 0;
+  virtual void force_outcome(const wire::ForceOutcomeRequest& request, Callback<void> done) = 0;
+  virtual void finish_recovery(const wire::FinishRecoveryRequest& request, Callback<void> done) = 0;
+};
+
 // The principal that owns an object. It is empty if no authenticated caller may use the object, and absent if no call can
 // affect the object any more.
 using Owner = std::optional<std::string_view>;
@@ -137,6 +147,8 @@ class StatusApi {
   [[nodiscard]] virtual std::vector<ResourceInfo> list_resources() const = 0;
   // Searches the history on this node's disk.
   virtual void search(const wire::SearchHistoryRequest& request, HistoryCallback done) = 0;
+  virtual void save_snapshot(const wire::SaveSnapshotRequest& request, Callback<wire::SnapshotInfo> done) = 0;
+  virtual void read_snapshot(const wire::ReadSnapshotRequest& request, Callback<wire::SnapshotData> done) = 0;
   virtual void await_status(const wire::StatusRequest& request, Callback<wire::Status> done) = 0;
   [[nodiscard]] virtual wire::ListSamplesResponse samples(const wire::ListSamplesRequest& request) const = 0;
   [[nodiscard]] virtual std::vector<Metric> metrics() const = 0;

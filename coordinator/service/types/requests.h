@@ -56,6 +56,7 @@ struct OpenSessionRequest {
   std::vector<ServedResource> resources;   // empty if the client only initiates transactions
   std::uint64_t owner = 0;                 // saga owner ID: random, and shared by all sessions of the process
   std::shared_ptr<const Caller> caller{};  // null if authentication is disabled
+  std::optional<wire::KnownEpoch> known_epoch{};
 };
 
 struct ReconcileRequest {
@@ -73,6 +74,8 @@ struct OpenSessionResponse {
   std::uint64_t clock_ms = 0;          // current time of the leader's term clock
   std::uint32_t expires_after_ms = 0;  // without a heartbeat
   std::uint32_t max_timeout_s = 0;
+  std::uint32_t epoch = 0;
+  std::vector<std::uint32_t> superseded_incarnations{};
 };
 
 struct BeginResponse {
@@ -129,6 +132,7 @@ struct PollResponse {
   std::uint64_t clock_ms = 0;
   Term term;
   std::vector<Command> commands;
+  std::uint32_t epoch = 0;
 };
 using PollCallback = Callback<PollResponse>;
 

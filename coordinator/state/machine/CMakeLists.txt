@@ -3,6 +3,7 @@ vow_library(machine
     codec.cc
     command.cc
     machine.cc
+    restore.cc
     snapshot.cc
   DEPENDS access lock saga txn storage
   LINKS vow_thrift_records)

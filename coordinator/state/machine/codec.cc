@@ -4,7 +4,7 @@ namespace vow::machine {
 
 void write_xid(ByteWriter& out, const txn::Xid& xid) {
   out.u32(xid.cluster_id);
-  out.u32(xid.incarnation);
+  out.u32(xid.epoch);
   out.u32(xid.term);
   out.u32(xid.timeout_s);
   out.u64(xid.begin_ms);
@@ -15,7 +15,7 @@ void write_xid(ByteWriter& out, const txn::Xid& xid) {
 std::optional<txn::Xid> read_xid(ByteReader& in) {
   using txn::Xid;
   const Xid xid{in.u32(), in.u32(), in.u32(), in.u32(), in.u64(), in.u32(), in.u32()};
-  const bool fits = xid.incarnation <= Xid::max_incarnation && xid.term <= Xid::max_term &&
+  const bool fits = xid.epoch <= Xid::max_epoch && xid.term <= Xid::max_term &&
                     xid.timeout_s <= Xid::max_timeout_s && xid.begin_ms <= Xid::max_begin_ms &&
                     xid.session <= Xid::max_session && xid.sequence <= Xid::max_sequence;
   return fits ? std::optional(xid) : std::nullopt;

@@ -11,8 +11,11 @@
 #include "coordinator/state/access/access_table.h"
 #include "coordinator/state/lock/records.h"
 #include "coordinator/state/machine/members.h"
+#include "coordinator/state/machine/restore.h"
 #include "coordinator/state/saga/records.h"
 #include "coordinator/state/txn/decision.h"
+#include "coordinator/state/txn/epochs.h"
+#include "coordinator/state/txn/forced_outcomes.h"
 
 namespace vow::machine {
 
@@ -45,10 +48,11 @@ struct RemoveMember {
   bool operator==(const RemoveMember&) const = default;
 };
 
-using Command = std::variant<Decide, txn::Finish, txn::AdvanceTime, txn::ForceBranch, Bootstrap, UpdateMember,
-                             txn::ResetTime, sagas::CompleteStep, sagas::CompensateStep, sagas::AbortSaga,
-                             sagas::AdministerSaga, sagas::AddStep, sagas::CloseSaga, locks::Record,
-                             access::Record, DeclareMembers, RemoveMember>;
+using Command =
+    std::variant<Decide, txn::Finish, txn::AdvanceTime, txn::ForceBranch, Bootstrap, UpdateMember,
+                 txn::ResetTime, txn::BeginEpoch, txn::ForceOutcome, FinishRecovery, sagas::CompleteStep,
+                 sagas::CompensateStep, sagas::AbortSaga, sagas::AdministerSaga, sagas::AddStep,
+                 sagas::CloseSaga, locks::Record, access::Record, DeclareMembers, RemoveMember>;
 
 [[nodiscard]] std::string encode(const Command& command);
 // Returns nothing if the bytes are malformed, or use a command or field that this binary does not know.

@@ -55,6 +55,15 @@ Effect Machine::apply(storage::LogPosition position, const Command& command) {
     Effect operator()(const txn::ForceBranch& force) const {
       return effect_if(machine.decisions_.force(force));
     }
+    Effect operator()(const txn::BeginEpoch& begin) const {
+      return effect_if(machine.decisions_.begin_epoch(begin, position.term));
+    }
+    Effect operator()(const txn::ForceOutcome& force) const {
+      return effect_if(machine.decisions_.force(force));
+    }
+    Effect operator()(const FinishRecovery&) const {
+      return effect_if(std::exchange(machine.restore_info_.is_recovering, false));
+    }
     Effect operator()(const txn::ResetTime& reset) const {
       machine.decisions_.reset_time(reset, position.term);
       machine.sagas_.reset_time(reset.timestamp_ms);

@@ -29,11 +29,15 @@ class Machine {
   Effect apply(storage::LogPosition position, const Command& command);
   // Records that all entries up to `position` are applied, including those without a command.
   void set_applied(storage::LogPosition position) { applied_ = position; }
+  // Turns the state of a backup into the first state of a new incarnation, in recovery mode. Afterwards applied() is the
+  // position at which the new log starts.
+  void restore_from_backup(const Restore& restore);
 
   [[nodiscard]] const txn::Decisions& decisions() const { return decisions_; }
   [[nodiscard]] const sagas::SagaTable& sagas() const { return sagas_; }
   // Returns the saga that the last command finished, if any. It is not part of the replicated state.
   [[nodiscard]] const std::optional<sagas::SagaTable::Entry>& finished_saga() const { return finished_saga_; }
+  [[nodiscard]] const RestoreInfo& restore_info() const { return restore_info_; }
   [[nodiscard]] const locks::LockTable& locks() const { return locks_; }
   // Returns the result of the last lock command. It is not part of the replicated state.
   [[nodiscard]] const locks::Effect& lock_effect() const { return lock_effect_; }
@@ -56,12 +60,14 @@ class Machine {
     sagas::SagaTable::Storage::Frozen sagas;
     locks::LockTable::Frozen locks;
     std::shared_ptr<const access::AccessTable> access;
+    RestoreInfo restore_info;
     Roster roster;
   };
   [[nodiscard]] Frozen freeze() {
-    return {members_, decisions_.freeze(), sagas_.freeze(), locks_.freeze(), access_, roster_};
+    return {members_, decisions_.freeze(), sagas_.freeze(), locks_.freeze(), access_, restore_info_, roster_};
   }
   void restore(Members members) { members_ = std::move(members); }
+  void restore(RestoreInfo info) { restore_info_ = std::move(info); }
   void restore(Roster roster) { roster_ = std::move(roster); }
   void restore(access::AccessTable table) {
     access_ = std::make_shared<access::AccessTable>(std::move(table));
@@ -82,6 +88,7 @@ class Machine {
   std::optional<sagas::SagaTable::Entry> finished_saga_;
   locks::LockTable locks_;
   locks::Effect lock_effect_;
+  RestoreInfo restore_info_;
   std::shared_ptr<const access::AccessTable> access_ = std::make_shared<access::AccessTable>();
 };
 

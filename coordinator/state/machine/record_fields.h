@@ -27,6 +27,20 @@ void map_fields(auto& codec, Is<txn::ResetTime> auto& v) { schema::ResetTime(cod
 void map_fields(auto& codec, Is<txn::ForceBranch> auto& v) {
   schema::ForceBranch(codec, v.timestamp_ms, v.xid, v.branch, v.committed, v.operator_name, v.reason);
 }
+void map_fields(auto& codec, Is<txn::BeginEpoch> auto& v) {
+  schema::BeginEpoch(codec, v.timestamp_ms, v.term, v.epoch);
+}
+void map_fields(auto& codec, Is<txn::TermEpochs> auto& v) {
+  schema::TermEpochs(codec, v.term, v.first, v.count, v.truncated);
+}
+void map_fields(auto& codec, Is<txn::Preparation> auto& v) { schema::Preparation(codec, v.branch, v.nonce); }
+void map_fields(auto& codec, Is<txn::ForceOutcome> auto& v) {
+  schema::ForceOutcome(codec, v.timestamp_ms, v.xid, v.committed, v.preparations, v.operator_name, v.reason);
+}
+void map_fields(auto& codec, Is<FinishRecovery> auto& v) { schema::FinishRecovery(codec, v.timestamp_ms); }
+void map_fields(auto& codec, Is<RestoreInfo> auto& v) {
+  schema::RestoreInfo(codec, v.restored_ms, v.backup_ms, v.operator_name, v.reason, v.is_recovering);
+}
 void map_fields(auto& codec, Is<txn::TimeReset> auto& v) {
   schema::TimeReset(codec, v.term, v.time_ms, v.previous_horizon_ms);
 }
@@ -37,7 +51,7 @@ void map_fields(auto& codec, Is<txn::Decision> auto& v) {
   schema::Decision(codec, v.xid, v.decided_ms, v.finish_order, v.branches);
 }
 void map_fields(auto& codec, Is<txn::CommittedBits::Chunk> auto& v) {
-  schema::CommitBitmap(codec, v.incarnation, v.term, v.session, v.index, v.max_deadline_ms, v.bits);
+  schema::CommitBitmap(codec, v.term, v.session, v.index, v.max_deadline_ms, v.bits);
 }
 
 void map_fields(auto& codec, Is<sagas::SagaId> auto& v) { schema::SagaId(codec, v.xid, v.index); }
@@ -122,7 +136,8 @@ void map_fields(auto& codec, Is<access::RevokeToken> auto& v) { schema::RevokeTo
 // A saga guards its invariants, so it is written through its accessors and read through a DecodedSaga.
 inline void map_fields(Encoder& codec, const sagas::SagaTable::Entry& v) {
   schema::Saga(codec, v.id, v.saga.definition(), v.saga.start_time_ms(), v.saga.state(), v.saga.steps(),
-               v.saga.abort_reason(), v.saga.actions(), v.saga.is_paused(), v.saga.is_open());
+               v.saga.abort_reason(), v.saga.actions(), v.saga.is_paused(), v.saga.is_open(),
+               v.saga.is_suspended());
 }
 
 struct DecodedSaga {
@@ -139,10 +154,12 @@ inline void map_fields(Decoder& codec, DecodedSaga& v) {
   std::vector<sagas::AdminAction> actions;
   bool paused = false;
   bool open = false;
-  schema::Saga(codec, id, definition, start_time_ms, state, steps, reason, actions, paused, open);
+  bool suspended = false;
+  schema::Saga(codec, id, definition, start_time_ms, state, steps, reason, actions, paused, open, suspended);
   sagas::Saga saga(std::move(definition), start_time_ms);
   Decoder::require(
       saga.restore(state, std::move(steps), std::move(reason), std::move(actions), paused, open));
+  if (suspended) saga.suspend();
   v.running = {id, std::move(saga)};
 }
 

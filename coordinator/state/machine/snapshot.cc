@@ -15,6 +15,7 @@ struct SnapshotHeader {
   txn::Decisions::Header decisions;
   std::vector<UpdateMember> members{};
   std::uint64_t lock_counter = 0;
+  RestoreInfo restore_info{};
   Roster roster{};
 };
 
@@ -22,12 +23,14 @@ void map_fields(auto& codec, Is<SnapshotHeader> auto& v) {
   auto& head = v.decisions;
   schema::SnapshotHeader(codec, head.cluster_id, head.incarnations, v.members, head.grace_period_ms,
                          head.horizon_ms, head.time_ms, head.time_resets, head.finished_count, head.resources,
-                         v.lock_counter, v.roster.declared, v.roster.removed);
+                         v.lock_counter, head.epochs, v.restore_info, v.roster.declared, v.roster.removed);
 }
 
 std::string encode_header(Machine::Frozen& state) {
-  SnapshotHeader header{.decisions = std::move(state.decisions.header), .lock_counter = state.locks.counter};
-  header.roster = std::move(state.roster);
+  SnapshotHeader header{.decisions = std::move(state.decisions.header),
+                        .lock_counter = state.locks.counter,
+                        .restore_info = state.restore_info,
+                        .roster = std::move(state.roster)};
   for (const auto& [node, addresses] : state.members) header.members.push_back({node, addresses});
   return encode_struct(header, {static_cast<char>(ChunkKind::header)});
 }
@@ -69,7 +72,9 @@ bool restore_each(std::string_view bytes, auto restore) {
 }  // namespace
 
 SnapshotWriter::SnapshotWriter(Machine::Frozen frozen)
-    : frozen_(std::move(frozen)), forced_(std::move(frozen_.decisions.header.forced)) {
+    : frozen_(std::move(frozen)),
+      forced_(std::move(frozen_.decisions.header.forced)),
+      forced_outcomes_(std::move(frozen_.decisions.header.forced_outcomes)) {
   for (const auto& [principal, grant] : frozen_.access->grants()) grants_.push_back(grant.get());
   for (const auto& [id, token] : frozen_.access->tokens()) tokens_.push_back(token.get());
 }
@@ -84,6 +89,7 @@ std::optional<std::string> SnapshotWriter::next_chunk() {
   if (!chunk) chunk = encode_chunk(ChunkKind::forced_branches, VectorTable(forced_), next_slots_[5]);
   if (!chunk) chunk = encode_chunk(ChunkKind::grants, VectorTable(grants_), next_slots_[6]);
   if (!chunk) chunk = encode_chunk(ChunkKind::tokens, VectorTable(tokens_), next_slots_[7]);
+  if (!chunk) chunk = encode_chunk(ChunkKind::forced_outcomes, VectorTable(forced_outcomes_), next_slots_[8]);
   return chunk;
 }
 
@@ -119,6 +125,9 @@ bool SnapshotReader::add_chunk(std::string_view chunk) {
       return restore_each<access::Grant>(bytes, add_to_access);
     case ChunkKind::tokens:
       return restore_each<access::Token>(bytes, add_to_access);
+    case ChunkKind::forced_outcomes:
+      return restore_each<txn::ForceOutcome>(
+          bytes, [this](const auto& outcome) { return machine_->mutable_decisions().restore(outcome); });
     case ChunkKind::forced_branches:
       return restore_each<txn::ForceBranch>(bytes, [this](const txn::ForceBranch& force) {
         if (!machine_->decisions().contains(force.xid)) return false;
@@ -139,6 +148,7 @@ bool SnapshotReader::restore_header(std::string_view bytes) {
   machine_->restore(std::move(header.roster));
   machine_->mutable_decisions().restore(std::move(header.decisions));
   machine_->mutable_locks().restore_counter(header.lock_counter);
+  machine_->restore(std::move(header.restore_info));
   has_header_ = true;
   return true;
 }

@@ -25,10 +25,11 @@ class SnapshotWriter {
  private:
   Machine::Frozen frozen_;
   std::vector<txn::ForceBranch> forced_;  // unbounded, so not part of the header chunk
+  std::vector<txn::ForceOutcome> forced_outcomes_;
   std::vector<const access::Grant*> grants_;
   std::vector<const access::Token*> tokens_;
   bool header_written_ = false;
-  std::array<std::size_t, 8> next_slots_{};  // one for each table
+  std::array<std::size_t, 9> next_slots_{};  // one for each table
 };
 
 class SnapshotReader {

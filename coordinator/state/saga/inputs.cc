@@ -107,21 +107,28 @@ Var step_input(const Saga& saga, std::size_t step) {
   const std::vector<Step>& steps = saga.definition().steps;
   // The owner of a dynamic saga already has the earlier outputs, so its inputs contain no references.
   if (saga.definition().owner != 0) return parse_or_string(steps[step].input);
-  std::optional<Var> saga_input;  // parsed on first use
-  std::map<std::size_t, Var> outputs;
-  Budget budget;
-  return substitute(parse_or_string(steps[step].input), [&](const std::string& reference) {
+  const Var input = parse_or_string(steps[step].input);
+  // A parsed document can be fifty times as large as its text, so the sources are parsed one at a time.
+  std::map<std::optional<std::size_t>, std::vector<std::string>> by_source;  // nullopt: the saga's input
+  const Var copy = substitute(input, [&](const std::string& reference) {
     const std::vector<std::string> segments = split_path(std::string_view(reference).substr(2));
-    if (segments[0] == "input") {
-      if (!saga_input) saga_input = parse_or_string(saga.definition().input);
-      return budget.spend(find(*saga_input, segments, 1, reference));
-    }
-    const auto source = segments.size() > 1 ? find_step(steps, segments[1]) : std::nullopt;
-    if (!source) throw ReferenceError{fmt::format("{} refers to an unknown step", quoted(reference))};
-    const auto [output, is_new] = outputs.try_emplace(*source);
-    if (is_new) output->second = parse_or_string(saga.step_output(*source));
-    return budget.spend(find(output->second, segments, 2, reference));
+    const bool is_output = segments[0] != "input";
+    const auto source = is_output && segments.size() > 1 ? find_step(steps, segments[1]) : std::nullopt;
+    if (is_output && !source)
+      throw ReferenceError{fmt::format("{} refers to an unknown step", quoted(reference))};
+    by_source[source].push_back(reference);
+    return Var();
   });
+  if (by_source.empty()) return copy;
+  Budget budget;
+  std::map<std::string, Var> values;
+  for (const auto& [source, references] : by_source) {
+    const Var document = parse_or_string(source ? saga.step_output(*source) : saga.definition().input);
+    for (const std::string& reference : references)
+      values[reference] = budget.spend(
+          find(document, split_path(std::string_view(reference).substr(2)), source ? 2 : 1, reference));
+  }
+  return substitute(input, [&](const std::string& reference) { return values.at(reference); });
 }
 
 }  // namespace

@@ -52,17 +52,18 @@ bool Quota::is_full(const SagaTable& table, const std::string& principal) const 
   return !is_within_share(principal_bytes(principal), table.bytes(), max_bytes_);
 }
 
-bool Quota::admit_output(const SagaId& id, std::size_t bytes, const SagaTable& table, bool is_exhausted) {
+bool Quota::admit_output(const SagaId& id, std::size_t bytes, const SagaTable& table, Pressure pressure) {
   constexpr std::size_t small_bytes = 32;
   const Saga* const saga = table.find(id);
   if (bytes <= small_bytes || saga == nullptr) return true;
-  const auto is_unfinished = [](const Saga::StepStatus& step) { return step.state != StepState::completed; };
-  if (!saga->is_open() && std::ranges::count_if(saga->steps(), is_unfinished) == 1)
-    return true;  // the saga ends
+  if (pressure == Pressure::exceeded) return false;
   const std::string& principal = saga->definition().principal;
-  if (is_exhausted || free_bytes(table) == 0 || principal_bytes(principal) > 3 * free_bytes(table)) {
+  if (pressure == Pressure::full || free_bytes(table) == 0 ||
+      principal_bytes(principal) > 3 * free_bytes(table)) {
     std::set<SagaId>& exempt = exempt_[principal];
-    std::erase_if(exempt, [&](const SagaId& other) { return table.find(other) == nullptr; });
+    std::erase_if(exempt, [&](const SagaId& other) {
+      return table.find(other) == nullptr || table.find(other)->is_paused();
+    });
     if (exempt.size() < max_exempt_sagas) exempt.insert(id);
     if (!exempt.contains(id)) return false;
   }

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <cstdint>
 #include <map>
 #include <set>
 #include <string>
@@ -31,12 +32,18 @@ class Quota {
   [[nodiscard]] std::size_t principal_bytes(const std::string& principal) const;
   // Returns whether no saga of this principal may start or grow.
   [[nodiscard]] bool is_full(const SagaTable& table, const std::string& principal = {}) const;
-  // Charges a step's output. Returns false if the saga's principal uses three times as much as remains free, if nothing
-  // remains free, or if the state quota `is_exhausted`. A few of the principal's sagas are exempt until they finish, and
-  // so is the last step of each, so that its sagas still make progress.
+  // The usage of the state quota, which contains this one.
+  enum class Pressure : std::uint8_t {
+    none,
+    full,      // altogether, or for the saga's principal
+    exceeded,  // so far that snapshots could become too large to load
+  };
+  // Charges an output that the saga will store. Returns false if the saga's principal uses three times as much as remains
+  // free, if nothing remains free, or under pressure. Unless the state quota is exceeded, a few of the principal's sagas are
+  // exempt until they finish or are paused, so that its sagas still make progress.
   static constexpr std::size_t max_exempt_sagas = 4;
   [[nodiscard]] bool admit_output(const SagaId& id, std::size_t bytes, const SagaTable& table,
-                                  bool is_exhausted = false);
+                                  Pressure pressure = Pressure::none);
   // Returns whether the transaction `xid` must not start these sagas now.
   [[nodiscard]] bool rejects(const std::vector<Definition>& definitions, const txn::Xid& xid,
                              const SagaTable& table);

@@ -84,7 +84,8 @@ bool Saga::attach_transaction(const Task& task, const txn::Xid& xid, std::string
   const bool is_needed = task.compensation
                              ? state_ == State::compensating && status.state == StepState::completed
                              : may_be_running(task.step) || status.state == StepState::in_doubt;
-  if (!is_needed || status.transaction || is_http_call(definition_.steps[task.step].call)) return false;
+  if (!is_needed || is_suspended_ || status.transaction || is_http_call(definition_.steps[task.step].call))
+    return false;
   status.transaction = {xid, task.compensation};
   if (!task.compensation) status.output = std::move(output);
   return true;
@@ -169,6 +170,7 @@ bool Saga::execute_action(const AdminAction& action) {
     case AdminAction::Kind::pause:
       return !std::exchange(is_paused_, true);
     case AdminAction::Kind::resume:
+      if (std::exchange(is_suspended_, false)) maybe_finish();
       return std::exchange(is_paused_, false);
     case AdminAction::Kind::abort:
       return abort(
@@ -191,6 +193,7 @@ bool Saga::execute_action(const AdminAction& action) {
 }
 
 void Saga::maybe_finish() {
+  if (is_suspended_) return;  // the lost history may have ended the saga differently
   if (state_ == State::running) {
     const bool all_completed = std::all_of(steps_.begin(), steps_.end(), [](const StepStatus& entry) {
       return entry.state == StepState::completed;

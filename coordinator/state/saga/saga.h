@@ -116,10 +116,14 @@ class Saga {
   bool abort(AbortReason reason);
 
   bool apply_action(AdminAction action);
+  // Pauses a saga that was restored from a backup, and may have advanced since. Until it is resumed, only an operator can
+  // abort it, and no transaction can commit one of its steps.
+  void suspend() { is_paused_ = is_suspended_ = true; }
 
   [[nodiscard]] State state() const { return state_; }
   [[nodiscard]] bool is_finished() const { return state_ != State::running && state_ != State::compensating; }
   [[nodiscard]] bool is_paused() const { return is_paused_; }
+  [[nodiscard]] bool is_suspended() const { return is_suspended_; }
   // Returns whether the owner may still add steps.
   [[nodiscard]] bool is_open() const { return is_open_ && state_ == State::running; }
   // Returns the last `max_actions` actions that took effect, oldest first.
@@ -174,6 +178,7 @@ class Saga {
   std::optional<AbortReason> abort_reason_;  // set once the saga has aborted
   std::vector<AdminAction> actions_;
   bool is_paused_ = false;
+  bool is_suspended_ = false;  // implies is_paused_
   bool is_open_ = false;
 };
 

@@ -47,6 +47,7 @@ bool SagaTable::restore(Entry entry) {
   const auto [it, is_new] = slots_.try_emplace(entry.id);
   if (!is_new) return false;
   bytes_ += entry.saga.memory_bytes();
+  suspended_ += entry.saga.is_suspended() ? 1 : 0;
   it->second = entries_.insert(std::move(entry));
   return true;
 }
@@ -59,6 +60,11 @@ void SagaTable::reset_time(std::uint64_t now_ms) {
   }
 }
 
+void SagaTable::suspend_all() {
+  for (const auto& [id, slot] : slots_) entries_.edit(slot).saga.suspend();
+  suspended_ = size();
+}
+
 SagaTable::Effect SagaTable::apply(const Record& record, Term entry_term) {
   Effect effect{.saga = std::visit([](const auto& command) { return command.saga; }, record), .finished = {}};
   if (const auto* start = std::get_if<StartSaga>(&record)) {
@@ -69,6 +75,7 @@ SagaTable::Effect SagaTable::apply(const Record& record, Term entry_term) {
   if (it == slots_.end()) return effect;  // already finished
   Saga& saga = entries_.edit(it->second).saga;
   bytes_ -= saga.memory_bytes();
+  suspended_ -= saga.is_suspended() ? 1 : 0;
   const std::size_t steps = saga.steps().size();
   if (const auto* completed = std::get_if<CompleteStep>(&record))
     effect.changed =
@@ -87,7 +94,7 @@ SagaTable::Effect SagaTable::apply(const Record& record, Term entry_term) {
   if (const auto* abort_command = std::get_if<AbortSaga>(&record)) {
     const bool applies = !abort_command->leader_term || abort_command->leader_term == entry_term ||
                          VOW_INJECTED_BUG(saga_accepts_stale_abort);
-    effect.changed = applies &&
+    effect.changed = applies && !saga.is_suspended() &&
                      (!abort_command->reason.refused_step || *abort_command->reason.refused_step < steps) &&
                      saga.abort(abort_command->reason);
   }
@@ -103,6 +110,7 @@ SagaTable::Effect SagaTable::apply(const Record& record, Term entry_term) {
     slots_.erase(it);
   } else {
     bytes_ += saga.memory_bytes();
+    suspended_ += saga.is_suspended() ? 1 : 0;
   }
   return effect;
 }

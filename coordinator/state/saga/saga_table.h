@@ -22,6 +22,7 @@ class SagaTable {
   Effect apply(const Record& record, Term entry_term);
 
   void reset_time(std::uint64_t now_ms);
+  void suspend_all();
 
   [[nodiscard]] const Saga* find(const SagaId& saga) const;
   // Returns whether any saga that the transaction started is unfinished.
@@ -30,6 +31,7 @@ class SagaTable {
     return it != slots_.end() && it->first.xid == xid;
   }
   [[nodiscard]] std::size_t size() const { return entries_.size(); }
+  [[nodiscard]] std::size_t suspended() const { return suspended_; }
   [[nodiscard]] std::size_t bytes() const { return bytes_; }  // sum of Saga::memory_bytes()
 
   struct Entry {
@@ -55,6 +57,7 @@ class SagaTable {
   Storage entries_;
   std::map<SagaId, Storage::Slot> slots_;
   std::size_t bytes_ = 0;
+  std::size_t suspended_ = 0;
 };
 
 }  // namespace vow::sagas

@@ -79,7 +79,7 @@ void StepScheduler::schedule(const SagaId& id, std::uint64_t now_ms) {
     }
     return;
   }
-  if (saga->can_abort()) {
+  if (saga->can_abort() && !saga->is_suspended()) {
     deadlines_.emplace(saga->deadline_ms(), id);
   } else {
     deadlines_.erase({saga->deadline_ms(), id});
@@ -115,9 +115,11 @@ void StepScheduler::tick(std::uint64_t now_ms) {
     const SagaId id = due_.extract(due_.begin()).value().second;
     const auto it = running_.find(id);
     const Saga* const saga = sagas_.find(id);
-    if (it == running_.end() || saga == nullptr || saga->is_paused()) continue;
+    if (it == running_.end() || saga == nullptr) continue;
     for (auto& [task, state] : it->second.task_states) {
       if (state.phase != Phase::scheduled || state.due_ms > now_ms) continue;
+      // Waiting for the branches of a committed step starts no work, and an operator cannot skip such a step.
+      if (saga->is_paused() && !saga->pending_transaction(task)) continue;
       // A step that started now would only have to be compensated.
       if (it->second.abort_proposed && !task.compensation && !saga->pending_transaction(task)) continue;
       state.phase = Phase::running;

@@ -9,6 +9,8 @@ vow_library(txn
     decisions.cc
     decisions_snapshot.cc
     commit_and_rollback.cc
+    epochs.cc
+    forced_outcomes.cc
     open_transactions.cc
     resolve.cc
   DEPENDS types)

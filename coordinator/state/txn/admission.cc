@@ -29,10 +29,12 @@ std::size_t OpenTransactions::state_bytes() const {
          (sessions_.size() + abort_watermarks_ms_.size()) * map_entry_bytes;
 }
 
-bool OpenTransactions::admits(const PrincipalCounts* principal) const {
+bool OpenTransactions::admits(const PrincipalCounts* principal, bool counts_sagas) const {
   if (VOW_INJECTED_BUG(admits_beyond_state_quota)) return true;
-  const std::size_t own =
-      principal == nullptr ? 0 : table_bytes(*principal) + principal->decision_bytes + principal->other_bytes;
+  const std::size_t own = principal == nullptr
+                              ? 0
+                              : table_bytes(*principal) + principal->decision_bytes + principal->lock_bytes +
+                                    (counts_sagas ? principal->saga_bytes : 0);
   return is_within_share(own, state_bytes(), options_.admission_bytes());
 }
 
@@ -52,7 +54,7 @@ std::optional<Response> OpenTransactions::check_admission(const Xid& xid, std::u
   if (session.principal != nullptr &&
       !is_within_share(session.principal->tombstones / 2, total_.tombstones, options_.max_tombstones))
     return Response{Verdict::overloaded, Reason::too_many_tombstones};
-  if (!admits(session.principal) ||
+  if (!admits(session.principal, false) ||
       decisions_.session_bytes(xid) + table_bytes(session) >=
           session_share(state_bytes(), options_.admission_bytes(), sessions_.size()))
     return Response{Verdict::overloaded, Reason::state_quota_full};

@@ -10,7 +10,7 @@ std::uint32_t bit_index(const Xid& xid) { return xid.sequence % CommittedBits::c
 }  // namespace
 
 CommittedBits::Key CommittedBits::make_key(const Xid& xid) {
-  return {.generation = static_cast<std::uint64_t>(xid.incarnation) << 32 | xid.term,
+  return {.term = xid.term,
           .position = static_cast<std::uint64_t>(xid.session) << 32 | xid.sequence / chunk_bits};
 }
 
@@ -18,7 +18,6 @@ void CommittedBits::set(const Xid& xid, std::uint64_t expiry_ms) {
   const auto [it, is_new] = index_.try_emplace(make_key(xid), 0);
   if (is_new) {
     Chunk chunk;
-    chunk.incarnation = xid.incarnation;
     chunk.term = xid.term;
     chunk.session = xid.session;
     chunk.index = xid.sequence / chunk_bits;
@@ -77,7 +76,7 @@ void CommittedBits::remove_from_histogram(std::uint64_t max_deadline_ms) {
 }
 
 void CommittedBits::restore(const Chunk& chunk) {
-  const Key key{.generation = static_cast<std::uint64_t>(chunk.incarnation) << 32 | chunk.term,
+  const Key key{.term = chunk.term,
                 .position = static_cast<std::uint64_t>(chunk.session) << 32 | chunk.index};
   if (index_.contains(key)) return;
   index_.emplace(key, chunks_.insert(chunk));

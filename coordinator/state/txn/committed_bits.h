@@ -18,7 +18,6 @@ class CommittedBits {
  public:
   static constexpr std::uint32_t chunk_bits = 1024;
   struct Chunk {
-    std::uint32_t incarnation = 0;
     std::uint32_t term = 0;
     std::uint32_t session = 0;
     std::uint32_t index = 0;            // covers sequence numbers from index * chunk_bits
@@ -46,13 +45,13 @@ class CommittedBits {
 
  private:
   struct Key {
-    std::uint64_t generation = 0;  // incarnation and term
-    std::uint64_t position = 0;    // session and chunk
+    std::uint64_t term = 0;
+    std::uint64_t position = 0;  // session and chunk
     bool operator==(const Key&) const = default;
   };
   struct KeyHash {
     std::size_t operator()(const Key& key) const noexcept {
-      return (key.generation * 0x9e3779b97f4a7c15ull ^ key.position) * 0xbf58476d1ce4e5b9ull >> 7;
+      return (key.term * 0x9e3779b97f4a7c15ull ^ key.position) * 0xbf58476d1ce4e5b9ull >> 7;
     }
   };
   static Key make_key(const Xid& xid);

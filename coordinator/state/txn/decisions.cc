@@ -22,14 +22,31 @@ constexpr std::size_t max_drops_per_advance = 4'096;
 void Decisions::bootstrap(std::uint32_t cluster_id, std::uint32_t incarnation) {
   VOW_CHECK(cluster_id != 0 && incarnation != 0, "invalid cluster id {} or incarnation {}", cluster_id,
             incarnation);
-  VOW_CHECK(cluster_id_ == 0 || cluster_id_ == cluster_id, "cannot change the cluster id from {} to {}",
-            cluster_id_, cluster_id);
+  VOW_CHECK(cluster_id_ == 0, "cannot change the cluster id from {} to {}", cluster_id_, cluster_id);
   cluster_id_ = cluster_id;
-  if (!is_adopted(incarnation)) incarnations_.push_back(incarnation);
+  incarnations_ = {incarnation};
 }
 
-bool Decisions::is_adopted(std::uint32_t incarnation) const {
-  return std::find(incarnations_.begin(), incarnations_.end(), incarnation) != incarnations_.end();
+void Decisions::begin_incarnation(std::uint32_t incarnation, Term last_term) {
+  incarnations_.push_back(incarnation);
+  if (!VOW_INJECTED_BUG(restore_presumes_abort)) epochs_.truncate(last_term);
+}
+
+bool Decisions::begin_epoch(const BeginEpoch& command, Term entry_term) {
+  observe_time(command.timestamp_ms);
+  return epochs_.begin(command, entry_term);
+}
+
+// A bit is not keyed by the epoch, so it counts only if the epoch belongs to this history.
+bool Decisions::is_history_lost(const Xid& xid) const {
+  const History history = epochs_.history(xid);
+  const bool may_be_lost = history == History::missing || (history == History::truncated && !has_bit(xid));
+  return may_be_lost && is_local(xid) && !contains(xid);
+}
+
+bool Decisions::force(const ForceOutcome& force) {
+  observe_time(force.timestamp_ms);
+  return is_history_lost(force.xid) && forced_outcomes_.add(force);
 }
 
 void Decisions::observe_time(std::uint64_t timestamp_ms) { time_ms_ = std::max(time_ms_, timestamp_ms); }
@@ -39,7 +56,7 @@ std::uint64_t Decisions::drop_second(const Xid& xid) const {
 }
 
 Decisions::DecideResult Decisions::check_decide(const Xid& xid, Term entry_term) const {
-  if (!is_local(xid)) return DecideResult::ignored;
+  if (cluster_id_ == 0 || !is_local(xid)) return DecideResult::ignored;
   if (xid.deciding_term() != entry_term && !VOW_INJECTED_BUG(leftover_decision_applied))
     return DecideResult::ignored;
   return contains(xid) || bits_.contains(xid) ? DecideResult::duplicate : DecideResult::applied;

@@ -8,7 +8,7 @@
 //                                                                                      forgotten
 //
 // Invariants:
-//   - A decision takes effect only if its xid has this cluster's id, an adopted incarnation, and the term of
+//   - A decision takes effect only if its xid has this cluster's id and the term of
 //     its log entry. (Otherwise a deposed leader that is re-elected with a decision still queued would
 //     contradict a final outcome.) Later decisions for the same xid are ignored.
 //   - An unfinished decision is never dropped.
@@ -29,6 +29,8 @@
 #include "coordinator/state/txn/committed_bits.h"
 #include "coordinator/state/txn/decision.h"
 #include "coordinator/state/txn/decision_table.h"
+#include "coordinator/state/txn/epochs.h"
+#include "coordinator/state/txn/forced_outcomes.h"
 #include "coordinator/state/txn/resource_names.h"
 #include "coordinator/state/txn/time_resets.h"
 
@@ -47,11 +49,16 @@ class Decisions {
   enum class DecideResult : std::uint8_t {
     applied,
     duplicate,  // the xid already has a decision
-    ignored,    // wrong cluster, incarnation or term
+    ignored,    // wrong cluster or term
   };
 
-  // Sets the identity of the cluster when it is bootstrapped or restored.
+  // Sets the identity of a new cluster.
   void bootstrap(std::uint32_t cluster_id, std::uint32_t incarnation);
+  // Records that the state was restored from a backup that ends within `last_term`.
+  void begin_incarnation(std::uint32_t incarnation, Term last_term);
+  bool begin_epoch(const BeginEpoch& command, Term entry_term);
+  // Returns false if the history of the transaction is not lost, or if the command contradicts an earlier one.
+  bool force(const ForceOutcome& force);
 
   DecideResult decide(const Decide& decide, Term entry_term);
   // Returns the result that decide() would have, without changing the state.
@@ -72,11 +79,15 @@ class Decisions {
   // Returns the branches that an operator finished manually, or null if there are none.
   [[nodiscard]] const std::vector<ForceBranch>* forced(const Xid& xid) const;
 
-  [[nodiscard]] bool is_local(const Xid& xid) const {
-    return xid.cluster_id == cluster_id_ && is_adopted(xid.incarnation);
-  }
+  [[nodiscard]] bool is_local(const Xid& xid) const { return xid.cluster_id == cluster_id_; }
+  // Returns whether the transaction may have a decision that this state lacks. The result is final only for xids of
+  // earlier terms than the last applied entry.
+  [[nodiscard]] bool is_history_lost(const Xid& xid) const;
+  [[nodiscard]] const Epochs& epochs() const { return epochs_; }
+  [[nodiscard]] const ForcedOutcomes& forced_outcomes() const { return forced_outcomes_; }
   [[nodiscard]] std::uint32_t cluster_id() const { return cluster_id_; }
-  // Returns the incarnation for new transactions.
+  // Returns one random number for the bootstrap and one for each restore since, oldest first.
+  [[nodiscard]] const std::vector<std::uint32_t>& incarnations() const { return incarnations_; }
   [[nodiscard]] std::uint32_t incarnation() const { return incarnations_.empty() ? 0 : incarnations_.back(); }
   // Returns whether the xid is older than the horizon. If so, its outcome is unknown unless it has a decision
   // or a bit.
@@ -119,6 +130,8 @@ class Decisions {
     std::vector<std::string> resources;  // indexed by number; unused numbers are empty
     std::vector<ForceBranch> forced;
     std::vector<TimeReset> time_resets;
+    std::vector<TermEpochs> epochs;
+    std::vector<ForceOutcome> forced_outcomes;
   };
   struct Frozen {
     Header header;
@@ -133,6 +146,7 @@ class Decisions {
   void restore(Decision decision);
   void restore(const CommittedBits::Chunk& chunk) { bits_.restore(chunk); }
   void restore(const ForceBranch& force) { forced_[force.xid].push_back(force); }
+  [[nodiscard]] bool restore(const ForceOutcome& outcome) { return forced_outcomes_.add(outcome); }
   void finish_restore();
 
  private:
@@ -144,7 +158,6 @@ class Decisions {
   [[nodiscard]] static SessionNumber session_of(const Xid& xid) {
     return session_number(xid.deciding_term(), xid.session);
   }
-  [[nodiscard]] bool is_adopted(std::uint32_t incarnation) const;
   void observe_time(std::uint64_t timestamp_ms);
   // Returns the first second in which the decision may be dropped.
   [[nodiscard]] std::uint64_t drop_second(const Xid& xid) const;
@@ -158,6 +171,8 @@ class Decisions {
   std::uint64_t horizon_ms_ = 0;
   std::uint64_t time_ms_ = 0;
   TimeResets resets_;
+  Epochs epochs_;
+  ForcedOutcomes forced_outcomes_;
   std::uint64_t finished_count_ = 0;
   std::size_t unfinished_ = 0;
   ResourceNames resources_;

@@ -19,7 +19,9 @@ Decisions::Header Decisions::header() const {
           .finished_count = finished_count_,
           .resources = resources_.all(),
           .forced = std::move(all_forced),
-          .time_resets = resets_.all()};
+          .time_resets = resets_.all(),
+          .epochs = epochs_.terms(),
+          .forced_outcomes = forced_outcomes_.all()};
 }
 
 void Decisions::restore(Header header) {
@@ -33,6 +35,8 @@ void Decisions::restore(Header header) {
   restoring_resources_ = std::move(header.resources);
   for (const ForceBranch& branch : header.forced) restore(branch);
   for (const TimeReset& reset : header.time_resets) resets_.add(reset);
+  epochs_ = Epochs(std::move(header.epochs));
+  for (const ForceOutcome& outcome : header.forced_outcomes) forced_outcomes_.add(outcome);
 }
 
 void Decisions::restore(Decision decision) {

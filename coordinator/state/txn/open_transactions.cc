@@ -183,6 +183,8 @@ std::optional<Response> OpenTransactions::known_response(
       return Response{Verdict::wrong_cluster};
     case Status::forgotten:
       return Response{Verdict::forgotten};
+    case Status::history_lost:
+      return decisions_.forced_outcomes().response(xid, preparation);
     case Status::not_leader:
       return Response{Verdict::not_leader};
     case Status::rolled_back:

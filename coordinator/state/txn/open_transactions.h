@@ -130,7 +130,9 @@ struct PrincipalCounts {
   std::size_t tombstones = 0;
   std::size_t committing = 0;
   std::size_t decision_bytes = 0;
-  std::size_t other_bytes = 0;  // of its sagas and locks; maintained by the owner of the table
+  // Maintained by the owner of the table.
+  std::size_t saga_bytes = 0;
+  std::size_t lock_bytes = 0;
 };
 
 // The time of a transaction event, for display. It is stored as an offset from the begin time to save space.
@@ -278,8 +280,9 @@ class OpenTransactions {
   [[nodiscard]] const PrincipalCounts& weights() const { return total_; }
   // Returns the usage of the state quota.
   [[nodiscard]] std::size_t state_bytes() const;
-  // Returns whether the state quota admits new work of this principal, which may be null.
-  [[nodiscard]] bool admits(const PrincipalCounts* principal) const;
+  // Returns whether the state quota admits new work of this principal, which may be null. A transaction is admitted without
+  // counting the principal's sagas, because it may be the step that ends one.
+  [[nodiscard]] bool admits(const PrincipalCounts* principal, bool counts_sagas = true) const;
   // Returns whether the state quota is so full that admitted work must not grow further.
   [[nodiscard]] bool is_exhausted() const;
   // Returns whether the transaction began at or before its session's abort watermark. This does not determine

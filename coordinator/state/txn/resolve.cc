@@ -37,14 +37,17 @@ Resolution resolve(const Xid& xid, const Decisions& decisions, Term last_applied
 
   if (auto decision = decisions.find(xid)) return {Status::committed, std::move(decision)};
   VOW_CHECK(transaction == nullptr, "{} is committing without a decision", to_string(xid));
-  if (decisions.has_bit(xid)) return {Status::committed};
-  // A follower may not yet have applied the ResetTime command of a term, which lowers the horizon.
-  const bool knows_horizon = leads_term || xid.deciding_term() < last_applied;
-  if (knows_horizon && decisions.is_beyond_horizon(xid)) return {Status::forgotten};
-  if (xid.deciding_term() < last_applied) return {Status::rolled_back};
+  if (decisions.forced_outcomes().find(xid) != nullptr) return {Status::history_lost};
+  const History history = decisions.epochs().history(xid);
+  const bool is_epoch_known = history == History::complete || history == History::truncated;
+  if (is_epoch_known && decisions.has_bit(xid)) return {Status::committed};
   if (VOW_INJECTED_BUG(resolves_later_term) && xid.deciding_term() > last_applied)
     return {Status::rolled_back};
-  if (!leads_term) return {Status::not_leader};
+  // A follower may not yet have applied the decision, the epoch, or the ResetTime command that lowers the horizon.
+  if (!leads_term && xid.deciding_term() >= last_applied) return {Status::not_leader};
+  if (history == History::missing || history == History::truncated) return {Status::history_lost};
+  if (history == History::expired || decisions.is_beyond_horizon(xid)) return {Status::forgotten};
+  if (!leads_term) return {Status::rolled_back};
   const bool below_watermark = leader->is_below_watermark(xid) && !VOW_INJECTED_BUG(ended_session_commits);
   return {below_watermark ? Status::below_watermark : Status::unseen};
 }
@@ -57,6 +60,8 @@ Response follower_response(const Xid& xid, const std::optional<Preparation>& pre
       return {Verdict::wrong_cluster};
     case Status::forgotten:
       return {Verdict::forgotten};
+    case Status::history_lost:
+      return decisions.forced_outcomes().response(xid, preparation);
     case Status::rolled_back:
       return {Verdict::rolled_back, Reason::leader_changed};
     case Status::committed:

@@ -2,14 +2,17 @@
 //
 //    condition                                                    status
 //    the cluster id is not known yet (a member that just joined)  not_leader
-//    another cluster, or an incarnation that was not adopted      wrong_cluster
-//    a decision or its bit exists                                 committed
-//    neither, and the deadline is before the horizon              forgotten (on a follower: earlier terms only)
-//    neither, and the term is below that of the last applied      rolled_back, permanently
+//    another cluster                                              wrong_cluster
+//    a decision exists                                            committed
+//    an admin has forced the outcome                              history_lost
+//    the epoch is known, and the bit of a decision exists         committed
+//    a follower in the xid's term, or the xid's term is higher    not_leader
+//    the epoch is unknown, or its term was truncated              history_lost
+//    the deadline is before the horizon, or the term has expired  forgotten
+//    the term is below that of the last applied entry             rolled_back, permanently
 //    leader of the xid's term: in the table                       open, deciding or rolling_back
 //    leader of the xid's term: absent, below the abort watermark  below_watermark (rolled back)
 //    leader of the xid's term: absent                             unseen
-//    a follower in the xid's term, or the xid's term is higher    not_leader
 //
 // See "Why an outcome never changes" in docs/protocol.md.
 #pragma once
@@ -27,7 +30,8 @@ enum class Status : std::uint8_t {
   committed,
   rolled_back,
   forgotten,
-  open,  // or preparing
+  history_lost,  // the outcome is unknown unless an admin has forced it
+  open,          // or preparing
   deciding,
   rolling_back,  // rolling_back or rolled_back in this term
   below_watermark,

@@ -106,6 +106,14 @@ std::vector<record::store::row_summary> store::list(bool finished, std::size_t l
   return result;
 }
 
+std::vector<record::store::row_summary> store::list_steps(std::size_t limit) {
+  std::vector<row_summary> result;
+  with_table("listing saga steps", [&](const run_function& run) {
+    result = list_records(run, dialect_, "kind = 'step'", true, limit);
+  });
+  return result;
+}
+
 bool store::has_committed_branch(const std::string& xid) {
   bool exists = false;
   if (!txn::parse_xid(xid)) return false;  // one that parses needs no quoting

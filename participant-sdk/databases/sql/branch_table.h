@@ -53,6 +53,7 @@ class store : public record::store {
       : dialect_(syntax), retention_(retention) {}
 
   [[nodiscard]] std::vector<row_summary> list(bool finished, std::size_t limit) final;
+  [[nodiscard]] std::vector<row_summary> list_steps(std::size_t limit) final;
   [[nodiscard]] bool has_committed_branch(const std::string& xid) final;
   [[nodiscard]] std::vector<std::string> list_old_sagas(const std::string& after, std::size_t limit) final;
   void mark_sagas_finished(const std::vector<std::string>& xids) final;

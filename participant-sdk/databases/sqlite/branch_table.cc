@@ -85,10 +85,11 @@ bool is_past_deadline(engine& database, const std::string& xid) {
   return query_integer(database, fmt::format("SELECT {}", dialect.now)) >= record::row_deadline_ms(xid);
 }
 
-std::vector<record::store::row_summary> list(engine& database, bool finished, std::size_t limit) {
+std::vector<record::store::row_summary> list(engine& database, bool finished, std::size_t limit,
+                                             std::string_view condition) {
   if (!table_exists(database)) return {};
   const auto run = [&](const std::string& sql) { return query_all(database, sql); };
-  return sql::list_records(run, dialect, "kind <> 'step'", finished, limit);
+  return sql::list_records(run, dialect, condition, finished, limit);
 }
 
 int remove_expired(engine& database, std::chrono::milliseconds retention) {

@@ -43,8 +43,8 @@ void update(engine& database, const preparation& id, record::state new_state, st
 [[nodiscard]] bool is_past_deadline(engine& database, const std::string& xid);
 
 // Like record::store::list(), but includes rows of kind "xa".
-[[nodiscard]] std::vector<record::store::row_summary> list(engine& database, bool finished,
-                                                           std::size_t limit);
+[[nodiscard]] std::vector<record::store::row_summary> list(engine& database, bool finished, std::size_t limit,
+                                                           std::string_view condition = "kind <> 'step'");
 
 // remove_expired() deletes rows of any kind that finished more than `retention` ago, and returns their
 // number. It deletes at most this many, to keep the write lock short.

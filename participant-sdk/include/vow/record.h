@@ -125,6 +125,8 @@ class VOW_EXPORT store {
   /// Returns up to `limit` unfinished rows, oldest first, or, if `finished` is set, finished rows, newest
   /// first. Omits saga steps.
   [[nodiscard]] virtual std::vector<row_summary> list(bool finished, std::size_t limit) = 0;
+  /// Returns up to `limit` rows of saga steps, newest first, for an operator.
+  [[nodiscard]] virtual std::vector<row_summary> list_steps(std::size_t /*limit*/) { return {}; }
   /// Returns true if the table has a committed branch of the transaction.
   [[nodiscard]] virtual bool has_committed_branch(const std::string& /*xid*/) { return false; }
   /// Returns, in ascending order, up to `limit` xids greater than `after` whose saga steps are older than the

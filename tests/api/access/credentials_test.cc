@@ -3,7 +3,7 @@
 #include <filesystem>
 
 #include "coordinator/api/calls/audit_log.h"
-#include "coordinator/server/audit_writer.h"
+#include "coordinator/server/logging/audit_writer.h"
 #include "tests/api/access/fixture.h"
 #include "tests/common/rpc/served.h"
 

@@ -147,13 +147,15 @@ TEST(RoleAnnotations, FollowTheKindOfCall) {
     const Method& method = entry.method;
     EXPECT_EQ(method.is_public, name == "ping" || name == "authenticate") << name;
     EXPECT_EQ(method.roles == 0, method.is_public || name == "show_caller") << name;
-    const bool is_admin_action = std::ranges::count(method.request_fields, "operator_name", &Field::name) > 0;
+    const bool is_admin_action =
+        std::ranges::count(method.request_fields, "operator_name", &Field::name) > 0 ||
+        name == "read_snapshot";  // continues save_snapshot
     EXPECT_EQ(method.roles == bit(Role::operator_role) || method.roles == bit(Role::admin), is_admin_action)
         << name;
     const bool changes_cluster = is_admin_action && !method.path.starts_with("/v1/transactions") &&
                                  !method.path.starts_with("/v1/sagas") &&
                                  !method.path.starts_with("/v1/locks");
-    EXPECT_EQ(method.roles == bit(Role::admin), changes_cluster) << name;
+    EXPECT_EQ(method.roles == bit(Role::admin), changes_cluster || name == "force_outcome") << name;
     if (method.verb.empty() && !method.is_public) {
       const std::string_view single = name == "enlistments" ? "enlist" : name.substr(0, name.size() - 1);
       EXPECT_EQ(method.roles, all_calls().at(single).method.roles) << name;

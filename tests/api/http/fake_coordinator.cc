@@ -7,7 +7,7 @@ namespace vow::http {
 
 txn::Xid FakeCoordinator::some_xid() {
   return {.cluster_id = 7,
-          .incarnation = 1,
+          .epoch = 1,
           .term = 3,
           .timeout_s = 30,
           .begin_ms = 1'700'000'000'000,
@@ -23,7 +23,8 @@ FakeCoordinator::FakeCoordinator() {
                                          .term = Term(3),
                                          .clock_ms = 1'700'000'000'000,
                                          .expires_after_ms = 30'000,
-                                         .max_timeout_s = 86'400};
+                                         .max_timeout_s = 86'400,
+                                         .epoch = 1};
   };
   on_poll = [](const auto&, const auto& done) { done(services::PollResponse{}); };
   on_begin = [](std::uint32_t) { return services::BeginResponse{some_xid()}; };

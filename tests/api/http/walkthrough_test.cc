@@ -92,7 +92,8 @@ TEST(Walkthrough, ReadmeExampleCommits) {
             "{\"clock_ms\":1,\"term\":3,\"commands\":[{\"action\":\"commit\",\"xid\":\"" +
                 xid +
                 "\","
-                "\"preparation\":{\"branch\":\"a\",\"nonce\":17},\"resource\":\"shop-db\",\"attempt\":1}]}\n"
+                "\"preparation\":{\"branch\":\"a\",\"nonce\":17},\"resource\":\"shop-db\",\"attempt\":1}],"
+                "\"epoch\":0}\n"
                 "{}\n"
                 "{\"verdict\":\"committed\",\"reason\":\"none\",\"unfinished\":0}\n");
 }

@@ -4,8 +4,8 @@
 namespace vow::cli {
 namespace {
 
-const std::string open_xid = "00000000000000000002000000000000000000a1";
-const std::string old_xid = "00000000000000000001000000000000000000a1";  // of an earlier term
+const std::string open_xid = "00000000000002000000000000000000000000a1";
+const std::string old_xid = "00000000000001000000000000000000000000a1";  // of an earlier term
 const std::string console_form = "…" + open_xid.substr(28);
 
 class Abbreviations : public Subcommands {

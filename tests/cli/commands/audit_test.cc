@@ -49,11 +49,11 @@ TEST_F(Auditing, PassesWhenCommittedEverywhere) {
             HasSubstr("Audit passed.")));
 }
 
-TEST_F(Auditing, EmptyAuditIsInconclusive) {
+TEST_F(Auditing, EmptyAuditSaysWhatItCannotCheck) {
   const CliResult result = run_cli();
-  EXPECT_EQ(result.exit, Exit::degraded);
-  EXPECT_THAT(result.out, AllOf(HasSubstr("Nothing to audit"), Not(HasSubstr("passed"))));
-  EXPECT_FALSE(Json::parse(run_cli({"-o", "json"}).out).boolean("passed"));
+  EXPECT_EQ(result.exit, Exit::ok);
+  EXPECT_THAT(result.out, AllOf(HasSubstr("No branch is left prepared"), HasSubstr("no record to check")));
+  EXPECT_TRUE(Json::parse(run_cli({"-o", "json"}).out).boolean("passed"));
 }
 
 TEST_F(Auditing, IgnoresBranchInFlight) {

@@ -119,15 +119,14 @@ TEST_F(Subcommands, WatchHandlesEveryState) {
 }
 
 TEST_F(Subcommands, AdminActionsRequireReason) {
-  const std::vector<std::vector<std::string>> changes{
-      {"tx", "retry", xid},
-      {"tx", "rollback", xid},
-      {"saga", "abort", xid},
-      {"lock", "revoke", "a"},
-      {"tx", "resolve", xid, "b", "--committed"},
-      {"cluster", "transfer-leadership", "7"},
-      {"cluster", "add", "7", "--peer", "a:1"},
-      {"tx", "retry", xid, "--reason", "  "}};
+  const std::vector<std::vector<std::string>> changes{{"tx", "retry", xid},
+                                                      {"tx", "rollback", xid},
+                                                      {"saga", "abort", xid},
+                                                      {"lock", "revoke", "a"},
+                                                      {"tx", "resolve", xid, "b", "--committed"},
+                                                      {"cluster", "transfer-leadership", "7"},
+                                                      {"cluster", "add", "7", "--peer", "a:1"},
+                                                      {"tx", "retry", xid, "--reason", "  "}};
   for (const auto& change : changes) {
     const CliResult result = run_cli(change);
     EXPECT_EQ(result.exit, Exit::error) << change[1];

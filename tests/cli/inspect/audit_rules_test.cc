@@ -20,7 +20,7 @@ constexpr std::uint64_t late_ms = start_time_ms + 600'000;
 preparation make_preparation(std::uint32_t sequence, const std::string& branch = "a") {
   txn::Xid xid;
   xid.cluster_id = 7;
-  xid.incarnation = xid.term = xid.session = 1;
+  xid.epoch = xid.term = xid.session = 1;
   xid.begin_ms = start_time_ms;
   xid.timeout_s = 60;
   xid.sequence = sequence;

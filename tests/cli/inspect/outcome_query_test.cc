@@ -26,6 +26,7 @@ Outcome expected_outcome(txn::Verdict verdict) {
     case txn::Verdict::wrong_cluster:
       return Outcome::wrong_cluster;
     case txn::Verdict::forgotten:
+      return Outcome::unknown;
     case txn::Verdict::unknown:
     case txn::Verdict::not_leader:
     case txn::Verdict::overloaded:
@@ -33,7 +34,7 @@ Outcome expected_outcome(txn::Verdict verdict) {
     case txn::Verdict::denied:
       break;
   }
-  return Outcome::unknown;
+  return Outcome::undetermined;
 }
 
 TEST(OutcomeQuerier, MapsOnlyFinalVerdictsToFinalOutcomes) {

@@ -139,6 +139,19 @@ TEST_F(ClusterDiscoveryTest, MemberThatLostItsDiskWaitsToJoin) {
   EXPECT_TRUE(nodes_[2]->has_logged("the cluster has no leader"));
 }
 
+TEST_F(ClusterDiscoveryTest, StandbyWithAClusterPreventsABootstrap) {
+  host(1).service->set_discovery_response(formed_response(NodeId(2), {{7, 3}, members_}));
+  DiscoveryOptions options = nodes_[0]->options({host(0).address()});
+  options.standbys = {host(1).address()};
+  options.progress_interval_ms = 200;
+  nodes_[0]->thread = std::thread([this, options] {
+    nodes_[0]->set_result(ClusterDiscovery(options, *host(0).service).wait(nodes_[0]->stop));
+  });
+  ASSERT_TRUE(nodes_[0]->has_logged("restore from it"));
+  nodes_[1]->start_discovery({host(0).address()});
+  EXPECT_EQ(nodes_[0]->cluster().members.size(), 1u) << "the standby is empty now";
+}
+
 TEST_F(ClusterDiscoveryTest, RequestsToJoinAtLeaderOutsideItsList) {
   FormedCluster cluster{{7, 1}, {{NodeId(1), host(0).address()}, {NodeId(3), host(2).address()}}};
   const auto announce = [&] {

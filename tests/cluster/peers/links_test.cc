@@ -159,7 +159,7 @@ TEST(PeerLinks, RejectsWrongCluster) {
   EXPECT_THAT(host_a.stats(b).last_error, HasSubstr("the peer belongs to another cluster"));
   EXPECT_FALSE(host_a.stats(b).connected);
   EXPECT_TRUE(host_b.received.empty());
-  EXPECT_TRUE(host_b.wait_for_lines("belongs to cluster 7, but this node to cluster 8"))
+  EXPECT_TRUE(host_b.wait_for_lines("belongs to cluster 7 (incarnation 0), but this node to cluster 8"))
       << "one line, not five";
 }
 

@@ -75,7 +75,7 @@ class TestServer {
 inline txn::Xid sample_xid(std::uint32_t sequence = 1) {
   txn::Xid xid;
   xid.cluster_id = 7;
-  xid.incarnation = 3;
+  xid.epoch = 3;
   xid.term = 2;
   xid.timeout_s = 30;
   xid.begin_ms = 1'700'000'000'000;

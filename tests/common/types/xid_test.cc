@@ -20,7 +20,7 @@ Xid random_xid(Random& random) {
   };
   const auto any32 = [&](std::uint64_t max) { return static_cast<std::uint32_t>(any(max)); };
   return {.cluster_id = any32(0xffffffff),
-          .incarnation = any32(Xid::max_incarnation),
+          .epoch = any32(Xid::max_epoch),
           .term = any32(Xid::max_term),
           .timeout_s = any32(Xid::max_timeout_s),
           .begin_ms = any(Xid::max_begin_ms),
@@ -41,13 +41,13 @@ TEST(XidTest, RoundTrips) {
 // Databases store this encoding in the ids of prepared transactions.
 TEST(XidTest, EncodingIsStable) {
   const Xid xid{.cluster_id = 0x89abcdef,
-                .incarnation = 0xfedcba,
+                .epoch = 0xfedcba,
                 .term = 0x9876543,
                 .timeout_s = 0x31234,
                 .begin_ms = 0x2a5a5a5a5a5,
                 .session = 0xabcdef1,
                 .sequence = 0x8765432};
-  EXPECT_EQ(to_string(xid), "h6lsrrvurit9gtik7ab9d5kmis939audtsc7cl1i");
+  EXPECT_EQ(to_string(xid), "h6lsrrsoepa3l5kmiqb9e4hkvreblaudtsc7cl1i");
 }
 
 TEST(XidTest, UsesOnlyDigitsAndLowercaseLetters) {
@@ -65,7 +65,7 @@ TEST(XidTest, SortsLikeItsString) {
     Xid other = first;
     // Share most fields, so that each field sometimes decides the order.
     if (random.chance(0.2)) other.cluster_id = donor.cluster_id;
-    if (random.chance(0.2)) other.incarnation = donor.incarnation;
+    if (random.chance(0.2)) other.epoch = donor.epoch;
     if (random.chance(0.2)) other.term = donor.term;
     if (random.chance(0.5)) other.begin_ms = donor.begin_ms;
     if (random.chance(0.5)) other.timeout_s = donor.timeout_s;
@@ -98,8 +98,7 @@ TEST(XidTest, RejectsOutOfRangeField) {
     change(xid);
     return xid;
   };
-  EXPECT_THROW((void)to_string(modified_xid([](Xid& x) { x.incarnation = Xid::max_incarnation + 1; })),
-               CheckFailed);
+  EXPECT_THROW((void)to_string(modified_xid([](Xid& x) { x.epoch = Xid::max_epoch + 1; })), CheckFailed);
   EXPECT_THROW((void)to_string(modified_xid([](Xid& x) { x.term = Xid::max_term + 1; })), CheckFailed);
   EXPECT_THROW((void)to_string(modified_xid([](Xid& x) { x.begin_ms = Xid::max_begin_ms + 1; })),
                CheckFailed);

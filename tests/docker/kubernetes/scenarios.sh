@@ -76,7 +76,7 @@ scenario_flood() {
   vow cert create-client flood >/dev/null
   kubectl create secret generic flood-tls --from-file=certs/ca.crt --from-file=tls.crt=certs/flood.crt \
     --from-file=tls.key=certs/flood.key >/dev/null
-  admin vow grant set cert:flood --role initiator,participant,viewer --serves 'bench-memory*' >/dev/null
+  admin vow grant set cert:flood --role initiator,participant,viewer --serves 'bench-memory*' --uses 'flood,bench-memory*' >/dev/null
   start_pod flood "$VOW_IMAGE" flood-tls bash -c "until [ -x bench ]; do sleep 1; done
     exec ./bench --seconds $flood_time --endpoints $(host_of vow-0):7400,$(host_of vow-1):7400,$(host_of vow-2):7400"
   kubectl exec --stdin flood -- bash -c 'cat >bench.new && chmod +x bench.new && mv bench.new bench' <"$FLOOD_BINARY"

@@ -16,7 +16,7 @@ namespace {
 using namespace std::chrono_literals;
 
 const std::string some_xid =
-    txn::to_string(txn::Xid{.cluster_id = 7, .incarnation = 1, .term = 2, .timeout_s = 60, .sequence = 9});
+    txn::to_string(txn::Xid{.cluster_id = 7, .epoch = 1, .term = 2, .timeout_s = 60, .sequence = 9});
 
 TEST(Preparation, NameFitsDatabaseLimit) {
   const preparation longest{some_xid, "0123456789", txn::max_nonce};
@@ -73,7 +73,7 @@ class XidGeneratorTest : public ::testing::Test {
  protected:
   const XidGenerator::Instant start_{std::chrono::hours(1)};
   XidGenerator generator_{{.cluster_id = 7,
-                           .incarnation = 3,
+                           .epoch = 3,
                            .term = Term(2),
                            .number = txn::session_number(Term(2), 5),
                            .max_timeout_s = 100},

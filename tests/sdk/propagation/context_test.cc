@@ -11,7 +11,7 @@ namespace vow::sdk {
 namespace {
 
 const std::string xid =
-    txn::to_string(txn::Xid{.cluster_id = 7, .incarnation = 1, .term = 2, .timeout_s = 60, .sequence = 9});
+    txn::to_string(txn::Xid{.cluster_id = 7, .epoch = 1, .term = 2, .timeout_s = 60, .sequence = 9});
 
 TEST(Context, RoundTrips) {
   for (const Path path : {root_path, call_path(root_path, 1), ~Path{0}}) {

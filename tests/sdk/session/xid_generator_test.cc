@@ -9,7 +9,7 @@ using namespace std::chrono_literals;
 
 constexpr std::uint64_t now_ms = 1'800'000'000'000;
 const XidGenerator::Session session{.cluster_id = 7,
-                                    .incarnation = 1,
+                                    .epoch = 1,
                                     .term = Term(5),
                                     .number = txn::session_number(Term(5), 3),
                                     .max_timeout_s = 60};
@@ -23,7 +23,7 @@ TEST(XidGenerator, RejectsOutOfRangeSession) {
     change(other);
     return XidGenerator::is_valid(other, now_ms);
   };
-  EXPECT_FALSE(is_valid_after([](auto& s) { s.incarnation = 1u << 24; }));
+  EXPECT_FALSE(is_valid_after([](auto& s) { s.epoch = 1u << 24; }));
   EXPECT_FALSE(is_valid_after([](auto& s) { s.term = Term(1u << 28); }));
   EXPECT_FALSE(is_valid_after([](auto& s) { s.term = Term(6); })) << "the session belongs to another term";
   EXPECT_FALSE(is_valid_after([](auto& s) { s.number = txn::session_number(Term(5), 0); }));

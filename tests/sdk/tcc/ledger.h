@@ -37,7 +37,7 @@ class ActionsContract : public ::testing::TestWithParam<std::unique_ptr<Ledger> 
   preparation branch(std::uint64_t nonce = 1, milliseconds time_to_deadline = milliseconds(60'000)) const {
     txn::Xid xid;
     xid.cluster_id = 7;
-    xid.incarnation = 1;
+    xid.epoch = 1;
     xid.term = 3;
     xid.begin_ms = static_cast<std::uint64_t>(
         std::chrono::ceil<milliseconds>(start_time_ + time_to_deadline).count() - 1'000);

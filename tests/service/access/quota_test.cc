@@ -291,6 +291,25 @@ TEST_F(ByteQuota, SagasOfCommitsThatWaitForVotes) {
   EXPECT_EQ(successes(parks), 5);
 }
 
+TEST_F(ByteQuota, OutputsOfTransactionalStepsThatNeverConfirm) {
+  sagas::Definition saga;
+  saga.steps.emplace_back().call = "hotels/book";
+  std::vector<sagas::SagaId> ids(100);
+  for (sagas::SagaId& id : ids) {
+    id = {begin(), 0};
+    coordinator().transactions().commit({id.xid, {}, 0, {saga}}, [](const auto&) {});
+    node.turn();
+  }
+  for (const sagas::SagaId& id : ids) {
+    CommitRequest request{begin(), {preparation("a")}};
+    request.step = {id, {0, false}, std::string(20'000, '1'), request.xid};
+    ASSERT_EQ(vote(request.xid, "a"), Verdict::accepted);
+    coordinator().transactions().commit(request, [](const auto&) {});
+    node.advance(100);
+  }
+  EXPECT_NEAR(static_cast<double>(coordinator().machine().sagas().bytes()), 860'000, 60'000);
+}
+
 TEST_F(ByteQuota, SparseCommitBitmap) {
   EXPECT_EQ(successes([&] { return run(greedy, true) == Reason::none; }), 30);
   EXPECT_EQ(rejection_count("budget.committed_bits"), 1);

@@ -10,7 +10,7 @@ namespace vow::services {
 
 inline txn::Xid make_xid(std::uint32_t sequence) {
   return {.cluster_id = 1,
-          .incarnation = 1,
+          .epoch = 1,
           .term = 1,
           .timeout_s = 60,
           .begin_ms = 1'700'000'000'000,

@@ -51,6 +51,24 @@ TEST(MembershipPlan, SilenceAloneRemovesNoMember) {
             "none");
 }
 
+TEST(MembershipPlan, RemovesADeadVoterWhoseAddressAnotherVoterHasTaken) {
+  const auto with = [](MemberHealth health) {
+    return planned({{"a", "b", "c"}},
+                   {voter_at(1, "a"), voter_at(2, "b"), voter_at(3, "b", health), voter_at(4, "c")});
+  };
+  EXPECT_EQ(with(MemberHealth::unreachable), "none");
+  EXPECT_EQ(with(MemberHealth::silent), "1 2 4");
+}
+
+TEST(MembershipPlan, AbandonedLearnersDoNotBlockAnAdmission) {
+  std::vector members{voter_at(1, "a")};
+  while (members.size() < limits::max_members)
+    members.push_back(learner_at(members.size() + 1, "b", MemberHealth::unreachable));
+  const auto change = plan_admission({{{"a", "b"}}}, members, {NodeId(99), "b", true});
+  ASSERT_TRUE(change.ok());
+  EXPECT_EQ(change->target.learners.size(), limits::max_members - 1);
+}
+
 TEST(MembershipPlan, RemovesVotersOnlyWithHealthyMajorities) {
   const std::vector three{voter_at(1, "a"), voter_at(2, "b"), voter_at(3, "c")};
   EXPECT_EQ(planned({{"a", "b", "d"}}, three), "1 2");

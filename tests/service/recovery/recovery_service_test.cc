@@ -97,6 +97,17 @@ TEST_F(ReconcileTest, ReportsAnExpiredBranchOfAnUnknownCluster) {
   EXPECT_EQ(metric("vow_recovery_operator_branches", "wrong_cluster"), 1);
 }
 
+TEST_F(ReconcileTest, ReportsAServedResourceThatNeverScans) {
+  const txn::SessionNumber session = open_session({{"orders-db"}, {"hotels/book"}});
+  for (int i = 0; i < 18; ++i) {
+    node.advance(5'000);
+    (void)poll(session);
+  }
+  const std::vector<wire::Finding> all = findings();
+  ASSERT_EQ(all.size(), 1u);
+  EXPECT_THAT(all[0].message, ::testing::StartsWith("No process has scanned orders-db"));
+}
+
 TEST_F(ReconcileTest, ReportsFailingAndMissingScans) {
   scan({}, "connection refused");
   EXPECT_EQ(findings().at(0).error, "connection refused");

@@ -88,6 +88,10 @@ TEST_F(RecoveryRules, BranchIsStuckAfterAnErrorOrTenSeconds) {
   response = {txn::Verdict::rolled_back};
   EXPECT_FALSE(prepared(9'999).stuck);
   EXPECT_EQ(prepared(10'000).stuck, StuckCause{Kind::overdue});
+  EXPECT_FALSE(prepared(10'000, "a", wire::FoundState::in_use).stuck);
+  response = {txn::Verdict::committed};
+  EXPECT_FALSE(prepared(10'000).stuck) << "the leader tracks the delivery of the commit";
+  now_ms = xid.deadline_ms();
   EXPECT_EQ(prepared(10'000, "a", wire::FoundState::in_use).stuck, StuckCause{Kind::overdue});
   now_ms = xid.deadline_ms() + 10'000;
   EXPECT_EQ(prepared(0).stuck, StuckCause{Kind::overdue}) << "the database reports no age";
@@ -129,7 +133,7 @@ TEST_F(RecoveryRules, KeepsRowsWhileASagaMayRun) {
   }
   for (const txn::Response unsure :
        {txn::Response{pending}, txn::Response{not_leader}, txn::Response{wrong_cluster},
-        txn::Response{forgotten, txn::Reason::decision_compacted}}) {
+        txn::Response{forgotten, txn::Reason::history_lost}, txn::Response{committed, txn::Reason::forced}}) {
     response = unsure;
     EXPECT_EQ(finished_rows(), Action::keep) << name(unsure.verdict);
   }

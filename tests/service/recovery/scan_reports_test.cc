@@ -97,6 +97,14 @@ TEST_F(ScanReportsTest, ServedResourceWithoutScansIsFailing) {
   EXPECT_FALSE(reports.find("db")->is_failing());
 }
 
+TEST_F(ScanReportsTest, OnePrincipalCannotHideAnother) {
+  fill("attacker", 1);
+  request.principal = "shop";
+  request.scan.resource = "orders-db";
+  send(1);
+  EXPECT_EQ(*reports.worst(2).at(1).first, "orders-db");
+}
+
 TEST_F(ScanReportsTest, PrincipalsShareTheCapacity) {
   EXPECT_EQ(fill("cert:flood", 0), 1'024u);
   EXPECT_EQ(reports.dropped_resource(), "");

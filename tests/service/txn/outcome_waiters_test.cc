@@ -10,7 +10,7 @@ namespace {
 using txn::Verdict;
 
 const txn::Xid xid{
-    .cluster_id = 1, .incarnation = 1, .term = 1, .timeout_s = 1, .begin_ms = 1, .session = 1, .sequence = 1};
+    .cluster_id = 1, .epoch = 1, .term = 1, .timeout_s = 1, .begin_ms = 1, .session = 1, .sequence = 1};
 const txn::Response pending{Verdict::pending};
 
 class WaitersTest : public ::testing::Test {

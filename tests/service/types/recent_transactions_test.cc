@@ -7,7 +7,7 @@ namespace {
 
 txn::Xid make_xid(std::uint32_t sequence) {
   return {.cluster_id = 1,
-          .incarnation = 1,
+          .epoch = 1,
           .term = 1,
           .timeout_s = 1,
           .begin_ms = 1,

@@ -28,11 +28,20 @@ void AccessChecker::applying(storage::LogPosition at, std::string_view command) 
     world_.record_event(Rare::token_revoked);
 }
 
+AccessChecker::Model AccessChecker::model_of(const access::AccessTable& table) {
+  Model model;
+  for (const auto& [principal, grant] : table.grants()) model.grants[principal] = *grant;
+  for (const auto& [id, token] : table.tokens()) model.tokens[id] = *token;
+  return model;
+}
+
+void AccessChecker::restored(const machine::Machine& state) {
+  applied_ = state.applied().index;
+  models_ = {{Index(), {}}, {applied_, model_of(*state.access())}};
+}
+
 void AccessChecker::check(NodeId node, Index applied, const access::AccessTable& published) const {
-  Model actual;
-  for (const auto& [principal, grant] : published.grants()) actual.grants[principal] = *grant;
-  for (const auto& [id, token] : published.tokens()) actual.tokens[id] = *token;
-  if (actual == std::prev(models_.upper_bound(applied))->second) return;
+  if (model_of(published) == std::prev(models_.upper_bound(applied))->second) return;
   throw Violation("a node authenticates with the grants and tokens of its log",
                   fmt::format("node {} has other ones at index {}", node.value(), applied.value()));
 }

@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "coordinator/state/access/access_table.h"
+#include "coordinator/state/machine/machine.h"
 #include "storage/entry.h"
 #include "tests/sim/world.h"
 
@@ -18,6 +18,7 @@ class AccessChecker {
 
   // Called before any replica applies a command.
   void applying(storage::LogPosition at, std::string_view command);
+  void restored(const machine::Machine& state);
   void check(NodeId node, Index applied, const access::AccessTable& published) const;
 
  private:
@@ -26,6 +27,8 @@ class AccessChecker {
     std::map<std::string, access::Token> tokens;
     bool operator==(const Model&) const = default;
   };
+
+  [[nodiscard]] static Model model_of(const access::AccessTable& table);
 
   World& world_;
   Index applied_;

@@ -297,6 +297,7 @@ void Client::handle_poll(const std::optional<Result<services::PollResponse, Erro
     update_clock(result->value().clock_ms);
     for (const services::Command& command : result->value().commands) on_command(command);
     if (result->value().term != session_->term) return open_session();
+    session_->epoch = result->value().epoch;
   }
   after(random_.below(millisecond), [this] { poll(); });
 }

@@ -54,7 +54,7 @@ void Initiator::begin() {
   sequence_session_ = session_id;
   txn::Xid xid;
   xid.cluster_id = session()->cluster_id;
-  xid.incarnation = session()->incarnation;
+  xid.epoch = session()->epoch;
   xid.term = static_cast<std::uint32_t>(session()->term.value());
   xid.begin_ms = leader_clock_ms();
   xid.timeout_s = timeout_s;

@@ -37,6 +37,17 @@ void LockChecker::applying(storage::LogPosition at, std::string_view command) {
   check_holders();
 }
 
+void LockChecker::restored(const machine::Machine& state) {
+  constexpr Time max_ttl = 4 * second;  // of a LockClient
+  lost_leases_expire_at_ = world_.clock.now() + max_ttl;
+  lost_counter_ = counter();
+  applied_ = state.applied().index;
+  term_ = state.applied().term;
+  replica_ = {};
+  replica_.restore_counter(state.locks().counter());
+  for (auto& [name, lock] : locks_) lock.queue.clear();
+}
+
 void LockChecker::check(const std::string& name, Lock& lock) {
   std::erase_if(lock.queue, [&](const locks::Entry& entry) {
     if (replica_.find(entry.request) != nullptr) return false;
@@ -54,6 +65,8 @@ void LockChecker::check(const std::string& name, Lock& lock) {
           "head",
           fmt::format("{} {} {}", describe_request(entry.request), token != 0 ? "holds" : "waits for", name));
     if (std::exchange(entry.token, token) == token) continue;
+    if (world_.clock.now() < lost_leases_expire_at_)
+      throw Violation("no lock is granted while a lease from before a restore may be valid", name);
     world_.record_event(is_first ? Rare::lock_granted : Rare::lock_shared);
     if (entry.shared ? token < lock.last_token : token <= lock.last_token)
       throw Violation("fencing tokens increase monotonically",
@@ -73,7 +86,8 @@ void LockChecker::check_holders() const {
   for (const auto& believed : processes_) {
     for (const locks::Request& request : believed()) {
       const locks::Entry* const entry = replica_.find(request);
-      if (entry == nullptr || !entry->is_held())
+      const bool is_lost = request.lease_id.value() <= lost_counter_ && entry == nullptr;
+      if (is_lost ? replica_.held_count() > 0 : entry == nullptr || !entry->is_held())
         throw Violation("a process that believes it holds a lock does hold it",
                         describe_request(request) + " is not held");
     }

@@ -4,6 +4,7 @@
 //   needlessly.
 // - Fencing tokens increase monotonically, and a request takes effect once.
 // - A process that believes it holds a lock does hold it, unless a leader's monotonic clock has jumped.
+// - After a restore, no lock is granted while a process believes that it holds one from before.
 // - A leader that was deposed before a renewal was sent does not renew the lease.
 // - A database that checks fencing tokens loses no update, regardless of clocks.
 // - A transaction keeps its lock until all its branches have committed or it can no longer commit.
@@ -15,7 +16,7 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/state/lock/lock_table.h"
+#include "coordinator/state/machine/machine.h"
 #include "tests/sim/coordinator/outcome_checker.h"
 
 namespace vow::sim::coordinator {
@@ -26,6 +27,10 @@ class LockChecker {
 
   // Called before any replica applies a command.
   void applying(storage::LogPosition at, std::string_view command);
+  // Continues from a restored state, which has no locks.
+  void restored(const machine::Machine& state);
+  // Returns the highest lease id or token so far.
+  [[nodiscard]] std::uint64_t counter() const { return std::max(lost_counter_, replica_.counter()); }
   // Registers a process. `believed` returns the requests that the process currently considers granted.
   void add_process(std::function<std::vector<locks::Request>()> believed) {
     processes_.push_back(std::move(believed));
@@ -55,6 +60,8 @@ class LockChecker {
   Term term_;
   std::uint64_t applied_in_event_ = 0;
   locks::LockTable replica_;
+  Time lost_leases_expire_at_ = 0;
+  std::uint64_t lost_counter_ = 0;  // leases up to this id predate the latest restore
   std::map<std::string, Lock> locks_;
   std::set<locks::Request> seen_;
   std::vector<std::function<std::vector<locks::Request>()>> processes_;

@@ -61,7 +61,14 @@ void OutcomeChecker::applying(storage::LogPosition at, std::string_view command)
   if (const auto xid = sagas_.transaction_of(*decoded)) check_step_transaction(*decoded, *xid);
   sagas_.applying(at.term, *decoded, decide != nullptr && !is_rejected && record_decision(at, *decide));
   if (const auto* finish = std::get_if<txn::Finish>(&*decoded)) record_finish(*finish);
+  if (const auto* begin = std::get_if<txn::BeginEpoch>(&*decoded);
+      begin != nullptr && begin->term == at.term) {
+    if (begin->timestamp_ms != 0) world_.record_event(Rare::epoch_advanced);
+    epochs_.emplace(at.term, begin->epoch);
+    complete_.emplace(at.term, begin->epoch);
+  }
   if (const auto* advance = std::get_if<txn::AdvanceTime>(&*decoded)) {
+    max_horizon_ms_ = std::max(max_horizon_ms_, advance->horizon_ms);
     if (advance->horizon_ms > horizon_ms_) world_.record_event(Rare::horizon_raised);
     horizon_ms_ = std::max(horizon_ms_, advance->horizon_ms);
   }
@@ -77,9 +84,20 @@ void OutcomeChecker::applying(storage::LogPosition at, std::string_view command)
   }
 }
 
+OutcomeChecker::Checkpoint OutcomeChecker::checkpoint(storage::LogPosition at) const {
+  return {{complete_.begin(), complete_.lower_bound({at.term, 0})}, max_horizon_ms_, expired_before_};
+}
+
+void OutcomeChecker::restored(const Checkpoint& checkpoint, const machine::Machine& state) {
+  applied_ = state.applied().index;
+  complete_ = checkpoint.complete;
+  horizon_ms_ = checkpoint.horizon_ms;
+  expired_before_ = checkpoint.expired_before;
+  sagas_.restored(state.sagas());
+}
+
 bool OutcomeChecker::is_first(storage::LogPosition at, const txn::Decide& decide) const {
-  const bool is_local =
-      decide.xid.cluster_id == identity_.cluster_id && decide.xid.incarnation == identity_.incarnation;
+  const bool is_local = decide.xid.cluster_id == identity_.cluster_id;
   return is_local && decide.xid.deciding_term() == at.term && !decisions_.contains(decide.xid);
 }
 
@@ -149,11 +167,18 @@ void OutcomeChecker::check_response(NodeId node, const txn::Xid& xid,
       fmt::format("node {} reported {} as {} ({})", node.value(), subject(xid, preparation),
                   txn::name(response.verdict), txn::name(response.reason));
   world_.trace.line("{}", source);
-  const bool is_local = xid.cluster_id == identity_.cluster_id && xid.incarnation == identity_.incarnation;
-  if (!is_local) {
+  if (xid.cluster_id != identity_.cluster_id) {
     if (response.verdict == Verdict::wrong_cluster || response.verdict == Verdict::not_leader) return;
     throw Violation("a cluster reports no outcome for another cluster's transaction", source);
   }
+  const Epoch epoch(xid.deciding_term(), xid.epoch);
+  if (response.reason == Reason::history_lost) {
+    if (complete_.contains(epoch)) throw Violation("only a restore loses history", source);
+    if (epochs_.contains(epoch)) world_.record_event(Rare::history_lost);
+    return;
+  }
+  if (!epochs_.contains(epoch) && response.verdict != Verdict::not_leader)
+    throw Violation("a cluster reports no outcome for an epoch that never existed", source);
   if (response.reason == Reason::outcome_queried && !involved_.contains(xid))
     throw Violation("only a party to an unknown transaction can roll it back", source);
   record_coverage(world_, response.reason);
@@ -216,6 +241,7 @@ void OutcomeChecker::check_forgotten(const std::string& source, const txn::Xid& 
 }
 
 void OutcomeChecker::check_command(const BranchKey& key, txn::Action action) {
+  if (key.preparation.branch.is_saga_step()) sagas_.check_command(key);
   const DecisionRecord* decided = decision(key.xid);
   const bool is_listed = decided != nullptr && lists(*decided, key.preparation);
   if (action == txn::Action::commit && !is_listed)

@@ -8,7 +8,9 @@
 // - A successful commit covers exactly the preparations that the initiator listed. If the initiator waited
 //   for phase two, all of them are durable.
 // - Only a query by a party to an unknown transaction rolls it back.
-// - A cluster never reports an outcome for another cluster's transaction.
+// - A cluster never reports an outcome for another cluster's transaction, or for an epoch that never existed.
+// - All of this also holds across restores. Only a restore loses history, and only that of the backup's last term and of
+//   later ones.
 #pragma once
 
 #include <cstdint>
@@ -20,7 +22,7 @@
 #include <vector>
 
 #include "coordinator/common/types/verdict.h"
-#include "coordinator/state/machine/command.h"
+#include "coordinator/state/machine/machine.h"
 #include "coordinator/state/txn/open_transactions.h"
 #include "storage/entry.h"
 #include "tests/sim/coordinator/branch_key.h"
@@ -40,6 +42,18 @@ class OutcomeChecker {
     std::vector<txn::Preparation> branches;
     bool finished = false;
   };
+
+  // An epoch with its term.
+  using Epoch = std::pair<Term, std::uint32_t>;
+  // The facts about a backup that outlast the history in which it was taken.
+  struct Checkpoint {
+    std::set<Epoch> complete;
+    std::uint64_t horizon_ms = 0;
+    Term expired_before;
+  };
+  [[nodiscard]] Checkpoint checkpoint(storage::LogPosition at) const;
+  // Continues from a restored state. Lost decisions still bind the cluster.
+  void restored(const Checkpoint& checkpoint, const machine::Machine& state);
 
   // Called before any replica applies a command.
   void applying(storage::LogPosition at, std::string_view command);
@@ -103,6 +117,9 @@ class OutcomeChecker {
   std::map<BranchKey, RollbackReport> preparations_rolled_back_;
   std::set<txn::Xid> involved_;
   std::set<BranchKey> durable_;
+  std::set<Epoch> epochs_;    // all that were ever applied
+  std::set<Epoch> complete_;  // those whose history the cluster still has
+  std::uint64_t max_horizon_ms_ = 0;
   std::uint64_t horizon_ms_ = 0;
   Term expired_before_;  // transactions of earlier terms count as expired, regardless of their deadlines
 };

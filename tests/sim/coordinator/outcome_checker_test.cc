@@ -26,6 +26,10 @@ class OutcomeCheckerTest : public ::testing::Test {
     checker.check_response(NodeId(1), xid_of(), preparation, response);
   }
 
+  OutcomeCheckerTest() {
+    apply(machine::encode(txn::BeginEpoch{.term = test::term, .epoch = xid_of().epoch}));
+  }
+
   World world{draw_options(1), nullptr};
   OutcomeChecker checker{world, test::identity};
 
@@ -40,7 +44,7 @@ TEST_F(OutcomeCheckerTest, UsesFirstDecisionOfOwnTermAndCluster) {
   apply(decide(xid_of(), {preparation("a")}), test::term.next());
   EXPECT_EQ(checker.decision(xid_of()), nullptr);
   txn::Xid foreign = xid_of();
-  ++foreign.incarnation;
+  ++foreign.cluster_id;
   apply(decide(foreign, {preparation("a")}));
   EXPECT_EQ(checker.decision(foreign), nullptr);
   apply_decision();

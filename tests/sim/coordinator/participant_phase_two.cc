@@ -106,6 +106,7 @@ void Participant::handle_outcome(const BranchKey& key, const std::optional<txn::
       world_.record_event(Rare::in_doubt_rolled_back);
       return finish(key, false);
     case Verdict::forgotten:
+      if (response->reason == txn::Reason::history_lost) return;
       // The decision was compacted. If it had listed this preparation, it would still be unfinished.
       world_.record_event(Rare::in_doubt_forgotten);
       return finish(key, false);

@@ -72,7 +72,8 @@ void Participant::send_scan_page(std::vector<BranchKey> remaining, std::int32_t 
 }
 
 void Participant::execute_resolution(const BranchKey& key, const wire::BranchResolution& resolution) {
-  const txn::Response outcome{static_cast<txn::Verdict>(resolution.verdict)};
+  const txn::Response outcome{static_cast<txn::Verdict>(resolution.verdict),
+                              static_cast<txn::Reason>(resolution.reason)};
   if (maybe_roll_back_wrongly(key, outcome)) return;
   switch (resolution.action) {
     case wire::RecoveryAction::commit:

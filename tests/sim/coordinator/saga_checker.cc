@@ -1,6 +1,7 @@
 #include "tests/sim/coordinator/saga_checker.h"
 
 #include <algorithm>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -51,8 +52,34 @@ std::optional<txn::Xid> SagaChecker::transaction_of(const machine::Command& comm
       {done != nullptr ? done->step : compensated->step, compensated != nullptr});
 }
 
+void SagaChecker::restored(const sagas::SagaTable& table) {
+  sagas_.suspend_all();
+  sagas::SagaTable lost = std::exchange(sagas_, {});
+  restored_.clear();
+  lost.for_each_after({}, [&](const sagas::SagaTable::Entry& entry) {
+    if (table.find(entry.id) == nullptr) diverged_.insert(entry.id);
+    return true;
+  });
+  table.for_each_after({}, [&](sagas::SagaTable::Entry entry) {
+    (void)sagas_.restore(entry);
+    restored_.insert(entry.id);
+    entry.saga.suspend();
+    if (lost.find(entry.id) == nullptr || *lost.find(entry.id) != entry.saga) diverged_.insert(entry.id);
+    return true;
+  });
+}
+
+void SagaChecker::check_command(const BranchKey& key) const {
+  if (restored_.contains(saga_of(key)))
+    throw Violation("a restored saga waits for an operator", brief(key) + " is sent to a participant");
+}
+
 void SagaChecker::apply(const sagas::Record& record, Term term) {
   const sagas::SagaTable::Effect effect = sagas_.apply(record, term);
+  if (std::holds_alternative<sagas::AdministerSaga>(record)) restored_.erase(effect.saga);
+  if (std::holds_alternative<sagas::AbortSaga>(record) && effect.changed && restored_.contains(effect.saga))
+    throw Violation("a restored saga waits for an operator", to_string(effect.saga) + " is aborted");
+  if (has_diverged(effect.saga)) return;
   if (const auto* abort_record = std::get_if<sagas::AbortSaga>(&record);
       abort_record != nullptr && effect.changed)
     world_.record_event(abort_record->reason.refused_step ? Rare::saga_aborted_by_refusal
@@ -82,6 +109,7 @@ void SagaChecker::record_effect(const BranchKey& key, bool has_effect) {
   const sagas::SagaId id = saga_of(key);
   const std::size_t step = step_of(key);
   world_.trace.line("{} step {} {}", to_string(id), step, has_effect ? "has taken effect" : "has no effect");
+  if (has_diverged(id)) return;
   const auto it = definitions_.find(id);
   if (it == definitions_.end())
     throw Violation("a saga starts only when its transaction commits", to_string(id) + " never started");
@@ -110,6 +138,7 @@ void SagaChecker::record_effect(const BranchKey& key, bool has_effect) {
 
 void SagaChecker::check_end() const {
   for (const auto& [id, definition] : definitions_) {
+    if (has_diverged(id)) continue;
     const auto end = final_states_.find(id);
     if (end == final_states_.end())
       throw Violation("every saga finishes", to_string(id) + " is still running");

@@ -3,6 +3,7 @@
 // - A step takes effect only after its saga has started and its dependencies have completed.
 // - A step is compensated only after the steps that depend on it.
 // - In a completed saga, every step has taken effect. In a compensated saga, no compensable effect remains.
+// - A restored saga neither runs a step nor aborts before an operator has resumed it.
 // - Every saga finishes once faults stop.
 #pragma once
 
@@ -36,6 +37,13 @@ class SagaChecker {
   // Records that a step has durably taken effect, or that it has no effect and never will.
   void record_effect(const BranchKey& key, bool has_effect);
   [[nodiscard]] bool is_running(const txn::Xid& xid) const { return sagas_.has_sagas(xid); }
+  // Continues from a restored state. A saga that differs from it has diverged, and is no longer checked.
+  void restored(const sagas::SagaTable& table);
+  [[nodiscard]] bool has_diverged(const sagas::SagaId& saga) const { return diverged_.contains(saga); }
+  [[nodiscard]] bool awaits_operator(const sagas::SagaId& saga) const { return restored_.contains(saga); }
+  // Checks a command to execute or compensate a step.
+  void check_command(const BranchKey& key) const;
+
   void check_end() const;
 
  private:
@@ -46,6 +54,8 @@ class SagaChecker {
 
   World& world_;
   sagas::SagaTable sagas_;
+  std::set<sagas::SagaId> restored_;  // until an operator resumes or ends them
+  std::set<sagas::SagaId> diverged_;
   std::map<sagas::SagaId, sagas::Definition> definitions_;
   std::map<sagas::SagaId, sagas::State> final_states_;
   std::set<std::pair<sagas::SagaId, std::size_t>> effects_;

@@ -96,6 +96,10 @@ void CoordinatorScenario::start(const Context& context) {
   victims.databases = databases;
   for (Client* process : victims.processes) process->start();
   watcher_->start();
+  restorer_ =
+      std::make_unique<Restorer>(context, *this, Restorer::Checkers{checker_, lock_checker_, access_checker_},
+                                 victims.processes, databases, random.fork());
+  restorer_->start();
   nemesis_ = std::make_unique<ClientNemesis>(context, std::move(victims), random.fork());
   nemesis_->start();
   operator_ = std::make_unique<TransactionOperator>(context, checker_, std::move(databases), random.fork());
@@ -136,6 +140,7 @@ void CoordinatorScenario::settle() {
   for (const auto& process : initiators_) process->finish_with(2);
   for (const auto& process : lock_clients_) process->finish();
   operator_->settle();
+  restorer_->settle();
   if (membership_) membership_->settle();
   nemesis_->heal_all();
 }
@@ -188,6 +193,8 @@ std::optional<std::string> CoordinatorScenario::pending_leader_work() const {
     return fmt::format("{} sagas are running", running);
   const locks::LockTable& locks = coordinator_of(*leader).machine().locks();
   if (locks.entries().size() + locks.leases().size() > 0) return "locks or leases remain";
+  if (coordinator_of(*leader).machine().restore_info().is_recovering)
+    return "the cluster is in recovery mode";
   if (leader_state.delivery().undelivered() > 0) return "commands are undelivered";
   const std::size_t unfinished = coordinator_of(*leader).machine().decisions().unfinished();
   if (unfinished > 0) return fmt::format("{} decisions are unfinished", unfinished);
@@ -230,7 +237,9 @@ void CoordinatorScenario::check_end() {
           coordinator.transactions().outcome(xid, std::nullopt, txn::CallerRole::watcher);
       checker_.check_response(host->id(), xid, std::nullopt, response);
       still_known += response.verdict == txn::Verdict::committed ? 1 : 0;
-      if (coordinator.is_leader() && response.verdict == txn::Verdict::not_leader)
+      // The first query for a later term of a lost history only starts a confirmation of the leadership.
+      if (coordinator.is_leader() && response.verdict == txn::Verdict::not_leader &&
+          xid.deciding_term() <= coordinator.leader_state()->term())
         throw Violation("the leader resolves every transaction of its cluster",
                         brief(xid) + " is unresolved");
     }

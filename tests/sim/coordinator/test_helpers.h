@@ -13,7 +13,7 @@ inline constexpr Term term{5};
 inline txn::Xid xid_of(std::uint32_t sequence = 1) {
   txn::Xid xid;
   xid.cluster_id = identity.cluster_id;
-  xid.incarnation = identity.incarnation;
+  xid.epoch = identity.incarnation;
   xid.term = static_cast<std::uint32_t>(term.value());
   xid.begin_ms = 1'700'000'000'000;
   xid.timeout_s = 10;

@@ -16,7 +16,7 @@ void Watcher::query() {
                                      : registry_.transactions[random_.below(count)];
   if (random_.chance(0.03)) {
     world_.record_event(Rare::foreign_xid_queried);
-    ++(random_.chance(0.5) ? xid.cluster_id : xid.incarnation);
+    (random_.chance(0.5) ? xid.cluster_id : xid.epoch) ^= 1u << 23;
   }
   std::optional<txn::Preparation> preparation;
   if (const auto* decided = checker_.decision(xid);

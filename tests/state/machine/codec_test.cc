@@ -61,7 +61,7 @@ TEST(RecordFormat, IsStable) {
     sum = checksum(encode(command), sum);
   }
   for (const std::string& chunk : snapshot_chunks(machine)) sum = checksum(chunk, sum);
-  EXPECT_EQ(sum, 7974973818399389865u);
+  EXPECT_EQ(sum, 7994593944560315509u);
 }
 
 TEST(RecordFormat, NewReaderAcceptsOldRecord) {
@@ -130,7 +130,7 @@ TEST(RecordFormat, SnapshotChunksAreBounded) {
 TEST(RecordFormat, ForcedBranchesAreSplitIntoChunks) {
   Machine machine;
   const storage::LogPosition position{Index(1), Term(sample_xid.term)};
-  machine.apply(position, Bootstrap{sample_xid.cluster_id, sample_xid.incarnation});
+  machine.apply(position, Bootstrap{sample_xid.cluster_id, sample_xid.epoch});
   const txn::BranchName branch = *txn::BranchName::parse("a");
   txn::Xid xid = sample_xid;
   for (xid.sequence = 0; xid.sequence < 600; ++xid.sequence) {

@@ -20,6 +20,10 @@ class Generator {
       : random_(seed), machine_(machine), cluster_{between(1, 1'000), between(1, 1'000)} {}
 
   [[nodiscard]] Bootstrap bootstrap() const { return cluster_; }
+  Restore restore() {
+    return {now_ms_, between(1, 1'000),   make<NodeId>(),     make<std::string>(),
+            0,       make<std::string>(), make<std::string>()};
+  }
   // Returns the log position at which to apply the latest command.
   [[nodiscard]] storage::LogPosition position() const { return {Index(1), Term(term_)}; }
 
@@ -119,6 +123,10 @@ class Generator {
   void adjust(auto&) {}
   void adjust(txn::ProposedBranch& branch) { branch.resource += "db"; }
   void adjust(txn::Decide& decide) { decide.xid = new_xid(); }
+  void adjust(txn::ForceOutcome& force) {
+    if (machine_ != nullptr) force.xid.epoch += 2'000;  // of a lost history
+    if (machine_ != nullptr && !force.committed) force.preparations.clear();
+  }
   void adjust(txn::AdvanceTime& advance) { advance.horizon_ms = random_.below(now_ms_); }
   void adjust(txn::ResetTime& reset) {
     if (!random_.chance(0.1)) return;

@@ -16,7 +16,7 @@ constexpr std::uint32_t term = 2;
 
 txn::Xid make_xid(std::uint32_t sequence, std::uint64_t begin_ms = 1'000'000) {
   return {.cluster_id = cluster_id,
-          .incarnation = incarnation,
+          .epoch = incarnation,
           .term = term,
           .timeout_s = 30,
           .begin_ms = begin_ms,

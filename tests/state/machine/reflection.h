@@ -37,10 +37,15 @@ VOW_REFLECT(txn::ResetTime, timestamp_ms)
 VOW_REFLECT(txn::ForceBranch, timestamp_ms, xid, branch, committed, operator_name, reason)
 VOW_REFLECT(txn::DecidedBranch, preparation, resource_index, forced)
 VOW_REFLECT(txn::Decision, xid, decided_ms, branches, finish_order)
-VOW_REFLECT(txn::CommittedBits::Chunk, incarnation, term, session, index, max_deadline_ms, bits)
+VOW_REFLECT(txn::CommittedBits::Chunk, term, session, index, max_deadline_ms, bits)
+VOW_REFLECT(txn::BeginEpoch, timestamp_ms, term, epoch)
+VOW_REFLECT(txn::TermEpochs, term, first, count, truncated)
+VOW_REFLECT(txn::ForceOutcome, timestamp_ms, xid, committed, preparations, operator_name, reason)
+VOW_REFLECT(FinishRecovery, timestamp_ms)
+VOW_REFLECT(RestoreInfo, restored_ms, backup_ms, operator_name, reason, is_recovering)
 VOW_REFLECT(txn::TimeReset, term, time_ms, previous_horizon_ms)
 VOW_REFLECT(txn::Decisions::Header, cluster_id, incarnations, grace_period_ms, horizon_ms, time_ms,
-            finished_count, resources, forced, time_resets)
+            finished_count, resources, forced, time_resets, epochs, forced_outcomes)
 VOW_REFLECT(sagas::SagaId, xid, index)
 VOW_REFLECT(sagas::RetryPolicy, max_attempts, initial_backoff_ms, max_backoff_ms)
 VOW_REFLECT(sagas::Step, name, call, compensation, input, dependencies, pivot, retry_policy)
@@ -91,12 +96,13 @@ void reflect(auto& visit, locks::Entry& entry) {
 void reflect(auto& visit, sagas::SagaTable::Entry& running) {
   const sagas::Saga& saga = running.saga;
   const auto visit_copies = [&](auto... copies) {
-    visit_fields(visit, "sagas::Saga",
-                 "id, definition, start_time_ms, state, steps, abort_reason, actions, paused, open",
-                 copies...);
+    visit_fields(
+        visit, "sagas::Saga",
+        "id, definition, start_time_ms, state, steps, abort_reason, actions, paused, open, suspended",
+        copies...);
   };
   visit_copies(running.id, saga.definition(), saga.start_time_ms(), saga.state(), saga.steps(),
-               saga.abort_reason(), saga.actions(), saga.is_paused(), saga.is_open());
+               saga.abort_reason(), saga.actions(), saga.is_paused(), saga.is_open(), saga.is_suspended());
 }
 
 // Prints values field by field, and tracks the fields that have taken more than one value.

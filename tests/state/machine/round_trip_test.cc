@@ -41,6 +41,7 @@ std::multiset<std::string> print_state(Machine& machine, Printer& printer) {
   std::erase(state.decisions.header.resources, "");
   std::ranges::sort(state.decisions.header.resources);
   lines.insert(printer.print(state.decisions.header));
+  lines.insert(printer.print(state.restore_info));
   lines.insert(printer.field("members", state.members));
   lines.insert(printer.print(state.roster));
   lines.insert(printer.field("lock counter", state.locks.counter));
@@ -90,6 +91,13 @@ TEST(RoundTrip, PreservesEveryFieldOfTheStateAndItsBehavior) {
         ASSERT_EQ(restored->lock_effect().changed, original.lock_effect().changed);
       }
       if (i % 100 != 0) continue;
+      if (i % 300 == 0) {
+        const Restore restore = generator.restore();
+        for (Machine* machine : {&original, restored.get()}) {
+          machine->set_applied(generator.position());
+          machine->restore_from_backup(restore);
+        }
+      }
       restored = restore_from_snapshot(*restored);
       restored->check_invariants();
       std::vector<std::string> differences;

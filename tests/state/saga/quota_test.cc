@@ -22,7 +22,7 @@ class SagaQuotaTest : public ::testing::Test {
   }
   static txn::Xid client_xid(std::uint32_t client, std::uint32_t sequence = 0) {
     return {.cluster_id = 1,
-            .incarnation = 1,
+            .epoch = 1,
             .term = 1,
             .timeout_s = 1,
             .begin_ms = 1,
@@ -95,8 +95,8 @@ TEST_F(SagaQuotaTest, OutputsAreLimitedExceptInAFewSagas) {
   EXPECT_TRUE(quota_.admit_output(id(19), 10, sagas_));
   EXPECT_TRUE(quota_.admit_output(id(4), 160'000, sagas_));
 
-  for (const std::uint32_t sequence : {4, 18}) (void)sagas_.apply(CompleteStep{id(sequence), 0, ""}, Term(1));
-  EXPECT_TRUE(quota_.admit_output(id(18), 160'000, sagas_)) << "its last step";
+  EXPECT_FALSE(quota_.admit_output(id(4), 160'000, sagas_, Quota::Pressure::exceeded));
+  (void)sagas_.apply(CompleteStep{id(4), 0, ""}, Term(1));
   EXPECT_FALSE(quota_.admit_output(id(19), 160'000, sagas_));
   (void)sagas_.apply(CompleteStep{id(4), 1, ""}, Term(1));
   EXPECT_TRUE(quota_.admit_output(id(19), 160'000, sagas_));
@@ -109,7 +109,7 @@ TEST_F(SagaQuotaTest, AnonymousOutputsAreLimitedByTheStateQuota) {
     const SagaId id{client_xid(1, i), 0};
     (void)sagas_.apply(StartSaga{id, two_steps, 1}, Term(1));
     EXPECT_TRUE(quota_.admit_output(id, 160'000, sagas_));
-    EXPECT_EQ(quota_.admit_output(id, 1'000, sagas_, true), i < Quota::max_exempt_sagas);
+    EXPECT_EQ(quota_.admit_output(id, 1'000, sagas_, Quota::Pressure::full), i < Quota::max_exempt_sagas);
   }
 }
 

@@ -21,7 +21,6 @@ constexpr std::uint32_t chunk = CommittedBits::chunk_bits;
 // Returns xids that often share a chunk, and that vary in every field of the chunk key.
 Xid random_xid(Random& random) {
   Xid xid = make_xid(static_cast<std::uint32_t>(random.below(3) * chunk + random.below(4) * 300));
-  xid.incarnation += static_cast<std::uint32_t>(random.below(2));
   xid.term += static_cast<std::uint32_t>(random.below(2));
   xid.session += static_cast<std::uint32_t>(random.below(3));
   // The begin time follows from the other fields, because a session never reuses a sequence number.
@@ -74,8 +73,7 @@ TEST(CommittedBits, DropWholeChunksBeforeHorizon) {
     bits.drop_before(horizon);
     for (const Xid& xid : xids) {
       const bool chunk_is_old = std::all_of(xids.begin(), xids.end(), [&](const Xid& other) {
-        const bool same_chunk = other.incarnation == xid.incarnation && other.term == xid.term &&
-                                other.session == xid.session &&
+        const bool same_chunk = other.term == xid.term && other.session == xid.session &&
                                 other.sequence / chunk == xid.sequence / chunk;
         return !same_chunk || other.deadline_ms() < horizon;
       });

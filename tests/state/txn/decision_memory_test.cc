@@ -15,7 +15,7 @@ class DecisionMemory : public ::testing::Test {
   void SetUp() override {
     if (testing::heap_bytes() == 0) GTEST_SKIP() << "the allocator has no statistics";
     // Real IDs are random, and take more space than small numbers.
-    decisions.bootstrap(0xfedcba98, Xid::max_incarnation);
+    decisions.bootstrap(0xfedcba98, Xid::max_epoch);
     before_ = testing::heap_bytes();
   }
   // Adds finished decisions from 100 sessions, 1,000 in each second. Every `long_interval`-th has a long timeout.
@@ -27,7 +27,7 @@ class DecisionMemory : public ::testing::Test {
       ++sequence_;
       decide.timestamp_ms = begin_ms + sequence_ + 200;
       decide.xid = {0xfedcba98,
-                    Xid::max_incarnation,
+                    Xid::max_epoch,
                     term,
                     sequence_ % long_interval == 0 ? 3'600u : 60u,
                     begin_ms + sequence_,

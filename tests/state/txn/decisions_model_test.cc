@@ -55,8 +55,7 @@ class Model {
   void on(const DecideEntry& entry) {
     time_ms_ = std::max(time_ms_, entry.decide.timestamp_ms);
     const Xid& xid = entry.decide.xid;
-    const bool applies =
-        xid.cluster_id == cluster_id && xid.incarnation == incarnation && xid.deciding_term() == entry.term;
+    const bool applies = xid.cluster_id == cluster_id && xid.deciding_term() == entry.term;
     if (applies && !committed(xid)) records_.push_back({entry.decide});
   }
   void on(const Finish& finish) {
@@ -99,7 +98,7 @@ class CommandGenerator {
     xid.term = term + static_cast<std::uint32_t>(random_.below(2));
     xid.begin_ms += (xid.sequence * 31 + xid.session + xid.term) % 50 * std::uint64_t{60'000};
     if (random_.chance(0.02)) xid.cluster_id += 1;
-    if (random_.chance(0.02)) xid.incarnation += 1;
+    if (random_.chance(0.02)) xid.cluster_id += 1;
     return xid;
   }
   Command next() {

@@ -54,23 +54,11 @@ TEST_F(DecisionsTest, IgnoresDecisionFromOtherTerm) {
       << "an ignored decision does not block the valid one";
 }
 
-TEST_F(DecisionsTest, IgnoresOtherClusterOrIncarnation) {
+TEST_F(DecisionsTest, IgnoresOtherCluster) {
   Xid other = make_xid();
   other.cluster_id = cluster_id + 1;
   EXPECT_EQ(decide(other), Decisions::DecideResult::ignored);
-  other = make_xid();
-  other.incarnation = incarnation + 1;
-  EXPECT_EQ(decide(other), Decisions::DecideResult::ignored);
   EXPECT_EQ(decisions.size(), 0u);
-}
-
-TEST_F(DecisionsTest, AcceptsAdoptedIncarnation) {
-  decisions.bootstrap(cluster_id, incarnation + 1);
-  Xid restored = make_xid(2);
-  restored.incarnation = incarnation + 1;
-  EXPECT_EQ(decide(make_xid()), Decisions::DecideResult::applied) << "as before the restore";
-  EXPECT_EQ(decide(restored), Decisions::DecideResult::applied);
-  EXPECT_EQ(decisions.incarnation(), incarnation + 1) << "for new transactions";
 }
 
 TEST_F(DecisionsTest, RejectsChangeOfClusterId) {
@@ -89,7 +77,7 @@ TEST_F(DecisionsTest, RejectsZeroIdentity) {
 TEST_F(DecisionsTest, IgnoresDecisionBeforeBootstrap) {
   Decisions none;
   EXPECT_FALSE(none.is_local(make_xid()));
-  EXPECT_FALSE(none.is_local(Xid()));
+  EXPECT_EQ(none.check_decide(Xid(), Term(0)), Decisions::DecideResult::ignored);
   EXPECT_EQ(none.decide(make_decide(make_xid(), {prep("a")}), Term(term)), Decisions::DecideResult::ignored);
 }
 

@@ -21,8 +21,7 @@ std::uint64_t table_digest(const auto& table, auto encode_record) {
 inline std::uint64_t digest_of(const CommittedBits& bits) {
   return table_digest(bits.chunks(), [](const CommittedBits::Chunk& bitmap) {
     ByteWriter out;
-    for (const std::uint32_t part : {bitmap.incarnation, bitmap.term, bitmap.session, bitmap.index})
-      out.u32(part);
+    for (const std::uint32_t part : {bitmap.term, bitmap.session, bitmap.index}) out.u32(part);
     out.u64(bitmap.max_deadline_ms);
     for (const std::uint64_t word : bitmap.bits) out.u64(word);
     return out.take();
@@ -44,6 +43,18 @@ inline std::uint64_t digest_of(const Decisions::Header& header) {
     out.u64(force.timestamp_ms);
     out.bytes(force.operator_name);
     out.bytes(force.reason);
+  }
+  for (const TermEpochs& row : header.epochs) {
+    out.u64(row.term.value());
+    for (const std::uint32_t number : {row.first, row.count, row.truncated ? 1u : 0u}) out.u32(number);
+  }
+  for (const ForceOutcome& outcome : header.forced_outcomes) {
+    out.bytes(to_string(outcome.xid));
+    out.u8(outcome.committed ? 1 : 0);
+    for (const Preparation& named : outcome.preparations) {
+      out.bytes(named.branch.view());
+      out.u64(named.nonce.value());
+    }
   }
   for (const TimeReset& reset : header.time_resets) {
     for (const std::uint64_t number : {reset.term.value(), reset.time_ms, reset.previous_horizon_ms})

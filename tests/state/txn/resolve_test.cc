@@ -54,10 +54,79 @@ TEST_F(ResolveTest, RejectsOtherCluster) {
   EXPECT_EQ(respond(above), Response{Verdict::wrong_cluster});
 }
 
-TEST_F(ResolveTest, RejectsUnknownIncarnation) {
-  leader.xid.incarnation += 1;
-  EXPECT_EQ(on_leader(), Status::wrong_cluster);
-  EXPECT_EQ(on_follower(above), Status::wrong_cluster);
+TEST_F(ResolveTest, UnknownEpochMeansLostHistory) {
+  leader.xid.epoch += 1;
+  EXPECT_EQ(on_leader(), Status::history_lost);
+  EXPECT_EQ(on_follower(above), Status::history_lost);
+  EXPECT_EQ(on_follower(own), Status::not_leader) << "the epoch may be in flight";
+  EXPECT_EQ(leader.vote(prep("a")), (Response{Verdict::forgotten, Reason::history_lost}));
+  EXPECT_EQ(leader.state(), "unseen");
+}
+
+TEST_F(ResolveTest, BitOfAnotherHistoryIsNotACommit) {
+  decide();
+  drop();
+  leader.xid.epoch += 1;
+  EXPECT_EQ(on_follower(above), Status::history_lost);
+}
+
+TEST_F(ResolveTest, TruncatedTermKnowsOnlyItsCommits) {
+  decide();
+  drop();
+  leader.decisions.begin_incarnation(incarnation + 1, own);
+  EXPECT_EQ(respond(above), committed());
+  leader.xid = make_xid(2);
+  EXPECT_EQ(on_follower(above), Status::history_lost);
+  raise_horizon();
+  EXPECT_EQ(on_follower(above), Status::history_lost) << "an admin can still resolve it";
+  leader.xid = make_xid(2, term - 1);
+  leader.xid.begin_ms += hour_ms;
+  EXPECT_EQ(on_follower(above), Status::rolled_back) << "earlier terms are complete";
+}
+
+TEST_F(ResolveTest, ForcedCommitLeavesUnnamedBranchesUnknown) {
+  const auto force = [&](bool commits, std::vector<Preparation> named) {
+    return leader.decisions.force(
+        ForceOutcome{begin_ms, leader.xid, commits, std::move(named), "admin", "lost"});
+  };
+  EXPECT_FALSE(force(true, {})) << "the history is complete";
+  leader.xid.epoch += 1;
+  EXPECT_FALSE(force(true, {prep("a", 1), prep("a", 2)}));
+  EXPECT_FALSE(force(false, {prep("a")}));
+  ASSERT_TRUE(force(true, {prep("a")}));
+  EXPECT_EQ(respond(above), (Response{Verdict::committed, Reason::forced}));
+  EXPECT_EQ(leader.outcome(prep("a")), (Response{Verdict::committed, Reason::forced}));
+  EXPECT_EQ(leader.outcome(prep("a", 2)), rolled_back(Reason::preparation_mismatch));
+  EXPECT_EQ(leader.outcome(prep("b")), (Response{Verdict::forgotten, Reason::history_lost}));
+
+  EXPECT_FALSE(force(false, {}));
+  EXPECT_FALSE(force(true, {prep("b"), prep("a", 2)}));
+  EXPECT_EQ(leader.outcome(prep("b")).reason, Reason::history_lost) << "a rejected command changes nothing";
+  ASSERT_TRUE(force(true, {prep("a"), prep("b"), prep("c", 0)}));
+  EXPECT_EQ(leader.outcome(prep("b")).verdict, Verdict::committed);
+  EXPECT_EQ(leader.outcome(prep("c")).verdict, Verdict::rolled_back);
+}
+
+TEST(Epochs, AreConsecutiveWithinTheirTermAndWrapAround) {
+  Epochs epochs;
+  EXPECT_FALSE(epochs.begin({.term = below, .epoch = 1}, own)) << "a leftover of a deposed leader";
+  ASSERT_TRUE(epochs.begin({.term = own, .epoch = Xid::max_epoch}, own));
+  EXPECT_FALSE(epochs.begin({.term = own, .epoch = 7}, own));
+  ASSERT_TRUE(epochs.begin({.term = own, .epoch = 0}, own));
+  EXPECT_EQ(epochs.latest(), 0u);
+  for (const std::uint32_t known : {Xid::max_epoch, 0u})
+    EXPECT_EQ(epochs.history(own, known), History::complete);
+  for (const std::uint32_t other : {Xid::max_epoch - 1, 1u})
+    EXPECT_EQ(epochs.history(own, other), History::missing);
+  for (const Term other : {below, above}) EXPECT_EQ(epochs.history(other, 0), History::missing);
+}
+
+TEST(Epochs, OldestTermsExpire) {
+  Epochs epochs;
+  for (Term t(1); t <= Term(Epochs::max_terms + 1); t = t.next()) epochs.begin({.term = t}, t);
+  EXPECT_EQ(epochs.terms().size(), Epochs::max_terms);
+  EXPECT_EQ(epochs.history(Term(1), 0), History::expired);
+  EXPECT_EQ(epochs.history(Term(2), 0), History::complete);
 }
 
 TEST_F(ResolveTest, DecisionIsCommittedOnEveryNode) {

@@ -25,6 +25,7 @@ namespace test {
 inline constexpr std::uint64_t hour_ms = 3'600'000;
 inline constexpr std::uint32_t cluster_id = 7;
 inline constexpr std::uint32_t incarnation = 3;
+inline constexpr std::uint32_t epoch = 11;
 inline constexpr std::uint32_t term = 5;
 inline constexpr std::uint64_t begin_ms = 1'700'000'000'000;
 inline constexpr std::uint32_t timeout_s = 30;
@@ -34,7 +35,7 @@ inline constexpr std::uint64_t after_deadline_ms = deadline_ms + 1'000;
 
 inline Xid make_xid(std::uint32_t sequence = 1, std::uint32_t xid_term = term) {
   return {.cluster_id = cluster_id,
-          .incarnation = incarnation,
+          .epoch = epoch,
           .term = xid_term,
           .timeout_s = timeout_s,
           .begin_ms = begin_ms,
@@ -58,6 +59,8 @@ inline Decide make_decide(const Xid& xid, const std::vector<Preparation>& prepar
 struct Leader {
   explicit Leader(const TransactionLimits& options = {}) : table(options, Term(term), decisions) {
     decisions.bootstrap(cluster_id, incarnation);
+    // Every term that a test uses has the epoch of make_xid().
+    for (Term t(1); t <= Term(term); t = t.next()) decisions.begin_epoch({.term = t, .epoch = epoch}, t);
     table.set_last_session(session_number(Term(term), 9));
   }
   Leader(const Leader&) = delete;

@@ -45,6 +45,8 @@ env:
   {{- end }}
   - name: VOW_CLUSTER_INITIAL
     valueFrom: {configMapKeyRef: {name: {{ include "vow.fullname" $ }}, key: initial}}
+  - name: VOW_CLUSTER_STANDBYS
+    valueFrom: {configMapKeyRef: {name: {{ include "vow.fullname" $ }}, key: standbys, optional: true}}
   # A subdirectory, because the root of a volume may contain lost+found.
   - {name: VOW_NODE_DATA, value: /var/lib/vow/data}
   - {name: VOW_CONFIG, value: /etc/vow/config/vow.toml}
@@ -100,7 +102,11 @@ volumeMounts:
 {{/* Defines the shell function has_nodes, which succeeds if any node has a pod. Exits if DNS does not work. */}}
 {{- define "vow.hasNodesFunction" -}}
 has_nodes() {
-  getent hosts {{ include "vow.domain" . }}. >/dev/null && return
+  # getent does not distinguish a timeout from a name that does not exist.
+  for _ in 1 2 3 4 5; do
+    getent hosts {{ include "vow.domain" . }}. >/dev/null && return
+    sleep 1
+  done
   getent hosts kubernetes.default.svc.{{ .Values.clusterDomain }}. >/dev/null && return 1
   echo "Cannot resolve names in {{ .Values.clusterDomain }}. Check the cluster's DNS and the value clusterDomain." >&2
   exit 1

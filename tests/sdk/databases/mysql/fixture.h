@@ -37,7 +37,7 @@ inline preparation new_preparation(const preparation& like = {}) {
   static thread_local std::mt19937_64 random(std::random_device{}());
   txn::Xid xid;
   xid.cluster_id = 1;
-  xid.incarnation = 1;
+  xid.epoch = 1;
   xid.term = 1;
   xid.begin_ms = 1'700'000'000'000;
   xid.timeout_s = 60;

@@ -23,7 +23,7 @@ class OnePhase : public OnSharedServer {
     static std::uint32_t sequence = 0;
     txn::Xid xid;
     xid.cluster_id = 1;
-    xid.incarnation = 1;
+    xid.epoch = 1;
     xid.term = 2;
     const auto now = std::chrono::system_clock::now().time_since_epoch() - 60s + timeout;
     xid.begin_ms = static_cast<std::uint64_t>(std::chrono::floor<std::chrono::milliseconds>(now).count());

@@ -22,7 +22,7 @@ namespace vow::postgres {
 
 using std::chrono::milliseconds;
 
-inline const preparation some_preparation = {"00000008000000c1m3nqpl1o0000000u0001g002", "orders_1", 77};
+inline const preparation some_preparation = {"00000000060r1rtcqgs000001000000u0001g002", "orders_1", 77};
 
 inline bool eventually_true(const std::function<bool()>& condition,
                             milliseconds within = milliseconds(20'000)) {
@@ -97,7 +97,7 @@ class OnPostgres : public ::testing::Test {
     return *adapter_;
   }
   static preparation preparation_of(const std::string& branch, std::uint64_t nonce = 1) {
-    return {"00000008000000c1m3nqpl1o0000000u0001g002", branch, nonce};
+    return {"00000000060r1rtcqgs000001000000u0001g002", branch, nonce};
   }
   static std::unique_ptr<branch> begin_on(server& owner, const preparation& xa_id,
                                           milliseconds time_left = milliseconds(20'000)) {

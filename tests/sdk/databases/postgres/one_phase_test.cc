@@ -65,7 +65,7 @@ TEST_F(OnePhase, KilledSessionLeavesNothing) {
 
 TEST_F(OnePhase, RejectsCommitAfterDeadline) {
   preparation late = id_;
-  late.xid = "00000008000000c1m3nqpl1o0000000u0001g002";
+  late.xid = "00000000060r1rtcqgs000001000000u0001g002";
   const auto branch = begin(late);
   work_of(*branch).exec("insert into account values (1, 10)");
   EXPECT_EQ(code_of([&] { branch->commit_one_phase(late); }), "VOW-5227");

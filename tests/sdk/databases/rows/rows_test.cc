@@ -49,7 +49,7 @@ class RowsTest : public ClusterFixture {
     const auto now = std::chrono::system_clock::now().time_since_epoch();
     txn::Xid xid;
     xid.cluster_id = 7;
-    xid.incarnation = 1;
+    xid.epoch = 1;
     xid.term = 1;
     xid.session = 3;
     xid.sequence = ++sequence;

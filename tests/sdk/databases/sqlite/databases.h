@@ -28,7 +28,7 @@ inline preparation new_preparation(std::chrono::milliseconds begun_ago = {}, std
   static std::atomic<std::uint32_t> sequence{0};
   txn::Xid xid;
   xid.cluster_id = 7;
-  xid.incarnation = 1;
+  xid.epoch = 1;
   xid.term = 1;
   xid.session = 3;
   xid.sequence = ++sequence;

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "coordinator/server/log.h"
+#include "coordinator/server/logging/log.h"
 
 namespace vow::server {
 

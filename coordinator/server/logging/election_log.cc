@@ -1,4 +1,4 @@
-#include "coordinator/server/election_log.h"
+#include "coordinator/server/logging/election_log.h"
 
 #include <fmt/format.h>
 

@@ -11,7 +11,7 @@
 
 #include "coordinator/api/calls/audit_log.h"
 #include "coordinator/common/base/result.h"
-#include "coordinator/server/log.h"
+#include "coordinator/server/logging/log.h"
 
 namespace vow::server {
 

@@ -1,4 +1,4 @@
-#include "coordinator/server/log_lines.h"
+#include "coordinator/server/logging/log_lines.h"
 
 #include <algorithm>
 #include <ctime>

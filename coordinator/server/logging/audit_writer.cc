@@ -1,4 +1,4 @@
-#include "coordinator/server/audit_writer.h"
+#include "coordinator/server/logging/audit_writer.h"
 
 #include <cerrno>
 #include <chrono>
@@ -10,7 +10,7 @@
 #include <pthread.h>
 #include <unistd.h>
 
-#include "coordinator/server/log_lines.h"
+#include "coordinator/server/logging/log_lines.h"
 
 namespace vow::server {
 namespace {

@@ -1,4 +1,4 @@
-#include "coordinator/server/log.h"
+#include "coordinator/server/logging/log.h"
 
 #include <atomic>
 #include <cerrno>
@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "coordinator/common/net/clock.h"
-#include "coordinator/server/log_lines.h"
+#include "coordinator/server/logging/log_lines.h"
 
 namespace vow::server {
 namespace {

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "coordinator/raft/raft.h"
-#include "coordinator/server/log.h"
+#include "coordinator/server/logging/log.h"
 #include "coordinator/state/machine/members.h"
 
 namespace vow::server {

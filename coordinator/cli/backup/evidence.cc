@@ -1,0 +1,168 @@
+#include "coordinator/cli/backup/evidence.h"
+
+#include <algorithm>
+#include <limits>
+#include <set>
+
+#include <fmt/format.h>
+
+#include "coordinator/history/entries.h"
+#include "coordinator/history/files.h"
+#include "coordinator/state/saga/records.h"
+#include "storage/disk/posix_disk.h"
+
+namespace vow::cli {
+namespace {
+
+struct DatabaseRows {
+  std::vector<FoundBranch> prepared;
+  std::vector<FoundBranch> finished;
+  std::vector<FoundBranch> steps;
+};
+
+DatabaseRows read_rows(const Databases& databases, std::vector<std::string>& gaps) {
+  DatabaseRows rows;
+  std::set<std::string> seen;  // a server lists the branches of all its databases
+  for (const auto& database : databases) {
+    const auto add_finished = [&](std::vector<FoundBranch>& to, const std::vector<FinishedBranch>& from) {
+      if (from.size() == max_listed_branches)
+        gaps.push_back(fmt::format(
+            "only the newest {} rows of vow_branch in {} were searched; query the table for each xid",
+            from.size(), database->redacted_url()));
+      for (const FinishedBranch& row : from)
+        to.push_back({row.id, row.committed ? "committed" : "cancelled", database->redacted_url()});
+    };
+    with_database("read a database", *database, [&] {
+      for (const PreparedBranch& branch : database->prepared())
+        if (seen.insert(branch.id.name()).second)
+          rows.prepared.push_back({branch.id, "prepared", database->redacted_url()});
+      add_finished(rows.finished, database->finished(max_listed_branches));
+      add_finished(rows.steps, database->saga_steps());
+    });
+  }
+  return rows;
+}
+
+void add_commits(std::string_view entries, bool has_decisions, std::map<std::string, InDoubt>& transactions) {
+  for (const history::Entry& entry : history::parse_entries(entries)) {
+    const auto decoded = history::decode_entry(entry);
+    const auto* const info = decoded ? std::get_if<wire::TransactionInfo>(&*decoded) : nullptr;
+    const auto found = info != nullptr ? transactions.find(info->xid) : transactions.end();
+    if (found == transactions.end() || info->state != "committed") continue;
+    const bool is_forced = info->reason == txn::name(txn::Reason::forced);
+    if (!is_forced && !has_decisions) continue;
+    found->second.is_forced_commit |= is_forced;
+    auto& named = is_forced ? found->second.forced : found->second.decided.emplace();
+    for (const wire::BranchInfo& branch : info->branches)
+      named.push_back({info->xid, branch.branch, static_cast<std::uint64_t>(branch.nonce)});
+  }
+}
+
+storage::Result<void> search_commits(const std::string& directory, Evidence& evidence) {
+  // Allows for the tolerated skew of a begin time.
+  constexpr std::uint64_t slack_ms = 60'000;
+  const auto disk = storage::PosixDisk::open_directory(directory + "/history");
+  if (!disk) return Failure{disk.error()};
+  std::uint64_t since_ms = std::numeric_limits<std::uint64_t>::max();
+  for (const auto& [xid, transaction] : evidence.transactions)
+    since_ms = std::min(since_ms, txn::parse_xid(xid)->begin_ms);
+  for (const bool has_decisions : {true, false}) {
+    const auto damaged = history::FileSeries::salvage(
+        **disk, has_decisions ? "commits" : "others", since_ms - std::min(since_ms, slack_ms),
+        [&](std::string_view entries) { add_commits(entries, has_decisions, evidence.transactions); });
+    if (!damaged) return Failure{damaged.error()};
+    for (const std::string& file : *damaged)
+      evidence.gaps.push_back(
+          fmt::format("{}/history/{} is damaged, and was searched only in part", directory, file));
+  }
+  return {};
+}
+
+void find_sagas(std::vector<FoundBranch> steps, OutcomeQuerier& cluster, Evidence& evidence) {
+  for (FoundBranch& row : steps) {
+    const auto xid = txn::parse_xid(row.id.xid);
+    const auto branch = txn::BranchName::parse(row.id.branch);
+    if (!xid || !branch) continue;
+    evidence.saga_steps[to_string(sagas::SagaId{*xid, sagas::parse_step_name(*branch).saga_index})].push_back(
+        std::move(row));
+  }
+  std::vector<preparation> queries;
+  for (const auto& [saga, rows] : evidence.saga_steps)
+    queries.push_back({rows[0].id.xid, rows[0].id.branch, 1});
+  const std::vector<Outcome> outcomes = cluster.outcomes(queries);
+  auto outcome = outcomes.begin();
+  for (const auto& [saga, rows] : evidence.saga_steps)
+    if (*outcome++ == Outcome::history_lost) evidence.lost_sagas.push_back(saga);
+}
+
+}  // namespace
+
+std::string InDoubt::commit_evidence() const {
+  if (decided) return "an old member's history has the commit";
+  if (is_forced_commit) return "the commit of other branches is already forced";
+  const auto committed = std::ranges::find(branches, "committed", &FoundBranch::state);
+  return committed == branches.end() ? "" : fmt::format("branch {} has committed", committed->id.branch);
+}
+
+std::vector<preparation> InDoubt::preparations_to_commit(const std::vector<preparation>& chosen) const {
+  std::map<std::string, preparation> named;
+  for (const preparation& id : chosen) named.emplace(id.branch, id);
+  for (const preparation& id : forced) named.emplace(id.branch, id);
+  for (const preparation& id : decided.value_or(std::vector<preparation>())) named.emplace(id.branch, id);
+  for (const FoundBranch& found : branches) {
+    if (found.state == "committed") named.emplace(found.id.branch, found.id);
+    // The decision is complete, so a branch that it does not list is excluded.
+    if (decided) named.emplace(found.id.branch, preparation{found.id.xid, found.id.branch, 0});
+  }
+  std::map<std::string, preparation> unproven;
+  for (const FoundBranch& found : branches) {
+    if (found.state != "prepared" || named.contains(found.id.branch)) continue;
+    const auto [other, is_first] = unproven.emplace(found.id.branch, found.id);
+    if (!is_first)
+      throw CommandFailed(
+          {fmt::format("branch {} was prepared twice, and only one may commit", found.id.branch), "",
+           fmt::format("found {} and {}", other->second.name(), found.id.name()),
+           "Choose one with --preparation NAME. The other then rolls back.", "VOW-4034"});
+  }
+  named.merge(unproven);
+  std::vector<preparation> result;
+  for (auto& [branch, id] : named) result.push_back(std::move(id));
+  return result;
+}
+
+Evidence collect_evidence(const Databases& databases, const std::vector<std::string>& directories,
+                          OutcomeQuerier& cluster) {
+  Evidence evidence;
+  DatabaseRows rows = read_rows(databases, evidence.gaps);
+  std::vector<preparation> ids;
+  for (const FoundBranch& branch : rows.prepared) ids.push_back(branch.id);
+  const std::vector<Outcome> outcomes = cluster.outcomes(ids);
+  for (std::size_t i = 0; i < ids.size(); ++i) {
+    if (outcomes[i] == Outcome::undetermined)
+      throw CommandFailed({"cannot determine the outcome of " + ids[i].name(), "", "the leader is changing",
+                           "Retry in a few seconds.", "VOW-4001"});
+    if (outcomes[i] == Outcome::committed) evidence.committing.push_back(ids[i]);
+    if (outcomes[i] == Outcome::history_lost)
+      evidence.transactions[ids[i].xid].branches.push_back(rows.prepared[i]);
+  }
+  for (FoundBranch& row : rows.finished) {
+    const auto found = evidence.transactions.find(row.id.xid);
+    if (found != evidence.transactions.end()) found->second.branches.push_back(std::move(row));
+  }
+
+  ids.clear();
+  for (const auto& [xid, transaction] : evidence.transactions) ids.push_back({xid, {}, 0});
+  const std::vector<Outcome> whole = cluster.outcomes(ids);
+  for (std::size_t i = 0; i < ids.size(); ++i)
+    evidence.transactions[ids[i].xid].is_forced_commit = whole[i] == Outcome::committed;
+
+  for (const std::string& directory : directories) {
+    if (const auto searched = search_commits(directory, evidence); !searched)
+      throw CommandFailed({"cannot read the history", directory, searched.error().message,
+                           "Pass the data directory of a stopped member.", "VOW-4005"});
+  }
+  find_sagas(std::move(rows.steps), cluster, evidence);
+  return evidence;
+}
+
+}  // namespace vow::cli

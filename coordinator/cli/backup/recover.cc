@@ -1,0 +1,271 @@
+// vow recover status|list|resolve|finish
+#include <algorithm>
+#include <memory>
+
+#include <Poco/JSON/Array.h>
+#include <fmt/format.h>
+
+#include "coordinator/cli/backup/evidence.h"
+#include "coordinator/cli/commands/commands.h"
+#include "coordinator/cli/commands/flags.h"
+#include "coordinator/cli/format/table.h"
+#include "coordinator/cli/format/time.h"
+#include "coordinator/state/saga/records.h"
+
+namespace vow::cli {
+namespace {
+
+struct RecoverFlags {
+  DatabaseFlags databases;
+  std::vector<std::string> histories;
+  std::string xid;
+  bool commit = false;
+  bool rollback = false;
+  std::vector<std::string> preparations;
+  std::vector<std::string> excluded;
+  bool holders_stopped = false;
+};
+
+Evidence find_evidence(const Context& context, const RecoverFlags& flags) {
+  const Databases databases = open_databases(context, flags.databases);
+  const Client client = context.client();
+  OutcomeQuerier cluster(client.client_addresses("cannot query the cluster"), client.credentials());
+  Evidence evidence = collect_evidence(databases, flags.histories, cluster);
+  if (!evidence.transactions.empty())
+    for (const std::string& gap : evidence.gaps)
+      context.report({"the evidence is incomplete", "", gap, "", "VOW-4034"});
+  return evidence;
+}
+
+Exit show_recovery(const Context& context, const RecoverFlags&) {
+  const auto info = context.client().call("cannot query the recovery", calls::show_recovery);
+  if (info->restored_ms == 0) {
+    context.print(info.json, "This cluster was never restored.\n");
+    return Exit::ok;
+  }
+  std::string text = fmt::format(
+      "Restored {} by {}: {}\nThe restored state is from {}; later decisions were lost.\n"
+      "Forced outcomes: {}. Suspended sagas: {}.\n",
+      ago(info->restored_ms), sanitize(info->operator_name), sanitize(info->reason),
+      info->backup_ms == 0 ? "before the first transaction" : ago(info->backup_ms), info->forced_outcomes,
+      info->suspended_sagas);
+  if (info->recovering)
+    text += fmt::format(
+        "\nThe cluster is in recovery mode: new transactions commit, but no lock is granted. Next:\n"
+        "  1. Restart all participant processes. A paused one may still hold a commit command.\n"
+        "  2. Run `vow recover list --db URL...` with every participant database.\n"
+        "  3. Resolve each transaction in doubt, and resume each suspended saga.\n"
+        "  4. Run `vow recover finish --db URL...`{}.\n",
+        info->leases_expire_in_ms == 0
+            ? ""
+            : fmt::format(" in {}, when the old leases have expired",
+                          humanize_duration(static_cast<std::uint64_t>(info->leases_expire_in_ms))));
+  context.print(info.json, text);
+  return info->recovering || info->suspended_sagas > 0 ? Exit::degraded : Exit::ok;
+}
+
+// The text and JSON of `vow recover list`.
+struct RecoveryListing {
+  std::string text;
+  Poco::JSON::Array transactions;
+  Poco::JSON::Array sagas;
+
+  Poco::JSON::Array add_rows(const std::vector<FoundBranch>& rows, const auto& label) {
+    Poco::JSON::Array array;
+    for (const FoundBranch& row : rows) {
+      text += fmt::format("  {:9}  {}  in {}\n", row.state, sanitize(label(row.id)), sanitize(row.database));
+      array.add(json_object({{"name", label(row.id)}, {"state", row.state}, {"database", row.database}}));
+    }
+    return array;
+  }
+
+  void add_transaction(const std::string& xid, const InDoubt& transaction) {
+    const std::string proof = transaction.commit_evidence();
+    text += fmt::format("Transaction {}, begun {}\n", xid,
+                        ago(static_cast<std::int64_t>(txn::parse_xid(xid)->begin_ms)));
+    const auto rows = add_rows(transaction.branches, [](const preparation& id) { return id.name(); });
+    text += proof.empty()
+                ? "  No proof of a commit. Search the databases' logs for other branches before you roll "
+                  "back (docs/runbooks/restore.md).\n\n"
+                : fmt::format("  Commit it: {}.\n\n", proof);
+    transactions.add(json_object({{"xid", xid},
+                                  {"conclusion", std::string(proof.empty() ? "no_proof" : "commit")},
+                                  {"evidence", proof},
+                                  {"branches", rows}}));
+  }
+
+  // `info` is null for a saga that the cluster has lost.
+  void add_saga(const std::string& saga, const wire::SagaInfo* info, const std::vector<FoundBranch>& steps) {
+    text += fmt::format("Saga {}{}\n", saga,
+                        info != nullptr
+                            ? fmt::format(" ({}), {} at the backup", sanitize(info->name), info->state)
+                            : ", started after the backup");
+    const auto rows = add_rows(steps, [&](const preparation& id) {
+      const std::size_t step = sagas::parse_step_name(*txn::BranchName::parse(id.branch)).step;
+      return info != nullptr && step < info->steps.size() ? info->steps[step].name
+                                                          : fmt::format("step {}", step);
+    });
+    text += info != nullptr
+                ? "  Skip the steps that have completed since (`vow saga skip`), then run `vow saga resume`. "
+                  "Only steps with rows are shown. A saga that is written as code may have added steps "
+                  "(docs/runbooks/restore.md).\n\n"
+                : "  The cluster has lost it. If it did not finish, complete or compensate it manually.\n\n";
+    sagas.add(json_object(
+        {{"saga", saga}, {"state", std::string(info != nullptr ? "suspended" : "lost")}, {"steps", rows}}));
+  }
+};
+
+std::vector<wire::SagaInfo> suspended_sagas(const Client& client) {
+  std::vector<wire::SagaInfo> suspended;
+  wire::ListSagasRequest request;
+  request.unfinished = true;
+  request.limit = 1'000;
+  while (true) {
+    const auto page = client.call_leader("cannot list sagas", calls::list_sagas, request);
+    if (page->sagas.empty()) return suspended;
+    std::ranges::copy_if(page->sagas, std::back_inserter(suspended), &wire::SagaInfo::suspended);
+    request.__set_after(page->sagas.back().saga);
+  }
+}
+
+Exit list_in_doubt(const Context& context, const RecoverFlags& flags) {
+  Evidence evidence = find_evidence(context, flags);
+  const std::vector<wire::SagaInfo> suspended = suspended_sagas(context.client());
+  RecoveryListing listing;
+  for (const auto& [xid, transaction] : evidence.transactions) listing.add_transaction(xid, transaction);
+  for (const wire::SagaInfo& saga : suspended)
+    listing.add_saga(saga.saga, &saga, evidence.saga_steps[saga.saga]);
+  for (const std::string& saga : evidence.lost_sagas)
+    listing.add_saga(saga, nullptr, evidence.saga_steps[saga]);
+  listing.text += fmt::format("Transactions in doubt: {}. Suspended sagas: {}. Lost sagas: {}.\n",
+                              evidence.transactions.size(), suspended.size(), evidence.lost_sagas.size());
+  if (!evidence.transactions.empty())
+    listing.text +=
+        "Resolve each with: vow recover resolve XID --commit|--rollback --db URL... --reason TEXT\n";
+  context.print(json_object({{"transactions", listing.transactions}, {"sagas", listing.sagas}}),
+                listing.text);
+  return evidence.transactions.empty() && suspended.empty() ? Exit::ok : Exit::degraded;
+}
+
+std::vector<preparation> chosen_preparations(const RecoverFlags& flags) {
+  std::vector<preparation> chosen;
+  for (const std::string& text : flags.preparations) {
+    if (!preparation::parse(text, chosen.emplace_back()) || chosen.back().xid != flags.xid)
+      throw CommandFailed({fmt::format("invalid preparation '{}'", text), "--preparation",
+                           "expected a name of this transaction, as `vow recover list` shows it", "",
+                           "VOW-4005"});
+  }
+  for (const std::string& branch : flags.excluded) chosen.push_back({flags.xid, branch, 0});
+  return chosen;
+}
+
+Exit resolve_in_doubt(const Context& context, const RecoverFlags& flags) {
+  if (flags.commit == flags.rollback)
+    throw CommandFailed({"pass either --commit or --rollback", "", "", "", "VOW-4005"});
+  auto request = context.admin_request<wire::ForceOutcomeRequest>("force an outcome");
+  const std::string error_prefix = fmt::format("cannot resolve {}", flags.xid);
+  const std::vector<preparation> chosen = chosen_preparations(flags);
+  // An admin who names the preparations needs no access to the databases.
+  const bool is_manual =
+      !chosen.empty() && flags.databases.urls.empty() && context.variable("VOW_DB").empty();
+  const InDoubt transaction = is_manual ? InDoubt() : find_evidence(context, flags).transactions[flags.xid];
+  if (transaction.branches.empty() && chosen.empty())
+    throw CommandFailed({error_prefix, "", "the databases hold no branch of it that is in doubt",
+                         "See `vow recover list` and `vow tx show`.", "VOW-4034"});
+  if (flags.rollback && !transaction.commit_evidence().empty())
+    throw CommandFailed({error_prefix, "",
+                         "it must not be rolled back, because " + transaction.commit_evidence(),
+                         "Resolve it with --commit.", "VOW-4034"});
+
+  request.xid = flags.xid;
+  request.committed = flags.commit;
+  std::string text =
+      fmt::format("Transaction {} is {}.\n", flags.xid, flags.commit ? "committed" : "rolled back");
+  for (const preparation& id :
+       flags.commit ? transaction.preparations_to_commit(chosen) : std::vector<preparation>()) {
+    wire::Preparation& named = request.preparations.emplace_back();
+    named.branch = id.branch;
+    named.nonce = static_cast<std::int64_t>(id.nonce);
+    text += id.nonce == 0 ? fmt::format("  excluded  branch {}\n", id.branch)
+                          : fmt::format("  commits   {}\n", id.name());
+  }
+  if (flags.commit)
+    text += "Branches in other databases stay in doubt until you repeat this command with them.\n";
+  context.print(context.client().call(error_prefix, calls::force_outcome, request).json,
+                text + "Participants finish their branches at their next recovery scan.\n");
+  return Exit::ok;
+}
+
+Exit finish_recovery(const Context& context, const RecoverFlags& flags) {
+  auto request = context.admin_request<wire::FinishRecoveryRequest>("leave recovery mode");
+  request.holders_stopped = flags.holders_stopped;
+  const std::string error_prefix = "cannot leave recovery mode";
+  const Evidence evidence = find_evidence(context, flags);
+  if (const std::size_t count = evidence.transactions.size(); count > 0)
+    throw CommandFailed({error_prefix, "", fmt::format("transactions are still in doubt: {}", count),
+                         "See `vow recover list`.", "VOW-4034"});
+  // The restore has dropped the named locks that such a transaction holds until its branches have committed.
+  const std::int64_t restored_ms = context.client().call(error_prefix, calls::show_recovery)->restored_ms;
+  for (const preparation& id : evidence.committing)
+    if (static_cast<std::int64_t>(txn::parse_xid(id.xid)->begin_ms) < restored_ms)
+      throw CommandFailed({error_prefix, "", fmt::format("{} must commit, but is still prepared", id.name()),
+                           "Start its participant, and retry after its next recovery scan.", "VOW-4034"});
+  context.print(context.client().call(error_prefix, calls::finish_recovery, request).json,
+                "The cluster has left recovery mode and grants locks again. Check it with `vow audit`.\n");
+  return Exit::ok;
+}
+
+}  // namespace
+
+void add_recover(CLI::App& app, Context& context) {
+  CLI::App* group = add_group(app, "recover", "Resolve the work whose history a restore has lost");
+  const auto flags = std::make_shared<RecoverFlags>();
+  const auto add_command = subcommand_adder(*group, context, flags);
+  add_command("status", "Show the latest restore and the remaining steps (exit 2 if there are any)",
+              "vow recover status", show_recovery);
+  CLI::App* list = add_command(
+      "list", "List the transactions and sagas in doubt, with the evidence (exit 2 if there are any)",
+      "vow recover list --db postgresql://vow@db.example/orders", list_in_doubt);
+
+  CLI::App* resolve = as_admin_action(
+      add_command("resolve", "Force the outcome of a transaction in doubt, permanently",
+                  "vow recover resolve 0p3k2e00001g8002nq4v6s1f00g000001000000a --commit --db "
+                  "postgresql://vow@db.example/orders --reason 'payment is in the binary log'",
+                  resolve_in_doubt),
+      context);
+  resolve->add_option("xid", flags->xid, "Transaction ID")->required()->option_text("XID");
+  CLI::Option* commit =
+      resolve->add_flag("--commit", flags->commit, "Commit its branches in the given databases");
+  resolve->add_flag("--rollback", flags->rollback, "Roll back all of its branches");
+  resolve
+      ->add_option("--preparation", flags->preparations,
+                   "Commit this preparation, and no other of its branch; repeatable")
+      ->allow_extra_args(false)
+      ->needs(commit)
+      ->option_text("NAME");
+  resolve
+      ->add_option("--exclude", flags->excluded,
+                   "Roll back this branch although the transaction commits; repeatable")
+      ->allow_extra_args(false)
+      ->needs(commit)
+      ->option_text("BRANCH");
+
+  CLI::App* finish = as_admin_action(
+      add_command("finish", "Leave recovery mode, so that locks are granted again",
+                  "vow recover finish --db postgresql://vow@db.example/orders --reason 'all resolved'",
+                  finish_recovery),
+      context);
+  finish->add_flag(
+      "--holders-stopped", flags->holders_stopped,
+      "Confirm that all processes that held locks have stopped, instead of waiting for their leases");
+
+  for (CLI::App* subcommand : {list, resolve, finish}) add_database_flags(*subcommand, flags->databases);
+  for (CLI::App* subcommand : {list, resolve})
+    subcommand
+        ->add_option("--history", flags->histories,
+                     "Data directory of an old member to search for commits; repeatable")
+        ->allow_extra_args(false)
+        ->option_text("DIRECTORY");
+}
+
+}  // namespace vow::cli

@@ -1,0 +1,271 @@
+// vow snapshot save|verify|restore
+#include <algorithm>
+#include <filesystem>
+#include <iterator>
+#include <memory>
+#include <sstream>
+
+#include <Poco/Base64Decoder.h>
+#include <fcntl.h>
+#include <fmt/chrono.h>
+#include <unistd.h>
+
+#include "coordinator/cli/commands/commands.h"
+#include "coordinator/cli/commands/config_flags.h"
+#include "coordinator/cli/format/table.h"
+#include "coordinator/cli/format/time.h"
+#include "coordinator/server/backup.h"
+#include "storage/disk/posix_file.h"
+
+namespace vow::cli {
+namespace {
+
+namespace fs = std::filesystem;
+using server::Backup;
+
+// The replicated time advances every minute while the cluster has a leader.
+constexpr std::int64_t stale_after_ms = 300'000;
+constexpr std::string_view backup_suffix = ".snapshot";
+
+struct SnapshotFlags {
+  std::string path;
+  std::size_t keep = 0;
+  bool local = false;
+  std::uint32_t cluster_id = 0;
+  std::uint64_t min_token = 0;
+  ConfigFlags config;
+};
+
+template <class T>
+T value_or_fail(storage::Result<T> result, const std::string& action, const std::string& path,
+                const char* remedy, const char* code) {
+  if (!result)
+    throw CommandFailed({"cannot " + action, path, sanitize(result.error().message), remedy, code});
+  if constexpr (!std::is_void_v<T>) return *std::move(result);
+}
+
+Backup checked_backup(storage::Result<Backup> loaded, const SnapshotFlags& flags) {
+  Backup backup = value_or_fail(std::move(loaded), "use the backup", flags.path,
+                                "Nothing was changed. Use another backup.", "VOW-4030");
+  const std::uint32_t found = backup.state().decisions().cluster_id();
+  if (flags.cluster_id == 0 || flags.cluster_id == found) return backup;
+  throw CommandFailed({"cannot use the backup", flags.path,
+                       fmt::format("it belongs to cluster {}, not to cluster {}", found, flags.cluster_id),
+                       "Nothing was changed. Use a backup of that cluster.", "VOW-4030"});
+}
+
+std::int64_t state_time_ms(const machine::Machine& state) {
+  return static_cast<std::int64_t>(state.decisions().time_ms());
+}
+
+JsonObject backup_json(const std::string& path, const machine::Machine& state) {
+  return json_object({{"path", path},
+                      {"cluster_id", state.decisions().cluster_id()},
+                      {"index", state.applied().index.value()},
+                      {"term", state.applied().term.value()},
+                      {"time_ms", state_time_ms(state)}});
+}
+
+std::string describe_backup(const machine::Machine& state) {
+  return fmt::format(
+      "cluster {} at log index {}, {}", state.decisions().cluster_id(), state.applied().index.value(),
+      state_time_ms(state) == 0 ? "from before its first transaction" : "as of " + ago(state_time_ms(state)));
+}
+
+// A file that is removed unless it has been given its final name. A backup contains the hashes of tokens and the inputs
+// of sagas, so only its owner may read it.
+class Download {
+ public:
+  explicit Download(const fs::path& directory)
+      : directory_(directory), path_((directory / ".vow-download-XXXXXX").string()) {
+    const int descriptor = ::mkostemp(path_.data(), O_CLOEXEC);
+    if (descriptor < 0) check(storage::posix_failure("create", path_, errno));
+    file_.emplace(descriptor, path_);
+  }
+  ~Download() { ::unlink(path_.c_str()); }
+  Download(const Download&) = delete;
+  Download& operator=(const Download&) = delete;
+
+  [[nodiscard]] const std::string& path() const { return path_; }
+  [[nodiscard]] std::int64_t size() const { return size_; }
+  void append(std::string_view bytes) {
+    check(file_->write(static_cast<std::uint64_t>(size_), bytes));
+    size_ += std::ssize(bytes);
+  }
+  void install(const fs::path& target) {
+    check(file_->sync());
+    if (std::error_code ignored; fs::exists(target, ignored))
+      check(storage::posix_failure("create", target, EEXIST));
+    if (::rename(path_.c_str(), target.c_str()) != 0) check(storage::posix_failure("create", target, errno));
+    const int descriptor = ::open(directory_.c_str(), O_RDONLY | O_CLOEXEC);
+    if (descriptor < 0) check(storage::posix_failure("open", directory_, errno));
+    check(storage::PosixFile(descriptor, directory_).sync());
+  }
+
+ private:
+  void check(storage::Result<void> result) const {
+    value_or_fail(std::move(result), "write the backup", directory_,
+                  "Choose a new file name in a writable directory with free space.", "VOW-4031");
+  }
+
+  const fs::path directory_;
+  std::string path_;
+  std::optional<storage::PosixFile> file_;
+  std::int64_t size_ = 0;
+};
+
+void download_snapshot(const Context& context, bool local, Download& file) {
+  const std::string error_prefix = "cannot save a snapshot";
+  const Client client = context.client();
+  wire::SaveSnapshotRequest save;
+  save.operator_name = operator_identity();
+  const auto saved = client.call_nodes({}, error_prefix, calls::save_snapshot, save, local ? "self" : "");
+  wire::ReadSnapshotRequest read;
+  read.snapshot = saved->snapshot;
+  while ((read.offset = file.size()) < saved->size) {
+    std::istringstream encoded(
+        client.call_nodes({saved.node}, error_prefix, calls::read_snapshot, read, saved->node)->data);
+    Poco::Base64Decoder decoder(encoded);
+    const std::string bytes(std::istreambuf_iterator<char>(decoder), {});
+    if (bytes.empty())
+      throw CommandFailed({error_prefix, to_string(saved.node), "the node sent no data", "", "VOW-4004"});
+    file.append(bytes);
+  }
+}
+
+// Removes all but the `keep` newest files whose names were generated with this prefix. Returns their number.
+std::size_t prune_backups(const fs::path& directory, const std::string& prefix, std::size_t keep) {
+  std::vector<fs::path> backups;
+  std::error_code error;
+  for (const fs::directory_entry& entry : fs::directory_iterator(directory, error)) {
+    const std::string file_name = entry.path().filename();
+    if (file_name.starts_with(prefix) && file_name.ends_with(backup_suffix)) backups.push_back(entry.path());
+  }
+  std::ranges::sort(backups, std::greater());
+  std::size_t removed = 0;
+  for (std::size_t i = keep; i < backups.size(); ++i) removed += fs::remove(backups[i], error) ? 1 : 0;
+  return removed;
+}
+
+Exit save_backup(const Context& context, const SnapshotFlags& flags) {
+  std::error_code ignored;
+  const bool is_directory = fs::is_directory(flags.path, ignored);
+  if (flags.keep > 0 && !is_directory)
+    throw CommandFailed(
+        {"--keep needs a directory", flags.path, "", "Create the directory first.", "VOW-4005"});
+  Download file(is_directory ? fs::path(flags.path) : fs::absolute(flags.path).parent_path());
+  download_snapshot(context, flags.local, file);
+  const Backup backup = checked_backup(Backup::load_header(file.path()), flags);
+  const machine::Machine& state = backup.state();
+
+  const std::string prefix = fmt::format("vow-{}-", state.decisions().cluster_id());
+  const std::int64_t saved_ms = now_ms();
+  const fs::path target =
+      is_directory
+          ? fs::path(flags.path) / fmt::format("{}{:%Y%m%dT%H%M%S}.{:03}Z{}", prefix,
+                                               fmt::gmtime(saved_ms / 1'000), saved_ms % 1'000, backup_suffix)
+          : fs::path(flags.path);
+  file.install(target);
+  std::string text =
+      fmt::format("Saved {} ({} bytes): {}.\n", target.string(), file.size(), describe_backup(state));
+  const bool is_stale = state_time_ms(state) != 0 && saved_ms - state_time_ms(state) > stale_after_ms;
+  if (const std::size_t removed =
+          flags.keep > 0 && !is_stale ? prune_backups(flags.path, prefix, flags.keep) : 0)
+    text += fmt::format("Older backups removed: {}.\n", removed);
+  context.print(backup_json(target, state), text);
+  if (!is_stale) return Exit::ok;
+  context.report({"the backup is stale", target, "its node has been without a leader, or a clock is wrong",
+                  "No older backup was removed. See `vow status`.", "VOW-4032"});
+  return Exit::degraded;
+}
+
+Exit verify_backup(const Context& context, const SnapshotFlags& flags) {
+  const Backup backup = checked_backup(Backup::load(flags.path), flags);
+  const machine::Machine& state = backup.state();
+  JsonObject json = backup_json(flags.path, state);
+  json.set("decisions", state.decisions().size());
+  json.set("sagas", state.sagas().size());
+  context.print(json, fmt::format("{} is intact: {}.\nDecisions: {} ({} unfinished). Running sagas: {}.\n",
+                                  flags.path, describe_backup(state), state.decisions().size(),
+                                  state.decisions().unfinished(), state.sagas().size()));
+  return Exit::ok;
+}
+
+Exit restore_backup(const Context& context, const SnapshotFlags& flags) {
+  context.require_reason("restore a backup");
+  const server::ServeConfig config = effective_config(context, flags.config).config;
+  if (config.node.data.empty())
+    throw CommandFailed({"node.data is not set", "", "a restore needs an empty data directory",
+                         "Pass the configuration with which the restored node will start.", "VOW-1005"});
+  Backup backup = checked_backup(Backup::load(flags.path), flags);
+  JsonObject json = backup_json(flags.path, backup.state());
+  std::string text = fmt::format("Restored {}.\n", describe_backup(backup.state()));
+
+  machine::Restore restore;
+  restore.timestamp_ms = static_cast<std::uint64_t>(now_ms());
+  restore.peer_address = config.peer.advertise.port == 0 ? "" : to_string(config.peer.advertise);
+  restore.min_token = flags.min_token;
+  restore.operator_name = operator_identity();
+  restore.reason = context.reason.substr(0, 1'024);
+  const NodeId node =
+      value_or_fail(backup.restore_to(config.node.data, std::move(restore)), "restore to the data directory",
+                    config.node.data, "Stop its node, and restore to an empty directory.", "VOW-4033");
+  json.set("node", to_string(node));
+  json.set("skipped_entries", backup.skipped_entries());
+  if (backup.skipped_entries() > 0)
+    text += fmt::format("Log entries left out because they are not known to be committed: {}.\n",
+                        backup.skipped_entries());
+  context.print(json,
+                text + fmt::format("{} now holds node {}, the only voter. Next:\n"
+                                   "  1. Make sure that no old member can ever start again.\n"
+                                   "  2. Start this node, and then the others with empty data directories.\n"
+                                   "  3. Run `vow recover status`.\n",
+                                   config.node.data, node.value()));
+  return Exit::ok;
+}
+
+}  // namespace
+
+void add_snapshot(CLI::App& app, Context& context) {
+  CLI::App* group = add_group(app, "snapshot", "Save, verify and restore backups");
+  const auto flags = std::make_shared<SnapshotFlags>();
+  const auto add_command = subcommand_adder(*group, context, flags);
+
+  CLI::App* save = add_command("save", "Download a backup of the replicated state (exit 2 if it is stale)",
+                               "vow snapshot save /backups --keep 48", save_backup);
+  save->add_option("path", flags->path, "New file, or a directory in which a name is generated")
+      ->required()
+      ->option_text("PATH");
+  save->add_option("--keep", flags->keep,
+                   "Then remove all but the N newest backups of this cluster from the directory")
+      ->option_text("N");
+  save->add_flag("--local", flags->local, "Use the node that receives the request instead of the leader");
+
+  CLI::App* verify = add_command("verify", "Check that a backup is intact and can be restored",
+                                 "vow snapshot verify /backups/latest.snapshot", verify_backup);
+  verify->add_option("path", flags->path, "Backup file, or the data directory of a stopped node")
+      ->required()
+      ->option_text("PATH");
+
+  CLI::App* restore = as_admin_action(
+      add_command(
+          "restore", "Restore a backup to an empty data directory, after all old members have been stopped",
+          "vow snapshot restore --config /etc/vow/vow.toml --from latest.snapshot --reason 'site lost'",
+          restore_backup),
+      context);
+  restore
+      ->add_option("--from", flags->path, "Backup file, or the data directory of a stopped member or standby")
+      ->required()
+      ->option_text("PATH");
+  restore->add_option("--min-token", flags->min_token, "Make all later fencing tokens higher than this")
+      ->check(CLI::Range(std::uint64_t{0}, std::uint64_t{1} << 52))
+      ->option_text("TOKEN");
+  add_config_flags(*restore, flags->config);
+
+  for (CLI::App* subcommand : {save, verify, restore})
+    subcommand
+        ->add_option("--cluster-id", flags->cluster_id, "Fail unless the backup belongs to this cluster")
+        ->option_text("ID");
+}
+
+}  // namespace vow::cli

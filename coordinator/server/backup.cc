@@ -1,0 +1,120 @@
+#include "coordinator/server/backup.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <random>
+
+#include <fcntl.h>
+#include <fmt/format.h>
+
+#include "coordinator/server/node_store.h"
+#include "storage/disk/posix_file.h"
+#include "storage/snapshot/snapshot_scan.h"
+
+namespace vow::server {
+namespace {
+
+Random unpredictable_random() {
+  std::random_device device;
+  return Random(std::uint64_t{device()} << 32 | device());
+}
+
+// The remedy for a member's corrupt store does not apply to a backup.
+Failure<storage::Error> backup_error(storage::Error error) {
+  error.message.resize(std::min(error.message.size(), error.message.find(storage::corruption_remedy)));
+  return {std::move(error)};
+}
+
+}  // namespace
+
+storage::Result<Backup> Backup::load(const std::string& path) {
+  Backup backup;
+  std::error_code ignored;
+  const bool is_directory = std::filesystem::is_directory(path, ignored);
+  if (const auto read = is_directory ? backup.read_directory(path) : backup.read_file(path, false); !read)
+    return backup_error(read.error());
+  if (backup.state().decisions().cluster_id() != 0) return backup;
+  return storage::failure(storage::Fault::not_found, "its node never received the state of a cluster");
+}
+
+storage::Result<Backup> Backup::load_header(const std::string& path) {
+  Backup backup;
+  if (const auto read = backup.read_file(path, true); !read) return backup_error(read.error());
+  return backup;
+}
+
+storage::Result<void> Backup::read_file(const std::string& path, bool header_only) {
+  const int descriptor = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  if (descriptor < 0) return storage::posix_failure("open", path, errno);
+  storage::PosixFile file(descriptor, path);
+  auto scan = storage::SnapshotScan::begin(file, path);
+  if (!scan) return Failure{scan.error()};
+  const auto undecodable = storage::failure(
+      storage::Fault::wrong_version,
+      "its checksums are valid, but this version of Vow cannot decode it; use the version that wrote it");
+  auto loader = replica_->begin_load();
+  std::uint64_t chunks = 0;
+  for (;; ++chunks) {
+    const auto chunk = scan->next();
+    if (!chunk) return Failure{chunk.error()};
+    if (!*chunk) break;
+    if ((chunks == 0 || !header_only) && !loader->add_chunk(**chunk)) return undecodable;
+  }
+  const auto configuration = raft::decode_configuration(scan->configuration());
+  if (chunks == 0 || !configuration) return undecodable;
+  source_ = {scan->log_position(), *configuration};
+  replica_->adopt(std::move(loader));
+  replica_->applied_to(source_.position);
+  return {};
+}
+
+storage::Result<void> Backup::read_directory(const std::string& path) {
+  const auto not_a_member =
+      storage::failure(storage::Fault::not_found, "it is not the data directory of a cluster member");
+  // Opening any other directory would initialize it.
+  if (std::error_code ignored; !std::filesystem::exists(path + "/node", ignored)) return not_a_member;
+  const auto store = NodeStore::open(path, unpredictable_random());
+  if (!store) return Failure{store.error()};
+  if (!(*store)->has_cluster()) return not_a_member;
+  if (auto opened = (*store)->open_log(); !opened) return opened;
+  const auto replayed = node::replay_committed((*store)->log(), (*store)->snapshots(), *replica_);
+  if (!replayed) return Failure{replayed.error()};
+  source_ = *replayed;
+  return {};
+}
+
+storage::Result<NodeId> Backup::restore_to(const std::string& directory, machine::Restore restore) {
+  Random random = unpredictable_random();
+  const auto store = NodeStore::open(directory, random.fork());
+  if (!store) return Failure{store.error()};
+  if ((*store)->has_cluster())
+    return storage::failure(
+        storage::Fault::wrong_identity,
+        fmt::format("it already holds node {} of cluster {}, and a restore never deletes data",
+                    (*store)->identity().node.value(), (*store)->identity().cluster_id));
+  for (const char* const name : {"/log", "/snapshots"}) {
+    const auto is_data = [](const auto& file) {
+      return file.path().filename() != storage::PosixDisk::lock_name;
+    };
+    if (std::error_code ignored;
+        std::ranges::any_of(std::filesystem::directory_iterator(directory + name, ignored), is_data))
+      return storage::failure(
+          storage::Fault::wrong_identity,
+          fmt::format("{}{} is not empty, and a restore never deletes data", directory, name));
+  }
+  restore.node = (*store)->identity().node;
+  do {
+    restore.incarnation = static_cast<std::uint32_t>(random.between(1, machine::Restore::max_incarnation));
+  } while (std::ranges::count(state().decisions().incarnations(), restore.incarnation) > 0);
+  replica_->restore_from_backup(restore);
+
+  raft::Configuration configuration;
+  configuration.voters = {restore.node};
+  configuration.version = source_.configuration.version;
+  const auto initialized = (*store)->init_cluster(state().decisions().cluster_id(), restore.incarnation,
+                                                  *replica_, configuration, state().applied());
+  if (!initialized) return Failure{initialized.error()};
+  return restore.node;
+}
+
+}  // namespace vow::server

@@ -1,0 +1,40 @@
+// Reads a backup and restores it to an empty data directory (docs/runbooks/restore.md).
+//
+// The source is a snapshot file from `vow snapshot save`, or the data directory of a stopped member or standby. All of
+// them may lack committed entries, so they are treated alike.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "coordinator/node/boot.h"
+#include "coordinator/service/context/replica.h"
+
+namespace vow::server {
+
+class Backup {
+ public:
+  // Verifies the whole source and loads its state.
+  [[nodiscard]] static storage::Result<Backup> load(const std::string& path);
+  // Verifies the checksums of a snapshot file, and loads only the cluster's identity and time. Uses little memory.
+  [[nodiscard]] static storage::Result<Backup> load_header(const std::string& path);
+
+  [[nodiscard]] const machine::Machine& state() const { return replica_->machine(); }
+  // Returns the number of log entries of a data directory that are not known to be committed, and were left out.
+  [[nodiscard]] std::uint64_t skipped_entries() const { return source_.skipped; }
+
+  // Makes `directory` the only voter of a new incarnation of the cluster, and returns its node id. Chooses the node id
+  // and the incarnation in `restore`. Fails, and changes nothing, if the directory belongs to a cluster.
+  [[nodiscard]] storage::Result<NodeId> restore_to(const std::string& directory, machine::Restore restore);
+
+ private:
+  Backup() = default;
+  [[nodiscard]] storage::Result<void> read_file(const std::string& path, bool header_only);
+  [[nodiscard]] storage::Result<void> read_directory(const std::string& path);
+
+  std::unique_ptr<services::Replica> replica_ = std::make_unique<services::Replica>();
+  node::Replayed source_;
+};
+
+}  // namespace vow::server

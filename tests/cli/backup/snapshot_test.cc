@@ -1,0 +1,161 @@
+// `vow snapshot` with real nodes.
+#include <filesystem>
+#include <fstream>
+
+#include <gmock/gmock.h>
+
+#include "tests/cli/cluster_fixture.h"
+#include "tests/cli/json_view.h"
+#include "tests/cli/terminal.h"
+#include "tests/support/eventually.h"
+
+#include "vow/client.h"
+
+namespace vow::cli {
+namespace {
+
+namespace fs = std::filesystem;
+using ::testing::HasSubstr;
+
+class Snapshots : public ::testing::Test {
+ protected:
+  [[nodiscard]] std::string path(const std::string& name) const { return directory_.path() + "/" + name; }
+  static CliResult run_at(const std::string& address, const std::vector<std::string>& words) {
+    return run_vow(words, {{"VOW_ENDPOINTS", address}});
+  }
+  static CliResult restore(const std::string& from, const std::string& to,
+                           std::vector<std::string> more = {}) {
+    more.insert(more.begin(), {"snapshot", "restore", "--from", from, "--node.data", to, "--reason", "test"});
+    return run_vow(more);
+  }
+  static std::string read_file(const std::string& file) {
+    std::ifstream in(file, std::ios::binary);
+    return {std::istreambuf_iterator<char>(in), {}};
+  }
+
+  const vow::testing::TemporaryDirectory directory_{vow::testing::TemporaryDirectory::Location::memory};
+};
+
+TEST_F(Snapshots, RestoresTheStateAtTheTimeOfTheBackup) {
+  TestCluster cluster;
+  // Enough state for several downloaded parts.
+  std::vector<preparation> kept;
+  for (int i = 0; i < 100; ++i) {
+    kept = {cluster.new_preparation()};
+    for (int branch = 0; branch < 200; ++branch)
+      kept.push_back(cluster.sibling(kept[0], "branch" + std::to_string(branch)));
+    cluster.commit(kept);
+  }
+  const CliResult saved = run_at(cluster.address(), {"snapshot", "save", path("backup")});
+  ASSERT_EQ(saved.exit, Exit::ok) << saved.err;
+  EXPECT_GT(fs::file_size(path("backup")), limits::snapshot_chunk_bytes);
+  EXPECT_EQ(fs::status(path("backup")).permissions(), fs::perms::owner_read | fs::perms::owner_write);
+  EXPECT_THAT(run_vow({"snapshot", "verify", path("backup")}).out,
+              HasSubstr("Decisions: 100 (100 unfinished)"));
+  const preparation lost = cluster.new_preparation();
+  cluster.commit({lost});
+
+  cluster.replace_data([&](const std::string& data, const std::string& peer) {
+    const CliResult restored = restore(path("backup"), data, {"--peer.listen", peer});
+    EXPECT_EQ(restored.exit, Exit::ok) << restored.err;
+  });
+  EXPECT_THAT(run_at(cluster.address(), {"tx", "show", kept[0].xid}).out, HasSubstr("committing"));
+  EXPECT_THAT(run_at(cluster.address(), {"tx", "show", lost.xid}).out, HasSubstr("history_lost"));
+  const CliResult status = run_at(cluster.address(), {"recover", "status"});
+  EXPECT_EQ(status.exit, Exit::degraded);
+  EXPECT_THAT(status.out, HasSubstr("is in recovery mode"));
+}
+
+TEST_F(Snapshots, RejectsUnusableBackupsBeforeWriting) {
+  ASSERT_EQ(run_at(shared_cluster().address(), {"snapshot", "save", path("backup")}).exit, Exit::ok);
+  const std::string intact = read_file(path("backup"));
+  const auto error_for = [&](const std::string& bytes, std::vector<std::string> flags = {}) {
+    std::ofstream(path("other"), std::ios::binary) << bytes;
+    const CliResult result = restore(path("other"), path("data"), std::move(flags));
+    EXPECT_EQ(result.exit, Exit::error);
+    EXPECT_FALSE(fs::exists(path("data")));
+    return result.err;
+  };
+  for (std::size_t size = 0; size < intact.size(); size += 1 + intact.size() / 20) {
+    EXPECT_THAT(error_for(intact.substr(0, size)), HasSubstr("VOW-4030"));
+    std::string damaged = intact;
+    damaged[size] ^= 1;
+    EXPECT_THAT(error_for(damaged), HasSubstr("VOW-4030"));
+  }
+  EXPECT_THAT(error_for(std::string(100, 'x')), HasSubstr("not a snapshot"));
+  EXPECT_THAT(error_for(intact, {"--cluster-id", "1"}), HasSubstr("not to cluster 1"));
+  EXPECT_THAT(restore(directory_.path(), path("data")).err, HasSubstr("not the data directory"));
+  EXPECT_FALSE(fs::exists(path("node")));
+}
+
+TEST_F(Snapshots, NeverOverwritesData) {
+  const std::string address = shared_cluster().address();
+  ASSERT_EQ(run_at(address, {"snapshot", "save", path("backup")}).exit, Exit::ok);
+  EXPECT_THAT(run_at(address, {"snapshot", "save", path("backup")}).err, HasSubstr("VOW-4031"));
+  ASSERT_EQ(restore(path("backup"), path("data")).exit, Exit::ok);
+  const std::string identity = read_file(path("data/node"));
+  EXPECT_THAT(restore(path("backup"), path("data")).err, HasSubstr("never deletes data"));
+  EXPECT_EQ(read_file(path("data/node")), identity);
+
+  fs::create_directories(path("new/snapshots"));
+  fs::copy_file(path("backup"), path("new/snapshots/backup"));
+  EXPECT_THAT(restore(path("new/snapshots/backup"), path("new")).err, HasSubstr("never deletes data"));
+  EXPECT_TRUE(fs::exists(path("new/snapshots/backup")));
+}
+
+TEST_F(Snapshots, KeepsTheNewestBackupsOfTheCluster) {
+  std::ofstream(path("vow-1-20200101T000000.000Z.snapshot")) << "of another cluster";
+  std::vector<std::string> saved;
+  for (int i = 0; i < 3; ++i) {
+    const CliResult result = run_at(shared_cluster().address(),
+                                    {"snapshot", "save", directory_.path(), "--keep", "2", "-o", "json"});
+    saved.push_back(Json::parse(result.out).text("path"));
+  }
+  EXPECT_THAT(
+      std::vector<fs::path>(fs::directory_iterator(directory_.path()), {}),
+      ::testing::UnorderedElementsAre(saved[1], saved[2], path("vow-1-20200101T000000.000Z.snapshot")));
+}
+
+TEST_F(Snapshots, ClientsOfTheRestoredClusterRejectTheOldMajority) {
+  vow::testing::InProcessCluster cluster(3, directory_.path());
+  (void)cluster.leader();
+  ASSERT_TRUE(eventually([&] {
+    return run_at(cluster.addresses()[0], {"snapshot", "save", directory_.path(), "--local"}).exit ==
+           Exit::ok;
+  }));
+  for (std::size_t i = 0; i < 3; ++i) cluster.stop(i);
+  fs::rename(cluster.data_directory(0), path("survivor"));
+  const CliResult restored =
+      restore(path("survivor"), cluster.data_directory(0), {"--peer.listen", cluster.peer_address(0)});
+  ASSERT_EQ(restored.exit, Exit::ok) << restored.err;
+  cluster.start(0);
+
+  std::atomic<bool> has_rejected = false;
+  client_options options;
+  options.endpoints = cluster.addresses();
+  options.log = [&](log_level, std::string_view message) {
+    if (message.find("from before a restore") != std::string_view::npos) has_rejected = true;
+  };
+  client application(options);
+  const auto begins = [&] {
+    return application
+        .try_run("probe", {.timeout = std::chrono::milliseconds(500)}, [](tx& txn) { return txn.xid(); })
+        .ok();
+  };
+  ASSERT_TRUE(eventually(begins));
+
+  cluster.start(1);
+  cluster.start(2);
+  const auto view = [&](std::size_t index) {
+    return Json::parse(run_at(cluster.addresses()[index], {"cluster", "status", "-o", "json"}).out);
+  };
+  ASSERT_TRUE(eventually([&] {
+    return run_at(cluster.addresses()[1], {"recover", "status"}).exit == Exit::ok;
+  })) << "the old majority elects a leader";
+  EXPECT_EQ(view(0).list("members").size(), 1u);
+  cluster.stop(0);
+  EXPECT_TRUE(eventually([&] { return has_rejected.load(); }));
+}
+
+}  // namespace
+}  // namespace vow::cli

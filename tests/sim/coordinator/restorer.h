@@ -1,0 +1,71 @@
+// A simulated admin who takes backups, destroys the cluster at a random time, restores it from a backup or from the disk
+// of a random member, and follows the restore runbook. This happens up to twice in a run.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "coordinator/service/context/replica.h"
+#include "tests/sim/coordinator/access_checker.h"
+#include "tests/sim/coordinator/client.h"
+#include "tests/sim/coordinator/database.h"
+#include "tests/sim/coordinator/lock_checker.h"
+#include "tests/sim/scenario.h"
+
+namespace vow::sim::coordinator {
+
+class Restorer {
+ public:
+  struct Checkers {
+    OutcomeChecker& outcomes;
+    LockChecker& locks;
+    AccessChecker& access;
+  };
+  Restorer(const Scenario::Context& context, ProgramFactory& programs, Checkers checkers,
+           std::vector<Client*> clients, std::vector<Database*> databases, Random random)
+      : world_(context.world),
+        cluster_(context.cluster),
+        programs_(programs),
+        checkers_(checkers),
+        clients_(std::move(clients)),
+        databases_(std::move(databases)),
+        random_(random) {}
+
+  void start();
+  // Stops causing disasters. The recovery continues.
+  void settle() { settling_ = true; }
+
+ private:
+  struct Backup {
+    std::vector<std::string> chunks;
+    storage::LogPosition position;
+    OutcomeChecker::Checkpoint checkpoint;
+  };
+
+  void schedule_backup();
+  void save(services::Replica& replica);
+  // Takes a backup from the disk of a random member. Returns false if the disk cannot be read.
+  bool save_from_disk();
+  void schedule_disaster();
+  void restore(const Backup& backup);
+
+  void schedule_recovery();
+  void recover(services::NodeCoordinator& leader);
+  void resolve(services::NodeCoordinator& leader, const BranchKey& key);
+
+  World& world_;
+  Cluster& cluster_;
+  ProgramFactory& programs_;
+  const Checkers checkers_;
+  const std::vector<Client*> clients_;
+  const std::vector<Database*> databases_;
+  Random random_;
+  std::vector<Backup> backups_;
+  std::uint32_t restores_ = 0;
+  Time restored_at_ = 0;
+  bool settling_ = false;
+};
+
+}  // namespace vow::sim::coordinator
