@@ -92,16 +92,11 @@ storage::Result<NodeId> Backup::restore_to(const std::string& directory, machine
         storage::Fault::wrong_identity,
         fmt::format("it already holds node {} of cluster {}, and a restore never deletes data",
                     (*store)->identity().node.value(), (*store)->identity().cluster_id));
-  for (const char* const name : {"/log", "/snapshots"}) {
-    const auto is_data = [](const auto& file) {
-      return file.path().filename() != storage::PosixDisk::lock_name;
-    };
-    if (std::error_code ignored;
-        std::ranges::any_of(std::filesystem::directory_iterator(directory + name, ignored), is_data))
-      return storage::failure(
-          storage::Fault::wrong_identity,
-          fmt::format("{}{} is not empty, and a restore never deletes data", directory, name));
-  }
+  const auto has_files = (*store)->has_files();
+  if (!has_files) return Failure{has_files.error()};
+  if (*has_files)
+    return storage::failure(storage::Fault::wrong_identity,
+                            "log/ or snapshots/ is not empty, and a restore never deletes data");
   restore.node = (*store)->identity().node;
   do {
     restore.incarnation = static_cast<std::uint32_t>(random.between(1, machine::Restore::max_incarnation));

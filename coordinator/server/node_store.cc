@@ -65,6 +65,15 @@ storage::Result<std::unique_ptr<NodeStore>> NodeStore::open(const std::string& d
   return store;
 }
 
+storage::Result<bool> NodeStore::has_files() {
+  for (storage::PosixDisk* disk : {log_disk_.get(), snapshot_disk_.get()}) {
+    const auto names = disk->list();
+    if (!names) return Failure{names.error()};
+    if (!names->empty()) return true;
+  }
+  return false;
+}
+
 storage::Result<void> NodeStore::init_cluster(std::uint32_t cluster_id, std::uint32_t incarnation,
                                               node::StateMachine& machine,
                                               const raft::Configuration& configuration,

@@ -40,7 +40,8 @@ struct Explanation {
 // Returns the catalog code, or an empty string if the verdict has no entry.
 [[nodiscard]] std::string error_code(txn::Verdict verdict);
 
-// The parts of explanations() that have their own files: VOW-51xx and VOW-52xx.
+// The parts of explanations() that have their own files: VOW-40xx and VOW-50xx, VOW-51xx, and VOW-52xx.
+[[nodiscard]] std::span<const Explanation> client_explanations();
 [[nodiscard]] std::span<const Explanation> database_explanations();
 [[nodiscard]] std::span<const Explanation> branch_explanations();
 

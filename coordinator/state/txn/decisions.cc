@@ -56,7 +56,7 @@ std::uint64_t Decisions::drop_second(const Xid& xid) const {
 }
 
 Decisions::DecideResult Decisions::check_decide(const Xid& xid, Term entry_term) const {
-  if (cluster_id_ == 0 || !is_local(xid)) return DecideResult::ignored;
+  if (!is_local(xid)) return DecideResult::ignored;
   if (xid.deciding_term() != entry_term && !VOW_INJECTED_BUG(leftover_decision_applied))
     return DecideResult::ignored;
   return contains(xid) || bits_.contains(xid) ? DecideResult::duplicate : DecideResult::applied;

@@ -79,7 +79,9 @@ class Decisions {
   // Returns the branches that an operator finished manually, or null if there are none.
   [[nodiscard]] const std::vector<ForceBranch>* forced(const Xid& xid) const;
 
-  [[nodiscard]] bool is_local(const Xid& xid) const { return xid.cluster_id == cluster_id_; }
+  [[nodiscard]] bool is_local(const Xid& xid) const {
+    return cluster_id_ != 0 && xid.cluster_id == cluster_id_;
+  }
   // Returns whether the transaction may have a decision that this state lacks. The result is final only for xids of
   // earlier terms than the last applied entry.
   [[nodiscard]] bool is_history_lost(const Xid& xid) const;

@@ -31,7 +31,7 @@ struct TermEpochs {
   bool operator==(const TermEpochs&) const = default;
 };
 
-// How much of the history of an epoch the state contains.
+// The completeness of an epoch's decisions in the replicated state.
 enum class History : std::uint8_t {
   complete,
   truncated,  // later decisions of the term may be lost

@@ -155,6 +155,12 @@ TEST_F(Snapshots, ClientsOfTheRestoredClusterRejectTheOldMajority) {
   EXPECT_EQ(view(0).list("members").size(), 1u);
   cluster.stop(0);
   EXPECT_TRUE(eventually([&] { return has_rejected.load(); }));
+
+  // An empty transaction needs no request, so the probe is a lock.
+  options.log = [](log_level, std::string_view) {};
+  client uninformed(options);
+  EXPECT_NO_THROW((void)uninformed.lock("a")) << "the old majority grants locks";
+  EXPECT_THROW((void)application.lock("b", {.wait = std::chrono::milliseconds(500)}), error);
 }
 
 }  // namespace

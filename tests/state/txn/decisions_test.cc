@@ -77,7 +77,7 @@ TEST_F(DecisionsTest, RejectsZeroIdentity) {
 TEST_F(DecisionsTest, IgnoresDecisionBeforeBootstrap) {
   Decisions none;
   EXPECT_FALSE(none.is_local(make_xid()));
-  EXPECT_EQ(none.check_decide(Xid(), Term(0)), Decisions::DecideResult::ignored);
+  EXPECT_FALSE(none.is_local(Xid()));
   EXPECT_EQ(none.decide(make_decide(make_xid(), {prep("a")}), Term(term)), Decisions::DecideResult::ignored);
 }
 
