@@ -23,6 +23,9 @@ add_dependencies(vow_bench_processes vow)
 add_executable(bench_failover failover.cc)
 target_link_libraries(bench_failover PRIVATE vow_bench_processes)
 
+add_executable(bench_http_steps http_steps.cc)
+target_link_libraries(bench_http_steps PRIVATE vow_bench_processes vow_rest_service)
+
 add_executable(bench_waiting_sagas waiting_sagas.cc)
 target_link_libraries(bench_waiting_sagas PRIVATE vow_bench_processes)
 
@@ -39,7 +42,7 @@ add_executable(bench_growth growth.cc)
 target_link_libraries(bench_growth PRIVATE vow_bench_load)
 
 add_executable(bench_sagas sagas.cc)
-target_link_libraries(bench_sagas PRIVATE vow_bench_load)
+target_link_libraries(bench_sagas PRIVATE vow_bench_load vow_sdk)
 
 add_executable(bench_delivery delivery.cc)
 target_link_libraries(bench_delivery PRIVATE vow_delivery)
@@ -54,6 +57,9 @@ endforeach()
 # A short run doubles as a test that killing the leader under load loses no commit.
 add_test(NAME failover COMMAND bench_failover --kills 3 --dir ${CMAKE_CURRENT_BINARY_DIR})
 set_tests_properties(failover PROPERTIES LABELS slow TIMEOUT 300)
+
+add_test(NAME http_steps COMMAND bench_http_steps --seconds 10 --dir ${CMAKE_CURRENT_BINARY_DIR})
+set_tests_properties(http_steps PROPERTIES LABELS slow TIMEOUT 300)
 
 add_subdirectory(xa)
 add_subdirectory(locks)

@@ -2,6 +2,7 @@
 
 #include <csignal>
 #include <cstdlib>
+#include <ctime>
 #include <filesystem>
 #include <fstream>
 #include <set>
@@ -137,6 +138,15 @@ std::optional<double> ProcessCluster::metric(std::size_t index, const std::strin
   const std::size_t position = response.find("\n" + name + " ");
   if (position == std::string::npos) return std::nullopt;
   return std::strtod(response.c_str() + position + name.size() + 2, nullptr);
+}
+
+double ProcessCluster::cpu_seconds(std::size_t index) const {
+  clockid_t clock_id = 0;
+  timespec used{};
+  if (pids_[index] <= 0 || ::clock_getcpuclockid(pids_[index], &clock_id) != 0 ||
+      ::clock_gettime(clock_id, &used) != 0)
+    fatal(fmt::format("node {} is not running", index));
+  return static_cast<double>(used.tv_sec) + static_cast<double>(used.tv_nsec) / 1e9;
 }
 
 std::size_t ProcessCluster::memory_bytes(std::size_t index, const std::string& field) const {

@@ -47,6 +47,8 @@ class ProcessCluster {
   [[nodiscard]] std::size_t peak_resident_bytes(std::size_t index) const {
     return memory_bytes(index, "VmHWM:");
   }
+  // Returns the CPU time of all threads of the node.
+  [[nodiscard]] double cpu_seconds(std::size_t index) const;
 
  private:
   [[nodiscard]] std::size_t memory_bytes(std::size_t index, const std::string& field) const;

@@ -1,5 +1,5 @@
-// Measures the throughput of two-step sagas on one durable node, and the log records, syncs and CPU time per
-// saga.
+// Measures the throughput of sagas on one durable node, and the log records, syncs and CPU time per saga. Definitions
+// have two steps. With `--form code`, the SDK runs a function with three steps.
 //
 // Steps complete immediately, either in a polling participant (as with the SDK) or in a minimal HTTP server.
 // All components share this machine.
@@ -19,6 +19,8 @@
 #include "bench/options.h"
 #include "coordinator/service/node_coordinator.h"
 #include "tests/support/in_process_cluster.h"
+
+#include "vow/client.h"
 
 namespace vow::bench {
 namespace {
@@ -215,6 +217,19 @@ std::string measure(InProcessCluster& cluster, const char* name, const std::stri
       done / elapsed_s, records, bytes, syncs, cpu);
 }
 
+client_options worker_options(std::uint16_t port, std::uint32_t workers) {
+  client_options options;
+  options.endpoints = {fmt::format("127.0.0.1:{}", port)};
+  options.saga_workers = workers;
+  return options;
+}
+
+std::string three_step_function(saga& s, const std::string& input) {
+  s.step("a", {.call = "r0/step", .input = input});
+  s.step("b", {.call = "r0/step", .input = input});
+  return s.step("c", {.call = "r0/step", .input = input});
+}
+
 void run(const Flags& flags) {
   const Service service;
   InProcessCluster cluster(1, flags.text("dir"),
@@ -224,6 +239,14 @@ void run(const Flags& flags) {
   const double seconds = flags.seconds() / 2;
   fmt::print("{:<24}{:>10}{:>10}{:>10}{:>10}{:>10}\n", "steps", "sagas/s", "records", "bytes", "syncs",
              "cpu us");
+  if (flags.text("form") == "code") {
+    const auto workers = static_cast<std::uint32_t>(flags.count("workers"));
+    client worker(worker_options(cluster.leader_port(), workers));
+    const saga_registration defined = worker.define_saga("bench", three_step_function);
+    const std::string code = measure(cluster, "code", R"("bench")", concurrency, flags.seconds());
+    return print_result(fmt::format(R"({{"bench":"sagas","concurrency":{},{}}})", concurrency, code),
+                        flags.text("json"));
+  }
   const std::string url = fmt::format("POST http://127.0.0.1:{}/", service.port());
   const std::string polled = measure(cluster, "polled", make_definition("r0/step", ""), concurrency, seconds);
   const std::string http = measure(cluster, "http", make_definition(url, url), concurrency, seconds);
@@ -235,5 +258,10 @@ void run(const Flags& flags) {
 }  // namespace vow::bench
 
 int main(int argc, char** argv) {
-  vow::bench::run(vow::bench::Flags(argc, argv, {{"seconds", "20"}, {"concurrency", "1000"}, {"dir", "."}}));
+  vow::bench::run(vow::bench::Flags(argc, argv,
+                                    {{"seconds", "20"},
+                                     {"concurrency", "1000"},
+                                     {"dir", "."},
+                                     {"form", "definition"},
+                                     {"workers", "256"}}));
 }

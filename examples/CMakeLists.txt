@@ -6,3 +6,4 @@ endif()
 # Users copy the examples, so they must compile without warnings.
 add_compile_options(-Wall -Wextra $<$<BOOL:${VOW_BUILD_TESTS}>:-Werror>)
 add_subdirectory(order-payment)
+add_subdirectory(sagas)

@@ -3,8 +3,8 @@
 vow_library(sdk
   SOURCES
     branch/branch_names.cc branch/command_dispatcher.cc branch/phase_two.cc branch/resource_registry.cc branch/shared_branches.cc client/client.cc
-    client/resource.cc client/row_locks.cc client/service.cc core/client_core.cc deadlock/deadlock_reporter.cc lock/lease_keeper.cc lock/locks.cc
-    propagation/context.cc propagation/dedup_cache.cc recovery/outcome_resolver.cc recovery/recovery.cc saga/saga_run.cc
+    client/resource.cc client/row_locks.cc client/sagas.cc client/service.cc core/client_core.cc deadlock/deadlock_reporter.cc lock/lease_keeper.cc lock/locks.cc
+    propagation/context.cc propagation/dedup_cache.cc recovery/outcome_resolver.cc recovery/recovery.cc saga/saga_runner.cc saga/step_json.cc
     session/ack_batcher.cc session/coordinator_session.cc support/errors.cc support/runtime.cc support/thread_pool.cc
     tcc/actions.cc tcc/barrier.cc tcc/saga_steps.cc transaction/commit.cc transaction/retry_loop.cc transaction/transaction.cc
     databases/doctor/doctor.cc databases/mysql/branch_table.cc databases/mysql/check.cc databases/mysql/error_mapping.cc databases/mysql/names.cc
@@ -15,7 +15,7 @@ vow_library(sdk
     databases/sqlite/authorizer.cc databases/sqlite/branch_table.cc databases/sqlite/database.cc databases/sqlite/encoding.cc
     databases/sqlite/tables.cc databases/sqlite/write_set.cc databases/sqlite/write_transaction.cc databases/sqlite/xa/foreign_keys.cc
     databases/sqlite/xa/guard_triggers.cc databases/sqlite/xa/phase_two.cc databases/sqlite/xa/row_images.cc databases/sqlite/xa/xa_branch.cc
-  DEPENDS rpc_client types)
+  DEPENDS json_text rpc_client types)
 find_path(VOW_SQLITE_HEADER sqlite3.h REQUIRED)
 mark_as_advanced(VOW_SQLITE_HEADER)
 target_include_directories(vow_sdk PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}/include PRIVATE ${VOW_SQLITE_HEADER})

@@ -10,8 +10,8 @@
 //   min, max     range of a number, or of a string's length in bytes; for a list, of each element.
 //                Numbers are never negative
 //   count        maximum length of a list
-//   check        format of a string: xid, saga, branch, node, address, name, state, principal, role or
-//                pattern (CHECKS in interface.py)
+//   check        format of a string: xid, saga, branch, node, address, name, state, principal, role,
+//                pattern or label (CHECKS in interface.py)
 //   as_string    the number is a string in JSON because it may exceed 2^53
 //   json         the string contains JSON, which HTTP embeds unquoted
 //   role         required: the roles of which the caller needs one (docs/security/access-control.md), or
@@ -87,6 +87,7 @@ enum Reason {
   decision_compacted = 13,
   too_many_tombstones = 14,
   step_obsolete = 15,
+  duplicate_key = 19,
   session_retired = 16,
   history_lost = 17,
   forced = 18,
@@ -97,6 +98,7 @@ enum Reason {
   not_enlisted = 24,
   commit_mismatch = 25,
   reserved_branch_name = 26,
+  unknown_destination = 27,
   too_many_open = 30,
   // 31 was too_many_marks
   too_many_undelivered = 32,
@@ -130,6 +132,8 @@ enum ErrorCode {
   unknown = 7,
   unauthenticated = 8,
   forbidden = 9,
+  /** The idempotency key belongs to a saga with other content. */
+  conflict = 10,
 }
 
 /** Error response. The request had no effect unless the code is `unknown`. */
@@ -202,15 +206,14 @@ struct Enlistment {
 
 /** Saga that starts if and only if its transaction commits. */
 struct NewSaga {
-  /** Definition with the saga's name and steps; see docs/guide/sagas.md. */
+  /** Definition (docs/guide/sagas.md), or a JSON string with the name of a saga as code. */
   1: string saga (json = "true", max = "262144"),
   /** Value of $.input in the steps. Overrides the input in the definition. */
   2: optional string input (json = "true", max = "65536"),
-  /**
-   * For a dynamic saga, the `owner` of the process that adds the steps; the saga is aborted if that process
-   * is lost. If absent, the definition lists all steps.
-   */
-  3: optional i64 owner (min = "1", as_string = "true"),
+  /** Labels for searching, such as "order=4711". */
+  3: list<string> labels = [] (count = "16", check = "label", max = "128"),
+  /** Overrides the timeout in the definition. */
+  4: optional i64 timeout_ms (min = "1", max = "315360000000"),
 }
 
 /** Saga step that a transaction executes or compensates in response to a command. */
@@ -241,6 +244,8 @@ struct CommitRequest {
    * so the step takes effect once however often it is retried.
    */
   6: optional SagaStepResult step,
+  /** Labels for searching, such as "order=4711". Those of the first request count. */
+  7: optional list<string> labels (count = "16", check = "label", max = "128"),
 }
 
 /** Request to roll back a transaction. */
@@ -252,6 +257,8 @@ struct RollbackRequest {
   3: optional string name,
   /** Human-readable cause, truncated to 500 bytes. */
   4: optional string reason,
+  /** Labels for searching, as in a commit request. */
+  5: optional list<string> labels (count = "16", check = "label", max = "128"),
 }
 
 /** Query for the outcome of a transaction or preparation. */
@@ -291,10 +298,10 @@ struct OpenSessionRequest {
   2: list<ServedResource> resources = [] (count = "10000"),
   /** Saga steps that the process can execute and compensate, such as "hotels/book". */
   3: list<string> steps = [] (count = "1000", check = "name", max = "1000"),
-  /** Random ID chosen at process start and shared by all its sessions. Required only for dynamic sagas. */
-  4: optional i64 owner (min = "1", as_string = "true"),
   /** The latest epoch that the process has seen. A cluster that was rewound to before it rejects the request. */
-  5: optional KnownEpoch known_epoch,
+  4: optional KnownEpoch known_epoch,
+  /** Names of the sagas as code that the process defines. It serves each as the resource "saga:NAME". */
+  5: list<string> sagas = [] (count = "1000", check = "name", max = "64"),
 }
 
 /** A new session, with the values that a client needs to generate xids. */
@@ -331,6 +338,11 @@ enum Action {
   /** Sent, like compensate_step, only to sessions that announced the step. */
   execute_step = 4,
   compensate_step = 5,
+  /**
+   * Runs the function of a saga as code from its start. Sent only to sessions that announced the saga. The command needs
+   * no report: it is resent until the saga no longer needs this run. Ignore a command whose run is still in progress.
+   */
+  run_saga = 6,
 }
 
 /** Long poll for commands. */
@@ -369,6 +381,17 @@ struct StepTask {
   7: optional string output (json = "true"),
 }
 
+/** Saga as code whose function must run. */
+struct RunTask {
+  /** ID of the saga. */
+  1: string saga,
+  /** Name of the saga. */
+  2: string name,
+  3: string input (json = "true"),
+  /** Number of recorded steps. The function need not compute the value of a `value` step before this position. */
+  4: i32 steps = 0,
+}
+
 /** Instruction to a participant. It is resent until it is reported as completed. */
 struct Command {
   1: Action action = Action.commit,
@@ -381,6 +404,8 @@ struct Command {
   5: i32 attempt = 1,
   /** Set for execute_step and compensate_step. */
   6: optional StepTask step,
+  /** Set for run_saga. */
+  7: optional RunTask run,
 }
 
 /** Commands for a session, with the leader's clock and term. */
@@ -537,6 +562,8 @@ struct ListTransactionsRequest {
   4: bool unfinished = false,
   /** Pagination cursor: returns only unfinished transactions that began after this one. */
   5: optional string after (check = "xid"),
+  /** Returns only transactions with this label, such as "order=4711". */
+  6: optional string label (check = "label", max = "128"),
 }
 
 /** Selects a transaction. */
@@ -590,6 +617,8 @@ struct TransactionInfo {
   11: string message,
   /** Time of the decision; 0 if there is none or this node does not know the time. */
   12: i64 decided_ms = 0,
+  /** Labels from the commit or rollback request. A retry has "retry_of=" and the xid of the first attempt. */
+  13: list<string> labels = [],
 }
 
 /** Selects a saga. */
@@ -608,16 +637,21 @@ struct ListSagasRequest {
   4: bool unfinished = false,
   /** Pagination cursor: returns only unfinished sagas that began after this one. */
   5: optional string after (check = "saga"),
+  /** Returns only sagas with this label, such as "order=4711". */
+  6: optional string label (check = "label", max = "128"),
+  /** Returns only sagas with this idempotency key. */
+  7: optional string key (check = "name", max = "128"),
 }
 
 /** Status of a saga step. */
 struct StepInfo {
   1: string name,
-  /** Executor of the step: a participant's step name or an HTTP request. */
+  /** Executor of the step: a participant's step name or an HTTP request. Empty unless the kind is call. */
   2: string call,
   /**
-   * One of waiting (for other steps), ready, running, completed, in_doubt (may have taken effect and must be
-   * compensated), compensating, compensated, refused.
+   * One of waiting (for other steps), ready, running, sleeping, awaiting_signal, blocked (a reference failed), completed,
+   * skipped (its condition was false), in_doubt (may have taken effect and must be compensated), compensating,
+   * compensated, refused. In an aborted saga also not_started, and cancelled for a sleep or a wait that had begun.
    */
   3: string state,
   /** Attempts by the current leader to execute or compensate the step. */
@@ -631,12 +665,34 @@ struct StepInfo {
   9: string output (json = "true"),
   /** Start of the attempt in flight; 0 if there is none. */
   10: i64 attempted_ms = 0,
+  /** One of call, sleep, wait_for, value. */
+  11: string kind = "call",
+  /** Name of the signal, for wait_for. */
+  12: string signal = "",
+  /** Human-readable form of the step's `when`; empty if it has none. */
+  13: string condition = "",
+  /** Time at which the step's dependencies had completed; 0 before that. */
+  14: i64 ready_ms = 0,
+  /** Time at which the sleep ends or the wait times out; 0 if no timer is running. */
+  15: i64 due_ms = 0,
+  /** True if the wait ended without its signal. */
+  16: bool timed_out = false,
+  /** Set instead of `output` if the output is unusable: the cause. */
+  17: string output_error = "",
+  /** True if the service rejected the last attempt although the saga can no longer abort. */
+  18: bool rejected = false,
+}
+
+/** Signal that a saga has accepted. */
+struct SignalInfo {
+  1: string name,
+  2: string body (json = "true"),
 }
 
 /** Admin action applied to a saga. */
 struct AdminActionInfo {
   1: string action,
-  /** Name of the step, for skip. */
+  /** Name of the step, for skip and new_key. */
   2: string step,
   3: i64 at_ms,
   4: string operator_name,
@@ -647,7 +703,7 @@ struct AdminActionInfo {
 struct AttemptInfo {
   1: string step,
   2: bool compensation,
-  /** Attempt number. Each leader counts from 1. */
+  /** Attempt number. Each leader counts from 1. Missing numbers are repeated failures, which the history collapses. */
   3: i64 attempt,
   /** Time at which the attempt ended. */
   4: i64 at_ms,
@@ -679,30 +735,143 @@ struct SagaInfo {
   13: list<AttemptInfo> attempts,
   /** True if a restore has paused the saga, including its deadline. It may have advanced after the backup. */
   14: bool suspended = false,
+  /**
+   * Why an unfinished saga executes no step; otherwise empty. Sleeping and awaiting_signal are normal. Paused, suspended,
+   * blocked (a reference failed) and unassigned (no process defines the saga) need an operator.
+   */
+  15: string activity = "",
+  /** True for a saga as code, whose function may add more steps. */
+  16: bool is_code = false,
+  /** Process that is running the function, if any. */
+  17: string process = "",
+  /** Cause of the function's last failed run, until the saga advances. */
+  18: string run_error = "",
+  /** Result of a completed saga, if it has one. */
+  19: optional string result (json = "true"),
+  /** Set instead of `result` if the result is unusable: the cause. */
+  20: string result_error = "",
+  /** Accepted signals, in the order of their arrival. */
+  21: list<SignalInfo> signals = [],
+  /** ID of the saga that makes the `on_end` call once this one has finished; empty if there is no such call. */
+  22: string on_end = "",
+  /** True if `key` is random and only deduplicated the retries of the start. */
+  23: bool generated_key = false,
+  24: list<string> labels = [],
+  /** Idempotency key; empty if the saga has none. */
+  25: string key = "",
+  /** Principal that started the saga; empty if authentication was disabled. */
+  26: string principal = "",
 }
 
-/** Request to append a step to a dynamic saga. The step runs after the previous one. */
+/** Step of a saga as code. It is appended and executed if its position is new, and otherwise compared with the record. */
 struct AddStepRequest {
   1: string saga (check = "saga"),
-  /** Zero-based position of the step, which makes the call idempotent. */
-  2: i32 index (min = "0", max = "199"),
-  3: string name (check = "name", max = "64"),
-  /** Executor of the step: a participant's step name or an HTTP request. */
-  4: string call (min = "1", max = "2048"),
-  /** HTTP request that compensates the step, or "none" if the step needs no compensation. */
-  5: optional string compensate (max = "2048"),
-  6: optional string input (json = "true", max = "65536"),
-  /** True for the point of no return: once this step completes, the saga cannot be aborted. */
-  7: bool pivot = false,
-  /** Maximum time to wait until the step completes or the saga is aborted. */
-  8: i32 wait_ms = 0 (max = "3600000"),
+  /** Zero-based position of the step: the number of outputs that this run has received. */
+  2: i32 index (min = "0", max = "200"),
+  // 3 to 7 were the fields of the step
+  /** Maximum time to wait for the step to complete. A longer sleep, or a wait for a signal, does not wait at all. */
+  3: i32 wait_ms = 0 (max = "3600000"),
+  /** The step as in a definition, without `after` and `when`. Its input is literal. A repeated name gets a suffix. */
+  4: string step (json = "true", max = "131072"),
 }
 
-/** Request to end a dynamic saga. */
+/** Instruction to the function of a saga. Clients treat unknown values as `stopped`. */
+enum StepOutcome {
+  /** The step has completed; continue with the next position. */
+  completed = 1,
+  /** End the run. Another one starts when the step completes. */
+  suspended = 2,
+  /** End the run. The step differs from the recorded one, and the saga is left for another process. */
+  mismatch = 3,
+  /** End the run. The saga has aborted or finished, or is paused. */
+  stopped = 4,
+}
+
+/** Result of a step of a saga as code. */
+struct AddStepResponse {
+  1: StepOutcome outcome = StepOutcome.stopped,
+  /** Output of a completed step; absent if it is unusable. */
+  2: optional string output (json = "true"),
+  /** Human-readable cause of a mismatch or of an unusable output. */
+  3: optional string message,
+}
+
+/** Result of the function of a saga as code. Do not send it if a response or an error has ended the run. */
 struct EndSagaRequest {
   1: string saga (check = "saga"),
-  /** If set, aborts the saga for this reason. Otherwise the saga completes. */
-  2: optional string abort_reason (max = "500"),
+  /** Number of outputs that this run has received. The request changes nothing unless that covers all steps. */
+  2: i32 steps (min = "0", max = "200"),
+  /** Return value of the function. */
+  3: optional string result (json = "true", max = "65536"),
+  /** Set if the function failed. The saga then aborts; after its pivot, the run is retried. */
+  4: optional string error (max = "500"),
+  /** With `error`: the run is retried even before the pivot, for example because computing a value failed. */
+  5: bool retryable,
+}
+
+/** Request to start a saga outside a transaction. */
+struct StartSagaRequest {
+  /** Definition (docs/guide/sagas.md), or a JSON string with the name of a saga as code. */
+  1: string saga (json = "true", max = "262144"),
+  /** Value of $.input in the steps. Overrides the input in the definition. */
+  2: optional string input (json = "true", max = "65536"),
+  /**
+   * Idempotency key, unique for each principal and saga name. A repeated request returns the first saga, or fails with
+   * `conflict` if the definition, input or timeout differs. The key expires between ten minutes and 24 hours after its
+   * saga has finished, and then starts a new saga. Without a key, every request starts a saga.
+   */
+  3: optional string key (check = "name", max = "128"),
+  /** Maximum time to wait until the saga finishes; 0 responds as soon as the start is replicated. */
+  4: i32 wait_ms = 0 (max = "3600000"),
+  /** Labels for searching, such as "order=4711". */
+  5: list<string> labels = [] (count = "16", check = "label", max = "128"),
+  /** Overrides the timeout in the definition. */
+  6: optional i64 timeout_ms (min = "1", max = "315360000000"),
+  /**
+   * True if the key is random and only deduplicates the caller's retries, which must end within five minutes. It expires
+   * ten minutes after the saga has finished, and is accepted in recovery mode.
+   */
+  7: bool generated_key = false,
+}
+
+/** Signal for a saga. It is kept if it precedes the step that waits for it. */
+struct SignalSagaRequest {
+  1: string saga (check = "saga"),
+  /** Name of the signal. The first signal with a name wins. */
+  2: string signal (check = "name", max = "64"),
+  /** Output of the step that waits for the signal; null by default. */
+  3: optional string body (json = "true", max = "65536"),
+}
+
+/** Signal for the saga that has an idempotency key. */
+struct SignalSagaByKeyRequest {
+  1: string saga_name (check = "name", max = "64"),
+  2: string key (check = "name", max = "128"),
+  /** Name of the signal. The first signal with a name wins. */
+  3: string signal (check = "name", max = "64"),
+  /** Output of the step that waits for the signal; null by default. */
+  4: optional string body (json = "true", max = "65536"),
+  /** Principal that started the saga; the caller by default. */
+  5: optional string principal (check = "principal", max = "128"),
+}
+
+/** Effect of a signal. */
+enum SignalResult {
+  /** The signal is replicated, and its step receives it. */
+  accepted = 1,
+  /** The saga already has a signal with this name, possibly from an earlier attempt of the same request. */
+  duplicate = 2,
+  /** The step has stopped waiting. */
+  timed_out = 3,
+  /** The saga has finished or is being compensated. */
+  saga_finished = 4,
+}
+
+/** Response to a signal. */
+struct SignalResponse {
+  1: SignalResult result = SignalResult.accepted,
+  /** ID of the saga. */
+  2: string saga,
 }
 
 /** Long poll for the end of a saga. */
@@ -718,8 +887,14 @@ struct SagaStatus {
   1: string state,
   /** Cause of the abort, if the saga was aborted. */
   2: string reason,
-  /** Output of the requested step, if it has completed. */
-  3: optional string output (json = "true"),
+  /** ID of the saga. */
+  3: string saga = "",
+  /** Result of a completed saga, if it has one. */
+  4: optional string result (json = "true"),
+  /** Set instead of `result` if the result is unusable, for example because it is too large: the cause. */
+  5: optional string result_error,
+  /** For start_saga: an earlier request with the same key started the saga. */
+  6: bool duplicate = false,
 }
 
 /** Sagas known to one node. */
@@ -739,15 +914,17 @@ enum SagaAction {
   skip = 4,
   /** Ends the saga without executing or compensating anything further. */
   force = 5,
-  /** Retries failing steps immediately. Not replicated. */
-  retry_now = 6,
+  /** Retries an HTTP step that was rejected after the pivot, with a new idempotency key. */
+  new_key = 6,
+  /** Retries failing steps, or a failing function, immediately. Not replicated. */
+  retry_now = 7,
 }
 
 /** Request to apply an admin action to a saga. */
 struct ManageSagaRequest {
   1: string saga (check = "saga"),
   2: SagaAction action,
-  /** For skip: name of the step. */
+  /** For skip and new_key: name of the step. For new_key, the default is the rejected step. */
   3: optional string step (check = "name", max = "64"),
   /** For skip: output that later steps receive. */
   4: optional string output (json = "true", max = "65536"),
@@ -783,6 +960,10 @@ struct SearchHistoryRequest {
   /** Upper bound of the end time; 0 means now. */
   8: i64 until_ms = 0 (min = "0"),
   9: i32 limit = 100 (min = "1", max = "10000"),
+  /** Returns only entries with this label, such as "order=4711". */
+  10: optional string label (check = "label", max = "128"),
+  /** Returns only sagas with this idempotency key. */
+  11: optional string key (check = "name", max = "128"),
 }
 
 /** Time range for which a node's history may be incomplete. */
@@ -1216,11 +1397,11 @@ struct Status {
   /** Most recent deadlocks resolved by this leader. */
   10: list<DeadlockInfo> deadlocks,
   /** This node's `memory.budget`. */
-  50: i64 memory_budget_bytes,
+  11: i64 memory_budget_bytes,
   /** The part of the budget for transactions, decisions, sagas and locks. New work is rejected from 90 % of it. */
-  51: i64 state_quota_bytes,
+  12: i64 state_quota_bytes,
   /** Estimated usage of the state quota. */
-  52: i64 state_bytes,
+  13: i64 state_bytes,
 }
 
 /** Selects the samples since a given time. */
@@ -1465,17 +1646,33 @@ service Coordinator {
   ReconcileResponse reconcile(1: ReconcileRequest request) throws (1: Error error)
     (http = "POST /v1/reconcile", role = "participant", idempotent = "true", leader_only = "true", reserved = "true"),
 
-  // Dynamic sagas
+  // Sagas
 
-  /** Appends a step to a dynamic saga and runs it. */
-  SagaStatus add_step(1: AddStepRequest request) throws (1: Error error)
-    (http = "POST /v1/sagas/{saga}/steps", role = "initiator", idempotent = "true", leader_only = "true"),
-  /** Completes or aborts a dynamic saga. No further steps can be added. */
-  SagaStatus end_saga(1: EndSagaRequest request) throws (1: Error error)
-    (http = "POST /v1/sagas/{saga}/end", role = "initiator", idempotent = "true", leader_only = "true", reserved = "true"),
+  /** Executes or replays a step for the function of a saga as code. */
+  AddStepResponse add_step(1: AddStepRequest request) throws (1: Error error)
+    (http = "POST /v1/sagas/{saga}/steps", role = "participant", idempotent = "true", leader_only = "true"),
+  /**
+   * Reports that the function of a saga as code has returned or failed. The response does not wait for replication: if
+   * the saga stays open, the function runs again.
+   */
+  Empty end_saga(1: EndSagaRequest request) throws (1: Error error)
+    (http = "POST /v1/sagas/{saga}/end", role = "participant", idempotent = "true", leader_only = "true", reserved = "true"),
   /** Returns the state of any saga, optionally waiting until it finishes. */
   SagaStatus await_saga(1: AwaitSagaRequest request) throws (1: Error error)
     (http = "GET /v1/sagas/{saga}/end", role = "initiator, viewer", leader_only = "true"),
+
+  // Starting and signaling sagas
+
+  /** Starts a saga, optionally waiting until it finishes. Safe to retry if the request has a key. */
+  SagaStatus start_saga(1: StartSagaRequest request) throws (1: Error error)
+    (http = "POST /v1/sagas", role = "initiator", leader_only = "true"),
+  /** Sends a signal to a saga. Responds after the signal is applied. A retry is harmless, but its result does not tell
+   * whether the first request took effect. */
+  SignalResponse signal_saga(1: SignalSagaRequest request) throws (1: Error error)
+    (http = "POST /v1/sagas/{saga}/signals/{signal}", role = "initiator, operator", leader_only = "true"),
+  /** Sends a signal to the saga that has an idempotency key. */
+  SignalResponse signal_saga_by_key(1: SignalSagaByKeyRequest request) throws (1: Error error)
+    (http = "POST /v1/signals", role = "initiator, operator", leader_only = "true"),
 
   // Transactions
 

@@ -13,6 +13,7 @@ CHECKS = {
     "state": "a transaction state such as open, committing or rolled_back",
     "principal": "cert:NAME or token:NAME, of at most {max} bytes",
     "role": "one of participant, initiator, viewer, operator, admin",
+    "label": "a label such as order=4711, of at most {max} bytes, whose name has only letters, digits, _, - and .",
     "pattern": "a name, or a prefix followed by *, of at most {max} bytes",
 }
 ROLES = ("participant", "initiator", "viewer", "operator", "admin")

@@ -10,7 +10,7 @@ DESCRIPTION = (
     "Requests with unknown fields are rejected."
 )
 ERROR = (
-    "The request failed: 400 invalid, 401 unauthenticated, 403 forbidden, 404 not_found, 410 no_session, "
+    "The request failed: 400 invalid, 401 unauthenticated, 403 forbidden, 404 not_found, 409 conflict, 410 no_session, "
     "421 not_leader, 500 unknown (it may still take effect; query its outcome), 503 not_ready or overloaded. "
     "405, 408 and 413 have their standard meanings."
 )

@@ -60,6 +60,9 @@ enum CommandKind {
   finish_recovery = 25,
   declare_members = 26,
   remove_member = 27,
+  fire_timer = 28,
+  signal_saga = 29,
+  expire_keys = 30,
 }
 
 /** The first byte of a snapshot chunk. Structs of the given type follow until the chunk ends. */
@@ -84,6 +87,8 @@ enum ChunkKind {
   tokens = 9,
   /** ForceOutcome */
   forced_outcomes = 10,
+  /** SagaKey */
+  saga_keys = 11,
 }
 
 /** Sets the identity of the cluster. Only the first one takes effect. */
@@ -174,7 +179,7 @@ struct ForceBranch {
 struct SagaId {
   /** The transaction that started the saga. */
   1: required Xid xid,
-  /** The position among the sagas of that transaction, from 0. */
+  /** The position among the sagas of that transaction, from 0. The follow-up saga of an on_end call adds 16. */
   2: i32 index,
 }
 
@@ -184,19 +189,89 @@ struct RetryPolicy {
   3: i64 max_backoff_ms,
 }
 
+enum ConditionOperator {
+  equals = 0,
+  not_equals = 1,
+  less_than = 2,
+  at_most = 3,
+  greater_than = 4,
+  at_least = 5,
+  present = 6,
+}
+
+struct Condition {
+  /** A reference such as "$.input.total". */
+  1: string path,
+  2: ConditionOperator op,
+  /** JSON. */
+  3: string literal,
+}
+
+struct HttpHeader {
+  1: string name,
+  2: string value,
+}
+
+struct HttpOptions {
+  1: list<HttpHeader> headers,
+  /** JSON. Only a compensation has it; the body of a step is its input. */
+  2: string body,
+  /** 0 selects the node's default. */
+  3: i64 timeout_ms,
+  4: list<i32> reject_on,
+  5: list<i32> accept_on,
+}
+
+enum StepKind {
+  call = 0,
+  sleep = 1,
+  wait_for = 2,
+  value = 3,
+}
+
+enum InDoubtPolicy {
+  compensate = 0,
+  repeat = 1,
+}
+
 struct StepDefinition {
   1: string name,
-  /** A step registered with the SDK, or an HTTP method and URL. */
+  /** A step registered with the SDK, or an HTTP method and URL. Empty unless the kind is call. */
   2: string call,
   /** Empty: the step has no effect to compensate. Absent: it is never compensated. */
   3: optional string compensation,
-  /** JSON. */
+  /** JSON: the input of a call, the duration or end of a sleep, the default of a wait_for, or the output of a value step. */
   4: string input,
   /** The indexes of the steps that must complete first. All are lower than the index of this step. */
   5: list<i64> dependencies,
   /** The saga cannot abort once this step has completed. */
   6: bool pivot,
   7: required RetryPolicy retry_policy,
+  8: StepKind kind,
+  9: InDoubtPolicy in_doubt,
+  /** The duration of a sleep, or the timeout of a wait_for. */
+  10: i64 duration_ms,
+  11: string signal,
+  12: optional Condition condition,
+  13: optional Condition reject_when,
+  /** The paths to keep of the output. Empty: all of it. */
+  14: list<string> output,
+  /** Absent: the defaults, which reject on 402 and 422. */
+  15: optional HttpOptions http,
+  16: optional HttpOptions compensation_http,
+  /** The input of a sleep is a time, not a duration. */
+  17: bool is_until,
+}
+
+/** The idempotency key with which a saga was started. */
+struct StartKey {
+  1: string key,
+  /** SHA-256 of the saga's name, a line feed and the key. */
+  2: required binary key_hash,
+  /** SHA-256 of a decide command that has only this definition, without its principal, labels and key. */
+  3: required binary content_hash,
+  /** The key only deduplicates the retries of one call. */
+  4: bool generated,
 }
 
 struct SagaDefinition {
@@ -205,10 +280,16 @@ struct SagaDefinition {
   2: string input,
   3: list<StepDefinition> steps,
   4: i64 timeout_ms,
-  /** The process that adds steps while the saga runs; 0 if all steps are listed here. */
-  5: i64 owner,
+  /** A saga as code: processes that define its name add the steps while it runs. */
+  5: bool is_code,
   /** The principal that started the saga; empty if authentication was disabled. */
   6: string principal,
+  /** JSON with references. In a completed saga, the value of the result. */
+  7: string result,
+  8: optional StepDefinition on_end,
+  9: list<string> labels,
+  /** If present, the decision that starts the saga is rejected if the key is taken. */
+  10: optional StartKey key,
 }
 
 /** Identifies the saga step that a transaction executes or compensates. */
@@ -225,6 +306,8 @@ struct DecideExtension {
   1: list<SagaDefinition> sagas,
   /** If present, the transaction commits only if the saga still needs this step. */
   2: optional TransactionalStep step,
+  /** For the history; not part of the state. */
+  3: list<string> labels,
 }
 
 struct CompleteStep {
@@ -233,6 +316,8 @@ struct CompleteStep {
   3: string output,
   /** The step was a transaction, and all of its branches have committed. */
   4: bool transactional,
+  /** The leader's time. In every saga command, it starts the timers of the steps that become ready. */
+  5: i64 timestamp_ms,
 }
 
 struct CompensateStep {
@@ -242,6 +327,7 @@ struct CompensateStep {
   3: bool was_completed,
   /** The compensation was a transaction, and all of its branches have committed. */
   4: bool transactional,
+  5: i64 timestamp_ms,
 }
 
 struct AbortReason {
@@ -255,6 +341,25 @@ struct AbortSaga {
   2: required AbortReason reason,
   /** Present if the leader relied on its own clock or memory. The command then applies only in this term. */
   3: optional i64 leader_term,
+  /** Present if the function of a saga as code failed; see CloseSaga. */
+  4: optional i64 outputs_seen,
+  5: i64 timestamp_ms,
+}
+
+/** Ends a sleep, or times out a wait_for. It has no effect before the step's time, or after its signal. */
+struct FireTimer {
+  1: required SagaId saga,
+  2: i64 step,
+  3: i64 timestamp_ms,
+}
+
+/** Only the first signal of a name has an effect. */
+struct SignalSaga {
+  1: required SagaId saga,
+  2: string name,
+  /** JSON. */
+  3: string body,
+  4: i64 timestamp_ms,
 }
 
 enum AdminActionKind {
@@ -263,6 +368,7 @@ enum AdminActionKind {
   abort = 3,
   skip = 4,
   force = 5,
+  new_key = 6,
 }
 
 /** An operator's action on a saga. */
@@ -275,24 +381,33 @@ struct AdminAction {
   5: string operator_name,
   6: string reason,
   7: i64 timestamp_ms,
+  /** For new_key: the action has no effect unless this is the key generation of the step. */
+  8: i32 key_generation,
 }
 
 struct AdministerSaga {
   1: required SagaId saga,
   2: required AdminAction action,
+  /** As in AbortSaga. Present for new_key. */
+  3: optional i64 leader_term,
 }
 
-/** Appends a step to an open saga. */
+/** Appends a step to a saga as code. */
 struct AddStep {
   1: required SagaId saga,
   /** The command has no effect unless the saga has exactly this many steps, which makes it idempotent. */
   2: i64 index,
   3: required StepDefinition step,
+  4: i64 timestamp_ms,
 }
 
-/** Records that the owner of a saga will add no more steps. */
+/** Completes a saga as code whose function has returned, or finishes a saga that has had nothing to do since its start. */
 struct CloseSaga {
   1: required SagaId saga,
+  /** The command has no effect on a saga as code unless it has exactly this many steps, and all have completed. */
+  2: i64 outputs_seen,
+  3: string result,
+  4: i64 timestamp_ms,
 }
 
 struct OpenLease {
@@ -468,6 +583,21 @@ enum StepState {
   /** The step may have been running when the saga aborted. */
   in_doubt = 2,
   compensated = 3,
+  /** The condition of the step was false. */
+  skipped = 4,
+  /** A reference failed, and the saga cannot abort. The output holds the error. */
+  blocked = 5,
+}
+
+/** The timestamp of a command, and the term of its log entry. */
+struct Stamp {
+  1: i64 time_ms,
+  2: i64 term,
+}
+
+struct Signal {
+  1: string name,
+  2: string body,
 }
 
 /** A committed transaction that executes or compensates a step, until all of its branches have confirmed. */
@@ -482,6 +612,14 @@ struct StepStatus {
   /** An operator completed the step. */
   3: bool manual,
   4: optional StepTransaction transaction,
+  /** The stamp of the command that made the step ready. */
+  5: optional Stamp ready,
+  /** The number of times that an operator has changed the idempotency key. */
+  6: i32 key_generation,
+  /** A wait_for ended without its signal. */
+  7: bool timed_out,
+  /** The duration of a ready sleep, or its end if the step has `is_until`. */
+  8: i64 sleep_ms,
 }
 
 /** A running saga in a snapshot, or a finished saga in the history. */
@@ -496,10 +634,32 @@ struct Saga {
   /** The most recent actions, oldest first. */
   7: list<AdminAction> admin_actions,
   8: bool paused,
-  /** The owner may still add steps. */
-  9: bool open,
   /** The saga was restored from a backup and has not been resumed. Implies paused. */
-  10: bool suspended,
+  9: bool suspended,
+  /** The saga was restored from a backup, so any of its steps may have been sent before. */
+  10: bool restored,
+  /** The accepted signals, in the order of their arrival. */
+  11: list<Signal> signals,
+}
+
+/** An idempotency key, with the outcome of its saga. The principal and the key hash identify it. */
+struct SagaKey {
+  1: string principal,
+  2: required binary key_hash,
+  3: required binary content_hash,
+  4: required SagaId saga,
+  5: bool generated,
+  /** Running until the saga has finished. */
+  6: SagaState outcome,
+  7: i64 finished_ms,
+  /** The result of a completed saga; otherwise the reason for the abort. */
+  8: string detail,
+}
+
+/** Removes the keys whose sagas finished before these times, rounded down to seconds. */
+struct ExpireKeys {
+  1: i64 generated_before_ms,
+  2: i64 chosen_before_ms,
 }
 
 /** Both bounds are inclusive. */
@@ -552,6 +712,7 @@ struct Rollback {
   3: string name,
   4: string message,
   5: list<RolledBackBranch> branches,
+  6: list<string> labels,
 }
 
 /** History entry for one attempt to execute or compensate a saga step. */

@@ -75,8 +75,10 @@ bool Flood::send_batch(rpc::Client& client, XidGenerator& xids) {
       vote.session = xids.opened().session;
     }
     if (shape_.saga_bytes == 0) continue;
+    // The input of a saga has a lower limit than its definition, so a skipped step holds the bytes.
     commit.sagas.emplace_back().saga =
-        fmt::format(R"({{"name":"flood","input":"{}","steps":[{{"name":"a","call":"{}"}}]}})",
+        fmt::format(R"({{"name":"flood","steps":[{{"name":"a","call":"{1}"}},{{"name":"b","call":"{1}",)"
+                    R"("when":{{"path":"$.input","present":true}},"input":"{0}"}}]}})",
                     std::string(shape_.saga_bytes, 'x'), flood_step);
   }
   if (call_in_parts(votes, 1'000, [&](const auto& part) { return client.votes(part, 10s); }).size() <

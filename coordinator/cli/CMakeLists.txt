@@ -4,7 +4,7 @@ find_package(CURL REQUIRED)
 find_package(tomlplusplus REQUIRED)
 
 vow_library(config
-  SOURCES config/config.cc config/config_file.cc config/config_keys.cc config/memory_limit.cc
+  SOURCES config/config.cc config/config_file.cc config/config_keys.cc config/memory_limit.cc config/service_settings.cc
   DEPENDS net
   LINKS tomlplusplus::tomlplusplus)
 
@@ -12,13 +12,13 @@ vow_library(cli
   SOURCES
     # Unity builds compile 12 sources at a time. The first ones are those that include CLI11 or database drivers.
     command_line.cc commands/access.cc commands/audit.cc commands/cert.cc commands/check.cc commands/cluster.cc commands/completion.cc commands/config.cc
-    commands/config_flags.cc commands/explain.cc commands/flags.cc commands/history.cc commands/saga.cc commands/tx.cc
+    commands/config_flags.cc commands/explain.cc commands/flags.cc commands/history.cc commands/saga.cc commands/saga_start.cc commands/tx.cc
     commands/doctor.cc commands/doctor_orphans.cc commands/lock.cc commands/participants.cc commands/serve.cc
     backup/evidence.cc backup/recover.cc backup/snapshot.cc
     commands/status.cc commands/version.cc inspect/database_flags.cc inspect/orphans.cc
     inspect/mysql.cc inspect/postgres.cc inspect/sqlite.cc
 
-    client/api_client.cc client/context.cc client/history_query.cc client/ids.cc commands/lock_run.cc
+    client/api_client.cc client/context.cc client/history_query.cc client/ids.cc client/search.cc commands/lock_run.cc
     inspect/audit_rules.cc inspect/checklist.cc inspect/database_url.cc inspect/outcome_query.cc
     inspect/participant_database.cc inspect/perf_probe.cc inspect/perf_report.cc
     errors/catalog.cc errors/catalog_branches.cc errors/catalog_clients.cc errors/catalog_coordinator.cc errors/catalog_databases.cc

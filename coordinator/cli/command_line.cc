@@ -109,6 +109,7 @@ void add_subcommands(CLI::App& app, Context& context, const ServeFunction& serve
   add_transactions(app, context);
   add_sagas(app, context);
   add_locks(app, context);
+  add_search(app, context);
   add_history(app, context);
   add_cluster(app, context);
   add_status(app, context);

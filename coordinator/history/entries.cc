@@ -12,7 +12,7 @@ void map_fields(auto& codec, Is<txn::OpenBranch> auto& v) {
   schema::RolledBackBranch(codec, v.preparation.branch, v.preparation.nonce, v.resource, v.state);
 }
 void map_fields(auto& codec, Is<services::RecentTransactions::Entry> auto& v) {
-  schema::Rollback(codec, v.xid, v.response.reason, v.name, v.reason, v.branches);
+  schema::Rollback(codec, v.xid, v.response.reason, v.name, v.reason, v.branches, v.labels);
 }
 void map_fields(auto& codec, Is<wire::HistoryGap> auto& v) { schema::HistoryGap(codec, v.from_ms, v.lost); }
 
@@ -38,8 +38,7 @@ void map_fields(auto& codec, machine::Is<AttemptEntry> auto& v) {
 std::optional<EntryInfo> decode_command(const Entry& entry) {
   const auto command = machine::decode(entry.bytes);
   if (!command) return std::nullopt;
-  if (const auto* decide = std::get_if<machine::Decide>(&*command))
-    return services::to_info(*decide, decide->name);
+  if (const auto* decide = std::get_if<machine::Decide>(&*command)) return services::to_info(*decide);
   if (const auto* force = std::get_if<txn::ForceOutcome>(&*command)) return services::to_info(*force);
   if (const auto* force = std::get_if<txn::ForceBranch>(&*command)) return services::to_info(*force);
   return std::nullopt;

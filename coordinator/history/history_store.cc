@@ -84,7 +84,8 @@ class HistoryStore final : public services::HistorySink {
     if (decide != nullptr && (decide->step || !decide->sagas.empty())) {
       // Omit the sagas, which get their own entries when they finish.
       const txn::Decide& core = *decide;
-      add_commit(entry, {Kind::command, at_ms, machine::encode(machine::Decide{core, decide->name})});
+      const machine::Decide stored{core, decide->name, {}, {}, decide->labels};
+      add_commit(entry, {Kind::command, at_ms, machine::encode(stored)});
     } else if (decide != nullptr) {
       add_commit(entry, {Kind::command, at_ms, bytes});
     } else if (std::holds_alternative<txn::ForceBranch>(command) ||

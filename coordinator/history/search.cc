@@ -4,6 +4,7 @@
 #include <limits>
 #include <utility>
 
+#include "coordinator/common/types/labels.h"
 #include "coordinator/state/machine/codec.h"
 #include "coordinator/state/saga/saga_table.h"
 
@@ -46,6 +47,15 @@ bool contains_bytes(std::string_view bytes, std::string_view part) {
   return part.empty() || bytes.find(part) != std::string_view::npos;
 }
 
+std::string encoded_xid(const txn::Xid& xid) {
+  ByteWriter encoded;
+  machine::write_xid(encoded, xid);
+  return encoded.take();
+}
+
+// Returns whether the info has only attempts. A finished saga as code may have no steps either.
+bool has_only_attempts(const wire::SagaInfo& saga) { return saga.steps.empty() && saga.state.empty(); }
+
 }  // namespace
 
 void ResultMerger::add(wire::TransactionInfo transaction) {
@@ -60,6 +70,7 @@ void ResultMerger::add(wire::TransactionInfo transaction) {
   move_if_empty(existing.reason, transaction.reason);
   move_if_empty(existing.name, transaction.name);
   move_if_empty(existing.message, transaction.message);
+  move_if_empty(existing.labels, transaction.labels);
   move_if_empty(existing.branches, transaction.branches);
   append_unique(existing.forced, transaction.forced);
 }
@@ -74,7 +85,7 @@ void ResultMerger::add(wire::SagaInfo saga) {
   append_unique(existing.attempts, saga.attempts);
   std::sort(existing.attempts.begin(), existing.attempts.end(),
             [](const auto& a, const auto& b) { return a.at_ms < b.at_ms; });
-  if (saga.steps.empty()) return;
+  if (has_only_attempts(saga)) return;
   saga.attempts = std::move(existing.attempts);
   existing = std::move(saga);
 }
@@ -91,18 +102,19 @@ void ResultMerger::move_to(wire::SearchHistoryResponse& history, std::size_t lim
 }
 
 Search::Search(wire::SearchHistoryRequest request) : request_(std::move(request)) {
+  if (const auto first = txn::parse_xid(first_attempt_xid(request_.label)))
+    first_attempt_bytes_ = encoded_xid(*first);
   if (!request_.__isset.id) return;
   xid_ = sagas::parse_saga_id(request_.id).value_or(sagas::SagaId()).xid;
-  ByteWriter encoded;
-  machine::write_xid(encoded, *xid_);
-  xid_bytes_ = encoded.take();
+  xid_bytes_ = encoded_xid(*xid_);
 }
 
 Search::Span Search::begin(Series series) {
   earlier_results_ = results_.size();
   bytes_ = 0;
   constexpr Span empty_span{.since_ms = 1, .until_ms = 0};
-  const bool wants_sagas = request_.__isset.kind && request_.kind == wire::HistoryKind::saga;
+  const bool wants_sagas =
+      !request_.key.empty() || (request_.__isset.kind && request_.kind == wire::HistoryKind::saga);
   const bool wants_committed = !request_.__isset.state || request_.state == name(txn::Verdict::committed);
   const bool is_in_commits = wants_committed && !wants_sagas;
   if (series == Series::commits && !is_in_commits) return span_ = empty_span;
@@ -133,6 +145,8 @@ bool Search::scan(std::string_view entries) {
     if (!may_match(*entry)) continue;
     auto info = decode_entry(*entry);
     if (!info || !std::visit([this](const auto& value) { return matches(value); }, *info)) continue;
+    // A result is computed, and can be much larger than its entry.
+    if (const auto* saga = std::get_if<wire::SagaInfo>(&*info)) bytes_ += saga->result.size();
     std::visit([this](auto& value) { results_.add(std::move(value)); }, *info);
     bytes_ += entry->bytes.size();
     const bool is_enough =
@@ -147,12 +161,19 @@ bool Search::may_match(const Entry& entry) const {
   const bool is_saga = entry.kind == Kind::saga || entry.kind == Kind::attempt;
   if (request_.__isset.kind && (request_.kind == wire::HistoryKind::saga) != is_saga) return false;
   if (xid_ && !contains_bytes(entry.bytes, xid_bytes_)) return false;
+  if (!contains_bytes(entry.bytes, request_.label) &&
+      (first_attempt_bytes_.empty() || !contains_bytes(entry.bytes, first_attempt_bytes_)))
+    return false;
   return contains_bytes(entry.bytes, request_.name) && contains_bytes(entry.bytes, request_.resource) &&
-         contains_bytes(entry.bytes, request_.text);
+         contains_bytes(entry.bytes, request_.text) && contains_bytes(entry.bytes, request_.key);
 }
 
 bool Search::matches(const wire::TransactionInfo& transaction) const {
   if (request_.__isset.id && transaction.xid != request_.id) return false;
+  if (!request_.key.empty()) return false;
+  if (!matches_label(transaction.labels, request_.label) &&
+      transaction.xid != first_attempt_xid(request_.label))
+    return false;
   if (request_.__isset.name && transaction.name != request_.name) return false;
   if (request_.__isset.state && transaction.state != request_.state &&
       (request_.state != "forced" || transaction.forced.empty()))
@@ -165,8 +186,9 @@ bool Search::matches(const wire::TransactionInfo& transaction) const {
 // A step attempt matches by itself only in a search by id or by text.
 bool Search::matches(const wire::SagaInfo& saga) const {
   if (request_.__isset.id && saga.saga != request_.id) return false;
-  const bool is_attempt = saga.steps.empty();
-  if (is_attempt && !request_.__isset.id && !request_.__isset.text) return false;
+  if (has_only_attempts(saga) && !request_.__isset.id && !request_.__isset.text) return false;
+  if (!request_.key.empty() && saga.key != request_.key) return false;
+  if (!matches_label(saga.labels, request_.label)) return false;
   if (request_.__isset.name && saga.name != request_.name) return false;
   if (request_.__isset.state && saga.state != request_.state) return false;
   return !request_.__isset.resource ||

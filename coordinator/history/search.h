@@ -53,7 +53,8 @@ class Search {
 
   const wire::SearchHistoryRequest request_;
   std::optional<txn::Xid> xid_;
-  std::string xid_bytes_;  // the xid as encoded in entries
+  std::string xid_bytes_;            // the xid as encoded in entries
+  std::string first_attempt_bytes_;  // the same for the xid in a retry label; empty for other labels
   Span span_;
   std::size_t earlier_results_ = 0;  // results from earlier series
   std::size_t bytes_ = 0;            // size of the results from this series

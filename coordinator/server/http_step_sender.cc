@@ -1,37 +1,101 @@
 #include "coordinator/server/http_step_sender.h"
 
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
 
+#include "coordinator/state/saga/quota.h"
+
 namespace vow::server {
+namespace {
+
+std::string_view url_of_call(std::string_view call) { return call.substr(call.find(' ') + 1); }
+
+services::StepResponse to_step_response(
+    Result<http::Client::ClientResponse, http::Client::TransportError> received) {
+  if (!received) return {.status = 0, .body = received.error().message};
+  return {received->status, std::move(received->body), received->is_too_long, received->retry_after_ms};
+}
+
+}  // namespace
 
 HttpStepSender::HttpStepSender(Options options, services::Loop& loop)
     : options_(std::move(options)),
       sender_({.thread_name = "vow-steps",
-               .check_host = std::bind_front(&HttpStepSender::check_host, this),
-               .max_connections = options_.max_connections},
+               .max_connections = options_.max_connections,
+               .lookup = options_.lookup,
+               .max_buffered_bytes = 2 * max_response_bytes + options_.max_connections * (32u << 10)},
               loop) {}
 
-std::string HttpStepSender::check_host(const std::string& host, const std::string& host_and_port) const {
-  for (const std::string& allowed : options_.hosts)
-    if (!host.empty() && (allowed == host || allowed == host_and_port)) return {};
-  return fmt::format("host {} is not allowed for saga steps: add it to sagas.allowed_hosts", host_and_port);
+const NamedService* HttpStepSender::find_service(std::string_view step_call) const {
+  if (!url_of_call(step_call).starts_with(sagas::service_scheme)) return nullptr;
+  const auto found = options_.named_services.find(sagas::service_name(step_call));
+  return found == options_.named_services.end() ? nullptr : found->second.get();
 }
 
-void HttpStepSender::call(services::StepRequest request, std::function<void(sagas::AttemptResult)> done) {
-  const std::size_t space = request.call.find(' ');
-  sender_.send(
-      {.method = request.call.substr(0, space),
-       .url = request.call.substr(space + 1),
-       .headers = std::move(request.headers),
-       .body = std::move(request.body),
-       .timeout = options_.timeout,
-       .max_response_bytes = sagas::StepScheduler::max_output_bytes},
-      [done = std::move(done)](Result<http::Client::ClientResponse, http::Client::TransportError> received) {
-        done(received ? services::to_attempt_result(received->status, std::move(received->body))
-                      : sagas::AttemptResult{sagas::AttemptResult::Kind::error, received.error().message});
-      });
+std::optional<std::size_t> HttpStepSender::max_requests_for(std::string_view step_call) const {
+  const NamedService* const service = find_service(step_call);
+  if (service == nullptr || service->config().max_concurrent_requests == 0) return std::nullopt;
+  return service->config().max_concurrent_requests;
+}
+
+// The errors omit the path and the query, which may contain secrets of the caller.
+Result<HttpStepSender::Destination, std::string> HttpStepSender::find_destination(
+    std::string_view step_call) const {
+  const std::string url(url_of_call(step_call));
+  if (!url.starts_with(sagas::service_scheme)) {
+    const auto [host, port] = http::parse_host_and_port(url);
+    const std::string address = host.empty() ? "(invalid URL)" : fmt::format("{}:{}", host, port);
+    for (const std::string& allowed : options_.hosts)
+      if (!host.empty() && (allowed == host || allowed == address)) return Destination{url};
+    return Failure{
+        fmt::format("host {} is not allowed for saga steps: add it to sagas.allowed_hosts", address)};
+  }
+  const std::string_view service_name = sagas::service_name(step_call);
+  const NamedService* const service = find_service(step_call);
+  if (service == nullptr) {
+    return Failure{fmt::format("unknown service {0}: set services.{0}.url in the configuration of every node",
+                               service_name.substr(0, 64))};
+  }
+  auto resolved =
+      service->url_for(std::string_view(url).substr(sagas::service_scheme.size() + service_name.size()));
+  if (!resolved) return Failure{fmt::format("the path leaves the base URL of service {}", service_name)};
+  auto credentials = service->credentials();
+  if (!credentials) {
+    return Failure{fmt::format(
+        "the leader cannot load the secrets or certificates of service {}: see its log", service_name)};
+  }
+  return Destination{*std::move(resolved), std::move(credentials)};
+}
+
+std::optional<std::string> HttpStepSender::check_destination(std::string_view step_call) const {
+  const auto destination = find_destination(step_call);
+  if (destination) return std::nullopt;
+  return destination.error();
+}
+
+void HttpStepSender::call(services::StepRequest request, std::function<void(services::StepResponse)> done) {
+  auto destination = find_destination(request.call);
+  const auto credentials = destination ? destination->credentials : nullptr;
+  auto respond = [done = std::move(done),
+                  credentials](Result<http::Client::ClientResponse, http::Client::TransportError> received) {
+    services::StepResponse response = to_step_response(std::move(received));
+    if (credentials) credentials->redact(response.body);
+    done(std::move(response));
+  };
+  if (!destination) return sender_.fail(destination.error(), std::move(respond));
+  if (credentials) credentials->add_headers(request.headers);
+  const std::chrono::milliseconds timeout(request.timeout_ms);
+  sender_.send({.method = request.call.substr(0, request.call.find(' ')),
+                .url = std::move(destination->url),
+                .headers = std::move(request.headers),
+                .body = std::move(request.body),
+                .timeout = request.timeout_ms == 0 ? options_.timeout : timeout,
+                .max_response_bytes = max_response_bytes,
+                .never_resends = true,
+                .certificates = credentials ? credentials->certificates : nullptr},
+               std::move(respond));
 }
 
 }  // namespace vow::server

@@ -19,6 +19,7 @@ struct MemoryShares {
   std::size_t undelivered = 0;
   std::size_t tombstones = 0;
   std::size_t sagas = 0;
+  std::size_t keys = 0;
   std::size_t committed_bits = 0;
 
   std::size_t log = 0;
@@ -49,6 +50,7 @@ struct MemoryShares {
           .undelivered = third / 2,
           .tombstones = third / 4,
           .sagas = third / 2,
+          .keys = third / 2,
           .committed_bits = third / 12,
           .log = 24 * part,
           .calls = 14 * part,

@@ -42,6 +42,7 @@ services::CoordinatorOptions coordinator_options(const ServeConfig& config,
   transactions.open.max_timeout_s = static_cast<std::uint32_t>(config.transactions.max_timeout_ms / 1000);
 
   transactions.max_saga_bytes = shares.sagas;
+  transactions.max_key_bytes = shares.keys;
 
   options.leader.replace_after_ms = config.cluster.replace_after_ms;
   options.leader.max_sessions = config.sessions.max;
@@ -67,6 +68,8 @@ HttpStepSender::Options step_sender_options(const ServeConfig& config) {
                                      config.memory.shares.step_connections / item_bytes::outgoing_connection);
   std::istringstream hosts(config.sagas.allowed_hosts);
   for (std::string host; std::getline(hosts >> std::ws, host, ',');) options.hosts.push_back(host);
+  for (const auto& [name, service] : config.services)
+    options.named_services[name] = std::make_shared<NamedService>(name, service);
   if (config.dev) options.hosts.insert(options.hosts.end(), {"127.0.0.1", "localhost", "[::1]"});
   return options;
 }

@@ -95,6 +95,7 @@ struct NodeProcess::Impl {
   std::unique_ptr<AuditWriter> audit;                 // must outlive every call
   std::shared_ptr<api::Authenticator> authenticator;  // null if authentication is disabled
   std::shared_ptr<tls::Context> tls;                  // null if TLS is disabled
+  HttpStepSender::Options step_options;
   std::unique_ptr<CertificateWatcher> certificate_watcher;
   std::unique_ptr<NodeStore> store;
   NodeId self;
@@ -123,11 +124,26 @@ NodeProcess::Impl::~Impl() {
 }
 
 NodeProcess::Impl::MaybeError NodeProcess::Impl::load_certificates() {
-  if (!config.tls.is_enabled()) return std::nullopt;
-  auto loaded = tls::Context::load(tls_options(config));
-  if (!loaded) return with_code(loaded.error(), "VOW-1015");
-  tls = *std::move(loaded);
-  certificate_watcher = std::make_unique<CertificateWatcher>(tls, log);
+  std::vector<CertificateWatcher::Watched> watched;
+  if (config.tls.is_enabled()) {
+    auto loaded = tls::Context::load(tls_options(config));
+    if (!loaded) return with_code(loaded.error(), "VOW-1015");
+    tls = *std::move(loaded);
+    watched.push_back({"the TLS certificates", "VOW-1015", std::bind_front(&tls::Context::reload, tls)});
+  }
+  step_options = step_sender_options(config);
+  for (const auto& [name, service] : step_options.named_services) {
+    watched.push_back(
+        {"the credentials of service " + name, "VOW-1032", std::bind_front(&NamedService::reload, service)});
+    // The node starts regardless: one service's expired certificate must not stop all transactions.
+    const auto loaded = service->reload();
+    if (loaded) continue;
+    log(LogLevel::error,
+        with_code(fmt::format("cannot call service {}: {}", name, loaded.error()), "VOW-1032"));
+    watched.back().last_error = loaded.error();
+    watched.back().failures = 2;  // already logged
+  }
+  if (!watched.empty()) certificate_watcher = std::make_unique<CertificateWatcher>(std::move(watched), log);
   return std::nullopt;
 }
 
@@ -239,7 +255,7 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::run(const std::atomic<bool>& st
   auto restored = node::recover(store->log(), store->snapshots(), *replica);
   if (!restored) return with_code(restored.error());
 
-  step_sender = std::make_unique<HttpStepSender>(step_sender_options(config), *loop);
+  step_sender = std::make_unique<HttpStepSender>(step_options, *loop);
   coordinator->set_http_step_client(*step_sender);
   start_history();
   disk = std::make_unique<node::DiskThread>(

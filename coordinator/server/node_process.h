@@ -9,7 +9,7 @@
 //              vow-rpc-N      Thrift clients; see client.threads       (net::Server)
 //              vow-http       HTTP clients                             (http::Server)
 //              vow-accept     new connections; one for each port       (net::Acceptor)
-//              vow-tls        reloads certificates                     (CertificateWatcher)
+//              vow-tls        reloads certificates and secrets         (CertificateWatcher)
 //              vow-steps      HTTP saga steps                          (HttpStepSender)
 //              vow-history    history files                            (coordinator/history)
 //              vow-audit      audit log                                (AuditWriter)

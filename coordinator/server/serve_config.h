@@ -12,6 +12,20 @@
 
 namespace vow::server {
 
+// A service that HTTP steps call by name. It holds the locations of secrets, never the secrets.
+struct ServiceConfig {
+  using Headers = std::map<std::string, std::string>;  // by lowercase header name
+
+  std::string url{};      // the base URL
+  std::string ca_file{};  // empty selects the authorities of the system
+  std::string cert_file{};
+  std::string key_file{};
+  std::uint64_t max_concurrent_requests = 0;  // 0 selects sagas.max_concurrent_requests
+  Headers header_files{};                     // paths of files with secret values
+  Headers header_env{};                       // names of environment variables with secret values
+  Headers headers{};                          // values that are not secret
+};
+
 struct ServeConfig {
   struct Node {
     std::string data;  // directory
@@ -87,6 +101,7 @@ struct ServeConfig {
     std::uint64_t http_timeout_ms = 0;
     std::uint64_t max_concurrent_requests = 0;
   } sagas;
+  std::map<std::string, ServiceConfig> services;  // by name
   struct Locks {
     std::uint64_t max_requests = 0;
     std::uint64_t max_leases = 0;

@@ -21,9 +21,10 @@ vow_library(service
     lock/lock_background.cc lock/lock_service.cc
     membership/membership_checks.cc membership/membership_service.cc membership/plan.cc
     recovery/recovery_service.cc recovery/rules.cc recovery/scan_reports.cc
-    saga/dynamic_sagas.cc saga/http_step_client.cc saga/http_step_executor.cc saga/saga_service.cc saga/saga_view.cc saga/session_step_executor.cc
+    saga/saga_replay.cc saga/saga_runs.cc saga/saga_waiters.cc types/http_step_client.cc saga/http_response.cc saga/http_step_executor.cc saga/saga_service.cc saga/saga_view.cc saga/session_step_executor.cc
+    saga/saga_signals.cc saga/saga_starter.cc
     restore/restore_service.cc restore/snapshot_export.cc
     session/session_service.cc
-    status/contention.cc status/diagnostics.cc status/metrics.cc status/monitor.cc status/recovery_findings.cc status/status_service.cc status/time_series.cc
+    status/contention.cc status/diagnostics.cc status/metrics.cc status/monitor.cc status/recovery_findings.cc status/saga_findings.cc status/status_service.cc status/time_series.cc
     txn/commit_quotas.cc txn/deadlock_detector.cc txn/outcome_waiters.cc txn/txn_background.cc txn/txn_service.cc txn/txn_view.cc
   DEPENDS delivery service_types machine node)

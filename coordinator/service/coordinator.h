@@ -20,6 +20,7 @@ class Coordinator {
   // These require is_leader(). For API calls, the annotation `leader_only` in thrift/client.thrift ensures it.
   [[nodiscard]] virtual SessionApi& sessions() = 0;
   [[nodiscard]] virtual SagaApi& sagas() = 0;
+  [[nodiscard]] virtual SagaStartApi& saga_starts() = 0;
   [[nodiscard]] virtual LockApi& locks() = 0;
   [[nodiscard]] virtual AdminApi& admin() = 0;
   [[nodiscard]] virtual RestoreApi& restore() = 0;

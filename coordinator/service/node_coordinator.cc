@@ -12,6 +12,7 @@ NodeCoordinator::NodeCoordinator(const CoordinatorOptions& options, Replica& rep
   local_.state_quota_bytes = options.leader.transactions.open.max_state_bytes;
   local_.call_budget = std::make_shared<CallBudget>(options.max_pending_bytes);
   replica.on_applied([this](const Replica::Change& change) {
+    local_.expiry_clock.observe(local_.now.monotonic_ms, local_.machine().decisions().time_ms());
     if (std::holds_alternative<access::Record>(change.command)) publish_access_(machine().access());
     if (leader_) leader_->on_applied(change.command, change.effect);
     if (change.effect == machine::Effect::applied) status_.monitor().on_applied(change.command);

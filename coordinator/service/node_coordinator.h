@@ -72,6 +72,7 @@ class NodeCoordinator final : public Coordinator {
   StatusService& status() override { return status_; }
   SessionApi& sessions() override { return require_leader().sessions(); }
   SagaApi& sagas() override { return require_leader().sagas(); }
+  SagaStartApi& saga_starts() override { return require_leader().saga_starts(); }
   LockApi& locks() override { return require_leader().locks(); }
   AdminApi& admin() override { return require_leader().admin(); }
   RestoreApi& restore() override { return require_leader().restore(); }

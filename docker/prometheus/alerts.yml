@@ -168,6 +168,14 @@ groups:
           description: The effects of these steps remain until compensation succeeds.
           runbook: docs/operations.md#vowcompensationfailing
 
+      - alert: VowSagasStalled
+        expr: max by (cause) (vow_sagas_stalled) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} sagas cannot advance: {{ $labels.cause }}"
+          runbook: docs/operations.md#vowsagasstalled
+
       - alert: VowOverloaded
         expr: rate(vow_overloaded_total[5m]) > 0
         for: 1m

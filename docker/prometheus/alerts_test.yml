@@ -258,6 +258,19 @@ tests:
         exp_samples:
           - {labels: '{alertname="VowCompensationFailing"}', value: 1}
 
+  - name: a deployment interrupts sagas briefly, and a rejection stalls one
+    interval: 15s
+    input_series:
+      - {series: 'vow_is_leader{instance="a"}', values: "1x60"}
+      - {series: 'vow_sagas_stalled{cause="saga_unassigned"}', values: "0x4 30x20 0x34"}
+      - {series: 'vow_sagas_stalled{cause="step_rejected"}', values: "0x4 1x55"}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 9m, exp_samples: []}
+      - expr: count by (alertname, cause) (ALERTS{alertstate="firing"})
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="VowSagasStalled", cause="step_rejected"}', value: 1}
+
   - name: slow decisions, open transactions, dropped HTTP connections
     interval: 15s
     input_series:

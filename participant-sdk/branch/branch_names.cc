@@ -27,7 +27,7 @@ std::string_view name(outcome value) {
 }
 
 std::string_view name(step value) {
-  return std::array{"enlist", "prepare", "vote", "commit", "decide", "finish", "acknowledge"}.at(
+  return std::array{"enlist", "prepare", "vote", "commit", "decide", "finish", "acknowledge", "saga_step"}.at(
       static_cast<std::size_t>(value));
 }
 

@@ -7,6 +7,7 @@
 #include "coordinator/common/base/strings.h"
 #include "coordinator/common/types/xid.h"
 #include "participant-sdk/lock/locks.h"
+#include "participant-sdk/saga/start_request.h"
 #include "participant-sdk/support/errors.h"
 #include "participant-sdk/transaction/transaction.h"
 
@@ -23,8 +24,11 @@ void tx::after_rollback(std::function<void()> callback) {
   transaction_->add_callback(false, std::move(callback));
 }
 
-std::string tx::start_saga(std::string saga, std::string input) {
-  return transaction_->start_saga(std::move(saga), std::move(input));
+std::string tx::start_saga(const std::string& saga, const std::string& input, const saga_options& options) {
+  if (!options.key.empty() || options.wait.count() != 0)
+    throw sdk::bad_options("a saga that starts in a transaction has no key and no wait",
+                           "use client::start_saga(), or client::wait_for_saga() after the commit");
+  return transaction_->start_saga(sdk::make_start_request<wire::NewSaga>(saga, input, options));
 }
 
 std::uint64_t tx::lock(std::string_view name, const lock_options& options) {
@@ -69,6 +73,7 @@ client::client(client_options options)
 client::~client() {
   // A forked child has no client threads to join, so it leaks the client.
   if (core_->is_owner_process()) {
+    core_->sagas().finish();
     core_->runs().finish();
     core_->tasks().finish();
   } else {

@@ -16,6 +16,7 @@ ClientCore::ClientCore(client_options config, RunSagaStep run_saga_step)
 }
 
 ClientCore::~ClientCore() {
+  sagas_.finish();
   tasks_.finish();
   deadlocks_.stop();
   leases_.finish();
@@ -24,6 +25,11 @@ ClientCore::~ClientCore() {
   changed().notify_all();
   session_.finish();
   shared_recovery_.join();
+}
+
+bool ClientCore::accept(std::vector<wire::Command> commands) {
+  const bool has_new_runs = sagas_.accept(commands);
+  return dispatcher_.accept(std::move(commands)) || has_new_runs;
 }
 
 void ClientCore::add(const ResourceRef& resource) {

@@ -7,6 +7,7 @@
 #include "participant-sdk/propagation/dedup_cache.h"
 #include "participant-sdk/recovery/outcome_resolver.h"
 #include "participant-sdk/recovery/recovery.h"
+#include "participant-sdk/saga/saga_runner.h"
 
 namespace vow::sdk {
 
@@ -24,6 +25,7 @@ class ClientCore final : public Runtime, private ProbeTarget {
   [[nodiscard]] SharedBranches& shared() { return shared_; }
   [[nodiscard]] OutcomeResolver& outcomes() { return outcomes_; }
   [[nodiscard]] DedupCache& served_calls() { return served_calls_; }
+  [[nodiscard]] SagaRunner& sagas() { return sagas_; }
   [[nodiscard]] ThreadPool& tasks() { return tasks_; }
   // The pool for run_async(). Its transactions wait for databases, so they must not occupy tasks().
   [[nodiscard]] ThreadPool& runs() { return runs_; }
@@ -41,6 +43,8 @@ class ClientCore final : public Runtime, private ProbeTarget {
   void run_parallel(std::vector<std::function<void()>> functions);
 
  private:
+  // Passes the commands of a poll to their components. Returns whether any command was new.
+  bool accept(std::vector<wire::Command> commands);
   void die() override;
   void time_jumped() override;
   [[nodiscard]] std::vector<std::string> held() const override { return phase_two_.names(); }
@@ -54,8 +58,9 @@ class ClientCore final : public Runtime, private ProbeTarget {
   CommandDispatcher dispatcher_;
   Recovery recovery_{*this, session_, resources_, phase_two_};
   OutcomeResolver outcomes_{*this, session_, resources_};
+  SagaRunner sagas_{*this, session_};
   // Its thread calls the members above, whose constructors only store a reference to it.
-  CoordinatorSession session_{*this, std::bind_front(&CommandDispatcher::accept, &dispatcher_)};
+  CoordinatorSession session_{*this, std::bind_front(&ClientCore::accept, this)};
   LeaseKeeper leases_{session_, clock(), options()};
   DeadlockReporter deadlocks_{*this, session_, resources_};
   std::thread shared_recovery_;

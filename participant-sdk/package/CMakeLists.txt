@@ -17,7 +17,7 @@ endif()
 
 # The static and shared libraries use the same objects. With hidden visibility, position-independent code
 # costs nothing.
-set(parts vow_sdk vow_rpc_client vow_net vow_tls vow_thrift_client vow_types vow_base)
+set(parts vow_sdk vow_json_text vow_rpc_client vow_net vow_tls vow_thrift_client vow_types vow_base)
 set_target_properties(${parts} PROPERTIES
   POSITION_INDEPENDENT_CODE ON
   CXX_VISIBILITY_PRESET hidden

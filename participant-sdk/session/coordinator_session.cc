@@ -102,6 +102,25 @@ void CoordinatorSession::serve(std::vector<std::string> resources, std::vector<s
   changed_.notify_all();
 }
 
+void CoordinatorSession::define_saga(std::string name) {
+  {
+    const std::lock_guard lock(mutex_);
+    sagas_.push_back(std::move(name));
+    reopen_ = true;
+  }
+  changed_.notify_all();
+}
+
+void CoordinatorSession::undefine_saga(const std::string& name) {
+  {
+    const std::lock_guard lock(mutex_);
+    // Another thread may already have defined the name again.
+    if (const auto it = std::ranges::find(sagas_, name); it != sagas_.end()) sagas_.erase(it);
+    reopen_ = true;
+  }
+  changed_.notify_all();
+}
+
 std::shared_ptr<Connection> CoordinatorSession::connection(Instant until, const std::stop_token& stop) {
   std::unique_lock lock(mutex_);
   clock_.wait(changed_, lock, stop, until, [&] { return stopping_ || connection_; });
@@ -245,13 +264,13 @@ std::shared_ptr<Connection> CoordinatorSession::open_session(const std::string& 
       runtime_.probe());
   wire::OpenSessionRequest request;
   request.process = options_.process;
-  request.__set_owner(owner());
   if (known_epoch_) request.__set_known_epoch(*known_epoch_);
   {
     const std::lock_guard lock(mutex_);
     if (stopping_) return nullptr;
     for (const std::string& resource : resources_) request.resources.emplace_back().resource = resource;
     request.steps = steps_;
+    request.sagas = sagas_;
   }
   const Instant sent_at = clock_.now();
   const auto opened = connection->client().open_session(request, options_.call_timeout);

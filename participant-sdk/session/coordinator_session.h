@@ -73,13 +73,14 @@ class CoordinatorSession {
   void stop();
   // Stops and joins the thread. No commands are delivered afterwards.
   void finish();
-  // Returns an id that identifies this process to the coordinator across sessions.
-  [[nodiscard]] std::int64_t owner() const { return static_cast<std::int64_t>(seed_ >> 1 | 1); }
   // Wakes waiters after a jump of the test clock.
   void time_jumped();
 
   // Sets the resources and saga steps that this process serves, and opens a new session to announce them.
   void serve(std::vector<std::string> resources, std::vector<std::string> steps);
+  // Adds a saga as code that this process defines, and opens a new session to announce it.
+  void define_saga(std::string name);
+  void undefine_saga(const std::string& name);
 
   // Returns the current connection, waiting if necessary. Returns null on timeout, `stop` or shutdown.
   [[nodiscard]] std::shared_ptr<Connection> connection(Instant until, const std::stop_token& stop);
@@ -215,6 +216,7 @@ class CoordinatorSession {
   Instant down_since_;  // valid while there is no connection
   std::vector<std::string> resources_;
   std::vector<std::string> steps_;
+  std::vector<std::string> sagas_;
   bool reopen_ = false;      // the served resources changed after the session opened
   std::string leader_hint_;  // the presumed leader's address
   std::string last_error_ = "no coordinator has responded yet";

@@ -171,10 +171,19 @@ inline constexpr ErrorTemplate<error> step_in_doubt{
     "VOW-5033", "the saga step ended its own local transaction, so its result is unknown",
     "remove COMMIT, ROLLBACK and DDL from the step; inspect the database, complete or revert the step "
     "manually, then run `vow saga skip`"};
-inline constexpr ErrorTemplate<saga_aborted, 3> saga_was_aborted{"VOW-5034", "saga '{}' was aborted{}", "{}"};
+// Above the coordinator's limits for sagas, and below its limit for a frame.
+inline constexpr std::size_t max_saga_request_bytes = std::size_t{512} * 1024;
+inline constexpr ErrorTemplate<misuse, 2> saga_request_too_large{
+    "VOW-5034", "the saga's {} is too large: {} bytes", "store large data in a database and pass a key"};
 inline constexpr ErrorTemplate<outcome_unknown, 1> saga_in_doubt{
     "VOW-5035", "the saga's state is unknown: {}", "query it with client::wait_for_saga() or `vow saga show`",
     unknown_outcome};
+inline constexpr ErrorTemplate<outcome_unknown, 2> saga_start_in_doubt{
+    "VOW-5035", "the saga with the key '{}' may or may not have started: {}",
+    "find it with `vow saga list --key`, and do not start it again with another key", unknown_outcome};
+inline constexpr ErrorTemplate<unavailable, 1> saga_unavailable{
+    "VOW-5039", "no coordinator accepted the saga request, so it had no effect: {}",
+    "check the cluster with `vow cluster status`, then repeat the request", may_retry};
 inline constexpr ErrorTemplate<misuse, 1> saga_request_rejected{
     "VOW-5036", "the coordinator rejected the saga request: {}", "correct the request in the application"};
 

@@ -23,6 +23,8 @@ constexpr std::size_t max_listed = 10'000;
 constexpr auto settle_grace = 20ms;
 constexpr auto settle_step = 4s;
 constexpr auto settle_poll_interval = 2ms;
+// A timer that ends this soon counts as due, because the leader's clock may be slightly ahead of the wall clock.
+constexpr std::uint64_t timer_margin_ms = 100;
 // A client's maximum reconnect backoff.
 constexpr auto reconnect_time = 1s;
 
@@ -71,11 +73,30 @@ void add_pending_in_clients(ClusterState& clients, std::vector<std::string>& pen
   });
 }
 
+// Returns the name of a step that waits for a signal or a future timer, an empty string if the saga has finished, and
+// nullopt while it has other work. Must run on the coordinator's loop.
+std::optional<std::string> idle_step(const services::NodeCoordinator& coordinator, const sagas::SagaId& id,
+                                     std::uint64_t now_ms) {
+  const sagas::Saga* const saga = coordinator.machine().sagas().find(id);
+  if (saga == nullptr) return std::string();
+  if (saga->state() != sagas::State::running) return std::nullopt;
+  std::optional<std::string> waiting;
+  for (std::size_t index = 0; index < saga->steps().size(); ++index) {
+    if (saga->step_state(index) != sagas::StepState::waiting || !saga->steps()[index].ready) continue;
+    const sagas::Step& ready = saga->definition().steps[index];
+    if (ready.kind == sagas::StepKind::call ||
+        saga->timer_ms(index).value_or(UINT64_MAX) <= now_ms + timer_margin_ms)
+      return std::nullopt;
+    if (!waiting) waiting = ready.name;
+  }
+  return waiting;
+}
+
 }  // namespace
 
 std::string_view name(request value) {
-  return std::array{"vote",   "commit",       "rollback",     "outcome",  "poll",
-                    "report", "acquire_lock", "release_lock", "reconcile"}
+  return std::array{"vote",         "commit",       "rollback",  "outcome",    "poll",     "report",
+                    "acquire_lock", "release_lock", "reconcile", "start_saga", "add_step", "end_saga"}
       .at(static_cast<std::size_t>(value));
 }
 
@@ -105,7 +126,7 @@ class cluster::impl {
   auto query(Task task) {
     const std::lock_guard lock(mutex_);
     if (!coordinator_.is_running())
-      throw std::logic_error("cannot query transactions: the cluster is stopped");
+      throw std::logic_error("cannot query the coordinator: the cluster is stopped");
     std::invoke_result_t<Task, services::NodeCoordinator&> response;
     coordinator_.on_loop([&](services::NodeCoordinator& coordinator) { response = task(coordinator); });
     return response;
@@ -131,6 +152,21 @@ client_options cluster::options(const std::string& process) const {
 }
 
 void cluster::advance(std::chrono::milliseconds time) { impl_->advance(time); }
+
+std::string cluster::wait_until_idle(const std::string& saga_id, std::chrono::milliseconds timeout) {
+  const auto id = sagas::parse_saga_id(saga_id);
+  if (!id) throw std::invalid_argument("invalid saga id '" + saga_id + "'");
+  const auto deadline = SteadyClock::now() + timeout;
+  while (true) {
+    const auto waiting = impl_->query([&](const services::NodeCoordinator& coordinator) {
+      return idle_step(coordinator, *id, impl_->state()->clock().moment().wall_ms);
+    });
+    if (waiting) return *waiting;
+    if (SteadyClock::now() >= deadline)
+      throw settle_timeout(fmt::format("saga {} still has work after {} ms", saga_id, timeout.count()));
+    std::this_thread::sleep_for(settle_poll_interval);
+  }
+}
 
 void cluster::crash_before(step at, const fault_filter& filter) {
   impl_->state()->faults().add(Crash{at, sdk::Edge::before}, filter);

@@ -18,6 +18,9 @@ std::optional<request> request_type(std::string_view method) {
   if (method == "acquire_lock") return request::acquire_lock;
   if (method == "release_lock") return request::release_lock;
   if (method == "reconcile") return request::reconcile;
+  if (method == "start_saga") return request::start_saga;
+  if (method == "add_step") return request::add_step;
+  if (method == "end_saga") return request::end_saga;
   return std::nullopt;
 }
 

@@ -202,6 +202,8 @@ wire::CommitRequest transaction::commit_request(const std::vector<Enlisted*>& pr
   commit.sagas = sagas_;
   if (step_) commit.__set_step(*step_);
   commit.__set_name(name_);
+  commit.labels = labels();
+  commit.__isset.labels = !commit.labels.empty();
   return commit;
 }
 
@@ -209,6 +211,8 @@ wire::RollbackRequest transaction::rollback_request() const {
   wire::RollbackRequest rollback;
   rollback.xid = xid_;
   rollback.__set_name(name_);
+  rollback.labels = labels();
+  rollback.__isset.labels = !rollback.labels.empty();
   if (!rollback_reason_.empty()) rollback.__set_reason(rollback_reason_);
   return rollback;
 }

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "coordinator/common/types/labels.h"
 #include "coordinator/common/types/xid.h"
 #include "participant-sdk/lock/locks.h"
 #include "participant-sdk/support/errors.h"
@@ -14,8 +15,15 @@
 namespace vow::sdk {
 namespace {
 
-// Disables sharing, which applies only to served calls: the initiator never receives a prepare command.
-run_options without_sharing(run_options options) {
+// Checks the labels, and disables sharing, which applies only to served calls: the initiator never receives a prepare
+// command.
+run_options for_initiator(run_options options) {
+  // The coordinator would reject the commit and the rollback. One label is reserved for retries.
+  const auto is_valid = [](const auto& label) { return is_valid_label(label.first + '=' + label.second); };
+  if (options.labels.size() >= max_labels || !std::ranges::all_of(options.labels, is_valid))
+    throw bad_options(
+        "run_options::labels is invalid",
+        "pass at most 15 labels of at most 128 bytes, whose names have only letters, digits, _, - and .");
   options.share = false;
   return options;
 }
@@ -25,7 +33,7 @@ run_options without_sharing(run_options options) {
 transaction::transaction(ClientCore& core, std::string name, const run_options& options)
     : core_(core),
       name_(std::move(name)),
-      options_(without_sharing(options)),
+      options_(for_initiator(options)),
       deadline_(core.clock().now() + options.timeout) {
   core_.throw_if_forked();
   while (true) {
@@ -33,6 +41,7 @@ transaction::transaction(ClientCore& core, std::string name, const run_options& 
     if (!connection) throw_unavailable();
     if (const auto xid = connection->xids->next(options_.timeout, core_.clock().now())) {
       xid_ = txn::to_string(*xid);
+      issued_xid_ = *xid;
       start_time_ms_ = xid->begin_ms;
       return;
     }
@@ -44,7 +53,7 @@ transaction::transaction(ClientCore& core, std::string name, const run_options& 
 transaction::transaction(ClientCore& core, std::string name, const run_options& options, WithoutCoordinator)
     : core_(core),
       name_(std::move(name)),
-      options_(without_sharing(options)),
+      options_(for_initiator(options)),
       deadline_(core.clock().now() + options.timeout),
       has_coordinator_(false) {
   core_.throw_if_forked();
@@ -96,18 +105,23 @@ void transaction::set_retry_state(std::shared_ptr<RetryState> retry_state) {
   retry_state_->deadlock_winner.clear();
   if (retry_state_->start_time_ms != 0) start_time_ms_ = retry_state_->start_time_ms;
   retry_state_->start_time_ms = start_time_ms_;
+  if (has_coordinator_ && !retry_state_->first_xid) retry_state_->first_xid = issued_xid_;
 }
 
-std::string transaction::start_saga(std::string saga, std::string input, std::int64_t owner) {
+std::vector<std::string> transaction::labels() const {
+  std::vector<std::string> all;
+  for (const auto& [label, value] : options_.labels) all.push_back(label + '=' + value);
+  if (retry_state_ && retry_state_->first_xid.value_or(issued_xid_) != issued_xid_)
+    all.push_back(std::string(retry_label_prefix) + txn::to_string(*retry_state_->first_xid));
+  return all;
+}
+
+std::string transaction::start_saga(wire::NewSaga saga) {
   if (state_ != State::active) throw transaction_finished(xid_, name_);
   if (path_ != root_path)
     throw bad_options("start_saga() is not allowed in a called service",
                       "call it in the process that begins the transaction");
-  wire::NewSaga& entry = sagas_.emplace_back();
-  entry.saga = std::move(saga);
-  entry.__isset.input = !input.empty();
-  entry.input = std::move(input);
-  if (owner != 0) entry.__set_owner(owner);
+  sagas_.push_back(std::move(saga));
   return expose_xid() + (sagas_.size() == 1 ? "" : fmt::format(".{}", sagas_.size() - 1));
 }
 

@@ -23,6 +23,7 @@
 #include <tuple>
 #include <vector>
 
+#include "coordinator/common/types/xid.h"
 #include "participant-sdk/core/client_core.h"
 #include "participant-sdk/transaction/completion_callbacks.h"
 
@@ -41,7 +42,8 @@ struct ConflictRow {
 
 // The state carried from one attempt to the next.
 struct RetryState {
-  std::uint64_t start_time_ms = 0;  // start of the first attempt, or 0
+  std::uint64_t start_time_ms = 0;      // start of the first attempt, or 0
+  std::optional<txn::Xid> first_xid{};  // of the first attempt that had a coordinator
   // Rows with conflicts. The next attempt locks them as soon as it enlists their database, so it queues
   // instead of conflicting again.
   std::set<ConflictRow> conflicts;
@@ -112,8 +114,8 @@ class transaction {
 
   // Implements tx::lock().
   std::uint64_t take_lock(std::string_view name, lock_options options);
-  // Adds a saga to the commit and returns its id. For `owner`, see wire::NewSaga; 0 means none.
-  std::string start_saga(std::string saga, std::string input, std::int64_t owner = 0);
+  // Adds a saga to the commit and returns its id.
+  std::string start_saga(wire::NewSaga saga);
   // Makes the transaction execute or compensate a saga step. It commits only if the saga still needs that.
   void set_saga_step(wire::SagaStepResult step) { step_ = std::move(step); }
   // Adds a callback that runs, in registration order, when the commit begins.
@@ -185,6 +187,8 @@ class transaction {
   [[nodiscard]] std::vector<Enlisted*> prepare();
   [[nodiscard]] std::optional<wire::TransactionResponse> decide(const std::vector<Enlisted*>& prepared);
   void wait_for_remote_branches(const wire::CommitRequest& decided);
+  // Returns the application's labels and, for a retry, the label that names the first attempt.
+  [[nodiscard]] std::vector<std::string> labels() const;
   [[nodiscard]] wire::CommitRequest commit_request(const std::vector<Enlisted*>& prepared) const;
   [[nodiscard]] wire::RollbackRequest rollback_request() const;
   [[nodiscard]] wire::Vote vote_request(const Enlisted& enlisted, const Connection& connection) const;
@@ -198,6 +202,7 @@ class transaction {
   const std::string name_;
   const run_options options_;
   std::string xid_;
+  txn::Xid issued_xid_{};  // `xid_`, if this process began the transaction with a coordinator
   Instant deadline_;
   State state_ = State::active;
   bool has_coordinator_ = true;

@@ -26,8 +26,8 @@ vow_test(cli
 # Tests against an in-process cluster.
 vow_test(cli_cluster
   SOURCES backup/snapshot_test.cc client/endpoints_test.cc commands/audit_test.cc commands/check_test.cc commands/history_test.cc
-    inspect/orphans_test.cc inspect/outcome_query_test.cc
-  DEPENDS cli in_process_cluster)
+    commands/saga_cluster_test.cc inspect/orphans_test.cc inspect/outcome_query_test.cc
+  DEPENDS cli in_process_cluster rest_service)
 
 # Tests against real database servers.
 vow_test(cli_servers

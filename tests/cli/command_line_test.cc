@@ -28,6 +28,8 @@ TEST(CommandLine, EverySubcommandHasHelpWithExample) {
                                                           {"tx", "rollback"},
                                                           {"tx", "resolve"},
                                                           {"saga", "abort"},
+                                                          {"saga", "signal"},
+                                                          {"search"},
                                                           {"lock", "revoke"},
                                                           {"cluster", "members"},
                                                           {"help"},
@@ -237,10 +239,12 @@ TEST_F(Serve, ConfigPrintRoundTrips) {
                                      "--client.allow_admin",
                                      "true",
                                      "--delivery.policy",
-                                     "a.b=weighted"};
+                                     "a.b=weighted",
+                                     "--services",
+                                     "pay.url=https://pay/a=b"};
   const std::string printed = run_vow(arguments).out;
-  EXPECT_THAT(printed,
-              AllOf(HasSubstr(R"(cluster.initial = ["127.0.0.1:7401", "[::1]:1"])"), HasSubstr("weighted")));
+  EXPECT_THAT(printed, AllOf(HasSubstr(R"(cluster.initial = ["127.0.0.1:7401", "[::1]:1"])"),
+                             HasSubstr("weighted"), HasSubstr(R"(services.pay.url = "https://pay/a=b")")));
   arguments.emplace_back("--origin");
   const CliResult reloaded = run_vow({"config", "print", "--config", file(run_vow(arguments).out)});
   EXPECT_EQ(reloaded.out, printed) << reloaded.err;

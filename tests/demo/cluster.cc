@@ -11,16 +11,19 @@
 
 namespace vow::demo {
 
-Cluster::Cluster(const std::string& dir) : ports_(testing::free_ports(3 * size)) {
+Cluster::Cluster(const std::string& dir, const std::vector<std::string>& flags)
+    : ports_(testing::free_ports(3 * size)) {
   for (std::size_t i = 0; i < size; ++i) {
     const auto address = [&](std::size_t offset) { return fmt::format("127.0.0.1:{}", ports_[offset + i]); };
-    nodes_[i] = std::make_unique<Process>(Process::Command{
+    Process::Command command{
         .args = {VOW_BINARY, "serve", "--node.data", fmt::format("{}/node-{}", dir, i + 1), "--node.name",
                  fmt::format("node-{}", i + 1), "--client.listen", address(0), "--peer.listen", address(size),
                  "--http.listen", address(2 * size), "--cluster.initial", join_addresses(size),
                  "--sagas.allowed_hosts", "127.0.0.1"},
         .environment = {},
-        .log = fmt::format("{}/node-{}.log", dir, i + 1)});
+        .log = fmt::format("{}/node-{}.log", dir, i + 1)};
+    command.args.insert(command.args.end(), flags.begin(), flags.end());
+    nodes_[i] = std::make_unique<Process>(std::move(command));
     start(i);
   }
   (void)leader();

@@ -56,6 +56,7 @@ Outcome Scenario::run_all() {
   delay_response();
   kill_initiator();
   if (cluster_) deliver_orders();
+  if (cluster_) approve_order();
   if (cluster_) pause_lock_holder();
   kill_at_random();
   verify_databases();
@@ -201,6 +202,50 @@ void Scenario::deliver_orders() {
                    "the saga is compensated: the courier is released and the order remains for pickup",
                    fmt::format("reserved courier: '{}'", shop_->reserved_courier("dora-2")));
   reporter_.suggest(vow_command("saga list"));
+}
+
+void Scenario::approve_order() {
+  reporter_.section("Kill the orders service and the leader while an order waits for approval");
+  const auto cli = [&](std::vector<std::string> args) {
+    args.insert(args.begin(), VOW_BINARY);
+    args.insert(args.end(), {"--endpoints", cluster_->http_addresses()});
+    return run(args);
+  };
+  std::string saga;
+  // Waits until a member of the order's saga has the value.
+  const auto saga_has = [&](const char* member, const std::string& value) {
+    return eventually([&] {
+      const auto found = http::get(cluster_->http_port(cluster_->leader()), "/v1/sagas?label=order%3Dfinn-1")
+                             .json()
+                             .getArray("sagas");
+      if (!found || found->size() != 1) return false;
+      saga = found->getObject(0)->getValue<std::string>("saga");
+      return found->getObject(0)->getValue<std::string>(member) == value;
+    });
+  };
+  open_account("finn", 10);
+  const int status = order_until_known(
+      "finn-1", [&] { return shop_->order_with_delivery("finn-1", "finn", "Bergen", true); });
+  reporter_.expect(is_placed(status) && saga_has("activity", "awaiting_signal") &&
+                       shop_->reserved_courier("finn-1") == "Olav",
+                   "a function in the orders service reserves a courier and waits for approval");
+
+  shop_->kill(Service::orders);
+  const std::size_t leader = cluster_->leader();
+  cluster_->kill(leader);
+  reporter_.print(fmt::format("orders and node-{} killed (SIGKILL); node-{} took over", leader + 1,
+                              cluster_->leader() + 1));
+  const CommandResult approval = cli({"saga", "signal", saga, "approval", "--body", R"({"approved": true})"});
+  reporter_.expect(
+      approval.exit_code == 0 && saga_has("activity", "unassigned") && shop_->sent_mail("finn-1").empty(),
+      "the new leader accepts the approval, and the saga waits for a process", approval.output);
+
+  cluster_->start(leader);
+  shop_->start(Service::orders);
+  reporter_.expect(saga_has("state", "completed") && shop_->assigned_courier("finn-1") == "Olav" &&
+                       shop_->sent_mail("finn-1") == "finn: Olav is on the way",
+                   "a new orders process resumes the function after the wait, and finn receives an email");
+  reporter_.suggest(vow_command("search order=finn-1"));
 }
 
 void Scenario::pause_lock_holder() {

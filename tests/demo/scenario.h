@@ -67,6 +67,7 @@ class Scenario {
   void kill_leader();
   void delay_response();
   void deliver_orders();
+  void approve_order();
   void pause_lock_holder();
   void kill_initiator();
   void kill_at_random();

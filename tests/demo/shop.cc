@@ -69,11 +69,12 @@ void Shop::stop() {
 }
 
 http::Response Shop::order_with_delivery(const std::string& id, const std::string& customer,
-                                         const std::string& address) const {
+                                         const std::string& address, bool needs_approval) const {
   return http::send(
       "POST", ports_[2], "/orders",
-      fmt::format(R"({{"id":"{}","customer":"{}","item":"tea","quantity":1,"deliver_to":"{}"}})", id,
-                  customer, address));
+      fmt::format(
+          R"({{"id":"{}","customer":"{}","item":"tea","quantity":1,"deliver_to":"{}","needs_approval":{}}})",
+          id, customer, address, needs_approval));
 }
 
 std::string Shop::assigned_courier(const std::string& id) const {

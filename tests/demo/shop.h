@@ -41,7 +41,8 @@ class Shop {
   [[nodiscard]] http::Response order(const std::string& id, const std::string& customer,
                                      std::int64_t quantity) const;
   [[nodiscard]] http::Response order_with_delivery(const std::string& id, const std::string& customer,
-                                                   const std::string& address) const;
+                                                   const std::string& address,
+                                                   bool needs_approval = false) const;
   // Returns the courier that the orders service has recorded, or an empty string.
   [[nodiscard]] std::string assigned_courier(const std::string& id) const;
   // Returns the email that was sent for the order, or an empty string.

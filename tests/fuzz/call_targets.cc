@@ -56,7 +56,7 @@ bool run_thrift_request(std::string_view input) {
   struct {
     const api::Entry& entry;
     CallPtr call;
-    void read(api::Protocol* from) { call = entry.from_thrift(*from); }
+    void read(api::Protocol* from) { call = entry.from_thrift(*from, false); }
   } incoming{entry->second, nullptr};
   return reader.read(incoming).empty() && reject_call(*incoming.call);
 }
@@ -117,7 +117,7 @@ bool run_call_sequence(std::string_view input) {
 
 Inputs call_sequence_seeds() {
   const std::string prelude =
-      R"(open_session {"process":"p","resources":[{"resource":"db"}],"steps":["hotels/book"],"owner":"5"}
+      R"(open_session {"process":"p","resources":[{"resource":"db"}],"steps":["hotels/book"],"sagas":["s"]}
 open_lease {"process":"p","ttl_ms":1000}
 begin_transaction {"timeout_s":2}
 )";
@@ -135,9 +135,10 @@ poll {"session":$session,"wait_ms":0}
 report {"session":$session,"reports":[{"xid":$xid,"preparation":{"branch":"-0_0","nonce":4},"action":"execute_step","completed":true,"output":{"price":1}}]}
 manage_saga {"saga":$xid,"action":"abort","operator_name":"o","reason":"r"}
 show_saga {"saga":$xid})",
-      prelude + R"(commit {"xid":$xid,"preparations":[],"sagas":[{"saga":{"name":"s"},"owner":"5"}]}
-add_step {"saga":$xid,"index":0,"name":"a","call":"hotels/book","wait_ms":100}
-end_saga {"saga":$xid}
+      prelude + R"(commit {"xid":$xid,"preparations":[],"sagas":[{"saga":{"name":"s"}}]}
+add_step {"saga":$xid,"index":0,"step":{"name":"a","value":1},"wait_ms":100}
+add_step {"saga":$xid,"index":0,"step":{"name":"a","call":"hotels/book"},"wait_ms":100}
+end_saga {"saga":$xid,"steps":1,"result":7}
 )",
       prelude + R"(acquire_lock {"lease":$lease,"number":1,"name":"a","shared":true,"xid":$xid}
 acquire_lock {"lease":$lease,"number":2,"name":"b"}

@@ -13,7 +13,7 @@ std::string sample_string(const api::Field& field) {
   if (field.is_json) return std::string(sample_saga);
   if (field.check == api::is_branch) return "-0_0";  // also valid where a saga step is required
   for (const std::string_view text : std::initializer_list<std::string_view>{
-           "db", sample_xid, "2", "node:7401", "open", "viewer", "cert:a"}) {
+           "db", sample_xid, "2", "node:7401", "open", "viewer", "cert:a", "a=b"}) {
     api::ValidationError error;
     if (api::is_within_limits(field, std::string(text), error)) return std::string(text);
   }
@@ -32,7 +32,6 @@ void fill_sample(const api::Field& field, T& value) {
     fill_sample(field, value.emplace_back());
   } else {
     api::fill_fields(value, [](const api::Field& member, auto& inner, auto mark_as_set) {
-      if (member.name == "owner") return true;  // a saga with an owner must have no steps
       mark_as_set();
       fill_sample(member, inner);
       return true;

@@ -7,8 +7,10 @@
 #include "coordinator/common/base/units.h"
 #include "coordinator/common/json/json.h"
 #include "coordinator/state/machine/command.h"
-#include "coordinator/state/saga/definition_parser.h"
 #include "coordinator/state/saga/inputs.h"
+#include "coordinator/state/saga/outputs.h"
+#include "coordinator/state/saga/parser/definition_parser.h"
+#include "coordinator/state/saga/quota.h"
 #include "participant-sdk/propagation/context.h"
 #include "tests/fuzz/sample_calls.h"
 #include "tests/fuzz/target.h"
@@ -25,16 +27,36 @@ bool survives_printing(std::string_view text, auto parse, auto print) {
   return true;
 }
 
-// Executes the tasks of a saga until it ends, and aborts it after `steps` steps if it can.
-void execute_saga(const sagas::Definition& definition, const std::string& output, std::size_t steps) {
+// Executes the tasks of a saga until it ends or blocks, and aborts it after `steps` steps if it can.
+void execute_saga(const sagas::Definition& definition, const std::string& body, std::size_t steps) {
   sagas::Saga saga(definition, 0);
-  while (!saga.is_finished()) {
+  for (const sagas::Step& step : definition.steps) {
+    if (step.kind == sagas::StepKind::wait_for && steps > 1) (void)saga.signal({step.signal, body}, {});
+  }
+  while (!saga.tasks().empty()) {
     if (steps-- == 0 && saga.abort({})) continue;
-    const sagas::Task task = saga.tasks().at(0);
-    (void)sagas::resolve_input(saga, task);
-    VOW_CHECK(task.compensation ? saga.compensate_step(task.step) : saga.complete_step(task.step, output),
+    const sagas::Task task = saga.tasks().front();
+    const sagas::Step& step = definition.steps[task.step];
+    if (saga.step_state(task.step) == sagas::StepState::blocked) return;
+    if (const auto due_ms = saga.timer_ms(task.step)) {
+      VOW_CHECK(saga.fire_timer(task.step, {*due_ms}), "the saga rejects its own timer");
+      continue;
+    }
+    (void)sagas::resolve_input(saga, task.step);
+    (void)sagas::is_rejected(step, body);
+    if (const auto request = sagas::resolve_request(saga, task, {"id", "id/step"})) {
+      const std::string_view call = step.call_of(task.compensation);
+      VOW_CHECK(sagas::service_name(request->call) == sagas::service_name(call) || !sagas::is_http_call(call),
+                "a placeholder changes the host");
+      VOW_CHECK(is_printable(request->call), "a placeholder splits the request line");
+      for (const sagas::Header& header : request->headers)
+        VOW_CHECK(is_printable(header.value), "a placeholder splits a header");
+    }
+    VOW_CHECK(task.compensation ? saga.compensate_step(task.step)
+                                : saga.complete_step(task.step, sagas::select_output(step, body)),
               "the saga rejects its own task");
   }
+  if (definition.on_end) (void)sagas::end_notification(saga, "id", saga.result());
 }
 
 // Returns the effective configuration as TOML, or nullopt if it is invalid.
@@ -54,13 +76,18 @@ std::optional<std::string> effective_toml(std::string_view text) {
 
 }  // namespace
 
-// Saga inputs and step outputs are stored in their printed form, and parsed again later.
+// Saga inputs and step outputs are stored in their compact form, and parsed again later.
 bool run_json(std::string_view input) {
-  const auto normalize = [](std::string_view text) {
-    const auto value = json::parse_value(text);
-    return value ? std::optional(json::print(*value)) : std::nullopt;
+  const auto compact = [](std::string_view text) {
+    const auto value = json::Text::parse(text);
+    return value ? std::optional(value->compact()) : std::nullopt;
   };
-  return survives_printing(input, normalize, std::identity());
+  const auto convert = [](std::string_view text) {
+    const auto value = json::Text::parse(text);
+    return value ? std::optional(json::print(json::to_ordered_value(*value))) : std::nullopt;
+  };
+  return survives_printing(input, compact, std::identity()) &&
+         survives_printing(input, convert, std::identity());
 }
 
 Inputs json_seeds() {
@@ -71,9 +98,7 @@ Inputs json_seeds() {
 // The first part of the input is a definition, and the last one is the output of each step.
 bool run_saga_definition(std::string_view input) {
   const std::vector<std::string_view> parts = split_parts(input);
-  const auto object = json::parse_object(parts.front());
-  if (!object) return false;
-  const auto definition = sagas::parse_definition(**object, 0);
+  const auto definition = sagas::parse_definition(parts.front());
   if (!definition) return false;
   machine::Decide decide;
   decide.sagas.push_back({{}, *definition, 0});
@@ -84,7 +109,15 @@ bool run_saga_definition(std::string_view input) {
 }
 
 Inputs saga_definition_seeds() {
+  const std::string control_flow =
+      R"({"name":"a","input":{"id":"x/y","n":1.5e2},"result":["$.steps.v"],"on_end":"PUT http://h/{$.input.id}","steps":[)"
+      R"({"name":"h","http":{"service":"s","path":"/{$.input.id}","query":{"q":"$.input.n"},"body":"$.saga.id",)"
+      R"("headers":{"x-a":"{$.step.key}"},"timeout":"1s","reject_on":[409]},"in_doubt":"repeat","output":["a.0"],)"
+      R"("reject_when":{"path":"$.output.b","present":true},"compensate":{"url":"http://h/{$.output.a.0}"}},)"
+      R"({"name":"w","when":{"path":"$.input.n","at_least":150},"wait_for":{"timeout":"1h","default":null}},)"
+      R"({"name":"s","sleep":{"until":"2030-01-31T12:00:00.5+01:00"}},{"name":"v","value":"$.steps.w"}]})";
   return {
+      join_parts({control_flow, R"({"a":["b"]})"}),
       join_parts({std::string(sample_saga), R"({"price":[1,{"a":"b"}]})"}),
       R"({"name":"a","steps":[{"name":"b","call":"GET http://c/","compensate":"none","input":"$.input"}]})"};
 }
@@ -116,6 +149,7 @@ Inputs configuration_seeds() {
   Inputs seeds{
       "[tls]\nca_file = 'a'\ncert_file = 'b'\nkey_file = \"\\u00e4\" # c\n[delivery.policy]\n\"d b\" = "
       "'random'\n",
+      "[services.pay]\nurl = 'https://pay/v1'\nheader_env.x-key = 'KEY'\nmax_concurrent_requests = 4\n",
       "cluster = {initial = ['127.0.0.1:7401', '[::1]:7401', 'node:7401']}\n"};
   for (const cli::Key& key : cli::config_keys())
     seeds.push_back(cli::to_toml(std::string(key.name), std::string(key.default_value)));

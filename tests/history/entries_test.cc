@@ -37,7 +37,7 @@ TEST_F(HistoryEntries, PreserveCommitsAndForcedBranches) {
     txn::ForceBranch force;
     vary("decide", decide);
     vary("force", force);
-    expect_view(Kind::command, 1, machine::encode(decide), services::to_info(decide, decide.name));
+    expect_view(Kind::command, 1, machine::encode(decide), services::to_info(decide));
     expect_view(Kind::command, 1, machine::encode(force), services::to_info(force));
   }
   EXPECT_THAT(printer_.constant_fields(), ::testing::IsEmpty());
@@ -51,6 +51,7 @@ TEST_F(HistoryEntries, PreserveRollbacks) {
     vary("at_ms", ended.at_ms);
     vary("name", ended.name);
     vary("message", ended.reason);
+    vary("labels", ended.labels);
     ended.branches.resize(i % 7);
     std::size_t state = 0;
     for (txn::OpenBranch& branch : ended.branches) {
@@ -88,7 +89,7 @@ TEST_F(HistoryEntries, PreserveFinishedSagas) {
   machine::test::Generator workload(1, &state);
   state.apply(workload.position(), workload.bootstrap());
   std::set<sagas::State> final_states;
-  for (std::uint64_t i = 0; i < 10'000; ++i) {
+  for (std::uint64_t i = 0; i < 40'000; ++i) {
     const machine::Command command = workload.command();
     state.apply(workload.position(), command);
     if (!state.finished_saga()) continue;
@@ -98,10 +99,10 @@ TEST_F(HistoryEntries, PreserveFinishedSagas) {
     expect_view(Kind::saga, i, encode_entry(ended), services::to_info(ended));
   }
   EXPECT_EQ(final_states.size(), 3u);
-  // A saga moves the output of an admin action into the step, and a finished saga accepts no more steps and cannot be resumed.
+  // A saga moves the output of an admin action into the step, and this state was not restored from a backup.
   EXPECT_THAT(
       printer_.constant_fields(),
-      ::testing::IsSubsetOf({"sagas::AdminAction.output", "sagas::Saga.open", "sagas::Saga.suspended"}));
+      ::testing::IsSubsetOf({"sagas::AdminAction.output", "sagas::Saga.restored", "sagas::Saga.suspended"}));
 }
 
 }  // namespace

@@ -14,11 +14,12 @@ using Series = Search::Series;
 
 class HistorySearch : public ::testing::Test {
  protected:
-  void committed(std::uint32_t sequence, const std::string& name, const std::string& resource) {
+  void committed(std::uint32_t sequence, const std::string& name, const std::string& resource,
+                 const Labels& labels = {}) {
     const std::uint64_t at_ms = base_time_ms + sequence;
     const txn::Decide decide{
         at_ms, make_xid(sequence), {{{*txn::BranchName::parse("a"), txn::Nonce(1)}, resource}}};
-    append(commits_, {Kind::command, at_ms, machine::encode(machine::Decide{decide, name, {}})});
+    append(commits_, {Kind::command, at_ms, machine::encode(machine::Decide{decide, name, {}, {}, labels})});
   }
   void rolled_back(std::uint32_t sequence, const std::string& name, const std::string& reason) {
     const std::uint64_t at_ms = base_time_ms + sequence;
@@ -43,6 +44,8 @@ class HistorySearch : public ::testing::Test {
   void saga_ended(std::uint32_t sequence, bool is_completed) {
     sagas::Definition trip;
     trip.name = "trip";
+    trip.labels = {"order=" + std::to_string(sequence)};
+    trip.key = sagas::StartKey{"k" + std::to_string(sequence)};
     trip.steps.emplace_back().name = "hotel";
     trip.steps.back().call = "hotels/book";
     sagas::Saga saga(trip, base_time_ms);
@@ -80,6 +83,18 @@ class HistorySearch : public ::testing::Test {
   std::string commits_;
   std::string others_;
 };
+
+TEST_F(HistorySearch, FindsWholeLabelsKeysAndAllAttemptsOfARun) {
+  const std::string retry = "retry_of=" + to_string(make_xid(1));
+  rolled_back(1, "order", "order=4");
+  committed(2, "order", "stock", {"order=4", retry});
+  committed(3, "k4", "stock", {"order=40"});
+  saga_ended(4, true);
+  saga_ended(40, true);
+  EXPECT_THAT(search_sequences([](auto& request) { request.__set_label("order=4"); }), ElementsAre(2, 4));
+  EXPECT_THAT(search_sequences([](auto& request) { request.__set_key("k4"); }), ElementsAre(4));
+  EXPECT_THAT(search_sequences([&](auto& request) { request.__set_label(retry); }), ElementsAre(2, 1));
+}
 
 TEST_F(HistorySearch, FiltersByEachField) {
   committed(1, "order", "stock");

@@ -11,6 +11,9 @@ vow_test(faulty_disk
 # An in-process cluster of real nodes.
 vow_library(in_process_cluster SOURCES in_process_cluster.cc DEPENDS cli server)
 
+# A REST service for HTTP steps.
+vow_library(rest_service SOURCES rest_service.cc DEPENDS base certificates)
+
 # A private PostgreSQL server for a test.
 pkg_check_modules(libpqxx REQUIRED IMPORTED_TARGET libpqxx)
 vow_library(postgres_server

@@ -23,6 +23,8 @@ class InProcessCluster {
   // Waits for a leader that is ready to serve.
   [[nodiscard]] server::NodeProcess& leader();
   [[nodiscard]] std::uint16_t leader_port();
+  // The node must be running.
+  [[nodiscard]] server::NodeProcess& node(std::size_t index) { return *nodes_[index]; }
   // Returns the client addresses of all nodes, which stay the same across restarts.
   [[nodiscard]] std::vector<std::string> addresses() const;
   [[nodiscard]] std::string data_directory(std::size_t index) const { return node_config(index).node.data; }

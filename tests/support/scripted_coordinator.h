@@ -18,6 +18,7 @@ class ScriptedCoordinator : public services::Coordinator,
                             public services::SessionApi,
                             public services::TxnApi,
                             public services::SagaApi,
+                            public services::SagaStartApi,
                             public services::LockApi,
                             public services::AdminApi,
                             public services::RestoreApi,
@@ -49,6 +50,12 @@ class ScriptedCoordinator : public services::Coordinator,
       on_outcome = [](const auto&, const auto&, auto) { return txn::Response{txn::Verdict::open}; };
   std::function<Result<wire::ReconcileResponse, Problem>(const services::ReconcileRequest&)> on_reconcile =
       [](const auto&) { return wire::ReconcileResponse(); };
+  std::function<Result<services::SagaStatus, Problem>()> on_start_saga = [] {
+    return services::SagaStatus();
+  };
+  std::function<Result<wire::SignalResponse, Problem>()> on_signal_saga = [] {
+    return wire::SignalResponse();
+  };
   services::MemberAddresses leader_addresses;
 
   static txn::Response accepted() { return {txn::Verdict::accepted}; }
@@ -56,6 +63,7 @@ class ScriptedCoordinator : public services::Coordinator,
   services::SessionApi& sessions() override { return *this; }
   services::TxnApi& transactions() override { return *this; }
   services::SagaApi& sagas() override { return *this; }
+  services::SagaStartApi& saga_starts() override { return *this; }
   services::LockApi& locks() override { return *this; }
   services::AdminApi& admin() override { return *this; }
   const services::AccessApi& access() override { return *this; }
@@ -86,15 +94,18 @@ class ScriptedCoordinator : public services::Coordinator,
                                                               std::vector<wire::LockWait>) override {
     return wire::FindDeadlocksResponse();
   }
-  void add_step(sagas::AddStep, std::uint32_t, services::SagaStatusCallback done) override {
-    done(services::SagaStatus());
+  void add_step(const wire::AddStepRequest&, services::Callback<wire::AddStepResponse> done) override {
+    done(wire::AddStepResponse());
   }
-  void end_saga(const sagas::SagaId&, std::optional<std::string>,
-                services::SagaStatusCallback done) override {
-    done(services::SagaStatus());
-  }
+  Result<void, Problem> end_saga(const wire::EndSagaRequest&) override { return {}; }
   void await_saga(const sagas::SagaId&, std::uint32_t, services::SagaStatusCallback done) override {
     done(services::SagaStatus());
+  }
+  void start_saga(services::StartSagaRequest, services::SagaStatusCallback done) override {
+    done(on_start_saga());
+  }
+  void signal_saga(services::SignalRequest, services::Callback<wire::SignalResponse> done) override {
+    done(on_signal_saga());
   }
   void open_lease(const wire::OpenLeaseRequest&, services::Callback<wire::Lease> done) override {
     done(wire::Lease());
@@ -194,6 +205,10 @@ class ScriptedCoordinator : public services::Coordinator,
   services::Owner transaction_owner(const txn::Xid&) const override { return {}; }
   services::Owner lease_owner(std::int64_t) const override { return {}; }
   services::Owner saga_owner(const sagas::SagaId&) const override { return {}; }
+  const sagas::Definition* saga_definition(const sagas::SagaId&) const override { return nullptr; }
+  std::optional<sagas::SagaId> keyed_saga(const std::string&, const sagas::Digest&) const override {
+    return {};
+  }
   const std::string* branch_resource(const txn::Xid&, const txn::BranchName&) const override {
     return nullptr;
   }

@@ -28,12 +28,6 @@ std::string random_hex(std::size_t count) {
   return fmt::format("{:02x}", fmt::join(bytes, ""));
 }
 
-std::string sha256(std::string_view text) {
-  std::array<unsigned char, SHA256_DIGEST_LENGTH> digest{};
-  SHA256(reinterpret_cast<const unsigned char*>(text.data()), text.size(), digest.data());
-  return {digest.begin(), digest.end()};
-}
-
 bool has_secret(const access::Token& token, std::string_view secret) {
   const std::string hash = sha256(secret);
   return hash.size() == token.hash.size() && CRYPTO_memcmp(hash.data(), token.hash.data(), hash.size()) == 0;
@@ -175,6 +169,12 @@ Identity Authenticator::refresh(Caller caller) const {
     caller.usage = usage ? usage : usage = std::make_shared<services::PrincipalUsage>();
   }
   return {std::make_shared<Caller>(std::move(caller)), std::nullopt, is_stale};
+}
+
+std::string sha256(std::string_view text) {
+  std::array<unsigned char, SHA256_DIGEST_LENGTH> digest{};
+  SHA256(reinterpret_cast<const unsigned char*>(text.data()), text.size(), digest.data());
+  return {digest.begin(), digest.end()};
 }
 
 NewToken generate_token(std::string_view name) {

@@ -79,6 +79,9 @@ class Authenticator {
   std::shared_ptr<const access::AccessTable> table_ = std::make_shared<access::AccessTable>();
 };
 
+// Returns the 32 bytes of the SHA-256 hash.
+[[nodiscard]] std::string sha256(std::string_view text);
+
 struct NewToken {
   access::Token token;  // without times
   std::string secret;   // "vow_ID_RANDOM"

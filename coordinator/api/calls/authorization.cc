@@ -7,6 +7,7 @@
 #include "coordinator/api/calls/authenticator.h"
 #include "coordinator/common/base/strings.h"
 #include "coordinator/common/types/prepared_name.h"
+#include "coordinator/state/saga/parser/definition_parser.h"
 
 namespace vow::api {
 namespace {
@@ -70,6 +71,8 @@ Denial Authorizer::authorize(wire::OpenSessionRequest& request) const {
     if (Denial denial = check_serves(served.resource)) return denial;
   for (const std::string& step : request.steps)
     if (Denial denial = check_serves(step)) return denial;
+  for (const std::string& saga : request.sagas)
+    if (Denial denial = check_serves(services::saga_resource(saga))) return denial;
   return {};
 }
 
@@ -129,15 +132,8 @@ Denial Authorizer::authorize(txn::Vote& request) const {
 
 Denial Authorizer::authorize(services::CommitRequest& request) const {
   if (Denial denial = check_owner(state.transaction_owner(request.xid), "transaction")) return denial;
-  for (sagas::Definition& saga : request.sagas) {
-    if (!grant.may_use(saga.name)) return cannot_use(grant.principal, "saga", saga.name);
-    for (const sagas::Step& step : saga.steps) {
-      if (Denial denial = check_call(step.call)) return denial;
-      if (step.compensation.value_or("").empty()) continue;
-      if (Denial denial = check_call(*step.compensation)) return denial;
-    }
-    saga.principal = grant.principal;
-  }
+  for (sagas::Definition& saga : request.sagas)
+    if (Denial denial = check_start(saga)) return denial;
   if (!request.step) return {};
   if (const std::string* resource = state.step_resource(request.step->saga, request.step->task.step))
     return check_serves(*resource);
@@ -176,14 +172,65 @@ Denial Authorizer::authorize(services::ReconcileRequest& request) const {
 
 // Sagas
 
-Denial Authorizer::authorize(wire::AddStepRequest& request) const {
-  if (Denial denial = check_saga(request.saga)) return denial;
-  if (Denial denial = check_call(request.call)) return denial;
-  return request.compensate.empty() || request.compensate == "none" ? Denial()
-                                                                    : check_call(request.compensate);
+Denial Authorizer::check_step(const sagas::Step& step) const {
+  for (const bool is_compensation : {false, true}) {
+    const std::string call(step.call_of(is_compensation));
+    if (Denial denial = call.empty() ? Denial() : check_call(call)) return denial;
+  }
+  return {};
 }
 
-Denial Authorizer::authorize(wire::EndSagaRequest& request) const { return check_saga(request.saga); }
+Denial Authorizer::check_start(sagas::Definition& saga) const {
+  if (!grant.may_use(saga.name)) return cannot_use(grant.principal, "saga", saga.name);
+  for (const sagas::Step& step : saga.steps)
+    if (Denial denial = check_step(step)) return denial;
+  saga.principal = grant.principal;
+  return saga.on_end ? check_step(*saga.on_end) : Denial();
+}
+
+Denial Authorizer::authorize(services::StartSagaRequest& request) const {
+  return check_start(request.definition);
+}
+
+// A signal for a saga that is not running has no effect. The message omits the saga's name, because IDs are guessable.
+// The starter of a saga as code needs the right too, because the steps that a signal releases use another's grant.
+Denial Authorizer::authorize(services::SignalRequest& request) const {
+  if (request.principal.empty()) request.principal = grant.principal;
+  const auto id = request.saga ? request.saga : state.keyed_saga(request.principal, request.key_hash);
+  const sagas::Definition* const running = id ? state.saga_definition(*id) : nullptr;
+  if ((request.saga && running == nullptr) || grant.has(access::Role::operator_role)) return {};
+  const auto right = [&](const std::string& saga_name) {
+    return fmt::format("signal:{}/{}", saga_name, request.name);
+  };
+  const bool is_owner = (running != nullptr ? running->principal : request.principal) == grant.principal;
+  const std::string& target = running != nullptr ? running->name : request.saga_name;
+  if ((is_owner && (running == nullptr || !running->is_code)) || grant.may_use(right(target))) return {};
+  return fmt::format(
+      "{} may not send this signal to {}; {}", grant.principal,
+      is_owner ? "a saga as code" : "the saga of another principal",
+      grant_remedy(grant.principal, "--uses", right(request.saga && !is_owner ? "NAME" : target)));
+}
+
+// The message omits the saga's name, because IDs are guessable. A request for a finished saga has no effect.
+Denial Authorizer::check_defines(const sagas::Definition* saga) const {
+  if (saga == nullptr || (saga->is_code && grant.may_serve(services::saga_resource(saga->name)))) return {};
+  return fmt::format("{} may not run the function of this saga; {}", grant.principal,
+                     grant_remedy(grant.principal, "--serves", services::saga_resource("NAME")));
+}
+
+// A new step needs the rights of the caller, not those of the principal that started the saga. The handler rejects a
+// step that is invalid or beyond the next position, and only compares one at an earlier position.
+Denial Authorizer::authorize(wire::AddStepRequest& request) const {
+  const sagas::Definition* const saga = state.saga_definition(*sagas::parse_saga_id(request.saga));
+  if (Denial denial = check_defines(saga)) return denial;
+  if (saga == nullptr || static_cast<std::size_t>(request.index) != saga->steps.size()) return {};
+  const auto step = sagas::parse_step(request.step, *saga, saga->steps.size());
+  return step ? check_step(*step) : Denial();
+}
+
+Denial Authorizer::authorize(wire::EndSagaRequest& request) const {
+  return check_defines(state.saga_definition(*sagas::parse_saga_id(request.saga)));
+}
 
 Denial Authorizer::authorize(wire::AwaitSagaRequest& request) const {
   return grant.has(access::Role::viewer) ? Denial() : check_saga(request.saga);

@@ -35,6 +35,8 @@ struct Authorizer {
   [[nodiscard]] Denial authorize(OutcomeQuery& request) const;
   [[nodiscard]] Denial authorize(services::ReconcileRequest& request) const;
 
+  [[nodiscard]] Denial authorize(services::StartSagaRequest& request) const;
+  [[nodiscard]] Denial authorize(services::SignalRequest& request) const;
   [[nodiscard]] Denial authorize(wire::AddStepRequest& request) const;
   [[nodiscard]] Denial authorize(wire::EndSagaRequest& request) const;
   [[nodiscard]] Denial authorize(wire::AwaitSagaRequest& request) const;
@@ -51,8 +53,12 @@ struct Authorizer {
   [[nodiscard]] Denial check_owner(services::Owner owner, std::string_view kind) const;
   [[nodiscard]] Denial check_session(txn::SessionNumber session) const;
   [[nodiscard]] Denial check_saga(const std::string& saga) const;
+  [[nodiscard]] Denial check_defines(const sagas::Definition* saga) const;
   [[nodiscard]] Denial check_serves(const std::string& resource) const;
   [[nodiscard]] Denial check_call(const std::string& call) const;
+  [[nodiscard]] Denial check_step(const sagas::Step& step) const;
+  // Checks the name and all calls of a new saga, and sets its principal.
+  [[nodiscard]] Denial check_start(sagas::Definition& saga) const;
   [[nodiscard]] Denial check_branch(const txn::Xid& xid, const txn::BranchName& branch,
                                     const std::string& resource, txn::SessionNumber session) const;
   // Returns true if the caller's query may roll back the transaction.

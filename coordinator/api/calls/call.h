@@ -104,7 +104,8 @@ class Call : public std::enable_shared_from_this<Call> {
 // Factory for the calls of one method. A call created from an invalid request is already complete.
 struct Entry {
   const Method& method;
-  std::shared_ptr<Call> (*from_thrift)(Protocol& from);  // throws TException on malformed input
+  // Throws TException on malformed input. If set_caller() is going to reject the caller, `is_denied` avoids parsing sagas.
+  std::shared_ptr<Call> (*from_thrift)(Protocol& from, bool is_denied);
   std::shared_ptr<Call> (*from_json)(const json::Object& from);
 };
 // Returns the entries of all IDL methods, by name.

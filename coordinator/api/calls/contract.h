@@ -61,6 +61,7 @@ struct Method {
 [[nodiscard]] bool is_role(const std::string& text);
 [[nodiscard]] bool is_principal(const std::string& text);
 [[nodiscard]] bool is_pattern(const std::string& text);
+[[nodiscard]] bool is_label(const std::string& text);
 
 template <class T>
 constexpr bool is_list = false;

@@ -64,11 +64,13 @@ constexpr auto authenticate = nullptr;
 Result<wire::OpenSessionResponse, Error> open_session(SessionApi& service,
                                                       const wire::OpenSessionRequest& request,
                                                       const RequestContext& context) {
-  OpenSessionRequest open{request.process, {}, static_cast<std::uint64_t>(request.owner)};
+  OpenSessionRequest open{request.process, {}};
   if (context.caller && context.caller->grant) open.caller = context.caller;
   for (const wire::ServedResource& item : request.resources)
     open.resources.push_back({item.resource, static_cast<std::uint32_t>(item.weight)});
   for (const std::string& step : request.steps) open.resources.push_back({.resource = step});
+  for (const std::string& saga : request.sagas)
+    open.resources.push_back({.resource = services::saga_resource(saga)});
   if (request.__isset.known_epoch) open.known_epoch = request.known_epoch;
   const auto opened = service.open_session(open);
   if (!opened) return Failure{opened.error()};
@@ -123,20 +125,10 @@ constexpr auto outcomes = outcome;
 
 // Sagas
 
-void add_step(SagaApi& service, wire::AddStepRequest request, Callback<wire::SagaStatus> done) {
-  sagas::AddStep added{to_saga_id(request.saga), static_cast<std::size_t>(request.index), {}};
-  added.step.name = std::move(request.name);
-  added.step.call = std::move(request.call);
-  if (request.__isset.compensate)
-    added.step.compensation = request.compensate == "none" ? "" : request.compensate;
-  added.step.input = request.__isset.input ? std::move(request.input) : "null";
-  added.step.pivot = request.pivot;
-  service.add_step(std::move(added), static_cast<std::uint32_t>(request.wait_ms), std::move(done));
-}
-void end_saga(SagaApi& service, const wire::EndSagaRequest& request, Callback<wire::SagaStatus> done) {
-  const auto abort_reason = request.__isset.abort_reason ? std::optional(request.abort_reason) : std::nullopt;
-  service.end_saga(to_saga_id(request.saga), abort_reason, std::move(done));
-}
+constexpr auto add_step = &SagaApi::add_step;
+constexpr auto end_saga = &SagaApi::end_saga;
+constexpr auto start_saga = &SagaStartApi::start_saga;
+constexpr auto signal_saga = &SagaStartApi::signal_saga, signal_saga_by_key = signal_saga;
 void await_saga(SagaApi& service, const wire::AwaitSagaRequest& request, Callback<wire::SagaStatus> done) {
   service.await_saga(to_saga_id(request.saga), static_cast<std::uint32_t>(request.wait_ms), std::move(done));
 }
@@ -146,7 +138,9 @@ auto list_sagas(Coordinator& coordinator, const wire::ListSagasRequest& request)
                                                     .name = request.name,
                                                     .limit = static_cast<std::size_t>(request.limit),
                                                     .unfinished = request.unfinished,
-                                                    .after = to_saga_id(request.after)}));
+                                                    .after = to_saga_id(request.after),
+                                                    .label = request.label,
+                                                    .key = request.key}));
 }
 Result<wire::SagaInfo, Error> show_saga(StatusApi& service, const wire::ShowSagaRequest& request) {
   if (auto info = service.show(to_saga_id(request.saga))) return *std::move(info);
@@ -195,12 +189,15 @@ void search_history(Coordinator& coordinator, const wire::SearchHistoryRequest& 
 // Administration
 
 auto list_transactions(Coordinator& coordinator, const wire::ListTransactionsRequest& request) {
+  const txn::Xid first_attempt = to_xid(std::string(first_attempt_xid(request.label)));
   return make_list(coordinator, &wire::ListTransactionsResponse::transactions,
                    coordinator.status().list_transactions({.state = request.state,
                                                            .resource = request.resource,
                                                            .limit = static_cast<std::size_t>(request.limit),
                                                            .unfinished = request.unfinished,
-                                                           .after = to_xid(request.after)}));
+                                                           .after = to_xid(request.after),
+                                                           .label = request.label,
+                                                           .first_attempt = first_attempt}));
 }
 Result<wire::TransactionInfo, Error> show_transaction(Coordinator& coordinator,
                                                       const wire::ShowTransactionRequest& request) {

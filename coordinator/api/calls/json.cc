@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include <Poco/JSONString.h>
-
 #include "coordinator/common/base/strings.h"
 
 namespace vow::api {
@@ -61,9 +59,12 @@ bool read_value(const Field& field, const json::Value& from, std::string& to) {
 std::string describe_value(const json::Value& value) {
   if (const auto* text = get_if<std::string>(value)) return vow::quoted(*text);
   if (const auto* unquoted = get_if<Unquoted>(value)) return vow::quoted(unquoted->text);
-  if (get_if<json::Object>(value)) return "an object";
-  if (get_if<json::Array>(value)) return "a list";
-  if (get_if<double>(value)) return "a number with a fraction or an exponent";
+  const auto* raw = get_if<json::Raw>(value);
+  if (get_if<json::Object>(value) || (raw && raw->text.starts_with('{'))) return "an object";
+  if (get_if<json::Array>(value) || (raw && raw->text.starts_with('['))) return "a list";
+  if (raw && raw->text.find_first_of(".eE") != std::string::npos)
+    return "a number with a fraction or an exponent";
+  if (raw) return "a number that is out of range";
   return json::print(value);
 }
 
@@ -76,8 +77,7 @@ bool has_only_known_fields(std::span<const Field> known, const json::Object& obj
 }
 
 std::string encode_string(const Field& field, const std::string& text) {
-  const auto value = field.is_json ? json::parse_value(text) : std::nullopt;
-  return value ? json::print(*value) : Poco::toJSON(sanitize_utf8(text), Poco::JSON_WRAP_STRINGS);
+  return field.is_json && !text.empty() ? json::value_or_string(text) : json::quote(text);
 }
 
 }  // namespace vow::api

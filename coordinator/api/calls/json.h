@@ -27,6 +27,7 @@ struct Unquoted {
 enum class ParseMode : std::uint8_t { strict, lenient };
 
 // Decodes any value that fits `to`; limits are checked separately. Pass Field() for a top-level struct.
+// Only lists and structs are expanded, so a field that holds JSON receives a json::Raw value unchanged.
 template <ParseMode mode = ParseMode::strict, class T>
 bool from_json(const Field& field, const json::Value& from, T& to, ValidationError& error) {
   constexpr bool is_strict = mode == ParseMode::strict;
@@ -42,16 +43,20 @@ bool from_json(const Field& field, const json::Value& from, T& to, ValidationErr
   } else if constexpr (requires { read_value(field, from, to); }) {
     return read_value(field, from, to) || error.expected(field.expected_element, describe_value(from));
   } else if constexpr (is_list<T>) {
-    if (from.type() != typeid(json::Array)) return error.expected(field.expected, describe_value(from));
-    const json::Array& list = from.extract<json::Array>();
+    json::Value expanded;
+    if (!json::expand(from, expanded) || expanded.type() != typeid(json::Array))
+      return error.expected(field.expected, describe_value(from));
+    const json::Array& list = expanded.extract<json::Array>();
     if (is_strict && list->size() > field.count)
       return error.expected(field.expected, std::to_string(list->size()) + " elements");
     for (const json::Value& item : *list)
       if (!from_json<mode>(field, item, to.emplace_back(), error)) return error.in_element(to.size() - 1);
     return true;
   } else {
-    if (from.type() != typeid(json::Object)) return error.expected("an object", describe_value(from));
-    const json::Object& object = from.extract<json::Object>();
+    json::Value expanded;
+    if (const auto result = json::expand(from, expanded); !result) return error.set(result.error());
+    if (expanded.type() != typeid(json::Object)) return error.expected("an object", describe_value(from));
+    const json::Object& object = expanded.extract<json::Object>();
     if (is_strict && !has_only_known_fields(fields_of(to), object, error)) return false;
     return fill_fields(to, [&](const Field& item, auto& inner, auto mark_as_set) {
       const std::string name(item.name);

@@ -4,6 +4,7 @@
 
 #include "coordinator/common/base/endpoint.h"
 #include "coordinator/common/base/strings.h"
+#include "coordinator/common/types/labels.h"
 #include "coordinator/common/types/verdict.h"
 #include "coordinator/state/saga/records.h"
 #include "coordinator/state/txn/open_transactions.h"
@@ -19,6 +20,7 @@ bool is_name(const std::string& text) { return is_printable(text); }
 bool is_role(const std::string& text) { return access::parse_role(text).has_value(); }
 bool is_principal(const std::string& text) { return access::is_principal(text); }
 bool is_pattern(const std::string& text) { return access::is_pattern(text); }
+bool is_label(const std::string& text) { return is_valid_label(text); }
 
 bool is_state(const std::string& text) {
   using enum txn::State;

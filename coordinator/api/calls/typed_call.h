@@ -33,6 +33,11 @@ std::string describe_target(const Request& request) {
     });
   } else if constexpr (requires { request.scan; }) {
     parts.push_back("resource=" + request.scan.resource);
+  } else if constexpr (std::is_same_v<Request, services::StartSagaRequest>) {
+    parts.push_back("saga_name=" + request.definition.name);
+  } else if constexpr (std::is_same_v<Request, services::SignalRequest>) {
+    parts.push_back(request.saga ? "saga=" + to_string(*request.saga) : "saga_name=" + request.saga_name);
+    parts.push_back("signal=" + request.name);
   } else if constexpr (requires { request.xid; }) {
     parts.push_back("xid=" + to_string(request.xid));
   } else {
@@ -67,6 +72,7 @@ Service service_of(services::Coordinator& coordinator) {
     static_assert(method.is_leader_only, "the call needs the annotation leader_only in thrift/client.thrift");
     if constexpr (std::is_same_v<Service, SessionApi&>) return coordinator.sessions();
     if constexpr (std::is_same_v<Service, SagaApi&>) return coordinator.sagas();
+    if constexpr (std::is_same_v<Service, SagaStartApi&>) return coordinator.saga_starts();
     if constexpr (std::is_same_v<Service, LockApi&>) return coordinator.locks();
     if constexpr (std::is_same_v<Service, AdminApi&>) return coordinator.admin();
     if constexpr (std::is_same_v<Service, RestoreApi&>) return coordinator.restore();
@@ -94,19 +100,19 @@ class TypedCall final : public Call {
     if constexpr (std::is_same_v<Request, wire::AuthenticateRequest>) token = &exchanges_[0].request.token;
   }
 
-  static std::shared_ptr<Call> from_thrift(Protocol& from) {
+  static std::shared_ptr<Call> from_thrift(Protocol& from, bool is_denied) {
     Arguments arguments;
     arguments.read(&from);
     if constexpr (is_batch)
-      return create(arguments.request, {});
+      return create(arguments.request, {}, is_denied);
     else
-      return create({&arguments.request, 1}, {});
+      return create({&arguments.request, 1}, {}, is_denied);
   }
   static std::shared_ptr<Call> from_json(const json::Object& from) {
     WireRequest request;
     ValidationError error;
     api::from_json({}, from, request, error);
-    return create({&request, 1}, std::move(error));
+    return create({&request, 1}, std::move(error), false);
   }
 
   void write(Protocol* protocol) const override {
@@ -128,13 +134,23 @@ class TypedCall final : public Call {
   std::string response_json() const override { return to_json(wire_response(0)); }
 
  private:
+  static bool starts_sagas([[maybe_unused]] const WireRequest& request) {
+    if constexpr (std::is_same_v<WireRequest, wire::CommitRequest>)
+      return !request.sagas.empty();
+    else
+      return std::is_same_v<WireRequest, wire::StartSagaRequest>;
+  }
+
   // Validates the requests and creates the call. `error` is set if decoding already failed.
-  static std::shared_ptr<Call> create(std::span<WireRequest> requests, ValidationError error) {
+  static std::shared_ptr<Call> create(std::span<WireRequest> requests, ValidationError error,
+                                      bool is_denied) {
     auto call = std::make_shared<TypedCall>(requests.size());
     for (std::size_t index = 0; index < requests.size(); ++index) {
       call->request_bytes += request_overhead_bytes + sizeof(Exchange) + heap_bytes(requests[index]);
-      if (error.is_set() || !is_within_limits({}, requests[index], error) ||
-          !call->accept(requests[index], index, error))
+      if (is_denied && starts_sagas(requests[index]))
+        call->reject(index, wire::ErrorCode::forbidden, "the caller may not start sagas");
+      else if (error.is_set() || !is_within_limits({}, requests[index], error) ||
+               !call->accept(requests[index], index, error))
         call->reject(index, wire::ErrorCode::invalid, std::exchange(error, {}).text());
     }
     return call;

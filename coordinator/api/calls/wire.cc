@@ -2,9 +2,12 @@
 
 #include <fmt/ranges.h>
 
+#include "coordinator/api/calls/authenticator.h"
+#include "coordinator/common/base/bytes.h"
 #include "coordinator/common/base/strings.h"
-#include "coordinator/common/json/json.h"
-#include "coordinator/state/saga/definition_parser.h"
+#include "coordinator/common/json/text.h"
+#include "coordinator/state/machine/command.h"
+#include "coordinator/state/saga/parser/definition_parser.h"
 
 namespace vow::api {
 namespace {
@@ -47,17 +50,43 @@ services::WorkKey decode_key(const txn::Preparation& encoded) {
   return step;
 }
 
-Result<sagas::Definition, std::string> read_saga(const wire::NewSaga& from) {
-  auto object = json::parse_object(from.saga);
-  if (!object) return Failure{object.error()};
-  if (from.__isset.input) {
-    const auto input = json::parse_value(from.input);
-    if (!input) return Failure{"the input is not valid JSON: " + vow::quoted(from.input)};
-    (*object)->set("input", *input);
-  }
-  auto definition = sagas::parse_definition(**object, static_cast<std::uint64_t>(from.owner));
+// Reads a NewSaga or a StartSagaRequest, except for its labels.
+Result<sagas::Definition, std::string> read_saga(const auto& from) {
+  const auto input = from.__isset.input ? std::optional<std::string_view>(from.input) : std::nullopt;
+  auto definition = sagas::parse_definition(from.saga, input);
   if (!definition) return Failure{fmt::format("{}", fmt::join(definition.error(), "; "))};
+  if (from.__isset.timeout_ms) definition->timeout_ms = static_cast<std::uint64_t>(from.timeout_ms);
   return *std::move(definition);
+}
+
+sagas::Digest to_digest(std::string_view text) {
+  const std::string hash = sha256(text);
+  ByteReader in(hash);
+  return {in.u64(), in.u64(), in.u64(), in.u64()};
+}
+
+// Neither string contains a control character, so the separator is unambiguous.
+sagas::Digest hash_key(const std::string& saga_name, const std::string& key) {
+  return to_digest(saga_name + '\n' + key);
+}
+
+// Hashes the parsed form, so that the layout of the JSON does not matter.
+sagas::Digest hash_content(const sagas::Definition& definition) {
+  machine::Decide record;
+  record.sagas.push_back({{}, definition, 0});
+  return to_digest(machine::encode(machine::Command(std::move(record))));
+}
+
+// Reads the fields that both signal requests have.
+Result<services::SignalRequest, std::string> read_signal(auto& from, services::SignalRequest to) {
+  if (!sagas::is_valid_name(from.signal))
+    return Failure{"signal: expected letters, digits, '-' and '_', got " + vow::quoted(from.signal)};
+  to.name = std::move(from.signal);
+  if (!from.__isset.body) return to;
+  const auto body = json::Text::parse(from.body);
+  if (!body) return Failure{"body: " + body.error()};
+  to.body = body->compact();
+  return to;
 }
 
 }  // namespace
@@ -88,7 +117,8 @@ Result<services::CommitRequest, std::string> from_wire(wire::CommitRequest& from
   services::CommitRequest to{.xid = to_xid(from.xid),
                              .preparations = {},
                              .wait_finished_ms = static_cast<std::uint32_t>(from.wait_finished_ms),
-                             .name = from.name.substr(0, max_name_bytes)};
+                             .name = from.name.substr(0, max_name_bytes),
+                             .labels = std::move(from.labels)};
   to.preparations.reserve(from.preparations.size());
   for (const wire::Preparation& item : from.preparations)
     to.preparations.push_back(preparation(item.branch, item.nonce));
@@ -107,6 +137,7 @@ Result<services::CommitRequest, std::string> from_wire(wire::CommitRequest& from
   for (const wire::NewSaga& item : from.sagas) {
     auto saga = read_saga(item);
     if (!saga) return Failure{fmt::format("sagas[{}]: {}", to.sagas.size(), saga.error())};
+    saga->labels = item.labels;
     bytes += to.sagas.emplace_back(*std::move(saga)).bytes();
   }
   if (bytes <= max_saga_bytes) return to;
@@ -117,7 +148,28 @@ Result<services::RollbackRequest, std::string> from_wire(wire::RollbackRequest& 
   return services::RollbackRequest{.xid = to_xid(from.xid),
                                    .wait_finished_ms = static_cast<std::uint32_t>(from.wait_finished_ms),
                                    .name = from.name.substr(0, max_name_bytes),
-                                   .reason = from.reason.substr(0, max_reason_bytes)};
+                                   .reason = from.reason.substr(0, max_reason_bytes),
+                                   .labels = std::move(from.labels)};
+}
+
+Result<services::StartSagaRequest, std::string> from_wire(wire::StartSagaRequest& from) {
+  auto saga = read_saga(from);
+  if (!saga) return Failure{"saga: " + saga.error()};
+  if (from.__isset.key)
+    saga->key =
+        sagas::StartKey{from.key, hash_key(saga->name, from.key), hash_content(*saga), from.generated_key};
+  saga->labels = std::move(from.labels);  // after hashing, because a retry may have other labels
+  return services::StartSagaRequest{*std::move(saga), static_cast<std::uint32_t>(from.wait_ms)};
+}
+
+Result<services::SignalRequest, std::string> from_wire(wire::SignalSagaRequest& from) {
+  return read_signal(from, {.saga = sagas::parse_saga_id(from.saga)});
+}
+
+Result<services::SignalRequest, std::string> from_wire(wire::SignalSagaByKeyRequest& from) {
+  return read_signal(from, {.saga_name = from.saga_name,
+                            .key_hash = hash_key(from.saga_name, from.key),
+                            .principal = from.principal});
 }
 
 Result<OutcomeQuery, std::string> from_wire(wire::OutcomeRequest& from) {
@@ -173,6 +225,13 @@ wire::PollResponse to_wire(const services::PollResponse& from) {
     command.preparation.nonce = number(key.nonce.value());
     command.resource = item.resource;
     command.attempt = static_cast<std::int32_t>(item.attempt & 0x7fffffff);
+    if (item.run) {
+      command.__isset.run = true;
+      command.run.saga = item.run->saga;
+      command.run.name = item.run->name;
+      command.run.input = item.run->input;
+      command.run.steps = static_cast<std::int32_t>(item.run->steps);
+    }
     if (!item.step) continue;
     command.__isset.step = true;
     command.step.saga = item.step->saga;

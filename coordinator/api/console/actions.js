@@ -1,7 +1,8 @@
 // Admin actions. Each shows the equivalent CLI command and prompts for a reason. Only operators see them.
 //
 // An action is { title, description, command, path, body }, where `command` holds the arguments of `vow`. Optional:
-// `flags` for the command, `isFinal` if it is irreversible, and `asksOutput` if it accepts a JSON output.
+// `flags` for the command, `isFinal` if it is irreversible, `json` if it accepts a JSON value, as { label, field, flag },
+// and `isAnonymous` if the request takes no name and reason. `describe(reply)` replaces the confirmation.
 import { callApi, hasRole, store } from "./cluster.js";
 import { h, update } from "./dom.js";
 import { section } from "./components.js";
@@ -14,26 +15,28 @@ function shellQuote(word) {
   return `$'${word.replace(/[^\w ./:,-]/gu, (char) => [...new TextEncoder().encode(char)].map(byte).join(""))}'`;
 }
 
-function renderCommand({ command, flags = [] }, reason, output) {
+function renderCommand({ command, flags = [], json, isAnonymous }, reason, output) {
   const [group, verb, ...names] = command;
-  const result = output ? ["--result", output] : [];
-  const options = [...flags, ...result, "--endpoints", location.origin, "--reason", reason || "REASON"];
+  const value = output ? [json.flag, output] : [];
+  const audit = isAnonymous ? [] : ["--reason", reason || "REASON"];
+  const options = [...flags, ...value, "--endpoints", location.origin, ...audit];
   const rest = names.some((item) => item.startsWith("-")) ? [...options, "--", ...names] : [...names, ...options];
   return h("code.command", ["vow", group, verb, ...rest].map(shellQuote).join(" "));
 }
 
 async function execute(action, { operator_name = "principal", reason, output }) {
   // With authentication, the form has no name and the node records the principal.
-  let body = JSON.stringify({ ...action.body, operator_name, reason });
+  let body = JSON.stringify({ ...action.body, ...(!action.isAnonymous && { operator_name, reason }) });
   if (output) {
     try {
       JSON.parse(output);
     } catch (error) {
-      throw new Error(`Not submitted: the output is not valid JSON: ${error.message}`);
+      throw new Error(`Not submitted: the value is not valid JSON: ${error.message}`);
     }
-    body = `${body.slice(0, -1)},"output":${output}}`; // verbatim, so that large numbers are not rounded
+    // The value is inserted verbatim, so that large numbers are not rounded.
+    body = `{"${action.json.field}":${output}${body === "{}" ? "" : ","}${body.slice(1)}`;
   }
-  await callApi(action.path, {}, { body, timeoutMs: 20e3 }).catch(({ code, message }) => {
+  return callApi(action.path, {}, { body, timeoutMs: 20e3 }).catch(({ code, message }) => {
     const isUnknown = !code || code === "unknown";
     throw new Error(`${isUnknown ? "The action may or may not have been applied" : "The action failed"}: ${message}`);
   });
@@ -49,11 +52,11 @@ function confirm(action) {
   const entered = () => Object.fromEntries(new FormData(form));
   const onsubmit = async (event) => {
     event.preventDefault();
-    operator = entered().operator_name;
+    operator = entered().operator_name ?? operator;
     submit.disabled = true;
     try {
-      await execute(action, entered());
-      update(result, "Action completed.");
+      const reply = await execute(action, entered());
+      update(result, action.describe?.(reply) ?? "Action completed.");
       update(close, "Close");
       close.focus();
     } catch (error) {
@@ -66,10 +69,11 @@ function confirm(action) {
     { onsubmit, oninput: () => update(command, renderCommand(action, entered().reason, entered().output)) },
     h("h2", { id: "action" }, action.title),
     h("p", action.description, action.isFinal && h("b", " This cannot be undone.")),
-    !store.caller.authenticated &&
+    !action.isAnonymous &&
+      !store.caller.authenticated &&
       h("label", "Your name", h("input", { name: "operator_name", required: true, maxlength: 128, value: operator })),
-    h("label", "Reason (logged)", h("input", { name: "reason", required: true, maxlength: 1024 })),
-    action.asksOutput && h("label", "Step output as JSON (optional)", h("input", { name: "output" })),
+    !action.isAnonymous && h("label", "Reason (logged)", h("input", { name: "reason", required: true, maxlength: 1024 })),
+    action.json && h("label", `${action.json.label} as JSON (optional)`, h("input", { name: "output" })),
     command,
     result,
     h("div.buttons", close, submit),

@@ -25,9 +25,9 @@ export function queryString(fields) {
   return query && `?${query}`;
 }
 
-// JSON reviver that preserves large numbers in saga inputs and outputs.
-function preserveLargeNumbers(key, value, context) {
-  return Math.abs(value) > Number.MAX_SAFE_INTEGER && context?.source && typeof value === "number"
+// JSON reviver that preserves every digit of the numbers in saga inputs and outputs.
+function preserveLongNumbers(key, value, context) {
+  return typeof value === "number" && context?.source?.length > 15 && String(value) !== context.source
     ? JSON.rawJSON(context.source)
     : value;
 }
@@ -37,7 +37,7 @@ export async function fetchJson(url, { timeoutMs = 8000, ...options }) {
   const response = await fetch(url, { ...options, cache: "no-store", signal: AbortSignal.timeout(timeoutMs) });
   const text = await response.text();
   if (!text.startsWith("{")) throw Object.assign(new Error(`HTTP status ${response.status}`), { code: "unknown" });
-  const reply = JSON.parse(text, /[:,[]\s*-?\d{16}/.test(text) ? preserveLargeNumbers : undefined);
+  const reply = JSON.parse(text, /[:,[]\s*-?[\d.]{16}/.test(text) ? preserveLongNumbers : undefined);
   if (!response.ok) throw Object.assign(new Error(reply.message), { code: reply.code });
   return reply;
 }

@@ -1,6 +1,7 @@
 // Components shared by the pages.
 import { queryString } from "./cluster.js";
 import { h } from "./dom.js";
+import { state } from "./format.js";
 
 // Returns the URL of a view.
 export const view = (path, query = {}) => `#/${path}${queryString(query)}`;
@@ -15,6 +16,18 @@ export const quote = (text) => text && h("p.quote", untrusted(text));
 // Abbreviates the ID to its suffix, which is the part that varies.
 export function linkTo(kind, id) {
   return h("a.id", { href: view(`${kind}/${id}`), title: id }, `…${id.slice(-12)}`);
+}
+
+export const searchLink = (term) => h("a", { href: view("search", { q: term }) }, untrusted(term));
+export const labelLinks = (labels) => labels.length > 0 && h("span", labels.map((label) => [searchLink(label), " "]));
+
+// Shows a saga's activity, or else its state. Sleeping and waiting are normal, so they get no warning.
+export function sagaTag(saga) {
+  const needsOperator =
+    ["blocked", "unassigned", "suspended"].includes(saga.activity) ||
+    saga.run_error ||
+    saga.steps.some((step) => step.last_error);
+  return tag(state(saga.activity || (saga.paused ? "paused" : saga.state)), needsOperator ? "warning" : "");
 }
 
 // `columns` maps each heading to a function that renders the cell. A heading that starts with # marks a numeric

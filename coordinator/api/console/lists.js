@@ -3,10 +3,10 @@ import { callLeader, store, now } from "./cluster.js";
 import { h } from "./dom.js";
 import { capitalize, cause, duration, number, state, time, blockedOn } from "./format.js";
 import { endOf, idOf, Search } from "./history.js";
-import { filters, linkTo, untrusted, table, tabs, tag, view } from "./components.js";
+import { filters, labelLinks, linkTo, sagaTag, untrusted, table, tabs, tag, view } from "./components.js";
 
 const limit = 50;
-const idPattern = /^[0-9a-v]{40}(\.\d+)?$/;
+const idPattern = /^[0-9a-v]{40}(\.\d+)?(\.end)?$/;
 const ages = { "": "any time", "5m": "5 minutes", "60m": "an hour", "1440m": "a day", "10080m": "a week" };
 
 const choices = (...names) => ({ "": "any", ...Object.fromEntries(names.map((item) => [item, state(item)])) });
@@ -18,6 +18,7 @@ const transactions = {
   openFields: {
     state: ["State", choices("open", "preparing", "deciding", "committing", "rolling_back")],
     resource: ["Resource"],
+    label: ["Label"],
   },
   openColumns: {
     State: (row) => tag(state(row.state), hasError(row.branches) ? "critical" : ""),
@@ -34,12 +35,12 @@ const transactions = {
 
 const sagas = {
   kind: "saga",
-  openFields: { state: ["State", choices("running", "compensating")], name: ["Name"] },
+  openFields: { state: ["State", choices("running", "compensating")], name: ["Name"], key: ["Key"], label: ["Label"] },
   openColumns: {
     Name: (row) => untrusted(row.name),
-    State: (row) => tag(row.paused ? "paused" : row.state, hasError(row.steps) ? "warning" : ""),
+    State: sagaTag,
     "#Steps completed": (row) =>
-      `${row.steps.filter((step) => step.state === "completed").length} of ${row.steps.length}`,
+      `${row.steps.filter((step) => ["completed", "skipped"].includes(step.state)).length} of ${row.steps.length}`,
   },
   endedStates: choices("completed", "compensated", "forced"),
   endedColumns: {
@@ -57,7 +58,8 @@ function activeList(spec, path, query) {
     columns: {
       ...spec.openColumns,
       "#Age": (row) => duration(now() - row.start_time_ms),
-      "Blocked on": (row) => untrusted(blockedOn(row)),
+      "Waiting for": (row) => untrusted(blockedOn(row)),
+      Labels: (row) => labelLinks(row.labels),
     },
     emptyText: `No ${isFiltered ? "matching " : ""}active ${spec.kind}s. See History for finished ones.`,
     async load() {
@@ -72,7 +74,7 @@ function activeList(spec, path, query) {
 }
 
 function historyList(spec, query) {
-  const { name, resource, text, within, until_ms } = query;
+  const { name, resource, key, label, text, within, until_ms } = query;
   const count = +query.count || limit;
   let search;
   return {
@@ -81,9 +83,16 @@ function historyList(spec, query) {
       within: ["Within", ages],
       name: ["Name"],
       resource: ["Resource"],
+      ...(spec === sagas && { key: ["Key"] }),
+      label: ["Label"],
       text: ["Contains text"],
     },
-    columns: { Ended: (row) => h("time", time(endOf(row))), Name: (row) => untrusted(row.name), ...spec.endedColumns },
+    columns: {
+      Ended: (row) => h("time", time(endOf(row))),
+      Name: (row) => untrusted(row.name),
+      ...spec.endedColumns,
+      Labels: (row) => labelLinks(row.labels),
+    },
     emptyText: "No results.",
     load() {
       const since_ms = Math.round(now() - parseInt(within) * 60e3) || 0;
@@ -92,6 +101,8 @@ function historyList(spec, query) {
         state: query.state,
         name,
         resource,
+        key,
+        label,
         text,
         since_ms,
         until_ms,

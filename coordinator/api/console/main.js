@@ -11,6 +11,7 @@ import { overviewPage, severity } from "./overview.js";
 import { participantsPage } from "./participants.js";
 import { tag, view } from "./components.js";
 import { sagaPage } from "./saga.js";
+import { searchPage } from "./search.js";
 import { transactionPage } from "./transaction.js";
 
 const sections = [
@@ -19,6 +20,7 @@ const sections = [
   { path: "sagas", title: "Sagas", list: sagasPage, detail: sagaPage },
   { path: "participants", title: "Participants", list: participantsPage },
   { path: "locks", title: "Locks", list: locksPage },
+  { path: "search", title: "Search", list: searchPage },
 ];
 const main = document.querySelector("main");
 const failoverParams = new URLSearchParams(location.search);

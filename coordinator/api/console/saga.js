@@ -3,18 +3,36 @@ import { actions } from "./actions.js";
 import { now } from "./cluster.js";
 import { h } from "./dom.js";
 import { duration, state, time, blockedOn } from "./format.js";
-import { definitionList, linkTo, quote, untrusted, section, table, tag } from "./components.js";
+import {
+  definitionList,
+  labelLinks,
+  linkTo,
+  quote,
+  sagaTag,
+  searchLink,
+  section,
+  table,
+  tag,
+  untrusted,
+} from "./components.js";
 import { timeline } from "./timeline.js";
 import { detailPage } from "./transaction.js";
 
 const maxBars = 200; // per step
 const maxListed = 10;
 const isActive = (saga) => ["running", "compensating"].includes(saga.state);
+const isWaiting = (step) => ["sleeping", "awaiting_signal"].includes(step.state);
+const signalResults = {
+  accepted: "Signal accepted.",
+  duplicate: "Signal ignored: the saga has already accepted a signal with this name.",
+  timed_out: "Signal ignored: the step that waited for it has timed out.",
+  saga_finished: "Signal ignored: the saga has finished, was aborted or never existed.",
+};
 
 function attemptStyle({ result, compensation }) {
   if (result === "completed")
     return compensation ? { kind: "middle", name: "compensated" } : { kind: "done", name: "completed" };
-  if (result === "error") return { kind: "failed", name: "failed" };
+  if (result === "error" || result === "unresolved") return { kind: "failed", name: "failed" };
   return result === "refused" ? { kind: "pending", name: "refused" } : { kind: "early", name: "pending" };
 }
 
@@ -26,6 +44,7 @@ function barsOf(saga, step) {
     note: attempt.error,
     ...attemptStyle(attempt),
   }));
+  if (isWaiting(step)) bars.push({ from: step.ready_ms, to: now(), kind: "planned", name: state(step.state) });
   if (step.attempted_ms) bars.push({ from: step.attempted_ms, to: now(), kind: "early", name: "in flight" });
   if (step.next_attempt_in_ms && !saga.paused) {
     const pause = { kind: "planned", name: "backoff" };
@@ -62,17 +81,38 @@ function availableActions(saga) {
       command: ["saga", "skip", saga.saga, name],
       flags: compensated ? ["--compensated"] : [],
       body: { action: "skip", step: name, compensated },
-      asksOutput: !compensated,
+      json: !compensated && { label: "Step output", field: "output", flag: "--result" },
       isFinal: true,
     });
+  const newKey = ({ name }) =>
+    action(
+      `Retry ${name} with a new key`,
+      "retry",
+      "new_key",
+      "Sends the rejected step with a new idempotency key. Verify first that it has had no effect.",
+      { flags: ["--new-key", "--step", name], body: { action: "new_key", step: name }, isFinal: true },
+    );
+  const sendSignal = ({ signal }) => ({
+    title: `Send signal ${signal}`,
+    description: "Completes the waiting step. Only the first signal of this name counts.",
+    command: ["saga", "signal", saga.saga, signal],
+    path: `sagas/${saga.saga}/signals/${signal}`,
+    json: { label: "Body", field: "body", flag: "--body" },
+    describe: ({ result }) => signalResults[result],
+    isAnonymous: true,
+    isFinal: true,
+  });
   const stuck = saga.steps.filter((step) => step.last_error || step.state === "ready");
+  const canRetry = !saga.paused && (saga.run_error || stuck.some((step) => step.state !== "blocked"));
   const canAbort = !compensated && !saga.steps.some((step) => step.pivot && step.state !== "waiting");
   return [
-    stuck.length > 0 && !saga.paused && action("Retry now", "retry", "retry_now", "Retries the failing steps immediately."),
+    saga.steps.filter((step) => step.state === "awaiting_signal").map(sendSignal),
+    canRetry && action("Retry now", "retry", "retry_now", "Retries the failing steps or function immediately."),
+    saga.steps.filter((step) => step.rejected).map(newKey),
     saga.paused
       ? action("Resume", "resume", "resume", "Continues the saga.")
       : action("Pause", "pause", "pause", "Starts no new attempts until resumed. The deadline still applies."),
-    stuck.map(skip),
+    [...stuck, ...saga.steps.filter((step) => step.state === "sleeping")].map(skip),
     canAbort && action("Abort", "abort", "abort", "Compensates the executed steps.", { isFinal: true }),
     action("Force end", "force", "force", "Ends the saga without executing or compensating further steps.", {
       isFinal: true,
@@ -87,16 +127,51 @@ function json(title, value) {
   );
 }
 
+// Describes what the step does: its call, its sleep or its wait.
+function stepAction(step) {
+  return h(
+    "span",
+    step.kind === "call" ? untrusted(step.call) : state(step.kind),
+    step.signal && [" ", untrusted(step.signal)],
+    step.process && [" at ", untrusted(step.process)],
+    step.due_ms > 0 && ` until ${time(step.due_ms)}`,
+    step.timed_out && ", timed out",
+    step.condition && [", when ", untrusted(step.condition)],
+  );
+}
+
+function properties(saga) {
+  const unusable = saga.result_error && ["unusable: ", untrusted(saga.result_error)];
+  return definitionList({
+    ID: h("span.id", saga.saga),
+    Started: time(saga.start_time_ms),
+    "Started by": untrusted(saga.principal),
+    Key: saga.key && !saga.generated_key && searchLink(saga.key),
+    Labels: labelLinks(saga.labels),
+    Transaction: !saga.key && linkTo("transactions", saga.saga.split(".")[0]),
+    "On end of": saga.saga.endsWith(".end") && linkTo("sagas", saga.saga.slice(0, -4)),
+    Deadline: saga.state === "running" && saga.deadline_ms > 0 && time(saga.deadline_ms),
+    Function: saga.is_code && (untrusted(saga.process) || "not running"),
+    Input: json("Show", saga.input),
+    Result: unusable || json("Show", saga.result),
+    "On end": saga.on_end && (isActive(saga) ? "called when the saga finishes" : linkTo("sagas", saga.on_end)),
+  });
+}
+
 function details(saga) {
   const errors = saga.steps.map((step) => step.last_error && quote(`${step.name}: ${step.last_error}`));
   const rows = saga.steps.map((step) => ({ label: step.name, bars: barsOf(saga, step) }));
   const steps = {
     Step: (row) => h("span", untrusted(row.name), row.pivot && " (pivot)"),
-    State: (row) => (row.last_error ? tag("failing", "warning") : tag(state(row.state))),
-    Executor: (row) => h("span", untrusted(row.call), row.process && [" at ", untrusted(row.process)]),
+    State: (row) =>
+      row.last_error
+        ? tag(row.state === "blocked" ? "blocked" : row.rejected ? "rejected" : "failing", "warning")
+        : tag(state(row.state)),
+    Action: stepAction,
     "#Next attempt in": (row) => row.next_attempt_in_ms > 0 && duration(row.next_attempt_in_ms),
-    Output: (row) => json("Show", row.output),
+    Output: (row) => (row.output_error ? ["unusable: ", untrusted(row.output_error)] : json("Show", row.output)),
   };
+  const signals = { Signal: (row) => untrusted(row.name), Body: (row) => json("Show", row.body) };
   const attempts = {
     Time: (row) => h("time", time(row.at_ms)),
     Step: (row) => h("span", row.compensation && "compensate ", untrusted(row.step)),
@@ -112,18 +187,13 @@ function details(saga) {
   const latest = [...saga.attempts].reverse();
   const earlier = latest.slice(maxListed, maxBars);
   return [
-    h("h1", "Saga ", untrusted(saga.name), " ", tag(saga.paused ? "paused" : saga.state)),
+    h("h1", "Saga ", untrusted(saga.name), " ", sagaTag(saga)),
     h("p.lead", summary(saga)),
-    h("div.errors", errors),
-    definitionList({
-      ID: h("span.id", saga.saga),
-      Started: time(saga.start_time_ms),
-      Transaction: linkTo("transactions", saga.saga.split(".")[0]),
-      Deadline: saga.state === "running" && saga.deadline_ms > 0 && time(saga.deadline_ms),
-      Input: json("Show", saga.input),
-    }),
+    h("div.errors", errors, quote(saga.run_error)),
+    properties(saga),
     rows.length > 0 && timeline(saga.start_time_ms, rows, isActive(saga) && { at: now(), name: "now" }),
     section("Steps", table(saga.steps, steps, "No steps yet.")),
+    saga.signals.length > 0 && section("Signals", table(saga.signals, signals)),
     h(
       "div",
       actions(availableActions(saga)),

@@ -4,7 +4,8 @@ import { now } from "./cluster.js";
 import { h } from "./dom.js";
 import { capitalize, cause, duration, state, time, blockedOn } from "./format.js";
 import { Lookup } from "./history.js";
-import { definitionList, quote, untrusted, section, table, tag } from "./components.js";
+import { definitionList, labelLinks, quote, untrusted, section, table, tag } from "./components.js";
+import { Matches, matchTable } from "./search.js";
 import { timeline } from "./timeline.js";
 
 const isEnding = (tx) => ["committing", "rolling_back"].includes(tx.state);
@@ -56,7 +57,16 @@ function availableActions(tx) {
   return [retry, tx.branches.filter(holdsWork).map(resolve)];
 }
 
-function details(tx) {
+// Returns a search for the attempts of the same run(), unless the transaction can have none. Each retry has a label
+// with the xid of the first attempt.
+function attemptsOf(tx) {
+  const label =
+    tx.labels.find((item) => item.startsWith("retry_of=")) ?? (tx.state.startsWith("roll") && `retry_of=${tx.xid}`);
+  const period = { since_ms: tx.start_time_ms - 3600e3, until_ms: tx.deadline_ms + 3600e3 };
+  return label ? new Matches("transaction", { label }, period) : undefined;
+}
+
+function details(tx, attempts) {
   const after = (ms) => ms > 0 && duration(ms - tx.start_time_ms);
   const errors = tx.branches.map((branch) => branch.last_error && quote(`${branch.resource}: ${branch.last_error}`));
   const rows = tx.branches.map((branch) => ({ label: branch.resource, bars: barsOf(tx, branch) }));
@@ -83,9 +93,11 @@ function details(tx) {
       Started: time(tx.start_time_ms),
       "Decided after": after(tx.decided_ms),
       Deadline: isActive(tx) && !isEnding(tx) && time(tx.deadline_ms),
+      Labels: labelLinks(tx.labels),
     }),
     rows.length > 0 && timeline(tx.start_time_ms, rows, tx.decided_ms > 0 && { at: tx.decided_ms, name: "decision" }),
     section("Branches", table(tx.branches, branches, "No known branches.")),
+    attempts?.length > 1 && section("Attempts of the same run", matchTable(attempts)),
     tx.forced.length > 0 && section("Admin actions", table(tx.forced, forced)),
     actions(availableActions(tx)),
   ];
@@ -96,6 +108,7 @@ export function detailPage(kind, id, drawFound) {
   const lookup = new Lookup(kind, id);
   const unknown = `${id} was not found on any reachable member. It never reached the coordinator or predates the history.`;
   return {
+    lookup,
     load: () => lookup.load(),
     draw: () => [
       lookup.found ? drawFound(lookup.found) : [h("h1", capitalize(kind)), h("p.lead", lookup.isUnknown && unknown)],
@@ -104,4 +117,13 @@ export function detailPage(kind, id, drawFound) {
   };
 }
 
-export const transactionPage = (xid) => detailPage("transaction", xid, details);
+export function transactionPage(xid) {
+  let attempts;
+  const { lookup, draw } = detailPage("transaction", xid, (tx) => details(tx, attempts?.rows));
+  const load = async () => {
+    await lookup.load();
+    attempts ??= lookup.found && attemptsOf(lookup.found);
+    await attempts?.load();
+  };
+  return { load, draw };
+}

@@ -4,6 +4,6 @@ find_package(prometheus-cpp REQUIRED CONFIG)
 
 vow_library(http
   SOURCES connection.cc metrics.cc health.cc message.cc request_parser.cc relay.cc router.cc server.cc calls.cc
-          console.cc client.cc allowed_hosts.cc exchange.cc
+          console.cc client.cc host_resolver.cc allowed_hosts.cc exchange.cc
   DEPENDS calls console net_server
   LINKS Poco::Net Poco::Foundation prometheus-cpp::core CURL::libcurl)

@@ -17,7 +17,7 @@ using Code = services::Error::Code;
 Result<std::shared_ptr<api::Call>, std::string> read(const RouteContext& context) {
   const api::Method& method = context.call->method;
   const bool is_get = context.request.method == "GET" || context.request.method == "HEAD";
-  auto fields = json::parse_object(context.request.body);
+  auto fields = json::parse_object(context.request.body, /*levels=*/1);
   if (!fields) return Failure{fields.error()};
   for (const auto& [name, text] : context.parameters) {
     if ((*fields)->has(name)) return Failure{fmt::format("{}: specified more than once", vow::quoted(name))};

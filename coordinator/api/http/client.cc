@@ -1,8 +1,10 @@
 #include "coordinator/api/http/client.h"
 
+#include <algorithm>
 #include <map>
 #include <mutex>
 #include <thread>
+#include <tuple>
 
 #include <curl/curl.h>
 #include <fmt/format.h>
@@ -25,30 +27,15 @@ using Handles = std::unique_ptr<CURLM, Deleter<&curl_multi_cleanup>>;
 using Url = std::unique_ptr<CURLU, Deleter<&curl_url_cleanup>>;
 using HeaderList = std::unique_ptr<curl_slist, Deleter<&curl_slist_free_all>>;
 
-// Returns the host and port as libcurl parses them. Returns nothing if the URL has credentials or spells the
-// host differently, such as 0x7f.1, because the caller may then have taken it for another host.
-std::pair<std::string, std::string> host_and_port(const std::string& url) {
-  const Url parsed(curl_url());
-  if (curl_url_set(parsed.get(), CURLUPART_URL, url.c_str(), CURLU_DISALLOW_USER) != CURLUE_OK) return {};
-  const auto part = [&](CURLUPart id) {
-    char* text = nullptr;
-    if (curl_url_get(parsed.get(), id, &text, CURLU_DEFAULT_PORT) != CURLUE_OK) return std::string();
-    std::string copy(text);
-    curl_free(text);
-    return copy;
-  };
-  std::string host = part(CURLUPART_HOST);
-  if (url.find("://" + host) != url.find("://")) return {};
-  return {std::move(host), part(CURLUPART_PORT)};
-}
-
 void use_certificates(CURL* handle, const tls::Pem& pem) {
   for (const auto& [option, contents] :
        {std::pair(CURLOPT_CAINFO_BLOB, &pem.ca), std::pair(CURLOPT_SSLCERT_BLOB, &pem.certificate),
         std::pair(CURLOPT_SSLKEY_BLOB, &pem.key)}) {
+    if (contents->empty()) continue;
     curl_blob blob{const_cast<char*>(contents->data()), contents->size(), CURL_BLOB_COPY};
     curl_easy_setopt(handle, option, &blob);
   }
+  if (pem.ca.empty()) return;
   curl_easy_setopt(handle, CURLOPT_CAINFO, nullptr);
   curl_easy_setopt(handle, CURLOPT_CAPATH, nullptr);
 }
@@ -56,10 +43,16 @@ void use_certificates(CURL* handle, const tls::Pem& pem) {
 struct Transfer {
   Client::OutgoingRequest request;
   std::string host;
+  std::string port;
+  std::string error;  // replaces libcurl's message; a transfer that is queued with one is not sent
+  std::chrono::steady_clock::time_point start_time;
   Client::Done done;
   Handle handle;
-  const tls::Context* tls = nullptr;
+  const Client::Options* options = nullptr;
+  std::size_t* buffered_bytes = nullptr;  // of all transfers
   HeaderList headers;
+  HeaderList addresses;
+  bool was_sent = false;
   std::string response;
   bool is_too_long = false;
   std::size_t header_bytes = 0;   // including trailers and interim responses
@@ -68,6 +61,8 @@ struct Transfer {
 };
 
 constexpr std::size_t max_header_bytes = 64u << 10;
+constexpr std::size_t small_response_bytes = 64u << 10;
+constexpr int lookup_poll_ms = 5;
 
 bool exceeds_limits(const Transfer& transfer) {
   // One chunk for each byte takes six times the size of the body.
@@ -95,6 +90,12 @@ std::size_t receive(const char* bytes, std::size_t, std::size_t count, void* use
   Transfer& transfer = *static_cast<Transfer*>(user_data);
   transfer.is_too_long = transfer.response.size() + count > transfer.request.max_response_bytes;
   if (transfer.is_too_long) return 0;
+  if (transfer.response.size() + count > small_response_bytes &&
+      *transfer.buffered_bytes + count > transfer.options->max_buffered_bytes) {
+    transfer.error = "there is no memory for another large response";
+    return 0;
+  }
+  *transfer.buffered_bytes += count;
   transfer.response.append(bytes, count);
   return count;
 }
@@ -112,18 +113,60 @@ void limit_response(CURL* handle, Transfer* transfer) {
   curl_easy_setopt(handle, CURLOPT_NOPROGRESS, 0L);
 }
 
-// Runs before the request is sent. A shared authority may also have issued certificates for a member's host to others.
-int require_node(void* user_data, char*, char*, int, int) {
-  const Transfer& transfer = *static_cast<Transfer*>(user_data);
+// Runs each time that libcurl is about to send the request.
+int check_connection(void* user_data, char*, char*, int, int) {
+  Transfer& transfer = *static_cast<Transfer*>(user_data);
+  if (std::exchange(transfer.was_sent, true) && transfer.request.never_resends) {
+    transfer.error = "the connection closed without a response";
+    return CURL_PREREQFUNC_ABORT;
+  }
+  if (!transfer.options->tls) return CURL_PREREQFUNC_OK;
+  // A shared authority may also have issued certificates for a member's host to others.
   curl_tlssessioninfo* session = nullptr;
   curl_easy_getinfo(transfer.handle.get(), CURLINFO_TLS_SSL_PTR, &session);
   const bool is_node = session != nullptr && session->backend == CURLSSLBACKEND_OPENSSL &&
                        session->internals != nullptr &&
-                       transfer.tls->identify(*static_cast<const SSL*>(session->internals)).is_node;
+                       transfer.options->tls->identify(*static_cast<const SSL*>(session->internals)).is_node;
   return is_node ? CURL_PREREQFUNC_OK : CURL_PREREQFUNC_ABORT;
 }
 
+void append_line(HeaderList& list, const std::string& line) {
+  list.reset(curl_slist_append(list.release(), line.c_str()));
+}
+
+// In libcurl's syntax, "name;" sends an empty header and "name:" suppresses a default one.
+void set_headers(CURL* handle, Transfer& transfer) {
+  for (const auto& [name, value] : transfer.request.headers)
+    append_line(transfer.headers, value.empty() ? name + ';' : fmt::format("{}: {}", name, value));
+  append_line(transfer.headers, "expect:");  // avoids a 1 s delay for large bodies
+  if (transfer.request.body.empty()) append_line(transfer.headers, "content-type:");
+  curl_easy_setopt(handle, CURLOPT_HTTPHEADER, transfer.headers.get());
+}
+
+// Returns the part of `timeout` that remains, which is at least 1, or 0 if there is no timeout.
+long remaining_ms(const Transfer& transfer, std::chrono::milliseconds timeout) {
+  const auto elapsed = std::chrono::steady_clock::now() - transfer.start_time;
+  const long left =
+      static_cast<long>(std::chrono::ceil<std::chrono::milliseconds>(timeout - elapsed).count());
+  return timeout.count() == 0 ? 0 : std::max(left, 1L);
+}
+
 }  // namespace
+
+std::pair<std::string, std::string> parse_host_and_port(const std::string& url) {
+  const Url parsed(curl_url());
+  if (curl_url_set(parsed.get(), CURLUPART_URL, url.c_str(), CURLU_DISALLOW_USER) != CURLUE_OK) return {};
+  const auto part = [&](CURLUPart id) {
+    char* text = nullptr;
+    if (curl_url_get(parsed.get(), id, &text, CURLU_DEFAULT_PORT) != CURLUE_OK) return std::string();
+    std::string copy(text);
+    curl_free(text);
+    return copy;
+  };
+  std::string host = part(CURLUPART_HOST);
+  if (url.find("://" + host) != url.find("://")) return {};
+  return {std::move(host), part(CURLUPART_PORT)};
+}
 
 class Client::Worker {
  public:
@@ -168,7 +211,8 @@ class Client::Worker {
         finish(message->easy_handle, message->data.result);
       post_completions();
       // Retry soon if the loop's queue was full.
-      curl_multi_poll(multi_.get(), nullptr, 0, completed_.empty() ? 1'000 : 10, nullptr);
+      const int timeout_ms = !resolving_.empty() ? lookup_poll_ms : completed_.empty() ? 1'000 : 10;
+      curl_multi_poll(multi_.get(), nullptr, 0, timeout_ms, nullptr);
     }
   }
 
@@ -180,18 +224,44 @@ class Client::Worker {
       if (stopping_) return false;
       batch.swap(queued_);
     }
+    const auto now = std::chrono::steady_clock::now();
+    if (now >= next_lookup_poll_) {
+      next_lookup_poll_ = now + std::chrono::milliseconds(lookup_poll_ms);
+      for (auto& transfer : std::exchange(resolving_, {})) resolve_and_send(std::move(transfer));
+    }
     for (auto& transfer : batch) {
-      const auto [host, port] = host_and_port(transfer->request.url);
-      transfer->host = host.empty() ? "(invalid URL)" : fmt::format("{}:{}", host, port);
-      std::string error = options_.check_host(host, transfer->host);
-      if (in_flight_.size() >= options_.max_connections) error = "too many concurrent requests";
-      if (!error.empty()) {
-        completed_.emplace_back(std::move(transfer->done), Failure{TransportError{std::move(error)}});
-        continue;
+      std::tie(transfer->host, transfer->port) = parse_host_and_port(transfer->request.url);
+      transfer->start_time = now;
+      if (!transfer->error.empty()) {
+        reject(*transfer, transfer->error);
+      } else if (transfer->host.empty()) {
+        reject(*transfer, "the URL is invalid");
+      } else if (in_flight_.size() + resolving_.size() >= options_.max_connections) {
+        reject(*transfer, "too many concurrent requests");
+      } else {
+        resolve_and_send(std::move(transfer));
       }
-      send(std::move(transfer));
     }
     return true;
+  }
+
+  void reject(Transfer& transfer, std::string message) {
+    completed_.emplace_back(std::move(transfer.done), Failure{TransportError{std::move(message)}});
+  }
+
+  void resolve_and_send(std::unique_ptr<Transfer> transfer) {
+    const std::string& host = transfer->host;
+    if (host.starts_with('[') || net::is_ip_address(host)) return send(std::move(transfer));
+    const OutgoingRequest& request = transfer->request;
+    if (const auto found = resolver_.find(host)) {
+      if (!found->ok()) return reject(*transfer, found->error());
+      append_line(transfer->addresses, fmt::format("{}:{}:{}", host, transfer->port, **found));
+      return send(std::move(transfer));
+    }
+    if (remaining_ms(*transfer, request.timeout) == 1 ||
+        remaining_ms(*transfer, request.connect_timeout) == 1 || request.cancellation.stop_requested())
+      return reject(*transfer, fmt::format("cannot resolve host {}: the lookup timed out", host));
+    resolving_.push_back(std::move(transfer));
   }
 
   void send(std::unique_ptr<Transfer> transfer) {
@@ -199,36 +269,35 @@ class Client::Worker {
     transfer->handle = std::move(free_.back());
     free_.pop_back();
     CURL* const handle = transfer->handle.get();
-    for (const auto& [name, value] : transfer->request.headers) {
-      const std::string line = fmt::format("{}: {}", name, value);
-      transfer->headers.reset(curl_slist_append(transfer->headers.release(), line.c_str()));
-    }
-    transfer->headers.reset(
-        curl_slist_append(transfer->headers.release(), "expect:"));  // avoids a 1 s delay for large bodies
+    transfer->options = &options_;
+    transfer->buffered_bytes = &buffered_bytes_;
+    set_headers(handle, *transfer);
+    curl_easy_setopt(handle, CURLOPT_RESOLVE, transfer->addresses.get());
     curl_easy_setopt(handle, CURLOPT_URL, transfer->request.url.c_str());
     curl_easy_setopt(handle, CURLOPT_PROTOCOLS_STR, "http,https");
     curl_easy_setopt(handle, CURLOPT_PROXY, "");
     curl_easy_setopt(handle, CURLOPT_NOSIGNAL, 1L);
-    curl_easy_setopt(handle, CURLOPT_HTTPHEADER, transfer->headers.get());
     if (transfer->request.method != "GET") {
       curl_easy_setopt(handle, CURLOPT_POSTFIELDSIZE, static_cast<long>(transfer->request.body.size()));
       curl_easy_setopt(handle, CURLOPT_POSTFIELDS, transfer->request.body.c_str());
       curl_easy_setopt(handle, CURLOPT_CUSTOMREQUEST, transfer->request.method.c_str());
     }
-    curl_easy_setopt(handle, CURLOPT_TIMEOUT_MS, static_cast<long>(transfer->request.timeout.count()));
+    curl_easy_setopt(handle, CURLOPT_TIMEOUT_MS, remaining_ms(*transfer, transfer->request.timeout));
     curl_easy_setopt(handle, CURLOPT_CONNECTTIMEOUT_MS,
-                     static_cast<long>(transfer->request.connect_timeout.count()));
+                     remaining_ms(*transfer, transfer->request.connect_timeout));
+    curl_easy_setopt(handle, CURLOPT_MAXAGE_CONN, 20L);  // seconds; below the idle timeout of a member
     curl_easy_setopt(handle, CURLOPT_FRESH_CONNECT, transfer->request.may_resend ? 0L : 1L);
     curl_easy_setopt(handle, CURLOPT_WRITEFUNCTION, &receive);
     curl_easy_setopt(handle, CURLOPT_WRITEDATA, transfer.get());
     curl_easy_setopt(handle, CURLOPT_ERRORBUFFER, transfer->error_buffer);
     curl_easy_setopt(handle, CURLOPT_SSLVERSION, static_cast<long>(CURL_SSLVERSION_TLSv1_2));
     if (options_.tls) {
-      transfer->tls = options_.tls.get();
       use_certificates(handle, options_.tls->current()->pem);
-      curl_easy_setopt(handle, CURLOPT_PREREQFUNCTION, &require_node);
-      curl_easy_setopt(handle, CURLOPT_PREREQDATA, transfer.get());
+    } else if (transfer->request.certificates) {
+      use_certificates(handle, *transfer->request.certificates);
     }
+    curl_easy_setopt(handle, CURLOPT_PREREQFUNCTION, &check_connection);
+    curl_easy_setopt(handle, CURLOPT_PREREQDATA, transfer.get());
     limit_response(handle, transfer.get());
     curl_multi_add_handle(multi_.get(), handle);
     in_flight_.emplace(handle, std::move(transfer));
@@ -237,22 +306,30 @@ class Client::Worker {
   void finish(CURL* handle, CURLcode result) {
     curl_multi_remove_handle(multi_.get(), handle);
     const std::unique_ptr<Transfer> transfer = std::move(in_flight_.extract(handle).mapped());
+    buffered_bytes_ -= transfer->response.size();
     if (result == CURLE_OK || transfer->is_too_long) {
       long status = 0;
       curl_easy_getinfo(handle, CURLINFO_RESPONSE_CODE, &status);
-      completed_.emplace_back(std::move(transfer->done),
-                              ClientResponse{static_cast<int>(status),
-                                             transfer->is_too_long ? "" : std::move(transfer->response)});
+      curl_off_t retry_after_s = 0;
+      curl_easy_getinfo(handle, CURLINFO_RETRY_AFTER, &retry_after_s);
+      const auto retry_after_ms =
+          static_cast<std::uint64_t>(std::clamp<curl_off_t>(retry_after_s, 0, 86'400)) * 1'000;
+      completed_.emplace_back(
+          std::move(transfer->done),
+          ClientResponse{static_cast<int>(status), transfer->is_too_long ? "" : std::move(transfer->response),
+                         transfer->is_too_long, retry_after_ms});
     } else {
       const char* message =
           transfer->error_buffer[0] == 0 ? curl_easy_strerror(result) : transfer->error_buffer;
       if (exceeds_limits(*transfer))
         message = "the response's headers, trailers or chunk extensions are too large";
+      if (!transfer->error.empty()) message = transfer->error.c_str();
       long sent_bytes = 0;
       curl_easy_getinfo(handle, CURLINFO_REQUEST_SIZE, &sent_bytes);
       completed_.emplace_back(
           std::move(transfer->done),
-          Failure{TransportError{fmt::format("{}: {}", transfer->host, message), sent_bytes > 0}});
+          Failure{TransportError{fmt::format("{}:{}: {}", transfer->host, transfer->port, message),
+                                 sent_bytes > 0}});
     }
     curl_easy_reset(handle);  // drops the pointers to the transfer, but keeps the connection
     free_.push_back(std::move(transfer->handle));
@@ -276,6 +353,10 @@ class Client::Worker {
   bool stopping_ = false;
   // Worker thread only.
   std::map<CURL*, std::unique_ptr<Transfer>> in_flight_;
+  HostResolver resolver_{options_.lookup};
+  std::vector<std::unique_ptr<Transfer>> resolving_;
+  std::chrono::steady_clock::time_point next_lookup_poll_;
+  std::size_t buffered_bytes_ = 0;
   std::vector<Handle> free_;
   std::vector<Completed> completed_;
   std::thread thread_;
@@ -288,6 +369,13 @@ Client::~Client() = default;
 void Client::send(OutgoingRequest request, Done done) {
   auto transfer = std::make_unique<Transfer>();
   transfer->request = std::move(request);
+  transfer->done = std::move(done);
+  worker_->add(std::move(transfer));
+}
+
+void Client::fail(std::string message, Done done) {
+  auto transfer = std::make_unique<Transfer>();
+  transfer->error = std::move(message);
   transfer->done = std::move(done);
   worker_->add(std::move(transfer));
 }

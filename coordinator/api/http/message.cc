@@ -36,6 +36,8 @@ int http_status(wire::ErrorCode::type code) {
       return 401;
     case wire::ErrorCode::forbidden:
       return 403;
+    case wire::ErrorCode::conflict:
+      return 409;
     case wire::ErrorCode::no_session:
       return 410;
     case wire::ErrorCode::not_found:

@@ -15,6 +15,11 @@ constexpr std::chrono::milliseconds retry_interval{50};
 constexpr std::chrono::milliseconds member_connect_timeout{1'000};
 constexpr std::size_t max_forwarded_response_bytes = 32u << 20;
 
+// A repeated start may create a second saga, and a repeated signal would misreport the effect of the first.
+bool must_not_be_resent(const api::Method& method) {
+  return method.name == "start_saga" || method.name == "signal_saga" || method.name == "signal_saga_by_key";
+}
+
 Headers forwarded_headers(const services::RequestContext& context) {
   Headers headers{{"Content-Type", "application/json"},
                   {"Vow-Member", "self"},
@@ -71,6 +76,7 @@ Result<std::shared_ptr<Relay::Job>, std::string> Relay::prepare(const Request& r
                   .max_response_bytes = max_forwarded_response_bytes,
                   .connect_timeout = member_connect_timeout,
                   .may_resend = !call.is_admin_action,
+                  .never_resends = must_not_be_resent(call.method),
                   .cancellation = exchange->ended.get_token()};
   job->member = NodeId(parse_number(member).value_or(0));
   job->is_query = job->request.method == "GET" && !call.method.is_leader_only;

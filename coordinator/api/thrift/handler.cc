@@ -33,8 +33,9 @@ std::uint64_t connection_key(const CallId& id) {
 // Adapter that provides the read() required by MessageReader.
 struct Incoming {
   const api::Entry& entry;
+  bool is_denied;
   std::shared_ptr<api::Call> call;
-  void read(api::Protocol* from) { call = entry.from_thrift(*from); }
+  void read(api::Protocol* from) { call = entry.from_thrift(*from, is_denied); }
 };
 
 using CallPtr = std::shared_ptr<api::Call>;
@@ -99,16 +100,14 @@ struct Handler::PerIo {
   bool has_expensive_in_flight = false;
   std::uint64_t expensive_paused_until_ms = 0;
 
-  // Returns the state of the call's connection, with its current identity.
-  ConnectionState& connection(net::Io& io, const api::Call& call, const HandlerOptions& options) {
-    ConnectionState& state = connections.at(call.id.connection);
-    if (!options.authenticator) return state;
-    if (call.token != nullptr) state.authenticate(io, options, *call.token);
+  // Brings the identity of a connection up to date for a call. `token` is set for `authenticate`.
+  static void identify(net::Io& io, ConnectionState& state, const api::Method& method,
+                       const std::string* token, const HandlerOptions& options) {
+    if (!options.authenticator) return;
+    if (token != nullptr) state.authenticate(io, options, *token);
     const bool has_ended = !state.refresh(io, options);
-    const bool is_rejected =
-        state.identity.error && (has_ended || !call.method.is_public || call.token != nullptr);
+    const bool is_rejected = state.identity.error && (has_ended || !method.is_public || token != nullptr);
     if (is_rejected && state.rejected_at_ms == 0) state.rejected_at_ms = options.authenticator->now_ms();
-    return state;
   }
   // A rejected client gets a second to read its responses, which explain the cause.
   void close_unauthenticated(net::Io& io, const HandlerOptions& options) {
@@ -224,13 +223,18 @@ std::string Handler::call(net::Io& io, CallId id, net::Bytes message) {
     }
     return {};
   }
-  Incoming incoming{entry->second, nullptr};
+  // Decoding can be expensive, so the identity comes first, unless the call may carry it.
+  const api::Method& method = entry->second.method;
+  ConnectionState& connection = local.connections.at(id.connection);
+  if (!method.is_public) PerIo::identify(io, connection, method, nullptr, options_);
+  const bool is_denied = connection.identity.check(method.roles, method.name).has_value();
+  Incoming incoming{entry->second, is_denied, nullptr};
   if (std::string error = reader.read(incoming); !error.empty())
     return fmt::format("{}: {}", entry->first, error);
   CallPtr& call = incoming.call;
   call->id = id;
   if (call->size() > 1) (void)slot.count_request(call->size() * net::ConnectionSlot::min_request_bytes);
-  ConnectionState& connection = local.connection(io, *call, options_);
+  if (method.is_public) PerIo::identify(io, connection, method, call->token, options_);
   call->set_caller(connection.identity, options_.audit);
   call->context.cancellation = connection.cancellation.get_token();
   if (!options_.allow_admin && call->is_admin_action && !call->is_complete()) {

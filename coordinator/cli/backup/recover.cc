@@ -64,6 +64,18 @@ Exit show_recovery(const Context& context, const RecoverFlags&) {
   return info->recovering || info->suspended_sagas > 0 ? Exit::degraded : Exit::ok;
 }
 
+// Returns the lines by which an operator finds a saga in its services, and the signals that it still waits for.
+std::string identify_saga(const wire::SagaInfo& saga) {
+  std::string text;
+  if (!saga.key.empty() && !saga.generated_key) text += fmt::format("  Key: {}\n", sanitize(saga.key));
+  for (const std::string& label : saga.labels) text += fmt::format("  Label: {}\n", sanitize(label));
+  for (const wire::StepInfo& step : saga.steps)
+    if (step.state == "awaiting_signal")
+      text += fmt::format("  Waits for the signal {}. If it was sent after the backup, send it again.\n",
+                          sanitize(step.signal));
+  return text;
+}
+
 // The text and JSON of `vow recover list`.
 struct RecoveryListing {
   std::string text;
@@ -100,6 +112,7 @@ struct RecoveryListing {
                         info != nullptr
                             ? fmt::format(" ({}), {} at the backup", sanitize(info->name), info->state)
                             : ", started after the backup");
+    if (info != nullptr) text += identify_saga(*info);
     const auto rows = add_rows(steps, [&](const preparation& id) {
       const std::size_t step = sagas::parse_step_name(*txn::BranchName::parse(id.branch)).step;
       return info != nullptr && step < info->steps.size() ? info->steps[step].name

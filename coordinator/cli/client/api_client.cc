@@ -12,6 +12,7 @@
 
 #include "coordinator/cli/client/addresses.h"
 #include "coordinator/cli/errors/catalog.h"
+#include "coordinator/common/json/text.h"
 #include "coordinator/common/rpc/channel.h"
 #include "coordinator/common/rpc/client.h"
 
@@ -86,27 +87,27 @@ Result<Endpoint, std::string> own_address(const wire::ClusterInfo& cluster,
 Client::HttpRequest Client::encode(const api::Method& method, const std::string& fields,
                                    const std::string& defaults) {
   HttpRequest request{std::string(method.verb), std::string(method.path)};
-  const json::Object values = parse_json(fields);
-  const json::Object default_values = parse_json(defaults);
-  JsonObject body = json_object({});
+  // The values stay text, because the coordinator compares the content of starts with the same key.
+  const json::Text values = *json::Text::parse(fields, json::max_document_depth);
+  const json::Text default_values = *json::Text::parse(defaults);
   std::string query;
   for (const api::Field& field : method.request_fields) {
     const std::string key(field.name);
-    if (!values->has(key)) continue;
-    const json::Value value = values->get(key);
-    const bool is_default =
-        default_values->has(key) && json::print(value) == json::print(default_values->get(key));
+    const std::optional<json::Text> value = values.find(key);
+    if (!value) continue;
+    const std::optional<json::Text> default_value = default_values.find(key);
+    const bool is_default = default_value && default_value->view() == value->view();
     if (const std::size_t position = request.target.find("{" + key + "}"); position != std::string::npos)
-      request.target.replace(position, key.size() + 2, url_encoded(value.toString()));
+      request.target.replace(position, key.size() + 2, url_encoded(value->to_string()));
     else if (is_default && !field.is_required)
       continue;
     else if (request.method == "GET")
-      query += fmt::format("{}{}={}", query.empty() ? '?' : '&', key, url_encoded(value.toString()));
+      query += fmt::format("{}{}={}", query.empty() ? '?' : '&', key, url_encoded(value->to_string()));
     else
-      body.set(key, value);
+      json::add_member(request.body, key, value->view());
   }
   request.target += query;
-  if (request.method != "GET") request.body = json::print(body);
+  if (request.method != "GET" && request.body.empty()) request.body = "{}";
   return request;
 }
 

@@ -143,12 +143,12 @@ HistoryResult query_history(const Client& client, const std::string& error_prefi
 }
 
 void add_names(const Client& client, const Endpoint& node, std::span<wire::TransactionInfo> transactions) {
-  std::map<std::string, std::string*> unnamed;  // by xid
+  std::map<std::string, wire::TransactionInfo*> unnamed;  // by xid
   wire::SearchHistoryRequest search;
   search.since_ms = std::numeric_limits<std::int64_t>::max();
   for (wire::TransactionInfo& entry : transactions) {
     if (!entry.name.empty() || (entry.state != "committing" && entry.state != "committed")) continue;
-    unnamed[entry.xid] = &entry.name;
+    unnamed[entry.xid] = &entry;
     search.since_ms = std::min(search.since_ms, entry.start_time_ms);
   }
   if (unnamed.empty()) return;
@@ -157,8 +157,12 @@ void add_names(const Client& client, const Endpoint& node, std::span<wire::Trans
   search.limit = std::max(1'000, static_cast<std::int32_t>(unnamed.size()));
   try {
     const auto history = client.call_nodes({node}, "cannot look up names", calls::search_history, search);
-    for (const wire::TransactionInfo& entry : history->transactions)
-      if (const auto found = unnamed.find(entry.xid); found != unnamed.end()) *found->second = entry.name;
+    for (const wire::TransactionInfo& entry : history->transactions) {
+      const auto found = unnamed.find(entry.xid);
+      if (found == unnamed.end()) continue;
+      found->second->name = entry.name;
+      found->second->labels = entry.labels;
+    }
   } catch (const CommandFailed&) {
     return;  // The history may be disabled.
   }

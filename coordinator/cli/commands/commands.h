@@ -20,8 +20,11 @@ using ServeFunction = std::function<int(const server::ServeConfig&)>;
 void add_serve(CLI::App& app, Context& context, ServeFunction serve);
 void add_transactions(CLI::App& app, Context& context);
 void add_sagas(CLI::App& app, Context& context);
+// Adds start, validate and signal to the group `vow saga`.
+void add_saga_starts(CLI::App& group, Context& context);
 void add_locks(CLI::App& app, Context& context);
 void add_history(CLI::App& app, Context& context);
+void add_search(CLI::App& app, Context& context);
 void add_cluster(CLI::App& app, Context& context);
 void add_status(CLI::App& app, Context& context);
 void add_participants(CLI::App& app, Context& context);

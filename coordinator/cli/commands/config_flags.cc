@@ -27,6 +27,15 @@ std::vector<RawSetting> settings_from_flags(const ConfigFlags& flags) {
     settings.push_back(
         {"delivery.policy." + policy.substr(0, equals), policy.substr(equals + 1), "--delivery.policy"});
   }
+  for (const std::string& setting : flags.service_settings) {
+    const std::size_t equals = setting.find('=');
+    if (equals == std::string::npos) {
+      throw CommandFailed({"invalid value", "--services", "expected NAME.SETTING=VALUE",
+                           "Write, for example, --services payments.url=https://payments.example.",
+                           "VOW-1003"});
+    }
+    settings.push_back({"services." + setting.substr(0, equals), setting.substr(equals + 1), "--services"});
+  }
   return settings;
 }
 
@@ -49,6 +58,11 @@ void add_config_flags(CLI::App& app, ConfigFlags& flags) {
       ->allow_extra_args(false)
       ->option_text("RESOURCE=POLICY")
       ->group("delivery");
+  app.add_option("--services", flags.service_settings,
+                 "A setting of a named service for HTTP steps; repeatable")
+      ->allow_extra_args(false)
+      ->option_text("NAME.SETTING=VALUE")
+      ->group("sagas");
 }
 
 ParsedSettings read_config_file(const std::string& path) {

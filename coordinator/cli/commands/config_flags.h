@@ -16,6 +16,7 @@ struct ConfigFlags {
   bool insecure = false;
   std::map<std::string, std::string> values;  // by key
   std::vector<std::string> policies;          // RESOURCE=POLICY
+  std::vector<std::string> service_settings;  // NAME.SETTING=VALUE
 };
 
 void add_config_flags(CLI::App& app, ConfigFlags& flags);

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "coordinator/common/base/units.h"
+#include "coordinator/common/json/text.h"
 
 namespace vow::cli {
 namespace {
@@ -33,6 +34,13 @@ std::chrono::milliseconds parse_duration_flag(const char* flag, const std::strin
     throw CommandFailed({fmt::format("invalid {} value '{}'", flag, text), flag,
                          "expected a duration such as 10s", "", "VOW-4005"});
   return std::chrono::milliseconds(*ms);
+}
+
+std::string checked_json(const char* flag, const std::string& text) {
+  const auto value = json::Text::parse(text);
+  if (value) return text;
+  throw CommandFailed({fmt::format("{} is not valid JSON: {}", flag, value.error()), flag,
+                       "a JSON string needs its own quotes, as in '\"Oslo\"'", "", "VOW-4005"});
 }
 
 CLI::App* as_admin_action(CLI::App* subcommand, Context& context) {

@@ -30,6 +30,9 @@ CLI::App* add_group(CLI::App& parent, const std::string& name, const std::string
 // Parses the value of a duration flag. Throws CommandFailed if it is invalid.
 [[nodiscard]] std::chrono::milliseconds parse_duration_flag(const char* flag, const std::string& text);
 
+// Returns `text`. Throws CommandFailed if it is not JSON.
+[[nodiscard]] std::string checked_json(const char* flag, const std::string& text);
+
 // Adds --reason and marks the subcommand as an admin action, which is never suggested for a typo.
 CLI::App* as_admin_action(CLI::App* subcommand, Context& context);
 [[nodiscard]] bool is_admin_action(const CLI::App& subcommand);

@@ -1,13 +1,17 @@
-// vow history
+// vow history, vow search
+#include <algorithm>
 #include <memory>
 
 #include <fmt/ostream.h>
 
 #include "coordinator/cli/client/history_query.h"
+#include "coordinator/cli/client/search.h"
 #include "coordinator/cli/commands/commands.h"
 #include "coordinator/cli/commands/flags.h"
+#include "coordinator/cli/format/saga.h"
 #include "coordinator/cli/format/table.h"
 #include "coordinator/cli/format/time.h"
+#include "coordinator/common/types/labels.h"
 
 namespace vow::cli {
 namespace {
@@ -17,6 +21,8 @@ struct HistoryFlags {
   std::string state;
   std::string resource;
   std::string text;
+  std::string key;
+  std::string label;
   std::string since;
   std::string until;
   std::int32_t limit = 100;
@@ -35,6 +41,8 @@ wire::SearchHistoryRequest make_query(const HistoryFlags& flags) {
   if (!flags.state.empty()) query.__set_state(flags.state);
   if (!flags.resource.empty()) query.__set_resource(flags.resource);
   if (!flags.text.empty()) query.__set_text(flags.text);
+  if (!flags.key.empty()) query.__set_key(flags.key);
+  if (!flags.label.empty()) query.__set_label(flags.label);
   if (!flags.since.empty()) query.since_ms = timestamp_ago("--since", flags.since);
   if (!flags.until.empty()) query.until_ms = timestamp_ago("--until", flags.until);
   if (flags.only_sagas != flags.only_transactions)
@@ -92,11 +100,66 @@ Exit search(const Context& context, const HistoryFlags& flags) {
       fmt::print(context.out, "; history of commits starts {}", ago(result.entries.commits_since_ms));
     if (result.entries.since_ms != 0) context.out << ".\n";
   }
-  for (const std::string& warning : result.warnings) context.report({warning});
-  return result.warnings.empty() ? Exit::ok : Exit::degraded;
+  return report_warnings(context, result.warnings);
+}
+
+struct SearchFlags {
+  std::string term;
+  std::int32_t limit = 100;
+};
+
+// Finds the sagas whose key is the term, and the transactions and sagas that have it as a label.
+wire::SearchHistoryResponse find_term(const Client& client, const SearchFlags& flags,
+                                      std::vector<std::string>& warnings) {
+  wire::SearchHistoryResponse found;
+  wire::ListSagasRequest by_key;
+  by_key.limit = flags.limit;
+  by_key.__set_key(flags.term);
+  found.sagas = search_sagas(client, by_key, warnings).body.sagas;
+  if (!is_valid_label(flags.term)) return found;
+  wire::ListSagasRequest by_label;
+  by_label.limit = flags.limit;
+  by_label.__set_label(flags.term);
+  const auto labeled = search_sagas(client, by_label, warnings);
+  for (const wire::SagaInfo& saga : labeled->sagas)
+    if (std::ranges::find(found.sagas, saga.saga, &wire::SagaInfo::saga) == found.sagas.end())
+      found.sagas.push_back(saga);
+  wire::ListTransactionsRequest transactions;
+  transactions.limit = flags.limit;
+  transactions.__set_label(flags.term);
+  found.transactions = search_transactions(client, transactions, warnings).body.transactions;
+  return found;
+}
+
+Exit search_term(const Context& context, const SearchFlags& flags) {
+  std::vector<std::string> warnings;
+  const wire::SearchHistoryResponse found = find_term(context.client(), flags, warnings);
+  Table table({"STARTED", "KIND", "ID", "NAME", "STATE", "DETAILS"});
+  for (const wire::TransactionInfo& entry : found.transactions)
+    table.row({ago(entry.start_time_ms), "transaction", entry.xid, entry.name, entry.state,
+               entry.blocked_on.empty() ? reason_text(entry) : "waiting for " + entry.blocked_on});
+  for (const wire::SagaInfo& entry : found.sagas)
+    table.row({ago(entry.start_time_ms), "saga", entry.saga, entry.name, display_state(entry),
+               entry.blocked_on.empty() ? entry.reason : "waiting for " + entry.blocked_on});
+  context.print(
+      parse_json(fmt::format(R"({{"transactions":{},"sagas":{}}})", api::to_json(found.transactions),
+                             api::to_json(found.sagas))),
+      table.is_empty() ? "No transaction or saga has this label or key.\n" : table.text(context.color));
+  return report_warnings(context, warnings);
 }
 
 }  // namespace
+
+void add_search(CLI::App& app, Context& context) {
+  const auto flags = std::make_shared<SearchFlags>();
+  CLI::App* subcommand = subcommand_adder(app, context, flags)(
+      "search", "Find running and finished transactions and sagas by label or key", "vow search order=4711",
+      search_term);
+  subcommand->add_option("term", flags->term, "Label, or the idempotency key of a saga")
+      ->required()
+      ->option_text("LABEL|KEY");
+  subcommand->add_option("--limit", flags->limit, "Maximum number of entries of each kind (default: 100)");
+}
 
 void add_history(CLI::App& app, Context& context) {
   const auto flags = std::make_shared<HistoryFlags>();
@@ -110,6 +173,8 @@ void add_history(CLI::App& app, Context& context) {
       "Filter by final state: committed, rolled_back or forced; for sagas completed, compensated or forced");
   subcommand->add_option("--resource", flags->resource, "Filter by the resource of a branch or step");
   subcommand->add_option("--text", flags->text, "Filter by text in an error, input or output");
+  subcommand->add_option("--key", flags->key, "Filter by the idempotency key of a saga");
+  subcommand->add_option("--label", flags->label, "Filter by a label such as order=4711");
   subcommand->add_option("--since", flags->since, "Show entries newer than this duration, such as 24h");
   subcommand->add_option("--until", flags->until, "Show entries older than this duration");
   subcommand->add_option("--limit", flags->limit, "Maximum number of entries (default: 100)");

@@ -10,6 +10,7 @@
 
 #include "coordinator/cli/client/history_query.h"
 #include "coordinator/cli/client/ids.h"
+#include "coordinator/cli/client/search.h"
 #include "coordinator/cli/commands/commands.h"
 #include "coordinator/cli/commands/flags.h"
 #include "coordinator/cli/errors/catalog.h"
@@ -26,6 +27,7 @@ struct TransactionFlags {
   std::string branch;
   std::string state;
   std::string resource;
+  std::string label;
   std::int32_t limit = 100;
   std::string timeout = "60s";
   std::string interval = "500ms";
@@ -38,15 +40,19 @@ Exit list(const Context& context, const TransactionFlags& flags) {
   request.limit = flags.limit;
   if (!flags.state.empty()) request.__set_state(flags.state);
   if (!flags.resource.empty()) request.__set_resource(flags.resource);
+  if (!flags.label.empty()) request.__set_label(flags.label);
   const Client client = context.client();
-  auto reply = client.call_leader("cannot list transactions", calls::list_transactions, request);
+  std::vector<std::string> warnings;
+  auto reply = flags.label.empty()
+                   ? client.call_leader("cannot list transactions", calls::list_transactions, request)
+                   : search_transactions(client, request, warnings);
   add_names(client, reply.node, reply.body.transactions);
   Table table({"XID", "NAME", "STATE", "STARTED", "BRANCHES", "BLOCKED ON"});
   for (const wire::TransactionInfo& transaction : reply->transactions)
     table.row({transaction.xid, transaction.name, transaction.state, ago(transaction.start_time_ms),
                std::to_string(transaction.branches.size()), transaction.blocked_on});
   context.print(reply.json, table.is_empty() ? "No transactions found.\n" : table.text(context.color));
-  if (reply->is_leader) return Exit::ok;
+  if (reply->is_leader) return report_warnings(context, warnings);
   context.report(
       {fmt::format("partial list: the node at {} is not the leader and does not see open transactions",
                    to_string(reply.node))});
@@ -55,7 +61,10 @@ Exit list(const Context& context, const TransactionFlags& flags) {
 
 Exit show(const Context& context, const TransactionFlags& flags) {
   const auto transaction = find_transaction(context, resolve_xid(context, flags.xid, IdUse::query));
-  context.print(transaction.json, describe(transaction.body, now_ms(), context.color));
+  std::string text = describe(transaction.body, now_ms(), context.color);
+  if (!context.as_json())
+    text += describe_attempts(find_attempts(context.client(), transaction.body), now_ms(), context.color);
+  context.print(transaction.json, text);
   return transaction->state == "unknown" ? Exit::unknown : Exit::ok;
 }
 
@@ -181,6 +190,8 @@ void add_transactions(CLI::App& app, Context& context) {
       "--state", flags->state,
       "Filter by state: open, preparing, deciding, committing, committed, rolling_back or rolled_back");
   list_command->add_option("--resource", flags->resource, "Filter by the resource of a branch");
+  list_command->add_option("--label", flags->label,
+                           "Filter by a label such as order=4711; also searches the history");
   list_command->add_option("--limit", flags->limit, "Maximum number of transactions (default: 100)");
 
   with_xid(add_command("show", "Show a transaction's state, branches and errors",

@@ -6,6 +6,7 @@
 
 #include "coordinator/cli/config/config_keys.h"
 #include "coordinator/cli/config/memory_limit.h"
+#include "coordinator/cli/config/service_settings.h"
 #include "coordinator/cli/errors/did_you_mean.h"
 #include "coordinator/common/base/strings.h"
 #include "coordinator/common/base/units.h"
@@ -118,7 +119,7 @@ void apply_memory_budget(EffectiveConfig& effective, std::vector<Diagnostic>& er
 
 // Returns errors for individually valid settings that conflict.
 std::vector<Diagnostic> find_conflicts(const server::ServeConfig& config) {
-  std::vector<Diagnostic> errors;
+  std::vector<Diagnostic> errors = check_services(config.services);
   if (config.node.name.size() > machine::max_member_name_bytes) {
     errors.push_back(conflict_error(fmt::format("node.name is {} bytes long", config.node.name.size()),
                                     fmt::format("the limit is {} bytes", machine::max_member_name_bytes),
@@ -175,7 +176,8 @@ Result<EffectiveConfig, std::vector<Diagnostic>> resolve(const std::vector<RawSe
   std::vector<Diagnostic> errors;
   std::map<std::string, RawSetting> by_key;  // later settings override earlier ones
   for (const RawSetting& setting : settings) {
-    if (find_key(setting.key) == nullptr && policy_key_resource(setting.key).empty())
+    if (find_key(setting.key) == nullptr && policy_key_resource(setting.key).empty() &&
+        !is_service_key(setting.key))
       errors.push_back(unknown_key(setting));
     else
       by_key.insert_or_assign(setting.key, setting);
@@ -192,6 +194,10 @@ Result<EffectiveConfig, std::vector<Diagnostic>> resolve(const std::vector<RawSe
     effective.settings.push_back(chosen);
   }
   for (const auto& [name, chosen] : by_key) {
+    if (is_service_key(name)) {
+      if (auto error = assign_service_setting(chosen, effective.config.services)) errors.push_back(*error);
+      effective.settings.push_back(chosen);
+    }
     const std::string_view resource = policy_key_resource(name);
     if (resource.empty()) continue;
     const Key& key = *find_key("delivery.default_policy");

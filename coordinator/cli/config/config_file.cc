@@ -9,6 +9,7 @@
 #include <toml++/toml.h>
 
 #include "coordinator/cli/config/config_keys.h"
+#include "coordinator/cli/config/service_settings.h"
 #include "coordinator/common/base/strings.h"
 
 namespace vow::cli {
@@ -83,6 +84,7 @@ ParsedSettings parse_config_file(std::string_view text, std::string_view path) {
 std::string to_toml(const std::string& key, const std::string& value) {
   if (const std::string_view resource = policy_key_resource(key); !resource.empty())
     return fmt::format("delivery.policy.{} = {}", toml_string(std::string(resource)), toml_string(value));
+  if (is_service_key(key)) return fmt::format("{} = {}", key, toml_string(value));
   const Kind kind = find_key(key)->kind;
   if (kind == Kind::boolean) return fmt::format("{} = {}", key, value);
   if (kind == Kind::count) return fmt::format("{} = {}", key, parse_number(value).value());

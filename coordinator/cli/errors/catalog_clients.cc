@@ -187,20 +187,21 @@ const Explanation client_entries[] = {
      "The step ran COMMIT or ROLLBACK, or a DDL statement, which commits implicitly in MariaDB and MySQL.",
      "Remove the statement from the step. Inspect the database, complete or compensate the step manually, "
      "and record that with `vow saga skip`."},
-    {"VOW-5034", "saga aborted",
-     "The saga was aborted. Its completed steps have been or will be compensated.",
-     "A step was refused or exhausted its attempts, the saga timed out, its process was unreachable for too "
-     "long, or an operator aborted it.",
-     "`vow saga show` shows the reason and the progress of compensation."},
+    {"VOW-5034", "saga data too large", "The SDK did not send a request for a saga because of its size.",
+     "An input, a signal or a result exceeds 64 KiB, or a definition exceeds 256 KiB.",
+     "Store large data in a database and pass a key."},
     {"VOW-5035", "saga state unknown",
-     "The saga's state could not be determined in time. It may have completed, or may still complete.",
-     "No coordinator was reachable, or the application stopped waiting.",
-     "Query it with `vow saga show` or client::wait_for_saga(). If the process that drives the saga has "
-     "exited, the saga is aborted automatically."},
-    {"VOW-5036", "saga request rejected", "The saga is unknown, or the step cannot be added to it.",
-     "The ID is wrong, the saga finished long ago, the step's name or call is invalid, or the saga is too "
-     "large.",
+     "The saga's state could not be determined in time. A start or a signal may have taken effect.",
+     "No coordinator was reachable, a limit was reached, or the application stopped waiting.",
+     "Query the saga with `vow saga show` or client::wait_for_saga(). A start with an idempotency key, and a "
+     "signal, are safe to repeat."},
+    {"VOW-5036", "saga request rejected", "The coordinator rejected a start, a step, a result or a signal.",
+     "The saga is unknown, the request is invalid, a grant is missing, the idempotency key belongs to other "
+     "content, or the saga is too large.",
      "Fix the problem named in the message."},
+    {"VOW-5039", "saga request not accepted", "No coordinator accepted the start of a saga, or a signal.",
+     "No leader was reachable, a limit was reached, or the application stopped waiting.",
+     "See the cause in the message. The request had no effect and can be repeated."},
     {"VOW-5040", "lock unavailable", "No coordinator accepted the request for a named lock.",
      "No leader responded in time, or a limit is reached.",
      "See the cause in the message. The request was withdrawn and can be retried."},

@@ -2,7 +2,7 @@
 
 #include <sstream>
 
-#include <Poco/JSON/Parser.h>
+#include <Poco/JSON/Stringifier.h>
 
 namespace vow::cli {
 
@@ -13,12 +13,9 @@ JsonObject json_object(std::initializer_list<JsonMember> members) {
 }
 
 json::Object parse_json(const std::string& text) {
-  try {
-    Poco::JSON::Parser parser(new Poco::JSON::ParseHandler(/*preserveObjectOrder=*/true));
-    return parser.parse(text).extract<json::Object>();
-  } catch (const Poco::Exception&) {
-    return nullptr;
-  }
+  const auto parsed = json::Text::parse(text, json::max_document_depth);
+  if (!parsed || parsed->type() != json::Text::Type::object) return nullptr;
+  return json::to_ordered_value(*parsed).extract<json::Object>();
 }
 
 std::string pretty(const json::Value& value) {

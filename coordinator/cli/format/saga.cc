@@ -34,20 +34,33 @@ std::string format_saga_times(const wire::SagaInfo& saga, std::int64_t now_ms) {
 
 // Returns a one-character status symbol.
 std::string step_symbol(const wire::StepInfo& step) {
-  static const std::map<std::string, std::string> symbols{{"completed", "+"},    {"running", ">"},
-                                                          {"compensating", "<"}, {"compensated", "-"},
-                                                          {"refused", "x"},      {"in_doubt", "?"}};
+  static const std::map<std::string, std::string> symbols{
+      {"completed", "+"}, {"running", ">"}, {"compensating", "<"}, {"compensated", "-"},    {"refused", "x"},
+      {"in_doubt", "?"},  {"skipped", "."}, {"sleeping", "~"},     {"awaiting_signal", "~"}};
   const auto found = symbols.find(step.state);
   return step.last_error.empty() ? (found == symbols.end() ? "" : found->second) : "!";
 }
 
 std::string step_label(const wire::StepInfo& step) { return step.name + (step.pivot ? " (pivot)" : ""); }
 
-std::string format_steps(const wire::SagaInfo& saga, bool color) {
+// Describes what the step does: its call, its sleep or its wait.
+std::string step_action(const wire::StepInfo& step, std::int64_t now_ms) {
+  std::string text = step.kind == "call" ? step.call : step.kind;
+  if (!step.signal.empty()) text += " " + step.signal;
+  if (!step.process.empty()) text += " at " + step.process;
+  if (step.due_ms != 0)
+    text += fmt::format(", {} in {}", step.kind == "sleep" ? "ends" : "times out",
+                        humanize_duration(std::max<std::int64_t>(step.due_ms - now_ms, 0)));
+  if (step.timed_out) text += ", timed out";
+  if (!step.condition.empty()) text += ", when " + step.condition;
+  return text;
+}
+
+std::string format_steps(const wire::SagaInfo& saga, std::int64_t now_ms, bool color) {
   if (saga.end_time_ms != 0) {
     Table table({"", "STEP", "STATE", "CALL"});
     for (const wire::StepInfo& step : saga.steps)
-      table.row({step_symbol(step), step_label(step), step.state, step.call});
+      table.row({step_symbol(step), step_label(step), step.state, step_action(step, now_ms)});
     return table.text(color);
   }
   Table table({"", "STEP", "STATE", "ATTEMPTS", "RETRY IN", "LAST ERROR", "CALL"});
@@ -55,10 +68,31 @@ std::string format_steps(const wire::SagaInfo& saga, bool color) {
     const std::int64_t attempts = step.attempts;
     const std::int64_t next = step.next_attempt_in_ms;
     table.row({step_symbol(step), step_label(step), step.state, attempts == 0 ? "" : std::to_string(attempts),
-               next == 0 ? "" : humanize_duration(next), step.last_error,
-               step.call + (step.process.empty() ? "" : " at " + step.process)});
+               next == 0 ? "" : humanize_duration(next), step.last_error, step_action(step, now_ms)});
   }
   return table.text(color);
+}
+
+// Returns one line for each property that the saga has.
+std::string format_saga_properties(const wire::SagaInfo& saga) {
+  std::string text;
+  const auto line = [&](const std::string& name, const std::string& value) {
+    if (!value.empty()) text += sanitize(name + ": " + value) + "\n";
+  };
+  if (!saga.generated_key) line("Key", saga.key);
+  line("Labels", fmt::format("{}", fmt::join(saga.labels, ", ")));
+  line("Started by", saga.principal);
+  line("Abort reason", saga.reason);
+  line("Waiting for", saga.blocked_on);
+  line("Last run failed", saga.run_error);
+  for (const wire::SignalInfo& received : saga.signals) line("Signal " + received.name, received.body);
+  for (const wire::StepInfo& step : saga.steps) line("Unusable output of " + step.name, step.output_error);
+  line("Result", saga.result);
+  line("Unusable result", saga.result_error);
+  if (!saga.on_end.empty())
+    line("On end",
+         saga.end_time_ms == 0 ? "called when the saga finishes" : "see vow saga show " + saga.on_end);
+  return text;
 }
 
 // Returns the latest attempts, or an empty string if all attempts succeeded.
@@ -88,18 +122,40 @@ std::string format_actions(const wire::SagaInfo& saga, std::int64_t now_ms) {
   return text;
 }
 
+std::string step_remedy(const wire::SagaInfo& saga, const wire::StepInfo& step, const std::string& id) {
+  const bool compensating = saga.state == "compensating";
+  const std::string skip = fmt::format("manually, then run: vow saga skip {} {}{} --reason ...\n", id,
+                                       sanitize(step.name), compensating ? " --compensated" : "");
+  if (step.state == "blocked")
+    return fmt::format("\nA retry cannot succeed. {} the step {}", compensating ? "Compensate" : "Perform",
+                       skip);
+  const std::string retry =
+      step.rejected
+          ? fmt::format(
+                "\nThe step is retried slowly, with the same idempotency key. If the service has stored the "
+                "rejection, fix its cause and run: vow saga retry {} --new-key --reason ...\n",
+                id)
+          : fmt::format(
+                "\nThe step is retried automatically. To retry immediately: vow saga retry {} --reason ...\n",
+                id);
+  return fmt::format("{}If {} can never be {}, do it {}", retry, sanitize(step.name),
+                     compensating ? "compensated" : "completed", skip);
+}
+
 std::string saga_remedy(const wire::SagaInfo& saga, const std::string& id) {
   if (saga.paused)
     return fmt::format("\nThe saga is paused. To resume it: vow saga resume {} --reason ...\n", id);
-  for (const wire::StepInfo& step : saga.steps) {
-    if (step.last_error.empty()) continue;
-    const bool compensating = saga.state == "compensating";
-    return fmt::format(
-        "\nThe step is retried automatically. To retry immediately: vow saga retry {0} --reason ...\n"
-        "If {1} can never be {2}, do it manually, then run: vow saga skip {0} {1}{3} --reason ...\n",
-        id, sanitize(step.name), compensating ? "compensated" : "completed",
-        compensating ? " --compensated" : "");
-  }
+  for (const wire::StepInfo& step : saga.steps)
+    if (!step.last_error.empty()) return step_remedy(saga, step, id);
+  if (!saga.run_error.empty())
+    return "\nThe function is retried automatically. Run a process whose code matches the recorded steps and "
+           "succeeds.\n";
+  if (saga.activity == "unassigned")
+    return "\nThe saga resumes as soon as a process that defines it connects.\n";
+  for (const wire::StepInfo& step : saga.steps)
+    if (step.state == "awaiting_signal")
+      return fmt::format("\nTo send the signal: vow saga signal {} {} --body JSON\n", id,
+                         sanitize(step.signal));
   return {};
 }
 
@@ -107,13 +163,13 @@ std::string saga_remedy(const wire::SagaInfo& saga, const std::string& id) {
 
 std::string describe_saga(const wire::SagaInfo& saga, std::int64_t now_ms, bool color) {
   const std::string id = sanitize(saga.saga);
-  std::string text = fmt::format("Saga {}: {}\n{}\n{}\n", id, sanitize(saga.name),
-                                 format_saga_state(saga.state), format_saga_times(saga, now_ms));
-  if (!saga.reason.empty()) text += fmt::format("Abort reason: {}\n", sanitize(saga.reason));
-  if (!saga.blocked_on.empty()) text += fmt::format("Blocked on: {}\n", sanitize(saga.blocked_on));
-  text += "\n" + format_steps(saga, color) + format_attempts(saga, now_ms, color);
-  if (saga.end_time_ms != 0) return text + format_actions(saga, now_ms);
-  return text + format_actions(saga, now_ms) + saga_remedy(saga, id);
+  std::string text = fmt::format("Saga {}{}{}\n{}\n", id, saga.name.empty() ? "" : ": " + sanitize(saga.name),
+                                 saga.is_code ? " (as code)" : "", format_saga_state(saga.state));
+  if (saga.start_time_ms != 0) text += format_saga_times(saga, now_ms) + "\n";
+  text += format_saga_properties(saga);
+  if (!saga.steps.empty()) text += "\n" + format_steps(saga, now_ms, color);
+  text += format_attempts(saga, now_ms, color) + format_actions(saga, now_ms);
+  return saga.end_time_ms != 0 ? text : text + saga_remedy(saga, id);
 }
 
 }  // namespace vow::cli

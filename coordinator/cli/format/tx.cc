@@ -98,12 +98,24 @@ std::string describe(const wire::TransactionInfo& transaction, std::int64_t now_
                                  format_times(transaction, now_ms));
   if (!transaction.blocked_on.empty())
     text += fmt::format("Blocked on: {}\n", sanitize(transaction.blocked_on));
+  if (!transaction.labels.empty())
+    text += sanitize(fmt::format("Labels: {}", fmt::join(transaction.labels, ", "))) + "\n";
   text += format_reason(transaction);
   if (!transaction.message.empty()) text += fmt::format("Message: {}\n", sanitize(transaction.message));
   text += format_branches(transaction, color);
   text += format_forced_branches(transaction, now_ms);
   text += transaction_remedy(transaction, xid);
   return text;
+}
+
+std::string describe_attempts(const std::vector<wire::TransactionInfo>& attempts, std::int64_t now_ms,
+                              bool color) {
+  if (attempts.size() < 2) return {};
+  Table table({"STARTED", "XID", "STATE", "REASON"});
+  for (const wire::TransactionInfo& attempt : attempts)
+    table.row({ago(attempt.start_time_ms, now_ms), attempt.xid, attempt.state,
+               attempt.message.empty() && attempt.reason != "none" ? attempt.reason : attempt.message});
+  return "\nAttempts of the same run():\n" + table.text(color);
 }
 
 }  // namespace vow::cli

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "thrift/gen/client/client_types.h"
 
@@ -16,5 +17,8 @@ namespace vow::cli {
 
 // Describes the transaction's state, branches and remedies. `now_ms` is Unix time.
 [[nodiscard]] std::string describe(const wire::TransactionInfo& transaction, std::int64_t now_ms, bool color);
+// Lists the attempts of one run(). Returns an empty string unless there are several.
+[[nodiscard]] std::string describe_attempts(const std::vector<wire::TransactionInfo>& attempts,
+                                            std::int64_t now_ms, bool color);
 
 }  // namespace vow::cli

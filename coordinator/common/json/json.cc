@@ -1,16 +1,10 @@
 #include "coordinator/common/json/json.h"
 
-#include <algorithm>
-#include <set>
+#include <charconv>
+#include <optional>
 #include <sstream>
-#include <vector>
 
-#include <Poco/Exception.h>
-#include <Poco/JSON/JSONException.h>
-#include <Poco/JSON/ParseHandler.h>
-#include <Poco/JSON/Parser.h>
 #include <Poco/JSON/Stringifier.h>
-#include <Poco/JSONString.h>
 #include <fmt/format.h>
 
 #include "coordinator/common/base/strings.h"
@@ -18,89 +12,71 @@
 namespace vow::json {
 namespace {
 
-constexpr std::size_t max_depth = 16;
+template <class Integer>
+std::optional<Integer> to_integer(std::string_view text) {
+  Integer number = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+  return error == std::errc() && end == text.data() + text.size() ? std::optional(number) : std::nullopt;
+}
 
-// Rejects duplicate keys. POCO would keep the last one, while another parser might keep the first.
-class StrictHandler final : public Poco::JSON::ParseHandler {
- public:
-  void startObject() override {
-    names_.emplace_back();
-    ParseHandler::startObject();
-  }
-  void endObject() override {
-    names_.pop_back();
-    ParseHandler::endObject();
-  }
-  void key(const std::string& name) override {
-    if (!names_.back().insert(name).second) {
-      throw Poco::JSON::JSONException(fmt::format("duplicate field {}", quoted(name)));
+struct Converter {
+  int object_options = 0;
+  std::string error{};  // names a duplicate key, of which another parser might keep either value
+
+  Value convert(const Text& text, std::size_t levels) {
+    if (text.type() == Text::Type::null) return {};
+    if (text.type() == Text::Type::boolean) return text.view() == "true";
+    if (text.type() == Text::Type::string) return text.to_string();
+    if (text.type() == Text::Type::number && text.view() != "-0") {
+      if (const auto number = to_integer<Poco::Int64>(text.view())) return *number;
+      if (const auto number = to_integer<Poco::UInt64>(text.view())) return *number;
     }
-    ParseHandler::key(name);
+    if (text.type() == Text::Type::number || levels == 0) return Raw{text.compact()};
+    if (text.type() == Text::Type::array) {
+      Array array = new Poco::JSON::Array;
+      for (const Text& element : text.elements()) array->add(convert(element, levels - 1));
+      return array;
+    }
+    Object object = new Poco::JSON::Object(object_options);
+    for (const auto& [name, member] : text.members()) {
+      if (object->has(name)) error = fmt::format("duplicate field {}", vow::quoted(name));
+      object->set(name, convert(member, levels - 1));
+    }
+    return object;
   }
-
- private:
-  std::vector<std::set<std::string>> names_;
 };
 
-bool is_digit(char c) { return c >= '0' && c <= '9'; }
-
-// Returns the first integer outside of strings that exceeds 64 bits. POCO would parse 2^64 as 0.
-std::string_view find_too_large_number(std::string_view text) {
-  bool in_string = false;
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    if (in_string && text[i] == '\\') {
-      ++i;
-    } else if (text[i] == '"') {
-      in_string = !in_string;
-    } else if (!in_string && is_digit(text[i])) {
-      const std::size_t end = std::min(text.find_first_not_of("0123456789.eE+-", i), text.size());
-      const std::string_view number = text.substr(i, end - i);
-      const bool is_integer = number.find_first_of(".eE") == std::string_view::npos;
-      const std::string_view largest =
-          i > 0 && text[i - 1] == '-' ? "9223372036854775808" : "18446744073709551615";
-      if (is_integer &&
-          (number.size() > largest.size() || (number.size() == largest.size() && number > largest)))
-        return number;
-      i = end - 1;
-    }
-  }
+Result<void, std::string> parse_levels(std::string_view source, std::size_t levels, Value& to) {
+  const auto text = Text::parse(source, max_document_depth);
+  if (!text) return Failure{text.error()};
+  Converter converter;
+  to = converter.convert(*text, levels);
+  if (!converter.error.empty()) return Failure{converter.error};
   return {};
 }
 
-bool is_blank(std::string_view text) { return text.find_first_not_of(" \t\r\n") == std::string_view::npos; }
-
 }  // namespace
 
-Result<Poco::JSON::Object::Ptr, std::string> parse_object(std::string_view text) {
-  if (is_blank(text)) return Poco::JSON::Object::Ptr(new Poco::JSON::Object);
-  const std::string_view too_large = find_too_large_number(text);
-  if (!too_large.empty()) {
-    return Failure{fmt::format("the number {} in the body is out of range", quoted(too_large))};
-  }
-  if (text.find('\0') != std::string_view::npos) {
-    return Failure{std::string("the body is not valid JSON: it contains a NUL byte")};
-  }
-  try {
-    Poco::JSON::Handler::Ptr handler = new StrictHandler;
-    Poco::JSON::Parser parser(handler);
-    parser.setDepth(max_depth);
-    const Poco::Dynamic::Var parsed = parser.parse(std::string(text));
-    if (parsed.type() == typeid(Poco::JSON::Object::Ptr)) return parsed.extract<Poco::JSON::Object::Ptr>();
-    return Failure{std::string("the body is JSON, but not an object: expected {\"field\": value, …}")};
-  } catch (const Poco::Exception& error) {
-    return Failure{fmt::format("the body is not a valid JSON object: {}", sanitize_utf8(error.message()))};
-  }
+Result<Object, std::string> parse_object(std::string_view text, std::size_t levels) {
+  if (text.find_first_not_of(" \t\r\n") == std::string_view::npos) return Object(new Poco::JSON::Object);
+  Value value;
+  if (const auto parsed = parse_levels(text, levels, value); !parsed)
+    return Failure{"the body is not a valid JSON object: " + parsed.error()};
+  if (value.type() == typeid(Object)) return value.extract<Object>();
+  return Failure{std::string("the body is JSON, but not an object: expected {\"field\": value, …}")};
 }
 
-std::optional<Poco::Dynamic::Var> parse_value(std::string_view text) {
-  if (is_blank(text)) return std::nullopt;
-  const auto wrapped = parse_object(fmt::format("{{\"value\":{}}}", text));
-  // The size check rejects input such as `1,"other":2`.
-  if (!wrapped || (*wrapped)->size() != 1) return std::nullopt;
-  return (*wrapped)->get("value");
+Result<void, std::string> expand(const Value& from, Value& to) {
+  if (from.type() == typeid(Raw)) return parse_levels(from.extract<Raw>().text, 1, to);
+  to = from;
+  return {};
 }
 
-std::string print(const Poco::Dynamic::Var& value) {
+Value to_ordered_value(const Text& text) {
+  return Converter{.object_options = Poco::JSON_PRESERVE_KEY_ORDER}.convert(text, max_document_depth);
+}
+
+std::string print(const Value& value) {
   std::ostringstream text;
   Poco::JSON::Stringifier::stringify(value, text, 0, -1, Poco::JSON_WRAP_STRINGS);
   return text.str();

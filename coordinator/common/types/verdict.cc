@@ -92,6 +92,8 @@ std::string_view name(Reason reason) {
       return "too_many_sagas";
     case Reason::step_obsolete:
       return "step_obsolete";
+    case Reason::duplicate_key:
+      return "duplicate_key";
     case Reason::history_lost:
       return "history_lost";
     case Reason::forced:
@@ -100,6 +102,8 @@ std::string_view name(Reason reason) {
       return "session_retired";
     case Reason::reserved_branch_name:
       return "reserved_branch_name";
+    case Reason::unknown_destination:
+      return "unknown_destination";
     case Reason::members_too_old:
       return "members_too_old";
   }

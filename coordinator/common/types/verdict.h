@@ -43,6 +43,7 @@ enum class Reason : std::uint8_t {
   voted_after_commit = 11,    // an unlisted branch voted after the commit request
   all_read_only = 12,         // accompanies nothing_to_commit rather than rolled_back
   step_obsolete = 15,         // the saga step was completed by another attempt, or the saga was aborted
+  duplicate_key = 19,         // the transaction would have started a saga whose idempotency key is taken
   session_retired = 16,       // the session in the xid closed so long ago that its principal is forgotten
   forced = 18,                // by an admin, after the history was lost; also accompanies committed
   // forgotten
@@ -57,6 +58,7 @@ enum class Reason : std::uint8_t {
   not_enlisted = 24,
   commit_mismatch = 25,       // an earlier commit request listed different preparations
   reserved_branch_name = 26,  // the name is reserved for saga steps
+  unknown_destination = 27,   // a saga calls an unknown service or a host that is not allowed
   // overloaded: a per-session or global limit was reached
   too_many_open = 30,
   // 31 is retired

@@ -37,9 +37,21 @@ Owner AccessService::lease_owner(std::int64_t lease) const {
 
 Owner AccessService::saga_owner(const sagas::SagaId& saga) const {
   if (const sagas::Saga* running = leader_.machine.sagas().find(saga)) return running->definition().principal;
+  if (const sagas::KeyTable::Entry* keyed = leader_.machine.keys().find(saga)) return keyed->principal;
   for (const RecentSagas::Finished& finished : leader_.local.recent_sagas.all())
     if (finished.id == saga) return finished.saga.definition().principal;
   return std::nullopt;
+}
+
+const sagas::Definition* AccessService::saga_definition(const sagas::SagaId& saga) const {
+  const sagas::Saga* const running = leader_.machine.sagas().find(saga);
+  return running == nullptr ? nullptr : &running->definition();
+}
+
+std::optional<sagas::SagaId> AccessService::keyed_saga(const std::string& principal,
+                                                       const sagas::Digest& key_hash) const {
+  const sagas::KeyTable::Entry* const keyed = leader_.machine.keys().find(principal, key_hash);
+  return keyed == nullptr ? std::nullopt : std::optional(keyed->saga);
 }
 
 const std::string* AccessService::branch_resource(const txn::Xid& xid, const txn::BranchName& branch) const {

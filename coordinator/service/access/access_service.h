@@ -16,6 +16,9 @@ class AccessService final : public AccessApi {
   Owner transaction_owner(const txn::Xid& xid) const override;
   Owner lease_owner(std::int64_t lease) const override;
   Owner saga_owner(const sagas::SagaId& saga) const override;
+  const sagas::Definition* saga_definition(const sagas::SagaId& saga) const override;
+  std::optional<sagas::SagaId> keyed_saga(const std::string& principal,
+                                          const sagas::Digest& key_hash) const override;
   const std::string* branch_resource(const txn::Xid& xid, const txn::BranchName& branch) const override;
   const std::string* command_resource(const txn::Xid& xid, const WorkKey& key) const override;
   const std::string* step_resource(const sagas::SagaId& saga, std::size_t step) const override;

@@ -45,6 +45,9 @@ std::string_view rejection_reason(sagas::AdminAction::Kind action) {
       return "it is already aborted, or its pivot step may have started";
     case sagas::AdminAction::Kind::skip:
       return "only a step that may be running or awaits compensation can be skipped";
+    case sagas::AdminAction::Kind::new_key:
+      return "only an HTTP step that was rejected after the pivot, and waits for its next attempt, can get a "
+             "new key";
     case sagas::AdminAction::Kind::force:
       break;
   }
@@ -70,6 +73,11 @@ Failure<Error> ignored_error(const access::Record& record) {
       Code::invalid,
       fmt::format("the cluster already has {} {}; remove unused ones first", access::AccessTable::max_entries,
                   std::holds_alternative<access::Token>(record) ? "tokens" : "grants"));
+}
+
+Failure<Error> saga_changed_error() {
+  return reject(Code::invalid,
+                "the action had no effect because the saga changed concurrently; check its current state");
 }
 
 Failure<Error> saga_not_found(const sagas::SagaId& saga) {
@@ -158,16 +166,43 @@ void AdminService::manage_saga(const sagas::SagaId& id, sagas::AdminAction actio
                               to_string(id), step));
   }
   action.timestamp_ms = leader_.clock_ms();
+  if (action.kind == sagas::AdminAction::Kind::new_key) {
+    action.step = static_cast<std::size_t>(it - steps.begin());
+    if (it == steps.end() && !step.empty())
+      return fail(fmt::format("saga {} has no step {}", to_string(id), quoted(step)));
+    for (const auto& progress : sagas_.scheduler().progress(id)) {
+      if (!step.empty() || !progress.is_rejected) continue;
+      if (action.step < steps.size())
+        return fail(
+            fmt::format("several steps of saga {} were rejected; name one with --step", to_string(id)));
+      action.step = progress.task.step;
+    }
+    return change_key(id, std::move(action), std::move(done));
+  }
   // Dry run on a copy, so that the caller learns why the action is rejected.
   if (!sagas::Saga(*saga).apply_action(action))
     return fail(fmt::format("saga {} is {}{}, so this action is not allowed: {}", to_string(id),
                             name(saga->state()), saga->is_paused() ? " and paused" : "",
                             rejection_reason(action.kind)));
-  const auto if_ignored =
-      reject(Code::invalid,
-             "the action had no effect because the saga changed concurrently; check its current state");
   leader_.node.submit(Payload(machine::encode(sagas::AdministerSaga{id, std::move(action)})),
-                      to_command_callback(std::move(done), if_ignored));
+                      to_command_callback(std::move(done), saga_changed_error()));
+}
+
+void AdminService::change_key(const sagas::SagaId& id, sagas::AdminAction action, Callback<void> done) {
+  const std::size_t step = action.step;
+  const auto record = sagas_.scheduler().hold_for_new_key(id, std::move(action));
+  if (!record)
+    return done(reject(Code::invalid,
+                       fmt::format("the idempotency key in saga {} cannot change now: {}", to_string(id),
+                                   rejection_reason(sagas::AdminAction::Kind::new_key))));
+  leader_.node.submit(Payload(machine::encode(*record)),
+                      [this, alive = leader_.lifetime(), id, step,
+                       respond = to_command_callback(std::move(done), saga_changed_error())](
+                          const node::CommandResult& result) {
+                        if (result.outcome == node::Outcome::rejected && !alive.expired())
+                          sagas_.scheduler().release(id, step, leader_.clock_ms());
+                        respond(result);
+                      });
 }
 
 void AdminService::change_access(access::Record record, Callback<void> done) {

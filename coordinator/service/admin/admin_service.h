@@ -32,6 +32,9 @@ class AdminService final : public AdminApi {
   void set_addresses(NodeId node, const MemberAddresses& addresses);
 
  private:
+  // Replicates a new_key action, and holds the step back until the action is applied.
+  void change_key(const sagas::SagaId& id, sagas::AdminAction action, Callback<void> done);
+
   LeaderContext& leader_;
   const TxnService& transactions_;
   SagaService& sagas_;

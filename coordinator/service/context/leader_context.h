@@ -16,6 +16,7 @@
 #include "coordinator/service/context/node_context.h"
 #include "coordinator/service/context/session_owners.h"
 #include "coordinator/service/delivery/delivery.h"
+#include "coordinator/service/types/http_step_client.h"
 #include "coordinator/service/types/limits.h"
 #include "coordinator/state/txn/term_clock.h"
 
@@ -40,6 +41,7 @@ class LeaderContext {
   HistorySink& history;
   Delivery delivery;
   SessionOwners owners;
+  const HttpStepClient* http_steps = nullptr;  // for check_destinations()
   // The usage of the state quota by proposals that are not applied yet, and by the requests of HTTP steps.
   std::size_t in_flight_bytes = 0;
 
@@ -119,6 +121,7 @@ class LeaderContext {
       {"budget.backlog", 0},     {"budget.sagas", 0},     {"sessions.max", 0},
       {"budget.state", 0},       {"budget.open", 0},      {"transactions.max_resources", 0},
       {"budget.undelivered", 0}, {"locks.max_leases", 0}, {"locks.max_requests", 0},
+      {"budget.keys", 0},
   };
 };
 

@@ -10,6 +10,7 @@
 #include <string>
 
 #include "coordinator/node/node.h"
+#include "coordinator/service/context/expiry_clock.h"
 #include "coordinator/service/context/replica.h"
 #include "coordinator/service/types/call_budget.h"
 #include "coordinator/service/types/history_sink.h"
@@ -47,6 +48,7 @@ struct NodeContext {
   std::shared_ptr<CallBudget> call_budget;
   std::size_t state_quota_bytes = 0;
   txn::ClockTime now;
+  ExpiryClock expiry_clock;
   PeerHealth peers;
   std::function<void(const std::string&)> log_membership = [](const std::string&) {};
   RecentTransactions recent_transactions;

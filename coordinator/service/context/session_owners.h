@@ -31,7 +31,8 @@ struct Account {
   std::size_t decided_names = 0;    // resource names that it has added to the decisions
   std::size_t leases = 0;
   std::size_t lock_requests = 0;
-  std::size_t held_saga_bytes = 0;  // of commits that are not decided yet
+  std::size_t held_saga_bytes = 0;   // of commits that are not decided yet
+  std::size_t held_label_bytes = 0;  // of unfinished transactions
 
   struct BitmapUsage {
     std::uint64_t hour = 0;

@@ -38,7 +38,10 @@ void Delivery::enqueue(const txn::Xid& xid, const StepKey& step, const std::stri
                        std::uint64_t now_ms) {
   advance_time(now_ms);
   if (table_.find(xid, step) != no_slot) return;
-  add(xid, step, step.compensates ? txn::Action::compensate_step : txn::Action::execute_step, resource, {});
+  const txn::Action action = step.step == StepKey::run ? txn::Action::run_saga
+                             : step.compensates        ? txn::Action::compensate_step
+                                                       : txn::Action::execute_step;
+  add(xid, step, action, resource, {});
 }
 
 void Delivery::add(const txn::Xid& xid, const WorkKey& key, txn::Action action, const std::string& resource,
@@ -94,6 +97,7 @@ void Delivery::report(txn::SessionNumber number, const Report& report, std::uint
   const Slot slot = table_.find(report.xid, report.key);
   if (slot == no_slot) return;
   const PendingCommand& record = table_[slot];
+  if (record.action == txn::Action::run_saga) return;
   if (record.action != report.action && !VOW_INJECTED_BUG(report_action_ignored)) return;
   const bool is_holder = record.state == CommandState::in_flight && record.holder == number.value();
   if (!report.completed && !is_holder) return;
@@ -111,6 +115,16 @@ void Delivery::report(txn::SessionNumber number, const Report& report, std::uint
   } else {
     handle_failure(slot, report);
   }
+}
+
+void Delivery::fail_run(const txn::Xid& xid, const StepKey& run, std::string error, std::uint64_t now_ms) {
+  advance_time(now_ms);
+  const Slot slot = table_.find(xid, run);
+  if (slot == no_slot || table_[slot].state == CommandState::backing_off) return;
+  Report report;
+  report.error = std::move(error);
+  report.reassign = true;
+  handle_failure(slot, report);
 }
 
 void Delivery::finish_step(Slot slot, const Report& report) {
@@ -131,9 +145,10 @@ void Delivery::fail_lost_step(Slot slot, const std::string& process) {
   report.xid = record.xid;
   report.key = record.key;
   report.action = record.action;
-  report.error = process + " crashed or disconnected while running the step";
+  const bool is_run = record.action == txn::Action::run_saga;
+  report.error = process + " crashed or disconnected while running the " + (is_run ? "function" : "step");
+  is_run && !VOW_INJECTED_BUG(saga_run_not_reassigned) ? handle_failure(slot, report) : drop(slot);
   output_.steps.push_back(std::move(report));
-  drop(slot);
 }
 
 void Delivery::confirm(Slot slot) {

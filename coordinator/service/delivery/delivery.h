@@ -26,6 +26,8 @@
 //    - An attempt at a saga step ends with its first report; SagaService decides on retries. Steps may run
 //      long, so an attempt is not reassigned while its session is open. An expired session fails the attempt,
 //      because the step may have crashed the process.
+//    - A run of a saga as code takes no reports and ends only with cancel(). It is resent to its session like a step,
+//      and backs off like a failed command if that session expires.
 //
 // Delivery is deterministic: the owner provides time and randomness, and collects results with take_output().
 // Nothing is persisted; a new leader enqueues the commands again. A call costs a few hash lookups, and
@@ -68,6 +70,8 @@ class Delivery : public DeliveryState {
   void enqueue(const txn::Instruction& instruction, std::uint64_t now_ms);
   // Queues an attempt at a step of a saga that `xid` began. Idempotent.
   void enqueue(const txn::Xid& xid, const StepKey& step, const std::string& resource, std::uint64_t now_ms);
+  // Passes a run of a saga to the next instance: immediately the first time, and later after a backoff.
+  void fail_run(const txn::Xid& xid, const StepKey& run, std::string error, std::uint64_t now_ms);
   void cancel(const txn::Xid& xid);  // keeps the steps of the transaction's sagas
   void cancel(const txn::Xid& xid, const txn::BranchName& branch);
   void cancel(const txn::Xid& xid, const WorkKey& key);
@@ -99,7 +103,7 @@ class Delivery : public DeliveryState {
   struct Output {
     std::vector<PollResult> polls;
     std::vector<Confirmed> confirmed;
-    std::vector<Report> steps;  // results of saga step attempts
+    std::vector<Report> steps;  // results of saga step attempts, and runs whose process was lost
   };
   // Returns the accumulated output. Call once per batch of calls, so that commands share poll responses.
   [[nodiscard]] Output take_output();

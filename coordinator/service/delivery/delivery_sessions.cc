@@ -14,8 +14,6 @@ void Delivery::open(txn::SessionNumber number, const OpenSessionRequest& request
             number.value());
   Session& session = sessions_.add(number);
   session.process = request.process;
-  session.owner = request.owner;
-  if (session.owner != 0) ++owners_[session.owner];
   session.last_heartbeat_ms = now_ms_;
   std::vector<std::pair<Resources::Number, std::uint32_t>> weights;
   for (const ServedResource& served : request.resources)
@@ -57,8 +55,6 @@ void Delivery::remove(Session& session, bool lost) {
   if (session.load.outstanding > 0)
     orphans_[session.number] = {session.in_flight, session.queue,
                                 lost ? std::optional(session.process) : std::nullopt};
-  if (const auto owner = owners_.find(session.owner); owner != owners_.end() && --owner->second == 0)
-    owners_.erase(owner);
   sessions_.erase(session.number);
 }
 
@@ -216,7 +212,6 @@ void Delivery::shutdown() {
   served_count_ = 0;
   sessions_ = {};
   sessions_weight_ = 0;
-  owners_.clear();
   wheel_ = TimerWheel(options_.backoff.cap_ms);
   orphans_.clear();
   ready_.clear();

@@ -43,8 +43,6 @@ class DeliveryState {
   [[nodiscard]] std::size_t undelivered() const { return table_.size(); }
   [[nodiscard]] std::size_t session_count() const { return sessions_.size(); }
   [[nodiscard]] std::size_t sessions_weight() const { return sessions_weight_; }
-  // Returns true if a session with this saga owner ID is open.
-  [[nodiscard]] bool has_owner(std::uint64_t owner) const { return owners_.contains(owner); }
   [[nodiscard]] bool has_session(txn::SessionNumber session) const { return sessions_.contains(session); }
 
   // Returns the session's process name, or an empty string if the session does not exist.
@@ -86,7 +84,6 @@ class DeliveryState {
   std::size_t served_count_ = 0;  // number of resources with an instance
   Sessions sessions_;
   std::size_t sessions_weight_ = 0;
-  std::map<std::uint64_t, std::size_t> owners_;  // session count by saga owner ID
   TimerWheel wheel_;
   // Commands of an ended session that await reassignment.
   struct Orphans {

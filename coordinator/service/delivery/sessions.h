@@ -39,7 +39,6 @@ struct Session {
 
   txn::SessionNumber number;
   std::string process;
-  std::uint64_t owner = 0;
   std::vector<InstanceRef> resources;  // sorted by resource
   Load load;
   StateList queue;

@@ -12,7 +12,9 @@ Leader::Leader(const LeaderOptions& options, Term term, NodeContext& local, Rand
       sessions_(options.max_sessions, context_, transactions_, sagas_),
       membership_(options.replace_after_ms, context_),
       admin_(context_, transactions_, sagas_, membership_),
-      access_(options.max_closed_sessions, context_, transactions_) {}
+      access_(options.max_closed_sessions, context_, transactions_) {
+  context_.http_steps = options.http_step_client;
+}
 
 void Leader::on_applied(const machine::Command& command, machine::Effect effect) {
   // A transaction that is rolling back has no decision, so a ForceBranch record leaves the replicated state
@@ -22,6 +24,7 @@ void Leader::on_applied(const machine::Command& command, machine::Effect effect)
     if constexpr (std::is_convertible_v<T, sagas::Record>) sagas_.on_applied(alternative);
   };
   std::visit(notify_sagas, command);
+  saga_starts_.on_applied(command);
   if (const auto* record = std::get_if<locks::Record>(&command))
     locks_.on_applied(*record, context_.machine.lock_effect());
   if (std::holds_alternative<access::Record>(command)) access_.check_sessions();
@@ -32,7 +35,7 @@ void Leader::on_applied(const machine::Command& command, machine::Effect effect)
       effect == machine::Effect::ignored ? transactions_.open().find(decide->xid) : nullptr;
   const bool is_alias = open != nullptr && open->state == txn::State::deciding &&
                         context_.machine.decisions().has_bit(decide->xid);
-  if (effect == machine::Effect::rejected || is_alias) transactions_.on_decision_rejected(decide->xid);
+  if (effect == machine::Effect::rejected || is_alias) transactions_.on_decision_rejected(*decide);
   if (effect != machine::Effect::applied) return;
   transactions_.on_decided(*decide);
   if (decide->step) sagas_.on_applied(*decide->step);
@@ -55,6 +58,7 @@ void Leader::tick() {
   context_.retry_rejected();
   transactions_.tick();
   sagas_.tick();
+  saga_starts_.tick();
   locks_.tick();
   access_.tick();
   restore_.tick();
@@ -68,6 +72,7 @@ void Leader::shutdown() {
   sessions_.deliver();
   transactions_.shutdown();
   sagas_.shutdown();
+  saga_starts_.shutdown();
   locks_.shutdown();
 }
 

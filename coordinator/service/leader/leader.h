@@ -13,6 +13,7 @@
 #include "coordinator/service/admin/admin_service.h"
 #include "coordinator/service/lock/lock_service.h"
 #include "coordinator/service/restore/restore_service.h"
+#include "coordinator/service/saga/saga_starter.h"
 #include "coordinator/service/session/session_service.h"
 
 namespace vow::services {
@@ -52,6 +53,7 @@ class Leader {
   [[nodiscard]] const TxnService& transactions() const { return transactions_; }
   [[nodiscard]] SagaService& sagas() { return sagas_; }
   [[nodiscard]] const SagaService& sagas() const { return sagas_; }
+  [[nodiscard]] SagaStarter& saga_starts() { return saga_starts_; }
   [[nodiscard]] LockService& locks() { return locks_; }
   [[nodiscard]] const LockService& locks() const { return locks_; }
   [[nodiscard]] const DeadlockDetector& deadlocks() const { return sessions_.deadlocks(); }
@@ -81,6 +83,7 @@ class Leader {
   LeaderContext context_;
   TxnService transactions_;
   SagaService sagas_;
+  SagaStarter saga_starts_{context_, transactions_, sagas_};
   LockService locks_;
   SessionService sessions_;
   MembershipService membership_;

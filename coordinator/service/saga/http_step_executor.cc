@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "coordinator/service/saga/http_response.h"
 #include "coordinator/state/saga/inputs.h"
 #include "coordinator/state/saga/quota.h"
 
@@ -12,13 +13,54 @@ std::string without_port(const std::string& host) {
   return host.ends_with(']') ? host : host.substr(0, host.rfind(':'));
 }
 
+std::string to_header_value(std::string_view text) {
+  std::string encoded;
+  for (const char c : text.substr(0, sagas::StepScheduler::max_message_bytes)) {
+    const auto byte = static_cast<unsigned char>(c);
+    encoded += byte < ' ' || byte > '~' || c == '%' ? fmt::format("%{:02X}", byte) : std::string(1, c);
+  }
+  return encoded;
+}
+
+// Every attempt with one key has the same URL and body, because a service may reject a key that comes with others.
+Result<StepRequest, std::string> build_step_request(const sagas::Saga& saga, const sagas::Attempt& attempt) {
+  const bool is_compensation = attempt.task.compensation;
+  const sagas::Step& step = saga.definition().steps[attempt.task.step];
+  const std::string id = to_string(attempt.saga);
+  auto resolved =
+      sagas::resolve_request(saga, attempt.task, {id, sagas::idempotency_key(attempt, step, false)});
+  if (!resolved) return Failure{resolved.error()};
+  StepRequest request{.call = std::move(resolved->call),
+                      .headers = {{"idempotency-key", sagas::idempotency_key(attempt, step, is_compensation)},
+                                  {"vow-saga", id},
+                                  {"vow-step", step.name},
+                                  {"vow-attempt", std::to_string(attempt.number)}},
+                      .body = std::move(resolved->body),
+                      .timeout_ms = step.http_options(is_compensation).timeout_ms};
+  bool needs_type = !request.body.empty();
+  for (sagas::Header& header : resolved->headers) {
+    if (header.name == "content-type") needs_type = false;
+    request.headers.emplace_back(std::move(header.name), std::move(header.value));
+  }
+  if (needs_type) request.headers.emplace_back("content-type", "application/json");
+  if (is_compensation && saga.abort_reason())
+    request.headers.emplace_back("vow-abort-reason", to_header_value(saga.abort_reason()->message));
+  if (is_compensation && saga.steps()[attempt.task.step].manual)
+    request.headers.emplace_back("vow-manual", "true");
+  return request;
+}
+
 }  // namespace
 
 void HttpStepExecutor::start(const sagas::Attempt& attempt, const sagas::Step& step) {
   if (options_.client == nullptr)
     return on_result_(attempt,
                       {sagas::AttemptResult::Kind::error, "HTTP steps are not enabled on this coordinator"});
-  const std::string host(sagas::service_name(attempt.task.compensation ? *step.compensation : step.call));
+  const std::string_view call = step.call_of(attempt.task.compensation);
+  const bool is_named = call.substr(call.find(' ') + 1).starts_with(sagas::service_scheme);
+  const std::string host = std::string(sagas::service_name(call)) + (is_named ? "/" : "");
+  hosts_[host].max_in_flight =
+      options_.client->max_requests_for(call).value_or(options_.max_requests_per_host);
   waiting_[{attempt.saga, attempt.task}] = attempt.number;
   hosts_[host].waiting.push(leader_.machine.sagas().find(attempt.saga)->definition().principal, attempt);
   send_queued(host);
@@ -30,8 +72,7 @@ bool HttpStepExecutor::has_capacity(const std::string& name, const Host& host) c
   const auto all_ports = in_flight_by_host_name_.find(without_port(name));
   const std::size_t used =
       host.in_flight + (all_ports == in_flight_by_host_name_.end() ? 0 : all_ports->second);
-  return host.in_flight < options_.max_requests_per_host &&
-         used + in_flight_ < options_.client->max_requests();
+  return host.in_flight < host.max_in_flight && used + in_flight_ < options_.client->max_requests();
 }
 
 void HttpStepExecutor::send_queued(const std::string& name) {
@@ -68,34 +109,21 @@ void HttpStepExecutor::on_response(const std::string& host) {
 }
 
 void HttpStepExecutor::send(const sagas::Attempt& attempt, const std::string& host) {
-  const sagas::Saga& saga = *leader_.machine.sagas().find(attempt.saga);
-  auto input = sagas::resolve_input(saga, attempt.task);
-  if (!input) return reject_input(attempt, input.error());
-  const sagas::Step& step = saga.definition().steps[attempt.task.step];
-  const std::string id = to_string(attempt.saga);
-  // Retries reuse the key. After a refusal that is not allowed, the key changes, so that the service does not
-  // replay the refusal.
-  std::string key = fmt::format("{}/{}{}", id, step.name, attempt.task.compensation ? "/undo" : "");
-  if (attempt.refusals > 0) key += fmt::format("/{}", attempt.refusals);
-  StepRequest request{.call = attempt.task.compensation ? *step.compensation : step.call,
-                      .headers = {{"content-type", "application/json"},
-                                  {"idempotency-key", std::move(key)},
-                                  {"vow-saga", id},
-                                  {"vow-step", step.name},
-                                  {"vow-attempt", std::to_string(attempt.number)}},
-                      .body = *std::move(input)};
-  if (attempt.task.compensation && saga.steps()[attempt.task.step].manual)
-    request.headers.emplace_back("vow-manual", "true");
+  auto request = build_step_request(*leader_.machine.sagas().find(attempt.saga), attempt);
+  if (!request) return on_result_(attempt, {sagas::AttemptResult::Kind::unresolved, request.error()});
   ++hosts_[host].in_flight;
   ++in_flight_;
   ++in_flight_by_host_name_[without_port(host)];
-  const std::size_t bytes = request.body.size();
+  const std::size_t bytes = request->call.size() + request->body.size();
   leader_.in_flight_bytes += bytes;
-  options_.client->call(std::move(request), [this, alive = leader_.lifetime(), attempt, host,
-                                             bytes](sagas::AttemptResult result) {
+  options_.client->call(*std::move(request), [this, alive = leader_.lifetime(), attempt, host,
+                                              bytes](const StepResponse& response) {
     if (alive.expired()) return;
     leader_.in_flight_bytes -= bytes;
-    on_result_(attempt, std::move(result));
+    if (const sagas::Saga* const saga = leader_.machine.sagas().find(attempt.saga)) {
+      const sagas::Step& step = saga->definition().steps[attempt.task.step];
+      on_result_(attempt, classify_response(step, attempt.task.compensation, response));
+    }
     on_response(host);
   });
 }

@@ -1,14 +1,14 @@
-// Executes saga steps as HTTP requests, with a limit on the concurrent requests to each host. A host also gets
-// only a share of the client's capacity, so one that never responds cannot delay the steps for other hosts.
+// Executes saga steps as HTTP requests, with a limit on the concurrent requests to each host or named service. Each
+// also gets only a share of the client's capacity, so one that never responds cannot delay the steps for others.
 #pragma once
 
 #include <deque>
 #include <map>
 
 #include "coordinator/service/context/leader_context.h"
-#include "coordinator/service/saga/http_step_client.h"
 #include "coordinator/service/saga/step_executor.h"
 #include "coordinator/service/types/fair_queue.h"
+#include "coordinator/service/types/http_step_client.h"
 
 namespace vow::services {
 
@@ -30,6 +30,7 @@ class HttpStepExecutor final : public StepExecutor {
  private:
   struct Host {
     std::size_t in_flight = 0;
+    std::size_t max_in_flight = 0;
     FairQueue<std::string, sagas::Attempt>
         waiting;              // by principal; includes cancelled attempts, which are missing from waiting_
     bool is_blocked = false;  // listed in blocked_
@@ -42,7 +43,7 @@ class HttpStepExecutor final : public StepExecutor {
 
   LeaderContext& leader_;
   const HttpStepOptions options_;
-  std::map<std::string, Host> hosts_;  // by host name and port
+  std::map<std::string, Host> hosts_;  // by host name and port, or by the name of a service and "/"
   std::size_t in_flight_ = 0;
   std::map<std::string, std::size_t> in_flight_by_host_name_;
   // Hosts with waiting attempts and no request in flight whose response would resume them.

@@ -1,6 +1,7 @@
 #include "coordinator/service/saga/saga_service.h"
 
 #include <algorithm>
+#include <bit>
 #include <utility>
 
 namespace vow::services {
@@ -8,6 +9,19 @@ namespace {
 
 // Number of sagas that a new leader resumes in one loop iteration.
 constexpr std::size_t resume_batch_size = 200;
+
+// Returns whether the history omits this attempt, so that stuck sagas cannot evict all other entries. It keeps the first
+// four failures of a task, those up to the 16th whose error has changed, and then attempts 16, 64, 256 and so on.
+bool is_repeated_failure(const sagas::StepScheduler& scheduler, const sagas::Attempt& attempt,
+                         const std::string& error) {
+  const bool is_power_of_four =
+      std::has_single_bit(attempt.number) && std::countr_zero(attempt.number) % 2 == 0;
+  if (attempt.number < 4 || is_power_of_four) return false;
+  if (attempt.number > 16 || error.empty()) return true;
+  return std::ranges::any_of(scheduler.progress(attempt.saga), [&](const auto& progress) {
+    return progress.task == attempt.task && progress.last_error == error;
+  });
+}
 
 }  // namespace
 
@@ -23,9 +37,33 @@ void SagaService::resume_batch() {
   for (std::size_t n = 0; n < resume_batch_size && is_resuming(); ++n, ++resume_slot_) {
     const auto* const running = table.at(resume_slot_);
     if (running == nullptr) continue;
-    track_owner(running->id);
-    if (can_start(running->id)) scheduler_.schedule(running->id, leader_.clock_ms());
+    if (!can_start(running->id)) continue;
+    scheduler_.schedule(running->id, leader_.clock_ms());
+    runs_.update(running->id);
   }
+}
+
+void SagaService::tick() {
+  scheduler_.tick(leader_.clock_ms());
+  runs_.tick();
+  expire_waiters();
+}
+
+void SagaService::add_step(const wire::AddStepRequest& request, Callback<wire::AddStepResponse> done) {
+  const auto id = find_started(request.saga);
+  if (!id) return done(wire::AddStepResponse());
+  runs_.add_step(*id, request, std::move(done));
+}
+
+Result<void, Error> SagaService::end_saga(const wire::EndSagaRequest& request) {
+  const auto id = find_started(request.saga);
+  if (!id) return {};
+  return runs_.end_saga(*id, request);
+}
+
+std::optional<sagas::SagaId> SagaService::find_started(const std::string& saga) {
+  const auto id = sagas::parse_saga_id(saga);
+  return id && leader_.machine.sagas().find(*id) != nullptr && can_start(*id) ? id : std::nullopt;
 }
 
 bool SagaService::can_start(const sagas::SagaId& saga) {
@@ -36,8 +74,10 @@ bool SagaService::can_start(const sagas::SagaId& saga) {
 
 void SagaService::on_committed(const txn::Xid& xid) {
   for (auto it = deferred_.lower_bound({xid, 0}); it != deferred_.end() && it->xid == xid;
-       it = deferred_.erase(it))
+       it = deferred_.erase(it)) {
     scheduler_.schedule(*it, leader_.clock_ms());
+    runs_.update(*it);
+  }
   if (const auto done = by_transaction_.extract(xid)) {
     for (const sagas::Attempt& entry : done.mapped()) on_step_confirmed(entry);
   }
@@ -55,14 +95,15 @@ void SagaService::on_step_confirmed(const sagas::Attempt& attempt) {
 }
 
 void SagaService::on_applied(const sagas::Record& record) {
-  const sagas::SagaId id = std::visit([](const auto& entry) { return entry.saga; }, record);
+  const sagas::SagaId id = saga_of(record);
   proposed_.erase({id, record.index()});
   const sagas::Saga* saga = leader_.machine.sagas().find(id);
   const auto& ended = leader_.machine.finished_saga();
   if (saga == nullptr && ended && ended->id == id) saga = &ended->saga;
-  if (saga != nullptr && saga->definition().owner != 0) track_owner(id);
   if (saga != nullptr) notify_waiters(id, *saga);
   if (!can_start(id)) return;
+  if (saga != nullptr && saga->definition().is_code)
+    runs_.update(id, std::holds_alternative<sagas::AddStep>(record));
   const auto before = scheduler_.in_flight(id);
   scheduler_.applied(record, leader_.clock_ms());
   const auto after = scheduler_.in_flight(id);
@@ -89,9 +130,14 @@ void SagaService::on_result(const sagas::Attempt& attempt, sagas::AttemptResult 
   const bool has_new_output = result.kind == sagas::AttemptResult::Kind::completed &&
                               !attempt.task.compensation && !attempt.awaited_xid;
   const sagas::Saga* const stored = has_new_output ? leader_.machine.sagas().find(attempt.saga) : nullptr;
-  const auto is_unfinished = [](const auto& step) { return step.state != sagas::StepState::completed; };
+  const auto is_unfinished = [](const auto& step) {
+    return step.state != sagas::StepState::completed && step.state != sagas::StepState::skipped;
+  };
   // The last output frees memory, unlike that of a transactional step, which is stored until its branches confirm.
-  const bool ends_saga = stored != nullptr && stored->state() == sagas::State::running &&
+  // The key table and the `on_end` call may keep the output as the saga's result.
+  const bool keeps_result = stored != nullptr && !stored->definition().result.empty() &&
+                            (stored->definition().key || stored->definition().on_end);
+  const bool ends_saga = stored != nullptr && stored->state() == sagas::State::running && !keeps_result &&
                          !stored->is_open() && std::ranges::count_if(stored->steps(), is_unfinished) == 1;
   if (has_new_output && !ends_saga && !transactions_.admit_output(attempt.saga, result.text.size())) {
     leader_.count_rejection("budget.sagas");
@@ -103,8 +149,10 @@ void SagaService::on_result(const sagas::Attempt& attempt, sagas::AttemptResult 
   info.result = name(result.kind);
   if (result.kind != sagas::AttemptResult::Kind::completed)
     info.error = result.text.substr(0, sagas::StepScheduler::max_message_bytes);
+  const bool is_repeated = result.kind != sagas::AttemptResult::Kind::completed &&
+                           is_repeated_failure(scheduler_, attempt, info.error);
   const auto start_time_ms = scheduler_.on_result(attempt, std::move(result), now_ms);
-  if (!start_time_ms) return;
+  if (!start_time_ms || is_repeated) return;
   const sagas::Definition& definition = leader_.machine.sagas().find(attempt.saga)->definition();
   info.step = definition.steps[attempt.task.step].name;
   info.compensation = attempt.task.compensation;
@@ -117,6 +165,7 @@ void SagaService::on_result(const sagas::Attempt& attempt, sagas::AttemptResult 
 void SagaService::propose(sagas::Record record) {
   std::visit(
       [&](auto& entry) {
+        if constexpr (requires { entry.timestamp_ms; }) entry.timestamp_ms = leader_.clock_ms();
         // The other record types are embedded in a decision.
         if constexpr (std::is_constructible_v<machine::Command, decltype(std::move(entry))>)
           leader_.propose(machine::Command(std::move(entry)));
@@ -144,11 +193,11 @@ void SagaService::send(const sagas::Attempt& attempt) {
   if (attempt.awaited_xid) return await_branches(attempt);
   const sagas::Saga& saga = *leader_.machine.sagas().find(attempt.saga);
   const sagas::Step& step = saga.definition().steps[attempt.task.step];
-  executor_for(step).start(attempt, step);
+  executor_for(step.call_of(attempt.task.compensation)).start(attempt, step);
 }
 
-StepExecutor& SagaService::executor_for(const sagas::Step& step) {
-  if (sagas::is_http_call(step.call)) return http_executor_;
+StepExecutor& SagaService::executor_for(std::string_view call) {
+  if (sagas::is_http_call(call)) return http_executor_;
   return session_executor_;
 }
 

@@ -10,11 +10,13 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "coordinator/service/context/leader_context.h"
 #include "coordinator/service/saga/http_step_executor.h"
+#include "coordinator/service/saga/saga_runs.h"
 #include "coordinator/service/saga/session_step_executor.h"
 #include "coordinator/service/txn/txn_service.h"
 #include "coordinator/state/saga/step_scheduler.h"
@@ -23,23 +25,27 @@ namespace vow::services {
 
 class SagaService final : public SagaApi {
  public:
-  // How long the owner of a dynamic saga may be without a session before the saga is aborted.
-  static constexpr std::uint64_t owner_timeout_ms = 10'000;
   // `leader` and `transactions` must outlive this object.
   SagaService(LeaderContext& leader, TxnService& transactions, HttpStepOptions http, Random random);
   SagaService(const SagaService&) = delete;
   SagaService& operator=(const SagaService&) = delete;
 
-  void add_step(sagas::AddStep request, std::uint32_t wait_ms, SagaStatusCallback done) override;
-  void end_saga(const sagas::SagaId& id, std::optional<std::string> abort_reason,
-                SagaStatusCallback done) override;
+  void add_step(const wire::AddStepRequest& request, Callback<wire::AddStepResponse> done) override;
+  [[nodiscard]] Result<void, Error> end_saga(const wire::EndSagaRequest& request) override;
   void await_saga(const sagas::SagaId& id, std::uint32_t wait_ms, SagaStatusCallback done) override;
+
+  // For a saga that is not running: returns an error unless it has finished, for example because it never started.
+  [[nodiscard]] std::optional<Error> check_has_finished(const sagas::SagaId& id);
 
   // Must be called for every applied saga record, even if it had no effect.
   void on_applied(const sagas::Record& record);
   // Handles a transaction that all participants have committed.
   void on_committed(const txn::Xid& xid);
   [[nodiscard]] SessionStepExecutor& session_executor() { return session_executor_; }
+  // Handles the result of an attempt at a step, or the loss of a run.
+  void on_report(const Report& report) {
+    report.action == txn::Action::run_saga ? runs_.on_lost(report) : session_executor_.on_report(report);
+  }
 
   void tick();
   // Resumes a batch of the sagas from earlier terms.
@@ -51,9 +57,13 @@ class SagaService final : public SagaApi {
   // Completes all waiting calls when leadership is lost.
   void shutdown();
 
-  [[nodiscard]] bool retry(const sagas::SagaId& saga) { return scheduler_.retry(saga, leader_.clock_ms()); }
+  [[nodiscard]] bool retry(const sagas::SagaId& saga) {
+    return scheduler_.retry(saga, leader_.clock_ms()) || runs_.retry(saga);
+  }
 
   [[nodiscard]] const sagas::StepScheduler& scheduler() const { return scheduler_; }
+  [[nodiscard]] sagas::StepScheduler& scheduler() { return scheduler_; }
+  [[nodiscard]] const SagaRuns& runs() const { return runs_; }
   [[nodiscard]] const LeaderContext& context() const { return leader_; }
   [[nodiscard]] const TxnService& transactions() const { return transactions_; }
 
@@ -61,6 +71,8 @@ class SagaService final : public SagaApi {
   // Returns true once all branches of the saga's transaction have committed, because its steps may read that
   // transaction's writes.
   [[nodiscard]] bool can_start(const sagas::SagaId& saga);
+  // Returns the id if the saga is unfinished and can start.
+  [[nodiscard]] std::optional<sagas::SagaId> find_started(const std::string& saga);
   void propose(sagas::Record record);
   // Proposes a record for a client, unless one of its type is pending for the saga, so that retries cost nothing.
   void propose_once(const sagas::SagaId& saga, sagas::Record record);
@@ -71,35 +83,22 @@ class SagaService final : public SagaApi {
   // Completes a transactional step once all branches of its committed transaction have finished.
   void await_branches(const sagas::Attempt& attempt);
   void on_step_confirmed(const sagas::Attempt& attempt);
-  [[nodiscard]] StepExecutor& executor_for(const sagas::Step& step);
+  [[nodiscard]] StepExecutor& executor_for(std::string_view call);
 
   // A call that waits for a saga.
   struct Waiter {
-    enum class Until : std::uint8_t { step_completed, not_running, finished };
-    Until until = Until::finished;
-    std::size_t step = 0;
     std::uint64_t deadline_ms = 0;
     SagaStatusCallback done;
 
     [[nodiscard]] bool is_over(std::uint64_t now_ms) const {
       return deadline_ms <= now_ms || done.is_cancelled();
     }
-    [[nodiscard]] bool is_satisfied(const sagas::Saga& saga) const;
-    void respond(const sagas::Saga& saga) const;
   };
   [[nodiscard]] bool is_running(const sagas::SagaId& saga) const {
     return leader_.machine.sagas().find(saga) != nullptr;
   }
-  // Returns the response for a saga that has ended or has not begun. `step` selects the output to include.
-  [[nodiscard]] Result<SagaStatus, Error> status_of_absent(const sagas::SagaId& id,
-                                                           std::optional<std::size_t> step = {});
-  // Aborts the saga if that is still possible.
-  void request_abort(const sagas::SagaId& id, std::string reason);
-  void wait(const sagas::SagaId& id, Waiter waiter);
   void notify_waiters(const sagas::SagaId& id, const sagas::Saga& saga);
-  // Tracks the saga under its owner while steps can still be added.
-  void track_owner(const sagas::SagaId& id);
-  void expire_owners();
+  void expire_waiters();
 
   LeaderContext& leader_;
   TxnService& transactions_;
@@ -112,11 +111,7 @@ class SagaService final : public SagaApi {
       by_transaction_;  // transactional steps with unfinished branches
   std::map<sagas::SagaId, std::vector<Waiter>> waiters_;
   std::set<std::pair<sagas::SagaId, std::size_t>> proposed_;  // by propose_once(), with the index of the type
-  struct Owner {
-    std::uint64_t last_seen_ms = 0;
-    std::set<sagas::SagaId> sagas;  // open sagas only
-  };
-  std::map<std::uint64_t, Owner> owners_;
+  SagaRuns runs_{leader_, transactions_, std::bind_front(&SagaService::propose_once, this)};
 };
 
 }  // namespace vow::services

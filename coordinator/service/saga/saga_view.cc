@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "coordinator/common/base/units.h"
+#include "coordinator/state/saga/outputs.h"
 
 namespace vow::services {
 namespace {
@@ -22,10 +23,18 @@ std::string step_state_name(const sagas::Saga& saga, std::size_t step) {
       return "in_doubt";
     case sagas::StepState::compensated:
       return "compensated";
+    case sagas::StepState::skipped:
+      return "skipped";
+    case sagas::StepState::blocked:
+      return is_aborted ? "not_started" : "blocked";
     case sagas::StepState::waiting:
       break;
   }
-  return is_aborted ? "not_started" : "waiting";
+  const sagas::StepKind kind = saga.definition().steps[step].kind;
+  const bool is_wait = kind == sagas::StepKind::sleep || kind == sagas::StepKind::wait_for;
+  if (!is_wait || !saga.steps()[step].ready) return is_aborted ? "not_started" : "waiting";
+  if (saga.state() != sagas::State::running) return "cancelled";
+  return kind == sagas::StepKind::sleep ? "sleeping" : "awaiting_signal";
 }
 
 // Adds the leader's progress to `info`, and returns a description of what the step is blocked on.
@@ -34,6 +43,12 @@ std::string add_progress(wire::StepInfo& info, const sagas::SagaId& id, const sa
   const bool is_compensation = progress.task.compensation;
   info.attempts = number(std::uint64_t{progress.attempts});
   info.last_error = progress.last_error;
+  info.rejected = progress.is_rejected;
+  if (progress.is_blocked) {
+    info.state = "blocked";
+    return fmt::format("an operator to skip {}step {} ({})", is_compensation ? "the compensation of " : "",
+                       step.name, progress.last_error);
+  }
   std::string subject =
       fmt::format("step {} to be {}", step.name, is_compensation ? "compensated" : "executed");
   if (progress.next_ms) {
@@ -41,7 +56,7 @@ std::string add_progress(wire::StepInfo& info, const sagas::SagaId& id, const sa
     const std::uint64_t next_in_ms = *progress.next_ms - std::min(*progress.next_ms, now_ms);
     info.next_attempt_in_ms = number(next_in_ms);
     if (info.state == "waiting") info.state = "ready";
-    if (progress.errors == 0) return subject;
+    if (progress.errors == 0 || progress.pending_since_ms) return subject;
     return fmt::format("{}: attempt {} failed ({}); the next retry is in {}", subject, progress.attempts,
                        progress.last_error, humanize_duration(next_in_ms));
   }
@@ -71,21 +86,91 @@ std::string redact_query(const std::string& call) {
 wire::AdminActionInfo to_action_info(const sagas::AdminAction& action, const sagas::Saga& saga) {
   wire::AdminActionInfo info;
   info.action = name(action.kind);
-  if (action.kind == sagas::AdminAction::Kind::skip) info.step = saga.definition().steps[action.step].name;
+  if (action.kind == sagas::AdminAction::Kind::skip || action.kind == sagas::AdminAction::Kind::new_key)
+    info.step = saga.definition().steps[action.step].name;
   info.at_ms = number(action.timestamp_ms);
   info.operator_name = action.operator_name;
   info.reason = action.reason;
   return info;
 }
 
-}  // namespace
-
-std::string format_abort_reason(const sagas::Saga& saga) {
-  if (!saga.abort_reason()) return {};
-  const auto refused = saga.abort_reason()->refused_step;
-  return (refused ? "step " + saga.definition().steps[*refused].name + " refused: " : "") +
-         saga.abort_reason()->message;
+wire::StepInfo to_step_info(const sagas::Saga& saga, std::size_t index) {
+  const sagas::Step& step = saga.definition().steps[index];
+  const sagas::Saga::StepStatus& status = saga.steps()[index];
+  wire::StepInfo info;
+  info.name = step.name;
+  info.kind = name(step.kind);
+  info.call = redact_query(step.call);
+  info.signal = step.signal;
+  if (step.when) info.condition = to_string(*step.when);
+  info.state = step_state_name(saga, index);
+  info.pivot = step.pivot;
+  if (status.ready) info.ready_ms = number(status.ready->time_ms);
+  info.due_ms = number(saga.timer_ms(index).value_or(0));
+  info.timed_out = status.timed_out;
+  if (status.state == sagas::StepState::blocked) {
+    if (info.state == "blocked") info.last_error = status.output;
+  } else if (const auto reason = sagas::unusable_reason(status.output)) {
+    info.output_error = *reason;
+  } else {
+    info.output = status.output;
+  }
+  return info;
 }
+
+// Describes what a sleeping or waiting step waits for. Returns an empty string for any other step.
+std::string describe_wait(const wire::StepInfo& step, std::int64_t now_ms) {
+  const auto remaining = [&] {
+    return humanize_duration(static_cast<std::uint64_t>(std::max<std::int64_t>(step.due_ms - now_ms, 0)));
+  };
+  if (step.state == "sleeping") return fmt::format("the end of sleep {}, in {}", step.name, remaining());
+  if (step.state != "awaiting_signal") return {};
+  return "the signal " + step.signal + (step.due_ms == 0 ? "" : ", for up to " + remaining());
+}
+
+// Adds the leader's view of the function of a saga as code.
+void add_run(SagaInfo& info, const sagas::SagaId& id, const SagaRuns& runs) {
+  if (const auto problem = runs.problems().find(id); problem != runs.problems().end())
+    info.run_error = problem->second.message;
+  const std::optional<std::string> process = runs.process(id);
+  if (!process) return;
+  info.process = *process;
+  if (!info.blocked_on.empty()) return;
+  if (!process->empty()) {
+    info.blocked_on = "its function in " + *process;
+  } else if (!info.run_error.empty()) {
+    info.blocked_on = "the next run of its function";
+  } else {
+    info.blocked_on = fmt::format("a process that defines {}", info.name);
+    if (!runs.is_defined(info.name)) info.activity = "unassigned";
+  }
+}
+
+// Adds the leader's view of an unfinished saga.
+void add_leader_state(SagaInfo& info, const sagas::SagaId& id, const sagas::Saga& saga,
+                      const SagaService& service) {
+  for (const Progress& item : service.scheduler().progress(id)) {
+    const sagas::Step& step = saga.definition().steps[item.task.step];
+    std::string blocker = add_progress(info.steps[item.task.step], id, step, item, service.context());
+    if (const auto transaction = saga.pending_transaction(item.task))
+      blocker = fmt::format("all branches of transactional step {} to commit: see `vow tx show {}`",
+                            step.name, to_string(*transaction));
+    // Prefer a failing step, which is the most informative.
+    if (info.blocked_on.empty() || item.errors > 0 || item.is_blocked) info.blocked_on = std::move(blocker);
+    if (item.is_blocked) info.activity = "blocked";
+  }
+  for (const wire::StepInfo& step : info.steps) {
+    if (!info.blocked_on.empty()) break;
+    info.blocked_on = describe_wait(step, number(service.context().clock_ms()));
+    if (!info.blocked_on.empty()) info.activity = step.state;
+  }
+  if (saga.is_open()) add_run(info, id, service.runs());
+  if (const txn::Transaction* const starter = service.transactions().open().find(id.xid))
+    info.blocked_on = fmt::format("the unfinished branches ({}) of its transaction: see `vow tx show {}`",
+                                  starter->unfinished(), to_string(id.xid));
+}
+
+}  // namespace
 
 SagaInfo to_info(const sagas::SagaId& id, const sagas::Saga& saga, const SagaService* service) {
   SagaInfo info;
@@ -98,32 +183,33 @@ SagaInfo to_info(const sagas::SagaId& id, const sagas::Saga& saga, const SagaSer
   info.input = saga.definition().input;
   info.paused = saga.is_paused();
   info.suspended = saga.is_suspended();
-  for (std::size_t i = 0; i < saga.steps().size(); ++i) {
-    const sagas::Step& step = saga.definition().steps[i];
-    wire::StepInfo& entry = info.steps.emplace_back();
-    entry.name = step.name;
-    entry.call = redact_query(step.call);
-    entry.state = step_state_name(saga, i);
-    entry.pivot = step.pivot;
-    entry.output = saga.step_output(i);
+  info.is_code = saga.definition().is_code;
+  info.labels = saga.definition().labels;
+  info.principal = saga.definition().principal;
+  if (saga.definition().key) info.key = saga.definition().key->text;
+  info.generated_key = saga.definition().key && saga.definition().key->is_generated;
+  if (saga.definition().on_end) info.on_end = to_string(id.follow_up());
+  const std::string result = saga.result();
+  if (const auto reason = sagas::unusable_reason(result)) {
+    info.result_error = *reason;
+  } else if (!result.empty()) {
+    info.__set_result(result);
+  }
+  for (std::size_t i = 0; i < saga.steps().size(); ++i) info.steps.push_back(to_step_info(saga, i));
+  for (const sagas::Signal& signal : saga.signals()) {
+    wire::SignalInfo& entry = info.signals.emplace_back();
+    entry.name = signal.name;
+    entry.body = signal.body.empty() ? "null" : signal.body;
   }
   for (const sagas::AdminAction& item : saga.actions()) info.actions.push_back(to_action_info(item, saga));
   if (saga.is_finished() || service == nullptr) return info;
-  for (const Progress& item : service->scheduler().progress(id)) {
-    std::string blocker = add_progress(info.steps[item.task.step], id,
-                                       saga.definition().steps[item.task.step], item, service->context());
-    if (const auto transaction = saga.pending_transaction(item.task))
-      blocker = fmt::format("all branches of transactional step {} to commit: see `vow tx show {}`",
-                            saga.definition().steps[item.task.step].name, to_string(*transaction));
-    // Prefer a failing step, which is the most informative.
-    if (info.blocked_on.empty() || item.errors > 0) info.blocked_on = std::move(blocker);
+  add_leader_state(info, id, saga, *service);
+  if (saga.is_paused()) {
+    info.activity = saga.is_suspended() ? "suspended" : "paused";
+    info.blocked_on = saga.is_suspended()
+                          ? "an operator to check it after the restore; see `vow recover list`"
+                          : "an operator to resume it";
   }
-  if (const txn::Transaction* const starter = service->transactions().open().find(id.xid))
-    info.blocked_on = fmt::format("the unfinished branches ({}) of its transaction: see `vow tx show {}`",
-                                  starter->unfinished(), to_string(id.xid));
-  if (saga.is_paused()) info.blocked_on = "an operator to resume it";
-  if (saga.is_suspended())
-    info.blocked_on = "an operator to check it after the restore; see `vow recover list`";
   return info;
 }
 

@@ -7,8 +7,6 @@
 
 namespace vow::services {
 
-// Returns the reason for the abort, or an empty string if the saga was not aborted.
-[[nodiscard]] std::string format_abort_reason(const sagas::Saga& saga);
 // `service` is null on a follower, which has no information about attempts.
 [[nodiscard]] SagaInfo to_info(const sagas::SagaId& id, const sagas::Saga& saga, const SagaService* service);
 [[nodiscard]] SagaInfo to_info(const RecentSagas::Finished& ended);

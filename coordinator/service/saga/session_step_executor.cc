@@ -2,7 +2,9 @@
 
 #include <algorithm>
 
+#include "coordinator/service/saga/saga_runs.h"
 #include "coordinator/state/saga/inputs.h"
+#include "coordinator/state/saga/outputs.h"
 
 namespace vow::services {
 namespace {
@@ -53,11 +55,14 @@ void SessionStepExecutor::attach_inputs(std::vector<Command>& commands) {
     if (!entry.key.is_step()) continue;
     if (bytes > max_inputs_bytes) {
       leader_.delivery.requeue(entry);
+    } else if (entry.action == txn::Action::run_saga) {
+      bytes += SagaRuns::attach_input(leader_.machine.sagas(), entry);
     } else {
       bytes += attach_input(entry);
     }
   }
-  std::erase_if(commands, [](const Command& entry) { return entry.key.is_step() && !entry.step; });
+  std::erase_if(commands,
+                [](const Command& entry) { return entry.key.is_step() && !entry.step && !entry.run; });
 }
 
 std::size_t SessionStepExecutor::attach_input(Command& command) {
@@ -72,22 +77,25 @@ std::size_t SessionStepExecutor::attach_input(Command& command) {
     return 0;
   }
   const sagas::Saga& saga = *leader_.machine.sagas().find(attempt.saga);
-  auto input = sagas::resolve_input(saga, {attempt.task.step, false});
+  const sagas::Step& step = saga.definition().steps[attempt.task.step];
+  std::string id = to_string(attempt.saga);
+  auto input =
+      sagas::resolve_input(saga, attempt.task.step, {id, sagas::idempotency_key(attempt, step, false)});
   if (!input) {
     leader_.delivery.cancel(command.xid, command.key);
-    reject_input(attempt, input.error());
+    on_result_(attempt, {sagas::AttemptResult::Kind::unresolved, input.error()});
     return 0;
   }
-  const sagas::Step& step = saga.definition().steps[attempt.task.step];
   const std::size_t bytes = saga.bytes() + input->size();
-  command.step = StepTask{.saga = to_string(attempt.saga),
+  command.step = StepTask{.saga = std::move(id),
                           .name = step.name,
                           .input = *std::move(input),
                           .may_refuse = !attempt.task.compensation && saga.may_refuse(attempt.task.step),
                           .compensable = !step.compensation.value_or("").empty()};
   if (attempt.task.compensation && awaited->attempt.was_completed) {
     command.step->manual = saga.steps()[attempt.task.step].manual;
-    command.step->output = saga.step_output(attempt.task.step);
+    const std::string& output = saga.step_output(attempt.task.step);
+    command.step->output = sagas::unusable_reason(output) ? std::string() : output;
   }
   return bytes;
 }

@@ -22,13 +22,6 @@ class StepExecutor {
   [[nodiscard]] virtual bool cancel(const sagas::Attempt& attempt) = 0;
 
  protected:
-  // Ends an attempt whose input cannot be built. The input never changes, so no attempt can have executed the
-  // step, and there is nothing to compensate.
-  void reject_input(const sagas::Attempt& attempt, std::string error) const {
-    using Kind = sagas::AttemptResult::Kind;
-    on_result_(attempt, {attempt.task.compensation ? Kind::completed : Kind::refused, std::move(error)});
-  }
-
   const OnResult on_result_;
 };
 

@@ -151,7 +151,7 @@ void SessionService::deliver() {
     waiting.mapped().done(make_response(std::move(result)));
   }
   for (const Delivery::Confirmed& confirmed : output.confirmed) transactions_.on_confirmed(confirmed);
-  for (const Report& report : output.steps) sagas_.session_executor().on_report(report);
+  for (const Report& report : output.steps) sagas_.on_report(report);
 }
 
 Result<PollResponse, Error> SessionService::make_response(Delivery::PollResult poll) {

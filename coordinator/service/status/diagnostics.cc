@@ -1,9 +1,7 @@
 #include "coordinator/service/status/diagnostics.h"
 
 #include <algorithm>
-#include <map>
 #include <set>
-#include <tuple>
 
 #include <fmt/format.h>
 
@@ -13,31 +11,12 @@
 namespace vow::services {
 namespace {
 
-using Findings = std::vector<wire::Finding>;
-enum class Severity : std::uint8_t { warning, critical };
-
-// Allows time for participants to find a new leader, and for a retry after a transient failure.
-constexpr std::int64_t stuck_after_ms = 2'000;
 constexpr std::int64_t slow_after_ms = 10'000;
 constexpr std::int64_t long_open_after_ms = 30'000;
 // A lost process without pending commands may have been retired, so it is reported only for this long.
 constexpr std::int64_t report_lost_for_ms = 600'000;
 constexpr std::int64_t hot_row_threshold = 3;
 constexpr std::int64_t rollback_threshold = 10;
-
-wire::Finding& add_finding(Findings& findings, std::string kind, Severity severity, std::string message,
-                           std::string remedy) {
-  wire::Finding& finding = findings.emplace_back();
-  finding.kind = std::move(kind);
-  finding.critical = severity == Severity::critical;
-  finding.message = std::move(message);
-  finding.remedy = std::move(remedy);
-  return finding;
-}
-
-std::string pluralize(std::int64_t count, std::string_view singular, std::string_view plural) {
-  return fmt::format("{} {}", count, count == 1 ? singular : plural);
-}
 
 std::string format_age(std::int64_t ms) { return humanize_duration(static_cast<std::uint64_t>(ms)); }
 
@@ -198,8 +177,9 @@ bool diagnose_backlog(const ResourceInfo& resource, Findings& findings) {
 }
 
 void diagnose_resources(std::vector<ResourceInfo> resources, Findings& findings) {
-  std::erase_if(resources,
-                [](const ResourceInfo& entry) { return entry.backlog == 0 && entry.lost_process.empty(); });
+  std::erase_if(resources, [](const ResourceInfo& entry) {
+    return (entry.backlog == 0 && entry.lost_process.empty()) || is_saga_resource(entry.resource);
+  });
   std::stable_sort(resources.begin(), resources.end(),
                    [](const auto& a, const auto& b) { return a.oldest_ms > b.oldest_ms; });
   std::set<std::string> reported{""};  // report each lost process once, even if it served several resources
@@ -215,47 +195,6 @@ void diagnose_resources(std::vector<ResourceInfo> resources, Findings& findings)
         "The process crashed or cannot reach the coordinators. Work that needs it is blocked until it "
         "reconnects.")
         .__set_resource(entry.resource);
-  }
-}
-
-void diagnose_sagas(const StatusService& service, Findings& findings) {
-  struct Group {
-    sagas::SagaId oldest;
-    sagas::StepScheduler::Progress progress;
-    std::int64_t count = 0;
-  };
-  std::map<std::tuple<std::string, std::string, bool>, Group> groups;  // by saga name, step name and phase
-  const sagas::StepScheduler& scheduler = service.leader_state()->sagas().scheduler();
-  const std::vector<sagas::SagaId> failing = scheduler.failure_counts().repeatedly_failing;
-  for (const sagas::SagaId& id : failing) {
-    const sagas::Saga* const saga = service.machine().sagas().find(id);
-    if (saga == nullptr || saga->is_paused()) continue;
-    for (const auto& entry : scheduler.progress(id)) {
-      if (entry.errors < sagas::StepScheduler::repeated_error_threshold) continue;
-      const std::tuple key(saga->definition().name, saga->definition().steps[entry.task.step].name,
-                           entry.task.compensation);
-      if (groups.size() <= max_findings || groups.contains(key))
-        ++groups.try_emplace(key, Group{id, entry}).first->second.count;
-    }
-  }
-  for (const auto& [key, group] : groups) {
-    const auto& [saga, step, is_compensation] = key;
-    const std::string others =
-        group.count == 1
-            ? ""
-            : fmt::format(", and is also failing in {}{}",
-                          failing.size() == sagas::StepScheduler::max_listed_sagas ? "at least " : "",
-                          pluralize(group.count - 1, "other saga", "other sagas"));
-    wire::Finding& finding = add_finding(
-        findings, "step_failing", is_compensation ? Severity::critical : Severity::warning,
-        fmt::format("{} {} of {} has failed {} times in a row{}.",
-                    is_compensation ? "Compensation of step" : "Step", step, saga, group.progress.errors,
-                    others),
-        fmt::format("Fix the service that {0}s the step; Vow retries automatically. If it can never "
-                    "succeed, {0} the step manually and skip it.",
-                    is_compensation ? "compensate" : "execute"));
-    finding.__set_error(group.progress.last_error);
-    finding.__set_saga(to_string(group.oldest));
   }
 }
 
@@ -314,6 +253,20 @@ void diagnose_transactions(const StatusService& service, const Trends& trends, F
 
 }  // namespace
 
+wire::Finding& add_finding(Findings& findings, std::string kind, Severity severity, std::string message,
+                           std::string remedy) {
+  wire::Finding& finding = findings.emplace_back();
+  finding.kind = std::move(kind);
+  finding.critical = severity == Severity::critical;
+  finding.message = std::move(message);
+  finding.remedy = std::move(remedy);
+  return finding;
+}
+
+std::string pluralize(std::int64_t count, std::string_view singular, std::string_view plural) {
+  return fmt::format("{} {}", count, count == 1 ? singular : plural);
+}
+
 std::vector<wire::Finding> diagnose(const StatusService& status, const Trends& trends) {
   Findings findings;
   diagnose_readiness(status, findings);
@@ -325,7 +278,7 @@ std::vector<wire::Finding> diagnose(const StatusService& status, const Trends& t
     diagnose_budgets(status, findings);
     diagnose_limits(*leader, findings);
     diagnose_resources(status.list_resources(), findings);
-    diagnose_sagas(status, findings);
+    diagnose_sagas(*leader, findings);
     diagnose_restore(status.machine(), findings);
     diagnose_recovery(*leader, findings);
     diagnose_contention(trends, findings);

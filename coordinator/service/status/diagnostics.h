@@ -1,6 +1,9 @@
 // Detects problems that need an operator and suggests a remedy for each. docs/operations.md lists them.
 #pragma once
 
+#include <cstdint>
+#include <string>
+#include <string_view>
 #include <vector>
 
 #include "coordinator/service/status/status_service.h"
@@ -17,7 +20,19 @@ struct Trends {
 };
 
 inline constexpr std::size_t max_findings = 20;
+// Allows time for participants to find a new leader, and for a retry after a transient failure.
+inline constexpr std::int64_t stuck_after_ms = 2'000;
 
+using Findings = std::vector<wire::Finding>;
+enum class Severity : std::uint8_t { warning, critical };
+
+wire::Finding& add_finding(Findings& findings, std::string kind, Severity severity, std::string message,
+                           std::string remedy);
+// Returns "1 saga" or "2 sagas".
+[[nodiscard]] std::string pluralize(std::int64_t count, std::string_view singular, std::string_view plural);
+
+// Appends the findings about saga steps and functions (saga_findings.cc). Sleeping and waiting sagas cause none.
+void diagnose_sagas(const Leader& leader, Findings& findings);
 // Appends the findings about the branches and errors that participants have reported (recovery_findings.cc).
 void diagnose_recovery(const Leader& leader, std::vector<wire::Finding>& findings);
 

@@ -17,14 +17,14 @@ std::vector<ResourceInfo> limit_cardinality(std::vector<ResourceInfo> resources)
   return resources;
 }
 
-using Labels = std::map<std::string, std::string>;
+using MetricLabels = std::map<std::string, std::string>;
 
-Metric gauge(std::string name, std::string help, auto value, Labels labels = {}) {
+Metric gauge(std::string name, std::string help, auto value, MetricLabels labels = {}) {
   return {std::move(name), std::move(help), Metric::Kind::gauge, std::move(labels),
           static_cast<double>(value)};
 }
 
-Metric counter(std::string name, std::string help, std::uint64_t value, Labels labels = {}) {
+Metric counter(std::string name, std::string help, std::uint64_t value, MetricLabels labels = {}) {
   return {std::move(name), std::move(help), Metric::Kind::counter, std::move(labels),
           static_cast<double>(value)};
 }
@@ -32,7 +32,7 @@ Metric counter(std::string name, std::string help, std::uint64_t value, Labels l
 void add_recovery_metrics(const Leader& leader, std::vector<Metric>& result) {
   const std::uint64_t now_ms = leader.context().monotonic_ms();
   for (const auto& [resource, report] : leader.scan_reports().worst(max_exported_resources)) {
-    const Labels label{{"resource", *resource}};
+    const MetricLabels label{{"resource", *resource}};
     std::size_t stuck = 0;
     std::uint64_t oldest_ms = 0;
     for (const auto& [cause, group] : report->stuck) {
@@ -52,6 +52,38 @@ void add_recovery_metrics(const Leader& leader, std::vector<Metric>& result) {
                            "1 if the scans for prepared branches fail or have stopped, otherwise 0",
                            report->is_failing() ? 1 : 0, label));
   }
+}
+
+void add_saga_metrics(const SagaService& service, std::uint64_t now_ms, std::vector<Metric>& result) {
+  const sagas::StepScheduler::FailureCounts failing = service.scheduler().failure_counts(now_ms);
+  const std::string failing_help = "Number of saga steps whose last attempt failed, by phase";
+  result.push_back(gauge("vow_saga_steps_failing", failing_help, failing.steps, {{"phase", "execute"}}));
+  result.push_back(
+      gauge("vow_saga_steps_failing", failing_help, failing.compensations, {{"phase", "compensate"}}));
+
+  std::size_t unassigned = 0, backlogged = 0;
+  for (const SagaRuns::Backlog& backlog : service.runs().backlogs()) {
+    if (backlog.instances == 0) unassigned += backlog.sagas;
+    if (backlog.is_stalled) backlogged += backlog.sagas;
+  }
+  using Kind = SagaRuns::Problem::Kind;
+  std::map<Kind, std::size_t> problems;
+  for (const auto& [id, problem] : service.runs().problems()) ++problems[problem.kind];
+  const auto add_stalled = [&](const char* cause, std::size_t count) {
+    result.push_back(gauge("vow_sagas_stalled",
+                           "Number of saga steps and functions that need an operator, by cause", count,
+                           {{"cause", cause}}));
+  };
+  add_stalled("step_rejected", failing.rejected_tasks);
+  add_stalled("step_blocked", failing.blocked_tasks);
+  add_stalled("step_pending", failing.long_pending_tasks);
+  add_stalled("saga_unassigned", unassigned);
+  add_stalled("saga_backlog", backlogged);
+  add_stalled("saga_code_changed", problems[Kind::code_changed]);
+  add_stalled("saga_function_failing", problems[Kind::function_failed]);
+  add_stalled("saga_function_hung", problems[Kind::hung]);
+  add_stalled("saga_function_crashing", problems[Kind::crashing]);
+  add_stalled("saga_out_of_memory", problems[Kind::no_memory]);
 }
 
 // Returns the time for which the oldest request for a named lock has been waiting.
@@ -123,7 +155,7 @@ std::vector<Metric> StatusService::metrics() const {
                              "Total number of requests rejected because of overload, by limit", count,
                              {{"limit", limit}}));
   for (const CertificateStatus& certificate : certificates()) {
-    const Labels labels{{"certificate", certificate.kind}};
+    const MetricLabels labels{{"certificate", certificate.kind}};
     result.push_back(gauge("vow_tls_expiry_timestamp_seconds", "Time at which the certificate expires",
                            certificate.expiry_ms / 1000, labels));
     result.push_back(gauge("vow_tls_renewal_timestamp_seconds",
@@ -191,11 +223,7 @@ void StatusService::add_leader_metrics(std::vector<Metric>& result) const {
   result.push_back(gauge("vow_locks_oldest_wait_seconds",
                          "Waiting time of the oldest request for a named lock",
                          oldest_lock_wait_seconds(machine().locks(), leader_->clock_ms())));
-  const sagas::StepScheduler::FailureCounts failing = leader_->sagas().scheduler().failure_counts();
-  const std::string failing_help = "Number of saga steps whose last attempt failed, by phase";
-  result.push_back(gauge("vow_saga_steps_failing", failing_help, failing.steps, {{"phase", "execute"}}));
-  result.push_back(
-      gauge("vow_saga_steps_failing", failing_help, failing.compensations, {{"phase", "compensate"}}));
+  add_saga_metrics(leader_->sagas(), leader_->clock_ms(), result);
   const auto& waiting = transactions.saga_quota().by_service();
   if (waiting.size() <= max_exported_resources) {
     for (const auto& [service, bytes] : waiting)
@@ -215,7 +243,8 @@ void StatusService::add_delivery_metrics(std::vector<Metric>& result) const {
   result.push_back(
       gauge("vow_resources", "Number of resources known to the leader", delivery.resource_count()));
   for (const ResourceInfo& resource : limit_cardinality(delivery.resources(local_.now.monotonic_ms))) {
-    const Labels label{{"resource", resource.resource}};
+    if (is_saga_resource(resource.resource)) continue;  // a run holds no locks, and may last long
+    const MetricLabels label{{"resource", resource.resource}};
     result.push_back(
         gauge("vow_resource_instances", "Number of processes serving a resource", resource.instances, label));
     result.push_back(gauge("vow_resource_backlog", "Number of unconfirmed commands for a resource",

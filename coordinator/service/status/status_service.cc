@@ -30,9 +30,14 @@ bool matches(std::string_view state, const Branches& branches, const Transaction
                      [&](const txn::OpenBranch& branch) { return branch.resource == filter.resource; });
 }
 
+bool has_wanted_label(const txn::Xid& xid, const Labels& labels, const TransactionFilter& filter) {
+  return matches_label(labels, filter.label) || xid == filter.first_attempt;
+}
+
 // Returns the oldest matching transactions, with abort tombstones last. If the budget runs out, the result
 // covers only part of the table.
-std::vector<txn::Xid> find_oldest(const txn::OpenTransactions& table, const TransactionFilter& filter) {
+std::vector<txn::Xid> find_oldest(const TxnService& service, const TransactionFilter& filter) {
+  const txn::OpenTransactions& table = service.open();
   if (filter.unfinished && table.size() == table.count(txn::State::rolled_back)) return {};
   std::vector<std::pair<bool, txn::Xid>> result;
   const auto keep_oldest = [&] {
@@ -46,7 +51,8 @@ std::vector<txn::Xid> find_oldest(const txn::OpenTransactions& table, const Tran
       const bool is_tombstone = transaction.state == txn::State::rolled_back;
       if (is_tombstone && filter.unfinished) return;
       cost += 1 + (filter.resource.empty() ? 0 : transaction.branches.size());
-      if (xid > filter.after && matches(name(transaction.state), transaction.branches, filter))
+      if (xid > filter.after && matches(name(transaction.state), transaction.branches, filter) &&
+          (filter.label.empty() || has_wanted_label(xid, service.labels(xid), filter)))
         result.emplace_back(is_tombstone, xid);
     });
     if (result.size() >= 4 * filter.limit) keep_oldest();
@@ -66,7 +72,7 @@ std::vector<TransactionInfo> StatusService::list_transactions(const TransactionF
   std::size_t cost = 0;
   const auto is_full = [&] { return found.size() >= filter.limit || cost >= max_list_cost; };
   if (leader_) {
-    for (const txn::Xid& xid : find_oldest(leader_->transactions().open(), filter)) {
+    for (const txn::Xid& xid : find_oldest(leader_->transactions(), filter)) {
       if (is_full()) break;
       found.push_back(show(xid).value());
       cost += (1 + found.back().branches.size()) * format_cost;
@@ -80,6 +86,7 @@ std::vector<TransactionInfo> StatusService::list_transactions(const TransactionF
     cost += scan_cost;
     if (leader_ && leader_->transactions().open().find(ended.xid) != nullptr) continue;
     if (!matches(name(ended.response.verdict), ended.branches, filter)) continue;
+    if (!has_wanted_label(ended.xid, ended.labels, filter)) continue;
     found.push_back(to_info(ended));
     cost += scan_cost * format_cost;
   }
@@ -91,6 +98,7 @@ std::optional<TransactionInfo> StatusService::show(const txn::Xid& xid) const {
   const txn::Transaction* transaction = leader_ ? leader_->transactions().open().find(xid) : nullptr;
   if (transaction != nullptr) {
     info = to_info(xid, *transaction, leader_->context());
+    info.labels = leader_->transactions().labels(xid);
     // An abort tombstone has no branches.
     const RecentTransactions::Entry* ended =
         info.branches.empty() ? local_.recent_transactions.find(xid) : nullptr;
@@ -127,8 +135,11 @@ std::vector<SagaInfo> StatusService::list_sagas(const SagaFilter& filter) const 
   std::size_t bytes = 0;
   const auto is_full = [&] { return result.size() >= filter.limit || bytes >= max_listed_saga_bytes; };
   const auto should_list = [&](const sagas::Saga& saga) {
+    const sagas::Definition& definition = saga.definition();
     const bool is_listed = !is_full() && (filter.state.empty() || filter.state == name(saga.state())) &&
-                           (filter.name.empty() || filter.name == saga.definition().name);
+                           (filter.name.empty() || filter.name == definition.name) &&
+                           (filter.key.empty() || (definition.key && definition.key->text == filter.key)) &&
+                           matches_label(definition.labels, filter.label);
     if (is_listed) bytes += saga.bytes();
     return is_listed;
   };

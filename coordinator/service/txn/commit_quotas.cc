@@ -54,7 +54,7 @@ bool CommitQuotas::charge_bitmap(Account& account, const txn::Xid& xid) const {
 
 bool CommitQuotas::charge_sagas(Account* account, const CommitRequest& commit) {
   std::size_t bytes = commit.step ? commit.step->output.size() : 0;
-  for (const sagas::Definition& saga : commit.sagas) bytes += saga.memory_bytes();
+  for (const sagas::Definition& saga : commit.sagas) bytes += saga.memory_bytes() + saga.reserved_bytes(0);
   if (bytes == 0) return true;
   if (!is_within_share(account != nullptr ? account->held_saga_bytes : 0, saga_bytes_,
                        limits_.saga_bytes / 4) ||
@@ -72,6 +72,28 @@ void CommitQuotas::release_sagas(const txn::Xid& xid) {
   if (charge.empty()) return;
   if (Account* const account = charge.mapped().account) account->held_saga_bytes -= charge.mapped().amount;
   saga_bytes_ -= charge.mapped().amount;
+}
+
+bool CommitQuotas::charge_labels(const txn::Xid& xid, const Labels& labels) {
+  Account* const account = leader_.owners.find(xid.session);
+  if (!is_within_share(account != nullptr ? account->held_label_bytes : 0, label_bytes_,
+                       limits_.label_bytes)) {
+    leader_.count_rejection("budget.labels");
+    return false;
+  }
+  constexpr std::size_t map_entries_bytes = 320;  // here and in TxnService
+  const std::size_t bytes = label_bytes(labels) + map_entries_bytes;
+  labels_[xid] = {account, bytes};
+  if (account != nullptr) account->held_label_bytes += bytes;
+  label_bytes_ += bytes;
+  return true;
+}
+
+void CommitQuotas::release_labels(const txn::Xid& xid) {
+  const auto charge = labels_.extract(xid);
+  if (charge.empty()) return;
+  if (Account* const account = charge.mapped().account) account->held_label_bytes -= charge.mapped().amount;
+  label_bytes_ -= charge.mapped().amount;
 }
 
 void CommitQuotas::tick() {

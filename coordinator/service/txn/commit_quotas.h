@@ -18,6 +18,7 @@ class CommitQuotas {
     std::size_t resource_names = 0;
     std::size_t saga_bytes = 0;  // commits that are not decided yet may hold a quarter
     std::size_t committed_bits_bytes = 0;
+    std::size_t label_bytes = 0;
   };
   CommitQuotas(const Limits& limits, LeaderContext& leader) : limits_(limits), leader_(leader) {}
 
@@ -28,6 +29,10 @@ class CommitQuotas {
   // Releases the sagas of a transaction that has been decided or rolled back, or whose commit was rejected.
   void release_sagas(const txn::Xid& xid);
   [[nodiscard]] std::size_t saga_bytes() const { return saga_bytes_; }
+  // Charges the labels of a transaction until it finishes. Returns false if they exceed the principal's share.
+  [[nodiscard]] bool charge_labels(const txn::Xid& xid, const Labels& labels);
+  void release_labels(const txn::Xid& xid);
+  [[nodiscard]] std::size_t held_label_bytes() const { return label_bytes_; }
   void tick();
 
  private:
@@ -46,6 +51,8 @@ class CommitQuotas {
   std::unordered_map<std::string, Charge> names_;
   std::unordered_map<txn::Xid, Charge> sagas_;
   std::size_t saga_bytes_ = 0;
+  std::unordered_map<txn::Xid, Charge> labels_;
+  std::size_t label_bytes_ = 0;
   std::uint64_t next_release_ms_ = 0;
 };
 

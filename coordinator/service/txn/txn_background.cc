@@ -31,7 +31,7 @@ std::vector<txn::Xid> TxnService::process_output() {
 }
 
 void TxnService::propose(txn::Decide decide) {
-  const auto details = details_.extract(decide.xid);
+  auto details = details_.extract(decide.xid);
   if (details.empty()) return leader_.propose(machine::Command(machine::Decide{std::move(decide)}));
   machine::Decide record{std::move(decide), std::move(details.mapped().name), {}};
   for (sagas::Definition& saga : details.mapped().sagas)
@@ -39,6 +39,11 @@ void TxnService::propose(txn::Decide decide) {
                             std::move(saga),
                             record.timestamp_ms});
   record.step = std::move(details.mapped().step);
+  if (!details.mapped().labels.empty()) {
+    record.labels = details.mapped().labels;
+    details.mapped() = {record.name, {}, {}, {}, record.labels};
+    details_.insert(std::move(details));
+  }
   leader_.propose(machine::Command(std::move(record)));
 }
 
@@ -66,6 +71,8 @@ void TxnService::on_outcome(txn::OutcomeEvent event) {
   if (!details.empty()) {
     ended.name = std::move(details.mapped().name);
     ended.reason = std::move(details.mapped().reason);
+    ended.labels = std::move(details.mapped().labels);
+    if (!ended.labels.empty()) quotas_.release_labels(event.xid);
   }
   if (is_rollback) leader_.history.rolled_back(ended);
   recent_.add(std::move(ended));
@@ -140,8 +147,9 @@ void TxnService::on_decided(const txn::Decide& decide) {
   table_.decided(decide.xid);
 }
 
-void TxnService::on_decision_rejected(const txn::Xid& xid) {
-  if (xid.deciding_term() == leader_.term) table_.decision_rejected(xid);
+void TxnService::on_decision_rejected(const machine::Decide& decide) {
+  if (decide.xid.deciding_term() != leader_.term) return;
+  table_.decision_rejected(decide.xid, decide.step ? txn::Reason::step_obsolete : txn::Reason::duplicate_key);
 }
 
 void TxnService::on_forced(const txn::ForceBranch& force) {

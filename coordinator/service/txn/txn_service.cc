@@ -31,7 +31,9 @@ TxnService::TxnService(const TxnServiceOptions& options, LeaderContext& leader)
       recent_(leader.local.recent_transactions),
       table_(options.open, leader.term, leader.machine.decisions()),
       saga_quota_(options.max_saga_bytes),
-      quotas_({options.open.max_resources, options.max_saga_bytes, options.committed_bits_bytes}, leader) {
+      quotas_({options.open.max_resources, options.max_saga_bytes, options.committed_bits_bytes,
+               options.open.max_state_bytes / 16},
+              leader) {
   update_time();
   table_.set_principals([&owners = leader.owners](std::uint32_t session) {
     Account* const account = owners.find(session);
@@ -39,7 +41,7 @@ TxnService::TxnService(const TxnServiceOptions& options, LeaderContext& leader)
   });
   table_.set_other_bytes([this] {
     return leader_.machine.sagas().bytes() + leader_.machine.locks().bytes() + quotas_.saga_bytes() +
-           leader_.in_flight_bytes;
+           leader_.machine.keys().bytes() + quotas_.held_label_bytes() + leader_.in_flight_bytes;
   });
   on_session_opened(xid_sessions_[""].number = leader.next_session());
 }
@@ -82,7 +84,8 @@ Result<BeginResponse, Error> TxnService::begin(std::uint32_t timeout_s, const st
 }
 
 void TxnService::update_usage(Account& account) const {
-  account.transactions.saga_bytes = saga_quota_.principal_bytes(account.principal) + account.held_saga_bytes;
+  account.transactions.saga_bytes = saga_quota_.principal_bytes(account.principal) + account.held_saga_bytes +
+                                    leader_.machine.keys().principal_bytes(account.principal);
   account.transactions.lock_bytes = account.leases * locks::LockTable::lease_bytes +
                                     account.lock_requests * locks::LockTable::request_bytes;
 }
@@ -160,6 +163,9 @@ void TxnService::commit(CommitRequest commit, OutcomeCallback done) {
   const bool begins_sagas = !commit.sagas.empty();
   const bool is_first = is_open_or_new(xid);
   const sagas::SagaTable& running = leader_.machine.sagas();
+  for (const sagas::Definition& saga : commit.sagas)
+    if (is_first && check_destinations(leader_.http_steps, saga))
+      return done({txn::Verdict::invalid, txn::Reason::unknown_destination});
   if (is_first && begins_sagas && check_state_quota(leader_.owners.find(xid.session)))
     return done({txn::Verdict::overloaded, txn::Reason::state_quota_full});
   if (is_first && ((begins_sagas && saga_quota_.rejects(commit.sagas, xid, running)) ||
@@ -168,12 +174,16 @@ void TxnService::commit(CommitRequest commit, OutcomeCallback done) {
   if (const auto reason = is_first ? quotas_.admit(commit, table_.find(xid)) : std::nullopt)
     return done({txn::Verdict::overloaded, *reason});
   const bool involves_saga = begins_sagas || commit.step;
-  const bool has_details = (involves_saga || !commit.name.empty()) && is_first;
+  const bool has_details = (involves_saga || !commit.name.empty() || !commit.labels.empty()) && is_first;
   const txn::Response response =
       finish_response(xid, table_.commit(xid, commit.preparations, leader_.clock_ms(), involves_saga));
   if (is_first && response.verdict != txn::Verdict::pending) quotas_.release_sagas(xid);
   if (has_details)
-    save_details(xid, {std::move(commit.name), {}, std::move(commit.sagas), std::move(commit.step)});
+    save_details(xid, {std::move(commit.name),
+                       {},
+                       std::move(commit.sagas),
+                       std::move(commit.step),
+                       std::move(commit.labels)});
   const bool waits = commit.wait_finished_ms > 0;
   const bool must_wait = response.verdict == txn::Verdict::pending ||
                          (waits && response.verdict == txn::Verdict::committed && response.unfinished > 0);
@@ -187,9 +197,12 @@ void TxnService::commit(CommitRequest commit, OutcomeCallback done) {
 void TxnService::rollback(RollbackRequest rollback, OutcomeCallback done) {
   const txn::Xid xid = rollback.xid;
   resume(xid);
-  const bool has_details = !(rollback.name.empty() && rollback.reason.empty()) && is_open_or_new(xid);
+  const bool has_details =
+      !(rollback.name.empty() && rollback.reason.empty() && rollback.labels.empty()) && is_open_or_new(xid);
   const txn::Response response = finish_response(xid, table_.rollback(xid, leader_.clock_ms()));
-  if (has_details) save_details(xid, {std::move(rollback.name), std::move(rollback.reason), {}, {}});
+  if (has_details)
+    save_details(xid,
+                 {std::move(rollback.name), std::move(rollback.reason), {}, {}, std::move(rollback.labels)});
   const bool must_wait = rollback.wait_finished_ms > 0 && response.verdict == txn::Verdict::rolled_back &&
                          response.unfinished > 0;
   if (!must_wait) return done(response);
@@ -204,8 +217,18 @@ void TxnService::save_details(const txn::Xid& xid, RequestDetails&& details) {
       transaction->state == txn::State::committing)
     return;
   if (transaction->state == txn::State::rolling_back)
-    details = {std::move(details.name), std::move(details.reason), {}, {}};
-  details_.try_emplace(xid, std::move(details));
+    details = {std::move(details.name), std::move(details.reason), {}, {}, std::move(details.labels)};
+  const auto [saved, is_new] = details_.try_emplace(xid, std::move(details));
+  // Labels serve only for searching, so a lack of memory drops them instead of failing the request.
+  Labels& held = saved->second.labels;
+  if (is_new && !held.empty() && !quotas_.charge_labels(xid, held)) held = Labels();
+}
+
+const Labels& TxnService::labels(const txn::Xid& xid) const {
+  static const Labels none;
+  if (const auto it = details_.find(xid); it != details_.end()) return it->second.labels;
+  const RecentTransactions::Entry* const ended = recent_.find(xid);
+  return ended != nullptr ? ended->labels : none;
 }
 
 txn::Response TxnService::outcome(const txn::Xid& xid, const std::optional<txn::Preparation>& preparation,
@@ -239,6 +262,7 @@ std::vector<Limit> TxnService::limits() const {
           {"transactions.max_resources", leader_.machine.decisions().resources().size(),
            options_.open.max_resources},
           {"budget.sagas", leader_.machine.sagas().bytes(), options_.max_saga_bytes},
+          {"budget.keys", leader_.machine.keys().bytes(), options_.max_key_bytes},
           {"budget.undelivered", table_.weights().committing, options_.open.max_undelivered}};
 }
 

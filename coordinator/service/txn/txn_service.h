@@ -32,6 +32,8 @@ struct TxnServiceOptions {
   std::size_t resume_batch_size = 4'096;
   // Maximum total size of the running sagas.
   std::size_t max_saga_bytes = 1u << 30;
+  // Maximum total size of the idempotency keys and their results. Keys beyond a quarter of it expire early.
+  std::size_t max_key_bytes = 1u << 30;
 };
 
 class TxnService final : public TxnApi {
@@ -52,6 +54,9 @@ class TxnService final : public TxnApi {
   // Returns true if the transaction began in this term and can still commit.
   [[nodiscard]] bool is_open(const txn::Xid& xid);
 
+  // Returns the labels of an unfinished or recently finished transaction, as far as this leader has received them.
+  [[nodiscard]] const Labels& labels(const txn::Xid& xid) const;
+
   // Returns an error, and counts it, if the state quota admits no new work of this account, which may be null.
   [[nodiscard]] std::optional<Error> check_state_quota(Account* account);
   // Returns whether the saga may store an output of this size.
@@ -65,7 +70,7 @@ class TxnService final : public TxnApi {
   void retire_session(std::uint32_t session) { table_.retire_session(session); }
   void on_decided(const txn::Decide& decide);
   // Handles a decision that the state machine rejected or ignored.
-  void on_decision_rejected(const txn::Xid& xid);
+  void on_decision_rejected(const machine::Decide& decide);
   void on_forced(const txn::ForceBranch& force);
   void on_confirmed(const Delivery::Confirmed& event);
 
@@ -105,6 +110,7 @@ class TxnService final : public TxnApi {
     std::string reason;
     std::vector<sagas::Definition> sagas;
     std::optional<sagas::TransactionalStep> step;
+    Labels labels;
   };
   [[nodiscard]] bool is_overloaded(const txn::Xid& xid, const std::string& resource) const;
   [[nodiscard]] bool is_open_or_new(const txn::Xid& xid) const;
@@ -129,8 +135,8 @@ class TxnService final : public TxnApi {
   std::function<void(const txn::Xid&)> on_finished_ = [](const txn::Xid&) {};
   sagas::Quota saga_quota_;
   CommitQuotas quotas_;
-  std::unordered_map<txn::Xid, RequestDetails>
-      details_;  // kept until the decision is proposed or the rollback finishes
+  // Kept until the rollback finishes or the decision is proposed; with labels, until the commit finishes.
+  std::unordered_map<txn::Xid, RequestDetails> details_;
   Counters counters_;
   DecisionLatency decision_latency_;
   // The session in the xids that begin() creates.

@@ -134,6 +134,7 @@ TransactionInfo to_info(const RecentTransactions::Entry& ended) {
   info.end_time_ms = number(ended.at_ms);
   info.name = ended.name;
   info.message = ended.reason;
+  info.labels = ended.labels;
   for (const txn::OpenBranch& branch : ended.branches) info.branches.push_back(make_info(ended.xid, branch));
   return info;
 }
@@ -149,9 +150,10 @@ TransactionInfo to_info(const txn::Decision& decision, const txn::ResourceNames&
   return info;
 }
 
-TransactionInfo to_info(const txn::Decide& decide, const std::string& name) {
+TransactionInfo to_info(const machine::Decide& decide) {
   TransactionInfo info = make_info(decide.xid, txn::name(txn::Verdict::committed), txn::Reason::none);
-  info.name = name;
+  info.name = decide.name;
+  info.labels = decide.labels;
   info.decided_ms = info.end_time_ms = number(decide.timestamp_ms);
   for (const txn::ProposedBranch& branch : decide.branches)
     info.branches.push_back(make_info(branch.preparation, branch.resource, "committed"));

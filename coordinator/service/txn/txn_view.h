@@ -15,7 +15,7 @@ namespace vow::services {
 // Formats a transaction that is known only from the replicated state.
 [[nodiscard]] TransactionInfo to_info(const txn::Decision& decision, const txn::ResourceNames& resources);
 // Format log records: a commit decision, and a forced branch.
-[[nodiscard]] TransactionInfo to_info(const txn::Decide& decide, const std::string& name);
+[[nodiscard]] TransactionInfo to_info(const machine::Decide& decide);
 [[nodiscard]] TransactionInfo to_info(const txn::ForceBranch& force);
 [[nodiscard]] TransactionInfo to_info(const txn::ForceOutcome& force);
 // Formats a transaction of which only the outcome is known.

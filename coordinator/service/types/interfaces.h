@@ -57,13 +57,23 @@ class TxnApi {
 class SagaApi {
  public:
   virtual ~SagaApi() = default;
-  // Appends a step to a dynamic saga. Responds when the step completes or the saga aborts, or after `wait_ms`.
-  virtual void add_step(sagas::AddStep step, std::uint32_t wait_ms, SagaStatusCallback done) = 0;
-  // Completes a dynamic saga, or aborts it if `abort_reason` is set.
-  virtual void end_saga(const sagas::SagaId& saga, std::optional<std::string> abort_reason,
-                        SagaStatusCallback done) = 0;
+  // Appends a step to a saga as code, or compares it with the step at its position. Responds when that step completes or
+  // the run must end.
+  virtual void add_step(const wire::AddStepRequest& request, Callback<wire::AddStepResponse> done) = 0;
+  // Proposes to complete or abort a saga as code whose function has ended.
+  [[nodiscard]] virtual Result<void, Error> end_saga(const wire::EndSagaRequest& request) = 0;
   // Responds when the saga has ended, or after `wait_ms`.
   virtual void await_saga(const sagas::SagaId& saga, std::uint32_t wait_ms, SagaStatusCallback done) = 0;
+};
+
+// Starting and signaling sagas. Leader only.
+class SagaStartApi {
+ public:
+  virtual ~SagaStartApi() = default;
+  // Starts a saga, or finds the one with the same key. Responds when it has finished, or after `wait_ms`.
+  virtual void start_saga(StartSagaRequest request, SagaStatusCallback done) = 0;
+  // Responds after the signal has been applied, or immediately if it can have no effect.
+  virtual void signal_saga(SignalRequest request, Callback<wire::SignalResponse> done) = 0;
 };
 
 // Named locks and their leases. Leader only.
@@ -123,6 +133,10 @@ class AccessApi {
   [[nodiscard]] virtual Owner transaction_owner(const txn::Xid& xid) const = 0;
   [[nodiscard]] virtual Owner lease_owner(std::int64_t lease) const = 0;
   [[nodiscard]] virtual Owner saga_owner(const sagas::SagaId& saga) const = 0;
+  // Returns null unless the saga is unfinished.
+  [[nodiscard]] virtual const sagas::Definition* saga_definition(const sagas::SagaId& saga) const = 0;
+  [[nodiscard]] virtual std::optional<sagas::SagaId> keyed_saga(const std::string& principal,
+                                                                const sagas::Digest& key_hash) const = 0;
   // Return the resource that is stored with a branch, a pending command or a step, or null if there is none.
   [[nodiscard]] virtual const std::string* branch_resource(const txn::Xid& xid,
                                                            const txn::BranchName& branch) const = 0;

@@ -12,7 +12,8 @@ std::size_t entry_bytes(const RecentTransactions::Entry& entry) {
     return text.size() < 16 ? 0 : text.size() + allocation_bytes;
   };
   std::size_t bytes = sizeof(entry) + SlotIndex::entry_bytes + heap(entry.name) + heap(entry.reason) +
-                      entry.branches.capacity() * sizeof(txn::OpenBranch) + allocation_bytes;
+                      entry.branches.capacity() * sizeof(txn::OpenBranch) + allocation_bytes +
+                      label_bytes(entry.labels);
   for (const txn::OpenBranch& branch : entry.branches) bytes += heap(branch.resource);
   return bytes;
 }

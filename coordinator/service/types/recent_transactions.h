@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "coordinator/common/base/slot_index.h"
+#include "coordinator/common/types/labels.h"
 #include "coordinator/state/txn/open_transactions.h"
 
 namespace vow::services {
@@ -24,6 +25,7 @@ class RecentTransactions {
     std::string name{};
     std::string reason{};
     txn::EventTime decided{};
+    Labels labels{};
   };
 
   explicit RecentTransactions(std::size_t capacity, std::size_t max_bytes = ~std::size_t{0})

@@ -10,8 +10,10 @@
 #include <utility>
 #include <vector>
 
+#include "coordinator/common/base/boxed.h"
 #include "coordinator/common/base/ids.h"
 #include "coordinator/common/base/result.h"
+#include "coordinator/common/types/labels.h"
 #include "coordinator/common/types/verdict.h"
 #include "coordinator/service/types/request_context.h"
 #include "coordinator/service/types/work_key.h"
@@ -35,6 +37,7 @@ struct Error {
     unknown = 7,          // proposed, and may or may not take effect
     unauthenticated = 8,  // the credentials are missing, invalid, revoked or expired
     forbidden = 9,        // the principal lacks a role, a name or the ownership
+    conflict = 10,        // the idempotency key belongs to a saga with other content
   };
   Code code = Code::invalid;
   std::string message;
@@ -51,10 +54,15 @@ struct ServedResource {
   std::uint32_t weight = 1;  // for the weighted policy
 };
 
+// Returns the resource that a process serves by defining a saga as code. Grants name it too.
+[[nodiscard]] inline std::string saga_resource(const std::string& saga_name) { return "saga:" + saga_name; }
+[[nodiscard]] inline bool is_saga_resource(const std::string& resource) {
+  return resource.starts_with("saga:");
+}
+
 struct OpenSessionRequest {
   std::string process;                     // for display, e.g. "payments/7f3a@host"
   std::vector<ServedResource> resources;   // empty if the client only initiates transactions
-  std::uint64_t owner = 0;                 // saga owner ID: random, and shared by all sessions of the process
   std::shared_ptr<const Caller> caller{};  // null if authentication is disabled
   std::optional<wire::KnownEpoch> known_epoch{};
 };
@@ -119,6 +127,14 @@ struct StepTask {
       output{};  // compensation only: the step's output, if its completion is replicated
 };
 
+// The details that a process needs to run the function of a saga.
+struct RunTask {
+  std::string saga;
+  std::string name;
+  std::string input;      // JSON
+  std::size_t steps = 0;  // recorded so far
+};
+
 struct Command {
   txn::Action action = txn::Action::commit;
   txn::Xid xid;
@@ -126,6 +142,7 @@ struct Command {
   std::string resource;  // for a saga step, its call, e.g. "hotels/book"
   std::uint32_t attempt = 1;
   std::optional<StepTask> step{};
+  Boxed<RunTask> run{};
 };
 
 struct PollResponse {
@@ -147,6 +164,7 @@ struct CommitRequest {
   // Set if the transaction executes or compensates a saga step. It then commits only if the saga still needs
   // that step.
   std::optional<sagas::TransactionalStep> step{};
+  Labels labels{};
 };
 
 struct RollbackRequest {
@@ -156,8 +174,23 @@ struct RollbackRequest {
   // For display.
   std::string name{};
   std::string reason{};
+  Labels labels{};
 };
 using OutcomeCallback = Responder<const txn::Response&>;
+
+struct StartSagaRequest {
+  sagas::Definition definition{};  // with its principal and key
+  std::uint32_t wait_ms = 0;       // maximum wait for the saga to finish
+};
+
+struct SignalRequest {
+  std::optional<sagas::SagaId> saga{};  // if absent, the next three members select the saga
+  std::string saga_name{};              // for authorization
+  sagas::Digest key_hash{};
+  std::string principal{};
+  std::string name{};
+  std::string body{};  // JSON, or empty
+};
 
 // The display types are defined in thrift/client.thrift.
 using wire::BranchInfo;
@@ -177,6 +210,8 @@ struct SagaFilter {
   std::size_t limit = 100;
   bool unfinished = false;
   sagas::SagaId after{};
+  std::string label{};  // empty matches all
+  std::string key{};    // empty matches all
 };
 
 struct TransactionFilter {
@@ -185,6 +220,8 @@ struct TransactionFilter {
   std::size_t limit = 100;
   bool unfinished = false;
   txn::Xid after{};
+  std::string label{};       // empty matches all
+  txn::Xid first_attempt{};  // matches even without the label
 };
 
 // A metric sample. The `buckets` of a histogram are upper bounds with cumulative counts.

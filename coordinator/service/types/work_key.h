@@ -17,6 +17,9 @@ struct StepKey {
   bool compensates = false;
   bool was_completed = false;  // for a compensation: the completion of the step is replicated
 
+  // The value of `step` for a run of the function of a saga as code. `attempt` then identifies the run.
+  static constexpr std::uint16_t run = 999;
+
   bool operator==(const StepKey&) const = default;
 };
 

@@ -9,6 +9,9 @@ namespace {
 
 // `text` may itself be a pattern. The result is then true if `pattern` matches every name that `text` does.
 bool matches(std::string_view pattern, std::string_view text) {
+  // A pattern for other names, such as "s*", must not grant these rights by accident.
+  for (const char* prefix : {"saga:", "signal:"})
+    if (text.starts_with(prefix) && pattern != "*" && !pattern.starts_with(prefix)) return false;
   return pattern.ends_with('*') ? text.starts_with(pattern.substr(0, pattern.size() - 1)) : pattern == text;
 }
 

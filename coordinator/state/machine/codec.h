@@ -21,6 +21,7 @@
 #include <thrift/protocol/TCompactProtocol.h>
 #include <thrift/transport/TBufferTransports.h>
 
+#include "coordinator/common/base/boxed.h"
 #include "coordinator/common/base/bytes.h"
 #include "coordinator/common/types/branch.h"
 #include "coordinator/common/types/xid.h"
@@ -46,7 +47,7 @@ struct Field {
 template <class Value, class T>
 concept Is = std::is_same_v<std::remove_const_t<Value>, T>;
 template <class T>
-concept Optional = Is<T, std::optional<typename T::value_type>>;
+concept Optional = Is<T, std::optional<typename T::value_type>> || Is<T, Boxed<typename T::value_type>>;
 template <class T>
 concept StrongInteger = std::is_class_v<T> && requires(T number) {
   number.is_zero();
@@ -203,6 +204,7 @@ class Decoder {
     } else if constexpr (wire_type<T>() == protocol::T_I64) {
       value = static_cast<T>(read_u64());
     } else if constexpr (wire_type<T>() == protocol::T_LIST) {
+      value.clear();  // a member may have default elements
       for (std::uint32_t left = read_list_header(wire_type<typename T::value_type>()); left > 0; --left) {
         typename T::value_type element{};
         read(element);
@@ -243,7 +245,7 @@ class Decoder {
   return encoder.take(std::move(prefix));
 }
 
-// Returns false unless the bytes are exactly one valid struct. The lists in `value` must be empty.
+// Returns false unless the bytes are exactly one valid struct.
 [[nodiscard]] bool decode_struct(std::string_view bytes, auto& value) {
   Decoder decoder(bytes);
   return decoder.next(value) && decoder.at_end();

@@ -14,7 +14,9 @@ void map_fields(auto& codec, Is<sagas::StartSaga> auto& v) { map_fields(codec, v
 void map_fields(auto& codec, Is<sagas::TransactionalStep> auto& v) {
   schema::TransactionalStep(codec, v.saga, v.task.step, v.task.compensation, v.output);
 }
-void map_fields(auto& codec, Is<Decide> auto& v) { schema::DecideExtension(codec, v.sagas, v.step); }
+void map_fields(auto& codec, Is<Decide> auto& v) {
+  schema::DecideExtension(codec, v.sagas, v.step, v.labels);
+}
 
 namespace {
 
@@ -44,6 +46,9 @@ constexpr std::tuple struct_commands{
     KindOf<sagas::AdministerSaga>{CommandKind::administer_saga},
     KindOf<sagas::AddStep>{CommandKind::add_step},
     KindOf<sagas::CloseSaga>{CommandKind::close_saga},
+    KindOf<sagas::FireTimer>{CommandKind::fire_timer},
+    KindOf<sagas::SignalSaga>{CommandKind::signal_saga},
+    KindOf<sagas::ExpireKeys>{CommandKind::expire_keys},
     KindOf<locks::OpenLease>{CommandKind::open_lease},
     KindOf<locks::EndLease>{CommandKind::end_lease},
     KindOf<locks::AcquireLock>{CommandKind::acquire_lock},
@@ -75,7 +80,7 @@ std::string encode_decide(const Decide& decide) {
     out.u64(branch.preparation.nonce.value());
     out.bytes(branch.resource);
   }
-  if (decide.sagas.empty() && !decide.step) return out.take() + empty_extension[0];
+  if (decide.sagas.empty() && !decide.step && decide.labels.empty()) return out.take() + empty_extension[0];
   return encode_struct(decide, out.take());
 }
 

@@ -12,6 +12,7 @@
 #include "coordinator/state/lock/records.h"
 #include "coordinator/state/machine/members.h"
 #include "coordinator/state/machine/restore.h"
+#include "coordinator/state/saga/key_table.h"
 #include "coordinator/state/saga/records.h"
 #include "coordinator/state/txn/decision.h"
 #include "coordinator/state/txn/epochs.h"
@@ -24,6 +25,7 @@ struct Decide : txn::Decide {
   std::string name{};  // for display; not part of the state
   std::vector<sagas::StartSaga> sagas{};
   std::optional<sagas::TransactionalStep> step{};
+  Labels labels{};  // for searching; not part of the state
   bool operator==(const Decide&) const = default;
 };
 
@@ -52,7 +54,8 @@ using Command =
     std::variant<Decide, txn::Finish, txn::AdvanceTime, txn::ForceBranch, Bootstrap, UpdateMember,
                  txn::ResetTime, txn::BeginEpoch, txn::ForceOutcome, FinishRecovery, sagas::CompleteStep,
                  sagas::CompensateStep, sagas::AbortSaga, sagas::AdministerSaga, sagas::AddStep,
-                 sagas::CloseSaga, locks::Record, access::Record, DeclareMembers, RemoveMember>;
+                 sagas::CloseSaga, sagas::FireTimer, sagas::SignalSaga, sagas::ExpireKeys, locks::Record,
+                 access::Record, DeclareMembers, RemoveMember>;
 
 [[nodiscard]] std::string encode(const Command& command);
 // Returns nothing if the bytes are malformed, or use a command or field that this binary does not know.

@@ -20,19 +20,30 @@ Effect Machine::apply(storage::LogPosition position, const Command& command) {
     // A duplicate decision must not start its sagas again: they may have finished since.
     Effect operator()(const Decide& decide) const {
       using DecideResult = txn::Decisions::DecideResult;
+      if (machine.has_taken_key(decide) &&
+          machine.decisions_.check_decide(decide.xid, position.term) == DecideResult::applied)
+        return Effect::rejected;
       if (decide.step &&
           machine.decisions_.check_decide(decide.xid, position.term) == DecideResult::applied &&
           (*this)(*decide.step) == Effect::ignored && !VOW_INJECTED_BUG(saga_step_committed_twice))
         return Effect::rejected;
       if (machine.decisions_.decide(decide, position.term) != DecideResult::applied) return Effect::ignored;
-      for (const sagas::StartSaga& start : decide.sagas) (void)machine.sagas_.apply(start, position.term);
+      for (const sagas::StartSaga& start : decide.sagas) machine.start_saga(start, position.term);
       return Effect::applied;
     }
     Effect operator()(const sagas::Record& record) const {
+      // The next leader's clock must not start before the stamp of a timer.
+      machine.decisions_.observe_time(timestamp_of(record));
       sagas::SagaTable::Effect effect = machine.sagas_.apply(record, position.term);
-      if (effect.finished)
+      machine.signal_result_ = effect.signal;
+      if (effect.finished) {
+        machine.keys_.finish(effect.saga, *effect.finished, machine.decisions_.time_ms());
         machine.finished_saga_ = sagas::SagaTable::Entry{effect.saga, *std::move(effect.finished)};
+      }
       return effect_if(effect.changed);
+    }
+    Effect operator()(const sagas::ExpireKeys& expiry) const {
+      return effect_if(machine.keys_.expire(expiry));
     }
     Effect operator()(const locks::Record& record) const {
       machine.lock_effect_ = machine.locks_.apply(record, position.term);
@@ -67,6 +78,7 @@ Effect Machine::apply(storage::LogPosition position, const Command& command) {
     Effect operator()(const txn::ResetTime& reset) const {
       machine.decisions_.reset_time(reset, position.term);
       machine.sagas_.reset_time(reset.timestamp_ms);
+      machine.keys_.reset_time(reset.timestamp_ms);
       return Effect::applied;
     }
     Effect operator()(const Bootstrap& bootstrap) const {
@@ -90,6 +102,22 @@ Effect Machine::apply(storage::LogPosition position, const Command& command) {
   };
   finished_saga_.reset();
   return std::visit(Visitor{*this, position}, command);
+}
+
+// The leader's own check misses the keys of decisions that are proposed and not applied yet.
+bool Machine::has_taken_key(const Decide& decide) const {
+  if (VOW_INJECTED_BUG(saga_key_checked_before_apply)) return false;
+  return std::ranges::any_of(decide.sagas, [this](const sagas::StartSaga& start) {
+    const sagas::Definition& definition = start.definition;
+    return definition.key && keys_.find(definition.principal, definition.key->key_hash) != nullptr;
+  });
+}
+
+void Machine::start_saga(const sagas::StartSaga& start, Term term) {
+  (void)sagas_.apply(start, term);
+  if (const auto& key = start.definition.key)
+    keys_.insert(
+        {start.definition.principal, key->key_hash, key->content_hash, start.saga, key->is_generated});
 }
 
 // A member that moves takes its declared address along, unless a replacement has already taken that address over.

@@ -1,4 +1,5 @@
-// The replicated state machine: cluster identity, member addresses, decisions, running sagas, locks and grants.
+// The replicated state machine: cluster identity, member addresses, decisions, running sagas, idempotency keys,
+// locks and grants.
 //
 // All replicas apply the same commands in the same order and reach the same state.
 #pragma once
@@ -18,8 +19,8 @@ namespace vow::machine {
 // The result of a command, for its proposer.
 enum class Effect : std::uint8_t {
   applied,
-  rejected,  // a decision for an obsolete saga step; the transaction is rolled back
-  ignored,   // a duplicate, a decision of another term or cluster, or a command whose target does not exist
+  rejected,  // a decision for an obsolete saga step, or with a key that is taken; the transaction is rolled back
+  ignored,  // a duplicate, a decision of another term or cluster, or a command whose target does not exist
 };
 
 class Machine {
@@ -35,8 +36,11 @@ class Machine {
 
   [[nodiscard]] const txn::Decisions& decisions() const { return decisions_; }
   [[nodiscard]] const sagas::SagaTable& sagas() const { return sagas_; }
+  [[nodiscard]] const sagas::KeyTable& keys() const { return keys_; }
   // Returns the saga that the last command finished, if any. It is not part of the replicated state.
   [[nodiscard]] const std::optional<sagas::SagaTable::Entry>& finished_saga() const { return finished_saga_; }
+  // Returns the result of the last saga command, if that was a signal. It is not part of the replicated state.
+  [[nodiscard]] sagas::SignalResult signal_result() const { return signal_result_; }
   [[nodiscard]] const RestoreInfo& restore_info() const { return restore_info_; }
   [[nodiscard]] const locks::LockTable& locks() const { return locks_; }
   // Returns the result of the last lock command. It is not part of the replicated state.
@@ -48,8 +52,10 @@ class Machine {
   // Returns the position of the last applied entry.
   [[nodiscard]] storage::LogPosition applied() const { return applied_; }
 
-  // Returns an upper estimate of the memory of the decisions, sagas and locks.
-  [[nodiscard]] std::size_t bytes() const { return decisions_.bytes() + sagas_.bytes() + locks_.bytes(); }
+  // Returns an upper estimate of the memory of the decisions, sagas, keys and locks.
+  [[nodiscard]] std::size_t bytes() const {
+    return decisions_.bytes() + sagas_.bytes() + keys_.bytes() + locks_.bytes();
+  }
 
   void check_invariants() const { decisions_.check_invariants(); }
 
@@ -62,9 +68,11 @@ class Machine {
     std::shared_ptr<const access::AccessTable> access;
     RestoreInfo restore_info;
     Roster roster;
+    sagas::KeyTable::Storage::Frozen keys;
   };
   [[nodiscard]] Frozen freeze() {
-    return {members_, decisions_.freeze(), sagas_.freeze(), locks_.freeze(), access_, restore_info_, roster_};
+    return {members_, decisions_.freeze(), sagas_.freeze(), locks_.freeze(),
+            access_,  restore_info_,       roster_,         keys_.freeze()};
   }
   void restore(Members members) { members_ = std::move(members); }
   void restore(RestoreInfo info) { restore_info_ = std::move(info); }
@@ -74,9 +82,12 @@ class Machine {
   }
   [[nodiscard]] txn::Decisions& mutable_decisions() { return decisions_; }
   [[nodiscard]] bool restore(sagas::SagaTable::Entry saga) { return sagas_.restore(std::move(saga)); }
+  [[nodiscard]] bool restore(sagas::KeyTable::Entry key) { return keys_.insert(std::move(key)); }
   [[nodiscard]] locks::LockTable& mutable_locks() { return locks_; }
 
  private:
+  [[nodiscard]] bool has_taken_key(const Decide& decide) const;
+  void start_saga(const sagas::StartSaga& start, Term term);
   void update_member(const UpdateMember& update);
   void remove_member(NodeId node);
 
@@ -85,7 +96,9 @@ class Machine {
   Roster roster_;
   txn::Decisions decisions_;
   sagas::SagaTable sagas_;
+  sagas::KeyTable keys_;
   std::optional<sagas::SagaTable::Entry> finished_saga_;
+  sagas::SignalResult signal_result_ = sagas::SignalResult::saga_finished;
   locks::LockTable locks_;
   locks::Effect lock_effect_;
   RestoreInfo restore_info_;

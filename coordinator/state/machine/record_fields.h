@@ -58,42 +58,74 @@ void map_fields(auto& codec, Is<sagas::SagaId> auto& v) { schema::SagaId(codec, 
 void map_fields(auto& codec, Is<sagas::RetryPolicy> auto& v) {
   schema::RetryPolicy(codec, v.max_attempts, v.initial_backoff_ms, v.max_backoff_ms);
 }
+void map_fields(auto& codec, Is<sagas::Condition> auto& v) {
+  schema::Condition(codec, v.reference, v.op, v.literal);
+}
+void map_fields(auto& codec, Is<sagas::Header> auto& v) { schema::HttpHeader(codec, v.name, v.value); }
+void map_fields(auto& codec, Is<sagas::HttpOptions> auto& v) {
+  schema::HttpOptions(codec, v.headers, v.body, v.timeout_ms, v.reject_on, v.accept_on);
+}
 void map_fields(auto& codec, Is<sagas::Step> auto& v) {
   schema::StepDefinition(codec, v.name, v.call, v.compensation, v.input, v.dependencies, v.pivot,
-                         v.retry_policy);
+                         v.retry_policy, v.kind, v.in_doubt, v.duration_ms, v.signal, v.when, v.reject_when,
+                         v.output, v.http, v.compensation_http, v.is_until);
+}
+void map_fields(auto& codec, Is<sagas::StartKey> auto& v) {
+  schema::StartKey(codec, v.text, v.key_hash, v.content_hash, v.is_generated);
+}
+void map_fields(auto& codec, Is<sagas::KeyTable::Entry> auto& v) {
+  schema::SagaKey(codec, v.principal, v.key_hash, v.content_hash, v.saga, v.is_generated, v.outcome,
+                  v.finished_ms, v.detail);
+}
+void map_fields(auto& codec, Is<sagas::ExpireKeys> auto& v) {
+  schema::ExpireKeys(codec, v.generated_before_ms, v.chosen_before_ms);
 }
 void map_fields(auto& codec, Is<sagas::Definition> auto& v) {
-  schema::SagaDefinition(codec, v.name, v.input, v.steps, v.timeout_ms, v.owner, v.principal);
+  schema::SagaDefinition(codec, v.name, v.input, v.steps, v.timeout_ms, v.is_code, v.principal, v.result,
+                         v.on_end, v.labels, v.key);
   for (std::size_t i = 0; i < v.steps.size(); ++i) {
     for (const std::size_t dependency : v.steps[i].dependencies) codec.require(dependency < i);
   }
 }
 void map_fields(auto& codec, Is<sagas::CompleteStep> auto& v) {
-  schema::CompleteStep(codec, v.saga, v.step, v.output, v.transactional);
+  schema::CompleteStep(codec, v.saga, v.step, v.output, v.transactional, v.timestamp_ms);
 }
 void map_fields(auto& codec, Is<sagas::CompensateStep> auto& v) {
-  schema::CompensateStep(codec, v.saga, v.step, v.was_completed, v.transactional);
+  schema::CompensateStep(codec, v.saga, v.step, v.was_completed, v.transactional, v.timestamp_ms);
 }
 void map_fields(auto& codec, Is<sagas::AbortReason> auto& v) {
   schema::AbortReason(codec, v.refused_step, v.message);
 }
 void map_fields(auto& codec, Is<sagas::AbortSaga> auto& v) {
-  schema::AbortSaga(codec, v.saga, v.reason, v.leader_term);
+  schema::AbortSaga(codec, v.saga, v.reason, v.leader_term, v.outputs_seen, v.timestamp_ms);
+}
+void map_fields(auto& codec, Is<sagas::FireTimer> auto& v) {
+  schema::FireTimer(codec, v.saga, v.step, v.timestamp_ms);
+}
+void map_fields(auto& codec, Is<sagas::SignalSaga> auto& v) {
+  schema::SignalSaga(codec, v.saga, v.name, v.body, v.timestamp_ms);
 }
 void map_fields(auto& codec, Is<sagas::AdminAction> auto& v) {
   schema::AdminAction(codec, v.kind, v.step, v.output, v.compensation, v.operator_name, v.reason,
-                      v.timestamp_ms);
+                      v.timestamp_ms, v.key_generation);
 }
 void map_fields(auto& codec, Is<sagas::AdministerSaga> auto& v) {
-  schema::AdministerSaga(codec, v.saga, v.action);
+  schema::AdministerSaga(codec, v.saga, v.action, v.leader_term);
 }
-void map_fields(auto& codec, Is<sagas::AddStep> auto& v) { schema::AddStep(codec, v.saga, v.index, v.step); }
-void map_fields(auto& codec, Is<sagas::CloseSaga> auto& v) { schema::CloseSaga(codec, v.saga); }
+void map_fields(auto& codec, Is<sagas::AddStep> auto& v) {
+  schema::AddStep(codec, v.saga, v.index, v.step, v.timestamp_ms);
+}
+void map_fields(auto& codec, Is<sagas::CloseSaga> auto& v) {
+  schema::CloseSaga(codec, v.saga, v.outputs_seen, v.result, v.timestamp_ms);
+}
+void map_fields(auto& codec, Is<sagas::Stamp> auto& v) { schema::Stamp(codec, v.time_ms, v.term); }
+void map_fields(auto& codec, Is<sagas::Signal> auto& v) { schema::Signal(codec, v.name, v.body); }
 void map_fields(auto& codec, Is<sagas::Saga::StepTransaction> auto& v) {
   schema::StepTransaction(codec, v.xid, v.compensation);
 }
 void map_fields(auto& codec, Is<sagas::Saga::StepStatus> auto& v) {
-  schema::StepStatus(codec, v.state, v.output, v.manual, v.transaction);
+  schema::StepStatus(codec, v.state, v.output, v.manual, v.transaction, v.ready, v.key_generation,
+                     v.timed_out, v.sleep_ms);
 }
 
 void map_fields(auto& codec, Is<locks::OpenLease> auto& v) {
@@ -136,8 +168,8 @@ void map_fields(auto& codec, Is<access::RevokeToken> auto& v) { schema::RevokeTo
 // A saga guards its invariants, so it is written through its accessors and read through a DecodedSaga.
 inline void map_fields(Encoder& codec, const sagas::SagaTable::Entry& v) {
   schema::Saga(codec, v.id, v.saga.definition(), v.saga.start_time_ms(), v.saga.state(), v.saga.steps(),
-               v.saga.abort_reason(), v.saga.actions(), v.saga.is_paused(), v.saga.is_open(),
-               v.saga.is_suspended());
+               v.saga.abort_reason(), v.saga.actions(), v.saga.is_paused(), v.saga.is_suspended(),
+               v.saga.was_restored(), v.saga.signals());
 }
 
 struct DecodedSaga {
@@ -148,19 +180,12 @@ inline void map_fields(Decoder& codec, DecodedSaga& v) {
   sagas::SagaId id;
   sagas::Definition definition;
   std::uint64_t start_time_ms = 0;
-  sagas::State state{};
-  std::vector<sagas::Saga::StepStatus> steps;
-  std::optional<sagas::AbortReason> reason;
-  std::vector<sagas::AdminAction> actions;
-  bool paused = false;
-  bool open = false;
-  bool suspended = false;
-  schema::Saga(codec, id, definition, start_time_ms, state, steps, reason, actions, paused, open, suspended);
-  sagas::Saga saga(std::move(definition), start_time_ms);
-  Decoder::require(
-      saga.restore(state, std::move(steps), std::move(reason), std::move(actions), paused, open));
-  if (suspended) saga.suspend();
-  v.running = {id, std::move(saga)};
+  sagas::Saga::Stored stored;
+  schema::Saga(codec, id, definition, start_time_ms, stored.state, stored.steps, stored.abort_reason,
+               stored.actions, stored.is_paused, stored.is_suspended, stored.was_restored, stored.signals);
+  auto saga = sagas::Saga::restore(std::move(definition), start_time_ms, std::move(stored));
+  Decoder::require(saga.has_value());
+  v.running = {id, *std::move(saga)};
 }
 
 }  // namespace vow::machine

@@ -1,5 +1,6 @@
 #include "coordinator/state/machine/snapshot.h"
 
+#include "coordinator/common/base/bug_injection.h"
 #include "coordinator/common/base/check.h"
 #include "coordinator/state/machine/record_fields.h"
 
@@ -90,6 +91,8 @@ std::optional<std::string> SnapshotWriter::next_chunk() {
   if (!chunk) chunk = encode_chunk(ChunkKind::grants, VectorTable(grants_), next_slots_[6]);
   if (!chunk) chunk = encode_chunk(ChunkKind::tokens, VectorTable(tokens_), next_slots_[7]);
   if (!chunk) chunk = encode_chunk(ChunkKind::forced_outcomes, VectorTable(forced_outcomes_), next_slots_[8]);
+  if (!chunk && !VOW_INJECTED_BUG(snapshot_loses_saga_keys))
+    chunk = encode_chunk(ChunkKind::saga_keys, frozen_.keys, next_slots_[9]);
   return chunk;
 }
 
@@ -117,6 +120,9 @@ bool SnapshotReader::add_chunk(std::string_view chunk) {
       return restore_each<DecodedSaga>(bytes, [this](DecodedSaga decoded) {
         return !decoded.running->saga.is_finished() && machine_->restore(*std::move(decoded.running));
       });
+    case ChunkKind::saga_keys:
+      return restore_each<sagas::KeyTable::Entry>(
+          bytes, [this](sagas::KeyTable::Entry key) { return machine_->restore(std::move(key)); });
     case ChunkKind::leases:
       return restore_each<locks::Lease>(bytes, add_to_locks);
     case ChunkKind::lock_requests:

@@ -29,7 +29,7 @@ class SnapshotWriter {
   std::vector<const access::Grant*> grants_;
   std::vector<const access::Token*> tokens_;
   bool header_written_ = false;
-  std::array<std::size_t, 9> next_slots_{};  // one for each table
+  std::array<std::size_t, 10> next_slots_{};  // one for each table
 };
 
 class SnapshotReader {

@@ -1,9 +1,19 @@
 vow_library(saga
   SOURCES
     step_scheduler.cc
+    step_results.cc
+    control_flow.cc
     definition.cc
+    parser/call_parser.cc
+    http_call.cc
     inputs.cc
-    definition_parser.cc
+    key_table.cc
+    parser/object_reader.cc
+    outputs.cc
+    reference_checks.cc
+    references.cc
+    validation.cc
+    parser/definition_parser.cc
     quota.cc saga.cc
     saga_table.cc
-  DEPENDS json txn)
+  DEPENDS json_text txn)

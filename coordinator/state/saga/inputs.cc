@@ -1,175 +1,210 @@
 #include "coordinator/state/saga/inputs.h"
 
-#include <functional>
-#include <map>
+#include <algorithm>
 #include <optional>
-#include <string_view>
+#include <utility>
 
-#include <Poco/JSON/Array.h>
-#include <Poco/JSON/Object.h>
 #include <fmt/format.h>
 
 #include "coordinator/common/base/strings.h"
-#include "coordinator/common/json/json.h"
+#include "coordinator/common/json/text.h"
+#include "coordinator/state/saga/http_call.h"
+#include "coordinator/state/saga/outputs.h"
+#include "coordinator/state/saga/references.h"
 
 namespace vow::sagas {
 namespace {
 
-using json::Array, json::Object;
-using Var = json::Value;
-
-// Does not escape this file.
-struct ReferenceError {
-  std::string message;
-};
-
-std::vector<std::string> split_path(std::string_view path) {
-  std::vector<std::string> segments;
-  for (std::size_t start = 0; start <= path.size();) {
-    const std::size_t dot = std::min(path.find('.', start), path.size());
-    segments.emplace_back(path.substr(start, dot - start));
-    start = dot + 1;
-  }
-  return segments;
-}
-
-// Follows the path `segments` from `value`, starting at index `start`.
-Var find(Var value, const std::vector<std::string>& segments, std::size_t start,
-         const std::string& reference) {
-  for (std::size_t i = start; i < segments.size(); ++i) {
-    const std::string& segment = segments[i];
-    if (value.type() == typeid(Object) && value.extract<Object>()->has(segment)) {
-      value = value.extract<Object>()->get(segment);
-      continue;
-    }
-    const std::optional<std::uint64_t> index = parse_number(segment);
-    if (index && value.type() == typeid(Array) && *index < value.extract<Array>()->size()) {
-      value = value.extract<Array>()->get(static_cast<unsigned>(*index));
-      continue;
-    }
-    throw ReferenceError{fmt::format("cannot resolve {}: {} not found", quoted(reference), quoted(segment))};
-  }
-  return value;
-}
-
-// Parses JSON, and treats anything else as a plain string.
-Var parse_or_string(const std::string& text) {
-  if (auto value = json::parse_value(text)) return *value;
-  return text.empty() ? Var() : Var(text);
-}
-
-using Lookup = std::function<Var(const std::string& reference)>;
-
-// Returns a copy with its references replaced.
-Var substitute(const Var& value, const Lookup& lookup) {
-  if (value.type() == typeid(std::string)) {
-    const std::string& text = value.extract<std::string>();
-    if (text.starts_with("$.")) return lookup(text);
-    return text.starts_with("$$") ? Var(text.substr(1)) : value;
-  }
-  if (value.type() == typeid(Object)) {
-    Object copy = new Poco::JSON::Object;
-    for (const auto& [name, member] : *value.extract<Object>()) copy->set(name, substitute(member, lookup));
-    return copy;
-  }
-  if (value.type() == typeid(Array)) {
-    Array copy = new Poco::JSON::Array;
-    for (const Var& element : *value.extract<Array>()) copy->add(substitute(element, lookup));
-    return copy;
-  }
-  return value;
-}
-
-std::optional<std::size_t> find_step(const std::vector<Step>& steps, const std::string& name) {
-  for (std::size_t i = 0; i < steps.size(); ++i) {
-    if (steps[i].name == name) return i;
-  }
-  return std::nullopt;
-}
-
-// Limits the total size of a step's referenced values, since a short input can repeat a large value many
-// times.
-class Budget {
+// Looks up the references of one step, or those of the result if `step` is nullopt.
+class Resolver {
  public:
-  Var spend(const Var& value) {
-    const std::size_t bytes = json::print(value).size();
-    if (bytes > remaining_)
-      throw ReferenceError{fmt::format("the referenced values exceed {} bytes", max_referenced_bytes)};
-    remaining_ -= bytes;
-    return value;
+  Resolver(const Saga& saga, std::optional<std::size_t> step, ValueIndex& values, const CallIds& ids = {})
+      : saga_(saga), step_(step), values_(values), ids_(ids) {}
+
+  [[nodiscard]] Lookup lookup() {
+    return [this](std::string_view text) { return look_up(text); };
+  }
+
+  // Returns an input or a body as JSON.
+  Result<std::string, std::string> resolve(std::string_view value) {
+    // The function of a saga as code already has the earlier outputs.
+    if (saga_.definition().is_code) return json::value_or_string(value);
+    return substitute(value, lookup());
+  }
+
+  [[nodiscard]] bool is_skipped(const Reference& reference) const {
+    const std::optional<std::size_t> source = source_step(reference);
+    return source && saga_.step_state(*source) == StepState::skipped;
+  }
+
+  // Returns the value that the reference's path starts from.
+  Result<json::Text, std::string> document(const Reference& reference) {
+    const auto text = source_text(reference);
+    if (!text)
+      return Failure{fmt::format("cannot resolve {}: {}", vow::quoted(reference.text), text.error())};
+    const bool is_json = reference.root == Reference::Root::input || source_step(reference).has_value();
+    return values_.open(*text, is_json);
   }
 
  private:
-  std::size_t remaining_ = max_referenced_bytes;
+  [[nodiscard]] std::optional<std::size_t> source_step(const Reference& reference) const {
+    if (reference.root == Reference::Root::output) return step_;
+    const std::vector<Step>& steps = saga_.definition().steps;
+    const auto it = reference.root == Reference::Root::steps
+                        ? std::ranges::find(steps, reference.step, &Step::name)
+                        : steps.end();
+    if (it == steps.end()) return std::nullopt;
+    return static_cast<std::size_t>(it - steps.begin());
+  }
+
+  [[nodiscard]] Result<std::string_view, std::string> source_text(const Reference& reference) const {
+    using Root = Reference::Root;
+    if (reference.root == Root::input) return std::string_view(saga_.definition().input);
+    if (reference.root == Root::step_key) return ids_.step_key;
+    if (reference.root == Root::saga_id) return ids_.saga;
+    if (reference.root == Root::reason)
+      return saga_.abort_reason() ? std::string_view(saga_.abort_reason()->message) : std::string_view();
+    const std::optional<std::size_t> source = source_step(reference);
+    if (!source) return Failure{std::string("the step is unknown")};
+    const std::string& step_name = saga_.definition().steps[*source].name;
+    const StepState state = saga_.step_state(*source);
+    if (state == StepState::skipped)
+      return Failure{fmt::format("step {} was skipped", vow::quoted(step_name))};
+    if (state != StepState::completed && state != StepState::compensated)
+      return Failure{fmt::format("step {} has no output", vow::quoted(step_name))};
+    if (const auto reason = unusable_reason(saga_.step_output(*source)))
+      return Failure{fmt::format("the output of step {} is unusable: {}", vow::quoted(step_name), *reason)};
+    return std::string_view(saga_.step_output(*source));
+  }
+
+  Result<std::string, std::string> look_up(std::string_view text) {
+    const auto reference = parse_reference(text);
+    if (!reference) return Failure{reference.error()};
+    if (!step_ && is_skipped(*reference)) return std::string("null");
+    const auto root = document(*reference);
+    if (!root) return Failure{root.error()};
+    const auto value = values_.find(*root, *reference);
+    if (!value) return Failure{value.error()};
+    // A short input can repeat a large value many times.
+    if (value->view().size() > remaining_bytes_)
+      return Failure{fmt::format("the referenced values exceed {} bytes", max_referenced_bytes)};
+    remaining_bytes_ -= value->view().size();
+    constexpr std::size_t scans_per_copy = 4;  // the copy is compacted, inserted and parsed again
+    if (!values_.charge(scans_per_copy * value->view().size())) return Failure{ValueIndex::budget_error()};
+    return value->compact();
+  }
+
+  const Saga& saga_;
+  std::optional<std::size_t> step_;
+  ValueIndex& values_;
+  CallIds ids_;
+  std::size_t remaining_bytes_ = max_referenced_bytes;
 };
 
-Var step_input(const Saga& saga, std::size_t step) {
-  const std::vector<Step>& steps = saga.definition().steps;
-  // The owner of a dynamic saga already has the earlier outputs, so its inputs contain no references.
-  if (saga.definition().owner != 0) return parse_or_string(steps[step].input);
-  const Var input = parse_or_string(steps[step].input);
-  // A parsed document can be fifty times as large as its text, so the sources are parsed one at a time.
-  std::map<std::optional<std::size_t>, std::vector<std::string>> by_source;  // nullopt: the saga's input
-  const Var copy = substitute(input, [&](const std::string& reference) {
-    const std::vector<std::string> segments = split_path(std::string_view(reference).substr(2));
-    const bool is_output = segments[0] != "input";
-    const auto source = is_output && segments.size() > 1 ? find_step(steps, segments[1]) : std::nullopt;
-    if (is_output && !source)
-      throw ReferenceError{fmt::format("{} refers to an unknown step", quoted(reference))};
-    by_source[source].push_back(reference);
-    return Var();
-  });
-  if (by_source.empty()) return copy;
-  Budget budget;
-  std::map<std::string, Var> values;
-  for (const auto& [source, references] : by_source) {
-    const Var document = parse_or_string(source ? saga.step_output(*source) : saga.definition().input);
-    for (const std::string& reference : references)
-      values[reference] = budget.spend(
-          find(document, split_path(std::string_view(reference).substr(2)), source ? 2 : 1, reference));
-  }
-  return substitute(input, [&](const std::string& reference) { return values.at(reference); });
+// Returns a stored output as JSON, or null if it is unusable.
+std::string output_or_null(std::string_view output) {
+  return unusable_reason(output) ? "null" : json::value_or_string(output);
+}
+
+std::string reason_or_null(const Saga& saga) {
+  return saga.abort_reason() ? json::quote(saga.abort_reason()->message) : "null";
+}
+
+Result<std::string, std::string> request_body(const Saga& saga, const Task& task, Resolver& resolver) {
+  const Step& step = saga.definition().steps[task.step];
+  const std::string_view call = step.call_of(task.compensation);
+  if (call.starts_with("GET ")) return std::string();
+  const std::string& explicit_body = task.compensation ? step.http_options(true).body : step.input;
+  if (!explicit_body.empty()) return resolver.resolve(explicit_body);
+  if (!task.compensation || call.starts_with("DELETE ")) return std::string();
+  auto input = resolver.resolve(step.input);
+  if (!input) return input;
+  std::string body;
+  json::add_member(body, "input", *input);
+  json::add_member(body, "output", output_or_null(saga.step_output(task.step)));
+  json::add_member(body, "reason", reason_or_null(saga));
+  return body;
 }
 
 }  // namespace
 
-Result<std::string, std::string> resolve_input(const Saga& saga, const Task& task) {
-  try {
-    const Var input = step_input(saga, task.step);
-    if (!task.compensation) return json::print(input);
-    Object payload = new Poco::JSON::Object(Poco::JSON_PRESERVE_KEY_ORDER);
-    payload->set("input", input);
-    payload->set("output", parse_or_string(saga.step_output(task.step)));
-    return json::print(payload);
-  } catch (const ReferenceError& error) {
-    return Failure{error.message};
-  }
+Result<std::string, std::string> resolve_input(const Saga& saga, std::size_t step, const CallIds& ids) {
+  ValueIndex values;
+  return Resolver(saga, step, values, ids).resolve(saga.definition().steps[step].input);
 }
 
-std::vector<std::string> check_references(const Definition& definition, std::size_t step) {
-  std::vector<std::string> errors;
-  const std::vector<Step>& steps = definition.steps;
-  const Var saga_input = parse_or_string(definition.input);
-  Budget budget;
-  (void)substitute(parse_or_string(steps[step].input), [&](const std::string& reference) {
-    const std::vector<std::string> segments = split_path(std::string_view(reference).substr(2));
-    try {
-      if (errors.size() >= max_errors) return Var();
-      if (segments[0] == "input") return budget.spend(find(saga_input, segments, 1, reference));
-      if (segments[0] != "steps" || segments.size() < 2)
-        throw ReferenceError{
-            fmt::format("{} must start with \"$.input\" or \"$.steps.NAME\"", quoted(reference))};
-      const std::optional<std::size_t> source = find_step(steps, segments[1]);
-      if (!source) throw ReferenceError{fmt::format("{} refers to an unknown step", quoted(reference))};
-      if (!ancestors(steps, step)[*source])
-        throw ReferenceError{fmt::format("{} refers to step {}, which is not a dependency", quoted(reference),
-                                         quoted(segments[1]))};
-    } catch (const ReferenceError& error) {
-      errors.push_back(fmt::format("step {}: {}", quoted(steps[step].name), error.message));
+Result<std::string, std::string> resolve_value(const Saga& saga, std::size_t step, ValueIndex& values) {
+  return Resolver(saga, step, values).resolve(saga.definition().steps[step].input);
+}
+
+Result<ResolvedRequest, std::string> resolve_request(const Saga& saga, const Task& task, const CallIds& ids) {
+  const Step& step = saga.definition().steps[task.step];
+  ValueIndex values;
+  Resolver resolver(saga, task.step, values, ids);
+  auto call = expand_url(step.call_of(task.compensation), resolver.lookup());
+  if (!call) return Failure{call.error()};
+  auto body = request_body(saga, task, resolver);
+  if (!body) return Failure{body.error()};
+  ResolvedRequest request{*std::move(call), {}, *std::move(body)};
+  for (const Header& header : step.http_options(task.compensation).headers) {
+    if (is_literal_parameter(header.value, saga.definition().is_code)) {
+      request.headers.push_back(header);
+      continue;
     }
-    return Var();
-  });
-  return errors;
+    auto value = expand_header(header.value, resolver.lookup());
+    if (!value) return Failure{value.error()};
+    request.headers.push_back({header.name, *std::move(value)});
+  }
+  return request;
+}
+
+Result<bool, std::string> should_run(const Saga& saga, std::size_t step, ValueIndex& values) {
+  const Boxed<Condition>& when = saga.definition().steps[step].when;
+  if (!when) return true;
+  const auto reference = parse_reference(when->reference);
+  if (!reference) return Failure{reference.error()};
+  Resolver resolver(saga, step, values);
+  if (resolver.is_skipped(*reference))
+    return when->op == Condition::Operator::present && when->literal == "false";
+  const auto root = resolver.document(*reference);
+  if (!root) return Failure{root.error()};
+  return values.evaluate(*when, *reference, *root);
+}
+
+Result<std::uint64_t, std::string> resolve_sleep_ms(const Saga& saga, std::size_t step, ValueIndex& values) {
+  const Step& sleep_step = saga.definition().steps[step];
+  if (sleep_step.input.empty()) return sleep_step.duration_ms;
+  const auto value = resolve_value(saga, step, values);
+  if (!value) return Failure{value.error()};
+  return parse_sleep_ms(*value, sleep_step.is_until);
+}
+
+std::string resolve_result(const Saga& saga) {
+  ValueIndex values;
+  const auto value = Resolver(saga, std::nullopt, values).resolve(saga.definition().result);
+  if (!value) return unusable_output(value.error());
+  if (value->size() > max_output_bytes)
+    return unusable_output(fmt::format("the result exceeds {} bytes", max_output_bytes));
+  return select_output({}, *value);  // rejects a value that is nested too deeply
+}
+
+Definition end_notification(const Saga& saga, std::string_view saga_id, std::string_view result) {
+  const Definition& finished = saga.definition();
+  std::string body;
+  json::add_member(body, "saga", json::quote(saga_id));
+  json::add_member(body, "name", json::quote(finished.name));
+  json::add_member(body, "outcome", json::quote(name(saga.state())));
+  json::add_member(body, "result", output_or_null(result));
+  json::add_member(body, "reason", reason_or_null(saga));
+  if (const auto error = unusable_reason(result)) json::add_member(body, "result_error", json::quote(*error));
+  Definition notification{.name = finished.name,
+                          .input = finished.input,
+                          .steps = {*finished.on_end},
+                          .principal = finished.principal,
+                          .labels = finished.labels};
+  notification.steps.front().input = escape_references(body);
+  notification.steps.front().dependencies.clear();
+  return notification;
 }
 
 }  // namespace vow::sagas

@@ -11,7 +11,21 @@ namespace {
 
 // Scanning this many takes about a millisecond.
 constexpr std::size_t sagas_per_scan = 4'096;
+// A scan starts when this fraction of the table has changed, or after this many calls if less has.
+constexpr std::size_t stale_divisor = 64;
+constexpr std::size_t max_idle_calls = 1'000;
 const std::map<std::string, std::size_t, std::less<>> no_services;
+
+// Returns whether only a timer or a signal can advance the saga.
+bool awaits_timer_or_signal(const Saga& saga) {
+  bool is_waiting = false;
+  for (std::size_t i = 0; i < saga.steps().size(); ++i) {
+    if (!saga.steps()[i].ready || saga.step_state(i) != StepState::waiting) continue;
+    if (saga.definition().steps[i].kind == StepKind::call) return false;
+    is_waiting = true;
+  }
+  return is_waiting && saga.state() == State::running;
+}
 
 }  // namespace
 
@@ -21,7 +35,18 @@ std::string_view service_name(std::string_view call) {
   return call.substr(start, call.find_first_of("/?#", start) - start);
 }
 
+bool Quota::is_scan_due(const SagaTable& table) const {
+  const std::uint64_t changed = table.changed_bytes() - seen_changed_bytes_;
+  return changed > 0 && (changed >= table.bytes() / stale_divisor || idle_calls_ >= max_idle_calls);
+}
+
 void Quota::scan(const SagaTable& table) {
+  if (next_slot_ == 0) {
+    ++idle_calls_;
+    if (!is_scan_due(table)) return;
+    idle_calls_ = 0;
+    seen_changed_bytes_ = table.changed_bytes();
+  }
   for (std::size_t n = 0; n < sagas_per_scan && next_slot_ < table.slots(); ++n, ++next_slot_) {
     const SagaTable::Entry* const running = table.at(next_slot_);
     if (running == nullptr) continue;
@@ -29,10 +54,12 @@ void Quota::scan(const SagaTable& table) {
     pending_usage_.clients[{running->id.xid.term, running->id.xid.session}] += bytes;
     PrincipalUsage& principal = pending_usage_.principals[running->saga.definition().principal];
     principal.bytes += bytes;
-    const std::vector<Task> tasks = running->saga.tasks();
-    if (tasks.empty()) continue;
-    const Step& step = running->saga.definition().steps[tasks.front().step];
-    const std::string service(service_name(step.call));
+    std::string service;
+    for (const Task& task : running->saga.tasks()) {
+      if (service.empty())
+        service = service_name(running->saga.definition().steps[task.step].call_of(task.compensation));
+    }
+    if (service.empty()) continue;  // the saga waits for a timer, a signal or its function
     pending_usage_.services[service] += bytes;
     principal.services[service] += bytes;
   }
@@ -62,7 +89,8 @@ bool Quota::admit_output(const SagaId& id, std::size_t bytes, const SagaTable& t
       principal_bytes(principal) > 3 * free_bytes(table)) {
     std::set<SagaId>& exempt = exempt_[principal];
     std::erase_if(exempt, [&](const SagaId& other) {
-      return table.find(other) == nullptr || table.find(other)->is_paused();
+      const Saga* const holder = table.find(other);
+      return holder == nullptr || holder->is_paused() || awaits_timer_or_signal(*holder);
     });
     if (exempt.size() < max_exempt_sagas) exempt.insert(id);
     if (!exempt.contains(id)) return false;

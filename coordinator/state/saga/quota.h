@@ -26,7 +26,7 @@ class Quota {
  public:
   explicit Quota(std::size_t max_bytes) : max_bytes_(max_bytes) {}
 
-  // Scans the next part of the table. Must be called periodically.
+  // Scans the next part of the table. Must be called periodically, and does nothing while the table hardly changes.
   void scan(const SagaTable& table);
   // Returns the memory of the principal's sagas, as of the last scan.
   [[nodiscard]] std::size_t principal_bytes(const std::string& principal) const;
@@ -40,7 +40,7 @@ class Quota {
   };
   // Charges an output that the saga will store. Returns false if the saga's principal uses three times as much as remains
   // free, if nothing remains free, or under pressure. Unless the state quota is exceeded, a few of the principal's sagas are
-  // exempt until they finish or are paused, so that its sagas still make progress.
+  // exempt until they finish, are paused or wait for a timer or a signal, so that its sagas still make progress.
   static constexpr std::size_t max_exempt_sagas = 4;
   [[nodiscard]] bool admit_output(const SagaId& id, std::size_t bytes, const SagaTable& table,
                                   Pressure pressure = Pressure::none);
@@ -66,6 +66,7 @@ class Quota {
     std::map<Client, std::size_t> clients;
     std::map<std::string, PrincipalUsage> principals;  // anonymous sagas have the empty name
   };
+  [[nodiscard]] bool is_scan_due(const SagaTable& table) const;
   [[nodiscard]] std::size_t free_bytes(const SagaTable& table) const {
     return max_bytes_ - std::min(table.bytes(), max_bytes_);
   }
@@ -75,6 +76,8 @@ class Quota {
   Usage pending_usage_;
   std::map<std::string, std::set<SagaId>> exempt_;  // by principal
   std::size_t next_slot_ = 0;
+  std::uint64_t seen_changed_bytes_ = 0;  // SagaTable::changed_bytes() at the start of the last scan
+  std::size_t idle_calls_ = 0;            // of scan(), since then
   // By service; false if no saga was rejected since the last scan ended.
   std::map<std::string, bool> rejected_;
   std::vector<std::string> warnings_;

@@ -5,6 +5,7 @@
 
 #include "coordinator/common/base/bug_injection.h"
 #include "coordinator/common/base/check.h"
+#include "coordinator/state/saga/inputs.h"
 
 namespace vow::sagas {
 const char* name(State state) {
@@ -35,15 +36,23 @@ const char* name(AdminAction::Kind kind) {
       return "skip";
     case AdminAction::Kind::force:
       return "force";
+    case AdminAction::Kind::new_key:
+      return "new_key";
   }
   return "";
 }
 
-Saga::Saga(Definition definition, std::uint64_t start_time_ms)
+Saga::Saga(Definition definition, std::uint64_t start_time_ms, Stored stored)
     : definition_(std::move(definition)),
       start_time_ms_(start_time_ms),
-      steps_(definition_.steps.size()),
-      is_open_(definition_.owner != 0) {
+      steps_(std::move(stored.steps)),
+      abort_reason_(std::move(stored.abort_reason)),
+      actions_(std::move(stored.actions)),
+      signals_(std::move(stored.signals)),
+      state_(stored.state),
+      is_paused_(stored.is_paused || stored.is_suspended),
+      is_suspended_(stored.is_suspended),
+      was_restored_(stored.was_restored) {
   for (std::size_t i = 0; i < definition_.steps.size(); ++i) {
     for (const std::size_t index : definition_.steps[i].dependencies)
       VOW_CHECK(index < i, "step {} of {} precedes one of its dependencies", i, definition_.name);
@@ -51,32 +60,75 @@ Saga::Saga(Definition definition, std::uint64_t start_time_ms)
   }
 }
 
+Saga::Saga(Definition definition, std::uint64_t start_time_ms, Term term)
+    : Saga(std::move(definition), start_time_ms, Stored()) {
+  steps_.resize(definition_.steps.size());
+  advance({start_time_ms, term});
+}
+
+std::optional<Saga> Saga::restore(Definition definition, std::uint64_t start_time_ms, Stored stored) {
+  const std::size_t count = definition.steps.size();
+  const auto& reason = stored.abort_reason;
+  if (stored.steps.size() != count || (reason && reason->refused_step && *reason->refused_step >= count))
+    return std::nullopt;
+  return Saga(std::move(definition), start_time_ms, std::move(stored));
+}
+
 std::size_t Saga::progress_bytes() const {
   std::size_t bytes = abort_reason_ ? abort_reason_->message.size() : 0;
   for (const StepStatus& entry : steps_) bytes += entry.output.size();
+  for (const Signal& entry : signals_) bytes += entry.name.size() + entry.body.size();
   for (const AdminAction& entry : actions_)
     bytes += entry.operator_name.size() + entry.reason.size() + entry.output.size();
   return bytes;
 }
 
-bool Saga::may_have_started(std::size_t step) const {
-  const auto& after = definition_.steps[step].dependencies;
-  return VOW_INJECTED_BUG(saga_ignores_dependencies) ||
-         std::all_of(after.begin(), after.end(),
-                     [&](std::size_t index) { return steps_[index].state == StepState::completed; });
+std::size_t Saga::received_bytes() const {
+  std::size_t total = 0;
+  for (std::size_t i = 0; i < steps_.size(); ++i) total += is_derived(i) ? 0 : steps_[i].output.size();
+  for (const Signal& entry : signals_) total += entry.body.size();
+  return total;
 }
 
-bool Saga::may_be_running(std::size_t step) const {
-  return state_ == State::running && steps_.at(step).state == StepState::waiting && may_have_started(step);
+std::size_t Saga::memory_bytes() const {
+  std::size_t unused = state_ == State::running ? definition_.reserved_bytes(received_bytes()) : 0;
+  for (std::size_t i = 0; i < steps_.size() && unused > 0; ++i) {
+    if (is_derived(i)) unused -= std::min(unused, steps_[i].output.size());
+  }
+  return definition_.memory_bytes() + progress_bytes() + unused +
+         2 * (actions_.size() * sizeof(AdminAction) + signals_.size() * sizeof(Signal));
+}
+
+bool Saga::is_ready(std::size_t step) const {
+  return VOW_INJECTED_BUG(saga_ignores_dependencies) ||
+         std::ranges::all_of(definition_.steps[step].dependencies,
+                             [&](std::size_t index) { return is_done(index); });
+}
+
+bool Saga::is_active(std::size_t step) const {
+  return state_ == State::running && steps_.at(step).state == StepState::waiting && is_ready(step);
+}
+
+bool Saga::all_steps_done() const {
+  for (std::size_t i = 0; i < steps_.size(); ++i) {
+    if (!is_done(i)) return false;
+  }
+  return true;
 }
 
 bool Saga::can_abort() const {
-  const bool pivot_may_have_started = pivot_ && may_have_started(*pivot_);
+  const bool pivot_may_have_started = pivot_ && is_ready(*pivot_);
   return state_ == State::running && (!pivot_may_have_started || VOW_INJECTED_BUG(saga_aborts_after_pivot));
 }
 
+bool Saga::must_repeat(std::size_t step) const {
+  return steps_[step].state == StepState::in_doubt && definition_.steps[step].in_doubt == InDoubt::repeat &&
+         !VOW_INJECTED_BUG(saga_in_doubt_not_repeated);
+}
+
 bool Saga::may_refuse(std::size_t step) const {
-  return may_be_running(step) && !steps_[step].transaction && (step == pivot_ || can_abort());
+  if (steps_.at(step).transaction) return false;
+  return must_repeat(step) || (may_be_running(step) && ((step == pivot_ && is_refusable_) || can_abort()));
 }
 
 bool Saga::attach_transaction(const Task& task, const txn::Xid& xid, std::string output) {
@@ -84,7 +136,8 @@ bool Saga::attach_transaction(const Task& task, const txn::Xid& xid, std::string
   const bool is_needed = task.compensation
                              ? state_ == State::compensating && status.state == StepState::completed
                              : may_be_running(task.step) || status.state == StepState::in_doubt;
-  if (!is_needed || is_suspended_ || status.transaction || is_http_call(definition_.steps[task.step].call))
+  if (!is_needed || is_suspended_ || status.transaction ||
+      is_http_call(definition_.steps[task.step].call_of(task.compensation)))
     return false;
   status.transaction = {xid, task.compensation};
   if (!task.compensation) status.output = std::move(output);
@@ -97,55 +150,71 @@ std::optional<txn::Xid> Saga::pending_transaction(const Task& task) const {
                                                                        : std::nullopt;
 }
 
-bool Saga::complete_step(std::size_t step, std::string output) {
+bool Saga::complete_step(std::size_t step, std::string output, const Stamp& stamp) {
   StepStatus& status = steps_.at(step);
   if (!may_be_running(step) && status.state != StepState::in_doubt) return false;
-  status = {StepState::completed, std::move(output)};
+  status.state = StepState::completed;
+  status.output = std::move(output);
+  status.transaction.reset();
+  advance(stamp);
   maybe_finish();
   return true;
 }
 
-bool Saga::add_step(Step step) {
-  if (!is_open()) return false;
+bool Saga::add_step(Step step, const Stamp& stamp) {
+  // A second pivot would allow an abort after the first.
+  if (!is_open() || is_suspended_ || (step.pivot && pivot_) || steps_.size() >= max_steps) return false;
   step.dependencies.clear();
   if (!steps_.empty()) step.dependencies = {steps_.size() - 1};
-  if (step.pivot) {
-    pivot_ = steps_.size();
-    is_open_ = false;
-  }
+  if (step.pivot) pivot_ = steps_.size();
   definition_.steps.push_back(std::move(step));
   steps_.emplace_back();
+  advance(stamp);
+  maybe_finish();
   return true;
 }
 
-bool Saga::close() {
-  if (!is_open()) return false;
-  is_open_ = false;
-  maybe_finish();
+bool Saga::close(std::size_t outputs_seen, std::string result_text) {
+  if (needs_close()) {
+    maybe_finish();
+    return true;
+  }
+  if (!is_open() || is_suspended_) return false;
+  if (!has_seen_all(outputs_seen) && !VOW_INJECTED_BUG(saga_closes_unseen_steps)) return false;
+  definition_.result = std::move(result_text);
+  state_ = State::completed;
   return true;
 }
 
 bool Saga::abort(AbortReason reason) {
-  if (state_ == State::compensating && reason.refused_step &&
-      steps_.at(*reason.refused_step).state == StepState::in_doubt)
-    return compensate_step(*reason.refused_step);
+  if (state_ == State::compensating)
+    return reason.refused_step && steps_.at(*reason.refused_step).state == StepState::in_doubt &&
+           compensate_step(*reason.refused_step);
   if (reason.refused_step ? !may_refuse(*reason.refused_step) : !can_abort()) return false;
-  std::vector<std::size_t> in_flight;
+  begin_abort(std::move(reason));
+  maybe_finish();
+  return true;
+}
+
+void Saga::begin_abort(AbortReason reason) {
   for (std::size_t i = 0; i < steps_.size(); ++i) {
-    if (steps_[i].state == StepState::waiting && i != reason.refused_step && may_have_started(i))
-      in_flight.push_back(i);
+    if (may_be_running(i) && i != reason.refused_step && !VOW_INJECTED_BUG(saga_skips_running_steps))
+      steps_[i].state = StepState::in_doubt;
   }
-  if (!VOW_INJECTED_BUG(saga_skips_running_steps)) {
-    for (const std::size_t step : in_flight) steps_[step].state = StepState::in_doubt;
-  }
+  // A second pass, because readiness depends on the states that this one changes.
   for (std::size_t i = 0; i < steps_.size(); ++i) {
-    const bool has_no_effect = definition_.steps[i].compensation.value_or("").empty();
-    if (has_no_effect && may_have_effect(i)) steps_[i].state = StepState::compensated;
+    StepStatus& status = steps_[i];
+    if (status.state == StepState::skipped && VOW_INJECTED_BUG(saga_skipped_step_compensated))
+      status.state = StepState::completed;
+    if (may_have_effect(i) && definition_.steps[i].call_of(true).empty())
+      status.state = StepState::compensated;
+    if (status.state == StepState::blocked) {
+      status.state = StepState::waiting;
+      status.output.clear();
+    }
   }
   state_ = State::compensating;
   abort_reason_ = std::move(reason);
-  maybe_finish();
-  return true;
 }
 
 bool Saga::compensate_step(std::size_t step) {
@@ -157,91 +226,108 @@ bool Saga::compensate_step(std::size_t step) {
   return true;
 }
 
-bool Saga::apply_action(AdminAction action) {
-  if (!execute_action(action)) return false;
+bool Saga::apply_action(AdminAction action, Term term) {
+  if (!execute_action(action, {action.timestamp_ms, term})) return false;
   action.output.clear();  // the step holds the output
   actions_.push_back(std::move(action));
   if (actions_.size() > max_actions) actions_.erase(actions_.begin());
   return true;
 }
 
-bool Saga::execute_action(const AdminAction& action) {
+bool Saga::execute_action(const AdminAction& action, const Stamp& stamp) {
   switch (action.kind) {
     case AdminAction::Kind::pause:
       return !std::exchange(is_paused_, true);
     case AdminAction::Kind::resume:
-      if (std::exchange(is_suspended_, false)) maybe_finish();
-      return std::exchange(is_paused_, false);
+      if (!is_paused_) return false;
+      is_paused_ = is_suspended_ = false;
+      advance(stamp);
+      maybe_finish();
+      return true;
     case AdminAction::Kind::abort:
       return abort(
           {.refused_step = {}, .message = action.operator_name + " aborted the saga: " + action.reason});
     case AdminAction::Kind::skip:
-      if (action.step >= steps_.size()) return false;
-      // The step's transaction has committed, and determines its result.
-      if (steps_[action.step].transaction) return false;
-      // The action must state that it skips a compensation, in case the saga aborted in the meantime.
-      if (action.compensation != (state_ == State::compensating)) return false;
-      if (action.compensation) return compensate_step(action.step);
-      if (!complete_step(action.step, action.output)) return false;
-      steps_[action.step].manual = true;
-      return true;
+      return action.step < steps_.size() && skip(action, stamp);
     case AdminAction::Kind::force:
       state_ = State::forced;
+      return true;
+    case AdminAction::Kind::new_key:
+      if (action.step >= steps_.size() || !may_be_running(action.step) || may_refuse(action.step) ||
+          steps_[action.step].key_generation != action.key_generation)
+        return false;
+      ++steps_[action.step].key_generation;
       return true;
   }
   return false;
 }
 
-void Saga::maybe_finish() {
-  if (is_suspended_) return;  // the lost history may have ended the saga differently
-  if (state_ == State::running) {
-    const bool all_completed = std::all_of(steps_.begin(), steps_.end(), [](const StepStatus& entry) {
-      return entry.state == StepState::completed;
-    });
-    if (all_completed && !is_open_) state_ = State::completed;
-  } else if (state_ == State::compensating) {
-    bool has_remaining = false;
-    for (std::size_t i = 0; i < steps_.size(); ++i)
-      has_remaining = has_remaining || (may_have_effect(i) && !(VOW_INJECTED_BUG(saga_ends_in_doubt) &&
-                                                                steps_[i].state == StepState::in_doubt));
-    if (!has_remaining) state_ = State::compensated;
-  }
-}
-
-bool Saga::restore(State state, std::vector<StepStatus> steps, std::optional<AbortReason> reason,
-                   std::vector<AdminAction> actions, bool is_paused, bool is_open) {
-  if (steps.size() != steps_.size() ||
-      (reason && reason->refused_step && *reason->refused_step >= steps.size()))
-    return false;
-  state_ = state;
-  steps_ = std::move(steps);
-  abort_reason_ = std::move(reason);
-  actions_ = std::move(actions);
-  is_paused_ = is_paused;
-  is_open_ = is_open;
+bool Saga::skip(const AdminAction& action, const Stamp& stamp) {
+  StepStatus& status = steps_[action.step];
+  // The step's transaction has committed, and determines its result.
+  if (status.transaction) return false;
+  // The action must state that it skips a compensation, in case the saga aborted in the meantime.
+  if (action.compensation != (state_ == State::compensating)) return false;
+  if (action.compensation) return compensate_step(action.step);
+  if (!is_active(action.step) && status.state != StepState::blocked) return false;
+  status.state = StepState::completed;
+  status.output = action.output;
+  status.manual = true;
+  advance(stamp);
+  maybe_finish();
   return true;
 }
 
+std::optional<State> Saga::final_state() const {
+  if (is_suspended_) return std::nullopt;  // the lost history may have ended the saga differently
+  if (state_ == State::running) {
+    const bool is_closed = !definition_.is_code || (VOW_INJECTED_BUG(saga_pivot_closes) && pivot_);
+    return is_closed && all_steps_done() ? std::optional(State::completed) : std::nullopt;
+  }
+  if (state_ != State::compensating) return std::nullopt;
+  for (std::size_t i = 0; i < steps_.size(); ++i) {
+    if (may_have_effect(i) &&
+        !(VOW_INJECTED_BUG(saga_ends_in_doubt) && steps_[i].state == StepState::in_doubt))
+      return std::nullopt;
+  }
+  return State::compensated;
+}
+
+void Saga::maybe_finish() {
+  const std::optional<State> end_state = final_state();
+  if (end_state == State::completed && !definition_.result.empty())
+    definition_.result = limit_derived(resolve_result(*this), definition_.result);
+  state_ = end_state.value_or(state_);
+}
+
 std::vector<Task> Saga::tasks() const {
-  std::vector<Task> result;
+  std::vector<Task> found;
   if (state_ == State::running) {
     for (std::size_t i = 0; i < steps_.size(); ++i) {
-      if (steps_[i].state == StepState::waiting && may_have_started(i)) result.push_back({i, false});
+      if (may_be_running(i) || steps_[i].state == StepState::blocked || timer_ms(i))
+        found.push_back({i, false});
     }
   }
-  if (state_ != State::compensating) return result;
-  // A step is blocked while a dependent step still needs compensation.
-  std::vector<bool> is_blocked(steps_.size());
+  if (state_ != State::compensating) return found;
+  // A step must wait while a dependent step still needs compensation.
+  std::vector<bool> must_wait(steps_.size());
   for (std::size_t i = steps_.size(); i-- > 0;) {
-    if (!may_have_effect(i) && !is_blocked[i]) continue;
-    for (const std::size_t index : definition_.steps[i].dependencies) is_blocked[index] = true;
+    if (!may_have_effect(i) && !must_wait[i]) continue;
+    for (const std::size_t index : definition_.steps[i].dependencies) must_wait[index] = true;
   }
   for (std::size_t i = 0; i < steps_.size(); ++i) {
     // A step whose transaction has committed must finish phase two before it is compensated.
-    if (may_have_effect(i) && (!is_blocked[i] || VOW_INJECTED_BUG(saga_compensates_out_of_order)))
-      result.push_back({i, !pending_transaction({i, false})});
+    if (may_have_effect(i) && (!must_wait[i] || VOW_INJECTED_BUG(saga_compensates_out_of_order)))
+      found.push_back({i, !pending_transaction({i, false}) && !must_repeat(i)});
   }
-  return result;
+  return found;
+}
+
+std::string format_abort_reason(const Saga& saga) {
+  if (!saga.abort_reason()) return {};
+  const auto refused = saga.abort_reason()->refused_step;
+  return (refused ? "step " + saga.definition().steps[*refused].name + " refused: " : "") +
+         saga.abort_reason()->message;
 }
 
 }  // namespace vow::sagas

@@ -1,6 +1,6 @@
 // The replicated state of one saga. Only applied commands change it.
 //
-//                  all steps completed, and the saga is closed
+//             all steps completed or skipped; as code: close()
 //    running ─────────────────────────────────────────────────▶ completed
 //       │ abort()
 //       ▼                  nothing left to compensate
@@ -11,39 +11,55 @@
 //
 // The states of a step:
 //
-//               complete_step()               compensate_step()
+//       ┌─ `when` is false ──────▶ skipped
+//       ├─ a reference fails ────▶ blocked
+//       │                            │ an operator skips it
+//       │       complete_step()      ▼        compensate_step()
 //    waiting ──────────────────▶ completed ─────────────────────▶ compensated
 //       │                            ▲                                 ▲
 //       │ abort() while it           │ complete_step()                 │
 //       └─ may be running ───────▶ in_doubt ───────────────────────────┘
 //
+// A step is ready once its dependencies have completed or were skipped. The command that makes it ready also evaluates
+// its `when`, and completes it if it is a value or its signal has arrived (control_flow.cc).
+//
 // Invariants:
-//   - No command records that a step has started. A step may have started once its dependencies have
-//     completed, so an abort compensates such steps too.
+//   - No command records that a call has started. It may have started once it is ready, so an abort compensates such
+//     steps too.
 //   - A step is compensated only after all dependent steps that may have had an effect.
-//   - A refused step has no effect.
+//   - A refused, skipped or blocked step has no effect.
 //   - Once the pivot may have started, it may have taken effect, so only its own refusal aborts the saga.
 //   - In an aborted saga, a step that is still waiting has had no effect.
-//
-// The owner of a dynamic saga (Definition::owner) adds steps until it closes the saga or adds the pivot.
+//   - A saga never finishes in the command that starts it, so one command finishes at most one saga.
 #pragma once
 
-#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
+#include "coordinator/common/base/ids.h"
 #include "coordinator/common/types/xid.h"
 #include "coordinator/state/saga/definition.h"
 
 namespace vow::sagas {
 
+class ValueIndex;
+
 enum class State : std::uint8_t { running, compensating, completed, compensated, forced };
 [[nodiscard]] const char* name(State state);
 
-enum class StepState : std::uint8_t { waiting, completed, in_doubt, compensated };
+enum class StepState : std::uint8_t { waiting, completed, in_doubt, compensated, skipped, blocked };
+
+// The leader's time in a command, and the term of the command's log entry.
+struct Stamp {
+  std::uint64_t time_ms = 0;
+  Term term{};
+
+  bool operator==(const Stamp&) const = default;
+};
 
 // The cause of an abort.
 struct AbortReason {
@@ -56,23 +72,42 @@ struct AbortReason {
 // An operator's action on a saga.
 struct AdminAction {
   enum class Kind : std::uint8_t {
-    pause = 1,  // starts no new attempts until resumed; the deadline still applies
+    pause = 1,  // holds attempts, timers and signals until resumed; the deadline still applies
     resume = 2,
-    abort = 3,  // if the saga can still abort
-    skip = 4,   // marks a step completed with this output, or compensated if the saga has aborted
-    force = 5,  // ends the saga in its current state
+    abort = 3,    // if the saga can still abort
+    skip = 4,     // marks a step completed with this output, or compensated if the saga has aborted
+    force = 5,    // ends the saga in its current state
+    new_key = 6,  // changes the idempotency key of an HTTP step that was rejected after the pivot
   };
   Kind kind = Kind::pause;
-  std::size_t step = 0;       // for skip
+  std::size_t step = 0;       // for skip and new_key
   std::string output{};       // for skip
   bool compensation = false;  // for skip: the step is marked compensated
   std::string operator_name{};
   std::string reason{};
   std::uint64_t timestamp_ms = 0;
+  std::uint32_t key_generation = 0;  // for new_key: the generation that was rejected
 
   bool operator==(const AdminAction&) const = default;
 };
 [[nodiscard]] const char* name(AdminAction::Kind kind);
+
+struct Signal {
+  std::string name;
+  std::string body;  // JSON, or empty
+
+  bool operator==(const Signal&) const = default;
+};
+
+enum class SignalResult : std::uint8_t {
+  accepted,       // the signal is stored, and completes its step now or when that becomes ready
+  duplicate,      // an earlier signal of this name was accepted
+  timed_out,      // its step has timed out
+  saga_finished,  // the saga has aborted or finished, or does not exist
+  unexpected,     // the saga has a fixed list of steps, and none waits for this name
+  too_many,       // a saga as code already keeps Saga::max_early_signals for steps that it has not added
+};
+[[nodiscard]] const char* name(SignalResult result);
 
 // The execution or the compensation of a step.
 struct Task {
@@ -93,58 +128,106 @@ class Saga {
   };
   struct StepStatus {
     StepState state = StepState::waiting;
-    std::string output;
+    std::string output;   // see outputs.h; the error if the step is blocked
     bool manual = false;  // an operator completed the step, so the participant may have no record of it
     std::optional<StepTransaction> transaction{};
+    std::optional<Stamp> ready{};      // of the command that made the step ready
+    std::uint32_t key_generation = 0;  // the number of new_key actions
+    bool timed_out = false;            // a wait_for ended without its signal
+    std::uint64_t sleep_ms = 0;        // of a ready sleep: its duration, or its end if Step::is_until
     bool operator==(const StepStatus&) const = default;
   };
+  // The mutable state, as read from a snapshot or a history entry.
+  struct Stored {
+    State state = State::running;
+    std::vector<StepStatus> steps{};
+    std::optional<AbortReason> abort_reason{};
+    std::vector<AdminAction> actions{};
+    std::vector<Signal> signals{};
+    bool is_paused = false;
+    bool is_suspended = false;
+    bool was_restored = false;
+  };
 
-  // The definition must have passed validate().
-  Saga(Definition definition, std::uint64_t start_time_ms);
+  static constexpr std::size_t max_actions = 50;
+  static constexpr std::size_t max_early_signals = 16;
+
+  // Starts a saga in a log entry of `term`. The definition must have passed validate().
+  Saga(Definition definition, std::uint64_t start_time_ms, Term term = {});
+  // Returns nullopt if the state does not match the definition.
+  [[nodiscard]] static std::optional<Saga> restore(Definition definition, std::uint64_t start_time_ms,
+                                                   Stored stored);
 
   // Each mutator returns false, and changes nothing, if its command is a duplicate or obsolete.
-  bool complete_step(std::size_t step, std::string output);
+  bool complete_step(std::size_t step, std::string output, const Stamp& stamp = {});
   bool compensate_step(std::size_t step);
   // Attaches a transaction that is being decided to the task. Returns false if the transaction must not
   // commit, because another one has or the task is obsolete.
   bool attach_transaction(const Task& task, const txn::Xid& xid, std::string output);
-  // Appends a step that depends on the previous one.
-  bool add_step(Step step);
-  // Records that no more steps will be added.
-  bool close();
+  // Ends a sleep, or a wait_for whose signal has not arrived, if the stamp has reached timer_ms().
+  bool fire_timer(std::size_t step, const Stamp& stamp);
+  // Stores the signal if check_signal() accepts it.
+  SignalResult signal(Signal received, const Stamp& stamp);
+  // Appends a step that depends on the previous one to a saga as code.
+  bool add_step(Step step, const Stamp& stamp = {});
+  // Completes a saga as code if has_seen_all(), or finishes any other saga that needs_close().
+  bool close(std::size_t outputs_seen, std::string result_text);
   // Aborts the saga. If it has already aborted, a refusal still records that the step has no effect.
   bool abort(AbortReason reason);
+  bool apply_action(AdminAction action, Term term = {});
 
-  bool apply_action(AdminAction action);
   // Pauses a saga that was restored from a backup, and may have advanced since. Until it is resumed, only an operator can
-  // abort it, and no transaction can commit one of its steps.
-  void suspend() { is_paused_ = is_suspended_ = true; }
+  // abort it, its function can add no step, and no transaction can commit one of its steps.
+  void suspend() { is_paused_ = is_suspended_ = was_restored_ = true; }
+  // Makes a refusal of the pivot an error, as it is for later steps. SagaTable calls this for an `on_end` call.
+  void forbid_refusal() { is_refusable_ = false; }
+  // Clamps the stamps after the replicated time was set back.
+  void reset_time(std::uint64_t now_ms);
 
   [[nodiscard]] State state() const { return state_; }
   [[nodiscard]] bool is_finished() const { return state_ != State::running && state_ != State::compensating; }
   [[nodiscard]] bool is_paused() const { return is_paused_; }
   [[nodiscard]] bool is_suspended() const { return is_suspended_; }
-  // Returns whether the owner may still add steps.
-  [[nodiscard]] bool is_open() const { return is_open_ && state_ == State::running; }
-  // Returns the last `max_actions` actions that took effect, oldest first.
-  [[nodiscard]] const std::vector<AdminAction>& actions() const { return actions_; }
-  static constexpr std::size_t max_actions = 50;
-  // Returns the tasks that may be attempted now, ordered by step. Earlier leaders may have attempted them.
+  [[nodiscard]] bool was_restored() const { return was_restored_; }
+  // Returns whether this is a running saga as code. It stays open after its pivot.
+  [[nodiscard]] bool is_open() const { return definition_.is_code && state_ == State::running; }
+  // Returns whether every step has completed or was skipped. An open saga then waits for its function.
+  [[nodiscard]] bool all_steps_done() const;
+  // Returns whether a function that has seen this many outputs may complete or abort the saga.
+  [[nodiscard]] bool has_seen_all(std::size_t outputs) const {
+    return outputs == steps_.size() && all_steps_done();
+  }
+  // Returns whether the saga has had nothing to do since its start, for example because all steps were skipped.
+  [[nodiscard]] bool needs_close() const { return !is_finished() && final_state().has_value(); }
+  // Returns the tasks that the leader must handle, ordered by step: calls that may be attempted now, which earlier
+  // leaders may have attempted, steps with a running timer, and blocked steps.
   [[nodiscard]] std::vector<Task> tasks() const;
   // Returns whether abort() would take effect for a reason other than a refusal.
   [[nodiscard]] bool can_abort() const;
+  // Returns whether a refusal of this step counts. After the pivot a refusal is an error.
+  [[nodiscard]] bool may_refuse(std::size_t step) const;
+  // Returns whether the step is in doubt, and must complete or be refused before it can be compensated.
+  [[nodiscard]] bool must_repeat(std::size_t step) const;
+  // Returns whether no leader before that of `term` can have sent the step.
+  [[nodiscard]] bool became_ready_in(std::size_t step, Term term) const {
+    return !was_restored_ && steps_[step].ready && steps_[step].ready->term == term;
+  }
+  // Returns the time at which a ready sleep ends or a ready wait_for times out, or nullopt if the step has no running timer.
+  [[nodiscard]] std::optional<std::uint64_t> timer_ms(std::size_t step) const;
+  // Returns the result that signal() would have now.
+  [[nodiscard]] SignalResult check_signal(std::string_view signal_name) const;
+  // Returns the result of a completed saga, in the form of an output (outputs.h). Empty in any other state.
+  [[nodiscard]] std::string result() const;
 
   [[nodiscard]] const Definition& definition() const { return definition_; }
   // Returns the approximate encoded size.
   [[nodiscard]] std::size_t bytes() const { return definition_.bytes() + progress_bytes(); }
-  // Returns an upper estimate of the memory, for quotas.
-  [[nodiscard]] std::size_t memory_bytes() const {
-    return definition_.memory_bytes() + progress_bytes() + 2 * actions_.size() * sizeof(AdminAction);
-  }
+  // Returns an upper estimate of the memory, for quotas. It includes the values that the saga may still derive.
+  [[nodiscard]] std::size_t memory_bytes() const;
   [[nodiscard]] std::uint64_t start_time_ms() const { return start_time_ms_; }
   [[nodiscard]] std::uint64_t deadline_ms() const { return start_time_ms_ + definition_.timeout_ms; }
-  // Adjusts the start time after the replicated time was set back.
-  void reset_time(std::uint64_t now_ms) { start_time_ms_ = std::min(start_time_ms_, now_ms); }
+  // Returns the latest time that reset_time() could clamp.
+  [[nodiscard]] std::uint64_t latest_stamp_ms() const;
   [[nodiscard]] StepState step_state(std::size_t step) const { return steps_[step].state; }
   // Returns the task's committed transaction, until all of its branches have confirmed.
   [[nodiscard]] std::optional<txn::Xid> pending_transaction(const Task& task) const;
@@ -152,34 +235,65 @@ class Saga {
   [[nodiscard]] const std::string& step_output(std::size_t step) const { return steps_[step].output; }
   [[nodiscard]] const std::optional<AbortReason>& abort_reason() const { return abort_reason_; }
   [[nodiscard]] const std::vector<StepStatus>& steps() const { return steps_; }
+  // Returns the last `max_actions` actions that took effect, oldest first.
+  [[nodiscard]] const std::vector<AdminAction>& actions() const { return actions_; }
+  // Returns the accepted signals in the order of their arrival, including those that have completed a step.
+  [[nodiscard]] const std::vector<Signal>& signals() const { return signals_; }
 
-  // Restores the state from a snapshot or a history entry. Returns false if it does not match the definition.
-  [[nodiscard]] bool restore(State state, std::vector<StepStatus> steps, std::optional<AbortReason> reason,
-                             std::vector<AdminAction> actions, bool is_paused, bool is_open);
   bool operator==(const Saga&) const = default;
-  // Returns whether a refusal of this step aborts the saga. After the pivot a refusal is an ordinary error.
-  [[nodiscard]] bool may_refuse(std::size_t step) const;
 
  private:
+  Saga(Definition definition, std::uint64_t start_time_ms, Stored stored);
+
   [[nodiscard]] std::size_t progress_bytes() const;
-  [[nodiscard]] bool may_have_started(std::size_t step) const;
-  [[nodiscard]] bool may_be_running(std::size_t step) const;
+  // Returns the size of the signals, and of the outputs that are not derived.
+  [[nodiscard]] std::size_t received_bytes() const;
+  [[nodiscard]] bool is_derived(std::size_t step) const {
+    return definition_.steps[step].kind != StepKind::call && !steps_[step].manual;
+  }
+  [[nodiscard]] bool is_done(std::size_t step) const {
+    return steps_[step].state == StepState::completed || steps_[step].state == StepState::skipped;
+  }
+  [[nodiscard]] bool is_ready(std::size_t step) const;
+  // Returns whether the saga is running, and the step is ready and waiting.
+  [[nodiscard]] bool is_active(std::size_t step) const;
+  [[nodiscard]] bool may_be_running(std::size_t step) const {
+    return is_active(step) && definition_.steps[step].kind == StepKind::call;
+  }
   [[nodiscard]] bool may_have_effect(std::size_t step) const {
     return steps_[step].state == StepState::completed || steps_[step].state == StepState::in_doubt;
   }
+  // Returns the state in which the saga must finish now, if any.
+  [[nodiscard]] std::optional<State> final_state() const;
   void maybe_finish();
-  [[nodiscard]] bool execute_action(const AdminAction& action);
+  void begin_abort(AbortReason reason);
+  [[nodiscard]] bool execute_action(const AdminAction& action, const Stamp& stamp);
+  [[nodiscard]] bool skip(const AdminAction& action, const Stamp& stamp);
+
+  // Stamps the steps that have become ready, and resolves those that need no further command.
+  void advance(const Stamp& stamp);
+  void enter(std::size_t step, const Stamp& stamp, ValueIndex& values);
+  void end_wait(std::size_t step, std::string_view body, ValueIndex& values);
+  void complete_derived(std::size_t step, std::string output);
+  // Returns `value`, or an unusable output if it exceeds the allowance. `source` is its text in the definition.
+  [[nodiscard]] std::string limit_derived(std::string value, std::string_view source) const;
+  void block(std::size_t step, std::string error);
 
   Definition definition_;
   std::optional<std::size_t> pivot_;
   std::uint64_t start_time_ms_;
-  State state_ = State::running;
   std::vector<StepStatus> steps_;
   std::optional<AbortReason> abort_reason_;  // set once the saga has aborted
   std::vector<AdminAction> actions_;
-  bool is_paused_ = false;
-  bool is_suspended_ = false;  // implies is_paused_
-  bool is_open_ = false;
+  std::vector<Signal> signals_;
+  State state_;
+  bool is_paused_;
+  bool is_suspended_;  // implies is_paused_
+  bool was_restored_;  // any step may have been sent in the lost history
+  bool is_refusable_ = true;
 };
+
+// Returns the reason for the abort, or an empty string if the saga was not aborted.
+[[nodiscard]] std::string format_abort_reason(const Saga& saga);
 
 }  // namespace vow::sagas

@@ -7,20 +7,100 @@
 
 #include "coordinator/common/base/bug_injection.h"
 #include "coordinator/common/base/strings.h"
+#include "coordinator/state/saga/inputs.h"
 
 namespace vow::sagas {
+namespace {
+
+constexpr std::string_view follow_up_suffix = ".end";
+
+// Applies a record to its saga, and returns whether the saga changed.
+struct RecordApplier {
+  Saga& saga;
+  Stamp stamp;
+  SignalResult& signal_result;
+
+  [[nodiscard]] bool has_step(std::size_t step) const { return step < saga.steps().size(); }
+  [[nodiscard]] bool is_current(const std::optional<Term>& term) const { return !term || term == stamp.term; }
+
+  bool operator()(const StartSaga&) const { return false; }
+  bool operator()(const CompleteStep& record) const {
+    return has_step(record.step) &&
+           record.transactional == saga.pending_transaction({record.step, false}).has_value() &&
+           saga.complete_step(record.step, record.output, stamp);
+  }
+  bool operator()(const CompensateStep& record) const {
+    return has_step(record.step) &&
+           record.was_completed == (saga.step_state(record.step) == StepState::completed) &&
+           record.transactional == saga.pending_transaction({record.step, true}).has_value() &&
+           saga.compensate_step(record.step);
+  }
+  bool operator()(const TransactionalStep& record) const {
+    return has_step(record.task.step) && saga.attach_transaction(record.task, record.xid, record.output);
+  }
+  bool operator()(const AbortSaga& record) const {
+    if (!is_current(record.leader_term) && !VOW_INJECTED_BUG(saga_accepts_stale_abort)) return false;
+    if (record.outputs_seen && !saga.has_seen_all(*record.outputs_seen) &&
+        !VOW_INJECTED_BUG(saga_aborts_unseen_steps))
+      return false;
+    return !saga.is_suspended() && (!record.reason.refused_step || has_step(*record.reason.refused_step)) &&
+           saga.abort(record.reason);
+  }
+  bool operator()(const AdministerSaga& record) const {
+    return is_current(record.leader_term) && saga.apply_action(record.action, stamp.term);
+  }
+  bool operator()(const AddStep& record) const {
+    return (record.index == saga.steps().size() || VOW_INJECTED_BUG(saga_step_added_twice)) &&
+           saga.add_step(record.step, stamp);
+  }
+  bool operator()(const CloseSaga& record) const { return saga.close(record.outputs_seen, record.result); }
+  bool operator()(const FireTimer& record) const {
+    return has_step(record.step) && saga.fire_timer(record.step, stamp);
+  }
+  bool operator()(const SignalSaga& record) const {
+    signal_result = saga.signal({record.name, record.body}, stamp);
+    return signal_result == SignalResult::accepted;
+  }
+};
+
+}  // namespace
 
 std::string to_string(const SagaId& id) {
-  return txn::to_string(id.xid) + (id.index == 0 ? "" : '.' + std::to_string(id.index));
+  const std::uint32_t index = id.is_follow_up() ? id.index - max_sagas_per_transaction : id.index;
+  std::string text = txn::to_string(id.xid);
+  if (index > 0) text += '.' + std::to_string(index);
+  if (id.is_follow_up()) text += follow_up_suffix;
+  return text;
 }
 
 std::optional<SagaId> parse_saga_id(std::string_view text) {
+  const bool is_follow_up = text.ends_with(follow_up_suffix);
+  if (is_follow_up) text.remove_suffix(follow_up_suffix.size());
   const std::size_t dot = std::min(text.find('.'), text.size());
   const auto xid = txn::parse_xid(text.substr(0, dot));
   const auto index =
       dot == text.size() ? std::optional<std::uint64_t>(0) : parse_number(text.substr(dot + 1));
   if (!xid || !index || *index >= max_sagas_per_transaction) return std::nullopt;
-  return SagaId{*xid, static_cast<std::uint32_t>(*index)};
+  const SagaId id{*xid, static_cast<std::uint32_t>(*index)};
+  return is_follow_up ? id.follow_up() : id;
+}
+
+SagaId saga_of(const Record& record) {
+  return std::visit([](const auto& command) { return command.saga; }, record);
+}
+
+std::uint64_t timestamp_of(const Record& record) {
+  return std::visit(
+      []([[maybe_unused]] const auto& command) -> std::uint64_t {
+        if constexpr (requires { command.timestamp_ms; }) {
+          return command.timestamp_ms;
+        } else if constexpr (requires { command.action; }) {
+          return command.action.timestamp_ms;
+        } else {
+          return 0;
+        }
+      },
+      record);
 }
 
 txn::BranchName to_branch_name(const StepName& step) {
@@ -46,7 +126,10 @@ const Saga* SagaTable::find(const SagaId& saga) const {
 bool SagaTable::restore(Entry entry) {
   const auto [it, is_new] = slots_.try_emplace(entry.id);
   if (!is_new) return false;
-  bytes_ += entry.saga.memory_bytes();
+  if (entry.id.is_follow_up() && !VOW_INJECTED_BUG(saga_on_end_refusable)) entry.saga.forbid_refusal();
+  const std::size_t added_bytes = entry.saga.memory_bytes();
+  bytes_ += added_bytes;
+  changed_bytes_ += added_bytes;
   suspended_ += entry.saga.is_suspended() ? 1 : 0;
   it->second = entries_.insert(std::move(entry));
   return true;
@@ -55,7 +138,7 @@ bool SagaTable::restore(Entry entry) {
 void SagaTable::reset_time(std::uint64_t now_ms) {
   for (std::size_t slot = 0; slot < entries_.slots(); ++slot) {
     const Entry* const running = entries_.at(slot);
-    if (running != nullptr && running->saga.start_time_ms() > now_ms)
+    if (running != nullptr && running->saga.latest_stamp_ms() > now_ms)
       entries_.edit(slot).saga.reset_time(now_ms);
   }
 }
@@ -66,53 +149,39 @@ void SagaTable::suspend_all() {
 }
 
 SagaTable::Effect SagaTable::apply(const Record& record, Term entry_term) {
-  Effect effect{.saga = std::visit([](const auto& command) { return command.saga; }, record), .finished = {}};
+  Effect effect{.saga = saga_of(record), .finished = {}};
   if (const auto* start = std::get_if<StartSaga>(&record)) {
-    effect.changed = restore({start->saga, Saga(start->definition, start->start_time_ms)});
+    effect.changed = restore({start->saga, Saga(start->definition, start->start_time_ms, entry_term)});
     return effect;
   }
   const auto it = slots_.find(effect.saga);
   if (it == slots_.end()) return effect;  // already finished
   Saga& saga = entries_.edit(it->second).saga;
-  bytes_ -= saga.memory_bytes();
+  const std::size_t old_bytes = saga.memory_bytes();
+  bytes_ -= old_bytes;
   suspended_ -= saga.is_suspended() ? 1 : 0;
-  const std::size_t steps = saga.steps().size();
-  if (const auto* completed = std::get_if<CompleteStep>(&record))
-    effect.changed =
-        completed->step < steps &&
-        completed->transactional == saga.pending_transaction({completed->step, false}).has_value() &&
-        saga.complete_step(completed->step, completed->output);
-  if (const auto* compensated = std::get_if<CompensateStep>(&record))
-    effect.changed =
-        compensated->step < steps &&
-        compensated->was_completed == (saga.step_state(compensated->step) == StepState::completed) &&
-        compensated->transactional == saga.pending_transaction({compensated->step, true}).has_value() &&
-        saga.compensate_step(compensated->step);
-  if (const auto* decided = std::get_if<TransactionalStep>(&record))
-    effect.changed =
-        decided->task.step < steps && saga.attach_transaction(decided->task, decided->xid, decided->output);
-  if (const auto* abort_command = std::get_if<AbortSaga>(&record)) {
-    const bool applies = !abort_command->leader_term || abort_command->leader_term == entry_term ||
-                         VOW_INJECTED_BUG(saga_accepts_stale_abort);
-    effect.changed = applies && !saga.is_suspended() &&
-                     (!abort_command->reason.refused_step || *abort_command->reason.refused_step < steps) &&
-                     saga.abort(abort_command->reason);
-  }
-  if (const auto* admin = std::get_if<AdministerSaga>(&record))
-    effect.changed = saga.apply_action(admin->action);
-  if (const auto* added = std::get_if<AddStep>(&record))
-    effect.changed =
-        (added->index == steps || VOW_INJECTED_BUG(saga_step_added_twice)) && saga.add_step(added->step);
-  if (std::holds_alternative<CloseSaga>(record)) effect.changed = saga.close();
-  if (saga.is_finished()) {
-    effect.finished = std::move(saga);
-    entries_.erase(it->second);
-    slots_.erase(it);
-  } else {
-    bytes_ += saga.memory_bytes();
+  const Stamp stamp{timestamp_of(record), entry_term};
+  effect.changed = std::visit(RecordApplier{saga, stamp, effect.signal}, record);
+  const std::size_t new_bytes = saga.is_finished() ? 0 : saga.memory_bytes();
+  bytes_ += new_bytes;
+  if (effect.changed) changed_bytes_ += std::max(old_bytes, new_bytes);
+  if (!saga.is_finished()) {
     suspended_ += saga.is_suspended() ? 1 : 0;
+    return effect;
   }
+  effect.finished = std::move(saga);
+  entries_.erase(it->second);
+  slots_.erase(it);
+  start_follow_up(effect.saga, *effect.finished, stamp);
   return effect;
+}
+
+void SagaTable::start_follow_up(const SagaId& id, const Saga& finished, const Stamp& stamp) {
+  if (!finished.definition().on_end || id.is_follow_up() || VOW_INJECTED_BUG(saga_on_end_dropped)) return;
+  Saga follow_up(end_notification(finished, to_string(id), finished.result()), stamp.time_ms, stamp.term);
+  // An operator forced a restored saga. The lost history may have reported another outcome.
+  if (finished.is_suspended()) follow_up.suspend();
+  (void)restore({id.follow_up(), std::move(follow_up)});
 }
 
 }  // namespace vow::sagas

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <map>
 #include <optional>
 
@@ -16,7 +17,8 @@ class SagaTable {
   struct Effect {
     SagaId saga;
     bool changed = false;
-    std::optional<Saga> finished;  // set if the saga finished and was removed
+    std::optional<Saga> finished;                       // set if the saga finished and was removed
+    SignalResult signal = SignalResult::saga_finished;  // for a SignalSaga
   };
   // `entry_term` is the term of the command's log entry.
   Effect apply(const Record& record, Term entry_term);
@@ -33,6 +35,8 @@ class SagaTable {
   [[nodiscard]] std::size_t size() const { return entries_.size(); }
   [[nodiscard]] std::size_t suspended() const { return suspended_; }
   [[nodiscard]] std::size_t bytes() const { return bytes_; }  // sum of Saga::memory_bytes()
+  // Returns the total memory of the sagas that were added or changed, counted once per change. It is not replicated.
+  [[nodiscard]] std::uint64_t changed_bytes() const { return changed_bytes_; }
 
   struct Entry {
     SagaId id;
@@ -54,9 +58,12 @@ class SagaTable {
   [[nodiscard]] bool restore(Entry entry);
 
  private:
+  void start_follow_up(const SagaId& id, const Saga& finished, const Stamp& stamp);
+
   Storage entries_;
   std::map<SagaId, Storage::Slot> slots_;
   std::size_t bytes_ = 0;
+  std::uint64_t changed_bytes_ = 0;
   std::size_t suspended_ = 0;
 };
 

@@ -111,11 +111,11 @@ void OpenTransactions::decided(const Xid& xid) {
   if (transaction->unfinished() == 0) finish_if_done(xid, *transaction);
 }
 
-void OpenTransactions::decision_rejected(const Xid& xid) {
+void OpenTransactions::decision_rejected(const Xid& xid, Reason reason) {
   Transaction* transaction = table_.find(xid);
   VOW_CHECK(transaction != nullptr && transaction->state == State::deciding,
             "rejected a decision for {} that this leader did not propose", to_string(xid));
-  abort(xid, *transaction, decisions_.has_bit(xid) ? Reason::preparation_mismatch : Reason::step_obsolete);
+  abort(xid, *transaction, decisions_.has_bit(xid) ? Reason::preparation_mismatch : reason);
 }
 
 void OpenTransactions::resume(const Decision& decision) {
@@ -164,8 +164,8 @@ Response OpenTransactions::outcome(const Xid& xid, const std::optional<Preparati
 
 Response OpenTransactions::abort(const Xid& xid, Transaction& transaction, Reason reason) {
   VOW_CHECK(transaction.state == State::open || transaction.state == State::preparing ||
-                reason == Reason::step_obsolete || reason == Reason::preparation_mismatch ||
-                VOW_INJECTED_BUG(aborts_deciding_by_deadline) ||
+                reason == Reason::step_obsolete || reason == Reason::duplicate_key ||
+                reason == Reason::preparation_mismatch || VOW_INJECTED_BUG(aborts_deciding_by_deadline) ||
                 VOW_INJECTED_BUG(aborts_deciding_by_rollback),
             "cannot abort {} in state {}", to_string(xid), name(transaction.state));
   transaction.reason = reason;
@@ -334,6 +334,8 @@ std::string_view name(Action action) {
       return "execute_step";
     case Action::compensate_step:
       return "compensate_step";
+    case Action::run_saga:
+      return "run_saga";
   }
   return "?";
 }

@@ -65,6 +65,8 @@ class Decisions {
   [[nodiscard]] DecideResult check_decide(const Xid& xid, Term entry_term) const;
   void finish(const Finish& finish);
   void advance(const AdvanceTime& advance);
+  // Raises the replicated time to the timestamp of a command.
+  void observe_time(std::uint64_t timestamp_ms);
   void reset_time(const ResetTime& reset, Term entry_term);
   // Returns false if the decision or the branch does not exist.
   bool force(const ForceBranch& force);
@@ -160,7 +162,6 @@ class Decisions {
   [[nodiscard]] static SessionNumber session_of(const Xid& xid) {
     return session_number(xid.deciding_term(), xid.session);
   }
-  void observe_time(std::uint64_t timestamp_ms);
   // Returns the first second in which the decision may be dropped.
   [[nodiscard]] std::uint64_t drop_second(const Xid& xid) const;
   void drop_expired(std::size_t limit);

@@ -83,7 +83,8 @@ enum class Action : std::uint8_t {
   commit = 2,
   rollback = 3,
   execute_step = 4,
-  compensate_step = 5
+  compensate_step = 5,
+  run_saga = 6
 };
 [[nodiscard]] std::string_view name(Action action);
 
@@ -231,7 +232,7 @@ class OpenTransactions {
   // Starts phase two after the proposed Decide was applied.
   void decided(const Xid& xid);
   // Rolls back a transaction whose proposed Decide had no effect on the state machine.
-  void decision_rejected(const Xid& xid);
+  void decision_rejected(const Xid& xid, Reason reason = Reason::step_obsolete);
   // Resumes phase two for an unfinished decision of an earlier term.
   void resume(const Decision& decision);
   // Treats a branch as confirmed after a ForceBranch command was applied.

@@ -23,6 +23,9 @@ config:
   log:
     format: json
 
+# Secrets for the named services in `config.services`. Each is mounted at /etc/vow/services/SECRET.
+serviceSecrets: []
+
 tls:
   # Secrets with the keys ca.crt, tls.crt and tls.key. The defaults are FULLNAME-node-tls and FULLNAME-admin-tls.
   nodeSecret: ""

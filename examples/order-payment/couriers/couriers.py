@@ -2,7 +2,7 @@
 """The couriers service, which takes part in sagas over plain HTTP, without the SDK.
 
   POST /reservations    {"order": "o-17", "to": "Oslo"}: reserves a courier and returns the name,
-                        or 409 if no courier serves the destination
+                        or 422 if no courier serves the destination
   POST /cancellations   {"input": ..., "output": ...} of a reservation: compensates it
   GET /reservations     returns the active reservations: {"o-17": "Kari", ...}
   POST /mails           {"order": "o-17", "to": "ada", "courier": "Kari"}: emails the customer
@@ -51,7 +51,7 @@ class Steps:
             if executed or manual:  # a step that an operator completed manually has no row here
                 work(db)
             refusal = json.dumps({"reason": "the step was compensated"})
-            db.execute("INSERT OR REPLACE INTO step VALUES (?, 409, ?)", (step, refusal))
+            db.execute("INSERT OR REPLACE INTO step VALUES (?, 422, ?)", (step, refusal))
             return 200, {}
 
 
@@ -59,7 +59,7 @@ def reserve(order):
     def work(db):
         courier = COURIERS.get(order["to"])
         if courier is None:
-            return 409, {"reason": "no courier serves " + order["to"]}
+            return 422, {"reason": "no courier serves " + order["to"]}
         db.execute("INSERT INTO reservation VALUES (?, ?)", (order["order"], courier))
         return 200, {"courier": courier}
 

@@ -10,7 +10,8 @@
 //
 // An order with `deliver_to` is also delivered. Delivery takes too long for a transaction, so it is a saga
 // that starts when the order commits: reserve a courier, record the courier in the order, and email the
-// customer. If the courier cannot be recorded, the reservation is cancelled.
+// customer. If the courier cannot be recorded, the reservation is cancelled. With `"needs_approval": true`, the
+// saga is a function that also waits for a person: `vow saga signal SAGA approval --body '{"approved": true}'`.
 //
 // Environment: LISTEN, DATABASE, INVENTORY, PAYMENTS, COURIERS, ORDER_TIMEOUT_S, VOW_ENDPOINTS, VOW_PROCESS.
 #include <optional>
@@ -41,10 +42,30 @@ std::string delivery_saga(const std::string& couriers) {
          couriers + R"(/reservations", "compensate": "POST )" + couriers +
          R"(/cancellations", "input": "$.input"},
     {"name": "assign", "call": "orders-db/assign-courier",
-     "input": ["$.input.order", "$.input.to", "$.steps.courier.courier"], "pivot": true},
+     "input": {"order": "$.input.order", "to": "$.input.to", "courier": "$.steps.courier.courier"}, "pivot": true},
     {"name": "mail", "call": "POST )" +
          couriers + R"(/mails",
      "input": {"order": "$.input.order", "to": "$.input.customer", "courier": "$.steps.courier.courier"}}]})";
+}
+
+// Returns the same saga as code, with a wait for approval. Any instance of this service can resume it.
+vow::saga_function approved_delivery_saga(const std::string& couriers) {
+  return [couriers](vow::saga& s, const std::string& input) {
+    const auto parse = [](const std::string& json) {
+      return Poco::JSON::Parser().parse(json).extract<Poco::JSON::Object::Ptr>();
+    };
+    std::string reservation = s.step("courier", {.call = "POST " + couriers + "/reservations",
+                                                 .input = input,
+                                                 .compensate = "POST " + couriers + "/cancellations"});
+    if (!parse(s.wait_for("approval"))->get("approved").extract<bool>())
+      throw std::runtime_error("the delivery was declined");
+    auto delivery = parse(input);
+    delivery->set("courier", parse(reservation)->get("courier"));
+    s.step("assign", {.call = "orders-db/assign-courier", .input = shop::to_json(*delivery), .pivot = true});
+    delivery->set("to", delivery->get("customer"));
+    s.step("mail", {.call = "POST " + couriers + "/mails", .input = shop::to_json(*delivery)});
+    return reservation;
+  };
 }
 
 // HTTP client for another service of the shop.
@@ -75,13 +96,15 @@ struct Order {
   bool is_new = true;
   std::string deliver_to{};  // empty if the customer picks the order up
   std::string courier{};     // set by the delivery saga
+  bool needs_approval = false;
 
   [[nodiscard]] static Order from_json(const shop::Body& body) {
     return {.id = body.get_string("id"),
             .customer = body.get_string("customer"),
             .item = body.get_string("item"),
             .quantity = body.get_unsigned("quantity"),
-            .deliver_to = body.json().optValue<std::string>("deliver_to", "")};
+            .deliver_to = body.json().optValue<std::string>("deliver_to", ""),
+            .needs_approval = body.json().optValue("needs_approval", false)};
   }
   [[nodiscard]] Poco::JSON::Object json() const {
     Poco::JSON::Object body;
@@ -155,22 +178,23 @@ class Orders {
       delivery.set("order", order.id);
       delivery.set("to", order.deliver_to);
       delivery.set("customer", order.customer);
-      tx.start_saga(delivery_, shop::to_json(delivery));
+      tx.start_saga(order.needs_approval ? "approved-delivery" : delivery_, shop::to_json(delivery),
+                    {.labels = {{"order", order.id}}});
     }
     return order;
   }
 
   static void assign_courier(shop::Connection& db, const vow::branch_info& step, std::string&) {
-    const auto input = Poco::JSON::Parser().parse(step.input).extract<Poco::JSON::Array::Ptr>();
-    if (input->getElement<std::string>(1) == "nowhere") throw vow::refused("invalid delivery address");
-    const std::string id = input->getElement<std::string>(0);
-    if (db.execute("UPDATE purchase SET courier = ? WHERE id = ?", {input->getElement<std::string>(2), id}) ==
-        0)
+    const auto input = Poco::JSON::Parser().parse(step.input).extract<Poco::JSON::Object::Ptr>();
+    if (input->getValue<std::string>("to") == "nowhere") throw vow::refused("invalid delivery address");
+    const std::string id = input->getValue<std::string>("order");
+    if (db.execute("UPDATE purchase SET courier = ? WHERE id = ?",
+                   {input->getValue<std::string>("courier"), id}) == 0)
       throw std::runtime_error("unknown order " + id);
   }
   static void unassign_courier(shop::Connection& db, const vow::branch_info& step, std::string&) {
-    const auto input = Poco::JSON::Parser().parse(step.input).extract<Poco::JSON::Array::Ptr>();
-    db.execute("UPDATE purchase SET courier = NULL WHERE id = ?", {input->getElement<std::string>(0)});
+    const auto input = Poco::JSON::Parser().parse(step.input).extract<Poco::JSON::Object::Ptr>();
+    db.execute("UPDATE purchase SET courier = NULL WHERE id = ?", {input->getValue<std::string>("order")});
   }
 
   [[nodiscard]] static std::optional<Order> find(shop::Connection& db, const std::string& id) {
@@ -206,9 +230,11 @@ int main() {
     const auto purchases =
         shop::open_database(client, "orders-db", shop::setting("DATABASE", "sqlite:orders.db"), schema);
     const auto timeout = std::chrono::seconds(std::stoi(shop::setting("ORDER_TIMEOUT_S", "10")));
+    const std::string couriers = shop::setting("COURIERS", "http://127.0.0.1:7503");
+    const auto approved_delivery = client.define_saga("approved-delivery", approved_delivery_saga(couriers));
     Orders orders(client, *purchases, Service(shop::setting("INVENTORY", "http://127.0.0.1:7501")),
-                  Service(shop::setting("PAYMENTS", "http://127.0.0.1:7502")),
-                  delivery_saga(shop::setting("COURIERS", "http://127.0.0.1:7503")), {.timeout = timeout});
+                  Service(shop::setting("PAYMENTS", "http://127.0.0.1:7502")), delivery_saga(couriers),
+                  {.timeout = timeout});
     shop::Routes routes;
     routes.add("POST", "/orders", std::bind_front(&Orders::post, &orders));
     routes.add("GET", "/orders/", std::bind_front(&Orders::get, &orders));

@@ -17,6 +17,7 @@
 #include <cstdint>
 #include <exception>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <stop_token>
@@ -54,6 +55,8 @@ struct VOW_EXPORT client_options {
   std::string process;
   /// The number of threads per resource that execute the coordinator's commands.
   std::uint32_t workers = 4;
+  /// The maximum number of saga functions (see client::define_saga()) that run concurrently, each on its own thread.
+  std::uint32_t saga_workers = 256;
   /// The timeout for one request to the coordinator, after which it is retried, possibly on another member.
   std::chrono::milliseconds call_timeout{2'000};
   /// The interval between recovery scans of each resource for orphaned prepared branches.
@@ -97,6 +100,9 @@ struct run_options {
   /// round trip, and all those calls must be routed to this process. If false, two calls that modify the same
   /// rows block each other until one times out.
   bool share = false;
+  /// Up to 15 labels such as `{{"order", "4711"}}`, by which operators find the transaction. They are sent with its commit
+  /// or rollback request, so a transaction that commits on a single database without the coordinator has none.
+  std::map<std::string, std::string> labels{};
 };
 
 /// The result of try_run(): a value or an error.
@@ -192,19 +198,27 @@ class VOW_EXPORT client {
                  std::function<void(std::exception_ptr failure)> callback,
                  run_options options = run_options{});
 
-  /// Runs `body` as a saga (see saga.h) and returns the saga's id once it has completed. `name` consists of 1
-  /// to 64 letters, digits, '-' and '_'. If `body` throws or a step fails permanently, the completed steps
-  /// are compensated in the background and the exception propagates.
-  std::string saga(std::string_view name, const std::function<void(vow::saga&)>& body) {
-    return saga(name, saga_options{}, body);
-  }
-  /// Same as saga(), with options.
-  std::string saga(std::string_view name, const saga_options& options,
-                   const std::function<void(vow::saga&)>& body);
-  /// Waits for a saga from saga() or tx::start_saga() to finish and returns its state. After `timeout`, returns the
-  /// current state.
-  [[nodiscard]] saga_state wait_for_saga(const std::string& id, std::chrono::milliseconds timeout,
-                                         const std::stop_token& stop = {});
+  /// Defines a saga as code (see saga.h), whose `function` this process then runs on client threads. `name` consists of 1
+  /// to 64 letters, digits, '-' and '_'. The function's return completes the saga. Its exception aborts the saga, or
+  /// after the pivot makes the coordinator retry the run. The saga stays defined until the returned object is destroyed, so
+  /// declare that after the resources and other objects that the function uses.
+  [[nodiscard]] saga_registration define_saga(const std::string& name, saga_function function);
+  /// Starts a saga with a JSON input. `saga` is a JSON definition, or the name of a saga as code, which any process may
+  /// define. Retries for up to five minutes. It then throws outcome_unknown, whose message has the key, or unavailable if
+  /// no attempt can have taken effect. Throws misuse if the saga is invalid or forbidden,
+  /// or if its key was used with other content.
+  saga_status start_saga(const std::string& saga, const std::string& input = {},
+                         const saga_options& options = saga_options{});
+  /// Waits for a saga to finish and returns its outcome. After `timeout`, returns its current state.
+  [[nodiscard]] saga_status wait_for_saga(const std::string& id, std::chrono::milliseconds timeout,
+                                          const std::stop_token& stop = {});
+  /// Sends a signal with a JSON body to a saga, which keeps it until a step waits for it. Retries like start_saga().
+  /// Throws misuse if the saga is unknown, and outcome_unknown if a retry after a lost response finds it finished.
+  signal_result signal_saga(const std::string& id, const std::string& signal, const std::string& body = {},
+                            const std::stop_token& stop = {});
+  /// Same as signal_saga(), for the saga with an idempotency key.
+  signal_result signal_saga(const saga_key& saga, const std::string& signal, const std::string& body = {},
+                            const std::stop_token& stop = {});
 
   /// Acquires a named lock (see lock.h). Waiters are served in FIFO order. `name` has 1 to 200 bytes and no
   /// control characters. Locks are not reentrant: a second request waits for the first, even in the same

@@ -18,6 +18,7 @@ enum class step : std::uint8_t {
   decide,       ///< the coordinator's decision arrives
   finish,       ///< a prepared branch is committed or rolled back in its database
   acknowledge,  ///< the finished branch is reported to the coordinator
+  saga_step,    ///< the function of a saga requests a step and receives its output, or reports its result
 };
 /// Returns the name of the step.
 [[nodiscard]] VOW_EXPORT std::string_view name(step value);

@@ -11,6 +11,7 @@
 #include "vow/call.h"
 #include "vow/export.h"
 #include "vow/lock.h"
+#include "vow/saga.h"
 
 namespace vow {
 
@@ -47,10 +48,11 @@ class VOW_EXPORT tx {
   void after_rollback(std::function<void()> callback);
 
   /// Starts a saga if and only if this transaction commits, and returns the saga's id for
-  /// client::wait_for_saga(). `saga` is the JSON definition (docs/guide/sagas.md). `input` is JSON that the
-  /// steps can refer to; if it is empty, the definition's input applies. Only the initiator of the
-  /// transaction may call this.
-  std::string start_saga(std::string saga, std::string input = {});
+  /// client::wait_for_saga(). `saga` is a JSON definition (docs/guide/sagas.md), or the name of a saga as code. `input`
+  /// is JSON; if it is empty, the definition's input applies. Of `options`, only the labels and the timeout apply. Only
+  /// the initiator of the transaction may call this.
+  std::string start_saga(const std::string& saga, const std::string& input = {},
+                         const saga_options& options = saga_options{});
 
   /// Acquires a named lock like client::lock() and returns its fencing token. The transaction owns the lock,
   /// commits only if it never lost it, and releases it after all branches have finished. Returns immediately

@@ -213,25 +213,53 @@ TEST_F(Ownership, SagasAndTheirStepsNeedTheGrant) {
   EXPECT_THAT(audit_lines(), ::testing::Each(Not(HasSubstr("hunter2"))));
 }
 
-TEST_F(Ownership, DynamicSagasBelongToTheirPrincipal) {
-  (void)open_session(orders_, R"(,"owner":"7")");
+TEST_F(Ownership, FunctionsOfSagasHaveOnlyTheirOwnRights) {
+  const Credentials worker = add_principal(
+      "worker", R"("roles":["participant"],"serves":["saga:checkout"],"uses":["http://mail/*"])");
+  const std::string session = R"({"process":"test","sagas":["checkout"]})";
+  expect_forbidden(post(orders_, "/v1/sessions", session), orders_, "open_session", "--serves saga:checkout");
+  EXPECT_LT(post(worker, "/v1/sessions", session).status, 300);
+
   const std::string xid = begin(orders_), target = "/v1/sagas/" + xid;
-  ASSERT_EQ(commit(orders_, xid, R"("sagas":[{"saga":{"name":"checkout"},"owner":"7"}])").member("verdict"),
-            "committed");
+  ASSERT_EQ(commit(orders_, xid, R"("sagas":[{"saga":{"name":"checkout"}}])").member("verdict"), "committed");
   const auto add_step = [&](const Credentials& caller, const std::string& members) {
-    return post(caller, target + "/steps", R"({"index":0,"name":"first",)" + members + "}");
+    return post(caller, target + "/steps", R"({"index":0,"step":{"name":"first",)" + members + "}}");
   };
-  expect_forbidden(add_step(intruder_, R"("call":"other-db")"), intruder_, "add_step", not_owner_);
-  expect_forbidden(post(intruder_, target + "/end"), intruder_, "end_saga", not_owner_);
+  const std::string not_defined = "may not run the function";
+  for (const Credentials& caller : {orders_, intruder_}) {
+    expect_forbidden(add_step(caller, R"("value":1)"), caller, "add_step", not_defined);
+    expect_forbidden(post(caller, target + "/end", R"({"steps":0})"), caller, "end_saga", not_defined);
+  }
   expect_forbidden(request(intruder_, "GET", target + "/end"), intruder_, "await_saga", not_owner_);
-  expect_forbidden(add_step(orders_, R"("call":"bank/pay")"), orders_, "add_step", "--uses bank/pay");
-  expect_forbidden(
-      add_step(orders_, R"("call":"POST http://shipping/send","compensate":"POST http://bank/")"), orders_,
-      "add_step", "http://bank/*");
+  // The starter may use both of these.
+  expect_forbidden(add_step(worker, R"("call":"payments/charge")"), worker, "add_step",
+                   "--uses payments/charge");
+  expect_forbidden(add_step(worker, R"("call":"POST http://mail/send","compensate":"POST http://shipping/")"),
+                   worker, "add_step", "http://shipping/*");
+  EXPECT_EQ(add_step(worker, R"("value":1)").member("outcome"), "completed");
   EXPECT_EQ(request(admin_, "GET", target + "/end").member("state"), "running");
-  EXPECT_EQ(post(orders_, target + "/end").member("state"), "completed");
-  expect_forbidden(add_step(payments_, R"("call":"payments/charge")"), payments_, "add_step",
-                   "does not belong");
+  EXPECT_LT(post(worker, target + "/end", R"({"steps":1})").status, 300);
+  EXPECT_EQ(request(orders_, "GET", target + "/end?wait_ms=20000").member("state"), "completed");
+}
+
+TEST_F(Ownership, StarterOfASagaAsCodeNeedsTheRightToSignalIt) {
+  const auto start = [&](const std::string& key, const std::string& definition) {
+    return post(orders_, "/v1/sagas", R"({"key":")" + key + R"(","saga":)" + definition + "}").member("saga");
+  };
+  const auto by_id = [&](const Credentials& caller, const std::string& id) {
+    return post(caller, "/v1/sagas/" + id + "/signals/approval", "{}");
+  };
+  const std::string list =
+      start("list", R"({"name":"checkout","steps":[{"name":"a","wait_for":"approval"}]})");
+  expect_forbidden(by_id(intruder_, list), intruder_, "signal_saga", "--uses signal:NAME/approval");
+  EXPECT_EQ(by_id(orders_, list).member("result"), "accepted");
+
+  const std::string code = start("code", R"("checkout")"), right = "--uses signal:checkout/approval";
+  const std::string by_key = R"({"saga_name":"checkout","key":"code","signal":"approval"})";
+  expect_forbidden(by_id(orders_, code), orders_, "signal_saga", right);
+  expect_forbidden(post(orders_, "/v1/signals", by_key), orders_, "signal_saga_by_key", right);
+  set_grant(orders_, both_roles_ + R"("uses":["signal:checkout/approval"])");
+  EXPECT_EQ(post(orders_, "/v1/signals", by_key).member("result"), "accepted");
 }
 
 TEST_F(Ownership, OnlyTheServiceOfAStepCommitsIt) {

@@ -37,7 +37,7 @@ TEST(Interface, EnumNamesMatchInternalTypes) {
       {"overloaded", overloaded}, {"invalid", invalid},
       {"no_session", no_session}, {"not_found", not_found},
       {"unknown", unknown},       {"unauthenticated", unauthenticated},
-      {"forbidden", forbidden}};
+      {"forbidden", forbidden},   {"conflict", conflict}};
   for (const auto& [number, enum_name] : wire::_ErrorCode_VALUES_TO_NAMES)
     EXPECT_EQ(static_cast<int>(codes.at(enum_name)), number) << enum_name;
   const auto& reasons = wire::_Reason_VALUES_TO_NAMES;
@@ -94,7 +94,7 @@ std::string via_thrift(const char* name, const Request& request, bool on_leader 
   Arguments arguments;
   arguments.request = request;
   arguments.write(&bytes);
-  return result_of(all_calls().at(name).from_thrift(bytes), on_leader);
+  return result_of(all_calls().at(name).from_thrift(bytes, false), on_leader);
 }
 
 template <class Request>
@@ -203,7 +203,26 @@ TEST(Calls, RejectMissingRequiredThriftField) {
   bytes.writeFieldBegin("request", apache::thrift::protocol::T_STRUCT, 1);
   force.write(&bytes);
   bytes.writeFieldStop();
-  EXPECT_EQ(result_of(all_calls().at("force").from_thrift(bytes)), "committed: expected true or false");
+  EXPECT_EQ(result_of(all_calls().at("force").from_thrift(bytes, false)),
+            "committed: expected true or false");
+}
+
+TEST(Calls, SagasOfDeniedCallerAreNotParsed) {
+  const auto error_of = [](const char* method, const auto& arguments, bool is_denied) {
+    apache::thrift::protocol::TBinaryProtocol bytes(
+        std::make_shared<apache::thrift::transport::TMemoryBuffer>());
+    arguments.write(&bytes);
+    const auto call = all_calls().at(method).from_thrift(bytes, is_denied);
+    return call->error() != nullptr ? to_string(call->error()->code) : "none";
+  };
+  wire::Coordinator_start_saga_args start;
+  wire::Coordinator_commit_args commit;
+  commit.request.xid = to_string(FakeCoordinator::some_xid());
+  start.request.saga = commit.request.sagas.emplace_back().saga = "{}";
+  for (const bool is_denied : {false, true}) {
+    EXPECT_EQ(error_of("start_saga", start, is_denied), is_denied ? "forbidden" : "invalid");
+    EXPECT_EQ(error_of("commit", commit, is_denied), is_denied ? "forbidden" : "invalid");
+  }
 }
 
 TEST(Calls, RejectStepCommitWithOrdinaryBranch) {

@@ -51,6 +51,27 @@ TEST(Json, EncodesLargeNumbersAsStrings) {
   EXPECT_EQ(read<wire::Enlistment>(json), enlistment);
 }
 
+TEST(Json, PassesValuesThroughUnchanged) {
+  const std::string value =
+      R"({"z":1.000000000000000001,"a":[18446744073709551616,-0,1E400,"\u00e4"],"z":null})";
+  wire::CommitRequest request;
+  ValidationError error;
+  const auto body =
+      json::parse_object(R"({"xid":"x","preparations":[],"sagas":[{"saga":"s","input": )" + value + "}]}", 1);
+  ASSERT_TRUE(from_json({}, *body, request, error)) << error.text();
+  EXPECT_EQ(request.sagas.at(0).input, value);
+  EXPECT_NE(to_json(request).find(value), std::string::npos);
+}
+
+TEST(Json, RejectsDuplicateFieldsInNestedStructs) {
+  wire::CommitRequest request;
+  ValidationError error;
+  EXPECT_FALSE(
+      from_json({}, *json::parse_object(R"({"xid":"x","preparations":[],"sagas":[{"saga":1,"saga":2}]})", 1),
+                request, error));
+  EXPECT_EQ(error.text(), R"(sagas[0]: duplicate field "saga")");
+}
+
 TEST(Json, EncodesUnknownEnumeratorAsNumber) {
   wire::TransactionResponse answer;
   answer.reason = static_cast<wire::Reason::type>(63);

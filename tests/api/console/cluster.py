@@ -164,7 +164,8 @@ class Service:
 
 
 class Steps(http.server.BaseHTTPRequestHandler):
-    """HTTP server for saga steps. `failing` maps paths to the error that they return."""
+    """HTTP server for saga steps. `failing` maps paths to the error that they return. The step "ship" is rejected
+    until it gets a new key."""
 
     failing = {}
 
@@ -172,7 +173,8 @@ class Steps(http.server.BaseHTTPRequestHandler):
         self.rfile.read(int(self.headers["content-length"]))
         time.sleep(0.3)
         error = self.failing.get(self.path)
-        self.send_response(503 if error else 200)
+        is_rejected = self.headers["idempotency-key"].endswith("/ship")
+        self.send_response(503 if error else 422 if is_rejected else 200)
         self.end_headers()
         self.wfile.write((error or '{"ticket": 9007199254740993}').encode())
 

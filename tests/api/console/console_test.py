@@ -205,6 +205,66 @@ class Faults(ClusterTestCase):
         self.expect_recovery()
 
 
+class Sagas(ClusterTestCase):
+    def start(self, key, steps, **more):
+        saga = {"name": "order", "steps": steps, **more}
+        return self.cluster.request("sagas", {"saga": saga, "key": key, "labels": [f"order={key}"]})["saga"]
+
+    def post(self, path):
+        return "POST http://%s:%d%s" % (*self.cluster.steps.server_address, path)
+
+    def test_waiting_saga_is_found_and_signaled(self):
+        steps = [
+            {"name": "wrap", "sleep": "1h", "when": {"path": "$.input.gift", "present": True}},
+            {"name": "decision", "wait_for": {"signal": "approval", "timeout": "2h"}},
+            {"name": "rest", "sleep": "1h"},
+        ]
+        saga = self.start("4711", steps, result="$.steps.decision", on_end=self.post("/ended"))
+        page.click("Search")
+        page.type(q="order=4711\n")
+        page.expect_text("saga order\tawaiting signal")
+        page.inspect("search")
+        self.expect_recovery()
+        page.open(self.node, f"sagas/{saga}")
+        page.expect_text("Waiting for the signal approval", "wrap\tskipped")
+        page.inspect("saga-waiting")
+        page.click("Send signal approval")
+        page.type(output='{"limit": 1.000000000000000001}\n')
+        page.expect_text("Signal accepted.")
+        page.click("Close")
+        page.expect_text("rest\tsleeping", "Signals")
+        page.run_action("Skip rest")
+        page.expect_text("All steps completed.", saga[-8:] + ".end")
+        page.click("Show", beside="approval")
+        page.expect_text("1.000000000000000001")
+        page.open(self.node, "search?q=4711")
+        page.expect_text("saga order\tcompleted")
+
+    def test_rejected_step_gets_a_new_key(self):
+        steps = [{"name": "pay", "call": self.post("/pay"), "pivot": True}, {"name": "ship", "call": self.post("/ship")}]
+        self.start("4712", steps)
+        page.expect_text("Step ship of order is rejected after the pivot.")
+        page.click("Oldest saga")
+        page.run_action("Retry ship with a new key")
+        page.expect_text("All steps completed.", "new key ship")
+
+    def test_saga_without_a_process(self):
+        self.cluster.request("sagas", {"saga": "refund"})
+        page.expect_text("No process defines the saga refund")
+        page.click("Oldest saga")
+        page.expect_text("Saga refund unassigned", "Waiting for a process that defines refund")
+        page.run_action("Abort")
+        self.expect_recovery()
+
+    def test_attempts_of_one_run_are_shown_together(self):
+        first, second = self.cluster.begin(), self.cluster.begin()
+        self.cluster.request(f"transactions/{first}/rollback", {"reason": "a deadlock"})
+        self.cluster.request(f"transactions/{second}/rollback", {"reason": "no stock", "labels": [f"retry_of={first}"]})
+        for xid in first, second:
+            page.open(self.node, f"transactions/{xid}")
+            page.expect_text(xid, "Attempts of the same run", "a deadlock", "no stock")
+
+
 class UntrustedInput(ClusterTestCase):
     MARKUP = "<img src=//x.invalid onerror=top.harm=1>\u202e\u05d0\U0001f4a3"
     DISPLAYED = MARKUP.replace("\u202e", "‹U+202E›")

@@ -3,6 +3,7 @@
 
 #include <atomic>
 
+#include <Poco/Net/StreamSocket.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -147,6 +148,32 @@ TEST(Relay, LostResponseIsUnknownUnlessIdempotent) {
   };
   EXPECT_EQ(lose(transaction("/commit"), commit_body), "unknown");
   EXPECT_EQ(lose("/v1/transactions", begin_body), "not_ready");
+  EXPECT_EQ(lose("/v1/sagas", R"({"saga":"trip"})"), "unknown");
+  EXPECT_EQ(lose("/v1/signals", R"({"saga_name":"trip","key":"k","signal":"go"})"), "unknown");
+}
+
+TEST(Relay, DoesNotResendOnAReusedConnection) {
+  RelayNode follower;
+  Poco::Net::ServerSocket leader = testing::loopback_socket();
+  follower.set_leader(leader.address().port());
+  const std::string start = request_text("POST", "/v1/sagas", R"({"saga":"trip","key":"k"})");
+  const auto receive_request = [](Poco::Net::StreamSocket& socket) {
+    char byte = 0;
+    while (byte != '}') ASSERT_EQ(socket.receiveBytes(&byte, 1), 1);
+  };
+  RawClient wire(follower.port);
+  wire.send(start);
+  Poco::Net::StreamSocket reused = leader.acceptConnection();
+  receive_request(reused);
+  constexpr std::string_view success = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}";
+  reused.sendBytes(success.data(), static_cast<int>(success.size()));
+  ASSERT_EQ(wire.read().status, 200);
+  wire.send(start);
+  receive_request(reused);
+  reused.close();
+  const Reply lost = wire.read();
+  EXPECT_EQ(lost.member("code"), "unknown");
+  EXPECT_THAT(lost.body, HasSubstr("closed without a response"));
 }
 
 TEST(Relay, BoundsLongPollsAndCancelsThemOnDisconnect) {

@@ -65,7 +65,7 @@ std::vector<InvalidCase> invalid_votes() {
       {"above_range", "POST", votes, nonce("1099511627776"),
        "nonce: expected " + nonces + ", got 1099511627776"},
       {"two_to_the_64", "POST", votes, nonce("18446744073709551617"),
-       "the number \"18446744073709551617\" in the body is out of range"},
+       "nonce: expected " + nonces + ", got a number that is out of range"},
       {"no_choice", "POST", votes, replaced(valid_vote, "\"prepared\"", "\"yes\""),
        "vote_kind: expected one of prepared, read_only, refused, got \"yes\""},
       {"bad_branch", "POST", votes, replaced(valid_vote, "\"a\"", "\"A B\""),

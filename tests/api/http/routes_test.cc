@@ -25,7 +25,7 @@ const std::map<std::string, Example>& examples() {
   const std::string xid = to_string(FakeCoordinator::some_xid());
   static const std::map<std::string, Example> all{
       {"GET /v1/transactions",
-       {"/v1/transactions?state=open&resource=db&limit=5&unfinished=true&after=" + xid, ""}},
+       {"/v1/transactions?state=open&resource=db&label=order%3D7&limit=5&unfinished=true&after=" + xid, ""}},
       {"POST /v1/transactions", {"/v1/transactions", R"({"timeout_s":30})"}},
       {"GET " + x, {transaction(), ""}},
       {"POST " + x + "/votes",
@@ -34,12 +34,14 @@ const std::map<std::string, Example>& examples() {
       {"POST " + x + "/enlistments",
        {transaction("/enlistments"), R"({"branch":"a","resource":"db","session":2,"enlistment":3})"}},
       {"POST " + x + "/commit",
-       {transaction("/commit"), R"({"preparations":[)" + some_preparation +
-                                    R"(],"wait_finished_ms":1,"sagas":[{"saga":{"name":"trip"})" +
-                                    R"(,"input":7,"owner":"5"}],"name":"order","step":{"xid":")" + xid +
-                                    R"(","branch":"-0_1","compensation":true,"output":{"room":7}}})"}},
+       {transaction("/commit"),
+        R"({"preparations":[)" + some_preparation +
+            R"(],"wait_finished_ms":1,"sagas":[{"saga":{"name":"trip"})" +
+            R"(,"input":7,"labels":["a=b"],"timeout_ms":9}],"name":"order","labels":["order=7"],"step":{"xid":")" +
+            xid + R"(","branch":"-0_1","compensation":true,"output":{"room":7}}})"}},
       {"POST " + x + "/rollback",
-       {transaction("/rollback"), R"({"wait_finished_ms":1,"name":"order","reason":"w"})"}},
+       {transaction("/rollback"),
+        R"({"wait_finished_ms":1,"name":"order","reason":"w","labels":["order=7"]})"}},
       {"GET " + x + "/outcome", {transaction("/outcome?branch=a&nonce=1"), ""}},
       {"POST " + x + "/retry", {transaction("/retry"), "{" + audit_fields + "}"}},
       {"POST " + x + "/branches/{branch}/force",
@@ -55,7 +57,7 @@ const std::map<std::string, Example>& examples() {
       {"GET /v1/sessions", {"/v1/sessions", ""}},
       {"POST /v1/sessions",
        {"/v1/sessions",
-        R"({"process":"p","resources":[{"resource":"db","weight":2},{"resource":"b"}],"steps":["b/c"],"owner":"5",)"
+        R"({"process":"p","resources":[{"resource":"db","weight":2},{"resource":"b"}],"steps":["b/c"],"sagas":["t"],)"
         R"("known_epoch":{"incarnation":1,"term":1,"epoch":1}})"}},
       {"DELETE /v1/sessions/{session}", {"/v1/sessions/1", ""}},
       {"POST /v1/sessions/{session}/poll", {"/v1/sessions/1/poll", R"({"max_commands":1,"wait_ms":1})"}},
@@ -73,13 +75,23 @@ const std::map<std::string, Example>& examples() {
         R"("page":1,"has_more":true,"error":"e","min_age_ms":1,"interval_ms":1})"}},
       {"GET /v1/history",
        {"/v1/history?id=" + xid +
-            "&kind=saga&name=n&state=completed&resource=db&text=t&since_ms=1&until_ms=2&limit=3",
+            "&kind=saga&name=n&state=completed&resource=db&text=t&label=order%3D7&key=k&since_ms=1&until_ms="
+            "2&limit=3",
         ""}},
-      {"GET /v1/sagas", {"/v1/sagas?state=completed&name=trip&limit=3&unfinished=true&after=" + xid, ""}},
+      {"GET /v1/sagas",
+       {"/v1/sagas?state=completed&name=trip&label=order%3D7&key=k&limit=3&unfinished=true&after=" + xid,
+        ""}},
+      {"POST /v1/sagas",
+       {"/v1/sagas",
+        R"({"saga":"trip","input":7,"key":"k","wait_ms":1,"labels":["order=7"],"timeout_ms":9,"generated_key":true})"}},
+      {"POST /v1/sagas/{saga}/signals/{signal}",
+       {"/v1/sagas/" + xid + "/signals/approval", R"({"body":{"a":1}})"}},
+      {"POST /v1/signals",
+       {"/v1/signals",
+        R"({"saga_name":"trip","key":"k","signal":"approval","body":7,"principal":"cert:a"})"}},
       {"POST /v1/sagas/{saga}/steps",
-       {"/v1/sagas/" + xid + "/steps",
-        R"({"index":0,"name":"a","call":"POST http://b/","compensate":"none","input":7,"pivot":true,"wait_ms":1})"}},
-      {"POST /v1/sagas/{saga}/end", {"/v1/sagas/" + xid + "/end", R"({"abort_reason":"w"})"}},
+       {"/v1/sagas/" + xid + "/steps", R"({"index":0,"step":{"name":"a","value":7},"wait_ms":1})"}},
+      {"POST /v1/sagas/{saga}/end", {"/v1/sagas/" + xid + "/end", R"({"steps":1,"result":7,"error":"w"})"}},
       {"GET /v1/sagas/{saga}/end", {"/v1/sagas/" + xid + "/end?wait_ms=1", ""}},
       {"GET /v1/sagas/{saga}", {"/v1/sagas/" + xid + ".1", ""}},
       {"POST /v1/sagas/{saga}/actions",

@@ -136,6 +136,17 @@ TEST_F(Recovering, ListsTheStepsOfLostSagas) {
   EXPECT_EQ(sagas[0].list("steps").at(0).text("name"), "step 1");
 }
 
+TEST_F(Recovering, IdentifiesASuspendedSaga) {
+  const std::string file = directory_.path() + "/order.json";
+  std::ofstream(file) << R"({"name": "order", "steps": [{"name": "a", "wait_for": {"signal": "approval"}}]})";
+  ASSERT_EQ(run_with({"saga", "start", file, "--key", "o-1", "--label", "order=4711"}, {}).exit, Exit::ok);
+  std::filesystem::remove_all(backup_);
+  ASSERT_EQ(run_with({"snapshot", "save", backup_}, {}).exit, Exit::ok);
+  restore();
+  EXPECT_THAT(run_with_all({"recover", "list"}).out,
+              HasSubstr("  Key: o-1\n  Label: order=4711\n  Waits for the signal approval."));
+}
+
 TEST(InDoubtTransaction, OperatorChoosesBetweenTwoPreparationsUnlessOneHasCommitted) {
   const preparation first{"x", "a", 1};
   const preparation second{"x", "a", 2};

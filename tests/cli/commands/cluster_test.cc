@@ -45,6 +45,18 @@ TEST_F(Subcommands, UnreachableLearnerDoesNotAffectQuorum) {
                                 Not(HasSubstr("voter fail"))));
 }
 
+TEST_F(Subcommands, StatusIsDegradedWhileAVoterLagsOrHasNotJoined) {
+  node_.set_response("GET", "/v1/cluster", R"({"node":"1","is_leader":true,"leader":"1","term":4,
+    "committed":100091,"applied":100091,"snapshot":0,
+    "declared":{"voters":["a:7401","b:7401","c:7401"],"standbys":[],"pending":[]},"members":[
+    {"node":"1","role":"leader","peer":"a:7401","client":"","http":"","matched":100091,"active":true},
+    {"node":"2","role":"follower","peer":"b:7401","client":"","http":"","matched":90,"active":true}]})");
+  const CliResult result = run_cli({"cluster", "status"});
+  EXPECT_EQ(result.exit, Exit::degraded);
+  EXPECT_THAT(result.out, AllOf(HasSubstr("Member 2 is 100001 entries behind."),
+                                HasSubstr("Only 2 of 3 declared voters have joined")));
+}
+
 TEST_F(Subcommands, StatusIsDegradedWithoutLeader) {
   node_.set_response(
       "GET", "/v1/cluster",
@@ -101,6 +113,17 @@ TEST_F(Subcommands, MembersSetWaitsForRemovalsButNotForAdditions) {
   EXPECT_EQ(set_and_wait(R"("a:7401","b:7401","c:7401","e:7401")").exit, Exit::ok);
   EXPECT_THAT(run_cli({"cluster", "members"}).out,
               AllOf(HasSubstr("Declared standbys: d:7401."), HasSubstr("Pending: e is missing.")));
+}
+
+// A removed member is still needed for a quorum until its removal is committed.
+TEST_F(Subcommands, MembersSetWaitsUntilTheChangeIsCommitted) {
+  node_.set_response("POST", "/v1/cluster/declared-members", "{}");
+  node_.set_response("GET", "/v1/cluster", R"({"node":"1","is_leader":true,"leader":"1","term":4,
+    "committed":1,"applied":1,"snapshot":0,"members":[],
+    "declared":{"voters":["a:7401"],"standbys":[],"pending":[],"is_changing":true}})");
+  const CliResult result = run_cli({"cluster", "members", "set", "--voters", "a:7401", "--wait", "1ms"});
+  EXPECT_EQ(result.exit, Exit::error);
+  EXPECT_THAT(result.err, HasSubstr("a membership change is not committed yet"));
 }
 
 // The command that a new node logs must work as printed.

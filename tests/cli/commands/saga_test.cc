@@ -1,6 +1,7 @@
 // vow saga
 #include <fstream>
 
+#include "coordinator/api/calls/json.h"
 #include "tests/cli/commands/fixture.h"
 #include "tests/support/temporary_directory.h"
 
@@ -22,6 +23,48 @@ TEST_F(Subcommands, ValidatesSagaOffline) {
   EXPECT_THAT(invalid.err, HasSubstr("trip.json: step \"a\" has no compensation"));
   EXPECT_THAT(validate("{").err, HasSubstr("valid JSON"));
   EXPECT_THAT(node_.requests(), IsEmpty());
+}
+
+TEST_F(Subcommands, SagaStartRepeatsItsGeneratedKey) {
+  node_.drop_connection_on("POST", "/v1/sagas");
+  const CliResult lost = run_cli({"saga", "start", "trip", "--retry-timeout", "1s"});
+  ASSERT_GE(node_.changes().size(), 2u);
+  const Json request = Json::parse(node_.changes().front().body);
+  EXPECT_EQ(request.text("saga"), "trip");
+  EXPECT_TRUE(request.boolean("generated_key"));
+  EXPECT_EQ(node_.changes().back().body, node_.changes().front().body);
+  EXPECT_EQ(lost.exit, Exit::unknown);
+  EXPECT_THAT(lost.err, HasSubstr("vow saga list --key " + request.text("key")));
+}
+
+TEST_F(Subcommands, SagaStartDoesNotRetryARejection) {
+  node_.set_response("POST", "/v1/sagas", R"({"code":"conflict","message":"other content"})", 409);
+  EXPECT_EQ(run_cli({"saga", "start", "trip", "--key", "t-1"}).exit, Exit::error);
+  EXPECT_THAT(node_.changes(), SizeIs(1));
+}
+
+TEST_F(Subcommands, SagaStartSendsItsInputUnchanged) {
+  node_.set_response("POST", "/v1/sagas", R"({"code":"conflict","message":"other content"})", 409);
+  const std::string input = R"({"a":1,"a":2,"city":"K\u00f6ln\/Bonn"})";
+  (void)run_cli({"saga", "start", "trip", "--key", "t-1", "--input", input});
+  EXPECT_THAT(node_.changes().at(0).body, HasSubstr(R"("input":)" + input));
+}
+
+TEST_F(Subcommands, SagaSearchIncludesTheHistory) {
+  const auto list = [](const std::string& id) {
+    wire::SagaInfo saga;
+    saga.saga = id;
+    saga.state = "completed";
+    return R"("sagas":[)" + api::to_json(saga) + "]}";
+  };
+  node_.set_response("GET", "/v1/sagas", R"({"node":"1","is_leader":true,)" + list(xid + ".1"));
+  node_.set_response(
+      "GET", "/v1/history",
+      R"({"node":"1","since_ms":1,"scanned_to_ms":0,"gaps":[],"commits_since_ms":1,"transactions":[],)" +
+          list(xid + ".2"));
+  const CliResult listed = run_cli({"saga", "list", "--key", "o-1"});
+  EXPECT_THAT(listed.out, AllOf(HasSubstr(xid + ".1"), HasSubstr(xid + ".2"))) << listed.err;
+  EXPECT_THAT(node_.requests().back().path, HasSubstr("key=o-1"));
 }
 
 TEST_F(Subcommands, SagaActionsSendTheirArguments) {

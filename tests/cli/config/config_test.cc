@@ -167,6 +167,53 @@ TEST(Config, SupportsPerResourcePolicy) {
               HasSubstr("payments-db value 'fair'"));
 }
 
+TEST(Config, ReadsNamedServices) {
+  const ParsedSettings parsed = parse_config_file(R"([services.payments]
+      url = "https://pay.example/v1"
+      ca_file = "ca.crt"
+      cert_file = "vow.crt"
+      key_file = "vow.key"
+      max_concurrent_requests = 50
+      header_files.Authorization = "/run/secrets/pay"
+      header_env.x-api-key = "PAY_KEY"
+      headers.api-version = "2")",
+                                                  "f");
+  std::string printed;
+  for (const RawSetting& setting : parsed.settings) printed += to_toml(setting.key, setting.value) + "\n";
+  const server::ServiceConfig service =
+      resolve_config(parse_config_file(printed, "f").settings).services["payments"];
+  EXPECT_EQ(service.url + service.ca_file + service.cert_file + service.key_file,
+            "https://pay.example/v1ca.crtvow.crtvow.key");
+  EXPECT_EQ(service.max_concurrent_requests, 50u);
+  EXPECT_THAT(service.header_files, ElementsAre(Pair("authorization", "/run/secrets/pay")));
+  EXPECT_THAT(service.header_env, ElementsAre(Pair("x-api-key", "PAY_KEY")));
+  EXPECT_THAT(service.headers, ElementsAre(Pair("api-version", "2")));
+}
+
+TEST(Config, RejectsInvalidServicesWithoutQuotingValues) {
+  const struct {
+    const char *key, *value, *error;
+  } cases[] = {{"a.url", "https://user:hunter2@pay", "without credentials"},
+               {"a.url", "https://pay/?key=hunter2", "without credentials"},
+               {"a.url", "file:///hunter2", "an http or https URL"},
+               {"a.headers.authorization", "hunter2", "expected header_files or header_env"},
+               {"a.headers.x-note", "hunter2\r\nhost: b", "without control characters"},
+               {"a.header_env.authorization", "Bearer hunter2", "the name of an environment variable"},
+               {"a.header_files.authorization", "Bearer hunter2", "the path of a file"},
+               {"a.header_files.idempotency-key", "f", "that Vow does not set itself"},
+               {"a.max_concurrent_requests", "0", "an integer, 1 to"},
+               {"a.token", "hunter2", "unknown setting services.a.token"},
+               {"a", "hunter2", "unknown setting services.a"},
+               {"b.ca_file", "f", "service b has no url"},
+               {"a.cert_file", "f", "incomplete client certificate"},
+               {"a.ca_file", "f", "does not use TLS"}};
+  for (const auto& [key, value, error] : cases) {
+    EXPECT_THAT(resolve_errors({{"services.a.url", "http://pay", "f:1"},
+                                {std::string("services.") + key, value, "f:2"}}),
+                AllOf(HasSubstr(error), ::testing::Not(HasSubstr("hunter2"))));
+  }
+}
+
 TEST(Config, InitialMembersNeedNotIncludeSelf) {
   const RawSetting initial{"cluster.initial", "a:7401,b:7401,c:7401", "f:1"};
   EXPECT_TRUE(resolve({initial}).ok());

@@ -15,4 +15,4 @@ vow_test(sdk_outage
   LABELS slow
   SHARDS 2)
 
-vow_test(sdk_denied SOURCES ../session/denied_test.cc DEPENDS sdk thrift_api LABELS asan tsan)
+vow_test(sdk_denied SOURCES ../session/denied_test.cc ../session/saga_requests_test.cc DEPENDS sdk thrift_api LABELS asan tsan)

@@ -126,6 +126,25 @@ TEST_F(OneClient, RetriesTransientErrors) {
   expect_moved(1);
 }
 
+TEST_F(OneClient, SendsLabelsAndLinksARetryToTheFirstAttempt) {
+  std::atomic<int> deadlocks{1};
+  order_store_.set_fault_hook([&](Step step, const std::string&) {
+    if (step == Step::work && deadlocks-- > 0) throw std::runtime_error("deadlock");
+  });
+  std::vector<std::string> xids;
+  client_.run("move", {.labels = {{"order", "4711"}}}, [&](tx& txn) {
+    xids.push_back(txn.xid());
+    move(stock_, orders_, txn);
+  });
+  ASSERT_EQ(xids.size(), 2u);
+  std::vector<std::string> labels;
+  cluster_.on_loop([&](services::Coordinator& coordinator) {
+    labels = coordinator.status().show(*vow::txn::parse_xid(xids[1])).value().labels;
+  });
+  EXPECT_THAT(labels, ::testing::ElementsAre("order=4711", "retry_of=" + xids[0]));
+  EXPECT_THROW((void)client_.begin("move", {.labels = {{"an order", "4711"}}}), misuse);
+}
+
 TEST_F(OneClient, RetriesPhaseTwoInBackground) {
   std::atomic<bool> down{true};
   order_store_.set_fault_hook([&](Step step, const std::string&) {

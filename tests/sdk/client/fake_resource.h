@@ -25,6 +25,8 @@ class FakeStore {
   enum class Ages : std::uint8_t { one_hour, actual };
   explicit FakeStore(Ages ages = Ages::one_hour) : ages_(ages) {}
 
+  // The branch table, if the database has one. Must be set before a resource uses the store.
+  record::store* records = nullptr;
   // Number of times that the prepared branches were listed.
   mutable std::atomic<int> scans{0};
   // Whether branches support one-phase commit.
@@ -171,6 +173,7 @@ class FakeDatabase final : public database {
     }
     return result;
   }
+  record::store* records() override { return store_.records; }
   bool try_run_exclusive(const std::function<void()>& task) override {
     task();
     return true;

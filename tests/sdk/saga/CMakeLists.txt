@@ -4,3 +4,4 @@ vow_test(sdk_sagas
   LABELS slow)
 
 vow_test(sdk_step_identity SOURCES step_identity_test.cc DEPENDS sdk_testing LABELS asan tsan)
+vow_test(sdk_saga_replay SOURCES replay_test.cc DEPENDS sdk_testing LABELS asan tsan)

@@ -98,7 +98,7 @@ TYPED_TEST(SagasTest, CompensateIfStepRefuses) {
       {"name": "b", "call": "prices/raise", "input": 2},
       {"name": "c", "call": "prices/raise", "input": "refuse"}]})");
   });
-  EXPECT_EQ(this->client_.wait_for_saga(id, std::chrono::seconds(20)), saga_state::compensated);
+  EXPECT_EQ(this->client_.wait_for_saga(id, std::chrono::seconds(20)).state, saga_state::compensated);
   EXPECT_EQ(this->trace(), "do 1; do 2; undo 2; undo 1; ");
   EXPECT_EQ(this->cents(), "0");
 }
@@ -112,47 +112,42 @@ TYPED_TEST(SagasTest, RetryFailedSteps) {
   EXPECT_EQ(this->failures_, 3);
 }
 
-TYPED_TEST(SagasTest, SupportDynamicSteps) {
-  const std::string id = this->client_.saga("inflation", [&](saga& flow) {
-    std::string last = "1";
-    while (last.size() < 30) last = flow.step("raise", {.call = "prices/raise"}, last);
+TYPED_TEST(SagasTest, SupportLoopsInCode) {
+  const auto defined = this->client_.define_saga("inflation", [](saga& flow, const std::string& input) {
+    std::string last = input;
+    while (last.size() < 29) last = flow.step("raise", {.call = "prices/raise", .input = last});
+    return last;
   });
+  const saga_status status = this->client_.start_saga("inflation", "1", {.wait = std::chrono::seconds(20)});
+  EXPECT_EQ(status.state, saga_state::completed);
+  EXPECT_EQ(status.result, R"({"of":{"of":{"of":{"of":1}}}})");
   EXPECT_EQ(this->trace(), R"(do 1; do {"of":1}; do {"of":{"of":1}}; do {"of":{"of":{"of":1}}}; )");
   EXPECT_EQ(this->cents(), "4");
-  EXPECT_EQ(this->client_.wait_for_saga(id, std::chrono::seconds(1)), saga_state::completed);
 }
 
 TYPED_TEST(SagasTest, CompensateIfFunctionThrows) {
-  std::string id;
-  const auto run = [&] {
-    (void)this->client_.saga("sale", [&](saga& flow) {
-      id = flow.id();
-      (void)flow.step("a", {.call = "prices/raise"}, "1");
-      (void)flow.step("b", {.call = "prices/raise"}, "2");
-      throw std::domain_error("too expensive");
-    });
-  };
-  EXPECT_THROW(run(), std::domain_error);
-  EXPECT_EQ(this->client_.wait_for_saga(id, std::chrono::seconds(20)), saga_state::compensated);
+  const auto defined = this->client_.define_saga("sale", [](saga& flow, const std::string&) -> std::string {
+    flow.step("a", {.call = "prices/raise", .input = "1"});
+    flow.step("b", {.call = "prices/raise", .input = "2"});
+    throw std::domain_error("too expensive");
+  });
+  const saga_status status = this->client_.start_saga("sale", {}, {.wait = std::chrono::seconds(20)});
+  EXPECT_EQ(status.state, saga_state::compensated);
+  EXPECT_EQ(status.reason, "too expensive");
   EXPECT_EQ(this->trace(), "do 1; do 2; undo 2; undo 1; ");
   EXPECT_EQ(this->cents(), "0");
 }
 
-TYPED_TEST(SagasTest, ReportAbortReasonToFunction) {
-  std::string id;
-  try {
-    (void)this->client_.saga("sale", [&](saga& flow) {
-      id = flow.id();
-      (void)flow.step("a", {.call = "prices/raise"}, "1");
-      (void)flow.step("b", {.call = "prices/raise"}, "\"refuse\"");
-      ADD_FAILURE() << "the function continued after a refusal";
-    });
-    ADD_FAILURE() << "the saga was not aborted";
-  } catch (const saga_aborted& e) {
-    EXPECT_EQ(e.code(), "VOW-5034");
-    EXPECT_THAT(e.what(), ::testing::HasSubstr("step b refused: sold out"));
-  }
-  EXPECT_EQ(this->client_.wait_for_saga(id, std::chrono::seconds(20)), saga_state::compensated);
+TYPED_TEST(SagasTest, EndTheFunctionIfStepRefuses) {
+  const auto defined = this->client_.define_saga("sale", [](saga& flow, const std::string&) {
+    flow.step("a", {.call = "prices/raise", .input = "1"});
+    flow.step("b", {.call = "prices/raise", .input = "\"refuse\""});
+    ADD_FAILURE() << "the function continued after a refusal";
+    return std::string();
+  });
+  const saga_status status = this->client_.start_saga("sale", {}, {.wait = std::chrono::seconds(20)});
+  EXPECT_EQ(status.state, saga_state::compensated);
+  EXPECT_THAT(status.reason, ::testing::HasSubstr("step b refused: sold out"));
   EXPECT_EQ(this->cents(), "0");
 }
 
@@ -177,7 +172,7 @@ TYPED_TEST(SagasTest, SupportTransactionAsStep) {
         {"name": "a", "call": "prices/buy", "input": 1, "retry": {"initial_backoff": "1ms"}},
         {"name": "b", "call": "prices/raise", "input": "$.input"}]})");
     });
-    return this->client_.wait_for_saga(id, std::chrono::seconds(20));
+    return this->client_.wait_for_saga(id, std::chrono::seconds(20)).state;
   };
   EXPECT_EQ(run_saga("2"), saga_state::completed);
   EXPECT_EQ(this->cents(), "11");
@@ -207,7 +202,7 @@ TEST_F(SagasInSqlite, SupportResourceWithoutDatabase) {
       {"name": "a", "call": "mails/send", "input": 1},
       {"name": "b", "call": "prices/raise", "input": "refuse"}]})");
   });
-  EXPECT_EQ(client_.wait_for_saga(id, std::chrono::seconds(20)), saga_state::compensated);
+  EXPECT_EQ(client_.wait_for_saga(id, std::chrono::seconds(20)).state, saga_state::compensated);
   EXPECT_EQ(sent, R"(send 1; take back 1"sent"; )");
   try {
     client_.run("work there", [&](tx& txn) { (void)mails.branch_for(txn); });
@@ -242,9 +237,9 @@ TEST_F(SagasInSqlite, ResumeStepRunningDuringLeaderChange) {
   });
   EXPECT_TRUE(eventually([&] { return attempts == 2; }));
   (void)this->cluster_.restart_ms();
-  EXPECT_EQ(this->client_.wait_for_saga(id, std::chrono::seconds(2)), saga_state::running);
+  EXPECT_EQ(this->client_.wait_for_saga(id, std::chrono::seconds(2)).state, saga_state::running);
   may_finish = true;
-  EXPECT_EQ(this->client_.wait_for_saga(id, std::chrono::seconds(10)), saga_state::completed);
+  EXPECT_EQ(this->client_.wait_for_saga(id, std::chrono::seconds(10)).state, saga_state::completed);
   EXPECT_EQ(attempts, 2);
 }
 

@@ -34,7 +34,7 @@ TEST(StepIdentity, CompensationSharesStepIdButIsNotDeduplicated) {
       {"name": "first", "call": "hotels/book", "input": 1, "retry": {"initial_backoff": "1ms"}},
       {"name": "second", "call": "hotels/book", "input": 2}]})");
   });
-  ASSERT_EQ(service.wait_for_saga(saga, std::chrono::seconds(20)), saga_state::compensated);
+  ASSERT_EQ(service.wait_for_saga(saga, std::chrono::seconds(20)).state, saga_state::compensated);
   const std::lock_guard lock(mutex);
   const std::string id = calls.at(0).second;
   EXPECT_THAT(calls, ElementsAre(Pair("book 1", id), Pair("book 1", id), Pair("book 2", ::testing::Ne(id)),

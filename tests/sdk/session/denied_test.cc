@@ -70,6 +70,32 @@ TEST_F(Denied, CommitIsRolledBackOnlyWithTheCoordinatorsConsent) {
   EXPECT_FALSE(failure.retryable);
 }
 
+// Finished rows may be the only evidence of a commit after a restore.
+TEST_F(Denied, RecoveryDeletesRowsOnlyWithTheCoordinatorsConsent) {
+  struct Table final : record::store {
+    void create_table() override {}
+    bool table_exists() const override { return true; }
+    void transact(const preparation&, const transaction&) override {}
+    std::vector<row_summary> list(bool, std::size_t) override { return {}; }
+    void remove_expired() override { ++removals; }
+    std::atomic<int> scans = 0, removals = 0, early_removals = -1;
+  };
+  const auto table = std::make_shared<Table>();
+  stock_.records = table.get();
+  server_.coordinator.on_reconcile =
+      [table](const auto&) -> Result<wire::ReconcileResponse, services::Error> {
+    if (++table->scans <= 2) return services::reject(services::Code::forbidden, "no right");
+    if (table->scans == 5) table->early_removals = table->removals.load();
+    wire::ReconcileResponse response;
+    response.keep_rows = table->scans < 5;
+    return response;
+  };
+  client app(start());
+  const FakeResource stock(app, "stock-db", stock_);
+  EXPECT_TRUE(eventually([&] { return table->removals > 0; }));
+  EXPECT_EQ(table->early_removals, 0);
+}
+
 TEST_F(Denied, SessionErrorNamesTheMissingRight) {
   server_.coordinator.on_open_session = [](const auto&) {
     return services::reject(services::Code::forbidden, "run `vow grant add`");

@@ -23,7 +23,7 @@ class SessionOwnersTest : public NodeCoordinatorTest {
     const auto caller = std::make_shared<Caller>(Caller{.principal = grant.principal,
                                                         .grant = std::make_shared<access::Grant>(grant),
                                                         .expiry_ms = expiry_ms});
-    return coordinator().sessions().open_session({"test", {}, 0, caller})->session;
+    return coordinator().sessions().open_session({"test", {}, caller})->session;
   }
   txn::Xid mint(txn::SessionNumber session) {
     txn::Xid xid = begin();

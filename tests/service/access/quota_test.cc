@@ -35,7 +35,7 @@ class QuotaTest : public NodeCoordinatorTest {
     return count;
   }
   Result<OpenSessionResponse, Error> open_as(const RequestContext& client, std::size_t resources = 0) {
-    OpenSessionRequest request{"test", {}, 0, client.caller};
+    OpenSessionRequest request{"test", {}, client.caller};
     for (std::size_t i = 0; i < resources; ++i) request.resources.push_back({"r" + std::to_string(++names)});
     return coordinator().sessions().open_session(request);
   }

@@ -3,27 +3,36 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/json/json.h"
-#include "coordinator/state/saga/definition_parser.h"
+#include "coordinator/state/saga/parser/definition_parser.h"
 #include "tests/service/coordinator_fixture.h"
 
 namespace vow::services {
 
 // Records HTTP step requests, so that a test can respond to them.
 struct FakeHttpClient : HttpStepClient {
-  void call(StepRequest request, std::function<void(sagas::AttemptResult)> done) override {
+  void call(StepRequest request, std::function<void(StepResponse)> done) override {
     requests.emplace_back(std::move(request), std::move(done));
   }
   [[nodiscard]] std::size_t max_requests() const override { return max_in_flight; }
+  [[nodiscard]] std::optional<std::size_t> max_requests_for(std::string_view step_call) const override {
+    return step_call.find(sagas::service_scheme) == std::string_view::npos ? std::nullopt : service_limit;
+  }
+  [[nodiscard]] std::optional<std::string> check_destination(std::string_view step_call) const override {
+    if (step_call.find("://unknown") == std::string_view::npos) return std::nullopt;
+    return "not allowed";
+  }
   std::size_t max_in_flight = 1'000;
-  std::vector<std::pair<StepRequest, std::function<void(sagas::AttemptResult)>>> requests;
+  std::optional<std::size_t> service_limit;
+  std::vector<std::pair<StepRequest, std::function<void(StepResponse)>>> requests;
 };
 
 class SagaServiceTest : protected FakeHttpClient, public NodeCoordinatorTest {
  protected:
-  SagaServiceTest() : NodeCoordinatorTest(options_with(*this)) {}
-  static CoordinatorOptions options_with(FakeHttpClient& client) {
+  explicit SagaServiceTest(std::size_t max_saga_bytes = TxnServiceOptions().max_saga_bytes)
+      : NodeCoordinatorTest(options_with(*this, max_saga_bytes)) {}
+  static CoordinatorOptions options_with(FakeHttpClient& client, std::size_t max_saga_bytes) {
     CoordinatorOptions result = options();
+    result.leader.transactions.max_saga_bytes = max_saga_bytes;
     result.leader.http_step_client = &client;
     result.leader.max_concurrent_requests = 2;
     return result;
@@ -34,7 +43,7 @@ class SagaServiceTest : protected FakeHttpClient, public NodeCoordinatorTest {
     const std::string list = R"({"name": "trip", "steps": [)" + steps + "]}";
     const sagas::SagaId id{xid ? *xid : begin(), 0};
     coordinator().transactions().commit(
-        {id.xid, std::move(branches), 0, {*sagas::parse_definition(**json::parse_object(list))}},
+        {id.xid, std::move(branches), 0, {*sagas::parse_definition(list)}},
         [this](const txn::Response& response) { responses.push_back(response); });
     node.turn();
     EXPECT_EQ(responses.back().verdict, Verdict::committed);

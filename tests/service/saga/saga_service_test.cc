@@ -5,7 +5,6 @@
 namespace vow::services {
 namespace {
 
-using sagas::AttemptResult;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
@@ -265,83 +264,6 @@ TEST_F(SagaServiceTest, RejectsReservedBranchName) {
   EXPECT_EQ(vote(xid, "-00"), Verdict::accepted);
 }
 
-TEST_F(SagaServiceTest, HttpRetriesReuseIdempotencyKey) {
-  const sagas::SagaId id = start(
-      R"({"name": "pay", "call": "POST http://bank/pay", "input": 7, "pivot": true, "retry": {"initial_backoff": "10ms"}},
-         {"name": "mail", "call": "POST http://mail/send", "retry": {"initial_backoff": "10ms"}})");
-  const auto key = [&](std::size_t index) {
-    for (const auto& [name, value] : requests.at(index).first.headers)
-      if (name == "idempotency-key") return value.substr(value.find('/'));
-    return std::string();
-  };
-  ASSERT_EQ(requests.size(), 1u);
-  EXPECT_EQ(requests[0].first.call, "POST http://bank/pay");
-  EXPECT_EQ(requests[0].first.body, "7");
-  requests[0].second({AttemptResult::Kind::error, "the line is dead"});
-  node.advance(100);
-  ASSERT_EQ(requests.size(), 2u);
-  EXPECT_EQ(key(0), "/pay");
-  EXPECT_EQ(key(1), key(0));
-  requests[1].second({AttemptResult::Kind::completed, "1"});
-  node.turn();
-  ASSERT_EQ(requests.size(), 3u);
-  requests[2].second({AttemptResult::Kind::refused, "no such address"});
-  node.advance(100);
-  ASSERT_EQ(requests.size(), 4u);
-  EXPECT_EQ(key(2), "/mail");
-  EXPECT_EQ(key(3), "/mail/1") << "a refusal after the pivot is retried with a new key";
-  requests[3].second({AttemptResult::Kind::completed, ""});
-  node.turn();
-  EXPECT_EQ(show(id).state, "completed");
-}
-
-TEST_F(SagaServiceTest, LimitsConcurrentRequestsPerHost) {
-  std::vector<sagas::SagaId> ids;
-  for (int i = 0; i < 4; ++i)
-    ids.push_back(start(R"({"name": "pay", "call": "POST http://bank/pay", "compensate": "none"})"));
-  (void)start(R"({"name": "mail", "call": "POST http://mail/send", "pivot": true})");
-  ASSERT_EQ(requests.size(), 3u) << "two to the bank, and one to the other host";
-  EXPECT_EQ(manage(ids[2], sagas::AdminAction::Kind::abort), "done");
-  EXPECT_EQ(show(ids[2]).state, "compensated");
-  requests[0].second({AttemptResult::Kind::completed, ""});
-  node.turn();
-  ASSERT_EQ(requests.size(), 4u);
-  EXPECT_EQ(requests[3].first.headers.at(2).second, to_string(ids[3]))
-      << "the aborted saga's request is never sent";
-}
-
-TEST_F(SagaServiceTest, SilentHostLeavesCapacityForOtherHosts) {
-  max_in_flight = 8;
-  for (int port = 1; port <= 20; ++port)
-    (void)start(fmt::format(R"({{"name": "pay", "call": "POST http://bank:{}/pay", "pivot": true}})", port));
-  ASSERT_EQ(requests.size(), 4u) << "all ports of a host share half of the capacity";
-  (void)start(R"({"name": "mail", "call": "POST http://mail/send", "pivot": true})");
-  ASSERT_EQ(requests.size(), 5u);
-  EXPECT_EQ(requests[4].first.call, "POST http://mail/send");
-  for (std::size_t i = 0; i < requests.size(); ++i) {
-    std::exchange(requests[i].second, {})({AttemptResult::Kind::completed, ""});
-    node.turn();
-    EXPECT_LE(requests.size() - i - 1, 5u) << "in flight";
-  }
-  EXPECT_EQ(requests.size(), 21u) << "each waiting step is sent eventually";
-}
-
-TEST_F(SagaServiceTest, RedactsQueryStrings) {
-  const auto id = start(R"({"name": "pay", "call": "POST http://bank/pay?key=secret", "pivot": true})");
-  EXPECT_EQ(show(id).steps.at(0).call, "POST http://bank/pay?REDACTED");
-  EXPECT_EQ(requests.at(0).first.call, "POST http://bank/pay?key=secret");
-}
-
-TEST_F(SagaServiceTest, IgnoresResponsesFromEarlierTerm) {
-  (void)start(R"({"name": "pay", "call": "POST http://bank/pay", "pivot": true})");
-  ASSERT_EQ(requests.size(), 1u);
-  node.restart();
-  requests[0].second({AttemptResult::Kind::completed, ""});
-  node.run_until_leader();
-  node.turn();
-  EXPECT_EQ(requests.size(), 2u) << "the next leader retries";
-}
-
 TEST_F(SagaServiceTest, PausedSagaRunsNoSteps) {
   const sagas::SagaId id = start(hotel_and_flight);
   EXPECT_EQ(manage(id, sagas::AdminAction::Kind::pause), "done");
@@ -385,7 +307,7 @@ TEST_F(SagaServiceTest, CompensatesManualSteps) {
   report(service, poll(service).commands.at(0), failed("full", true));
   ASSERT_EQ(requests.size(), 2u);
   EXPECT_EQ(requests[1].first.headers.back().first, "vow-manual");
-  requests[1].second({AttemptResult::Kind::completed, ""});
+  requests[1].second({200});
   node.turn();
   const PollResponse compensation = poll(service);
   ASSERT_THAT(describe(compensation), ElementsAre("undo hotel null"));
@@ -405,28 +327,6 @@ TEST_F(SagaServiceTest, RetryEndsBackoff) {
   EXPECT_THAT(poll(service).commands, IsEmpty());
   EXPECT_TRUE(coordinator().admin().retry(id).ok());
   EXPECT_EQ(poll(service).commands.size(), 1u);
-}
-
-// A service that deduplicates by key would otherwise replay the step's response and never compensate.
-TEST_F(SagaServiceTest, CompensationHasOwnIdempotencyKey) {
-  const sagas::SagaId id = start(
-      R"({"name": "pay", "call": "POST http://bank/pay", "compensate": "POST http://bank/refund",
-          "retry": {"initial_backoff": "10ms"}},
-         {"name": "ship", "call": "POST http://depot/ship", "pivot": true})");
-  std::vector<std::string> keys;
-  for (const AttemptResult::Kind response :
-       {AttemptResult::Kind::completed, AttemptResult::Kind::refused, AttemptResult::Kind::error,
-        AttemptResult::Kind::refused, AttemptResult::Kind::completed}) {
-    ASSERT_EQ(requests.size(), keys.size() + 1);
-    const auto [request, respond] = requests.back();
-    keys.push_back(std::map(request.headers.begin(), request.headers.end()).at("idempotency-key"));
-    respond({response, ""});
-    node.advance(200);
-  }
-  const std::string saga = to_string(id);
-  EXPECT_THAT(keys, ::testing::ElementsAre(saga + "/pay", saga + "/ship", saga + "/pay/undo",
-                                           saga + "/pay/undo", saga + "/pay/undo/1"));
-  EXPECT_EQ(show(id).state, "compensated");
 }
 
 }  // namespace

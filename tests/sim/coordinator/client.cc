@@ -59,7 +59,13 @@ void Client::send_request(NodeId to, Time timeout, Request<T> request,
   });
 }
 
-// Instantiations for Participant and LockClient.
+// Instantiations for the derived classes.
+template void Client::send_request(NodeId, Time, Request<Result<wire::SagaStatus, Error>>,
+                                   std::function<void(std::optional<Result<wire::SagaStatus, Error>>)>);
+template void Client::send_request(NodeId, Time, Request<Result<wire::SignalResponse, Error>>,
+                                   std::function<void(std::optional<Result<wire::SignalResponse, Error>>)>);
+template void Client::send_request(NodeId, Time, Request<Result<wire::AddStepResponse, Error>>,
+                                   std::function<void(std::optional<Result<wire::AddStepResponse, Error>>)>);
 template void Client::send_request(
     NodeId, Time, Request<Result<wire::ReconcileResponse, Error>>,
     std::function<void(std::optional<Result<wire::ReconcileResponse, Error>>)>);
@@ -192,38 +198,6 @@ void Client::report(const std::vector<services::Report>& reports) {
       [](const std::optional<bool>&) {});
 }
 
-void Client::send_saga_request(const SagaRequest& request, SagaStatusHandler done) {
-  using StatusResult = Result<services::SagaStatus, Error>;
-  send_request<StatusResult>(
-      presumed_leader(), 4 * timeouts_.request,
-      [request](NodeCoordinator& coordinator, const std::function<void(StatusResult)>& reply) {
-        request(coordinator, reply);
-      },
-      [done = std::move(done)](const std::optional<StatusResult>& status) {
-        if (status && status->ok()) return done(status->value());
-        const bool has_ended = status && status->error().code == Error::Code::not_found;
-        done(has_ended ? std::optional(services::SagaStatus()) : std::nullopt);
-      });
-}
-
-void Client::add_step(const sagas::AddStep& step, SagaStatusHandler done) {
-  const auto wait_ms = static_cast<std::uint32_t>(2 * timeouts_.request / millisecond);
-  send_saga_request(
-      [this, step, wait_ms](NodeCoordinator& coordinator, services::SagaStatusCallback reply) {
-        coordinator.sagas().add_step(step, wait_ms, with_context(wait_context(), std::move(reply)));
-      },
-      std::move(done));
-}
-
-void Client::end_saga(const sagas::SagaId& saga, const std::optional<std::string>& abort_reason,
-                      SagaStatusHandler done) {
-  send_saga_request(
-      [saga, abort_reason](NodeCoordinator& coordinator, services::SagaStatusCallback reply) {
-        coordinator.sagas().end_saga(saga, abort_reason, std::move(reply));
-      },
-      std::move(done));
-}
-
 NodeId Client::presumed_leader() {
   if (leader_.is_zero()) leader_ = any_node();
   return leader_;
@@ -236,7 +210,6 @@ NodeId Client::any_node() {
 
 void Client::keep_session(std::vector<services::ServedResource> resources) {
   resources_ = std::move(resources);
-  owner_ = random_.next() | 1;
   open_session();
 }
 
@@ -249,7 +222,7 @@ void Client::open_session() {
       services::Caller{.principal = "cert:" + name(), .grant = std::make_shared<access::Grant>()});
   send_request<OpenResult>(
       to, timeouts_.request,
-      [request = services::OpenSessionRequest{name(), resources_, owner_, caller}](
+      [request = services::OpenSessionRequest{name(), resources_, caller}](
           NodeCoordinator& coordinator, const std::function<void(OpenResult)>& reply) {
         reply(coordinator.sessions().open_session(request));
       },

@@ -53,11 +53,6 @@ class Client : public Process {
                      txn::CallerRole asker, ResponseHandler done);
   void begin_transaction(std::uint32_t timeout_s, std::function<void(std::optional<txn::Xid>)> done);
   void report(const std::vector<services::Report>& reports);
-  // Receives the status of a dynamic saga, or nullopt if the request failed.
-  using SagaStatusHandler = std::function<void(const std::optional<services::SagaStatus>&)>;
-  void add_step(const sagas::AddStep& step, SagaStatusHandler done);
-  void end_saga(const sagas::SagaId& saga, const std::optional<std::string>& abort_reason,
-                SagaStatusHandler done);
 
   // Returns the context of a call that may wait. Occasionally it is cancelled, as on an overloaded node.
   [[nodiscard]] const services::RequestContext* wait_context();
@@ -77,8 +72,6 @@ class Client : public Process {
   void set_leader(NodeId leader) { leader_ = leader; }
 
   virtual void on_command(const services::Command& /*command*/) {}
-  // Returns the id by which the leader tracks whether this process is alive.
-  [[nodiscard]] std::uint64_t owner() const { return owner_; }
   void on_crash() override;
 
   Cluster& cluster_;
@@ -100,11 +93,6 @@ class Client : public Process {
   void handle_poll(const std::optional<Result<services::PollResponse, services::Error>>& result);
   void update_clock(std::uint64_t clock_ms);
 
-  // A finished saga is reported with an empty state.
-  using SagaRequest = std::function<void(services::NodeCoordinator&, services::SagaStatusCallback)>;
-  void send_saga_request(const SagaRequest& request, SagaStatusHandler done);
-
-  std::uint64_t owner_ = 0;
   std::vector<services::ServedResource> resources_;
   std::optional<services::OpenSessionResponse> session_;
   std::uint64_t clock_ms_ = 0;

@@ -6,6 +6,8 @@
 #include <fmt/format.h>
 
 #include "coordinator/common/base/check.h"
+#include "coordinator/state/saga/parser/definition_parser.h"
+#include "tests/sim/saga/plan.h"
 
 namespace vow::sim::coordinator {
 
@@ -79,43 +81,35 @@ void Initiator::start_calls(const txn::Xid& xid) {
                               .abandoned = false,
                               .reply = {}});
   }
-  while (current_.sagas.size() < 3 && random_.chance(behavior_.sagas)) {
-    current_.sagas.push_back(draw_saga());
-    current_.dynamic_steps.emplace_back();
-    if (!random_.chance(0.3)) continue;
-    current_.sagas.back().owner = owner();
-    current_.sagas.back().timeout_ms =
-        random_.between(5'000, 40'000);  // the owner may crash before it completes the saga
-    current_.dynamic_steps.back() = std::exchange(current_.sagas.back().steps, {});
-  }
+  while (current_.sagas.size() < 3 && random_.chance(behavior_.sagas)) current_.sagas.push_back(draw_saga());
   for (std::size_t index = 0; index < count; ++index) make_call(serial_, index);
 }
 
+// A saga as code receives its steps as its input, and a Worker adds them.
 sagas::Definition Initiator::draw_saga() {
-  sagas::Definition definition{
-      .name = "drawn", .input = {}, .steps = {}, .timeout_ms = random_.between(200, 20'000)};
+  const bool is_code = random_.chance(0.3);
   const std::size_t count = random_.between(1, 4);
   const std::size_t pivot = random_.below(count * 2);  // often out of range: no pivot
+  std::string steps;
   for (std::size_t index = 0; index < count; ++index) {
     Participant* const participant = registry_.participants[random_.below(registry_.participants.size())];
-    sagas::Step step{
-        .name = fmt::format("s{}", index),
-        .call = participant->database().resource() + (random_.chance(0.3) ? "/transaction" : "/step"),
-        .compensation = {},
-        .input = {},
-        .dependencies = {},
-        .pivot = index == pivot,
-        .retry_policy = {.max_attempts = static_cast<std::uint32_t>(random_.between(1, 6)),
-                         .initial_backoff_ms = random_.between(1, 100),
-                         .max_backoff_ms = 1'000}};
-    if (pivot >= count && random_.chance(0.1)) step.compensation = "";
+    const char* const call = random_.chance(0.3) ? "transaction" : "step";
+    const std::uint64_t max_attempts = random_.between(1, 6);
+    steps += fmt::format(R"({}{{"name":"s{}","call":"{}/{}","pivot":{},)"
+                         R"("retry":{{"max_attempts":{},"initial_backoff":"{}ms","max_backoff":"1s"}})",
+                         index == 0 ? "" : ",", index, participant->database().resource(), call,
+                         index == pivot, max_attempts, random_.between(1, 100));
+    if (pivot >= count && random_.chance(0.1)) steps += R"(,"compensate":"none")";
     // A step runs after or in parallel with the previous one. With a pivot, all steps are sequential.
-    if (index > 0 && (pivot < count || random_.chance(0.6))) step.dependencies = {index - 1};
-    definition.steps.push_back(std::move(step));
+    if (!is_code && pivot >= count && random_.chance(0.4)) steps += R"(,"after":[])";
+    steps += '}';
   }
-  const auto errors = sagas::validate(definition);
-  VOW_CHECK(errors.empty(), "{}", errors[0]);
-  return definition;
+  const std::string text =
+      fmt::format(R"({{"name":"{}","timeout":"{}ms","{}":[{}]}})", is_code ? listed_saga : "drawn",
+                  random_.between(200, 20'000), is_code ? "input" : "steps", steps);
+  auto definition = sagas::parse_definition(text);
+  VOW_CHECK(definition.ok(), "{} is invalid: {}", text, definition.error().front());
+  return *std::move(definition);
 }
 
 WorkRequest Initiator::draw_request(const txn::Xid& xid, std::size_t index) {
@@ -258,7 +252,6 @@ void Initiator::handle_outcome(const std::optional<txn::Response>& response) {
         world_.record_event(Rare::rollback_found_committed);
       } else {
         checker_.check_acknowledged(current_.xid, current_.listed);
-        start_dynamic_sagas();
       }
       return finish_transaction();
     case Verdict::rolled_back:
@@ -281,37 +274,6 @@ void Initiator::handle_outcome(const std::optional<txn::Response>& response) {
   // The initiator may switch to a rollback, although the commit may already be decided.
   if (!current_.wants_rollback && random_.chance(behavior_.rollback_in_doubt)) current_.wants_rollback = true;
   after(jitter(random_, timeouts_.backoff), [this, serial = serial_] { request_completion(serial); });
-}
-
-void Initiator::start_dynamic_sagas() {
-  for (std::uint32_t index = 0; index < current_.sagas.size(); ++index) {
-    if (current_.sagas[index].owner != 0)
-      continue_saga(std::make_shared<DynamicSaga>(DynamicSaga{
-          .saga = {current_.xid, index}, .steps = current_.dynamic_steps[index], .schedule_next = 0}));
-  }
-}
-
-void Initiator::continue_saga(const std::shared_ptr<DynamicSaga>& dynamic) {
-  const auto retry_later = [this, dynamic] {
-    after(jitter(random_, timeouts_.backoff), [this, dynamic] { continue_saga(dynamic); });
-  };
-  const bool after_pivot = dynamic->schedule_next > 0 && dynamic->steps[dynamic->schedule_next - 1].pivot;
-  if (after_pivot) return;
-  const bool has_more = dynamic->schedule_next < dynamic->steps.size();
-  const bool throws = random_.chance(0.1);
-  if (throws || !has_more) {
-    return end_saga(dynamic->saga, throws ? std::optional("it has thrown") : std::nullopt,
-                    [retry_later](const auto& status) {
-                      if (!status || status->state == "running") retry_later();
-                    });
-  }
-  add_step({dynamic->saga, dynamic->schedule_next, dynamic->steps[dynamic->schedule_next]},
-           [dynamic, retry_later](const auto& status) {
-             if (!status) return retry_later();
-             if (status->state != "running") return;
-             if (status->__isset.output) ++dynamic->schedule_next;
-             retry_later();
-           });
 }
 
 void Initiator::finish_transaction() {

@@ -66,7 +66,6 @@ class Initiator final : public Client {
     std::vector<Call> calls;
     std::vector<txn::Preparation> listed;
     std::vector<sagas::Definition> sagas;
-    std::vector<std::vector<sagas::Step>> dynamic_steps;  // per saga: the steps that this process will add
     bool has_wrong_list = false;
     bool commits_early = false;
     bool wants_rollback = false;
@@ -90,14 +89,6 @@ class Initiator final : public Client {
   void request_completion(std::uint64_t serial);
   void handle_outcome(const std::optional<txn::Response>& response);
   void finish_transaction();
-  // A dynamic saga, whose steps this process adds one at a time.
-  struct DynamicSaga {
-    sagas::SagaId saga;
-    std::vector<sagas::Step> steps;
-    std::size_t schedule_next = 0;
-  };
-  void start_dynamic_sagas();
-  void continue_saga(const std::shared_ptr<DynamicSaga>& dynamic);
   [[nodiscard]] bool should_abandon();
 
   const Behavior behavior_;

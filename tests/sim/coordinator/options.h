@@ -14,6 +14,7 @@ struct ScenarioOptions {
   std::size_t max_instances = 0;  // per resource
   std::size_t initiators = 0;
   std::size_t lock_clients = 0;
+  std::size_t starters = 0;  // of sagas with HTTP steps
   Wire::Options wire;
   Client::Timeouts timeouts;
   Participant::Behavior participant;

@@ -49,17 +49,17 @@ void record_coverage(World& world, Reason reason) {
 
 }  // namespace
 
-// Idempotent: only the first decision counts, and each branch is finished or forced once.
 void OutcomeChecker::applying(storage::LogPosition at, std::string_view command) {
-  if (at.index < applied_) return;
-  applied_ = at.index;
+  // The first replica applies all commands of an entry within one event.
+  if (at.index > applied_) applied_in_event_ = world_.clock.executed();
+  applied_ = std::max(applied_, at.index);
+  if (at.index < applied_ || applied_in_event_ != world_.clock.executed()) return;
   const auto decoded = machine::decode(command);
   VOW_CHECK(decoded.has_value(), "entry {} holds an undecodable command", to_string(at.index));
-  const auto* const decide = std::get_if<machine::Decide>(&*decoded);
-  const bool is_rejected = decide != nullptr && decide->step && is_first(at, *decide) &&
-                           !sagas_.apply_step_decision(*decide->step, at.term);
   if (const auto xid = sagas_.transaction_of(*decoded)) check_step_transaction(*decoded, *xid);
-  sagas_.applying(at.term, *decoded, decide != nullptr && !is_rejected && record_decision(at, *decide));
+  const bool is_rejected = sagas_.apply(at, *decoded) == machine::Effect::rejected;
+  if (const auto* decide = std::get_if<machine::Decide>(&*decoded); decide != nullptr && !is_rejected)
+    record_decision(at, *decide);
   if (const auto* finish = std::get_if<txn::Finish>(&*decoded)) record_finish(*finish);
   if (const auto* begin = std::get_if<txn::BeginEpoch>(&*decoded);
       begin != nullptr && begin->term == at.term) {
@@ -93,12 +93,6 @@ void OutcomeChecker::restored(const Checkpoint& checkpoint, const machine::Machi
   complete_ = checkpoint.complete;
   horizon_ms_ = checkpoint.horizon_ms;
   expired_before_ = checkpoint.expired_before;
-  sagas_.restored(state.sagas());
-}
-
-bool OutcomeChecker::is_first(storage::LogPosition at, const txn::Decide& decide) const {
-  const bool is_local = decide.xid.cluster_id == identity_.cluster_id;
-  return is_local && decide.xid.deciding_term() == at.term && !decisions_.contains(decide.xid);
 }
 
 // Checks that the transaction which executed or compensated a step is durable, and records the step's effect.
@@ -118,8 +112,9 @@ void OutcomeChecker::check_step_transaction(const machine::Command& command, con
     settled(compensated->saga, compensated->step, false);
 }
 
-bool OutcomeChecker::record_decision(storage::LogPosition at, const txn::Decide& decide) {
-  if (!is_first(at, decide)) return false;
+void OutcomeChecker::record_decision(storage::LogPosition at, const txn::Decide& decide) {
+  const bool is_local = decide.xid.cluster_id == identity_.cluster_id;
+  if (!is_local || decide.xid.deciding_term() != at.term || decisions_.contains(decide.xid)) return;
   DecisionRecord& decided = decisions_[decide.xid];
   decided.at = at.index;
   std::set<txn::BranchName> branches;
@@ -144,7 +139,6 @@ bool OutcomeChecker::record_decision(storage::LogPosition at, const txn::Decide&
                     fmt::format("{} is decided, but {}", brief(BranchKey{decide.xid, preparation}),
                                 report->second.source));
   }
-  return true;
 }
 
 void OutcomeChecker::record_finish(const txn::Finish& finish) {
@@ -241,7 +235,7 @@ void OutcomeChecker::check_forgotten(const std::string& source, const txn::Xid& 
 }
 
 void OutcomeChecker::check_command(const BranchKey& key, txn::Action action) {
-  if (key.preparation.branch.is_saga_step()) sagas_.check_command(key);
+  if (key.preparation.branch.is_saga_step()) sagas_.check_resumed(saga_of(key));
   const DecisionRecord* decided = decision(key.xid);
   const bool is_listed = decided != nullptr && lists(*decided, key.preparation);
   if (action == txn::Action::commit && !is_listed)

@@ -34,7 +34,7 @@ namespace vow::sim::coordinator {
 class OutcomeChecker {
  public:
   OutcomeChecker(World& world, machine::Bootstrap identity)
-      : world_(world), identity_(identity), sagas_(world) {}
+      : world_(world), identity_(identity), sagas_(world, identity) {}
   [[nodiscard]] SagaChecker& sagas() { return sagas_; }
 
   struct DecisionRecord {
@@ -96,11 +96,9 @@ class OutcomeChecker {
     std::string source;
   };
 
-  // Returns true if this is the transaction's first valid decision.
-  [[nodiscard]] bool is_first(storage::LogPosition at, const txn::Decide& decide) const;
   void check_step_transaction(const machine::Command& command, const txn::Xid& xid);
-  // Records a decision. Returns false if it is a duplicate or invalid.
-  bool record_decision(storage::LogPosition at, const txn::Decide& decide);
+  // Records a decision, unless it is a duplicate or invalid.
+  void record_decision(storage::LogPosition at, const txn::Decide& decide);
   void record_finish(const txn::Finish& finish);
   void check_committed(const std::string& source, const txn::Xid& xid,
                        const std::optional<txn::Preparation>& preparation);
@@ -111,6 +109,7 @@ class OutcomeChecker {
   const machine::Bootstrap identity_;
   SagaChecker sagas_;
   Index applied_;  // the last entry that any replica has started to apply
+  std::uint64_t applied_in_event_ = 0;
   std::map<txn::Xid, DecisionRecord> decisions_;
   std::set<std::pair<txn::Xid, txn::BranchName>> forced_;
   std::map<txn::Xid, RollbackReport> rolled_back_;

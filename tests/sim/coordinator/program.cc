@@ -12,6 +12,7 @@ namespace vow::sim::coordinator {
 std::uint64_t CoordinatorProgram::digest() const { return digest_of(replica_.machine()); }
 
 bool CoordinatorProgram::run_iteration(node::Node& node) {
+  http_.deliver();
   const bool more = coordinator_.turn();
   if (more) world_.record_event(Rare::resume_took_iterations);
   access_checker_.check(node.self(), replica_.machine().applied().index, *published_);

@@ -8,18 +8,23 @@
 #include "coordinator/service/node_coordinator.h"
 #include "tests/sim/coordinator/access_checker.h"
 #include "tests/sim/program.h"
+#include "tests/sim/saga/rest_services.h"
 #include "tests/sim/world.h"
 
 namespace vow::sim::coordinator {
 
 class CoordinatorProgram final : public Program {
  public:
-  CoordinatorProgram(World& world, const AccessChecker& checker, const txn::DecisionOptions& decisions,
-                     const services::CoordinatorOptions& options, Random random)
+  CoordinatorProgram(World& world, const AccessChecker& checker, RestServices& rest,
+                     const txn::DecisionOptions& decisions, const services::CoordinatorOptions& options,
+                     Random random)
       : world_(world),
         access_checker_(checker),
         replica_(decisions),
-        coordinator_(options, replica_, random) {}
+        coordinator_(options, replica_, random),
+        http_(rest, coordinator_) {
+    coordinator_.set_http_step_client(http_);
+  }
 
   [[nodiscard]] services::Replica& machine() override { return replica_; }
   void attach(node::Node& node) override {
@@ -47,6 +52,7 @@ class CoordinatorProgram final : public Program {
   std::function<void(NodeId)> on_leader_ready_;
   services::Replica replica_;
   services::NodeCoordinator coordinator_;
+  NodeHttpClient http_;
   Term led_term_;
   std::uint64_t clock_ms_ = 0;  // last reading in term led_term_
   bool clock_skewed_ = false;

@@ -1,6 +1,7 @@
 #include "tests/sim/coordinator/restorer.h"
 
 #include <algorithm>
+#include <set>
 
 #include <fmt/format.h>
 
@@ -13,6 +14,19 @@ namespace {
 constexpr std::uint32_t max_restores = 2;
 // Longer than any lease of a LockClient, by the slowest clock.
 constexpr Time lease_wait = 5 * second;
+
+// Returns the sagas with a key that have lost no progress, including that of their on_end calls.
+std::set<sagas::SagaId> intact_sagas(const machine::Machine& state, const SagaChecker& checker) {
+  std::set<sagas::SagaId> intact;
+  const sagas::KeyTable::Storage& keys = state.keys().entries();
+  for (std::size_t slot = 0; slot < keys.slots(); ++slot) {
+    const sagas::KeyTable::Entry* const entry = keys.at(slot);
+    if (entry != nullptr && !checker.has_diverged(entry->saga) &&
+        !checker.has_diverged(entry->saga.follow_up()))
+      intact.insert(entry->saga);
+  }
+  return intact;
+}
 
 }  // namespace
 
@@ -96,6 +110,8 @@ void Restorer::restore(const Backup& backup) {
 
   cluster_.restore(replica, replica.machine().applied());
   checkers_.outcomes.restored(backup.checkpoint, replica.machine());
+  checkers_.outcomes.sagas().restored(replica);
+  checkers_.effects.restored(intact_sagas(replica.machine(), checkers_.outcomes.sagas()));
   checkers_.locks.restored(replica.machine());
   checkers_.access.restored(replica.machine());
   for (Client* client : clients_) {
@@ -126,7 +142,9 @@ void Restorer::recover(services::NodeCoordinator& leader) {
   }
   const sagas::SagaTable& table = leader.machine().sagas();
   table.for_each_after({}, [&](const sagas::SagaTable::Entry& entry) {
-    if (!checkers_.outcomes.sagas().awaits_operator(entry.id) || !random_.chance(0.5)) return true;
+    // The on_end call of a saga that the admin has ended is suspended too.
+    const bool is_waiting = checkers_.outcomes.sagas().awaits_operator(entry.id) || entry.saga.is_suspended();
+    if (!is_waiting || !random_.chance(0.5)) return true;
     // The admin ends a saga that advanced after the backup, and resumes the others.
     const bool has_diverged = checkers_.outcomes.sagas().has_diverged(entry.id);
     world_.record_event(has_diverged ? Rare::restored_saga_forced : Rare::restored_saga_resumed);

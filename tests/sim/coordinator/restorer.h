@@ -12,6 +12,7 @@
 #include "tests/sim/coordinator/client.h"
 #include "tests/sim/coordinator/database.h"
 #include "tests/sim/coordinator/lock_checker.h"
+#include "tests/sim/saga/effect_checker.h"
 #include "tests/sim/scenario.h"
 
 namespace vow::sim::coordinator {
@@ -22,6 +23,7 @@ class Restorer {
     OutcomeChecker& outcomes;
     LockChecker& locks;
     AccessChecker& access;
+    EffectChecker& effects;
   };
   Restorer(const Scenario::Context& context, ProgramFactory& programs, Checkers checkers,
            std::vector<Client*> clients, std::vector<Database*> databases, Random random)

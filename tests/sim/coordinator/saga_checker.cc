@@ -1,10 +1,13 @@
 #include "tests/sim/coordinator/saga_checker.h"
 
 #include <algorithm>
+#include <type_traits>
 #include <utility>
 
 #include <fmt/format.h>
 
+#include "coordinator/state/machine/snapshot.h"
+#include "tests/sim/saga/plan.h"
 #include "tests/sim/violation.h"
 
 namespace vow::sim::coordinator {
@@ -20,24 +23,21 @@ sagas::SagaId saga_of(const BranchKey& step) {
 
 std::size_t step_of(const BranchKey& step) { return sagas::parse_step_name(step.preparation.branch).step; }
 
-void SagaChecker::applying(Term term, const machine::Command& command, bool begins) {
-  if (const auto* decide_with = std::get_if<machine::Decide>(&command); decide_with != nullptr && begins) {
-    for (const sagas::StartSaga& begin : decide_with->sagas) {
+machine::Effect SagaChecker::apply(storage::LogPosition at, const machine::Command& command) {
+  const machine::Effect effect = mirror_->apply(at, command);
+  if (const auto* action = std::get_if<sagas::AdministerSaga>(&command)) restored_.erase(action->saga);
+  if (effect != machine::Effect::applied) return effect;
+  if (const auto* decide = std::get_if<machine::Decide>(&command)) {
+    for (const sagas::StartSaga& start : decide->sagas) {
       world_.record_event(Rare::saga_started);
-      definitions_.emplace(begin.saga, begin.definition);
-      apply(begin, term);
+      definitions_.emplace(start.saga, start.definition);
     }
   }
-  if (const auto* done = std::get_if<sagas::CompleteStep>(&command)) apply(*done, term);
-  if (const auto* compensated = std::get_if<sagas::CompensateStep>(&command)) apply(*compensated, term);
-  if (const auto* abort_record = std::get_if<sagas::AbortSaga>(&command)) apply(*abort_record, term);
-  if (const auto* admin_action = std::get_if<sagas::AdministerSaga>(&command)) apply(*admin_action, term);
-  if (const auto* added = std::get_if<sagas::AddStep>(&command)) apply(*added, term);
-  if (const auto* complete = std::get_if<sagas::CloseSaga>(&command)) apply(*complete, term);
-}
-
-bool SagaChecker::apply_step_decision(const sagas::TransactionalStep& step, Term term) {
-  return sagas_.apply(step, term).changed;
+  const auto notify = [this]<class T>([[maybe_unused]] const T& alternative) {
+    if constexpr (std::is_convertible_v<T, sagas::Record>) this->on_applied(alternative);
+  };
+  std::visit(notify, command);
+  return effect;
 }
 
 std::optional<txn::Xid> SagaChecker::transaction_of(const machine::Command& command) const {
@@ -46,62 +46,74 @@ std::optional<txn::Xid> SagaChecker::transaction_of(const machine::Command& comm
   const bool by_transaction =
       (done != nullptr && done->transactional) || (compensated != nullptr && compensated->transactional);
   if (!by_transaction) return std::nullopt;
-  const sagas::Saga* const saga = sagas_.find(done != nullptr ? done->saga : compensated->saga);
+  const sagas::Saga* const saga = mirror_->sagas().find(done != nullptr ? done->saga : compensated->saga);
   if (saga == nullptr) return std::nullopt;
   return saga->pending_transaction(
       {done != nullptr ? done->step : compensated->step, compensated != nullptr});
 }
 
-void SagaChecker::restored(const sagas::SagaTable& table) {
-  sagas_.suspend_all();
-  sagas::SagaTable lost = std::exchange(sagas_, {});
+void SagaChecker::restored(services::Replica& replica) {
+  machine::SnapshotReader reader(txn::DecisionOptions{});
+  const auto frozen = replica.freeze();
+  while (const auto chunk = frozen->next_chunk()) {
+    const bool is_valid = reader.add_chunk(*chunk);
+    VOW_CHECK(is_valid, "the restored state is malformed");
+  }
+  const std::unique_ptr<machine::Machine> lost = std::exchange(mirror_, reader.finish());
+  const auto suspended = [](sagas::Saga saga) {
+    saga.suspend();
+    return saga;
+  };
   restored_.clear();
-  lost.for_each_after({}, [&](const sagas::SagaTable::Entry& entry) {
-    if (table.find(entry.id) == nullptr) diverged_.insert(entry.id);
+  lost->sagas().for_each_after({}, [&](const sagas::SagaTable::Entry& entry) {
+    if (mirror_->sagas().find(entry.id) == nullptr) diverged_.insert(entry.id);
     return true;
   });
-  table.for_each_after({}, [&](sagas::SagaTable::Entry entry) {
-    (void)sagas_.restore(entry);
+  mirror_->sagas().for_each_after({}, [&](const sagas::SagaTable::Entry& entry) {
     restored_.insert(entry.id);
-    entry.saga.suspend();
-    if (lost.find(entry.id) == nullptr || *lost.find(entry.id) != entry.saga) diverged_.insert(entry.id);
+    const sagas::Saga* const latest = lost->sagas().find(entry.id);
+    if (latest == nullptr || suspended(*latest) != suspended(entry.saga)) diverged_.insert(entry.id);
     return true;
   });
 }
 
-void SagaChecker::check_command(const BranchKey& key) const {
-  if (restored_.contains(saga_of(key)))
-    throw Violation("a restored saga waits for an operator", brief(key) + " is sent to a participant");
+void SagaChecker::check_resumed(const sagas::SagaId& saga) const {
+  if (restored_.contains(saga))
+    throw Violation("a restored saga waits for an operator", to_string(saga) + " sends a command or request");
 }
 
-void SagaChecker::apply(const sagas::Record& record, Term term) {
-  const sagas::SagaTable::Effect effect = sagas_.apply(record, term);
-  if (std::holds_alternative<sagas::AdministerSaga>(record)) restored_.erase(effect.saga);
-  if (std::holds_alternative<sagas::AbortSaga>(record) && effect.changed && restored_.contains(effect.saga))
-    throw Violation("a restored saga waits for an operator", to_string(effect.saga) + " is aborted");
-  if (has_diverged(effect.saga)) return;
-  if (const auto* abort_record = std::get_if<sagas::AbortSaga>(&record);
-      abort_record != nullptr && effect.changed)
+void SagaChecker::on_applied(const sagas::Record& record) {
+  const sagas::SagaId id = sagas::saga_of(record);
+  const auto* const abort_record = std::get_if<sagas::AbortSaga>(&record);
+  if (abort_record != nullptr && restored_.contains(id))
+    throw Violation("a restored saga waits for an operator", to_string(id) + " is aborted");
+  if (has_diverged(id) || id.is_follow_up()) return;
+  if (abort_record != nullptr)
     world_.record_event(abort_record->reason.refused_step ? Rare::saga_aborted_by_refusal
                                                           : Rare::saga_aborted_by_leader);
-  if (std::holds_alternative<sagas::AddStep>(record) && effect.changed)
-    definitions_.at(effect.saga) = sagas_.find(effect.saga)->definition();
-  if (!effect.finished) return;
-  const sagas::State end = effect.finished->state();
-  world_.trace.line("{} is {}", to_string(effect.saga), name(end));
+  const auto& finished = mirror_->finished_saga();
+  const sagas::Saga& saga = finished ? finished->saga : *mirror_->sagas().find(id);
+  if (std::holds_alternative<sagas::AddStep>(record)) definitions_.at(id) = saga.definition();
+  if (!finished) return;
+  const sagas::State end = saga.state();
+  world_.trace.line("{} is {}", to_string(id), name(end));
   if (end == sagas::State::completed) world_.record_event(Rare::saga_completed);
-  if (end == sagas::State::completed && effect.finished->definition().owner != 0)
-    world_.record_event(Rare::dynamic_saga_completed);
+  if (end == sagas::State::completed && saga.definition().name == listed_saga)
+    world_.record_event(Rare::listed_saga_completed);
   if (end == sagas::State::compensated) world_.record_event(Rare::saga_compensated);
-  final_states_.emplace(effect.saga, end);
-  const auto& steps = effect.finished->definition().steps;
-  for (std::size_t i = 0; i < steps.size(); ++i) {
-    const bool expects_effect = end == sagas::State::completed;
-    if (end == sagas::State::forced || has_effect(effect.saga, i) == expects_effect) continue;
-    if (!expects_effect && !is_compensable(steps[i])) continue;
-    throw Violation("a saga's final state matches the effects of its steps",
-                    fmt::format("{} is {}, and the effect of {} is {}", to_string(effect.saga), name(end),
-                                steps[i].name, expects_effect ? "missing" : "present"));
+  final_states_.emplace(id, end);
+  check_effects("a saga's final state matches the effects of its steps", id, end);
+}
+
+void SagaChecker::check_effects(const char* invariant, const sagas::SagaId& id, sagas::State end) const {
+  const sagas::Definition& definition = definitions_.at(id);
+  if (end == sagas::State::forced || definition.name == planned_saga) return;
+  const bool expects_effect = end == sagas::State::completed;
+  for (std::size_t i = 0; i < definition.steps.size(); ++i) {
+    if (has_effect(id, i) == expects_effect || (!expects_effect && !is_compensable(definition.steps[i])))
+      continue;
+    throw Violation(invariant, fmt::format("{} is {}, and the effect of {} is {}", to_string(id), name(end),
+                                           definition.steps[i].name, expects_effect ? "missing" : "present"));
   }
 }
 
@@ -128,8 +140,8 @@ void SagaChecker::record_effect(const BranchKey& key, bool has_effect) {
   if (!effects_.emplace(id, step).second) return;  // the database lost the write, or the command was repeated
   for (const std::size_t before : steps[step].dependencies) {
     // In an aborted saga, a step may take effect late and is then compensated.
-    const bool may_be_late =
-        final_states_.contains(id) || !sagas_.find(id) || sagas_.find(id)->abort_reason();
+    const sagas::Saga* const saga = mirror_->sagas().find(id);
+    const bool may_be_late = saga == nullptr || saga->abort_reason().has_value();
     if (!is_applied(before) && !may_be_late)
       throw Violation("a step starts only after its dependencies",
                       fmt::format("{}: {} before {}", to_string(id), steps[step].name, steps[before].name));
@@ -142,14 +154,7 @@ void SagaChecker::check_end() const {
     const auto end = final_states_.find(id);
     if (end == final_states_.end())
       throw Violation("every saga finishes", to_string(id) + " is still running");
-    for (std::size_t i = 0; i < definition.steps.size(); ++i) {
-      const bool expects_effect = end->second == sagas::State::completed;
-      if (!expects_effect && !is_compensable(definition.steps[i])) continue;
-      if (end->second != sagas::State::forced && has_effect(id, i) != expects_effect)
-        throw Violation("every remaining effect belongs to a completed saga",
-                        fmt::format("{} is {}, and the effect of {} is {}", to_string(id), name(end->second),
-                                    definition.steps[i].name, expects_effect ? "missing" : "present"));
-    }
+    check_effects("every remaining effect belongs to a completed saga", id, end->second);
   }
 }
 

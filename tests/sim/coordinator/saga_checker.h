@@ -1,4 +1,5 @@
-// Checks the invariants of sagas, with a global view of the log and all databases:
+// Checks the invariants of sagas and their SDK steps, with a global view of the log and all databases. EffectChecker
+// (tests/sim/saga) checks the other kinds of steps.
 //
 // - A step takes effect only after its saga has started and its dependencies have completed.
 // - A step is compensated only after the steps that depend on it.
@@ -8,11 +9,12 @@
 #pragma once
 
 #include <map>
+#include <memory>
 #include <set>
 #include <string>
 
-#include "coordinator/state/machine/command.h"
-#include "coordinator/state/saga/saga_table.h"
+#include "coordinator/service/context/replica.h"
+#include "coordinator/state/machine/machine.h"
 #include "storage/entry.h"
 #include "tests/sim/coordinator/branch_key.h"
 #include "tests/sim/world.h"
@@ -25,35 +27,36 @@ namespace vow::sim::coordinator {
 
 class SagaChecker {
  public:
-  explicit SagaChecker(World& world) : world_(world) {}
+  SagaChecker(World& world, const machine::Bootstrap& identity) : world_(world) {
+    mirror_->apply({}, identity);
+  }
 
-  // Called with a committed command before any replica applies a later one. `begins` is true if the command
-  // is the first decision of its transaction.
-  void applying(Term term, const machine::Command& command, bool begins);
-  // Applies the decision of a step's transaction. Returns false if the step is obsolete.
-  [[nodiscard]] bool apply_step_decision(const sagas::TransactionalStep& step, Term term);
+  // Applies a committed command to the checker's own replica, before any node applies it.
+  [[nodiscard]] machine::Effect apply(storage::LogPosition at, const machine::Command& command);
   // Returns the transaction that executed or compensated the step in `command`, if any.
   [[nodiscard]] std::optional<txn::Xid> transaction_of(const machine::Command& command) const;
   // Records that a step has durably taken effect, or that it has no effect and never will.
   void record_effect(const BranchKey& key, bool has_effect);
-  [[nodiscard]] bool is_running(const txn::Xid& xid) const { return sagas_.has_sagas(xid); }
+  [[nodiscard]] bool is_running(const txn::Xid& xid) const { return mirror_->sagas().has_sagas(xid); }
   // Continues from a restored state. A saga that differs from it has diverged, and is no longer checked.
-  void restored(const sagas::SagaTable& table);
+  void restored(services::Replica& replica);
   [[nodiscard]] bool has_diverged(const sagas::SagaId& saga) const { return diverged_.contains(saga); }
   [[nodiscard]] bool awaits_operator(const sagas::SagaId& saga) const { return restored_.contains(saga); }
-  // Checks a command to execute or compensate a step.
-  void check_command(const BranchKey& key) const;
+  // Checks that a step, a compensation or a run of the saga may be sent.
+  void check_resumed(const sagas::SagaId& saga) const;
 
   void check_end() const;
 
  private:
-  void apply(const sagas::Record& record, Term term);
+  void on_applied(const sagas::Record& record);
+  // Checks the effects of a finished saga.
+  void check_effects(const char* invariant, const sagas::SagaId& id, sagas::State end) const;
   [[nodiscard]] bool has_effect(const sagas::SagaId& saga, std::size_t step) const {
     return effects_.contains({saga, step});
   }
 
   World& world_;
-  sagas::SagaTable sagas_;
+  std::unique_ptr<machine::Machine> mirror_ = std::make_unique<machine::Machine>();
   std::set<sagas::SagaId> restored_;  // until an operator resumes or ends them
   std::set<sagas::SagaId> diverged_;
   std::map<sagas::SagaId, sagas::Definition> definitions_;

@@ -43,6 +43,7 @@ CoordinatorScenario::CoordinatorScenario(World& world)
     : world_(world),
       options_(draw_scenario_options(world.options)),
       checker_(world, identity),
+      saga_workload_(world, checker_.sagas(), Random(world.options.seed ^ 0x5a9a5a9a5a9a5a9aULL)),
       next_process_(first_process) {
   if (world.options.declares_members) membership_.emplace(world, Random(world.options.seed));
 }
@@ -54,8 +55,8 @@ std::unique_ptr<Program> CoordinatorScenario::make(NodeId node, Random random) {
   options.own_addresses.client = to_string(node);
   if (membership_) options.own_addresses.peer = membership_->address_of(node);
   options.leader.replace_after_ms = 2'000;
-  auto program =
-      std::make_unique<CoordinatorProgram>(world_, access_checker_, options_.decisions, options, random);
+  auto program = std::make_unique<CoordinatorProgram>(world_, access_checker_, saga_workload_.rest(),
+                                                      options_.decisions, options, random);
   program->on_leader_ready([this](NodeId leader) {
     for (const auto& process : initiators_) process->retry_at(leader);
   });
@@ -63,8 +64,8 @@ std::unique_ptr<Program> CoordinatorScenario::make(NodeId node, Random random) {
 }
 
 std::unique_ptr<Program> CoordinatorScenario::make_initial(bool is_initial_member) {
-  auto program = std::make_unique<CoordinatorProgram>(world_, access_checker_, options_.decisions,
-                                                      options_.coordinator, Random(0));
+  auto program = std::make_unique<CoordinatorProgram>(world_, access_checker_, saga_workload_.rest(),
+                                                      options_.decisions, options_.coordinator, Random(0));
   if (is_initial_member)
     program->machine().initialize(identity,
                                   membership_ ? membership_->initial_members() : machine::Members());
@@ -88,6 +89,7 @@ void CoordinatorScenario::start(const Context& context) {
                                        options_.watch_interval, registry_, random.fork());
 
   ClientNemesis::Victims victims;
+  victims.processes = saga_workload_.start(env, options_.timeouts, options_.starters, next_process_);
   std::vector<Database*> databases;
   for (const auto& process : participants_) victims.processes.push_back(process.get());
   for (const auto& process : initiators_) victims.processes.push_back(process.get());
@@ -96,9 +98,9 @@ void CoordinatorScenario::start(const Context& context) {
   victims.databases = databases;
   for (Client* process : victims.processes) process->start();
   watcher_->start();
-  restorer_ =
-      std::make_unique<Restorer>(context, *this, Restorer::Checkers{checker_, lock_checker_, access_checker_},
-                                 victims.processes, databases, random.fork());
+  restorer_ = std::make_unique<Restorer>(
+      context, *this, Restorer::Checkers{checker_, lock_checker_, access_checker_, saga_workload_.effects()},
+      victims.processes, databases, random.fork());
   restorer_->start();
   nemesis_ = std::make_unique<ClientNemesis>(context, std::move(victims), random.fork());
   nemesis_->start();
@@ -139,6 +141,7 @@ void CoordinatorScenario::settle() {
   for (const auto& process : participants_) process->disable_faults();
   for (const auto& process : initiators_) process->finish_with(2);
   for (const auto& process : lock_clients_) process->finish();
+  saga_workload_.settle();
   operator_->settle();
   restorer_->settle();
   if (membership_) membership_->settle();
@@ -176,7 +179,7 @@ std::optional<std::string> CoordinatorScenario::pending_client_work() const {
     if (!prepared.empty())
       return fmt::format("{} is prepared in {}", brief(prepared.front()), database->resource());
   }
-  return std::nullopt;
+  return saga_workload_.pending_work();
 }
 
 std::optional<std::string> CoordinatorScenario::pending_leader_work() const {
@@ -222,6 +225,7 @@ std::optional<std::string> CoordinatorScenario::recent_writes() {
 // Queries every node about every transaction, and checks that no earlier outcome is contradicted.
 void CoordinatorScenario::check_end() {
   checker_.check_end();
+  saga_workload_.effects().check_end();
   std::size_t still_known = 0;
   for (Host* host : cluster_->running()) {
     services::NodeCoordinator& coordinator = coordinator_of(*host);

@@ -1,5 +1,5 @@
 // The coordinator scenario: the production coordinator on every node, with participants and their databases,
-// initiators, lock clients, a watcher and an operator.
+// initiators, lock clients, a watcher, an operator, and the workload of tests/sim/saga.
 #pragma once
 
 #include <memory>
@@ -15,6 +15,7 @@
 #include "tests/sim/coordinator/options.h"
 #include "tests/sim/coordinator/restorer.h"
 #include "tests/sim/coordinator/watcher.h"
+#include "tests/sim/saga/saga_workload.h"
 #include "tests/sim/scenario.h"
 
 namespace vow::sim::coordinator {
@@ -52,6 +53,7 @@ class CoordinatorScenario final : public Scenario {
   OutcomeChecker checker_;
   LockChecker lock_checker_{world_, checker_};
   AccessChecker access_checker_{world_};
+  SagaWorkload saga_workload_;
   Cluster* cluster_ = nullptr;
   std::unique_ptr<Wire> wire_;
   Registry registry_;

@@ -25,6 +25,29 @@ TEST(Grant, MatchesNamesAndPrefixes) {
   EXPECT_FALSE(grant.may_serve("orders-db"));
 }
 
+TEST(Grant, SagaAndSignalRightsNeedTheirPrefix) {
+  const auto serving = [](const char* pattern) { return Grant{"cert:a", participant, {pattern}}; };
+  for (const char* pattern : {"*", "saga:*", "saga:order"})
+    EXPECT_TRUE(serving(pattern).may_serve("saga:order")) << pattern;
+  for (const char* pattern : {"*", "signal:*", "signal:order/*"})
+    EXPECT_TRUE(serving(pattern).may_use("signal:order/approval")) << pattern;
+  for (const char* pattern : {"s*", "saga*", "signal*"}) {
+    EXPECT_FALSE(serving(pattern).may_serve("saga:order")) << pattern;
+    EXPECT_FALSE(serving(pattern).may_use("signal:order/approval")) << pattern;
+  }
+}
+
+TEST(Grant, NamedServiceNeedsItsOwnPattern) {
+  const auto may_charge = [](const char* pattern) {
+    return Grant{"cert:a", initiator, {}, {pattern}}.may_call("POST service://payments/charges/{$.input.id}");
+  };
+  for (const char* pattern : {"service://payments/*", "service://payments/charges/*"})
+    EXPECT_TRUE(may_charge(pattern)) << pattern;
+  for (const char* pattern :
+       {"payments", "payments/*", "s*", "http://payments/*", "service://payments/refunds/*"})
+    EXPECT_FALSE(may_charge(pattern)) << pattern;
+}
+
 TEST(Grant, MatchesTheUrlOfAnHttpStep) {
   const Grant grant{"cert:trips", initiator, {"*"}, {"h*", "http://flights/api/*"}};
   EXPECT_TRUE(grant.may_call("hotels/book"));

@@ -61,7 +61,7 @@ TEST(RecordFormat, IsStable) {
     sum = checksum(encode(command), sum);
   }
   for (const std::string& chunk : snapshot_chunks(machine)) sum = checksum(chunk, sum);
-  EXPECT_EQ(sum, 7994593944560315509u);
+  EXPECT_EQ(sum, 7092192992121730715u);
 }
 
 TEST(RecordFormat, NewReaderAcceptsOldRecord) {
@@ -90,7 +90,7 @@ TEST(RecordFormat, RejectsInvalidValues) {
   EXPECT_FALSE(decode("\x0d\0"s)) << "a missing required field";
   EXPECT_FALSE(decode("\2\x29\x18\1x\0"s)) << "an xid of one byte";
   EXPECT_FALSE(decode(encode(txn::ForceBranch{1, sample_xid, {}, true, "", ""}))) << "an empty branch name";
-  for (const int kind : {0, 6})
+  for (const int kind : {0, 7})
     EXPECT_FALSE(
         decode(encode(sagas::AdministerSaga{{}, {.kind = static_cast<sagas::AdminAction::Kind>(kind)}})))
         << kind;

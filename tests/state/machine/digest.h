@@ -15,6 +15,7 @@ inline std::uint64_t digest_of(const Machine& machine) {
     return encoder.take();
   };
   const std::uint64_t tables = txn::table_digest(machine.sagas(), encode_record) +
+                               txn::table_digest(machine.keys().entries(), encode_record) +
                                txn::table_digest(machine.locks().leases(), encode_record) +
                                txn::table_digest(machine.locks().entries(), encode_record);
   for (const auto& [node, addresses] : machine.members()) encoder.write(UpdateMember{node, addresses});

@@ -34,6 +34,7 @@ class Generator {
     if (random_.chance(0.15)) return make<locks::Record>();
     if (random_.chance(0.1)) return make<sagas::AdministerSaga>();
     if (random_.chance(0.2)) return make<sagas::CompleteStep>();
+    if (random_.chance(0.1)) return make<sagas::FireTimer>();
     return make<Command>();
   }
 
@@ -94,7 +95,13 @@ class Generator {
     const auto decision = machine_ ? pick(machine_->decisions()) : std::nullopt;
     xid = decision ? decision->xid : new_xid();
   }
-  void fill(sagas::AdminAction::Kind& kind) { kind = static_cast<sagas::AdminAction::Kind>(between(1, 5)); }
+  void fill(sagas::AdminAction::Kind& kind) { kind = static_cast<sagas::AdminAction::Kind>(between(1, 6)); }
+  void fill(sagas::StepKind& kind) {
+    kind = static_cast<sagas::StepKind>(random_.chance(0.7) ? 0 : between(1, 3));
+  }
+  void fill(sagas::InDoubt& policy) { policy = static_cast<sagas::InDoubt>(between(0, 1)); }
+  void fill(sagas::Condition::Operator& op) { op = static_cast<sagas::Condition::Operator>(between(0, 6)); }
+  void fill(sagas::Digest& digest) { digest = {random_.below(100), 0, 0, machine_ ? 0 : random_.next()}; }
   void fill(Term& term) { term = Term(random_.chance(0.3) ? 0 : term_); }
   void fill(locks::LeaseId& id) {
     const locks::Lease* lease = machine_ ? pick(machine_->locks().leases()) : nullptr;
@@ -107,6 +114,10 @@ class Generator {
   template <class T>
   void fill(std::optional<T>& value) {
     if (random_.chance(0.6)) value = make<T>();
+  }
+  template <class T>
+  void fill(Boxed<T>& value) {
+    if (random_.chance(0.15)) value = make<T>();
   }
   template <class T>
   void fill(std::vector<T>& list) {
@@ -128,6 +139,9 @@ class Generator {
     if (machine_ != nullptr && !force.committed) force.preparations.clear();
   }
   void adjust(txn::AdvanceTime& advance) { advance.horizon_ms = random_.below(now_ms_); }
+  void adjust(sagas::ExpireKeys& expiry) {
+    expiry = {now_ms_ - random_.below(400'000), now_ms_ - random_.below(800'000)};
+  }
   void adjust(txn::ResetTime& reset) {
     if (!random_.chance(0.1)) return;
     ++term_;
@@ -145,6 +159,35 @@ class Generator {
   void adjust(sagas::TransactionalStep& step) {
     const sagas::Saga* saga = machine_ ? machine_->sagas().find(step.saga) : nullptr;
     if (saga != nullptr && !saga->tasks().empty()) step.task = saga->tasks().front();
+  }
+  // Points a command at the first task that it can affect, because a random task rarely qualifies.
+  void aim(sagas::SagaId& id, std::size_t& step, auto qualifies) {
+    for (std::size_t slot = 0; machine_ != nullptr && slot < machine_->sagas().slots(); ++slot) {
+      const auto* const running = machine_->sagas().at(slot);
+      if (running == nullptr || running->saga.is_paused()) continue;
+      for (const sagas::Task& task : running->saga.tasks()) {
+        if (!qualifies(running->saga, task.step)) continue;
+        id = running->id;
+        step = task.step;
+        return;
+      }
+    }
+  }
+  void adjust(sagas::FireTimer& timer) {
+    aim(timer.saga, timer.step, [&](const sagas::Saga& saga, std::size_t step) {
+      return saga.timer_ms(step).value_or(UINT64_MAX) <= now_ms_;
+    });
+  }
+  void adjust(sagas::AdministerSaga& admin) {
+    if (admin.action.kind != sagas::AdminAction::Kind::new_key) return;
+    aim(admin.saga, admin.action.step, [&](const sagas::Saga& saga, std::size_t step) {
+      sagas::AdminAction action = admin.action;
+      action.step = step;
+      action.key_generation = saga.steps()[step].key_generation;
+      if (!sagas::Saga(saga).apply_action(action)) return false;
+      admin.action = action;
+      return true;
+    });
   }
   void adjust(sagas::Step& step) { step.pivot = random_.chance(0.1); }
   void adjust(sagas::Definition& definition) {

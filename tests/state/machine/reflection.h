@@ -23,8 +23,8 @@ void visit_fields(auto& visit, std::string_view type, std::string_view names, au
 }
 
 #define VOW_REFLECT(Type, ...)                             \
-  void reflect(auto& visit, Type& value) {                 \
-    auto& [__VA_ARGS__] = value;                           \
+  void reflect(auto& visit, Type& reflected) {             \
+    auto& [__VA_ARGS__] = reflected;                       \
     visit_fields(visit, #Type, #__VA_ARGS__, __VA_ARGS__); \
   }
 
@@ -48,21 +48,36 @@ VOW_REFLECT(txn::Decisions::Header, cluster_id, incarnations, grace_period_ms, h
             finished_count, resources, forced, time_resets, epochs, forced_outcomes)
 VOW_REFLECT(sagas::SagaId, xid, index)
 VOW_REFLECT(sagas::RetryPolicy, max_attempts, initial_backoff_ms, max_backoff_ms)
-VOW_REFLECT(sagas::Step, name, call, compensation, input, dependencies, pivot, retry_policy)
-VOW_REFLECT(sagas::Definition, name, input, steps, timeout_ms, owner, principal)
+VOW_REFLECT(sagas::Condition, reference, op, literal)
+VOW_REFLECT(sagas::Header, name, value)
+VOW_REFLECT(sagas::HttpOptions, headers, body, timeout_ms, reject_on, accept_on)
+VOW_REFLECT(sagas::Step, name, call, compensation, input, dependencies, pivot, retry_policy, kind, in_doubt,
+            is_until, duration_ms, signal, when, reject_when, output, http, compensation_http)
+VOW_REFLECT(sagas::Definition, name, input, steps, timeout_ms, is_code, principal, result, on_end, labels,
+            key)
+VOW_REFLECT(sagas::StartKey, text, key_hash, content_hash, is_generated)
+VOW_REFLECT(sagas::KeyTable::Entry, principal, key_hash, content_hash, saga, is_generated, outcome,
+            finished_ms, detail)
+VOW_REFLECT(sagas::ExpireKeys, generated_before_ms, chosen_before_ms)
 VOW_REFLECT(sagas::AbortReason, refused_step, message)
-VOW_REFLECT(sagas::AdminAction, kind, step, output, compensation, operator_name, reason, timestamp_ms)
+VOW_REFLECT(sagas::AdminAction, kind, step, output, compensation, operator_name, reason, timestamp_ms,
+            key_generation)
+VOW_REFLECT(sagas::Stamp, time_ms, term)
+VOW_REFLECT(sagas::Signal, name, body)
 VOW_REFLECT(sagas::Task, step, compensation)
 VOW_REFLECT(sagas::Saga::StepTransaction, xid, compensation)
-VOW_REFLECT(sagas::Saga::StepStatus, state, output, manual, transaction)
+VOW_REFLECT(sagas::Saga::StepStatus, state, output, manual, transaction, ready, key_generation, timed_out,
+            sleep_ms)
 VOW_REFLECT(sagas::StartSaga, saga, definition, start_time_ms)
-VOW_REFLECT(sagas::CompleteStep, saga, step, output, transactional)
-VOW_REFLECT(sagas::CompensateStep, saga, step, was_completed, transactional)
+VOW_REFLECT(sagas::CompleteStep, saga, step, output, transactional, timestamp_ms)
+VOW_REFLECT(sagas::CompensateStep, saga, step, was_completed, transactional, timestamp_ms)
 VOW_REFLECT(sagas::TransactionalStep, saga, task, output, xid)
-VOW_REFLECT(sagas::AbortSaga, saga, reason, leader_term)
-VOW_REFLECT(sagas::AddStep, saga, index, step)
-VOW_REFLECT(sagas::CloseSaga, saga)
-VOW_REFLECT(sagas::AdministerSaga, saga, action)
+VOW_REFLECT(sagas::AbortSaga, saga, reason, leader_term, outputs_seen, timestamp_ms)
+VOW_REFLECT(sagas::FireTimer, saga, step, timestamp_ms)
+VOW_REFLECT(sagas::SignalSaga, saga, name, body, timestamp_ms)
+VOW_REFLECT(sagas::AddStep, saga, index, step, timestamp_ms)
+VOW_REFLECT(sagas::CloseSaga, saga, outputs_seen, result, timestamp_ms)
+VOW_REFLECT(sagas::AdministerSaga, saga, action, leader_term)
 VOW_REFLECT(locks::Request, lease_id, request_id)
 VOW_REFLECT(locks::OpenLease, timestamp_ms, ttl_ms, process, principal)
 VOW_REFLECT(locks::EndLease, lease_id, expired_term)
@@ -84,8 +99,8 @@ VOW_REFLECT(Roster, declared, removed)
 VOW_REFLECT(Bootstrap, cluster_id, incarnation)
 
 void reflect(auto& visit, Decide& decide) {
-  visit_fields(visit, "Decide", "core, name, sagas, step", static_cast<txn::Decide&>(decide), decide.name,
-               decide.sagas, decide.step);
+  visit_fields(visit, "Decide", "core, name, sagas, step, labels", static_cast<txn::Decide&>(decide),
+               decide.name, decide.sagas, decide.step, decide.labels);
 }
 
 void reflect(auto& visit, locks::Entry& entry) {
@@ -98,11 +113,13 @@ void reflect(auto& visit, sagas::SagaTable::Entry& running) {
   const auto visit_copies = [&](auto... copies) {
     visit_fields(
         visit, "sagas::Saga",
-        "id, definition, start_time_ms, state, steps, abort_reason, actions, paused, open, suspended",
+        "id, definition, start_time_ms, state, steps, abort_reason, actions, paused, suspended, restored, "
+        "signals",
         copies...);
   };
   visit_copies(running.id, saga.definition(), saga.start_time_ms(), saga.state(), saga.steps(),
-               saga.abort_reason(), saga.actions(), saga.is_paused(), saga.is_open(), saga.is_suspended());
+               saga.abort_reason(), saga.actions(), saga.is_paused(), saga.is_suspended(),
+               saga.was_restored(), saga.signals());
 }
 
 // Prints values field by field, and tracks the fields that have taken more than one value.

@@ -32,6 +32,7 @@ std::multiset<std::string> print_state(Machine& machine, Printer& printer) {
   });
   add_table("bits", state.decisions.bits, std::identity());
   add_table("sagas", state.sagas, std::identity());
+  add_table("keys", state.keys, std::identity());
   add_table("leases", state.locks.leases, std::identity());
   add_table("locks", state.locks.entries, std::identity());
   for (const auto& [principal, grant] : state.access->grants()) lines.insert(printer.print(*grant));

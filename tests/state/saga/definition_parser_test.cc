@@ -1,9 +1,7 @@
-#include "coordinator/state/saga/definition_parser.h"
+#include "coordinator/state/saga/parser/definition_parser.h"
 
 #include <gmock/gmock.h>
 
-#include "coordinator/common/json/json.h"
-#include "coordinator/state/saga/inputs.h"
 #include "tests/state/saga/golden.h"
 
 namespace vow::sagas {
@@ -20,7 +18,7 @@ constexpr const char* trip_json = R"({
     {"name": "mail", "call": "mailer/send"}]})";
 
 Definition read(const std::string& text) {
-  const auto list = parse_definition(**json::parse_object(text));
+  const auto list = parse_definition(text);
   if (!list) throw std::runtime_error(list.error()[0]);
   return *list;
 }
@@ -41,11 +39,67 @@ TEST(SagaParser, ParsesDefinition) {
   EXPECT_THAT(steps[3].dependencies, ::testing::ElementsAre(2)) << "a step depends on the previous one";
 }
 
+TEST(SagaParser, NormalizesLongHttpForm) {
+  const Definition definition = read(R"({"name": "t", "input": {"id": 7}, "steps": [
+    {"name": "a", "in_doubt": "repeat",
+     "http": {"service": "payments", "path": "/accounts/{$.input.id}", "body": {"n": 1.10}, "timeout": "10s",
+              "query": {"a b": "x&y {$.input.id}", "id": "$.input.id", "all": true},
+              "headers": {"X-Tenant": "$.input.id"}, "reject_on": [409]},
+     "compensate": {"url": "http://h/undo", "method": "DELETE", "body": "$.output", "accept_on": [404, 422]}},
+    {"name": "b", "http": {"service": "mail"}, "pivot": true}]})");
+  const Step& step = definition.steps[0];
+  EXPECT_EQ(
+      step.call,
+      "POST service://payments/accounts/{$.input.id}?a%20b=x%26y%20{$.input.id}&id={$.input.id}&all=true");
+  EXPECT_EQ(step.input, R"({"n":1.10})");
+  EXPECT_EQ(step.in_doubt, InDoubt::repeat);
+  EXPECT_EQ(
+      step.http_options(false),
+      (HttpOptions{.headers = {{"x-tenant", "{$.input.id}"}}, .timeout_ms = 10'000, .reject_on = {409}}));
+  EXPECT_EQ(step.compensation, "DELETE http://h/undo");
+  EXPECT_EQ(step.http_options(true),
+            (HttpOptions{.body = R"("$.output")", .reject_on = {402}, .accept_on = {404, 422}}));
+  EXPECT_FALSE(definition.steps[1].http.has_value()) << "default options take no memory";
+  EXPECT_THAT(definition.steps[1].http_options(false).reject_on, ::testing::ElementsAre(402, 422));
+}
+
+TEST(SagaParser, ParsesStepsThatCallNothing) {
+  const Definition definition = read(R"({"name": "t", "steps": [
+    {"name": "release", "compensate": "POST http://h/release"},
+    {"name": "pause", "sleep": "2m"},
+    {"name": "approval", "wait_for": {"timeout": "1h", "default": null}}]})");
+  const std::vector<Step>& steps = definition.steps;
+  EXPECT_EQ(steps[0],
+            (Step{.name = "release", .compensation = "POST http://h/release", .kind = StepKind::value}));
+  EXPECT_EQ(steps[1], (Step{.name = "pause",
+                            .compensation = "",
+                            .dependencies = {0},
+                            .kind = StepKind::sleep,
+                            .duration_ms = 120'000}));
+  EXPECT_EQ(steps[2], (Step{.name = "approval",
+                            .compensation = "",
+                            .input = "null",
+                            .dependencies = {1},
+                            .kind = StepKind::wait_for,
+                            .duration_ms = 3'600'000,
+                            .signal = "approval"}));
+}
+
+TEST(SagaParser, TakesInputSeparately) {
+  const std::string text = R"({"name": "t", "steps": [{"name": "a", "call": "x/y", "input": "$.input.n"}]})";
+  EXPECT_EQ(parse_definition(text, R"({ "n": 1e400 })")->input, R"({"n":1e400})");
+  EXPECT_THAT(
+      parse_definition(text, "{n}").error(),
+      ::testing::ElementsAre(
+          "the input is not valid JSON: expected a member name in double quotes at line 1, column 2"));
+  EXPECT_FALSE(parse_definition(text).ok());
+  EXPECT_TRUE(parse_definition(text, std::nullopt, MissingInput::allow).ok());
+  EXPECT_FALSE(parse_definition(text, "{}", MissingInput::allow).ok());
+}
+
 TEST(SagaParser, ReportsErrorsWithLocation) {
   expect_golden("tests/state/saga/invalid_definitions.txt", [](const std::string& line) {
-    const auto parsed = json::parse_object(line);
-    if (!parsed) return "  " + parsed.error() + "\n";
-    const auto list = parse_definition(**parsed);
+    const auto list = parse_definition(line);
     std::string output;
     if (!list)
       for (const std::string& entry : list.error()) output += "  " + entry + "\n";
@@ -53,41 +107,47 @@ TEST(SagaParser, ReportsErrorsWithLocation) {
   });
 }
 
-TEST(SagaInputs, ResolvesReferences) {
-  Saga saga(read(trip_json), 0);
-  const auto input = [&](std::size_t step, bool compensation = false) {
-    const auto found = resolve_input(saga, {step, compensation});
-    return found ? *found : "error: " + found.error();
+TEST(SagaParser, LimitsTheWorkOfReferences) {
+  const auto errors_for = [](std::size_t input_bytes, int references) {
+    std::string values = "0";
+    for (int i = 0; i < references; ++i) values += R"(,"$.input")";
+    const auto parsed = parse_definition(
+        R"({"name": "t", "steps": [{"name": "a", "call": "x/y", "input": [)" + values + "]}]}",
+        '"' + std::string(input_bytes, 'x') + '"');
+    return parsed ? std::string() : parsed.error().front();
   };
-  EXPECT_EQ(input(0), R"({"city":"Oslo","first":3,"price":"$.99"})");
-  EXPECT_EQ(input(1), "null") << "the step has no input";
-  EXPECT_EQ(input(2), R"(error: cannot resolve "$.steps.hotel.price": "price" not found)");
-  ASSERT_TRUE(saga.complete_step(0, R"({"price": 1200.5, "room": "12b"})"));
-  EXPECT_EQ(input(2), R"({"amount":1200.5,"of":[{"price":1200.5,"room":"12b"}]})");
-  EXPECT_EQ(input(0, true),
-            R"({"input":{"city":"Oslo","first":3,"price":"$.99"},"output":{"price":1200.5,"room":"12b"}})");
-  ASSERT_TRUE(saga.complete_step(1, "sunny"));
-  EXPECT_EQ(input(1, true), R"({"input":null,"output":"sunny"})") << "invalid JSON is a string";
+  EXPECT_EQ(errors_for(10'000, 26), "");
+  EXPECT_THAT(errors_for(10'000, 27), ::testing::HasSubstr("the referenced values exceed"));
+  EXPECT_EQ(errors_for(1, 2'000), "");
+  EXPECT_THAT(errors_for(1, 2'001), ::testing::HasSubstr("more than 2000 path segments"));
 }
 
-TEST(SagaInputs, LimitsReferencedBytes) {
-  std::string input = R"("$.input")";
-  for (int i = 0; i < 5'000; ++i) input += R"(,"$.input")";
-  const std::string list = R"({"name":"big","input":")" + std::string(10'000, 'x') +
-                           R"(","steps":[{"name":"a","call":"x/y","compensate":"none","input":[)" + input +
-                           "]}]}";
-  const auto read = parse_definition(**json::parse_object(list));
-  ASSERT_FALSE(read);
-  EXPECT_EQ(read.error().size(), max_errors);
-  EXPECT_THAT(read.error()[0], ::testing::HasSubstr("the referenced values exceed"));
-}
-
-TEST(SagaInputs, PreservesSmallNumbers) {
-  const Definition list = read(
-      R"({"name":"n","steps":[{"name":"a","call":"x/y","compensate":"none","input":{"rate":3.3333333333333335e-05}}]})");
-  const auto input = resolve_input(Saga(list, 1), {0, false});
-  ASSERT_TRUE(input);
-  EXPECT_EQ(*input, R"({"rate":0.000033333333333333335})");
+TEST(SagaParser, NormalizesStepOfCodeForItsPosition) {
+  Definition definition = read(R"("trip")");
+  ASSERT_TRUE(definition.is_code);
+  const auto add = [&](const std::string& text) {
+    auto step = parse_step(text, definition, definition.steps.size());
+    if (!step) return step.error().front();
+    definition.steps.push_back(*step);
+    return step->name;
+  };
+  const std::string book = R"({"name": "room", "call": "hotels/book", "input": "$.not.a.reference"})";
+  EXPECT_EQ(add(book), "room");
+  EXPECT_EQ(add(book), "room-1");
+  EXPECT_EQ(add(R"({"name": "pay", "call": "pay/charge", "pivot": true})"), "pay");
+  EXPECT_EQ(add(book), "room-3");
+  EXPECT_EQ(definition.steps[1].compensation, "hotels/book");
+  EXPECT_EQ(definition.steps[3].compensation, std::nullopt) << "it follows the pivot";
+  EXPECT_EQ(*parse_step(book, definition, 1), definition.steps[1]) << "a replay ignores later steps";
+  EXPECT_THAT(add(R"({"name": "again", "call": "pay/charge", "pivot": true})"),
+              ::testing::HasSubstr("both pivots"));
+  EXPECT_THAT(add(R"({"name": "a", "call": "x/y", "after": []})"),
+              ::testing::HasSubstr("unknown member \"after\""));
+  EXPECT_THAT(add(R"({"name": "a", "call": "GET http://h/{$.steps.b}"})"),
+              ::testing::HasSubstr("unknown step"));
+  EXPECT_THAT(
+      add(R"({"name": "a", "call": "x/y", "input": ")" + std::string(max_definition_bytes, 'x') + "\"}"),
+      ::testing::HasSubstr("would make the saga larger"));
 }
 
 }  // namespace

@@ -56,6 +56,19 @@ TEST(SagaDefinition, ReportsEachErrorWithItsStep) {
               ElementsAre("the saga has 201 steps, but the limit is 200"));
 }
 
+TEST(SagaDefinition, CountsEveryMemberInItsSize) {
+  const std::string large(1'000, 'x');
+  const Step step{.input = large,
+                  .signal = large,
+                  .when = Condition{.literal = large},
+                  .reject_when = Condition{.reference = large},
+                  .output = {large},
+                  .http = HttpOptions{.headers = {{"a", large}}},
+                  .compensation_http = HttpOptions{.body = large}};
+  EXPECT_GE(step.bytes(), 7'000u);
+  EXPECT_GE((Definition{.steps = {step}, .result = large, .on_end = step}.bytes()), 2 * step.bytes() + 1'000);
+}
+
 TEST(SagaDefinition, SortsStepsTopologically) {
   std::vector<Step> steps = parse_steps("mail, hotel, flight (after none), pay (after hotel flight)");
   steps[0].dependencies = {3, 3};

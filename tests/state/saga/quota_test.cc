@@ -39,8 +39,8 @@ class SagaQuotaTest : public ::testing::Test {
     return started;
   }
 
-  static constexpr std::size_t max_bytes = 270'000;  // 94 sagas
   std::string principal_;
+  const std::size_t max_bytes = 94 * make_saga("hotels/book").memory_bytes();
   SagaTable sagas_;
   Quota quota_{max_bytes};
   std::uint32_t sequence_ = 0;
@@ -111,6 +111,37 @@ TEST_F(SagaQuotaTest, AnonymousOutputsAreLimitedByTheStateQuota) {
     EXPECT_TRUE(quota_.admit_output(id, 160'000, sagas_));
     EXPECT_EQ(quota_.admit_output(id, 1'000, sagas_, Quota::Pressure::full), i < Quota::max_exempt_sagas);
   }
+}
+
+TEST_F(SagaQuotaTest, WaitingSagasLoseTheirExemption) {
+  const auto id = [](std::uint32_t sequence) { return SagaId{client_xid(1, sequence), 0}; };
+  const auto admits = [&](std::uint32_t sequence) {
+    return quota_.admit_output(id(sequence), 1'000, sagas_, Quota::Pressure::full);
+  };
+  Definition approval = make_saga("hotels/book");
+  Step& wait = approval.steps.emplace_back();
+  wait.name = wait.signal = "approval";
+  wait.kind = StepKind::wait_for;
+  wait.dependencies = {0};
+  for (std::uint32_t i = 0; i <= Quota::max_exempt_sagas; ++i) {
+    (void)sagas_.apply(StartSaga{id(i), approval, 1}, Term(1));
+    EXPECT_EQ(admits(i), i < Quota::max_exempt_sagas);
+  }
+  (void)sagas_.apply(CompleteStep{id(0), 0, ""}, Term(1));
+  EXPECT_TRUE(admits(Quota::max_exempt_sagas));
+}
+
+TEST_F(SagaQuotaTest, TableIsNotScannedWhileItHardlyChanges) {
+  const auto start = [&](const std::string& call) {
+    (void)sagas_.apply(StartSaga{{client_xid(1, ++sequence_), 0}, make_saga(call), 1}, Term(1));
+  };
+  for (int i = 0; i < 200; ++i) start("hotels/book");
+  quota_.scan(sagas_);
+  start("cars/book");
+  for (int i = 0; i < 500; ++i) quota_.scan(sagas_);
+  EXPECT_THAT(quota_.by_service(), ElementsAre(::testing::Key("hotels")));
+  for (int i = 0; i < 500; ++i) quota_.scan(sagas_);
+  EXPECT_THAT(quota_.by_service(), ElementsAre(::testing::Key("cars"), ::testing::Key("hotels")));
 }
 
 TEST_F(SagaQuotaTest, FinishedSagasFreeCapacity) {

@@ -11,118 +11,17 @@
 
 #include "coordinator/common/base/bug_injection.h"
 #include "coordinator/state/saga/step_scheduler.h"
-#include "tests/state/saga/steps.h"
+#include "tests/state/saga/participants.h"
 
 namespace vow::sagas {
 namespace {
-
-struct Violation : std::runtime_error {
-  using std::runtime_error::runtime_error;
-};
-
-// Models the participants' databases. One row per step ensures that only one attempt takes effect.
-class Participants {
- public:
-  explicit Participants(Random random) : random_(random) {}
-
-  void begin(const SagaId& saga, const Definition& definition) { definitions_.emplace(saga, definition); }
-  void set_steps(const SagaId& saga, const std::vector<Step>& steps) { definitions_.at(saga).steps = steps; }
-  [[nodiscard]] const std::string& step_call(const Attempt& attempt) const {
-    return definitions_.at(attempt.saga).steps[attempt.task.step].call;
-  }
-  // Handles an attempt. The result may be lost.
-  AttemptResult handle(const Attempt& attempt, bool faults_stopped) {
-    return attempt.task.compensation ? compensate(attempt, faults_stopped)
-                                     : attempt_step(attempt, faults_stopped);
-  }
-  // Applies a transaction that all of its databases have committed.
-  void commit(const TransactionalStep& decided) {
-    const auto& steps = definitions_.at(decided.saga).steps;
-    const std::size_t step = decided.task.step;
-    Row& row = rows_[{decided.saga, step}];
-    const Row before = decided.task.compensation ? Row::completed : Row::none;
-    if (row != before)
-      throw Violation(fmt::format("{} is {} twice, or too late", steps[step].name,
-                                  decided.task.compensation ? "compensated" : "executed"));
-    decided.task.compensation ? check_compensation(decided.saga, step) : check_execution(decided.saga, step);
-    row = decided.task.compensation ? Row::compensated : Row::completed;
-  }
-  // Checks the effects of a finished saga.
-  void check_end(const SagaId& saga, State end) const {
-    const auto& steps = definitions_.at(saga).steps;
-    for (std::size_t i = 0; i < steps.size(); ++i) {
-      const bool is_expected = end == State::completed;
-      if (has_no_effect_.contains({saga, i})) continue;
-      const bool is_present = has_effect(saga, i);
-      if (is_present != is_expected)
-        throw Violation(fmt::format("the saga is {}, and the effect of {} is {}", name(end), steps[i].name,
-                                    is_present ? "present" : "missing"));
-    }
-  }
-
- private:
-  enum class Row { none, completed, refused, compensated };
-
-  [[nodiscard]] bool has_effect(const SagaId& saga, std::size_t step) const {
-    const auto it = rows_.find({saga, step});
-    return it != rows_.end() && it->second == Row::completed;
-  }
-  AttemptResult attempt_step(const Attempt& attempt, bool faults_stopped) {
-    Row& row = rows_[{attempt.saga, attempt.task.step}];
-    if (row == Row::completed) return {AttemptResult::Kind::completed, "again"};
-    if (row != Row::none) return {AttemptResult::Kind::refused, "already refused or compensated"};
-    const std::uint64_t roll = faults_stopped ? 9 : random_.below(12);
-    if (roll == 0) return {AttemptResult::Kind::pending, ""};
-    if (roll <= 2) return {AttemptResult::Kind::error, "the database is down"};
-    if (roll <= 4) {
-      if (attempt.may_refuse) row = Row::refused;
-      return {AttemptResult::Kind::refused, "sold out"};
-    }
-    check_execution(attempt.saga, attempt.task.step);
-    row = Row::completed;
-    // The step took effect, but the response may be an error.
-    return roll == 5 ? AttemptResult{AttemptResult::Kind::error, "the connection was lost"}
-                     : AttemptResult{AttemptResult::Kind::completed, "first"};
-  }
-  // A step without effect may run late, because nothing waits for it.
-  void check_execution(const SagaId& saga, std::size_t index) {
-    const auto& steps = definitions_.at(saga).steps;
-    if (steps[index].compensation && steps[index].compensation->empty()) {
-      has_no_effect_.insert({saga, index});
-      return;
-    }
-    for (const std::size_t before : steps[index].dependencies) {
-      if (!has_effect(saga, before))
-        throw Violation(fmt::format("{} is executed before {}", steps[index].name, steps[before].name));
-    }
-  }
-  AttemptResult compensate(const Attempt& attempt, bool faults_stopped) {
-    if (!faults_stopped && random_.chance(0.3)) return {AttemptResult::Kind::error, "the database is down"};
-    check_compensation(attempt.saga, attempt.task.step);
-    rows_[{attempt.saga, attempt.task.step}] = Row::compensated;
-    return {AttemptResult::Kind::completed, ""};
-  }
-  void check_compensation(const SagaId& saga, std::size_t index) const {
-    const auto& steps = definitions_.at(saga).steps;
-    if (!steps[index].compensation)
-      throw Violation(steps[index].name + " is compensated but does not precede the pivot");
-    for (std::size_t i = 0; i < steps.size(); ++i) {
-      if (is_before(steps, index, i) && has_effect(saga, i) && !steps[i].compensation.value_or("").empty())
-        throw Violation(fmt::format("{} is compensated before {}", steps[index].name, steps[i].name));
-    }
-  }
-
-  Random random_;
-  std::map<SagaId, Definition> definitions_;
-  std::map<std::pair<SagaId, std::size_t>, Row> rows_;
-  std::set<std::pair<SagaId, std::size_t>> has_no_effect_;
-};
 
 class World {
   struct Call {
     Attempt attempt;
     Term term;  // of the leader
     bool is_transaction = false;
+    std::uint64_t sequence = 0;
   };
 
  public:
@@ -135,11 +34,13 @@ class World {
       step();
     // Every saga must finish once the faults stop.
     faults_stopped_ = true;
-    for (int i = 0; i < 3'000 && sagas_.size() > 0; ++i) step();
+    for (const SagaId& id : paused_)
+      log_.emplace_back(AdministerSaga{id, {.kind = AdminAction::Kind::resume, .timestamp_ms = now_ms_}});
+    for (int i = 0; i < 6'000 && sagas_.size() > 0; ++i) step();
     if (sagas_.size() > 0) throw Violation("a saga did not finish");
     // Late calls must have no effect.
     for (const Call& entry : calls_) {
-      if (!is_transaction(entry.attempt)) (void)participants_.handle(entry.attempt, true);
+      if (!is_transaction(entry.attempt)) (void)participants_.handle(entry.attempt, entry.sequence, true);
     }
     while (!committed_.empty()) confirm(committed_.begin()->first);
     for (const auto& [saga, state] : final_states_) participants_.check_end(saga, state);
@@ -147,20 +48,37 @@ class World {
 
  private:
   static constexpr const char* transaction = "any/transaction";
+  static constexpr RetryPolicy fast_retries{
+      .max_attempts = 3, .initial_backoff_ms = 10, .max_backoff_ms = 100};
   [[nodiscard]] bool is_transaction(const Attempt& attempt) const {
     return participants_.step_call(attempt) == transaction;
   }
+  Step make_step(std::string step_name, bool is_pivot, bool precedes_pivot) {
+    Step step{.name = std::move(step_name), .pivot = is_pivot};
+    if (!is_pivot && random_.chance(0.15))
+      step.when =
+          Condition{.reference = random_.chance(0.5) ? "$.input.yes" : "$.input.no", .literal = "true"};
+    if (step.when && precedes_pivot && random_.chance(0.25)) step.when->reference = "$.input.missing";
+    if (!is_pivot && random_.chance(0.2)) {
+      step.kind = random_.chance(0.4) ? StepKind::sleep : StepKind::wait_for;
+      step.duration_ms = random_.between(10, 300);
+      if (step.kind == StepKind::wait_for) step.signal = step.name;
+      if (step.kind == StepKind::wait_for && (!precedes_pivot || random_.chance(0.7))) step.input = "0";
+      return step;
+    }
+    const bool is_http = random_.chance(0.4);
+    step.call = is_http ? "POST http://any/step" : random_.chance(0.4) ? transaction : "any/step";
+    step.retry_policy = fast_retries;
+    if (precedes_pivot) step.compensation = random_.chance(0.1) ? "" : step.call;
+    if (is_http && step.compensation == step.call && random_.chance(0.4)) step.in_doubt = InDoubt::repeat;
+    return step;
+  }
   void begin(const SagaId& id) {
-    Definition definition{.name = "random", .input = {}, .steps = {}};
+    Definition definition{.name = "random", .input = R"({"yes":true,"no":false})"};
     const std::size_t count = random_.between(1, 5);
     const std::size_t pivot = random_.below(count + 2);  // there may be none
     for (std::size_t i = 0; i < count; ++i) {
-      Step step;
-      step.name = fmt::format("s{}", i);
-      step.call = random_.chance(0.3) ? transaction : "any/step";
-      step.pivot = i == pivot;
-      if (i < pivot || pivot >= count) step.compensation = random_.chance(0.1) ? "" : step.call;
-      step.retry_policy = {.max_attempts = 3, .initial_backoff_ms = 10, .max_backoff_ms = 100};
+      Step step = make_step(fmt::format("s{}", i), i == pivot, i < pivot);
       if (i == pivot) {
         for (std::size_t k = 0; k < i; ++k) step.dependencies.push_back(k);
       } else {
@@ -175,13 +93,14 @@ class World {
     if (!errors.empty()) throw std::logic_error(errors[0]);
     participants_.begin(id, definition);
     definition.timeout_ms = random_.between(50, 2'000);
-    // A dynamic saga, whose owner adds the steps sequentially.
+    if (random_.chance(0.2))
+      definition.on_end =
+          Step{.name = "on_end", .call = "POST http://any/end", .pivot = true, .retry_policy = fast_retries};
+    // A saga as code adds the steps sequentially.
     if (random_.chance(0.3)) {
-      definition.owner = 1;
-      std::vector<Step>& steps = owners_[id] = std::exchange(definition.steps, {});
-      const auto last =
-          std::find_if(steps.begin(), steps.end(), [](const Step& entry) { return entry.pivot; });
-      if (last != steps.end()) steps.erase(last + 1, steps.end());
+      definition.is_code = true;
+      std::vector<Step>& steps = code_steps_[id] = std::exchange(definition.steps, {});
+      for (Step& step : steps) step.when.reset();
       for (std::size_t i = 0; i < steps.size(); ++i)
         steps[i].dependencies = i == 0 ? std::vector<std::size_t>() : std::vector<std::size_t>{i - 1};
       participants_.set_steps(id, steps);
@@ -198,9 +117,11 @@ class World {
 
   void step() {
     auto [attempts, records] = leader_->take_output();
-    for (const Attempt& entry : attempts) calls_.push_back({entry, term_, is_transaction(entry)});
+    for (const Attempt& entry : attempts)
+      calls_.push_back({entry, term_, is_transaction(entry), ++last_call_});
     log_.insert(log_.end(), records.begin(), records.end());
-    step_owner();
+    step_code();
+    if (!faults_stopped_) interfere();
     switch (random_.below(faults_stopped_ ? 6 : 8)) {
       case 0:
       case 1:
@@ -229,19 +150,43 @@ class World {
         calls_.erase(calls_.begin());
     }
   }
-  // An owner adds its next step, repeats the last one, closes the saga or fails.
-  void step_owner() {
-    if (owners_.empty() || !random_.chance(0.08)) return;
-    auto it = owners_.begin();
-    std::advance(it, random_.below(owners_.size()));
+  // A saga as code adds its next step, returns or fails. A second process may lag behind by one step.
+  void step_code() {
+    if (code_steps_.empty() || !random_.chance(0.08)) return;
+    auto it = code_steps_.begin();
+    std::advance(it, random_.below(code_steps_.size()));
     const auto& [id, steps] = *it;
     const Saga* const saga = sagas_.find(id);
     if (saga == nullptr) return;
     const std::size_t index = saga->steps().size();
-    if (!faults_stopped_ && random_.chance(0.05))
-      return leader_->request_abort(id, "the owner threw an exception");
-    if (index > 0 && random_.chance(0.2)) log_.emplace_back(AddStep{id, index - 1, steps.at(index - 1)});
-    log_.push_back(index < steps.size() ? Record(AddStep{id, index, steps[index]}) : Record(CloseSaga{id}));
+    if (!faults_stopped_ && random_.chance(0.1)) {
+      log_.emplace_back(AbortSaga{id, {{}, "the function threw an exception"}, term_, index, now_ms_});
+      return;
+    }
+    if (index > 0 && random_.chance(0.2))
+      log_.push_back(random_.chance(0.7) ? Record(AddStep{id, index - 1, steps.at(index - 1), now_ms_})
+                                         : Record(CloseSaga{id, index - 1, "", now_ms_}));
+    log_.push_back(index < steps.size() ? Record(AddStep{id, index, steps[index], now_ms_})
+                                        : Record(CloseSaga{id, index, "", now_ms_}));
+  }
+  // Sends a signal, or lets an operator pause a saga, resume it or change a key.
+  void interfere() {
+    using Kind = AdminAction::Kind;
+    const SagaTable::Entry* const entry = sagas_.at(random_.below(sagas_.slots()));
+    if (entry == nullptr || entry->saga.steps().empty()) return;
+    const std::size_t index = random_.below(entry->saga.steps().size());
+    const std::string& signal_name = entry->saga.definition().steps[index].signal;
+    if (!signal_name.empty() && random_.chance(0.15))
+      log_.emplace_back(SignalSaga{entry->id, signal_name, std::to_string(now_ms_ + 1), now_ms_});
+    const bool is_paused = entry->saga.is_paused();
+    if (random_.chance(is_paused ? 0.1 : 0.004)) {
+      paused_.insert(entry->id);
+      log_.emplace_back(AdministerSaga{
+          entry->id, {.kind = is_paused ? Kind::resume : Kind::pause, .timestamp_ms = now_ms_}});
+    }
+    if (!random_.chance(0.3)) return;
+    if (auto record = leader_->hold_for_new_key(entry->id, {.kind = Kind::new_key, .step = index}))
+      log_.emplace_back(*std::move(record));
   }
   template <class T>
   T take_any(std::vector<T>& from) {
@@ -254,10 +199,13 @@ class World {
   void deliver_call() {
     if (calls_.empty()) return;
     const Call call = take_any(calls_);
-    results_.push_back(
-        {{call.attempt,
-          call.is_transaction ? transact(call) : participants_.handle(call.attempt, faults_stopped_)},
-         call.term});
+    // The network does not duplicate an HTTP request.
+    if (is_http_call(participants_.step_call(call.attempt)))
+      std::erase_if(calls_, [&](const Call& other) { return other.sequence == call.sequence; });
+    results_.push_back({{call.attempt, call.is_transaction ? transact(call)
+                                                           : participants_.handle(call.attempt, call.sequence,
+                                                                                  faults_stopped_)},
+                        call.term});
   }
   // The participant runs the step as a transaction. Only the log determines whether it commits.
   AttemptResult transact(const Call& call) {
@@ -300,28 +248,61 @@ class World {
     old_.push_back(record);
     const auto* const decided = std::get_if<TransactionalStep>(&record);
     if (decided != nullptr && !is_first(*decided)) return;
+    check_timer(record);
     const SagaTable::Effect effect = sagas_.apply(record, term_);
     if (decided != nullptr && (effect.changed || VOW_INJECTED_BUG(saga_step_committed_twice)))
       committed_.emplace(decided->xid, *decided);
-    if (const auto owner = owners_.find(effect.saga); owner != owners_.end()) {
+    if (const auto code = code_steps_.find(effect.saga); code != code_steps_.end()) {
       const Saga* const saga = sagas_.find(effect.saga);
-      if (saga != nullptr && saga->steps().size() > owner->second.size())
+      if (saga != nullptr && saga->steps().size() > code->second.size())
         throw Violation("a step was added twice");
     }
     const auto* const abort_command = std::get_if<AbortSaga>(&record);
     if (effect.changed && abort_command != nullptr && abort_command->leader_term &&
         abort_command->leader_term != term_)
       throw Violation("an abort from an earlier term took effect");
-    if (effect.finished) final_states_.emplace_back(effect.saga, effect.finished->state());
-    if (effect.finished) participants_.check_end(effect.saga, effect.finished->state());
+    if (const auto* sent = std::get_if<SignalSaga>(&record);
+        sent && effect.signal == SignalResult::accepted) {
+      if (!signals_.emplace(std::pair(sent->saga, sent->name), sent->body).second)
+        throw Violation("two signals of one name were accepted");
+    }
+    if (effect.finished) on_finished(effect.saga, *effect.finished);
     leader_->applied(record, now_ms_);
+  }
+  // Checks that the leader proposes no timer early.
+  void check_timer(const Record& record) const {
+    const auto* const fired = std::get_if<FireTimer>(&record);
+    const Saga* const saga = sagas_.find(saga_of(record));
+    if (fired == nullptr || saga == nullptr) return;
+    const std::uint64_t ready_ms = saga->steps()[fired->step].ready->time_ms;
+    if (fired->timestamp_ms < ready_ms + saga->definition().steps[fired->step].duration_ms)
+      throw Violation("a timer fired early");
+  }
+  void on_finished(const SagaId& id, const Saga& saga) {
+    final_states_.emplace_back(id, saga.state());
+    participants_.check_end(id, saga.state());
+    for (std::size_t i = 0; i < saga.steps().size(); ++i) {
+      const auto accepted = signals_.find({id, saga.definition().steps[i].signal});
+      if (accepted == signals_.end()) continue;
+      if (saga.steps()[i].timed_out ||
+          (saga.step_state(i) == StepState::completed && saga.step_output(i) != accepted->second))
+        throw Violation("an accepted signal did not complete its step");
+    }
+    if (id.is_follow_up() && saga.state() != State::completed) throw Violation("on_end was abandoned");
+    if (!saga.definition().on_end) return;
+    const Saga* const follow_up = sagas_.find(id.follow_up());
+    if (follow_up == nullptr) throw Violation("on_end was dropped");
+    participants_.begin(id.follow_up(), follow_up->definition());
   }
 
   Random random_;
   Participants participants_;
   SagaTable sagas_;
   std::optional<StepScheduler> leader_;
-  std::map<SagaId, std::vector<Step>> owners_;  // the steps that each owner will add
+  std::map<SagaId, std::vector<Step>> code_steps_;  // the steps that each saga as code will add
+  std::map<std::pair<SagaId, std::string>, std::string> signals_;  // the accepted bodies
+  std::set<SagaId> paused_;                                        // at any time
+  std::uint64_t last_call_ = 0;
   Term term_{0};
   std::uint64_t now_ms_ = 0;
   bool faults_stopped_ = false;
@@ -359,15 +340,19 @@ TEST_P(SagaInjectedBugs, IsDetected) {
   EXPECT_NE(found, "");
 }
 
-INSTANTIATE_TEST_SUITE_P(Bugs, SagaInjectedBugs,
-                         ::testing::Values("saga_step_committed_twice", "saga_step_added_twice",
-                                           "saga_ignores_dependencies", "saga_accepts_stale_abort",
-                                           "saga_ends_in_doubt", "saga_skips_running_steps",
-                                           "saga_abandons_compensation", "saga_never_retries_pending",
-                                           "saga_treats_error_as_refusal", "saga_aborts_after_pivot",
-                                           "saga_compensates_out_of_order",
-                                           "saga_stalls_after_late_deadline"),
-                         [](const auto& bug) { return std::string(bug.param); });
+INSTANTIATE_TEST_SUITE_P(
+    Bugs, SagaInjectedBugs,
+    ::testing::Values("saga_step_committed_twice", "saga_step_added_twice", "saga_ignores_dependencies",
+                      "saga_accepts_stale_abort", "saga_ends_in_doubt", "saga_skips_running_steps",
+                      "saga_abandons_compensation", "saga_never_retries_pending",
+                      "saga_treats_error_as_refusal", "saga_aborts_after_pivot",
+                      "saga_compensates_out_of_order", "saga_stalls_after_late_deadline",
+                      "saga_trusts_late_rejection", "saga_trusts_inherited_rejection",
+                      "saga_in_doubt_not_repeated", "saga_new_key_without_rejection", "saga_when_ignored",
+                      "saga_skipped_step_compensated", "saga_sleep_ends_early", "saga_last_signal_wins",
+                      "saga_drops_early_signal", "saga_on_end_dropped", "saga_on_end_refusable",
+                      "saga_closes_unseen_steps", "saga_pivot_closes"),
+    [](const auto& bug) { return std::string(bug.param); });
 
 }  // namespace
 }  // namespace vow::sagas

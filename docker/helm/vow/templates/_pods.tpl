@@ -58,6 +58,9 @@ volumeMounts:
   - {name: config, mountPath: /etc/vow/config, readOnly: true}
   - {name: tls, mountPath: /etc/vow/tls, readOnly: true}
   - {name: tmp, mountPath: /tmp}
+  {{- range $index, $secret := $.Values.serviceSecrets }}
+  - {name: service-{{ $index }}, mountPath: /etc/vow/services/{{ $secret }}, readOnly: true}
+  {{- end }}
   {{- with $.Values.extraVolumeMounts }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
@@ -70,6 +73,10 @@ volumeMounts:
   secret: {secretName: {{ include "vow.nodeSecret" . }}, defaultMode: 288}  # 0440
 - name: tmp
   emptyDir: {}
+{{- range $index, $secret := .Values.serviceSecrets }}
+- name: service-{{ $index }}
+  secret: {secretName: {{ $secret | quote }}, optional: true, defaultMode: 288}  # 0440
+{{- end }}
 {{- with .Values.extraVolumes }}
 {{ toYaml . }}
 {{- end }}

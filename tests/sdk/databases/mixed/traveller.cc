@@ -1,5 +1,5 @@
 // Starts sagas and executes their steps in three databases until it is killed. Prints "." for each saga
-// started. With `rest`, it only executes steps.
+// started. With `rest`, it starts no sagas.
 // Usage: traveller COORDINATORS ORDERS MONEY_SOCKET MONEY_DATABASE STOCK [rest]
 //
 // A step inserts 1 into the table `effect`, and its compensation inserts -1. Steps refuse or fail at random.
@@ -50,18 +50,19 @@ void add_pair(vow::postgres::resource& target, vow::mysql::resource& money, vow:
   target.saga_transaction("pair", make_step("1"), make_step("-1"));
 }
 
-// Returns steps that use each database once, in random order.
-std::vector<std::string> random_steps() {
+// Returns steps that use each database once. `route` selects the steps and their order.
+constexpr std::uint32_t routes = 18;
+std::vector<std::string> route_steps(std::uint32_t route) {
   std::vector<std::string> steps{"orders-db/go", "money-db/go", "stock-db/go"};
-  if (draw(3) == 0) steps = {"orders-db/go", "orders-db/pair"};
-  std::rotate(steps.begin(), steps.begin() + draw(static_cast<std::uint32_t>(steps.size())), steps.end());
+  if (route < routes / 3) steps = {"orders-db/go", "orders-db/pair"};
+  std::rotate(steps.begin(), steps.begin() + route % std::ssize(steps), steps.end());
   return steps;
 }
 std::string random_definition() {
   const std::uint32_t pivot = draw(6);
   std::string steps;
   std::uint32_t i = 0;
-  for (const std::string& call : random_steps()) {
+  for (const std::string& call : route_steps(draw(routes))) {
     steps += (i == 0 ? "" : ",") + std::string(R"({"name":"s)") + std::to_string(i) + R"(","call":")" + call +
              R"(","retry":{"max_attempts":4,"initial_backoff":"5ms","max_backoff":"200ms"})" +
              (i == pivot ? R"(,"pivot":true})" : "}");
@@ -70,18 +71,23 @@ std::string random_definition() {
   return R"({"name":"journey","timeout":"20s","steps":[)" + steps + "]}";
 }
 
-// Runs a similar saga as a function that sometimes throws.
+// A similar saga as code, which sometimes throws. A later process resumes it with the recorded route.
+std::string journey_function(vow::saga& journey, const std::string&) {
+  const auto route = static_cast<std::uint32_t>(
+      std::stoul(journey.record("route", [] { return std::to_string(draw(routes * 2)); })));
+  const std::vector<std::string> steps = route_steps(route % routes);
+  for (const std::string& call : steps) {
+    journey.step("go", {.call = call, .pivot = call == steps.back() && route >= routes});
+    if (draw(20) == 0) throw std::runtime_error("injected error");
+  }
+  return {};
+}
+
 void run_saga_function(vow::client& client) {
   try {
-    client.saga("journey", {.timeout = std::chrono::seconds(20)}, [](vow::saga& journey) {
-      if (::write(1, ".", 1) != 1) return;
-      const std::vector<std::string> steps = random_steps();
-      for (const std::string& call : steps) {
-        (void)journey.step("go", {.call = call, .pivot = call == steps.back() && draw(2) == 0});
-        if (draw(20) == 0) throw std::runtime_error("injected error");
-      }
-    });
-  } catch (const std::exception&) {
+    if (::write(1, ".", 1) != 1) return;
+    client.start_saga("journey", {}, {.timeout = std::chrono::seconds(20), .wait = std::chrono::seconds(20)});
+  } catch (const vow::error&) {
   }
 }
 
@@ -99,6 +105,7 @@ int main(int argc, char** argv) {
   add_step(money, [](MYSQL* db, const std::string& sql) { vow::mysql::run(db, sql); });
   add_step(stock, &vow::sdk::stores::run_sqlite);
   add_pair(orders, money, stock);
+  const auto defined = client.define_saga("journey", journey_function);
   if (argc > 6) {
     for (;;) ::pause();
   }

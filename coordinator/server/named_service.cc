@@ -1,0 +1,168 @@
+#include "coordinator/server/named_service.h"
+
+#include <algorithm>
+#include <charconv>
+#include <cstdlib>
+#include <fstream>
+
+#include <fmt/format.h>
+
+#include "coordinator/common/base/strings.h"
+#include "coordinator/state/saga/http_call.h"
+
+namespace vow::server {
+namespace {
+
+constexpr std::size_t max_secret_bytes = 16u << 10;
+// Some proxies and frameworks take the host or the path of a request from these headers.
+constexpr std::string_view routing_headers[] = {"host",           "forwarded",       "x-forwarded-host",
+                                                "x-original-url", "x-forwarded-uri", "x-forwarded-prefix",
+                                                "x-rewrite-url"};
+
+// Returns the byte that `text` begins with in the form of `prefix` and two hexadecimal digits.
+std::optional<char> hex_escape(std::string_view text, std::string_view prefix) {
+  if (text.size() < prefix.size() + 2 || !text.starts_with(prefix)) return std::nullopt;
+  const char* const digits = text.data() + prefix.size();
+  unsigned char byte = 0;
+  if (std::from_chars(digits, digits + 2, byte, 16).ptr != digits + 2) return std::nullopt;
+  return static_cast<char>(byte);
+}
+
+// Returns the length of the literal or escaped `secret` that `text` begins with, or 0.
+std::size_t match_secret(std::string_view text, std::string_view secret) {
+  if (text.starts_with(secret)) return secret.size();
+  std::size_t length = 0;
+  for (const char c : secret) {
+    const std::string_view rest = text.substr(length);
+    if (hex_escape(rest, "\\u00") == c) {
+      length += 6;
+    } else if (hex_escape(rest, "%") == c) {
+      length += 3;
+    } else if (rest.size() > 1 && rest[0] == '\\' && rest[1] == c) {
+      length += 2;
+    } else if (rest.starts_with(c)) {
+      length += 1;
+    } else {
+      return 0;
+    }
+  }
+  return length;
+}
+
+// CGI and its descendants do not distinguish '-' from '_'.
+bool is_same_header(std::string_view a, std::string_view b) {
+  const auto fold = [](char c) { return c == '_' ? '-' : c; };
+  return std::ranges::equal(a, b, {}, fold, fold);
+}
+
+std::optional<std::string> read_secret_file(const std::string& path) {
+  std::ifstream file(path);
+  std::string contents(max_secret_bytes + 1, '\0');
+  file.read(contents.data(), static_cast<std::streamsize>(contents.size()));
+  if (!file.is_open() || file.bad()) return std::nullopt;
+  contents.resize(static_cast<std::size_t>(file.gcount()));
+  return contents;
+}
+
+}  // namespace
+
+void NamedService::Credentials::add_headers(Headers& step_headers) const {
+  std::erase_if(step_headers, [&](const auto& header) {
+    const auto is_same = [&](std::string_view name) { return is_same_header(header.first, name); };
+    return std::ranges::any_of(routing_headers, is_same) ||
+           std::ranges::any_of(headers, is_same, &Headers::value_type::first);
+  });
+  step_headers.insert(step_headers.end(), headers.begin(), headers.end());
+}
+
+void NamedService::Credentials::redact(std::string& text) const {
+  for (const std::string& secret : secrets) {
+    std::string redacted;
+    std::size_t copied = 0;
+    for (std::size_t at = 0; at < text.size(); ++at) {
+      if (text[at] != secret.front() && text[at] != '\\' && text[at] != '%') continue;
+      const std::size_t length = match_secret(std::string_view(text).substr(at), secret);
+      if (length == 0) continue;
+      redacted.append(text, copied, at - copied).append("[redacted]");
+      copied = at + length;
+      at = copied - 1;
+    }
+    if (copied > 0) text = redacted + text.substr(copied);
+  }
+}
+
+Result<void, std::string> NamedService::load_secrets(Credentials& loaded) const {
+  std::vector<std::pair<std::string, std::optional<std::string>>> values;  // by the end of the setting's name
+  for (const auto& [header, path] : config_.header_files)
+    values.emplace_back("header_files." + header, read_secret_file(path));
+  for (const auto& [header, variable] : config_.header_env) {
+    const char* const value = std::getenv(variable.c_str());  // NOLINT(concurrency-mt-unsafe): never modified
+    values.emplace_back("header_env." + header,
+                        value == nullptr ? std::nullopt : std::optional<std::string>(value));
+  }
+  for (const auto& [setting, text] : values) {
+    if (!text)
+      return Failure{fmt::format("cannot read the file or variable in services.{}.{}", name_, setting)};
+    const std::string_view value =
+        trim_blanks(std::string_view(*text).substr(0, text->find_last_not_of("\r\n ") + 1));
+    if (value.size() < min_secret_bytes || text->size() > max_secret_bytes || !is_printable(value)) {
+      return Failure{fmt::format("the secret for services.{}.{} must be one line of {} to {} bytes", name_,
+                                 setting, min_secret_bytes, max_secret_bytes)};
+    }
+    loaded.headers.emplace_back(setting.substr(setting.find('.') + 1), value);
+    // A service may quote the token of "Bearer TOKEN" alone.
+    const std::string_view token = value.substr(value.find(' ') + 1);
+    loaded.secrets.emplace_back(token.size() >= min_secret_bytes ? token : value);
+  }
+  return {};
+}
+
+Result<void, std::string> NamedService::load_certificates(Credentials& loaded) {
+  if (config_.ca_file.empty() && config_.cert_file.empty()) return {};
+  if (!tls_) {
+    auto context = tls::Context::load({config_.ca_file, config_.cert_file, config_.key_file});
+    if (!context) return Failure{context.error()};
+    tls_ = *std::move(context);
+  } else if (const auto reloaded = tls_->reload(); !reloaded) {
+    return Failure{reloaded.error()};
+  }
+  const auto current = tls_->current();
+  loaded.certificates = std::shared_ptr<const tls::Pem>(current, &current->pem);
+  return {};
+}
+
+Result<bool, std::string> NamedService::reload() {
+  Credentials loaded;
+  loaded.headers.assign(config_.headers.begin(), config_.headers.end());
+  if (const auto result = load_secrets(loaded); !result) return Failure{result.error()};
+  if (const auto result = load_certificates(loaded); !result) return Failure{result.error()};
+  const std::lock_guard lock(mutex_);
+  if (credentials_ && credentials_->headers == loaded.headers &&
+      credentials_->certificates == loaded.certificates)
+    return false;
+  // A stored response that the service replays may quote the secret from before a rotation.
+  const std::size_t max_secrets = 4 * loaded.secrets.size();
+  for (std::size_t i = 0;
+       credentials_ && i < credentials_->secrets.size() && loaded.secrets.size() < max_secrets; ++i) {
+    const std::string& earlier = credentials_->secrets[i];
+    if (std::ranges::count(loaded.secrets, earlier) == 0) loaded.secrets.push_back(earlier);
+  }
+  credentials_ = std::make_shared<const Credentials>(std::move(loaded));
+  return true;
+}
+
+std::shared_ptr<const NamedService::Credentials> NamedService::credentials() const {
+  const std::lock_guard lock(mutex_);
+  return credentials_;
+}
+
+std::optional<std::string> NamedService::url_for(std::string_view target) const {
+  const std::string_view path = target.substr(0, target.find('?'));
+  if (!path.empty() && !path.starts_with('/')) return std::nullopt;
+  if (!is_printable(target) || target.find_first_of(" #") != std::string_view::npos || sagas::climbs(path))
+    return std::nullopt;
+  const bool has_two_slashes = !path.empty() && config_.url.ends_with('/');
+  return config_.url + std::string(target.substr(has_two_slashes ? 1 : 0));
+}
+
+}  // namespace vow::server

@@ -1,0 +1,118 @@
+// The signal calls of SagaStarter. The state of a saga (state/saga/saga.h) decides the effect of a signal.
+#include <algorithm>
+#include <iterator>
+
+#include <fmt/format.h>
+
+#include "coordinator/common/base/bug_injection.h"
+#include "coordinator/common/base/strings.h"
+#include "coordinator/service/saga/saga_starter.h"
+
+namespace vow::services {
+namespace {
+
+Result<wire::SignalResponse, Error> signal_response(const sagas::SagaId& id, const std::string& signal_name,
+                                                    sagas::SignalResult result) {
+  wire::SignalResponse response;
+  response.saga = to_string(id);
+  switch (result) {
+    case sagas::SignalResult::accepted:
+      response.result = wire::SignalResult::accepted;
+      break;
+    case sagas::SignalResult::duplicate:
+      response.result = wire::SignalResult::duplicate;
+      break;
+    case sagas::SignalResult::timed_out:
+      response.result = wire::SignalResult::timed_out;
+      break;
+    case sagas::SignalResult::saga_finished:
+      response.result = wire::SignalResult::saga_finished;
+      break;
+    case sagas::SignalResult::unexpected:
+      return reject(Code::invalid,
+                    fmt::format("no step of saga {0} waits for the signal {1}; `vow saga show {0}` "
+                                "lists its steps",
+                                response.saga, vow::quoted(signal_name)));
+    case sagas::SignalResult::too_many:
+      return reject(Code::overloaded,
+                    fmt::format("saga {} already keeps {} signals for which no step waits yet; retry later",
+                                response.saga, sagas::Saga::max_early_signals));
+  }
+  return response;
+}
+
+// A deposed leader lacks the newest keys, so the rejection waits until the leadership is confirmed.
+void reject_unknown_key(node::Node& local_node, const SignalRequest& request,
+                        Callback<wire::SignalResponse> done) {
+  const std::string message = fmt::format(
+      "no saga named {} has this key{}: the saga has not started, or its key has expired",
+      vow::quoted(request.saga_name), request.principal.empty() ? "" : " for " + request.principal);
+  local_node.read([message, respond = std::move(done)](std::optional<raft::RejectReason> rejection) {
+    if (rejection) return respond(reject(Code::not_ready, "leadership is not confirmed; retry the request"));
+    respond(reject(Code::not_found, message));
+  });
+}
+
+}  // namespace
+
+void SagaStarter::signal_saga(SignalRequest request, Callback<wire::SignalResponse> done) {
+  if (!request.saga) {
+    const sagas::KeyTable::Entry* const keyed =
+        leader_.machine.keys().find(request.principal, request.key_hash);
+    if (keyed == nullptr) return reject_unknown_key(leader_.node, request, std::move(done));
+    request.saga = keyed->saga;
+  }
+  const sagas::SagaId id = *request.saga;
+  const sagas::Saga* const saga = leader_.machine.sagas().find(id);
+  if (auto error = saga == nullptr ? sagas_.check_has_finished(id) : std::nullopt)
+    return done(Failure{*std::move(error)});
+  const sagas::SignalResult expected =
+      saga != nullptr ? saga->check_signal(request.name) : sagas::SignalResult::saga_finished;
+  if (expected != sagas::SignalResult::accepted) return done(signal_response(id, request.name, expected));
+  if (const auto it = signals_.find({id, request.name}); it != signals_.end())
+    return it->second.calls.push_back({false, std::move(done)});
+  if (!transactions_.admit_output(id, request.body.size())) {
+    leader_.count_rejection("budget.sagas");
+    return done(
+        reject(Code::overloaded, "there is no memory for the signal's body (budget.sagas); retry later"));
+  }
+
+  PendingSignal& pending = signals_[{id, request.name}];
+  pending.body = request.body;
+  if (VOW_INJECTED_BUG(signal_accepted_before_apply))
+    done(signal_response(id, request.name, expected));
+  else
+    pending.calls.push_back({true, std::move(done)});
+  leader_.propose(machine::Command(
+      sagas::SignalSaga{id, std::move(request.name), std::move(request.body), leader_.clock_ms()}));
+}
+
+void SagaStarter::on_signal_applied(const sagas::SignalSaga& record) {
+  using sagas::SignalResult;
+  const auto it = signals_.find({record.saga, record.name});
+  if (it == signals_.end()) return;
+  const SignalResult result = leader_.machine.signal_result();
+  // A record that this node proposed in an earlier term may reach the log in this one.
+  const bool is_pending_record = it->second.body == record.body;
+  if (!is_pending_record && result != SignalResult::accepted) return;
+  const auto applied = signals_.extract(it);
+  for (const SignalCall& call : applied.mapped().calls) {
+    const bool has_lost = result == SignalResult::accepted && !(call.is_proposer && is_pending_record);
+    call.done(signal_response(record.saga, record.name, has_lost ? SignalResult::duplicate : result));
+  }
+}
+
+void SagaStarter::abandon_signals(bool is_all) {
+  std::vector<SignalCall> abandoned;
+  for (auto& [key, pending] : signals_) {
+    const auto first =
+        std::partition(pending.calls.begin(), pending.calls.end(),
+                       [&](const SignalCall& call) { return !is_all && !call.done.is_cancelled(); });
+    std::move(first, pending.calls.end(), std::back_inserter(abandoned));
+    pending.calls.erase(first, pending.calls.end());
+  }
+  for (const SignalCall& call : abandoned)
+    call.done(reject(Code::unknown, "the signal may or may not take effect; retry the request"));
+}
+
+}  // namespace vow::services

@@ -1,0 +1,145 @@
+// Calls that wait for the outcome of a saga. The outcome of a finished saga comes from the key table, the recently
+// finished sagas, or the history on disk.
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "coordinator/service/saga/saga_service.h"
+#include "coordinator/state/saga/outputs.h"
+
+namespace vow::services {
+namespace {
+
+// `output` is the result in its stored form (state/saga/outputs.h).
+SagaStatus make_status(const sagas::SagaId& id, sagas::State state, std::string reason,
+                       const std::string& output) {
+  SagaStatus status;
+  status.saga = to_string(id);
+  status.state = name(state);
+  status.reason = std::move(reason);
+  if (const auto cause = sagas::unusable_reason(output))
+    status.__set_result_error(std::string(*cause));
+  else if (!output.empty())
+    status.__set_result(output);
+  return status;
+}
+
+SagaStatus make_status(const sagas::SagaId& id, const sagas::Saga& saga) {
+  return make_status(id, saga.state(), format_abort_reason(saga), saga.result());
+}
+
+// Returns the status of a finished saga, if this node has it in memory.
+std::optional<SagaStatus> retained_status(const LeaderContext& leader, const sagas::SagaId& id) {
+  if (const sagas::KeyTable::Entry* const keyed = leader.machine.keys().find(id)) {
+    const bool has_result = keyed->outcome == sagas::State::completed;
+    return make_status(id, keyed->outcome, has_result ? "" : keyed->detail, has_result ? keyed->detail : "");
+  }
+  for (const RecentSagas::Finished& ended : leader.local.recent_sagas.all()) {
+    if (ended.id == id) return make_status(id, ended.saga);
+  }
+  return std::nullopt;
+}
+
+// Converts a search of the history for the saga `id`. Only now is the saga's principal known, so this checks the caller.
+Result<SagaStatus, Error> archived_status(const std::string& id, const wire::SearchHistoryResponse& found,
+                                          const RequestContext* context) {
+  if (found.sagas.empty() || found.sagas.front().state.empty())
+    return reject(Code::unknown,
+                  fmt::format("saga {0} has finished or never existed: the leader's history lacks its "
+                              "outcome; `vow saga show {0}` searches all nodes",
+                              id));
+  const SagaInfo& info = found.sagas.front();
+  const Caller* const caller = context != nullptr ? context->caller.get() : nullptr;
+  if (caller != nullptr && !caller->has_any(bit(access::Role::viewer)) && caller->principal != info.principal)
+    return reject(Code::forbidden,
+                  fmt::format("the saga does not belong to {}; only the principal that created it may use it",
+                              caller->principal));
+  SagaStatus status;
+  status.saga = info.saga;
+  status.state = info.state;
+  status.reason = info.reason;
+  if (info.__isset.result) status.__set_result(info.result);
+  if (!info.result_error.empty()) status.__set_result_error(info.result_error);
+  return status;
+}
+
+}  // namespace
+
+void SagaService::await_saga(const sagas::SagaId& id, std::uint32_t wait_ms, SagaStatusCallback done) {
+  if (const sagas::Saga* const saga = leader_.machine.sagas().find(id)) {
+    if (wait_ms == 0) return done(make_status(id, *saga));
+    return waiters_[id].push_back({leader_.monotonic_ms() + wait_ms, std::move(done)});
+  }
+  if (auto status = retained_status(leader_, id)) return done(*std::move(status));
+  if (auto error = check_has_finished(id)) return done(Failure{*std::move(error)});
+  wire::SearchHistoryRequest search;
+  search.__set_id(to_string(id));
+  search.__set_kind(wire::HistoryKind::saga);
+  // The search may outlive the term.
+  auto respond = [text = search.id, done](const Result<wire::SearchHistoryResponse, Error>& found) {
+    if (!found) return done(Failure{found.error()});
+    done(archived_status(text, *found, done.context()));
+  };
+  leader_.history.search(search, with_context(done.context(), std::move(respond)));
+}
+
+void SagaService::notify_waiters(const sagas::SagaId& id, const sagas::Saga& saga) {
+  const auto it = waiters_.find(id);
+  if (it == waiters_.end()) return;
+  std::vector<Waiter>& pending = it->second;
+  const auto first = std::stable_partition(pending.begin(), pending.end(), [&](const Waiter& entry) {
+    return !entry.is_over(leader_.monotonic_ms()) && !saga.is_finished();
+  });
+  std::vector<Waiter> satisfied(std::make_move_iterator(first), std::make_move_iterator(pending.end()));
+  pending.erase(first, pending.end());
+  if (pending.capacity() > 4 * pending.size()) pending.shrink_to_fit();
+  if (pending.empty()) waiters_.erase(it);
+  for (const Waiter& entry : satisfied) entry.done(make_status(id, saga));
+}
+
+void SagaService::shutdown() {
+  runs_.shutdown();
+  for (const auto& [id, waiters] : std::exchange(waiters_, {})) {
+    for (const Waiter& entry : waiters)
+      entry.done(reject(Code::not_ready, "leadership was lost; retry the request"));
+  }
+}
+
+void SagaService::expire_waiters() {
+  std::vector<sagas::SagaId> expired;
+  for (const auto& [id, waiters] : waiters_) {
+    if (std::any_of(waiters.begin(), waiters.end(),
+                    [&](const Waiter& entry) { return entry.is_over(leader_.monotonic_ms()); }))
+      expired.push_back(id);
+  }
+  for (const sagas::SagaId& id : expired) notify_waiters(id, *leader_.machine.sagas().find(id));
+}
+
+std::optional<Error> SagaService::check_has_finished(const sagas::SagaId& id) {
+  using txn::Verdict;
+  if (leader_.machine.keys().find(id) != nullptr) return std::nullopt;
+  const Verdict verdict = transactions_.peek_outcome(id.xid).verdict;
+  const std::string saga = to_string(id);
+  if (verdict != Verdict::not_leader && verdict != Verdict::rolled_back &&
+      leader_.machine.decisions().is_history_lost(id.xid))
+    return Error{Code::unknown,
+                 fmt::format("the history of saga {} was lost, so its steps may have run in part; see `vow "
+                             "explain VOW-2117`",
+                             saga),
+                 {}};
+  if (id.is_follow_up() &&
+      leader_.machine.sagas().find({id.xid, id.index - sagas::max_sagas_per_transaction}))
+    return Error{
+        Code::not_ready, fmt::format("saga {} starts when its parent has finished; retry later", saga), {}};
+  if (verdict == Verdict::committed || verdict == Verdict::forgotten) return std::nullopt;
+  if (verdict != Verdict::rolled_back && verdict != Verdict::wrong_cluster &&
+      verdict != Verdict::nothing_to_commit)
+    return Error{Code::not_ready,
+                 fmt::format("the transaction that starts saga {} is not decided yet; retry later", saga),
+                 {}};
+  return Error{
+      Code::not_found, fmt::format("saga {} never started because its transaction did not commit", saga), {}};
+}
+
+}  // namespace vow::services

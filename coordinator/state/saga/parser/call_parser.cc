@@ -1,0 +1,110 @@
+#include "coordinator/state/saga/parser/call_parser.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "coordinator/common/base/strings.h"
+#include "coordinator/state/saga/http_call.h"
+
+namespace vow::sagas {
+namespace {
+
+// Reads "query" or "headers". A value that is a reference becomes a placeholder.
+std::vector<Header> read_parameters(ObjectReader& reader, std::string_view name, bool is_code) {
+  using Type = json::Text::Type;
+  constexpr std::string_view expected = "an object of strings, numbers and booleans";
+  std::vector<Header> parameters;
+  const json::Text object = reader.get(name, Type::object, expected).value_or(json::Text());
+  for (const auto& [key, value] : object.members()) {
+    if (value.type() == Type::null || value.type() == Type::array || value.type() == Type::object)
+      reader.add_type_error(name, expected);
+    std::string text = value.to_string();
+    if (!is_code && text.starts_with("$.")) text = fmt::format("{{{}}}", text);
+    if (!is_code && text.starts_with("$$")) text.erase(0, 1);
+    parameters.push_back({key, std::move(text)});
+  }
+  return parameters;
+}
+
+std::string read_url(ObjectReader& reader, bool is_code) {
+  const std::optional<std::string> service = reader.get_string("service");
+  const std::optional<std::string> path = reader.get_string("path");
+  std::string url = reader.get_string("url").value_or("");
+  if (service ? !url.empty() : url.empty() || path.has_value()) {
+    reader.add_error(R"(expected either "service" and "path", or "url")");
+  } else if (service && !is_valid_name(*service)) {
+    reader.add_error("invalid service name " + vow::quoted(*service));
+  } else if (path && !path->starts_with('/')) {
+    reader.add_error("\"path\" must start with '/'");
+  } else if (service) {
+    url = fmt::format("{}{}{}", service_scheme, *service, path.value_or(""));
+  }
+  char separator = url.find('?') == std::string::npos ? '?' : '&';
+  for (const Header& parameter : read_parameters(reader, "query", is_code)) {
+    url += fmt::format("{}{}=", std::exchange(separator, '&'), percent_encode(parameter.name));
+    if (is_literal_parameter(parameter.value, is_code)) {
+      url += percent_encode(parameter.value);
+      continue;
+    }
+    const std::vector<std::string_view> parts = split_placeholders(parameter.value);
+    for (std::size_t i = 0; i < parts.size(); ++i)
+      url += i % 2 == 0 ? percent_encode(parts[i]) : fmt::format("{{{}}}", parts[i]);
+  }
+  return url;
+}
+
+std::optional<std::vector<std::uint16_t>> read_statuses(ObjectReader& reader, std::string_view name,
+                                                        std::uint64_t lowest) {
+  const std::optional<json::Text> list = reader.get(name, json::Text::Type::array, "a list of HTTP statuses");
+  if (!list) return std::nullopt;
+  std::vector<std::uint16_t> statuses;
+  for (const json::Text& element : list->elements()) {
+    const std::uint64_t status = parse_number(element.view()).value_or(0);
+    if (status < lowest || status > 599) {
+      reader.add_type_error(name, fmt::format("a list of HTTP statuses from {} to 599", lowest));
+      break;
+    }
+    if (const auto code = static_cast<std::uint16_t>(status); std::ranges::count(statuses, code) == 0)
+      statuses.push_back(code);
+  }
+  return statuses;
+}
+
+}  // namespace
+
+ParsedCall parse_call(const json::Text& source, ObjectReader& parent, std::string_view name, CallRole role,
+                      bool is_code) {
+  if (source.type() == json::Text::Type::string) return {.call = source.to_string()};
+  if (source.type() != json::Text::Type::object) {
+    parent.add_type_error(name, "a string or an object");
+    return {};
+  }
+  ObjectReader reader(source, parent, name);
+  const std::string method = reader.get_string("method").value_or("POST");
+  if (!is_valid_http_call(method + " http://host"))
+    reader.add_type_error("method", "GET, POST, PUT, PATCH or DELETE");
+  ParsedCall parsed{.call = method + " " + read_url(reader, is_code)};
+  HttpOptions options{.headers = read_parameters(reader, "headers", is_code)};
+  for (Header& header : options.headers) {
+    for (char& c : header.name) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+  }
+  if (role != CallRole::on_end) {
+    std::string& body = role == CallRole::step ? parsed.body : options.body;
+    body = reader.get_json("body");
+    if (method == "GET" && !body.empty()) reader.add_error("a GET request cannot have a \"body\"");
+  }
+  options.timeout_ms = reader.get_duration_ms("timeout").value_or(0);
+  options.accept_on = read_statuses(reader, "accept_on", 200).value_or(options.accept_on);
+  std::erase_if(options.reject_on,
+                [&](std::uint16_t status) { return std::ranges::count(options.accept_on, status) > 0; });
+  if (role == CallRole::step)
+    options.reject_on = read_statuses(reader, "reject_on", 300).value_or(options.reject_on);
+  if (options != HttpOptions()) parsed.options = std::move(options);
+  return parsed;
+}
+
+}  // namespace vow::sagas

@@ -1,0 +1,4 @@
+vow_test(json
+  SOURCES json_test.cc
+  DEPENDS json
+  LABELS asan)

@@ -1,0 +1,15 @@
+# Runs examples/sagas, which is not built with sanitizers.
+if(NOT VOW_BUILD_EXAMPLES OR VOW_SANITIZED)
+  return()
+endif()
+
+find_package(Poco REQUIRED COMPONENTS Foundation JSON Net)
+
+vow_test(saga_examples
+  SOURCES sagas_test.cc ../demo/cluster.cc ../demo/http.cc ../demo/process.cc
+  DEPENDS rest_service test_support
+  LINKS Poco::Net Poco::JSON fmt::fmt
+  LABELS slow
+  SHARDS 2)
+vow_test_runs(saga_examples_test VOW_BINARY vow)
+vow_test_runs(saga_examples_test VOW_SAGA_WORKER saga-worker)

@@ -1,0 +1,208 @@
+// Tests the bounds on the memory of a saga and on the work of its scheduler.
+#include <string>
+
+#include <gmock/gmock.h>
+
+#include "coordinator/state/saga/inputs.h"
+#include "coordinator/state/saga/outputs.h"
+#include "coordinator/state/saga/parser/definition_parser.h"
+#include "coordinator/state/saga/references.h"
+#include "coordinator/state/saga/step_scheduler.h"
+
+namespace vow::sagas {
+namespace {
+
+std::string json_string_of(std::size_t bytes) { return '"' + std::string(bytes, 'x') + '"'; }
+
+std::string list_of(std::size_t count, const std::string& element) {
+  std::string list = "[" + element;
+  for (std::size_t i = 1; i < count; ++i) list += "," + element;
+  return list + "]";
+}
+
+// Returns a saga that sleeps for a millisecond, and then runs `count` copies of `step`.
+Definition after_sleep(std::size_t count, Step step) {
+  Definition definition{.name = "copies",
+                        .steps = {{.name = "nap", .kind = StepKind::sleep, .duration_ms = 1}}};
+  step.dependencies = {0};
+  definition.steps.insert(definition.steps.end(), count, step);
+  return definition;
+}
+
+TEST(SagaLimits, EarlySignalsAreBounded) {
+  Saga saga({.name = "order", .is_code = true}, 0);
+  for (std::size_t i = 0; i < Saga::max_early_signals; ++i)
+    ASSERT_EQ(saga.signal({std::to_string(i), "1"}, {}), SignalResult::accepted);
+  EXPECT_EQ(saga.signal({"late", "1"}, {}), SignalResult::too_many);
+  EXPECT_EQ(saga.signal({"0", "2"}, {}), SignalResult::duplicate);
+  ASSERT_TRUE(saga.add_step({.name = "first", .kind = StepKind::wait_for, .signal = "0"}));
+  EXPECT_EQ(saga.signal({"late", "1"}, {}), SignalResult::accepted) << "a consumed signal does not count";
+}
+
+TEST(SagaLimits, ValueStepsCannotMultiplyTheInput) {
+  Definition definition = after_sleep(20, {.name = "copy", .input = R"("$.input")", .kind = StepKind::value});
+  definition.input = json_string_of(30'000);
+  definition.steps.push_back(
+      {.name = "literal", .input = json_string_of(100), .dependencies = {20}, .kind = StepKind::value});
+  definition.steps.push_back({.name = "last", .call = "x/y"});
+  Saga saga(definition, 0);
+  const std::size_t charged = saga.memory_bytes();
+  EXPECT_EQ(charged, definition.memory_bytes() + definition.reserved_bytes(0));
+  ASSERT_TRUE(saga.fire_timer(0, {1}));
+  EXPECT_EQ(saga.step_output(2), definition.input);
+  EXPECT_THAT(saga.step_output(3), ::testing::HasSubstr("more than its allowance"));
+  EXPECT_EQ(saga.step_output(21), json_string_of(100));
+  EXPECT_EQ(saga.memory_bytes(), charged);
+}
+
+TEST(SagaLimits, WaitsCannotMultiplyASignal) {
+  Definition definition = after_sleep(20, {.name = "wait", .kind = StepKind::wait_for, .signal = "go"});
+  definition.steps.push_back({.name = "last", .call = "x/y"});
+  Saga saga(definition, 0);
+  ASSERT_EQ(saga.signal({"go", json_string_of(30'000)}, {}), SignalResult::accepted);
+  const std::size_t charged = saga.memory_bytes();
+  ASSERT_TRUE(saga.fire_timer(0, {1}));
+  EXPECT_EQ(saga.step_output(1), json_string_of(30'000));
+  EXPECT_TRUE(unusable_reason(saga.step_output(20)));
+  EXPECT_EQ(saga.memory_bytes(), charged);
+}
+
+TEST(SagaLimits, ResultCannotMultiplyTheInput) {
+  Definition definition = after_sleep(0, {});
+  definition.input = json_string_of(1'000);
+  for (const std::size_t copies : {2u, 60u}) {
+    definition.result = list_of(copies, R"("$.input")");
+    Saga saga(definition, 0);
+    EXPECT_LT(saga.memory_bytes(), 10'000u);
+    ASSERT_TRUE(saga.fire_timer(0, {1}));
+    EXPECT_EQ(unusable_reason(saga.result()).has_value(), copies == 60);
+  }
+}
+
+TEST(SagaLimits, InlineInputHasTheLimitOfTheRequestField) {
+  const auto parses = [](std::size_t bytes) {
+    return parse_definition(R"({"name": "t", "input": )" + json_string_of(bytes - 2) + "}").ok();
+  };
+  EXPECT_TRUE(parses(max_input_bytes));
+  EXPECT_FALSE(parses(max_input_bytes + 1));
+}
+
+TEST(SagaLimits, ReferencesScanTheirSourceOnce) {
+  const auto definition =
+      parse_definition(R"({"name": "t", "steps": [{"name": "a", "call": "x/y", "input": )" +
+                           list_of(900, R"("$.input.id")") + "}]}",
+                       R"({"id": 7, "pdf": )" + json_string_of(60'000) + "}");
+  ASSERT_TRUE(definition.ok());
+  EXPECT_EQ(resolve_input(Saga(*definition, 0), 0).value(), list_of(900, "7"));
+}
+
+TEST(SagaLimits, OneRecordScansABoundedAmount) {
+  for (const Step& step : {Step{.name = "copy", .input = R"("$.input")", .kind = StepKind::value},
+                           Step{.name = "test", .call = "x/y", .when = Condition{.reference = "$.input"}},
+                           Step{.name = "wait", .kind = StepKind::wait_for, .signal = "go"}}) {
+    Definition definition = after_sleep(max_steps - 1, step);
+    definition.input = json_string_of(60'000);
+    Saga saga(definition, 0);
+    (void)saga.signal({"go", definition.input}, {});
+    ASSERT_TRUE(saga.fire_timer(0, {1}));
+    EXPECT_THAT(format_abort_reason(saga), ::testing::HasSubstr("scan more than")) << step.name;
+  }
+}
+
+TEST(SagaLimits, UnscannedValueIsNotAbsent) {
+  ValueIndex values;
+  const auto document = values.open(R"({"a":1})", true);
+  ASSERT_TRUE(values.charge(max_scanned_bytes - document->view().size()));
+  const Condition condition{"$.input.a", Condition::Operator::present, "false"};
+  EXPECT_FALSE(values.evaluate(condition, *parse_reference(condition.reference), *document).ok());
+}
+
+TEST(SagaLimits, OversizedOutputCompletesTheStep) {
+  SagaTable table;
+  StepScheduler scheduler(table, Term(1), Random(1));
+  (void)table.apply(StartSaga{{}, {.name = "trip", .steps = {{.name = "car", .call = "cars/book"}}}, 0},
+                    Term(1));
+  scheduler.schedule({}, 0);
+  const Attempt attempt = scheduler.take_output().attempts.at(0);
+  scheduler.on_result(attempt, {AttemptResult::Kind::completed, std::string(max_output_bytes + 1, '1')}, 0);
+  EXPECT_TRUE(unusable_reason(std::get<CompleteStep>(scheduler.take_output().records.at(0)).output));
+}
+
+TEST(SagaLimits, LargeSagasArePacedAndStarveNoOther) {
+  constexpr std::uint32_t large = 100;
+  constexpr std::size_t timers = 20;
+  SagaTable table;
+  StepScheduler scheduler(table, Term(1), Random(1));
+  for (std::uint32_t i = 0; i <= large; ++i) {
+    const Step nap{.name = "nap", .kind = StepKind::sleep, .duration_ms = 1'000};
+    const Record start = StartSaga{
+        {.xid = {.sequence = i}},
+        {.name = "naps", .input = json_string_of(i < large ? 64'000 : 1), .steps = std::vector(timers, nap)},
+        0};
+    (void)table.apply(start, Term(1));
+    scheduler.applied(start, 0);
+  }
+  std::size_t fired = 0;
+  std::uint64_t small_fired_ms = 0;
+  for (std::uint64_t now_ms = 1'000; now_ms < 4'000; now_ms += 50) {
+    scheduler.tick(now_ms);
+    std::size_t large_timers = 0;
+    for (const Record& record : scheduler.take_output().records) {
+      ++fired;
+      if (std::get<FireTimer>(record).saga.xid.sequence < large) {
+        ++large_timers;
+      } else {
+        small_fired_ms = now_ms;
+      }
+    }
+    EXPECT_LE(large_timers, 66u) << "4 MiB";
+  }
+  EXPECT_EQ(fired, (large + 1) * timers);
+  EXPECT_LT(small_fired_ms, 1'500u);
+}
+
+TEST(SagaLimits, PathsHaveALimitedDepth) {
+  const auto is_valid = [](const std::string& members) {
+    return parse_definition(R"({"name": "t", "steps": [{"name": "w", "wait_for": {"signal": "go"}, )" +
+                            members + "}]}")
+        .ok();
+  };
+  EXPECT_TRUE(is_valid(R"("output": ["a.b.c.d.e.f.g.h"])"));
+  EXPECT_FALSE(is_valid(R"("output": ["a.b.c.d.e.f.g.h.i"])"));
+  EXPECT_TRUE(parse_reference("$.steps.w.a.b.c.d.e.f.g.h").ok());
+  EXPECT_FALSE(parse_reference("$.input.a.b.c.d.e.f.g.h.i").ok());
+}
+
+TEST(SagaLimits, SimultaneousTimersAreSpreadOverTicks) {
+  constexpr std::uint32_t count = 15'000;
+  SagaTable table;
+  StepScheduler scheduler(table, Term(1), Random(1));
+  const Definition definition{.name = "nap",
+                              .steps = {{.name = "nap", .kind = StepKind::sleep, .duration_ms = 1'000}}};
+  for (std::uint32_t i = 0; i < count; ++i) {
+    const Record start = StartSaga{{.xid = {.sequence = i}}, definition, 0};
+    (void)table.apply(start, Term(1));
+    scheduler.applied(start, 0);
+  }
+  EXPECT_FALSE(scheduler.has_output());
+  EXPECT_EQ(scheduler.next_ms(), 1'000u);
+  scheduler.tick(1'000);
+  const std::size_t first = scheduler.take_output().records.size();
+  scheduler.tick(1'001);
+  EXPECT_LT(first, count);
+  EXPECT_EQ(first + scheduler.take_output().records.size(), count);
+}
+
+TEST(SagaIds, FollowUpHasItsOwnId) {
+  const txn::Xid xid{.cluster_id = 1, .epoch = 1, .term = 1, .timeout_s = 1, .begin_ms = 1, .session = 1};
+  for (const std::uint32_t index : {0u, 15u}) {
+    const SagaId id{xid, index};
+    EXPECT_EQ(to_string(id.follow_up()), to_string(id) + ".end");
+    EXPECT_EQ(parse_saga_id(to_string(id) + ".end"), id.follow_up());
+    EXPECT_FALSE(parse_saga_id(to_string(id) + ".end.end"));
+  }
+  EXPECT_FALSE(parse_saga_id(to_string(xid) + ".16"));
+}
+
+}  // namespace
+}  // namespace vow::sagas
