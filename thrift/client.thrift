@@ -806,7 +806,7 @@ struct EndSagaRequest {
   /** Set if the function failed. The saga then aborts; after its pivot, the run is retried. */
   4: optional string error (max = "500"),
   /** With `error`: the run is retried even before the pivot, for example because computing a value failed. */
-  5: bool retryable,
+  5: bool retryable = false,
 }
 
 /** Request to start a saga outside a transaction. */

@@ -290,6 +290,12 @@ std::shared_ptr<Connection> CoordinatorSession::open_session(const std::string& 
     connection->xids.emplace(to_session(*opened), clock_ms, now);
     return check_cluster(*connection) ? connection : nullptr;
   }
+  if (opened) {
+    // The leader would assign commands to the unused session until it expires.
+    wire::CloseSessionRequest unused;
+    unused.session = opened->session;
+    (void)connection->client().close_session(unused, close_session_timeout);
+  }
   if (!opened && opened.error().server_error() != nullptr) redirect = opened.error().server_error()->leader;
   const std::string message = fmt::format("{}: {}", address,
                                           !opened         ? opened.error().message()

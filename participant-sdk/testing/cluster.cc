@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "coordinator/service/saga/saga_view.h"
 #include "participant-sdk/testing/coordinator.h"
 #include "participant-sdk/testing/process.h"
 
@@ -162,8 +163,15 @@ std::string cluster::wait_until_idle(const std::string& saga_id, std::chrono::mi
       return idle_step(coordinator, *id, impl_->state()->clock().moment().wall_ms);
     });
     if (waiting) return *waiting;
-    if (SteadyClock::now() >= deadline)
-      throw settle_timeout(fmt::format("saga {} still has work after {} ms", saga_id, timeout.count()));
+    if (SteadyClock::now() >= deadline) {
+      const std::string blocked_on = impl_->query([&](const services::NodeCoordinator& coordinator) {
+        const sagas::Saga* const saga = coordinator.machine().sagas().find(*id);
+        if (saga == nullptr || !coordinator.is_leader()) return std::string("the coordinator");
+        return services::to_info(*id, *saga, &coordinator.leader_state()->sagas()).blocked_on;
+      });
+      throw settle_timeout(
+          fmt::format("saga {} still waits after {} ms for {}", saga_id, timeout.count(), blocked_on));
+    }
     std::this_thread::sleep_for(settle_poll_interval);
   }
 }

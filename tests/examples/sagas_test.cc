@@ -34,7 +34,7 @@ using vow::testing::RestService;
 class Backend {
  public:
   [[nodiscard]] std::vector<std::string> node_flags() const {
-    std::vector<std::string> flags{"--log.level", "debug"};
+    std::vector<std::string> flags;
     for (const char* name : {"hotels", "flights", "inventory", "payments", "mail"})
       for (const std::string& flag : service_.flags(name)) flags.push_back(flag);
     return flags;

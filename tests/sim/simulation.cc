@@ -79,7 +79,9 @@ class Simulation {
                       const std::function<std::optional<std::string>()>& pending_work) {
     const Time limit = world_.options.liveness + term_catch_up_time();
     const Time deadline = world_.clock.now() + limit;
+    std::string traced;
     while (const auto pending = pending_work()) {
+      if (std::exchange(traced, *pending) != *pending) world_.trace.line("not idle: {}", *pending);
       if (world_.clock.now() >= deadline) {
         throw Violation(invariant,
                         fmt::format("after {} s without other faults: {}", limit / second, *pending));

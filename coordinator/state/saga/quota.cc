@@ -89,7 +89,8 @@ bool Quota::admit_output(const SagaId& id, std::size_t bytes, const SagaTable& t
       principal_bytes(principal) > 3 * free_bytes(table)) {
     std::set<SagaId>& exempt = exempt_[principal];
     std::erase_if(exempt, [&](const SagaId& other) {
-      const Saga* const holder = table.find(other);
+      const Saga* holder = table.find(other);
+      if (holder == nullptr) holder = table.find(other.follow_up());  // `on_end` keeps the result
       return holder == nullptr || holder->is_paused() || awaits_timer_or_signal(*holder);
     });
     if (exempt.size() < max_exempt_sagas) exempt.insert(id);

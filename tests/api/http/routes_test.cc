@@ -91,7 +91,7 @@ const std::map<std::string, Example>& examples() {
         R"({"saga_name":"trip","key":"k","signal":"approval","body":7,"principal":"cert:a"})"}},
       {"POST /v1/sagas/{saga}/steps",
        {"/v1/sagas/" + xid + "/steps", R"({"index":0,"step":{"name":"a","value":7},"wait_ms":1})"}},
-      {"POST /v1/sagas/{saga}/end", {"/v1/sagas/" + xid + "/end", R"({"steps":1,"result":7,"error":"w"})"}},
+      {"POST /v1/sagas/{saga}/end", {"/v1/sagas/" + xid + "/end", R"({"steps":1,"result":7,"error":"w","retryable":true})"}},
       {"GET /v1/sagas/{saga}/end", {"/v1/sagas/" + xid + "/end?wait_ms=1", ""}},
       {"GET /v1/sagas/{saga}", {"/v1/sagas/" + xid + ".1", ""}},
       {"POST /v1/sagas/{saga}/actions",

@@ -57,13 +57,13 @@ TEST_F(Subcommands, SagaSearchIncludesTheHistory) {
     saga.state = "completed";
     return R"("sagas":[)" + api::to_json(saga) + "]}";
   };
-  node_.set_response("GET", "/v1/sagas", R"({"node":"1","is_leader":true,)" + list(xid + ".1"));
+  node_.set_response("GET", "/v1/sagas?key=o-1", R"({"node":"1","is_leader":true,)" + list(xid + ".1"));
   node_.set_response(
-      "GET", "/v1/history",
+      "GET", "/v1/history?kind=saga&key=o-1",
       R"({"node":"1","since_ms":1,"scanned_to_ms":0,"gaps":[],"commits_since_ms":1,"transactions":[],)" +
           list(xid + ".2"));
   const CliResult listed = run_cli({"saga", "list", "--key", "o-1"});
-  EXPECT_THAT(listed.out, AllOf(HasSubstr(xid + ".1"), HasSubstr(xid + ".2"))) << listed.err;
+  EXPECT_THAT(listed.out, AllOf(HasSubstr(xid + ".1"), HasSubstr(xid + ".2"))) << node_.requests().back().path;
   EXPECT_THAT(node_.requests().back().path, HasSubstr("key=o-1"));
 }
 

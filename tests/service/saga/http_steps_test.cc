@@ -136,9 +136,10 @@ TEST_F(SagaBudgetTest, LastOutputNeedsMemoryIfOnEndKeepsIt) {
     node.turn();
   }
   ASSERT_EQ(requests.size(), count);
-  for (const auto& request : std::exchange(requests, {}))
+  for (const auto& request : std::exchange(requests, {})) {
     request.second({200, '"' + std::string(60'000, 'x') + '"'});
-  node.turn();
+    node.turn();
+  }
   std::size_t finished = 0;
   for (const auto& request : requests) finished += request.first.call.ends_with("/end") ? 1 : 0;
   EXPECT_GT(finished, 0u);

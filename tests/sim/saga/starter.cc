@@ -94,6 +94,8 @@ void Starter::follow(const Plan& plan, const std::optional<sagas::SagaId>& saga)
       is_over = code == services::Code::overloaded || code == services::Code::conflict ||
                 code == services::Code::not_found || (saga && code == services::Code::unknown);
       if (random_.chance(0.3)) known.reset();  // the key finds the saga too
+      // A removed node knows no leader, or an outdated one.
+      if (code == services::Code::not_leader && random_.chance(0.5)) forget_leader();
     }
     if (is_over) unfinished_.erase(plan.number);
     if (!unfinished_.contains(plan.number)) return;

@@ -88,18 +88,19 @@ TEST_F(SagaQuotaTest, OutputsAreLimitedExceptInAFewSagas) {
   two_steps.steps.push_back(two_steps.steps.front());
   const auto id = [](std::uint32_t sequence) { return SagaId{client_xid(1, sequence), 0}; };
   for (std::uint32_t i = 0; i < 20; ++i) (void)sagas_.apply(StartSaga{id(i), two_steps, 1}, Term(1));
+  const std::size_t large = (max_bytes - sagas_.bytes()) * 4 / 5;
   std::uint32_t admitted = 0;
-  while (admitted < 19 && quota_.admit_output(id(admitted), 160'000, sagas_)) ++admitted;
+  while (admitted < 19 && quota_.admit_output(id(admitted), large, sagas_)) ++admitted;
   EXPECT_EQ(admitted, 4 + Quota::max_exempt_sagas)
       << "three times the free capacity, because none has been applied";
   EXPECT_TRUE(quota_.admit_output(id(19), 10, sagas_));
-  EXPECT_TRUE(quota_.admit_output(id(4), 160'000, sagas_));
+  EXPECT_TRUE(quota_.admit_output(id(4), large, sagas_));
 
-  EXPECT_FALSE(quota_.admit_output(id(4), 160'000, sagas_, Quota::Pressure::exceeded));
+  EXPECT_FALSE(quota_.admit_output(id(4), large, sagas_, Quota::Pressure::exceeded));
   (void)sagas_.apply(CompleteStep{id(4), 0, ""}, Term(1));
-  EXPECT_FALSE(quota_.admit_output(id(19), 160'000, sagas_));
+  EXPECT_FALSE(quota_.admit_output(id(19), large, sagas_));
   (void)sagas_.apply(CompleteStep{id(4), 1, ""}, Term(1));
-  EXPECT_TRUE(quota_.admit_output(id(19), 160'000, sagas_));
+  EXPECT_TRUE(quota_.admit_output(id(19), large, sagas_));
 }
 
 TEST_F(SagaQuotaTest, AnonymousOutputsAreLimitedByTheStateQuota) {
