@@ -237,8 +237,8 @@ void Scenario::approve_order() {
                               cluster_->leader() + 1));
   const CommandResult approval = cli({"saga", "signal", saga, "approval", "--body", R"({"approved": true})"});
   reporter_.expect(
-      approval.exit_code == 0 && saga_has("activity", "unassigned") && shop_->sent_mail("finn-1").empty(),
-      "the new leader accepts the approval, and the saga waits for a process", approval.output);
+      approval.exit_code == 0 && saga_has("state", "running") && shop_->sent_mail("finn-1").empty(),
+      "the new leader accepts the approval, and the saga waits for the orders service", approval.output);
 
   cluster_->start(leader);
   shop_->start(Service::orders);

@@ -91,11 +91,13 @@ void Starter::follow(const Plan& plan, const std::optional<sagas::SagaId>& saga)
     } else if (response) {
       // A full key table rejects new keys for minutes. `unknown` is final only for a saga that has started.
       const services::Code code = response->error().code;
+      world_.trace.line("{} follows order {}: {}", name(), plan.number, response->error().message);
       is_over = code == services::Code::overloaded || code == services::Code::conflict ||
                 code == services::Code::not_found || (saga && code == services::Code::unknown);
       if (random_.chance(0.3)) known.reset();  // the key finds the saga too
       // A removed node knows no leader, or an outdated one.
-      if (code == services::Code::not_leader && random_.chance(0.5)) forget_leader();
+      if (code == services::Code::not_ready || (code == services::Code::not_leader && random_.chance(0.5)))
+        forget_leader();
     }
     if (is_over) unfinished_.erase(plan.number);
     if (!unfinished_.contains(plan.number)) return;
