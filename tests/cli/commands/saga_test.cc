@@ -63,7 +63,8 @@ TEST_F(Subcommands, SagaSearchIncludesTheHistory) {
       R"({"node":"1","since_ms":1,"scanned_to_ms":0,"gaps":[],"commits_since_ms":1,"transactions":[],)" +
           list(xid + ".2"));
   const CliResult listed = run_cli({"saga", "list", "--key", "o-1"});
-  EXPECT_THAT(listed.out, AllOf(HasSubstr(xid + ".1"), HasSubstr(xid + ".2"))) << node_.requests().back().path;
+  EXPECT_THAT(listed.out, AllOf(HasSubstr(xid + ".1"), HasSubstr(xid + ".2")))
+      << node_.requests().back().path;
   EXPECT_THAT(node_.requests().back().path, HasSubstr("key=o-1"));
 }
 
