@@ -41,7 +41,8 @@ run_tests() { # TEST_PRESET [CTEST_ARGUMENT...]
 build_tests() { # TEST_PRESET [CTEST_ARGUMENT...]
   local build_preset=$1 targets
   case $1 in quick | full | heavy) build_preset=release ;; esac
-  if configure "$build_preset"; then
+  # An existing build directory lists new tests only after it has been regenerated.
+  if configure "$build_preset" && ninja -C "build/$build_preset" build.ninja >&2; then
     mapfile -t targets < <(targets_of_tests "build/$build_preset" "$@")
     if ((${#targets[@]} == 0)) || build "$build_preset" "${targets[@]}"; then return; fi
   fi
