@@ -57,6 +57,13 @@ std::optional<CoordinatorSession::Retry> retry_after_verdict(
   return std::nullopt;
 }
 
+// Closes a session. The leader would otherwise assign commands to it until it expires.
+auto close_session(Connection& connection, std::int64_t session) {
+  wire::CloseSessionRequest request;
+  request.session = session;
+  return connection.client().close_session(request, close_session_timeout);
+}
+
 }  // namespace
 
 CoordinatorSession::CoordinatorSession(Runtime& runtime, OnCommands on_commands)
@@ -290,12 +297,7 @@ std::shared_ptr<Connection> CoordinatorSession::open_session(const std::string& 
     connection->xids.emplace(to_session(*opened), clock_ms, now);
     return check_cluster(*connection) ? connection : nullptr;
   }
-  if (opened) {
-    // The leader would assign commands to the unused session until it expires.
-    wire::CloseSessionRequest unused;
-    unused.session = opened->session;
-    (void)connection->client().close_session(unused, close_session_timeout);
-  }
+  if (opened) (void)close_session(*connection, opened->session);
   if (!opened && opened.error().server_error() != nullptr) redirect = opened.error().server_error()->leader;
   const std::string message = fmt::format("{}: {}", address,
                                           !opened         ? opened.error().message()
@@ -317,9 +319,7 @@ bool CoordinatorSession::check_cluster(Connection& connection) {
   const std::uint32_t found = connection.xids->session().cluster_id;
   if (cluster_id_ == 0) cluster_id_ = found;
   if (found == cluster_id_) return true;
-  wire::CloseSessionRequest request;
-  request.session = connection.session();
-  (void)connection.client().close_session(request, close_session_timeout);
+  (void)close_session(connection, connection.session());
   const std::string message = fmt::format(
       "{} belongs to cluster {}, but this client uses cluster {}: the endpoints are wrong, or the cluster "
       "has lost its "
@@ -366,10 +366,7 @@ void CoordinatorSession::poll(const std::shared_ptr<Connection>& connection) {
       wait_until(clock_.now() + batch_window);
   }
   send_all_reports(*connection);  // the last chance on this session
-  // Close the session, so that the leader need not wait for it to expire.
-  wire::CloseSessionRequest close_request;
-  close_request.session = connection->session();
-  const auto closed = connection->client().close_session(close_request, close_session_timeout);
+  const auto closed = close_session(*connection, connection->session());
   if (!closed && closed.error().failure() != nullptr) {
     unresponsive_ = connection->address;
     return;
