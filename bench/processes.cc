@@ -21,12 +21,13 @@
 namespace vow::bench {
 
 ProcessCluster::ProcessCluster(const std::string& dir, std::size_t nodes, std::vector<std::uint16_t> relays,
-                               Credentials* credentials, std::vector<std::string> flags)
+                               Credentials* credentials, std::vector<std::string> flags, NodeFlags node_flags)
     : dir_(fmt::format("{}/vow-nodes-{}", dir, ::getpid())),
       pids_(nodes),
       ports_(testing::free_ports(3 * nodes)),
       relays_(std::move(relays)),
-      flags_(std::move(flags)) {
+      flags_(std::move(flags)),
+      node_flags_(std::move(node_flags)) {
   if (credentials != nullptr) {
     const tls::Options& node = credentials->node();
     flags_.insert(flags_.end(),
@@ -59,7 +60,9 @@ void ProcessCluster::start(std::size_t index) {
                                 "--peer.advertise",  advertised(index),
                                 "--cluster.initial", initial};
   args.insert(args.end(), flags_.begin(), flags_.end());
-  pids_[index] = spawn(args, fmt::format("{}/{}.log", dir_, index));
+  if (node_flags_)
+    for (const std::string& flag : node_flags_(index)) args.push_back(flag);
+  pids_[index] = spawn(args, log_file(index));
 }
 
 pid_t spawn(const std::vector<std::string>& args, const std::string& log) {

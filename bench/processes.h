@@ -21,10 +21,14 @@ void wait_until(const std::string& description, const std::function<bool()>& con
 
 class ProcessCluster {
  public:
+  // Returns further flags for the node with this index.
+  using NodeFlags = std::function<std::vector<std::string>(std::size_t)>;
+
   // Starts the nodes, with their data in a temporary subdirectory of `dir`. If `relays` is given, it holds
   // one port per node, which that node advertises to its peers. With `credentials`, the nodes use TLS. Each node also gets `flags`.
   ProcessCluster(const std::string& dir, std::size_t nodes, std::vector<std::uint16_t> relays = {},
-                 Credentials* credentials = nullptr, std::vector<std::string> flags = {});
+                 Credentials* credentials = nullptr, std::vector<std::string> flags = {},
+                 NodeFlags node_flags = {});
   ~ProcessCluster();
   ProcessCluster(const ProcessCluster&) = delete;
   ProcessCluster& operator=(const ProcessCluster&) = delete;
@@ -33,6 +37,7 @@ class ProcessCluster {
   [[nodiscard]] std::uint16_t peer_port(std::size_t index) const { return ports_[pids_.size() + index]; }
   [[nodiscard]] std::uint16_t http_port(std::size_t index) const { return ports_[2 * pids_.size() + index]; }
   [[nodiscard]] std::string data_dir(std::size_t index) const { return dir_ + "/" + std::to_string(index); }
+  [[nodiscard]] std::string log_file(std::size_t index) const { return data_dir(index) + ".log"; }
 
   void start(std::size_t index);
   void kill(std::size_t index);
@@ -58,6 +63,7 @@ class ProcessCluster {
   std::vector<std::uint16_t> ports_;
   std::vector<std::uint16_t> relays_;
   std::vector<std::string> flags_;
+  NodeFlags node_flags_;
   std::shared_ptr<tls::Context> admin_;  // null without TLS
 };
 

@@ -99,6 +99,7 @@ enum Reason {
   commit_mismatch = 25,
   reserved_branch_name = 26,
   unknown_destination = 27,
+  registered_transaction = 28,
   too_many_open = 30,
   // 31 was too_many_marks
   too_many_undelivered = 32,
@@ -274,6 +275,159 @@ struct OutcomeRequest {
   4: bool involved = false (post_only = "true"),
 }
 
+// Registered transactions
+
+/** Way in which a branch of a registered transaction works. */
+enum BranchProtocol {
+  /** The branch commits locally with an undo record. It holds global row locks. */
+  at = 1,
+  tcc = 2,
+  xa = 3,
+}
+
+/** Request to begin a registered transaction. */
+struct BeginRegisteredRequest {
+  /** Time after which the transaction is rolled back, rounded up to seconds; 0 selects the default. */
+  1: i32 timeout_ms = 0,
+  /** Display name of the transaction. */
+  2: string name = "" (max = "512"),
+  /** Application of the initiator. The quotas of callers without a principal apply to it. */
+  3: string application = "" (max = "512"),
+}
+
+/** Request to add a branch to a registered transaction. */
+struct RegisterBranchRequest {
+  1: string xid (check = "xid"),
+  /** Random number that identifies the branch. A retry must repeat it. */
+  2: i64 branch_id (min = "1", max = "9223372036854775807", as_string = "true"),
+  3: BranchProtocol protocol,
+  /** Database of the branch, or the name of its TCC action. */
+  4: string resource (check = "name", max = "512"),
+  5: string application = "" (max = "512"),
+  /** Value from open_session. That session is preferred for phase two. */
+  6: i64 connection_id = 0 (max = "9223372036854775807", as_string = "true"),
+  /** Opaque value that the phase-two command repeats. */
+  7: string data = "" (max = "131072"),
+  /** Rows that an AT branch locks: the concatenation of their 16-byte hashes. */
+  8: string rows = "" (max = "800000"),
+  /** Human-readable form of the rows. */
+  9: string row_summary = "" (max = "200"),
+  /** If false, a lock conflict is reported without waiting. */
+  10: bool may_wait = true,
+}
+
+/** Result of a request about a branch or its rows. Clients treat unknown values as `not_open`. */
+enum BranchResult {
+  /** The branch or the change is replicated; for query_rows, the rows are free. */
+  ok = 1,
+  /** Another transaction holds one of the rows. */
+  locked = 2,
+  /** The same, and that transaction is rolling back, for which it needs the caller's lock in the database. */
+  holder_rolling_back = 3,
+  /** The same, and that transaction waits for a row of the caller's transaction. */
+  deadlock = 4,
+  /** The transaction has an outcome or has passed its deadline. */
+  not_open = 5,
+  /** The transaction or the branch is not known. */
+  not_found = 6,
+}
+
+/** Response to a request about a branch or its rows. */
+struct BranchResponse {
+  1: BranchResult result = BranchResult.not_open,
+  /** Human-readable cause, unless the result is `ok`. It names the holder, or the outcome and its reason. */
+  2: string message = "",
+  /** For a lock conflict: xid of the transaction that holds the row. */
+  3: string holder = "",
+}
+
+/** Result of phase one that a participant reports for its branch. */
+enum PhaseOne {
+  /** No change. */
+  unchanged = 1,
+  /** An XA branch is withdrawn, and is rolled back whatever the outcome. */
+  failed = 2,
+  /** An XA branch is withdrawn, and gets no command. */
+  read_only = 3,
+}
+
+/** Request to change a branch of a registered transaction. */
+struct UpdateBranchRequest {
+  1: string xid (check = "xid"),
+  2: i64 branch_id (min = "1", max = "9223372036854775807", as_string = "true"),
+  /** Replaces the data of the branch. */
+  3: optional string data (max = "131072"),
+  4: PhaseOne phase_one = PhaseOne.unchanged,
+}
+
+/** Query whether other transactions hold rows. */
+struct QueryRowsRequest {
+  /** Transaction whose own rows count as free. */
+  1: optional string xid (check = "xid"),
+  /** Database of the rows. */
+  2: string resource (check = "name", max = "512"),
+  /** The concatenation of the 16-byte hashes of the rows. */
+  3: string rows = "" (max = "800000"),
+}
+
+/** Request to commit or roll back a registered transaction. */
+struct ConcludeRequest {
+  1: string xid (check = "xid"),
+  2: bool commit,
+  /** Maximum time to wait for phase two. A commit of only AT branches never waits. */
+  3: i32 wait_finished_ms = 0 (max = "3600000"),
+}
+
+/** Selects a registered transaction. */
+struct RegisteredStatusRequest {
+  1: string xid (check = "xid"),
+}
+
+/** State of a registered transaction. */
+struct RegisteredStatus {
+  /** One of open, committed, rolled_back, forgotten (also if it is in doubt after a restore), wrong_cluster, invalid. */
+  1: Verdict verdict = Verdict.unknown,
+  2: Reason reason = Reason.none,
+  /** Number of branches that have not confirmed the outcome. For a rollback, it is 0 only once the rows are released. */
+  3: i32 unfinished = 0,
+  /** True if a branch has reported a failure that retries alone will not repair. */
+  4: bool needs_operator = false,
+}
+
+/** Permission to delete old undo records. */
+struct UndoRetention {
+  /** False while an old undo record may be needed for a rollback, or as evidence after a restore. */
+  1: bool may_delete = false,
+}
+
+/** Participant in registered transactions. */
+struct RegisteredParticipant {
+  1: string application = "" (max = "512"),
+  /** Random number that identifies the participant across sessions and leaders. */
+  2: i64 connection_id = 0 (max = "9223372036854775807", as_string = "true"),
+  /** Resources that it serves. To add one, open a new session and close the old one. */
+  3: list<string> resources = [] (count = "1000", check = "name", max = "512"),
+  /** If true, it also receives the commands of its application for resources that no session serves. */
+  4: bool is_last_resort = false,
+}
+
+/** Branch of a registered transaction, for phase two. */
+struct BranchTask {
+  1: i64 branch_id (as_string = "true"),
+  2: BranchProtocol protocol = BranchProtocol.at,
+  3: string data,
+}
+
+/** Class of the failure of a command for a registered branch. */
+enum BranchFailure {
+  /** A retry may succeed. */
+  retryable = 1,
+  /** The command needs an operator, for example because a row was changed outside the transaction. */
+  permanent = 2,
+  /** The database does not know the XA branch. */
+  unknown_branch = 3,
+}
+
 // Participants
 
 /** Resource that a session serves. */
@@ -302,6 +456,8 @@ struct OpenSessionRequest {
   4: optional KnownEpoch known_epoch,
   /** Names of the sagas as code that the process defines. It serves each as the resource "saga:NAME". */
   5: list<string> sagas = [] (count = "1000", check = "name", max = "64"),
+  /** Set if the process serves branches of registered transactions. */
+  30: optional RegisteredParticipant participant,
 }
 
 /** A new session, with the values that a client needs to generate xids. */
@@ -406,6 +562,8 @@ struct Command {
   6: optional StepTask step,
   /** Set for run_saga. */
   7: optional RunTask run,
+  /** Set for an AT, TCC or XA branch of a registered transaction. `preparation` is then opaque. */
+  30: optional BranchTask registered,
 }
 
 /** Commands for a session, with the leader's clock and term. */
@@ -432,6 +590,8 @@ struct Report {
   7: bool refused = false,
   /** Output of a completed saga step. */
   8: optional string output (json = "true", max = "65536"),
+  /** For a failed command with `registered`: the class of the failure, which is retryable by default. */
+  30: optional BranchFailure failure,
 }
 
 /** Batch of command results. */
@@ -556,7 +716,7 @@ struct ListTransactionsRequest {
   /** Returns only transactions in this state. */
   1: optional string state (check = "state"),
   /** Returns only transactions with a branch on this resource. */
-  2: optional string resource (check = "name", max = "64"),
+  2: optional string resource (check = "name", max = "512"),
   3: i32 limit = 100 (min = "1", max = "10000"),
   /** Omits finished transactions. */
   4: bool unfinished = false,
@@ -586,6 +746,14 @@ struct BranchInfo {
   8: i64 voted_ms = 0,
   /** Time at which the branch confirmed the outcome; 0 under the same conditions. */
   9: i64 confirmed_ms = 0,
+  /** For a branch of a registered transaction: at, tcc, xa or vow. Empty for a native transaction. */
+  50: string protocol = "",
+  /** Application that registered the branch. */
+  51: string application = "",
+  /** Number of rows that the branch still locks. */
+  52: i64 locked_rows = 0,
+  /** Truncated human-readable list of the branch's rows, such as "account:1,2". */
+  53: string row_summary = "",
 }
 
 /** Record of a branch that an operator resolved manually. */
@@ -952,7 +1120,7 @@ struct SearchHistoryRequest {
   /** Final state: committed, rolled_back, nothing_to_commit, forced, completed or compensated. */
   4: optional string state (check = "name", max = "20"),
   /** Resource of a branch or executor of a step. */
-  5: optional string resource (check = "name", max = "64"),
+  5: optional string resource (check = "name", max = "512"),
   /** Substring of an error, name, input or output. */
   6: optional string text (max = "200"),
   /** Lower bound of the end time. */
@@ -1141,7 +1309,8 @@ struct AdminRollbackRequest {
 /** Request to mark a branch as resolved manually. */
 struct ForceRequest {
   1: string xid (check = "xid"),
-  2: string branch (check = "branch"),
+  /** Name of the branch, or the decimal ID of a registered branch. */
+  2: string branch (check = "name", max = "19"),
   /** Outcome that the operator found or applied in the branch's database. */
   3: bool committed,
   /** Name of the operator, for the audit log. With authentication, the principal replaces it. */
@@ -1290,7 +1459,7 @@ struct ReleaseLockRequest {
 
 /** Filter for listing locks. */
 struct ListLocksRequest {
-  /** Returns only locks whose names start with this prefix. */
+  /** Returns only locks whose names start with this prefix. For row locks, it applies to the resource or the rows. */
   1: string prefix = "" (max = "200"),
   2: i32 limit = 100 (min = "1", max = "1000"),
 }
@@ -1304,11 +1473,31 @@ struct LockInfo {
   3: i64 omitted,
 }
 
+/** Global row locks of one branch of a registered transaction. */
+struct RowLockInfo {
+  1: string resource,
+  /** Truncated human-readable list of the rows, such as "account:1,2". */
+  2: string row_summary,
+  /** Number of locked rows. */
+  3: i64 locked_rows,
+  /** Transaction that holds the locks. */
+  4: string xid,
+  /** Display name of that transaction. */
+  5: string name,
+  /** State of that transaction: open, rolling_back or in_doubt. */
+  6: string state,
+  7: string application,
+  /** Start of that transaction. */
+  8: i64 start_time_ms,
+}
+
 /** Locks known to one node. */
 struct ListLocksResponse {
   1: string node,
   2: bool is_leader,
   3: list<LockInfo> locks,
+  /** Global row locks whose resource or row summary starts with the prefix, oldest transaction first. */
+  50: list<RowLockInfo> row_locks = [],
 }
 
 /** Request to revoke a lock. */
@@ -1588,6 +1777,10 @@ struct ListTokensResponse {
 struct AuthenticateRequest {
   /** Secret of a token. */
   1: string token,
+  /** Principal of the client for which the connection forwards calls; replaces the token. Only a member may set it. */
+  40: optional string principal (max = "512"),
+  /** Address of that client. */
+  41: optional string client_address (max = "128"),
 }
 
 /** Identity and rights of the caller, as the responding node sees them. */
@@ -1705,6 +1898,34 @@ service Coordinator {
   list<TransactionResponse> commits(1: list<CommitRequest> request) (role = "initiator"),
   list<TransactionResponse> rollbacks(1: list<RollbackRequest> request) (role = "initiator", reserved = "true"),
   list<TransactionResponse> outcomes(1: list<OutcomeRequest> request) (role = "participant, initiator, viewer", reserved = "true"),
+
+  // Registered transactions. Each call responds after its record is applied. After the errors `not_leader`,
+  // `not_ready` and `unknown`, repeat the request at the leader.
+
+  /** Begins a transaction whose branches are replicated as they register. After a retry, the first one expires. */
+  BeginResponse begin_registered(1: BeginRegisteredRequest request) throws (1: Error error)
+    (http = "POST /v1/registered", role = "initiator", idempotent = "true", leader_only = "true"),
+  /** Adds a branch and locks all of its rows, or does neither. A conflicting request waits briefly. */
+  BranchResponse register_branch(1: RegisterBranchRequest request) throws (1: Error error)
+    (http = "POST /v1/registered/{xid}/branches", role = "participant", idempotent = "true", leader_only = "true"),
+  /** Replaces the data of a branch, or withdraws an XA branch. */
+  BranchResponse update_branch(1: UpdateBranchRequest request) throws (1: Error error)
+    (http = "POST /v1/registered/{xid}/branches/{branch_id}", role = "participant", idempotent = "true", leader_only = "true"),
+  /** Returns whether rows are free, without locking them. The read is linearizable. */
+  BranchResponse query_rows(1: QueryRowsRequest request) throws (1: Error error)
+    (http = "POST /v1/rows/query", role = "participant", idempotent = "true", leader_only = "true"),
+  /**
+   * Commits or rolls back a registered transaction, and returns its actual outcome. The first request wins. Only the
+   * principal that began the transaction, or an operator, may send it.
+   */
+  RegisteredStatus conclude(1: ConcludeRequest request) throws (1: Error error)
+    (http = "POST /v1/registered/{xid}/conclude", role = "initiator, operator", idempotent = "true", leader_only = "true", reserved = "true"),
+  /** Returns the state of a registered transaction. */
+  RegisteredStatus registered_status(1: RegisteredStatusRequest request) throws (1: Error error)
+    (http = "GET /v1/registered/{xid}", role = "participant, initiator, viewer", leader_only = "true", reserved = "true"),
+  /** Returns whether participants may delete undo records that are seven days old. */
+  UndoRetention undo_retention(1: Empty request) throws (1: Error error)
+    (http = "GET /v1/undo-retention", role = "participant, viewer", leader_only = "true"),
 
   // Named locks
 

@@ -21,7 +21,7 @@
 
 /**
  * A transaction id in 32 bytes, little-endian: cluster id (4), epoch (4), term (4), timeout in seconds (4),
- * begin time (8), session (4), sequence number (4).
+ * begin time (8), session (4), sequence number (4). Bit 27 of the session marks a registered transaction.
  */
 typedef binary Xid
 
@@ -63,6 +63,12 @@ enum CommandKind {
   fire_timer = 28,
   signal_saga = 29,
   expire_keys = 30,
+  open_registered = 31,
+  register_branch = 32,
+  update_branch = 33,
+  conclude = 34,
+  release_rows = 35,
+  force_registered = 36,
 }
 
 /** The first byte of a snapshot chunk. Structs of the given type follow until the chunk ends. */
@@ -89,6 +95,12 @@ enum ChunkKind {
   forced_outcomes = 10,
   /** SagaKey */
   saga_keys = 11,
+  /** RegisteredTransaction */
+  registered = 12,
+  /** RegisteredBranch, each after its RegisteredTransaction, in registration order. */
+  registered_branches = 13,
+  /** FinishedTransaction */
+  finished = 14,
 }
 
 /** Sets the identity of the cluster. Only the first one takes effect. */
@@ -105,6 +117,8 @@ struct UpdateMember {
   4: string http_address,
   /** For display; node.name in the member's configuration. */
   5: string name,
+  40: string seata_address,
+  41: string seata_metadata_address,
 }
 
 /** Sets the peer addresses that should be members. */
@@ -118,7 +132,7 @@ struct RemoveMember {
   1: i64 node_id,
 }
 
-/** Records that all branches of these transactions have confirmed their commit. */
+/** Records that all branches of these transactions have confirmed phase two. */
 struct Finish {
   1: i64 timestamp_ms,
   2: list<Xid> xids,
@@ -149,7 +163,7 @@ struct Preparation {
   2: i64 nonce,
 }
 
-/** Gives an outcome to a transaction whose history was lost, or adds preparations to a forced commit. */
+/** Gives an outcome to a transaction that is in doubt or whose history was lost, or adds preparations to a forced commit. */
 struct ForceOutcome {
   1: i64 timestamp_ms,
   2: required Xid xid,
@@ -170,6 +184,87 @@ struct ForceBranch {
   1: i64 timestamp_ms,
   2: required Xid xid,
   3: required BranchName branch,
+  /** The outcome of the branch, as stated by the operator. */
+  4: bool committed,
+  5: string operator_name,
+  6: string reason,
+}
+
+/** Begins a registered transaction. It applies only in the term of the xid, before the deadline. */
+struct OpenRegistered {
+  1: i64 timestamp_ms,
+  2: required Xid xid,
+  3: string name,
+  /** Empty if the initiator is not authenticated. */
+  4: string principal,
+  /** For the quotas. Without a principal, the leader appends "@" and the initiator's host. */
+  5: string application,
+}
+
+enum BranchProtocol {
+  at = 0,
+  tcc = 1,
+  xa = 2,
+  vow = 3,
+}
+
+/** Adds a branch to an open registered transaction, and locks all of its rows or none. */
+struct RegisterBranch {
+  1: i64 timestamp_ms,
+  2: required Xid xid,
+  3: i64 branch_id,
+  4: BranchProtocol branch_protocol,
+  5: string resource,
+  6: string application,
+  /** The preferred route for phase two. */
+  7: i64 connection_id,
+  /** Returned to the participant in phase two. */
+  8: binary data,
+  /** 16 bytes each, little-endian: a 64-bit hash of the row, then 64 bits of the SHA-256 digest of its resource. */
+  9: list<binary> row_hashes,
+  /** For display. */
+  10: string row_summary,
+  /** Present for the protocol vow. */
+  11: optional Preparation preparation,
+}
+
+/** The reason for which an XA branch is never committed. */
+enum Withdrawal {
+  none = 0,
+  read_only = 1,
+  failed = 2,
+}
+
+/** Replaces the data of a registered branch, or withdraws an XA branch of an open transaction. */
+struct UpdateBranch {
+  1: i64 timestamp_ms,
+  2: required Xid xid,
+  3: i64 branch_id,
+  4: optional binary data,
+  5: Withdrawal withdrawal,
+}
+
+/** Sets the outcome of an open registered transaction. From the deadline on, a commit is applied as a rollback. */
+struct Conclude {
+  1: i64 timestamp_ms,
+  2: required Xid xid,
+  3: bool commit,
+  /** For a rollback: a value of Reason in client.thrift, and a message for display. */
+  4: i32 reason,
+  5: string message,
+}
+
+/** Releases the rows of a registered transaction that is rolling back. */
+struct ReleaseRows {
+  1: i64 timestamp_ms,
+  2: required Xid xid,
+}
+
+/** Records that an operator has finished a branch of a concluded registered transaction manually. */
+struct ForceRegistered {
+  1: i64 timestamp_ms,
+  2: required Xid xid,
+  3: i64 branch_id,
   /** The outcome of the branch, as stated by the operator. */
   4: bool committed,
   5: string operator_name,
@@ -527,7 +622,7 @@ struct SnapshotHeader {
   5: i64 horizon_ms,
   6: i64 time_ms,
   7: list<TimeReset> time_resets,
-  /** The highest Decision.finish_order so far. */
+  /** The highest finish_order of a Decision or FinishedTransaction so far. */
   8: i64 finished_count,
   /** Resource names, indexed by DecidedBranch.resource_index. Unused positions are empty. */
   9: list<string> resources,
@@ -567,6 +662,52 @@ struct CommitBitmap {
   4: i64 max_deadline_ms,
   /** 128 bytes, least significant bit first. */
   5: required binary bits,
+}
+
+enum RegisteredState {
+  open = 0,
+  /** Open in a restored backup. Only a ForceOutcome concludes the transaction. */
+  in_doubt = 1,
+  committing = 2,
+  rolling_back = 3,
+}
+
+/** The details of a registered transaction's outcome. Empty until the transaction is concluded. */
+struct Conclusion {
+  1: i64 time_ms,
+  /** A value of Reason in client.thrift. */
+  2: i32 reason,
+  3: string message,
+  4: list<ForceRegistered> forced,
+}
+
+/** An unfinished registered transaction, without its branches. */
+struct RegisteredTransaction {
+  1: required OpenRegistered opening,
+  2: RegisteredState state,
+  3: required Conclusion conclusion,
+}
+
+struct RegisteredBranch {
+  /** Has the latest data, and only the rows that this branch locked first and that are still locked. */
+  1: required RegisterBranch registration,
+  2: Withdrawal withdrawal,
+  /** An XA branch reported its failure after the commit decision. */
+  3: bool failed_after_commit,
+}
+
+/** A registered transaction whose branches have all confirmed, until its deadline plus the grace period. */
+struct FinishedTransaction {
+  1: required Xid xid,
+  2: bool committed,
+  3: string principal,
+  /** Empty if there is a principal. */
+  4: string application,
+  5: list<i64> branch_ids,
+  6: list<Preparation> preparations,
+  7: required Conclusion conclusion,
+  /** Entries are dropped in this order on every replica. */
+  8: i64 finish_order,
 }
 
 enum SagaState {
@@ -713,6 +854,12 @@ struct Rollback {
   4: string message,
   5: list<RolledBackBranch> branches,
   6: list<string> labels,
+}
+
+/** History entry for a finished registered transaction. The branches have neither data nor rows. */
+struct RegisteredHistory {
+  1: required RegisteredTransaction transaction,
+  2: list<RegisteredBranch> branches,
 }
 
 /** History entry for one attempt to execute or compensate a saga step. */

@@ -14,6 +14,8 @@ namespace * vow
 // Identifies the transaction and the call's position in it. Equivalent to the HTTP header vow-context.
 struct Context {
   1: string context
+  // The xid of a Seata transaction. Equivalent to the HTTP header TX_XID, and used only if `context` is empty.
+  2: optional string tx_xid
 }
 
 // Lists the branches that were prepared for the request. Equivalent to the HTTP header vow-branches.

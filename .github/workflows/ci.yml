@@ -35,7 +35,9 @@ jobs:
           persist-credentials: false
       - uses: actions/cache@v4
         with:
-          path: /ccache
+          path: |
+            /ccache
+            /root/.m2
           key: ccache-test-${{ github.sha }}
           restore-keys: ccache-test-
       - run: .ci/run
@@ -53,7 +55,9 @@ jobs:
           persist-credentials: false
       - uses: actions/cache@v4
         with:
-          path: /ccache
+          path: |
+            /ccache
+            /root/.m2
           key: ccache-nightly-${{ github.sha }}
           restore-keys: ccache-nightly-
       - run: ./dev nightly

@@ -2,6 +2,7 @@
 
 #include "coordinator/common/base/bytes.h"
 #include "coordinator/service/saga/saga_view.h"
+#include "coordinator/service/txn/registered_view.h"
 #include "coordinator/service/txn/txn_view.h"
 #include "coordinator/state/machine/record_fields.h"
 
@@ -33,6 +34,21 @@ struct AttemptEntry {
 void map_fields(auto& codec, machine::Is<AttemptEntry> auto& v) {
   machine::schema::StepAttempt(codec, v.saga, v.saga_name, v.attempt.step, v.attempt.compensation,
                                v.attempt.attempt, v.attempt.duration_ms, v.attempt.result, v.attempt.error);
+}
+
+// The encoding of a transaction does not include its branches.
+struct RegisteredEntry {
+  registered::Transaction transaction;
+};
+
+void map_fields(auto& codec, machine::Is<RegisteredEntry> auto& v) {
+  machine::schema::RegisteredHistory(codec, v.transaction, v.transaction.branches);
+}
+
+std::optional<EntryInfo> decode_registered(const Entry& entry) {
+  RegisteredEntry decoded;
+  if (!machine::decode_struct(entry.bytes, decoded)) return std::nullopt;
+  return services::to_info(decoded.transaction, entry.timestamp_ms);
 }
 
 std::optional<EntryInfo> decode_command(const Entry& entry) {
@@ -98,6 +114,12 @@ std::string encode_entry(const RecentTransactions::Entry& rollback) {
 
 std::string encode_entry(const RecentSagas::Finished& saga) { return machine::encode_struct(saga); }
 
+std::string encode_entry(const registered::Transaction& finished) {
+  RegisteredEntry stored{finished};
+  for (registered::Branch& branch : stored.transaction.branches) branch.data.clear();
+  return machine::encode_struct(stored);
+}
+
 std::string encode_entry(const sagas::SagaId& saga, const std::string& name,
                          const wire::AttemptInfo& attempt) {
   return machine::encode_struct(AttemptEntry{saga, name, attempt});
@@ -127,6 +149,8 @@ std::optional<EntryInfo> decode_entry(const Entry& entry) {
       return decode_saga(entry);
     case Kind::attempt:
       return decode_attempt(entry);
+    case Kind::registered:
+      return decode_registered(entry);
     case Kind::gap:
       break;
   }

@@ -21,9 +21,10 @@ namespace vow::history {
 enum class Kind : std::uint8_t {
   command = 1,
   rollback = 2,
-  saga = 3,     // a finished saga
-  attempt = 4,  // an attempt at a saga step
-  gap = 5,      // entries may be missing between the encoded start time and the time of this entry
+  saga = 3,        // a finished saga
+  attempt = 4,     // an attempt at a saga step
+  gap = 5,         // entries may be missing between the encoded start time and the time of this entry
+  registered = 6,  // a finished registered transaction
 };
 
 struct Entry {
@@ -37,6 +38,8 @@ void append(std::string& entries, const Entry& entry);
 
 [[nodiscard]] std::string encode_entry(const services::RecentTransactions::Entry& rollback);
 [[nodiscard]] std::string encode_entry(const services::RecentSagas::Finished& saga);
+// Omits the data of the branches.
+[[nodiscard]] std::string encode_entry(const registered::Transaction& finished);
 [[nodiscard]] std::string encode_entry(const sagas::SagaId& saga, const std::string& name,
                                        const wire::AttemptInfo& attempt);
 [[nodiscard]] std::string encode_gap(std::uint64_t from_ms, bool is_lost);

@@ -99,6 +99,14 @@ class HistoryStore final : public services::HistorySink {
   void ended(Index entry, const services::RecentSagas::Finished& saga) override {
     add_applied(entry, {Kind::saga, saga.at_ms, encode_entry(saga)});
   }
+  void finished(Index entry, std::uint64_t at_ms, const registered::Transaction& transaction) override {
+    const std::string bytes = encode_entry(transaction);
+    // A search for an xid reads the commits only up to its deadline.
+    if (transaction.state == registered::State::committing && at_ms <= transaction.xid.deadline_ms())
+      add_commit(entry, {Kind::registered, at_ms, bytes});
+    else
+      add_applied(entry, {Kind::registered, at_ms, bytes});
+  }
   void rolled_back(const services::RecentTransactions::Entry& transaction) override {
     add_local({Kind::rollback, transaction.at_ms, encode_entry(transaction)});
   }

@@ -27,6 +27,7 @@
 #include <string>
 #include <vector>
 
+#include "coordinator/common/base/limits.h"
 #include "coordinator/node/disk.h"
 #include "coordinator/node/member_clocks.h"
 #include "coordinator/node/snapshot_transfer.h"
@@ -44,6 +45,8 @@ struct Options {
   // Memory of the log above which the node accepts no entries until a pending snapshot is written or loaded. Half of it
   // may be retained for followers that are catching up.
   std::size_t max_log_bytes = std::size_t{1} << 30;
+  // Unapplied commands above which submit() rejects further ones.
+  std::size_t max_pending_commands = limits::max_pending_commands;
   // Reported to the other members, for diagnosis.
   std::uint64_t memory_budget_bytes = 0;
   // Entries retained after a snapshot covers them, so that slow followers can catch up from the log.

@@ -14,7 +14,7 @@ CommandResult make_rejection(raft::RejectReason reason) { return {Outcome::rejec
 
 void Node::submit(Payload command, CommandCallback done) {
   if (stopped_) return done(make_rejection(raft::RejectReason::not_leader));
-  const bool full = waiting_commands_.size() + proposed_commands_ >= limits::max_pending_commands;
+  const bool full = waiting_commands_.size() + proposed_commands_ >= options_.max_pending_commands;
   if (full) return done(make_rejection(raft::RejectReason::overloaded));
   if (packed_bytes(command) > limits::max_entry_bytes)
     return done(make_rejection(raft::RejectReason::invalid));

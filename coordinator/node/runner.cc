@@ -1,5 +1,7 @@
 #include "coordinator/node/runner.h"
 
+#include <algorithm>
+
 #include <pthread.h>
 
 namespace vow::node {
@@ -48,11 +50,12 @@ void Runner::run() {
   std::vector<Task> tasks;
   std::vector<DiskEvent> events;
   auto next_tick = Clock::now() + options_.tick;
+  auto wake_at = next_tick;
   bool more = false;
   while (true) {
     {
       std::unique_lock lock(mutex_);
-      wake_.wait_until(lock, next_tick,
+      wake_.wait_until(lock, wake_at,
                        [&] { return more || closing_ || !tasks_.empty() || !events_.empty(); });
       if (closing_) return;
       std::swap(tasks, tasks_);
@@ -69,6 +72,9 @@ void Runner::run() {
       next_tick = now + options_.tick;
     }
     more = hooks_.process(*node_);
+    wake_at = next_tick;
+    if (const auto delay_ms = hooks_.timer_delay_ms())
+      wake_at = std::min(wake_at, Clock::now() + std::chrono::milliseconds(*delay_ms));
     if (node_->stopped()) {
       const std::lock_guard lock(mutex_);
       stopped_ = node_->stopped();

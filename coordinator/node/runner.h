@@ -6,6 +6,7 @@
 
 #include <chrono>
 #include <condition_variable>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -35,6 +36,8 @@ class Runner {
       node.process();
       return false;
     };
+    // Called after `process`. Returns the delay after which an iteration is needed even without an event or a tick.
+    std::function<std::optional<std::uint64_t>()> timer_delay_ms = [] { return std::nullopt; };
   };
 
   explicit Runner(const Options& options) : Runner(options, Hooks{}) {}

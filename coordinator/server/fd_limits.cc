@@ -27,17 +27,17 @@ std::size_t max_outgoing_connections(int max) {
   return static_cast<std::size_t>(std::clamp(max / 8 / http::Client::descriptors_per_connection, 1, 4'096));
 }
 
-FdThresholds fd_thresholds(int max) {
+FdThresholds fd_thresholds(int max, std::size_t reserved) {
   const int rest =
-      max - 2 * http::Client::descriptors_per_connection * static_cast<int>(max_outgoing_connections(max));
+      max - static_cast<int>(reserved) -
+      2 * http::Client::descriptors_per_connection * static_cast<int>(max_outgoing_connections(max));
   // Clients get at least half, however low the limit is.
   return {.clients = rest - std::min(128, max / 4),
           .http = rest - std::min(64, max / 6),
           .peers = rest - std::min(32, max / 8)};
 }
 
-std::vector<services::Metric> connection_metrics(const net::ServerStats& clients,
-                                                 const net::ServerStats& peers) {
+std::vector<services::Metric> connection_metrics(const std::map<std::string, net::ServerStats>& ports) {
   using Kind = services::Metric::Kind;
   std::vector<services::Metric> metrics;
   const auto add = [&](const char* name, const char* help, Kind kind, auto value,
@@ -47,9 +47,9 @@ std::vector<services::Metric> connection_metrics(const net::ServerStats& clients
   };
   add("vow_max_open_files", "Maximum number of open file descriptors, including connections", Kind::gauge,
       max_open_files(), {});
-  for (const auto& [port, stats] : {std::pair("client", clients), std::pair("peer", peers)}) {
-    add("vow_connections", "Open connections on the client and peer ports", Kind::gauge, stats.connections,
-        {{"port", port}});
+  for (const auto& [port, stats] : ports) {
+    add("vow_connections", "Open connections on the client, peer and Seata ports", Kind::gauge,
+        stats.connections, {{"port", port}});
     add("vow_connections_rejected_total",
         "Connections rejected or displaced because of a limit on connections or open files", Kind::counter,
         stats.rejected, {{"port", port}});

@@ -6,6 +6,8 @@
 #pragma once
 
 #include <cstddef>
+#include <map>
+#include <string>
 #include <vector>
 
 #include "coordinator/common/net/server.h"
@@ -27,10 +29,11 @@ struct FdThresholds {
   int http = 0;
   int peers = 0;
 };
-[[nodiscard]] FdThresholds fd_thresholds(int max);
+// `reserved` descriptors are set aside for other outgoing connections.
+[[nodiscard]] FdThresholds fd_thresholds(int max, std::size_t reserved = 0);
 
-// Returns the connection metrics for /metrics.
-[[nodiscard]] std::vector<services::Metric> connection_metrics(const net::ServerStats& clients,
-                                                               const net::ServerStats& peers);
+// Returns the connection metrics of the named ports for /metrics.
+[[nodiscard]] std::vector<services::Metric> connection_metrics(
+    const std::map<std::string, net::ServerStats>& ports);
 
 }  // namespace vow::server

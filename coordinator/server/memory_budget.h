@@ -37,14 +37,20 @@ struct MemoryShares {
   std::size_t resources = 0;
   std::size_t recent = 0;
   std::size_t history = 0;
+  // These are zero without the Seata listener.
+  std::size_t seata_connections = 0;
+  std::size_t seata_requests = 0;
+  std::size_t seata_responses = 0;
+  std::size_t seata_strangers = 0;
 };
 
 // `budget` must be at least min_memory_budget_bytes.
-[[nodiscard]] constexpr MemoryShares divide_memory(std::size_t budget) {
+[[nodiscard]] constexpr MemoryShares divide_memory(std::size_t budget, bool has_seata = false) {
   constexpr std::size_t fixed_bytes = std::size_t{48} << 20;
   const std::size_t third = budget / 3;
-  // The buffers take 100 parts in total.
-  const std::size_t part = (third - fixed_bytes) / 100;
+  // The buffers take 100 parts in total, and those of the Seata listener 20 more.
+  const std::size_t part = (third - fixed_bytes) / (has_seata ? 120 : 100);
+  const std::size_t seata_part = has_seata ? part : 0;
   return {.state = third,
           .open = third / 8,
           .undelivered = third / 2,
@@ -66,13 +72,19 @@ struct MemoryShares {
           .sessions = 2 * part,
           .resources = 2 * part,
           .recent = 4 * part,
-          .history = 3 * part};
+          .history = 3 * part,
+          .seata_connections = 9 * seata_part,
+          .seata_requests = 5 * seata_part,
+          .seata_responses = 4 * seata_part,
+          .seata_strangers = 2 * seata_part};
 }
 
 // The memory of one item, from which a share yields a limit on their number.
 namespace item_bytes {
 inline constexpr std::size_t connection = 32u << 10;  // TLS state, and buffers below the size that is charged
 inline constexpr std::size_t stranger = 96u << 10;    // a handshake, or TLS state and an incomplete request
+// Includes the connection to the leader and one to the metadata port.
+inline constexpr std::size_t seata_connection = 80u << 10;
 inline constexpr std::size_t outgoing_connection = 128u << 10;
 inline constexpr std::size_t session = 2u << 10;  // includes closed sessions whose principal is remembered
 inline constexpr std::size_t resource = 640;

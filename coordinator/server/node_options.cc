@@ -44,6 +44,13 @@ services::CoordinatorOptions coordinator_options(const ServeConfig& config,
   transactions.max_saga_bytes = shares.sagas;
   transactions.max_key_bytes = shares.keys;
 
+  services::RegisteredOptions& registered = options.leader.registered;
+  registered.lock_wait_ms = config.seata.lock_wait_ms;
+  registered.xa_retry_window_ms = config.seata.xa_retry_window_ms;
+  registered.max_branches = config.seata.max_branches;
+  registered.max_rows = config.seata.max_rows;
+  registered.max_data_bytes = config.seata.max_branch_data_bytes;
+
   options.leader.replace_after_ms = config.cluster.replace_after_ms;
   options.leader.max_sessions = config.sessions.max;
   options.leader.max_closed_sessions = std::min(options.leader.max_closed_sessions, shares.sessions / 256);
@@ -114,6 +121,38 @@ http::Options http_server_options(const ServeConfig& config) {
   options.max_connections = config.http.max_connections;
   options.max_total_partial_bytes = config.memory.shares.http_requests;
   options.max_total_unsent_bytes = config.memory.shares.http_responses;
+  return options;
+}
+
+std::size_t max_seata_connections(const ServeConfig& config) {
+  if (!config.seata.listen.is_set()) return 0;
+  return std::min<std::size_t>(config.seata.max_connections, static_cast<std::size_t>(max_open_files()) / 8);
+}
+
+seata::Options seata_options(const ServeConfig& config) {
+  const MemoryShares& shares = config.memory.shares;
+  seata::Options options;
+  options.server.address = config.seata.listen.host;
+  options.server.port = config.seata.listen.port;
+  options.server.max_connections = max_seata_connections(config);
+  options.server.max_strangers = shares.seata_strangers / item_bytes::stranger;
+  options.server.max_total_partial_bytes = shares.seata_requests;
+  options.server.max_total_unsent_bytes = shares.seata_responses;
+  if (config.seata.metadata_listen.is_set()) {
+    // Its messages fit the buffer that every connection is guaranteed.
+    net::ListenOptions metadata;
+    metadata.address = config.seata.metadata_listen.host;
+    metadata.port = config.seata.metadata_listen.port;
+    metadata.max_connections = options.server.max_connections;
+    metadata.max_total_partial_bytes = metadata.max_total_unsent_bytes = 256u << 10;
+    options.metadata = metadata;
+  }
+  options.advertise = config.seata.advertise;
+  options.metadata_advertise = config.seata.metadata_advertise;
+  options.allowed = *net::parse_networks(config.seata.allow);
+  options.leader_timeout_ms = config.seata.leader_timeout_ms;
+  options.heartbeat_interval_ms = config.seata.heartbeat_interval_ms;
+  options.max_rows = config.seata.max_rows;
   return options;
 }
 

@@ -6,6 +6,7 @@
 
 #include "coordinator/api/http/relay.h"
 #include "coordinator/api/http/server.h"
+#include "coordinator/api/seata/listener.h"
 #include "coordinator/api/thrift/handler.h"
 #include "coordinator/cluster/discovery/bootstrap.h"
 #include "coordinator/common/base/strings.h"
@@ -81,6 +82,7 @@ struct NodeProcess::Impl {
   [[nodiscard]] MaybeError run(const std::atomic<bool>& stop);
   void start_history();
   [[nodiscard]] MaybeError start_client_server();
+  [[nodiscard]] MaybeError start_seata_listener();
   void allow_member_hosts(const machine::Members& members) const;
 
   [[nodiscard]] std::function<void(std::string)> log_at(LogLevel level) const {
@@ -89,12 +91,14 @@ struct NodeProcess::Impl {
 
   const ServeConfig config;
   const Log log;
+  const FdThresholds descriptors = fd_thresholds(max_open_files(), max_seata_connections(config));
   Random random{random_seed()};
   // Distinguishes this process from one that runs on a copy of the disk.
   const std::uint64_t process_id = random_seed() | 1;
   std::unique_ptr<AuditWriter> audit;                 // must outlive every call
   std::shared_ptr<api::Authenticator> authenticator;  // null if authentication is disabled
   std::shared_ptr<tls::Context> tls;                  // null if TLS is disabled
+  std::shared_ptr<seata::AccessKeys> access_keys;     // null if Seata initiators need none
   HttpStepSender::Options step_options;
   std::unique_ptr<CertificateWatcher> certificate_watcher;
   std::unique_ptr<NodeStore> store;
@@ -112,12 +116,14 @@ struct NodeProcess::Impl {
   std::unique_ptr<services::HistorySink> history;
   std::unique_ptr<node::DiskThread> disk;
   std::unique_ptr<net::Server> client_server;
+  std::unique_ptr<seata::Listener> seata_listener;  // null if it is disabled
   std::unique_ptr<http::Server> http_server;
   std::atomic<bool> is_running = false;
 };
 
 NodeProcess::Impl::~Impl() {
   if (http_server) http_server->stop();
+  if (seata_listener) seata_listener->stop();
   if (client_server) client_server->stop();
   if (network) network->stop();
   if (loop) loop->stop();
@@ -130,6 +136,12 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::load_certificates() {
     if (!loaded) return with_code(loaded.error(), "VOW-1015");
     tls = *std::move(loaded);
     watched.push_back({"the TLS certificates", "VOW-1015", std::bind_front(&tls::Context::reload, tls)});
+  }
+  if (config.seata.listen.is_set() && !config.seata.access_keys_file.empty()) {
+    access_keys = std::make_shared<seata::AccessKeys>(config.seata.access_keys_file);
+    if (const auto loaded = access_keys->reload(); !loaded) return with_code(loaded.error(), "VOW-1041");
+    watched.push_back(
+        {"the Seata access keys", "VOW-1041", std::bind_front(&seata::AccessKeys::reload, access_keys)});
   }
   step_options = step_sender_options(config);
   for (const auto& [name, service] : step_options.named_services) {
@@ -163,7 +175,7 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_peer_server() {
   net::ServerOptions options = peers::peer_server_options();
   options.address = config.peer.listen.host;
   options.port = config.peer.listen.port;
-  configure(options, fd_thresholds(max_open_files()).peers);
+  configure(options, descriptors.peers);
   network = std::make_unique<PeerNetwork>(PeerNetwork::Options{
       .self = self,
       .process_id = process_id,
@@ -261,6 +273,7 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::run(const std::atomic<bool>& st
   disk = std::make_unique<node::DiskThread>(
       store->log(), store->snapshots(), [this](node::DiskEvent event) { loop->report(std::move(event)); });
   if (auto error = start_client_server()) return error;
+  if (auto error = start_seata_listener()) return error;
   coordinator->set_own_addresses(own_addresses);
   network->connect(store->identity(), own_addresses, *replica, *restored, random.next());
   if (auto error = network->await_old_address_vacated(stop)) return error;
@@ -309,9 +322,10 @@ void NodeProcess::Impl::start_history() {
 // The server accepts calls before the loop starts; such calls are queued.
 NodeProcess::Impl::MaybeError NodeProcess::Impl::start_client_server() {
   net::ServerOptions options = client_server_options(config);
-  configure(options, fd_thresholds(max_open_files()).clients);
+  configure(options, descriptors.clients);
   options.requires_authentication = authenticator != nullptr;
-  const rpc::HandlerOptions handler_options{.limits = {},
+  // The row hashes of a branch need at most 800,000 bytes.
+  const rpc::HandlerOptions handler_options{.limits = {.max_string_bytes = 1u << 20},
                                             .budget = coordinator->call_budget(),
                                             .allow_admin = config.client.allow_admin,
                                             .authenticator = authenticator,
@@ -324,14 +338,38 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_client_server() {
   return std::nullopt;
 }
 
+NodeProcess::Impl::MaybeError NodeProcess::Impl::start_seata_listener() {
+  if (!config.seata.listen.is_set()) return std::nullopt;
+  seata::Options options = seata_options(config);
+  configure(options.server, descriptors.clients);
+  if (!config.seata.tls) options.server.tls = nullptr;
+  if (options.metadata) {
+    configure(*options.metadata, descriptors.clients);
+    options.metadata->tls = nullptr;
+  }
+  options.access_keys = access_keys;
+  options.authenticator = authenticator;
+  options.member_tls = tls;
+  options.audit = audit->audit_log();
+  options.budget = coordinator->call_budget();
+  seata_listener = std::make_unique<seata::Listener>(std::move(options), *loop, *coordinator);
+  const auto addresses = seata_listener->start(self);
+  if (!addresses) return with_code(addresses.error(), "VOW-1010");
+  own_addresses.seata = addresses->seata;
+  own_addresses.seata_metadata = addresses->metadata;
+  return std::nullopt;
+}
+
 // The server starts before the node has a cluster, so that probes succeed and an admin can bootstrap one.
 NodeProcess::Impl::MaybeError NodeProcess::Impl::start_http_server() {
   http::Options http_options = http_server_options(config);
   http_options.budget = coordinator->call_budget();
-  configure(http_options, fd_thresholds(max_open_files()).http);
+  configure(http_options, descriptors.http);
   http_options.process_metrics = [this] {
-    std::vector<services::Metric> metrics =
-        connection_metrics(client_server->stats(), network->server_stats());
+    std::map<std::string, net::ServerStats> ports{{"client", client_server->stats()},
+                                                  {"peer", network->server_stats()}};
+    if (seata_listener) ports["seata"] = seata_listener->stats();
+    std::vector<services::Metric> metrics = connection_metrics(ports);
     for (services::Metric& metric : audit->audit_log()->metrics()) metrics.push_back(std::move(metric));
     metrics.push_back({.name = "vow_resident_memory_bytes",
                        .help = "Resident memory of the process",
@@ -402,15 +440,18 @@ void NodeProcess::drain(std::chrono::milliseconds timeout) {
     auto future = promise->get_future();
     const bool posted = impl_->loop->post(
         [this, promise](services::Coordinator&) { promise->set_value(impl_->coordinator->drain()); });
-    if (posted && future.wait_until(deadline) == std::future_status::ready && !future.get()) return;
+    if (posted && future.wait_until(deadline) == std::future_status::ready && !future.get()) break;
     std::this_thread::sleep_for(20ms);
   }
+  if (impl_->seata_listener) impl_->seata_listener->drain(deadline);
 }
 
 NodeId NodeProcess::node() const { return impl_->self; }
 std::string NodeProcess::client_address() const { return impl_->own_addresses.client; }
 std::string NodeProcess::peer_address() const { return impl_->own_addresses.peer; }
 std::string NodeProcess::http_address() const { return impl_->own_addresses.http; }
+std::string NodeProcess::seata_address() const { return impl_->own_addresses.seata; }
+std::string NodeProcess::seata_metadata_address() const { return impl_->own_addresses.seata_metadata; }
 services::Loop& NodeProcess::loop() { return *impl_->loop; }
 
 std::uint64_t NodeProcess::log_syncs() const { return impl_->disk->log_syncs(); }

@@ -8,6 +8,7 @@
 //              vow-peer-in-N  incoming peer connections                (net::Server)
 //              vow-rpc-N      Thrift clients; see client.threads       (net::Server)
 //              vow-http       HTTP clients                             (http::Server)
+//              vow-seata-0    Seata clients, if enabled                (seata::Listener)
 //              vow-accept     new connections; one for each port       (net::Acceptor)
 //              vow-tls        reloads certificates and secrets         (CertificateWatcher)
 //              vow-steps      HTTP saga steps                          (HttpStepSender)
@@ -42,7 +43,7 @@ class NodeProcess {
   NodeProcess(const NodeProcess&) = delete;
   NodeProcess& operator=(const NodeProcess&) = delete;
 
-  // Stops accepting new work, transfers leadership, and waits up to `timeout` for pending decisions.
+  // Stops accepting new work, transfers leadership, and waits up to `timeout` for pending decisions and Seata requests.
   void drain(std::chrono::milliseconds timeout);
 
   [[nodiscard]] NodeId node() const;
@@ -50,6 +51,9 @@ class NodeProcess {
   [[nodiscard]] std::string client_address() const;
   [[nodiscard]] std::string peer_address() const;
   [[nodiscard]] std::string http_address() const;
+  // These two are empty if the port is disabled.
+  [[nodiscard]] std::string seata_address() const;
+  [[nodiscard]] std::string seata_metadata_address() const;
   [[nodiscard]] services::Loop& loop();
   // Returns the number of log syncs.
   [[nodiscard]] std::uint64_t log_syncs() const;

@@ -34,6 +34,8 @@ void PeerNetwork::connect(const NodeIdentity& identity, const machine::MemberAdd
       .client_address = own_addresses.client,
       .http_address = own_addresses.http,
       .name = own_addresses.name,
+      .seata_address = own_addresses.seata,
+      .seata_metadata_address = own_addresses.seata_metadata,
       .process_id = options_.process_id,
       .seed = seed,
       .link = link_options,

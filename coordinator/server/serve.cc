@@ -10,6 +10,7 @@
 
 #include "coordinator/server/fd_limits.h"
 #include "coordinator/server/logging/log.h"
+#include "coordinator/server/node_options.h"
 #include "coordinator/server/node_process.h"
 #include "coordinator/server/process_memory.h"
 
@@ -39,7 +40,7 @@ LogLevel parse_log_level(const std::string& name) {
 
 void log_fd_limit(const ServeConfig& config) {
   const int max = max_open_files();
-  const int client_limit = fd_thresholds(max).clients;
+  const int client_limit = fd_thresholds(max, max_seata_connections(config)).clients;
   const std::string message = fmt::format("open file limit is {}, including connections", max);
   if (config.client.max_connections <= static_cast<std::uint64_t>(client_limit))
     return log(LogLevel::info, message);
@@ -98,6 +99,10 @@ int serve(const ServeConfig& config) {
   log(LogLevel::info, fmt::format("node {}{} is serving clients on {}, peers on {} and {} on {}",
                                   node.node().value(), name, node.client_address(), node.peer_address(),
                                   has_tls ? "HTTPS" : "HTTP", node.http_address()));
+  if (const std::string metadata = node.seata_metadata_address(); !node.seata_address().empty())
+    log(LogLevel::info,
+        fmt::format("accepting up to {} Seata connections on {}{}", max_seata_connections(config),
+                    node.seata_address(), metadata.empty() ? "" : ", with the raft registry on " + metadata));
   if (config.dev) print_welcome(node, has_tls, format);
 
   while (!stop_requested && node.stop_reason().empty()) {

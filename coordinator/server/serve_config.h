@@ -58,6 +58,23 @@ struct ServeConfig {
     std::uint64_t max_connections = 0;
     std::string allowed_hosts;  // comma-separated
   } http;
+  struct Seata {
+    Endpoint listen;  // unset disables the listener
+    Endpoint advertise;
+    Endpoint metadata_listen;  // unset disables the metadata port
+    Endpoint metadata_advertise;
+    std::string allow;  // comma-separated networks
+    bool tls = false;
+    std::string access_keys_file;
+    std::uint64_t max_connections = 0;
+    std::uint64_t leader_timeout_ms = 0;
+    std::uint64_t heartbeat_interval_ms = 0;
+    std::uint64_t lock_wait_ms = 0;
+    std::uint64_t xa_retry_window_ms = 0;
+    std::uint64_t max_branches = 0;
+    std::uint64_t max_rows = 0;
+    std::uint64_t max_branch_data_bytes = 0;
+  } seata;
   struct Cluster {
     std::vector<Endpoint> initial;  // peer addresses; empty for a single node
     std::vector<Endpoint> standbys;

@@ -19,6 +19,7 @@ class Coordinator {
   [[nodiscard]] virtual StatusApi& status() = 0;
   // These require is_leader(). For API calls, the annotation `leader_only` in thrift/client.thrift ensures it.
   [[nodiscard]] virtual SessionApi& sessions() = 0;
+  [[nodiscard]] virtual RegisteredApi& registered() = 0;
   [[nodiscard]] virtual SagaApi& sagas() = 0;
   [[nodiscard]] virtual SagaStartApi& saga_starts() = 0;
   [[nodiscard]] virtual LockApi& locks() = 0;

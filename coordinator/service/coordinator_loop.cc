@@ -30,7 +30,8 @@ node::Runner::Hooks CoordinatorLoop::make_hooks() {
                 const bool more = coordinator_.turn();
                 for (const auto& hook : hooks_) hook();
                 return more;
-              }};
+              },
+          .timer_delay_ms = [this] { return coordinator_.timer_delay_ms(); }};
 }
 
 void CoordinatorLoop::start(std::unique_ptr<node::Node> node) {

@@ -22,6 +22,8 @@ NodeCoordinator::NodeCoordinator(const CoordinatorOptions& options, Replica& rep
     // changing a decision.
     if (change.effect == machine::Effect::applied || std::holds_alternative<txn::ForceBranch>(change.command))
       history.applied(change.position.index, time_ms, change.command, change.bytes);
+    for (const registered::Transaction& entry : machine().registered().effect().finished)
+      history.finished(change.position.index, time_ms, entry);
     if (!machine().finished_saga()) return;
     local_.recent_sagas.add(*machine().finished_saga(), time_ms);
     history.ended(change.position.index, local_.recent_sagas.all().front());

@@ -56,6 +56,10 @@ class NodeCoordinator final : public Coordinator {
   // Runs the node until it is idle. Returns true if work remains, in which case the caller should call again
   // without waiting for an event.
   bool turn();
+  // Returns the delay after which the caller should call wake() and turn() even without an event or a tick.
+  [[nodiscard]] std::optional<std::uint64_t> timer_delay_ms() const {
+    return leader_ ? leader_->registered().timer_delay_ms() : std::nullopt;
+  }
   // Handles a peer's announcement of its addresses.
   void on_peer_addresses(NodeId node, const MemberAddresses& addresses);
   void set_peer_health(PeerHealth health) { local_.peers = std::move(health); }
@@ -71,6 +75,7 @@ class NodeCoordinator final : public Coordinator {
   }
   StatusService& status() override { return status_; }
   SessionApi& sessions() override { return require_leader().sessions(); }
+  RegisteredApi& registered() override { return require_leader().registered(); }
   SagaApi& sagas() override { return require_leader().sagas(); }
   SagaStartApi& saga_starts() override { return require_leader().saga_starts(); }
   LockApi& locks() override { return require_leader().locks(); }

@@ -117,6 +117,30 @@ groups:
           description: The cluster cannot determine their outcome, and their rows stay locked.
           runbook: docs/operations.md#vowbranchneedsoperator
 
+      - alert: VowRegisteredBranchNeedsOperator
+        expr: >-
+          max by (kind) (max_over_time(vow_registered_problems{kind=~"branch_blocked|branch_failed_after_commit"}[1m])) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} branches of Seata's clients need an operator: {{ $labels.kind }}"
+          runbook: docs/operations.md#vowregisteredbranchneedsoperator
+
+      - alert: VowXaBranchUnconfirmed
+        expr: sum(increase(vow_branches_unconfirmed_total[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: XA branches were finished without a confirmation from their database
+          runbook: docs/operations.md#vowxabranchunconfirmed
+
+      - alert: VowRowLockConflicts
+        expr: sum(rate(vow_row_lock_conflicts_total[5m])) > 10
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | printf \"%.0f\" }} requests for global row locks are rejected per second"
+          runbook: docs/operations.md#vowrowlockconflicts
+
       - alert: VowStuckBranchesUnreported
         expr: >-
           last_over_time(max by (resource) (vow_recovery_stuck_branches)[1d:1m]) > 0

@@ -345,3 +345,25 @@ tests:
               summary: The node certificate of a is about to expire
               runbook: docs/operations.md#vowcertificateexpiring
       - {alertname: VowCertificateExpiring, eval_time: 16m, exp_alerts: []}
+
+  - name: a changed row blocks a rollback for 25 minutes, and an XA branch is given up after 30
+    interval: 15s
+    input_series:
+      - {series: 'vow_is_leader{instance="a"}', values: "1x170"}
+      - {series: 'vow_registered_problems{instance="a",kind="branch_blocked"}', values: "1x99 0x70"}
+      - {series: 'vow_registered_problems{instance="a",kind="xa_branch_unknown"}', values: "1x119 0x50"}
+      - {series: 'vow_row_lock_conflicts_total{instance="a"}', values: "0+600x99 59400x70"}
+      - {series: 'vow_branches_unconfirmed_total{instance="a"}', values: "0x119 1x50"}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 1m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{labels: '{alertname="VowRegisteredBranchNeedsOperator"}', value: 1}]
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 22m
+        exp_samples:
+          - {labels: '{alertname="VowRegisteredBranchNeedsOperator"}', value: 1}
+          - {labels: '{alertname="VowRowLockConflicts"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 35m
+        exp_samples: [{labels: '{alertname="VowXaBranchUnconfirmed"}', value: 1}]

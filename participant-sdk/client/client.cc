@@ -36,8 +36,8 @@ std::uint64_t tx::lock(std::string_view name, const lock_options& options) {
 }
 
 vow::call tx::call() {
-  auto [index, context] = transaction_->next_call();
-  return {transaction_, index, std::move(context)};
+  auto [index, request] = transaction_->next_call();
+  return {transaction_, index, std::move(request)};
 }
 
 void call::complete(const vow::headers& response_headers) {
@@ -160,7 +160,7 @@ void client::run_async(std::string name, std::function<void(tx&)> body,
 
 reply client::serve_erased(std::string_view name, const headers& request,
                            const std::function<std::string(tx&)>& body, const run_options& options) {
-  const std::optional<sdk::Context> context = sdk::find_context(request);
+  std::optional<sdk::Context> context = sdk::find_context(request);
   if (!context) throw sdk::bad_context(name);
   const auto run = [&]() -> sdk::DedupCache::Response {
     const auto participant = std::make_shared<sdk::transaction>(*core_, std::string(name), options, *context);
@@ -175,6 +175,11 @@ reply client::serve_erased(std::string_view name, const headers& request,
       std::rethrow_exception(participant->rollback_after(std::current_exception()));
     }
   };
+  if (context->path == sdk::root_path) {  // From TX_XID: a duplicate is indistinguishable from a new request.
+    context->path = core_->random_below(sdk::shared_path - 1) + 1;
+    auto [branches, output] = run();
+    return {.headers = {{std::string(branches_header), std::move(branches)}}, .body = std::move(output)};
+  }
   // A request is useless after the transaction's timeout.
   const auto until =
       std::chrono::steady_clock::now() + std::chrono::seconds(txn::parse_xid(context->xid)->timeout_s);

@@ -15,7 +15,7 @@ std::chrono::milliseconds request_retrier::time_left() const {
 }
 
 void request_retrier::wait_before_retry(const std::string& cause) {
-  if (++failures_ >= policy_.max_attempts) give_up(cause);
+  if (++failures_ >= policy_.max_attempts || txn_.impl().is_registered()) give_up(cause);
   const auto remaining = txn_.deadline() - std::chrono::steady_clock::now();
   const std::chrono::milliseconds delay(max_backoff_ms(sdk::backoff_options(policy_), failures_));
   if (remaining <= delay || !txn_.impl().sleep_for(delay)) give_up(cause);

@@ -134,10 +134,14 @@ bool is_header(std::string_view name, std::string_view expected) {
 }
 
 std::optional<Context> find_context(const headers& request) {
+  std::optional<Context> seata;
   for (const auto& [name, value] : request) {
-    if (is_header(name, context_header)) return parse_context(value);
+    if (is_header(name, context_header) && !value.empty()) return parse_context(value);
+    if (!is_header(name, seata_header)) continue;
+    // A native transaction commits only the branches that its calls have returned, so it would lose the work.
+    if (const auto xid = txn::parse_xid(value); xid && xid->is_registered()) seata = Context{value};
   }
-  return std::nullopt;
+  return seata;
 }
 
 std::string encode(const std::vector<preparation>& branches) {

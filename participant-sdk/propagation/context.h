@@ -1,9 +1,11 @@
-// Encodes and parses the two headers that propagate a transaction (vow/call.h).
+// Encodes and parses the headers that propagate a transaction (vow/call.h).
 //
 //    vow-context   1.<xid>.<path, 16 hex digits>.<start of the first attempt, Unix ms>.<resource>,...
 //                  The last two fields are optional and serve deadlock detection.
 //    vow-branches  1.<branch>.<decimal nonce>,... or "1" if there are no branches.
 //                  Nonce 0 denotes a shared branch that is not prepared yet.
+//
+//    TX_XID        <xid>, Seata's header. It names a registered transaction and has no path.
 //
 // The leading number is the format version. Parsers reject unknown versions, because a partly understood
 // context could lose work.
@@ -52,7 +54,8 @@ struct Context {
 
 [[nodiscard]] std::string encode(const Context& context);
 [[nodiscard]] std::optional<Context> parse_context(std::string_view text);
-// Returns nullopt if the header is missing or malformed.
+// Parses `vow-context`, or TX_XID if that header is missing or empty. A context from TX_XID has the root path. Returns
+// nullopt if both are missing, or if the header is malformed.
 [[nodiscard]] std::optional<Context> find_context(const headers& request);
 [[nodiscard]] bool is_header(std::string_view name, std::string_view expected);
 

@@ -68,8 +68,9 @@ inline constexpr ErrorTemplate<rolled_back, 1> incomplete_call{
     "VOW-5007", "cannot commit '{}': a call to another service was not completed",
     "pass every successful response to call::complete(), and throw if a call fails", may_retry};
 inline constexpr ErrorTemplate<misuse, 1> bad_context{
-    "VOW-5008", "cannot serve '{}': the request's vow-context header is missing or malformed",
-    "send the headers from tx::call() unchanged, and use compatible SDK versions on both sides"};
+    "VOW-5008", "cannot serve '{}': the request has no valid vow-context or TX_XID header",
+    "send the headers from tx::call() unchanged, and use compatible SDK versions on both sides; a Seata "
+    "client must have begun its transaction on Vow"};
 inline constexpr ErrorTemplate<rolled_back, 1> bad_response{
     "VOW-5009", "a service's response does not list its prepared branches: {}",
     "make the service return the headers from client::serve() unchanged"};

@@ -55,9 +55,13 @@ std::vector<preparation> transaction::vote() {
     const auto response =
         core_.session().request(call, deadline_ + core_.options().call_timeout, options_.stop);
     core_.after(step::vote, enlisted->resource);
+    const bool is_rolled_back = response && response->verdict == wire::Verdict::rolled_back;
+    if (is_registered_ && !is_rolled_back) may_have_registered_ = true;
     if (response && response->verdict == wire::Verdict::accepted) continue;
     state_ = State::finished;
-    const bool is_rolled_back = response && response->verdict == wire::Verdict::rolled_back;
+    // A registered transaction may have committed between two votes, with the branches that had voted.
+    if (is_rolled_back && is_registered_)
+      leave_in_doubt({prepared.begin(), std::ranges::find(prepared, enlisted)});
     is_rolled_back ? finish(false) : leave_in_doubt(prepared);
     if (response) throw_verdict(*response, xid_, name_);
     throw in_doubt(xid_, name_, core_.session().last_error());
@@ -272,6 +276,31 @@ bool transaction::request_rollback() {
   return response && response->verdict == wire::Verdict::rolled_back;
 }
 
+// The initiator may ignore the failure of the request and commit. A process without resources votes for a fictitious
+// one, which its grant must allow.
+void transaction::refuse() {
+  const std::vector<std::string> served = core_.resources().names();
+  wire::Vote vote;
+  vote.xid = xid_;
+  vote.resource = !branches_.empty() ? branches_.front().resource : served.empty() ? "relay" : served.front();
+  vote.branch = branch_name(path_, {});
+  vote.nonce = 1;
+  vote.vote_kind = wire::VoteKind::refused;
+  const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
+    connection.client().vote(vote, timeout, done);
+  };
+  const auto response =
+      core_.session().request(call, core_.clock().now() + core_.options().call_timeout, options_.stop);
+  // A mismatch means that the transaction has committed, and excludes only this fictitious preparation.
+  if (response && response->verdict == wire::Verdict::rolled_back &&
+      response->reason != wire::Reason::preparation_mismatch)
+    return;
+  core_.log(
+      log_level::warning,
+      fmt::format("cannot roll back {} after '{}' failed; a commit may include part of the request's work",
+                  xid_, name_));
+}
+
 void transaction::finish_branch(Enlisted& enlisted, bool committed) {
   core_.before(step::finish, enlisted.resource);
   committed ? enlisted.held->work->commit() : enlisted.held->work->rollback();
@@ -337,10 +366,10 @@ void transaction::rollback() {
     if (std::exchange(enlisted.shared, nullptr)) core_.shared().drop(xid_, enlisted.id.branch);
   });
   run_completion_callbacks(false);
-  if (!needs_remote_rollback) return;
   notification.reset();
   try {
-    (void)request_rollback();
+    if (may_have_registered_.exchange(false)) refuse();
+    if (needs_remote_rollback) (void)request_rollback();
   } catch (const std::exception& failure) {
     core_.log(log_level::warning,
               fmt::format("{} will be rolled back at its deadline: {}", xid_, without_retry_advice(failure)));

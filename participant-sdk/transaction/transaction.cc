@@ -63,7 +63,7 @@ transaction::transaction(ClientCore& core, std::string name, const run_options& 
       static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(now).count());
   xid.timeout_s = static_cast<std::uint32_t>(std::clamp<std::int64_t>(
       std::chrono::ceil<std::chrono::seconds>(options.timeout).count(), 1, txn::Xid::max_timeout_s));
-  xid.session = static_cast<std::uint32_t>(core_.random_below(txn::Xid::max_session)) + 1;
+  xid.session = static_cast<std::uint32_t>(core_.random_below(txn::Xid::max_native_session)) + 1;
   xid.sequence = static_cast<std::uint32_t>(core_.random_below(txn::Xid::max_sequence)) + 1;
   xid_ = txn::to_string(xid);
 }
@@ -83,11 +83,16 @@ transaction::transaction(ClientCore& core, std::string name, const run_options& 
       path_(context.path),
       remote_resources_(context.held_resources) {
   core_.throw_if_forked();
+  const txn::Xid xid = *txn::parse_xid(xid_);
+  is_registered_ = xid.is_registered();
+  if (is_registered_ && options.share)
+    throw bad_options(
+        "run_options::share is not supported in a Seata transaction, which has no prepare phase",
+        "serve the requests of Seata services without it");
   // The xid's deadline refers to the leader's clock.
   const auto connection = core_.session().connection(core_.clock().now() + options.timeout, options_.stop);
   if (!connection) throw_unavailable();
   const auto now = core_.clock().now();
-  const txn::Xid xid = *txn::parse_xid(xid_);
   start_time_ms_ = context.start_time_ms != 0 ? context.start_time_ms : xid.begin_ms;
   const auto deadline_ms = static_cast<std::int64_t>(xid.deadline_ms());
   deadline_ = now + std::chrono::milliseconds(deadline_ms -
@@ -252,18 +257,29 @@ std::exception_ptr transaction::rollback_after(std::exception_ptr thrown) {
   return thrown;
 }
 
-std::pair<std::uint32_t, std::string> transaction::next_call() {
+std::pair<std::uint32_t, headers> transaction::next_call() {
   if (state_ != State::active) throw transaction_finished(xid_, "another service");
   require_coordinator();
   const std::lock_guard lock(calls_mutex_);
   const auto index = static_cast<std::uint32_t>(calls_.size());
   calls_.push_back({.path = call_path(path_, index), .completed = false, .branches = {}});
   track_if_distributed();
-  return {index, encode(Context{xid_, calls_.back().path, start_time_ms_,
-                                tracker_ ? tracker_->held_resources() : remote_resources_})};
+  headers request;
+  request.emplace(context_header, encode(Context{xid_, calls_.back().path, start_time_ms_,
+                                                 tracker_ ? tracker_->held_resources() : remote_resources_}));
+  if (is_registered_) {
+    request.emplace(seata_header, xid_);
+    may_have_registered_ = true;
+  }
+  return {index, std::move(request)};
 }
 
 void transaction::complete_call(std::uint32_t call_index, const headers& response_headers) {
+  if (is_registered_) {  // The service has registered its branches with the coordinator.
+    const std::lock_guard lock(calls_mutex_);
+    calls_[call_index].completed = true;
+    return;
+  }
   for (const auto& [name, value] : response_headers) {
     if (!is_header(name, branches_header)) continue;
     auto branches = parse_branches(value, xid_);

@@ -8,6 +8,9 @@
 // In doubt, the branches stay prepared until a command or recovery finishes them. Invariants:
 // - A branch that has voted is rolled back only on the coordinator's decision.
 // - PhaseTwo holds every prepared branch until it is finished.
+//
+// The commit of a registered transaction, which a Seata client began, lists no branches. It covers every branch whose
+// vote was accepted, even if the request then failed.
 #pragma once
 
 #include <atomic>
@@ -79,6 +82,7 @@ class transaction {
   // Returns whether NeedsCoordinator was thrown, even if the application caught it.
   [[nodiscard]] bool needed_coordinator() const { return needed_coordinator_; }
   [[nodiscard]] const std::string& xid() const { return xid_; }
+  [[nodiscard]] bool is_registered() const { return is_registered_; }
   // Returns the xid to the application. It may query the outcome later, so the coordinator must decide the
   // transaction.
   [[nodiscard]] const std::string& expose_xid() {
@@ -93,9 +97,9 @@ class transaction {
   // transaction.
   using MakeBranch = std::function<std::unique_ptr<branch>(const preparation& id)>;
   void enlist_barrier(resource& target, const MakeBranch& make);
-  // Returns the index and context header of a new outgoing call. This function and complete_call() are
+  // Returns the index and request headers of a new outgoing call. This function and complete_call() are
   // thread-safe.
-  [[nodiscard]] std::pair<std::uint32_t, std::string> next_call();
+  [[nodiscard]] std::pair<std::uint32_t, headers> next_call();
   void complete_call(std::uint32_t call_index, const headers& response_headers);
 
   // Executes a row operation. Returns false if the row is missing or has another version. After an exception,
@@ -194,6 +198,8 @@ class transaction {
   [[nodiscard]] wire::Vote vote_request(const Enlisted& enlisted, const Connection& connection) const;
   // Requests a rollback. Returns whether the coordinator confirmed it.
   [[nodiscard]] bool request_rollback();
+  // Rolls back a registered transaction with a refused vote, because a failed request may have left branches in it.
+  void refuse();
   void finish_branch(Enlisted& enlisted, bool committed);
   void finish(bool committed);
   void leave_in_doubt(const std::vector<Enlisted*>& prepared);
@@ -206,6 +212,9 @@ class transaction {
   Instant deadline_;
   State state_ = State::active;
   bool has_coordinator_ = true;
+  bool is_registered_ = false;
+  // Set once this request has voted or called a service in a registered transaction.
+  std::atomic<bool> may_have_registered_{false};
   std::atomic<bool> xid_exposed_{false};
   std::atomic<bool> needed_coordinator_{false};
   Path path_ = root_path;

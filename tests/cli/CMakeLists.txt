@@ -31,7 +31,7 @@ vow_test(cli_cluster
 
 # Tests against real database servers.
 vow_test(cli_servers
-  SOURCES backup/recover_test.cc commands/audit_servers_test.cc commands/doctor_servers_test.cc
+  SOURCES backup/recover_test.cc commands/audit_servers_test.cc commands/doctor_servers_test.cc inspect/seata_branches_test.cc
   DEPENDS cli in_process_cluster postgres_server mysql_server
   LABELS slow
   SHARDS 2)

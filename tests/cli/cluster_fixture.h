@@ -30,6 +30,32 @@ class TestCluster {
     EXPECT_TRUE(response.ok());
     return response->xid;
   }
+  [[nodiscard]] std::string begin_registered() {
+    const auto response = client_.begin_registered({}, call_timeout);
+    EXPECT_TRUE(response.ok());
+    return response->xid;
+  }
+  void add_xa_branch(const std::string& registered_xid, std::int64_t branch_id, bool is_withdrawn) {
+    wire::RegisterBranchRequest registration;
+    registration.xid = registered_xid;
+    registration.branch_id = branch_id;
+    registration.protocol = wire::BranchProtocol::xa;
+    registration.resource = "unserved";
+    EXPECT_EQ(client_.register_branch(registration, call_timeout)->result, wire::BranchResult::ok);
+    if (!is_withdrawn) return;
+    wire::UpdateBranchRequest failure;
+    failure.xid = registered_xid;
+    failure.branch_id = branch_id;
+    failure.phase_one = wire::PhaseOne::failed;
+    EXPECT_EQ(client_.update_branch(failure, call_timeout)->result, wire::BranchResult::ok);
+  }
+  void conclude(const std::string& registered_xid, bool commits) {
+    wire::ConcludeRequest request;
+    request.xid = registered_xid;
+    request.commit = commits;
+    EXPECT_EQ(client_.conclude(request, call_timeout)->verdict,
+              commits ? wire::Verdict::committed : wire::Verdict::rolled_back);
+  }
   // Returns a preparation in a new transaction.
   [[nodiscard]] preparation new_preparation(const std::string& branch = "a") {
     return {begin(), branch, ++nonce_};

@@ -16,7 +16,7 @@ class Cluster {
  public:
   static constexpr std::size_t size = 3;
 
-  // Starts the nodes, each with the further `flags`, and waits for a leader.
+  // Starts the nodes, each with the further `flags`, and waits for a leader. "{seata}" stands for a node's Seata address.
   explicit Cluster(const std::string& dir, const std::vector<std::string>& flags = {});
 
   void start(std::size_t index) { nodes_[index]->start(); }
@@ -31,15 +31,17 @@ class Cluster {
   // Return the comma-separated client addresses and HTTP addresses.
   [[nodiscard]] std::string addresses() const { return join_addresses(0); }
   [[nodiscard]] std::string http_addresses() const { return join_addresses(2 * size); }
+  // Returns the Seata addresses in the format of Seata's setting `grouplist`.
+  [[nodiscard]] std::string seata_addresses() const { return join_addresses(3 * size, ";"); }
   [[nodiscard]] std::uint16_t http_port(std::size_t index) const { return ports_[2 * size + index]; }
   [[nodiscard]] std::string console(std::size_t index) const {
     return "http://127.0.0.1:" + std::to_string(http_port(index)) + "/";
   }
 
  private:
-  [[nodiscard]] std::string join_addresses(std::size_t offset) const;
+  [[nodiscard]] std::string join_addresses(std::size_t offset, const char* separator = ",") const;
 
-  const std::vector<std::uint16_t> ports_;  // all client ports, then peer ports, then HTTP ports
+  const std::vector<std::uint16_t> ports_;  // all client ports, then peer, HTTP and Seata ports
   std::array<std::unique_ptr<Process>, size> nodes_;
 };
 

@@ -1,4 +1,4 @@
-# Runs examples/sagas, which is not built with sanitizers.
+# Runs examples/sagas and examples/seata. The examples are not built with sanitizers.
 if(NOT VOW_BUILD_EXAMPLES OR VOW_SANITIZED)
   return()
 endif()
@@ -13,3 +13,11 @@ vow_test(saga_examples
   SHARDS 2)
 vow_test_runs(saga_examples_test VOW_BINARY vow)
 vow_test_runs(saga_examples_test VOW_SAGA_WORKER saga-worker)
+
+# It needs Java, so `./dev demo --seata` runs it instead of ctest.
+vow_test_program(seata_example
+  SOURCES seata_test.cc ../demo/cluster.cc ../demo/http.cc ../demo/process.cc ../demo/response_gate.cc
+  DEPENDS postgres_server
+  LINKS Poco::Net Poco::JSON fmt::fmt GTest::gtest_main)
+vow_test_runs(seata_example VOW_BINARY vow)
+vow_test_runs(seata_example VOW_PAYMENTS shop-payments)

@@ -32,6 +32,14 @@ constexpr std::array all = {
     InjectedBug{"rolls_back_on_timeout", "a prepared branch rolls back when a request times out"},
     InjectedBug{"votes_before_durable", "a participant votes before its prepare is durable"},
     InjectedBug{"watcher_creates_tombstone", "a watcher's query rolls back an unknown transaction"},
+    InjectedBug{"commit_ignores_deadline", "a registered transaction commits after its deadline", true},
+    InjectedBug{"last_conclude_wins", "a later Conclude replaces the outcome", true},
+    InjectedBug{"open_applies_in_any_term", "an Open takes effect although its entry has a later term", true},
+    InjectedBug{"register_after_conclude", "a branch is added after the outcome", true},
+    InjectedBug{"register_creates_entry", "a Register creates the entry that it does not find", true},
+    InjectedBug{"restored_entry_expires", "an entry that is open in a backup stays open", true},
+    InjectedBug{"rollback_releases_rows_early", "a rollback releases its rows before they are undone", true},
+    InjectedBug{"snapshot_keeps_released_rows", "a snapshot returns released rows to their holder", true},
 };
 
 }  // namespace

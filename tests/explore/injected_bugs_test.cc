@@ -29,8 +29,8 @@ class InjectedBugTest : public ::testing::TestWithParam<InjectedBug> {
 
 TEST_P(InjectedBugTest, IsDetected) {
   bugs::active = GetParam().name;
-  for (const Scope& scope : quick_scopes()) {
-    const SearchResult result = explore(scope, {});
+  for (const Exploration& exploration : explorations(GetParam().is_registered, true)) {
+    const SearchResult result = exploration();
     if (!result.counterexample) continue;
     fmt::print("{}\n", GetParam().description);
     for (const std::string& step : result.counterexample->steps) fmt::print("  {}\n", step);
@@ -67,8 +67,9 @@ std::set<std::string> bugs_in(const std::string& directory) {
 
 TEST(InjectedBugs, CatalogMatchesSources) {
   std::set<std::string> in_code = bugs_in("coordinator/state/txn");
+  in_code.merge(bugs_in("coordinator/state/registered"));
   in_code.merge(bugs_in("tests/explore"));
-  // The model has no restores and no memory budget, so only the simulator detects these.
+  // The native model has no restores and no memory budget, so only the simulator detects these.
   for (const char* name :
        {"admits_beyond_state_quota", "epoch_ignored", "restore_presumes_abort", "unnamed_branch_rolls_back"})
     EXPECT_EQ(in_code.erase(name), 1u) << name;

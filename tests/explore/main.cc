@@ -86,14 +86,14 @@ void print_result(const SearchResult& result) {
 }
 
 // Explores the scopes in parallel, and starts no further scope after a violation.
-std::vector<SearchResult> explore_all(const std::vector<Scope>& scopes, std::size_t jobs) {
+std::vector<SearchResult> explore_all(const std::vector<Exploration>& scopes, std::size_t jobs) {
   std::vector<SearchResult> all;
   std::mutex mutex;
   std::atomic<std::size_t> next = 0;
   std::atomic<bool> found = false;
   const auto work = [&] {
     for (std::size_t i = next++; i < scopes.size() && !found; i = next++) {
-      SearchResult result = explore(scopes[i], {});
+      SearchResult result = scopes[i]();
       const std::lock_guard lock(mutex);
       print_result(result);
       found = found || result.counterexample.has_value();
@@ -152,8 +152,8 @@ int run(const Arguments& arguments) {
   make_checks_throw();
   // Every injected bug shows in the quick scopes, which also give the shortest counterexamples.
   const bool small = arguments.quick || !arguments.bug.empty();
-  const auto chosen = small ? quick_scopes() : full_scopes();
-  const std::vector<Scope> scopes(chosen.begin(), chosen.end());
+  std::vector<Exploration> scopes = explorations(false, small);
+  for (const Exploration& scope : explorations(true, small)) scopes.push_back(scope);
   const std::vector<SearchResult> all = explore_all(scopes, arguments.jobs);
   const std::string json = to_json(all, scopes.size(), arguments.bug);
   if (!arguments.json.empty()) std::ofstream(arguments.json) << json << '\n';

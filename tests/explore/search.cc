@@ -5,6 +5,7 @@
 
 #include "tests/explore/invariants.h"
 #include "tests/explore/model.h"
+#include "tests/explore/registered/search.h"
 #include "tests/explore/visited_set.h"
 
 namespace vow::explore {
@@ -115,6 +116,18 @@ class Search {
 
 SearchResult explore(const Scope& scope, const SearchOptions& options) {
   return Search(scope, options).run();
+}
+
+std::vector<Exploration> explorations(bool is_registered, bool is_quick) {
+  std::vector<Exploration> list;
+  if (is_registered) {
+    for (const auto& bounds : is_quick ? registered_model::quick_bounds() : registered_model::full_bounds())
+      list.emplace_back([bounds] { return registered_model::explore(bounds); });
+  } else {
+    for (const Scope& scope : is_quick ? quick_scopes() : full_scopes())
+      list.emplace_back([scope] { return explore(scope, {}); });
+  }
+  return list;
 }
 
 }  // namespace vow::explore

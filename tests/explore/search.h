@@ -39,4 +39,8 @@ struct SearchOptions {
 
 [[nodiscard]] SearchResult explore(const Scope& scope, const SearchOptions& options);
 
+// Returns a function for each scope of the native model or the registered model, which explores that scope.
+using Exploration = std::function<SearchResult()>;
+[[nodiscard]] std::vector<Exploration> explorations(bool is_registered, bool is_quick);
+
 }  // namespace vow::explore

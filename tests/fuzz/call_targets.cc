@@ -140,6 +140,18 @@ add_step {"saga":$xid,"index":0,"step":{"name":"a","value":1},"wait_ms":100}
 add_step {"saga":$xid,"index":0,"step":{"name":"a","call":"hotels/book"},"wait_ms":100}
 end_saga {"saga":$xid,"steps":1,"result":7}
 )",
+      R"(open_session {"process":"p","participant":{"application":"a","connection_id":"1","resources":["db"]}}
+begin_registered {"timeout_ms":2000,"application":"a"}
+register_branch {"xid":$xid,"branch_id":"1","protocol":"at","resource":"db","application":"a","rows":"0123456789abcdef"}
+register_branch {"xid":$xid,"branch_id":"2","protocol":"xa","resource":"db","application":"a"}
+update_branch {"xid":$xid,"branch_id":"2","phase_one":"failed"}
+vote {"xid":$xid,"branch":"a","nonce":1,"resource":"db","vote_kind":"prepared"}
+conclude {"xid":$xid,"commit":false}
+poll {"session":$session,"wait_ms":0}
+report {"session":$session,"reports":[{"xid":$xid,"preparation":{"branch":"-r_0","nonce":1},"action":"rollback","completed":false,"failure":"permanent"}]}
+force {"xid":$xid,"branch":"1","committed":false,"operator_name":"o","reason":"r"}
+
+show_transaction {"xid":$xid})",
       prelude + R"(acquire_lock {"lease":$lease,"number":1,"name":"a","shared":true,"xid":$xid}
 acquire_lock {"lease":$lease,"number":2,"name":"b"}
 acquire_lock {"lease":$lease,"number":3,"name":"a","holding":[2]}

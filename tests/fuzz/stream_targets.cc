@@ -6,10 +6,12 @@
 
 #include "coordinator/api/http/request_parser.h"
 #include "coordinator/api/http/router.h"
+#include "coordinator/api/seata/requests.h"
 #include "coordinator/common/base/random.h"
 #include "coordinator/common/net/frame_reader.h"
 #include "tests/fuzz/sample_calls.h"
 #include "tests/fuzz/target.h"
+#include "tests/support/seata_frames.h"
 
 namespace vow::fuzz {
 namespace {
@@ -31,9 +33,10 @@ struct Frames {
   bool operator==(const Frames&) const = default;
 };
 
-Frames read_frames(const std::vector<std::string_view>& reads, bool pauses) {
+Frames read_frames(const std::vector<std::string_view>& reads, bool pauses,
+                   const net::FrameFormat& format = {}) {
   using Status = net::FrameReader::Status;
-  net::FrameReader reader(max_message_bytes);
+  net::FrameReader reader(max_message_bytes, format);
   Frames frames;
   const auto on_frame = [&](net::Bytes message) {
     frames.messages.emplace_back(message.begin(), message.end());
@@ -71,6 +74,29 @@ bool is_same_request(const http::ParseResult& a, const http::ParseResult& b) {
                     r.keep_alive);
   };
   return fields(a) == fields(b);
+}
+
+// Returns false if the frame or one of its requests is rejected.
+bool translate_seata_frame(std::string_view bytes) {
+  using seata::Type;
+  const auto frame = seata::decode(bytes);
+  if (!frame) return false;
+  std::vector<seata::Response> rejections;
+  for (const seata::Message& message : frame->messages) {
+    if (message.type >= Type::register_initiator || message.type == Type::commit_branch_result ||
+        message.type == Type::rollback_branch_result)
+      continue;
+    const auto request = seata::to_request(message, {.branch_id = 1, .max_rows = 100});
+    if (request) continue;
+    VOW_CHECK(message.type != Type::commit || request.error().status == seata::GlobalStatus::finished,
+              "the client would take a rejected commit for a success");
+    rejections.push_back(request.error());
+  }
+  if (rejections.empty()) return true;
+  const std::string encoded = seata::encode_responses(frame->id, frame->batching, rejections);
+  VOW_CHECK(seata::frame_size(reinterpret_cast<const std::uint8_t*>(encoded.data())) == encoded.size(),
+            "the length of a response is wrong");
+  return false;
 }
 
 const std::string sample_token = "vow_0123456789abcdef_secret";
@@ -143,6 +169,34 @@ Inputs frame_seeds() {
     net::end_frame(stream.append(message), begin);
   }
   return {stream};
+}
+
+bool run_seata_stream(std::string_view input) {
+  if (input.empty()) return false;
+  const net::FrameFormat format{seata::frame_prefix_bytes, seata::frame_size};
+  const Frames frames = read_frames({input.substr(1)}, false, format);
+  VOW_CHECK(frames == read_frames(split_reads(input), true, format), "the frames depend on the split");
+  bool is_accepted = !frames.messages.empty();
+  for (const std::string& frame : frames.messages) is_accepted = translate_seata_frame(frame) && is_accepted;
+  return is_accepted;
+}
+
+Inputs seata_stream_seeds() {
+  namespace client = seata_client;
+  namespace body = client::body;
+  const std::string xid(txn::Xid::text_size, '1');
+  const client::Branch branch{.rows = "account:1,2;stock:a_b", .data = "{}"};
+  const std::vector<std::string> batch{body::register_branch(xid, branch), body::status(xid)};
+  Inputs seeds{'\x05' + client::encode({.kind = client::Kind::heartbeat})};
+  for (const std::string& message :
+       {body::register_initiator("orders", "vgroup=default\n"), body::register_participant("orders", "a,b"),
+        body::begin(), body::commit(xid), body::rollback(xid), body::lock_query("", branch),
+        body::report(xid, 1, client::branch_status::failed, "{}"), body::batch(batch),
+        body::batch(batch, {1, 2}),
+        body::phase_two_result({.type = client::message_type::commit_branch, .xid = xid},
+                               client::branch_status::committed)})
+    seeds.push_back('\x09' + client::encode({.body = message}));
+  return seeds;
 }
 
 // Covers the parser, the router, the headers for credentials and tracing, and the validation of the call.

@@ -25,6 +25,7 @@ struct Target {
   TARGET(json)                   \
   TARGET(json_request)           \
   TARGET(http_request)           \
+  TARGET(seata_stream)           \
   TARGET(call_sequence)          \
   TARGET(peer_frame)             \
   TARGET(discovery_response)     \

@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 
 #include "coordinator/service/saga/saga_view.h"
+#include "coordinator/service/txn/registered_view.h"
 #include "coordinator/service/txn/txn_view.h"
 #include "tests/state/machine/generator.h"
 
@@ -62,6 +63,23 @@ TEST_F(HistoryEntries, PreserveRollbacks) {
     expect_view(Kind::rollback, ended.at_ms, encode_entry(ended), services::to_info(ended));
   }
   EXPECT_THAT(printer_.constant_fields(), ::testing::IsEmpty());
+}
+
+TEST_F(HistoryEntries, PreserveRegisteredTransactionsWithoutTheirData) {
+  registered::Transaction finished;
+  vary("xid", finished.xid);
+  finished.name = "checkout";
+  finished.state = registered::State::rolling_back;
+  finished.conclusion = {
+      5, txn::Reason::requested, "out of stock", {{.branch_id = 7, .reason = "unconfirmed"}}};
+  finished.branches.push_back({registered::Register{.xid = finished.xid,
+                                                    .branch_id = 7,
+                                                    .protocol = registered::Protocol::xa,
+                                                    .resource = "db",
+                                                    .application = "orders",
+                                                    .data = "secret"}});
+  EXPECT_EQ(encode_entry(finished).find("secret"), std::string::npos);
+  expect_view(Kind::registered, 9, encode_entry(finished), services::to_info(finished, 9));
 }
 
 TEST_F(HistoryEntries, PreserveAttempts) {

@@ -5,6 +5,8 @@ vow_library(simulator SIMULATES
     coordinator/access_checker.cc coordinator/client.cc coordinator/database.cc coordinator/initiator.cc coordinator/lock_checker.cc coordinator/lock_client.cc coordinator/outcome_checker.cc coordinator/participant.cc
     coordinator/participant_phase_two.cc coordinator/participant_sagas.cc coordinator/process.cc
     coordinator/participant_recovery.cc coordinator/recovery_checker.cc coordinator/restorer.cc coordinator/saga_checker.cc coordinator/watcher.cc coordinator/wire.cc
+    registered/application.cc registered/branch_store.cc registered/client_checks.cc registered/gateway.cc
+    registered/registered_checker.cc registered/registered_workload.cc
     saga/effect_checker.cc saga/plan.cc saga/response_checks.cc saga/rest_services.cc saga/saga_workload.cc saga/starter.cc saga/worker.cc
     cluster.cc event_queue.cc history.cc host.cc host_loop.cc imaged_log_store.cc ledger.cc linearizability.cc
     log_image.cc memory_medium.cc nemesis.cc network.cc operator.cc options.cc bug_catalog.cc register_machine.cc
@@ -19,6 +21,7 @@ target_link_libraries(vow_sim PRIVATE vow_simulator_injected)
 vow_test(sim_parts
   SOURCES catch_up_test.cc coordinator/database_test.cc coordinator/outcome_checker_test.cc coordinator/process_test.cc event_queue_test.cc ledger_test.cc
     linearizability_test.cc machine_clock_test.cc network_test.cc bug_catalog_test.cc register_machine_test.cc saga/effect_checker_test.cc
+    registered/registered_checker_test.cc
   DEPENDS simulator_injected)
 vow_test(sim_smoke OPTIMIZED SOURCES smoke_test.cc DEPENDS simulator_injected LABELS asan)
 set_tests_properties(sim_smoke PROPERTIES COST 100) # start first: it is the slowest test under sanitizers

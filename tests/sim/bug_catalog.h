@@ -10,7 +10,7 @@ namespace vow::sim {
 
 struct InjectedBug {
   // The scenario that detects the bug. Simulated runs do not reliably reach the `other_tests` bugs, which are
-  // detected by tests/explore (leftover decisions, tombstones), tests/service (delivery) and
+  // detected by tests/explore (leftover records, tombstones, second conclusions), tests/service (delivery) and
   // tests/state/saga.
   enum class Detector : std::uint8_t { registers, transactions, other_tests };
 

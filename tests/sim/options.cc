@@ -117,6 +117,10 @@ Options draw_options(std::uint64_t seed, const Restrictions& restrictions) {
   options.node.raft.write_timeout_ticks = static_cast<std::uint32_t>(random.between(10, 40));
   options.until = restrictions.until;
   options.declares_members = options.kind == ScenarioKind::coordinator && seed % 4 == 3;
+  options.has_registered_workload = options.kind == ScenarioKind::coordinator && seed % 5 < 2;
+  // The leader proposes a rejected record again later, which reorders its proposals.
+  if (options.has_registered_workload && seed % 5 == 0)
+    options.node.max_pending_commands = random.between(6, 16);
   // These faults are survivable only if they are chosen together with each membership change.
   if (options.declares_members) {
     for (const Chaos fault : {Chaos::wipe, Chaos::bit_flip, Chaos::hung_disk, Chaos::forged_terms,
@@ -130,6 +134,7 @@ std::string describe(const Options& options) {
   std::string chaos;
   for (const Chaos fault : options.chaos) chaos += std::string(" ") + to_string(fault);
   if (options.declares_members) chaos += " (declared members)";
+  if (options.has_registered_workload) chaos += " (registered transactions)";
   return fmt::format(
       "{}: {} nodes on {}, tick {} us, election {} ticks, snapshot every {} entries keeping {}, {} clients; "
       "faults:{}",

@@ -104,6 +104,7 @@ struct Options {
   std::size_t nodes = 0;
   bool sqlite = false;
   bool declares_members = false;  // the leader changes the members itself (coordinator/membership_operator.h)
+  bool has_registered_workload = false;  // see tests/sim/registered
   std::set<Chaos> chaos;
   double fault_rate = 1;  // multiplier of the fault frequency
   Time tick = 0;

@@ -10,7 +10,7 @@
 
 namespace vow::sim {
 
-enum class Rare : std::uint8_t {
+enum class Rare : std::uint16_t {
 #define VOW_RARE(name, description) name,
 #include "tests/sim/sometimes.def"
 #undef VOW_RARE

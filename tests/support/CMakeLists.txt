@@ -14,6 +14,9 @@ vow_library(in_process_cluster SOURCES in_process_cluster.cc DEPENDS cli server)
 # A REST service for HTTP steps.
 vow_library(rest_service SOURCES rest_service.cc DEPENDS base certificates)
 
+# A client of the Seata listener.
+vow_library(seata_client SOURCES seata_client.cc seata_frames.cc DEPENDS http_fakes)
+
 # A private PostgreSQL server for a test.
 pkg_check_modules(libpqxx REQUIRED IMPORTED_TARGET libpqxx)
 vow_library(postgres_server

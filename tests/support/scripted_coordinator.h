@@ -17,6 +17,7 @@ namespace vow::testing {
 class ScriptedCoordinator : public services::Coordinator,
                             public services::SessionApi,
                             public services::TxnApi,
+                            public services::RegisteredApi,
                             public services::SagaApi,
                             public services::SagaStartApi,
                             public services::LockApi,
@@ -62,6 +63,7 @@ class ScriptedCoordinator : public services::Coordinator,
 
   services::SessionApi& sessions() override { return *this; }
   services::TxnApi& transactions() override { return *this; }
+  services::RegisteredApi& registered() override { return *this; }
   services::SagaApi& sagas() override { return *this; }
   services::SagaStartApi& saga_starts() override { return *this; }
   services::LockApi& locks() override { return *this; }
@@ -127,6 +129,7 @@ class ScriptedCoordinator : public services::Coordinator,
     done(wire::Empty());
   }
   std::vector<wire::LockInfo> list_locks(const wire::ListLocksRequest&) const override { return {}; }
+  std::vector<wire::RowLockInfo> list_row_locks(const wire::ListLocksRequest&) const override { return {}; }
   Result<services::BeginResponse, Problem> begin(std::uint32_t timeout_s, const std::string&) override {
     return on_begin(timeout_s);
   }
@@ -142,6 +145,32 @@ class ScriptedCoordinator : public services::Coordinator,
                         txn::CallerRole asker) override {
     return on_outcome(xid, preparation, asker);
   }
+  void begin_registered(const wire::BeginRegisteredRequest&,
+                        services::Callback<wire::BeginResponse> done) override {
+    done(wire::BeginResponse());
+  }
+  void register_branch(const wire::RegisterBranchRequest&,
+                       services::Callback<wire::BranchResponse> done) override {
+    done(wire::BranchResponse());
+  }
+  void update_branch(const wire::UpdateBranchRequest&,
+                     services::Callback<wire::BranchResponse> done) override {
+    done(wire::BranchResponse());
+  }
+  void query_rows(const wire::QueryRowsRequest&, services::Callback<wire::BranchResponse> done) override {
+    done(wire::BranchResponse());
+  }
+  void conclude(const wire::ConcludeRequest&, services::Callback<wire::RegisteredStatus> done) override {
+    done(wire::RegisteredStatus());
+  }
+  Result<wire::RegisteredStatus, Problem> registered_status(const wire::RegisteredStatusRequest&) override {
+    return wire::RegisteredStatus();
+  }
+  void undo_retention(const wire::Empty&, services::Callback<wire::UndoRetention> done) override {
+    done(wire::UndoRetention());
+  }
+  void register_vote(const txn::Vote& vote, services::OutcomeCallback done) override { done(on_vote(vote)); }
+  void force_branch(const wire::ForceRequest&, services::Callback<void> done) override { done({}); }
   services::MemberAddresses leader() const override { return leader_addresses; }
 
   // Inspection and admin calls. Subclasses override them as needed.

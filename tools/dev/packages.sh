@@ -25,6 +25,7 @@ packages_of() { # COMMAND
     test) echo "${build[@]}" "${databases[@]}" make ;;
     console-test) echo "${build[@]}" postgresql sqlite3 chromium chromium-driver python3-selenium fonts-inter libnss3-tools openssl ;;
     npm) echo npm ;;
+    java) echo default-jdk-headless maven ;;
     bench) echo "${build[@]}" "${databases[@]}" ;;
     bench_locks) echo etcd-server ;;
     mutate) echo "${build[@]}" "${databases[@]}" python3-venv ;;

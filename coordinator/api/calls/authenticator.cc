@@ -50,6 +50,12 @@ Identity Identity::anonymous(const net::Peer& peer) {
   return {std::make_shared<Caller>(Caller{.address = peer.address})};
 }
 
+Identity Identity::unverified(Caller caller) {
+  if (!access::is_gateway_principal(caller.principal)) return anonymous({.address = caller.address});
+  caller.grant = std::make_shared<access::Grant>(access::gateway_grant(caller.principal));
+  return {std::make_shared<Caller>(std::move(caller))};
+}
+
 std::optional<services::Error> Identity::check(access::Roles roles, std::string_view action) const {
   if (!error && (roles == 0 || caller->has_any(roles))) return std::nullopt;
   if (is_stale)
@@ -124,8 +130,11 @@ Identity Authenticator::authenticate(const net::Peer& peer, std::optional<std::s
 }
 
 Identity Authenticator::accept_forwarded(const net::Peer& peer, Caller asserted) const {
-  const bool is_consistent = access::is_principal(asserted.principal) &&
-                             asserted.principal.starts_with(certificate_kind) == asserted.token_id.empty();
+  const bool is_consistent =
+      access::is_gateway_principal(asserted.principal)
+          ? asserted.token_id.empty()
+          : access::is_principal(asserted.principal) &&
+                asserted.principal.starts_with(certificate_kind) == asserted.token_id.empty();
   // The connection may be older than the expiry of its certificate.
   const bool is_node = peer.is_node && !Caller{.expiry_ms = peer.certificate_expiry_ms}.is_expired(now_ms());
   if (is_node && is_consistent) return refresh(std::move(asserted));
@@ -154,9 +163,11 @@ Identity Authenticator::refresh(Caller caller) const {
                        ? "the token has expired; an admin can create a new one with `vow token create NAME`"
                        : "the client certificate has expired; renew it with `vow cert create-client`");
   }
-  caller.grant = current->find_grant(caller.principal);
-  const bool is_admin =
-      !has_token && options_.admins.contains(caller.principal.substr(certificate_kind.size()));
+  caller.grant = access::is_gateway_principal(caller.principal)
+                     ? std::make_shared<const access::Grant>(access::gateway_grant(caller.principal))
+                     : current->find_grant(caller.principal);
+  const bool is_admin = caller.principal.starts_with(certificate_kind) &&
+                        options_.admins.contains(caller.principal.substr(certificate_kind.size()));
   if (caller.grant == nullptr || is_admin) {
     access::Grant grant = caller.grant ? *caller.grant : access::Grant{caller.principal};
     if (is_admin) grant.roles |= access::bit(access::Role::admin);

@@ -28,6 +28,8 @@ struct Identity {
 
   // Returns the identity of a client if authentication is disabled.
   [[nodiscard]] static Identity anonymous(const net::Peer& peer);
+  // Returns the identity of a Seata client if the cluster has no TLS. Only a gateway principal gets a grant then.
+  [[nodiscard]] static Identity unverified(services::Caller caller);
   // Returns an error unless the caller is authenticated and has one of `roles`; 0 requires none. `action` names the
   // call in the message.
   [[nodiscard]] std::optional<services::Error> check(access::Roles roles, std::string_view action) const;

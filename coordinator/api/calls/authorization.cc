@@ -7,6 +7,7 @@
 #include "coordinator/api/calls/authenticator.h"
 #include "coordinator/common/base/strings.h"
 #include "coordinator/common/types/prepared_name.h"
+#include "coordinator/service/types/routes.h"
 #include "coordinator/state/saga/parser/definition_parser.h"
 
 namespace vow::api {
@@ -47,8 +48,9 @@ Denial Authorizer::check_saga(const std::string& saga) const {
 Denial Authorizer::check_serves(const std::string& resource) const {
   if (grant.may_serve(resource)) return {};
   const char* const flags = grant.has(access::Role::participant) ? "--serves" : "--role participant --serves";
-  return fmt::format("{} may not serve {}; {}", grant.principal, vow::quoted(resource),
-                     grant_remedy(grant.principal, flags, resource));
+  const std::string shown = services::display_resource(resource);
+  return fmt::format("{} may not serve {}; {}", grant.principal, vow::quoted(shown),
+                     grant_remedy(grant.principal, flags, shown));
 }
 
 Denial Authorizer::check_call(const std::string& call) const {
@@ -59,7 +61,9 @@ Denial Authorizer::check_call(const std::string& call) const {
 
 const access::Grant& Authorizer::grant_of(std::string_view owner) const {
   static const access::Grant none;
+  static const access::Grant gateway = access::gateway_grant(access::network_principal);
   if (owner == grant.principal) return grant;
+  if (access::is_gateway_principal(owner)) return gateway;
   const auto it = state.table().grants().find(owner);
   return it == state.table().grants().end() ? none : *it->second;
 }
@@ -73,6 +77,8 @@ Denial Authorizer::authorize(wire::OpenSessionRequest& request) const {
     if (Denial denial = check_serves(step)) return denial;
   for (const std::string& saga : request.sagas)
     if (Denial denial = check_serves(services::saga_resource(saga))) return denial;
+  for (const std::string& resource : request.participant.resources)
+    if (Denial denial = check_serves(resource)) return denial;
   return {};
 }
 
@@ -115,7 +121,8 @@ Denial Authorizer::check_branch(const txn::Xid& xid, const txn::BranchName& bran
   const services::Owner owner = state.transaction_owner(xid);
   if (!owner) return {};
   if (owner->empty()) return "the session in the xid has no principal; begin a new transaction";
-  if (!grant_of(*owner).may_use(resource)) return "the initiator " + cannot_use(*owner, "resource", resource);
+  if (!grant_of(*owner).may_use(resource))
+    return "the initiator " + cannot_use(*owner, "resource", services::display_resource(resource));
   const std::string* const stored = state.branch_resource(xid, branch);
   if (stored == nullptr || *stored == resource || grant.may_serve(*stored)) return {};
   return fmt::format("branch {} belongs to a resource that {} does not serve", branch.view(),
@@ -168,6 +175,29 @@ Denial Authorizer::authorize(services::ReconcileRequest& request) const {
     if (parsed && !may_abort(parsed->xid)) request.protected_xids.insert(parsed->xid);
   }
   return {};
+}
+
+// Registered transactions
+
+// A request with the id of an existing branch changes nothing, so that branch's resource needs no check.
+Denial Authorizer::authorize(wire::RegisterBranchRequest& request) const {
+  return check_branch(to_xid(request.xid), txn::BranchName(), request.resource, txn::SessionNumber());
+}
+
+// The handler proposes no change of a branch that is unknown now. The message omits the resource, which may be secret.
+Denial Authorizer::authorize(wire::UpdateBranchRequest& request) const {
+  const std::string* const resource = state.command_resource(
+      to_xid(request.xid), services::branch_key(static_cast<std::uint64_t>(request.branch_id)));
+  if (resource == nullptr || grant.may_serve(*resource)) return {};
+  return fmt::format("branch {} belongs to a resource that {} does not serve", request.branch_id,
+                     grant.principal);
+}
+
+Denial Authorizer::authorize(wire::QueryRowsRequest& request) const { return check_serves(request.resource); }
+
+Denial Authorizer::authorize(wire::ConcludeRequest& request) const {
+  if (grant.has(access::Role::operator_role)) return {};
+  return check_owner(state.transaction_owner(to_xid(request.xid)), "transaction");
 }
 
 // Sagas

@@ -35,6 +35,11 @@ struct Authorizer {
   [[nodiscard]] Denial authorize(OutcomeQuery& request) const;
   [[nodiscard]] Denial authorize(services::ReconcileRequest& request) const;
 
+  [[nodiscard]] Denial authorize(wire::RegisterBranchRequest& request) const;
+  [[nodiscard]] Denial authorize(wire::UpdateBranchRequest& request) const;
+  [[nodiscard]] Denial authorize(wire::QueryRowsRequest& request) const;
+  [[nodiscard]] Denial authorize(wire::ConcludeRequest& request) const;
+
   [[nodiscard]] Denial authorize(services::StartSagaRequest& request) const;
   [[nodiscard]] Denial authorize(services::SignalRequest& request) const;
   [[nodiscard]] Denial authorize(wire::AddStepRequest& request) const;
@@ -47,6 +52,7 @@ struct Authorizer {
 
   // The role suffices for these requests.
   [[nodiscard]] static Denial authorize(wire::BeginRequest&) { return {}; }
+  [[nodiscard]] static Denial authorize(wire::BeginRegisteredRequest&) { return {}; }
   [[nodiscard]] static Denial authorize(wire::OpenLeaseRequest&) { return {}; }
 
  private:

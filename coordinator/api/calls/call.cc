@@ -21,7 +21,7 @@ void Call::set_caller(const Identity& identity, const std::shared_ptr<AuditLog>&
   context.caller = identity.caller;
   if (identity.caller->grant || is_admin_action) audit_ = audit;
   // `authenticate` is public, but reports whether its token is valid.
-  const bool needs_check = !method.is_public || token != nullptr;
+  const bool needs_check = !method.is_public || credentials != nullptr;
   if (const auto rejection = needs_check ? identity.check(method.roles, method.name) : std::nullopt) {
     const bool has_target = requests_ > 0 && !errors_.contains(0);
     audit->record_rejection(*identity.caller, has_target ? describe(0) : AuditEntry{method.name}, *rejection,

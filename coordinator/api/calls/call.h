@@ -58,10 +58,11 @@ class Call : public std::enable_shared_from_this<Call> {
 
   const Method& method;
   services::RequestContext context;
-  std::size_t request_bytes = 0;          // estimated memory of the decoded requests
-  std::chrono::milliseconds wait{0};      // long-poll time requested by the client
-  bool is_admin_action = false;           // the call is a valid request with an operator's name
-  const std::string* token = nullptr;     // set for `authenticate`
+  std::size_t request_bytes = 0;      // estimated memory of the decoded requests
+  std::chrono::milliseconds wait{0};  // long-poll time requested by the client
+  bool is_admin_action = false;       // the call is a valid request with an operator's name
+  // Set for `authenticate`.
+  const wire::AuthenticateRequest* credentials = nullptr;
   services::PollRequest* poll = nullptr;  // set for poll requests; reading thread only
   CallId id;                              // originating connection
 

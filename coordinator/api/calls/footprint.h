@@ -32,6 +32,8 @@ std::size_t heap_bytes(const T& value) {
 inline std::size_t heap_bytes(const services::PollResponse& response) {
   std::size_t bytes = response.commands.size() * sizeof(services::Command);
   for (const services::Command& command : response.commands) {
+    if (command.branch)
+      bytes += sizeof(wire::BranchTask) + command.branch->data.size() + command.resource.size();
     if (command.step)
       bytes += command.step->input.size() + (command.step->output ? command.step->output->size() : 0);
   }

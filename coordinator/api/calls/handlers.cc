@@ -6,6 +6,7 @@
 #include "coordinator/api/calls/cluster_view.h"
 #include "coordinator/api/calls/typed_call.h"
 #include "coordinator/common/base/endpoint.h"
+#include "coordinator/service/types/routes.h"
 #include "thrift/gen/client/Coordinator.h"
 #include "thrift/gen/client/calls.h"
 
@@ -53,6 +54,18 @@ wire::TokenInfo to_token_info(const access::Token& token) {
   return info;
 }
 
+// The last route can receive the commands of any resource, so it needs a right of its own.
+void add_routes(const wire::RegisteredParticipant& participant, OpenSessionRequest& open) {
+  open.participant_id = static_cast<std::uint64_t>(participant.connection_id);
+  for (const std::string& resource : participant.resources) {
+    open.resources.push_back({.resource = route_name(participant.application, resource)});
+    open.resources.push_back({.resource = route_name(any_route, resource)});
+  }
+  const std::string last_resort = route_name(participant.application, any_route);
+  if (participant.is_last_resort && (!open.caller || open.caller->grant->may_serve(last_resort)))
+    open.resources.push_back({.resource = last_resort});
+}
+
 namespace handlers {
 
 // Without a handler, the reading thread responds directly.
@@ -71,6 +84,10 @@ Result<wire::OpenSessionResponse, Error> open_session(SessionApi& service,
   for (const std::string& step : request.steps) open.resources.push_back({.resource = step});
   for (const std::string& saga : request.sagas)
     open.resources.push_back({.resource = services::saga_resource(saga)});
+  if (request.__isset.participant) {
+    add_routes(request.participant, open);
+    if (context.caller) open.host = context.caller->address.substr(0, context.caller->address.rfind(':'));
+  }
   if (request.__isset.known_epoch) open.known_epoch = request.known_epoch;
   const auto opened = service.open_session(open);
   if (!opened) return Failure{opened.error()};
@@ -123,6 +140,16 @@ auto outcome(TxnApi& service, const OutcomeQuery& request) {
 }
 constexpr auto outcomes = outcome;
 
+// Registered transactions
+
+constexpr auto begin_registered = &RegisteredApi::begin_registered;
+constexpr auto register_branch = &RegisteredApi::register_branch;
+constexpr auto update_branch = &RegisteredApi::update_branch;
+constexpr auto query_rows = &RegisteredApi::query_rows;
+constexpr auto conclude = &RegisteredApi::conclude;
+constexpr auto registered_status = &RegisteredApi::registered_status;
+constexpr auto undo_retention = &RegisteredApi::undo_retention;
+
 // Sagas
 
 constexpr auto add_step = &SagaApi::add_step;
@@ -169,7 +196,10 @@ constexpr auto acquire_lock = &LockApi::acquire_lock;
 constexpr auto release_lock = &LockApi::release_lock;
 constexpr auto revoke_lock = &LockApi::revoke_lock;
 auto list_locks(Coordinator& coordinator, const wire::ListLocksRequest& request) {
-  return make_list(coordinator, &wire::ListLocksResponse::locks, coordinator.status().list_locks(request));
+  auto list =
+      make_list(coordinator, &wire::ListLocksResponse::locks, coordinator.status().list_locks(request));
+  list.row_locks = coordinator.status().list_row_locks(request);
+  return list;
 }
 
 // Status and history
@@ -229,9 +259,12 @@ void admin_rollback(TxnApi& service, const wire::AdminRollbackRequest& request, 
   service.rollback({.xid = to_xid(request.xid), .reason = reason.substr(0, max_reason_bytes)},
                    std::move(done));
 }
-void force(AdminApi& service, const wire::ForceRequest& request, Callback<void> done) {
-  service.force(to_xid(request.xid), *txn::BranchName::parse(request.branch), request.committed,
-                {.operator_name = request.operator_name, .reason = request.reason}, std::move(done));
+void force(Coordinator& coordinator, const wire::ForceRequest& request, Callback<void> done) {
+  const txn::Xid xid = to_xid(request.xid);
+  if (xid.is_registered()) return coordinator.registered().force_branch(request, std::move(done));
+  coordinator.admin().force(xid, *txn::BranchName::parse(request.branch), request.committed,
+                            {.operator_name = request.operator_name, .reason = request.reason},
+                            std::move(done));
 }
 // The loop runs only once the node has a cluster. Before that, the HTTP server passes the call to discovery.
 wire::Empty init_cluster(Coordinator&, const wire::InitClusterRequest&) { return {}; }

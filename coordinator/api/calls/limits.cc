@@ -29,7 +29,7 @@ bool is_state(const std::string& text) {
   for (const txn::Verdict verdict :
        {txn::Verdict::committed, txn::Verdict::nothing_to_commit, txn::Verdict::forgotten})
     if (text == name(verdict)) return true;
-  return false;
+  return text == "in_doubt";  // of a registered transaction
 }
 
 bool is_number_within_limits(const Field& field, std::int64_t number, ValidationError& error) {

@@ -9,6 +9,7 @@
 #include "coordinator/api/calls/footprint.h"
 #include "coordinator/api/calls/json.h"
 #include "coordinator/api/calls/wire.h"
+#include "coordinator/service/types/routes.h"
 
 namespace vow::api {
 
@@ -24,7 +25,9 @@ std::string describe_target(const Request& request) {
       } else if constexpr (std::is_integral_v<T>) {
         if (!field.name.ends_with("_ms")) parts.push_back(fmt::format("{}={}", field.name, value));
       } else if constexpr (std::is_same_v<T, std::string>) {
-        if (field.check) parts.push_back(fmt::format("{}={}", field.name, value));
+        if (field.check)
+          parts.push_back(fmt::format("{}={}", field.name,
+                                      field.name == "resource" ? services::display_resource(value) : value));
       } else if constexpr (std::is_same_v<T, std::vector<std::string>>) {
         if (field.check && !value.empty())
           parts.push_back(fmt::format("{}={}", field.name, fmt::join(value, ",")));
@@ -71,6 +74,7 @@ Service service_of(services::Coordinator& coordinator) {
   } else {
     static_assert(method.is_leader_only, "the call needs the annotation leader_only in thrift/client.thrift");
     if constexpr (std::is_same_v<Service, SessionApi&>) return coordinator.sessions();
+    if constexpr (std::is_same_v<Service, RegisteredApi&>) return coordinator.registered();
     if constexpr (std::is_same_v<Service, SagaApi&>) return coordinator.sagas();
     if constexpr (std::is_same_v<Service, SagaStartApi&>) return coordinator.saga_starts();
     if constexpr (std::is_same_v<Service, LockApi&>) return coordinator.locks();
@@ -97,7 +101,7 @@ class TypedCall final : public Call {
  public:
   explicit TypedCall(std::size_t requests) : Call(method_info, requests) {
     if constexpr (is_batch) exchanges_.resize(requests);
-    if constexpr (std::is_same_v<Request, wire::AuthenticateRequest>) token = &exchanges_[0].request.token;
+    if constexpr (std::is_same_v<Request, wire::AuthenticateRequest>) credentials = &exchanges_[0].request;
   }
 
   static std::shared_ptr<Call> from_thrift(Protocol& from, bool is_denied) {
@@ -199,6 +203,14 @@ class TypedCall final : public Call {
     }
   }
 
+  // Returns the callback that completes a request.
+  auto responder(const services::Coordinator& coordinator, std::size_t index) {
+    return services::with_context(&context,
+                                  [this, alive = shared_from_this(), &coordinator, index](auto result) {
+                                    this->store_result(coordinator, index, std::move(result));
+                                  });
+  }
+
   void dispatch(services::Coordinator& coordinator, std::size_t index) override {
     if constexpr (!std::is_null_pointer_v<decltype(handler)>) {
       auto& service = service_of<decltype(receiver_of(handler)), method_info>(coordinator);
@@ -206,15 +218,17 @@ class TypedCall final : public Call {
       using Service = decltype(service);
       Request&& request = std::move(exchanges_[index].request);
       const services::RequestContext& origin = context;
+      // A handler with a callback would make every native vote allocate one.
+      if constexpr (std::is_same_v<Request, txn::Vote>) {
+        if (request.xid.is_registered() && coordinator.is_leader())
+          return coordinator.registered().register_vote(request, responder(coordinator, index));
+      }
       if constexpr (std::is_invocable_v<Handler, Service, Request>) {
         store_result(coordinator, index, std::invoke(handler, service, std::move(request)));
       } else if constexpr (std::is_invocable_v<Handler, Service, Request, decltype(origin)>) {
         store_result(coordinator, index, std::invoke(handler, service, std::move(request), origin));
       } else {
-        auto done =
-            with_context(&origin, [this, alive = shared_from_this(), &coordinator, index](auto result) {
-              this->store_result(coordinator, index, std::move(result));
-            });
+        auto done = responder(coordinator, index);
         if constexpr (std::is_invocable_v<Handler, Service, Request, decltype(done)>)
           std::invoke(handler, service, std::move(request), std::move(done));
         else

@@ -89,6 +89,18 @@ Result<services::SignalRequest, std::string> read_signal(auto& from, services::S
   return to;
 }
 
+// Replaces the second half of each row hash with a digest of the resource. The caller chooses the hashes, but can then
+// address only the rows of the resource for which it is authorized.
+template <class Request>
+Result<Request, std::string> bind_rows(Request& from) {
+  constexpr std::size_t hash_bytes = sizeof(registered::RowHash), half = hash_bytes / 2;
+  if (from.rows.size() % hash_bytes != 0)
+    return Failure{fmt::format("rows: expected hashes of 16 bytes each, got {} bytes", from.rows.size())};
+  const std::string digest = from.rows.empty() ? std::string() : sha256(from.resource);
+  for (std::size_t at = half; at < from.rows.size(); at += hash_bytes) digest.copy(&from.rows[at], half);
+  return std::move(from);
+}
+
 }  // namespace
 
 txn::Xid to_xid(const std::string& text) { return txn::parse_xid(text).value_or(txn::Xid()); }
@@ -172,6 +184,22 @@ Result<services::SignalRequest, std::string> from_wire(wire::SignalSagaByKeyRequ
                             .principal = from.principal});
 }
 
+Result<wire::RegisterBranchRequest, std::string> from_wire(wire::RegisterBranchRequest& from) {
+  if (from.protocol != wire::BranchProtocol::at && !from.rows.empty())
+    return Failure{std::string("rows: only an AT branch locks rows")};
+  return bind_rows(from);
+}
+
+Result<wire::QueryRowsRequest, std::string> from_wire(wire::QueryRowsRequest& from) {
+  return bind_rows(from);
+}
+
+Result<wire::ForceRequest, std::string> from_wire(wire::ForceRequest& from) {
+  if (to_xid(from.xid).is_registered() || txn::BranchName::parse(from.branch)) return std::move(from);
+  return Failure{"branch: expected a branch name of 1 to 10 characters from a-z, 0-9, _ and -, got " +
+                 vow::quoted(from.branch)};
+}
+
 Result<OutcomeQuery, std::string> from_wire(wire::OutcomeRequest& from) {
   if (from.__isset.branch != from.__isset.nonce)
     return Failure{fmt::format("{}: expected both branch and nonce, or neither, got only the other",
@@ -205,7 +233,8 @@ Result<Reports, std::string> from_wire(wire::ReportRequest& from) {
                           .error = item.error.substr(0, max_error_bytes),
                           .reassign = item.reassign,
                           .refused = item.refused,
-                          .output = std::move(item.output)});
+                          .output = std::move(item.output),
+                          .failure = item.__isset.failure ? item.failure : wire::BranchFailure::retryable});
   }
   return to;
 }
@@ -225,6 +254,7 @@ wire::PollResponse to_wire(const services::PollResponse& from) {
     command.preparation.nonce = number(key.nonce.value());
     command.resource = item.resource;
     command.attempt = static_cast<std::int32_t>(item.attempt & 0x7fffffff);
+    if (item.branch) command.__set_registered(*item.branch);
     if (item.run) {
       command.__isset.run = true;
       command.run.saga = item.run->saga;

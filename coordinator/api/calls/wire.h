@@ -30,6 +30,9 @@ Result<services::ReconcileRequest, std::string> from_wire(wire::ReconcileRequest
 Result<services::StartSagaRequest, std::string> from_wire(wire::StartSagaRequest& from);
 Result<services::SignalRequest, std::string> from_wire(wire::SignalSagaRequest& from);
 Result<services::SignalRequest, std::string> from_wire(wire::SignalSagaByKeyRequest& from);
+Result<wire::RegisterBranchRequest, std::string> from_wire(wire::RegisterBranchRequest& from);
+Result<wire::QueryRowsRequest, std::string> from_wire(wire::QueryRowsRequest& from);
+Result<wire::ForceRequest, std::string> from_wire(wire::ForceRequest& from);
 // Other requests are passed to their handler unchanged.
 template <class T>
 Result<T, std::string> from_wire(T& from) {

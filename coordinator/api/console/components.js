@@ -1,7 +1,7 @@
 // Components shared by the pages.
 import { queryString } from "./cluster.js";
 import { h } from "./dom.js";
-import { state } from "./format.js";
+import { pluralize, state } from "./format.js";
 
 // Returns the URL of a view.
 export const view = (path, query = {}) => `#/${path}${queryString(query)}`;
@@ -20,6 +20,10 @@ export function linkTo(kind, id) {
 
 export const searchLink = (term) => h("a", { href: view("search", { q: term }) }, untrusted(term));
 export const labelLinks = (labels) => labels.length > 0 && h("span", labels.map((label) => [searchLink(label), " "]));
+
+// Shows the global row locks of a branch.
+export const lockedRows = ({ locked_rows, row_summary }) =>
+  locked_rows > 0 && h("span", untrusted(row_summary), ` (${pluralize(locked_rows, "row")})`);
 
 // Shows a saga's activity, or else its state. Sleeping and waiting are normal, so they get no warning.
 export function sagaTag(saga) {

@@ -16,12 +16,12 @@ const hasError = (parts) => parts.some((item) => item.last_error);
 const transactions = {
   kind: "transaction",
   openFields: {
-    state: ["State", choices("open", "preparing", "deciding", "committing", "rolling_back")],
+    state: ["State", choices("open", "preparing", "deciding", "committing", "rolling_back", "in_doubt")],
     resource: ["Resource"],
     label: ["Label"],
   },
   openColumns: {
-    State: (row) => tag(state(row.state), hasError(row.branches) ? "critical" : ""),
+    State: (row) => tag(state(row.state), hasError(row.branches) || row.state === "in_doubt" ? "critical" : ""),
     Resources: resourcesOf,
   },
   endedStates: choices("committed", "rolled_back", "forced"),

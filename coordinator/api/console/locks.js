@@ -1,9 +1,9 @@
-// Locks page: hot rows, named locks with their holders and waiters, and resolved deadlocks.
+// Locks page: hot rows, named locks and global row locks with their holders, and resolved deadlocks.
 import { button } from "./actions.js";
 import { callApi, hasRole, store, now } from "./cluster.js";
 import { h } from "./dom.js";
-import { duration, number, time } from "./format.js";
-import { filters, linkTo, untrusted, section, table, tag, view } from "./components.js";
+import { duration, number, state, time } from "./format.js";
+import { filters, linkTo, lockedRows, untrusted, section, table, tag, view } from "./components.js";
 
 const limit = 50;
 const maxQueueRows = 5;
@@ -55,6 +55,14 @@ const lockColumns = {
       ? `${number(row.omitted)} more holders or waiters`
       : requests(row.queue.filter(isWaiter), row.omitted),
 };
+const rowLockColumns = {
+  Resource: (row) => untrusted(row.resource),
+  Rows: lockedRows,
+  "Held by": (row) => [linkTo("transactions", row.xid), " ", untrusted(row.name)],
+  Application: (row) => untrusted(row.application),
+  State: (row) => tag(state(row.state), row.state === "open" ? "" : "warning"),
+  "#Age": (row) => duration(now() - row.start_time_ms),
+};
 const hotRowColumns = {
   Resource: (row) => untrusted(row.resource),
   "Waiting for": (row) => untrusted(row.row) || "a lock in an application statement, or a connection",
@@ -70,9 +78,10 @@ const deadlockColumns = {
 
 export function locksPage(query) {
   let locks;
+  let rowLocks = [];
   return {
     async load() {
-      ({ locks } = await callApi("locks", { prefix: query.prefix, limit }));
+      ({ locks, row_locks: rowLocks } = await callApi("locks", { prefix: query.prefix, limit }));
     },
     draw() {
       const { is_leader, hot_rows, deadlocks } = store.status;
@@ -90,10 +99,16 @@ export function locksPage(query) {
         ),
         section(
           "Named locks",
-          filters(query, { prefix: ["Name prefix"] }, (entered) => view("locks", entered)),
+          filters(query, { prefix: ["Prefix"] }, (entered) => view("locks", entered)),
           table(locks, columns, query.prefix ? "No matching locks." : "No locks are held."),
           h("p.remark", locks?.length === limit && `Showing the first ${limit}. Filter by name to see others.`),
         ),
+        rowLocks.length > 0 &&
+          section(
+            "Global row locks",
+            table(rowLocks, rowLockColumns),
+            h("p.remark", rowLocks.length === limit && `Showing the oldest ${limit}. Filter by resource or table to see others.`),
+          ),
         section("Resolved deadlocks", table(deadlocks, deadlockColumns, none("None under this leader."))),
       ];
     },

@@ -4,12 +4,12 @@ import { now } from "./cluster.js";
 import { h } from "./dom.js";
 import { capitalize, cause, duration, state, time, blockedOn } from "./format.js";
 import { Lookup } from "./history.js";
-import { definitionList, labelLinks, quote, untrusted, section, table, tag } from "./components.js";
+import { definitionList, labelLinks, lockedRows, quote, untrusted, section, table, tag } from "./components.js";
 import { Matches, matchTable } from "./search.js";
 import { timeline } from "./timeline.js";
 
 const isEnding = (tx) => ["committing", "rolling_back"].includes(tx.state);
-const isActive = (tx) => isEnding(tx) || ["open", "preparing", "deciding"].includes(tx.state);
+const isActive = (tx) => isEnding(tx) || ["open", "preparing", "deciding", "in_doubt"].includes(tx.state);
 const commits = (tx) => tx.state.startsWith("commit");
 const holdsWork = (branch) => ["enlisted", "preparing", "prepared"].includes(branch.state);
 
@@ -32,6 +32,7 @@ function barsOf(tx, branch) {
 function summary(tx) {
   const outcome = commits(tx) ? "Committed. " : cause(tx) && ["Not committed: ", untrusted(cause(tx)), ". "];
   if (tx.reason === "history_lost") return "The outcome is unknown, because a restore lost its history. See `vow recover list`.";
+  if (tx.state === "in_doubt") return "It was open in a restored backup, and keeps its locks. See `vow recover list`.";
   if (tx.state === "forgotten") return "The outcome is no longer retained.";
   return [outcome, tx.blocked_on && ["Waiting for ", untrusted(blockedOn(tx)), "."]];
 }
@@ -70,8 +71,14 @@ function details(tx, attempts) {
   const after = (ms) => ms > 0 && duration(ms - tx.start_time_ms);
   const errors = tx.branches.map((branch) => branch.last_error && quote(`${branch.resource}: ${branch.last_error}`));
   const rows = tx.branches.map((branch) => ({ label: branch.resource, bars: barsOf(tx, branch) }));
+  const registered = tx.branches.some((branch) => branch.protocol) && {
+    Mode: (row) => (row.protocol === "vow" ? "Vow SDK" : row.protocol.toUpperCase()),
+    Application: (row) => untrusted(row.application),
+    "Locked rows": lockedRows,
+  };
   const branches = {
     Resource: (row) => untrusted(row.resource),
+    ...registered,
     Branch: (row) => h("span.id", row.branch),
     State: (row) => (row.last_error ? tag(`${row.state}, failing`, "critical") : tag(state(row.state))),
     "#Voted after": (row) => after(row.voted_ms),

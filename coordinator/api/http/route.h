@@ -28,6 +28,15 @@ struct DeferredResponse {
 };
 using RouteResult = std::variant<Response, DeferredResponse>;
 
+// The routes of a port that serves another protocol than Vow's API.
+class Routes {
+ public:
+  virtual ~Routes() = default;
+  // Runs on the server thread. `done` completes a deferred response, and may be called on any thread.
+  [[nodiscard]] virtual RouteResult dispatch(const Request& request, const Target& target,
+                                             std::function<void()> done) = 0;
+};
+
 // Path and query parameters.
 using Parameters = std::vector<std::pair<std::string, std::string>>;
 

@@ -111,6 +111,7 @@ RouteResult Router::dispatch(const Request& request, api::Identity identity, std
                              RouteLabels& labels) {
   auto target = parse_target(request.target);
   if (!target.ok()) return error_response(Code::invalid, target.error());
+  if (options_.routes != nullptr) return options_.routes->dispatch(request, *target, std::move(done));
   // Load balancers probe with any Host, and the probes reveal only the node's health.
   const bool is_probe = target->segments == std::vector<std::string>{"livez"} ||
                         target->segments == std::vector<std::string>{"readyz"};

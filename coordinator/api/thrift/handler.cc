@@ -40,6 +40,10 @@ struct Incoming {
 
 using CallPtr = std::shared_ptr<api::Call>;
 
+services::Caller asserted_caller(const wire::AuthenticateRequest& request) {
+  return {.principal = request.principal, .address = request.client_address};
+}
+
 struct ConnectionState {
   CallId id;
   api::Identity identity;
@@ -54,9 +58,14 @@ struct ConnectionState {
       identity.reject_connection("client.max_connections", *options.budget);
   }
 
-  void authenticate(net::Io& io, const HandlerOptions& options, std::optional<std::string_view> token) {
-    access_version = options.authenticator->version();
-    set_identity(io, options, options.authenticator->authenticate(*io.peer(id), token));
+  void authenticate(net::Io& io, const HandlerOptions& options, const wire::AuthenticateRequest* request) {
+    const api::Authenticator& authenticator = *options.authenticator;
+    access_version = authenticator.version();
+    const auto token = request ? std::optional<std::string_view>(request->token) : std::nullopt;
+    set_identity(io, options,
+                 request && request->__isset.principal
+                     ? authenticator.accept_forwarded(*io.peer(id), asserted_caller(*request))
+                     : authenticator.authenticate(*io.peer(id), token));
     if (!identity.error) rejected_at_ms = 0;
   }
 
@@ -100,13 +109,19 @@ struct Handler::PerIo {
   bool has_expensive_in_flight = false;
   std::uint64_t expensive_paused_until_ms = 0;
 
-  // Brings the identity of a connection up to date for a call. `token` is set for `authenticate`.
+  // Brings the identity of a connection up to date for a call. `credentials` is set for `authenticate`.
   static void identify(net::Io& io, ConnectionState& state, const api::Method& method,
-                       const std::string* token, const HandlerOptions& options) {
-    if (!options.authenticator) return;
-    if (token != nullptr) state.authenticate(io, options, *token);
+                       const wire::AuthenticateRequest* credentials, const HandlerOptions& options) {
+    if (!options.authenticator) {
+      // Every client has all rights, so an asserted identity can only reduce them.
+      if (credentials != nullptr && credentials->__isset.principal)
+        state.identity = api::Identity::unverified(asserted_caller(*credentials));
+      return;
+    }
+    if (credentials != nullptr) state.authenticate(io, options, credentials);
     const bool has_ended = !state.refresh(io, options);
-    const bool is_rejected = state.identity.error && (has_ended || !method.is_public || token != nullptr);
+    const bool is_rejected =
+        state.identity.error && (has_ended || !method.is_public || credentials != nullptr);
     if (is_rejected && state.rejected_at_ms == 0) state.rejected_at_ms = options.authenticator->now_ms();
   }
   // A rejected client gets a second to read its responses, which explain the cause.
@@ -199,7 +214,7 @@ void Handler::on_start(const std::vector<std::shared_ptr<net::Io>>& ios) {
 void Handler::on_open(net::Io& io, const CallId& connection) {
   ConnectionState& state = shared_->per_io[io.index()]->connections[connection.connection];
   state.id = connection;
-  if (options_.authenticator) return state.authenticate(io, options_, std::nullopt);
+  if (options_.authenticator) return state.authenticate(io, options_, nullptr);
   state.identity = api::Identity::anonymous(*io.peer(connection));
 }
 
@@ -234,7 +249,7 @@ std::string Handler::call(net::Io& io, CallId id, net::Bytes message) {
   CallPtr& call = incoming.call;
   call->id = id;
   if (call->size() > 1) (void)slot.count_request(call->size() * net::ConnectionSlot::min_request_bytes);
-  if (method.is_public) PerIo::identify(io, connection, method, call->token, options_);
+  if (method.is_public) PerIo::identify(io, connection, method, call->credentials, options_);
   call->set_caller(connection.identity, options_.audit);
   call->context.cancellation = connection.cancellation.get_token();
   if (!options_.allow_admin && call->is_admin_action && !call->is_complete()) {

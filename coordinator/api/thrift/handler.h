@@ -10,8 +10,8 @@
 // sessions that polled over it are reported as disconnected. Calls may outlive their connection and this object;
 // their responses are then dropped.
 //
-// The calls of a connection share one identity: its certificate, or the token of its last `authenticate` call. A
-// connection is closed about a second after that identity has become invalid or was rejected.
+// The calls of a connection share one identity: its certificate, or the token of its last `authenticate` call, or the
+// principal that a member asserts in that call. A connection is closed about a second after that identity has become invalid or was rejected.
 #pragma once
 
 #include <memory>

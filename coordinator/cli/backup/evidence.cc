@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "coordinator/cli/inspect/seata_branches.h"
 #include "coordinator/history/entries.h"
 #include "coordinator/history/files.h"
 #include "coordinator/state/saga/records.h"
@@ -25,9 +26,9 @@ DatabaseRows read_rows(const Databases& databases, std::vector<std::string>& gap
   std::set<std::string> seen;  // a server lists the branches of all its databases
   for (const auto& database : databases) {
     const auto add_finished = [&](std::vector<FoundBranch>& to, const std::vector<FinishedBranch>& from) {
-      if (from.size() == max_listed_branches)
+      if (from.size() >= max_listed_branches)
         gaps.push_back(fmt::format(
-            "only the newest {} rows of vow_branch in {} were searched; query the table for each xid",
+            "only the newest {} finished branches in {} were searched; query the tables for each xid",
             from.size(), database->redacted_url()));
       for (const FinishedBranch& row : from)
         to.push_back({row.id, row.committed ? "committed" : "cancelled", database->redacted_url()});
@@ -35,7 +36,7 @@ DatabaseRows read_rows(const Databases& databases, std::vector<std::string>& gap
     with_database("read a database", *database, [&] {
       for (const PreparedBranch& branch : database->prepared())
         if (seen.insert(branch.id.name()).second)
-          rows.prepared.push_back({branch.id, "prepared", database->redacted_url()});
+          rows.prepared.push_back({branch.id, "prepared", database->redacted_url(), branch.is_undo_record()});
       add_finished(rows.finished, database->finished(max_listed_branches));
       add_finished(rows.steps, database->saga_steps());
     });
@@ -48,13 +49,20 @@ void add_commits(std::string_view entries, bool has_decisions, std::map<std::str
     const auto decoded = history::decode_entry(entry);
     const auto* const info = decoded ? std::get_if<wire::TransactionInfo>(&*decoded) : nullptr;
     const auto found = info != nullptr ? transactions.find(info->xid) : transactions.end();
-    if (found == transactions.end() || info->state != "committed") continue;
+    if (found == transactions.end()) continue;
+    // Only the rollback of a registered transaction is a replicated decision.
+    const bool is_registered = txn::parse_xid(info->xid)->is_registered();
+    found->second.has_logged_rollback |= is_registered && info->state == "rolled_back";
+    if (info->state != "committed") continue;
     const bool is_forced = info->reason == txn::name(txn::Reason::forced);
-    if (!is_forced && !has_decisions) continue;
+    if (!is_forced && !has_decisions && !is_registered) continue;
     found->second.is_forced_commit |= is_forced;
     auto& named = is_forced ? found->second.forced : found->second.decided.emplace();
-    for (const wire::BranchInfo& branch : info->branches)
-      named.push_back({info->xid, branch.branch, static_cast<std::uint64_t>(branch.nonce)});
+    for (const wire::BranchInfo& branch : info->branches) {
+      // In a forced outcome, the nonce 0 excludes a branch. Otherwise it identifies one of Seata's.
+      if (branch.nonce != 0 || (is_forced && branch.protocol.empty()))
+        named.push_back({info->xid, branch.branch, static_cast<std::uint64_t>(branch.nonce)});
+    }
   }
 }
 
@@ -104,19 +112,29 @@ std::string InDoubt::commit_evidence() const {
   return committed == branches.end() ? "" : fmt::format("branch {} has committed", committed->id.branch);
 }
 
+std::string InDoubt::rollback_evidence() const {
+  if (has_logged_rollback) return "an old member's history has the rollback";
+  for (const FoundBranch& found : branches) {
+    if (found.state == "cancelled" && is_seata_branch(found.id))
+      return fmt::format("branch {} has rolled back", found.id.branch);
+  }
+  return {};
+}
+
 std::vector<preparation> InDoubt::preparations_to_commit(const std::vector<preparation>& chosen) const {
   std::map<std::string, preparation> named;
   for (const preparation& id : chosen) named.emplace(id.branch, id);
   for (const preparation& id : forced) named.emplace(id.branch, id);
   for (const preparation& id : decided.value_or(std::vector<preparation>())) named.emplace(id.branch, id);
   for (const FoundBranch& found : branches) {
+    if (is_seata_branch(found.id)) continue;
     if (found.state == "committed") named.emplace(found.id.branch, found.id);
     // The decision is complete, so a branch that it does not list is excluded.
     if (decided) named.emplace(found.id.branch, preparation{found.id.xid, found.id.branch, 0});
   }
   std::map<std::string, preparation> unproven;
   for (const FoundBranch& found : branches) {
-    if (found.state != "prepared" || named.contains(found.id.branch)) continue;
+    if (found.state != "prepared" || is_seata_branch(found.id) || named.contains(found.id.branch)) continue;
     const auto [other, is_first] = unproven.emplace(found.id.branch, found.id);
     if (!is_first)
       throw CommandFailed(
@@ -131,17 +149,21 @@ std::vector<preparation> InDoubt::preparations_to_commit(const std::vector<prepa
 }
 
 Evidence collect_evidence(const Databases& databases, const std::vector<std::string>& directories,
-                          OutcomeQuerier& cluster) {
+                          const std::vector<std::string>& frozen, OutcomeQuerier& cluster) {
   Evidence evidence;
+  for (const std::string& xid : frozen) evidence.transactions[xid].is_frozen = true;
   DatabaseRows rows = read_rows(databases, evidence.gaps);
   std::vector<preparation> ids;
   for (const FoundBranch& branch : rows.prepared) ids.push_back(branch.id);
   const std::vector<Outcome> outcomes = cluster.outcomes(ids);
   for (std::size_t i = 0; i < ids.size(); ++i) {
     if (outcomes[i] == Outcome::undetermined)
-      throw CommandFailed({"cannot determine the outcome of " + ids[i].name(), "", "the leader is changing",
-                           "Retry in a few seconds.", "VOW-4001"});
-    if (outcomes[i] == Outcome::committed) evidence.committing.push_back(ids[i]);
+      throw CommandFailed({"cannot determine the outcome of " + branch_label(ids[i]), "",
+                           "the leader is changing", "Retry in a few seconds.", "VOW-4001"});
+    if (outcomes[i] == Outcome::committed && !rows.prepared[i].is_undo_record)
+      evidence.committing.push_back(ids[i]);
+    if (outcomes[i] == Outcome::rolled_back && is_seata_branch(ids[i]))
+      evidence.rolling_back.push_back(ids[i]);
     if (outcomes[i] == Outcome::history_lost)
       evidence.transactions[ids[i].xid].branches.push_back(rows.prepared[i]);
   }

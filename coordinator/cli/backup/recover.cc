@@ -10,6 +10,7 @@
 #include "coordinator/cli/commands/flags.h"
 #include "coordinator/cli/format/table.h"
 #include "coordinator/cli/format/time.h"
+#include "coordinator/cli/inspect/seata_branches.h"
 #include "coordinator/state/saga/records.h"
 
 namespace vow::cli {
@@ -26,11 +27,28 @@ struct RecoverFlags {
   bool holders_stopped = false;
 };
 
+// Returns the registered transactions that were open in the backup.
+std::vector<std::string> frozen_transactions(const Client& client) {
+  std::vector<std::string> frozen;
+  wire::ListTransactionsRequest request;
+  request.__set_state("in_doubt");
+  request.unfinished = true;
+  request.limit = 1'000;
+  while (true) {
+    const auto page = client.call_leader("cannot list transactions", calls::list_transactions, request);
+    if (page->transactions.empty()) return frozen;
+    for (const wire::TransactionInfo& transaction : page->transactions) frozen.push_back(transaction.xid);
+    request.__set_after(frozen.back());
+  }
+}
+
 Evidence find_evidence(const Context& context, const RecoverFlags& flags) {
   const Databases databases = open_databases(context, flags.databases);
   const Client client = context.client();
   OutcomeQuerier cluster(client.client_addresses("cannot query the cluster"), client.credentials());
-  Evidence evidence = collect_evidence(databases, flags.histories, cluster);
+  Evidence evidence = collect_evidence(databases, flags.histories, frozen_transactions(client), cluster);
+  // The rows that were not read may belong to further transactions in doubt.
+  evidence.is_truncated = report_truncated_tables(context, databases);
   if (!evidence.transactions.empty())
     for (const std::string& gap : evidence.gaps)
       context.report({"the evidence is incomplete", "", gap, "", "VOW-4034"});
@@ -92,16 +110,21 @@ struct RecoveryListing {
   }
 
   void add_transaction(const std::string& xid, const InDoubt& transaction) {
-    const std::string proof = transaction.commit_evidence();
+    const bool commits = !transaction.commit_evidence().empty();
+    const std::string proof = commits ? transaction.commit_evidence() : transaction.rollback_evidence();
     text += fmt::format("Transaction {}, begun {}\n", xid,
                         ago(static_cast<std::int64_t>(txn::parse_xid(xid)->begin_ms)));
-    const auto rows = add_rows(transaction.branches, [](const preparation& id) { return id.name(); });
+    if (transaction.is_frozen)
+      text += "  It was open in the backup. `vow tx show` lists its branches at that time.\n";
+    const auto rows = add_rows(transaction.branches, branch_label);
     text += proof.empty()
                 ? "  No proof of a commit. Search the databases' logs for other branches before you roll "
                   "back (docs/runbooks/restore.md).\n\n"
-                : fmt::format("  Commit it: {}.\n\n", proof);
+                : fmt::format("  {}: {}.\n\n", commits ? "Commit it" : "Roll it back", proof);
     transactions.add(json_object({{"xid", xid},
-                                  {"conclusion", std::string(proof.empty() ? "no_proof" : "commit")},
+                                  {"conclusion", std::string(proof.empty() ? "no_proof"
+                                                             : commits     ? "commit"
+                                                                           : "rollback")},
                                   {"evidence", proof},
                                   {"branches", rows}}));
   }
@@ -157,7 +180,8 @@ Exit list_in_doubt(const Context& context, const RecoverFlags& flags) {
         "Resolve each with: vow recover resolve XID --commit|--rollback --db URL... --reason TEXT\n";
   context.print(json_object({{"transactions", listing.transactions}, {"sagas", listing.sagas}}),
                 listing.text);
-  return evidence.transactions.empty() && suspended.empty() ? Exit::ok : Exit::degraded;
+  const bool is_clear = evidence.transactions.empty() && suspended.empty() && !evidence.is_truncated;
+  return is_clear ? Exit::ok : Exit::degraded;
 }
 
 std::vector<preparation> chosen_preparations(const RecoverFlags& flags) {
@@ -182,13 +206,17 @@ Exit resolve_in_doubt(const Context& context, const RecoverFlags& flags) {
   const bool is_manual =
       !chosen.empty() && flags.databases.urls.empty() && context.variable("VOW_DB").empty();
   const InDoubt transaction = is_manual ? InDoubt() : find_evidence(context, flags).transactions[flags.xid];
-  if (transaction.branches.empty() && chosen.empty())
+  if (transaction.branches.empty() && chosen.empty() && !transaction.is_frozen)
     throw CommandFailed({error_prefix, "", "the databases hold no branch of it that is in doubt",
                          "See `vow recover list` and `vow tx show`.", "VOW-4034"});
   if (flags.rollback && !transaction.commit_evidence().empty())
     throw CommandFailed({error_prefix, "",
                          "it must not be rolled back, because " + transaction.commit_evidence(),
                          "Resolve it with --commit.", "VOW-4034"});
+  if (flags.commit && transaction.commit_evidence().empty() && !transaction.rollback_evidence().empty())
+    throw CommandFailed({error_prefix, "",
+                         "it must not be committed, because " + transaction.rollback_evidence(),
+                         "Resolve it with --rollback.", "VOW-4034"});
 
   request.xid = flags.xid;
   request.committed = flags.commit;
@@ -204,8 +232,12 @@ Exit resolve_in_doubt(const Context& context, const RecoverFlags& flags) {
   }
   if (flags.commit)
     text += "Branches in other databases stay in doubt until you repeat this command with them.\n";
-  context.print(context.client().call(error_prefix, calls::force_outcome, request).json,
-                text + "Participants finish their branches at their next recovery scan.\n");
+  text += txn::parse_xid(flags.xid).value_or(txn::Xid()).is_registered()
+              ? "Vow finishes the branches that were registered in the backup. Finish later branches of "
+                "Seata clients "
+                "manually; `vow doctor --orphans` lists them.\n"
+              : "Participants finish their branches at their next recovery scan.\n";
+  context.print(context.client().call(error_prefix, calls::force_outcome, request).json, text);
   return Exit::ok;
 }
 
@@ -219,10 +251,19 @@ Exit finish_recovery(const Context& context, const RecoverFlags& flags) {
                          "See `vow recover list`.", "VOW-4034"});
   // The restore has dropped the named locks that such a transaction holds until its branches have committed.
   const std::int64_t restored_ms = context.client().call(error_prefix, calls::show_recovery)->restored_ms;
-  for (const preparation& id : evidence.committing)
-    if (static_cast<std::int64_t>(txn::parse_xid(id.xid)->begin_ms) < restored_ms)
-      throw CommandFailed({error_prefix, "", fmt::format("{} must commit, but is still prepared", id.name()),
-                           "Start its participant, and retry after its next recovery scan.", "VOW-4034"});
+  const auto require_finished = [&](const std::vector<preparation>& ids, const char* outcome) {
+    for (const preparation& id : ids) {
+      if (static_cast<std::int64_t>(txn::parse_xid(id.xid)->begin_ms) >= restored_ms) continue;
+      throw CommandFailed(
+          {error_prefix, "", fmt::format("{} must {}, but is still prepared", branch_label(id), outcome),
+           is_seata_branch(id) ? "Start its service, or finish the branch manually (docs/runbooks/seata.md)."
+                               : "Start its participant, and retry after its next recovery scan.",
+           "VOW-4034"});
+    }
+  };
+  require_finished(evidence.committing, "commit");
+  // An AT branch that was registered after the backup has lost its row locks, and still needs its rows unchanged.
+  require_finished(evidence.rolling_back, "roll back");
   context.print(context.client().call(error_prefix, calls::finish_recovery, request).json,
                 "The cluster has left recovery mode and grants locks again. Check it with `vow audit`.\n");
   return Exit::ok;

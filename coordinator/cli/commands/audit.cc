@@ -12,6 +12,7 @@
 #include "coordinator/cli/format/time.h"
 #include "coordinator/cli/inspect/audit_rules.h"
 #include "coordinator/cli/inspect/database_flags.h"
+#include "coordinator/cli/inspect/seata_branches.h"
 
 namespace vow::cli {
 namespace {
@@ -62,7 +63,7 @@ JsonObject to_json_object(const Violation& violation) {
                       {"database", violation.database},
                       {"xid", violation.id.xid},
                       {"branch", violation.id.branch},
-                      {"name", violation.id.xid.empty() ? std::string() : violation.id.name()},
+                      {"name", violation.id.xid.empty() ? std::string() : branch_label(violation.id)},
                       {"message", violation.message},
                       {"remedy", violation.remedy}});
 }
@@ -84,7 +85,8 @@ void print_json(const Context& context, const AuditResult& result, std::uint32_t
 
 void print_text(const Context& context, const AuditResult& result, bool passed) {
   for (const Violation& violation : result.violations) {
-    const std::string branch_name = violation.id.xid.empty() ? std::string() : " " + violation.id.name();
+    const std::string branch_name =
+        violation.id.xid.empty() ? std::string() : " " + branch_label(violation.id);
     fmt::print(context.out, "FAIL {}{} in {}: {}\n      {} (vow explain {})\n", name(violation.kind),
                branch_name, sanitize(violation.database), sanitize(violation.message), violation.remedy,
                error_code(violation.kind));
@@ -127,7 +129,8 @@ Exit audit(const Context& context, const AuditFlags& flags) {
     recheck.violations = persistent_violations(result.violations, recheck.violations);
     result = std::move(recheck);
   }
-  const bool passed = result.violations.empty() && result.counts.unknown == 0;
+  const bool is_truncated = report_truncated_tables(context, databases);
+  const bool passed = result.violations.empty() && result.counts.unknown == 0 && !is_truncated;
   context.as_json() ? print_json(context, result, cluster.cluster_id(), passed)
                     : print_text(context, result, passed);
   if (!result.violations.empty()) return Exit::error;

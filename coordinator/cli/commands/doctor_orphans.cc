@@ -7,9 +7,11 @@
 #include <Poco/JSON/Array.h>
 #include <fmt/ostream.h>
 
+#include "coordinator/cli/client/history_query.h"
 #include "coordinator/cli/format/table.h"
 #include "coordinator/cli/format/time.h"
 #include "coordinator/cli/inspect/orphans.h"
+#include "coordinator/cli/inspect/seata_branches.h"
 #include "coordinator/common/base/strings.h"
 
 namespace vow::cli {
@@ -45,10 +47,26 @@ std::optional<OutcomeQuerier> connect_to_cluster(const Context& context, bool ro
   }
 }
 
+// The commit of a transaction excludes its withdrawn XA branches, which only the transaction's details name.
+void check_withdrawals(const Context& context, std::vector<PreparedBranchInfo>& orphans) {
+  for (PreparedBranchInfo& orphan : orphans) {
+    if (orphan.outcome != Outcome::committed || !is_seata_branch(orphan.branch.id) || orphan.branch.is_record)
+      continue;
+    wire::TransactionInfo details;
+    try {
+      details = find_transaction(context, orphan.branch.id.xid).body;
+    } catch (const CommandFailed& failed) {
+      context.report(failed.diagnostic());
+    }
+    const Outcome of_branch = xa_branch_outcome(details, orphan.branch.id.branch);
+    if (of_branch == Outcome::rolled_back || orphan.is_orphaned) orphan.outcome = of_branch;
+  }
+}
+
 JsonObject to_json_object(const PreparedBranchInfo& orphan) {
   const auto& age = orphan.branch.age;
   return json_object({{"database", orphan.database->redacted_url()},
-                      {"name", orphan.branch.id.name()},
+                      {"name", branch_label(orphan.branch.id)},
                       {"xid", orphan.branch.id.xid},
                       {"branch", orphan.branch.id.branch},
                       {"cluster_id", orphan.cluster_id},
@@ -57,6 +75,7 @@ JsonObject to_json_object(const PreparedBranchInfo& orphan) {
                       {"outcome", orphan.outcome ? std::string(name(*orphan.outcome)) : std::string()},
                       {"orphaned", orphan.is_orphaned},
                       {"rolled_back", orphan.rolled_back},
+                      {"statement", manual_statement(orphan)},
                       {"status", status_text(orphan)}});
 }
 
@@ -74,9 +93,19 @@ void print_text(const Context& context, const std::vector<PreparedBranchInfo>& o
   if (cluster != nullptr) fmt::print(context.out, "Connected to cluster {}.\n", cluster->cluster_id());
   Table table({"NAME", "CLUSTER", "AGE", "MODE", "STATUS", "DATABASE"});
   for (const PreparedBranchInfo& orphan : orphans)
-    table.row({orphan.branch.id.name(), std::to_string(orphan.cluster_id), format_age(orphan.branch, now_ms),
-               orphan.branch.mode, status_text(orphan), orphan.database->redacted_url()});
+    table.row({branch_label(orphan.branch.id), std::to_string(orphan.cluster_id),
+               format_age(orphan.branch, now_ms), orphan.branch.mode, status_text(orphan),
+               orphan.database->redacted_url()});
   context.out << (table.is_empty() ? "No prepared branches found.\n" : table.text(context.color));
+  std::string statements;
+  for (const PreparedBranchInfo& orphan : orphans) {
+    if (const std::string statement = manual_statement(orphan); !statement.empty())
+      statements += fmt::format("  {};  -- in {}\n", statement, sanitize(orphan.database->redacted_url()));
+  }
+  if (statements.empty()) return;
+  context.out
+      << "\nFinish the XA branches of Seata clients manually, once `vow tx show` no longer retries them.\n"
+      << statements;
 }
 
 }  // namespace
@@ -92,6 +121,8 @@ Exit run_orphans_command(const Context& context, const DatabaseFlags& flags, con
 
   const std::uint64_t now_ms = cli::now_ms();
   std::vector<PreparedBranchInfo> orphans = find_orphans(databases, cluster, now_ms);
+  const bool is_truncated = report_truncated_tables(context, databases);
+  check_withdrawals(context, orphans);
   if (rolling_back) roll_back_orphans(lost_cluster_id, cluster, orphans, now_ms);
   context.as_json() ? print_json(context, orphans, cluster) : print_text(context, orphans, cluster, now_ms);
   if (rolling_back) {
@@ -103,7 +134,7 @@ Exit run_orphans_command(const Context& context, const DatabaseFlags& flags, con
     return std::ranges::any_of(orphans, remains) ? Exit::error : Exit::ok;
   }
   const bool has_orphans = std::ranges::any_of(orphans, &PreparedBranchInfo::is_orphaned);
-  const bool is_conclusive = cluster != nullptr || orphans.empty() || offline;
+  const bool is_conclusive = !is_truncated && (cluster != nullptr || orphans.empty() || offline);
   return has_orphans || !is_conclusive ? Exit::degraded : Exit::ok;
 }
 

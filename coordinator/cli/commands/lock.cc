@@ -52,8 +52,14 @@ Exit list_locks(const Context& context, const LockFlags& flags) {
     for (const wire::LockRequestInfo& entry : lock.queue) table.row(lock_row(lock.name, entry));
     if (lock.omitted != 0) table.row({lock.name, "", fmt::format("and {} more", lock.omitted), "", "", ""});
   }
-  std::string text = table.is_empty() ? "No locks found.\n" : table.text(context.color);
-  if (std::ssize(reply->locks) == flags.limit)
+  Table rows({"RESOURCE", "ROWS", "COUNT", "HELD BY", "NAME", "APPLICATION", "STATE", "STARTED"});
+  for (const wire::RowLockInfo& lock : reply->row_locks)
+    rows.row({lock.resource, lock.row_summary, std::to_string(lock.locked_rows), lock.xid, lock.name,
+              lock.application, lock.state, ago(lock.start_time_ms)});
+  std::string text = table.is_empty() ? "" : table.text(context.color);
+  if (!rows.is_empty()) text += (text.empty() ? "" : "\n") + rows.text(context.color);
+  if (text.empty()) text = "No locks found.\n";
+  if (std::ssize(reply->locks) == flags.limit || std::ssize(reply->row_locks) == flags.limit)
     text += "The list may be truncated. Use a prefix or raise --limit.\n";
   context.print(reply.json, text);
   return Exit::ok;
@@ -128,9 +134,10 @@ void add_locks(CLI::App& app, Context& context) {
   const auto flags = std::make_shared<LockFlags>();
   const auto add_command = subcommand_adder(*group, context, flags);
 
-  CLI::App* list_command =
-      add_command("list", "List locks with their holders and waiters", "vow lock list account/", list_locks);
-  list_command->add_option("prefix", flags->name, "Filter by name prefix")->option_text("PREFIX");
+  CLI::App* list_command = add_command("list", "List named locks and global row locks with their holders",
+                                       "vow lock list account/", list_locks);
+  list_command->add_option("prefix", flags->name, "Filter by the prefix of a name, a resource or a table")
+      ->option_text("PREFIX");
   list_command->add_option("--limit", flags->limit, "Maximum number of locks (default: 100)");
 
   CLI::App* run = add_command("run", "Run a command while holding a lock; terminate it if the lock is lost",

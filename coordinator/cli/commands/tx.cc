@@ -114,6 +114,9 @@ Exit retry(const Context& context, const TransactionFlags& flags) {
 CommandFailed rollback_error(const std::string& error_prefix, const std::string& xid,
                              const wire::TransactionResponse& response) {
   const std::string remedy = "See: vow tx show " + xid;
+  if (response.reason == wire::Reason::history_lost)
+    return CommandFailed(
+        {error_prefix, "", "a restore has lost its outcome", "See: vow recover list", "VOW-2117"});
   switch (response.verdict) {
     case wire::Verdict::committed:
       return CommandFailed({error_prefix, "", "it is already committed", remedy, "VOW-3004"});
@@ -186,9 +189,9 @@ void add_transactions(CLI::App& app, Context& context) {
 
   CLI::App* list_command =
       add_command("list", "List transactions, open ones first", "vow tx list --state committing", list);
-  list_command->add_option(
-      "--state", flags->state,
-      "Filter by state: open, preparing, deciding, committing, committed, rolling_back or rolled_back");
+  list_command->add_option("--state", flags->state,
+                           "Filter by state: open, preparing, deciding, committing, committed, rolling_back, "
+                           "rolled_back or in_doubt");
   list_command->add_option("--resource", flags->resource, "Filter by the resource of a branch");
   list_command->add_option("--label", flags->label,
                            "Filter by a label such as order=4711; also searches the history");
@@ -217,7 +220,7 @@ void add_transactions(CLI::App& app, Context& context) {
       "resolve", "Record the outcome of a stuck branch after finishing it manually in its database",
       "vow tx resolve 0p3k2e00001g8002nq4v6s1f00g000001000000a 2 --committed --reason 'applied manually'",
       resolve_branch));
-  resolve_command->add_option("branch", flags->branch, "Branch name, as shown by `vow tx show`")
+  resolve_command->add_option("branch", flags->branch, "Branch name or ID, as shown by `vow tx show`")
       ->required()
       ->option_text("BRANCH");
   resolve_command->add_flag("--committed", flags->committed, "The branch's changes are in the database");

@@ -10,6 +10,7 @@
 #include "coordinator/cli/errors/did_you_mean.h"
 #include "coordinator/common/base/strings.h"
 #include "coordinator/common/base/units.h"
+#include "coordinator/common/net/network.h"
 #include "coordinator/common/net/socket.h"
 #include "coordinator/state/machine/members.h"
 
@@ -83,6 +84,48 @@ void check_security(const server::ServeConfig& config, std::vector<Diagnostic>& 
   }
 }
 
+void check_seata(const server::ServeConfig& config, std::vector<Diagnostic>& errors) {
+  const auto& seata = config.seata;
+  if (const auto networks = net::parse_networks(seata.allow); !networks) {
+    errors.push_back({fmt::format("invalid seata.allow value '{}'", seata.allow), "", networks.error(),
+                      "List networks such as 10.0.0.0/8,fd00::/8.", "VOW-1003"});
+  }
+  if (seata.tls && !config.tls.is_enabled()) {
+    errors.push_back(conflict_error("seata.tls needs the node's certificate", "",
+                                    "Set tls.ca_file, tls.cert_file and tls.key_file."));
+  }
+  if (seata.metadata_listen.is_set() && !seata.listen.is_set()) {
+    errors.push_back(conflict_error("seata.metadata_listen is set, but seata.listen is not",
+                                    "the metadata would name no address", "Set seata.listen."));
+  }
+  if (seata.listen.is_set() && config.client.max_frame_bytes < (1u << 20)) {
+    errors.push_back(conflict_error("client.max_frame_bytes is too small for seata.listen",
+                                    "followers forward Seata branches to the leader's client port",
+                                    "Set it to at least 1MiB."));
+  }
+  if (seata.metadata_listen.is_set()) require_dialable("seata", seata.advertise, errors);
+  const auto require_allow = [&](const char* key, const Endpoint& listen) {
+    if (!listen.is_set() || !seata.allow.empty() || net::is_loopback(listen.host)) return;
+    errors.push_back({fmt::format("cannot listen on {} without seata.allow", to_string(listen)), key,
+                      "Seata participants send no credentials, so only their network can identify them",
+                      "Set seata.allow to the networks of the clients. For seata.listen, seata.tls with "
+                      "client certificates is an alternative.",
+                      "VOW-1038"});
+  };
+  if (!seata.tls) require_allow("seata.listen", seata.listen);
+  require_allow("seata.metadata_listen", seata.metadata_listen);
+}
+
+void set_advertised_addresses(server::ServeConfig& config) {
+  if (!config.client.advertise.is_set()) config.client.advertise = config.client.listen;
+  if (!config.peer.advertise.is_set()) config.peer.advertise = config.peer.listen;
+  if (!config.http.advertise.is_set()) config.http.advertise = config.http.listen;
+  auto& seata = config.seata;
+  if (!seata.advertise.is_set()) seata.advertise = seata.listen;
+  if (!seata.metadata_advertise.is_set()) seata.metadata_advertise = seata.metadata_listen;
+  if (seata.metadata_advertise.is_wildcard()) seata.metadata_advertise.host = seata.advertise.host;
+}
+
 // Divides the memory budget, and lowers the settings that exceed their share.
 void apply_memory_budget(EffectiveConfig& effective, std::vector<Diagnostic>& errors) {
   const auto setting = [&](std::string_view key) -> RawSetting& {
@@ -101,11 +144,14 @@ void apply_memory_budget(EffectiveConfig& effective, std::vector<Diagnostic>& er
          fmt::format("a node needs at least {}", format_size(server::min_memory_budget_bytes)),
          "Raise the container's memory limit, or memory.budget if it is set.", "VOW-1026"});
   }
-  shares = server::divide_memory(budget);
+  const bool has_seata = effective.config.seata.listen.is_set();
+  shares = server::divide_memory(budget, has_seata);
   namespace item = server::item_bytes;
   for (const auto& [name, max] :
        {std::pair("client.max_connections", shares.client_connections / item::connection),
         std::pair("http.max_connections", shares.http_connections / item::connection),
+        std::pair("seata.max_connections",
+                  has_seata ? shares.seata_connections / item::seata_connection : SIZE_MAX),
         std::pair("sessions.max", shares.sessions / item::session),
         std::pair("transactions.max_resources", shares.resources / item::resource),
         std::pair("log.snapshot_bytes", shares.log / 4 >> 20 << 20)}) {
@@ -145,6 +191,7 @@ std::vector<Diagnostic> find_conflicts(const server::ServeConfig& config) {
     require_dialable("http", config.http.advertise, errors);
   }
   check_security(config, errors);
+  check_seata(config, errors);
   return errors;
 }
 
@@ -207,9 +254,7 @@ Result<EffectiveConfig, std::vector<Diagnostic>> resolve(const std::vector<RawSe
   }
 
   server::ServeConfig& config = effective.config;
-  if (!config.client.advertise.is_set()) config.client.advertise = config.client.listen;
-  if (!config.peer.advertise.is_set()) config.peer.advertise = config.peer.listen;
-  if (!config.http.advertise.is_set()) config.http.advertise = config.http.listen;
+  set_advertised_addresses(config);
   if (errors.empty()) errors = find_conflicts(config);
   if (errors.empty()) apply_memory_budget(effective, errors);
   if (!errors.empty()) return Failure{errors};

@@ -64,8 +64,30 @@ const Explanation client_entries[] = {
      "Stop the node, and restore to an empty directory."},
     {"VOW-4034", "recovery step rejected",
      "The step of the recovery conflicts with the state of the databases.",
-     "The evidence proves a commit, a branch has two preparations, or transactions are still in doubt.",
+     "The evidence proves the other outcome, a branch has two preparations, or transactions are "
+     "still in doubt.",
      "Run `vow recover list` with all participant databases."},
+    {"VOW-4040", "branch_blocked",
+     "A branch of a Seata client cannot finish by itself, and its rows stay locked.",
+     "The client reported that a retry cannot succeed. Usually a row of an AT branch was changed outside "
+     "the transaction (a dirty row), so its undo record no longer matches.",
+     "Set the row to its image after the branch, which undo_log contains, and run `vow tx retry`. Or "
+     "finish the branch manually, and run `vow tx resolve`. See docs/runbooks/seata.md."},
+    {"VOW-4041", "branch_failed_after_commit", "An XA branch failed after its transaction had committed.",
+     "The initiator committed although a call had failed or was still running. The other branches are "
+     "committed.",
+     "Apply the branch's changes manually, or compensate the other branches. Make the application "
+     "propagate the failure. See docs/runbooks/seata.md."},
+    {"VOW-4042", "xa_branch_unknown", "The database does not know an XA branch, and Vow keeps retrying it.",
+     "The branch has already finished, was never prepared, is lost, or still belongs to the connection of "
+     "a stalled process.",
+     "Run `vow doctor --orphans` for the database. If it lists the branch, restart the process that "
+     "prepared it. Otherwise no action is needed."},
+    {"VOW-4043", "branch_unconfirmed",
+     "Vow has stopped retrying an XA branch that its database did not know.",
+     "The time in seata.xa_retry_window has passed. The branch has most likely finished.",
+     "Run `vow doctor --orphans` for the database. If it lists the branch, execute the statement that it "
+     "prints."},
     {"VOW-5001", "no coordinator", "The transaction could not begin, because no leader was found in time.",
      "The cluster is down, has no quorum or is unreachable, or the endpoints are wrong.",
      "Check `vow cluster status`, and that client_options::endpoints or VOW_ENDPOINTS lists the members.",
@@ -88,8 +110,10 @@ const Explanation client_entries[] = {
      "The branches that the service prepared are unknown, so the commit would omit them.",
      "Pass every response to call::complete(), and throw if a call fails.", true},
     {"VOW-5008", "missing context", "The request has no valid transaction context.",
-     "The vow-context header is missing, was modified, or has an unsupported version.",
-     "Send the headers from tx::call() with the request, and make sure that proxies forward them."},
+     "The vow-context header is missing, was modified, or has an unsupported version."
+     " A Seata service sent no TX_XID header, or the xid of a transaction that it did not begin on Vow.",
+     "Send the headers from tx::call() with the request, and make sure that proxies forward them."
+     " Some proxies drop TX_XID because of its underscore; in nginx, set underscores_in_headers on."},
     {"VOW-5009", "missing branch list",
      "The response of a called service does not list its prepared branches.",
      "The vow-branches header is missing or was modified, or the service does not use client::serve().",

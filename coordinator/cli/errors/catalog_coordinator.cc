@@ -122,6 +122,24 @@ const Explanation entries[] = {
      "The node keeps the credentials that it loaded earlier. Without any, it cannot call the service as "
      "leader.",
      "Correct the file, which the node reloads within a second, or the variable, which requires a restart."},
+    {"VOW-1038", "Seata listener without access control",
+     "A Seata port would listen beyond loopback without a list of allowed networks.",
+     "Seata participants send no credentials. An impostor could confirm phase two without executing it.",
+     "Set seata.allow to the networks of the clients. For seata.listen, you can instead enable seata.tls and "
+     "give each client's sidecar a certificate."},
+    {"VOW-1039", "Seata client rejected", "The node has closed the connection of a Seata client.",
+     "The client's address is not in seata.allow, its access key, timestamp or certificate is not accepted, "
+     "it has reached a quota, or the node has no leader.",
+     "The log line names the cause. Correct seata.allow or seata.access_keys_file, or the client's "
+     "seata.access-key and seata.secret-key. The client reconnects by itself."},
+    {"VOW-1040", "unsupported Seata client setting",
+     "A Seata client uses a protocol, codec, compression or mode that Vow does not support.",
+     "Vow supports Seata's TCP protocol with the seata codec, without compression, in AT, TCC and XA mode.",
+     "Change the client setting that the log line names."},
+    {"VOW-1041", "Seata access keys unavailable", "The file in seata.access_keys_file cannot be loaded.",
+     "The file is missing, or a line is not ACCESS_KEY=SECRET_KEY. A running node keeps the keys that it "
+     "loaded earlier.",
+     "Correct the file, which a running node reloads within a second."},
 
     {"VOW-2004", "forgotten", "The transaction's outcome is no longer retained.",
      "A finished decision is compacted to one bit, and the oldest bits are dropped when "
@@ -242,6 +260,10 @@ const Explanation entries[] = {
      "or whose secrets it cannot load, or a host that is not in sagas.allowed_hosts.",
      "Correct the definition, or configure the service or host on every node. `vow saga start` with the same "
      "definition names the step."},
+    {"VOW-2128", "registered_transaction", "A Seata transaction does not support this operation.",
+     "A service that has joined the transaction enlisted a shared branch, or a commit request listed "
+     "preparations, started a saga or performed a saga step.",
+     "Prepare a separate branch in each request. Start sagas from a transaction of Vow's SDK."},
 
     {"VOW-2130", "too_many_open", "The limit budget.open is reached.",
      "Too many transactions are undecided, or this session uses as much of the limit as remains free, in "

@@ -1,5 +1,6 @@
 #include "coordinator/cli/format/tx.h"
 
+#include <algorithm>
 #include <map>
 
 #include <fmt/format.h>
@@ -18,6 +19,7 @@ std::string format_state(const std::string& state) {
       {"deciding", "all branches have voted; the decision is being replicated"},
       {"committing", "the commit is final; not all branches have confirmed it"},
       {"committed", "final"},
+      {"in_doubt", "it was open in a restored backup; see `vow recover list`"},
       {"rolling_back", "the rollback is final; not all branches have confirmed it"},
       {"rolled_back", "final"},
       {"nothing_to_commit", "all branches were read-only"},
@@ -43,7 +45,28 @@ std::string format_reason(const wire::TransactionInfo& transaction) {
   return fmt::format("Reason: {}. {} (vow explain {})\n", reason, entry->summary, entry->code);
 }
 
+// Resources, rows and errors are long, so each has a line below the table.
+std::string format_registered_branches(const wire::TransactionInfo& transaction, bool color) {
+  Table table({"BRANCH", "MODE", "APPLICATION", "STATE", "ATTEMPTS", "RETRY IN", "RESOURCE"});
+  std::string details;
+  for (const wire::BranchInfo& branch : transaction.branches) {
+    const std::int64_t next = branch.next_attempt_in_ms;
+    table.row({branch.branch, branch.protocol, branch.application, branch.state,
+               std::to_string(branch.attempts), next == 0 ? "" : humanize_duration(next), branch.resource});
+    const std::string subject = "Branch " + sanitize(branch.branch);
+    if (branch.nonce != 0) details += fmt::format("{} has the nonce {}\n", subject, branch.nonce);
+    if (branch.locked_rows > 0)
+      details += fmt::format("{} locks {} {}: {}\n", subject, branch.locked_rows,
+                             branch.locked_rows == 1 ? "row" : "rows", sanitize(branch.row_summary));
+    if (!branch.last_error.empty())
+      details += fmt::format("{} failed: {}\n", subject, sanitize(branch.last_error));
+  }
+  return "\n" + table.text(color) + (details.empty() ? "" : "\n") + details;
+}
+
 std::string format_branches(const wire::TransactionInfo& transaction, bool color) {
+  if (std::ranges::any_of(transaction.branches, [](const auto& branch) { return !branch.protocol.empty(); }))
+    return format_registered_branches(transaction, color);
   Table table({"BRANCH", "RESOURCE", "STATE", "ATTEMPTS", "RETRY IN", "LAST ERROR", "NONCE"});
   for (const wire::BranchInfo& branch : transaction.branches) {
     const std::int64_t next = branch.next_attempt_in_ms;
@@ -70,11 +93,15 @@ std::string transaction_remedy(const wire::TransactionInfo& transaction, const s
   for (const wire::BranchInfo& branch : transaction.branches) {
     if (branch.last_error.empty() || branch.state != "prepared") continue;
     const bool committed = state == "committing" || state == "committed";
+    const char* const changed_row =
+        branch.protocol == "at" && !committed
+            ? "\nIf a row was changed outside the transaction, repair it first (vow explain branch_blocked)."
+            : "";
     return fmt::format(
-        "\nThe branch is retried automatically. To retry immediately: vow tx retry {0} --reason ...\n"
+        "{3}\nThe branch is retried automatically. To retry immediately: vow tx retry {0} --reason ...\n"
         "If it can never succeed, finish it manually in its database, then run:\n"
         "  vow tx resolve {0} {1} {2} --reason ...\n",
-        xid, branch.branch, committed ? "--committed" : "--rolled-back");
+        xid, branch.branch, committed ? "--committed" : "--rolled-back", changed_row);
   }
   return {};
 }
@@ -82,7 +109,8 @@ std::string transaction_remedy(const wire::TransactionInfo& transaction, const s
 }  // namespace
 
 bool is_decided(std::string_view state) {
-  return state != "open" && state != "preparing" && state != "deciding" && state != "unknown";
+  return state != "open" && state != "preparing" && state != "deciding" && state != "unknown" &&
+         state != "in_doubt";
 }
 
 bool is_finished(const wire::TransactionInfo& transaction) {

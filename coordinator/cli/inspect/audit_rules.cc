@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "coordinator/cli/inspect/seata_branches.h"
 #include "coordinator/common/base/check.h"
 #include "coordinator/common/types/xid.h"
 
@@ -49,8 +50,13 @@ std::optional<Violation> check_prepared(const DatabaseSnapshot& snapshot, const 
     return violation;
   }
   if (outcome != Outcome::committed && outcome != Outcome::rolled_back) return std::nullopt;
+  if (outcome == Outcome::committed && branch.is_undo_record()) return std::nullopt;
   violation.message = fmt::format("still prepared, but the transaction is {}", name(outcome));
   violation.remedy = "start a process that serves this database's resource; see `vow participants`";
+  if (is_seata_branch(branch.id))
+    violation.remedy =
+        "see `vow tx show`; if the transaction has finished, finish the branch manually "
+        "(docs/runbooks/seata.md)";
   if (outcome == Outcome::committed && committed.contains(branch.id.xid)) {
     violation.kind = Violation::Kind::partial_commit;
     violation.message += " and another branch has committed";

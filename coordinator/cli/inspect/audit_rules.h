@@ -4,6 +4,7 @@
 //    State in the database            Outcome                  Result
 //    prepared                         open                     in flight
 //    prepared                         committed, rolled back   orphan; partial_commit if another branch committed
+//    undo record                      committed                consistent; the client deletes it later
 //    prepared                         history lost             orphan
 //    finished record                  history lost             counted, but cannot be checked
 //    prepared, past its deadline      of another cluster       orphan

@@ -42,6 +42,19 @@ Databases open_databases(const Context& context, const DatabaseFlags& flags) {
   return databases;
 }
 
+bool report_truncated_tables(const Context& context, const Databases& databases) {
+  bool has_gap = false;
+  for (const auto& participant : databases) {
+    for (const std::string& table_name : participant->truncated_tables()) {
+      has_gap = true;
+      context.report({"the list of prepared branches is incomplete", participant->redacted_url(),
+                      fmt::format("only {} prepared rows of {} were read", max_listed_branches, table_name),
+                      "Query the table for the other rows."});
+    }
+  }
+  return has_gap;
+}
+
 std::string format_age(const PreparedBranch& branch, std::uint64_t now_ms) {
   if (branch.age) return humanize_duration(static_cast<std::uint64_t>(branch.age->count()));
   const auto xid = txn::parse_xid(branch.id.xid);

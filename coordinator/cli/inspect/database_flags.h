@@ -23,6 +23,9 @@ using Databases = std::vector<std::unique_ptr<ParticipantDatabase>>;
 // there are none.
 [[nodiscard]] Databases open_databases(const Context& context, const DatabaseFlags& flags);
 
+// Prints a warning for each table whose prepared branches were not all read. Returns true if there is one.
+bool report_truncated_tables(const Context& context, const Databases& databases);
+
 // Formats a branch's age. If the database does not report it, uses the transaction's age: "at most 3m 10s".
 [[nodiscard]] std::string format_age(const PreparedBranch& branch, std::uint64_t now_ms);
 

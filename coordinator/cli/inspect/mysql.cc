@@ -7,7 +7,7 @@
 
 namespace vow::cli {
 
-std::unique_ptr<database> mysql_database(const DatabaseUrl& url) {
+ServerAccess mysql_database(const DatabaseUrl& url) {
   mysql::parameters params;
   params.host = url.host;
   params.port = url.port;
@@ -15,7 +15,8 @@ std::unique_ptr<database> mysql_database(const DatabaseUrl& url) {
   params.user = url.user;
   params.password = url.password;
   params.database = url.database;
-  return std::make_unique<mysql::server>(mysql::adapt(mysql::connect_to(params)), mysql::options());
+  const sql::connect_function connect = mysql::adapt(mysql::connect_to(params));
+  return {std::make_unique<mysql::server>(connect, mysql::options()), connect};
 }
 
 }  // namespace vow::cli

@@ -5,6 +5,8 @@
 #include <fmt/format.h>
 
 #include "coordinator/cli/format/table.h"
+#include "coordinator/cli/inspect/seata_branches.h"
+#include "coordinator/common/types/verdict.h"
 #include "coordinator/common/types/xid.h"
 
 namespace vow::cli {
@@ -48,7 +50,28 @@ std::vector<PreparedBranchInfo> find_orphans(const Databases& databases, Outcome
     orphans[i].outcome = outcomes[i];
     orphans[i].is_orphaned = is_left_behind(orphans[i], now_ms);
   }
+  std::erase_if(orphans, [](const PreparedBranchInfo& orphan) {
+    return orphan.branch.is_undo_record() && orphan.outcome == Outcome::committed;
+  });
   return orphans;
+}
+
+Outcome xa_branch_outcome(const wire::TransactionInfo& details, const std::string& branch_id) {
+  for (const wire::BranchInfo& listed : details.branches) {
+    if (listed.protocol.empty()) return Outcome::transaction_committed;  // only the ids are retained
+    if (listed.branch == branch_id)
+      return listed.state == "withdrawn" ? Outcome::rolled_back : Outcome::committed;
+  }
+  // A forced commit also covers the branches that were registered after the backup.
+  return details.reason == txn::name(txn::Reason::forced) ? Outcome::committed
+                                                          : Outcome::transaction_committed;
+}
+
+std::string manual_statement(const PreparedBranchInfo& orphan) {
+  const bool is_final = orphan.outcome == Outcome::committed || orphan.outcome == Outcome::rolled_back;
+  if (!orphan.is_orphaned || !is_final || !is_seata_branch(orphan.branch.id) || orphan.branch.is_record)
+    return {};
+  return seata_xa_statement(orphan.database->kind(), orphan.branch.id, orphan.outcome == Outcome::committed);
 }
 
 std::string status_text(const PreparedBranchInfo& orphan) {
@@ -61,6 +84,8 @@ std::string status_text(const PreparedBranchInfo& orphan) {
     case Outcome::wrong_cluster:
       return orphan.is_orphaned ? owner + ": orphaned" : owner;
     case Outcome::transaction_committed:
+      if (is_seata_branch(orphan.branch.id))
+        return "transaction committed, but the branch may be withdrawn (docs/runbooks/seata.md)";
       return "transaction committed, but its list of branches was compacted (VOW-2113)";
     case Outcome::history_lost:
       return "in doubt: see `vow recover list` (VOW-2117)";

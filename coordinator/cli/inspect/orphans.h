@@ -12,6 +12,7 @@
 
 #include "coordinator/cli/inspect/database_flags.h"
 #include "coordinator/cli/inspect/outcome_query.h"
+#include "thrift/gen/client/client_types.h"
 
 namespace vow::cli {
 
@@ -32,6 +33,12 @@ struct PreparedBranchInfo {
 // Returns all prepared branches without duplicates. `cluster` is null if there is no cluster to query.
 [[nodiscard]] std::vector<PreparedBranchInfo> find_orphans(const Databases& databases,
                                                            OutcomeQuerier* cluster, std::uint64_t now_ms);
+// Returns the outcome of a Seata client's XA branch in a committed transaction. It is `transaction_committed` if the
+// details do not show whether the branch was withdrawn.
+[[nodiscard]] Outcome xa_branch_outcome(const wire::TransactionInfo& details, const std::string& branch_id);
+// Returns the statement that finishes an orphaned XA branch of a Seata client, which has no recovery scan.
+// Returns an empty string for all other branches.
+[[nodiscard]] std::string manual_statement(const PreparedBranchInfo& orphan);
 // Returns the text of the STATUS column.
 [[nodiscard]] std::string status_text(const PreparedBranchInfo& orphan);
 

@@ -139,7 +139,7 @@ std::vector<Outcome> OutcomeQuerier::query_batch(const std::vector<preparation>&
   for (const preparation& id : batch) {
     wire::OutcomeRequest& request = requests.emplace_back();
     request.xid = id.xid;
-    if (id.branch.empty()) continue;
+    if (id.nonce == 0) continue;
     request.__set_branch(id.branch);
     request.__set_nonce(static_cast<std::int64_t>(id.nonce));
   }

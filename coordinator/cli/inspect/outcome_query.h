@@ -39,8 +39,8 @@ class OutcomeQuerier {
 
   // Returns the cluster ID, which is part of the cluster's xids.
   [[nodiscard]] std::uint32_t cluster_id() const { return cluster_id_; }
-  // Returns the outcomes of these preparations, in order. An empty branch stands for the whole transaction. Throws CommandFailed if the leader is unavailable
-  // for longer than the timeout.
+  // Returns the outcomes of these preparations, in order. The nonce 0 stands for the whole transaction.
+  // Throws CommandFailed if the leader is unavailable for longer than the timeout.
   [[nodiscard]] std::vector<Outcome> outcomes(const std::vector<preparation>& preparations);
 
  private:

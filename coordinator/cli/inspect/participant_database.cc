@@ -2,14 +2,16 @@
 
 #include <utility>
 
+#include "coordinator/cli/inspect/seata_branches.h"
+
 namespace vow::cli {
 namespace {
 
 // A PostgreSQL or MySQL database, accessed through the SDK's adapter.
 class ServerDatabase final : public ParticipantDatabase {
  public:
-  ServerDatabase(const DatabaseUrl& url, std::unique_ptr<database> adapter)
-      : ParticipantDatabase(url), adapter_(std::move(adapter)) {}
+  ServerDatabase(const DatabaseUrl& url, ServerAccess server)
+      : ParticipantDatabase(url), adapter_(std::move(server.adapter)), connect_(std::move(server.connect)) {}
 
   std::vector<finding> examine() override { return adapter_->diagnose(); }
 
@@ -25,13 +27,18 @@ class ServerDatabase final : public ParticipantDatabase {
     for (auto& row : adapter_->list_prepared())
       branches.push_back(
           {std::move(row.id), "xa", reports_age ? std::optional(row.age) : std::nullopt, false});
-    for (auto& row : records(false, max_listed_branches))
-      branches.push_back({std::move(row.id), std::move(row.kind), row.age, true});
+    auto rows = records(false, max_listed_branches);
+    if (rows.size() >= max_listed_branches) truncated_tables_.emplace("vow_branch");
+    for (auto& row : rows) branches.push_back({std::move(row.id), std::move(row.kind), row.age, true});
+    for (auto& branch : prepared_seata_branches(*connect_(), kind(), truncated_tables_))
+      branches.push_back(std::move(branch));
     return branches;
   }
 
   std::vector<FinishedBranch> finished(std::size_t limit) override {
-    return to_finished(records(true, limit));
+    std::vector<FinishedBranch> branches = to_finished(records(true, limit));
+    for (auto& row : finished_seata_branches(*connect_(), kind(), limit)) branches.push_back(std::move(row));
+    return branches;
   }
 
   std::vector<FinishedBranch> saga_steps() override {
@@ -42,7 +49,10 @@ class ServerDatabase final : public ParticipantDatabase {
   // Locks cannot leak here: they are released with their session or prepared transaction.
   std::vector<std::string> leaked_locks() override { return {}; }
 
-  void roll_back(const preparation& id) override { adapter_->rollback_prepared(id); }
+  void roll_back(const preparation& id) override {
+    if (!is_seata_branch(id)) return adapter_->rollback_prepared(id);
+    connect_()->run(seata_xa_statement(kind(), id, false));
+  }
 
  private:
   [[nodiscard]] bool has_branch_table() {
@@ -55,6 +65,7 @@ class ServerDatabase final : public ParticipantDatabase {
   }
 
   const std::unique_ptr<database> adapter_;
+  const sql::connect_function connect_;
 };
 
 }  // namespace

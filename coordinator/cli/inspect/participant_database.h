@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -14,18 +15,22 @@
 #include "vow/branch.h"
 #include "vow/database.h"
 #include "vow/doctor.h"
+#include "vow/sql.h"
 
 namespace vow::cli {
 
-// A branch prepared by any Vow client.
+// A branch prepared by any client of Vow, including Seata's (seata_branches.h).
 struct PreparedBranch {
   preparation id;
-  std::string mode;                                // xa, tcc, hooks
+  std::string mode;                                // xa, tcc, hooks, at
   std::optional<std::chrono::milliseconds> age{};  // unset if the database does not report it
-  bool is_record = false;                          // a row of vow_branch that only the application can finish
+  bool is_record = false;                          // a row that only the application can finish
+
+  // Returns true for an AT branch. Its changes are already committed locally, so a commit leaves no work.
+  [[nodiscard]] bool is_undo_record() const { return mode == "at"; }
 };
 
-// A committed or cancelled row of vow_branch.
+// A committed or cancelled row of vow_branch, or of Seata's tables.
 struct FinishedBranch {
   preparation id;
   std::string mode;  // xa, tcc, hooks, or onephase (committed without the coordinator)
@@ -60,8 +65,14 @@ class ParticipantDatabase {
   virtual std::vector<FinishedBranch> saga_steps() = 0;
   // Describes locks of Vow that belong to no prepared branch.
   virtual std::vector<std::string> leaked_locks() = 0;
-  // Rolls back a prepared branch that is not a row of vow_branch.
+  // Rolls back a prepared branch that is not a row.
   virtual void roll_back(const preparation& id) = 0;
+
+  // Returns the tables of which prepared() has read only max_listed_branches rows.
+  [[nodiscard]] const std::set<std::string>& truncated_tables() const { return truncated_tables_; }
+
+ protected:
+  std::set<std::string> truncated_tables_;
 
  private:
   const DatabaseUrl::Kind kind_;
@@ -72,9 +83,15 @@ class ParticipantDatabase {
 [[nodiscard]] std::unique_ptr<ParticipantDatabase> participant_database(DatabaseUrl url,
                                                                         const std::string& password);
 
+// The SDK's adapter for a database server, and the function that opens its connections.
+struct ServerAccess {
+  std::unique_ptr<database> adapter;
+  sql::connect_function connect;
+};
+
 // Factories defined in separate files, so that each driver's headers are included only once.
-[[nodiscard]] std::unique_ptr<database> postgres_database(const DatabaseUrl& url);
-[[nodiscard]] std::unique_ptr<database> mysql_database(const DatabaseUrl& url);
+[[nodiscard]] ServerAccess postgres_database(const DatabaseUrl& url);
+[[nodiscard]] ServerAccess mysql_database(const DatabaseUrl& url);
 [[nodiscard]] std::unique_ptr<ParticipantDatabase> sqlite_database(const DatabaseUrl& url);
 
 }  // namespace vow::cli

@@ -9,9 +9,10 @@
 
 namespace vow::cli {
 
-std::unique_ptr<database> postgres_database(const DatabaseUrl& url) {
-  const auto connect = [uri = url.connection_uri] { return std::make_unique<pqxx::connection>(uri); };
-  return std::make_unique<postgres::server>(postgres::adapt(connect), postgres::options());
+ServerAccess postgres_database(const DatabaseUrl& url) {
+  const sql::connect_function connect =
+      postgres::adapt([uri = url.connection_uri] { return std::make_unique<pqxx::connection>(uri); });
+  return {std::make_unique<postgres::server>(connect, postgres::options()), connect};
 }
 
 }  // namespace vow::cli

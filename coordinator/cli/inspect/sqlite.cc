@@ -64,6 +64,7 @@ class SqliteDatabase final : public ParticipantDatabase {
     std::vector<PreparedBranch> branches;
     for (auto& row : sqlite::records::list(open_read_only().get(), false, max_listed_branches))
       branches.push_back({std::move(row.id), row.kind, row.age, row.kind != "xa"});
+    if (branches.size() >= max_listed_branches) truncated_tables_.emplace("vow_branch");
     return branches;
   }
 

@@ -177,6 +177,8 @@ FrameWriter::FrameWriter(const FrameHeader& header) : header_(header) {
   out_.bytes(header.client_address);
   out_.bytes(header.http_address);
   out_.bytes(header.name);
+  out_.bytes(header.seata_address);
+  out_.bytes(header.seata_metadata_address);
   out_.u64(header.process_id);
   out_.u8(header.confirmed ? 1 : 0);
   checksum_ = checksum(out_.view());
@@ -215,6 +217,8 @@ Result<FrameReader, std::string> FrameReader::open(std::string_view frame) {
   header.client_address = in.bytes();
   header.http_address = in.bytes();
   header.name = in.bytes();
+  header.seata_address = in.bytes();
+  header.seata_metadata_address = in.bytes();
   header.process_id = in.u64();
   header.confirmed = in.u8() == 1;
   const std::size_t covered = frame.size() - in.remaining();

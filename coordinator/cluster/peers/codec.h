@@ -1,8 +1,8 @@
 // Wire encoding of Raft messages. A frame consists of a header and any number of messages from one node to
 // another (sizes in bytes):
 //
-//    header    version 1, cluster 4, incarnation 4, from 8, to 8, the sender's three addresses and its name
-//              (each length 4 + string), process id 8, confirmed 1, checksum 8
+//    header    version 1, cluster 4, incarnation 4, from 8, to 8, the sender's three addresses, its name and
+//              its two Seata addresses (each length 4 + string), process id 8, confirmed 1, checksum 8
 //    message   length 4, kind 1, body, checksum 8
 //
 // Integers are little-endian. Each message checksum is seeded with the previous checksum, so it covers the
@@ -45,6 +45,9 @@ struct FrameHeader {
   std::string client_address = {};
   std::string http_address = {};
   std::string name = {};  // the sender's node.name
+  // The sender's addresses for Seata clients. May be empty.
+  std::string seata_address = {};
+  std::string seata_metadata_address = {};
   // The sender's claim, as in Claimant (identity.h).
   std::uint64_t process_id = 0;
   bool confirmed = false;

@@ -103,8 +103,12 @@ PeerLinks::Admission PeerLinks::admit(const FrameHeader& header) {
   const bool needs_link_update =
       !is_admitted || !peer.outbox->is_online() || peer.advertised.peer != header.address;
   if (is_admitted) {
-    peer.advertised = {header.address, header.client_address, header.http_address,
-                       header.name.substr(0, machine::max_member_name_bytes)};
+    peer.advertised = {.peer = header.address,
+                       .client = header.client_address,
+                       .http = header.http_address,
+                       .name = header.name.substr(0, machine::max_member_name_bytes),
+                       .seata = header.seata_address,
+                       .seata_metadata = header.seata_metadata_address};
     peer.advertised_by = header.process_id;
     if (peer.address.empty()) peer.identity.set_known_address(header.address);
   }
@@ -220,6 +224,8 @@ FrameHeader PeerLinks::header(NodeId to) const {
           .client_address = options_.client_address,
           .http_address = options_.http_address,
           .name = options_.name,
+          .seata_address = options_.seata_address,
+          .seata_metadata_address = options_.seata_metadata_address,
           .process_id = options_.process_id,
           .confirmed = confirmed};
 }

@@ -39,6 +39,8 @@ class PeerLinks final : public node::Transport {
     std::string client_address = {};
     std::string http_address = {};
     std::string name = {};
+    std::string seata_address = {};
+    std::string seata_metadata_address = {};
     std::uint64_t process_id = 0;  // random per start
     std::uint64_t seed = 1;
     PeerLinkOptions link;

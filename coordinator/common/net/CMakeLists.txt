@@ -1,6 +1,6 @@
 # Shared by servers and clients.
 vow_library(net
-  SOURCES dialer.cc event_loop.cc handshake.cc message.cc socket.cc stream.cc
+  SOURCES dialer.cc event_loop.cc handshake.cc message.cc network.cc socket.cc stream.cc
   DEPENDS tls
   LINKS vow_thrift_client)
 

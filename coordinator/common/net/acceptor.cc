@@ -53,6 +53,7 @@ void Acceptor::accept() {
   }
   set_connection_options(socket);
   Peer peer{.address = remote_address(socket)};
+  if (!options_.tls && !options_.admits(peer)) return void(++rejected_);
   const bool is_stranger = options_.tls || options_.requires_authentication;
   if (!is_stranger && !has_capacity()) return;
   auto slot = std::make_shared<ConnectionSlot>(table_, socket.get(), peer.address, is_stranger);
@@ -68,6 +69,7 @@ void Acceptor::start_handshake(Transport transport) {
       if (!result.error().empty()) options_.on_handshake_failure(address, result.error());
       return;
     }
+    if (!options_.admits(result->peer)) return void(++rejected_);
     result->slot->end_silence();
     if (!options_.requires_authentication || result->peer.is_node) {
       if (!has_capacity()) return;

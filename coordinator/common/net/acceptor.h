@@ -36,6 +36,8 @@ struct ListenOptions {
   // Runs on the acceptor's thread. It is not called for a client that disconnects without sending anything.
   std::function<void(const std::string& address, const std::string& reason)> on_handshake_failure =
       [](const std::string&, const std::string&) {};
+  // Returns false to close a new connection, after its handshake if it has one. Runs on the acceptor's thread.
+  std::function<bool(const Peer&)> admits = [](const Peer&) { return true; };
 
   // Receives rate-limited warnings, on any thread.
   std::function<void(const std::string&)> log = [](const std::string&) {};

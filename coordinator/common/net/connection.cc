@@ -20,7 +20,7 @@ Connection::Connection(ServerCore& core, IoThread& io, Transport transport, cons
       io_(io),
       id_(id),
       stream_(io.loop(), std::move(transport), *this),
-      frame_reader_(core.options.max_frame_bytes),
+      frame_reader_(core.options.max_frame_bytes, core.options.frame_format),
       last_activity_ms_(coarse_ms()) {}
 
 void Connection::close(std::string_view reason) {
@@ -112,9 +112,20 @@ void Connection::end_response() {
   last_response_bytes_ = stream_.output().size() - frame_begin_;
   io_.stats().bytes_out.add(last_response_bytes_);
   if (unsent() >= flush_bytes && !stream_.is_blocked()) flush();
+  end_call();
+}
+
+void Connection::end_call() {
   if (state_ == State::closed) return;
   --calls_in_flight_;
   io_.stats().calls_in_flight.subtract(1);
+  io_.schedule(*this);
+}
+
+void Connection::send(std::string_view frame) {
+  if (state_ == State::closed) return;
+  stream_.output().append(frame);
+  io_.stats().bytes_out.add(frame.size());
   io_.schedule(*this);
 }
 

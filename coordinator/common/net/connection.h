@@ -50,6 +50,8 @@ class Connection final : private Stream::Handler {
   // Starts a response frame and returns the output buffer.
   [[nodiscard]] std::string& begin_response();
   void end_response();
+  void end_call();
+  void send(std::string_view frame);
   // Sends as much buffered output as the socket accepts.
   void flush();
   // Returns true if the connection is paused and usage has fallen to half of the limits.

@@ -37,6 +37,8 @@ ConnectionSlot::ConnectionSlot(std::shared_ptr<ConnectionTable> table, int socke
 ConnectionSlot::~ConnectionSlot() {
   const std::lock_guard lock(table_->mutex_);
   leave();
+  if (principal_ != nullptr && principal_->second.connections == 0)
+    table_->principals_.erase(table_->principals_.find(principal_->first));
 }
 
 void ConnectionSlot::enter() {

@@ -8,6 +8,13 @@
 
 namespace vow::net {
 
+// The framing of a protocol. By default, a frame is a length of 4 bytes and a message, as in Thrift.
+struct FrameFormat {
+  std::size_t prefix_bytes = frame_header_bytes;
+  // If set, returns the size of a whole frame from its prefix, and messages include the prefix.
+  std::uint32_t (*frame_size)(const std::uint8_t* prefix) = nullptr;
+};
+
 class FrameReader {
  public:
   enum class Status : std::uint8_t {
@@ -17,7 +24,8 @@ class FrameReader {
     empty,      // a frame has length 0; the stream is unusable
   };
 
-  explicit FrameReader(std::uint32_t max_frame_bytes) : max_frame_bytes_(max_frame_bytes) {}
+  explicit FrameReader(std::uint32_t max_frame_bytes, const FrameFormat& format = {})
+      : max_frame_bytes_(max_frame_bytes), format_(format) {}
 
   // Passes the message of each complete frame to `on_frame(Bytes)` until that returns false. Then calls
   // `on_end`, while the messages are still valid, so that callers can process them as a batch.
@@ -59,16 +67,18 @@ class FrameReader {
   template <class OnFrame>
   SplitResult split(Bytes bytes, OnFrame& on_frame) {
     std::size_t offset = 0;
-    while (bytes.size() - offset >= frame_header_bytes) {
-      const std::uint32_t size = load_u32(bytes.data() + offset);
+    const std::size_t skipped = format_.frame_size ? 0 : frame_header_bytes;
+    while (bytes.size() - offset >= format_.prefix_bytes) {
+      const std::uint8_t* const prefix = bytes.data() + offset;
+      const std::uint32_t size = format_.frame_size ? format_.frame_size(prefix) : load_u32(prefix);
       if (size > max_frame_bytes_) return {Status::too_large, offset};
       if (size == 0) return {Status::empty, offset};
-      if (bytes.size() - offset - frame_header_bytes < size) {
-        needed_ = frame_header_bytes + size;
+      if (bytes.size() - offset - skipped < size) {
+        needed_ = skipped + size;
         return {Status::ok, offset};
       }
-      const Bytes message = bytes.subspan(offset + frame_header_bytes, size);
-      offset += frame_header_bytes + size;
+      const Bytes message = bytes.subspan(offset + skipped, size);
+      offset += skipped + size;
       if (!on_frame(message)) {
         needed_ = 0;
         return {Status::stopped, offset};
@@ -79,6 +89,7 @@ class FrameReader {
   }
 
   std::uint32_t max_frame_bytes_;
+  FrameFormat format_;
   std::string buffer_;
   std::size_t needed_ = 0;  // buffer size at which the partial frame is complete
 };

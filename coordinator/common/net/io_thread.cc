@@ -89,6 +89,14 @@ void IoThread::end_response(const CallId& call) {
   if (Connection* connection = find(call)) connection->end_response();
 }
 
+void IoThread::end_call(const CallId& call) {
+  if (Connection* connection = find(call)) connection->end_call();
+}
+
+void IoThread::send(const CallId& id, std::string_view frame) {
+  if (Connection* connection = find(id)) connection->send(frame);
+}
+
 const Peer* IoThread::peer(const CallId& id) {
   const Connection* connection = find(id);
   return connection != nullptr ? &connection->peer() : nullptr;

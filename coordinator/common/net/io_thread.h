@@ -46,9 +46,12 @@ class IoThread final : public Io {
   void adopt(Transport transport);
 
   [[nodiscard]] std::uint32_t index() const override { return index_; }
+  [[nodiscard]] EventLoop& loop() override { return loop_; }
   void post(std::function<void()> task) override { loop_.post(std::move(task)); }
   [[nodiscard]] std::string* begin_response(const CallId& call) override;
   void end_response(const CallId& call) override;
+  void end_call(const CallId& call) override;
+  void send(const CallId& id, std::string_view frame) override;
   void wake_after(std::uint64_t ms) override { wakeup_.enable_after(ms); }
   [[nodiscard]] const Peer* peer(const CallId& id) override;
   [[nodiscard]] ConnectionSlot* slot(const CallId& id) override;
@@ -57,7 +60,6 @@ class IoThread final : public Io {
   [[nodiscard]] IoStats& stats() { return stats_; }
 
   // The following methods are used by connections.
-  [[nodiscard]] EventLoop& loop() { return loop_; }
   // Schedules the connection for a flush at the end of this iteration.
   void schedule(Connection& connection);
   // Releases the slot of a closed connection.

@@ -1,4 +1,4 @@
-// A framed Thrift server (binary protocol) on a few libevent I/O threads.
+// A server for framed protocols, by default Thrift's binary protocol, on a few libevent I/O threads.
 //
 // - Calls on a connection are pipelined. Responses are sent as they become ready, matched by seqid.
 // - No thread blocks on a call. Responses may come from any thread and are sent in batches.
@@ -21,6 +21,7 @@
 
 #include "coordinator/common/base/result.h"
 #include "coordinator/common/net/acceptor.h"
+#include "coordinator/common/net/frame_reader.h"
 #include "coordinator/common/net/service.h"
 
 namespace vow::net {
@@ -31,6 +32,8 @@ struct ServerOptions : ListenOptions {
 
   // The service limits the strings and containers within a frame.
   std::uint32_t max_frame_bytes = 1u << 20;
+  // With another format than the default, the service uses Io::send() and Io::end_call() to respond.
+  FrameFormat frame_format{};
 
   // Per-connection limits.
   std::size_t max_calls_in_flight = 1024;

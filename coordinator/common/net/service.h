@@ -18,6 +18,7 @@
 
 #include "coordinator/common/base/call_id.h"
 #include "coordinator/common/net/connection_table.h"
+#include "coordinator/common/net/event_loop.h"
 #include "coordinator/common/net/peer.h"
 
 namespace vow::net {
@@ -29,17 +30,23 @@ class Io {
   // Returns the thread's index, as in CallId::io.
   [[nodiscard]] virtual std::uint32_t index() const = 0;
 
+  [[nodiscard]] virtual EventLoop& loop() = 0;
+
   // Runs `task` on the I/O thread, in FIFO order. Thread-safe. Tasks posted together share one wakeup. Tasks
   // posted after the server has stopped are dropped.
   virtual void post(std::function<void()> task) = 0;
 
   // The methods below must be called on the I/O thread. Each call is completed exactly once, by
-  // end_response(). They do nothing if the connection has closed.
+  // end_response() or end_call(). They do nothing if the connection has closed.
 
   // Returns the buffer to append the response message to before end_response(), or null if the connection has
   // closed.
   [[nodiscard]] virtual std::string* begin_response(const CallId& call) = 0;
   virtual void end_response(const CallId& call) = 0;
+  // Completes a call without sending anything.
+  virtual void end_call(const CallId& call) = 0;
+  // Buffers a whole frame until the end of the iteration. The frame completes no call.
+  virtual void send(const CallId& connection, std::string_view frame) = 0;
 
   // Calls Service::on_batch_end() after this delay, even if no call arrives. Replaces an earlier request.
   virtual void wake_after(std::uint64_t ms) = 0;
@@ -56,7 +63,7 @@ class Service {
   virtual ~Service() = default;
   // Called once, before the first call.
   virtual void on_start(const std::vector<std::shared_ptr<Io>>& io_threads) = 0;
-  // Handles one Thrift message, which excludes the frame length and is valid until this method returns. The
+  // Handles one message, as delimited by the server's FrameFormat, which is valid until this method returns. The
   // service reads the seqid from the message; `id.seqid` is unset. Returns an empty string, or an error
   // message if the call is malformed, which closes the connection.
   [[nodiscard]] virtual std::string call(Io& io, CallId id, std::span<const std::uint8_t> message) = 0;

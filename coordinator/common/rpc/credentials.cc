@@ -25,12 +25,16 @@ ChannelOptions Credentials::channel_to(const Endpoint& endpoint) const {
   if (token.empty()) return options;
   wire::AuthenticateRequest request;
   request.token = token;
+  options.greeting = greeting(request);
+  return options;
+}
+
+std::string greeting(const wire::AuthenticateRequest& request) {
   wire::Coordinator_authenticate_pargs arguments;
   arguments.request = &request;
   CallFrame& frame = CallFrame::encode("authenticate", arguments);
   frame.set_seqid(-1);
-  options.greeting = frame.bytes();
-  return options;
+  return std::string(frame.bytes());
 }
 
 }  // namespace vow::rpc

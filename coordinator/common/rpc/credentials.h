@@ -5,6 +5,7 @@
 #include <string>
 
 #include "coordinator/common/rpc/channel.h"
+#include "thrift/gen/client/client_types.h"
 
 namespace vow::rpc {
 
@@ -19,5 +20,8 @@ struct Credentials {
   // Returns the options of a channel that presents these credentials on each of its connections.
   [[nodiscard]] ChannelOptions channel_to(const Endpoint& endpoint) const;
 };
+
+// Returns a ChannelOptions::greeting that makes this call.
+[[nodiscard]] std::string greeting(const wire::AuthenticateRequest& request);
 
 }  // namespace vow::rpc

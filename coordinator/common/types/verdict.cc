@@ -102,6 +102,8 @@ std::string_view name(Reason reason) {
       return "session_retired";
     case Reason::reserved_branch_name:
       return "reserved_branch_name";
+    case Reason::registered_transaction:
+      return "registered_transaction";
     case Reason::unknown_destination:
       return "unknown_destination";
     case Reason::members_too_old:

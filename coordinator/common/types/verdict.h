@@ -59,6 +59,8 @@ enum class Reason : std::uint8_t {
   commit_mismatch = 25,       // an earlier commit request listed different preparations
   reserved_branch_name = 26,  // the name is reserved for saga steps
   unknown_destination = 27,   // a saga calls an unknown service or a host that is not allowed
+  registered_transaction =
+      28,  // a registered transaction has no shared branches, sagas or listed preparations
   // overloaded: a per-session or global limit was reached
   too_many_open = 30,
   // 31 is retired

@@ -6,7 +6,7 @@
 //    begin        42 bits   milliseconds since the Unix epoch, by that leader's clock
 //    timeout      18 bits   seconds
 //    epoch        24 bits   replicated before the xid was created; reveals lost history (state/txn/epochs.h)
-//    session      28 bits   unique within the term
+//    session      28 bits   unique within the term; the top bit marks a registered transaction
 //    sequence     28 bits   unique within the session
 //
 // The 200 bits are encoded in this order as 40 characters of lowercase base32hex (0-9a-v), so the strings
@@ -46,9 +46,13 @@ struct Xid {
   static constexpr std::uint64_t max_clock_ms = max_begin_ms - 366ull * 24 * 3600 * 1000;
   static constexpr std::uint32_t max_timeout_s = (1u << 18) - 1;
   static constexpr std::uint32_t max_session = (1u << 28) - 1;
+  static constexpr std::uint32_t registered_bit = 1u << 27;  // of `session`
+  static constexpr std::uint32_t max_native_session = registered_bit - 1;
   static constexpr std::uint32_t max_sequence = (1u << 28) - 1;
   static constexpr std::size_t text_size = 40;
 
+  // Returns whether the whole transaction is replicated (state/registered), and not only its decision.
+  [[nodiscard]] bool is_registered() const { return (session & registered_bit) != 0; }
   [[nodiscard]] Term deciding_term() const { return Term(term); }
   [[nodiscard]] std::uint64_t deadline_ms() const { return begin_ms + timeout_s * std::uint64_t{1000}; }
 

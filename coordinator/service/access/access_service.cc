@@ -1,5 +1,7 @@
 #include "coordinator/service/access/access_service.h"
 
+#include "coordinator/service/registered/phase_two.h"
+
 namespace vow::services {
 namespace {
 
@@ -16,6 +18,12 @@ Owner AccessService::session_owner(txn::SessionNumber session) const {
 }
 
 Owner AccessService::transaction_owner(const txn::Xid& xid) const {
+  if (xid.is_registered()) {
+    const registered::Transaction* const entry = leader_.machine.registered().find(xid);
+    if (entry == nullptr) return std::nullopt;
+    // RegisteredService stores this principal as the empty one.
+    return entry->principal.empty() ? access::network_principal : std::string_view(entry->principal);
+  }
   if (xid.deciding_term() != leader_.term || !leader_.machine.decisions().is_local(xid)) return std::nullopt;
   if (const Account* account = leader_.owners.find(xid.session)) return account->principal;
   // The table rejects the xids of sessions that were not opened yet.
@@ -55,6 +63,7 @@ std::optional<sagas::SagaId> AccessService::keyed_saga(const std::string& princi
 }
 
 const std::string* AccessService::branch_resource(const txn::Xid& xid, const txn::BranchName& branch) const {
+  if (xid.is_registered()) return command_resource(xid, txn::Preparation{branch, {}});
   const txn::Transaction* const transaction = transactions_.open().find(xid);
   if (transaction == nullptr) return nullptr;
   for (const txn::OpenBranch& candidate : transaction->branches)
@@ -63,7 +72,10 @@ const std::string* AccessService::branch_resource(const txn::Xid& xid, const txn
 }
 
 const std::string* AccessService::command_resource(const txn::Xid& xid, const WorkKey& key) const {
-  return leader_.delivery.find_resource(xid, key);
+  if (!xid.is_registered()) return leader_.delivery.find_resource(xid, key);
+  const registered::Transaction* const entry = leader_.machine.registered().find(xid);
+  const registered::Branch* const branch = entry != nullptr ? find_branch(*entry, key) : nullptr;
+  return branch != nullptr ? &branch->resource : nullptr;
 }
 
 const std::string* AccessService::step_resource(const sagas::SagaId& saga, std::size_t step) const {
@@ -75,6 +87,7 @@ const std::string* AccessService::step_resource(const sagas::SagaId& saga, std::
 bool AccessService::may_keep_session(const Caller& caller) const {
   if (caller.is_expired(leader_.local.now.wall_ms)) return false;
   if (!caller.token_id.empty() && table().find_token(caller.token_id) == nullptr) return false;
+  if (access::is_gateway_principal(caller.principal)) return true;
   const auto grant = table().find_grant(caller.principal);
   if (grant == nullptr) return access::Grant().keeps_sessions_of(*caller.grant);
   return grant == caller.grant || grant->keeps_sessions_of(*caller.grant);

@@ -44,6 +44,8 @@ class LeaderContext {
   const HttpStepClient* http_steps = nullptr;  // for check_destinations()
   // The usage of the state quota by proposals that are not applied yet, and by the requests of HTTP steps.
   std::size_t in_flight_bytes = 0;
+  // The usage by registered transactions outside their table: pending requests, and the progress of phase two.
+  std::size_t registered_bytes = 0;
 
   // Returns a token that expires with the leader, for callbacks that may outlive it.
   [[nodiscard]] std::weak_ptr<void> lifetime() const { return lifetime_; }
@@ -56,6 +58,11 @@ class LeaderContext {
     return clock_.now_ms(now_.monotonic_ms);
   }
   [[nodiscard]] bool clock_has_drifted() const { return clock_.has_drifted(now_); }
+
+  // Returns the status of a registered xid. A deposed leader may apply entries of a later term before it is destroyed.
+  [[nodiscard]] registered::Resolution resolve_registered(const txn::Xid& xid) const {
+    return machine.resolve_registered(xid, machine.applied().term == term);
+  }
 
   void propose(const machine::Command& command) { propose(Payload(machine::encode(command))); }
   // Replicates the command, after which Leader::on_applied() is called. A command is never withdrawn: if the log has no
@@ -71,7 +78,7 @@ class LeaderContext {
   [[nodiscard]] bool take_proposed_flag() { return std::exchange(has_proposed_, false); }
 
   // Session numbers are unique within the term.
-  [[nodiscard]] bool has_session_number_left() const { return last_session_ < txn::Xid::max_session; }
+  [[nodiscard]] bool has_session_number_left() const { return last_session_ < txn::Xid::max_native_session; }
   [[nodiscard]] std::uint32_t sessions_opened() const { return last_session_; }
   [[nodiscard]] txn::SessionNumber next_session() { return txn::SessionNumber(++last_session_); }
   // Returns the session's term-local number, as Delivery uses it, or 0 for a session of another term.
@@ -118,10 +125,10 @@ class LeaderContext {
   bool has_proposed_ = false;
   std::uint32_t last_session_ = 0;
   RejectionCounts rejections_{
-      {"budget.backlog", 0},     {"budget.sagas", 0},     {"sessions.max", 0},
-      {"budget.state", 0},       {"budget.open", 0},      {"transactions.max_resources", 0},
-      {"budget.undelivered", 0}, {"locks.max_leases", 0}, {"locks.max_requests", 0},
-      {"budget.keys", 0},
+      {"budget.backlog", 0},     {"budget.sagas", 0},      {"sessions.max", 0},
+      {"budget.state", 0},       {"budget.open", 0},       {"transactions.max_resources", 0},
+      {"budget.undelivered", 0}, {"locks.max_leases", 0},  {"locks.max_requests", 0},
+      {"budget.keys", 0},        {"budget.registered", 0},
   };
 };
 

@@ -36,6 +36,9 @@ struct NodeContext {
   // Returns the outcome as far as the replicated state alone determines it.
   [[nodiscard]] txn::Response replicated_outcome(
       const txn::Xid& xid, const std::optional<txn::Preparation>& preparation = {}) const {
+    if (xid.is_registered())
+      return registered::to_response(xid, machine().resolve_registered(xid, false), preparation,
+                                     machine().decisions());
     return txn::follower_response(xid, preparation, machine().decisions(), machine().applied().term);
   }
   // See Coordinator.

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "coordinator/common/base/bug_injection.h"
+#include "coordinator/service/types/routes.h"
 
 namespace vow::services {
 
@@ -64,6 +65,19 @@ void Delivery::cancel(const txn::Xid& xid) {
 
 void Delivery::cancel(const txn::Xid& xid, const WorkKey& key) {
   if (const Slot slot = table_.find(xid, key); slot != no_slot) drop(slot);
+}
+
+bool Delivery::redirect(const txn::Xid& xid, const WorkKey& key, const std::string& resource) {
+  const Slot slot = table_.find(xid, key);
+  if (slot == no_slot || instance_count(resource) == 0) return false;
+  PendingCommand& record = table_[slot];
+  if (record.state != CommandState::waiting && record.state != CommandState::backing_off) return false;
+  const Instances& instances = resources_[*resources_.find(resource)].instances;
+  record.voter = static_cast<std::uint32_t>(instances[random_.below(instances.size())].session.value());
+  if (record.state == CommandState::backing_off) return true;
+  unlink(slot);
+  assign(slot);
+  return true;
 }
 
 void Delivery::requeue(const Command& command) {
@@ -162,7 +176,12 @@ void Delivery::handle_failure(Slot slot, const Report& report) {
   PendingCommand& record = table_[slot];
   unlink(slot);
   count_failure(record, report.error);
-  if (report.reassign || record.failures >= options_.max_voter_failures) record.voter = 0;
+  if (report.reassign || record.failures >= options_.max_voter_failures || to_branch_id(record.key))
+    record.voter = 0;
+  // A failure that needs an operator skips the short backoffs.
+  constexpr std::uint8_t permanent_failures = 6;
+  if (report.failure == wire::BranchFailure::permanent)
+    record.failures = std::max(record.failures, permanent_failures);
   // Only the first reassignment is immediate. Later ones back off, to avoid a busy loop if no instance
   // accepts the command.
   if (report.reassign && !record.reassigned && has_other_instance(record)) {

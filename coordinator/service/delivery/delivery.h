@@ -22,7 +22,7 @@
 //    - No command stays queued at a slow session beyond `max_queued_ms` if another session can take it.
 //    - After take_output(), a command waits only if every instance of its resource is full, or has_more().
 //    - Retries rotate through the instances, so a command succeeds if any instance can execute it. The voter
-//      gets the first few attempts.
+//      gets the first few attempts, or only the first for an AT, TCC or XA branch.
 //    - An attempt at a saga step ends with its first report; SagaService decides on retries. Steps may run
 //      long, so an attempt is not reassigned while its session is open. An expired session fails the attempt,
 //      because the step may have crashed the process.
@@ -75,6 +75,9 @@ class Delivery : public DeliveryState {
   void cancel(const txn::Xid& xid);  // keeps the steps of the transaction's sagas
   void cancel(const txn::Xid& xid, const txn::BranchName& branch);
   void cancel(const txn::Xid& xid, const WorkKey& key);
+  // Gives the next attempt of a command that is waiting or backing off to an instance of another resource. Returns false
+  // if the command is in another state, or if that resource has no instance.
+  bool redirect(const txn::Xid& xid, const WorkKey& key, const std::string& resource);
   // Requeues a command that was dispatched but not sent.
   void requeue(const Command& command);
   // Ends the backoff of the transaction's commands. Returns false if the transaction has no pending commands.

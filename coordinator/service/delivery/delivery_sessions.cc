@@ -14,6 +14,10 @@ void Delivery::open(txn::SessionNumber number, const OpenSessionRequest& request
             number.value());
   Session& session = sessions_.add(number);
   session.process = request.process;
+  session.participant_id = request.participant_id.value_or(0);
+  if (session.participant_id != 0) participants_[session.participant_id] = number;
+  session.report_timeout_ms =
+      request.participant_id ? options_.registered_report_timeout_ms : options_.report_timeout_ms;
   session.last_heartbeat_ms = now_ms_;
   std::vector<std::pair<Resources::Number, std::uint32_t>> weights;
   for (const ServedResource& served : request.resources)
@@ -31,6 +35,11 @@ void Delivery::open(txn::SessionNumber number, const OpenSessionRequest& request
     if (!resources_[resource].waiting.empty()) mark_freed(session);
   }
   sessions_weight_ += session_weight(session.resources.size());
+  if (request.participant_id) {
+    HostUsage& usage = hosts_[session.host.emplace(request.host)];
+    usage.session_weight += session_weight(session.resources.size());
+    usage.served_names += session.resources.size();
+  }
   schedule(session);
 }
 
@@ -52,9 +61,16 @@ void Delivery::remove(Session& session, bool lost) {
   }
   consume_budget(session.resources.size());
   sessions_weight_ -= session_weight(session.resources.size());
+  if (session.host) {
+    HostUsage& usage = hosts_[*session.host];
+    usage.served_names -= session.resources.size();
+    usage.session_weight -= session_weight(session.resources.size());
+    if (usage.session_weight == 0) hosts_.erase(*session.host);
+  }
   if (session.load.outstanding > 0)
     orphans_[session.number] = {session.in_flight, session.queue,
                                 lost ? std::optional(session.process) : std::nullopt};
+  if (find_participant(session.participant_id) == session.number) participants_.erase(session.participant_id);
   sessions_.erase(session.number);
 }
 
@@ -159,7 +175,7 @@ void Delivery::schedule(Session& session) {
 
 std::uint64_t Delivery::overdue_at_ms(const Session& session) const {
   if (session.in_flight.empty() || VOW_INJECTED_BUG(report_timeout_ignored)) return Session::never;
-  return table_[session.in_flight.front()].state_time_ms + options_.report_timeout_ms;
+  return table_[session.in_flight.front()].state_time_ms + session.report_timeout_ms;
 }
 
 void Delivery::on_timer(Session& session) {
@@ -181,7 +197,7 @@ void Delivery::on_report_timeout(Session& session, Slot slot) {
     record.voter = record.holder;  // the step may still be running
   } else {
     count_failure(record, fmt::format("session {} ({}) did not report within {} ms", session.number.value(),
-                                      session.process, options_.report_timeout_ms));
+                                      session.process, session.report_timeout_ms));
     record.voter = 0;
   }
   assign(slot);
@@ -211,6 +227,8 @@ void Delivery::shutdown() {
   resources_ = {};
   served_count_ = 0;
   sessions_ = {};
+  participants_.clear();
+  hosts_.clear();
   sessions_weight_ = 0;
   wheel_ = TimerWheel(options_.backoff.cap_ms);
   orphans_.clear();

@@ -22,7 +22,8 @@ struct DeliveryOptions {
   std::uint64_t disconnect_timeout_ms = 1'000;  // after the session's connection has closed
   std::uint64_t max_poll_wait_ms = 60'000;      // upper bound on how long a poll is held
   std::uint64_t report_timeout_ms = 5'000;
-  std::uint64_t max_queued_ms = 10'000;  // before a queued command is reassigned
+  std::uint64_t registered_report_timeout_ms = 15'000;  // for a participant in registered transactions
+  std::uint64_t max_queued_ms = 10'000;                 // before a queued command is reassigned
   BackoffOptions backoff;
   std::size_t max_in_flight = 10'000;  // per session
   std::size_t max_assigned = 20'000;   // per session, queued and in flight
@@ -47,6 +48,22 @@ class DeliveryState {
 
   // Returns the session's process name, or an empty string if the session does not exist.
   [[nodiscard]] std::string process_name(txn::SessionNumber number) const;
+
+  // Returns the latest session that was opened with this OpenSessionRequest::participant_id, or 0 if it has ended.
+  [[nodiscard]] txn::SessionNumber find_participant(std::uint64_t participant_id) const {
+    const auto it = participants_.find(participant_id);
+    return it == participants_.end() ? txn::SessionNumber() : it->second;
+  }
+
+  // The sums over the sessions of one host's participants.
+  struct HostUsage {
+    std::size_t session_weight = 0;
+    std::size_t served_names = 0;
+  };
+  [[nodiscard]] HostUsage host_usage(const std::string& host) const {
+    const auto it = hosts_.find(host);
+    return it == hosts_.end() ? HostUsage() : it->second;
+  }
 
   struct Progress {
     CommandState state = CommandState::waiting;
@@ -83,6 +100,8 @@ class DeliveryState {
   Resources resources_;
   std::size_t served_count_ = 0;  // number of resources with an instance
   Sessions sessions_;
+  std::map<std::uint64_t, txn::SessionNumber> participants_;
+  std::map<std::string, HostUsage> hosts_;
   std::size_t sessions_weight_ = 0;
   TimerWheel wheel_;
   // Commands of an ended session that await reassignment.

@@ -39,6 +39,9 @@ struct Session {
 
   txn::SessionNumber number;
   std::string process;
+  std::uint64_t participant_id = 0;
+  std::optional<std::string> host;  // set for a participant in registered transactions
+  std::uint64_t report_timeout_ms = 0;
   std::vector<InstanceRef> resources;  // sorted by resource
   Load load;
   StateList queue;

@@ -6,10 +6,11 @@ Leader::Leader(const LeaderOptions& options, Term term, NodeContext& local, Rand
     : options_(options),
       context_(term, local, options.delivery, random),
       transactions_(options.transactions, context_),
+      registered_(options.registered, context_, transactions_),
       sagas_(context_, transactions_, {options.http_step_client, options.max_concurrent_requests},
              random.fork()),
       locks_(options.locks, context_, transactions_),
-      sessions_(options.max_sessions, context_, transactions_, sagas_),
+      sessions_(options.max_sessions, context_, transactions_, sagas_, registered_.phase_two()),
       membership_(options.replace_after_ms, context_),
       admin_(context_, transactions_, sagas_, membership_),
       access_(options.max_closed_sessions, context_, transactions_) {
@@ -25,6 +26,7 @@ void Leader::on_applied(const machine::Command& command, machine::Effect effect)
   };
   std::visit(notify_sagas, command);
   saga_starts_.on_applied(command);
+  registered_.on_applied(command);
   if (const auto* record = std::get_if<locks::Record>(&command))
     locks_.on_applied(*record, context_.machine.lock_effect());
   if (std::holds_alternative<access::Record>(command)) access_.check_sessions();
@@ -44,6 +46,9 @@ void Leader::on_applied(const machine::Command& command, machine::Effect effect)
 
 bool Leader::pump() {
   transactions_.resume_batch();
+  registered_.resume_batch();
+  registered_.resume_requests();
+  registered_.expire_waits();
   sagas_.resume_batch();
   // Enqueue commands before collecting confirmations. Confirmations may produce more output, hence the loop.
   do {
@@ -51,12 +56,14 @@ bool Leader::pump() {
     sagas_.process_output();
     sessions_.deliver();
   } while (transactions_.has_output() || sagas_.has_output());
+  registered_.phase_two().propose_finish();
   return context_.take_proposed_flag();
 }
 
 void Leader::tick() {
   context_.retry_rejected();
   transactions_.tick();
+  registered_.tick();
   sagas_.tick();
   saga_starts_.tick();
   locks_.tick();
@@ -71,6 +78,7 @@ void Leader::shutdown() {
   context_.delivery.shutdown();
   sessions_.deliver();
   transactions_.shutdown();
+  registered_.shutdown();
   sagas_.shutdown();
   saga_starts_.shutdown();
   locks_.shutdown();
@@ -78,6 +86,7 @@ void Leader::shutdown() {
 
 std::vector<Limit> Leader::limits() const {
   std::vector<Limit> result = transactions_.limits();
+  result.push_back(registered_.limit());
   result.push_back({"sessions.max", delivery().sessions_weight(), options_.max_sessions});
   result.push_back({"locks.max_leases", context_.machine.locks().leases().size(), options_.locks.max_leases});
   result.push_back(

@@ -12,6 +12,7 @@
 #include "coordinator/service/access/access_service.h"
 #include "coordinator/service/admin/admin_service.h"
 #include "coordinator/service/lock/lock_service.h"
+#include "coordinator/service/registered/registered_service.h"
 #include "coordinator/service/restore/restore_service.h"
 #include "coordinator/service/saga/saga_starter.h"
 #include "coordinator/service/session/session_service.h"
@@ -22,6 +23,7 @@ struct LeaderOptions {
   TxnServiceOptions transactions;
   DeliveryOptions delivery;
   LockOptions locks;
+  RegisteredOptions registered{};
   std::size_t max_sessions = 10'000;
   std::size_t max_closed_sessions = 100'000;  // whose principal is remembered, for each principal
   // Client for HTTP saga steps, or null if they are unsupported. Must outlive the leader.
@@ -51,6 +53,8 @@ class Leader {
   [[nodiscard]] const AccessService& access() const { return access_; }
   [[nodiscard]] TxnService& transactions() { return transactions_; }
   [[nodiscard]] const TxnService& transactions() const { return transactions_; }
+  [[nodiscard]] RegisteredService& registered() { return registered_; }
+  [[nodiscard]] const RegisteredService& registered() const { return registered_; }
   [[nodiscard]] SagaService& sagas() { return sagas_; }
   [[nodiscard]] const SagaService& sagas() const { return sagas_; }
   [[nodiscard]] SagaStarter& saga_starts() { return saga_starts_; }
@@ -66,7 +70,8 @@ class Leader {
   bool pump();
   // Returns true if work remains for another loop iteration.
   [[nodiscard]] bool has_more() const {
-    return transactions_.is_resuming() || sagas_.is_resuming() || delivery().has_more();
+    return transactions_.is_resuming() || registered_.is_resuming() || sagas_.is_resuming() ||
+           delivery().has_more();
   }
   // Completes all waiting calls when leadership is lost.
   void shutdown();
@@ -82,6 +87,7 @@ class Leader {
   const LeaderOptions options_;
   LeaderContext context_;
   TxnService transactions_;
+  RegisteredService registered_;
   SagaService sagas_;
   SagaStarter saga_starts_{context_, transactions_, sagas_};
   LockService locks_;

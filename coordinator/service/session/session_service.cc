@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "coordinator/common/base/check.h"
+#include "coordinator/common/base/strings.h"
 
 namespace vow::services {
 namespace {
@@ -52,18 +53,29 @@ std::optional<Error> SessionService::check_limits(const OpenSessionRequest& requ
   if (!leader_.has_session_number_left())
     return Error{
         Code::overloaded, "the session numbers of this term are exhausted; a new leader resets them", {}};
-  if (!request.caller) return std::nullopt;
+  // A participant without credentials has the quotas of its host. There may be many hosts, so the last quarter of each
+  // limit stays reserved for other clients. All hosts share one quota of session numbers.
+  const bool has_principal = request.caller && request.caller->principal != access::network_principal;
+  if (!has_principal && !request.participant_id) return std::nullopt;
+  const Account* const owner = request.caller ? leader_.owners.account(request.caller->principal) : nullptr;
+  const Delivery::HostUsage usage = delivery.host_usage(request.host);
+  const Account host{.principal = "host " + vow::quoted(request.host),
+                     .session_weight = usage.session_weight,
+                     .session_numbers = owner != nullptr ? owner->session_numbers : 0,
+                     .served_names = usage.served_names};
 
-  const Account& account = *leader_.owners.account(request.caller->principal);
+  const auto usable = [&](std::size_t max) { return has_principal ? max : max - max / 4; };
+  const Account& account = has_principal ? *owner : host;
   if (auto error = leader_.check_quota(account, account.session_weight + weight - 1,
-                                       {"sessions.max", total + weight - 1, max_sessions_}))
+                                       {"sessions.max", total + weight - 1, usable(max_sessions_)}))
     return error;
-  if (auto error = leader_.check_quota(account, account.session_numbers,
-                                       {"session numbers", leader_.sessions_opened(), txn::Xid::max_session}))
+  if (auto error =
+          leader_.check_quota(account, account.session_numbers,
+                              {"session numbers", leader_.sessions_opened(), txn::Xid::max_native_session}))
     return error;
   if (!adds_names) return std::nullopt;
   return leader_.check_quota(account, account.served_names + request.resources.size() - 1,
-                             {"transactions.max_resources", served - 1, max_resources});
+                             {"transactions.max_resources", served - 1, usable(max_resources)});
 }
 
 Result<OpenSessionResponse, Error> SessionService::open_session(const OpenSessionRequest& request) {
@@ -115,6 +127,7 @@ void SessionService::tick() {
 }
 
 void SessionService::report(txn::SessionNumber session, const Report& report) {
+  if (report.xid.is_registered()) phase_two_.on_report(leader_.local_session(session), report);
   leader_.delivery.report(leader_.local_session(session), report, leader_.monotonic_ms());
 }
 
@@ -126,6 +139,11 @@ Result<wire::FindDeadlocksResponse, Error> SessionService::find_deadlocks(txn::S
     return reject(Code::no_session, "the session is not open; open a new session");
   for (wire::LockWait& wait : waits) {
     const auto xid = txn::parse_xid(wait.xid);
+    if (const registered::Transaction* const entry =
+            xid ? leader_.machine.registered().find(*xid) : nullptr) {
+      for (const registered::Branch& branch : entry->branches)
+        if (branch.preparation) wait.held_resources.push_back(branch.resource);
+    }
     const txn::Transaction* transaction = xid ? transactions_.open().find(*xid) : nullptr;
     if (transaction == nullptr) continue;
     for (const txn::OpenBranch& branch : transaction->branches)
@@ -150,7 +168,9 @@ void SessionService::deliver() {
     VOW_CHECK(!waiting.empty(), "poll {} was completed twice", result.token.value());
     waiting.mapped().done(make_response(std::move(result)));
   }
-  for (const Delivery::Confirmed& confirmed : output.confirmed) transactions_.on_confirmed(confirmed);
+  for (const Delivery::Confirmed& confirmed : output.confirmed)
+    confirmed.xid.is_registered() ? phase_two_.on_confirmed(confirmed)
+                                  : transactions_.on_confirmed(confirmed);
   for (const Report& report : output.steps) sagas_.on_report(report);
 }
 
@@ -161,6 +181,7 @@ Result<PollResponse, Error> SessionService::make_response(Delivery::PollResult p
     return reject(Code::no_session,
                   "the session has expired or was not opened in this term; open a new session");
   sagas_.session_executor().attach_inputs(poll.commands);
+  phase_two_.attach_tasks(poll.commands);
   return PollResponse{leader_.clock_ms(), leader_.term, std::move(poll.commands),
                       leader_.machine.decisions().epochs().latest()};
 }

@@ -5,6 +5,7 @@
 #include <map>
 
 #include "coordinator/service/recovery/recovery_service.h"
+#include "coordinator/service/registered/phase_two.h"
 #include "coordinator/service/saga/saga_service.h"
 #include "coordinator/service/txn/deadlock_detector.h"
 
@@ -13,8 +14,12 @@ namespace vow::services {
 class SessionService final : public SessionApi {
  public:
   SessionService(std::size_t max_sessions, LeaderContext& leader, TxnService& transactions,
-                 SagaService& sagas)
-      : max_sessions_(max_sessions), leader_(leader), transactions_(transactions), sagas_(sagas) {}
+                 SagaService& sagas, PhaseTwo& phase_two)
+      : max_sessions_(max_sessions),
+        leader_(leader),
+        transactions_(transactions),
+        sagas_(sagas),
+        phase_two_(phase_two) {}
 
   Result<OpenSessionResponse, Error> open_session(const OpenSessionRequest& request) override;
   void close_session(txn::SessionNumber session) override;
@@ -46,6 +51,7 @@ class SessionService final : public SessionApi {
   LeaderContext& leader_;
   TxnService& transactions_;
   SagaService& sagas_;
+  PhaseTwo& phase_two_;
   DeadlockDetector deadlocks_;
   RecoveryService recovery_{leader_, transactions_};
   std::map<PollToken, Poll> polls_;

@@ -277,7 +277,8 @@ std::vector<wire::Finding> diagnose(const StatusService& status, const Trends& t
     diagnose_membership(leader->membership(), findings);
     diagnose_budgets(status, findings);
     diagnose_limits(*leader, findings);
-    diagnose_resources(status.list_resources(), findings);
+    diagnose_registered(status, findings);
+    diagnose_resources(status.monitored_resources(), findings);
     diagnose_sagas(*leader, findings);
     diagnose_restore(status.machine(), findings);
     diagnose_recovery(*leader, findings);

@@ -36,6 +36,11 @@ void diagnose_sagas(const Leader& leader, Findings& findings);
 // Appends the findings about the branches and errors that participants have reported (recovery_findings.cc).
 void diagnose_recovery(const Leader& leader, std::vector<wire::Finding>& findings);
 
+// Appends the findings about registered transactions (registered_findings.cc). Requires the leader.
+void diagnose_registered(const StatusService& status, Findings& findings);
+// Returns the kind of the problem's finding, which is also its name in metrics and in the error catalog.
+[[nodiscard]] std::string finding_kind(BranchProblem::Kind kind);
+
 // Returns the findings, critical ones first. The list may be incomplete if it has more than `max_findings`
 // entries.
 [[nodiscard]] std::vector<wire::Finding> diagnose(const StatusService& status, const Trends& trends);

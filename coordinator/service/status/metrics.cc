@@ -1,7 +1,8 @@
 // The metrics that a node exports.
 #include <algorithm>
 
-#include "coordinator/service/status/status_service.h"
+#include "coordinator/service/status/diagnostics.h"
+#include "coordinator/service/txn/registered_view.h"
 
 namespace vow::services {
 namespace {
@@ -52,6 +53,35 @@ void add_recovery_metrics(const Leader& leader, std::vector<Metric>& result) {
                            "1 if the scans for prepared branches fail or have stopped, otherwise 0",
                            report->is_failing() ? 1 : 0, label));
   }
+}
+
+// `service` is null on a follower.
+void add_registered_metrics(const registered::Table& table, const RegisteredService* service,
+                            std::vector<Metric>& result) {
+  using State = registered::State;
+  for (const State state : {State::open, State::in_doubt, State::committing, State::rolling_back})
+    result.push_back(gauge("vow_registered_transactions",
+                           "Number of unfinished registered transactions, by state", table.count(state),
+                           {{"state", std::string(state_name(state))}}));
+  result.push_back(gauge("vow_row_locks", "Number of rows with a global lock", table.locked_rows()));
+  if (service == nullptr) return;
+  result.push_back(gauge("vow_row_lock_requests_waiting",
+                         "Number of branches that wait for a global row lock", service->waiting_requests()));
+  result.push_back(counter("vow_row_lock_waits_total",
+                           "Total number of branches that waited for a global row lock",
+                           service->counters().lock_waits));
+  result.push_back(counter("vow_row_lock_conflicts_total",
+                           "Total number of branches rejected because of a locked row",
+                           service->counters().lock_conflicts));
+  result.push_back(counter("vow_branches_unconfirmed_total",
+                           "Total number of XA branches finished without a confirmation",
+                           service->counters().unconfirmed));
+  using Kind = BranchProblem::Kind;
+  const std::vector<BranchProblem> problems = service->problems();
+  for (const Kind kind : {Kind::blocked, Kind::failed_after_commit, Kind::xa_unknown, Kind::unconfirmed})
+    result.push_back(
+        gauge("vow_registered_problems", "Number of registered branches with a finding, by its kind",
+              std::ranges::count(problems, kind, &BranchProblem::kind), {{"kind", finding_kind(kind)}}));
 }
 
 void add_saga_metrics(const SagaService& service, std::uint64_t now_ms, std::vector<Metric>& result) {
@@ -165,6 +195,7 @@ std::vector<Metric> StatusService::metrics() const {
   for (const Check& check : checks())
     result.push_back(gauge("vow_check_ok", "1 if the readiness check passes, otherwise 0", check.ok ? 1 : 0,
                            {{"check", check.name}}));
+  add_registered_metrics(machine().registered(), leader_ ? &leader_->registered() : nullptr, result);
   if (leader_) add_leader_metrics(result);
   if (leader_) add_recovery_metrics(*leader_, result);
   return result;
@@ -182,11 +213,12 @@ void StatusService::add_leader_metrics(std::vector<Metric>& result) const {
   }
   const TxnService::Counters& counters = transactions.counters();
   const std::string help = "Total number of transactions completed in this term, by outcome";
-  result.push_back(counter("vow_transactions_total", help, counters.committed, {{"outcome", "committed"}}));
-  result.push_back(
-      counter("vow_transactions_total", help, counters.rolled_back, {{"outcome", "rolled_back"}}));
-  result.push_back(
-      counter("vow_transactions_total", help, counters.all_read_only, {{"outcome", "nothing_to_commit"}}));
+  const auto add_outcome = [&](const char* outcome, std::uint64_t count) {
+    result.push_back(counter("vow_transactions_total", help, count, {{"outcome", outcome}}));
+  };
+  add_outcome("committed", counters.committed + leader_->registered().counters().committed);
+  add_outcome("rolled_back", counters.rolled_back + leader_->registered().counters().rolled_back);
+  add_outcome("nothing_to_commit", counters.all_read_only);
   result.push_back(
       counter("vow_rollbacks_unserved_total",
               "Total number of rollbacks with a branch still unserved one minute after the deadline",
@@ -242,7 +274,7 @@ void StatusService::add_delivery_metrics(std::vector<Metric>& result) const {
       gauge("vow_sessions", "Number of open participant and initiator sessions", delivery.session_count()));
   result.push_back(
       gauge("vow_resources", "Number of resources known to the leader", delivery.resource_count()));
-  for (const ResourceInfo& resource : limit_cardinality(delivery.resources(local_.now.monotonic_ms))) {
+  for (const ResourceInfo& resource : limit_cardinality(monitored_resources())) {
     if (is_saga_resource(resource.resource)) continue;  // a run holds no locks, and may last long
     const MetricLabels label{{"resource", resource.resource}};
     result.push_back(

@@ -11,7 +11,12 @@
 namespace vow::services {
 
 void Monitor::on_applied(const machine::Command& command) {
-  if (const auto* decide = std::get_if<machine::Decide>(&command)) time_series_.record_commit(*decide);
+  if (const auto* decide = std::get_if<machine::Decide>(&command))
+    return time_series_.record_commit(decide->xid, decide->timestamp_ms);
+  const auto* conclude = std::get_if<registered::Conclude>(std::get_if<registered::Record>(&command));
+  // A late commit is applied as a rollback.
+  if (conclude != nullptr && service_.machine().resolve_registered(conclude->xid, false).is_commit())
+    time_series_.record_commit(conclude->xid, conclude->timestamp_ms);
 }
 
 void Monitor::tick(txn::ClockTime now) {
@@ -31,7 +36,8 @@ void Monitor::tick(txn::ClockTime now) {
 
 void Monitor::sample(const Leader& leader, txn::ClockTime now) {
   if (term_state_.term != leader.term()) term_state_ = {.term = leader.term()};
-  const std::uint64_t rollbacks = leader.transactions().counters().rolled_back;
+  const std::uint64_t rollbacks =
+      leader.transactions().counters().rolled_back + leader.registered().counters().rolled_back;
   time_series_.record_leader_stats(leader.clock_ms(),
                                    rollbacks - std::exchange(term_state_.rollbacks, rollbacks),
                                    leader.delivery().undelivered());
@@ -75,7 +81,8 @@ void Monitor::refresh(txn::ClockTime now) {
   if (leader != nullptr) {
     sample(*leader, now);
     const txn::OpenTransactions& table = leader->transactions().open();
-    status_.transactions = number(table.size() - table.count(txn::State::rolled_back));
+    status_.transactions = number(table.size() - table.count(txn::State::rolled_back) +
+                                  service_.machine().registered().unfinished());
     status_.hot_rows = term_state_.hot_rows.top();
     add_deadlocks(*leader, now);
     trends = {

@@ -11,10 +11,9 @@
 namespace vow::services {
 namespace {
 
-// Work budget for one list, which is built on the loop. Scanning a transaction or branch costs 1, and
-// formatting it costs `format_cost`.
-constexpr std::size_t max_list_cost = 500'000;
+// The part of `max_list_cost` for formatting a transaction or branch. A registered one has long strings.
 constexpr std::size_t format_cost = 10;
+constexpr std::size_t registered_format_cost = 100;
 
 // Maximum total size of the sagas in one list.
 constexpr std::size_t max_listed_saga_bytes = 16u << 20;
@@ -25,21 +24,23 @@ constexpr std::size_t max_listed_requests = 10;
 template <class Branches>
 bool matches(std::string_view state, const Branches& branches, const TransactionFilter& filter) {
   if (!filter.state.empty() && state != filter.state) return false;
-  return filter.resource.empty() ||
-         std::any_of(branches.begin(), branches.end(),
-                     [&](const txn::OpenBranch& branch) { return branch.resource == filter.resource; });
+  return filter.resource.empty() || std::any_of(branches.begin(), branches.end(), [&](const auto& branch) {
+           return branch.resource == filter.resource;
+         });
 }
 
 bool has_wanted_label(const txn::Xid& xid, const Labels& labels, const TransactionFilter& filter) {
   return matches_label(labels, filter.label) || xid == filter.first_attempt;
 }
 
-// Returns the oldest matching transactions, with abort tombstones last. If the budget runs out, the result
-// covers only part of the table.
-std::vector<txn::Xid> find_oldest(const TxnService& service, const TransactionFilter& filter) {
+// Returns the oldest matching transactions, including those in `others`, with abort tombstones last. If
+// the budget runs out, the result covers only part of the table.
+std::vector<txn::Xid> find_oldest(const TxnService& service, const TransactionFilter& filter,
+                                  const std::vector<txn::Xid>& others) {
   const txn::OpenTransactions& table = service.open();
-  if (filter.unfinished && table.size() == table.count(txn::State::rolled_back)) return {};
+  if (filter.unfinished && table.size() == table.count(txn::State::rolled_back)) return others;
   std::vector<std::pair<bool, txn::Xid>> result;
+  for (const txn::Xid& xid : others) result.emplace_back(false, xid);
   const auto keep_oldest = [&] {
     if (result.size() <= filter.limit) return;
     std::nth_element(result.begin(), result.begin() + number(filter.limit), result.end());
@@ -71,29 +72,34 @@ std::vector<TransactionInfo> StatusService::list_transactions(const TransactionF
   std::vector<TransactionInfo> found;
   std::size_t cost = 0;
   const auto is_full = [&] { return found.size() >= filter.limit || cost >= max_list_cost; };
-  if (leader_) {
-    for (const txn::Xid& xid : find_oldest(leader_->transactions(), filter)) {
-      if (is_full()) break;
-      found.push_back(show(xid).value());
-      cost += (1 + found.back().branches.size()) * format_cost;
-    }
+  std::vector<txn::Xid> oldest = find_oldest_registered(filter);
+  if (leader_) oldest = find_oldest(leader_->transactions(), filter, oldest);
+  for (const txn::Xid& xid : oldest) {
+    if (is_full()) break;
+    found.push_back(show(xid).value());
+    cost += (1 + found.back().branches.size()) * (xid.is_registered() ? registered_format_cost : format_cost);
   }
   if (filter.unfinished) return found;
   // Append finished transactions, newest first.
   for (std::size_t index = 0; index < local_.recent_transactions.size() && !is_full(); ++index) {
     const RecentTransactions::Entry& ended = local_.recent_transactions.latest(index);
-    const std::size_t scan_cost = 1 + ended.branches.size();
+    const std::size_t scan_cost =
+        1 + (ended.details ? ended.details->branches.size() : ended.branches.size());
     cost += scan_cost;
     if (leader_ && leader_->transactions().open().find(ended.xid) != nullptr) continue;
-    if (!matches(name(ended.response.verdict), ended.branches, filter)) continue;
+    const std::string_view state = name(ended.response.verdict);
+    if (ended.details ? !matches(state, ended.details->branches, filter)
+                      : !matches(state, ended.branches, filter))
+      continue;
     if (!has_wanted_label(ended.xid, ended.labels, filter)) continue;
     found.push_back(to_info(ended));
-    cost += scan_cost * format_cost;
+    cost += scan_cost * (ended.details ? registered_format_cost : format_cost);
   }
   return found;
 }
 
 std::optional<TransactionInfo> StatusService::show(const txn::Xid& xid) const {
+  if (xid.is_registered()) return show_registered(xid);
   TransactionInfo info;
   const txn::Transaction* transaction = leader_ ? leader_->transactions().open().find(xid) : nullptr;
   if (transaction != nullptr) {

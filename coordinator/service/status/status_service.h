@@ -17,6 +17,9 @@ struct CertificateStatus {
   std::uint64_t expiry_ms = 0;
 };
 
+// Work budget for one list, which is built on the loop. Scanning a transaction or branch costs 1.
+inline constexpr std::size_t max_list_cost = 500'000;
+
 class StatusService final : public StatusApi {
  public:
   // `leader` is null whenever the node is not the leader. Both arguments must outlive this object.
@@ -28,6 +31,7 @@ class StatusService final : public StatusApi {
   std::vector<SagaInfo> list_sagas(const SagaFilter& filter) const override;
   std::optional<SagaInfo> show(const sagas::SagaId& id) const override;
   std::vector<wire::LockInfo> list_locks(const wire::ListLocksRequest& request) const override;
+  std::vector<wire::RowLockInfo> list_row_locks(const wire::ListLocksRequest& request) const override;
   std::vector<SessionInfo> list_sessions() const override;
   std::vector<ResourceInfo> list_resources() const override;
   void search(const wire::SearchHistoryRequest& request, HistoryCallback done) override {
@@ -48,6 +52,10 @@ class StatusService final : public StatusApi {
   std::vector<Metric> metrics() const override;
   void describe_membership(wire::ClusterInfo& cluster) const override;
   std::vector<Check> checks() const override;
+
+  // Returns the resources for findings and metrics. Failing commands that have a finding of their own are left out, so
+  // that an unknown XA branch, which is retried for hours, does not make its resource look broken.
+  [[nodiscard]] std::vector<ResourceInfo> monitored_resources() const;
 
   void tick();
   // Notes calls that the front ends have rejected or cut short. Returns a warning, at a limited rate.
@@ -80,6 +88,9 @@ class StatusService final : public StatusApi {
 
  private:
   [[nodiscard]] const SagaService* saga_service() const { return leader_ ? &leader_->sagas() : nullptr; }
+  // Returns the oldest matching registered transactions that are unfinished (registered_status.cc).
+  [[nodiscard]] std::vector<txn::Xid> find_oldest_registered(const TransactionFilter& filter) const;
+  [[nodiscard]] std::optional<TransactionInfo> show_registered(const txn::Xid& xid) const;
   void add_leader_metrics(std::vector<Metric>& result) const;
   void add_delivery_metrics(std::vector<Metric>& result) const;
   void update_disk_health();

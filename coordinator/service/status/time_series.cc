@@ -14,12 +14,10 @@ wire::Sample& TimeSeries::sample_at(std::uint64_t ms) {
   return sample;
 }
 
-void TimeSeries::record_commit(const txn::Decide& decide) {
-  wire::Sample& sample = sample_at(decide.timestamp_ms);
-  const std::int64_t duration_ms =
-      number(decide.timestamp_ms - std::min(decide.timestamp_ms, decide.xid.begin_ms));
+void TimeSeries::record_commit(const txn::Xid& xid, std::uint64_t decided_ms) {
+  wire::Sample& sample = sample_at(decided_ms);
   ++sample.commits;
-  sample.duration_ms += duration_ms;
+  sample.duration_ms += number(decided_ms - std::min(decided_ms, xid.begin_ms));
 }
 
 void TimeSeries::record_leader_stats(std::uint64_t now_ms, std::uint64_t rollbacks, std::uint64_t backlog) {

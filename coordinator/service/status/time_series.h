@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <map>
 
-#include "coordinator/state/txn/decision.h"
+#include "coordinator/common/types/xid.h"
 #include "thrift/gen/client/client_types.h"
 
 namespace vow::services {
@@ -16,7 +16,7 @@ class TimeSeries {
  public:
   static constexpr std::uint64_t retention_s = 3'600;
 
-  void record_commit(const txn::Decide& decide);
+  void record_commit(const txn::Xid& xid, std::uint64_t decided_ms);
   // Records the leader-only statistics. `rollbacks` is the count since the last call.
   void record_leader_stats(std::uint64_t now_ms, std::uint64_t rollbacks, std::uint64_t backlog);
   // Drops samples that are too old, or that a wrong clock placed in the future.

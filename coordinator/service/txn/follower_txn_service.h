@@ -26,10 +26,10 @@ class FollowerTxnService final : public TxnApi {
     // Only the leader learns when the branches finish.
     const auto decision = local_.machine().decisions().find(commit.xid);
     const bool waits = commit.wait_finished_ms > 0 && decision && !decision->is_finished();
-    done(waits ? txn::Response{txn::Verdict::not_leader} : local_.replicated_outcome(commit.xid));
+    done(waits ? txn::Response{txn::Verdict::not_leader} : concluded_outcome(commit.xid));
   }
   void rollback(RollbackRequest rollback, OutcomeCallback done) override {
-    done(local_.replicated_outcome(rollback.xid));
+    done(concluded_outcome(rollback.xid));
   }
   txn::Response outcome(const txn::Xid& xid, const std::optional<txn::Preparation>& preparation,
                         txn::CallerRole) override {
@@ -37,6 +37,13 @@ class FollowerTxnService final : public TxnApi {
   }
 
  private:
+  // Leaves a registered transaction to the leader until it has finished.
+  [[nodiscard]] txn::Response concluded_outcome(const txn::Xid& xid) const {
+    if (xid.is_registered() && local_.machine().registered().find(xid) != nullptr)
+      return {txn::Verdict::not_leader};
+    return local_.replicated_outcome(xid);
+  }
+
   const NodeContext& local_;
 };
 

@@ -30,6 +30,7 @@ class OutcomeWaiters {
   // Completes all waiters with the result of `lookup`.
   void shutdown(const Lookup& lookup);
 
+  [[nodiscard]] bool contains(const txn::Xid& xid) const { return waiters_.find(xid) != nullptr; }
   [[nodiscard]] std::size_t size() const { return size_; }
 
  private:

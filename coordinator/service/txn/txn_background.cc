@@ -110,7 +110,7 @@ void TxnService::propose_advance_time() {
   // The previous records are still pending, perhaps because the disk is stalled. Do not add more.
   if (decisions.time_ms() < advanced_to_ms_) return;
   const auto horizon = decisions.proposed_horizon(options_.committed_bits_bytes);
-  const std::size_t due = decisions.advances_due(leader_.clock_ms(), max_advances);
+  const std::size_t due = leader_.machine.advances_due(leader_.clock_ms(), max_advances);
   // Saga records have no timestamp, so the replicated time must stay recent for a saga's end time to be
   // accurate.
   constexpr std::uint64_t max_lag_ms = 10'000;

@@ -9,6 +9,7 @@ namespace vow::services {
 namespace {
 
 constexpr txn::Response backlog_full{txn::Verdict::overloaded, txn::Reason::backlog_full};
+constexpr txn::Response not_for_registered{txn::Verdict::invalid, txn::Reason::registered_transaction};
 
 // Wraps the response to the commit of a transaction that has locks. A read-only transaction writes no record, which
 // would prove that this node is still the leader. A newer leader may have granted the locks to another client while
@@ -41,7 +42,8 @@ TxnService::TxnService(const TxnServiceOptions& options, LeaderContext& leader)
   });
   table_.set_other_bytes([this] {
     return leader_.machine.sagas().bytes() + leader_.machine.locks().bytes() + quotas_.saga_bytes() +
-           leader_.machine.keys().bytes() + quotas_.held_label_bytes() + leader_.in_flight_bytes;
+           leader_.machine.keys().bytes() + quotas_.held_label_bytes() + leader_.in_flight_bytes +
+           leader_.machine.registered().bytes() + leader_.registered_bytes;
   });
   on_session_opened(xid_sessions_[""].number = leader.next_session());
 }
@@ -140,6 +142,7 @@ txn::Response TxnService::finish_response(const txn::Xid& xid, const txn::Respon
 }
 
 txn::Response TxnService::enlist(const txn::Enlistment& enlistment) {
+  if (enlistment.xid.is_registered()) return not_for_registered;
   if (enlistment.branch.is_saga_step()) return {txn::Verdict::invalid, txn::Reason::reserved_branch_name};
   if (is_overloaded(enlistment.xid, enlistment.resource))
     return finish_response(enlistment.xid, backlog_full);
@@ -148,6 +151,7 @@ txn::Response TxnService::enlist(const txn::Enlistment& enlistment) {
 
 txn::Response TxnService::vote(const txn::Vote& vote) {
   ++counters_.votes;
+  if (vote.xid.is_registered()) return not_for_registered;  // see RegisteredApi::register_vote()
   if (vote.preparation.branch.is_saga_step())
     return {txn::Verdict::invalid, txn::Reason::reserved_branch_name};
   if (vote.vote_kind == txn::VoteKind::prepared && is_overloaded(vote.xid, vote.resource))
@@ -157,6 +161,10 @@ txn::Response TxnService::vote(const txn::Vote& vote) {
 
 void TxnService::commit(CommitRequest commit, OutcomeCallback done) {
   const txn::Xid xid = commit.xid;
+  if (xid.is_registered()) {
+    if (!commit.preparations.empty() || !commit.sagas.empty() || commit.step) return done(not_for_registered);
+    return conclude_({.xid = xid, .commit = true}, commit.wait_finished_ms, std::move(done));
+  }
   if (!leader_.machine.locks().transaction_requests(xid).empty())
     done = confirm_leadership(leader_.node, std::move(done));
   resume(xid);
@@ -196,6 +204,9 @@ void TxnService::commit(CommitRequest commit, OutcomeCallback done) {
 
 void TxnService::rollback(RollbackRequest rollback, OutcomeCallback done) {
   const txn::Xid xid = rollback.xid;
+  if (xid.is_registered())
+    return conclude_({.xid = xid, .reason = txn::Reason::requested, .message = std::move(rollback.reason)},
+                     rollback.wait_finished_ms, std::move(done));
   resume(xid);
   const bool has_details =
       !(rollback.name.empty() && rollback.reason.empty() && rollback.labels.empty()) && is_open_or_new(xid);
@@ -231,11 +242,22 @@ const Labels& TxnService::labels(const txn::Xid& xid) const {
   return ended != nullptr ? ended->labels : none;
 }
 
+// The replicated state alone determines the outcome, so a query never aborts the transaction.
+txn::Response TxnService::registered_outcome(const txn::Xid& xid,
+                                             const std::optional<txn::Preparation>& preparation) {
+  const registered::Resolution found = leader_.resolve_registered(xid);
+  txn::Response response = registered::to_response(xid, found, preparation, leader_.machine.decisions());
+  if (found.transaction != nullptr && found.transaction->is_concluded())
+    response.unfinished = static_cast<std::uint32_t>(found.transaction->branches.size());
+  return finish_response(xid, response);
+}
+
 txn::Response TxnService::outcome(const txn::Xid& xid, const std::optional<txn::Preparation>& preparation,
                                   txn::CallerRole role) {
-  resume(xid);
+  if (!xid.is_registered()) resume(xid);
   const txn::Response response =
-      finish_response(xid, table_.outcome(xid, preparation, role, leader_.clock_ms()));
+      xid.is_registered() ? registered_outcome(xid, preparation)
+                          : finish_response(xid, table_.outcome(xid, preparation, role, leader_.clock_ms()));
   if (response.verdict != txn::Verdict::forgotten || !preparation) return response;
   // The decision has been compacted, but this node may still have it cached.
   const auto cached = recent_.committed_with(xid, *preparation);
@@ -245,6 +267,7 @@ txn::Response TxnService::outcome(const txn::Xid& xid, const std::optional<txn::
 }
 
 txn::Response TxnService::peek_outcome(const txn::Xid& xid) {
+  if (xid.is_registered()) return registered_outcome(xid, std::nullopt);
   resume(xid);
   const txn::Response response =
       table_.outcome(xid, std::nullopt, txn::CallerRole::watcher, leader_.clock_ms());
@@ -252,6 +275,7 @@ txn::Response TxnService::peek_outcome(const txn::Xid& xid) {
 }
 
 bool TxnService::is_open(const txn::Xid& xid) {
+  if (xid.is_registered()) return false;
   return peek_outcome(xid).verdict == txn::Verdict::open && xid.timeout_s <= options_.open.max_timeout_s &&
          !table_.reject_if_not_issued(xid, leader_.clock_ms());
 }

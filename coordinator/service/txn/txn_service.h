@@ -51,7 +51,7 @@ class TxnService final : public TxnApi {
 
   // Returns the outcome for an observer. Unlike a participant's query, this never causes a rollback.
   [[nodiscard]] txn::Response peek_outcome(const txn::Xid& xid);
-  // Returns true if the transaction began in this term and can still commit.
+  // Returns true if the transaction is native, began in this term and can still commit.
   [[nodiscard]] bool is_open(const txn::Xid& xid);
 
   // Returns the labels of an unfinished or recently finished transaction, as far as this leader has received them.
@@ -65,6 +65,10 @@ class TxnService final : public TxnApi {
   // Sets the callback for when a transaction has committed or rolled back, and all of its known branches have
   // finished.
   void on_finished(std::function<void(const txn::Xid&)> callback) { on_finished_ = std::move(callback); }
+  // Sets the handler of commit() and rollback() for registered xids.
+  using ConcludeHandler =
+      std::function<void(registered::Conclude, std::uint32_t wait_finished_ms, OutcomeCallback)>;
+  void on_conclude(ConcludeHandler handler) { conclude_ = std::move(handler); }
   void update_time() { table_.set_event_time(leader_.clock_ms()); }
   void on_session_opened(txn::SessionNumber session);
   void retire_session(std::uint32_t session) { table_.retire_session(session); }
@@ -114,6 +118,8 @@ class TxnService final : public TxnApi {
   };
   [[nodiscard]] bool is_overloaded(const txn::Xid& xid, const std::string& resource) const;
   [[nodiscard]] bool is_open_or_new(const txn::Xid& xid) const;
+  [[nodiscard]] txn::Response registered_outcome(const txn::Xid& xid,
+                                                 const std::optional<txn::Preparation>& preparation);
   void save_details(const txn::Xid& xid, RequestDetails&& details);
   void propose(txn::Decide decide);
   // Counts an overload rejection, and resolves an xid of a later term. Returns the response for the caller.
@@ -133,6 +139,7 @@ class TxnService final : public TxnApi {
   OutcomeWaiters waiters_;
   LaterTerms later_terms_{leader_};
   std::function<void(const txn::Xid&)> on_finished_ = [](const txn::Xid&) {};
+  ConcludeHandler conclude_;
   sagas::Quota saga_quota_;
   CommitQuotas quotas_;
   // Kept until the rollback finishes or the decision is proposed; with labels, until the commit finishes.

@@ -6,6 +6,8 @@
 
 #include <fmt/format.h>
 
+#include "coordinator/service/txn/registered_view.h"
+
 namespace vow::services {
 namespace {
 
@@ -58,24 +60,6 @@ std::string format_seconds(std::int64_t ms) {
   return fmt::format("{:.1f} s", static_cast<double>(ms) / 1000.0);
 }
 
-// Describes the branch that blocks a transaction, with the cause if known.
-std::string describe_blocking_branch(const BranchInfo& branch, std::string_view action,
-                                     const Delivery& delivery) {
-  std::string subject = fmt::format("branch {} of {} to {}", branch.branch, branch.resource, action);
-  if (!branch.last_error.empty() && branch.next_attempt_in_ms == 0 &&
-      delivery.instance_count(branch.resource) > 0)
-    return fmt::format("{}: the last attempt failed ({}); the next retry is in progress", subject,
-                       branch.last_error);
-  if (branch.next_attempt_in_ms > 0) {
-    return fmt::format("{}: attempt {} failed ({}); the next retry is in {}", subject, branch.attempts,
-                       branch.last_error, format_seconds(branch.next_attempt_in_ms));
-  }
-  if (delivery.instance_count(branch.resource) == 0) {
-    return fmt::format("{}: no process that serves {} is connected", subject, branch.resource);
-  }
-  return subject;
-}
-
 std::string describe_blocker(const TransactionInfo& info, txn::State state, const LeaderContext& leader) {
   const auto find_branch = [&](std::string_view branch_state) -> const BranchInfo* {
     for (const BranchInfo& branch : info.branches) {
@@ -84,6 +68,10 @@ std::string describe_blocker(const TransactionInfo& info, txn::State state, cons
     return nullptr;
   };
   const BranchInfo* branch = nullptr;
+  const auto describe = [&](std::string_view action) {
+    if (branch == nullptr) return std::string();
+    return describe_blocking_branch(*branch, action, leader.delivery.instance_count(branch->resource) > 0);
+  };
   switch (state) {
     case txn::State::open: {
       const auto now_ms = number(leader.clock_ms());
@@ -92,17 +80,17 @@ std::string describe_blocker(const TransactionInfo& info, txn::State state, cons
     }
     case txn::State::preparing:
       branch = find_branch("preparing");
-      return branch == nullptr ? "" : describe_blocking_branch(*branch, "prepare and vote", leader.delivery);
+      return describe("prepare and vote");
     case txn::State::deciding:
       return "a majority of the nodes to persist the decision";
     case txn::State::committing:
       branch = find_branch("prepared");
-      return branch == nullptr ? "" : describe_blocking_branch(*branch, "commit", leader.delivery);
+      return describe("commit");
     case txn::State::rolling_back:
       branch = find_branch("prepared");
       if (branch == nullptr) branch = find_branch("enlisted");
       if (branch == nullptr) branch = find_branch("preparing");
-      return branch == nullptr ? "" : describe_blocking_branch(*branch, "roll back", leader.delivery);
+      return describe("roll back");
     case txn::State::rolled_back:
       return "";
   }
@@ -110,6 +98,19 @@ std::string describe_blocker(const TransactionInfo& info, txn::State state, cons
 }
 
 }  // namespace
+
+std::string describe_blocking_branch(const BranchInfo& branch, std::string_view action, bool is_served) {
+  std::string subject = fmt::format("branch {} of {} to {}", branch.branch, branch.resource, action);
+  if (!branch.last_error.empty() && branch.next_attempt_in_ms == 0 && is_served)
+    return fmt::format("{}: the last attempt failed ({}); the next retry is in progress", subject,
+                       branch.last_error);
+  if (branch.next_attempt_in_ms > 0) {
+    return fmt::format("{}: attempt {} failed ({}); the next retry is in {}", subject, branch.attempts,
+                       branch.last_error, format_seconds(branch.next_attempt_in_ms));
+  }
+  if (!is_served) return fmt::format("{}: no process that serves {} is connected", subject, branch.resource);
+  return subject;
+}
 
 TransactionInfo to_info(const txn::Xid& xid, const txn::Transaction& transaction,
                         const LeaderContext& leader) {
@@ -129,6 +130,7 @@ TransactionInfo to_info(const txn::Xid& xid, const txn::Transaction& transaction
 }
 
 TransactionInfo to_info(const RecentTransactions::Entry& ended) {
+  if (ended.details) return to_info(*ended.details, ended.at_ms);
   TransactionInfo info = make_info(ended.xid, name(ended.response.verdict), ended.response.reason);
   info.decided_ms = number(ended.decided.ms(ended.xid));
   info.end_time_ms = number(ended.at_ms);

@@ -21,6 +21,10 @@ namespace vow::services {
 // Formats a transaction of which only the outcome is known.
 [[nodiscard]] TransactionInfo to_info(const txn::Xid& xid, const txn::Response& response);
 
+// Describes the branch that blocks a transaction, with the cause if it is known.
+[[nodiscard]] std::string describe_blocking_branch(const BranchInfo& branch, std::string_view action,
+                                                   bool is_served);
+
 [[nodiscard]] wire::ForcedBranchInfo to_forced_info(const txn::ForceBranch& forced);
 
 // Formats a clock skew, e.g. "3.2 days ahead of".

@@ -24,6 +24,7 @@ class HistorySink {
   // Records an applied command. `bytes` is its encoding in the log.
   virtual void applied(Index, std::uint64_t /*at_ms*/, const machine::Command&, std::string_view /*bytes*/) {}
   virtual void ended(Index, const RecentSagas::Finished&) {}
+  virtual void finished(Index, std::uint64_t /*at_ms*/, const registered::Transaction&) {}
   // Records a gap: a snapshot advanced the state to this index.
   virtual void skipped_to(Index, std::uint64_t /*at_ms*/) {}
 

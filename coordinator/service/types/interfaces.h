@@ -53,6 +53,28 @@ class TxnApi {
                                               txn::CallerRole role) = 0;
 };
 
+// Registered transactions. Leader only. A call that proposes a record completes after the record is applied, or with
+// `unknown` when leadership is lost. TxnApi serves commit, rollback and outcome for these transactions too.
+class RegisteredApi {
+ public:
+  virtual ~RegisteredApi() = default;
+  virtual void begin_registered(const wire::BeginRegisteredRequest& request,
+                                Callback<wire::BeginResponse> done) = 0;
+  virtual void register_branch(const wire::RegisterBranchRequest& request,
+                               Callback<wire::BranchResponse> done) = 0;
+  virtual void update_branch(const wire::UpdateBranchRequest& request,
+                             Callback<wire::BranchResponse> done) = 0;
+  virtual void query_rows(const wire::QueryRowsRequest& request, Callback<wire::BranchResponse> done) = 0;
+  virtual void conclude(const wire::ConcludeRequest& request, Callback<wire::RegisteredStatus> done) = 0;
+  [[nodiscard]] virtual Result<wire::RegisteredStatus, Error> registered_status(
+      const wire::RegisteredStatusRequest& request) = 0;
+  virtual void undo_retention(const wire::Empty& request, Callback<wire::UndoRetention> done) = 0;
+  // Replaces TxnApi::vote() for a registered xid, because the vote must be replicated before it is accepted.
+  virtual void register_vote(const txn::Vote& vote, OutcomeCallback done) = 0;
+  // Replaces AdminApi::force() for a registered xid.
+  virtual void force_branch(const wire::ForceRequest& request, Callback<void> done) = 0;
+};
+
 // Running sagas. Leader only, because a follower may not have applied the start of a saga yet.
 class SagaApi {
  public:
@@ -155,6 +177,8 @@ class StatusApi {
   [[nodiscard]] virtual std::optional<TransactionInfo> show(const txn::Xid& xid) const = 0;
   [[nodiscard]] virtual std::vector<SagaInfo> list_sagas(const SagaFilter& filter) const = 0;
   [[nodiscard]] virtual std::optional<SagaInfo> show(const sagas::SagaId& saga) const = 0;
+  [[nodiscard]] virtual std::vector<wire::RowLockInfo> list_row_locks(
+      const wire::ListLocksRequest& request) const = 0;
   [[nodiscard]] virtual std::vector<wire::LockInfo> list_locks(
       const wire::ListLocksRequest& request) const = 0;
   [[nodiscard]] virtual std::vector<SessionInfo> list_sessions() const = 0;

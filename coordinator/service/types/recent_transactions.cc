@@ -15,7 +15,7 @@ std::size_t entry_bytes(const RecentTransactions::Entry& entry) {
                       entry.branches.capacity() * sizeof(txn::OpenBranch) + allocation_bytes +
                       label_bytes(entry.labels);
   for (const txn::OpenBranch& branch : entry.branches) bytes += heap(branch.resource);
-  return bytes;
+  return bytes + (entry.details ? registered::memory_bytes(*entry.details) : 0);
 }
 
 }  // namespace
@@ -35,6 +35,18 @@ void RecentTransactions::add(Entry entry) {
   }
 }
 
+void RecentTransactions::add(const registered::Transaction& finished, std::uint64_t at_ms) {
+  const bool is_commit = finished.state == registered::State::committing;
+  Entry entry{.xid = finished.xid,
+              .response = {is_commit ? txn::Verdict::committed : txn::Verdict::rolled_back,
+                           finished.conclusion.reason},
+              .at_ms = at_ms,
+              .branches = {},
+              .details = finished};
+  for (registered::Branch& branch : entry.details->branches) std::string().swap(branch.data);
+  add(std::move(entry));
+}
+
 SlotIndex::Slot RecentTransactions::find_slot(const txn::Xid& xid) const {
   return index_.find(std::hash<txn::Xid>{}(xid), [&](SlotIndex::Slot slot) { return at(slot).xid == xid; });
 }
@@ -48,6 +60,12 @@ std::optional<bool> RecentTransactions::committed_with(const txn::Xid& xid,
                                                        const txn::Preparation& preparation) const {
   const Entry* entry = find(xid);
   if (entry == nullptr || entry->response.verdict != txn::Verdict::committed) return std::nullopt;
+  if (entry->details) {
+    const registered::Branch* const branch = entry->details->find(preparation.branch);
+    if (branch != nullptr && branch->preparation == preparation) return true;
+    // A restored entry lacks the branches that were registered after the backup.
+    return entry->response.reason == txn::Reason::forced ? std::nullopt : std::optional(false);
+  }
   return std::any_of(entry->branches.begin(), entry->branches.end(), [&](const txn::OpenBranch& branch) {
     return branch.preparation == preparation && branch.state == txn::OpenBranch::BranchState::finished;
   });

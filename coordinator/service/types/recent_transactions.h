@@ -8,8 +8,10 @@
 #include <string>
 #include <vector>
 
+#include "coordinator/common/base/boxed.h"
 #include "coordinator/common/base/slot_index.h"
 #include "coordinator/common/types/labels.h"
+#include "coordinator/state/registered/transaction.h"
 #include "coordinator/state/txn/open_transactions.h"
 
 namespace vow::services {
@@ -26,12 +28,15 @@ class RecentTransactions {
     std::string reason{};
     txn::EventTime decided{};
     Labels labels{};
+    // Set for a registered transaction, without the data of its branches. `branches` is then empty.
+    Boxed<registered::Transaction> details{};
   };
 
   explicit RecentTransactions(std::size_t capacity, std::size_t max_bytes = ~std::size_t{0})
       : capacity_(capacity), max_bytes_(max_bytes) {}
 
   void add(Entry entry);
+  void add(const registered::Transaction& finished, std::uint64_t at_ms);
   // Returns null if the transaction is not cached.
   [[nodiscard]] const Entry* find(const txn::Xid& xid) const;
   // Returns whether the transaction committed with this preparation, or nothing if no commit is cached for

@@ -39,6 +39,7 @@ struct Caller {
   [[nodiscard]] bool is_expired(std::uint64_t now_ms) const { return expiry_ms != 0 && now_ms >= expiry_ms; }
   // Returns the principal to store with the caller's objects, which is empty if authentication is disabled.
   [[nodiscard]] std::string owner() const { return grant ? principal : std::string(); }
+  [[nodiscard]] std::string host() const { return address.substr(0, address.rfind(':')); }
 };
 
 // The W3C Trace Context headers of a call. Both are empty unless `parent` is valid.
@@ -48,10 +49,11 @@ struct TraceContext {
 };
 
 struct RequestContext {
-  // Returns the principal, or the host of an anonymous caller, which identifies a client for fair queuing.
+  // Returns the principal, or the host of a caller without credentials, which identifies a client for fair queuing.
   [[nodiscard]] std::string client() const {
     if (!caller) return "";
-    return caller->grant ? caller->principal : caller->address.substr(0, caller->address.rfind(':'));
+    return caller->grant && caller->principal != access::network_principal ? caller->principal
+                                                                           : caller->host();
   }
 
   std::shared_ptr<const Caller> caller{};

@@ -65,6 +65,9 @@ struct OpenSessionRequest {
   std::vector<ServedResource> resources;   // empty if the client only initiates transactions
   std::shared_ptr<const Caller> caller{};  // null if authentication is disabled
   std::optional<wire::KnownEpoch> known_epoch{};
+  // For a participant in registered transactions, whose `resources` are routes (routes.h): its connection id, or 0.
+  std::optional<std::uint64_t> participant_id{};
+  std::string host{};  // of such a participant, for its quotas
 };
 
 struct ReconcileRequest {
@@ -106,6 +109,7 @@ struct Report {
   bool reassign = false;   // on failure: this instance cannot execute the command, so another should
   bool refused = false;    // saga step only: failed permanently and had no effect
   std::string output{};    // result of a completed step
+  wire::BranchFailure::type failure = wire::BranchFailure::retryable;  // registered branch only
 };
 
 struct PollRequest {
@@ -143,6 +147,7 @@ struct Command {
   std::uint32_t attempt = 1;
   std::optional<StepTask> step{};
   Boxed<RunTask> run{};
+  Boxed<wire::BranchTask> branch{};  // for an AT, TCC or XA branch
 };
 
 struct PollResponse {

@@ -10,7 +10,7 @@ namespace {
 // `text` may itself be a pattern. The result is then true if `pattern` matches every name that `text` does.
 bool matches(std::string_view pattern, std::string_view text) {
   // A pattern for other names, such as "s*", must not grant these rights by accident.
-  for (const char* prefix : {"saga:", "signal:"})
+  for (const char* prefix : {"app:", "saga:", "signal:"})
     if (text.starts_with(prefix) && pattern != "*" && !pattern.starts_with(prefix)) return false;
   return pattern.ends_with('*') ? text.starts_with(pattern.substr(0, pattern.size() - 1)) : pattern == text;
 }
@@ -87,6 +87,14 @@ bool Grant::keeps_sessions_of(const Grant& earlier) const {
 bool is_principal(std::string_view text) {
   const bool has_kind = text.starts_with("cert:") || text.starts_with("token:");
   return has_kind && text.find(':') + 1 < text.size() && is_printable(text);
+}
+
+bool is_gateway_principal(std::string_view text) {
+  return text == network_principal || (text.starts_with(key_principal_prefix) && is_printable(text));
+}
+
+Grant gateway_grant(std::string_view principal) {
+  return {std::string(principal), bit(Role::initiator) | bit(Role::participant), {"*"}, {"*"}};
 }
 
 bool is_pattern(std::string_view text) {

@@ -48,6 +48,11 @@ struct Grant {
 
 // Returns true if `text` is "cert:" or "token:", followed by a name.
 [[nodiscard]] bool is_principal(std::string_view text);
+// The Seata listener admits clients by its own settings: as "key:ACCESS_KEY", or by their network.
+inline constexpr std::string_view key_principal_prefix = "key:", network_principal = "network:seata";
+[[nodiscard]] bool is_gateway_principal(std::string_view text);
+// Returns the fixed rights of such a principal. It can exercise them only through the listener.
+[[nodiscard]] Grant gateway_grant(std::string_view principal);
 // Returns true if `text` is printable and has "*" at most as its last character.
 [[nodiscard]] bool is_pattern(std::string_view text);
 

@@ -5,5 +5,5 @@ vow_library(machine
     machine.cc
     restore.cc
     snapshot.cc
-  DEPENDS access lock saga txn storage
+  DEPENDS access lock registered_state saga txn storage
   LINKS vow_thrift_records)

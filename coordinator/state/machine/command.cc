@@ -58,6 +58,12 @@ constexpr std::tuple struct_commands{
     KindOf<access::RemoveGrant>{CommandKind::remove_grant},
     KindOf<access::Token>{CommandKind::add_token},
     KindOf<access::RevokeToken>{CommandKind::revoke_token},
+    KindOf<registered::Open>{CommandKind::open_registered},
+    KindOf<registered::Register>{CommandKind::register_branch},
+    KindOf<registered::UpdateBranch>{CommandKind::update_branch},
+    KindOf<registered::Conclude>{CommandKind::conclude},
+    KindOf<registered::ReleaseRows>{CommandKind::release_rows},
+    KindOf<registered::Force>{CommandKind::force_registered},
 };
 
 // The encoding of a struct without fields. Most decisions have no extension, and bypass Thrift.
@@ -121,7 +127,7 @@ template <class T>
 std::string encode_alternative(const T& command) {
   if constexpr (Is<T, Decide>) {
     return encode_decide(command);
-  } else if constexpr (Is<T, locks::Record> || Is<T, access::Record>) {
+  } else if constexpr (Is<T, locks::Record> || Is<T, access::Record> || Is<T, registered::Record>) {
     return std::visit([](const auto& record) { return encode_alternative(record); }, command);
   } else {
     return encode_struct(command, {static_cast<char>(std::get<KindOf<T>>(struct_commands).kind)});

@@ -12,6 +12,7 @@
 #include "coordinator/state/lock/records.h"
 #include "coordinator/state/machine/members.h"
 #include "coordinator/state/machine/restore.h"
+#include "coordinator/state/registered/records.h"
 #include "coordinator/state/saga/key_table.h"
 #include "coordinator/state/saga/records.h"
 #include "coordinator/state/txn/decision.h"
@@ -55,7 +56,7 @@ using Command =
                  txn::ResetTime, txn::BeginEpoch, txn::ForceOutcome, FinishRecovery, sagas::CompleteStep,
                  sagas::CompensateStep, sagas::AbortSaga, sagas::AdministerSaga, sagas::AddStep,
                  sagas::CloseSaga, sagas::FireTimer, sagas::SignalSaga, sagas::ExpireKeys, locks::Record,
-                 access::Record, DeclareMembers, RemoveMember>;
+                 access::Record, DeclareMembers, RemoveMember, registered::Record>;
 
 [[nodiscard]] std::string encode(const Command& command);
 // Returns nothing if the bytes are malformed, or use a command or field that this binary does not know.

@@ -49,6 +49,10 @@ Effect Machine::apply(storage::LogPosition position, const Command& command) {
       machine.lock_effect_ = machine.locks_.apply(record, position.term);
       return effect_if(machine.lock_effect_.kind == locks::Effect::Kind::applied);
     }
+    Effect operator()(const registered::Record& record) const {
+      return effect_if(machine.registered_.apply(record, position.term, machine.restore_info_.is_recovering,
+                                                 machine.decisions_) == registered::Result::applied);
+    }
     Effect operator()(const access::Record& record) const {
       access::AccessTable table = *machine.access_;
       if (!table.apply(record)) return Effect::ignored;
@@ -57,10 +61,12 @@ Effect Machine::apply(storage::LogPosition position, const Command& command) {
     }
     Effect operator()(const txn::Finish& finish) const {
       machine.decisions_.finish(finish);
+      machine.registered_.finish(finish, machine.decisions_);
       return Effect::applied;
     }
     Effect operator()(const txn::AdvanceTime& advance) const {
       machine.decisions_.advance(advance);
+      machine.registered_.advance(machine.decisions_);
       return Effect::applied;
     }
     Effect operator()(const txn::ForceBranch& force) const {
@@ -70,6 +76,7 @@ Effect Machine::apply(storage::LogPosition position, const Command& command) {
       return effect_if(machine.decisions_.begin_epoch(begin, position.term));
     }
     Effect operator()(const txn::ForceOutcome& force) const {
+      if (force.xid.is_registered()) return effect_if(machine.registered_.force(force, machine.decisions_));
       return effect_if(machine.decisions_.force(force));
     }
     Effect operator()(const FinishRecovery&) const {
@@ -77,6 +84,7 @@ Effect Machine::apply(storage::LogPosition position, const Command& command) {
     }
     Effect operator()(const txn::ResetTime& reset) const {
       machine.decisions_.reset_time(reset, position.term);
+      machine.registered_.reschedule(machine.decisions_);
       machine.sagas_.reset_time(reset.timestamp_ms);
       machine.keys_.reset_time(reset.timestamp_ms);
       return Effect::applied;
@@ -101,6 +109,7 @@ Effect Machine::apply(storage::LogPosition position, const Command& command) {
     }
   };
   finished_saga_.reset();
+  registered_.clear_effect();
   return std::visit(Visitor{*this, position}, command);
 }
 

@@ -1,15 +1,17 @@
-// The replicated state machine: cluster identity, member addresses, decisions, running sagas, idempotency keys,
-// locks and grants.
+// The replicated state machine: cluster identity, member addresses, decisions, registered transactions, running
+// sagas, idempotency keys, locks and grants.
 //
 // All replicas apply the same commands in the same order and reach the same state.
 #pragma once
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 
 #include "coordinator/state/lock/lock_table.h"
 #include "coordinator/state/machine/command.h"
 #include "coordinator/state/machine/members.h"
+#include "coordinator/state/registered/resolve.h"
 #include "coordinator/state/saga/saga_table.h"
 #include "coordinator/state/txn/decisions.h"
 #include "storage/entry.h"
@@ -35,6 +37,17 @@ class Machine {
   void restore_from_backup(const Restore& restore);
 
   [[nodiscard]] const txn::Decisions& decisions() const { return decisions_; }
+  // Returns the registered transactions. Their effect() describes the last command.
+  [[nodiscard]] const registered::Table& registered() const { return registered_; }
+  // Returns the status of a registered xid. `is_leader` states that this node leads the term of applied().
+  [[nodiscard]] registered::Resolution resolve_registered(const txn::Xid& xid, bool is_leader) const {
+    return registered::resolve(xid, registered_, decisions_, applied_.term, is_leader);
+  }
+  // Returns how many AdvanceTime commands are needed to drop all expired entries, up to `limit`.
+  [[nodiscard]] std::size_t advances_due(std::uint64_t now_ms, std::size_t limit) const {
+    return std::max(decisions_.advances_due(now_ms, limit),
+                    registered_.finished().advances_due(now_ms, limit));
+  }
   [[nodiscard]] const sagas::SagaTable& sagas() const { return sagas_; }
   [[nodiscard]] const sagas::KeyTable& keys() const { return keys_; }
   // Returns the saga that the last command finished, if any. It is not part of the replicated state.
@@ -52,12 +65,15 @@ class Machine {
   // Returns the position of the last applied entry.
   [[nodiscard]] storage::LogPosition applied() const { return applied_; }
 
-  // Returns an upper estimate of the memory of the decisions, sagas, keys and locks.
+  // Returns an upper estimate of the memory of the decisions, registered transactions, sagas, keys and locks.
   [[nodiscard]] std::size_t bytes() const {
-    return decisions_.bytes() + sagas_.bytes() + keys_.bytes() + locks_.bytes();
+    return decisions_.bytes() + registered_.bytes() + sagas_.bytes() + keys_.bytes() + locks_.bytes();
   }
 
-  void check_invariants() const { decisions_.check_invariants(); }
+  void check_invariants() const {
+    decisions_.check_invariants();
+    registered_.check_invariants();
+  }
 
   // For snapshots (snapshot.h).
   struct Frozen {
@@ -69,10 +85,11 @@ class Machine {
     RestoreInfo restore_info;
     Roster roster;
     sagas::KeyTable::Storage::Frozen keys;
+    registered::Table::Frozen registered;
   };
   [[nodiscard]] Frozen freeze() {
-    return {members_, decisions_.freeze(), sagas_.freeze(), locks_.freeze(),
-            access_,  restore_info_,       roster_,         keys_.freeze()};
+    return {members_, decisions_.freeze(), sagas_.freeze(),     locks_.freeze(), access_, restore_info_,
+            roster_,  keys_.freeze(),      registered_.freeze()};
   }
   void restore(Members members) { members_ = std::move(members); }
   void restore(RestoreInfo info) { restore_info_ = std::move(info); }
@@ -83,6 +100,7 @@ class Machine {
   [[nodiscard]] txn::Decisions& mutable_decisions() { return decisions_; }
   [[nodiscard]] bool restore(sagas::SagaTable::Entry saga) { return sagas_.restore(std::move(saga)); }
   [[nodiscard]] bool restore(sagas::KeyTable::Entry key) { return keys_.insert(std::move(key)); }
+  [[nodiscard]] registered::Table& mutable_registered() { return registered_; }
   [[nodiscard]] locks::LockTable& mutable_locks() { return locks_; }
 
  private:
@@ -95,6 +113,7 @@ class Machine {
   Members members_;
   Roster roster_;
   txn::Decisions decisions_;
+  registered::Table registered_;
   sagas::SagaTable sagas_;
   sagas::KeyTable keys_;
   std::optional<sagas::SagaTable::Entry> finished_saga_;

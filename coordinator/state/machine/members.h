@@ -19,6 +19,8 @@ struct MemberAddresses {
   std::string client;
   std::string http;
   std::string name{};  // node.name in the member's configuration, for display
+  std::string seata{};
+  std::string seata_metadata{};
   bool operator==(const MemberAddresses&) const = default;
 };
 

@@ -10,10 +10,15 @@
 
 namespace vow::machine {
 
+template <class Base, class Derived>
+std::conditional_t<std::is_const_v<Derived>, const Base, Base>& as_base(Derived& derived) {
+  return derived;
+}
+
 void map_fields(auto& codec, Is<Bootstrap> auto& v) { schema::Bootstrap(codec, v.cluster_id, v.incarnation); }
 void map_fields(auto& codec, Is<UpdateMember> auto& v) {
   schema::UpdateMember(codec, v.node_id, v.addresses.peer, v.addresses.client, v.addresses.http,
-                       v.addresses.name);
+                       v.addresses.name, v.addresses.seata, v.addresses.seata_metadata);
 }
 void map_fields(auto& codec, Is<DeclareMembers> auto& v) {
   schema::DeclareMembers(codec, v.voters, v.standbys);
@@ -150,10 +155,42 @@ void map_fields(auto& codec, Is<locks::SequenceSet::Range> auto& v) {
 void map_fields(auto& codec, Is<locks::Lease> auto& v) {
   schema::Lease(codec, v.lease_id, v.ttl_ms, v.process, v.used_request_ids.ranges, v.principal);
 }
-template <Is<locks::Entry> Entry>
-void map_fields(auto& codec, Entry& v) {
-  std::conditional_t<std::is_const_v<Entry>, const locks::AcquireLock, locks::AcquireLock>& request = v;
-  schema::LockRequest(codec, request, v.position, v.token, v.revocation_reason);
+void map_fields(auto& codec, Is<locks::Entry> auto& v) {
+  schema::LockRequest(codec, as_base<locks::AcquireLock>(v), v.position, v.token, v.revocation_reason);
+}
+
+void map_fields(auto& codec, Is<registered::Open> auto& v) {
+  schema::OpenRegistered(codec, v.timestamp_ms, v.xid, v.name, v.principal, v.application);
+}
+void map_fields(auto& codec, Is<registered::Register> auto& v) {
+  schema::RegisterBranch(codec, v.timestamp_ms, v.xid, v.branch_id, v.protocol, v.resource, v.application,
+                         v.connection_id, v.data, v.row_hashes, v.row_summary, v.preparation);
+}
+void map_fields(auto& codec, Is<registered::UpdateBranch> auto& v) {
+  schema::UpdateBranch(codec, v.timestamp_ms, v.xid, v.branch_id, v.data, v.withdrawal);
+}
+void map_fields(auto& codec, Is<registered::Conclude> auto& v) {
+  schema::Conclude(codec, v.timestamp_ms, v.xid, v.commit, v.reason, v.message);
+}
+void map_fields(auto& codec, Is<registered::ReleaseRows> auto& v) {
+  schema::ReleaseRows(codec, v.timestamp_ms, v.xid);
+}
+void map_fields(auto& codec, Is<registered::Force> auto& v) {
+  schema::ForceRegistered(codec, v.timestamp_ms, v.xid, v.branch_id, v.committed, v.operator_name, v.reason);
+}
+void map_fields(auto& codec, Is<registered::Conclusion> auto& v) {
+  schema::Conclusion(codec, v.time_ms, v.reason, v.message, v.forced);
+}
+// The branches are separate records, which bounds the size of a snapshot chunk.
+void map_fields(auto& codec, Is<registered::Transaction> auto& v) {
+  schema::RegisteredTransaction(codec, as_base<registered::Open>(v), v.state, v.conclusion);
+}
+void map_fields(auto& codec, Is<registered::Branch> auto& v) {
+  schema::RegisteredBranch(codec, as_base<registered::Register>(v), v.withdrawal, v.failed_after_commit);
+}
+void map_fields(auto& codec, Is<registered::Finished> auto& v) {
+  schema::FinishedTransaction(codec, v.xid, v.committed, v.principal, v.application, v.branch_ids,
+                              v.preparations, v.conclusion, v.finish_order);
 }
 
 void map_fields(auto& codec, Is<access::Grant> auto& v) {

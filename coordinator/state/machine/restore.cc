@@ -19,6 +19,7 @@ void Machine::restore_from_backup(const Restore& restore) {
   restore_info_ = {restore.timestamp_ms, backup_ms, restore.operator_name, restore.reason,
                    !VOW_INJECTED_BUG(restore_grants_locks)};
   decisions_.begin_incarnation(restore.incarnation, applied_.term);
+  registered_.restore_from_backup();
   if (!VOW_INJECTED_BUG(restore_resumes_sagas)) sagas_.suspend_all();
 
   // A state has no time until its first transaction or its second epoch.

@@ -36,6 +36,15 @@ std::string encode_header(Machine::Frozen& state) {
   return encode_struct(header, {static_cast<char>(ChunkKind::header)});
 }
 
+std::vector<const registered::Branch*> list_branches(const registered::Table::Storage::Frozen& table) {
+  std::vector<const registered::Branch*> branches;
+  for (std::size_t slot = 0; slot < table.slots(); ++slot) {
+    if (table.at(slot) == nullptr) continue;
+    for (const registered::Branch& branch : table.at(slot)->branches) branches.push_back(&branch);
+  }
+  return branches;
+}
+
 // Gives a vector of records, or of pointers to them, the interface of a table.
 template <class T>
 struct VectorTable {
@@ -81,7 +90,10 @@ SnapshotWriter::SnapshotWriter(Machine::Frozen frozen)
 }
 
 std::optional<std::string> SnapshotWriter::next_chunk() {
-  if (!std::exchange(header_written_, true)) return encode_header(frozen_);
+  if (!std::exchange(header_written_, true)) {
+    branches_ = list_branches(frozen_.registered.unfinished);
+    return encode_header(frozen_);
+  }
   auto chunk = encode_chunk(ChunkKind::decisions, frozen_.decisions.decisions, next_slots_[0]);
   if (!chunk) chunk = encode_chunk(ChunkKind::commit_bitmaps, frozen_.decisions.bits, next_slots_[1]);
   if (!chunk) chunk = encode_chunk(ChunkKind::sagas, frozen_.sagas, next_slots_[2]);
@@ -93,6 +105,9 @@ std::optional<std::string> SnapshotWriter::next_chunk() {
   if (!chunk) chunk = encode_chunk(ChunkKind::forced_outcomes, VectorTable(forced_outcomes_), next_slots_[8]);
   if (!chunk && !VOW_INJECTED_BUG(snapshot_loses_saga_keys))
     chunk = encode_chunk(ChunkKind::saga_keys, frozen_.keys, next_slots_[9]);
+  if (!chunk) chunk = encode_chunk(ChunkKind::registered, frozen_.registered.unfinished, next_slots_[10]);
+  if (!chunk) chunk = encode_chunk(ChunkKind::registered_branches, VectorTable(branches_), next_slots_[11]);
+  if (!chunk) chunk = encode_chunk(ChunkKind::finished, frozen_.registered.finished, next_slots_[12]);
   return chunk;
 }
 
@@ -104,6 +119,9 @@ bool SnapshotReader::add_chunk(std::string_view chunk) {
   const std::string_view bytes = chunk.substr(1);
   const auto add_to_locks = [this](auto record) { return machine_->mutable_locks().add(std::move(record)); };
   const auto add_to_access = [this](auto record) { return access_.apply(std::move(record)); };
+  const auto add_to_registered = [this](auto record) {
+    return machine_->mutable_registered().restore(std::move(record));
+  };
   switch (kind) {
     case ChunkKind::header:
       return restore_header(bytes);
@@ -127,13 +145,20 @@ bool SnapshotReader::add_chunk(std::string_view chunk) {
       return restore_each<locks::Lease>(bytes, add_to_locks);
     case ChunkKind::lock_requests:
       return restore_each<locks::Entry>(bytes, add_to_locks);
+    case ChunkKind::registered:
+      return restore_each<registered::Transaction>(bytes, add_to_registered);
+    case ChunkKind::registered_branches:
+      return restore_each<registered::Branch>(bytes, add_to_registered);
+    case ChunkKind::finished:
+      return restore_each<registered::Finished>(bytes, add_to_registered);
     case ChunkKind::grants:
       return restore_each<access::Grant>(bytes, add_to_access);
     case ChunkKind::tokens:
       return restore_each<access::Token>(bytes, add_to_access);
     case ChunkKind::forced_outcomes:
-      return restore_each<txn::ForceOutcome>(
-          bytes, [this](const auto& outcome) { return machine_->mutable_decisions().restore(outcome); });
+      return restore_each<txn::ForceOutcome>(bytes, [this](const auto& outcome) {
+        return machine_->mutable_decisions().add_forced_outcome(outcome);
+      });
     case ChunkKind::forced_branches:
       return restore_each<txn::ForceBranch>(bytes, [this](const txn::ForceBranch& force) {
         if (!machine_->decisions().contains(force.xid)) return false;
@@ -172,6 +197,7 @@ bool SnapshotReader::restore_decision(txn::Decision decision) {
 std::unique_ptr<Machine> SnapshotReader::finish() {
   VOW_CHECK(has_header_, "the snapshot has no header");
   machine_->mutable_decisions().finish_restore();
+  machine_->mutable_registered().reschedule(machine_->decisions());
   machine_->restore(std::move(access_));
   return std::move(machine_);
 }

@@ -28,8 +28,9 @@ class SnapshotWriter {
   std::vector<txn::ForceOutcome> forced_outcomes_;
   std::vector<const access::Grant*> grants_;
   std::vector<const access::Token*> tokens_;
+  std::vector<const registered::Branch*> branches_;
   bool header_written_ = false;
-  std::array<std::size_t, 10> next_slots_{};  // one for each table
+  std::array<std::size_t, 13> next_slots_{};  // one for each table
 };
 
 class SnapshotReader {

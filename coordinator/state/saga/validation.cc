@@ -48,7 +48,7 @@ std::string call_syntax_error(const Step& step, bool is_compensation) {
   return fmt::format(
       "has an invalid call{}: expected a service step such as \"hotels/book\" or an HTTP request such as "
       "\"POST http://hotels/book\"",
-      may_contain_secret ? "" : " " + vow::quoted(call));
+      may_contain_secret ? "" : fmt::format(" {}", vow::quoted(call)));
 }
 
 std::string call_error(const Step& step) {

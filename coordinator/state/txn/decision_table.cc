@@ -2,7 +2,8 @@
 
 #include <cstring>
 #include <string_view>
-#include <tuple>
+
+#include "coordinator/state/txn/packing.h"
 
 namespace vow::txn {
 namespace {
@@ -11,36 +12,9 @@ namespace {
 // decision, and for each branch the size of its name with the `forced` flag, the name, the nonce and the resource.
 constexpr std::size_t finish_order_bytes = sizeof(std::uint64_t);
 
-void put_varint(std::string& out, std::uint64_t value) {
-  for (; value >= 0x80; value >>= 7) out.push_back(static_cast<char>(value | 0x80));
-  out.push_back(static_cast<char>(value));
-}
-
-std::uint64_t take_varint(const char*& in) {
-  std::uint64_t value = 0;
-  for (unsigned shift = 0;; shift += 7) {
-    const auto byte = static_cast<unsigned char>(*in++);
-    value |= std::uint64_t{byte & 0x7fu} << shift;
-    if (byte < 0x80) return value;
-  }
-}
-
-// Returns references to all fields of an xid.
-auto xid_fields(auto& xid) {
-  auto& [a, b, c, d, e, f, g] = xid;
-  return std::tie(a, b, c, d, e, f, g);
-}
-
-Xid take_xid(const char*& in) {
-  Xid xid;
-  std::apply([&]<class... T>(T&... field) { ((field = static_cast<T>(take_varint(in))), ...); },
-             xid_fields(xid));
-  return xid;
-}
-
 std::string_view pack_decision(const Decision& decision, std::string& out) {
   out.assign(reinterpret_cast<const char*>(&decision.finish_order), finish_order_bytes);
-  std::apply([&](auto... field) { (put_varint(out, field), ...); }, xid_fields(decision.xid));
+  put_xid(out, decision.xid);
   put_varint(out, decision.decided_ms - decision.xid.begin_ms);  // wraps around if the begin time is later
   for (const DecidedBranch& branch : decision.branches) {
     const std::string_view name = branch.preparation.branch.view();

@@ -13,9 +13,6 @@ constexpr std::uint64_t min_horizon_age_ms = 3'600'000;
 // Minimum increase of the horizon. The command that raises it also advances the time, which would otherwise
 // call for another command immediately.
 constexpr std::uint64_t horizon_step_ms = 60'000;
-// Decisions dropped per AdvanceTime, limited to keep the event loop responsive. The value is fixed because
-// all replicas must drop the same decisions.
-constexpr std::size_t max_drops_per_advance = 4'096;
 
 }  // namespace
 
@@ -56,7 +53,7 @@ std::uint64_t Decisions::drop_second(const Xid& xid) const {
 }
 
 Decisions::DecideResult Decisions::check_decide(const Xid& xid, Term entry_term) const {
-  if (!is_local(xid)) return DecideResult::ignored;
+  if (!is_local(xid) || xid.is_registered()) return DecideResult::ignored;
   if (xid.deciding_term() != entry_term && !VOW_INJECTED_BUG(leftover_decision_applied))
     return DecideResult::ignored;
   return contains(xid) || bits_.contains(xid) ? DecideResult::duplicate : DecideResult::applied;
@@ -98,15 +95,19 @@ void Decisions::finish(const Finish& finish) {
   for (const Xid& xid : finish.xids) {
     const Slot slot = decisions_.find(xid);
     if (slot == DecisionTable::no_slot || decisions_.is_finished(slot)) continue;
-    decisions_.set_finish_order(slot, ++finished_count_);
+    decisions_.set_finish_order(slot, next_finish_order());
     --unfinished_;
-    drop_queue_[drop_second(xid)].push_back(slot);
+    drop_queue_.push(drop_second(xid), slot);
   }
 }
 
 void Decisions::advance(const AdvanceTime& advance) {
   observe_time(advance.timestamp_ms);
-  drop_expired(max_drops_per_advance);
+  for (std::size_t count = 0; count < DropQueue::max_drops_per_advance; ++count) {
+    const std::optional<Slot> slot = drop_queue_.pop_due(time_ms_);
+    if (!slot) break;
+    drop(*slot);
+  }
   const std::uint64_t latest = time_ms_ - std::min(time_ms_, min_horizon_age_ms);
   const std::uint64_t target = std::min(advance.horizon_ms, latest);
   if (target <= horizon_ms_) return;
@@ -123,22 +124,15 @@ void Decisions::reset_time(const ResetTime& reset, Term entry_term) {
   rebuild_drop_queue();
 }
 
-void Decisions::drop_expired(std::size_t limit) {
-  while (limit > 0 && !drop_queue_.empty() && drop_queue_.begin()->first * 1000 <= time_ms_) {
-    auto& due = drop_queue_.begin()->second;
-    for (; limit > 0 && !due.empty(); --limit) {
-      drop(due.front());
-      due.pop_front();
-    }
-    if (due.empty()) drop_queue_.erase(drop_queue_.begin());
-  }
+void Decisions::set_bit(const Xid& xid) {
+  if (!VOW_INJECTED_BUG(compacts_without_committed_bit)) bits_.set(xid, resets_.expiry_time_ms(xid));
 }
 
 void Decisions::drop(Slot slot) {
   const std::optional<Decision> decision = decisions_.at(slot);
   const Xid& xid = decision->xid;
   for (const DecidedBranch& branch : decision->branches) resources_.release(branch.resource_index);
-  if (!VOW_INJECTED_BUG(compacts_without_committed_bit)) bits_.set(xid, resets_.expiry_time_ms(xid));
+  set_bit(xid);
   forced_.erase(xid);
   const auto session = by_session_.find(session_of(xid));
   decision_bytes_ -= slot_bytes(slot);
@@ -173,15 +167,6 @@ std::optional<std::uint64_t> Decisions::proposed_horizon(std::size_t budget_byte
   const std::uint64_t target = std::min(bits_.median_expiry_ms(), latest);
   if (target < horizon_ms_ + horizon_step_ms) return std::nullopt;
   return target;
-}
-
-std::size_t Decisions::advances_due(std::uint64_t now_ms, std::size_t limit) const {
-  std::size_t due = 0;
-  for (const auto& [second, slots] : drop_queue_) {
-    if (second * 1000 > now_ms || due >= limit * max_drops_per_advance) break;
-    due += slots.size();
-  }
-  return std::min(limit, (due + max_drops_per_advance - 1) / max_drops_per_advance);
 }
 
 }  // namespace vow::txn

@@ -18,7 +18,6 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <optional>
 #include <string>
@@ -29,6 +28,7 @@
 #include "coordinator/state/txn/committed_bits.h"
 #include "coordinator/state/txn/decision.h"
 #include "coordinator/state/txn/decision_table.h"
+#include "coordinator/state/txn/drop_queue.h"
 #include "coordinator/state/txn/epochs.h"
 #include "coordinator/state/txn/forced_outcomes.h"
 #include "coordinator/state/txn/resource_names.h"
@@ -49,7 +49,7 @@ class Decisions {
   enum class DecideResult : std::uint8_t {
     applied,
     duplicate,  // the xid already has a decision
-    ignored,    // wrong cluster or term
+    ignored,    // wrong cluster or term, or a registered xid
   };
 
   // Sets the identity of a new cluster.
@@ -70,6 +70,14 @@ class Decisions {
   void reset_time(const ResetTime& reset, Term entry_term);
   // Returns false if the decision or the branch does not exist.
   bool force(const ForceBranch& force);
+
+  // Registered transactions (state/registered) share the bits, the finish order and the forced outcomes.
+  void set_bit(const Xid& xid);
+  [[nodiscard]] std::uint64_t next_finish_order() { return ++finished_count_; }
+  // Returns false if the outcome contradicts an earlier one.
+  [[nodiscard]] bool add_forced_outcome(const ForceOutcome& outcome) { return forced_outcomes_.add(outcome); }
+  // Returns the first second in which a finished transaction may be dropped.
+  [[nodiscard]] std::uint64_t drop_second(const Xid& xid) const;
 
   // Returns a copy of the decision. contains() is cheaper.
   [[nodiscard]] std::optional<Decision> find(const Xid& xid) const {
@@ -96,6 +104,10 @@ class Decisions {
   // Returns whether the xid is older than the horizon. If so, its outcome is unknown unless it has a decision
   // or a bit.
   [[nodiscard]] bool is_beyond_horizon(const Xid& xid) const { return resets_.is_beyond(horizon_ms_, xid); }
+  // Returns the time from which the transaction counts as expired: its deadline, or an earlier time reset.
+  [[nodiscard]] std::uint64_t expiry_time_ms(const Xid& xid) const { return resets_.expiry_time_ms(xid); }
+  // Returns whether the replicated time has reached expiry_time_ms().
+  [[nodiscard]] bool is_expired(const Xid& xid) const { return time_ms_ >= expiry_time_ms(xid); }
   // Returns the latest timestamp in the log.
   [[nodiscard]] std::uint64_t time_ms() const { return time_ms_; }
   [[nodiscard]] std::uint64_t grace_period_ms() const { return options_.grace_period_ms; }
@@ -113,7 +125,9 @@ class Decisions {
   // Returns a higher horizon if the bitmaps exceed the budget and the horizon can rise.
   [[nodiscard]] std::optional<std::uint64_t> proposed_horizon(std::size_t budget_bytes) const;
   // Returns how many AdvanceTime commands are needed to drop all expired decisions, up to `limit`.
-  [[nodiscard]] std::size_t advances_due(std::uint64_t now_ms, std::size_t limit) const;
+  [[nodiscard]] std::size_t advances_due(std::uint64_t now_ms, std::size_t limit) const {
+    return drop_queue_.advances_due(now_ms, limit);
+  }
   [[nodiscard]] const CommittedBits& bits() const { return bits_; }
   [[nodiscard]] const ResourceNames& resources() const { return resources_; }
 
@@ -150,21 +164,19 @@ class Decisions {
   void restore(Decision decision);
   void restore(const CommittedBits::Chunk& chunk) { bits_.restore(chunk); }
   void restore(const ForceBranch& force) { forced_[force.xid].push_back(force); }
-  [[nodiscard]] bool restore(const ForceOutcome& outcome) { return forced_outcomes_.add(outcome); }
   void finish_restore();
 
  private:
   using Slot = DecisionTable::Slot;
 
   // Includes the entry in the drop queue.
-  [[nodiscard]] std::size_t slot_bytes(Slot slot) const { return decisions_.bytes(slot) + sizeof(Slot) + 1; }
+  [[nodiscard]] std::size_t slot_bytes(Slot slot) const {
+    return decisions_.bytes(slot) + DropQueue::entry_bytes;
+  }
   void insert(const Decision& decision);
   [[nodiscard]] static SessionNumber session_of(const Xid& xid) {
     return session_number(xid.deciding_term(), xid.session);
   }
-  // Returns the first second in which the decision may be dropped.
-  [[nodiscard]] std::uint64_t drop_second(const Xid& xid) const;
-  void drop_expired(std::size_t limit);
   void drop(Slot slot);
   void rebuild_drop_queue();
 
@@ -185,9 +197,7 @@ class Decisions {
   std::unordered_map<SessionNumber, std::size_t> by_session_;  // the parts of decision_bytes_
   std::map<Xid, std::vector<ForceBranch>> forced_;
   CommittedBits bits_;
-  // Finished decisions, keyed by drop_second(). Each queue is in finish order, so that all replicas drop the
-  // same decisions for the same command.
-  std::map<std::uint64_t, std::deque<Slot>> drop_queue_;
+  DropQueue drop_queue_;  // of the finished decisions
 };
 
 }  // namespace vow::txn

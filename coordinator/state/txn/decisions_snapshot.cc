@@ -53,7 +53,7 @@ void Decisions::finish_restore() {
 }
 
 void Decisions::rebuild_drop_queue() {
-  drop_queue_.clear();
+  drop_queue_ = {};
   std::vector<std::pair<std::uint64_t, Slot>> finished;
   finished.reserve(size() - unfinished_);
   for (std::size_t slot = 0; slot < decisions_.slots(); ++slot) {
@@ -62,8 +62,7 @@ void Decisions::rebuild_drop_queue() {
     finished.emplace_back(decision->finish_order, static_cast<Slot>(slot));
   }
   std::sort(finished.begin(), finished.end());
-  for (const auto& [index, slot] : finished)
-    drop_queue_[drop_second(decisions_.at(slot)->xid)].push_back(slot);
+  for (const auto& [index, slot] : finished) drop_queue_.push(drop_second(decisions_.at(slot)->xid), slot);
 }
 
 void Decisions::check_invariants() const {
@@ -93,8 +92,7 @@ void Decisions::check_invariants() const {
   VOW_CHECK(by_session == by_session_, "the decision counters of {} sessions are wrong", by_session_.size());
   VOW_CHECK(unfinished == unfinished_, "{} decisions are unfinished, but the counter is {}", unfinished,
             unfinished_);
-  std::size_t to_drop = 0;
-  for (const auto& [second, slots] : drop_queue_) to_drop += slots.size();
+  const std::size_t to_drop = drop_queue_.size();
   VOW_CHECK(to_drop == finished, "{} decisions are finished, but {} are queued for dropping", finished,
             to_drop);
 }

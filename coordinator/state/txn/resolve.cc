@@ -28,6 +28,8 @@ Resolution resolve(const Xid& xid, const Decisions& decisions, Term last_applied
                    const OpenTransactions* leader) {
   if (decisions.cluster_id() == 0) return {Status::not_leader};
   if (!decisions.is_local(xid) && !VOW_INJECTED_BUG(resolves_foreign_xid)) return {Status::wrong_cluster};
+  // Presumed abort does not apply to a registered transaction, whose status is in state/registered/resolve.h.
+  if (xid.is_registered()) return {Status::forgotten};
   const bool leads_term = leader != nullptr && xid.deciding_term() == leader->own_term();
   // No other node can have decided a transaction that this leader has not. This check comes first because it
   // is the common case.

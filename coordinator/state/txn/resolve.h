@@ -1,4 +1,4 @@
-// Determines the status of a transaction. Every request starts with resolve().
+// Determines the status of a native transaction. Every request for one starts with resolve().
 //
 //    condition                                                    status
 //    the cluster id is not known yet (a member that just joined)  not_leader

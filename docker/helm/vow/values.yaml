@@ -26,6 +26,19 @@ config:
 # Secrets for the named services in `config.services`. Each is mounted at /etc/vow/services/SECRET.
 serviceSecrets: []
 
+# The listener for Seata's clients on port 8091, and the metadata for their `raft` registry on port 7091. Further
+# settings, such as lock_wait, belong in `config.seata`.
+seata:
+  enabled: false
+  # The networks that may connect, such as the pods' network [10.244.0.0/16]. Required unless `tls` is true.
+  allow: []
+  # Peers of a NetworkPolicy, such as [{podSelector: {matchLabels: {app: orders}}}]. If set, only they reach these ports.
+  from: []
+  # Requires TLS on port 8091. Seata's clients need a sidecar for it.
+  tls: false
+  # A Secret whose key `access-keys` has lines of the form ACCESS_KEY=SECRET_KEY.
+  accessKeysSecret: ""
+
 tls:
   # Secrets with the keys ca.crt, tls.crt and tls.key. The defaults are FULLNAME-node-tls and FULLNAME-admin-tls.
   nodeSecret: ""

@@ -5,6 +5,8 @@
 /// vow-context   in the request: the transaction and the call's position in it
 /// vow-branches  in the response: the branches that the service prepared
 /// @endverbatim
+///
+/// A transaction that a Seata client began is propagated in Seata's request header `TX_XID` (docs/services.md).
 #pragma once
 
 #include <cstdint>
@@ -24,6 +26,7 @@ class transaction;
 
 inline constexpr std::string_view context_header = "vow-context";
 inline constexpr std::string_view branches_header = "vow-branches";
+inline constexpr std::string_view seata_header = "tx_xid";
 
 /// A map from lower-case header names to values.
 using headers = std::map<std::string, std::string>;
@@ -33,19 +36,19 @@ using headers = std::map<std::string, std::string>;
 class VOW_EXPORT call {
  public:
   /// @private
-  call(std::shared_ptr<sdk::transaction> owner, std::uint32_t index, std::string context)
-      : transaction_(std::move(owner)), index_(index), context_(std::move(context)) {}
+  call(std::shared_ptr<sdk::transaction> owner, std::uint32_t index, vow::headers request)
+      : transaction_(std::move(owner)), index_(index), headers_(std::move(request)) {}
 
   /// Returns the headers to send with the request.
-  [[nodiscard]] vow::headers headers() const { return {{std::string(context_header), context_}}; }
+  [[nodiscard]] vow::headers headers() const { return headers_; }
   /// Completes the call with the headers of a successful response. Header names are case-insensitive. Throws
-  /// if the `vow-branches` header is missing or malformed.
+  /// if the `vow-branches` header is missing or malformed, except in a Seata transaction, which needs no header.
   void complete(const vow::headers& response_headers);
 
  private:
   std::shared_ptr<sdk::transaction> transaction_;
   std::uint32_t index_;
-  std::string context_;
+  vow::headers headers_;
 };
 
 /// The result of client::serve(), which the service must return to its caller.

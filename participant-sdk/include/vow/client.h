@@ -239,6 +239,9 @@ class VOW_EXPORT client {
   /// If `body` throws, its work is rolled back and the exception propagates. A transient failure, such as a
   /// deadlock, is thrown as a retryable rolled_back.
   ///
+  /// A request with Seata's header `TX_XID` instead of `vow-context` joins a transaction that a Seata client began. Such
+  /// requests are not deduplicated, and `share` is rejected.
+  ///
   /// Only `stop`, `share` and `timeout` of `options` apply. `timeout` limits the wait for a coordinator; the
   /// work itself is bound by the transaction's deadline.
   template <class Body>

@@ -4,6 +4,8 @@
 /// If a response is lost, the request can safely be retried as the same call, because client::serve()
 /// deduplicates it. If a service reports a failure, its work is rolled back with the caller's transaction.
 /// That rollback is definite, because the caller has not requested the commit yet.
+///
+/// In a Seata transaction, a request is never retried, because a Seata service would execute it twice.
 #pragma once
 
 #include <chrono>

@@ -69,6 +69,8 @@ TEST_F(AuthenticatorTest, OnlyMembersForwardIdentitiesAndTokensAreCheckedAgain) 
   EXPECT_EQ(check(authenticator_->accept_forwarded(member, asserted)), "token:root");
   EXPECT_EQ(check(authenticator_->accept_forwarded(member, {"cert:root"})), "cert:root");
   EXPECT_EQ(check(authenticator_->accept_forwarded(root_, asserted)), "unauthenticated");
+  EXPECT_EQ(authenticator_->accept_forwarded(member, {"key:root"}).caller->grant->roles,
+            bit(access::Role::initiator) | bit(access::Role::participant));
   net::Peer expired = member;
   expired.certificate_expiry_ms = 1;
   now_ms_ += 1;
@@ -136,6 +138,12 @@ TEST_F(AccessTest, ClientsCannotAssertAnIdentity) {
   const std::string headers = "Vow-Principal: token:root\r\nVow-Token-Id: " + admin_.token_id + "\r\n";
   EXPECT_EQ(request({}, "GET", "/v1/grants", "", headers).status, 401);
   EXPECT_TRUE(is_audited({}, "list_grants", "unauthenticated", "only members"));
+
+  const auto connection = connect(admin_);
+  wire::AuthenticateRequest assertion;
+  assertion.__set_principal("network:seata");
+  EXPECT_FALSE(connection->client.authenticate(assertion, call_timeout).ok());
+  EXPECT_FALSE(connection->client.show_caller({}, call_timeout).ok());
 }
 
 TEST_F(AccessTest, RevocationClosesSessionsAndConnections) {

@@ -72,6 +72,59 @@ TEST_F(Ownership, OnlyTheInitiatorCommitsOrRollsBack) {
   EXPECT_EQ(post(orders_, path(xid, "commit"), preparations).member("verdict"), "committed");
 }
 
+TEST_F(Ownership, RegisteredTransactionsFollowOwnersAndNames) {
+  const auto begin_registered = [&] { return post(orders_, "/v1/registered", "{}").member("xid"); };
+  const std::string xid = begin_registered(), base = "/v1/registered/" + xid;
+  const auto add_branch = [&](const Credentials& caller, const char* resource) {
+    return post(caller, base + "/branches",
+                fmt::format(R"({{"branch_id":"1","protocol":"xa","resource":"{}"}})", resource));
+  };
+  expect_forbidden(add_branch(intruder_, "payments-db"), intruder_, "register_branch", "may not serve");
+  expect_forbidden(add_branch(intruder_, "other-db"), intruder_, "register_branch", "may not use");
+  expect_forbidden(vote(intruder_, xid, "other-db", "refused"), intruder_, "vote", "may not use");
+  EXPECT_EQ(add_branch(payments_, "payments-db").member("result"), "ok");
+  EXPECT_EQ(vote(payments_, xid, "payments-db").member("verdict"), "accepted");
+  expect_forbidden(post(intruder_, base + "/branches/1", R"({"phase_one":"failed"})"), intruder_,
+                   "update_branch", "does not serve");
+  expect_forbidden(post(intruder_, "/v1/rows/query", R"({"resource":"payments-db"})"), intruder_,
+                   "query_rows", "may not serve");
+  expect_forbidden(
+      post(intruder_, "/v1/sessions", R"({"process":"p","participant":{"resources":["payments-db"]}})"),
+      intruder_, "open_session", "may not serve");
+  expect_forbidden(post(intruder_, base + "/conclude", R"({"commit":false})"), intruder_, "conclude",
+                   not_owner_);
+  expect_forbidden(post(intruder_, path(xid, "rollback")), intruder_, "rollback", not_owner_);
+  EXPECT_EQ(post(orders_, base + "/conclude", R"({"commit":true})").member("verdict"), "committed");
+  const std::string confirmation =
+      fmt::format(R"({{"reports":[{{"xid":"{}","preparation":{{"branch":"-r_0","nonce":1}},)"
+                  R"("action":"commit","completed":true}}]}})",
+                  xid);
+  expect_forbidden(post(intruder_, "/v1/sessions/" + open_session(intruder_) + "/reports", confirmation),
+                   intruder_, "report", "may not serve");
+  EXPECT_EQ(post(admin_, "/v1/registered/" + begin_registered() + "/conclude", R"({"commit":false})")
+                .member("verdict"),
+            "rolled_back");
+}
+
+TEST_F(Ownership, RowHashesReachOnlyTheResourceOfTheRequest) {
+  const std::string xid = post(orders_, "/v1/registered", "{}").member("xid");
+  const auto query = [&](const Credentials& caller, const char* resource) {
+    const std::string body = fmt::format(R"({{"resource":"{}","rows":"0123456789abcdef"}})", resource);
+    return post(caller, "/v1/rows/query", body).member("result");
+  };
+  const char* const branch =
+      R"({"branch_id":"1","protocol":"at","resource":"payments-db","rows":"0123456789abcdef"})";
+  ASSERT_EQ(post(payments_, "/v1/registered/" + xid + "/branches", branch).member("result"), "ok");
+  EXPECT_EQ(query(payments_, "payments-db"), "locked");
+  EXPECT_EQ(query(intruder_, "other-db"), "ok");
+}
+
+TEST_F(Ownership, DenialAndAuditLogOmitThePasswordOfAResource) {
+  expect_forbidden(post(intruder_, "/v1/rows/query", R"({"resource":"root:hunter2@tcp(db)/shop"})"),
+                   intruder_, "query_rows", "root:***@tcp(db)");
+  for (const std::string& line : audit_lines()) EXPECT_THAT(line, Not(HasSubstr("hunter2")));
+}
+
 TEST_F(Ownership, XidsOfAClosedSessionKeepTheirOwner) {
   const std::string session = open_session(orders_);
   txn::Xid minted = *txn::parse_xid(begin(intruder_));

@@ -56,7 +56,11 @@ TEST(Interface, LimitsMatchInternalTypes) {
   for (const auto& [name, entry] : all_calls()) {
     for (const Field& field : entry.method.request_fields) {
       if (!largest.contains(field.name)) continue;
-      EXPECT_EQ(field.max, largest.at(field.name)) << name << ": " << field.name;
+      // Registered branches name their resource by its JDBC URL. The other two calls only filter by it.
+      const bool is_url =
+          field.name == "resource" && (name == "register_branch" || name == "query_rows" ||
+                                       name == "list_transactions" || name == "search_history");
+      EXPECT_EQ(field.max, is_url ? 512 : largest.at(field.name)) << name << ": " << field.name;
     }
   }
   EXPECT_EQ(fields_of(wire::Preparation())[1].max, txn::max_nonce);

@@ -205,6 +205,32 @@ class Faults(ClusterTestCase):
         self.expect_recovery()
 
 
+class RegisteredTransactions(ClusterTestCase):
+    def test_blocked_rollback_names_its_rows_and_is_resolved(self):
+        cluster = self.cluster
+        participant = {"application": "orders", "resources": ["shop-db"]}
+        session = cluster.request("sessions", {"process": "orders", "participant": participant})["session"]
+        xid = cluster.request("registered", {"timeout_ms": 600000, "name": "checkout"})["xid"]
+        branch = {"branch_id": "9223372036854775807", "protocol": "at", "resource": "shop-db", "application": "orders"}
+        cluster.request(f"registered/{xid}/branches", {**branch, "rows": "a" * 16, "row_summary": "account:7"})
+        page.click("Locks")
+        page.expect_text("Global row locks", "account:7 (1 row)", "checkout")
+        page.inspect("row-locks")
+
+        cluster.request(f"registered/{xid}/conclude", {"commit": False})
+        command = cluster.request(f"sessions/{session}/poll", {})["commands"][0]
+        report = {name: command[name] for name in ("xid", "preparation", "action")}
+        report.update(completed=False, failure="permanent", error="dirty row")
+        cluster.request(f"sessions/{session}/reports", {"reports": [report]})
+        page.click("Overview")
+        page.expect_text("account:7", "dirty row", "vow tx retry")
+        page.open(self.node, f"transactions/{xid}")
+        page.expect_text("Transaction checkout rolling back", "AT\torders\taccount:7 (1 row)")
+        page.inspect("registered-transaction")
+        page.run_action("Resolve")
+        self.expect_recovery()
+
+
 class Sagas(ClusterTestCase):
     def start(self, key, steps, **more):
         saga = {"name": "order", "steps": steps, **more}

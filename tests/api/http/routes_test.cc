@@ -49,6 +49,20 @@ const std::map<std::string, Example>& examples() {
       {"POST " + x + "/force-outcome",
        {transaction("/force-outcome"),
         R"({"committed":true,"preparations":[)" + some_preparation + "]," + audit_fields + "}"}},
+      {"POST /v1/registered",
+       {"/v1/registered", R"({"timeout_ms":1500,"name":"order","application":"shop"})"}},
+      {"GET /v1/registered/{xid}", {"/v1/registered/" + xid, ""}},
+      {"POST /v1/registered/{xid}/branches",
+       {"/v1/registered/" + xid + "/branches",
+        R"({"branch_id":"7","protocol":"at","resource":"db","application":"shop","connection_id":"3","data":"d",)"
+        R"("rows":"0123456789abcdef","row_summary":"t:1","may_wait":false})"}},
+      {"POST /v1/registered/{xid}/branches/{branch_id}",
+       {"/v1/registered/" + xid + "/branches/7", R"({"data":"d","phase_one":"failed"})"}},
+      {"POST /v1/registered/{xid}/conclude",
+       {"/v1/registered/" + xid + "/conclude", R"({"commit":true,"wait_finished_ms":1})"}},
+      {"POST /v1/rows/query",
+       {"/v1/rows/query", R"({"resource":"db","rows":"0123456789abcdef","xid":")" + xid + "\"}"}},
+      {"GET /v1/undo-retention", {"/v1/undo-retention", ""}},
       {"GET /v1/recovery", {"/v1/recovery", ""}},
       {"POST /v1/recovery/finish",
        {"/v1/recovery/finish", R"({"holders_stopped":true,)" + audit_fields + "}"}},
@@ -58,6 +72,7 @@ const std::map<std::string, Example>& examples() {
       {"POST /v1/sessions",
        {"/v1/sessions",
         R"({"process":"p","resources":[{"resource":"db","weight":2},{"resource":"b"}],"steps":["b/c"],"sagas":["t"],)"
+        R"("participant":{"application":"shop","connection_id":"3","resources":["db"]},)"
         R"("known_epoch":{"incarnation":1,"term":1,"epoch":1}})"}},
       {"DELETE /v1/sessions/{session}", {"/v1/sessions/1", ""}},
       {"POST /v1/sessions/{session}/poll", {"/v1/sessions/1/poll", R"({"max_commands":1,"wait_ms":1})"}},

@@ -199,7 +199,7 @@ TEST(Transactions, ShowIncludesBranchDetails) {
           R"("branches":[{"branch":"a","nonce":3,"resource":"payments-db","state":"prepared",)"
           R"("attempts":4,"last_error":"not UTF-8: )"
           "\xef\xbf\xbd"
-          R"(, \"quoted\"\n","next_attempt_in_ms":5,"voted_ms":0,"confirmed_ms":0}],)"
+          R"(, \"quoted\"\n","next_attempt_in_ms":5,"voted_ms":0,"confirmed_ms":0,"protocol":"","application":"","locked_rows":0,"row_summary":""}],)"
           R"("forced":[{"branch":"b","committed":true,"at_ms":6,"operator_name":"ann","reason":"disk lost"}])"));
 }
 

@@ -99,6 +99,15 @@ std::optional<std::string> RawClient::take_until(std::string_view end) {
   }
 }
 
+std::optional<std::string> RawClient::take(std::size_t size, std::chrono::milliseconds timeout) {
+  while (received_.size() < size) {
+    if (!receive(timeout)) return std::nullopt;
+  }
+  std::string taken = received_.substr(0, size);
+  received_.erase(0, size);
+  return taken;
+}
+
 Reply RawClient::read(bool is_head) {
   Reply reply;
   const auto status_line = take_until("\r\n");

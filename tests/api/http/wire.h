@@ -41,6 +41,8 @@ class RawClient {
   // Sends EOF.
   void finish();
   [[nodiscard]] Reply read(bool is_head = false);
+  // Returns the next `size` bytes, or nullopt on EOF or if no data arrives for `timeout`.
+  [[nodiscard]] std::optional<std::string> take(std::size_t size, std::chrono::milliseconds timeout);
   // Returns true if the server closes the connection within the timeout without sending data.
   [[nodiscard]] bool is_closed(std::chrono::milliseconds timeout);
   // Returns true if data is available to read.

@@ -25,6 +25,18 @@ TEST_F(Subcommands, ListShowsBlockedOn) {
   EXPECT_THAT(result.out, ContainsRegex(xid + " +order +open +.* ago +0 +its initiator\n"));
 }
 
+TEST_F(Subcommands, LockListNamesTheHolderOfRows) {
+  node_.set_response(
+      "GET", "/v1/locks",
+      R"({"node":"1","is_leader":true,"locks":[],"row_locks":[{"resource":"shop","locked_rows":2,
+                         "row_summary":"account:1,2","name":"order","state":"open","application":"orders",
+                         "start_time_ms":1000,"xid":")" +
+          xid + R"("}]})");
+  const CliResult result = run_cli({"lock", "list"});
+  EXPECT_THAT(result.out, ContainsRegex("\nshop +account:1,2 +2 +" + xid + " +order +orders +open "))
+      << result.err;
+}
+
 TEST_F(Subcommands, ListSendsFilters) {
   node_.set_response("GET", "/v1/transactions?state=open&resource=a%20b&limit=5",
                      R"({"node":"1","is_leader":true,"transactions":[]})");

@@ -72,6 +72,24 @@ TEST(Config, DefaultsAreValidAndListenOnLoopback) {
   EXPECT_THAT(config.cluster.initial, IsEmpty());
 }
 
+TEST(Config, SeataPortsBeyondLoopbackNeedAllowedNetworks) {
+  const RawSetting listen{"seata.listen", "0.0.0.0:8091", "f:1"}, allow{"seata.allow", "10.0.0.0/8", "f:2"};
+  const RawSetting metadata{"seata.metadata_listen", "0.0.0.0:7091", "f:3"};
+  EXPECT_THAT(resolve_errors({listen, {"node.insecure", "true", "f:4"}}), HasSubstr("VOW-1038"));
+  EXPECT_THAT(resolve_errors({{"seata.listen", "127.0.0.1:8091", "f:1"}, metadata}), HasSubstr("VOW-1038"));
+  EXPECT_THAT(resolve_errors({listen, {"seata.allow", "10.0.0.0/33", "f:2"}}),
+              HasSubstr("invalid seata.allow"));
+  EXPECT_THAT(resolve_errors({listen, {"seata.tls", "true", "f:2"}}),
+              HasSubstr("needs the node's certificate"));
+  EXPECT_THAT(resolve_errors({listen, allow, {"client.max_frame_bytes", "64KiB", "f:4"}}),
+              HasSubstr("at least 1MiB"));
+  EXPECT_THAT(resolve_errors({allow, metadata}), HasSubstr("but seata.listen is not"));
+  EXPECT_THAT(resolve_errors({listen, allow, metadata}), HasSubstr("seata.advertise is not set"));
+  EXPECT_EQ(resolve_config({listen, allow, metadata, {"seata.advertise", "a:8091", "f:4"}})
+                .seata.metadata_advertise,
+            (Endpoint{"a", 7091}));
+}
+
 TEST(MemoryBudget, HasAMinimum) {
   EXPECT_THAT(resolve_errors({{"memory.budget", "511MiB", "f:1"}}),
               AllOf(HasSubstr("511MiB is too small"), HasSubstr("at least 512MiB"), HasSubstr("VOW-1026")));
@@ -85,12 +103,15 @@ TEST(MemoryBudget, LowersOnlySettingsThatExceedTheirShare) {
 }
 
 TEST(MemoryBudget, SharesFitTheBudget) {
-  for (const std::size_t mib : {512, 2'048, 65'536}) {
-    const server::MemoryShares s = server::divide_memory(mib << 20);
+  using Case = std::pair<std::size_t, bool>;
+  for (const auto& [mib, has_seata] :
+       {Case(512, false), Case(512, true), Case(2'048, false), Case(65'536, true)}) {
+    const server::MemoryShares s = server::divide_memory(mib << 20, has_seata);
     const std::size_t buffers = s.log + s.calls + s.client_requests + s.client_responses + s.http_requests +
                                 s.http_responses + s.client_connections + s.http_connections + s.strangers +
                                 s.step_connections + s.relay_connections + s.sessions + s.resources +
-                                s.recent + s.history;
+                                s.recent + s.history + s.seata_connections + s.seata_requests +
+                                s.seata_responses + s.seata_strangers;
     EXPECT_LE(2 * s.state + buffers, (mib - 48) << 20);
     EXPECT_GT(s.client_requests, 2 * resolve_config({}).client.max_frame_bytes) << "a principal gets half";
   }

@@ -63,6 +63,22 @@ TEST(Describe, FormatsFailingTransaction) {
             "  vow tx resolve xid0 b1 --committed --reason ...\n");
 }
 
+TEST(Describe, ShowsRowsAndErrorsOfRegisteredBranches) {
+  const std::string text = render(
+      {.state = "rolling_back",
+       .branches =
+           R"({"branch":"42","nonce":0,"resource":"jdbc:postgresql://db/shop","state":"prepared","attempts":1,
+           "last_error":"dirty row","next_attempt_in_ms":2000,"protocol":"at","application":"orders",
+           "locked_rows":2,"row_summary":"account:1,2"})"});
+  EXPECT_THAT(
+      text, HasSubstr("BRANCH  MODE  APPLICATION  STATE     ATTEMPTS  RETRY IN  RESOURCE\n"
+                      "42      at    orders       prepared  1         2.0s      jdbc:postgresql://db/shop\n\n"
+                      "Branch 42 locks 2 rows: account:1,2\n"
+                      "Branch 42 failed: dirty row\n"));
+  EXPECT_THAT(text,
+              AllOf(HasSubstr("vow explain branch_blocked"), HasSubstr("resolve xid0 42 --rolled-back")));
+}
+
 TEST(Describe, DescribesEveryState) {
   // name() returns "?" for values that are not states.
   int number = 0;
@@ -115,6 +131,7 @@ TEST(Describe, StripsControlCharacters) {
 
 TEST(IsFinished, RequiresDecisionAndNoBlocker) {
   EXPECT_FALSE(is_finished(make_transaction({.state = "open"})));
+  EXPECT_FALSE(is_finished(make_transaction({.state = "in_doubt"})));
   EXPECT_FALSE(is_finished(make_transaction({.state = "committing"})));
   EXPECT_FALSE(is_finished(make_transaction({.state = "rolling_back"})));
   EXPECT_FALSE(is_finished(make_transaction({.state = "committed", .blocked_on = "the leader"})));

@@ -24,6 +24,10 @@ class RawSocket {
   static RawSocket connect(std::uint16_t port) { return connect(port, 0); }
   // Connects with a small receive buffer, to simulate a client that does not read.
   static RawSocket connect_with_small_buffer(std::uint16_t port) { return connect(port, 4096); }
+  // Also connects from 127.0.0.2, which a server counts as another host.
+  static RawSocket connect_from_other_host(std::uint16_t port) {
+    return connect(port, 4096, INADDR_LOOPBACK + 1);
+  }
 
   // Returns false if the peer has closed the connection.
   bool send(std::string_view bytes) {
@@ -61,11 +65,15 @@ class RawSocket {
   [[nodiscard]] int descriptor() const { return socket_.get(); }
 
  private:
-  static RawSocket connect(std::uint16_t port, int receive_bytes) {
+  static RawSocket connect(std::uint16_t port, int receive_bytes, in_addr_t source = INADDR_ANY) {
     net::Socket socket(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
     if (receive_bytes > 0) testing::shrink_receive_buffer(socket.get(), receive_bytes);
     sockaddr_in to{};
     to.sin_family = AF_INET;
+    to.sin_addr.s_addr = htonl(source);
+    VOW_CHECK(
+        source == INADDR_ANY || ::bind(socket.get(), reinterpret_cast<const sockaddr*>(&to), sizeof to) == 0,
+        "cannot bind the source address");
     to.sin_port = htons(port);
     to.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     VOW_CHECK(::connect(socket.get(), reinterpret_cast<const sockaddr*>(&to), sizeof to) == 0,

@@ -40,8 +40,18 @@ test_rendering() {
   check "large integers keep their digits" \
     renders configmap 'locks.max_requests = 1000000' --set-json config.locks.max_requests=1000000
 
+  local seata=(--set 'seata.enabled=true,seata.allow={10.0.0.0/8,fd00::/8},seata.accessKeysSecret=keys')
+  local restricted=(--set 'seata.from[0].podSelector.matchLabels.app=orders')
+  check "the chart passes with Seata's listener" lints docker/helm/vow "${seata[@]}" "${restricted[@]}"
+  check "that listener is off by default" fails prints seata render --set backup.enabled=true
+  check "it admits only the given networks" renders configmap 'seata.allow = "10.0.0.0/8,fd00::/8"' "${seata[@]}"
+  check "each node advertises its own metadata address" renders statefulsets VOW_SEATA_METADATA_ADVERTISE "${seata[@]}"
+  check "the Service has its port" renders services 'port: 8091' "${seata[@]}"
+  check "the access keys are mounted" renders statefulsets 'secretName: "keys"' "${seata[@]}"
+  check "a NetworkPolicy restricts it" renders network-policy 'app: orders' "${seata[@]}" "${restricted[@]}"
+
   for assignment in voters=2 voter=3 resources.limits.memory=256Mi spread.zones=always config.cluster.initial=a:7401 \
-    config.peer.advertise=a:7401 backup.keep=0; do
+    config.peer.advertise=a:7401 backup.keep=0 seata.enabled=true config.seata.listen=a:8091; do
     check "the schema rejects $assignment" is_invalid $assignment
   done
 }

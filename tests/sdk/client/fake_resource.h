@@ -77,13 +77,15 @@ class FakeStore {
     }
     step(Step::prepared, name);
   }
-  // Commits or rolls back a prepared branch. Returns false if the branch does not exist.
+  // Commits or rolls back a prepared branch. Returns false if the branch is not prepared, unless this repeats a
+  // commit: like PostgreSQL, the store knows that another process has committed the branch.
   bool finish(const std::string& name, bool committed) {
     step(committed ? Step::commit : Step::rollback, name);
     const std::lock_guard lock(mutex_);
     const auto it = prepared_.find(name);
-    if (it == prepared_.end()) return false;
+    if (it == prepared_.end()) return committed && committed_.contains(name);
     if (committed) {
+      committed_.insert(name);
       for (const auto& [key, change] : it->second.changes) stock_[key] += change;
     }
     prepared_.erase(it);
@@ -115,6 +117,7 @@ class FakeStore {
   std::string last_one_phase_xid_;
   std::map<std::string, int> stock_;
   std::map<std::string, Prepared> prepared_;
+  std::set<std::string> committed_;
 };
 
 class FakeBranch final : public branch {

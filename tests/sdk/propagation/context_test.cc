@@ -45,6 +45,19 @@ TEST(Context, IsFoundAmongOtherHeaders) {
             (Context{xid, 1}));
 }
 
+TEST(Context, SeataHeaderNamesARegisteredTransaction) {
+  txn::Xid parts = *txn::parse_xid(xid);
+  parts.session = txn::Xid::registered_bit;
+  const std::string joined = txn::to_string(parts);
+  EXPECT_EQ(find_context({{"TX_XID", joined}}), (Context{joined, root_path}));
+  EXPECT_EQ(find_context({{"tx_xid", joined}, {"vow-context", ""}}), (Context{joined, root_path}));
+  EXPECT_EQ(find_context({{"TX_XID", joined}, {"vow-context", encode(Context{joined, 1})}}),
+            (Context{joined, 1}));
+  EXPECT_EQ(find_context({{"TX_XID", joined}, {"vow-context", "2"}}), std::nullopt);
+  EXPECT_EQ(find_context({{"TX_XID", xid}}), std::nullopt) << "a native commit would omit the branch";
+  EXPECT_EQ(find_context({{"TX_XID", "10.0.0.1:8091:4711"}}), std::nullopt);
+}
+
 TEST(Context, EnforcesLimits) {
   const Context largest{xid, 1, txn::Xid::max_begin_ms, std::vector(max_resources, std::string(64, 'a'))};
   EXPECT_EQ(parse_context(encode(largest)), largest);

@@ -3,6 +3,8 @@ vow_test(sdk_testing
   DEPENDS sdk_testing
   LABELS asan tsan)
 
+vow_test(sdk_join SOURCES ../propagation/join_test.cc DEPENDS sdk_testing LABELS asan tsan)
+
 # The example in docs/testing.md, built like an application's test.
 vow_test(sdk_testing_example
   SOURCES example_test.cc

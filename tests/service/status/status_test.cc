@@ -203,7 +203,7 @@ TEST(TimeSeries, CountsCommitsByDecisionTimeForOneHour) {
   series.record_leader_stats(9'100, 2, 7);
   series.record_leader_stats(9'200, 1, 4);
   for (const std::uint64_t decided_ms : {5'010, 5'030, 10'000})
-    series.record_commit({decided_ms, {.begin_ms = 5'000}, {}});
+    series.record_commit({.begin_ms = 5'000}, decided_ms);
   const std::vector<wire::Sample> all = series.between(0, 10'500).samples;
   ASSERT_EQ(all.size(), 2u);
   EXPECT_THAT((std::vector{all[0].at_ms, all[0].commits, all[0].duration_ms}), ElementsAre(5'000, 2, 40));

@@ -76,6 +76,12 @@ template void Client::send_request(
     std::function<void(std::optional<Result<wire::AcquireLockResponse, Error>>)>);
 template void Client::send_request(NodeId, Time, Request<Result<wire::Empty, Error>>,
                                    std::function<void(std::optional<Result<wire::Empty, Error>>)>);
+template void Client::send_request(NodeId, Time, Request<Result<wire::BeginResponse, Error>>,
+                                   std::function<void(std::optional<Result<wire::BeginResponse, Error>>)>);
+template void Client::send_request(NodeId, Time, Request<Result<wire::BranchResponse, Error>>,
+                                   std::function<void(std::optional<Result<wire::BranchResponse, Error>>)>);
+template void Client::send_request(NodeId, Time, Request<Result<wire::RegisteredStatus, Error>>,
+                                   std::function<void(std::optional<Result<wire::RegisteredStatus, Error>>)>);
 
 const services::RequestContext* Client::wait_context() {
   static const services::RequestContext cancelled = [] {
@@ -103,9 +109,13 @@ void Client::vote(const txn::Vote& vote, ResponseHandler done) {
   send_txn_request(
       to, timeouts_.request,
       [this, to, vote](NodeCoordinator& coordinator, const std::function<void(txn::Response)>& reply) {
-        const txn::Response response = coordinator.transactions().vote(vote);
-        checker_.check_response(to, vote.xid, vote.preparation, response);
-        reply(response);
+        const auto respond = [this, to, vote, reply](const txn::Response& response) {
+          checker_.check_response(to, vote.xid, vote.preparation, response);
+          reply(response);
+        };
+        if (vote.xid.is_registered() && coordinator.is_leader())
+          return coordinator.registered().register_vote(vote, respond);
+        respond(coordinator.transactions().vote(vote));
       },
       std::move(done));
 }
@@ -208,8 +218,12 @@ NodeId Client::any_node() {
   return hosts.empty() ? NodeId() : hosts[random_.below(hosts.size())]->id();
 }
 
-void Client::keep_session(std::vector<services::ServedResource> resources) {
-  resources_ = std::move(resources);
+void Client::keep_session(std::vector<services::ServedResource> resources,
+                          std::optional<std::uint64_t> participant_id, std::string application) {
+  session_request_ = {.process = name(),
+                      .resources = std::move(resources),
+                      .participant_id = participant_id,
+                      .host = std::move(application)};
   open_session();
 }
 
@@ -218,12 +232,12 @@ void Client::open_session() {
   session_.reset();
   const NodeId to = presumed_leader();
   // A session with a principal is retired some time after it has closed.
-  const auto caller = std::make_shared<services::Caller>(
+  session_request_.caller = std::make_shared<services::Caller>(
       services::Caller{.principal = "cert:" + name(), .grant = std::make_shared<access::Grant>()});
   send_request<OpenResult>(
       to, timeouts_.request,
-      [request = services::OpenSessionRequest{name(), resources_, caller}](
-          NodeCoordinator& coordinator, const std::function<void(OpenResult)>& reply) {
+      [request = session_request_](NodeCoordinator& coordinator,
+                                   const std::function<void(OpenResult)>& reply) {
         reply(coordinator.sessions().open_session(request));
       },
       [this, to](const std::optional<OpenResult>& result) {
@@ -251,7 +265,7 @@ void Client::poll() {
             poll, with_context(wait_context(), [this, reply = std::move(reply)](PollResult result) {
               if (result.ok()) {
                 for (const services::Command& item : result->commands)
-                  checker_.check_command(key_of(item), item.action);
+                  if (!item.branch) checker_.check_command(key_of(item), item.action);
               }
               reply(std::move(result));
             }));

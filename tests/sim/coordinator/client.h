@@ -58,7 +58,8 @@ class Client : public Process {
   [[nodiscard]] const services::RequestContext* wait_context();
 
   // Maintains a session with the current leader and polls it for commands.
-  void keep_session(std::vector<services::ServedResource> resources);
+  void keep_session(std::vector<services::ServedResource> resources,
+                    std::optional<std::uint64_t> participant_id = std::nullopt, std::string application = {});
   [[nodiscard]] const std::optional<services::OpenSessionResponse>& session() const { return session_; }
   // Returns an estimate of the leader's term clock, or 0 if it is unknown.
   [[nodiscard]] std::uint64_t leader_clock_ms() const;
@@ -93,7 +94,7 @@ class Client : public Process {
   void handle_poll(const std::optional<Result<services::PollResponse, services::Error>>& result);
   void update_clock(std::uint64_t clock_ms);
 
-  std::vector<services::ServedResource> resources_;
+  services::OpenSessionRequest session_request_;
   std::optional<services::OpenSessionResponse> session_;
   std::uint64_t clock_ms_ = 0;
   std::uint64_t clock_at_ms_ = 0;

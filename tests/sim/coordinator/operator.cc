@@ -11,6 +11,16 @@ namespace vow::sim::coordinator {
 
 using services::NodeCoordinator;
 
+wire::ForceRequest to_force_request(const txn::Xid& xid, std::string_view branch, bool committed) {
+  wire::ForceRequest request;
+  request.xid = to_string(xid);
+  request.branch = branch;
+  request.committed = committed;
+  request.operator_name = "the operator";
+  request.reason = "it cannot finish";
+  return request;
+}
+
 void TransactionOperator::settle() {
   settling_ = true;
   for (Database* database : databases_) database->repair();
@@ -46,11 +56,14 @@ void TransactionOperator::force(Database& database, const BranchKey& key) {
   leader->call([this, leader, &database, key, committed](node::Node&) {
     auto& coordinator = dynamic_cast<CoordinatorProgram&>(leader->program()).coordinator();
     if (!coordinator.is_leader()) return;
-    coordinator.admin().force(
-        key.xid, key.preparation.branch, committed, {"the operator", "it cannot finish"},
-        [this, &coordinator, &database, key, committed](const Result<void, services::Error>& done) {
-          if (done.ok()) on_forced(coordinator, database, key, committed);
-        });
+    const wire::ForceRequest request = to_force_request(key.xid, key.preparation.branch.view(), committed);
+    const auto done = [this, &coordinator, &database, key,
+                       committed](const Result<void, services::Error>& result) {
+      if (result.ok()) on_forced(coordinator, database, key, committed);
+    };
+    if (key.xid.is_registered()) return coordinator.registered().force_branch(request, done);
+    coordinator.admin().force(key.xid, key.preparation.branch, committed,
+                              {request.operator_name, request.reason}, done);
   });
 }
 

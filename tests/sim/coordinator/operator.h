@@ -1,8 +1,10 @@
 // A simulated operator who forces stuck branches, requests retries, and changes grants and tokens.
 #pragma once
 
+#include <string_view>
 #include <vector>
 
+#include "coordinator/service/types/requests.h"
 #include "tests/sim/coordinator/database.h"
 #include "tests/sim/scenario.h"
 
@@ -11,6 +13,9 @@ class NodeCoordinator;
 }
 
 namespace vow::sim::coordinator {
+
+[[nodiscard]] wire::ForceRequest to_force_request(const txn::Xid& xid, std::string_view branch,
+                                                  bool committed);
 
 class TransactionOperator {
  public:

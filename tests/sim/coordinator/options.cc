@@ -28,6 +28,18 @@ services::LeaderOptions draw_leader(Random& random) {
   return options;
 }
 
+services::RegisteredOptions draw_registered(Random& random) {
+  services::RegisteredOptions result;
+  result.lock_wait_ms = random.below(300);
+  result.xa_retry_min_ms = random.below(1'000);
+  result.xa_retry_window_ms = random.below(3'000);
+  result.release_rows_after_ms = random.below(1'000);
+  result.reroute_interval_ms = random.between(100, 1'000);
+  result.finish_delay_ms = random.below(2'000);
+  if (random.chance(0.2)) result.max_branches = random.between(1, 4);
+  return result;
+}
+
 Participant::Behavior draw_participant(Random& random, const Options& options) {
   Participant::Behavior behavior;
   behavior.work_time = random.between(1, 100) * millisecond;
@@ -100,6 +112,8 @@ ScenarioOptions draw_scenario_options(const Options& options) {
     result.coordinator.leader.transactions.max_key_bytes = 8u << 10;
   }
   result.starters = random.chance(0.7) ? random.between(1, 3) : 0;
+  result.coordinator.leader.registered = draw_registered(random);
+  result.coordinator.leader.delivery.registered_report_timeout_ms = random.between(300, 3'000);
   return result;
 }
 

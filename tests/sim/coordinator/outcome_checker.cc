@@ -49,17 +49,19 @@ void record_coverage(World& world, Reason reason) {
 
 }  // namespace
 
-void OutcomeChecker::applying(storage::LogPosition at, std::string_view command) {
+std::optional<machine::Command> OutcomeChecker::applying(storage::LogPosition at, std::string_view command) {
   // The first replica applies all commands of an entry within one event.
   if (at.index > applied_) applied_in_event_ = world_.clock.executed();
   applied_ = std::max(applied_, at.index);
-  if (at.index < applied_ || applied_in_event_ != world_.clock.executed()) return;
-  const auto decoded = machine::decode(command);
+  if (at.index < applied_ || applied_in_event_ != world_.clock.executed()) return std::nullopt;
+  auto decoded = machine::decode(command);
   VOW_CHECK(decoded.has_value(), "entry {} holds an undecodable command", to_string(at.index));
   if (const auto xid = sagas_.transaction_of(*decoded)) check_step_transaction(*decoded, *xid);
   const bool is_rejected = sagas_.apply(at, *decoded) == machine::Effect::rejected;
-  if (const auto* decide = std::get_if<machine::Decide>(&*decoded); decide != nullptr && !is_rejected)
-    record_decision(at, *decide);
+  if (const auto* decide = std::get_if<machine::Decide>(&*decoded);
+      decide != nullptr && !is_rejected && decide->xid.cluster_id == identity_.cluster_id &&
+      decide->xid.deciding_term() == at.term)
+    record_decision(at.index, *decide);
   if (const auto* finish = std::get_if<txn::Finish>(&*decoded)) record_finish(*finish);
   if (const auto* begin = std::get_if<txn::BeginEpoch>(&*decoded);
       begin != nullptr && begin->term == at.term) {
@@ -82,6 +84,13 @@ void OutcomeChecker::applying(storage::LogPosition at, std::string_view command)
     if (decisions_.contains(force->xid) && forced_.emplace(force->xid, force->branch).second)
       world_.record_event(Rare::branch_forced);
   }
+  return decoded;
+}
+
+// The cluster finishes such a transaction without the branches that it has lost.
+void OutcomeChecker::record_in_doubt(const txn::Xid& xid) {
+  in_doubt_.insert(xid);
+  if (const auto at = decisions_.find(xid); at != decisions_.end()) at->second.finished = true;
 }
 
 OutcomeChecker::Checkpoint OutcomeChecker::checkpoint(storage::LogPosition at) const {
@@ -112,11 +121,10 @@ void OutcomeChecker::check_step_transaction(const machine::Command& command, con
     settled(compensated->saga, compensated->step, false);
 }
 
-void OutcomeChecker::record_decision(storage::LogPosition at, const txn::Decide& decide) {
-  const bool is_local = decide.xid.cluster_id == identity_.cluster_id;
-  if (!is_local || decide.xid.deciding_term() != at.term || decisions_.contains(decide.xid)) return;
+void OutcomeChecker::record_decision(Index at, const txn::Decide& decide) {
+  if (decisions_.contains(decide.xid)) return;
   DecisionRecord& decided = decisions_[decide.xid];
-  decided.at = at.index;
+  decided.at = at;
   std::set<txn::BranchName> branches;
   for (const txn::ProposedBranch& branch : decide.branches) {
     decided.branches.push_back(branch.preparation);
@@ -125,7 +133,7 @@ void OutcomeChecker::record_decision(storage::LogPosition at, const txn::Decide&
                       fmt::format("the decision on {} lists {} twice", brief(decide.xid),
                                   branch.preparation.branch.view()));
   }
-  world_.trace.line("decided: {} at {}, with {} branches", brief(decide.xid), at.index.value(),
+  world_.trace.line("decided: {} at {}, with {} branches", brief(decide.xid), at.value(),
                     decide.branches.size());
   ++world_.counters.transactions_committed;
   if (const auto report = rolled_back_.find(decide.xid); report != rolled_back_.end()) {
@@ -167,7 +175,8 @@ void OutcomeChecker::check_response(NodeId node, const txn::Xid& xid,
   }
   const Epoch epoch(xid.deciding_term(), xid.epoch);
   if (response.reason == Reason::history_lost) {
-    if (complete_.contains(epoch)) throw Violation("only a restore loses history", source);
+    if (complete_.contains(epoch) && !in_doubt_.contains(xid))
+      throw Violation("only a restore loses history", source);
     if (epochs_.contains(epoch)) world_.record_event(Rare::history_lost);
     return;
   }
@@ -189,7 +198,7 @@ void OutcomeChecker::check_response(NodeId node, const txn::Xid& xid,
       world_.record_event(Rare::nothing_to_commit);
       return record_rollback(source, xid, std::nullopt);
     case Verdict::forgotten:
-      world_.record_event(Rare::forgotten);
+      world_.record_event(xid.is_registered() ? Rare::registered_forgotten : Rare::forgotten);
       return check_forgotten(source, xid, response.reason);
     case Verdict::wrong_cluster:
       throw Violation("a cluster recognizes its own transactions", source);

@@ -55,8 +55,14 @@ class OutcomeChecker {
   // Continues from a restored state. Lost decisions still bind the cluster.
   void restored(const Checkpoint& checkpoint, const machine::Machine& state);
 
-  // Called before any replica applies a command.
-  void applying(storage::LogPosition at, std::string_view command);
+  // Called before any replica applies a command. Returns the command if no replica has applied it before.
+  std::optional<machine::Command> applying(storage::LogPosition at, std::string_view command);
+
+  // Records a valid decision, unless it is a duplicate. The commit of a registered transaction counts as one.
+  void record_decision(Index at, const txn::Decide& decide);
+  void record_forced(const txn::Xid& xid, const txn::BranchName& branch) { forced_.emplace(xid, branch); }
+  // Records that a registered transaction was open in a restored backup, which may lack its outcome and some branches.
+  void record_in_doubt(const txn::Xid& xid);
 
   // Checks a node's response about the transaction or one preparation, whether or not the response is
   // delivered.
@@ -97,8 +103,6 @@ class OutcomeChecker {
   };
 
   void check_step_transaction(const machine::Command& command, const txn::Xid& xid);
-  // Records a decision, unless it is a duplicate or invalid.
-  void record_decision(storage::LogPosition at, const txn::Decide& decide);
   void record_finish(const txn::Finish& finish);
   void check_committed(const std::string& source, const txn::Xid& xid,
                        const std::optional<txn::Preparation>& preparation);
@@ -115,6 +119,7 @@ class OutcomeChecker {
   std::map<txn::Xid, RollbackReport> rolled_back_;
   std::map<BranchKey, RollbackReport> preparations_rolled_back_;
   std::set<txn::Xid> involved_;
+  std::set<txn::Xid> in_doubt_;
   std::set<BranchKey> durable_;
   std::set<Epoch> epochs_;    // all that were ever applied
   std::set<Epoch> complete_;  // those whose history the cluster still has

@@ -114,6 +114,7 @@ void Restorer::restore(const Backup& backup) {
   checkers_.effects.restored(intact_sagas(replica.machine(), checkers_.outcomes.sagas()));
   checkers_.locks.restored(replica.machine());
   checkers_.access.restored(replica.machine());
+  if (on_restored_) on_restored_(replica);
   for (Client* client : clients_) {
     if (client->is_down() || !(may_reuse_terms || random_.chance(0.3))) continue;
     client->crash();

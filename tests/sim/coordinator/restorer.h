@@ -35,6 +35,8 @@ class Restorer {
         databases_(std::move(databases)),
         random_(random) {}
 
+  // Sets a callback that receives each restored state, after the checkers.
+  void on_restored(std::function<void(services::Replica&)> callback) { on_restored_ = std::move(callback); }
   void start();
   // Stops causing disasters. The recovery continues.
   void settle() { settling_ = true; }
@@ -64,6 +66,7 @@ class Restorer {
   const std::vector<Client*> clients_;
   const std::vector<Database*> databases_;
   Random random_;
+  std::function<void(services::Replica&)> on_restored_;
   std::vector<Backup> backups_;
   std::uint32_t restores_ = 0;
   Time restored_at_ = 0;

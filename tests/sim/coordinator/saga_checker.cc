@@ -52,14 +52,18 @@ std::optional<txn::Xid> SagaChecker::transaction_of(const machine::Command& comm
       {done != nullptr ? done->step : compensated->step, compensated != nullptr});
 }
 
-void SagaChecker::restored(services::Replica& replica) {
+std::unique_ptr<machine::Machine> copy_state(services::Replica& replica) {
   machine::SnapshotReader reader(txn::DecisionOptions{});
   const auto frozen = replica.freeze();
   while (const auto chunk = frozen->next_chunk()) {
     const bool is_valid = reader.add_chunk(*chunk);
     VOW_CHECK(is_valid, "the restored state is malformed");
   }
-  const std::unique_ptr<machine::Machine> lost = std::exchange(mirror_, reader.finish());
+  return reader.finish();
+}
+
+void SagaChecker::restored(services::Replica& replica) {
+  const std::unique_ptr<machine::Machine> lost = std::exchange(mirror_, copy_state(replica));
   const auto suspended = [](sagas::Saga saga) {
     saga.suspend();
     return saga;

@@ -25,6 +25,9 @@ namespace vow::sim::coordinator {
 [[nodiscard]] sagas::SagaId saga_of(const BranchKey& step);
 [[nodiscard]] std::size_t step_of(const BranchKey& step);
 
+// Returns a copy of the replica's state, made through a snapshot.
+[[nodiscard]] std::unique_ptr<machine::Machine> copy_state(services::Replica& replica);
+
 class SagaChecker {
  public:
   SagaChecker(World& world, const machine::Bootstrap& identity) : world_(world) {

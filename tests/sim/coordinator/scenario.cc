@@ -46,6 +46,9 @@ CoordinatorScenario::CoordinatorScenario(World& world)
       saga_workload_(world, checker_.sagas(), Random(world.options.seed ^ 0x5a9a5a9a5a9a5a9aULL)),
       next_process_(first_process) {
   if (world.options.declares_members) membership_.emplace(world, Random(world.options.seed));
+  if (world.options.has_registered_workload)
+    registered_.emplace(world, checker_, identity, options_.decisions,
+                        Random(world.options.seed ^ 0x5ea7a5ea7a5ea7a5ULL));
 }
 
 CoordinatorScenario::~CoordinatorScenario() = default;
@@ -90,6 +93,11 @@ void CoordinatorScenario::start(const Context& context) {
 
   ClientNemesis::Victims victims;
   victims.processes = saga_workload_.start(env, options_.timeouts, options_.starters, next_process_);
+  if (registered_) {
+    const std::vector<Client*> applications =
+        registered_->start(env, options_.timeouts, registry_, victims.processes.back()->id());
+    victims.processes.insert(victims.processes.end(), applications.begin(), applications.end());
+  }
   std::vector<Database*> databases;
   for (const auto& process : participants_) victims.processes.push_back(process.get());
   for (const auto& process : initiators_) victims.processes.push_back(process.get());
@@ -101,6 +109,7 @@ void CoordinatorScenario::start(const Context& context) {
   restorer_ = std::make_unique<Restorer>(
       context, *this, Restorer::Checkers{checker_, lock_checker_, access_checker_, saga_workload_.effects()},
       victims.processes, databases, random.fork());
+  if (registered_) restorer_->on_restored([this](services::Replica& state) { registered_->restored(state); });
   restorer_->start();
   nemesis_ = std::make_unique<ClientNemesis>(context, std::move(victims), random.fork());
   nemesis_->start();
@@ -142,6 +151,7 @@ void CoordinatorScenario::settle() {
   for (const auto& process : initiators_) process->finish_with(2);
   for (const auto& process : lock_clients_) process->finish();
   saga_workload_.settle();
+  if (registered_) registered_->settle();
   operator_->settle();
   restorer_->settle();
   if (membership_) membership_->settle();
@@ -179,6 +189,7 @@ std::optional<std::string> CoordinatorScenario::pending_client_work() const {
     if (!prepared.empty())
       return fmt::format("{} is prepared in {}", brief(prepared.front()), database->resource());
   }
+  if (auto pending = registered_ ? registered_->pending_work() : std::nullopt) return pending;
   return saga_workload_.pending_work();
 }
 
@@ -194,6 +205,8 @@ std::optional<std::string> CoordinatorScenario::pending_leader_work() const {
   }
   if (const std::size_t running = coordinator_of(*leader).machine().sagas().size(); running > 0)
     return fmt::format("{} sagas are running", running);
+  if (const std::size_t entries = coordinator_of(*leader).machine().registered().unfinished(); entries > 0)
+    return fmt::format("{} registered transactions are unfinished", entries);
   const locks::LockTable& locks = coordinator_of(*leader).machine().locks();
   if (locks.entries().size() + locks.leases().size() > 0) return "locks or leases remain";
   if (coordinator_of(*leader).machine().restore_info().is_recovering)
@@ -207,7 +220,8 @@ std::optional<std::string> CoordinatorScenario::pending_leader_work() const {
 std::optional<std::string> CoordinatorScenario::retained_decisions() const {
   for (Host* host : cluster_->running()) {
     if (!cluster_->checker().configuration().is_member(host->id())) continue;
-    const std::size_t retained = coordinator_of(*host).machine().decisions().size();
+    const machine::Machine& state = coordinator_of(*host).machine();
+    const std::size_t retained = state.decisions().size() + state.registered().finished().size();
     if (retained > 0) return fmt::format("node {} still keeps {} decisions", host->id().value(), retained);
   }
   return std::nullopt;
@@ -231,8 +245,8 @@ void CoordinatorScenario::check_end() {
     services::NodeCoordinator& coordinator = coordinator_of(*host);
     coordinator.check_invariants();
     const services::Leader* const leader = coordinator.leader_state();
-    if (leader != nullptr &&
-        (!leader->transactions().open().admits(nullptr) || leader->context().in_flight_bytes > 0)) {
+    if (leader != nullptr && (!leader->transactions().open().admits(nullptr) ||
+                              leader->context().in_flight_bytes + leader->context().registered_bytes > 0)) {
       throw Violation("admission resumes once all work has finished",
                       fmt::format("the leader still charges {} bytes", coordinator.status().state_bytes()));
     }

@@ -1,5 +1,5 @@
 // The coordinator scenario: the production coordinator on every node, with participants and their databases,
-// initiators, lock clients, a watcher, an operator, and the workload of tests/sim/saga.
+// initiators, lock clients, a watcher, an operator, and the workloads of tests/sim/saga and tests/sim/registered.
 #pragma once
 
 #include <memory>
@@ -15,6 +15,7 @@
 #include "tests/sim/coordinator/options.h"
 #include "tests/sim/coordinator/restorer.h"
 #include "tests/sim/coordinator/watcher.h"
+#include "tests/sim/registered/registered_workload.h"
 #include "tests/sim/saga/saga_workload.h"
 #include "tests/sim/scenario.h"
 
@@ -28,7 +29,8 @@ class CoordinatorScenario final : public Scenario {
   [[nodiscard]] std::unique_ptr<Program> make(NodeId node, Random random) override;
   [[nodiscard]] std::unique_ptr<Program> make_initial(bool is_initial_member) override;
   void applying(storage::LogPosition at, std::string_view command) override {
-    checker_.applying(at, command);
+    const std::optional<machine::Command> first = checker_.applying(at, command);
+    if (first && registered_) registered_->checker().apply(at, *first);
     lock_checker_.applying(at, command);
     access_checker_.applying(at, command);
   }
@@ -54,6 +56,7 @@ class CoordinatorScenario final : public Scenario {
   LockChecker lock_checker_{world_, checker_};
   AccessChecker access_checker_{world_};
   SagaWorkload saga_workload_;
+  std::optional<RegisteredWorkload> registered_;
   Cluster* cluster_ = nullptr;
   std::unique_ptr<Wire> wire_;
   Registry registry_;

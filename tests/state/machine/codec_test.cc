@@ -61,7 +61,7 @@ TEST(RecordFormat, IsStable) {
     sum = checksum(encode(command), sum);
   }
   for (const std::string& chunk : snapshot_chunks(machine)) sum = checksum(chunk, sum);
-  EXPECT_EQ(sum, 7092192992121730715u);
+  EXPECT_EQ(sum, 2803100475616818779u);
 }
 
 TEST(RecordFormat, NewReaderAcceptsOldRecord) {

@@ -14,7 +14,13 @@ inline std::uint64_t digest_of(const Machine& machine) {
     encoder.write(record);
     return encoder.take();
   };
-  const std::uint64_t tables = txn::table_digest(machine.sagas(), encode_record) +
+  const auto encode_registered = [&](const registered::Transaction& transaction) {
+    encoder.write(transaction.branches);
+    return encode_record(transaction);
+  };
+  const std::uint64_t tables = txn::table_digest(machine.registered(), encode_registered) +
+                               txn::table_digest(machine.registered().finished(), encode_record) +
+                               txn::table_digest(machine.sagas(), encode_record) +
                                txn::table_digest(machine.keys().entries(), encode_record) +
                                txn::table_digest(machine.locks().leases(), encode_record) +
                                txn::table_digest(machine.locks().entries(), encode_record);

@@ -29,6 +29,7 @@ class Generator {
 
   Command command() {
     now_ms_ += random_.chance(0.002) ? 7'200'000 : random_.below(2'000);
+    if (random_.chance(0.25)) return registered_command();
     // Most other commands need a decision, a saga or a lock to act on.
     if (random_.chance(0.15)) return make<Decide>();
     if (random_.chance(0.15)) return make<locks::Record>();
@@ -73,6 +74,20 @@ class Generator {
         cluster_.cluster_id, cluster_.incarnation, term_, between(1, 30), now_ms_, between(1, 3), sequence_};
   }
 
+  // Returns a plausible next command for the latest registered transaction.
+  Command registered_command() {
+    if (machine_ == nullptr) return make<registered::Record>();
+    const registered::Transaction* const latest = machine_->registered().find(registered_xid_);
+    if (latest == nullptr || random_.chance(0.12)) return make<registered::Open>();
+    if (random_.chance(0.3)) return make<registered::UpdateBranch>();
+    if (!latest->is_concluded()) {
+      if (random_.chance(0.6)) return make<registered::Register>();
+      return make<registered::Conclude>();
+    }
+    if (random_.chance(0.5)) return make<registered::Force>();
+    return txn::Finish{now_ms_, {registered_xid_}};
+  }
+
   template <class T>
   void fill(T& value) {
     if constexpr (std::is_same_v<T, bool>) {
@@ -102,6 +117,12 @@ class Generator {
   void fill(sagas::InDoubt& policy) { policy = static_cast<sagas::InDoubt>(between(0, 1)); }
   void fill(sagas::Condition::Operator& op) { op = static_cast<sagas::Condition::Operator>(between(0, 6)); }
   void fill(sagas::Digest& digest) { digest = {random_.below(100), 0, 0, machine_ ? 0 : random_.next()}; }
+  void fill(registered::RowHash& row) { row = {random_.below(200), machine_ ? 0 : random_.next()}; }
+  void fill(registered::Protocol& kind) {
+    kind = random_.chance(0.5) ? registered::Protocol::xa : static_cast<registered::Protocol>(between(0, 3));
+  }
+  void fill(registered::Withdrawal& kind) { kind = static_cast<registered::Withdrawal>(between(0, 2)); }
+  void fill(txn::Reason& reason) { reason = static_cast<txn::Reason>(between(0, 3)); }
   void fill(Term& term) { term = Term(random_.chance(0.3) ? 0 : term_); }
   void fill(locks::LeaseId& id) {
     const locks::Lease* lease = machine_ ? pick(machine_->locks().leases()) : nullptr;
@@ -134,8 +155,34 @@ class Generator {
   void adjust(auto&) {}
   void adjust(txn::ProposedBranch& branch) { branch.resource += "db"; }
   void adjust(txn::Decide& decide) { decide.xid = new_xid(); }
+  void adjust(registered::Open& open) {
+    open.xid = new_xid();
+    open.xid.timeout_s *= 20;
+    open.xid.session |= txn::Xid::registered_bit;
+    registered_xid_ = open.xid;
+  }
+  void adjust(registered::Register& branch) {
+    branch.xid = registered_xid_;
+    branch.branch_id += random_.below(1'000);
+  }
+  void adjust(registered::Conclude& conclude) { conclude.xid = registered_xid_; }
+  void adjust(registered::ReleaseRows& release) { release.xid = registered_xid_; }
+  // Points a command at the last branch of the latest registered transaction, and returns that transaction.
+  const registered::Transaction* aim_at_branch(txn::Xid& xid, std::uint64_t& branch_id) {
+    xid = registered_xid_;
+    const registered::Transaction* const latest = machine_ ? machine_->registered().find(xid) : nullptr;
+    if (latest != nullptr && !latest->branches.empty()) branch_id = latest->branches.back().branch_id;
+    return latest;
+  }
+  void adjust(registered::UpdateBranch& update) {
+    const registered::Transaction* const latest = aim_at_branch(update.xid, update.branch_id);
+    if (latest != nullptr && latest->is_concluded()) update.withdrawal = registered::Withdrawal::failed;
+  }
+  void adjust(registered::Force& force) { aim_at_branch(force.xid, force.branch_id); }
   void adjust(txn::ForceOutcome& force) {
     if (machine_ != nullptr) force.xid.epoch += 2'000;  // of a lost history
+    const registered::Transaction* const entry = machine_ ? pick(machine_->registered()) : nullptr;
+    if (entry != nullptr && entry->state == registered::State::in_doubt) force.xid = entry->xid;
     if (machine_ != nullptr && !force.committed) force.preparations.clear();
   }
   void adjust(txn::AdvanceTime& advance) { advance.horizon_ms = random_.below(now_ms_); }
@@ -206,6 +253,7 @@ class Generator {
   Random random_;
   const Machine* machine_;
   Bootstrap cluster_;
+  txn::Xid registered_xid_;
   std::uint32_t term_ = 2;
   std::uint32_t sequence_ = 0;
   std::uint64_t now_ms_ = 1'700'000'000'000;

@@ -87,11 +87,21 @@ VOW_REFLECT(locks::RevokeLock, name, token, reason)
 VOW_REFLECT(locks::SequenceSet::Range, first, last)
 VOW_REFLECT(locks::SequenceSet, ranges)
 VOW_REFLECT(locks::Lease, lease_id, ttl_ms, process, used_request_ids, principal)
+VOW_REFLECT(registered::Open, timestamp_ms, xid, name, principal, application)
+VOW_REFLECT(registered::Register, timestamp_ms, xid, branch_id, protocol, resource, application,
+            connection_id, data, row_hashes, row_summary, preparation)
+VOW_REFLECT(registered::UpdateBranch, timestamp_ms, xid, branch_id, data, withdrawal)
+VOW_REFLECT(registered::Conclude, timestamp_ms, xid, commit, reason, message)
+VOW_REFLECT(registered::ReleaseRows, timestamp_ms, xid)
+VOW_REFLECT(registered::Force, timestamp_ms, xid, branch_id, committed, operator_name, reason)
+VOW_REFLECT(registered::Conclusion, time_ms, reason, message, forced)
+VOW_REFLECT(registered::Finished, xid, committed, principal, application, branch_ids, preparations,
+            conclusion, finish_order)
 VOW_REFLECT(access::Grant, principal, roles, serves, uses)
 VOW_REFLECT(access::RemoveGrant, principal)
 VOW_REFLECT(access::Token, id, principal, hash, created_ms, expiry_ms)
 VOW_REFLECT(access::RevokeToken, id)
-VOW_REFLECT(MemberAddresses, peer, client, http, name)
+VOW_REFLECT(MemberAddresses, peer, client, http, name, seata, seata_metadata)
 VOW_REFLECT(UpdateMember, node_id, addresses)
 VOW_REFLECT(DeclareMembers, voters, standbys)
 VOW_REFLECT(RemoveMember, node_id)
@@ -101,6 +111,16 @@ VOW_REFLECT(Bootstrap, cluster_id, incarnation)
 void reflect(auto& visit, Decide& decide) {
   visit_fields(visit, "Decide", "core, name, sagas, step, labels", static_cast<txn::Decide&>(decide),
                decide.name, decide.sagas, decide.step, decide.labels);
+}
+
+void reflect(auto& visit, registered::Branch& branch) {
+  visit_fields(visit, "registered::Branch", "registration, withdrawal, failed_after_commit",
+               static_cast<registered::Register&>(branch), branch.withdrawal, branch.failed_after_commit);
+}
+
+void reflect(auto& visit, registered::Transaction& entry) {
+  visit_fields(visit, "registered::Transaction", "opening, state, branches, conclusion",
+               static_cast<registered::Open&>(entry), entry.state, entry.branches, entry.conclusion);
 }
 
 void reflect(auto& visit, locks::Entry& entry) {

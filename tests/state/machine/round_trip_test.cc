@@ -31,6 +31,8 @@ std::multiset<std::string> print_state(Machine& machine, Printer& printer) {
     return decision;
   });
   add_table("bits", state.decisions.bits, std::identity());
+  add_table("registered", state.registered.unfinished, std::identity());
+  add_table("finished", state.registered.finished, std::identity());
   add_table("sagas", state.sagas, std::identity());
   add_table("keys", state.keys, std::identity());
   add_table("leases", state.locks.leases, std::identity());
@@ -61,7 +63,7 @@ TEST(RoundTrip, PreservesEveryFieldOfEveryCommand) {
   Printer printer;
   std::set<std::size_t> kinds;
   std::set<std::size_t> lock_kinds;
-  for (int i = 0; i < 2'000; ++i) {
+  for (int i = 0; i < 3'000; ++i) {
     const Command command = generator.command();
     const std::string text = printer.print(command);
     ASSERT_TRUE(decode(encode(command)) == command) << text;
@@ -82,7 +84,7 @@ TEST(RoundTrip, PreservesEveryFieldOfTheStateAndItsBehavior) {
     Generator generator(seed, &original);
     original.apply(generator.position(), generator.bootstrap());
     std::unique_ptr<Machine> restored = restore_from_snapshot(original);
-    for (int i = 1; i <= 600; ++i) {
+    for (int i = 1; i <= 900; ++i) {
       const Command command = generator.command();
       ASSERT_EQ(restored->apply(generator.position(), command),
                 original.apply(generator.position(), command));
@@ -90,6 +92,9 @@ TEST(RoundTrip, PreservesEveryFieldOfTheStateAndItsBehavior) {
       if (std::holds_alternative<locks::Record>(command)) {
         ASSERT_EQ(restored->lock_effect().kind, original.lock_effect().kind);
         ASSERT_EQ(restored->lock_effect().changed, original.lock_effect().changed);
+      }
+      if (std::holds_alternative<registered::Record>(command)) {
+        ASSERT_EQ(restored->registered().effect().result, original.registered().effect().result);
       }
       if (i % 100 != 0) continue;
       if (i % 300 == 0) {

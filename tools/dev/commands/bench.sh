@@ -21,10 +21,14 @@ while [ $# -gt 0 ]; do
   shift
 done
 
+# shellcheck source=tools/dev/maven.sh
+source tools/dev/maven.sh
+
 need_packages_of bench
 configure release
 mapfile -t known < <(cmake --build --preset release --target help | sed -n 's/^bench_\([a-z0-9_]*\): phony$/\1/p')
 ((${#known[@]} > 0)) || die "found no benchmark targets"
+known+=(seata) # a script, not a target
 for name in "${names[@]}"; do
   [[ " ${known[*]} " == *" $name "* ]] || usage_error "unknown benchmark '$name'; choose from: ${known[*]}"
 done
@@ -32,13 +36,20 @@ done
 as_array=true
 if ((${#names[@]} == 0)); then names=("${known[@]}"); elif ((${#names[@]} == 1)); then as_array=false; fi
 [[ " ${names[*]} " != *" locks "* ]] || need_packages_of bench_locks
-build release "${names[@]/#/bench_}" || die "cannot build the benchmarks; see the errors above"
+if [[ " ${names[*]} " == *" seata "* ]]; then
+  need_packages_of java
+  { build_seata_clients 2.6.0 && run_maven bench/seata/pom.xml dependency:build-classpath; } || exit
+fi
+targets=("${names[@]/#/bench_}")
+build release "${targets[@]/#bench_seata/vow}" || die "cannot build the benchmarks; see the errors above"
 
 results=()
 for name in "${names[@]}"; do
   info "bench $name"
   output=build/release/bench/$name.out
-  "build/release/bench/bench_$name" "${options[@]}" | tee "$output" || die "bench $name failed"
+  program=("build/release/bench/bench_$name")
+  [ "$name" != seata ] || program=(python3 -B bench/seata/compare.py)
+  "${program[@]}" "${options[@]}" | tee "$output" || die "bench $name failed"
   results+=("$(tail -n 1 "$output")")
   [[ ${results[-1]} == '{'*'}' ]] || die "the last line of bench $name is not a JSON object: ${results[-1]}"
 done

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# ./dev demo [--db sqlite|postgres|mariadb|mysql|mixed] [--without-vow] [--charges xa|reservations] [--seed S] [--watch|--keep|--runs N] [--json FILE]
+# ./dev demo [--db sqlite|postgres|mariadb|mysql|mixed] [--without-vow] [--charges xa|reservations] [--seed S] [--watch|--keep|--runs N] [--json FILE] [--seata]
 # Runs a shop of three services while killing services and coordinators, then audits all databases.
 #
 #   --db KIND        sqlite (default); postgres, mariadb or mysql, on private servers; or mixed: SQLite, PostgreSQL and
@@ -13,11 +13,27 @@
 #   --runs N         run N times, rotating through the databases unless --db is given, and verify each result with psql,
 #                    mariadb and sqlite3
 #   --json FILE      also write the last line of output, a JSON object, to FILE
+#   --seata          instead, run a Spring Boot order service with Seata's client and the C++ payment service in one
+#                    transaction, and kill each; needs a JDK and Maven, and takes no other option
 #
 # The databases and logs of the last run are in .demo. The exit status is 0 only if all checks passed.
 
 # shellcheck source=tools/dev/mysql.sh
 source tools/dev/mysql.sh
+
+if [[ " $* " == *' --seata '* ]]; then
+  [ $# -eq 1 ] || usage_error "--seata cannot be combined with other options"
+  need_packages_of demo_with_servers
+  need_packages_of java
+  build release seata_example || die "cannot build the demo; see the errors above"
+  # shellcheck source=tools/dev/maven.sh
+  source tools/dev/maven.sh
+  run_maven examples/seata/pom.xml package || die "cannot build examples/seata; see the errors above"
+  rm -rf .demo
+  build/release/tests/examples/seata_example || die "the demo failed; its logs are in .demo"
+  report_success "the demo passed" "read docs/guide/migrating-from-seata.md"
+  exit 0
+fi
 
 arguments=()
 database='' runs=''

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# ./dev test [--quick|--full|--heavy|--asan|--tsan] [--filter REGEX]
+# ./dev test [--quick|--full|--heavy|--asan|--tsan] [--clients] [--filter REGEX]
 # Builds Vow and runs its tests.
 #
 #   --quick         skip the tests labelled `slow`
@@ -7,17 +7,19 @@
 #   --heavy         run only the heavy tests
 #   --asan          build with AddressSanitizer and UndefinedBehaviorSanitizer, and run the tests labelled `asan`
 #   --tsan          build with ThreadSanitizer, and run the tests labelled `tsan`
+#   --clients       run only the tests of the Java clients, which take about 30 minutes, or 5 with --quick
 #   --filter REGEX  build and run only the tests whose name matches
 #
 # The last line of output is "N passed, N failed". A failed build counts as one failure, and so does a run without tests.
 
-preset=release filter=()
+preset=release clients=false filter=()
 while [ $# -gt 0 ]; do
   case $1 in
     --quick | --full | --heavy | --asan | --tsan)
       [ "$preset" = release ] || usage_error "--$preset and $1 are mutually exclusive"
       preset=${1#--}
       ;;
+    --clients) clients=true ;;
     --filter)
       [ $# -ge 2 ] || usage_error "--filter needs a regular expression"
       filter=(--tests-regex "$2")
@@ -34,11 +36,18 @@ source tools/dev/steps.sh
 source tools/dev/mysql.sh
 # shellcheck source=tools/dev/ctest.sh
 source tools/dev/ctest.sh
+# shellcheck source=tools/dev/clients.sh
+source tools/dev/clients.sh
 
+! $clients || [[ $preset =~ ^(release|quick)$ ]] || usage_error "--clients and --$preset are mutually exclusive"
 need_packages_of test
-[[ $preset == ?san ]] || need_mysql
-if step "build $preset" build_tests "$preset" "${filter[@]}"; then
-  step "test $preset" run_tests "$preset" "${filter[@]}" || true
+if $clients; then
+  test_clients "$preset" "${filter[1]:-}"
+else
+  [[ $preset == ?san ]] || need_mysql
+  if step "build $preset" build_tests "$preset" "${filter[@]}"; then
+    step "test $preset" run_tests "$preset" "${filter[@]}" || true
+  fi
 fi
 show_steps
 ((tests_failed == 0)) || info "To rerun one test: ./dev test --filter NAME, with the same options"

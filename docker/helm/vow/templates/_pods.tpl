@@ -39,7 +39,8 @@ env:
     {{- else }}
     valueFrom: {fieldRef: {fieldPath: metadata.name}}
     {{- end }}
-  {{- range $listener, $port := dict "CLIENT" 7400 "PEER" 7401 "HTTP" 7480 }}
+  {{- $seata := ternary (dict "SEATA" 8091 "SEATA_METADATA" 7091) (dict) $.Values.seata.enabled }}
+  {{- range $listener, $port := merge (dict "CLIENT" 7400 "PEER" 7401 "HTTP" 7480) $seata }}
   - name: VOW_{{ $listener }}_ADVERTISE
     value: $(VOW_NODE_NAME).{{ include "vow.domain" $ }}:{{ $port }}
   {{- end }}
@@ -61,6 +62,9 @@ volumeMounts:
   {{- range $index, $secret := $.Values.serviceSecrets }}
   - {name: service-{{ $index }}, mountPath: /etc/vow/services/{{ $secret }}, readOnly: true}
   {{- end }}
+  {{- if and $.Values.seata.enabled $.Values.seata.accessKeysSecret }}
+  - {name: seata, mountPath: /etc/vow/seata, readOnly: true}
+  {{- end }}
   {{- with $.Values.extraVolumeMounts }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
@@ -76,6 +80,10 @@ volumeMounts:
 {{- range $index, $secret := .Values.serviceSecrets }}
 - name: service-{{ $index }}
   secret: {secretName: {{ $secret | quote }}, optional: true, defaultMode: 288}  # 0440
+{{- end }}
+{{- if and .Values.seata.enabled .Values.seata.accessKeysSecret }}
+- name: seata
+  secret: {secretName: {{ .Values.seata.accessKeysSecret | quote }}, defaultMode: 288}  # 0440
 {{- end }}
 {{- with .Values.extraVolumes }}
 {{ toYaml . }}
@@ -143,5 +151,11 @@ has_nodes() {
 {{- $_ := set $tls "node_names" (join "," $nodeNames) -}}
 {{- $auth := dict "admins" (compact $admins | join ",") -}}
 {{- $http := dict "allowed_hosts" (compact $hosts | join ",") -}}
+{{- if .Values.seata.enabled -}}
+{{- $seata := dict "listen" "0.0.0.0:8091" "metadata_listen" "0.0.0.0:7091" "tls" .Values.seata.tls -}}
+{{- with .Values.seata.allow }}{{ $_ := set $seata "allow" (join "," .) }}{{ end -}}
+{{- if .Values.seata.accessKeysSecret }}{{ $_ := set $seata "access_keys_file" "/etc/vow/seata/access-keys" }}{{ end -}}
+{{- $config = mergeOverwrite $config (dict "seata" $seata) -}}
+{{- end -}}
 {{- include "vow.toml" (list "" (mergeOverwrite $config (dict "tls" $tls "auth" $auth "http" $http))) | trim -}}
 {{- end -}}

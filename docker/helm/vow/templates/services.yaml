@@ -13,6 +13,10 @@ spec:
     - {name: client, port: 7400, targetPort: client}
     - {name: peer, port: 7401, targetPort: peer}
     - {name: https, port: 7480, targetPort: https}
+    {{- if .Values.seata.enabled }}
+    - {name: seata, port: 8091, targetPort: seata}
+    - {name: seata-metadata, port: 7091, targetPort: seata-metadata}
+    {{- end }}
 ---
 # The address for clients. It leads to the ready voters.
 apiVersion: v1
@@ -30,3 +34,7 @@ spec:
   ports:
     - {name: client, port: 7400, targetPort: client}
     - {name: https, port: 7480, targetPort: https, appProtocol: https}
+    {{- if .Values.seata.enabled }}
+    - {name: seata, port: 8091, targetPort: seata}
+    - {name: seata-metadata, port: 7091, targetPort: seata-metadata}
+    {{- end }}

@@ -61,6 +61,10 @@ spec:
             - {name: client, containerPort: 7400}
             - {name: peer, containerPort: 7401}
             - {name: https, containerPort: 7480}
+            {{- if $.Values.seata.enabled }}
+            - {name: seata, containerPort: 8091}
+            - {name: seata-metadata, containerPort: 7091}
+            {{- end }}
           {{- range $probe, $path := dict "startupProbe" "/livez" "livenessProbe" "/livez" "readinessProbe" "/readyz" }}
           {{ $probe }}:
             httpGet: {path: {{ $path }}, port: https, scheme: HTTPS}

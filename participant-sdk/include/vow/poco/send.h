@@ -121,7 +121,7 @@ inline http_response send_with_retries(service::request_retrier& request_retrier
 ///
 /// If the connection fails or the session times out before the response is complete, retries the call
 /// according to `policy` until the transaction's deadline. The body is a string so that it can be resent. Set
-/// a session timeout of a few seconds to leave time for retries.
+/// a session timeout of a few seconds to leave time for retries. In a Seata transaction, the call is not retried.
 ///
 /// Throws bad_status if the status is not 2xx, and rolled_back if there is no response; client::run() retries
 /// if the error is retryable. Redirects are not followed. Truncation of a response without Content-Length is

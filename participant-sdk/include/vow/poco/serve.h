@@ -34,7 +34,7 @@ class http_error : public std::runtime_error {
 /// Returns the HTTP status for an error.
 ///
 /// @verbatim
-/// 400  the vow-context header is missing or malformed
+/// 400  the request has no valid vow-context or TX_XID header
 /// 409  the transaction is rolled back or finished; "retryable" says whether to retry in a new one
 /// 500  a bug or misconfiguration in the service
 /// 503  no coordinator is reachable, or the result of the vote is unknown
@@ -80,10 +80,12 @@ template <class Handler>
 void serve(client& owner, std::string_view name, Poco::Net::HTTPServerRequest& request,
            Poco::Net::HTTPServerResponse& response, Handler&& handler,
            const run_options& options = run_options{}) {
-  const std::string context(context_header);
+  headers propagated;
+  for (const std::string& header : {std::string(context_header), std::string(seata_header)})
+    propagated[header] = request.get(header, "");
   reply served;
   try {
-    served = owner.serve(name, {{context, request.get(context, "")}}, handler, options);
+    served = owner.serve(name, propagated, handler, options);
   } catch (const http_error& failure) {
     detail::skip_body(request, response);
     return detail::send_problem(response, failure.status(),

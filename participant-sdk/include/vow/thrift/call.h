@@ -34,7 +34,10 @@ struct call_options {
 /// not support.
 [[nodiscard]] inline Context make_context(const vow::call& outgoing) {
   Context context;
-  context.context = outgoing.headers().at(std::string(context_header));
+  const headers request = outgoing.headers();
+  context.context = request.at(std::string(context_header));
+  if (const auto xid = request.find(std::string(seata_header)); xid != request.end())
+    context.__set_tx_xid(xid->second);
   return context;
 }
 /// Completes a call with the branches from its response; see make_context().

@@ -55,8 +55,9 @@ void serve(client& owner, std::string_view name, const Request& request, Respons
     return detail::serialize(response);
   };
   try {
-    const reply served =
-        owner.serve(name, {{std::string(context_header), request.vow.context}}, run_and_serialize, options);
+    const headers propagated{{std::string(context_header), request.vow.context},
+                             {std::string(seata_header), request.vow.tx_xid}};
+    const reply served = owner.serve(name, propagated, run_and_serialize, options);
     if (served.replayed) detail::deserialize(served.body, response);
     Branches branches;
     branches.branches = served.headers.at(std::string(branches_header));

@@ -53,6 +53,8 @@ class Relay {
   Relay& operator=(const Relay&) = delete;
 
   [[nodiscard]] std::uint16_t port() const { return socket_.address().port(); }
+  // Discards all further responses, while requests still arrive.
+  void drop_responses() { is_dropping_ = true; }
   // Closes all current connections and waits until they are closed.
   void disconnect_all() {
     const int accepted = connections_;
@@ -118,6 +120,7 @@ class Relay {
       const int received = Socket(from).receiveBytes(bytes, sizeof bytes);
       if (received <= 0) return false;
       if (is_response && !std::exchange(has_response, true)) ++responses_;
+      if (is_response && is_dropping_) continue;
       const auto size = static_cast<std::size_t>(received);
       const std::size_t forwarded = is_response ? std::min(size, remaining) : size;
       if (forwarded > 0) (is_response ? caller : service).sendBytes(bytes, static_cast<int>(forwarded));
@@ -130,6 +133,7 @@ class Relay {
   const Router router_;
   const StallPolicy stall_policy_;
   std::atomic<bool> stopping_{false};
+  std::atomic<bool> is_dropping_{false};
   std::atomic<int> generation_{0};
   std::atomic<int> closed_{0};
   std::atomic<int> connections_{0};

@@ -21,6 +21,7 @@
 #include "tests/sdk/client/fake_resource.h"
 #include "tests/sdk/client/fixture.h"
 #include "tests/sdk/propagation/http/relay.h"
+#include "tests/sdk/propagation/registered_initiator.h"
 #include "tests/support/free_ports.h"
 
 namespace vow::thrift {
@@ -263,6 +264,26 @@ TEST_F(ThriftTest, SupportsManualPropagation) {
     complete(payment_call, response.vow);
   });
   expect_orders(1);
+}
+
+TEST_F(ThriftTest, JoinsSeataTransactionAndPassesItOn) {
+  sdk::RegisteredInitiator initiator(cluster_.addresses().front());
+  std::promise<std::string> passed_on;
+  work_ = [&](tx& txn, PayResponse& response) {
+    pay(txn, response);
+    vow::call nested = txn.call();
+    passed_on.set_value(make_context(nested).tx_xid);
+    complete(nested, Branches());
+  };
+  PaymentsClient payments = make_client(server_.port());
+  payments.getInputProtocol()->getTransport()->open();
+  PayRequest request;
+  request.vow.__set_tx_xid(initiator.xid());
+  PayResponse paid;
+  payments.pay(paid, request);
+  EXPECT_EQ(passed_on.get_future().get(), initiator.xid());
+  EXPECT_EQ(initiator.commit().verdict, wire::Verdict::committed);
+  EXPECT_TRUE(eventually([&] { return account_store_.stock("money") == -10; }));
 }
 
 TEST_F(ThriftTest, RejectsMissingContext) {

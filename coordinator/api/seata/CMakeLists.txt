@@ -1,0 +1,3 @@
+vow_library(seata
+  SOURCES access_keys.cc codec.cc connection.cc listener.cc metadata.cc participant.cc requests.cc upstream.cc
+  DEPENDS http rpc_client)

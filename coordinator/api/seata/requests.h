@@ -1,0 +1,43 @@
+// Translates between Seata's requests and the calls for registered transactions in thrift/client.thrift.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <variant>
+
+#include "coordinator/api/seata/codec.h"
+#include "coordinator/common/rpc/client.h"
+
+namespace vow::seata {
+
+// The limit for applications, resources and tables, and for the stored part of a transaction's name.
+inline constexpr std::size_t max_name_bytes = 512;
+
+using Request =
+    std::variant<wire::BeginRegisteredRequest, wire::RegisterBranchRequest, wire::UpdateBranchRequest,
+                 wire::QueryRowsRequest, wire::ConcludeRequest, wire::RegisteredStatusRequest>;
+
+// The parts of a request that the accepting node supplies.
+struct Origin {
+  std::string_view application{};
+  std::int64_t connection_id = 0;
+  std::int64_t branch_id = 0;
+  bool may_wait = true;  // for a locked row
+  std::size_t max_rows = 0;
+};
+
+// Returns the concatenated 16-byte hashes of the rows in "table:key,key;table:key". The hash is part of the log format.
+[[nodiscard]] Result<std::string, std::string> hash_rows(std::string_view resource,
+                                                         std::string_view lock_keys, std::size_t max_rows);
+// Returns at most `max_bytes` of valid UTF-8.
+[[nodiscard]] std::string display_text(std::string_view text, std::size_t max_bytes);
+
+// Returns the call for a client's request, or the response that rejects it.
+[[nodiscard]] Result<Request, Response> to_request(const Message& message, const Origin& origin);
+// Returns the response to a request that has definitely failed. For a commit, its status raises an exception.
+[[nodiscard]] Response failed_response(Type type, std::string error);
+// Makes one attempt. `done` receives nullopt if the request must be repeated.
+void send_request(rpc::Client& leader, const Request& request, rpc::CallTimeout timeout,
+                  std::function<void(std::optional<Response>)> done);
+
+}  // namespace vow::seata

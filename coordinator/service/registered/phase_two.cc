@@ -1,0 +1,371 @@
+#include "coordinator/service/registered/phase_two.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "coordinator/common/base/bug_injection.h"
+#include "coordinator/service/txn/registered_view.h"
+#include "coordinator/service/txn/txn_view.h"
+#include "coordinator/service/types/routes.h"
+
+namespace vow::services {
+namespace {
+
+txn::Preparation command_key(const registered::Branch& branch) {
+  return branch.preparation ? *branch.preparation : branch_key(branch.branch_id);
+}
+
+bool is_committed(const registered::Transaction& entry, const registered::Branch& branch) {
+  return entry.state == registered::State::committing && branch.withdrawal == registered::Withdrawal::none;
+}
+
+std::string first_route(const registered::Branch& branch) {
+  return branch.preparation ? branch.resource : route_name(branch.application, branch.resource);
+}
+
+// Returns the routes in order of preference.
+std::vector<std::string> all_routes(const registered::Branch& branch) {
+  std::vector<std::string> routes{first_route(branch)};
+  if (branch.protocol == registered::Protocol::at) routes.push_back(route_name(any_route, branch.resource));
+  if (!branch.preparation) routes.push_back(route_name(branch.application, any_route));
+  return routes;
+}
+
+// Returns the name of the group within which a rollback is ordered, if the branch has one.
+std::optional<std::string_view> rollback_group(const registered::Branch& branch) {
+  if (branch.protocol == registered::Protocol::at) return branch.resource;
+  if (branch.protocol == registered::Protocol::tcc) return std::string_view();  // no resource is empty
+  return std::nullopt;
+}
+
+wire::BranchTask to_task(const registered::Branch& branch) {
+  wire::BranchTask task;
+  task.branch_id = number(branch.branch_id);
+  task.protocol = branch.protocol == registered::Protocol::at    ? wire::BranchProtocol::at
+                  : branch.protocol == registered::Protocol::tcc ? wire::BranchProtocol::tcc
+                                                                 : wire::BranchProtocol::xa;
+  task.data = branch.data;
+  return task;
+}
+
+}  // namespace
+
+const registered::Branch* find_branch(const registered::Transaction& entry, const WorkKey& key) {
+  if (const auto branch_id = to_branch_id(key)) return entry.find(*branch_id);
+  return key.is_step() ? nullptr : entry.find(key.preparation().branch);
+}
+
+std::optional<PhaseTwo::Target> PhaseTwo::find(const txn::Xid& xid, const WorkKey& key) {
+  const auto it = running_.find(xid);
+  const registered::Transaction* const entry = leader_.machine.registered().find(xid);
+  if (it == running_.end() || entry == nullptr) return std::nullopt;
+  const registered::Branch* const branch = find_branch(*entry, key);
+  if (branch == nullptr) return std::nullopt;
+  return Target{*entry, it->second, static_cast<std::uint32_t>(branch - entry->branches.data())};
+}
+
+// Includes the timers, and the commands with their errors.
+std::size_t PhaseTwo::progress_bytes(const Progress& progress) {
+  return 320 + 288 * progress.branches.size();
+}
+
+void PhaseTwo::start(const registered::Transaction& entry) {
+  const auto [it, is_new] = running_.try_emplace(entry.xid);
+  if (!is_new) return;
+  Progress& progress = it->second;
+  const auto count = static_cast<std::uint32_t>(entry.branches.size());
+  progress.branches.resize(count);
+  leader_.registered_bytes += progress_bytes(progress);
+  const bool is_commit = entry.state == registered::State::committing;
+  std::map<std::string_view, std::uint32_t> last_of_group;
+  std::vector<std::uint32_t> first;
+  for (std::uint32_t n = 0; n < count; ++n) {
+    const std::uint32_t index = is_commit || VOW_INJECTED_BUG(rollback_in_forward_order) ? n : count - 1 - n;
+    const registered::Branch& branch = entry.branches[index];
+    if (branch.failed_after_commit)
+      add_incident(
+          {BranchProblem::Kind::failed_after_commit, entry.xid, branch.branch_id, branch.resource, {}, true});
+    if (branch.withdrawal == registered::Withdrawal::read_only || entry.is_forced(branch.branch_id)) {
+      progress.branches[index].state = BranchProgress::State::done;
+      continue;
+    }
+    ++progress.remaining;
+    if (branch.protocol == registered::Protocol::at) ++progress.remaining_at;
+    const std::optional<std::string_view> group = is_commit ? std::nullopt : rollback_group(branch);
+    if (group && last_of_group.contains(*group))
+      progress.branches[last_of_group[*group]].next = index;
+    else
+      first.push_back(index);
+    if (group) last_of_group[*group] = index;
+  }
+  if (progress.remaining == 0) return on_complete(entry);
+  for (const std::uint32_t index : first) send(entry, progress, index);
+  reroute_timers_.push_back({leader_.monotonic_ms() + options_.reroute_interval_ms, entry.xid});
+  if (progress.remaining_at == 0 && entry.locked_rows() > 0)
+    release_timers_.push_back({leader_.monotonic_ms() + options_.release_rows_after_ms, entry.xid});
+}
+
+void PhaseTwo::send(const registered::Transaction& entry, Progress& progress, std::uint32_t index) {
+  while (index != no_branch && progress.branches[index].state == BranchProgress::State::done)
+    index = progress.branches[index].next;
+  if (index == no_branch) return;
+  progress.branches[index].state = BranchProgress::State::sent;
+  const registered::Branch& branch = entry.branches[index];
+  Delivery& delivery = leader_.delivery;
+  std::string route = first_route(branch);
+  // Clients choose the names, so the routes without sessions share one queue beyond the limit.
+  if (delivery.resource_count() >= max_routes_ && delivery.instance_count(route) == 0) route = "app:/";
+  const txn::SessionNumber preferred = branch.preparation
+                                           ? leader_.local_session(txn::SessionNumber(branch.connection_id))
+                                           : delivery.find_participant(branch.connection_id);
+  const txn::Action action = is_committed(entry, branch) ? txn::Action::commit : txn::Action::rollback;
+  delivery.enqueue({action, entry.xid, command_key(branch), std::move(route), preferred},
+                   leader_.monotonic_ms());
+}
+
+void PhaseTwo::on_report(txn::SessionNumber session, const Report& report) {
+  if (report.completed) return;
+  const auto command = leader_.delivery.find_progress(report.xid, report.key);
+  const bool is_current = command && command->state == CommandState::in_flight &&
+                          command->session == session && command->action == report.action;
+  const std::optional<Target> target = is_current ? find(report.xid, report.key) : std::nullopt;
+  if (!target) return;
+  const bool is_xa = target->entry.branches[target->index].protocol == registered::Protocol::xa;
+  if (report.failure == wire::BranchFailure::unknown_branch && !is_xa) return;
+  target->progress.branches[target->index].failure = report.failure;
+  if (report.failure == wire::BranchFailure::retryable) return;
+  failing_.insert(report.xid);
+  report.failure == wire::BranchFailure::permanent ? on_settled_(report.xid)
+                                                   : on_unknown_branch(*target, report.error);
+}
+
+// An unknown branch may be finished, lost, not yet prepared, or prepared and still owned by another connection. Only a
+// branch that has reported its own failure is known not to be prepared later.
+void PhaseTwo::on_unknown_branch(const Target& target, const std::string& error) {
+  const registered::Branch& branch = target.entry.branches[target.index];
+  BranchProgress& progress = target.progress.branches[target.index];
+  if (branch.withdrawal == registered::Withdrawal::failed || progress.has_ended) return complete(target);
+  if (!progress.unknown_since_ms) progress.unknown_since_ms = leader_.monotonic_ms();
+  const std::uint64_t expiry_ms = leader_.machine.decisions().expiry_time_ms(branch.xid);
+  if (progress.is_abandoned ||
+      leader_.monotonic_ms() < *progress.unknown_since_ms + options_.xa_retry_min_ms ||
+      leader_.clock_ms() < expiry_ms + options_.xa_retry_window_ms)
+    return;
+  progress.is_abandoned = true;
+  const registered::Force unconfirmed{
+      .timestamp_ms = leader_.clock_ms(),
+      .xid = branch.xid,
+      .branch_id = branch.branch_id,
+      .committed = is_committed(target.entry, branch) && !branch.failed_after_commit,
+      .reason = "unconfirmed: the database does not know the XA branch: " + error.substr(0, 200)};
+  leader_.propose(machine::Command(registered::Record(unconfirmed)));
+}
+
+void PhaseTwo::on_late_withdrawal(const registered::Transaction& entry, std::uint64_t branch_id) {
+  start(entry);
+  if (const auto target = find(entry.xid, branch_key(branch_id)))
+    target->progress.branches[target->index].has_ended = true;
+}
+
+void PhaseTwo::on_confirmed(const Delivery::Confirmed& confirmed) {
+  if (const auto target = find(confirmed.xid, confirmed.preparation)) complete(*target);
+}
+
+void PhaseTwo::on_forced(const registered::Force& force) {
+  const auto target = find(force.xid, branch_key(force.branch_id));
+  if (!target) return;
+  const registered::Branch& branch = target->entry.branches[target->index];
+  if (is_unconfirmed(force))
+    add_incident({branch.failed_after_commit ? BranchProblem::Kind::failed_after_commit
+                                             : BranchProblem::Kind::unconfirmed,
+                  force.xid, force.branch_id, branch.resource, force.reason,
+                  target->entry.state == registered::State::committing});
+  complete(*target);
+}
+
+void PhaseTwo::complete(const Target& target) {
+  BranchProgress& progress = target.progress.branches[target.index];
+  const registered::Branch& branch = target.entry.branches[target.index];
+  const BranchProgress::State previous = std::exchange(progress.state, BranchProgress::State::done);
+  if (previous == BranchProgress::State::done) return;
+  progress.failure = wire::BranchFailure::retryable;
+  leader_.delivery.cancel(branch.xid, WorkKey(command_key(branch)));
+  if (previous == BranchProgress::State::sent) send(target.entry, target.progress, progress.next);
+  const bool is_last_at = branch.protocol == registered::Protocol::at && --target.progress.remaining_at == 0;
+  if (--target.progress.remaining == 0) return on_complete(target.entry);
+  if (is_last_at && target.entry.locked_rows() > 0)
+    release_timers_.push_back({leader_.monotonic_ms() + options_.release_rows_after_ms, branch.xid});
+}
+
+// A repeated AT commit only deletes undo records again. Any other repeat may run application code or look like a lost
+// branch, and a rollback holds its rows until Finish.
+void PhaseTwo::on_complete(const registered::Transaction& entry) {
+  const bool is_commit = entry.state == registered::State::committing;
+  if (complete_.empty()) finish_due_ms_ = leader_.monotonic_ms() + options_.finish_delay_ms;
+  if (!is_commit || !has_only_at_branches(entry)) finish_due_ms_ = 0;
+  complete_.push_back(entry.xid);
+  failing_.erase(entry.xid);
+  if (is_commit) on_settled_(entry.xid);
+}
+
+void PhaseTwo::propose_finish() {
+  constexpr std::size_t batch_size = 1'000;
+  while (complete_.size() >= batch_size || (!complete_.empty() && leader_.monotonic_ms() >= finish_due_ms_)) {
+    const auto end = complete_.begin() + number(std::min(complete_.size(), batch_size));
+    leader_.propose(machine::Command(txn::Finish{leader_.clock_ms(), {complete_.begin(), end}}));
+    complete_.erase(complete_.begin(), end);
+  }
+}
+
+void PhaseTwo::on_finished(const txn::Xid& xid) {
+  const auto finished = running_.extract(xid);
+  if (finished.empty()) return;
+  leader_.registered_bytes -= progress_bytes(finished.mapped());
+  if (finished.mapped().remaining > 0) leader_.delivery.cancel(xid);  // another leader has finished it
+  failing_.erase(xid);
+}
+
+void PhaseTwo::attach_tasks(std::vector<Command>& commands) {
+  if (running_.empty()) return;
+  constexpr std::size_t max_bytes = 256u << 10, command_bytes = 200;
+  std::size_t bytes = 0;
+  for (Command& command : commands) {
+    if (!command.xid.is_registered()) continue;
+    const std::optional<Target> target = bytes < max_bytes ? find(command.xid, command.key) : std::nullopt;
+    if (!target) {
+      leader_.delivery.requeue(command);
+      command.resource.clear();
+      continue;
+    }
+    const registered::Branch& branch = target->entry.branches[target->index];
+    command.resource = branch.resource;
+    if (!branch.preparation) command.branch = to_task(branch);
+    bytes += command_bytes + branch.resource.size() + branch.data.size();
+  }
+  std::erase_if(commands, [](const Command& command) { return command.resource.empty(); });
+}
+
+void PhaseTwo::tick() {
+  const std::uint64_t now_ms = leader_.monotonic_ms();
+  const registered::Table& table = leader_.machine.registered();
+  for (; !release_timers_.empty() && release_timers_.front().at_ms <= now_ms; release_timers_.pop_front()) {
+    const txn::Xid xid = release_timers_.front().xid;
+    if (running_.contains(xid))
+      leader_.propose(machine::Command(registered::Record(registered::ReleaseRows{leader_.clock_ms(), xid})));
+  }
+  // Delivery finds a command by scanning those of its transaction, so the cost is quadratic in the branches.
+  constexpr std::size_t max_cost = 5'000;
+  for (std::size_t cost = 0, due = reroute_timers_.size();
+       cost < max_cost && due > 0 && reroute_timers_.front().at_ms <= now_ms; --due) {
+    const txn::Xid xid = reroute_timers_.front().xid;
+    reroute_timers_.pop_front();
+    const auto it = running_.find(xid);
+    const registered::Transaction* const entry = it != running_.end() ? table.find(xid) : nullptr;
+    if (entry == nullptr || it->second.remaining == 0) continue;
+    cost += entry->branches.size() * (1 + entry->branches.size() / 64);
+    reroute(*entry, it->second);
+    reroute_timers_.push_back({now_ms + options_.reroute_interval_ms, xid});
+  }
+  constexpr std::uint64_t incident_ms = 3'600'000;
+  while (!incidents_.empty() && incidents_.front().at_ms + incident_ms <= now_ms) incidents_.pop_front();
+}
+
+void PhaseTwo::reroute(const registered::Transaction& entry, const Progress& progress) {
+  for (std::size_t index = 0; index < entry.branches.size(); ++index) {
+    if (progress.branches[index].state != BranchProgress::State::sent) continue;
+    const registered::Branch& branch = entry.branches[index];
+    const WorkKey key(command_key(branch));
+    const auto command = leader_.delivery.find_progress(entry.xid, key);
+    if (!command) continue;
+    // If the application's own sessions keep failing, every fourth attempt goes to any that serves the resource.
+    if (command->state == CommandState::backing_off && command->attempts % 4 == 3 &&
+        branch.protocol == registered::Protocol::at)
+      leader_.delivery.redirect(entry.xid, key, route_name(any_route, branch.resource));
+    if (command->state != CommandState::waiting) continue;
+    for (const std::string& route : all_routes(branch))
+      if (leader_.delivery.redirect(entry.xid, key, route)) break;
+  }
+}
+
+void PhaseTwo::add_incident(BranchProblem problem) {
+  constexpr std::size_t max_incidents = 100;
+  const auto is_same = [&](const Incident& known) {
+    return known.problem.kind == problem.kind && known.problem.xid == problem.xid &&
+           known.problem.branch_id == problem.branch_id;
+  };
+  if (std::ranges::any_of(incidents_, is_same)) return;
+  if (incidents_.size() == max_incidents) incidents_.pop_front();
+  incidents_.push_back({std::move(problem), leader_.monotonic_ms()});
+}
+
+std::uint32_t PhaseTwo::unfinished(const registered::Transaction& entry) const {
+  const auto it = running_.find(entry.xid);
+  if (it == running_.end()) return static_cast<std::uint32_t>(entry.branches.size());
+  return std::max<std::uint32_t>(it->second.remaining,
+                                 entry.state == registered::State::rolling_back ? 1 : 0);
+}
+
+bool PhaseTwo::needs_operator(const txn::Xid& xid) const {
+  return failing_.contains(xid) &&
+         std::ranges::count(running_.at(xid).branches, wire::BranchFailure::permanent,
+                            &BranchProgress::failure) > 0;
+}
+
+void PhaseTwo::describe(const registered::Transaction& entry, TransactionInfo& info) const {
+  const auto it = running_.find(entry.xid);
+  if (it == running_.end()) return;
+  info.blocked_on = it->second.remaining == 0 ? "a majority of the nodes to persist its end" : "";
+  for (std::size_t index = 0; index < entry.branches.size(); ++index) {
+    const registered::Branch& branch = entry.branches[index];
+    BranchInfo& shown = info.branches[index];
+    if (it->second.branches[index].state == BranchProgress::State::done && shown.state == "prepared")
+      shown.state = "finished";
+    const auto command = leader_.delivery.find_progress(entry.xid, command_key(branch));
+    if (!command) continue;
+    shown.attempts = command->attempts;
+    if (!command->last_error.empty()) shown.last_error = command->last_error;
+    shown.next_attempt_in_ms = number(command->next_attempt_in_ms);
+    // Prefer a failing branch.
+    if (info.blocked_on.empty() || !shown.last_error.empty())
+      info.blocked_on = describe_blocking_branch(shown, is_committed(entry, branch) ? "commit" : "roll back",
+                                                 command->state != CommandState::waiting);
+  }
+}
+
+std::vector<BranchProblem> PhaseTwo::problems() const {
+  constexpr std::size_t max_problems = 1'000, max_scanned = 100'000;
+  std::vector<BranchProblem> found;
+  for (const Incident& incident : incidents_) found.push_back(incident.problem);
+  std::size_t scanned = 0;
+  for (const txn::Xid& xid : failing_) {
+    const registered::Transaction* const entry = leader_.machine.registered().find(xid);
+    const Progress& progress = running_.at(xid);
+    for (std::size_t index = 0; entry != nullptr && index < entry->branches.size(); ++index) {
+      if (found.size() >= max_problems || ++scanned > max_scanned) return found;
+      const wire::BranchFailure::type failure = progress.branches[index].failure;
+      if (failure == wire::BranchFailure::retryable) continue;
+      const registered::Branch& branch = entry->branches[index];
+      const auto command = leader_.delivery.find_progress(xid, command_key(branch));
+      // The database cannot know a branch that has failed, so "unknown" does not suggest that it has committed.
+      const BranchProblem::Kind kind = branch.failed_after_commit ? BranchProblem::Kind::failed_after_commit
+                                       : failure == wire::BranchFailure::permanent
+                                           ? BranchProblem::Kind::blocked
+                                           : BranchProblem::Kind::xa_unknown;
+      if (branch.failed_after_commit)
+        std::erase_if(found, [&](const BranchProblem& incident) {
+          return incident.xid == xid && incident.branch_id == branch.branch_id;
+        });
+      const bool is_served = std::ranges::any_of(all_routes(branch), [&](const std::string& route) {
+        return leader_.delivery.instance_count(route) > 0;
+      });
+      found.push_back({kind, xid, branch.branch_id, branch.resource,
+                       command ? command->last_error : std::string(),
+                       entry->state == registered::State::committing, is_served});
+    }
+  }
+  return found;
+}
+
+}  // namespace vow::services

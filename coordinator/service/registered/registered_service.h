@@ -1,0 +1,145 @@
+// Serves registered transactions on the leader. The log holds the whole transaction, so the memory of this service decides
+// nothing: it only selects the records to propose, and the calls to complete when a record is applied.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "coordinator/service/registered/phase_two.h"
+#include "coordinator/service/registered/proposals.h"
+#include "coordinator/service/registered/row_pacer.h"
+#include "coordinator/service/registered/row_waits.h"
+
+namespace vow::services {
+
+class RegisteredService final : public RegisteredApi {
+ public:
+  RegisteredService(const RegisteredOptions& options, LeaderContext& leader, TxnService& transactions);
+
+  void begin_registered(const wire::BeginRegisteredRequest& request,
+                        Callback<wire::BeginResponse> done) override;
+  void conclude(const wire::ConcludeRequest& request, Callback<wire::RegisteredStatus> done) override;
+  Result<wire::RegisteredStatus, Error> registered_status(
+      const wire::RegisteredStatusRequest& request) override;
+  void undo_retention(const wire::Empty& request, Callback<wire::UndoRetention> done) override;
+  void force_branch(const wire::ForceRequest& request, Callback<void> done) override;
+
+  // Requests about branches and rows (branch_requests.cc).
+  void register_branch(const wire::RegisterBranchRequest& request,
+                       Callback<wire::BranchResponse> done) override;
+  void register_vote(const txn::Vote& vote, OutcomeCallback done) override;
+  void update_branch(const wire::UpdateBranchRequest& request, Callback<wire::BranchResponse> done) override;
+  void query_rows(const wire::QueryRowsRequest& request, Callback<wire::BranchResponse> done) override;
+
+  // Handles an applied command of any type.
+  void on_applied(const machine::Command& command);
+  // Scans a batch of the entries of earlier terms, and resumes their deadlines and phase two.
+  void resume_batch();
+  [[nodiscard]] bool is_resuming() const { return resumed_to_.has_value(); }
+  // Retries the requests whose holder has changed, and starts the paced requests that are due.
+  void resume_requests();
+  // Ends the lock waits that have expired. They are as short as a tick, so every loop iteration calls it.
+  void expire_waits();
+  // Returns the time until one of these two functions has work, if a request is waiting.
+  [[nodiscard]] std::optional<std::uint64_t> timer_delay_ms() const;
+  void tick();
+  void shutdown();
+
+  [[nodiscard]] PhaseTwo& phase_two() { return phase_two_; }
+  // Describes a transaction that has an entry or has finished recently, with the progress of phase two.
+  [[nodiscard]] std::optional<TransactionInfo> show(const txn::Xid& xid) const;
+  [[nodiscard]] std::vector<BranchProblem> problems() const { return phase_two_.problems(); }
+  struct Counters {
+    std::uint64_t committed = 0;  // both count conclusions
+    std::uint64_t rolled_back = 0;
+    std::uint64_t lock_conflicts = 0;  // registrations that were rejected because of a locked row
+    std::uint64_t lock_waits = 0;      // registrations that waited for one
+    std::uint64_t unconfirmed = 0;     // XA branches
+  };
+  [[nodiscard]] const Counters& counters() const { return counters_; }
+  [[nodiscard]] std::size_t waiting_requests() const { return waits_.size(); }
+  [[nodiscard]] Limit limit() const { return proposals_.limit(); }
+
+ private:
+  // The registrations of one branch id that are waiting or proposed.
+  struct PendingBranch {
+    std::size_t requests = 0;
+    std::size_t admitted_bytes = 0;
+    std::size_t rows = 0;
+  };
+  using BranchResult = Result<wire::BranchResponse, Error>;
+
+  [[nodiscard]] const registered::Table& table() const { return leader_.machine.registered(); }
+  [[nodiscard]] txn::Xid next_xid(std::uint32_t timeout_s);
+  [[nodiscard]] txn::Response outcome(const txn::Xid& xid);
+  [[nodiscard]] Result<wire::RegisteredStatus, Error> to_status(const txn::Xid& xid,
+                                                                const txn::Response& response);
+  // Proposes the record unless the transaction has an outcome, and responds with the actual outcome.
+  void request_conclusion(registered::Conclude record, std::uint32_t wait_finished_ms, OutcomeCallback done);
+  void propose_conclusion(registered::Conclude record);
+  // Completes the calls that wait for the decision and, if `is_final`, those that wait for phase two.
+  void notify(const txn::Xid& xid, bool is_final);
+  // Returns true if a caller gains nothing by waiting for phase two.
+  [[nodiscard]] bool is_settled(const registered::Transaction& entry) const;
+  void resume(const registered::Transaction& entry);
+  void on_record(const registered::Record& record);
+  void on_concluded(const txn::Xid& xid);
+  // Runs `read` once the applied state is known to be current. Otherwise passes an error to `done`.
+  template <class Response, class Read>
+  void read_confirmed(Callback<Response> done, Read read) {
+    leader_.node.read([alive = leader_.lifetime(), done = std::move(done),
+                       read = std::move(read)](std::optional<raft::RejectReason> rejection) {
+      if (!rejection && !alive.expired()) return done(read());
+      done(reject(Code::not_ready, "this node cannot confirm that it is the leader; retry the request"));
+    });
+  }
+
+  // Checks the limits of a new branch and charges it, then calls try_register().
+  void admit(registered::Register record, bool may_wait, Callback<wire::BranchResponse> done);
+  [[nodiscard]] std::optional<Error> check_limits(const registered::Transaction& entry,
+                                                  const registered::Register& record);
+  // Proposes the branch, makes it wait, or rejects it. Returns true if it was proposed.
+  bool try_register(Registration request);
+  void wait_or_reject(Registration request, const registered::Holder& holder);
+  void on_registered(Registration request, registered::Result result);
+  // Makes resume_requests() retry the requests that wait for this transaction. Retrying them after each record would
+  // multiply the cost of a batch of records by the number of their rows.
+  void wake(const txn::Xid& holder);
+  void retry_waiters(const txn::Xid& holder);
+  void on_vote_registered(const txn::Vote& vote, const BranchResult& result, const OutcomeCallback& done);
+  void refuse(const txn::Vote& vote, txn::Reason reason, OutcomeCallback done);
+  // Returns the response to a request that needs an open transaction.
+  [[nodiscard]] BranchResult not_open(const txn::Xid& xid);
+  [[nodiscard]] BranchResult on_updated(const registered::UpdateBranch& update, registered::Result result);
+  [[nodiscard]] BranchResult unknown_branch(const registered::UpdateBranch& update);
+  [[nodiscard]] wire::BranchResponse conflict(const registered::Holder& holder,
+                                              bool is_deadlock = false) const;
+
+  const RegisteredOptions options_;
+  LeaderContext& leader_;
+  TxnService& transactions_;
+  RegisteredProposals proposals_;
+  PhaseTwo phase_two_;
+  RowWaits waits_;
+  std::set<txn::Xid> changed_holders_;
+  RowPacer pacer_;
+  OutcomeWaiters waiters_;
+  std::set<std::pair<std::uint64_t, txn::Xid>> deadlines_;  // of the open transactions
+  std::set<txn::Xid> concluding_;                           // with a Conclude in flight
+  std::map<txn::Xid, std::map<std::uint64_t, PendingBranch>> pending_branches_;
+  std::map<std::string, std::size_t> pending_rows_;  // of those branches, by account
+  std::size_t pending_row_count_ = 0;
+  std::optional<txn::Xid> resumed_to_ = txn::Xid();
+  std::uint64_t xids_issued_ = 0;
+  std::uint64_t arrivals_ = 0;
+  bool has_overdue_undo_ = false;
+  std::uint64_t next_undo_scan_ms_ = 0;
+  Counters counters_;
+};
+
+}  // namespace vow::services

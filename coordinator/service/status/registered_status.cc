@@ -1,0 +1,95 @@
+// The lists and details of registered transactions and their row locks. Every node has them in its replicated state.
+#include <algorithm>
+#include <map>
+
+#include "coordinator/service/status/status_service.h"
+#include "coordinator/service/txn/registered_view.h"
+#include "coordinator/service/txn/txn_view.h"
+#include "coordinator/service/types/routes.h"
+
+namespace vow::services {
+
+std::vector<txn::Xid> StatusService::find_oldest_registered(const TransactionFilter& filter) const {
+  std::vector<txn::Xid> found;
+  if (!filter.label.empty()) return found;  // they have no labels
+  const auto is_wanted = [&](const registered::Branch& branch) {
+    return display_resource(branch.resource) == filter.resource;
+  };
+  std::size_t cost = 0;
+  machine().registered().for_each_after(filter.after, [&](const registered::Transaction& entry) {
+    cost += 1 + (filter.resource.empty() ? 0 : entry.branches.size());
+    if ((filter.state.empty() || filter.state == state_name(entry.state)) &&
+        (filter.resource.empty() || std::ranges::any_of(entry.branches, is_wanted)))
+      found.push_back(entry.xid);
+    return found.size() < filter.limit && cost < max_list_cost;
+  });
+  return found;
+}
+
+std::optional<TransactionInfo> StatusService::show_registered(const txn::Xid& xid) const {
+  if (const registered::Transaction* const entry = machine().registered().find(xid))
+    return leader_ ? leader_->registered().show(xid) : std::optional(to_info(*entry));
+  if (const RecentTransactions::Entry* const ended = local_.recent_transactions.find(xid))
+    return to_info(*ended);
+  const registered::Resolution found = machine().resolve_registered(xid, leader_ != nullptr);
+  if (found.finished) return to_info(*found.finished);
+  if (const txn::ForceOutcome* const forced = machine().decisions().forced_outcomes().find(xid))
+    return to_info(*forced);
+  const txn::Response response = registered::to_response(xid, found, std::nullopt, machine().decisions());
+  if (!found.is_commit() && !found.is_rollback() && response.verdict != txn::Verdict::forgotten)
+    return std::nullopt;
+  return to_info(xid, response);
+}
+
+std::vector<wire::RowLockInfo> StatusService::list_row_locks(const wire::ListLocksRequest& request) const {
+  std::vector<wire::RowLockInfo> found;
+  std::size_t cost = 0;
+  machine().registered().for_each_after(txn::Xid(), [&](const registered::Transaction& entry) {
+    cost += 1 + entry.branches.size();
+    for (const registered::Branch& branch : entry.branches) {
+      if (std::ssize(found) >= request.limit) return false;
+      if (branch.row_hashes.empty()) continue;
+      const std::string resource = display_resource(branch.resource);
+      if (!resource.starts_with(request.prefix) && !branch.row_summary.starts_with(request.prefix)) continue;
+      wire::RowLockInfo& lock = found.emplace_back();
+      lock.resource = resource;
+      lock.row_summary = branch.row_summary;
+      lock.locked_rows = number(branch.row_hashes.size());
+      lock.xid = to_string(entry.xid);
+      lock.name = entry.name;
+      lock.state = state_name(entry.state);
+      lock.application = branch.application;
+      lock.start_time_ms = number(entry.xid.begin_ms);
+    }
+    return cost < max_list_cost;
+  });
+  return found;
+}
+
+std::vector<ResourceInfo> StatusService::monitored_resources() const {
+  if (!leader_) return {};
+  std::map<std::string, std::int64_t> explained;  // commands with a finding of their own, by route
+  for (const BranchProblem& problem : leader_->registered().problems()) {
+    if (!problem.is_retried) continue;
+    const registered::Transaction* const entry = machine().registered().find(problem.xid);
+    const registered::Branch* const branch = entry != nullptr ? entry->find(problem.branch_id) : nullptr;
+    if (branch == nullptr) continue;
+    const auto is_served = [&](std::string_view resource) {
+      return leader_->delivery().instance_count(route_name(branch->application, resource)) > 0;
+    };
+    // An unknown branch is only a warning, which must not hide that no participant is left to retry it.
+    if (problem.kind == BranchProblem::Kind::blocked || is_served(branch->resource) || is_served(any_route))
+      ++explained[route_name(branch->application, branch->resource)];
+  }
+  std::vector<ResourceInfo> resources = list_resources();
+  for (ResourceInfo& resource : resources) {
+    const auto it = explained.find(resource.resource);
+    if (it == explained.end()) continue;
+    // Without an instance, the other commands wait but do not fail.
+    if ((resource.instances > 0 ? resource.failing : resource.backlog) <= it->second)
+      resource.failing = resource.oldest_ms = 0;
+  }
+  return resources;
+}
+
+}  // namespace vow::services

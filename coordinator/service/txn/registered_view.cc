@@ -1,0 +1,98 @@
+#include "coordinator/service/txn/registered_view.h"
+
+#include <map>
+#include <string>
+
+#include "coordinator/service/txn/txn_view.h"
+#include "coordinator/service/types/routes.h"
+
+namespace vow::services {
+namespace {
+
+std::string_view protocol_name(registered::Protocol protocol) {
+  constexpr std::string_view names[] = {"at", "tcc", "xa", "vow"};
+  return names[static_cast<std::size_t>(protocol)];
+}
+
+// A branch of protocol `vow` has the name under which its database knows it. `vow recover` relies on this.
+std::string shown_branch_name(const registered::Branch& branch) {
+  return branch.preparation ? std::string(branch.preparation->branch.view())
+                            : std::to_string(branch.branch_id);
+}
+
+// `info` must already list the branches. `entry` is null if only their ids remain.
+void add_conclusion(const registered::Conclusion& conclusion, const registered::Transaction* entry,
+                    TransactionInfo& info) {
+  info.decided_ms = number(conclusion.time_ms);
+  info.message = conclusion.message;
+  std::map<std::string, const char*> states;
+  for (const registered::Force& force : conclusion.forced) {
+    wire::ForcedBranchInfo& shown = info.forced.emplace_back();
+    const registered::Branch* const branch = entry != nullptr ? entry->find(force.branch_id) : nullptr;
+    shown.branch = branch != nullptr ? shown_branch_name(*branch) : std::to_string(force.branch_id);
+    shown.committed = force.committed;
+    shown.at_ms = number(force.timestamp_ms);
+    shown.operator_name = is_unconfirmed(force) ? "the leader" : force.operator_name;
+    shown.reason = force.reason;
+    states[shown.branch] = is_unconfirmed(force) ? "unconfirmed" : "forced";
+  }
+  for (BranchInfo& branch : info.branches) {
+    // `vow doctor --orphans` must see a withdrawal, also of a forced branch.
+    const auto it = states.find(branch.branch);
+    if (it != states.end() && branch.state != "withdrawn") branch.state = it->second;
+  }
+}
+
+}  // namespace
+
+std::string_view state_name(registered::State state) {
+  constexpr std::string_view names[] = {"open", "in_doubt", "committing", "rolling_back"};
+  return names[static_cast<std::size_t>(state)];
+}
+
+TransactionInfo to_info(const registered::Transaction& entry, std::uint64_t end_ms) {
+  const bool is_commit = entry.state == registered::State::committing;
+  TransactionInfo info =
+      to_info(entry.xid, txn::Response{is_commit ? txn::Verdict::committed : txn::Verdict::rolled_back,
+                                       entry.conclusion.reason});
+  info.name = entry.name;
+  info.end_time_ms = number(end_ms);
+  for (const registered::Branch& branch : entry.branches) {
+    BranchInfo& shown = info.branches.emplace_back();
+    shown.branch = shown_branch_name(branch);
+    shown.nonce = branch.preparation ? number(branch.preparation->nonce.value()) : 0;
+    shown.resource = display_resource(branch.resource);
+    shown.state = branch.withdrawal != registered::Withdrawal::none ? "withdrawn"
+                  : end_ms != 0                                     ? "finished"
+                                                                    : "prepared";
+    if (branch.failed_after_commit) shown.last_error = "the branch failed after the decision to commit";
+    shown.voted_ms = number(branch.timestamp_ms);
+    shown.protocol = protocol_name(branch.protocol);
+    shown.application = branch.application;
+    shown.locked_rows = number(branch.row_hashes.size());
+    shown.row_summary = branch.row_summary;
+  }
+  add_conclusion(entry.conclusion, &entry, info);
+  if (end_ms != 0) return info;
+  info.state = state_name(entry.state);
+  info.blocked_on = entry.state == registered::State::open ? "its initiator to commit or roll back"
+                    : entry.state == registered::State::in_doubt
+                        ? "an admin to decide it with `vow recover`, because it was open in a restored backup"
+                        : "all branches to confirm; query the leader for details";
+  return info;
+}
+
+TransactionInfo to_info(const registered::Finished& entry) {
+  TransactionInfo info =
+      to_info(entry.xid, txn::Response{entry.committed ? txn::Verdict::committed : txn::Verdict::rolled_back,
+                                       entry.conclusion.reason});
+  for (const std::uint64_t branch_id : entry.branch_ids) {
+    BranchInfo& shown = info.branches.emplace_back();
+    shown.branch = std::to_string(branch_id);
+    shown.state = "finished";
+  }
+  add_conclusion(entry.conclusion, nullptr, info);
+  return info;
+}
+
+}  // namespace vow::services

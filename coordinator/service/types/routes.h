@@ -1,0 +1,81 @@
+// The names under which Delivery handles the AT, TCC and XA branches of registered transactions.
+#pragma once
+
+#include <algorithm>
+#include <cctype>
+#include <charconv>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include <fmt/format.h>
+
+#include "coordinator/service/types/work_key.h"
+
+namespace vow::services {
+
+// Stands for any application or any resource in a route.
+inline constexpr std::string_view any_route = "*";
+
+// Returns a resource id for views, metrics and logs. Some clients use a connection string with its password as the id.
+[[nodiscard]] inline std::string display_resource(std::string_view resource) {
+  std::string text(resource);
+  // Routes use the result, so the rest of the id must remain. The form of libpq separates its parameters with spaces.
+  for (std::size_t at = text.find('='); at != text.npos; at = text.find('=', at + 1)) {
+    std::string key = text.substr(0, at).erase(0, at - std::min<std::size_t>(at, 8));
+    for (char& c : key) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+    if (key != "password" && !key.ends_with("pwd")) continue;
+    const char opening = text[at + 1];
+    const std::size_t closing = opening == '{'    ? text.find('}', at)
+                                : opening == '\'' ? text.find('\'', at + 2)
+                                                  : at;
+    const std::size_t delimiter = text.find_first_of(";&?");
+    const bool has_spaces = delimiter == text.npos || (delimiter > at && text.find(' ') < at);
+    text.replace(at + 1, text.find_first_of(has_spaces ? " " : ";&", closing) - at - 1, "***");
+  }
+  // The forms are scheme://user:password@host, jdbc:oracle:thin:user/password@host and user:password@tcp(host).
+  const std::size_t tcp = text.find("@tcp("), first_at = text.find('@');
+  if (first_at == text.npos) return text;
+  // The password may contain "@".
+  const std::size_t end = tcp != text.npos ? tcp : text.rfind('@', text.find_first_of("/;?", first_at));
+  const std::size_t scheme_end = text.find("://");
+  const bool is_url = scheme_end < end && tcp == text.npos;
+  if (is_url && text.find_first_of("/;?", scheme_end + 3) < end) return text;
+  const std::size_t separator =
+      is_url ? text.find(':', scheme_end + 3) : text.find(text.starts_with("jdbc:") ? '/' : ':');
+  if (separator < end) text.replace(separator + 1, end - separator - 1, "***");
+  return text;
+}
+
+// Returns the Delivery resource of the sessions of an application that serve a resource. The prefix keeps these sessions
+// from receiving native commands. A slash in the application would let a client claim the route of another resource.
+[[nodiscard]] inline std::string route_name(std::string_view application, std::string_view resource) {
+  std::string route = std::string("app:").append(application);
+  std::ranges::replace(route, '/', '_');
+  return route.append("/").append(display_resource(resource));
+}
+
+// No vote can have a branch name with this prefix, and no saga step has one.
+inline constexpr std::string_view branch_key_prefix = "-r_";
+inline constexpr int branch_key_nonce_bits = 40;
+
+// Returns the work key of a 63-bit branch id. The name holds the bits that do not fit the nonce.
+[[nodiscard]] inline txn::Preparation branch_key(std::uint64_t branch_id) {
+  return {
+      *txn::BranchName::parse(fmt::format("{}{:x}", branch_key_prefix, branch_id >> branch_key_nonce_bits)),
+      txn::Nonce(branch_id & txn::max_nonce)};
+}
+
+// Returns nothing unless the key has the form of branch_key().
+[[nodiscard]] inline std::optional<std::uint64_t> to_branch_id(const WorkKey& key) {
+  if (key.is_step()) return std::nullopt;
+  const txn::Preparation encoded = key.preparation();
+  const std::string_view text = encoded.branch.view();
+  if (!text.starts_with(branch_key_prefix)) return std::nullopt;
+  std::uint64_t high = 0;
+  std::from_chars(text.data() + branch_key_prefix.size(), text.data() + text.size(), high, 16);
+  return high << branch_key_nonce_bits | encoded.nonce.value();
+}
+
+}  // namespace vow::services

@@ -1,0 +1,77 @@
+"""Child processes, ports and waiting, for the client suites of every language."""
+import os
+import signal
+import socket
+import subprocess
+import time
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+BUILD = ROOT / "build/clients"
+
+_reserved_ports = []
+
+
+def free_port():
+    """Reserves a loopback port until this process exits. A server with SO_REUSEADDR can still listen on it."""
+    holder = socket.socket()
+    holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    holder.bind(("127.0.0.1", 0))
+    _reserved_ports.append(holder)
+    return holder.getsockname()[1]
+
+
+def wait_until(description, condition, timeout=60):
+    """Returns the first true value of the condition. An OSError, as from a server that is down, counts as false."""
+    deadline = time.monotonic() + timeout
+    while True:
+        try:
+            if value := condition():
+                return value
+        except OSError as error:
+            value = error
+        if time.monotonic() > deadline:
+            raise AssertionError(f"timed out after {timeout} s waiting until {description}; last result: {value}")
+        time.sleep(0.05)
+
+
+class Process:
+    """A restartable child process that also ends if the thread that started it dies."""
+
+    def __init__(self, command, log, user=None, kill_signal=signal.SIGKILL, directory=None):
+        as_user = [f"--reuid={user}", f"--regid={user}", "--clear-groups"] if user else []
+        self._command = ["setpriv", *as_user, f"--pdeathsig={kill_signal.name}", *map(str, command)]
+        self._kill_signal = kill_signal
+        self._directory = directory
+        self.log = log
+        self.start()
+
+    def start(self):
+        with open(self.log, "ab") as output:
+            self._child = subprocess.Popen(self._command, stdin=subprocess.DEVNULL, stdout=output, stderr=output,
+                                           cwd=self._directory, start_new_session=True)
+
+    def signal(self, number):
+        self._child.send_signal(number)
+
+    def wait(self):
+        return self._child.wait(timeout=120)
+
+    def kill(self):
+        self.signal(self._kill_signal)
+        self.wait()
+
+    def wait_for_port(self, port):
+        def accepts():
+            assert self._child.poll() is None, f"the process has exited; see {self.log}"
+            socket.create_connection(("127.0.0.1", port)).close()
+            return True
+
+        wait_until(f"port {port} accepts connections; see {self.log}", accepts, timeout=180)
+
+    def cpu_seconds(self):
+        fields = Path(f"/proc/{self._child.pid}/stat").read_text().rpartition(")")[2].split()
+        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+    def peak_memory_bytes(self):
+        return int(Path(f"/proc/{self._child.pid}/status").read_text().partition("VmHWM:")[2].split()[0]) << 10

@@ -1,0 +1,40 @@
+"""Access keys and allowed networks, with the signature of the real client."""
+import unittest
+
+from seata.fixture import nightly
+from seata.service import LATEST, JavaError, Service, file_registry
+from servers import Cluster, Sandbox
+
+# By default, a rejected client of version 2 fails during its start instead of at its first transaction.
+KEEP_RUNNING = {"transport.enableTmClientChannelCheckFailFast": "false",
+                "transport.enableRmClientChannelCheckFailFast": "false", "transport.rpcTmRequestTimeout": 3000}
+
+
+class Access(unittest.TestCase):
+    version = LATEST
+
+    def start_service(self, secret_key, network):
+        sandbox = self.enterContext(Sandbox(f"{type(self).__name__}.{self._testMethodName}"))
+        keys = sandbox.directory() / "keys"
+        keys.write_text("orders=correct-secret\n")
+        cluster = Cluster(sandbox, 1, [f"--seata.access_keys_file={keys}", f"--seata.allow={network}"])
+        settings = file_registry(cluster.addresses("seata.listen")) | {"accessKey": "orders", "secretKey": secret_key}
+        return Service(sandbox, settings | KEEP_RUNNING, [], self.version)
+
+    def assert_rejected(self, service):
+        with self.assertRaisesRegex(JavaError, "(?i)can not (connect|register)|no available service"):
+            service.begin()
+
+    def test_correct_key_is_accepted(self):
+        self.start_service("correct-secret", "127.0.0.0/8").begin().commit()
+
+    def test_wrong_key_is_rejected(self):
+        self.assert_rejected(self.start_service("wrong-secret", "127.0.0.0/8"))
+
+    def test_other_network_is_rejected(self):
+        self.assert_rejected(self.start_service("correct-secret", "10.0.0.0/8"))
+
+
+@nightly
+class Access180(Access):
+    version = "1.8.0"

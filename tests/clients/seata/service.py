@@ -1,0 +1,132 @@
+"""Starts and controls the Java service in src/, and creates its databases."""
+import contextlib
+import json
+import socket
+
+from processes import BUILD, free_port
+from servers import Postgres
+
+LATEST = "2.6.0"
+BALANCE = 1000
+
+
+def file_registry(addresses):
+    return {"registry.type": "file", "service.default.grouplist": addresses}
+
+
+def raft_registry(cluster):
+    return {"registry.type": "raft", "registry.raft.serverAddr": cluster.addresses("seata.metadata_listen")}
+
+
+class Database:
+    """A database with accounts, a ledger, and the tables that Seata's clients need."""
+
+    def __init__(self, server, name, accounts=2):
+        self.server, self.name = server, name
+        server.create(name)
+        is_postgres = isinstance(server, Postgres)
+        scheme, user, blob = ("postgresql", "test", "BYTEA") if is_postgres else ("mariadb", "root", "LONGBLOB")
+        self.url = f"jdbc:{scheme}://127.0.0.1:{server.port}/{name}?user={user}"
+        ids = f"generate_series(1, {accounts}) AS seq" if is_postgres else f"seq_1_to_{accounts}"
+        self.query(f"""
+            CREATE TABLE account (id INT PRIMARY KEY, balance INT NOT NULL CHECK (balance > -1000000000), reserved INT);
+            INSERT INTO account SELECT seq, {BALANCE}, 0 FROM {ids};
+            CREATE TABLE ledger (id BIGINT PRIMARY KEY);
+            CREATE TABLE undo_log (id SERIAL, branch_id BIGINT, xid VARCHAR(128), context VARCHAR(128),
+                rollback_info {blob}, log_status INT, log_created TIMESTAMP, log_modified TIMESTAMP,
+                UNIQUE (xid, branch_id));
+            CREATE TABLE tcc_fence_log (xid VARCHAR(128), branch_id BIGINT, action_name VARCHAR(64), status SMALLINT,
+                gmt_create TIMESTAMP, gmt_modified TIMESTAMP, PRIMARY KEY (xid, branch_id))""")
+
+    def query(self, sql):
+        return [int(value) for value in self.server.query(self.name, sql)]
+
+    def balance(self, account=1):
+        return self.query(f"SELECT balance FROM account WHERE id = {account}")[0]
+
+    def undo_records(self):
+        # A rollback that finds no undo record inserts a marker with status 1, which blocks a late local commit.
+        return self.query("SELECT count(*) FROM undo_log WHERE log_status = 0")[0]
+
+
+class JavaError(Exception):
+    """An exception that the application received, with its causes."""
+
+
+class Session(contextlib.AbstractContextManager):
+    """One thread of the service; see Session.java."""
+
+    def __init__(self, port):
+        self._socket = socket.create_connection(("127.0.0.1", port), timeout=240)
+        self._input = self._socket.makefile()
+        self.xid = None
+
+    def __exit__(self, *error):
+        self._input.close()
+        self._socket.close()
+
+    def call(self, *request):
+        self._socket.sendall(json.dumps(request).encode() + b"\n")
+        response = json.loads(self._input.readline())
+        if "error" in response:
+            raise JavaError(response["error"])
+        return response["result"]
+
+    def sql(self, database, statement):
+        self.call("sql", database.name, statement)
+
+    def debit(self, database, amount, account=1):
+        self.sql(database, f"UPDATE account SET balance = balance - {amount} WHERE id = {account}")
+
+    def reserve(self, amount, confirm_delay_seconds=0):
+        self.call("reserve", amount, confirm_delay_seconds)
+
+    def commit(self):
+        self.call("return")
+
+    def rollback(self):
+        """Throws from the annotated method, and checks that the caller receives that exception."""
+        try:
+            self.call("throw")
+        except JavaError as error:
+            if "the application rolls back" in str(error):
+                return
+            raise
+        raise AssertionError("the caller received no exception")
+
+
+class Service:
+    """A JVM with one Seata client. The prefix of a database's name selects its mode: at_, xa_ or tcc."""
+
+    def __init__(self, sandbox, settings, databases, version=LATEST, application="orders"):
+        self._port = free_port()
+        self.sessions = sandbox.enter_context(contextlib.ExitStack())  # Closing a session rolls its transaction back.
+        properties = {"config.type": "file", "config.file.name": "file.conf",
+                      "service.vgroupMapping.default_tx_group": "default",
+                      "org.slf4j.simpleLogger.defaultLogLevel": "warn", "org.slf4j.simpleLogger.showDateTime": "true",
+                      "org.slf4j.simpleLogger.dateTimeFormat": "HH:mm:ss.SSS",
+                      "application": application, "port": self._port,
+                      **{f"database.{database.name}": database.url for database in databases}, **settings}
+        build = BUILD / f"seata-{version}"
+        self.process = sandbox.spawn(f"{application}-{self._port}", [
+            "java", "-Xmx1g", "-XX:+UseParallelGC", *(f"-D{key}={value}" for key, value in properties.items()),
+            "-cp", f"{build}/classes:{(build / 'classpath').read_text()}", "vow.clients.Service"])
+        self.process.wait_for_port(self._port)
+
+    def restart(self):
+        self.process.kill()
+        self.process.start()
+        self.process.wait_for_port(self._port)
+
+    def call(self, *request):
+        with Session(self._port) as session:
+            return session.call(*request)
+
+    def enter(self, *request):
+        """Returns a new session after its first request, which enters an annotated method or joins a transaction."""
+        session = self.sessions.enter_context(Session(self._port))
+        session.xid = session.call(*request)
+        return session
+
+    def begin(self):
+        return self.enter("transaction")

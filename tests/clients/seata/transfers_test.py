@@ -1,0 +1,66 @@
+"""AT transfers from PostgreSQL to MariaDB while nodes are killed."""
+import collections
+import random
+import time
+
+from processes import wait_until
+from seata.fixture import QUICK, SeataTest, nightly
+from seata.service import BALANCE, file_registry, raft_registry
+
+SECONDS = 20 if QUICK else 300
+# A request on a lost connection blocks its thread until it times out. Short timeouts leave time for more kills.
+TIMEOUTS = {"transport.rpcTmRequestTimeout": 5000, "transport.rpcRmRequestTimeout": 5000}
+
+
+class TransfersWithRaftRegistry(SeataTest):
+    accounts = 100
+    settle_timeout = 180  # An idle client first checks its connections 60 s after its start.
+
+    @classmethod
+    def client_settings(cls):
+        return raft_registry(cls.cluster) | TIMEOUTS
+
+    def wait_for_commits(self, count):
+        target = self.service.call("counters")["committed"] + count
+        wait_until(f"{count} more transfers have committed",
+                   lambda: self.service.call("counters")["committed"] >= target, self.settle_timeout)
+
+    def kill_nodes(self):
+        """Kills the leader three times out of four, each time under load. Returns the number of kills."""
+        kills, end = 0, time.monotonic() + SECONDS
+        while kills == 0 or time.monotonic() < end:
+            self.wait_for_commits(random.randrange(50, 300))
+            leader = self.cluster.leader()
+            victim = random.choice([node for node in self.cluster.nodes if (node is leader) == (kills % 4 != 3)])
+            victim.process.kill()
+            kills += 1
+            self.cluster.leader()
+            victim.process.start()
+            self.cluster.wait_until_healthy()
+        self.wait_for_commits(50)
+        return kills
+
+    def test_sums_hold_and_outcomes_are_truthful(self):
+        self.service.call("start_load", "AUDITED", 8, self.accounts)
+        kills = self.kill_nodes()
+        self.service.call("stop_load")
+        self.settle()
+
+        transfers = collections.defaultdict(set)
+        for number, outcome in self.service.call("outcomes").items():
+            transfers[outcome].add(int(number))
+        print(f"{kills} kills,", {outcome: len(numbers) for outcome, numbers in transfers.items()}, end=" ", flush=True)
+        debited, credited = (set(database.query("SELECT id FROM ledger")) for database in (self.at, self.at_mariadb))
+        self.assertEqual(debited ^ credited, set(), "transfers in only one database")
+        self.assertEqual(transfers["committed"] - debited, set(), "acknowledged commits that are missing")
+        self.assertEqual(transfers["rejected"] & debited, set(), "rejected transfers that are present")
+        for database, sign in ((self.at, -1), (self.at_mariadb, 1)):
+            self.assertEqual(database.query("SELECT sum(balance) FROM account"),
+                             [self.accounts * BALANCE + sign * len(debited)])
+
+
+@nightly
+class TransfersWithFileRegistry(TransfersWithRaftRegistry):
+    @classmethod
+    def client_settings(cls):
+        return file_registry(cls.cluster.addresses("seata.listen")) | TIMEOUTS

@@ -1,0 +1,18 @@
+# shellcheck shell=bash
+# Builds the Java programs of the client tests and benchmarks. Maven caches its downloads in ~/.m2.
+
+run_maven() { # POM ARGUMENT...
+  mkdir -p build
+  run_logged "building $1" build/maven.log mvn --batch-mode --file "$@"
+}
+
+# Builds tests/clients/seata into build/clients/seata-VERSION.
+build_seata_clients() { # VERSION...
+  local version group
+  for version in "$@"; do
+    case $version in 1.* | 2.0.*) group=io.seata ;; *) group=org.apache.seata ;; esac
+    info "building the test service with Seata client $version"
+    run_maven tests/clients/seata/pom.xml -Dseata.version="$version" -Dseata.group="$group" \
+      compile dependency:build-classpath || return
+  done
+}
