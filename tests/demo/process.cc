@@ -29,6 +29,7 @@ namespace {
 void redirect_output(int file) {
   ::dup2(file, 1);
   ::dup2(file, 2);
+  ::closefrom(3);  // An inherited socket would stay open after the demo has closed it.
 }
 
 }  // namespace

@@ -80,6 +80,19 @@ class SeataShop {
     EXPECT_EQ(query(payments_db_, "SELECT balance FROM account"), initial_balance - sold * price_cents);
   }
 
+  // Seata's client confirms an AT commit before it deletes the undo record, so a killed client leaves such records.
+  void delete_undo_records_of_commits() {
+    pqxx::connection connection(postgres_.dsn(orders_db_));
+    pqxx::nontransaction statements(connection);
+    const std::uint16_t port = cluster_.http_port(cluster_.leader());
+    for (const pqxx::row& row : statements.exec("SELECT DISTINCT xid FROM undo_log")) {
+      const auto xid = row[0].as<std::string>();
+      const auto outcome = http::get(port, fmt::format("/v1/transactions/{}/outcome", xid)).json();
+      if (outcome.optValue<std::string>("verdict", "") == "committed")
+        statements.exec_params("DELETE FROM undo_log WHERE xid = $1", xid);
+    }
+  }
+
  private:
   static std::string create_directory() {
     const std::filesystem::path path = std::filesystem::absolute(".demo");
@@ -205,6 +218,7 @@ TEST_F(SeataExample, KeepsConfirmedOrdersWhileServicesAreKilledUnderLoad) {
   await_progress();
   customer.request_stop();
   customer.join();
+  shop_->delete_undo_records_of_commits();
   shop_->audit();
   for (const std::string& id : confirmed) EXPECT_TRUE(shop_->has_order(id)) << id;
 }

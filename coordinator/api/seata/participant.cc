@@ -171,6 +171,17 @@ std::int32_t Participant::next_frame_id() {
 void Participant::add_command(const wire::Command& command) {
   if (!command.__isset.registered) return;
   const wire::BranchTask& task = command.registered;
+  wire::Report report;
+  report.xid = command.xid;
+  report.preparation = command.preparation;
+  report.action = command.action;
+  // Routes omit passwords, so a client can serve a route without knowing the password that the frame would reveal.
+  const bool has_password = services::display_resource(command.resource) != command.resource;
+  if (has_password && !resources_.contains(command.resource)) {
+    report.__set_error("the participant has not registered this resource with the same password");
+    reports_.push_back(std::move(report));
+    return;
+  }
   if (task.protocol == wire::BranchProtocol::at && resources_.contains(command.resource))
     (void)add_resource(command.resource, true);
   const std::int32_t id = next_frame_id();
@@ -182,11 +193,9 @@ void Participant::add_command(const wire::Command& command) {
            .resource = command.resource,
            .data = task.data});
   Outstanding& added = outstanding_[id];
-  added.report.xid = command.xid;
-  added.report.preparation = command.preparation;
-  added.report.action = command.action;
+  added.report = std::move(report);
   added.branch = task.branch_id;
-  added.has_password = services::display_resource(command.resource) != command.resource;
+  added.has_password = has_password;
   added.polled_ms = now_ms_;
   added.charge = std::make_unique<Charge>(options_.account);
   (void)added.charge->add(frame.size() + outstanding_overhead_bytes, Charge::Share::unlimited);

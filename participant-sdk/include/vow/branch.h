@@ -100,7 +100,8 @@ class VOW_EXPORT branch {
   /// Commits without prepare() or the coordinator, and records the commit under `record_id`. Throws
   /// outcome_unknown if the outcome is uncertain. Any other exception means that the work was rolled back.
   virtual void commit_one_phase(const preparation& record_id);
-  /// Commits a prepared branch. May be retried after an exception.
+  /// Commits a prepared branch. May be retried after an exception, and must succeed if another process has
+  /// already committed the branch.
   virtual void commit() = 0;
   /// Rolls back the branch, whether or not it is prepared. May be retried after an exception.
   virtual void rollback() = 0;

@@ -102,10 +102,22 @@ TEST_F(SeataParticipant, OnlyTheMatchingSuccessCompletesACommand) {
 
 TEST_F(SeataParticipant, ReportedErrorOmitsThePasswordOfTheResource) {
   resource_ = "root:hunter2@tcp(db)/shop";
+  EXPECT_TRUE(participant_->add_resource(resource_, false));
   Message result = committed(deliver(11), 11);
   result.is_success = false;
   result.error = "no resource root:hunter2@tcp(db)/shop";
   EXPECT_EQ(report_for(result).error, "no resource root:***@tcp(db)/shop");
+}
+
+TEST_F(SeataParticipant, PasswordIsNotSentToAClientThatDoesNotKnowIt) {
+  (void)deliver(11);
+  EXPECT_TRUE(participant_->add_resource("root:guess@tcp(db)/shop", false));
+  resource_ = "root:hunter2@tcp(db)/shop";
+  (void)deliver(12);
+  EXPECT_EQ(frames_.size(), 1u);
+  const wire::Report report = leader_.request<wire::Coordinator_report_args>("report").reports.at(0);
+  EXPECT_EQ(report.preparation.nonce, 12);
+  EXPECT_FALSE(report.completed);
 }
 
 TEST_F(SeataParticipant, ClassifiesFailures) {
