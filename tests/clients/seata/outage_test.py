@@ -24,6 +24,15 @@ class Outage(SeataTest):
             self.assertTrue(self.mariadb.prepared_branches())
             time.sleep(5)  # The duration of the suspension is the subject of this test.
         owner.process.signal(signal.SIGCONT)
+        wait_until("the branch has committed", lambda: self.xa_mariadb.balance() == BALANCE - 10, self.settle_timeout)
+
+        # The owner can execute a command from its closed connection, and then cannot confirm it. Vow must report that.
+        if self.cluster.unfinished_transactions():
+            finding = wait_until("a finding names the transaction", lambda: [
+                found for found in self.cluster.get("/v1/status")["findings"] if found.get("xid") == session.xid])[0]
+            self.assertEqual(finding["kind"], "xa_branch_unknown")
+            branch = self.cluster.get(f"/v1/transactions/{session.xid}")["branches"][0]["branch"]
+            self.cluster.vow("tx", "resolve", session.xid, branch, "--committed", "--reason", "it is no longer prepared")
         self.assert_debited(10, self.xa_mariadb)
 
     def test_rows_are_released_while_a_tcc_service_is_down(self):
