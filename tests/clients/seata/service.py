@@ -11,7 +11,7 @@ BALANCE = 1000
 
 
 def file_registry(addresses):
-    return {"registry.type": "file", "service.default.grouplist": addresses}
+    return {"registry.type": "file", "service.default.grouplist": addresses.replace(",", ";")}
 
 
 def raft_registry(cluster):
