@@ -70,16 +70,12 @@ std::vector<ResourceInfo> StatusService::monitored_resources() const {
   if (!leader_) return {};
   std::map<std::string, std::int64_t> explained;  // commands with a finding of their own, by route
   for (const BranchProblem& problem : leader_->registered().problems()) {
+    // A warning must not hide that no participant is left to retry the branch.
     if (!problem.is_retried) continue;
     const registered::Transaction* const entry = machine().registered().find(problem.xid);
     const registered::Branch* const branch = entry != nullptr ? entry->find(problem.branch_id) : nullptr;
     if (branch == nullptr) continue;
-    const auto is_served = [&](std::string_view resource) {
-      return leader_->delivery().instance_count(route_name(branch->application, resource)) > 0;
-    };
-    // An unknown branch is only a warning, which must not hide that no participant is left to retry it.
-    if (problem.kind == BranchProblem::Kind::blocked || is_served(branch->resource) || is_served(any_route))
-      ++explained[route_name(branch->application, branch->resource)];
+    ++explained[route_name(branch->application, branch->resource)];
   }
   std::vector<ResourceInfo> resources = list_resources();
   for (ResourceInfo& resource : resources) {
