@@ -8,7 +8,10 @@ namespace vow::node {
 Payload pack(std::span<const Payload> commands) {
   ByteWriter out;
   for (const Payload& command : commands) out.bytes(command.view());
-  return Payload(out.take());
+  // The log keeps the entry until the next snapshot, and accounts only for its size.
+  std::string entry = out.take();
+  entry.shrink_to_fit();
+  return Payload(std::move(entry));
 }
 
 std::vector<std::string_view> unpack(std::string_view entry) {

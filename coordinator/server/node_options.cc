@@ -28,7 +28,8 @@ services::CoordinatorOptions coordinator_options(const ServeConfig& config,
   options.own_addresses = own_addresses;
   const MemoryShares& shares = config.memory.shares;
   options.max_pending_bytes = shares.calls;
-  options.max_recent_bytes = shares.recent;
+  // The recent lists always fill their share, and the history on disk serves older entries.
+  options.max_recent_bytes = std::min<std::size_t>(shares.recent, 32u << 20);
 
   services::TxnServiceOptions& transactions = options.leader.transactions;
   transactions.default_timeout_s = static_cast<std::uint32_t>(config.transactions.default_timeout_ms / 1000);
