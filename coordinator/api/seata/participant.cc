@@ -38,6 +38,14 @@ wire::BranchFailure::type classify_failure(const Message& result) {
   return wire::BranchFailure::retryable;
 }
 
+// Closes the session and sets it to 0, unless it is 0 already.
+void close_if_open(rpc::Client& leader, std::int64_t& session) {
+  if (session == 0) return;
+  wire::CloseSessionRequest request;
+  request.session = std::exchange(session, 0);
+  leader.close_session(request, session_call_timeout, [](const auto&) {});
+}
+
 std::string describe_failure(const Message& result, wire::BranchFailure::type failure) {
   if (!result.error.empty()) return display_text(result.error, 1'000);
   return fmt::format(
@@ -94,11 +102,7 @@ void Participant::advance(std::uint64_t now_ms) {
     request.reports.swap(reports_);
     leader_.report(request, session_call_timeout, [](const auto&) {});
   }
-  if (replaced_ != 0) {
-    wire::CloseSessionRequest request;
-    request.session = std::exchange(replaced_, 0);
-    leader_.close_session(request, session_call_timeout, [](const auto&) {});
-  }
+  close_if_open(leader_, replaced_);
   if (now_ms < retry_at_ms_) return;
   if (needs_session_ && !is_opening_) open_session();
   const bool has_capacity =
@@ -109,10 +113,8 @@ void Participant::advance(std::uint64_t now_ms) {
 
 void Participant::close_session() {
   needs_session_ = true;
-  if (session_ == 0) return;
-  wire::CloseSessionRequest request;
-  request.session = std::exchange(session_, 0);
-  leader_.close_session(request, session_call_timeout, [](const auto&) {});
+  close_if_open(leader_, replaced_);
+  close_if_open(leader_, session_);
 }
 
 void Participant::open_session() {

@@ -19,6 +19,9 @@ void Delivery::open(txn::SessionNumber number, const OpenSessionRequest& request
   session.report_timeout_ms =
       request.participant_id ? options_.registered_report_timeout_ms : options_.report_timeout_ms;
   session.last_heartbeat_ms = now_ms_;
+  // The session of a listener's connection polls immediately. If that connection closed while the session was being
+  // opened, the listener cannot close the session.
+  session.is_disconnected = session.participant_id != 0;
   std::vector<std::pair<Resources::Number, std::uint32_t>> weights;
   for (const ServedResource& served : request.resources)
     weights.emplace_back(resource_number(served.resource), served.weight);

@@ -80,6 +80,16 @@ TEST_F(DeliveryFailure, ReassignsWithinSecondOfDisconnect) {
   EXPECT_EQ(sequences(2), Sequences{5});
 }
 
+TEST_F(DeliveryFailure, ListenerSessionThatNeverPollsExpiresQuickly) {
+  delivery->open(txn::SessionNumber(1), {.process = "gone", .resources = {{"stock", 1}}, .participant_id = 7},
+                 now);
+  enqueue(make_commit(5, 1));
+  open(2);
+  advance(1'000);
+  EXPECT_FALSE(delivery->has_session(txn::SessionNumber(1)));
+  EXPECT_EQ(sequences(2), Sequences{5});
+}
+
 TEST_F(DeliveryFailure, ReconnectedSessionKeepsCommands) {
   open(1);
   poll(1);
