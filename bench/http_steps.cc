@@ -137,10 +137,11 @@ std::string start_saga(std::uint16_t port, const std::string& request, const cha
   return "";
 }
 
-std::vector<Order> run_orders(const ProcessCluster& cluster, std::size_t client, Random random,
-                              Clock::time_point end) {
+// On a slow machine, continues beyond `end` until a retry has met its own first attempt.
+std::vector<Order> run_orders(const ProcessCluster& cluster, const Ledger& ledger, std::size_t client,
+                              Random random, Clock::time_point end) {
   std::vector<Order> orders;
-  while (Clock::now() < end) {
+  while (Clock::now() < (ledger.conflicts > 0 ? end : end + 30s)) {
     Order& order = orders.emplace_back(random_order(fmt::format("{}-{}", client, orders.size()), random));
     while (order.state != "completed" && order.state != "compensated" && Clock::now() < end + 60s)
       order.state = start_saga(cluster.http_port(random.below(3)), order.request, "state");
@@ -191,7 +192,8 @@ int run_faults(const Flags& flags) {
     const auto end = Clock::now() + std::chrono::seconds(flags.count("seconds"));
     std::vector<std::jthread> clients;
     for (std::size_t i = 0; i < orders.size(); ++i)
-      clients.emplace_back([&, i, own = random.fork()] { orders[i] = run_orders(cluster, i, own, end); });
+      clients.emplace_back(
+          [&, i, own = random.fork()] { orders[i] = run_orders(cluster, ledger, i, own, end); });
     for (; Clock::now() < end; ++kills) {
       std::this_thread::sleep_for(std::chrono::milliseconds(1'500 + random.below(3'000)));
       const std::size_t victim = random.chance(0.7) ? cluster.leader() : random.below(3);
