@@ -21,6 +21,12 @@ endif()
 # GCC starts garbage collection at 128 MB, which nearly every source exceeds. A higher threshold saves 5% of compile time.
 add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=786432>)
 
+# The SDK's packaging renames symbols in object files, which link-time optimization would hide from it. The tested
+# configurations never enable it.
+if(NOT VOW_BUILD_TESTS)
+  add_compile_options(-fno-lto)
+endif()
+
 # mold links the many test executables much faster. The shipped binaries use the default linker.
 if(VOW_BUILD_TESTS)
   include(CheckLinkerFlag)

@@ -247,6 +247,11 @@ struct CommitRequest {
   6: optional SagaStepResult step,
   /** Labels for searching, such as "order=4711". Those of the first request count. */
   7: optional list<string> labels (count = "16", check = "label", max = "128"),
+  /**
+   * W3C trace context for the transaction's commands and sagas. The default is the HTTP header traceparent. A malformed
+   * value is ignored.
+   */
+  8: optional string traceparent,
 }
 
 /** Request to roll back a transaction. */
@@ -260,6 +265,8 @@ struct RollbackRequest {
   4: optional string reason,
   /** Labels for searching, as in a commit request. */
   5: optional list<string> labels (count = "16", check = "label", max = "128"),
+  /** W3C trace context, as in a commit request. */
+  6: optional string traceparent,
 }
 
 /** Query for the outcome of a transaction or preparation. */
@@ -562,6 +569,8 @@ struct Command {
   6: optional StepTask step,
   /** Set for run_saga. */
   7: optional RunTask run,
+  /** W3C trace context of the saga step, or of the commit or rollback request if this leader received it. */
+  8: optional string traceparent,
   /** Set for an AT, TCC or XA branch of a registered transaction. `preparation` is then opaque. */
   30: optional BranchTask registered,
 }
@@ -1000,6 +1009,8 @@ struct StartSagaRequest {
    * ten minutes after the saga has finished, and is accepted in recovery mode.
    */
   7: bool generated_key = false,
+  /** W3C trace context for the steps, as in a commit request. A repeated request may have another. */
+  8: optional string traceparent,
 }
 
 /** Signal for a saga. It is kept if it precedes the step that waits for it. */

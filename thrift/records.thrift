@@ -385,6 +385,8 @@ struct SagaDefinition {
   9: list<string> labels,
   /** If present, the decision that starts the saga is rejected if the key is taken. */
   10: optional StartKey key,
+  /** The W3C trace context that is sent with every step. */
+  11: string traceparent,
 }
 
 /** Identifies the saga step that a transaction executes or compensates. */

@@ -16,6 +16,8 @@ struct Context {
   1: string context
   // The xid of a Seata transaction. Equivalent to the HTTP header TX_XID, and used only if `context` is empty.
   2: optional string tx_xid
+  // The caller's W3C trace context. Equivalent to the HTTP header traceparent.
+  3: optional string traceparent
 }
 
 // Lists the branches that were prepared for the request. Equivalent to the HTTP header vow-branches.

@@ -60,6 +60,10 @@ jobs:
             /root/.m2
           key: ccache-nightly-${{ github.sha }}
           restore-keys: ccache-nightly-
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
       - run: ./dev nightly
       - uses: actions/upload-artifact@v4
         if: ${{ !cancelled() }}

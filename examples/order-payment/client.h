@@ -7,6 +7,8 @@
 
 #include <vow/client.h>
 
+#include "tracing.h"
+
 namespace shop {
 
 inline vow::client_options client_options() {
@@ -16,6 +18,7 @@ inline vow::client_options client_options() {
     const std::string line = std::string(vow::name(level)) + ": " + std::string(message) + "\n";
     std::fputs(line.c_str(), stderr);
   };
+  options.tracer = make_tracer();
   return options;
 }
 

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "participant-sdk/support/errors.h"
+#include "participant-sdk/support/trace_span.h"
 
 namespace vow::sdk {
 namespace {
@@ -105,7 +106,11 @@ void CommandDispatcher::execute_step(const wire::Command& command) {
   wire::Report report = make_report(command);
   const std::string resource = resource_name(command);
   bool is_running_elsewhere = false;
+  TraceSpan running_step(runtime_.tracer(), "vow.saga_step", command.traceparent, command.xid, resource);
+  running_step.set("vow.saga", command.step.saga);
+  running_step.set("vow.name", command.step.name);
   try {
+    const auto scope = running_step.activate();
     const auto pin = resources_.pin(resource);
     if (!pin || pin->removal.stop_requested()) {
       report.reassign = true;
@@ -130,7 +135,9 @@ void CommandDispatcher::execute_step(const wire::Command& command) {
     }
     runtime_.after(step::finish, resource);
     report.completed = true;
+    running_step.finish(command.action == wire::Action::execute_step ? "completed" : "compensated");
   } catch (const refused& cause) {
+    if (command.step.may_refuse) running_step.finish("refused");
     report.refused = command.step.may_refuse;
     report.__set_error(std::string(cause.what()).substr(0, max_error_bytes));
   } catch (const std::exception& failure) {
@@ -141,10 +148,12 @@ void CommandDispatcher::execute_step(const wire::Command& command) {
                              command.step.name, command.step.saga, without_retry_advice(failure)));
   } catch (const StepAlreadyRunning&) {
     is_running_elsewhere = true;  // Not an error. If the other attempt fails, the command is resent.
+    running_step.finish("duplicate");
   } catch (...) {
     if (runtime_.is_dead()) throw;  // injected crash
     report.__set_error("unknown exception (not a std::exception)");
   }
+  running_step.fail();
   std::optional<wire::Command> next;
   {
     const auto lock = runtime_.lock();
@@ -167,7 +176,10 @@ void CommandDispatcher::execute(const wire::Command& command) {
     } else {
       // If another thread has claimed the branch, that thread reports or redispatches the command.
       if (phase_two_.defer_if_busy(runtime_.lock(), id.name(), command)) return;
-      if (!phase_two_.finish(command.resource, id, command.action)) return;
+      TraceSpan finishing(runtime_.tracer(), "vow.phase_two", command.traceparent, command.xid,
+                          command.resource);
+      if (!phase_two_.finish(command.resource, id, command.action)) return finishing.finish("duplicate");
+      finishing.finish(command.action == wire::Action::commit ? "committed" : "rolled_back");
     }
     report.completed = true;
   } catch (const std::exception& failure) {
@@ -197,8 +209,11 @@ void CommandDispatcher::prepare_shared(const wire::Command& command) {
       vote.nonce = static_cast<std::int64_t>(taken.branch->id.nonce);
       try {
         runtime_.before(step::prepare, command.resource);
+        TraceSpan preparing(runtime_.tracer(), "vow.prepare", command.traceparent, command.xid,
+                            command.resource);
         held = phase_two_.prepare(command.resource, taken.branch->id, taken.branch->work,
                                   taken.branch->enlistment);
+        preparing.finish(held ? "prepared" : "read_only");
         if (held) {
           runtime_.after(step::prepare, command.resource);
         } else {

@@ -18,6 +18,7 @@ std::shared_ptr<HeldBranch> PhaseTwo::prepare(const std::string& resource, const
   if (!failure && vote == prepare_result::prepared)
     held = std::make_shared<HeldBranch>(
         HeldBranch{resource, work->prepared_id(id), std::move(work), enlistment});
+  if (held) held->session = held->work->session_id();
   lock.lock();
   preparing_.erase(preparing);
   if (held) held_[held->id.name()] = held;
@@ -143,6 +144,29 @@ std::vector<preparation> PhaseTwo::unclaimed(const std::string& resource) const 
   std::vector<preparation> result;
   for (const auto& [name, branch] : held_) {
     if (!branch->busy && branch->resource == resource) result.push_back(branch->id);
+  }
+  return result;
+}
+
+void PhaseTwo::detach_unclaimed(const std::string& resource) {
+  std::vector<std::shared_ptr<HeldBranch>> claimed;
+  auto lock = runtime_.lock();
+  for (const auto& [name, branch] : held_) {
+    if (branch->resource == resource && !std::exchange(branch->busy, true)) claimed.push_back(branch);
+  }
+  lock.unlock();
+  for (const auto& branch : claimed) {
+    branch->work->detach();
+    release(*branch);
+  }
+}
+
+std::vector<std::int64_t> PhaseTwo::sessions(const std::string& xid, const std::string& resource) const {
+  const auto lock = runtime_.lock();
+  std::vector<std::int64_t> result;
+  for (const auto& [name, branch] : held_) {
+    if (branch->id.xid == xid && branch->resource == resource && branch->session != 0)
+      result.push_back(branch->session);
   }
   return result;
 }

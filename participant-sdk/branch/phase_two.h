@@ -15,6 +15,7 @@ struct HeldBranch {
   preparation id;
   std::unique_ptr<vow::branch> work;
   std::uint64_t enlistment = 0;             // 0 unless the branch was shared
+  std::int64_t session = 0;                 // work->session_id() after the prepare
   bool busy = true;                         // guarded by the client mutex
   std::optional<wire::Command> deferred{};  // same guard; a command received while busy
 };
@@ -62,6 +63,10 @@ class PhaseTwo {
   [[nodiscard]] bool is_busy(const preparation& id) const;
   // Returns the unclaimed branches of the resource.
   [[nodiscard]] std::vector<preparation> unclaimed(const std::string& resource) const;
+  // Calls branch::detach() on the unclaimed branches of the resource.
+  void detach_unclaimed(const std::string& resource);
+  // Returns the database sessions of the transaction's branches on the resource.
+  [[nodiscard]] std::vector<std::int64_t> sessions(const std::string& xid, const std::string& resource) const;
   [[nodiscard]] std::vector<std::string> names() const;
   // Removes the branches of one resource, or of all. They stay prepared in the database.
   [[nodiscard]] std::vector<std::shared_ptr<HeldBranch>> take_all(const Lock&,

@@ -93,15 +93,19 @@ tx client::begin(std::string_view name, const run_options& options) {
     std::shared_ptr<sdk::transaction> last(dropped);
     if (core->is_owner_process()) core->tasks().post([last = std::move(last)] {});
   };
-  return tx(std::shared_ptr<sdk::transaction>(new sdk::transaction(*core_, std::string(name), options),
-                                              destroy_in_background));
+  tx txn(std::shared_ptr<sdk::transaction>(new sdk::transaction(*core_, std::string(name), options),
+                                           destroy_in_background));
+  txn.impl().start_span("vow.transaction", sdk::choose_parent(core_->tracer(), options.traceparent));
+  return txn;
 }
 
 namespace {
 
 std::optional<lock> acquire(const std::shared_ptr<sdk::ClientCore>& core, std::string_view name,
                             const lock_options& options, bool queue) {
+  sdk::TraceSpan waiting(core->tracer(), "vow.lock_wait", sdk::choose_parent(core->tracer()), {}, name);
   auto held = sdk::acquire_lock(*core, core->session(), core->leases(), name, options, queue);
+  waiting.finish(held ? "acquired" : "busy");
   if (!held) return std::nullopt;
   held->owner = core;
   return lock(std::move(held));
@@ -152,6 +156,7 @@ void client::run_async(std::string name, std::function<void(tx&)> body,
   core_->throw_if_forked();
   // A callback may start another run, so reject new runs during shutdown.
   if (core_->runs().has_finished()) return callback(std::make_exception_ptr(sdk::stopped(name)));
+  options.traceparent = sdk::choose_parent(core_->tracer(), options.traceparent);
   core_->runs().post([this, name = std::move(name), body = std::move(body), callback = std::move(callback),
                       options = std::move(options)] {
     callback(sdk::capture_exception([&] { run_erased(name, options, body); }));
@@ -164,8 +169,11 @@ reply client::serve_erased(std::string_view name, const headers& request,
   if (!context) throw sdk::bad_context(name);
   const auto run = [&]() -> sdk::DedupCache::Response {
     const auto participant = std::make_shared<sdk::transaction>(*core_, std::string(name), options, *context);
+    if (tracer* const source = core_->tracer())
+      participant->start_span("vow.serve", sdk::choose_parent(source, sdk::find_traceparent(request)));
     try {
       tx txn(participant);
+      const auto scope = participant->trace().activate();
       std::string output = body(txn);
       return {sdk::encode(participant->vote()), std::move(output)};
     } catch (const already_prepared& cause) {

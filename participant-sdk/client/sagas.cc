@@ -9,6 +9,7 @@
 #include "participant-sdk/core/client_core.h"
 #include "participant-sdk/saga/start_request.h"
 #include "participant-sdk/support/errors.h"
+#include "participant-sdk/support/trace_span.h"
 
 #include "vow/client.h"
 
@@ -147,6 +148,8 @@ saga_registration client::define_saga(const std::string& name, saga_function fun
 saga_status client::start_saga(const std::string& saga, const std::string& input,
                                const saga_options& options) {
   auto request = sdk::make_start_request<wire::StartSagaRequest>(saga, input, options);
+  request.traceparent = sdk::choose_parent(core_->tracer());
+  request.__isset.traceparent = !request.traceparent.empty();
   request.generated_key = options.key.empty();
   request.__set_key(request.generated_key ? fmt::format("{:016x}{:016x}", core_->random_below(UINT64_MAX),
                                                         core_->random_below(UINT64_MAX))

@@ -62,7 +62,7 @@ class ClientCore final : public Runtime, private ProbeTarget {
   // Its thread calls the members above, whose constructors only store a reference to it.
   CoordinatorSession session_{*this, std::bind_front(&ClientCore::accept, this)};
   LeaseKeeper leases_{session_, clock(), options()};
-  DeadlockReporter deadlocks_{*this, session_, resources_};
+  DeadlockReporter deadlocks_{*this, session_, resources_, phase_two_};
   std::thread shared_recovery_;
   std::atomic<std::uint32_t> parallel_calls_{0};  // concurrent run_parallel() calls
   // If all threads are busy, the caller of run_parallel() does the work itself.

@@ -20,6 +20,7 @@ using namespace std::chrono_literals;
 constexpr auto min_wait = 3ms;
 // Polling backs off while nothing changes. The coordinator expires a wait that is not reported for 100 ms.
 constexpr auto max_poll_interval = 50ms;
+constexpr auto quick_poll_period = 1s;  // after a deadlock
 // If a database does not respond in time, its previous result is used while that is valid.
 constexpr auto query_timeout = 50ms;
 constexpr auto query_result_ttl = 500ms;
@@ -27,6 +28,8 @@ constexpr auto find_timeout = 200ms;
 constexpr auto query_failure_backoff = 5'000ms;
 // The cluster may be electing a new leader.
 constexpr auto report_failure_backoff = 500ms;
+// The query for a lock's holder is expensive, so it is made only for long waits.
+constexpr auto self_check_interval = 200ms;
 // Limits from thrift/client.thrift.
 constexpr std::size_t max_reported_waits = 1'000;
 constexpr std::size_t max_reported_row_size = 200;
@@ -69,6 +72,12 @@ void DeadlockReporter::run() {
     bool succeeded = false;
     try {
       waits = collect_waits(*trackers);
+      for (const auto& [key, wait] : waits) {
+        if (wait.tracker->begin_self_check(self_check_interval))
+          tasks_.post([this, tracker = wait.tracker, resource = key.second] {
+            check_self_deadlock(*tracker, resource);
+          });
+      }
       // A final, empty report clears the previous waits.
       succeeded = (waits.empty() && previous.empty()) || report(waits);
     } catch (const std::system_error& cause) {
@@ -79,9 +88,14 @@ void DeadlockReporter::run() {
     }
     const bool is_new = std::any_of(waits.begin(), waits.end(),
                                     [&](const auto& item) { return !previous.contains(item.first); });
-    delay = !succeeded ? std::chrono::milliseconds(report_failure_backoff)
-            : is_new   ? std::chrono::milliseconds(min_wait)
-                       : std::min<std::chrono::milliseconds>(delay * 2, max_poll_interval);
+    // On hot rows, waits begin and end all the time. Poll quickly only while they accumulate, or while
+    // deadlocks keep occurring.
+    const bool is_stalled =
+        std::ranges::all_of(previous, [&](const auto& item) { return waits.contains(item.first); });
+    const bool is_urgent = is_new && (is_stalled || std::chrono::steady_clock::now() < poll_quickly_until_);
+    delay = !succeeded  ? std::chrono::milliseconds(report_failure_backoff)
+            : is_urgent ? std::chrono::milliseconds(min_wait)
+                        : std::min<std::chrono::milliseconds>(delay * 2, max_poll_interval);
     previous = std::move(waits);
   }
 }
@@ -170,6 +184,26 @@ DeadlockReporter::QueryResult DeadlockReporter::query_blocked(const std::string&
   return {std::move(sessions), std::chrono::steady_clock::now() + query_result_ttl, retry_at};
 }
 
+void DeadlockReporter::check_self_deadlock(WaitTracker& tracker, const std::string& resource) {
+  auto delay = std::chrono::milliseconds(self_check_interval);
+  try {
+    const auto pin = resources_.pin(resource);
+    for (const WaitTracker::Session& session : tracker.sessions()) {
+      if (!pin || session.resource != resource) continue;
+      if (!pin->db.is_blocked_by(session.id, tracker.xid(), phase_two_.sessions(tracker.xid(), resource)))
+        continue;
+      tracker.set_self_deadlock(resource);
+      tracker.abort_as_victim(tracker.xid(), resource,
+                              [&](const WaitTracker::Session& blocked) { pin->db.interrupt(blocked.id); });
+    }
+  } catch (const std::exception& cause) {
+    delay = query_failure_backoff;
+    runtime_.log(log_level::info,
+                 fmt::format("cannot query {} for lock holders: {}", resource, without_retry_advice(cause)));
+  }
+  tracker.end_self_check(delay);
+}
+
 bool DeadlockReporter::report(const Waits& waits) {
   const auto connection = session_.connection(std::chrono::steady_clock::now(), {});
   if (connection == nullptr) return true;  // A connection may be available soon.
@@ -194,6 +228,7 @@ bool DeadlockReporter::report(const Waits& waits) {
     return false;
   }
   for (const wire::DeadlockVictim& victim : found->victims) {
+    poll_quickly_until_ = std::chrono::steady_clock::now() + quick_poll_period;
     for (const auto& [key, wait] : waits) {
       if (key.first != victim.xid) continue;
       tasks_.post([this, tracker = wait.tracker, winner = victim.conflicts_with, resource = key.second] {

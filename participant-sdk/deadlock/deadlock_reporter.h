@@ -5,6 +5,9 @@
 //  3. The waits are reported to the coordinator, which chooses the victims.
 //  4. A victim's statement is interrupted, and client::run() rolls back and retries.
 //
+// A transaction that spans calls can also wait for its own prepared branch. The database is queried for that
+// case during long waits only. The statement is interrupted too, but a retry would block again.
+//
 // A transaction that has begun to commit is never a victim. Detection is only an optimization: without it,
 // lock timeouts break the deadlock.
 #pragma once
@@ -21,6 +24,7 @@
 #include <utility>
 #include <vector>
 
+#include "participant-sdk/branch/phase_two.h"
 #include "participant-sdk/branch/resource_registry.h"
 #include "participant-sdk/deadlock/wait_tracker.h"
 #include "participant-sdk/session/coordinator_session.h"
@@ -29,8 +33,9 @@ namespace vow::sdk {
 
 class DeadlockReporter {
  public:
-  DeadlockReporter(Runtime& runtime, CoordinatorSession& session, ResourceRegistry& resources)
-      : runtime_(runtime), session_(session), resources_(resources) {}
+  DeadlockReporter(Runtime& runtime, CoordinatorSession& session, ResourceRegistry& resources,
+                   PhaseTwo& phase_two)
+      : runtime_(runtime), session_(session), resources_(resources), phase_two_(phase_two) {}
   ~DeadlockReporter() { stop(); }
   DeadlockReporter(const DeadlockReporter&) = delete;
   DeadlockReporter& operator=(const DeadlockReporter&) = delete;
@@ -69,13 +74,17 @@ class DeadlockReporter {
   [[nodiscard]] std::optional<Trackers> next(std::chrono::milliseconds delay, bool may_wait);
   [[nodiscard]] Waits collect_waits(const Trackers& trackers);
   [[nodiscard]] QueryResult query_blocked(const std::string& resource, Sessions sessions);
+  // Interrupts the transaction if it waits for one of its own prepared branches in the resource.
+  void check_self_deadlock(WaitTracker& tracker, const std::string& resource);
   // Reports the waits and interrupts the victims. Returns false if the request fails.
   [[nodiscard]] bool report(const Waits& waits);
 
   Runtime& runtime_;
   CoordinatorSession& session_;
   ResourceRegistry& resources_;
-  std::mutex mutex_;  // guards the members below
+  PhaseTwo& phase_two_;
+  Instant poll_quickly_until_;  // used only by thread_
+  std::mutex mutex_;            // guards the members below
   std::condition_variable changed_;
   bool stopping_ = false;
   std::vector<std::weak_ptr<WaitTracker>> trackers_;

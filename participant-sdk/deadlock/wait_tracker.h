@@ -53,6 +53,16 @@ class WaitTracker {
     const std::lock_guard lock(mutex_);
     enlisting_.clear();
   }
+  // Records that the transaction is or makes a call, and may therefore have prepared branches.
+  void set_spans_calls() {
+    const std::lock_guard lock(mutex_);
+    spans_calls_ = true;
+  }
+  // Returns the resource in which the transaction waited for its own branch, or an empty string.
+  [[nodiscard]] std::string self_deadlock() const {
+    const std::lock_guard lock(mutex_);
+    return self_deadlock_;
+  }
   // A scope during which the transaction is locking or checking a row.
   class RowAccess {
    public:
@@ -104,6 +114,24 @@ class WaitTracker {
     const std::lock_guard lock(mutex_);
     return held_resources_;
   }
+  // Returns true if a check for a self-deadlock is due. The first is due `delay` after the first call. No other
+  // is due until end_self_check().
+  [[nodiscard]] bool begin_self_check(std::chrono::milliseconds delay) {
+    const std::lock_guard lock(mutex_);
+    const Instant now = std::chrono::steady_clock::now();
+    if (next_self_check_ == Instant()) next_self_check_ = now + delay;
+    if (!spans_calls_ || now < next_self_check_) return false;
+    next_self_check_ = Instant::max();
+    return true;
+  }
+  void end_self_check(std::chrono::milliseconds delay) {
+    const std::lock_guard lock(mutex_);
+    next_self_check_ = std::chrono::steady_clock::now() + delay;
+  }
+  void set_self_deadlock(const std::string& resource) {
+    const std::lock_guard lock(mutex_);
+    self_deadlock_ = resource;
+  }
   // Marks the transaction as a deadlock victim and calls `interrupt` for its sessions in `resource`. Does
   // nothing after finish(), which blocks while an interrupt is in progress.
   void abort_as_victim(const std::string& winner, const std::string& resource,
@@ -133,6 +161,9 @@ class WaitTracker {
   const row_request* row_ = nullptr;
   Instant enlisting_since_;
   std::string conflicts_with_;
+  std::string self_deadlock_;
+  Instant next_self_check_;
+  bool spans_calls_ = false;
   bool finished_ = false;
 };
 

@@ -45,6 +45,11 @@ std::chrono::milliseconds LeaseKeeper::time_left(const LockRequest& request) con
   return std::max(std::chrono::ceil<std::chrono::milliseconds>(expiry_ - clock_.since_boot()), {});
 }
 
+bool LeaseKeeper::is_lost(std::int64_t lease) const {
+  const std::lock_guard lock(mutex_);
+  return lease != lease_ || !is_open();
+}
+
 void LeaseKeeper::detach(const LockRequest& request) {
   const std::lock_guard lock(mutex_);
   if (request.lease == lease_) requests_.erase(request.number);

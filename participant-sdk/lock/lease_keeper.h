@@ -45,6 +45,8 @@ class LeaseKeeper {
   [[nodiscard]] Result<LockRequest, std::string> begin(Instant until, const std::stop_token& stop);
   // Returns 0 if the request is lost.
   [[nodiscard]] std::chrono::milliseconds time_left(const LockRequest& request) const;
+  // Returns true from some time before the leader ends the lease.
+  [[nodiscard]] bool is_lost(std::int64_t lease) const;
   // Releases the lock or cancels the request. If the first attempt fails, retries in the background.
   void release(const LockRequest& request);
   // Stops tracking a request that was rejected or whose lock a transaction now owns.

@@ -15,9 +15,12 @@ if(Vow_MISSING)
   message(FATAL_ERROR "${Vow_MISSING}")
 endif()
 
+add_library(vow_private_fmt OBJECT private_fmt.cc)
+target_link_libraries(vow_private_fmt PRIVATE vow_options fmt::fmt)
+
 # The static and shared libraries use the same objects. With hidden visibility, position-independent code
 # costs nothing.
-set(parts vow_sdk vow_json_text vow_rpc_client vow_net vow_tls vow_thrift_client vow_types vow_base)
+set(parts vow_private_fmt vow_sdk vow_json_text vow_rpc_client vow_net vow_tls vow_thrift_client vow_types vow_base)
 set_target_properties(${parts} PROPERTIES
   POSITION_INDEPENDENT_CODE ON
   CXX_VISIBILITY_PRESET hidden
@@ -40,17 +43,26 @@ function(vow_sdk_library kind type)
   target_compile_features(${target} INTERFACE cxx_std_20)
 endfunction()
 
+# Makes fmt and Thrift private to a static library; see README.md. Extra arguments go to the script.
+function(vow_isolate target)
+  file(MD5 ${CMAKE_CURRENT_SOURCE_DIR}/isolate.cmake checksum)
+  add_custom_command(TARGET ${target} POST_BUILD VERBATIM
+    COMMAND ${CMAKE_COMMAND} -DLIBRARY=$<TARGET_FILE:${target}> -DAR=${CMAKE_AR} -DNM=${CMAKE_NM}
+            -DOBJCOPY=${CMAKE_OBJCOPY} -DCHECKSUM=${checksum} ${ARGN} -P ${CMAKE_CURRENT_SOURCE_DIR}/isolate.cmake)
+  # Static libraries ignore LINK_DEPENDS. A changed command line makes the build tool run the script again.
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS isolate.cmake)
+endfunction()
+
 vow_sdk_library(static STATIC)
+vow_isolate(vow_sdk_static -DBUNDLE=${VOW_LIBTHRIFT})
 target_link_libraries(vow_sdk_static PRIVATE ${Vow_DEPENDENCIES})
 
-# Debian's static Thrift library cannot be linked into a shared library.
-find_library(VOW_LIBTHRIFT_SHARED thrift REQUIRED)
-mark_as_advanced(VOW_LIBTHRIFT_SHARED)
 vow_sdk_library(shared SHARED)
-list(TRANSFORM Vow_DEPENDENCIES REPLACE Vow::libthrift ${VOW_LIBTHRIFT_SHARED})
-target_link_libraries(vow_sdk_shared PRIVATE ${Vow_DEPENDENCIES})
+target_sources(vow_sdk_shared PRIVATE libc_variables.cc)
+target_link_libraries(vow_sdk_shared PRIVATE ${VOW_LIBTHRIFT} ${Vow_DEPENDENCIES})
 target_link_options(vow_sdk_shared PRIVATE
   LINKER:--no-undefined
+  LINKER:--wrap=stderr,--wrap=__libc_single_threaded
   LINKER:--version-script=${CMAKE_CURRENT_SOURCE_DIR}/exports.map)
 set_target_properties(vow_sdk_shared PROPERTIES LINK_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/exports.map)
 
@@ -85,7 +97,7 @@ foreach(name ${Vow_MODULES})
     add_library(vow_module_${name} INTERFACE)
     target_link_libraries(vow_module_${name} INTERFACE Vow::sdk ${links})
     add_library(Vow::${name} ALIAS vow_module_${name})
-  elseif(VOW_BUILD_COORDINATOR)
+  elseif(VOW_BUILD_COORDINATOR AND NOT Vow_${name}_OPTIONAL)
     message(FATAL_ERROR "the coordinator's command line and the tests of Vow::${name} need ${Vow_${name}_DEBIAN}")
   else()
     message(STATUS "Vow::${name} is skipped: it requires ${Vow_${name}_DEBIAN}")

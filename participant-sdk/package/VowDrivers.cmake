@@ -2,10 +2,10 @@
 set(Vow_MODULES "")
 
 # Appends the name to Vow_MODULES and stores the arguments in Vow_NAME_DEBIAN, _PKG_CONFIG, _PACKAGE, _LINKS,
-# _PC_LIBS and _WITH_LIBRARY.
+# _PC_LIBS, _WITH_LIBRARY and _OPTIONAL.
 macro(vow_module name)
   list(APPEND Vow_MODULES ${name})
-  cmake_parse_arguments(Vow_${name} "WITH_LIBRARY" "DEBIAN;PKG_CONFIG" "PACKAGE;LINKS;PC_LIBS" ${ARGN})
+  cmake_parse_arguments(Vow_${name} "WITH_LIBRARY;OPTIONAL" "DEBIAN;PKG_CONFIG" "PACKAGE;LINKS;PC_LIBS" ${ARGN})
 endmacro()
 
 # Finds a module's dependencies. Sets `links` to their targets, or to an empty string if any is missing.

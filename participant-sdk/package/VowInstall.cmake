@@ -42,7 +42,7 @@ function(vow_write_pc_files kind out)
   file(RELATIVE_PATH to_prefix ${CMAKE_INSTALL_FULL_LIBDIR}/pkgconfig ${CMAKE_INSTALL_PREFIX})
   set(private "")
   if(kind STREQUAL "static")
-    set(private "Requires.private: fmt libevent libssl libcrypto libxxhash\nLibs.private: -l:libthrift.a -pthread")
+    set(private "Requires.private: libevent libssl libcrypto libxxhash\nLibs.private: -pthread")
   endif()
   configure_file(${Vow_PACKAGE_DIR}/vow-sdk.pc.in ${out}/vow-sdk.pc @ONLY)
 

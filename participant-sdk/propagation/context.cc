@@ -144,6 +144,13 @@ std::optional<Context> find_context(const headers& request) {
   return seata;
 }
 
+std::string_view find_traceparent(const headers& request) {
+  for (const auto& [name, value] : request) {
+    if (is_header(name, traceparent_header)) return value;
+  }
+  return {};
+}
+
 std::string encode(const std::vector<preparation>& branches) {
   if (branches.empty()) return std::string(version);
   std::string text;

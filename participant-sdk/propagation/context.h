@@ -57,6 +57,8 @@ struct Context {
 // Parses `vow-context`, or TX_XID if that header is missing or empty. A context from TX_XID has the root path. Returns
 // nullopt if both are missing, or if the header is malformed.
 [[nodiscard]] std::optional<Context> find_context(const headers& request);
+// Returns the unvalidated `traceparent` header, or an empty string.
+[[nodiscard]] std::string_view find_traceparent(const headers& request);
 [[nodiscard]] bool is_header(std::string_view name, std::string_view expected);
 
 [[nodiscard]] std::string encode(const std::vector<preparation>& branches);

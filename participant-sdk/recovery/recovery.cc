@@ -31,6 +31,7 @@ void Recovery::run(const Resource& resource) {
       if (state.startup_scans > 0 && runtime_.clock().now() >= next_scan) --state.startup_scans;
       const auto interval = static_cast<std::uint64_t>(runtime_.options().recovery_interval.count());
       state.delay = std::chrono::milliseconds(interval / 2 + runtime_.random_below(interval + 1));
+      if (session_.has_expired()) phase_two_.detach_unclaimed(resource.name);
       Found held;
       for (const preparation& id : phase_two_.unclaimed(resource.name))
         held.push_back(found_branch(id.name()));

@@ -17,6 +17,9 @@ using namespace std::chrono_literals;
 
 constexpr std::uint16_t default_port = 7400;
 constexpr BackoffOptions discovery_backoff{.first_ms = 50, .cap_ms = 1'000};
+// The backoff while a caller waits for a connection, in the rounds that cover an election.
+constexpr auto urgent_discovery_backoff = 100ms;
+constexpr std::uint32_t max_urgent_rounds = 30;
 constexpr std::string_view superseded_message =
     "this node belongs to the cluster from before a restore, and must be stopped permanently";
 constexpr auto poll_wait = 20'000ms;
@@ -130,7 +133,9 @@ void CoordinatorSession::undefine_saga(const std::string& name) {
 
 std::shared_ptr<Connection> CoordinatorSession::connection(Instant until, const std::stop_token& stop) {
   std::unique_lock lock(mutex_);
+  if (waiters_++ == 0 && !connection_) changed_.notify_all();  // shortens back_off()
   clock_.wait(changed_, lock, stop, until, [&] { return stopping_ || connection_; });
+  --waiters_;
   return stopping_ ? nullptr : connection_;
 }
 
@@ -142,6 +147,11 @@ bool CoordinatorSession::await_connection(const std::stop_token& stop) {
     until = down_since_ + std::chrono::seconds(1);
   }
   return connection(until, stop) != nullptr;
+}
+
+bool CoordinatorSession::has_expired() const {
+  const std::lock_guard lock(mutex_);
+  return !connection_ && clock_.now() >= down_since_ + expires_after_.load();
 }
 
 void CoordinatorSession::abandon(const std::shared_ptr<Connection>& connection, const std::string& leader) {
@@ -211,6 +221,13 @@ void CoordinatorSession::run() {
     publish(connection);
     poll(connection);
     abandon(connection);
+    if (std::string successor = connection->monitor.successor(); !successor.empty()) {
+      runtime_.log(log_level::warning,
+                   fmt::format("the leader at {} does not respond; the new leader is at {}",
+                               connection->address, successor));
+      const std::lock_guard lock(mutex_);
+      leader_hint_ = std::move(successor);
+    }
   }
 }
 
@@ -252,23 +269,39 @@ std::shared_ptr<Connection> CoordinatorSession::find_leader() {
     std::remove_copy(options_.endpoints.begin(), options_.endpoints.end(), std::back_inserter(candidates),
                      unresponsive_);
     if (!unresponsive_.empty()) candidates.push_back(std::exchange(unresponsive_, {}));
-    // Follow a redirect next, unless that member was already tried in this round.
+    // Follow a redirect next, unless it is unconfirmed and that member was already tried in this round.
     for (std::size_t i = 0; i < candidates.size() && i < options_.endpoints.size() * 2 + 2; ++i) {
-      std::string redirect;
+      Redirect redirect;
       if (auto connection = open_session(candidates[i], round, redirect)) return connection;
       const auto untried = candidates.begin() + static_cast<std::ptrdiff_t>(i + 1);
-      if (!redirect.empty() && std::find(candidates.begin(), untried, redirect) == untried)
-        candidates.insert(untried, redirect);
+      const bool is_new = std::find(candidates.begin(), untried, redirect.address) == untried;
+      if (redirect.is_confirmed || (!redirect.address.empty() && is_new))
+        candidates.insert(untried, redirect.address);
     }
-    wait_until(clock_.now() + std::chrono::milliseconds(backoff_ms(discovery_backoff, round, random_)));
+    back_off(round);
   }
 }
 
+// Idle processes back off exponentially, so that thousands of them do not disturb the election.
+void CoordinatorSession::back_off(std::uint32_t round) {
+  const Instant now = clock_.now();
+  const Instant until = now + std::chrono::milliseconds(backoff_ms(discovery_backoff, round, random_));
+  wait_until(std::min<Instant>(until, now + urgent_discovery_backoff));
+  std::unique_lock lock(mutex_);
+  clock_.wait(changed_, lock, {}, until,
+              [&] { return stopping_ || (waiters_ > 0 && round <= max_urgent_rounds); });
+}
+
 std::shared_ptr<Connection> CoordinatorSession::open_session(const std::string& address, std::uint32_t round,
-                                                             std::string& redirect) {
+                                                             Redirect& redirect) {
+  const std::uint64_t seed = random_.next();
+  const auto channel_to = [&credentials = runtime_.credentials(), seed, round](const std::string& member,
+                                                                               std::uint32_t attempt) {
+    return channel_options(credentials, member, seed, round + attempt);
+  };
   auto connection = std::make_shared<Connection>(
-      io_loop_, channel_options(runtime_.credentials(), address, random_.next(), round), address,
-      runtime_.probe());
+      io_loop_, channel_to(address, 0),
+      LeaderMonitor::Options{address, options_.endpoints, cluster_id_, channel_to}, runtime_.probe());
   wire::OpenSessionRequest request;
   request.process = options_.process;
   if (known_epoch_) request.__set_known_epoch(*known_epoch_);
@@ -290,15 +323,20 @@ std::shared_ptr<Connection> CoordinatorSession::open_session(const std::string& 
   const bool is_superseded = opened && superseded_.contains(opened->incarnation);
   if (is_valid && !is_late && !is_superseded) {
     superseded_.insert(opened->superseded_incarnations.begin(), opened->superseded_incarnations.end());
+    expires_after_ = std::chrono::milliseconds(opened->expires_after_ms);
     known_epoch_.emplace();
     known_epoch_->incarnation = opened->incarnation;
     known_epoch_->term = opened->term;
     known_epoch_->epoch = opened->epoch;
     connection->xids.emplace(to_session(*opened), clock_ms, now);
+    connection->monitor.set_session(to_session(*opened).cluster_id, opened->term);
     return check_cluster(*connection) ? connection : nullptr;
   }
   if (opened) (void)close_session(*connection, opened->session);
-  if (!opened && opened.error().server_error() != nullptr) redirect = opened.error().server_error()->leader;
+  if (!opened && opened.error().server_error() != nullptr)
+    redirect.address = opened.error().server_error()->leader;
+  if (std::string successor = connection->monitor.successor(); !successor.empty())
+    redirect = {std::move(successor), true};
   const std::string message = fmt::format("{}: {}", address,
                                           !opened         ? opened.error().message()
                                           : is_superseded ? std::string(superseded_message)

@@ -11,6 +11,7 @@
 // wait if there is none. Each connection has one session, and an abandoned connection is never reused.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <condition_variable>
 #include <cstdint>
@@ -27,6 +28,7 @@
 #include "coordinator/common/base/random.h"
 #include "coordinator/common/rpc/channel.h"
 #include "coordinator/common/rpc/client.h"
+#include "participant-sdk/session/leader_monitor.h"
 #include "participant-sdk/session/xid_generator.h"
 #include "participant-sdk/support/runtime.h"
 
@@ -37,10 +39,12 @@ inline constexpr std::size_t max_outcome_queries = 1'000;
 
 // Must not be destroyed on the I/O thread, since callbacks that run there may hold a plain pointer.
 struct Connection {
-  Connection(net::EventLoop& io_loop, const rpc::ChannelOptions& options, std::string endpoint, Probe* probe)
-      : address(std::move(endpoint)),
+  Connection(net::EventLoop& io_loop, const rpc::ChannelOptions& options, LeaderMonitor::Options monitoring,
+             Probe* probe)
+      : address(monitoring.address),
         gate(probe == nullptr ? nullptr : probe->intercept(channel)),
-        channel(io_loop, options) {}
+        channel(io_loop, options),
+        monitor(io_loop, channel, std::move(monitoring)) {}
   ~Connection() {
     if (gate) gate->close();
   }
@@ -56,7 +60,8 @@ struct Connection {
   const std::string address;
   std::optional<XidGenerator> xids;         // set once the session is open
   const std::unique_ptr<Interceptor> gate;  // null except in tests
-  rpc::Channel channel;                     // Last, so that it cancels calls while the other members exist.
+  rpc::Channel channel;
+  LeaderMonitor monitor;  // Last, so that it cancels the channel's calls while the other members exist.
 };
 
 class CoordinatorSession {
@@ -90,6 +95,8 @@ class CoordinatorSession {
   // Abandons a failed connection and restarts discovery, unless it was already replaced. `leader` is a
   // redirect address, if any.
   void abandon(const std::shared_ptr<Connection>& connection, const std::string& leader = {});
+  // Returns whether there has been no connection for so long that the leader has expired the session.
+  [[nodiscard]] bool has_expired() const;
   // Returns the last connection error, for messages.
   [[nodiscard]] std::string last_error() const;
   // Throws misuse if the last search for the leader failed because access was denied. `name` is for the message.
@@ -161,6 +168,11 @@ class CoordinatorSession {
 
  private:
   using PollResult = std::optional<rpc::CallResult<wire::PollResponse>>;
+  // The member to try after a failed attempt to open a session.
+  struct Redirect {
+    std::string address;
+    bool is_confirmed = false;  // That member has just responded as the leader.
+  };
   // The batching window for reports and commands under load, where per-request overhead dominates.
   static constexpr std::chrono::milliseconds batch_window{3};
 
@@ -188,10 +200,11 @@ class CoordinatorSession {
   void run();
   [[nodiscard]] std::shared_ptr<Connection> find_leader();
   [[nodiscard]] std::shared_ptr<Connection> open_session(const std::string& address, std::uint32_t round,
-                                                         std::string& redirect);
-  // Polls until the connection is abandoned or the served resources change.
+                                                         Redirect& redirect);
+  void back_off(std::uint32_t round);
   // Pins the cluster of the first session. Closes a session with any other cluster, and returns false.
   [[nodiscard]] bool check_cluster(Connection& connection);
+  // Polls until the connection is abandoned or the served resources change.
   void poll(const std::shared_ptr<Connection>& connection);
   // Waits for the poll's response and sends reports meanwhile. Returns nullopt if the connection is abandoned
   // or the session is outdated.
@@ -213,7 +226,9 @@ class CoordinatorSession {
   std::condition_variable_any changed_;
   bool stopping_ = false;
   std::shared_ptr<Connection> connection_;
-  Instant down_since_;  // valid while there is no connection
+  std::size_t waiters_ = 0;                                 // threads in connection()
+  Instant down_since_;                                      // valid while there is no connection
+  std::atomic<std::chrono::milliseconds> expires_after_{};  // of the last session
   std::vector<std::string> resources_;
   std::vector<std::string> steps_;
   std::vector<std::string> sagas_;

@@ -77,6 +77,10 @@ inline constexpr ErrorTemplate<rolled_back, 1> bad_response{
 inline constexpr ErrorTemplate<error, 1> shared_in_use{
     "VOW-5018", "the shared branch on {} is in use by another call of the same transaction",
     "make calls that share a branch sequentially", may_retry};
+inline constexpr ErrorTemplate<misuse, 1> self_deadlock{
+    "VOW-5060",
+    "the transaction deadlocks with itself in {}: it waits for a lock that one of its earlier calls holds",
+    "serve both calls in one process with run_options::share, or do the work in one call"};
 inline constexpr ErrorTemplate<error, 4> service_failed{"VOW-5020", "{} returned an error: {}{}", "{}"};
 inline constexpr ErrorTemplate<rolled_back, 3> service_unreachable{
     "VOW-5021", "no response from {} after {} attempts: {}",
@@ -110,7 +114,8 @@ inline constexpr ErrorTemplate<misuse, 1> row_without_key{
     "VOW-5028", "cannot lock a row of {}: the key is empty", "pass the primary key's columns and values"};
 inline constexpr ErrorTemplate<misuse, 3> row_access_failed{
     "VOW-5028", "cannot access {} in {}: {}",
-    "check that the table has the key columns and, for version checks, options::version_column"};
+    "check that this user may access the table, and that it has the key columns and, for version checks, "
+    "options::version_column"};
 
 // Actions.
 
@@ -203,5 +208,8 @@ inline constexpr ErrorTemplate<lock_lost, 2> lock_is_lost{
     "VOW-5043", "the lock '{}' is lost: {}", "acquire the lock again, and reread the data that it protects"};
 inline constexpr ErrorTemplate<rolled_back, 1> lock_without_transaction{
     "VOW-5044", "the transaction ended or lost its lease while waiting for the lock '{}'", "", may_retry};
+inline constexpr ErrorTemplate<rolled_back, 3> lock_lease_ended{
+    "VOW-5049", "'{}' was not committed: the lease of its lock '{}' was not renewed within {} ms",
+    "check for process pauses and network faults, or raise client_options::lease_ttl", may_retry};
 
 }  // namespace vow::sdk

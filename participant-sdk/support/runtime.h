@@ -37,6 +37,8 @@ class Runtime {
 
   [[nodiscard]] const client_options& options() const { return options_; }
   [[nodiscard]] const rpc::Credentials& credentials() const { return credentials_; }
+  // Returns null if tracing is disabled.
+  [[nodiscard]] vow::tracer* tracer() const { return options_.tracer.get(); }
   [[nodiscard]] const Clock& clock() const { return clock_; }
   void log(log_level level, const std::string& message) const {
     if (options_.log) options_.log(level, message);

@@ -17,6 +17,12 @@ wire::Preparation to_wire(const preparation& id) {
   return result;
 }
 
+std::string_view decision_attribute(const std::optional<wire::TransactionResponse>& response) {
+  if (response && response->verdict == wire::Verdict::committed) return "committed";
+  if (response && response->verdict == wire::Verdict::rolled_back) return "rolled_back";
+  return response && response->verdict == wire::Verdict::nothing_to_commit ? "read_only" : "unknown";
+}
+
 void run_callbacks(const Runtime& runtime, const CompletionCallbacks& callbacks, bool is_committed) {
   for (const auto& callback : callbacks.for_outcome(is_committed)) {
     std::string message;
@@ -68,6 +74,7 @@ std::vector<preparation> transaction::vote() {
   }
   state_ = State::finished;
   leave_in_doubt(prepared);  // The coordinator will send the outcome.
+  span_.finish("prepared");
   return result;
 }
 
@@ -104,6 +111,8 @@ void transaction::commit_one_phase() {
   txn::Xid xid = *txn::parse_xid(xid_);
   xid.cluster_id = 0;
   only.id.xid = xid_ = txn::to_string(xid);
+  span_.set_xid(xid_);
+  if (retry_state_) retry_state_->span.set_xid(xid_);
   core_.before(step::finish, only.resource);
   state_ = State::finished;
   try {
@@ -118,6 +127,7 @@ void transaction::commit_one_phase() {
 
 void transaction::commit() {
   run_commit();
+  span_.finish("committed");
   run_completion_callbacks(true);
 }
 
@@ -135,7 +145,9 @@ void transaction::run_commit() {
     state_ = State::finished;
     return;
   }
+  TraceSpan deciding = span_.child("vow.decision", xid_);
   const auto response = decide(prepared);
+  deciding.finish(decision_attribute(response));
   core_.after(step::decide);
   state_ = State::finished;
   // All shared branches turned out to be read-only.
@@ -152,6 +164,7 @@ void transaction::run_commit() {
   }
   const bool committed = is_final && response->verdict == wire::Verdict::committed;
   finish(committed);
+  if (!committed) throw_if_lease_ended(*response);
   if (!committed) throw rollback_error(*response, xid_, name_);
   if (!remote.empty()) wait_for_remote_branches(commit_request(prepared));
 }
@@ -177,7 +190,9 @@ std::vector<transaction::Enlisted*> transaction::prepare() {
       if (enlisted.shared) return;
       if (core_.clock().now() >= deadline_) throw deadline_passed(xid_, enlisted.resource, "be prepared");
       core_.before(step::prepare, enlisted.resource);
+      TraceSpan preparing = span_.child("vow.prepare", xid_, enlisted.resource);
       enlisted.held = core_.phase_two().prepare(enlisted.resource, enlisted.id, enlisted.work);
+      preparing.finish(enlisted.held ? "prepared" : "read_only");
       if (!enlisted.held) return;
       enlisted.id = enlisted.held->id;
       core_.after(step::prepare, enlisted.resource);
@@ -208,6 +223,7 @@ wire::CommitRequest transaction::commit_request(const std::vector<Enlisted*>& pr
   commit.__set_name(name_);
   commit.labels = labels();
   commit.__isset.labels = !commit.labels.empty();
+  if (!span_.traceparent().empty()) commit.__set_traceparent(span_.traceparent());
   return commit;
 }
 
@@ -217,6 +233,7 @@ wire::RollbackRequest transaction::rollback_request() const {
   rollback.__set_name(name_);
   rollback.labels = labels();
   rollback.__isset.labels = !rollback.labels.empty();
+  if (!span_.traceparent().empty()) rollback.__set_traceparent(span_.traceparent());
   if (!rollback_reason_.empty()) rollback.__set_reason(rollback_reason_);
   return rollback;
 }
@@ -303,7 +320,9 @@ void transaction::refuse() {
 
 void transaction::finish_branch(Enlisted& enlisted, bool committed) {
   core_.before(step::finish, enlisted.resource);
+  TraceSpan finishing = span_.child("vow.phase_two", xid_, enlisted.resource);
   committed ? enlisted.held->work->commit() : enlisted.held->work->rollback();
+  finishing.finish(committed ? "committed" : "rolled_back");
   core_.after(step::finish, enlisted.resource);
   const auto action = committed ? wire::Action::commit : wire::Action::rollback;
   core_.phase_two().mark_finished(*enlisted.held, action);
@@ -374,6 +393,7 @@ void transaction::rollback() {
     core_.log(log_level::warning,
               fmt::format("{} will be rolled back at its deadline: {}", xid_, without_retry_advice(failure)));
   }
+  if (!was_finished) span_.finish("rolled_back");
 }
 
 void transaction::add_callback(bool if_committed, std::function<void()> callback) {

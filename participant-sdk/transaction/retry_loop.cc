@@ -40,6 +40,7 @@ bool run_attempt(ClientCore& core, std::string_view name, const run_options& opt
   try {
     tx txn(current);
     try {
+      const auto scope = current->trace().activate();
       body(txn);
       if (!current->needed_coordinator()) current->commit();
     } catch (...) {
@@ -59,12 +60,9 @@ bool run_attempt(ClientCore& core, std::string_view name, const run_options& opt
   return false;
 }
 
-}  // namespace
-
-void run_until_committed(ClientCore& core, std::string_view name, const run_options& options,
-                         const std::function<void(tx&)>& body) {
+void run_attempts(ClientCore& core, std::string_view name, const run_options& options,
+                  const std::function<void(tx&)>& body, const std::shared_ptr<RetryState>& attempts) {
   std::uint32_t failures = 0;
-  const auto attempts = std::make_shared<RetryState>();
   for (std::uint32_t attempt_number = 1;; ++attempt_number) {
     const std::size_t conflicts_before = attempts->conflicts.size();
     if (run_attempt(core, name, options, body, attempt_number >= options.retry.max_attempts, attempts))
@@ -80,16 +78,35 @@ void run_until_committed(ClientCore& core, std::string_view name, const run_opti
   }
 }
 
+}  // namespace
+
+void run_until_committed(ClientCore& core, std::string_view name, const run_options& options,
+                         const std::function<void(tx&)>& body) {
+  const auto attempts = std::make_shared<RetryState>();
+  if (tracer* const source = core.tracer()) {
+    attempts->span.start(*source, "vow.transaction", choose_parent(source, options.traceparent), {});
+    attempts->span.set("vow.name", name);
+  }
+  try {
+    run_attempts(core, name, options, body, attempts);
+    attempts->span.finish("committed");
+  } catch (...) {
+    attempts->span.finish_after(std::current_exception());
+    throw;
+  }
+}
+
 void run_saga_step(ClientCore& core, const wire::Command& command, std::stop_token stop,
                    const SagaStepBody& body) {
-  run_until_committed(core, command.resource, {.stop = std::move(stop)}, [&](tx& txn) {
-    wire::SagaStepResult step;
-    step.xid = command.xid;
-    step.branch = command.preparation.branch;
-    step.compensation = command.action == wire::Action::compensate_step;
-    if (const std::string output = body(txn); !output.empty()) step.__set_output(output);
-    txn.impl().set_saga_step(std::move(step));
-  });
+  run_until_committed(core, command.resource, {.stop = std::move(stop), .traceparent = command.traceparent},
+                      [&](tx& txn) {
+                        wire::SagaStepResult step;
+                        step.xid = command.xid;
+                        step.branch = command.preparation.branch;
+                        step.compensation = command.action == wire::Action::compensate_step;
+                        if (const std::string output = body(txn); !output.empty()) step.__set_output(output);
+                        txn.impl().set_saga_step(std::move(step));
+                      });
 }
 
 }  // namespace vow::sdk

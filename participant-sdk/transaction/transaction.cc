@@ -105,8 +105,16 @@ void transaction::throw_unavailable() const {
   throw options_.stop.stop_requested() ? stopped(name_) : no_coordinator(name_, core_.session().last_error());
 }
 
+void transaction::start_span(std::string_view span_name, std::string_view parent) {
+  if (core_.tracer() == nullptr) return;
+  span_.start(*core_.tracer(), span_name, parent, xid_);
+  span_.set("vow.name", name_);
+}
+
 void transaction::set_retry_state(std::shared_ptr<RetryState> retry_state) {
   retry_state_ = std::move(retry_state);
+  retry_state_->span.set_xid(xid_);
+  start_span("vow.attempt", retry_state_->span.traceparent());
   retry_state_->deadlock_winner.clear();
   if (retry_state_->start_time_ms != 0) start_time_ms_ = retry_state_->start_time_ms;
   retry_state_->start_time_ms = start_time_ms_;
@@ -162,7 +170,8 @@ branch& transaction::enlist(resource& target) {
     return target.database_->begin({.id = id,
                                     .deadline = deadline(),
                                     .may_be_repeated = path_ != root_path,
-                                    .cancellation = tracker_->cancellation()});
+                                    .cancellation = tracker_->cancellation(),
+                                    .name = name_});
   };
   tracker_->begin_enlist(target.name());
   try {
@@ -228,14 +237,18 @@ bool transaction::sleep_for(std::chrono::milliseconds time) const {
 
 // A transaction in more than one place can block others in one and wait in another.
 void transaction::track_if_distributed() {
-  const bool is_distributed =
-      tracker_ && (path_ != root_path || !calls_.empty() || !tracker_->held_resources().empty());
+  if (!tracker_) return;
+  const bool spans_calls = path_ != root_path || !calls_.empty();
+  if (spans_calls) tracker_->set_spans_calls();
+  const bool is_distributed = spans_calls || !tracker_->held_resources().empty();
   if (is_distributed && !std::exchange(is_tracked_, true)) core_.watch(tracker_);
 }
 
 void transaction::stop_deadlock_tracking() {
   const std::string winner = tracker_ && core_.is_owner_process() ? tracker_->finish() : std::string();
   if (winner.empty()) return;
+  if (const std::string blocked_in = tracker_->self_deadlock(); !blocked_in.empty())
+    throw self_deadlock(xid_, blocked_in);
   if (retry_state_) retry_state_->deadlock_winner = winner;
   throw deadlock_victim(xid_, name_, winner);
 }
@@ -253,7 +266,9 @@ std::exception_ptr transaction::rollback_after(std::exception_ptr thrown) {
   } catch (...) {
     // An application-defined exception is passed on unchanged.
   }
+  span_.set_error(thrown);
   rollback();
+  span_.finish_after(thrown);  // if the commit or the vote has failed
   return thrown;
 }
 
@@ -267,6 +282,7 @@ std::pair<std::uint32_t, headers> transaction::next_call() {
   headers request;
   request.emplace(context_header, encode(Context{xid_, calls_.back().path, start_time_ms_,
                                                  tracker_ ? tracker_->held_resources() : remote_resources_}));
+  if (!span_.traceparent().empty()) request.emplace(traceparent_header, span_.traceparent());
   if (is_registered_) {
     request.emplace(seata_header, xid_);
     may_have_registered_ = true;
@@ -379,11 +395,22 @@ std::uint64_t transaction::take_lock(std::string_view name, lock_options options
   lock_requested_ = true;
   if (options.owner.empty()) options.owner = name_.substr(0, 128);
   if (!options.stop.stop_possible()) options.stop = options_.stop;
+  TraceSpan waiting = span_.child("vow.lock_wait", xid_, name);
   const auto held =
       acquire_lock(core_, core_.session(), core_.leases(), name, options, true, expose_xid(), deadline_);
   held->detach();
-  locks_.emplace(name, OwnLock{held->token, options.shared});
+  waiting.finish("acquired");
+  locks_.emplace(name, OwnLock{held->token, options.shared, held->request.lease});
   return held->token;
+}
+
+// The leader requests that rollback itself, so the response looks like any other requested rollback.
+void transaction::throw_if_lease_ended(const wire::TransactionResponse& response) const {
+  if (response.reason != wire::Reason::requested) return;
+  for (const auto& [lock_name, own] : locks_) {
+    if (core_.leases().is_lost(own.lease))
+      throw lock_lease_ended(xid_, name_, lock_name, core_.options().lease_ttl.count());
+  }
 }
 
 }  // namespace vow::sdk

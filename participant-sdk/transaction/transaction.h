@@ -28,6 +28,7 @@
 
 #include "coordinator/common/types/xid.h"
 #include "participant-sdk/core/client_core.h"
+#include "participant-sdk/support/trace_span.h"
 #include "participant-sdk/transaction/completion_callbacks.h"
 
 #include "vow/resource.h"
@@ -55,6 +56,7 @@ struct RetryState {
   std::set<std::tuple<std::string, std::string, row_key>> action_rows;
   // The winner of the deadlock that aborted the last attempt, or empty.
   std::string deadlock_winner;
+  TraceSpan span{};  // of all attempts
 };
 
 // Thrown before any prepare if a transaction without a coordinator needs one. The body is then run again.
@@ -113,7 +115,10 @@ class transaction {
   }
   // Marks the transaction as rollback-only.
   void set_rollback_only(std::exception_ptr cause) { failure_ = std::move(cause); }
-  // Attaches the state shared with earlier and later attempts.
+  // Starts the transaction's span, if the client has a tracer. The commit, the vote or the rollback finishes it.
+  void start_span(std::string_view span_name, std::string_view parent);
+  [[nodiscard]] TraceSpan& trace() { return span_; }
+  // Attaches the state shared with earlier and later attempts, and starts the attempt's span.
   void set_retry_state(std::shared_ptr<RetryState> retry_state);
 
   // Implements tx::lock().
@@ -151,9 +156,13 @@ class transaction {
     [[nodiscard]] vow::branch* active_branch() const { return shared ? shared->work.get() : work.get(); }
   };
 
+  // Throws if the coordinator has rolled back because the lease of a named lock ended.
+  void throw_if_lease_ended(const wire::TransactionResponse& response) const;
+
   struct OwnLock {
     std::uint64_t token = 0;
     bool is_shared = false;
+    std::int64_t lease = 0;
   };
 
   // A request to another service.
@@ -232,11 +241,12 @@ class transaction {
   // If set, the coordinator must decide the transaction, because only it knows whether the locks are still
   // held.
   bool lock_requested_ = false;
-  std::shared_ptr<RetryState> retry_state_;         // null if there are no retries
-  std::uint64_t start_time_ms_ = 0;                 // first attempt's start, by the coordinator's clock
-  std::vector<std::string> remote_resources_;       // a participant's view of the callers' resources
-  std::string rollback_reason_;                     // for the coordinator's history
-  std::exception_ptr failure_;                      // set if the transaction is rollback-only
+  std::shared_ptr<RetryState> retry_state_;    // null if there are no retries
+  std::uint64_t start_time_ms_ = 0;            // first attempt's start, by the coordinator's clock
+  std::vector<std::string> remote_resources_;  // a participant's view of the callers' resources
+  std::string rollback_reason_;                // for the coordinator's history
+  std::exception_ptr failure_;                 // set if the transaction is rollback-only
+  TraceSpan span_;
   std::shared_ptr<CompletionCallbacks> callbacks_;  // null if there are none or they were deferred
 };
 

@@ -67,7 +67,7 @@ class DatabaseServersTest : public ::testing::Test {
     return {.id = id, .deadline = std::chrono::steady_clock::now() + std::chrono::seconds(10)};
   }
 
-  // Prepares a branch and disconnects. Updates `id`, because PostgreSQL chooses the nonce.
+  // Prepares a branch and disconnects. Updates `id`, because the adapter chooses the nonce.
   void prepare_in_postgres(preparation& id) {
     postgres::server server(postgres_connector(), {});
     const auto branch = server.begin(begin_options(id));
@@ -75,11 +75,12 @@ class DatabaseServersTest : public ::testing::Test {
     EXPECT_EQ(branch->prepare(), prepare_result::prepared);
     id = branch->prepared_id(id);
   }
-  void prepare_in_mysql(const preparation& id) {
+  void prepare_in_mysql(preparation& id) {
     mysql::server server(mysql_connector(), {});
     const auto branch = server.begin(begin_options(id));
     mysql::run(static_cast<MYSQL*>(branch->handle()), "INSERT INTO account VALUES (1)");
     EXPECT_EQ(branch->prepare(), prepare_result::prepared);
+    id = branch->prepared_id(id);
   }
 
   DatabaseServersTest() {

@@ -30,6 +30,9 @@ runs() { # DESCRIPTION PROGRAM
   equals "the output of $1" "${2##*/}: ok" "$("$2" "$data" 2>&1)"
 }
 
+# Prints the symbols of libraries that an application's fmt or Thrift could bind to, or that could bind to those.
+unisolated_symbols() { nm --quiet "$@" | grep -E '6apache6thrift|3fmt[0-9]v[0-9]' | head -n 5 || true; }
+
 # Builds shop.cc with the documented find_package project, and runs it.
 check_find_package() { # PREFIX
   local kind=${1##*/}

@@ -11,6 +11,8 @@
 #include <vow/client.h>
 #include <vow/sqlite.h>
 
+void use_own_libraries();  // in own_libraries/
+
 namespace {
 
 void expect(bool condition, const char* description) {
@@ -94,6 +96,10 @@ int main(int, char** arguments) {
   });
   expect(client.wait(xid, std::chrono::seconds(10)) == vow::outcome::committed, "the purchase is committed");
   expect(east_db.quantity() == 9 && west_db.quantity() == 8, "both databases are updated");
+
+#ifdef SHOP_HAS_OWN_LIBRARIES
+  use_own_libraries();
+#endif
 
   // The application's exceptions pass through the library unchanged.
   const auto result = client.try_run("cancelled purchase", {.retry = vow::retry::never()}, [&](vow::tx& tx) {

@@ -197,6 +197,7 @@ constexpr std::array all = {
                 "an operator can change the key of a step whose outcome is unknown"},
     InjectedBug{"saga_old_key_not_held", other_tests,
                 "the old key of a step is retried while its new key is being replicated"},
+    InjectedBug{"saga_on_end_loses_trace", transactions, "the on_end call of a saga lacks its trace context"},
     InjectedBug{"saga_on_end_dropped", transactions, "a finished saga makes no `on_end` call"},
     InjectedBug{"saga_on_end_refusable", transactions, "an `on_end` call is abandoned after a rejection"},
     InjectedBug{"saga_pivot_closes", transactions, "a saga as code completes with its pivot"},

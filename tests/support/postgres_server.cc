@@ -97,6 +97,15 @@ int wait_for(::pid_t process, int options = 0) {
   return status;
 }
 
+bool accepts_connections(const std::string& dsn) {
+  try {
+    pqxx::connection probe(dsn);
+    return !pqxx::nontransaction(probe).exec("select 1").empty();
+  } catch (const pqxx::failure&) {
+    return false;
+  }
+}
+
 }  // namespace
 
 PostgresServer::PostgresServer(const PostgresSettings& settings) : PostgresServer(settings, nullptr) {}
@@ -178,18 +187,9 @@ void PostgresServer::start(const PostgresSettings& settings) {
   int status = 0;
   const bool is_up = wait_until([&] {
     if (::waitpid(postmaster_, &status, WNOHANG) != 0) postmaster_ = -1;
-    return !is_running() || accepts_connections();
+    return !is_running() || accepts_connections(dsn());
   });
   VOW_CHECK(is_up && is_running(), "PostgreSQL did not start: {}", log());
-}
-
-bool PostgresServer::accepts_connections() const {
-  try {
-    const pqxx::connection probe(dsn());
-    return probe.is_open();
-  } catch (const pqxx::failure&) {
-    return false;
-  }
 }
 
 void PostgresServer::stop() {
@@ -250,6 +250,35 @@ std::string PostgresServer::log() const {
   std::ostringstream text;
   text << file.rdbuf();
   return text.str();
+}
+
+PgBouncer::PgBouncer(const PostgresServer& server, unsigned pool_size) : port_(free_port()) {
+  constexpr const char* binary = "/usr/sbin/pgbouncer";
+  VOW_CHECK(std::filesystem::exists(binary), "{} not found: install the Debian package `pgbouncer`", binary);
+  const std::string config = server.directory_.path() + "/pgbouncer-" + std::to_string(port_) + ".ini";
+  // Round robin moves clients between backends. The timeouts are short because tests kill the server.
+  std::ofstream(config) << "[databases]\n* = host=127.0.0.1 port=" << server.port_ << " user=" << server.user
+                        << "\n[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = " << port_
+                        << "\nunix_socket_dir =\nauth_type = any\npool_mode = transaction\n"
+                           "default_pool_size = "
+                        << pool_size
+                        << "\nserver_round_robin = 1\nserver_login_retry = 0.1\nquery_wait_timeout = 3\n"
+                           "client_login_timeout = 3\nlog_connections = 0\nlog_disconnections = 0\n";
+  std::filesystem::permissions(config, std::filesystem::perms::others_read,
+                               std::filesystem::perm_options::add);
+  process_ = server.run({binary, config});
+  VOW_CHECK(wait_until([&] { return accepts_connections(dsn(server.dsn())); }), "PgBouncer did not start: {}",
+            server.log());
+}
+
+void PgBouncer::wait_until_serving(const std::string& pooled_dsn) {
+  VOW_CHECK(wait_until([&] { return accepts_connections(pooled_dsn); }), "PgBouncer does not serve {}",
+            pooled_dsn);
+}
+
+PgBouncer::~PgBouncer() {
+  ::kill(process_, SIGKILL);
+  wait_for(process_);
 }
 
 }  // namespace vow::testing

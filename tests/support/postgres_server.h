@@ -53,6 +53,9 @@ class PostgresServer {
   // Return connection strings for TCP and for the Unix socket.
   [[nodiscard]] std::string dsn(const std::string& database = "postgres") const;
   [[nodiscard]] std::string socket_dsn(const std::string& database = "postgres") const;
+  [[nodiscard]] std::string socket() const {
+    return directory_.path() + "/.s.PGSQL." + std::to_string(port_);
+  }
   [[nodiscard]] std::string url(const std::string& database) const;
   // Creates an empty database with a unique name.
   [[nodiscard]] std::string new_database();
@@ -61,11 +64,11 @@ class PostgresServer {
   static constexpr const char* user = "vow";
 
  private:
+  friend class PgBouncer;
   // `primary` is null unless the server is a standby.
   PostgresServer(const PostgresSettings& settings, const PostgresServer* primary);
 
   void init_data_directory(const PostgresServer* primary);
-  [[nodiscard]] bool accepts_connections() const;
   [[nodiscard]] std::string data() const { return directory_.path() + "/data"; }
   [[nodiscard]] std::string log_path() const { return directory_.path() + "/log"; }
   // Spawns `command` as a non-root user.
@@ -77,6 +80,27 @@ class PostgresServer {
   std::uint16_t port_ = 0;
   ::pid_t postmaster_ = -1;
   std::uint32_t databases_ = 0;
+};
+
+// A PgBouncer in transaction mode. It must be destroyed before its server.
+class PgBouncer {
+ public:
+  // Each database has a pool of `pool_size` server connections.
+  PgBouncer(const PostgresServer& server, unsigned pool_size);
+  ~PgBouncer();
+  PgBouncer(const PgBouncer&) = delete;
+  PgBouncer& operator=(const PgBouncer&) = delete;
+
+  // Waits until a query through `pooled_dsn` succeeds.
+  static void wait_until_serving(const std::string& pooled_dsn);
+  // Returns the server's connection string `direct_dsn`, redirected to this pooler.
+  [[nodiscard]] std::string dsn(const std::string& direct_dsn) const {
+    return direct_dsn + " port=" + std::to_string(port_);
+  }
+
+ private:
+  const std::uint16_t port_;
+  ::pid_t process_ = -1;
 };
 
 }  // namespace vow::testing

@@ -13,7 +13,7 @@ packages_of() { # COMMAND
   # Tests start private database servers.
   local databases=(postgresql mariadb-server sqlite3)
   case $1 in
-    build | sim | cluster) echo "${build[@]}" ;;
+    build | sim | cluster | trace-test) echo "${build[@]}" ;;
     image) echo docker.io ;;
     compose-test) echo docker.io docker-compose curl sqlite3 ;;
     k8s-test) echo jq ;;
@@ -22,8 +22,9 @@ packages_of() { # COMMAND
     demo) echo "${build[@]}" sqlite3 ;;
     demo_with_servers) echo "${build[@]}" "${databases[@]}" ;;
     # The guide's CMake projects use make.
-    test) echo "${build[@]}" "${databases[@]}" make ;;
+    test) echo "${build[@]}" "${databases[@]}" pgbouncer make ;;
     console-test) echo "${build[@]}" postgresql sqlite3 chromium chromium-driver python3-selenium fonts-inter libnss3-tools openssl ;;
+    package-test) echo "${build[@]}" sqlite3 libgrpc++-dev libprotobuf-dev protobuf-compiler-grpc ;;
     npm) echo npm ;;
     java) echo default-jdk-headless maven ;;
     bench) echo "${build[@]}" "${databases[@]}" ;;
@@ -34,7 +35,8 @@ packages_of() { # COMMAND
     lint_layering) echo python3 ;;
     format | lint_format) echo clang-format-14 ;;
     lint_shell) echo shellcheck ;;
-    clang | lint_headers) echo "${build[@]}" clang-14 ;;
+    clang) echo "${build[@]}" clang-14 ;;
+    lint_headers) echo "${build[@]}" clang-14 libgrpc++-dev ;;
     fuzz) echo "${build[@]}" clang-14 libclang-rt-14-dev llvm-14 ;; # llvm-14 has the symbolizer
     lint_tidy) echo "${build[@]}" clang-14 clang-tidy-14 ;;
     docs) echo doxygen ;;

@@ -32,6 +32,7 @@ std::size_t heap_bytes(const T& value) {
 inline std::size_t heap_bytes(const services::PollResponse& response) {
   std::size_t bytes = response.commands.size() * sizeof(services::Command);
   for (const services::Command& command : response.commands) {
+    bytes += command.traceparent.size();
     if (command.branch)
       bytes += sizeof(wire::BranchTask) + command.branch->data.size() + command.resource.size();
     if (command.step)

@@ -6,6 +6,7 @@
 #include "coordinator/common/base/bytes.h"
 #include "coordinator/common/base/strings.h"
 #include "coordinator/common/json/text.h"
+#include "coordinator/common/types/traceparent.h"
 #include "coordinator/state/machine/command.h"
 #include "coordinator/state/saga/parser/definition_parser.h"
 
@@ -130,7 +131,8 @@ Result<services::CommitRequest, std::string> from_wire(wire::CommitRequest& from
                              .preparations = {},
                              .wait_finished_ms = static_cast<std::uint32_t>(from.wait_finished_ms),
                              .name = from.name.substr(0, max_name_bytes),
-                             .labels = std::move(from.labels)};
+                             .labels = std::move(from.labels),
+                             .traceparent = normalize_traceparent(from.traceparent)};
   to.preparations.reserve(from.preparations.size());
   for (const wire::Preparation& item : from.preparations)
     to.preparations.push_back(preparation(item.branch, item.nonce));
@@ -161,7 +163,8 @@ Result<services::RollbackRequest, std::string> from_wire(wire::RollbackRequest& 
                                    .wait_finished_ms = static_cast<std::uint32_t>(from.wait_finished_ms),
                                    .name = from.name.substr(0, max_name_bytes),
                                    .reason = from.reason.substr(0, max_reason_bytes),
-                                   .labels = std::move(from.labels)};
+                                   .labels = std::move(from.labels),
+                                   .traceparent = normalize_traceparent(from.traceparent)};
 }
 
 Result<services::StartSagaRequest, std::string> from_wire(wire::StartSagaRequest& from) {
@@ -170,7 +173,9 @@ Result<services::StartSagaRequest, std::string> from_wire(wire::StartSagaRequest
   if (from.__isset.key)
     saga->key =
         sagas::StartKey{from.key, hash_key(saga->name, from.key), hash_content(*saga), from.generated_key};
-  saga->labels = std::move(from.labels);  // after hashing, because a retry may have other labels
+  // These are not hashed, because a retry may have other values.
+  saga->labels = std::move(from.labels);
+  saga->traceparent = normalize_traceparent(from.traceparent);
   return services::StartSagaRequest{*std::move(saga), static_cast<std::uint32_t>(from.wait_ms)};
 }
 
@@ -254,6 +259,7 @@ wire::PollResponse to_wire(const services::PollResponse& from) {
     command.preparation.nonce = number(key.nonce.value());
     command.resource = item.resource;
     command.attempt = static_cast<std::int32_t>(item.attempt & 0x7fffffff);
+    if (!item.traceparent.empty()) command.__set_traceparent(item.traceparent);
     if (item.branch) command.__set_registered(*item.branch);
     if (item.run) {
       command.__isset.run = true;

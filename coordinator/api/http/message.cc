@@ -12,6 +12,7 @@
 
 #include "coordinator/api/calls/json.h"
 #include "coordinator/common/base/strings.h"
+#include "coordinator/common/types/traceparent.h"
 
 namespace vow::http {
 namespace {
@@ -101,23 +102,12 @@ bool is_plain_address(std::string_view address) {
 }
 
 services::TraceContext trace_context(const Request& request) {
-  // version-trace_id-parent_id-flags. A later version may append fields, which are dropped.
-  constexpr std::string_view format = "xx-xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx-xxxxxxxxxxxxxxxx-xx";
   constexpr std::size_t max_state_bytes = 512;
-  const std::string_view header = request.header("traceparent");
-  const std::string_view parent = header.substr(0, format.size());
-  const auto fits = [](char c, char expected) {
-    return expected == '-' ? c == '-' : (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f');
-  };
-  if (!std::ranges::equal(parent, format, fits) || parent.starts_with("ff")) return {};
-  if (header != parent && (parent.starts_with("00") || header[parent.size()] != '-')) return {};
-  const auto is_zero = [](std::string_view id) {
-    return id.find_first_not_of('0') == std::string_view::npos;
-  };
-  if (is_zero(parent.substr(3, 32)) || is_zero(parent.substr(36, 16))) return {};
+  const std::string parent = normalize_traceparent(request.header("traceparent"));
+  if (parent.empty()) return {};
   const std::string state(request.header("tracestate"));
   const bool keeps_state = state.size() <= max_state_bytes && is_printable(state);
-  return {"00" + std::string(parent.substr(2)), keeps_state ? state : ""};
+  return {parent, keeps_state ? state : ""};
 }
 
 Result<Target, std::string> parse_target(std::string_view target) {

@@ -17,6 +17,10 @@
 namespace vow::cli {
 namespace {
 
+constexpr const char* audit_limits =
+    "finished `xa` branches on PostgreSQL, MariaDB and MySQL, which leave no record to check, and records "
+    "that have expired";
+
 struct AuditFlags {
   DatabaseFlags databases;
   std::string grace_period = "5s";
@@ -79,8 +83,11 @@ void print_json(const Context& context, const AuditResult& result, std::uint32_t
                                           {"unknown", result.counts.unknown}});
   Poco::JSON::Array violations;
   for (const Violation& violation : result.violations) violations.add(to_json_object(violation));
-  context.out << pretty(json_object(
-      {{"passed", passed}, {"cluster_id", cluster}, {"checked", checked}, {"violations", violations}}));
+  context.out << pretty(json_object({{"passed", passed},
+                                     {"cluster_id", cluster},
+                                     {"checked", checked},
+                                     {"not_checked", std::string(audit_limits)},
+                                     {"violations", violations}}));
 }
 
 void print_text(const Context& context, const AuditResult& result, bool passed) {
@@ -107,9 +114,8 @@ void print_text(const Context& context, const AuditResult& result, bool passed) 
     fmt::print(context.out,
                "Finished branches that cannot be checked, because a restore lost their history: {}.\n",
                counts.lost);
-  if (counts.is_empty() && result.violations.empty())
-    context.out << "No branch is left prepared. Finished `xa` branches on PostgreSQL and MySQL leave no "
-                   "record to check.\n";
+  if (counts.is_empty() && result.violations.empty()) context.out << "No branch is left prepared.\n";
+  fmt::print(context.out, "Not checked: {}.\n", audit_limits);
   if (passed) context.out << "Audit passed.\n";
   if (!result.violations.empty()) fmt::print(context.out, "Violations: {}.\n", result.violations.size());
 }

@@ -4,6 +4,7 @@
 
 #include <Poco/JSON/Array.h>
 #include <fmt/ostream.h>
+#include <fmt/ranges.h>
 
 #include "coordinator/cli/commands/commands.h"
 #include "coordinator/cli/commands/doctor_orphans.h"
@@ -11,6 +12,7 @@
 #include "coordinator/cli/format/table.h"
 #include "coordinator/cli/inspect/checklist.h"
 #include "coordinator/cli/inspect/database_flags.h"
+#include "participant-sdk/databases/doctor/schema_check.h"
 
 namespace vow::cli {
 namespace {
@@ -21,12 +23,13 @@ struct DoctorFlags {
   bool orphans = false;
   bool offline = false;
   std::string cluster_id;
+  std::string sql_dialect;
 };
 
 struct DatabaseReport {
   const ParticipantDatabase* database = nullptr;
   bool reachable = false;
-  std::string fix_result;  // result of --fix
+  std::vector<std::string> fixes;  // what --fix did, or found to be done
   std::vector<finding> findings;
 };
 
@@ -36,12 +39,27 @@ finding to_finding(const std::exception& exception) {
           vow_error != nullptr ? vow_error->remedy() : std::string("see the error from the database")};
 }
 
-std::string fix(ParticipantDatabase& database) {
-  try {
-    return database.create_branch_table() ? "created table vow_branch" : "table vow_branch already exists";
-  } catch (const std::exception& exception) {
-    return "cannot create table vow_branch: " + error_message(exception);
+// Creates the missing tables and examines the database again. Each failure becomes an error finding.
+void fix(ParticipantDatabase& database, DatabaseReport& report) {
+  std::vector<finding> failures;
+  for (const sql::table_schema* schema : sql::table_schemas) {
+    const auto missing = std::ranges::find_if(
+        report.findings, [&](const finding& item) { return sdk::reports_missing(item, *schema); });
+    if (missing == report.findings.end()) {
+      report.fixes.push_back(fmt::format("table {} already exists", schema->name));
+      continue;
+    }
+    try {
+      database.create_table(*schema);
+      report.fixes.push_back(fmt::format("created table {}", schema->name));
+    } catch (const std::exception& exception) {
+      failures.push_back({severity::error, missing->code,
+                          fmt::format("cannot create table {}: {}", schema->name, error_message(exception)),
+                          "run --fix as a user that may create tables, or apply the output of --print-sql"});
+    }
   }
+  report.findings = database.examine();
+  report.findings.insert(report.findings.begin(), failures.begin(), failures.end());
 }
 
 DatabaseReport examine(ParticipantDatabase& database, bool apply_fix) {
@@ -49,9 +67,7 @@ DatabaseReport examine(ParticipantDatabase& database, bool apply_fix) {
   try {
     result.findings = database.examine();
     result.reachable = true;
-    if (!apply_fix) return result;
-    result.fix_result = fix(database);
-    result.findings = database.examine();
+    if (apply_fix) fix(database, result);
   } catch (const std::exception& exception) {
     result.findings = {to_finding(exception)};
     result.reachable = false;
@@ -69,7 +85,7 @@ void print_text(const Context& context, const DatabaseReport& report) {
                item.code, sanitize(item.remedy));
   };
   fmt::print(context.out, "{}\n", sanitize(report.database->redacted_url()));
-  if (!report.fix_result.empty()) fmt::print(context.out, "  fix   {}\n", report.fix_result);
+  for (const std::string& item : report.fixes) fmt::print(context.out, "  fix   {}\n", item);
   if (!report.reachable) return line(report.findings.front());
   for (const Check& check : checklist(report.database->kind(), report.findings)) {
     if (check.findings.empty()) fmt::print(context.out, "  ok    {}\n", check.title);
@@ -91,7 +107,7 @@ JsonObject to_json_object(const DatabaseReport& report) {
   }
   return json_object({{"database", report.database->redacted_url()},
                       {"reachable", report.reachable},
-                      {"fixed", report.fix_result},
+                      {"fixed", fmt::format("{}", fmt::join(report.fixes, "; "))},
                       {"checks", checks}});
 }
 
@@ -125,7 +141,21 @@ Exit examine_all(const Context& context, const DoctorFlags& flags) {
   return error_count > 0 ? Exit::error : warning_count > 0 ? Exit::degraded : Exit::ok;
 }
 
+Exit print_sql(const Context& context, const std::string& dialect) {
+  for (const sql::table_schema* schema : sql::table_schemas) {
+    if (dialect != "sqlite")
+      fmt::print(context.out, "-- Grant {} on {} to the application's user.\n", schema->privileges,
+                 schema->name);
+    fmt::print(context.out, "{};\n",
+               dialect == "postgresql" ? schema->postgres
+               : dialect == "sqlite"   ? schema->sqlite
+                                       : schema->mysql);
+  }
+  return Exit::ok;
+}
+
 Exit doctor(const Context& context, const DoctorFlags& flags) {
+  if (!flags.sql_dialect.empty()) return print_sql(context, flags.sql_dialect);
   if (!flags.cluster_id.empty() && !flags.orphans)
     throw CommandFailed({"--cluster-id requires --orphans", "--cluster-id", "", "", "VOW-4005"});
   if (flags.orphans && flags.fix)
@@ -146,9 +176,16 @@ void add_doctor(CLI::App& app, Context& context) {
       "  vow doctor --db postgresql://vow@db.example/orders --orphans --cluster-id 7 --reason 'cluster lost'",
       [&context, flags] { return doctor(context, *flags); });
   add_database_flags(*subcommand, flags->databases);
-  subcommand->add_flag("--fix", flags->fix, "Create table vow_branch if it is missing");
+  subcommand->add_flag("--fix", flags->fix, "Create the tables vow_branch and vow_fence if they are missing");
   subcommand->add_flag("--orphans", flags->orphans,
                        "List branches prepared by Vow and their clusters (exit 2 if any is orphaned)");
+  subcommand
+      ->add_option(
+          "--print-sql", flags->sql_dialect,
+          "Print the SQL that creates Vow's tables, without connecting: postgresql, mysql, mariadb or sqlite")
+      ->check(CLI::IsMember({"postgresql", "mysql", "mariadb", "sqlite"}))
+      ->excludes("--fix", "--orphans")
+      ->option_text("DIALECT");
   subcommand->add_flag("--offline", flags->offline, "With --orphans, do not contact a cluster");
   subcommand
       ->add_option("--cluster-id", flags->cluster_id,

@@ -118,8 +118,8 @@ const Explanation branch_entries[] = {
     {"VOW-5237", "MySQL server changed",
      "XA COMMIT did not find the branch, and this is not the server that prepared it.",
      "A replica without the branch was promoted, or the address now points to another server.",
-     "Check whether the branch's changes are in the database. If they are, restart the application. If not, "
-     "apply them and record the outcome with `vow tx resolve`."},
+     "Check whether the branch's changes are in the database. If not, apply them. Then record the outcome "
+     "with `vow tx resolve`."},
     {"VOW-5238", "MySQL session reset",
      "The MariaDB or MySQL session left the branch. The transaction is rolled back.",
      "The application reset or reconnected the connection, changed its user, or ended the XA transaction.",

@@ -254,6 +254,16 @@ const Explanation client_entries[] = {
      "or a lock.",
      "Fix the credentials, or have an admin run the `vow grant` command in the message. The client keeps "
      "trying to connect, and its prepared branches stay prepared meanwhile."},
+    {"VOW-5049", "lease of a transaction's lock ended",
+     "The transaction was rolled back because the lease of a lock from tx.lock() ended.",
+     "The process stalled or could not reach the cluster for longer than client_options::lease_ttl.",
+     "run() retries automatically. If this is frequent, use a longer lease.", true},
+    {"VOW-5060", "transaction deadlocks with itself",
+     "The transaction needs a lock that one of its own prepared branches holds. It is not retried.",
+     "Each call to a service has its own branch, which keeps its locks until the transaction finishes. Two "
+     "calls changed or locked the same row, or used the same SQLite database.",
+     "Serve both calls with run_options::share and route them to one process, or do the work in one call. A "
+     "Seata transaction cannot share branches."},
 };
 
 }  // namespace

@@ -5,14 +5,14 @@ namespace vow::cli {
 namespace {
 
 constexpr std::string_view fix_branch_table =
-    "`vow doctor --fix` creates a missing table. If the columns differ, another application or version "
-    "created it; identify it before renaming or dropping it.";
+    "`vow doctor --fix` creates a missing table, and `vow doctor --print-sql` prints its SQL. If the columns "
+    "differ, another application or version created it; identify it before renaming or dropping it.";
 
 const Explanation database_entries[] = {
     {"VOW-5110", "PostgreSQL misconfigured",
      "PostgreSQL is not configured to store prepared branches safely.",
      "max_prepared_transactions is 0, fsync or full_page_writes is off, the server is read-only or older "
-     "than version 12, the role cannot read pg_prepared_xacts, or a pooler shares server sessions.",
+     "than version 12, or the role cannot read pg_prepared_xacts.",
      "Change the settings named in the message."},
     {"VOW-5111", "PostgreSQL prepare disabled",
      "A branch could not be prepared, because max_prepared_transactions is 0.",
@@ -54,9 +54,11 @@ const Explanation database_entries[] = {
      "It is a standby, or default_transaction_read_only is on for this role or database.",
      "Connect to the primary (target_session_attrs=read-write), or turn default_transaction_read_only off."},
     {"VOW-5121", "PostgreSQL connection pooler", "The connection to PostgreSQL goes through a pooler.",
-     "Transaction pooling spreads one client's statements over several server sessions, which loses session "
-     "settings and locks. Session pooling is safe.",
-     "Set pool_mode = session for this database in PgBouncer, or connect directly."},
+     "Branches that wait for locks can take all server connections of the pooler. The commits that would "
+     "release those locks then wait until the branches time out.",
+     "Set options::phase_two_connect to a separate pool or to the server, or make the pool at least as large "
+     "as "
+     "options::max_connections + 2, summed over all processes."},
     {"VOW-5122", "PostgreSQL vow_branch",
      "Table vow_branch in PostgreSQL is missing, has unexpected columns, or is not accessible.",
      "The table records actions (TCC, hooks). The SDK creates it on demand if it has the privilege.",
@@ -74,6 +76,10 @@ const Explanation database_entries[] = {
      "Replication is asynchronous: synchronous_standby_names is empty.",
      "List the failover candidates in synchronous_standby_names, or accept the risk."},
 
+    {"VOW-5127", "PostgreSQL rejected a statement",
+     "PostgreSQL rejected one of Vow's own statements. It is not retried.",
+     "The role lacks a privilege, such as the right to create vow_fence, or its search_path names no schema.",
+     "Run `vow doctor` as this role. `vow doctor --print-sql postgresql` prints the SQL for Vow's tables."},
     {"VOW-5130", "MySQL too old",
      "The MariaDB or MySQL server rolls back a prepared transaction when its connection closes.",
      "The server is older than MariaDB 10.5 or MySQL 5.7.7.", "Upgrade the server."},
@@ -198,6 +204,9 @@ const Explanation database_entries[] = {
      "Some tables have a version column and others do not (informational).",
      "expect_version() and advance_version() need that column; lock() does not.",
      "Add the column to tables that need optimistic locking."},
+    {"VOW-5167", "vow_fence", "Table vow_fence is missing, inaccessible or has unexpected columns.",
+     "The table stores fencing tokens. Only fence() needs it, and creates it if the user may create tables.",
+     fix_branch_table},
 };
 
 }  // namespace

@@ -50,6 +50,7 @@ std::vector<Check> checks_for(DatabaseUrl::Kind kind) {
 
 std::vector<Check> checklist(DatabaseUrl::Kind kind, const std::vector<finding>& findings) {
   std::vector<Check> checks = checks_for(kind);
+  checks.push_back({"VOW-5167", "table vow_fence"});
   for (const finding& item : findings) {
     auto it = std::ranges::find(checks, item.code, &Check::code);
     if (it == checks.end()) it = checks.insert(checks.end(), {item.code, "", {}});

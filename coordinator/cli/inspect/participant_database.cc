@@ -15,10 +15,9 @@ class ServerDatabase final : public ParticipantDatabase {
 
   std::vector<finding> examine() override { return adapter_->diagnose(); }
 
-  bool create_branch_table() override {
-    if (has_branch_table()) return false;
-    adapter_->records()->create_table();
-    return true;
+  void create_table(const sql::table_schema& schema) override {
+    if (schema.name == sql::branch_schema.name) return adapter_->records()->create_table();
+    (void)adapter_->create_fence_table();
   }
 
   std::vector<PreparedBranch> prepared() override {

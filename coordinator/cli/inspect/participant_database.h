@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "coordinator/cli/inspect/database_url.h"
+#include "participant-sdk/databases/sql/schema.h"
 
 #include "vow/branch.h"
 #include "vow/database.h"
@@ -55,8 +56,8 @@ class ParticipantDatabase {
   [[nodiscard]] const std::string& redacted_url() const { return redacted_url_; }
 
   virtual std::vector<finding> examine() = 0;
-  // Creates table vow_branch and its index. Returns false if the table already exists.
-  virtual bool create_branch_table() = 0;
+  // Creates one of Vow's tables and its indexes, unless it exists.
+  virtual void create_table(const sql::table_schema& schema) = 0;
   // Returns the prepared branches, oldest first if ages are known.
   virtual std::vector<PreparedBranch> prepared() = 0;
   // Returns the finished branches, newest first.

@@ -51,13 +51,11 @@ class SqliteDatabase final : public ParticipantDatabase {
 
   std::vector<finding> examine() override { return sqlite::check(open_read_only().get()); }
 
-  bool create_branch_table() override {
+  void create_table(const sql::table_schema& schema) override {
     Connection connection(path_, SQLITE_OPEN_READWRITE);
-    if (sqlite::records::table_exists(connection.get())) return false;
     sqlite::transaction transaction(connection.get());
-    sqlite::records::create_table(connection.get());
+    sqlite::execute(connection.get(), std::string(schema.sqlite));
     transaction.commit();
-    return true;
   }
 
   std::vector<PreparedBranch> prepared() override {

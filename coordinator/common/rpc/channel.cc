@@ -24,7 +24,9 @@ struct Waiter {
 Channel::Channel(net::EventLoop& loop, const ChannelOptions& options)
     : loop_(loop), link_(std::make_shared<Link>(loop, options)) {}
 
-Channel::~Channel() {
+Channel::~Channel() { close(); }
+
+void Channel::close() {
   loop_.run_and_wait([this] { link_->close(); });
 }
 

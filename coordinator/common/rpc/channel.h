@@ -56,8 +56,12 @@ class Channel final : public Caller {
  public:
   // `loop` must outlive the channel.
   Channel(net::EventLoop& loop, const ChannelOptions& options);
-  // Fails pending calls, as on a connection failure. Must not be called from a callback.
+  // Calls close().
   ~Channel() override;
+
+  // Fails pending calls, as on a connection failure, and all later ones as `unsent`. Idempotent. Must not be called from
+  // a callback of this channel.
+  void close();
 
   // `done` runs on the loop, or immediately on this thread if the call cannot be sent. It may make
   // further calls, but must not block.

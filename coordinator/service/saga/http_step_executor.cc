@@ -38,11 +38,14 @@ Result<StepRequest, std::string> build_step_request(const sagas::Saga& saga, con
                       .body = std::move(resolved->body),
                       .timeout_ms = step.http_options(is_compensation).timeout_ms};
   bool needs_type = !request.body.empty();
+  bool needs_trace = !saga.definition().traceparent.empty();
   for (sagas::Header& header : resolved->headers) {
     if (header.name == "content-type") needs_type = false;
+    if (header.name == "traceparent") needs_trace = false;
     request.headers.emplace_back(std::move(header.name), std::move(header.value));
   }
   if (needs_type) request.headers.emplace_back("content-type", "application/json");
+  if (needs_trace) request.headers.emplace_back("traceparent", saga.definition().traceparent);
   if (is_compensation && saga.abort_reason())
     request.headers.emplace_back("vow-abort-reason", to_header_value(saga.abort_reason()->message));
   if (is_compensation && saga.steps()[attempt.task.step].manual)

@@ -87,6 +87,7 @@ std::size_t SessionStepExecutor::attach_input(Command& command) {
     return 0;
   }
   const std::size_t bytes = saga.bytes() + input->size();
+  command.traceparent = saga.definition().traceparent;
   command.step = StepTask{.saga = std::move(id),
                           .name = step.name,
                           .input = *std::move(input),

@@ -182,6 +182,7 @@ Result<PollResponse, Error> SessionService::make_response(Delivery::PollResult p
                   "the session has expired or was not opened in this term; open a new session");
   sagas_.session_executor().attach_inputs(poll.commands);
   phase_two_.attach_tasks(poll.commands);
+  transactions_.attach_traces(poll.commands);
   return PollResponse{leader_.clock_ms(), leader_.term, std::move(poll.commands),
                       leader_.machine.decisions().epochs().latest()};
 }

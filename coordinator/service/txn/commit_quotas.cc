@@ -74,15 +74,16 @@ void CommitQuotas::release_sagas(const txn::Xid& xid) {
   saga_bytes_ -= charge.mapped().amount;
 }
 
-bool CommitQuotas::charge_labels(const txn::Xid& xid, const Labels& labels) {
+bool CommitQuotas::charge_labels(const txn::Xid& xid, const Labels& labels, std::size_t trace_bytes) {
   Account* const account = leader_.owners.find(xid.session);
-  if (!is_within_share(account != nullptr ? account->held_label_bytes : 0, label_bytes_,
-                       limits_.label_bytes)) {
+  // Every transaction of a client with a tracer has a trace context, and these must leave room for labels.
+  const std::size_t limit = labels.empty() ? limits_.label_bytes / 2 : limits_.label_bytes;
+  if (!is_within_share(account != nullptr ? account->held_label_bytes : 0, label_bytes_, limit)) {
     leader_.count_rejection("budget.labels");
     return false;
   }
-  constexpr std::size_t map_entries_bytes = 320;  // here and in TxnService
-  const std::size_t bytes = label_bytes(labels) + map_entries_bytes;
+  constexpr std::size_t map_entries_bytes = 352;  // here and in TxnService
+  const std::size_t bytes = label_bytes(labels) + trace_bytes + map_entries_bytes;
   labels_[xid] = {account, bytes};
   if (account != nullptr) account->held_label_bytes += bytes;
   label_bytes_ += bytes;

@@ -29,8 +29,8 @@ class CommitQuotas {
   // Releases the sagas of a transaction that has been decided or rolled back, or whose commit was rejected.
   void release_sagas(const txn::Xid& xid);
   [[nodiscard]] std::size_t saga_bytes() const { return saga_bytes_; }
-  // Charges the labels of a transaction until it finishes. Returns false if they exceed the principal's share.
-  [[nodiscard]] bool charge_labels(const txn::Xid& xid, const Labels& labels);
+  // Charges a transaction's labels and trace context until it finishes. Returns false if they exceed the principal's share.
+  [[nodiscard]] bool charge_labels(const txn::Xid& xid, const Labels& labels, std::size_t trace_bytes);
   void release_labels(const txn::Xid& xid);
   [[nodiscard]] std::size_t held_label_bytes() const { return label_bytes_; }
   void tick();

@@ -39,9 +39,9 @@ void TxnService::propose(txn::Decide decide) {
                             std::move(saga),
                             record.timestamp_ms});
   record.step = std::move(details.mapped().step);
-  if (!details.mapped().labels.empty()) {
+  if (details.mapped().is_retained()) {
     record.labels = details.mapped().labels;
-    details.mapped() = {record.name, {}, {}, {}, record.labels};
+    details.mapped() = {record.name, {}, {}, {}, record.labels, std::move(details.mapped().traceparent)};
     details_.insert(std::move(details));
   }
   leader_.propose(machine::Command(std::move(record)));
@@ -71,8 +71,8 @@ void TxnService::on_outcome(txn::OutcomeEvent event) {
   if (!details.empty()) {
     ended.name = std::move(details.mapped().name);
     ended.reason = std::move(details.mapped().reason);
+    if (details.mapped().is_retained()) quotas_.release_labels(event.xid);
     ended.labels = std::move(details.mapped().labels);
-    if (!ended.labels.empty()) quotas_.release_labels(event.xid);
   }
   if (is_rollback) leader_.history.rolled_back(ended);
   recent_.add(std::move(ended));

@@ -24,6 +24,10 @@ OutcomeCallback confirm_leadership(node::Node& node, OutcomeCallback done) {
   });
 }
 
+void default_to_call_trace(std::string& traceparent, const OutcomeCallback& done) {
+  if (traceparent.empty() && done.context() != nullptr) traceparent = done.context()->trace.parent;
+}
+
 }  // namespace
 
 TxnService::TxnService(const TxnServiceOptions& options, LeaderContext& leader)
@@ -168,6 +172,9 @@ void TxnService::commit(CommitRequest commit, OutcomeCallback done) {
   if (!leader_.machine.locks().transaction_requests(xid).empty())
     done = confirm_leadership(leader_.node, std::move(done));
   resume(xid);
+  default_to_call_trace(commit.traceparent, done);
+  for (sagas::Definition& saga : commit.sagas)
+    if (saga.traceparent.empty()) saga.traceparent = commit.traceparent;
   const bool begins_sagas = !commit.sagas.empty();
   const bool is_first = is_open_or_new(xid);
   const sagas::SagaTable& running = leader_.machine.sagas();
@@ -182,7 +189,9 @@ void TxnService::commit(CommitRequest commit, OutcomeCallback done) {
   if (const auto reason = is_first ? quotas_.admit(commit, table_.find(xid)) : std::nullopt)
     return done({txn::Verdict::overloaded, *reason});
   const bool involves_saga = begins_sagas || commit.step;
-  const bool has_details = (involves_saga || !commit.name.empty() || !commit.labels.empty()) && is_first;
+  const bool has_details =
+      (involves_saga || !commit.name.empty() || !commit.labels.empty() || !commit.traceparent.empty()) &&
+      is_first;
   const txn::Response response =
       finish_response(xid, table_.commit(xid, commit.preparations, leader_.clock_ms(), involves_saga));
   if (is_first && response.verdict != txn::Verdict::pending) quotas_.release_sagas(xid);
@@ -191,7 +200,8 @@ void TxnService::commit(CommitRequest commit, OutcomeCallback done) {
                        {},
                        std::move(commit.sagas),
                        std::move(commit.step),
-                       std::move(commit.labels)});
+                       std::move(commit.labels),
+                       std::move(commit.traceparent)});
   const bool waits = commit.wait_finished_ms > 0;
   const bool must_wait = response.verdict == txn::Verdict::pending ||
                          (waits && response.verdict == txn::Verdict::committed && response.unfinished > 0);
@@ -208,12 +218,18 @@ void TxnService::rollback(RollbackRequest rollback, OutcomeCallback done) {
     return conclude_({.xid = xid, .reason = txn::Reason::requested, .message = std::move(rollback.reason)},
                      rollback.wait_finished_ms, std::move(done));
   resume(xid);
-  const bool has_details =
-      !(rollback.name.empty() && rollback.reason.empty() && rollback.labels.empty()) && is_open_or_new(xid);
+  default_to_call_trace(rollback.traceparent, done);
+  const bool has_details = !(rollback.name.empty() && rollback.reason.empty() && rollback.labels.empty() &&
+                             rollback.traceparent.empty()) &&
+                           is_open_or_new(xid);
   const txn::Response response = finish_response(xid, table_.rollback(xid, leader_.clock_ms()));
   if (has_details)
-    save_details(xid,
-                 {std::move(rollback.name), std::move(rollback.reason), {}, {}, std::move(rollback.labels)});
+    save_details(xid, {std::move(rollback.name),
+                       std::move(rollback.reason),
+                       {},
+                       {},
+                       std::move(rollback.labels),
+                       std::move(rollback.traceparent)});
   const bool must_wait = rollback.wait_finished_ms > 0 && response.verdict == txn::Verdict::rolled_back &&
                          response.unfinished > 0;
   if (!must_wait) return done(response);
@@ -228,11 +244,22 @@ void TxnService::save_details(const txn::Xid& xid, RequestDetails&& details) {
       transaction->state == txn::State::committing)
     return;
   if (transaction->state == txn::State::rolling_back)
-    details = {std::move(details.name), std::move(details.reason), {}, {}, std::move(details.labels)};
+    details = {std::move(details.name),   std::move(details.reason),     {}, {},
+               std::move(details.labels), std::move(details.traceparent)};
   const auto [saved, is_new] = details_.try_emplace(xid, std::move(details));
-  // Labels serve only for searching, so a lack of memory drops them instead of failing the request.
-  Labels& held = saved->second.labels;
-  if (is_new && !held.empty() && !quotas_.charge_labels(xid, held)) held = Labels();
+  RequestDetails& held = saved->second;
+  if (!is_new || !held.is_retained() || quotas_.charge_labels(xid, held.labels, held.traceparent.size()))
+    return;
+  // Both serve only for diagnosis, so a lack of memory drops them instead of failing the request.
+  held.labels = Labels();
+  std::string().swap(held.traceparent);
+}
+
+void TxnService::attach_traces(std::vector<Command>& commands) const {
+  for (Command& command : commands) {
+    const auto it = command.key.is_step() ? details_.end() : details_.find(command.xid);
+    if (it != details_.end()) command.traceparent = it->second.traceparent;
+  }
 }
 
 const Labels& TxnService::labels(const txn::Xid& xid) const {

@@ -56,6 +56,8 @@ class TxnService final : public TxnApi {
 
   // Returns the labels of an unfinished or recently finished transaction, as far as this leader has received them.
   [[nodiscard]] const Labels& labels(const txn::Xid& xid) const;
+  // Adds to each branch's command the trace context of the commit or rollback request, if this leader received one.
+  void attach_traces(std::vector<Command>& commands) const;
 
   // Returns an error, and counts it, if the state quota admits no new work of this account, which may be null.
   [[nodiscard]] std::optional<Error> check_state_quota(Account* account);
@@ -115,6 +117,10 @@ class TxnService final : public TxnApi {
     std::vector<sagas::Definition> sagas;
     std::optional<sagas::TransactionalStep> step;
     Labels labels;
+    std::string traceparent{};
+
+    // Returns whether the details outlive the proposal. They are then charged to the quota for labels.
+    [[nodiscard]] bool is_retained() const { return !labels.empty() || !traceparent.empty(); }
   };
   [[nodiscard]] bool is_overloaded(const txn::Xid& xid, const std::string& resource) const;
   [[nodiscard]] bool is_open_or_new(const txn::Xid& xid) const;
@@ -142,7 +148,7 @@ class TxnService final : public TxnApi {
   ConcludeHandler conclude_;
   sagas::Quota saga_quota_;
   CommitQuotas quotas_;
-  // Kept until the rollback finishes or the decision is proposed; with labels, until the commit finishes.
+  // Kept until the rollback finishes or the decision is proposed; if is_retained(), until the commit finishes.
   std::unordered_map<txn::Xid, RequestDetails> details_;
   Counters counters_;
   DecisionLatency decision_latency_;

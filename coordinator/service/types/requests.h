@@ -148,6 +148,7 @@ struct Command {
   std::optional<StepTask> step{};
   Boxed<RunTask> run{};
   Boxed<wire::BranchTask> branch{};  // for an AT, TCC or XA branch
+  std::string traceparent{};
 };
 
 struct PollResponse {
@@ -170,6 +171,7 @@ struct CommitRequest {
   // that step.
   std::optional<sagas::TransactionalStep> step{};
   Labels labels{};
+  std::string traceparent{};  // valid or empty; the default is that of the RequestContext
 };
 
 struct RollbackRequest {
@@ -180,6 +182,7 @@ struct RollbackRequest {
   std::string name{};
   std::string reason{};
   Labels labels{};
+  std::string traceparent{};  // as in CommitRequest
 };
 using OutcomeCallback = Responder<const txn::Response&>;
 

@@ -87,7 +87,7 @@ void map_fields(auto& codec, Is<sagas::ExpireKeys> auto& v) {
 }
 void map_fields(auto& codec, Is<sagas::Definition> auto& v) {
   schema::SagaDefinition(codec, v.name, v.input, v.steps, v.timeout_ms, v.is_code, v.principal, v.result,
-                         v.on_end, v.labels, v.key);
+                         v.on_end, v.labels, v.key, v.traceparent);
   for (std::size_t i = 0; i < v.steps.size(); ++i) {
     for (const std::size_t dependency : v.steps[i].dependencies) codec.require(dependency < i);
   }

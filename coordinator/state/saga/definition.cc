@@ -76,6 +76,7 @@ std::size_t Definition::bytes() const {
   if (on_end) total += 3 * struct_bytes + on_end->bytes();
   for (const std::string& label : labels) total += 2 * string_bytes + label.size();
   if (key) total += struct_bytes + key->text.size();
+  if (!traceparent.empty()) total += string_bytes + traceparent.size();
   return total;
 }
 

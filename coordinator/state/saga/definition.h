@@ -136,7 +136,8 @@ struct Definition {
   std::string result{};     // JSON with references, or empty; replaced by its value when the saga completes
   Boxed<Step> on_end{};     // a pivot named "on_end", without input; see end_notification()
   Labels labels{};
-  Boxed<StartKey> key{};  // absent for a saga that a transaction of the application starts
+  Boxed<StartKey> key{};      // absent for a saga that a transaction of the application starts
+  std::string traceparent{};  // valid or empty; sent with every step
 
   [[nodiscard]] std::size_t bytes() const;  // approximate encoded size
   // Returns an upper estimate of the memory of a saga that has just started, including the leader's data for its steps.

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "coordinator/common/base/bug_injection.h"
 #include "coordinator/common/base/strings.h"
 #include "coordinator/common/json/text.h"
 #include "coordinator/state/saga/http_call.h"
@@ -197,11 +198,13 @@ Definition end_notification(const Saga& saga, std::string_view saga_id, std::str
   json::add_member(body, "result", output_or_null(result));
   json::add_member(body, "reason", reason_or_null(saga));
   if (const auto error = unusable_reason(result)) json::add_member(body, "result_error", json::quote(*error));
-  Definition notification{.name = finished.name,
-                          .input = finished.input,
-                          .steps = {*finished.on_end},
-                          .principal = finished.principal,
-                          .labels = finished.labels};
+  Definition notification{
+      .name = finished.name,
+      .input = finished.input,
+      .steps = {*finished.on_end},
+      .principal = finished.principal,
+      .labels = finished.labels,
+      .traceparent = VOW_INJECTED_BUG(saga_on_end_loses_trace) ? std::string() : finished.traceparent};
   notification.steps.front().input = escape_references(body);
   notification.steps.front().dependencies.clear();
   return notification;

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <array>
+#include <sstream>
 
 #include <fmt/ranges.h>
 
@@ -34,38 +35,43 @@ std::string to_string(std::vector<finding> findings) {
 namespace sdk {
 namespace {
 
-constexpr std::array columns{"xid",   "branch",  "nonce",      "kind",    "action",
-                             "state", "payload", "created_at", "deadline"};
-
-std::string missing_columns(const std::vector<std::string>& present) {
+std::string missing_columns(const table_info& table) {
   std::string missing;
-  for (const char* item : columns) {
-    if (std::find(present.begin(), present.end(), item) != present.end()) continue;
-    missing += (missing.empty() ? "" : ", ") + std::string(item);
+  std::istringstream expected{std::string(table.schema->columns)};
+  for (std::string column; expected >> column;) {
+    if (std::ranges::count(table.columns, column) == 0) missing += (missing.empty() ? "" : ", ") + column;
   }
   return missing;
 }
 
 }  // namespace
 
-std::vector<finding> check_table(const table_info& table, const std::string& code) {
+std::vector<finding> check_table(const table_info& table, const std::string& branch_code) {
+  const sql::table_schema& schema = *table.schema;
+  const bool is_fence = schema.name == sql::fence_schema.name;
+  const std::string code = is_fence ? "VOW-5167" : branch_code;
+  const severity unusable = is_fence ? severity::warning : severity::error;
   const std::string fix = table.statement.empty() ? "run `vow doctor --fix`" : "run: " + table.statement;
   if (!table.exists && table.can_create)
-    return {{severity::info, code, "there is no table vow_branch yet; it is created on first use",
+    return {{severity::info, code,
+             fmt::format("there is no table {} yet; it is created on first use", schema.name),
              "no action is needed; to create it now, " + fix}};
   if (!table.exists)
     return {{severity::warning, code,
-             "there is no table vow_branch, and this user cannot create it: actions (tcc, hooks) fail",
+             fmt::format("there is no table {}, and this user cannot create it: {} fail", schema.name,
+                         schema.needed_by),
              "as the owner of the database, " + fix}};
-  if (const std::string missing = missing_columns(table.columns); !missing.empty())
-    return {{severity::error, code,
-             "the table vow_branch has no " + missing + ": it belongs to another version or application",
+  if (const std::string missing = missing_columns(table); !missing.empty())
+    return {{unusable, code,
+             fmt::format("the table {} has no {}: it belongs to another version or application", schema.name,
+                         missing),
              "rename it if it is not Vow's. If it is, check that all its branches are finished and drop it; "
              "then " +
                  fix}};
   if (!table.can_access)
-    return {{severity::error, code, "this user cannot read and write the table vow_branch",
-             "as its owner, run: grant select, insert, update, delete on vow_branch to the connecting user"}};
+    return {{unusable, code, fmt::format("this user cannot read and write the table {}", schema.name),
+             fmt::format("as its owner, run: grant {} on {} to the connecting user", schema.privileges,
+                         schema.name)}};
   return {};
 }
 

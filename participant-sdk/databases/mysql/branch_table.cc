@@ -4,6 +4,7 @@
 
 #include "participant-sdk/databases/mysql/error_mapping.h"
 #include "participant-sdk/databases/mysql/server.h"
+#include "participant-sdk/databases/sql/schema.h"
 #include "participant-sdk/databases/sql/values.h"
 #include "participant-sdk/support/scope_exit.h"
 
@@ -38,10 +39,14 @@ std::string engine(session& conn, const std::string& table) {
 
 // Any error from COMMIT leaves the outcome unknown.
 void commit(session& conn, const preparation& id) {
-  const auto problem = conn.try_run("RELEASE SAVEPOINT vow_work");
-  if (problem && problem->code == code::no_such_savepoint) throw failures::ended_by_application(id);
-  if (problem) throw to_error(*problem, "finishing the local transaction of " + id.name(), id.xid);
-  if (const auto commit_error = conn.try_run("COMMIT"))
+  // DROP succeeds only if the work has hidden vow_branch, so that the row's changes would not be durable.
+  const auto problem = conn.try_run_all(
+      {"RELEASE SAVEPOINT vow_work", "DROP TEMPORARY TABLE " + qualified_table(conn.initial_database())});
+  if (!problem || problem->code == code::no_such_savepoint) throw failures::ended_by_application(id);
+  const bool is_drop_forbidden = problem->code == 1787 || problem->code == 3748;  // by MySQL's GTID mode
+  if (problem->code != code::unknown_table && !is_drop_forbidden)
+    throw to_error(*problem, "finishing the local transaction of " + id.name(), id.xid);
+  if (const auto commit_error = conn.try_finish({"COMMIT AND NO CHAIN NO RELEASE"}))
     throw failures::local_commit_in_doubt(id, commit_error->message);
 }
 
@@ -54,20 +59,16 @@ void create_if_missing(session& conn, const std::string& name, std::string_view 
 
 }  // namespace
 
-// Uses an unpooled connection, because the caller's branch may hold the last pooled one. Names are VARBINARY
-// so that no collation treats distinct names as equal.
+// Uses an unpooled connection, because the caller's branch may hold the last pooled one.
 std::string server::create_fence_table() {
   const auto conn = open_unpooled();
-  create_if_missing(
-      *conn, "vow_fence",
-      "CREATE TABLE IF NOT EXISTS vow_fence (name VARBINARY(200) PRIMARY KEY, token BIGINT NOT NULL, "
-      "uses BIGINT NOT NULL DEFAULT 0) ENGINE=InnoDB");
+  create_if_missing(*conn, "vow_fence", sql::fence_schema.mysql);
   return conn->initial_database() + ".vow_fence";
 }
 
 void record_store::create_table() {
   server::lease conn = server_.acquire();
-  create_if_missing(*conn, "vow_branch", table_sql);
+  create_if_missing(*conn, "vow_branch", sql::branch_schema.mysql);
   release_session(std::move(conn));
   table_exists_ = true;
 }
@@ -79,9 +80,13 @@ void record_store::detect_table() {
 }
 
 void record_store::transact(const preparation& id, const transaction& work) {
-  server::lease conn = server_.acquire();
-  const sdk::ScopeExit end([&] { release_session(std::move(conn)); });  // rolls back uncommitted work
-  for (const char* statement : {"SET SESSION autocommit=0", "SAVEPOINT vow_work"}) conn->run(statement);
+  server::lease conn = server_.acquire(server::instant::max(), /*autocommit=*/false);
+  bool is_committed = false;
+  // The reset rolls back uncommitted work.
+  const sdk::ScopeExit end(
+      [&] { is_committed ? server_.recycle(std::move(conn)) : release_session(std::move(conn)); });
+  if (const auto problem = conn->try_run_for_records("SAVEPOINT vow_work"))
+    throw to_error(*problem, "starting the local transaction of " + id.name(), id.xid);
   const auto access_row = [&](const row_request& request) {
     try {
       return execute_row_request(*conn, server_.config().version_column, request);
@@ -96,6 +101,7 @@ void record_store::transact(const preparation& id, const transaction& work) {
                            access_row);
     work(conn->connection().begin_work(), table);
     commit(*conn, id);
+    is_committed = true;
   } catch (const error&) {
     throw;
   } catch (const refused&) {  // regardless of the connection's last error
@@ -111,6 +117,7 @@ void record_store::transact(const preparation& id, const transaction& work) {
 void record_store::with_table(const std::string& operation, const table_use& use) {
   server::lease conn = server_.acquire();
   try {
+    conn->connection().run(conn->drop_shadow_sql());
     use([&](const std::string& sql) { return conn->connection().run(sql); });
   } catch (const sql::failure& cause) {
     if (cause.info().code != code::no_such_table) throw to_error(cause.info(), operation);

@@ -35,17 +35,6 @@ class record_store final : public sql::store {
   [[nodiscard]] bool table_exists() const override { return table_exists_; }
   void transact(const preparation& id, const transaction& work) override;
 
-  static constexpr std::string_view table_sql =
-      "CREATE TABLE IF NOT EXISTS vow_branch ("
-      "xid CHAR(40) CHARACTER SET ascii COLLATE ascii_bin NOT NULL,"
-      "branch VARCHAR(10) CHARACTER SET ascii COLLATE ascii_bin NOT NULL,"
-      "nonce BIGINT UNSIGNED NOT NULL,"
-      "kind VARCHAR(8) CHARACTER SET ascii COLLATE ascii_bin NOT NULL,"
-      "action VARCHAR(64) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NOT NULL,"
-      "state VARCHAR(10) CHARACTER SET ascii COLLATE ascii_bin NOT NULL,"
-      "payload LONGBLOB,created_at BIGINT NOT NULL,deadline BIGINT NOT NULL,"
-      "PRIMARY KEY (xid,branch),KEY vow_branch_state (state,created_at)) ENGINE=InnoDB";
-
  private:
   void with_table(const std::string& operation, const table_use& use) override;
 

@@ -178,19 +178,29 @@ void check_privileges(session& conn, std::vector<finding>& findings) {
   }
 }
 
-// Checks the schema of vow_branch and the user's privileges on it.
-std::vector<finding> check_records(session& conn) {
+// Checks the columns of one of Vow's tables and the user's privileges on it.
+std::vector<finding> check_own_table(session& conn, const sql::table_schema& schema) {
   sdk::table_info table;
-  table.statement = record_store::table_sql;
-  for (const auto& row : conn.run("SELECT column_name FROM information_schema.columns WHERE table_schema = "
-                                  "DATABASE() AND table_name = 'vow_branch'")
-                             .rows)
+  table.schema = &schema;
+  table.statement = schema.mysql;
+  const char* const columns =
+      "SELECT column_name FROM information_schema.columns WHERE table_schema = DATABASE() AND table_name = "
+      "'{}'";
+  for (const auto& row : conn.run(sql::substitute(columns, schema.name)).rows)
     table.columns.push_back(sql::text(row.at(0)));
   table.exists = !table.columns.empty();
-  for (const char* use : {"SELECT 1 FROM vow_branch LIMIT 0", "DELETE FROM vow_branch WHERE 1 = 0",
-                          "INSERT INTO vow_branch SELECT * FROM vow_branch WHERE 1 = 0",
-                          "UPDATE vow_branch SET state = state WHERE 1 = 0"}) {
-    if (table.exists && conn.try_run(use)) table.can_access = false;
+  const auto may_run = [&](const std::string& pattern) {
+    return !conn.try_run(sql::substitute(pattern, schema.name));
+  };
+  if (table.exists) {
+    const std::string column(schema.columns.substr(0, schema.columns.find(' ')));
+    table.can_access = may_run("INSERT INTO {0} SELECT * FROM {0} WHERE 1 = 0") &&
+                       may_run("UPDATE {} SET " + column + " = " + column + " WHERE 1 = 0") &&
+                       (!schema.privileges.ends_with("delete") || may_run("DELETE FROM {} WHERE 1 = 0"));
+  } else {
+    // PREPARE checks the privilege without running the statement.
+    table.can_create = may_run("PREPARE vow_check FROM 'CREATE TABLE {} (a INT)'");
+    if (table.can_create) conn.run("DEALLOCATE PREPARE vow_check");
   }
   return sdk::check_table(table, "VOW-5140");
 }
@@ -223,7 +233,9 @@ std::vector<finding> check(session& conn, const options& opts) {
 
 std::vector<finding> diagnose(session& conn, const options& opts) {
   std::vector<finding> findings = check(conn, opts);
-  for (finding& item : check_records(conn)) findings.push_back(std::move(item));
+  for (const sql::table_schema* schema : sql::table_schemas) {
+    for (finding& item : check_own_table(conn, *schema)) findings.push_back(std::move(item));
+  }
   const std::string tables =
       "SELECT table_name, MAX(column_name = {}) FROM information_schema.columns WHERE table_schema = "
       "DATABASE() AND "

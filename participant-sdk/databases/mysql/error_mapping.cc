@@ -75,7 +75,9 @@ error_class classify(const sql::error_info& cause) {
     case 1045:
     case 1142:
     case 1698:
-      return {"VOW-5244", "access denied", "check the user name, password and privileges (vow doctor)",
+      return {"VOW-5244", "access denied",
+              "check the user name, password and privileges with `vow doctor`; if the user may not create "
+              "Vow's tables, create them with the output of `vow doctor --print-sql mysql`",
               false};
     default:
       return {"VOW-5249", "the database rejected the statement", "see the server's message", false};

@@ -13,6 +13,7 @@ namespace vow::mysql {
 namespace code {
 inline constexpr unsigned changed_since_read = 1020;  // MariaDB
 inline constexpr unsigned too_many_connections = 1040;
+inline constexpr unsigned unknown_table = 1051;  // in DROP TABLE
 inline constexpr unsigned no_such_table = 1146;
 inline constexpr unsigned lock_wait_timeout = 1205;
 inline constexpr unsigned deadlock = 1213;

@@ -24,8 +24,8 @@ inline constexpr ErrorTemplate<error, 2> server_changed{
     "VOW-5237",
     "XA COMMIT of {name} found no such branch, and the server has changed since prepare, so the branch may "
     "be lost. Prepared on: {}; current server: {}",
-    "check whether a replica without the branch was promoted or the address has changed; if the changes "
-    "are present, restart this process",
+    "check whether a replica without the branch was promoted or the address has changed; apply any missing "
+    "changes, then record the outcome with `vow tx resolve`",
     sdk::unknown_outcome};
 inline constexpr ErrorTemplate<rolled_back, 3> session_left_branch{
     "VOW-5238", "{} of {name} failed: the session left the branch, so its work is lost ({}: {})",

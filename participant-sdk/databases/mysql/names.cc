@@ -10,6 +10,13 @@ std::string xa_name(const preparation& id) {
   return "'" + id.name() + "',''," + std::to_string(format_id);
 }
 
+preparation with_server_tag(preparation id, const server_info& server) {
+  constexpr int random_bits = 28;
+  const std::uint64_t tag = 1 + sql::fnv1a(server.identity) % 4095;  // a nonce is never 0
+  id.nonce = tag << random_bits | (id.nonce & ((1U << random_bits) - 1));
+  return id;
+}
+
 std::string lock_name(const preparation& id) { return "vow." + id.xid + "." + id.branch; }
 
 bool acquire_lock(session& conn, const std::string& name, std::chrono::milliseconds wait) {

@@ -21,6 +21,9 @@ inline constexpr long format_id = 0x766f77;
 
 // Returns the ID in XA syntax. Throws if it is malformed; valid ones need no escaping.
 [[nodiscard]] std::string xa_name(const preparation& id);
+// Returns `id` with a hash of the server's identity in the upper 12 bits of its nonce. Any process can then
+// tell whether a server that lacks the branch is the one that prepared it.
+[[nodiscard]] preparation with_server_tag(preparation id, const server_info& server);
 // Returns the lock name shared by all preparations of a branch: at most 55 characters (MySQL allows 64).
 [[nodiscard]] std::string lock_name(const preparation& id);
 

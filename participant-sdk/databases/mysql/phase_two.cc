@@ -14,6 +14,14 @@ std::string xa_statement(xa_decision decision) {
   return decision == xa_decision::commit ? "XA COMMIT" : "XA ROLLBACK";
 }
 
+bool is_listed(session& conn, const preparation& id) {
+  const std::vector<preparation> prepared = list_prepared_branches(conn);
+  return std::find(prepared.begin(), prepared.end(), id) != prepared.end();
+}
+
+namespace {
+
+// If the connection was lost, the branch may be finished.
 error phase_two_error(const sql::error_info& info, const preparation& id, xa_decision decision) {
   const error cause = to_error(info, xa_statement(decision) + " of " + id.name(), id.xid);
   return error({.code = cause.code(),
@@ -25,13 +33,6 @@ error phase_two_error(const sql::error_info& info, const preparation& id, xa_dec
                 .retryable = true,
                 .outcome = outcome::unknown});
 }
-
-bool is_listed(session& conn, const preparation& id) {
-  const std::vector<preparation> prepared = list_prepared_branches(conn);
-  return std::find(prepared.begin(), prepared.end(), id) != prepared.end();
-}
-
-namespace {
 
 error attached_error(const preparation& id, xa_decision decision, const std::string& holder) {
   return failures::attached_to_session(
@@ -57,10 +58,11 @@ std::optional<sql::error_info> try_finish(server& owner, const preparation& id, 
     owner.released().forget(id);
     throw attached_error(id, decision, {});
   }
-  const bool is_original_server = prepared_on.empty() ? owner.is_same_server(conn.server().identity)
-                                                      : prepared_on == conn.server().identity;
+  const bool is_original_server =
+      prepared_on.empty() ? with_server_tag(id, conn.server()) == id : prepared_on == conn.server().identity;
   if (decision == xa_decision::rollback || is_original_server) return std::nullopt;
-  throw failures::server_changed(id, prepared_on.empty() ? "unknown" : prepared_on, conn.server().identity);
+  throw failures::server_changed(id, prepared_on.empty() ? "another server" : prepared_on,
+                                 conn.server().identity);
 }
 
 }  // namespace

@@ -25,13 +25,10 @@ enum class xa_decision : std::uint8_t { commit, rollback };
 [[nodiscard]] std::string xa_statement(xa_decision decision);
 
 // Finishes the branch. Waits up to options::release_timeout for a session that still holds it, plus one
-// second (see release.h). `prepared_on` identifies the server that prepared the branch; if empty, the first
-// server that `owner` connected to is assumed.
+// second (see release.h). `prepared_on` identifies the server that prepared the branch; if empty, only the
+// tag in the nonce does (names.h).
 void finish_by_name(server& owner, const preparation& id, xa_decision decision,
                     const std::string& prepared_on = {});
-
-// Returns the error for a failed phase two. If the connection was lost, the branch may be finished.
-[[nodiscard]] error phase_two_error(const sql::error_info& info, const preparation& id, xa_decision decision);
 
 // Returns true if XA RECOVER lists the branch, whether or not a session holds it.
 [[nodiscard]] bool is_listed(session& conn, const preparation& id);

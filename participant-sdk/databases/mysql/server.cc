@@ -55,68 +55,75 @@ std::unique_ptr<sql::connection> server::call_connect() const {
 
 std::unique_ptr<session> server::open() {
   auto created = std::make_unique<session>(call_connect());
-  const std::lock_guard lock(mutex_);
-  if (first_server_.empty()) first_server_ = created->server().identity;
   is_mariadb_ = created->server().is_mariadb;
   return created;
 }
 
 std::shared_ptr<session> server::open_unpooled() {
   auto created = open();
-  created->run(setup_sql(*created, instant::max()));
+  created->run(setup_sql(*created, instant::max(), "1", sql::isolation::read_committed));
   return {created.release(), [is_borrowed = !options_.keep_connections](session* used) {
             const std::unique_ptr<session> last(used);
             if (is_borrowed && last->reset()) last->release_to_pool();
           }};
 }
 
-bool server::is_same_server(const std::string& identity) const {
-  const std::lock_guard lock(mutex_);
-  return first_server_.empty() || first_server_ == identity;
-}
-
 std::string server::setup_sql(const session& conn, instant deadline, const std::string& condition,
-                              sql::isolation level) const {
+                              sql::isolation level, bool autocommit) const {
   auto wait = options_.lock_timeout;
   if (deadline != instant::max()) {
     const auto remaining = deadline - std::chrono::steady_clock::now();
     wait = std::min(wait, std::chrono::duration_cast<std::chrono::milliseconds>(remaining));
   }
   const auto seconds = std::max<std::int64_t>(1, std::chrono::ceil<std::chrono::seconds>(wait).count());
-  const std::string isolated = conn.isolation_assignment(level);
   return fmt::format(
-      "SET SESSION autocommit=1,{3}{4}"
+      "SET SESSION autocommit={4:d},{3},"
       "innodb_lock_wait_timeout={0},lock_wait_timeout={0},wait_timeout={1}+9223372036854775807*(NOT({2}))",
-      seconds, options_.idle_timeout.count(), condition, isolated, isolated.empty() ? "" : ",");
+      seconds, options_.idle_timeout.count(), condition, conn.isolation_assignment(level), autocommit);
 }
 
-server::lease server::acquire(instant deadline) {
+void server::configure(lease& conn, instant deadline, sql::isolation level, bool autocommit) const {
+  // Not in a compound statement, where MariaDB hides the session's sql_select_limit.
+  const auto try_setup = [&] {
+    return !conn->try_run(setup_sql(*conn, deadline, conn->unchanged_condition(), level, autocommit));
+  };
+  for (; conn.is_reused(); conn.replace()) {
+    if (try_setup() || (conn->reset() && try_setup())) return;
+  }
+  conn->run(setup_sql(*conn, deadline, "1", level, autocommit));
+}
+
+server::lease server::acquire(instant deadline, bool autocommit) {
   lease conn = sessions_.acquire(std::chrono::steady_clock::now() + options_.connection_timeout);
-  while (conn.is_reused() && conn->try_run(setup_sql(*conn, deadline, conn->unchanged_condition())))
-    conn.replace();
-  if (!conn.is_reused()) conn->run(setup_sql(*conn, deadline));
+  configure(conn, deadline, sql::isolation::read_committed, autocommit);
   return conn;
 }
 
 server::lease server::acquire_with_lock(const std::string& lock, instant deadline, bool& has_lock,
-                                        const std::string& next_statement, const std::stop_token& stop) {
+                                        const preparation* start, const std::stop_token& stop) {
   // Branches leave spare connections for the action callbacks that they may wait for.
   lease conn = sessions_.acquire(std::chrono::steady_clock::now() + options_.connection_timeout,
                                  sessions_.reserve(), stop);
-  while (conn.is_reused()) {
-    const std::string is_unchanged = conn->unchanged_condition();
-    const std::string lock_condition =
-        fmt::format("{} AND COALESCE(GET_LOCK('{}',0),0)=1", is_unchanged, lock);
-    has_lock = !conn->try_run(setup_sql(*conn, deadline, lock_condition, options_.isolation), next_statement);
-    if (has_lock) return conn;
-    if (!conn->try_run(setup_sql(*conn, deadline, is_unchanged, options_.isolation)))
-      break;  // another session holds the lock, or the next statement failed
-    conn.replace();
-  }
-  if (!conn.is_reused()) conn->run(setup_sql(*conn, deadline, "1", options_.isolation));
+  const auto start_sql = [&] { return "XA START " + xa_name(with_server_tag(*start, conn->server())); };
+  const std::string condition =
+      fmt::format("{} AND COALESCE(GET_LOCK('{}',0),0)=1", conn->unchanged_condition(), lock);
+  std::vector statements{setup_sql(*conn, deadline, condition, options_.isolation)};
+  if (start != nullptr) statements.push_back(start_sql());
+  has_lock = !conn->try_run_all(statements);
+  if (has_lock) return conn;
+  configure(conn, deadline, options_.isolation);
   has_lock = acquire_lock(*conn, lock, std::chrono::seconds(0));
-  if (has_lock) conn->run(next_statement);
+  if (has_lock && start != nullptr) conn->run(start_sql());
   return conn;
+}
+
+// Unless it detaches branches, MySQL lets them use temporary tables, but may not let them drop any.
+void server::recycle(lease conn) const {
+  const bool may_keep_shadows = !conn->server().is_mariadb && !conn->server().detaches_at_prepare;
+  if (options_.reset_session || !options_.keep_connections || may_keep_shadows)
+    return release_session(std::move(conn));
+  conn->connection().end_work();
+  conn.release();
 }
 
 void release_session(server::lease conn) {
@@ -127,18 +134,19 @@ void release_session(server::lease conn) {
 // listing prepared branches: a branch that is unlisted while no other session holds its lock is not prepared
 // and never will be.
 std::unique_ptr<branch> server::begin(const begin_request& request) {
-  const std::string start = "XA START " + xa_name(request.id);  // throws if the name is malformed
+  sql::validate_name(request.id);
   bool has_lock = false;
   lease conn = acquire_with_lock(lock_name(request.id), request.deadline, has_lock,
-                                 request.may_be_repeated ? "DO 0" : start, request.cancellation);
+                                 request.may_be_repeated ? nullptr : &request.id, request.cancellation);
   std::vector<preparation> prepared;
   if (request.may_be_repeated) prepared = list_prepared_branches(*conn);
   const auto found = std::find_if(prepared.begin(), prepared.end(), [&](const preparation& item) {
     return item.xid == request.id.xid && item.branch == request.id.branch;
   });
   if (found == prepared.end() && has_lock) {
-    if (request.may_be_repeated) conn->run(start);
-    return std::make_unique<xa_branch>(*this, std::move(conn), request.id);
+    const preparation id = with_server_tag(request.id, conn->server());
+    if (request.may_be_repeated) conn->run("XA START " + xa_name(id));
+    return std::make_unique<xa_branch>(*this, std::move(conn), id, request);
   }
   release_session(std::move(conn));
   if (found == prepared.end()) throw failures::duplicate_request(request.id, "active in another session");

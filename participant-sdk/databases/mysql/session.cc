@@ -2,6 +2,9 @@
 
 #include <utility>
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include "participant-sdk/databases/mysql/error_mapping.h"
 #include "participant-sdk/databases/sql/values.h"
 
@@ -27,6 +30,9 @@ std::string capture_settings_sql(const std::string& isolation_variable) {
 
 session::session(std::unique_ptr<sql::connection> conn) : connection_(std::move(conn)) {
   if (connection_ == nullptr) throw failures::no_connection();
+  std::string watched =
+      "DATABASE(),@@sql_log_bin,@@sql_mode,@@sql_select_limit,@@time_zone,@@character_set_client,"
+      "@@character_set_results,@@collation_connection,@@foreign_key_checks,@@unique_checks";
   // MySQL has server_uuid and MariaDB has server_uid; both survive restarts. A clone may share the ID, so the
   // port and data directory distinguish clones on one host.
   for (const auto& row :
@@ -36,17 +42,22 @@ session::session(std::unique_ptr<sql::connection> conn) : connection_(std::move(
            .rows) {
     if (row.at(0) == "xa_detach_on_prepare") {
       server_.detaches_at_prepare = row.at(1) == "ON";
-      detach_condition_ =
-          server_.detaches_at_prepare ? " AND @@xa_detach_on_prepare" : " AND NOT @@xa_detach_on_prepare";
+      watched += ",@@xa_detach_on_prepare";
     } else if (sql::text(row.at(0)).ends_with("_isolation")) {
       isolation_variable_ = sql::text(row.at(0));
+      initial_isolation_ = sql::text(row.at(1));
     } else {
       server_.identity += sql::text(row.at(0)) + "=" + sql::text(row.at(1)) + " ";
     }
   }
-  const auto row =
-      run("SELECT DATABASE(), VERSION(), CONNECTION_ID(), " + capture_settings_sql(isolation_variable_))
-          .rows.at(0);
+  watched += isolation_variable_ == "tx_isolation" ? ",@@tx_read_only" : ",@@transaction_read_only";
+  const std::string checksum = "CRC32(CONCAT_WS(','," + watched + "))";
+  const auto row = run(fmt::format("SELECT DATABASE(),VERSION(),CONNECTION_ID(),{},{}",
+                                   capture_settings_sql(isolation_variable_), checksum))
+                       .rows.at(0);
+  // SET timestamp stops the clock that checks the deadlines in vow_branch, but not SYSDATE().
+  unchanged_condition_ =
+      checksum + "=" + sql::text(row.at(4)) + " AND TIMESTAMPDIFF(SECOND,NOW(),SYSDATE()) IN (0,1)";
   initial_database_ = sql::text(row.at(0));
   id_ = sql::number(row.at(2));
   restore_sql_ = sql::text(row.at(3));
@@ -63,10 +74,22 @@ std::optional<sql::error_info> session::try_run(const std::string& sql, sql::que
   }
 }
 
-std::optional<sql::error_info> session::try_run(const std::string& first, const std::string& second) {
-  if (server_.is_mariadb) return try_run("BEGIN NOT ATOMIC " + first + "; " + second + "; END");
-  const auto problem = try_run(first);
-  return problem ? problem : try_run(second);
+std::optional<sql::error_info> session::try_run_all(const std::vector<std::string>& statements) {
+  if (server_.is_mariadb)
+    return try_run(fmt::format("BEGIN NOT ATOMIC {}; END", fmt::join(statements, "; ")));
+  for (const std::string& statement : statements) {
+    if (auto problem = try_run(statement)) return problem;
+  }
+  return std::nullopt;
+}
+
+std::optional<sql::error_info> session::try_run_for_records(const std::string& sql) {
+  return server_.is_mariadb ? try_run_all({drop_shadow_sql(), sql}) : try_run(sql);
+}
+
+std::optional<sql::error_info> session::try_finish(std::vector<std::string> statements) {
+  statements.emplace_back("SET SESSION autocommit=1+0*RELEASE_ALL_LOCKS()");
+  return try_run_all(statements);
 }
 
 sql::query_result session::run(const std::string& sql) {
@@ -75,8 +98,9 @@ sql::query_result session::run(const std::string& sql) {
   return result;
 }
 
-std::string session::unchanged_condition() const {
-  return "COALESCE(DATABASE(),'')=x'" + sql::to_hex(initial_database_) + "'" + detach_condition_;
+std::string session::drop_shadow_sql(const char* table) const {
+  if (initial_database_.empty()) return "DO 0";
+  return fmt::format("DROP TEMPORARY TABLE IF EXISTS {}.{}", sql::sql_quote(initial_database_, '`'), table);
 }
 
 bool session::reset() {
@@ -94,8 +118,9 @@ bool session::reset() {
 
 std::string session::isolation_assignment(sql::isolation level) const {
   static constexpr const char* levels[] = {"", "READ-COMMITTED", "REPEATABLE-READ", "SERIALIZABLE"};
-  if (level == sql::isolation::server_default) return {};
-  return isolation_variable_ + "='" + levels[static_cast<int>(level)] + "'";
+  const bool is_initial = level == sql::isolation::server_default;
+  return isolation_variable_ + "='" +
+         (is_initial ? initial_isolation_.c_str() : levels[static_cast<int>(level)]) + "'";
 }
 
 }  // namespace vow::mysql

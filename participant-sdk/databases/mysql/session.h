@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "vow/branch.h"
 #include "vow/sql.h"
@@ -27,8 +28,14 @@ class session {
 
   // Runs a statement. Returns the error, or nullopt on success.
   std::optional<sql::error_info> try_run(const std::string& sql, sql::query_result* out = nullptr);
-  // Runs `first` and, if it succeeds, `second`. Takes one round trip on MariaDB.
-  std::optional<sql::error_info> try_run(const std::string& first, const std::string& second);
+  // Runs the statements until one fails. Takes one round trip on MariaDB.
+  std::optional<sql::error_info> try_run_all(const std::vector<std::string>& statements);
+  // Runs a statement before vow_branch is used, in one round trip. On MariaDB, first drops a temporary table
+  // that hides it. On MySQL, no pooled session has one; see server::recycle() and record_store::transact().
+  std::optional<sql::error_info> try_run_for_records(const std::string& sql);
+  // Runs statements that end the transaction, then releases all named locks and enables autocommit. The
+  // statements may have taken effect even if this returns an error.
+  std::optional<sql::error_info> try_finish(std::vector<std::string> statements);
   // Runs a statement. Throws vow::error on failure.
   sql::query_result run(const std::string& sql);
   [[nodiscard]] sql::connection& connection() const { return *connection_; }
@@ -38,15 +45,17 @@ class session {
   [[nodiscard]] std::int64_t id() const { return id_; }
   // Returns the session's initial default database, or an empty string if it had none.
   [[nodiscard]] const std::string& initial_database() const { return initial_database_; }
-  // Returns an SQL condition that holds if the default database and xa_detach_on_prepare are unchanged. A
-  // reset keeps a database that the application selected, and picks up the server's current global settings.
-  [[nodiscard]] std::string unchanged_condition() const;
+  // Returns an SQL condition that holds if the default database, the clock and the settings on which Vow's
+  // statements depend are as the connect function left them.
+  [[nodiscard]] const std::string& unchanged_condition() const { return unchanged_condition_; }
+  // Returns a statement that drops a temporary table that hides one of Vow's tables.
+  [[nodiscard]] std::string drop_shadow_sql(const char* table = "vow_branch") const;
   // Restores the initial session state: rolls back any transaction and drops locks and temporary tables.
   // Returns false on failure; the session must then be closed.
   [[nodiscard]] bool reset();
   // Returns a clean connection to the application's pool. Must be the last call.
   void release_to_pool() { connection_->release_to_pool(); }
-  // Returns the SET assignment for an isolation level, or an empty string for the server's default.
+  // Returns the SET assignment for an isolation level.
   [[nodiscard]] std::string isolation_assignment(sql::isolation level) const;
 
  private:
@@ -56,7 +65,8 @@ class session {
   std::string initial_database_;
   std::string restore_sql_;              // statement that restores the initial settings
   std::optional<bool> is_reset_enough_;  // whether a reset alone restores them; nullopt if unknown
-  std::string detach_condition_;
+  std::string unchanged_condition_;
+  std::string initial_isolation_;
   std::string isolation_variable_;  // the name differs between servers
 };
 

@@ -21,12 +21,14 @@ std::optional<bool> has_changed_anything(session& conn, const std::string& nonce
   return result.rows[0][0] != "0" || result.rows[0][1] != "0";
 }
 
-xa_branch::xa_branch(server& owner, server::lease conn, const preparation& id)
+xa_branch::xa_branch(server& owner, server::lease conn, const preparation& id, const begin_request& request)
     : owner_(owner),
       lease_(std::move(conn)),
       id_(id),
       name_(xa_name(id)),
       server_((*lease_)->server()),
+      deadline_(request.deadline),
+      transaction_name_(request.name),
       handle_(this->current_session().connection().begin_work()) {}
 
 void* xa_branch::handle() {
@@ -36,18 +38,26 @@ void* xa_branch::handle() {
 
 bool xa_branch::access_row(const row_request& request) {
   if (state_ != state::active) throw state_error("cannot lock rows");
-  return execute_row_request(current_session(), owner_.config().version_column, request);
+  const bool is_found = execute_row_request(current_session(), owner_.config().version_column, request);
+  has_locked_ = has_locked_ || is_found;
+  return is_found;
 }
 
-void xa_branch::release_connection() {
-  server::lease conn = std::move(*lease_);
+std::optional<sql::error_info> xa_branch::leave_session(std::vector<std::string> statements) {
+  auto problem = current_session().try_finish(std::move(statements));
+  if (!problem) owner_.recycle(std::move(*lease_));
   lease_.reset();
-  release_session(std::move(conn));
+  return problem;
 }
 
 // Returns false if the server cannot confirm that the branch is read-only.
-bool xa_branch::is_read_only() {
-  return owner_.config().detect_read_only && has_changed_anything(current_session(), id_.name()) == false;
+bool xa_branch::is_read_only(bool may_predict) {
+  has_written_ = current_session().connection().last_statement_changed_rows();
+  if (has_written_ || has_locked_ || !owner_.config().detect_read_only) return false;
+  if (may_predict && owner_.predictor().predicts_write(transaction_name_)) return false;
+  const std::optional<bool> has_changed = has_changed_anything(current_session(), id_.name());
+  if (has_changed) owner_.predictor().observe(transaction_name_, *has_changed);
+  return has_changed == false;
 }
 
 // MySQL releases all locks of a branch that is prepared without changes, and offers no reliable way to detect
@@ -67,36 +77,32 @@ void xa_branch::keep_locks() {
 
 prepare_result xa_branch::prepare() {
   if (state_ != state::active) throw state_error("cannot prepare");
-  const bool has_changed = current_session().connection().last_statement_changed_rows();
-  if (!has_changed && is_read_only()) {
+  if (is_read_only(!transaction_name_.empty())) {
     if (const auto problem = current_session().try_run("XA END " + name_))
       throw abort_with(*problem, "XA END");
     rollback_unprepared();
     return prepare_result::read_only;
   }
   if (server_.detaches_at_prepare) keep_locks();
-  if (const auto problem = current_session().try_run("XA END " + name_, "XA PREPARE " + name_)) {
+  if (const auto problem = current_session().try_run_all({"XA END " + name_, "XA PREPARE " + name_})) {
     if (is_connection_lost(*problem)) return resolve_prepare(*problem);
     throw abort_with(*problem, "XA PREPARE");
   }
   state_ = state::prepared;
   if (server_.detaches_at_prepare) {
     state_ = state::detached;
-    release_connection();
+    (void)leave_session({});
   }
   return prepare_result::prepared;
 }
 
 void xa_branch::commit_one_phase(const preparation& record_id) {
   if (state_ != state::active) throw state_error("cannot commit");
-  if (!current_session().connection().last_statement_changed_rows() && is_read_only()) return rollback();
-  std::optional<sql::error_info> error_info;
-  const auto run = [&](const std::string& sql) {
-    sql::query_result result;
-    error_info = current_session().try_run(sql, &result);
-    if (error_info) throw sql::failure(*error_info);
-    return result;
-  };
+  if (is_read_only(false)) return rollback();
+  // If the work has left the branch, autocommit would commit the row without the work.
+  if (const auto problem = current_session().try_run_for_records("SET SESSION autocommit=0"))
+    throw abort_with(*problem, "the one-phase commit");
+  const auto run = [&](const std::string& sql) { return current_session().connection().run(sql); };
   try {
     sql::record_rows table(run, dialect, qualified_table(current_session().initial_database()));
     const bool is_in_time = table.add({record_id, record::kind::one_phase, {}, record::state::committed, {}});
@@ -104,14 +110,12 @@ void xa_branch::commit_one_phase(const preparation& record_id) {
       rollback();
       throw failures::deadline_passed(id_, "be committed");
     }
-    run("XA END " + name_);
   } catch (const sql::failure& cause) {
     throw abort_with(cause.info(), "the one-phase commit");
   }
-  if (const auto commit_error = current_session().try_run("XA COMMIT " + name_ + " ONE PHASE"))
+  if (const auto commit_error = leave_session({"XA END " + name_, "XA COMMIT " + name_ + " ONE PHASE"}))
     return resolve_one_phase(record_id, *commit_error);
   set_finished(xa_decision::commit);
-  release_connection();
 }
 
 void xa_branch::commit() {
@@ -131,6 +135,13 @@ void xa_branch::rollback() {
   }
 }
 
+// A branch that wrote nothing loses its locks with its session, so it waits until no decision can follow.
+void xa_branch::detach() {
+  if (state_ != state::prepared || (!has_written_ && std::chrono::steady_clock::now() < deadline_)) return;
+  lease_.reset();
+  state_ = state::detached;
+}
+
 bool xa_branch::is_transient(const std::exception& cause) const {
   if (const auto* known = dynamic_cast<const error*>(&cause)) return known->retryable();
   if (const auto* info = dynamic_cast<const sql::failure*>(&cause)) return is_retryable(info->info());
@@ -143,7 +154,7 @@ bool xa_branch::try_finish_pooled(xa_decision decision) {
     // Do not wait for a session: those in use may be blocked on this branch.
     server::lease conn = owner_.acquire_nowait();
     const auto problem = conn->try_run(xa_statement(decision) + " " + name_);
-    if (!problem || !is_connection_lost(*problem)) release_session(std::move(conn));
+    if (!problem || !is_connection_lost(*problem)) conn.release();
     return !problem;
   } catch (const error&) {
     return false;
@@ -152,15 +163,8 @@ bool xa_branch::try_finish_pooled(xa_decision decision) {
 
 void xa_branch::finish(xa_decision decision) {
   if (state_ == state::prepared) {
-    const auto problem = current_session().try_run(xa_statement(decision) + " " + name_);
-    if (!problem) {
-      set_finished(decision);
-      return release_connection();
-    }
-    if (!is_connection_lost(*problem) && problem->code != code::xa_unknown)
-      throw phase_two_error(*problem, id_, decision);
-    lease_.reset();
     state_ = state::detached;
+    if (!leave_session({xa_statement(decision) + " " + name_})) return set_finished(decision);
   }
   if (server_.detaches_at_prepare && state_ == state::detached && try_finish_pooled(decision))
     return set_finished(decision);
@@ -168,10 +172,9 @@ void xa_branch::finish(xa_decision decision) {
   set_finished(decision);
 }
 
-// Any error from COMMIT leaves the outcome unknown, so close the session and consult vow_branch.
+// Any error from COMMIT leaves the outcome unknown, so consult vow_branch.
 void xa_branch::resolve_one_phase(const preparation& record_id, const sql::error_info& info) {
-  const error cause = to_error(info, "XA COMMIT of " + id_.name(), id_.xid);
-  lease_.reset();
+  const error cause = describe(info, "XA COMMIT");
   set_finished(xa_decision::rollback);
   const auto until = std::chrono::steady_clock::now() + owner_.config().release_timeout;
   const outcome result = record::resolve_one_phase(*owner_.records(), record_id, until);
@@ -182,28 +185,25 @@ void xa_branch::resolve_one_phase(const preparation& record_id, const sql::error
 }
 
 void xa_branch::rollback_unprepared() {
-  const bool is_confirmed = !current_session().try_run("XA ROLLBACK " + name_);
   set_finished(xa_decision::rollback);
-  is_confirmed ? release_connection() : lease_.reset();
+  (void)leave_session({"XA ROLLBACK " + name_});
+}
+
+error xa_branch::describe(sql::error_info info, const std::string& operation) const {
+  // The server has already rolled back the work, usually after a deadlock, and expects XA ROLLBACK.
+  if (info.message.find("ROLLBACK ONLY") != std::string::npos) info.code = code::xa_rolled_back;
+  if (info.code == code::xa_wrong_state || info.code == code::xa_unknown)
+    return failures::session_left_branch(id_, operation, info.code, info.message);
+  return to_error(info, operation + " of " + id_.name(), id_.xid);
 }
 
 error xa_branch::abort_with(const sql::error_info& info, const std::string& operation) {
-  error cause = to_error(info, operation + " of " + id_.name(), id_.xid);
-  // The server has already rolled back the work, usually after a deadlock, and expects XA ROLLBACK.
-  const bool is_rolled_back = info.message.find("ROLLBACK ONLY") != std::string::npos;
-  if (is_rolled_back) {
-    sql::error_info rollback_info = info;
-    rollback_info.code = code::xa_rolled_back;
-    cause = to_error(rollback_info, operation + " of " + id_.name(), id_.xid);
-  } else if (info.code == code::xa_wrong_state || info.code == code::xa_unknown) {
-    cause = failures::session_left_branch(id_, operation, info.code, info.message);
-  }
   rollback_unprepared();
-  return cause;
+  return describe(info, operation);
 }
 
 prepare_result xa_branch::resolve_prepare(const sql::error_info& info) {
-  const error cause = to_error(info, "XA PREPARE of " + id_.name(), id_.xid);
+  const error cause = describe(info, "XA PREPARE");
   lease_.reset();
   state_ = state::in_doubt;
   try {

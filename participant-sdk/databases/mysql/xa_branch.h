@@ -2,7 +2,7 @@
 //
 //            prepare(): XA END, XA PREPARE              commit(), rollback(), same session
 //    active ──────────────────────────────▶ prepared ───────────────────────────────────────▶ finished
-//     │  │  connection lost in XA PREPARE,     │ connection lost, or the server detaches          ▲
+//     │  │  connection lost in XA PREPARE,     │ failure, detach(), or the server detaches        ▲
 //     │  │  and XA RECOVER lists the branch    ▼                                                  │
 //     │  ├────────────────────────────────▶ detached ── commit(), rollback(), by name ────────────┤
 //     │  │  connection lost, state unknown                                                        │
@@ -30,6 +30,7 @@
 #include <exception>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "participant-sdk/databases/mysql/phase_two.h"
 #include "participant-sdk/databases/mysql/server.h"
@@ -46,18 +47,20 @@ namespace vow::mysql {
 class xa_branch final : public branch {
  public:
   // `conn` must hold the branch's lock and have run XA START.
-  xa_branch(server& owner, server::lease conn, const preparation& id);
+  xa_branch(server& owner, server::lease conn, const preparation& id, const begin_request& request);
 
   // Valid until prepare(). The server rejects BEGIN, COMMIT, ROLLBACK and DDL in the branch.
   [[nodiscard]] void* handle() override;
   [[nodiscard]] std::int64_t session_id() const override { return lease_ ? (*lease_)->id() : 0; }
   [[nodiscard]] bool access_row(const row_request& request) override;
   [[nodiscard]] prepare_result prepare() override;
+  [[nodiscard]] preparation prepared_id(const preparation&) const override { return id_; }
   // One-phase commit requires vow_branch, whose row records the outcome.
   [[nodiscard]] bool can_commit_one_phase() const override { return owner_.records()->table_exists(); }
   void commit_one_phase(const preparation& record_id) override;
   void commit() override;
   void rollback() override;
+  void detach() override;
   [[nodiscard]] bool is_transient(const std::exception& cause) const override;
 
   // Returns the session. Valid only while the branch is active or prepared.
@@ -66,18 +69,20 @@ class xa_branch final : public branch {
  private:
   enum class state : std::uint8_t { active, prepared, detached, in_doubt, finished };
 
-  [[nodiscard]] bool is_read_only();
+  [[nodiscard]] bool is_read_only(bool may_predict);
   void keep_locks();
   [[nodiscard]] bool try_finish_pooled(xa_decision decision);
   void finish(xa_decision decision);
   void resolve_one_phase(const preparation& record_id, const sql::error_info& info);
   // Rolls back an unprepared branch. Closes the session if the server does not confirm it.
   void rollback_unprepared();
+  [[nodiscard]] error describe(sql::error_info info, const std::string& operation) const;
   // Rolls back the branch and returns the error to throw.
   [[nodiscard]] error abort_with(const sql::error_info& info, const std::string& operation);
   [[nodiscard]] prepare_result resolve_prepare(const sql::error_info& info);
   void set_finished(xa_decision decision);
-  void release_connection();
+  // Ends the transaction with `statements`, and gives up the session: closes it if they fail.
+  std::optional<sql::error_info> leave_session(std::vector<std::string> statements);
   [[nodiscard]] error state_error(const std::string& detail) const;
 
   server& owner_;
@@ -85,7 +90,11 @@ class xa_branch final : public branch {
   const preparation id_;
   const std::string name_;
   const server_info server_;
+  const server::instant deadline_;
+  const std::string transaction_name_;
   void* handle_ = nullptr;
+  bool has_written_ = false;  // false if unknown
+  bool has_locked_ = false;   // false if unknown
   state state_ = state::active;
   xa_decision decision_ = xa_decision::rollback;
 };

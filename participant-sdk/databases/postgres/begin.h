@@ -13,6 +13,8 @@
 #pragma once
 
 #include <chrono>
+#include <cstdint>
+#include <optional>
 #include <string>
 
 #include "participant-sdk/databases/postgres/session.h"
@@ -24,11 +26,17 @@ namespace vow::postgres {
 
 class server;
 
-// Begins the transaction on `conn`. If `may_be_repeated` is set, throws on a duplicate.
-void begin_transaction(server& owner, sql::pool<session>::lease& conn, const preparation& id,
-                       std::chrono::milliseconds lock_timeout, bool may_be_repeated);
+struct begin_options {
+  std::chrono::milliseconds lock_timeout;
+  bool may_be_repeated = false;  // throw on a duplicate
+  bool takes_txid = false;       // assign a transaction ID instead of setting the marker
+};
 
-// Rolls back the transaction, resets the session and returns it to the pool.
+// Begins the transaction on `conn`. Returns its ID if `takes_txid` is set.
+std::optional<std::int64_t> begin_transaction(server& owner, sql::pool<session>::lease& conn,
+                                              const preparation& id, const begin_options& opts);
+
+// Rolls back the transaction and returns the session to the pool.
 void rollback_and_release(sql::pool<session>::lease& conn) noexcept;
 
 // Name of a transaction-local setting. It disappears if the application ends the transaction itself.

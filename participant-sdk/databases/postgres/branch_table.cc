@@ -6,6 +6,7 @@
 
 #include "participant-sdk/databases/postgres/begin.h"
 #include "participant-sdk/databases/postgres/server.h"
+#include "participant-sdk/databases/sql/schema.h"
 #include "participant-sdk/databases/sql/values.h"
 #include "participant-sdk/support/scope_exit.h"
 
@@ -24,7 +25,7 @@ void commit(session& conn, const preparation& id) {
   const auto found = conn.run(fmt::format("select current_setting('{}', true)", marker_setting));
   if (sql::text(found.rows.at(0)[0]) != id.name()) throw failures::ended_by_application(id);
   try {
-    conn.run("set constraints all immediate; " + conn.full_reset_sql() + "; commit");
+    conn.run("set constraints all immediate; " + conn.restore_sql(session::ending::other) + "commit");
   } catch (const sql::failure& cause) {
     const sql::error_info info = conn.describe_error(cause);
     if (is_outcome_unknown(info)) throw failures::local_commit_in_doubt(id, info.message);
@@ -37,13 +38,22 @@ void commit(session& conn, const preparation& id) {
 // Checks for the table first, because a role with access to it may lack the CREATE privilege. The lock is
 // needed because concurrent CREATE TABLE statements can fail despite IF NOT EXISTS.
 void create_if_missing(session& conn, std::string_view name, std::string_view statement) {
-  if (!sql::is_true(conn.run(fmt::format("select to_regclass('{}') is not null", name)).rows.at(0)[0]))
+  const auto exists = [&] {
+    return sql::is_true(conn.run(fmt::format("select to_regclass('{}') is not null", name)).rows.at(0)[0]);
+  };
+  if (exists()) return;
+  try {
     conn.run(fmt::format("select pg_advisory_xact_lock({}); {}", create_table_lock, statement));
+  } catch (const sql::failure& cause) {
+    // Losing the race against another role or a migration can raise an error that looks permanent.
+    if (is_connection_lost(conn.describe_error(cause)) || !exists()) throw;
+  }
 }
 
 void record_store::create_table() {
-  server_.with_session("creating the table vow_branch",
-                       [](session& conn) { create_if_missing(conn, "vow_branch", table_sql); });
+  server_.with_session("creating the table vow_branch", [](session& conn) {
+    create_if_missing(conn, "vow_branch", sql::branch_schema.postgres);
+  });
   detect_table();
 }
 
@@ -65,9 +75,14 @@ std::string record_store::table() const {
 
 void record_store::transact(const preparation& id, const transaction& work) {
   server::lease conn = server_.acquire(server::purpose::step);
-  begin_transaction(server_, conn, id, server_.config().lock_timeout, false);
+  begin_transaction(server_, conn, id, {.lock_timeout = server_.config().lock_timeout});
   bool is_committed = false;
-  const sdk::ScopeExit end([&] { is_committed ? conn.release() : rollback_and_release(conn); });
+  // Earlier work may have made the session read-only. It is then closed, or it would fail every retry.
+  bool is_read_only = false;
+  const sdk::ScopeExit end([&] {
+    if (is_committed) return conn.release();
+    if (!is_read_only) rollback_and_release(conn);
+  });
   // The application may have changed the role.
   const auto run = [&](const std::string& sql) { return conn->run_as_login(sql); };
   const auto access_row = [&](const row_request& request) {
@@ -90,6 +105,7 @@ void record_store::transact(const preparation& id, const transaction& work) {
   } catch (const std::exception& cause) {
     // Report transient database errors as retryable; rethrow the application's other exceptions.
     const sql::error_info info = conn->describe_error(cause);
+    is_read_only = info.sqlstate == "25006";
     const bool is_sdk_statement = dynamic_cast<const sql::failure*>(&cause) != nullptr;
     if (is_sdk_statement || is_connection_lost(info) || is_retryable(info))
       throw local_transaction_error(id, info);
@@ -98,9 +114,14 @@ void record_store::transact(const preparation& id, const transaction& work) {
 }
 
 void record_store::with_table(const std::string& operation, const table_use& use) {
+  // Behind a pooler, another client may have left a search_path that hides the table. Temporary tables come
+  // first unless pg_temp is listed.
+  const std::string name = table();
+  const std::string path =
+      name.empty() ? "" : "set local search_path = " + name.substr(0, name.rfind('.')) + ", pg_temp; ";
   server_.with_session(operation, [&](session& conn) {
     try {
-      use([&](const std::string& sql) { return conn.run(sql); });
+      use([&](const std::string& sql) { return conn.run(path + sql); });
     } catch (const sql::failure& cause) {
       if (cause.info().sqlstate != "42P01") throw;
     }

@@ -32,12 +32,6 @@ class record_store final : public sql::store {
   // if the table is missing or inaccessible.
   [[nodiscard]] std::string table() const;
 
-  static constexpr std::string_view table_sql =
-      "create table if not exists vow_branch (xid text not null, branch text not null, "
-      "nonce bigint not null, kind text not null, action text not null, state text not null, payload bytea, "
-      "created_at bigint not null, deadline bigint not null, primary key (xid, branch)); "
-      "create index if not exists vow_branch_state on vow_branch (state, created_at)";
-
  private:
   void with_table(const std::string& operation, const table_use& use) override;
 

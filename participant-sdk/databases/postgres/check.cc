@@ -155,56 +155,49 @@ void check_owners(sql::connection& conn, std::vector<finding>& findings) {
        "connect all processes of this resource as the same role: " + owner + ", or a superuser"});
 }
 
-void check_records(sql::connection& conn, std::vector<finding>& findings) {
+void check_own_table(sql::connection& conn, const sql::table_schema& schema, std::vector<finding>& findings) {
   sdk::table_info table;
-  const auto privileges = conn.run(R"(
-      select to_regclass('vow_branch') is not null,
-             coalesce(has_schema_privilege(current_schema(), 'create'), false),
-             coalesce(has_table_privilege(to_regclass('vow_branch'), 'select')
-                  and has_table_privilege(to_regclass('vow_branch'), 'insert')
-                  and has_table_privilege(to_regclass('vow_branch'), 'update')
-                  and has_table_privilege(to_regclass('vow_branch'), 'delete'), false))")
-                              .rows.at(0);
+  table.schema = &schema;
+  table.statement = schema.postgres;
+  const std::string oid = sql::substitute("to_regclass('{}')", schema.name);
+  const auto privileges =
+      conn.run("select " + oid +
+               " is not null, coalesce(has_schema_privilege(current_schema(), 'create'), false), " +
+               "coalesce(bool_and(has_table_privilege(" + oid + ", privilege)), false) " +
+               sql::substitute("from unnest(string_to_array('{}', ', ')) privilege", schema.privileges))
+          .rows.at(0);
   table.exists = sql::is_true(privileges[0]);
   table.can_create = sql::is_true(privileges[1]);
   table.can_access = sql::is_true(privileges[2]);
-  table.statement = record_store::table_sql;
   const auto columns = conn.run(
-      "select attname from pg_catalog.pg_attribute where attrelid = to_regclass('vow_branch') and attnum > 0 "
-      "and "
-      "not attisdropped");
+      "select attname from pg_catalog.pg_attribute where attnum > 0 and not attisdropped and attrelid = " +
+      oid);
   for (const auto& row : columns.rows) table.columns.push_back(sql::text(row[0]));
   for (finding& item : sdk::check_table(table, "VOW-5122")) findings.push_back(std::move(item));
 }
 
-void check_pooler(sql::connection& conn, std::int64_t backend, const options& opts, sql::connection* second,
+// session_id() comes from the handshake; behind a pooler it differs from the backend's PID.
+void check_pooler(sql::connection& conn, std::int64_t backend, const options& opts,
                   std::vector<finding>& findings) {
-  // session_id() comes from the handshake; behind a pooler it differs from the backend's PID.
-  const bool is_pooled = conn.session_id() != backend;
-  const bool is_shared =
-      second != nullptr && sql::number(second->run("select pg_backend_pid()").rows.at(0)[0]) == backend;
-  if (is_shared)
-    findings.push_back(
-        {opts.allow_transaction_pooler ? severity::warning : severity::error, "VOW-5121",
-         "a connection pooler shares one server session among several connections: settings and "
-         "locks of a session cannot be relied on",
-         "use session pooling (PgBouncer: pool_mode = session), or connect directly to the "
-         "server"});
-  else if (is_pooled)
-    findings.push_back(
-        {severity::warning, "VOW-5121", "a connection pooler is in front of the server",
-         "make sure that it pools sessions, not transactions (PgBouncer: pool_mode = session)"});
+  if (conn.session_id() == backend || opts.phase_two_connect) return;
+  findings.push_back(
+      {severity::warning, "VOW-5121",
+       "a connection pooler is in front of the server: if work that waits for locks takes all of its server "
+       "connections, the commits that would release those locks wait until the work times out",
+       "set options::phase_two_connect to a separate pool (PgBouncer: a second entry in [databases]) or to "
+       "the "
+       "server, or make pool_size at least the sum of options::max_connections + 2 over all processes"});
 }
 
 }  // namespace
 
-std::vector<finding> check(sql::connection& conn, const options& opts, sql::connection* second) {
+std::vector<finding> check(sql::connection& conn, const options& opts) {
   std::vector<finding> found;
   const server_settings settings = read_settings(conn);
   check_prepared_transactions(settings, found);
   check_durability(settings, opts, found);
   check_server(settings, opts, found);
-  check_pooler(conn, settings.backend, opts, second, found);
+  check_pooler(conn, settings.backend, opts, found);
   return found;
 }
 
@@ -221,10 +214,8 @@ void throw_if_unusable(const std::vector<finding>& found) {
 std::vector<finding> check(const sql::connect_function& connect, const options& opts) {
   try {
     const auto first = connect();
-    const auto second = connect();
-    std::vector<finding> found = check(*first, opts, second.get());
+    std::vector<finding> found = check(*first, opts);
     first->release_to_pool();
-    second->release_to_pool();
     return found;
   } catch (const error&) {
     throw;
@@ -239,7 +230,7 @@ std::vector<finding> diagnose(const sql::connect_function& connect, const option
     const auto conn = connect();
     conn->run("set session authorization default; reset role");
     check_owners(*conn, found);
-    check_records(*conn, found);
+    for (const sql::table_schema* schema : sql::table_schemas) check_own_table(*conn, *schema, found);
     const std::string tables = R"(
         select relname, exists (select from pg_catalog.pg_attribute where attrelid = t.oid and attname = {})
           from pg_catalog.pg_class t where relkind in ('r', 'p') and not relispartition and pg_table_is_visible(t.oid)

@@ -10,11 +10,9 @@
 
 namespace vow::postgres {
 
-// Checks the server's configuration. `second` is another connection from the same source, used to detect a
-// pooler in transaction mode.
-[[nodiscard]] std::vector<finding> check(sql::connection& conn, const options& opts = {},
-                                         sql::connection* second = nullptr);
-// Like the overload above, but opens and releases its own connections.
+// Checks the server's configuration.
+[[nodiscard]] std::vector<finding> check(sql::connection& conn, const options& opts = {});
+// Like the overload above, but opens and releases its own connection.
 [[nodiscard]] std::vector<finding> check(const sql::connect_function& connect, const options& opts = {});
 // Runs check(), and also checks the owners of prepared branches, vow_branch and the version columns.
 [[nodiscard]] std::vector<finding> diagnose(const sql::connect_function& connect, const options& opts = {});

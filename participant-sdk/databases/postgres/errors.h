@@ -43,6 +43,10 @@ inline constexpr ErrorTemplate<error, 1> begin_failed{"VOW-5220",
 inline constexpr ErrorTemplate<error, 2> query_failed{"VOW-5224", "{} in PostgreSQL failed: {}",
                                                       "Vow retries automatically; see the server's message",
                                                       may_retry};
+inline constexpr ErrorTemplate<misuse, 2> query_rejected{
+    "VOW-5127", "{} in PostgreSQL was rejected: {}",
+    "check the role's privileges with `vow doctor`; if it may not create Vow's tables, create them with the "
+    "output of `vow doctor --print-sql postgresql`"};
 
 // Errors of prepare(). The work is rolled back unless the message says otherwise.
 

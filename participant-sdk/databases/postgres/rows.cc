@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include "participant-sdk/databases/postgres/server.h"
+#include "participant-sdk/databases/sql/schema.h"
 #include "participant-sdk/databases/sql/values.h"
 
 namespace vow::postgres {
@@ -73,17 +74,28 @@ bool server::execute_row_request(session& conn, const row_request& request) {
   }
 }
 
+// Only the first waiter for a row waits for its holder's transaction. The others queue on that waiter's tuple lock.
+bool server::is_blocked_by(std::int64_t session, const std::string& xid,
+                           const std::vector<std::int64_t>& /*prepared_sessions*/) {
+  const std::string query = fmt::format(R"(
+      with locks as materialized (select * from pg_catalog.pg_locks)
+      select 1 from locks w join pg_catalog.pg_prepared_xacts on transaction = w.transactionid
+       where not w.granted and starts_with(gid, {1}) and (w.pid = {0} or w.pid in (
+         select head.pid from locks own join locks head using (locktype, database, relation, page, tuple)
+          where own.pid = {0} and not own.granted and head.granted)))",
+                                        session, literal("vow." + xid + "."));
+  return !side_connection_.run(query).rows.empty();
+}
+
 std::string server::create_fence_table() {
   std::string name;
   with_session("creating the table vow_fence", [&](session& conn) {
     // Fence checks run under the application's role.
     const std::string role =
         sql::text(conn.run(conn.work_role_sql() + "; select quote_ident(current_user)").rows.at(0)[0]);
-    create_if_missing(
-        conn, "vow_fence",
-        "create table if not exists vow_fence (name text primary key, token bigint not null); grant "
-        "select, insert, update on vow_fence to " +
-            role);
+    create_if_missing(conn, "vow_fence",
+                      fmt::format("{}; grant {} on vow_fence to {}", sql::fence_schema.postgres,
+                                  sql::fence_schema.privileges, role));
     const auto found = conn.run(
         "select nspname from pg_catalog.pg_class t join pg_catalog.pg_namespace n on n.oid = relnamespace "
         "where t.oid = to_regclass('vow_fence')");

@@ -40,11 +40,37 @@ std::optional<error> check_missing_branch(session& conn, bool is_commit, const p
                     : "it was not prepared on the current server (" + current.text() + ")");
 }
 
+// Waits until synchronous standbys have all earlier commits, by committing a WAL record after them. Returns
+// false if the branch is prepared again, because a failover came first.
+bool await_standbys(session& conn, const preparation& id) {
+  const std::string query = fmt::format(
+      "select case when current_setting('synchronous_standby_names') <> '' then "
+      "pg_logical_emit_message(true, 'vow', '') end, "
+      "exists (select from pg_catalog.pg_prepared_xacts where gid = '{}')",
+      id.name());
+  return !sql::is_true(conn.run(conn.durable_sql() + query).rows.at(0)[1]);
+}
+
+// Otherwise recovery would find no branches, and a lost one-phase commit would be looked up in the wrong table.
+void throw_if_databases_differ(server& owner) {
+  server::lease work = owner.acquire(server::purpose::work);
+  const identity expected = work->identity();
+  work.release();
+  server::lease phase_two = owner.acquire();
+  const identity found = phase_two->identity();
+  phase_two.release();
+  if (found != expected)
+    throw failures::misconfigured(
+        fmt::format("options::phase_two_connect leads to {} instead of {}", found.text(), expected.text()),
+        "connect both functions to the same database");
+}
+
 }  // namespace
 
 std::unique_ptr<database> open(sql::connect_function connect, options opts) {
   throw_if_unusable(check(connect, opts));
   auto created = std::make_unique<server>(std::move(connect), std::move(opts));
+  if (created->config().phase_two_connect) throw_if_databases_differ(*created);
   created->records()->detect_table();
   return created;
 }
@@ -52,13 +78,18 @@ std::unique_ptr<database> open(sql::connect_function connect, options opts) {
 server::server(sql::connect_function connect, options opts)
     : connect_(std::move(connect)),
       options_(std::move(opts)),
-      sessions_(
-          options_.max_connections, options_.keep_connections, [this] { return open(); },
-          [this] { return failures::pool_exhausted(options_.max_connections); }) {}
+      phase_two_connect_(options_.phase_two_connect ? options_.phase_two_connect : connect_),
+      sessions_(make_pool(connect_)),
+      phase_two_sessions_(make_pool(phase_two_connect_)) {}
 
-std::unique_ptr<session> server::open() const {
+sql::pool<session> server::make_pool(const sql::connect_function& connect) const {
+  return {options_.max_connections, options_.keep_connections, [this, &connect] { return open(connect); },
+          [this] { return failures::pool_exhausted(options_.max_connections); }};
+}
+
+std::unique_ptr<session> server::open(const sql::connect_function& connect) const {
   try {
-    auto created = std::make_unique<session>(connect_(), options_);
+    auto created = std::make_unique<session>(connect(), options_);
     // A session on a standby would survive promotion and tag its branches with the wrong timeline.
     if (created->identity().timeline == 0) throw std::runtime_error("the server is a standby");
     return created;
@@ -69,11 +100,12 @@ std::unique_ptr<session> server::open() const {
 
 server::lease server::acquire(purpose priority, const std::stop_token& stop) {
   const auto until = std::chrono::steady_clock::now() + options_.connection_timeout;
+  if (priority == purpose::phase_two) return acquire(until);
   return sessions_.acquire(until, static_cast<std::size_t>(priority) * sessions_.reserve(), stop);
 }
 
 void server::replace_dead(lease& conn) {
-  sessions_.drop_idle();
+  drop_idle();
   conn.replace();
 }
 
@@ -81,18 +113,21 @@ std::unique_ptr<branch> server::begin(const begin_request& request) {
   const auto remaining = std::chrono::duration_cast<std::chrono::milliseconds>(
       request.deadline - std::chrono::steady_clock::now());
   lease conn = acquire(purpose::work, request.cancellation);
-  begin_transaction(*this, conn, request.id, std::min(remaining, options_.lock_timeout),
-                    request.may_be_repeated);
-  return std::make_unique<xa_branch>(*this, request, std::move(conn));
+  const auto txid =
+      begin_transaction(*this, conn, request.id,
+                        {.lock_timeout = std::min(remaining, options_.lock_timeout),
+                         .may_be_repeated = request.may_be_repeated,
+                         .takes_txid = !request.name.empty() && predictor_.predicts_write(request.name)});
+  return std::make_unique<xa_branch>(*this, request, std::move(conn), txid);
 }
 
-void server::finish(bool is_commit, const preparation& id, const identity* origin) {
+void server::finish(bool is_commit, const preparation& id, const identity* origin, bool may_have_standby) {
   const auto until = std::chrono::steady_clock::now() + options_.in_doubt_timeout;
   for (;;) {
     std::string problem;
     try {
       lease conn = acquire(until);
-      if (try_finish(conn, is_commit, id, origin, problem)) return;
+      if (try_finish(conn, is_commit, id, origin, may_have_standby, problem)) return;
     } catch (const error& cause) {
       if (!cause.retryable()) throw;
       problem = sdk::without_retry_advice(cause);
@@ -104,7 +139,7 @@ void server::finish(bool is_commit, const preparation& id, const identity* origi
 }
 
 bool server::try_finish(lease& conn, bool is_commit, const preparation& id, const identity* origin,
-                        std::string& problem) {
+                        bool may_have_standby, std::string& problem) {
   try {
     std::optional<error> mismatch;
     try {
@@ -113,9 +148,12 @@ bool server::try_finish(lease& conn, bool is_commit, const preparation& id, cons
       if (cause.info().sqlstate != "42704") throw;
       mismatch = check_missing_branch(*conn, is_commit, id, origin);
     }
+    const bool is_durable =
+        !is_commit || !may_have_standby || !conn->may_skip_standbys() || await_standbys(*conn, id);
     conn.release();
     if (mismatch) throw *mismatch;
-    return true;
+    problem = "a failover lost the commit";
+    return is_durable;
   } catch (const sql::failure& cause) {
     const sql::error_info info = conn->describe_error(cause);
     problem = info.message;
@@ -139,6 +177,9 @@ void server::with_session(const std::string& operation, const std::function<void
       return conn.release();
     } catch (const std::exception& cause) {
       const sql::error_info info = conn->describe_error(cause);
+      // A missing privilege, object or schema stays missing.
+      if (info.sqlstate.starts_with("42") || info.sqlstate == "3F000")
+        throw failures::query_rejected(operation, info.message);
       if (!conn.is_reused() || !is_connection_lost(info))
         throw failures::query_failed(operation, info.message);
     }
@@ -166,34 +207,36 @@ std::vector<database::prepared_branch> server::list_prepared() {
 }
 
 bool server::try_run_exclusive(const std::function<void()>& task) {
-  const std::unique_ptr<session> conn = open();
-  try {
-    const auto result = conn->run(fmt::format("select pg_try_advisory_lock({})", recovery_lock));
-    if (!sql::is_true(result.rows.at(0)[0])) {
-      conn->release_to_pool();
-      return false;
-    }
-  } catch (const sql::failure& cause) {
-    throw failures::query_failed("acquiring the recovery lock", conn->describe_error(cause).message);
-  }
+  const std::unique_ptr<session> conn = open(phase_two_connect_);
   // Release the lock explicitly: the server takes a while to notice a closed session.
   const sdk::ScopeExit release([&] {
     try {
-      conn->run(fmt::format("select pg_advisory_unlock({})", recovery_lock));
+      conn->run("rollback");
       conn->release_to_pool();
     } catch (const std::exception&) {  // the lock ends with the session
     }
   });
+  try {
+    const auto result = conn->run(fmt::format(
+        "begin isolation level read committed; set local idle_in_transaction_session_timeout = 0; "
+        "select pg_try_advisory_xact_lock({})",
+        recovery_lock));
+    if (!sql::is_true(result.rows.at(0)[0])) return false;
+  } catch (const sql::failure& cause) {
+    throw failures::query_failed("acquiring the recovery lock", conn->describe_error(cause).message);
+  }
   task();
   return true;
 }
 
+// Calls the function behind pg_stat_activity, because planning the view's joins costs more than the rest.
 std::vector<std::int64_t> server::blocked_sessions(const std::vector<std::int64_t>& sessions,
                                                    std::chrono::milliseconds min_wait) {
-  return sql::numbers(side_connection_.run(fmt::format(
-      "select pid from pg_catalog.pg_stat_activity where wait_event_type = 'Lock' and pid in ({}) and "
-      "query_start < clock_timestamp() - interval '{} ms'",
-      fmt::join(sessions, ","), min_wait.count())));
+  return sql::numbers(
+      side_connection_.run(fmt::format("select pid from pg_catalog.pg_stat_get_activity(null) where "
+                                       "wait_event_type = 'Lock' and pid in ({}) and "
+                                       "query_start < clock_timestamp() - interval '{} ms'",
+                                       fmt::join(sessions, ","), min_wait.count())));
 }
 
 void server::interrupt(std::int64_t session) {

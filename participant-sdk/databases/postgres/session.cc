@@ -9,83 +9,86 @@
 namespace vow::postgres {
 namespace {
 
-// Every branch runs this query, so each session prepares it once, unless it is borrowed or behind a
-// transaction pooler.
-constexpr const char* inspect_sql =
-    "select pg_catalog.current_setting('vow.branch', true), "
-    "pg_catalog.current_setting('transaction_isolation') = 'serializable', "
-    "pg_catalog.txid_current_if_assigned(), session_user::text || '/' || pg_catalog.current_setting('role'), "
-    "pg_catalog.pg_advisory_unlock_all()";
-
 // Captures the role and settings left by the connect function, then reverts to the login role. The role that
 // prepares a transaction owns it, and all processes must use the same owner.
 constexpr const char* init_sql = R"(
-    select set_config('vow.user', quote_literal(session_user), false),
-           set_config('vow.role', quote_literal(current_setting('role')), false),
-           set_config('vow.was', session_user::text || '/' || current_setting('role'), false),
+    select set_config('vow.was', session_user::text || '/' || current_setting('role'), true),
+           set_config('vow.user', quote_literal(session_user), true),
+           set_config('vow.role', quote_literal(current_setting('role')), true),
            set_config('vow.settings', (
              select coalesce(string_agg(format('select set_config(%L, %L, false); ', name, current_setting(name)), ''), '')
-               from pg_catalog.pg_settings where source = 'session' and name not in
-               ('synchronous_commit', 'transaction_isolation', 'transaction_read_only', 'transaction_deferrable')), false);
+               from pg_catalog.pg_settings where {} and source = 'session' and name not in
+               ('synchronous_commit', 'transaction_isolation', 'transaction_read_only', 'transaction_deferrable')), true);
     set session authorization default; reset role;
-    select pg_backend_pid(), (select coalesce(extract(epoch from backend_start)::text, '')
-                              from pg_catalog.pg_stat_activity where pid = pg_backend_pid()),
-           (select system_identifier from pg_control_system()),
-           {},
-           (select oid from pg_catalog.pg_database where datname = current_database()),
+    select current_setting('vow.was') <> session_user::text || '/' || current_setting('role'),
+           current_setting('vow.user'), current_setting('vow.role'), current_setting('vow.settings'),
            current_setting('synchronous_commit'),
-           set_config('synchronous_commit', case current_setting('synchronous_commit')
-                      when 'remote_apply' then 'remote_apply' else 'on' end, false),
-           session_user::text || '/' || current_setting('role'),
-           current_setting('vow.was'), current_setting('vow.user'), current_setting('vow.role'),
-           current_setting('vow.settings'))";
-
-constexpr const char* timeline =
-    "case when pg_is_in_recovery() then '0' else left(pg_walfile_name(pg_current_wal_insert_lsn()), 8) end";
+           (select string_agg(format(case source when 'session' then 'select pg_catalog.set_config(%L, %L, false); '
+                                     else 'reset %I; ' end, name, current_setting(name)), '')
+              from pg_catalog.pg_settings where name in ('search_path', 'statement_timeout')),
+           (select extract(epoch from backend_start)::text from pg_stat_get_activity(pg_backend_pid())),
+           current_setting('statement_timeout') <> '0', {})";
 
 constexpr const char* login_role_sql = "set session authorization default; reset role; ";
 
 }  // namespace
 
-session::session(std::unique_ptr<sql::connection> conn, const options& opts)
-    : connection_(std::move(conn)),
-      use_prepared_statements_(opts.keep_connections && !opts.allow_transaction_pooler) {
-  const auto row = run(fmt::format(init_sql, timeline)).rows.at(0);
-  process_ = {sql::number(row[0]), sql::text(row[1])};
-  identity_ = {static_cast<std::uint64_t>(sql::number(row[2])), std::stoull(sql::text(row[3]), nullptr, 16),
-               std::stoull(sql::text(row[4]))};
-  role_ = sql::text(row[7]);
-  std::string to_role;
-  if (row[7] != row[8]) {
-    const auto set = [&](const char* scope) {
-      return fmt::format("set {0}session authorization {1}; set {0}role {2}; ", scope, sql::text(row[9]),
-                         sql::text(row[10]));
-    };
-    work_role_ = set("local ");
-    to_role = set("");
-  }
-  std::string set_before = "reset all; " + sql::text(row[11]);
-  // Keep synchronous_commit at least `conn`, regardless of later server or user settings.
-  const std::string rest = (opts.session_sql.empty() ? "" : opts.session_sql + "; ") +
-                           "set synchronous_commit = " + sql::text(row[6]);
-  if (!opts.session_sql.empty() || !to_role.empty()) {
+session::session(std::unique_ptr<sql::connection> conn, const options& opts) : connection_(std::move(conn)) {
+  const bool resets = opts.reset_session || !opts.keep_connections;
+  const auto row = run(fmt::format(init_sql, resets, location_sql)).rows.at(0);
+  set_location(row);
+  // A pooler makes up the PID that it sends in the handshake.
+  is_behind_pooler_ = connection_->session_id() != process_.pid;
+  if (!is_behind_pooler_) process_.start_time = sql::text(row[6]);
+
+  const auto role_sql = [&](const char* scope) {
+    if (!sql::is_true(row[0])) return std::string();
+    return fmt::format("set {0}session authorization {1}; set {0}role {2}; ", scope, sql::text(row[1]),
+                       sql::text(row[2]));
+  };
+  work_role_ = role_sql("local ");
+  release_sql_ = role_sql("");
+  if (resets) {
+    const std::string clear = "select pg_advisory_unlock_all(); discard sequences; reset all; ";
+    reset_sql_ = login_role_sql + clear + sql::text(row[3]);
     try {
-      run(set_before + rest);
+      if (!work_role_.empty()) run(reset_sql_);
     } catch (const sql::failure&) {
       // The login role may lack permission for settings that the other role made.
-      set_before = "reset all; " + to_role + sql::text(row[11]) + login_role_sql;
-      run(set_before + rest);
+      reset_sql_ = login_role_sql + clear + role_sql("") + sql::text(row[3]);
     }
   }
-  settings_ = set_before + rest;
-  release_sql_ = (opts.session_sql.empty() ? "" : set_before) + to_role;
-  if (row[5] != row[6]) release_sql_ += "set synchronous_commit = " + sql::text(row[5]);
-  if (use_prepared_statements_) run(std::string("prepare \"vow.inspect\" as ") + inspect_sql);
+
+  const std::string configured = sql::text(row[4]);
+  const std::string durable = configured == "remote_apply" ? configured : "on";
+  durable_sql_ = "set local synchronous_commit = " + durable + "; ";
+  may_skip_standbys_ = is_behind_pooler_ || sql::is_true(row[7]);
+  // SET and RESET need no plan, so together they cost less than one query that calls set_config().
+  settings_sql_ = login_role_sql + sql::text(row[5]);
+  if (is_behind_pooler_) {
+    // `configured` may be what another client left on this backend, so it must not spread to the others.
+    settings_sql_ += "reset synchronous_commit; " + durable_sql_;
+    if (resets && !work_role_.empty()) run(settings_sql_);
+    return;
+  }
+  // COMMIT PREPARED must be alone in its request, so it needs a session setting. That also overrides a later
+  // reload of the server's configuration.
+  settings_sql_ += "set synchronous_commit = " + durable + "; ";
+  if (opts.keep_connections || durable != configured || !work_role_.empty()) run(settings_sql_);
+  if (durable != configured) release_sql_ += "set synchronous_commit = " + configured;
 }
 
-identity session::current_identity() {
-  const std::string now = sql::text(run(fmt::format("select {}", timeline)).rows.at(0)[0]);
-  return {identity_.system, std::stoull(now, nullptr, 16), identity_.database};
+void session::set_location(const std::vector<std::optional<std::string>>& row) {
+  const auto* cells = &row.at(row.size() - 5);
+  process_.pid = sql::number(cells[0]);
+  identity_ = {static_cast<std::uint64_t>(sql::number(cells[1])),
+               std::stoull(sql::text(cells[2]), nullptr, 16), std::stoull(sql::text(cells[3]))};
+  has_sync_standby_ = sql::is_true(cells[4]);
+}
+
+const identity& session::current_identity() {
+  if (is_behind_pooler_) set_location(run(std::string("select ") + location_sql).rows.at(0));
+  return identity_;
 }
 
 sql::error_info session::describe_error(const std::exception& cause) const {
@@ -96,23 +99,26 @@ sql::error_info session::describe_error(const std::exception& cause) const {
 }
 
 session::transaction_state session::inspect() {
-  const auto row = run(std::string("set constraints all immediate; ") +
-                       (use_prepared_statements_ ? "execute \"vow.inspect\"" : inspect_sql))
-                       .rows.at(0);
-  has_other_role_ = sql::text(row[3]) != role_;
-  return {sql::text(row[0]), sql::is_true(row[1]),
-          row[2] ? std::optional(sql::number(row[2])) : std::nullopt};
+  const auto row =
+      run("set constraints all immediate; select pg_catalog.current_setting('vow.branch', true), "
+          "pg_catalog.current_setting('transaction_isolation'), "
+          "pg_catalog.txid_current_if_assigned()")
+          .rows.at(0);
+  return {sql::text(row[0]), sql::text(row[1]), row[2] ? std::optional(sql::number(row[2])) : std::nullopt};
 }
 
-void session::reset() { run("rollback; " + full_reset_sql()); }
-
-std::string session::full_reset_sql() const {
-  return login_role_sql +
-         ("close all; unlisten *; select pg_advisory_unlock_all(); discard temp; discard sequences; " +
-          settings_);
+std::string session::restore_sql(ending how, std::optional<std::int64_t> txid) const {
+  std::string sql = reset_sql_;
+  // PREPARE rejects UNLISTEN, and a transaction that can be prepared has left none of these objects.
+  if (!sql.empty() && how == ending::other) sql += "close all; unlisten *; discard temp; ";
+  sql += settings_sql_;
+  // Reading the undefined setting raises the error.
+  if (txid)
+    sql += fmt::format(
+        "select case when pg_catalog.txid_current() <> {} then pg_catalog.current_setting('{}') end; ", *txid,
+        transaction_ended);
+  return sql;
 }
-
-std::string session::prepare_reset_sql() const { return (has_other_role_ ? login_role_sql : "") + settings_; }
 
 sql::query_result session::run_as_login(const std::string& sql) {
   sql::query_result result = run(login_role_sql + sql);

@@ -1,4 +1,4 @@
-// A connection together with its server's identity and the logic to reset its session state.
+// A connection together with its server's identity and the session state that Vow depends on.
 #pragma once
 
 #include <cstdint>
@@ -6,6 +6,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include <fmt/format.h>
 
@@ -31,7 +32,7 @@ struct identity {
 // The backend process of a session. PIDs are reused, but PID and start time together are unique.
 struct server_process {
   std::int64_t pid = 0;
-  std::string start_time;  // empty if this role may not read it; then only the PID is compared
+  std::string start_time;  // empty if unknown; then only the PID is compared
 };
 
 // Not thread-safe.
@@ -41,8 +42,22 @@ class session {
 
   [[nodiscard]] const server_process& process() const { return process_; }
   [[nodiscard]] const vow::postgres::identity& identity() const { return identity_; }
-  // Queries the current identity. Behind a transaction pooler, a connection can survive a failover.
-  [[nodiscard]] vow::postgres::identity current_identity();
+  // Returns true if each transaction may run on another backend, and after a failover on another server.
+  [[nodiscard]] bool is_behind_pooler() const { return is_behind_pooler_; }
+  [[nodiscard]] bool has_sync_standby() const { return has_sync_standby_; }
+  // Returns true if COMMIT PREPARED may succeed before synchronous standbys have it: a pooler's backend may
+  // have synchronous_commit off, and a statement_timeout ends the wait with only a warning.
+  [[nodiscard]] bool may_skip_standbys() const { return may_skip_standbys_; }
+  // Returns the identity, which it queries first if the session is behind a pooler.
+  [[nodiscard]] const vow::postgres::identity& current_identity();
+  // Updates process(), identity() and has_sync_standby() from a row that ends with location_sql.
+  void set_location(const std::vector<std::optional<std::string>>& row);
+  static constexpr const char* location_sql =
+      "pg_backend_pid(), (pg_control_system()).system_identifier, "
+      "case when pg_is_in_recovery() then '0' else left(pg_walfile_name(pg_current_wal_insert_lsn()), 8) "
+      "end, "
+      "(select oid from pg_catalog.pg_database where datname = current_database()), "
+      "current_setting('synchronous_standby_names') <> ''";
 
   // Throws sql::failure.
   sql::query_result run(const std::string& sql) { return connection_->run(sql); }
@@ -55,21 +70,28 @@ class session {
   // State of the transaction after the application's work.
   struct transaction_state {
     std::string marker;  // see begin.h
-    bool is_serializable = false;
+    std::string isolation_level;
     std::optional<std::int64_t> txid;  // nullopt if nothing was written
   };
   // Returns the transaction's state. Checks deferred constraints first, under the application's role and
   // settings, because their triggers may write.
   [[nodiscard]] transaction_state inspect();
 
-  // Rolls back any open transaction and clears the session state that the application left. Keeps prepared
-  // statements, because libpqxx relies on them.
-  void reset();
-  // Returns SQL that resets as much as possible inside a transaction about to be prepared. This includes the
-  // role, because the preparing role owns the transaction. Call inspect() first.
-  [[nodiscard]] std::string prepare_reset_sql() const;
-  // Returns SQL that resets all session state inside a transaction about to be committed.
-  [[nodiscard]] std::string full_reset_sql() const;
+  // Returns the SQL that precedes the end of every transaction, or follows its rollback. It restores the
+  // settings that Vow's own statements depend on:
+  //
+  //    role                 The role that prepares a transaction owns it.
+  //    search_path          It locates vow_branch.
+  //    synchronous_commit   Commits and PREPARE wait for synchronous standbys only if it is on.
+  //    statement_timeout    It can end that wait in COMMIT PREPARED without an error.
+  //
+  // With options::reset_session it also clears all other state, except prepared statements, which libpqxx
+  // relies on. If the transaction's ID is not `txid`, it fails with a message that names transaction_ended.
+  enum class ending : std::uint8_t { prepare, other };
+  [[nodiscard]] std::string restore_sql(ending how, std::optional<std::int64_t> txid = {}) const;
+  static constexpr const char* transaction_ended = "vow.transaction_ended";
+  // Returns SQL that makes the current transaction wait for synchronous standbys.
+  [[nodiscard]] const std::string& durable_sql() const { return durable_sql_; }
   // Returns SQL that switches a transaction to the role set by the connect function, or an empty string if
   // that is the login role.
   [[nodiscard]] const std::string& work_role_sql() const { return work_role_; }
@@ -80,12 +102,14 @@ class session {
 
  private:
   const std::unique_ptr<sql::connection> connection_;
-  const bool use_prepared_statements_;
-  std::string settings_;  // SQL that restores the connection's settings
-  std::string role_;      // the login role
+  std::string reset_sql_;  // empty unless sessions are reset
+  std::string settings_sql_;
+  std::string durable_sql_;
   std::string work_role_;
-  std::string release_sql_;      // SQL that undoes Vow's own settings before release
-  bool has_other_role_ = false;  // set by inspect()
+  std::string release_sql_;  // SQL that undoes Vow's own settings before release
+  bool is_behind_pooler_ = false;
+  bool has_sync_standby_ = false;
+  bool may_skip_standbys_ = false;
   server_process process_;
   vow::postgres::identity identity_;
 };

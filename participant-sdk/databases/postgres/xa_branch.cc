@@ -35,15 +35,20 @@ const char* remedy_for(const std::string& message) {
 
 }  // namespace
 
-xa_branch::xa_branch(server& owner, const begin_request& request, server::lease conn)
+xa_branch::xa_branch(server& owner, const begin_request& request, server::lease conn,
+                     std::optional<std::int64_t> txid)
     : server_(owner),
+      transaction_name_(request.name),
+      is_predicted_(txid.has_value()),
+      txid_(txid),
       initial_id_(request.id),
       may_be_repeated_(request.may_be_repeated),
       id_(request.id),
       lease_(std::move(conn)),
       handle_((*lease_)->begin_work()),
       origin_((*lease_)->identity()),
-      process_((*lease_)->process()) {}
+      process_((*lease_)->process()),
+      has_sync_standby_((*lease_)->has_sync_standby()) {}
 
 void* xa_branch::handle() {
   if (state_ != state::active) throw failures::ended_by_application(id_);
@@ -70,25 +75,36 @@ sql::error_info xa_branch::close_session(const std::exception& cause) {
 bool xa_branch::is_transient(const std::exception& cause) const {
   if (!lease_) return false;
   const sql::error_info info = (*lease_)->describe_error(cause);
-  return info.connection_lost || info.sqlstate.starts_with("40") || info.sqlstate.starts_with("57P") ||
-         info.sqlstate == "55P03";
+  return is_mispredicted(info) || info.connection_lost || info.sqlstate.starts_with("40") ||
+         info.sqlstate.starts_with("57P") || info.sqlstate == "55P03";
 }
 
-bool xa_branch::finish_work() {
+// The states are those of SET TRANSACTION after a query, of a one-phase commit in a read-only transaction,
+// and of the features that PREPARE rejects.
+bool xa_branch::is_mispredicted(const sql::error_info& cause) const {
+  const std::string& code = cause.sqlstate;
+  const bool is_caused =
+      state_ == state::active ? code == "25001" : code == "25006" || code == "0A000" || code == "55000";
+  if (is_predicted_ && is_caused) server_.predictor().observe(transaction_name_, false);
+  return is_predicted_ && is_caused;
+}
+
+bool xa_branch::finish_work(session::ending how) {
   if (state_ != state::active) throw failures::ended_by_application(id_);
   state_ = state::finished;  // unless it is prepared later
+  if (is_predicted_) return true;
   try {
     const session::transaction_state end = (*lease_)->inspect();
     if (end.marker != id_.name()) throw failures::ended_by_application(id_);
-    if (const auto txid = end.txid ? end.txid : txid_if_locked()) {
-      id_.nonce = make_nonce(origin_, *txid);
-      return true;
-    }
+    txid_ = end.txid ? end.txid : txid_if_locked();
+    // Taking the ID with BEGIN also takes the snapshot, which only the higher isolation levels would keep.
+    if (how == session::ending::prepare)
+      server_.predictor().observe(transaction_name_, txid_ && end.isolation_level == "read committed");
+    if (txid_) return true;
     // The reads of a serializable transaction are valid only if it commits.
-    if (end.is_serializable) (*lease_)->run("commit");
-    (*lease_)->end_work();
-    (*lease_)->reset();
-    release_connection();
+    if (end.isolation_level == "serializable") (*lease_)->run(closing_sql(session::ending::other) + "commit");
+    rollback_and_release(*lease_);
+    lease_.reset();
     return false;
   } catch (const error&) {
     lease_.reset();
@@ -114,10 +130,18 @@ std::optional<std::int64_t> xa_branch::txid_if_locked() {
   return txid ? std::optional(sql::number(txid)) : std::nullopt;
 }
 
+// Deferred constraints are checked first, under the application's role and settings. In a failed transaction
+// that raises an error, whereas PREPARE or COMMIT would roll back silently.
+std::string xa_branch::closing_sql(session::ending how) const {
+  return "set constraints all immediate; " + (*lease_)->restore_sql(how, txid_);
+}
+
 prepare_result xa_branch::prepare() {
-  if (!finish_work()) return prepare_result::read_only;
+  if (!finish_work(session::ending::prepare)) return prepare_result::read_only;
+  id_.nonce = make_nonce(origin_, *txid_);
   try {
-    (*lease_)->run(fmt::format("{}; prepare transaction '{}'", (*lease_)->prepare_reset_sql(), id_.name()));
+    (*lease_)->run(
+        fmt::format("{}prepare transaction '{}'", closing_sql(session::ending::prepare), id_.name()));
   } catch (const std::exception& cause) {
     const sql::error_info info = close_session(cause);
     if (is_outcome_unknown(info)) return resolve_prepare(info.message);
@@ -130,13 +154,14 @@ prepare_result xa_branch::prepare() {
 
 // Commits the vow_branch row atomically with the work, under the login role.
 void xa_branch::commit_one_phase(const preparation& record_id) {
-  if (!finish_work()) return;
+  if (!finish_work(session::ending::other)) return;
   session& conn = **lease_;
   bool is_committing = false;
   try {
-    conn.run(conn.full_reset_sql());
-    sql::record_rows rows([&](const std::string& sql) { return conn.run(sql); }, dialect,
-                          server_.records()->table());
+    const auto run = [&](const std::string& sql) {
+      return conn.run(closing_sql(session::ending::other) + sql);
+    };
+    sql::record_rows rows(run, dialect, server_.records()->table());
     if (!rows.add({record_id, record::kind::one_phase, {}, record::state::committed, {}}))
       throw failures::deadline_passed(record_id, "be committed");
     is_committing = true;
@@ -146,6 +171,7 @@ void xa_branch::commit_one_phase(const preparation& record_id) {
     throw;
   } catch (const std::exception& cause) {
     const sql::error_info info = close_session(cause);
+    if (!is_outcome_unknown(info) && is_predicted_) throw_prepare_error(info);
     if (!is_outcome_unknown(info)) throw prepare_error(id_, info);
     if (!is_committing) throw failures::connection_lost(id_, info.message);
     return resolve_one_phase(record_id, info.message);
@@ -173,10 +199,10 @@ std::optional<bool> xa_branch::is_prepared() const {
       may_be_repeated_ ? request_lock_is_held(initial_id_) : "true");
   std::optional<bool> prepared;
   server_.with_session("looking up " + id_.name(), [&](session& conn) {
+    const bool has_failed_over = conn.current_identity() != origin_;
     const auto row = conn.run(query).rows.at(0);
     // After a failover, the new primary either has the branch already or never will.
-    if (sql::is_true(row[0]) || sql::is_true(row[1]) || conn.identity() != origin_)
-      prepared = sql::is_true(row[1]);
+    if (sql::is_true(row[0]) || sql::is_true(row[1]) || has_failed_over) prepared = sql::is_true(row[1]);
   });
   return prepared;
 }
@@ -200,6 +226,11 @@ prepare_result xa_branch::resolve_prepare(const std::string& problem) {
 }
 
 void xa_branch::throw_prepare_error(const sql::error_info& cause) const {
+  if (cause.message.find(session::transaction_ended) != std::string::npos)
+    throw failures::ended_by_application(id_);
+  if (is_mispredicted(cause))
+    throw failures::prepare_failed.retryable_if(true)(
+        id_, cause.message + " (the branch was expected to write; a retry checks whether it is read-only)");
   if (cause.sqlstate == "55000" && cause.message.find("session-level") == std::string::npos)
     throw failures::prepare_disabled(id_);
   if (cause.sqlstate == "0A000" || cause.sqlstate == "55000")
@@ -211,7 +242,7 @@ void xa_branch::throw_prepare_error(const sql::error_info& cause) const {
 void xa_branch::commit() {
   if (state_ == state::finished) return;
   if (state_ != state::prepared) throw failures::phase_two_failed(id_, "committing", "it is not prepared");
-  server_.finish(true, id_, &origin_);
+  server_.finish(true, id_, &origin_, has_sync_standby_);
   state_ = state::finished;
 }
 

@@ -13,6 +13,11 @@
 //               rolls back the branch if it turns out to be prepared.
 //    finished   Nothing remains to be done.
 //
+// The name of a prepared branch contains its transaction ID (nonce.h). A branch that is predicted to write
+// takes the ID with BEGIN and is prepared in one round trip. Any other branch is inspected first, and is
+// finished without PREPARE if it is read-only. If a prediction may have caused an error, the error is
+// retryable, and that transaction name is inspected from then on.
+//
 // If the connection is lost during PREPARE, prepare() looks up the name. If it is found, the branch is
 // prepared. Its absence proves nothing, because the backend may still be preparing. The branch can never
 // become prepared once the server reports its transaction ID as aborted or the backend has exited. (After a
@@ -33,14 +38,12 @@ namespace vow::postgres {
 
 class xa_branch final : public branch {
  public:
-  // `conn` must be inside the branch's transaction; see begin.h.
-  xa_branch(server& owner, const begin_request& request, server::lease conn);
+  // `conn` must be inside the branch's transaction; see begin.h. `txid` is set if a write is predicted.
+  xa_branch(server& owner, const begin_request& request, server::lease conn,
+            std::optional<std::int64_t> txid);
 
   [[nodiscard]] void* handle() override;
-  // Behind a transaction pooler, the backend may be reassigned to another client.
-  [[nodiscard]] std::int64_t session_id() const override {
-    return server_.config().allow_transaction_pooler ? 0 : process_.pid;
-  }
+  [[nodiscard]] std::int64_t session_id() const override { return process_.pid; }
   [[nodiscard]] bool access_row(const row_request& request) override;
   [[nodiscard]] prepare_result prepare() override;
   [[nodiscard]] preparation prepared_id(const preparation&) const override { return id_; }
@@ -55,7 +58,11 @@ class xa_branch final : public branch {
   enum class state : std::uint8_t { active, prepared, in_doubt, finished };
 
   // Ends the application's work. Returns false if the branch was read-only, in which case it is finished.
-  [[nodiscard]] bool finish_work();
+  [[nodiscard]] bool finish_work(session::ending how);
+  // Returns SQL that fails unless the branch's own transaction is open and intact, and restores the session.
+  [[nodiscard]] std::string closing_sql(session::ending how) const;
+  // Returns true, and stops predicting, if the error might not have occurred without the prediction.
+  [[nodiscard]] bool is_mispredicted(const sql::error_info& cause) const;
   [[nodiscard]] std::optional<std::int64_t> txid_if_locked();
   void resolve_one_phase(const preparation& record_id, const std::string& problem);
   // Queries whether an in-doubt branch is prepared. Returns nullopt while the server may still be preparing
@@ -63,20 +70,24 @@ class xa_branch final : public branch {
   [[nodiscard]] std::optional<bool> is_prepared() const;
   [[nodiscard]] prepare_result resolve_prepare(const std::string& problem);
   [[noreturn]] void throw_prepare_error(const sql::error_info& cause) const;
-  // Returns the session, which must already be reset, to the pool.
+  // Returns the session, which must already be restored, to the pool.
   void release_connection();
   // Closes the session and returns the database error behind `cause`.
   [[nodiscard]] sql::error_info close_session(const std::exception& cause);
 
   server& server_;
+  const std::string transaction_name_;
+  const bool is_predicted_;
+  std::optional<std::int64_t> txid_;
   const preparation initial_id_;
   const bool may_be_repeated_;
-  preparation id_;  // gets the nonce of nonce.h once the transaction has an ID
+  preparation id_;  // gets the nonce of nonce.h in prepare()
   state state_ = state::active;
   std::optional<server::lease> lease_;  // set while active
   void* handle_ = nullptr;              // set while active
   const identity origin_;
   const server_process process_;  // backend that runs the transaction
+  const bool has_sync_standby_;
 };
 
 }  // namespace vow::postgres

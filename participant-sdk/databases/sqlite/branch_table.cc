@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "participant-sdk/databases/sql/schema.h"
+
 const vow::sql::dialect vow::sqlite::dialect{
     .now = "CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)",
     .text = "CAST(x'{}' AS TEXT)",
@@ -37,13 +39,7 @@ bool table_exists(engine& database) {
 
 void create_table(engine& database) {
   if (table_exists(database)) return;
-  execute(database,
-          "CREATE TABLE main.vow_branch(xid TEXT NOT NULL, branch TEXT NOT NULL, nonce INTEGER NOT NULL, "
-          "kind TEXT NOT NULL, action TEXT NOT NULL, state TEXT NOT NULL, payload BLOB, "
-          "created_at INTEGER NOT NULL, deadline INTEGER NOT NULL, PRIMARY KEY(xid, branch));"
-          "CREATE UNIQUE INDEX main.vow_branch_one_prepared ON vow_branch(state) "
-          "WHERE state = 'prepared' AND kind = 'xa';"
-          "CREATE INDEX main.vow_branch_state ON vow_branch(state, created_at)");
+  execute(database, std::string(sql::branch_schema.sqlite));
 }
 
 std::optional<record::row> find(engine& database, const preparation& id) {

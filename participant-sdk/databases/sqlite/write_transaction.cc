@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "participant-sdk/databases/sql/schema.h"
 #include "participant-sdk/databases/sqlite/errors.h"
 
 namespace vow::sqlite {
@@ -53,9 +54,7 @@ std::string write_transaction::try_begin(clock::time_point until, const holder_c
   api->busy_timeout(connection(), static_cast<int>(db_.config().lock_timeout.count()));
   if (result != SQLITE_DONE) throw engine_error(connection(), result);
   if (db_.wants_fence_table) {
-    execute(connection(),
-            "CREATE TABLE IF NOT EXISTS main.vow_fence(name TEXT PRIMARY KEY NOT NULL, token INTEGER NOT "
-            "NULL); COMMIT");
+    execute(connection(), std::string(sql::fence_schema.sqlite) + "; COMMIT");
     db_.wants_fence_table = false;
     return try_begin(until, check_holder);
   }

@@ -105,6 +105,9 @@ class VOW_EXPORT branch {
   virtual void commit() = 0;
   /// Rolls back the branch, whether or not it is prepared. May be retried after an exception.
   virtual void rollback() = 0;
+  /// Lets other processes finish this prepared branch, if it holds something that prevents that. Called
+  /// repeatedly while this process is cut off from the cluster. Must not block.
+  virtual void detach() {}
   /// Returns true if work that threw this exception may succeed in a new transaction, as after a deadlock or
   /// a lock timeout.
   [[nodiscard]] virtual bool is_transient(const std::exception&) const { return false; }

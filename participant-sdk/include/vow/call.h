@@ -27,6 +27,8 @@ class transaction;
 inline constexpr std::string_view context_header = "vow-context";
 inline constexpr std::string_view branches_header = "vow-branches";
 inline constexpr std::string_view seata_header = "tx_xid";
+/// The request header of W3C Trace Context. call::headers() contains it if the client has a tracer.
+inline constexpr std::string_view traceparent_header = "traceparent";
 
 /// A map from lower-case header names to values.
 using headers = std::map<std::string, std::string>;

@@ -35,6 +35,7 @@
 #include "vow/log.h"
 #include "vow/retry.h"
 #include "vow/saga.h"
+#include "vow/tracer.h"
 #include "vow/tx.h"
 
 namespace vow {
@@ -75,6 +76,8 @@ struct VOW_EXPORT client_options {
   /// A token from `vow token create`, in place of a client certificate.
   std::string token{};
   log_handler log;
+  /// Receives the spans of transactions, lock waits and saga steps. Null disables tracing.
+  std::shared_ptr<vow::tracer> tracer{};
   /// Set only by vow::testing. Creates the probe through which a test controls the client.
   /// @private
   std::function<std::shared_ptr<sdk::Probe>(const std::string& process)> probe;
@@ -98,11 +101,14 @@ struct run_options {
   /// Applies to serve() only. If true, all calls of a transaction that this process serves use the same
   /// branches and see each other's changes. The branches are prepared at commit time, which costs an extra
   /// round trip, and all those calls must be routed to this process. If false, two calls that modify the same
-  /// rows block each other until one times out.
+  /// rows deadlock (VOW-5060).
   bool share = false;
   /// Up to 15 labels such as `{{"order", "4711"}}`, by which operators find the transaction. They are sent with its commit
   /// or rollback request, so a transaction that commits on a single database without the coordinator has none.
   std::map<std::string, std::string> labels{};
+  /// The W3C trace context to continue, for example from a message. The tracer's current span is the parent instead if
+  /// it belongs to the same trace, or if this is empty or malformed. serve() uses the request's header.
+  std::string traceparent{};
 };
 
 /// The result of try_run(): a value or an error.

@@ -8,6 +8,7 @@
 #include <memory>
 #include <stop_token>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "vow/branch.h"
@@ -27,6 +28,8 @@ struct begin_request {
   /// Signaled when the transaction is chosen as a deadlock victim. begin() must then stop waiting for a
   /// connection or for the database, and may throw any exception.
   std::stop_token cancellation{};
+  /// Name of the transaction, by which an adapter may predict the work. Valid only during begin().
+  std::string_view name{};
 };
 
 /// A database as used by this process. Thread-safe. Outlives its branches.
@@ -68,6 +71,12 @@ class VOW_EXPORT database {
     (void)sessions;
     (void)min_wait;
     return {};
+  }
+  /// Returns true if the session certainly waits for a lock of a prepared branch of the transaction `xid`.
+  /// `prepared_sessions` are the branch::session_id() of that transaction's prepared branches in this process.
+  [[nodiscard]] virtual bool is_blocked_by(std::int64_t /*session*/, const std::string& /*xid*/,
+                                           const std::vector<std::int64_t>& /*prepared_sessions*/) {
+    return false;
   }
   /// Cancels the statement that the session is running, if any.
   virtual void interrupt(std::int64_t session) { (void)session; }

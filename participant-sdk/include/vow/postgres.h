@@ -14,8 +14,9 @@
 ///
 /// A branch must not end its database transaction, or use temporary tables, NOTIFY, LISTEN or cursors WITH
 /// HOLD. A branch that cannot be prepared is rolled back with an error that gives the cause. A branch that
-/// writes and locks nothing is finished without being prepared, and a NOTIFY in it may be lost. Session-level
-/// advisory locks are released when the branch is prepared or finished.
+/// writes and locks nothing is usually finished without being prepared, and a NOTIFY in it may be lost. Session
+/// state outlives the branch unless options::reset_session is set. PgBouncer in transaction mode is supported;
+/// see options::phase_two_connect.
 #pragma once
 
 #include <cstdint>

@@ -293,5 +293,20 @@ TEST(StepKeys, RejectMalformedEncodings) {
   EXPECT_EQ(reported_key("-2_1", large).preparation().nonce, txn::Nonce(large));
 }
 
+TEST(Calls, MalformedTraceparentIsIgnored) {
+  const std::string valid = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
+  for (const std::string& given : {valid, valid + "\r\nx: y", std::string(100'000, '0')}) {
+    const std::string expected = given == valid ? valid : "";
+    wire::CommitRequest commit;
+    wire::RollbackRequest rollback;
+    wire::StartSagaRequest start;
+    start.saga = R"("trip")";
+    commit.traceparent = rollback.traceparent = start.traceparent = given;
+    EXPECT_EQ(from_wire(commit)->traceparent, expected);
+    EXPECT_EQ(from_wire(rollback)->traceparent, expected);
+    EXPECT_EQ(from_wire(start)->definition.traceparent, expected);
+  }
+}
+
 }  // namespace
 }  // namespace vow::api

@@ -37,11 +37,11 @@ const std::map<std::string, Example>& examples() {
        {transaction("/commit"),
         R"({"preparations":[)" + some_preparation +
             R"(],"wait_finished_ms":1,"sagas":[{"saga":{"name":"trip"})" +
-            R"(,"input":7,"labels":["a=b"],"timeout_ms":9}],"name":"order","labels":["order=7"],"step":{"xid":")" +
+            R"(,"input":7,"labels":["a=b"],"timeout_ms":9}],"name":"order","labels":["order=7"],"traceparent":"t","step":{"xid":")" +
             xid + R"(","branch":"-0_1","compensation":true,"output":{"room":7}}})"}},
       {"POST " + x + "/rollback",
        {transaction("/rollback"),
-        R"({"wait_finished_ms":1,"name":"order","reason":"w","labels":["order=7"]})"}},
+        R"({"wait_finished_ms":1,"name":"order","reason":"w","labels":["order=7"],"traceparent":"t"})"}},
       {"GET " + x + "/outcome", {transaction("/outcome?branch=a&nonce=1"), ""}},
       {"POST " + x + "/retry", {transaction("/retry"), "{" + audit_fields + "}"}},
       {"POST " + x + "/branches/{branch}/force",
@@ -98,7 +98,8 @@ const std::map<std::string, Example>& examples() {
         ""}},
       {"POST /v1/sagas",
        {"/v1/sagas",
-        R"({"saga":"trip","input":7,"key":"k","wait_ms":1,"labels":["order=7"],"timeout_ms":9,"generated_key":true})"}},
+        R"({"saga":"trip","input":7,"key":"k","wait_ms":1,"labels":["order=7"],"timeout_ms":9,"generated_key":true,)"
+        R"("traceparent":"t"})"}},
       {"POST /v1/sagas/{saga}/signals/{signal}",
        {"/v1/sagas/" + xid + "/signals/approval", R"({"body":{"a":1}})"}},
       {"POST /v1/signals",

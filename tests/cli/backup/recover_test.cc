@@ -57,7 +57,7 @@ class Recovering : public DatabaseServersTest {
 TEST_F(Recovering, OmittedDatabaseStaysPreparedUntilItIsAdded) {
   preparation finished = cluster_.new_preparation();
   preparation in_postgres = cluster_.sibling(finished, "b");
-  const preparation in_mysql = cluster_.sibling(finished, "c");
+  preparation in_mysql = cluster_.sibling(finished, "c");
   prepare_in_postgres(finished);
   prepare_in_postgres(in_postgres);
   prepare_in_mysql(in_mysql);
@@ -92,7 +92,7 @@ TEST_F(Recovering, OmittedDatabaseStaysPreparedUntilItIsAdded) {
 TEST_F(Recovering, OldHistoryProvesACommitAndItsBranches) {
   preparation committed = cluster_.new_preparation();
   preparation unlisted = cluster_.sibling(committed, "b");
-  const preparation undecided = cluster_.new_preparation();
+  preparation undecided = cluster_.new_preparation();
   prepare_in_postgres(committed);
   prepare_in_postgres(unlisted);
   prepare_in_mysql(undecided);

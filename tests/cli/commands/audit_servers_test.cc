@@ -46,7 +46,7 @@ class ServerAudit : public DatabaseServersTest {
 
 TEST_F(ServerAudit, RollsBackOnlyOrphansOfLostCluster) {
   preparation postgres_orphan = TestCluster::foreign_preparation(77);
-  const preparation mysql_orphan = TestCluster::foreign_preparation(77);
+  preparation mysql_orphan = TestCluster::foreign_preparation(77);
   preparation other_cluster = TestCluster::foreign_preparation(78);
   preparation in_flight = cluster_.new_preparation();
   prepare_in_postgres(postgres_orphan);
@@ -74,10 +74,24 @@ TEST_F(ServerAudit, RollsBackOnlyOrphansOfLostCluster) {
   query_mysql("XA ROLLBACK 'vow.mine'");
 }
 
+TEST_F(ServerAudit, PassesAndSaysWhatItCannotCheck) {
+  preparation finished = cluster_.new_preparation();
+  prepare_in_postgres(finished);
+  EXPECT_THAT(run_cli({"audit"}).out,
+              AllOf(HasSubstr("prepared branches 1"), HasSubstr("Not checked: finished `xa`")));
+  cluster_.commit({finished});
+  query_postgres("commit prepared '" + finished.name() + "'");
+  const CliResult result = run_cli({"audit"});
+  EXPECT_EQ(result.exit, Exit::ok) << result.out << result.err;
+  EXPECT_THAT(result.out, AllOf(HasSubstr("Checked: databases 2"), HasSubstr("Not checked: finished `xa`"),
+                                HasSubstr("Audit passed.")));
+  EXPECT_THAT(Json::parse(run_cli({"audit", "-o", "json"}).out).text("not_checked"), HasSubstr("`xa`"));
+}
+
 TEST_F(ServerAudit, ReportsOrphansButNotBranchesInFlight) {
   preparation in_flight = cluster_.new_preparation();
   preparation rolled_back = cluster_.new_preparation();
-  const preparation committed = cluster_.new_preparation();
+  preparation committed = cluster_.new_preparation();
   prepare_in_postgres(in_flight);
   prepare_in_postgres(rolled_back);
   prepare_in_mysql(committed);

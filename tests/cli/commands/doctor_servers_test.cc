@@ -1,6 +1,10 @@
 // `vow doctor` against real servers: findings are accurate and remedies work.
+#include <sstream>
+
 #include "tests/cli/database_fixture.h"
 #include "tests/cli/json_view.h"
+
+#include "vow/client.h"
 
 namespace vow::cli {
 namespace {
@@ -48,7 +52,7 @@ TEST_F(ServerDoctor, HealthyServersPass) {
 TEST_F(ServerDoctor, FixCreatesUsableTables) {
   const CliResult output = run_vow({"doctor", "--fix", "--db", postgres_url(), "--db", mysql_url()});
   EXPECT_EQ(output.exit, Exit::ok) << output.out;
-  EXPECT_THAT(output.out, Not(HasSubstr("no table vow_branch")));
+  EXPECT_THAT(output.out, Not(HasSubstr("no table vow_")));
   postgres::server orders(postgres_connector(), {});
   mysql::server money(mysql_connector(), {});
   const preparation id = TestCluster::foreign_preparation(5, 0);
@@ -145,6 +149,72 @@ TEST_F(ServerDoctor, MariadbRemediesWork) {
   expect_remedy_works(mysql_url("clerk"), "VOW-5140", "error",
                       "grant select, insert, update, delete on vow_branch to",
                       [&](const std::string& sql) { run(sql + " clerk"); });
+}
+
+// A user that cannot create tables.
+class RestrictedUser : public ServerDoctor {
+ protected:
+  static client_options app_options() {
+    client_options result;
+    result.endpoints = {shared_cluster().address()};
+    return result;
+  }
+  // Checks that the missing tables are reported, and that the printed SQL and its grants are sufficient.
+  void expect_migration_works(const std::string& url, const std::string& dialect, resource& target,
+                              const std::function<void(const std::string&)>& run_as_owner) {
+    int attempts = 0;
+    const auto fence = [&](tx& txn) {
+      ++attempts;
+      target.fence(txn, "job", 7);
+    };
+    try {
+      app_.run("fence", fence);
+      ADD_FAILURE() << "fence() succeeded without its table";
+    } catch (const error& cause) {
+      EXPECT_THAT(cause.remedy(), HasSubstr("vow doctor --print-sql " + dialect));
+    }
+    EXPECT_EQ(attempts, 1);
+    EXPECT_EQ(check(url, "VOW-5167").result, "warning");
+    const CliResult fixed = run_vow({"doctor", "--fix", "--db", url});
+    EXPECT_EQ(fixed.exit, Exit::error);
+    EXPECT_THAT(fixed.out,
+                AllOf(HasSubstr("FAIL  cannot create table vow_fence"), Not(HasSubstr("  fix  "))));
+
+    std::istringstream printed(run_vow({"doctor", "--print-sql", dialect}).out);
+    for (std::string comment, statement;
+         std::getline(printed, comment) && std::getline(printed, statement);) {
+      run_as_owner(statement);
+      run_as_owner(comment.substr(3, comment.find(" to ") - 3) + " to migrated");
+    }
+    EXPECT_THAT(run_vow({"doctor", "--db", url}).out,
+                AllOf(HasSubstr("  ok    table vow_branch"), HasSubstr("  ok    table vow_fence")));
+    app_.run("fence", fence);
+    EXPECT_THROW(app_.run("stale", [&](tx& txn) { target.fence(txn, "job", 6); }), lock_lost);
+
+    run_as_owner("revoke update on vow_fence from migrated");
+    EXPECT_THAT(check(url, "VOW-5167").remedy, HasSubstr("grant select, insert, update on vow_fence"));
+  }
+
+  client app_{app_options()};
+};
+
+TEST_F(RestrictedUser, PostgresWorksAfterMigration) {
+  query_postgres("create role migrated login; revoke create on schema public from public");
+  const std::string url = postgres_url("migrated");
+  postgres::resource orders(app_, "migrated-orders",
+                            [url] { return std::make_unique<pqxx::connection>(url); });
+  expect_migration_works(url, "postgresql", orders, [this](const std::string& sql) { query_postgres(sql); });
+}
+
+TEST_F(RestrictedUser, MariadbWorksAfterMigration) {
+  query_mysql("CREATE USER migrated");
+  query_mysql("GRANT SELECT ON account TO migrated");
+  mysql::resource money(
+      app_, "migrated-money",
+      mysql::connect_to(
+          {.socket = mysql_.socket(), .user = "migrated", .password = {}, .database = mysql_database_}));
+  expect_migration_works(mysql_url("migrated"), "mysql", money,
+                         [this](const std::string& sql) { query_mysql(sql); });
 }
 
 TEST(MariadbDoctor, WarnsIfDoublewriteIsOff) {

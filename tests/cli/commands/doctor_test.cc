@@ -69,6 +69,23 @@ TEST_F(SqliteDoctor, FixCreatesTable) {
       "1, 'xa', '', 'committed', 0, 0)");
 }
 
+TEST_F(SqliteDoctor, PrintedSqlCreatesBothTables) {
+  EXPECT_THAT(run_cli({}).out, HasSubstr("  info  there is no table vow_fence yet"));
+  const CliResult printed = run_vow({"doctor", "--print-sql", "sqlite"});
+  EXPECT_EQ(printed.exit, Exit::ok) << printed.err;
+  run(printed.out);
+  run(printed.out);  // idempotent
+  EXPECT_THAT(run_cli({}).out,
+              AllOf(HasSubstr("  ok    table vow_branch"), HasSubstr("  ok    table vow_fence")));
+  EXPECT_NE(run_vow({"doctor", "--print-sql", "oracle"}).exit, Exit::ok);
+  EXPECT_NE(run_cli({"--print-sql", "sqlite", "--fix"}).exit, Exit::ok);
+}
+
+TEST_F(SqliteDoctor, WarnsAboutUnrelatedFenceTable) {
+  run("CREATE TABLE vow_fence (name TEXT)");
+  EXPECT_THAT(run_cli({}).out, HasSubstr("warn  the table vow_fence has no token"));
+}
+
 TEST_F(SqliteDoctor, FixLeavesUnrelatedTableUnchanged) {
   run("CREATE TABLE vow_branch (id INTEGER)");
   const CliResult result = run_cli({"--fix"});

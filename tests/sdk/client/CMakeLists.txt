@@ -16,3 +16,5 @@ vow_test(sdk_outage
   SHARDS 2)
 
 vow_test(sdk_denied SOURCES ../session/denied_test.cc ../session/saga_requests_test.cc DEPENDS sdk thrift_api LABELS asan tsan)
+
+vow_test(sdk_failover SOURCES ../session/failover_test.cc DEPENDS sdk_poco in_process_cluster LABELS slow SHARDS 2)

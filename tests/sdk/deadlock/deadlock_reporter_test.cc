@@ -74,6 +74,21 @@ TEST_F(DeadlockReporterTest, DetectsDeadlockInSlowDatabases) {
   EXPECT_TRUE(eventually([&] { return east_script.interrupted == 2 || west_script.interrupted == 2; }));
 }
 
+TEST_F(DeadlockReporterTest, BacksOffWhileWaitsKeepEnding) {
+  DatabaseScript east_script{.waiting_session = 0}, west_script;
+  west_script.before_response = [&] { west_script.waiting_session = 1 + west_script.queries % 2; };
+  client shop(options());
+  ScriptedResource east(shop, "east", east_script), west(shop, "west", west_script);
+  tx first = shop.begin("one"), second = shop.begin("other");
+  const auto start = std::chrono::steady_clock::now();
+  for (tx* txn : {&first, &second}) {
+    east.enlist(*txn);
+    west.enlist(*txn);
+  }
+  EXPECT_TRUE(eventually([&] { return west_script.queries >= 15; }));
+  EXPECT_GT(std::chrono::steady_clock::now() - start, 300ms);
+}
+
 TEST_F(DeadlockReporterTest, IgnoresStaleWaitReport) {
   // Both enlist east before west. `first` waits in east, which reports that once and then hangs. `second`
   // waits in west.

@@ -186,6 +186,16 @@ TEST_F(NamedLocks, TransactionRollsBackIfLockIsLost) {
   EXPECT_EQ(store.stock("tea"), 0);
 }
 
+TEST_F(NamedLocks, RollbackAfterLeaseExpiryNamesTheLease) {
+  tx txn = ann_.begin("one", {.timeout = 1h});
+  txn.lock("job");
+  cluster_.advance(450s);
+  const lock other = bob_.lock("job");
+  EXPECT_THAT(
+      [&] { ann_.commit(txn); },
+      ThrowsMessage<rolled_back>(HasSubstr("the lease of its lock 'job' was not renewed within 400000 ms")));
+}
+
 TEST_F(NamedLocks, DeadlockVictimIsRetried) {
   std::atomic<int> attempts{0};
   const auto lock_both = [&](const char* first, const char* second) {

@@ -9,9 +9,11 @@ vow_test_program(sdk_matrix_test
   LINKS GTest::gmock GTest::gtest_main)
 vow_test_runs(sdk_matrix_test VOW_ACTOR matrix_actor)
 
-# Each database runs a sample of the cases under the label slow, and all cases under the label full.
-foreach(database postgres mysql sqlite)
-  vow_add_shards(sdk_matrix_${database} 3 slow sdk_matrix_test --gtest_filter=*/${database}_*)
+# Each database runs a sample of the cases under the label slow, and all cases under the label full. PgBouncer has no sample.
+foreach(database postgres pgbouncer mysql sqlite)
+  if(NOT database STREQUAL pgbouncer)
+    vow_add_shards(sdk_matrix_${database} 3 slow sdk_matrix_test --gtest_filter=*/${database}_*)
+  endif()
   add_test(NAME sdk_matrix_${database}_all COMMAND sdk_matrix_test --gtest_filter=*/${database}_*
     WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
   set_tests_properties(sdk_matrix_${database}_all PROPERTIES LABELS full ENVIRONMENT VOW_MATRIX=all)

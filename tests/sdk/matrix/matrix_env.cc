@@ -13,9 +13,10 @@ constexpr std::array sides{Side::initiator, Side::participant};
 
 class PostgresEnv final : public MatrixEnv {
  public:
-  PostgresEnv() : MatrixEnv("postgres") {
+  explicit PostgresEnv(bool has_pooler) : MatrixEnv("postgres") {
+    if (has_pooler) pooler_.emplace(server_, 8);
     for (const Side side : sides) {
-      pqxx::connection conn(address(side));
+      pqxx::connection conn(direct_address(side));
       pqxx::nontransaction(conn).exec(create_table_sql);
     }
   }
@@ -25,14 +26,20 @@ class PostgresEnv final : public MatrixEnv {
     if (server_.is_running()) server_.kill();
   }
   void heal() override {
-    if (!server_.is_running()) server_.start();
+    if (!server_.is_running()) {
+      server_.start();
+      // The pooler rejects clients until it has reconnected.
+      for (const Side side : sides) {
+        if (pooler_) testing::PgBouncer::wait_until_serving(address(side));
+      }
+    }
     MatrixEnv::heal();
   }
 
  protected:
   int query_int(Side side, const std::string& sql) const override {
     const std::lock_guard lock(mutex_);
-    pqxx::connection& conn = connections_.try_emplace(side, address(side)).first->second;
+    pqxx::connection& conn = connections_.try_emplace(side, direct_address(side)).first->second;
     return pqxx::nontransaction(conn).exec(sql)[0][0].as<int>();
   }
   int prepared(Side side) const override {
@@ -42,11 +49,16 @@ class PostgresEnv final : public MatrixEnv {
     return query_int(side, "select count(*) from pg_class where relname = 'vow_branch'") > 0;
   }
   std::string address(Side side) const override {
-    return side == Side::initiator ? initiator_db_ : participant_db_;
+    return pooler_ ? pooler_->dsn(direct_address(side)) : direct_address(side);
   }
 
  private:
+  std::string direct_address(Side side) const {
+    return side == Side::initiator ? initiator_db_ : participant_db_;
+  }
+
   testing::PostgresServer server_{{.fsync = false}};
+  std::optional<testing::PgBouncer> pooler_;
   const std::string initiator_db_ = server_.dsn(server_.new_database());
   const std::string participant_db_ = server_.dsn(server_.new_database());
   mutable std::mutex mutex_;
@@ -131,7 +143,8 @@ MatrixEnv::MatrixEnv(const std::string& database) : database_(database) {
 }
 
 std::unique_ptr<MatrixEnv> MatrixEnv::make(const std::string& database) {
-  if (database == "postgres") return std::make_unique<PostgresEnv>();
+  if (database == "postgres" || database == "pgbouncer")
+    return std::make_unique<PostgresEnv>(database == "pgbouncer");
   if (database == "mysql") return std::make_unique<MysqlEnv>();
   return std::make_unique<SqliteEnv>();
 }

@@ -245,7 +245,7 @@ TEST_P(Matrix, StaysAtomicUnderCrashes) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Databases, Matrix,
-                         ::testing::Combine(::testing::Values("postgres", "mysql", "sqlite"),
+                         ::testing::Combine(::testing::Values("postgres", "pgbouncer", "mysql", "sqlite"),
                                             ::testing::ValuesIn(modes)),
                          [](const auto& param_info) {
                            return std::get<0>(param_info.param) + "_" + std::get<1>(param_info.param);

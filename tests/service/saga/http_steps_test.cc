@@ -44,6 +44,20 @@ TEST_F(HttpStepsTest, ConflictIsRetriedWithTheSameKey) {
   EXPECT_EQ(show(id).state, "completed");
 }
 
+TEST_F(HttpStepsTest, SendsTraceContextOfTheCallUnlessStepHasItsOwn) {
+  const RequestContext traced{.trace = {.parent = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"}};
+  const std::string steps = pay("", R"("headers": {"Traceparent": "own"},)") + then_ship;
+  coordinator().transactions().commit(
+      {begin(), {}, 0, {*sagas::parse_definition(R"({"name": "trip", "steps": [)" + steps + "]}")}},
+      with_context(&traced, [](const txn::Response&) {}));
+  node.turn();
+  ASSERT_EQ(requests.size(), 1u);
+  EXPECT_THAT(requests[0].first.headers, ::testing::Contains(::testing::Key("traceparent")).Times(1));
+  EXPECT_EQ(header(0, "traceparent"), "own");
+  respond({200, R"({"id": 1})"});
+  EXPECT_EQ(header(1, "traceparent"), traced.trace.parent);
+}
+
 TEST_F(HttpStepsTest, ClassifiesStatuses) {
   const struct {
     const char* members;

@@ -125,6 +125,8 @@ void EffectChecker::check_request(const RestCall& call, const RestSender& sender
   Execution& execution = execution_of(*call.plan, call.saga);
   world_.trace.line("node {} sends {}: {}", sender.node.value(), call.key, call.body);
   check_key(execution, call);
+  execution.require(call.traceparent == plan_traceparent(*call.plan), "a saga keeps its trace context",
+                    fmt::format("{} has '{}'", call.key, call.traceparent));
   if (call.kind == RestCall::Kind::on_end) {
     const std::string outcome = member_text(call.body, "outcome");
     check_outcome(execution, outcome, member_text(call.body, "result"));

@@ -5,6 +5,7 @@
 // - A step takes effect at most once. Its key changes only after a rejection, at an operator's request.
 // - A step is sent only after its predecessors have taken effect and its timers have run out, and never if it is skipped.
 // - Requests, results, replayed outputs and the responses to signals agree on the value of each step, digit by digit.
+// - Every request has the trace context of the start, whichever leader sends it.
 // - A saga aborts only with a cause, and never after its pivot has taken effect. It is compensated in reverse order.
 // - A completed saga has all of its effects, and a compensated saga has none, then or later. `on_end` reports the same.
 // - All runs of a function continue one list of steps, and none ends the saga without having seen all of them.
@@ -39,6 +40,7 @@ struct RestCall {
   std::size_t step = 0;
   std::string key{};
   std::string body{};
+  std::string traceparent{};
 };
 
 // The leader that sends a request, with its monotonic clock.

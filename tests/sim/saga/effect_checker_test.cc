@@ -40,7 +40,8 @@ class EffectCheckerTest : public ::testing::Test {
                         .saga = saga,
                         .step = step,
                         .key = fmt::format("{}/{}", step, static_cast<int>(kind)),
-                        .body = fmt::format(R"({{"amount":{},"s0":7}})", amount)};
+                        .body = fmt::format(R"({{"amount":{},"s0":7}})", amount),
+                        .traceparent = plan_traceparent(plan)};
     checker.check_request(call, {NodeId(1), Term(++last_term), 0});
     return call;
   }

@@ -98,6 +98,10 @@ Plan draw_plan(std::size_t number, Random& random) {
   return plan;
 }
 
+std::string plan_traceparent(const Plan& plan) {
+  return plan.number % 3 == 2 ? "" : fmt::format("00-{0:032x}-{0:016x}-01", plan.number + 1);
+}
+
 std::string plan_step_name(std::size_t step) { return fmt::format("s{}", step); }
 
 std::string step_json(const Plan& plan, std::size_t index, std::string_view content) {

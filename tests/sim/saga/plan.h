@@ -57,6 +57,8 @@ struct Plan {
 
 [[nodiscard]] Plan draw_plan(std::size_t number, Random& random);
 
+// Returns the trace context with which the saga starts. Every third plan has none.
+[[nodiscard]] std::string plan_traceparent(const Plan& plan);
 // Returns the name of a step, which is also the name of its signal.
 [[nodiscard]] std::string plan_step_name(std::size_t step);
 // Returns a step as JSON. `content` is the body of a call or the output of a `record` step.

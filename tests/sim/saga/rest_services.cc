@@ -14,7 +14,8 @@ RestCall parse_rest_call(const services::StepRequest& request, const EffectCheck
   RestCall call{.plan = &effects.plan_of(parse_number(url.substr(url.rfind('/') + 1)).value()),
                 .saga = sagas::parse_saga_id(headers.at("vow-saga")).value(),
                 .key = headers.at("idempotency-key"),
-                .body = request.body};
+                .body = request.body,
+                .traceparent = headers.contains("traceparent") ? headers.at("traceparent") : ""};
   if (url.find("/outcomes/") != std::string_view::npos) {
     call.kind = RestCall::Kind::on_end;
     call.saga.index = 0;  // the saga that has ended, rather than its follow-up saga

@@ -65,6 +65,7 @@ void Starter::send_start(const Plan& plan, bool has_other_content, StatusHandler
                                            .key_hash = order_key_hash(plan),
                                            .content_hash = {has_other_content ? 2u : 1u, 0, 0, 0},
                                            .is_generated = plan.has_generated_key};
+  request.definition.traceparent = plan_traceparent(plan);
   request.wait_ms = random_.chance(0.5) ? 0 : timeouts_.poll_wait_ms;
   send_request<StatusResult>(
       pick_target(), timeouts_.request + request.wait_ms * millisecond,

@@ -54,7 +54,7 @@ VOW_REFLECT(sagas::HttpOptions, headers, body, timeout_ms, reject_on, accept_on)
 VOW_REFLECT(sagas::Step, name, call, compensation, input, dependencies, pivot, retry_policy, kind, in_doubt,
             is_until, duration_ms, signal, when, reject_when, output, http, compensation_http)
 VOW_REFLECT(sagas::Definition, name, input, steps, timeout_ms, is_code, principal, result, on_end, labels,
-            key)
+            key, traceparent)
 VOW_REFLECT(sagas::StartKey, text, key_hash, content_hash, is_generated)
 VOW_REFLECT(sagas::KeyTable::Entry, principal, key_hash, content_hash, saga, is_generated, outcome,
             finished_ms, detail)

@@ -39,11 +39,13 @@ void check_tables(engine& conn, std::vector<finding>& findings) {
   }
 }
 
-void check_records(engine& conn, std::vector<finding>& findings) {
+void check_own_table(engine& conn, const sql::table_schema& schema, std::vector<finding>& findings) {
   sdk::table_info table;
-  table.exists = records::table_exists(conn);
-  statement stmt(conn, "SELECT name FROM pragma_table_info('vow_branch', 'main')");
-  while (stmt.step()) table.columns.push_back(stmt.text(0));
+  table.schema = &schema;
+  const auto columns =
+      query_all(conn, sql::substitute("SELECT name FROM pragma_table_info('{}', 'main')", schema.name));
+  for (const auto& row : columns.rows) table.columns.push_back(row.at(0).value_or(""));
+  table.exists = !table.columns.empty();
   for (finding& item : sdk::check_table(table, "VOW-5163")) findings.push_back(std::move(item));
 }
 
@@ -67,9 +69,10 @@ std::vector<finding> check(sqlite3* connection, const std::string& version_colum
   check_file(conn, findings);
   for (finding& item : check_settings(conn)) findings.push_back(std::move(item));
   const std::size_t before = findings.size();
-  check_records(conn, findings);
+  check_own_table(conn, sql::branch_schema, findings);
   const bool has_wrong_schema = findings.size() > before && findings.back().level == severity::error;
   if (!has_wrong_schema) check_tables(conn, findings);
+  check_own_table(conn, sql::fence_schema, findings);
   const std::string tables =
       "SELECT t.name, EXISTS (SELECT 1 FROM pragma_table_xinfo(t.name, 'main') WHERE name = {} COLLATE "
       "NOCASE) FROM pragma_table_list t "

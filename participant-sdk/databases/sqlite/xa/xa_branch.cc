@@ -28,7 +28,10 @@ bool xa_branch::access_row(const row_request& request) {
 std::string xa_branch::try_start(engine& conn) const {
   records::create_table(conn);
   check_record(conn);
-  if (const auto found = records::holder(conn)) return records::describe_holder(found->id);
+  if (const auto found = records::holder(conn)) {
+    if (found->id.xid == id_.xid) throw sdk::self_deadlock(id_.xid, db_.path());
+    return records::describe_holder(found->id);
+  }
   statement(conn, "SAVEPOINT vow_work").run();
   return {};
 }

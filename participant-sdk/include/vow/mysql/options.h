@@ -46,6 +46,10 @@ struct options {
   /// pool. Each connection is then returned after its branch, at the cost of four more round trips, and loses
   /// its prepared statements and user variables. Vow uses up to three connections beyond max_connections.
   bool keep_connections = true;
+  /// Whether to reset the session after each branch, at the cost of a round trip. Otherwise user variables,
+  /// temporary tables, prepared statements and most settings remain for the next branch on the connection.
+  /// Borrowed connections (see keep_connections) are always reset.
+  bool reset_session = false;
   /// Codes of `vow doctor` errors to ignore at startup, for example {"VOW-5132"}.
   std::vector<std::string> ignored_findings;
 };

@@ -129,7 +129,9 @@ inline http_response send_with_retries(service::request_retrier& request_retrier
 inline http_response send(tx& txn, HTTPClientSession& session, HTTPRequest request,
                           const std::string& body = {}, const retry& policy = service::default_retry) {
   vow::call call = txn.call();
-  for (const auto& [name, value] : call.headers()) request.set(name, value);
+  for (const auto& [name, value] : call.headers()) {
+    if (name != traceparent_header || !request.has(name)) request.set(name, value);
+  }
   const std::string target = request.getMethod() + (session.secure() ? " https://" : " http://") +
                              session.getHost() + ":" + std::to_string(session.getPort()) + request.getURI();
   service::request_retrier retrier(txn, target, policy);

@@ -83,6 +83,7 @@ void serve(client& owner, std::string_view name, Poco::Net::HTTPServerRequest& r
   headers propagated;
   for (const std::string& header : {std::string(context_header), std::string(seata_header)})
     propagated[header] = request.get(header, "");
+  if (const std::string trace(traceparent_header); request.has(trace)) propagated[trace] = request.get(trace);
   reply served;
   try {
     served = owner.serve(name, propagated, handler, options);

@@ -29,21 +29,26 @@ struct options {
   std::chrono::milliseconds retention{3'600'000};
   /// Isolation level of branches and of the local transactions of actions.
   vow::postgres::isolation isolation = vow::postgres::isolation::server_default;
-  /// SQL that sets custom parameters for every branch, such as "set app.tenant = '42'". Vow preserves other
-  /// settings made by the connect function, but cannot discover custom ones because pg_settings does not list
-  /// them.
+  /// SQL that runs at the beginning of every branch, such as "set local app.tenant = '42'". Use it for all
+  /// settings behind a pooler in transaction mode, and for custom parameters if sessions are reset. It does not
+  /// apply to Vow's own tables, which are found through the search_path of a new connection.
   std::string session_sql{};
   /// Whether Vow pools idle connections. Set to false if the connect function borrows from the application's
-  /// pool. Each connection is then returned after its branch, at the cost of one more round trip, and loses
-  /// its LISTEN registrations and temporary tables. Vow uses up to three connections beyond max_connections.
+  /// pool. Each connection is then returned after its branch, at the cost of one more round trip, and is
+  /// reset as with reset_session. Vow uses up to three connections beyond max_connections.
   bool keep_connections = true;
   /// Column used by resource::expect() and resource::advance().
   std::string version_column = "version";
   /// Allows a server with fsync or full_page_writes off, which can lose prepared branches. For tests only.
   bool allow_non_durable = false;
-  /// Allows a pooler in transaction mode, which spreads the statements of one connection over several server
-  /// sessions. Waits in this database are then invisible to the deadlock detector.
-  bool allow_transaction_pooler = false;
+  /// Whether to clear all session state after each branch: settings, temporary tables, cursors, listeners and
+  /// session-level advisory locks. Otherwise later branches inherit it, except for the role, search_path,
+  /// synchronous_commit and statement_timeout, which are always restored.
+  bool reset_session = false;
+  /// Opens separate connections, with the same database, role and settings, for phase two, recovery and deadlock
+  /// detection. Set it behind a pooler, so that work waiting for locks cannot take the connections that release
+  /// them. It must lead to another pool of at least two connections, or to the server. See adapt().
+  sql::connect_function phase_two_connect{};
 };
 
 /// Opens the database behind a `resource`. Throws if it is unreachable or misconfigured.

@@ -38,6 +38,8 @@ struct call_options {
   context.context = request.at(std::string(context_header));
   if (const auto xid = request.find(std::string(seata_header)); xid != request.end())
     context.__set_tx_xid(xid->second);
+  if (const auto trace = request.find(std::string(traceparent_header)); trace != request.end())
+    context.__set_traceparent(trace->second);
   return context;
 }
 /// Completes a call with the branches from its response; see make_context().

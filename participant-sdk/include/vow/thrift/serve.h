@@ -55,8 +55,9 @@ void serve(client& owner, std::string_view name, const Request& request, Respons
     return detail::serialize(response);
   };
   try {
-    const headers propagated{{std::string(context_header), request.vow.context},
-                             {std::string(seata_header), request.vow.tx_xid}};
+    headers propagated{{std::string(context_header), request.vow.context},
+                       {std::string(seata_header), request.vow.tx_xid}};
+    if (!request.vow.traceparent.empty()) propagated.emplace(traceparent_header, request.vow.traceparent);
     const reply served = owner.serve(name, propagated, run_and_serialize, options);
     if (served.replayed) detail::deserialize(served.body, response);
     Branches branches;

@@ -13,8 +13,8 @@ vow_test(mysql_server
   LABELS slow)
 
 vow_test(sdk_mysql
-  SOURCES actions_test.cc one_phase_test.cc begin_test.cc check_test.cc phase_two_test.cc loss_test.cc pool_test.cc record_test.cc xa_branch_test.cc
-  DEPENDS sdk_mysql mysql_server
+  SOURCES actions_test.cc detach_test.cc reuse_test.cc one_phase_test.cc begin_test.cc check_test.cc phase_two_test.cc loss_test.cc pool_test.cc record_test.cc xa_branch_test.cc
+  DEPENDS sdk_mysql sdk_testing mysql_server
   LABELS slow asan
   SHARDS 2)
 vow_test_on_mysql(sdk_mysql 2 slow sdk_mysql_test)

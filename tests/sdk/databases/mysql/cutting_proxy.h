@@ -55,6 +55,9 @@ class CuttingProxy {
 
   [[nodiscard]] std::uint16_t port() const { return port_; }
 
+  // Returns the number of requests so far, which is the number of round trips.
+  [[nodiscard]] int requests() const { return requests_; }
+
   // Cuts the connection that next sends a statement starting with `text`.
   void cut_at(std::string text, Cut point, Notice notice) {
     const std::lock_guard lock(mutex_);
@@ -120,8 +123,11 @@ class CuttingProxy {
     const std::string_view statement(bytes, static_cast<std::size_t>(size));
     const std::lock_guard lock(mutex_);
     const bool begins_with_it = statement.size() > 5 && statement.substr(5).starts_with(text_);
-    const bool is_cut =
-        !text_.empty() && (begins_with_it || statement.find("; " + text_) != std::string_view::npos);
+    const auto follows = [&](const char* prefix) {
+      return statement.find(prefix + text_) != std::string_view::npos;
+    };
+    const bool is_cut = !text_.empty() && (begins_with_it || follows("; ") || follows("ATOMIC "));
+    ++requests_;
     if (!is_cut || point_ == Cut::before_response) {
       if (::send(pair.server, bytes, statement.size(), MSG_NOSIGNAL) != size) return false;
     }
@@ -146,6 +152,7 @@ class CuttingProxy {
   Cut point_ = Cut::before_request;
   Notice notice_ = Notice::immediately;
   std::vector<int> held_;
+  std::atomic<int> requests_ = 0;
   std::atomic<bool> stopping_ = false;
   std::thread thread_;
 };

@@ -31,7 +31,11 @@ using namespace std::chrono_literals;
 // The server refreshes innodb_trx only after it has gone unread for 100 ms.
 inline constexpr auto view_age = 150ms;
 
-// Returns a preparation with a new nonce, and with a new xid unless `like` provides one.
+// The server of the last Database.
+inline server_info current_server;
+
+// Returns a preparation with a new nonce, and with a new xid unless `like` provides one. The nonce has the tag
+// of `current_server`, so that the adapter does not change it.
 inline preparation new_preparation(const preparation& like = {}) {
   static std::atomic<std::uint32_t> sequence = 0;
   static thread_local std::mt19937_64 random(std::random_device{}());
@@ -43,8 +47,9 @@ inline preparation new_preparation(const preparation& like = {}) {
   xid.timeout_s = 60;
   xid.session = 1;
   xid.sequence = ++sequence;
-  return {like.xid.empty() ? to_string(xid) : like.xid, like.branch.empty() ? "payments" : like.branch,
-          (random() & 0xffffffffff) | 1};
+  return with_server_tag({like.xid.empty() ? to_string(xid) : like.xid,
+                          like.branch.empty() ? "payments" : like.branch, random()},
+                         current_server);
 }
 
 // Returns the error that `operation` throws. Fails the test if it does not throw.
@@ -93,6 +98,7 @@ class Database {
   explicit Database(vow::testing::MysqlServer& server,
                     const options& opts = {.release_timeout = 3s, .ignored_findings = {}})
       : server_(server), name_(server.new_database()), adapter_(open_adapter(opts)) {
+    current_server = connect().server();
     sql("CREATE TABLE accounts (id INT PRIMARY KEY, cents INT NOT NULL) ENGINE=InnoDB");
     sql("INSERT INTO accounts VALUES (1,100),(2,100),(3,100)");
     if (!prepared_stays_attached()) adapter_->records()->create_table();  // as mysql::open() does

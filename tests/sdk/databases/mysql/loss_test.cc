@@ -51,6 +51,7 @@ TEST_F(KilledServer, CommitIsDurable) {
   database_.prepared_payment(id)->commit();
   server_.restart();
   finish_by_name(database_.adapter(), id, xa_decision::commit);
+  EXPECT_NO_THROW(database_.open_adapter({})->commit_prepared(id)) << "a restart is not a failover";
   EXPECT_EQ(database_.cents(1), "99");
 }
 
@@ -233,18 +234,24 @@ TEST_F(CutConnection, DuringCommitStillCommits) {
 
 TEST_F(CutConnection, UnnoticedDuringCommitIsRetryable) {
   if (!prepared_stays_attached()) GTEST_SKIP();
-  for (const Cut point : {Cut::before_request, Cut::before_response}) {
-    const preparation id = new_preparation();
-    const auto branch = paid(id);
-    ASSERT_EQ(branch->prepare(), prepare_result::prepared);
-    proxy_.cut_at("XA COMMIT", point, Notice::on_demand);
-    const error cause = error_of([&] { branch->commit(); });
-    EXPECT_EQ(cause.code(), "VOW-5236");
-    EXPECT_TRUE(cause.retryable());
-    proxy_.close_held_connections();
-    branch->commit();
-  }
-  EXPECT_EQ(database_.cents(1), "98");
+  const auto branch = paid(new_preparation());
+  ASSERT_EQ(branch->prepare(), prepare_result::prepared);
+  proxy_.cut_at("XA COMMIT", Cut::before_request, Notice::on_demand);
+  const error cause = error_of([&] { branch->commit(); });
+  EXPECT_EQ(cause.code(), "VOW-5236");
+  EXPECT_TRUE(cause.retryable());
+  proxy_.close_held_connections();
+  branch->commit();
+  EXPECT_EQ(database_.cents(1), "99");
+}
+
+// The request that commits also releases the branch's lock.
+TEST_F(CutConnection, UnnoticedAfterCommitSucceeds) {
+  const auto branch = paid(new_preparation());
+  ASSERT_EQ(branch->prepare(), prepare_result::prepared);
+  proxy_.cut_at("XA COMMIT", Cut::before_response, Notice::on_demand);
+  branch->commit();
+  EXPECT_EQ(database_.cents(1), "99");
 }
 
 TEST_F(CutConnection, NeverReconnectsSilently) {

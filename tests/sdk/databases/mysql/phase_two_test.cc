@@ -22,6 +22,13 @@ using ::testing::Not;
 class PhaseTwoByName : public OnSharedServer {
  protected:
   void end(const preparation& id, xa_decision decision) { finish_by_name(database_.adapter(), id, decision); }
+  // Changes server_id, so that the tag in the nonce of `id` no longer matches.
+  void change_identity(const preparation& id) {
+    int replica = 4711;
+    do {  // One identity in 4,095 has the same tag.
+      database_.sql("SET GLOBAL server_id = " + std::to_string(++replica));
+    } while (replica < 4720 && with_server_tag(id, database_.connect().server()) == id);
+  }
   // Retries like the client's workers, for as long as the preparing session may still exist.
   bool commit_with_retries(const preparation& id) {
     return eventually([&] {
@@ -125,11 +132,25 @@ TEST_F(PhaseTwoByName, MissingOnPromotedReplicaIsUnknown) {
   const preparation id = new_preparation();
   database_.prepared_payment(id)->commit();
   const std::string number = database_.sql("SELECT @@GLOBAL.server_id")[0][0];
-  database_.sql("SET GLOBAL server_id = 4711");
+  change_identity(id);
   EXPECT_EQ(error_of([&] { end(id, xa_decision::commit); }).code(), "VOW-5237");
   EXPECT_NO_THROW(end(id, xa_decision::rollback));
   database_.sql("SET GLOBAL server_id = " + number);
   EXPECT_NO_THROW(end(id, xa_decision::commit));
+}
+
+TEST_F(PhaseTwoByName, NewProcessDetectsPromotedReplica) {
+  preparation id = new_preparation();
+  id.nonce = 7;
+  const auto branch = database_.prepared_payment(id);
+  id = branch->prepared_id(id);
+  EXPECT_THAT(database_.prepared(), Contains(id));
+  branch->commit();
+  const std::string number = database_.sql("SELECT @@GLOBAL.server_id")[0][0];
+  change_identity(id);
+  EXPECT_EQ(error_of([&] { database_.open_adapter({})->commit_prepared(id); }).code(), "VOW-5237");
+  database_.sql("SET GLOBAL server_id = " + number);
+  EXPECT_NO_THROW(database_.open_adapter({})->commit_prepared(id));
 }
 
 TEST_F(PhaseTwoByName, FinishesAfterBranchObjectIsDestroyed) {

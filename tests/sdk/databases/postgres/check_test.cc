@@ -2,6 +2,7 @@
 
 #include "participant-sdk/databases/postgres/check.h"
 
+#include "participant-sdk/databases/sql/schema.h"
 #include "tests/sdk/databases/postgres/fixture.h"
 
 namespace vow::postgres {
@@ -78,17 +79,6 @@ TEST_F(CheckOnPostgres, RejectsRoleThatCannotListPrepared) {
   EXPECT_EQ(all[0].level, severity::error);
 }
 
-TEST_F(CheckOnPostgres, DetectsTransactionPooler) {
-  server_.restart(valid());
-  // Passing one connection twice mimics a pooler that serves both from one backend.
-  const auto shared = connecting()();
-  const auto all = check(*shared, {}, shared.get());
-  ASSERT_EQ(all.size(), 1u);
-  EXPECT_EQ(all[0].code, "VOW-5121");
-  EXPECT_EQ(all[0].level, severity::error);
-  EXPECT_EQ(check(*shared, {.allow_transaction_pooler = true}, shared.get())[0].level, severity::warning);
-}
-
 class ExamineOnPostgres : public OnPostgres {
  protected:
   [[nodiscard]] static std::vector<std::string> found_by(const std::string& dsn) {
@@ -123,6 +113,17 @@ TEST_F(ExamineOnPostgres, ChecksTablePrivileges) {
   EXPECT_THAT(found_by(dsn_for("clerk")), ElementsAre("VOW-5122!")) << "no DELETE privilege";
   query("grant select, insert, update, delete on vow_branch to clerk");
   EXPECT_THAT(found_by(dsn_for("clerk")), IsEmpty());
+}
+
+TEST_F(ExamineOnPostgres, TableCreationMayLoseARace) {
+  pqxx::connection other(dsn_);
+  pqxx::work migration(other);
+  migration.exec(std::string(sql::branch_schema.postgres));
+  auto created = std::async(std::launch::async, [&] { adapter().records()->create_table(); });
+  EXPECT_TRUE(eventually_true([&] { return waits("transactionid"); }));
+  migration.commit();
+  EXPECT_NO_THROW(created.get());
+  EXPECT_TRUE(adapter().records()->table_exists());
 }
 
 TEST_F(ExamineOnPostgres, RejectsForeignTable) {

@@ -103,6 +103,11 @@ class OnPostgres : public ::testing::Test {
                                           milliseconds time_left = milliseconds(20'000)) {
     return owner.begin({.id = xa_id, .deadline = std::chrono::steady_clock::now() + time_left});
   }
+  // Begins a branch that is predicted to write if the earlier branches of that name wrote.
+  static std::unique_ptr<branch> begin_named(server& owner, std::string_view name, const preparation& xa_id) {
+    return owner.begin(
+        {.id = xa_id, .deadline = std::chrono::steady_clock::now() + std::chrono::seconds(20), .name = name});
+  }
   static std::string current_xid() {
     static std::uint32_t sequence = 0;
     const auto now = std::chrono::system_clock::now().time_since_epoch();

@@ -55,7 +55,7 @@ TEST_F(PoolOnPostgres, NothingLeaksFromOneBranchToTheNext) {
                                             "set search_path = public, pg_temp; set time zone 'Asia/Tokyo'");
                                         return created;
                                       }),
-                                      options{.max_connections = 1});
+                                      options{.max_connections = 1, .reset_session = true});
   for (const bool is_prepared : {true, false}) {
     SCOPED_TRACE(is_prepared);
     auto branch = begin(preparation_of("b"));
@@ -93,9 +93,104 @@ TEST_F(PoolOnPostgres, NothingLeaksFromOneBranchToTheNext) {
   }
 }
 
+TEST_F(PoolOnPostgres, RestoresOnlyTheSettingsThatVowDependsOn) {
+  adapter({.max_connections = 1}).records()->create_table();
+  const std::string changes =
+      "insert into account select count(*), 10 from account; set work_mem = '5MB'; set synchronous_commit = "
+      "off; "
+      "set local synchronous_commit = on; set statement_timeout = '1h'; set search_path = nowhere; "
+      "set session authorization pg_monitor; set role pg_read_all_stats";
+  const auto changed = [&](const preparation& id) {
+    auto branch = begin_named(adapter(), "order", id);
+    work_of(*branch).exec(changes);
+    return branch;
+  };
+  const auto expect_restored = [&] {
+    EXPECT_EQ(
+        adapter()
+            .read("reading settings",
+                  "select concat_ws(' ', session_user, current_user, current_setting('synchronous_commit'), "
+                  "current_setting('statement_timeout'), current_setting('search_path'), "
+                  "current_setting('work_mem'))")
+            .rows.at(0)[0],
+        "vow vow on 0 \"$user\", public 5MB");
+  };
+  for (const char* inspected_then_predicted : {"a", "b"}) {
+    const auto branch = changed(preparation_of(inspected_then_predicted));
+    ASSERT_EQ(branch->prepare(), prepare_result::prepared);
+    expect_restored();
+    EXPECT_EQ(query("select owner from pg_prepared_xacts where database = current_database()"), "vow");
+    branch->commit();
+  }
+  const preparation one_phase{current_xid(), "c", 1};
+  changed(one_phase)->commit_one_phase(one_phase);
+  expect_restored();
+  adapter().records()->transact(one_phase, [&](void* handle, record::rows&) {
+    static_cast<pqxx::dbtransaction*>(handle)->exec(changes);
+  });
+  expect_restored();
+  const auto rogue = changed(preparation_of("d"));
+  work_of(*rogue).exec("commit; begin");
+  rogue->rollback();
+  expect_restored();
+}
+
+TEST_F(PoolOnPostgres, LeftoverStateDoesNotBlockOrHideRecords) {
+  record_store& records = *adapter({.max_connections = 1}).records();
+  records.create_table();
+  const auto commit = [&](const std::string& sql) {
+    const preparation id{current_xid(), "b", 1};
+    const auto branch = begin(id);
+    work_of(*branch).exec("insert into account select count(*), 10 from account; " + sql);
+    branch->commit_one_phase(id);
+    return id;
+  };
+  EXPECT_TRUE(
+      records.has_committed_branch(commit("create temporary table vow_branch (like vow_branch)").xid));
+  commit("set default_transaction_read_only = on");
+  const preparation id{current_xid(), "c", 1};
+  const auto add = [&] {
+    records.transact(id, [&](void*, record::rows& rows) {
+      EXPECT_TRUE(rows.add({id, record::kind::one_phase, {}, record::state::committed, {}}));
+    });
+  };
+  EXPECT_EQ(code_of(add), "VOW-5225");
+  EXPECT_EQ(code_of(add), "");
+}
+
+TEST_F(PoolOnPostgres, NewSessionOverridesSynchronousCommitOfServer) {
+  EXPECT_EQ(adapter()
+                .read("reading", "select source from pg_settings where name = 'synchronous_commit'")
+                .rows.at(0)[0],
+            "session");
+}
+
+TEST_F(PoolOnPostgres, StatementTimeoutDoesNotEndWaitForStandby) {
+  const preparation id = name_of(prepare(preparation_of("b"), 1, 10));
+  block_commits();
+  server impatient(connecting_to(dsn_ + " options=-cstatement_timeout=500"), {});
+  auto commit = std::async(std::launch::async, [&] { impatient.commit_prepared(id); });
+  const auto is_over = [&] { return commit.wait_for(milliseconds(0)) == std::future_status::ready; };
+  EXPECT_TRUE(eventually_true([&] { return is_over() || (prepared() == "0" && waits("SyncRep")); }));
+  EXPECT_FALSE(is_over());
+  set_standby("");
+  commit.get();
+}
+
+TEST_F(PoolOnPostgres, RecoveryLockOutlastsIdleTimeout) {
+  server owner(connecting_to(dsn_ + " options=-cidle_in_transaction_session_timeout=100"), {});
+  EXPECT_TRUE(owner.try_run_exclusive([&] {
+    EXPECT_TRUE(eventually_true([&] {
+      return query(
+                 "select count(*) from pg_stat_activity where datname = current_database() and state = "
+                 "'idle in transaction' and state_change < now() - interval '300 ms'") == "1";
+    }));
+  }));
+}
+
 // Covers temporary tables, listeners and cursors of work that is committed without being prepared.
 TEST_F(PoolOnPostgres, NothingLeaksFromACommitToTheNextBranch) {
-  adapter({.max_connections = 1}).records()->create_table();
+  adapter({.max_connections = 1, .reset_session = true}).records()->create_table();
   const std::string leftovers =
       "create temporary table t (a int); listen n; declare c cursor with hold for select 1; select "
       "pg_advisory_lock(3)";

@@ -56,7 +56,10 @@ class DoubtOnPostgres : public OnPostgres {
             .may_be_repeated = true};
   }
   std::unique_ptr<branch> active_branch(bool may_be_repeated = false) {
-    auto branch = may_be_repeated ? adapter().begin(request(1)) : begin(some_preparation);
+    // Repeatable requests are inspected before PREPARE; the others are predicted to write.
+    adapter().predictor().observe("order", true);
+    auto branch =
+        may_be_repeated ? adapter().begin(request(1)) : begin_named(adapter(), "order", some_preparation);
     work_of(*branch).exec("insert into account values (1, 10)");
     backend_ = work_of(*branch).exec("select pg_backend_pid()")[0][0].as<std::string>();
     socket_ = work_of(*branch).conn().sock();

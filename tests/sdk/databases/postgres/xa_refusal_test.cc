@@ -125,6 +125,7 @@ TEST_F(PrepareErrorOnPostgres, PreparedLimitIsRetryable) {
 }
 
 TEST_F(PrepareErrorOnPostgres, SessionLockEndsWithBranch) {
+  adapter({.reset_session = true});
   auto branch = begin(preparation_of("b"));
   work_of(*branch).exec("select pg_advisory_lock(7), pg_advisory_xact_lock(7)");
   work_of(*branch).exec("insert into account values (1, 10)");

@@ -22,6 +22,7 @@
 #include "tests/sdk/client/fixture.h"
 #include "tests/sdk/propagation/http/relay.h"
 #include "tests/sdk/propagation/registered_initiator.h"
+#include "tests/sdk/tracing/recording_tracer.h"
 #include "tests/support/free_ports.h"
 
 namespace vow::thrift {
@@ -120,14 +121,21 @@ class ThriftTest : public sdk::ClusterFixture {
 
   sdk::FakeStore order_store_;
   sdk::FakeStore account_store_;
-  client shop_{options("shop")};
-  client payments_{options("payments")};
+  const std::shared_ptr<sdk::RecordingTracer> tracer_ = std::make_shared<sdk::RecordingTracer>();
+  client shop_{sdk::traced(options("shop"), tracer_)};
+  client payments_{sdk::traced(options("payments"), tracer_)};
   sdk::FakeResource orders_{shop_, "orders-db", order_store_};
   sdk::FakeResource accounts_{payments_, "accounts-db", account_store_};
   std::atomic<int> payments_made_{0};
   Work work_ = [this](tx& txn, PayResponse& response) { pay(txn, response); };
   Server server_{std::make_shared<Handler>(*this)};
 };
+
+TEST_F(ThriftTest, PropagatesTraceContext) {
+  PaymentsClient payments = make_client(server_.port());
+  shop_.run("order", [&](tx& txn) { (void)order(txn, payments); });
+  EXPECT_THAT(tracer_->finished(), ::testing::Contains("transaction/attempt/serve: prepared"));
+}
 
 TEST_F(ThriftTest, BothServicesCommit) {
   PaymentsClient payments = make_client(server_.port());

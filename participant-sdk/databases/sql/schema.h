@@ -1,0 +1,66 @@
+// The tables that Vow keeps in an application's database. The adapters, `vow doctor --fix` and
+// `vow doctor --print-sql` all use these statements.
+#pragma once
+
+#include <array>
+#include <string_view>
+
+namespace vow::sql {
+
+struct table_schema {
+  std::string_view name;
+  std::string_view columns;     // separated by spaces
+  std::string_view privileges;  // that the application's user needs
+  std::string_view needed_by;
+  // Idempotent statements that create the table and its indexes.
+  std::string_view postgres;
+  std::string_view mysql;
+  std::string_view sqlite;
+};
+
+inline constexpr table_schema branch_schema{
+    .name = "vow_branch",
+    .columns = "xid branch nonce kind action state payload created_at deadline",
+    .privileges = "select, insert, update, delete",
+    .needed_by = "actions (tcc, hooks)",
+    .postgres =
+        "create table if not exists vow_branch (xid text not null, branch text not null, "
+        "nonce bigint not null, kind text not null, action text not null, state text not null, "
+        "payload bytea, created_at bigint not null, deadline bigint not null, "
+        "primary key (xid, branch)); "
+        "create index if not exists vow_branch_state on vow_branch (state, created_at)",
+    .mysql =
+        "CREATE TABLE IF NOT EXISTS vow_branch ("
+        "xid CHAR(40) CHARACTER SET ascii COLLATE ascii_bin NOT NULL, "
+        "branch VARCHAR(10) CHARACTER SET ascii COLLATE ascii_bin NOT NULL, "
+        "nonce BIGINT UNSIGNED NOT NULL, "
+        "kind VARCHAR(8) CHARACTER SET ascii COLLATE ascii_bin NOT NULL, "
+        "action VARCHAR(64) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NOT NULL, "
+        "state VARCHAR(10) CHARACTER SET ascii COLLATE ascii_bin NOT NULL, "
+        "payload LONGBLOB, created_at BIGINT NOT NULL, deadline BIGINT NOT NULL, "
+        "PRIMARY KEY (xid, branch), KEY vow_branch_state (state, created_at)) ENGINE=InnoDB",
+    .sqlite =
+        "CREATE TABLE IF NOT EXISTS main.vow_branch(xid TEXT NOT NULL, branch TEXT NOT NULL, "
+        "nonce INTEGER NOT NULL, kind TEXT NOT NULL, action TEXT NOT NULL, state TEXT NOT NULL, "
+        "payload BLOB, created_at INTEGER NOT NULL, deadline INTEGER NOT NULL, "
+        "PRIMARY KEY(xid, branch)); "
+        "CREATE UNIQUE INDEX IF NOT EXISTS main.vow_branch_one_prepared ON vow_branch(state) "
+        "WHERE state = 'prepared' AND kind = 'xa'; "
+        "CREATE INDEX IF NOT EXISTS main.vow_branch_state ON vow_branch(state, created_at)"};
+
+inline constexpr table_schema fence_schema{
+    .name = "vow_fence",
+    .columns = "name token",
+    .privileges = "select, insert, update",
+    .needed_by = "calls to fence()",
+    .postgres = "create table if not exists vow_fence (name text primary key, token bigint not null)",
+    // Names are VARBINARY so that no collation treats distinct names as equal.
+    .mysql =
+        "CREATE TABLE IF NOT EXISTS vow_fence (name VARBINARY(200) PRIMARY KEY, token BIGINT NOT NULL, "
+        "uses BIGINT NOT NULL DEFAULT 0) ENGINE=InnoDB",
+    .sqlite =
+        "CREATE TABLE IF NOT EXISTS main.vow_fence(name TEXT PRIMARY KEY NOT NULL, token INTEGER NOT NULL)"};
+
+inline constexpr std::array table_schemas{&branch_schema, &fence_schema};
+
+}  // namespace vow::sql

@@ -1,0 +1,102 @@
+/// @file
+/// The client side of a gRPC call within a transaction.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <functional>
+#include <string>
+#include <type_traits>
+#include <utility>
+
+#include <grpcpp/client_context.h>
+#include <grpcpp/support/status.h>
+
+#include "vow/call.h"
+#include "vow/error.h"
+#include "vow/grpc/metadata.h"
+#include "vow/retry.h"
+#include "vow/service.h"
+#include "vow/tx.h"
+
+namespace vow::grpc {
+
+/// Options for one call.
+struct call_options {
+  /// The time limit for each attempt, capped by the transaction's deadline.
+  std::chrono::milliseconds timeout{5'000};
+  vow::retry retry = service::default_retry;
+  /// Runs before each attempt, for example to add credentials or metadata to its context.
+  std::function<void(::grpc::ClientContext&)> configure{};
+};
+
+/// The call ended with a status other than OK.
+class bad_status : public rolled_back {
+ public:
+  /// Constructs the error from the call's status.
+  bad_status(details fields, ::grpc::Status received)
+      : rolled_back(std::move(fields)), status_(std::move(received)) {}
+  /// Returns the status of the call.
+  [[nodiscard]] const ::grpc::Status& status() const { return status_; }
+
+ private:
+  ::grpc::Status status_;
+};
+
+namespace detail {
+
+// Returns whether the status means that no response arrived. The service may have done the work.
+inline bool is_lost(const ::grpc::Status& status, const headers& trailers) {
+  const auto code = status.error_code();
+  return (code == ::grpc::UNAVAILABLE || code == ::grpc::DEADLINE_EXCEEDED) &&
+         !trailers.contains(retryable_key);
+}
+
+// Extracts the error from a response. Falls back to the status code if the service does not use Vow.
+inline service::error_response parse_error_response(const ::grpc::Status& status, headers trailers) {
+  const bool is_retryable =
+      trailers.contains(retryable_key)
+          ? trailers[retryable_key] == "true"
+          : status.error_code() == ::grpc::ABORTED || status.error_code() == ::grpc::RESOURCE_EXHAUSTED;
+  return {.code = trailers[code_key],
+          .message = "status " + std::to_string(status.error_code()) + ", " + status.error_message(),
+          .remedy = trailers[remedy_key],
+          .retryable = is_retryable};
+}
+
+}  // namespace detail
+
+/// Calls the unary `method` on a generated stub as part of the transaction and returns the response.
+///
+/// If the connection fails or an attempt times out, retries the call according to `options` until the
+/// transaction's deadline. In a Seata transaction, the call is not retried.
+///
+/// Throws bad_status if the service fails, and rolled_back if it does not respond; client::run() retries if
+/// the error is retryable.
+template <class Stub, class Owner, class Request, class Response>
+Response call(tx& txn, Stub& stub,
+              ::grpc::Status (Owner::*method)(::grpc::ClientContext*, const Request&, Response*),
+              const std::type_identity_t<Request>& request, const call_options& options = {}) {
+  vow::call outgoing = txn.call();
+  const std::string target = "the gRPC service for " + std::string(request.GetTypeName());
+  service::request_retrier retrier(txn, target, options.retry);
+  while (true) {
+    ::grpc::ClientContext context;  // A context serves only one attempt.
+    if (options.configure) options.configure(context);
+    context.set_deadline(std::chrono::system_clock::now() + std::min(retrier.time_left(), options.timeout));
+    for (const auto& [name, value] : outgoing.headers()) context.AddMetadata(name, value);
+    Response response;
+    const ::grpc::Status status = (stub.*method)(&context, request, &response);
+    const headers trailers = detail::to_headers(context.GetServerTrailingMetadata());
+    if (status.ok()) {
+      outgoing.complete(trailers);
+      return response;
+    }
+    if (!detail::is_lost(status, trailers))
+      throw bad_status(service::call_failure(txn, target, detail::parse_error_response(status, trailers)),
+                       status);
+    retrier.wait_before_retry(status.error_message());
+  }
+}
+
+}  // namespace vow::grpc

@@ -1,0 +1,17 @@
+// Compiles fmt's out-of-line functions into the SDK, because Debian has no static fmt library.
+#include <locale>
+
+#include <fmt/format-inl.h>
+
+namespace fmt {
+
+// The templates that fmt's other headers only declare.
+using namespace detail;
+template locale_ref::locale_ref(const std::locale&);
+template std::locale locale_ref::get<std::locale>() const;
+template thousands_sep_result<char> detail::thousands_sep_impl<char>(locale_ref);
+template char detail::decimal_point_impl<char>(locale_ref);
+template dragonbox::decimal_fp<float> detail::dragonbox::to_decimal(float) noexcept;
+template dragonbox::decimal_fp<double> detail::dragonbox::to_decimal(double) noexcept;
+
+}  // namespace fmt

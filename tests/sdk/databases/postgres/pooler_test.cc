@@ -1,0 +1,120 @@
+// Tests the adapter through PgBouncer in transaction mode.
+#include "participant-sdk/databases/postgres/check.h"
+#include "participant-sdk/support/scope_exit.h"
+#include "tests/sdk/databases/postgres/fixture.h"
+
+namespace vow::postgres {
+namespace {
+
+class ThroughPgBouncer : public OnPostgres {
+ protected:
+  [[nodiscard]] sql::connect_function pooled() const { return connecting_to(pooler_.dsn(dsn_)); }
+  static std::unique_ptr<branch> inserting(server& owner, int id) {
+    auto branch = begin_named(owner, "order", preparation_of("b" + std::to_string(id)));
+    work_of(*branch).exec("insert into account values (" + std::to_string(id) + ", 10)");
+    return branch;
+  }
+
+  const testing::PgBouncer pooler_{server_, 2};
+};
+
+TEST_F(ThroughPgBouncer, CommitsByDefaultAndLeavesNoState) {
+  const auto opened = open(pooled(), {.session_sql = "set local app.shop = '42'", .allow_non_durable = true});
+  auto& owner = static_cast<server&>(*opened);
+  for (const int id : {1, 3}) {
+    const auto first = inserting(owner, id), second = inserting(owner, id + 1);
+    for (branch* item : {first.get(), second.get()}) {
+      const auto row = work_of(*item).exec("select pg_backend_pid(), current_setting('app.shop')")[0];
+      EXPECT_EQ(item->session_id(), row[0].as<std::int64_t>())
+          << "deadlock detection needs the current backend";
+      EXPECT_EQ(row[1].as<std::string>(), "42");
+      work_of(*item).exec("set search_path = nowhere; set role pg_monitor");
+      ASSERT_EQ(item->prepare(), prepare_result::prepared);
+    }
+    first->commit();
+    owner.rollback_prepared(name_of(second));
+  }
+  EXPECT_EQ(balances(), "1=10 3=10");
+  pqxx::connection other(pooler_.dsn(dsn_));
+  EXPECT_EQ(run(other,
+                "select concat(current_user, current_setting('app.shop', true), count(*)) from account")[0][0]
+                .as<std::string>(),
+            "vow2");
+}
+
+TEST_F(ThroughPgBouncer, DoesNotSpreadAsynchronousCommitOfAnotherClient) {
+  const testing::PgBouncer one_backend(server_, 1);
+  pqxx::connection other(one_backend.dsn(dsn_));
+  run(other, "set synchronous_commit = off");
+  server owner(connecting_to(one_backend.dsn(dsn_)), {});
+  (void)owner.list_prepared();
+  run(other, "reset synchronous_commit");
+  ASSERT_EQ(inserting(owner, 1)->prepare(), prepare_result::prepared);
+  EXPECT_EQ(run(other, "show synchronous_commit")[0][0].as<std::string>(), "on");
+}
+
+TEST_F(ThroughPgBouncer, RejectsPhaseTwoConnectionsToAnotherDatabase) {
+  const auto code_with = [&](const std::string& dsn) {
+    const options opts{.allow_non_durable = true, .phase_two_connect = connecting_to(dsn)};
+    return code_of([&] { return open(pooled(), opts); });
+  };
+  EXPECT_EQ(code_with(dsn_), "");
+  EXPECT_EQ(code_with(server_.dsn(server_.new_database())), "VOW-5110");
+}
+
+TEST_F(ThroughPgBouncer, RecoveryLockIsExclusive) {
+  server one(pooled(), {}), other(pooled(), {});
+  for (int i = 0; i < 3; ++i) {
+    EXPECT_TRUE(one.try_run_exclusive([&] {
+      for (int attempt = 0; attempt < 3; ++attempt) EXPECT_FALSE(other.try_run_exclusive([] {}));
+    }));
+  }
+  EXPECT_EQ(query("select count(*) from pg_locks where locktype = 'advisory'"), "0");
+}
+
+TEST_F(ThroughPgBouncer, PhaseTwoRunsWhileWorkHoldsAllServerConnections) {
+  const testing::PgBouncer second_pool(server_, 2);
+  server owner(pooled(), {.phase_two_connect = connecting_to(second_pool.dsn(dsn_))});
+  const auto decided = inserting(owner, 1);
+  ASSERT_EQ(decided->prepare(), prepare_result::prepared);
+  const auto first = inserting(owner, 2), second = inserting(owner, 3);
+  EXPECT_EQ(owner.list_prepared().size(), 1u);
+  EXPECT_TRUE(owner.blocked_sessions({first->session_id()}, milliseconds(0)).empty());
+  decided->commit();
+  EXPECT_EQ(balances(), "1=10");
+}
+
+TEST_F(ThroughPgBouncer, CheckWarnsUnlessPhaseTwoHasItsOwnPool) {
+  const auto warnings = [&](const options& opts) {
+    return std::ranges::count_if(check(pooled(), opts), [](const finding& item) {
+      return item.code == "VOW-5121" && item.level == severity::warning;
+    });
+  };
+  EXPECT_EQ(warnings({}), 1);
+  EXPECT_EQ(warnings({.phase_two_connect = connecting()}), 0);
+}
+
+TEST_F(ThroughPgBouncer, WaitsForStandbyDespiteAsynchronousBackends) {
+  block_commits();
+  const sdk::ScopeExit unblock([&] { set_standby(""); });
+  query("set local synchronous_commit = off; alter database " + query("select current_database()") +
+        " set synchronous_commit = off");
+  server owner(pooled(), {});
+  // Each step blocks until the test cancels its wait for the standby.
+  const auto expect_wait = [&](const std::function<void()>& step) {
+    auto running_step = std::async(std::launch::async, step);
+    const auto is_over = [&] { return running_step.wait_for(milliseconds(0)) == std::future_status::ready; };
+    EXPECT_TRUE(eventually_true([&] { return waits("SyncRep") || is_over(); }) && !is_over());
+    query("select pg_cancel_backend(pid) from pg_stat_activity where wait_event = 'SyncRep'");
+    running_step.get();
+  };
+  const auto branch = inserting(owner, 1);
+  expect_wait([&] { EXPECT_EQ(branch->prepare(), prepare_result::prepared); });
+  expect_wait([&] { branch->commit(); });
+  EXPECT_EQ(balances(), "1=10");
+  pqxx::connection other(pooler_.dsn(dsn_));
+  EXPECT_EQ(run(other, "show synchronous_commit")[0][0].as<std::string>(), "off");
+}
+
+}  // namespace
+}  // namespace vow::postgres
