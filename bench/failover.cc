@@ -219,21 +219,6 @@ std::size_t count_lost(const ProcessCluster& processes, const std::vector<std::s
   return lost;
 }
 
-// Waits up to a minute for all decisions to finish. Returns the number left, or -1 if there is no leader.
-double count_unfinished(const ProcessCluster& processes) {
-  const auto end = Clock::now() + 60s;
-  double unfinished = -1;
-  while (Clock::now() < end) {
-    for (std::size_t i = 0; i < nodes; ++i) {
-      if (processes.metric(i, "vow_is_leader").value_or(0) != 1) continue;
-      unfinished = processes.metric(i, "vow_decisions_unfinished").value_or(-1);
-      if (unfinished == 0) return 0;
-    }
-    std::this_thread::sleep_for(100ms);
-  }
-  return unfinished;
-}
-
 int run(const Options& options) {
   ProcessCluster processes(options.dir, nodes);
   Run run;
@@ -258,7 +243,7 @@ int run(const Options& options) {
   std::this_thread::sleep_for(2s);
   run.stopping = true;
   for (std::thread& thread : initiators) thread.join();
-  const double unfinished = count_unfinished(processes);
+  const double unfinished = processes.count_unfinished();
   stop_participant = true;
   participant.join();
   const std::size_t lost = count_lost(processes, run.acknowledged);

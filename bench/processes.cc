@@ -65,10 +65,17 @@ void ProcessCluster::start(std::size_t index) {
   pids_[index] = spawn(args, log_file(index));
 }
 
-pid_t spawn(const std::vector<std::string>& args, const std::string& log) {
+pid_t fork_process(const std::function<void()>& body) {
   const pid_t pid = ::fork();
-  if (pid == 0) {
-    ::prctl(PR_SET_PDEATHSIG, SIGKILL);  // leave nothing running if the benchmark is interrupted
+  if (pid < 0) fatal("fork failed");
+  if (pid > 0) return pid;
+  ::prctl(PR_SET_PDEATHSIG, SIGKILL);  // leave nothing running if the benchmark is interrupted
+  body();
+  ::_exit(0);
+}
+
+pid_t spawn(const std::vector<std::string>& args, const std::string& log) {
+  return fork_process([&] {
     std::vector<char*> argv;
     for (const std::string& word : args) argv.push_back(const_cast<char*>(word.c_str()));
     argv.push_back(nullptr);
@@ -78,9 +85,7 @@ pid_t spawn(const std::vector<std::string>& args, const std::string& log) {
     ::closefrom(3);
     ::execvp(argv.front(), argv.data());
     ::_exit(127);
-  }
-  if (pid < 0) fatal("fork failed");
-  return pid;
+  });
 }
 
 void wait_until(const std::string& description, const std::function<bool()>& condition) {
@@ -88,6 +93,27 @@ void wait_until(const std::string& description, const std::function<bool()>& con
   for (; !condition(); std::this_thread::sleep_for(std::chrono::milliseconds(10)))
     if (std::chrono::steady_clock::now() > deadline)
       fatal("timed out after 2 minutes waiting until " + description);
+}
+
+std::vector<std::string> ProcessCluster::endpoints() const {
+  std::vector<std::string> addresses;
+  for (std::size_t i = 0; i < pids_.size(); ++i)
+    addresses.push_back(fmt::format("127.0.0.1:{}", client_port(i)));
+  return addresses;
+}
+
+double ProcessCluster::count_unfinished() const {
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::minutes(1);
+  double unfinished = -1;
+  while (std::chrono::steady_clock::now() < deadline) {
+    for (std::size_t i = 0; i < pids_.size(); ++i) {
+      if (metric(i, "vow_is_leader").value_or(0) != 1) continue;
+      unfinished = metric(i, "vow_decisions_unfinished").value_or(-1);
+      if (unfinished == 0) return 0;
+    }
+    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  }
+  return unfinished;
 }
 
 std::size_t ProcessCluster::leader() const {
@@ -119,6 +145,12 @@ std::optional<std::size_t> ProcessCluster::node_by_local_port(std::uint16_t port
 
 void ProcessCluster::signal(std::size_t index, int number) const {
   if (pids_[index] > 0) ::kill(pids_[index], number);
+}
+
+void ProcessCluster::suspend(std::size_t index) const {
+  if (pids_[index] <= 0) return;
+  ::kill(pids_[index], SIGSTOP);
+  ::waitpid(pids_[index], nullptr, WUNTRACED);
 }
 
 void ProcessCluster::kill(std::size_t index) {

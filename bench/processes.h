@@ -8,12 +8,22 @@
 #include <string>
 #include <vector>
 
+#include <sys/mman.h>
 #include <sys/types.h>
 
 #include "bench/credentials.h"
 
 namespace vow::bench {
 
+// Runs `body` in a child process that is killed when the calling thread exits.
+[[nodiscard]] pid_t fork_process(const std::function<void()>& body);
+// Returns an object that is shared with the processes forked later, and never destroyed.
+template <class T>
+[[nodiscard]] T& make_process_shared() {
+  void* const memory = ::mmap(nullptr, sizeof(T), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+  if (memory == MAP_FAILED) fatal("mmap failed");
+  return *new (memory) T;
+}
 // Starts a process that is killed when the calling thread exits. Its output is appended to the file `log`.
 [[nodiscard]] pid_t spawn(const std::vector<std::string>& args, const std::string& log);
 // Polls `condition`, and exits the benchmark if it is still false after two minutes.
@@ -36,12 +46,18 @@ class ProcessCluster {
   [[nodiscard]] std::uint16_t client_port(std::size_t index) const { return ports_[index]; }
   [[nodiscard]] std::uint16_t peer_port(std::size_t index) const { return ports_[pids_.size() + index]; }
   [[nodiscard]] std::uint16_t http_port(std::size_t index) const { return ports_[2 * pids_.size() + index]; }
+  // Returns the client addresses of all nodes.
+  [[nodiscard]] std::vector<std::string> endpoints() const;
   [[nodiscard]] std::string data_dir(std::size_t index) const { return dir_ + "/" + std::to_string(index); }
   [[nodiscard]] std::string log_file(std::size_t index) const { return data_dir(index) + ".log"; }
 
   void start(std::size_t index);
   void kill(std::size_t index);
   void signal(std::size_t index, int number) const;
+  // Sends SIGSTOP and waits until all threads of the node have stopped.
+  void suspend(std::size_t index) const;
+  // Waits up to a minute for all decisions to finish. Returns the number left, or -1 if there is no leader.
+  [[nodiscard]] double count_unfinished() const;
   // Waits for a leader and returns its index.
   [[nodiscard]] std::size_t leader() const;
   // Returns the node that owns the connection with this local port, if any. Thread-safe.

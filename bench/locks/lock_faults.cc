@@ -46,9 +46,7 @@ class Cluster {
 
   [[nodiscard]] client_options options(std::chrono::milliseconds lease) const {
     client_options result;
-    result.endpoints.clear();
-    for (std::size_t index = 0; index < size; ++index)
-      result.endpoints.push_back(fmt::format("127.0.0.1:{}", nodes->client_port(index)));
+    result.endpoints = nodes->endpoints();
     result.lease_ttl = lease;
     result.call_timeout = std::min<std::chrono::milliseconds>(lease / 2, 2s);
     return result;

@@ -8,8 +8,6 @@
 #include <random>
 #include <thread>
 
-#include <sys/mman.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 
 #include "bench/options.h"
@@ -65,17 +63,9 @@ std::string pause_holders(const char* name, std::uint16_t coordinator, std::size
   const Database database;
   database.outside("create table counted (n int, token bigint)");
   if (std::is_same_v<Database, sdk::InSqlite>) database.outside("pragma journal_mode = wal");
-  SharedState& shared =
-      *new (::mmap(nullptr, sizeof(SharedState), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0))
-          SharedState;
+  auto& shared = make_process_shared<SharedState>();
   std::array<pid_t, 2> workers{};
-  for (pid_t& pid : workers) {
-    if ((pid = ::fork()) < 0) fatal("fork failed");
-    if (pid > 0) continue;
-    ::prctl(PR_SET_PDEATHSIG, SIGKILL);
-    run_worker(database, coordinator, shared);
-    ::_exit(0);
-  }
+  for (pid_t& pid : workers) pid = fork_process([&] { run_worker(database, coordinator, shared); });
 
   // A holder paused inside a transaction blocks its successor and is not fenced, so extra pauses may be
   // needed.

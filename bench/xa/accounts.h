@@ -1,14 +1,15 @@
-// A database of accounts on which Vow and a baseline run the same work.
+// A database of accounts on which Vow and the floor run the same work.
 //
-// The baseline is hand-written two-phase commit without a coordinator: the same statement on the same server,
-// one connection per thread, and no unnecessary round trips. It does not recover from a crash between its two
-// commits.
+// The floor is hand-written two-phase commit without a coordinator: the same statement through the same driver on the
+// same server, one connection per thread, and four round trips per branch.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <string>
+
+#include "bench/options.h"
 
 #include "vow/client.h"
 #include "vow/tx.h"
@@ -22,21 +23,27 @@ inline constexpr std::size_t max_accounts = 64'000;
 struct DatabaseUsage {
   double cpu_s = 0;  // server CPU time; 0 for an embedded database
   std::uint64_t syncs = 0;
+  std::uint64_t statements = 0;  // 0 if traffic.h counts them, and for an embedded database
 };
 
-// One branch of a baseline transaction, with its own connection. Not thread-safe.
+// One branch of a floor transaction, with its own connection. Not thread-safe.
 class BareBranch {
  public:
   virtual ~BareBranch() = default;
   virtual void work(std::size_t account, int amount) = 0;
-  virtual void prepare() = 0;
-  virtual void commit() = 0;
+  // Send a request without waiting, so that both databases can execute theirs in parallel.
+  virtual void send_prepare() = 0;
+  virtual void send_commit() = 0;
+  // Waits for the response to the pending request, if any. Throws if the request failed.
+  virtual void wait() = 0;
 };
 
 class Accounts {
  public:
   virtual ~Accounts() = default;
 
+  // Returns true if the database has no server. It then cannot prepare, and sum() and prepared() require leave().
+  [[nodiscard]] virtual bool is_embedded() const { return false; }
   [[nodiscard]] virtual std::unique_ptr<BareBranch> connect() = 0;
   // Registers the database as a resource. Until leave(), work() may be called from as many threads as were
   // passed to the constructor.
@@ -50,5 +57,16 @@ class Accounts {
   // Returns the number of currently prepared transactions.
   [[nodiscard]] virtual std::size_t prepared() = 0;
 };
+
+// Exits with an error unless exactly `transfers` units have moved between the databases and no branch is prepared.
+inline void verify_transfers(Accounts& from, Accounts& to, std::int64_t transfers) {
+  if (const std::size_t prepared = from.prepared() + to.prepared(); prepared != 0)
+    fatal(fmt::format("{} branches are left prepared", prepared));
+  const std::int64_t debited = -from.sum();
+  const std::int64_t credited = to.sum();
+  if (transfers == 0 || debited != transfers || credited != transfers)
+    fatal(fmt::format("{} transfers committed, but {} were debited and {} credited", transfers, debited,
+                      credited));
+}
 
 }  // namespace vow::bench

@@ -1,10 +1,13 @@
 #include "bench/xa/accounts_mariadb.h"
 
 #include <optional>
+#include <stdexcept>
+#include <utility>
 
 #include <fmt/format.h>
 
 #include "bench/xa/server_cpu.h"
+#include "bench/xa/traffic.h"
 #include "tests/support/mysql_server.h"
 
 #include "vow/mysql.h"
@@ -19,7 +22,9 @@ std::string update_sql(std::size_t account, int amount) {
 class BareOnMariadb : public BareBranch {
  public:
   BareOnMariadb(MYSQL* connection, std::size_t index)
-      : connection_(connection), name_(fmt::format("'bare-{}'", index)) {}
+      : connection_(connection), name_(fmt::format("'bare-{}'", index)) {
+    check(::mysql_set_server_option(connection_, MYSQL_OPTION_MULTI_STATEMENTS_ON) == 0);
+  }
   ~BareOnMariadb() override { ::mysql_close(connection_); }
   BareOnMariadb(const BareOnMariadb&) = delete;
   BareOnMariadb& operator=(const BareOnMariadb&) = delete;
@@ -28,15 +33,26 @@ class BareOnMariadb : public BareBranch {
     mysql::run(connection_, "XA START " + name_);
     mysql::run(connection_, update_sql(account, amount));
   }
-  void prepare() override {
-    mysql::run(connection_, "XA END " + name_);
-    mysql::run(connection_, "XA PREPARE " + name_);
+  void send_prepare() override { send_request("XA END " + name_ + "; XA PREPARE " + name_); }
+  void send_commit() override { send_request("XA COMMIT " + name_); }
+  void wait() override {
+    if (!std::exchange(is_pending_, false)) return;
+    check(::mysql_read_query_result(connection_) == 0);
+    while (::mysql_more_results(connection_)) check(::mysql_next_result(connection_) == 0);
   }
-  void commit() override { mysql::run(connection_, "XA COMMIT " + name_); }
 
  private:
+  void send_request(const std::string& sql) {
+    check(::mysql_send_query(connection_, sql.data(), sql.size()) == 0);
+    is_pending_ = true;
+  }
+  void check(bool succeeded) const {
+    if (!succeeded) throw std::runtime_error(::mysql_error(connection_));
+  }
+
   MYSQL* const connection_;
   const std::string name_;
+  bool is_pending_ = false;
 };
 
 class MariadbAccounts : public Accounts {
@@ -45,11 +61,13 @@ class MariadbAccounts : public Accounts {
       : threads_(threads),
         server_({.innodb_flush_log_at_trx_commit = 1,
                  .arguments = {"--innodb-buffer-pool-size=256M", log_size,
-                               "--max-connections=" + std::to_string(4 * threads + 50)}}) {
+                               "--max-connections=" + std::to_string(4 * threads + 50)},
+                 .data = testing::TemporaryDirectory::Location::temporary_files}) {
     parameters_.socket = server_.socket();
     parameters_.user = "root";
     parameters_.database = server_.new_database();
     const mysql::connection connection(mysql::connect_to(parameters_)());
+    watch_database(::mysql_get_socket(connection.get()), Protocol::mysql);
     mysql::run(connection.get(), "CREATE TABLE account (id INT PRIMARY KEY, balance BIGINT NOT NULL)");
     mysql::run(connection.get(), "INSERT INTO account VALUES (0, 0)");
     for (std::size_t rows = 1; rows < max_accounts; rows *= 2) {
@@ -74,13 +92,15 @@ class MariadbAccounts : public Accounts {
 
   DatabaseUsage usage() override {
     // Counts all InnoDB syncs, because MariaDB 10.8 and later have no separate counter for the log.
-    const auto row = query("SHOW GLOBAL STATUS LIKE 'Innodb_data_fsyncs'");
-    return {server_cpu_seconds(server_.process()), std::stoull(row.at(0).at(1))};
+    return {server_cpu_seconds(server_.process()), status("Innodb_data_fsyncs"), status("Queries")};
   }
   std::int64_t sum() override { return std::stoll(query("SELECT SUM(balance) FROM account").at(0).at(0)); }
   std::size_t prepared() override { return query("XA RECOVER").size(); }
 
  private:
+  std::uint64_t status(const std::string& name) {
+    return std::stoull(query("SHOW GLOBAL STATUS LIKE '" + name + "'").at(0).at(1));
+  }
   mysql::rows query(const std::string& sql) {
     const mysql::connection connection(mysql::connect_to(parameters_)());
     return mysql::run(connection.get(), sql);
@@ -89,8 +109,7 @@ class MariadbAccounts : public Accounts {
   static inline const std::string log_size =
       testing::MysqlServer::is_mariadb() ? "--innodb-log-file-size=512M" : "--innodb-redo-log-capacity=512M";
   const std::size_t threads_;
-  testing::MysqlServer server_{
-      {.arguments = {}, .data = testing::TemporaryDirectory::Location::temporary_files}};
+  testing::MysqlServer server_;
   mysql::parameters parameters_;
   std::size_t connections_ = 0;
   std::optional<mysql::resource> resource_;

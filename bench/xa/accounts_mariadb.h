@@ -1,5 +1,5 @@
-// Accounts on a private, durable (innodb_flush_log_at_trx_commit = 1) MariaDB server, or MySQL if VOW_MYSQLD
-// is set.
+// Accounts on a private, durable (innodb_flush_log_at_trx_commit = 1) MariaDB server with its data on disk, or MySQL
+// if VOW_MYSQLD is set.
 #pragma once
 
 #include <memory>

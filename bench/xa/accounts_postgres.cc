@@ -7,6 +7,7 @@
 #include <pqxx/pqxx>
 
 #include "bench/xa/server_cpu.h"
+#include "bench/xa/traffic.h"
 #include "tests/support/postgres_server.h"
 
 #include "vow/postgres.h"
@@ -30,12 +31,17 @@ class BareOnPostgres : public BareBranch {
     direct_.exec("begin");
     direct_.exec_prepared("move", amount, account);
   }
-  void prepare() override { direct_.exec("prepare transaction '" + name_ + "'"); }
-  void commit() override { direct_.exec("commit prepared '" + name_ + "'"); }
+  void send_prepare() override { pending_.emplace(direct_).insert("prepare transaction '" + name_ + "'"); }
+  void send_commit() override { pending_.emplace(direct_).insert("commit prepared '" + name_ + "'"); }
+  void wait() override {
+    if (pending_) pending_->retrieve();
+    pending_.reset();
+  }
 
  private:
   const std::unique_ptr<pqxx::connection> connection_;
   pqxx::nontransaction direct_{*connection_};
+  std::optional<pqxx::pipeline> pending_;
   const std::string name_;
 };
 
@@ -44,12 +50,15 @@ class PostgresAccounts : public Accounts {
   explicit PostgresAccounts(std::size_t threads)
       : threads_(threads),
         server_({.max_prepared = static_cast<std::uint32_t>(4 * threads + 50),
+                 .fsync = true,
                  .extra_settings = {{"max_connections", std::to_string(4 * threads + 50)},
                                     {"synchronous_commit", "on"},
                                     {"shared_buffers", "256MB"},
-                                    {"max_wal_size", "4GB"}}}),
+                                    {"max_wal_size", "4GB"}},
+                 .data = testing::TemporaryDirectory::Location::temporary_files}),
         dsn_(server_.dsn(server_.new_database())) {
     pqxx::connection connection(dsn_);
+    watch_database(connection.sock(), Protocol::postgres);
     pqxx::nontransaction direct(connection);
     direct.exec(
         "create table account (id int primary key, balance bigint not null) with (fillfactor = 50);"
@@ -88,7 +97,7 @@ class PostgresAccounts : public Accounts {
   }
 
   const std::size_t threads_;
-  testing::PostgresServer server_{{.data = testing::TemporaryDirectory::Location::temporary_files}};
+  testing::PostgresServer server_;
   const std::string dsn_;
   std::atomic<std::size_t> connections_{0};
   std::optional<postgres::resource> resource_;

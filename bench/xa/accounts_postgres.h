@@ -1,4 +1,4 @@
-// Accounts on a private, durable (fsync and synchronous_commit on) PostgreSQL server.
+// Accounts on a private, durable (fsync and synchronous_commit on) PostgreSQL server with its data on disk.
 #pragma once
 
 #include <memory>

@@ -15,7 +15,7 @@
 namespace vow::bench {
 namespace {
 
-// The baseline's single connection, with prepared statements.
+// The floor's single connection, with prepared statements.
 class BareConnection {
  public:
   BareConnection(const std::string& path, const char* vfs) {
@@ -84,8 +84,9 @@ class BareOnSqlite : public BareBranch {
  public:
   explicit BareOnSqlite(BareConnection& connection) : connection_(connection) {}
   void work(std::size_t account, int amount) override { connection_.transfer(account, amount); }
-  void prepare() override {}
-  void commit() override {}
+  void send_prepare() override {}
+  void send_commit() override {}
+  void wait() override {}
 
  private:
   BareConnection& connection_;
@@ -95,6 +96,7 @@ class SqliteAccounts : public Accounts {
  public:
   SqliteAccounts() { (void)query_vow_file("SELECT 1"); }
 
+  bool is_embedded() const override { return true; }
   std::unique_ptr<BareBranch> connect() override { return std::make_unique<BareOnSqlite>(bare_); }
   void serve(client& sdk_client, const std::string& name) override {
     sqlite::options options;

@@ -1,7 +1,7 @@
 // Accounts in a SQLite file: WAL, synchronous = FULL.
 //
-// SQLite has no prepared state, so the baseline commits two independent local transactions. Unlike Vow it is
-// not atomic; it is only a lower bound for durable writes to two files. Each side uses a single connection.
+// SQLite has no prepared state, so the floor commits two independent local transactions, without a decision record.
+// Unlike Vow it is not atomic; it is only a lower bound for durable writes to two files. Each side uses one connection.
 #pragma once
 
 #include <memory>

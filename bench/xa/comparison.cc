@@ -60,15 +60,18 @@ Measured measure(const Side& side, std::size_t threads, milliseconds warm_up, mi
     running.emplace_back([&interval, &latencies, i] { latencies[i] = repeat(interval, i); });
   std::this_thread::sleep_for(warm_up);
   Measured measured;
-  measured.before = side.usage();
+  // Both readings of the usage are taken under load, so that each counter is read with the same delay.
   const auto begin = Clock::now();
   interval.phase = Phase::measured;
-  std::this_thread::sleep_for(length);
-  interval.phase = Phase::finished;
+  measured.before = side.usage();
+  std::this_thread::sleep_until(begin + length);
+  measured.done = interval.done;
   const std::chrono::duration<double> seconds = Clock::now() - begin;
   measured.after = side.usage();
+  interval.phase = Phase::finished;
   for (std::thread& thread : running) thread.join();
-  measured.done = interval.done;
+  side.verify();
+  if (measured.done == 0) fatal("no transaction committed within an interval; increase --seconds");
   measured.per_second = static_cast<double>(measured.done) / seconds.count();
   for (const Latencies& samples : latencies) measured.latencies.merge(samples);
   return measured;
@@ -99,40 +102,37 @@ std::vector<double> ratios(const std::vector<double>& numerators, const std::vec
 
 }  // namespace
 
-ComparisonResult compare(const Side& vow_side, const Side& bare, std::size_t threads, std::size_t rounds,
-                         milliseconds interval) {
+ComparisonResult compare(const Side& vow_side, const Side& floor_side, std::size_t threads,
+                         std::size_t rounds, milliseconds interval) {
   Samples vow_samples;
-  Samples bare_samples;
+  Samples floor_samples;
   const auto take = [&](const Side& side, Samples& samples) {
-    samples.add(measure(side, threads, interval / 10, interval - interval / 10));
+    const Side unobserved{side.transact, [] { return Usage(); }, side.verify};
+    samples.add(measure(unobserved, threads, interval / 10, interval - interval / 10));
   };
   for (std::size_t i = 0; i < rounds; ++i) {
     const bool vow_first = i % 2 == 0;
     if (vow_first) take(vow_side, vow_samples);
-    take(bare, bare_samples);
+    take(floor_side, floor_samples);
     if (!vow_first) take(vow_side, vow_samples);
   }
-  const std::vector<double> result = ratios(vow_samples.per_second, bare_samples.per_second);
+  const std::vector<double> result = ratios(vow_samples.per_second, floor_samples.per_second);
   return {vow_samples.stats(),
-          bare_samples.stats(),
+          floor_samples.stats(),
           median(result),
-          median(ratios(vow_samples.p50, bare_samples.p50)),
+          median(ratios(vow_samples.p50, floor_samples.p50)),
           *std::min_element(result.begin(), result.end()),
           *std::max_element(result.begin(), result.end())};
 }
 
 // PostgreSQL reports a session's syncs about a second late. After a long enough warm-up, the syncs carried
 // into the measurement make up for those missed at its end.
-Cost measure_cost(const Side& side, std::size_t threads, milliseconds length) {
+Usage measure_cost(const Side& side, std::size_t threads, milliseconds length) {
   const Measured result = measure(side, threads, std::max(length / 3, milliseconds(1'500)), length);
-  const auto per_transaction = [&](double total) { return total / static_cast<double>(result.done); };
-  const auto syncs = [&](std::uint64_t after, std::uint64_t before) {
-    return per_transaction(static_cast<double>(after - before));
-  };
-  return {per_transaction((result.after.local_s - result.before.local_s) * 1e6),
-          per_transaction((result.after.servers_s - result.before.servers_s) * 1e6),
-          syncs(result.after.database_syncs, result.before.database_syncs),
-          syncs(result.after.coordinator_syncs, result.before.coordinator_syncs)};
+  Usage cost = result.after;
+  for (std::size_t i = 0; i < cost.size(); ++i)
+    cost[i].second = (cost[i].second - result.before[i].second) / static_cast<double>(result.done);
+  return cost;
 }
 
 }  // namespace vow::bench

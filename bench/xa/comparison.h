@@ -5,25 +5,24 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <string>
+#include <utility>
+#include <vector>
 
 #include "bench/commit_load.h"
 
 namespace vow::bench {
 
-// Cumulative CPU time and sync counts.
-struct Usage {
-  double local_s = 0;
-  double servers_s = 0;
-  std::uint64_t database_syncs = 0;
-  std::uint64_t coordinator_syncs = 0;
-};
+// Named counters, such as CPU time and round trips, in the order in which they are reported.
+using Usage = std::vector<std::pair<std::string, double>>;
 
-// Runs a thread's transaction number `index` and returns once it has committed.
+// Runs a thread's transaction number `index` and returns once both databases have committed it.
 using Transactions = std::function<void(std::size_t thread, std::uint64_t index)>;
 
 struct Side {
   Transactions transact;
-  std::function<Usage()> usage;
+  std::function<Usage()> usage;  // returns cumulative values
+  std::function<void()> verify;  // called after each interval, when no transaction is running
 };
 
 struct Stats {
@@ -35,7 +34,7 @@ struct Stats {
 
 struct ComparisonResult {
   Stats with_vow;
-  Stats bare;
+  Stats floor;
   double ratio = 0;  // median throughput ratio over all rounds
   double p50_ratio = 0;
   double lowest = 0;  // range of the ratios
@@ -43,16 +42,10 @@ struct ComparisonResult {
 };
 
 // Measures both sides in each round, alternating which runs first.
-[[nodiscard]] ComparisonResult compare(const Side& vow_side, const Side& bare, std::size_t threads,
+[[nodiscard]] ComparisonResult compare(const Side& vow_side, const Side& floor_side, std::size_t threads,
                                        std::size_t rounds, std::chrono::milliseconds interval);
 
-// The cost per transaction.
-struct Cost {
-  double local_us = 0;
-  double servers_us = 0;
-  double database_syncs = 0;
-  double coordinator_syncs = 0;
-};
-[[nodiscard]] Cost measure_cost(const Side& side, std::size_t threads, std::chrono::milliseconds length);
+// Returns the usage per transaction.
+[[nodiscard]] Usage measure_cost(const Side& side, std::size_t threads, std::chrono::milliseconds length);
 
 }  // namespace vow::bench

@@ -1,15 +1,19 @@
 #include "bench/xa/two_branches.h"
 
+#include <atomic>
+#include <random>
 #include <string_view>
-#include <utility>
-#include <vector>
 
 #include <fmt/format.h>
+#include <linux/magic.h>
+#include <sys/vfs.h>
 
 #include "bench/options.h"
+#include "bench/processes.h"
 #include "bench/xa/comparison.h"
+#include "bench/xa/floor.h"
 #include "bench/xa/server_cpu.h"
-#include "tests/support/in_process_cluster.h"
+#include "bench/xa/traffic.h"
 #include "tests/support/temporary_directory.h"
 
 namespace vow::bench {
@@ -17,161 +21,182 @@ namespace {
 
 using std::chrono::milliseconds;
 
-constexpr std::size_t rounds = 7;
+constexpr std::size_t hot_accounts = 8;
 
-// The coordinator and databases whose resource usage is measured.
+enum class Rows : std::uint8_t { disjoint, hot };
+
+// Both implementations of a transfer, on the same databases.
 class Environment {
  public:
-  Environment(Accounts& from, Accounts& to) : from_(from), to_(to) {}
+  Environment(const TwoBranchesOptions& options, Accounts& from, Accounts& to)
+      : threads_(options.threads),
+        from_(from),
+        to_(to),
+        floor_(from, to, options.threads, dir_.path(), options.is_floor_parallel) {
+    from_.serve(client_, "from");
+    to_.serve(client_, "to");
+  }
 
-  [[nodiscard]] client_options client() {
+  [[nodiscard]] Side vow_side(Rows rows) {
+    return side(rows, [this](std::size_t, std::size_t id) {
+      client_.run("transfer", [&](tx& txn) {
+        from_.work(txn, id, -1);
+        to_.work(txn, id, 1);
+      });
+    });
+  }
+  [[nodiscard]] Side floor_side(Rows rows) {
+    return side(rows, [this](std::size_t thread, std::size_t id) { floor_.transfer(thread, id); });
+  }
+
+  [[nodiscard]] bool is_on_disk() const {
+    struct statfs file_system {};
+    return ::statfs(dir_.path().c_str(), &file_system) == 0 && file_system.f_type != TMPFS_MAGIC;
+  }
+  void finish() {
+    if (coordinator_.count_unfinished() != 0) fatal("the coordinator has unfinished decisions");
+    from_.leave();
+    to_.leave();
+    verify_transfers(from_, to_, transfers_);
+  }
+
+ private:
+  [[nodiscard]] client_options connection_options() const {
+    watch_coordinator(coordinator_.client_port(coordinator_.leader()));
     client_options options;
-    options.endpoints = cluster_.addresses();
+    options.endpoints = coordinator_.endpoints();
     options.log = [](log_level level, std::string_view message) {
       if (level == log_level::warning || level == log_level::error) fmt::print(stderr, "{}\n", message);
     };
     return options;
   }
-  [[nodiscard]] Usage used() {
-    const DatabaseUsage first = from_.usage();
-    const DatabaseUsage second = to_.usage();
-    return {.local_s = cpu_seconds(),
-            .servers_s = first.cpu_s + second.cpu_s,
-            .database_syncs = first.syncs + second.syncs,
-            .coordinator_syncs = cluster_.stats().log_syncs};
+
+  [[nodiscard]] std::size_t account(Rows rows, std::size_t thread, std::uint64_t index) const {
+    // Each interval has new threads, so both sides draw the same sequences.
+    thread_local std::mt19937_64 generator(thread);
+    if (rows == Rows::hot) return generator() % hot_accounts;
+    const std::size_t per_thread = max_accounts / threads_;
+    return thread * per_thread + index * 7'919 % per_thread;
   }
 
- private:
+  [[nodiscard]] Side side(Rows rows,
+                          const std::function<void(std::size_t thread, std::size_t id)>& transfer) {
+    return {.transact =
+                [this, rows, transfer](std::size_t thread, std::uint64_t index) {
+                  transfer(thread, account(rows, thread, index));
+                  ++transfers_;
+                },
+            .usage = [this] { return used(); },
+            .verify =
+                [this] {
+                  if (!from_.is_embedded()) verify_transfers(from_, to_, transfers_);
+                }};
+  }
+
+  [[nodiscard]] Usage used() {
+    const Traffic traffic = observed_traffic();
+    const double client_s = cpu_seconds();
+    const double coordinator_s = coordinator_.cpu_seconds(0);
+    const auto floor_records = static_cast<double>(floor_.log_records());
+    const double records = coordinator_.metric(0, "vow_records_applied_total").value();
+    const double votes = coordinator_.metric(0, "vow_votes_total").value();
+    const DatabaseUsage first = from_.usage();
+    const DatabaseUsage second = to_.usage();
+    return {{"database_round_trips", static_cast<double>(traffic.database_round_trips)},
+            {"database_statements",
+             static_cast<double>(traffic.postgres_statements + first.statements + second.statements)},
+            {"database_syncs", static_cast<double>(first.syncs + second.syncs)},
+            {"coordinator_round_trips", static_cast<double>(traffic.coordinator_round_trips)},
+            {"coordinator_votes", votes},
+            {"log_records", records + floor_records},
+            {"database_cpu_us", (first.cpu_s + second.cpu_s) * 1e6},
+            {"client_cpu_us", client_s * 1e6},
+            {"coordinator_cpu_us", coordinator_s * 1e6}};
+  }
+
+  const std::size_t threads_;
   Accounts& from_;
   Accounts& to_;
   const testing::TemporaryDirectory dir_;
-  testing::InProcessCluster cluster_{1, dir_.path()};
+  const ProcessCluster coordinator_{dir_.path(), 1};
+  client client_{connection_options()};
+  Floor floor_;
+  std::atomic<std::int64_t> transfers_{0};
 };
 
-// Returns one of the thread's own accounts, a different one each time.
-std::size_t account(std::size_t thread, std::size_t threads, std::uint64_t index) {
-  const std::size_t per_thread = max_accounts / threads;
-  return thread * per_thread + index * 7'919 % per_thread;
-}
-
-Transactions vow_transactions(client& sdk_client, Accounts& from, Accounts& to, std::size_t threads) {
-  return [&sdk_client, &from, &to, threads](std::size_t thread, std::uint64_t index) {
-    const std::size_t id = account(thread, threads, index);
-    sdk_client.run("transfer", [&](tx& txn) {
-      from.work(txn, id, -1);
-      to.work(txn, id, 1);
-    });
-  };
-}
-
-class BareThreads {
- public:
-  BareThreads(Accounts& from, Accounts& to, std::size_t threads) : threads_(threads) {
-    for (std::size_t i = 0; i < threads; ++i) branches_.emplace_back(from.connect(), to.connect());
-  }
-  [[nodiscard]] Transactions transactions() {
-    return [this](std::size_t thread, std::uint64_t index) {
-      auto& [debit, credit] = branches_[thread];
-      const std::size_t id = account(thread, threads_, index);
-      debit->work(id, -1);
-      credit->work(id, 1);
-      debit->prepare();
-      credit->prepare();
-      debit->commit();
-      credit->commit();
-    };
-  }
-
- private:
-  const std::size_t threads_;
-  std::vector<std::pair<std::unique_ptr<BareBranch>, std::unique_ptr<BareBranch>>> branches_;
-};
-
-void print(const std::string& label, double vow, double bare, double ratio) {
-  fmt::print("{:<44}{:>11.1f}{:>11.1f}{:>9.3f}\n", label, vow, bare, ratio);
+// Prints a row of the table, and returns both values as JSON members.
+std::string report(const std::string& prefix, const std::string& name, double with_vow, double with_floor) {
+  fmt::print("  {:<32}{:>12.2f}{:>12.2f}\n", name, with_vow, with_floor);
   std::fflush(stdout);
+  return fmt::format(R"(,"{0}{1}":{2:.2f},"{0}floor_{1}":{3:.2f})", prefix, name, with_vow, with_floor);
 }
 
-void print(std::size_t threads, const ComparisonResult& v) {
-  const std::string label = threads == 1 ? "1 thread" : fmt::format("{} threads", threads);
-  fmt::print("{}: {} rounds, throughput ratio {:.3f} to {:.3f}\n", label, rounds, v.lowest, v.highest);
-  print(label + ", transactions/s", v.with_vow.per_second, v.bare.per_second, v.ratio);
-  print(label + ", p50 (us)", v.with_vow.p50, v.bare.p50, v.p50_ratio);
-  print(label + ", p99 (us)", v.with_vow.p99, v.bare.p99, v.with_vow.p99 / v.bare.p99);
-  print(label + ", p99.9 (us)", v.with_vow.p999, v.bare.p999, v.with_vow.p999 / v.bare.p999);
+std::string report(const std::string& prefix, const ComparisonResult& result) {
+  fmt::print("  ratio to the floor: {:.3f} ({:.3f} to {:.3f})\n", result.ratio, result.lowest,
+             result.highest);
+  std::string json = fmt::format(R"(,"{0}ratio_to_floor":{1:.4f},"{0}p50_ratio":{2:.4f})", prefix,
+                                 result.ratio, result.p50_ratio);
+  json += report(prefix, "throughput_per_s", result.with_vow.per_second, result.floor.per_second);
+  json += report(prefix, "p50_us", result.with_vow.p50, result.floor.p50);
+  json += report(prefix, "p99_us", result.with_vow.p99, result.floor.p99);
+  json += report(prefix, "p999_us", result.with_vow.p999, result.floor.p999);
+  return json;
 }
 
-void print(const Cost& vow_cost, const Cost& bare) {
-  const auto line = [](const std::string& label, double first, double second) {
-    print(label, first, second, second > 0 ? first / second : 0);
-  };
-  line("CPU, clients and coordinator (us)", vow_cost.local_us, bare.local_us);
-  line("CPU, database servers (us)", vow_cost.servers_us, bare.servers_us);
-  line("database syncs", vow_cost.database_syncs, bare.database_syncs);
-  line("coordinator syncs", vow_cost.coordinator_syncs, bare.coordinator_syncs);
-}
+struct Variant {
+  const char* title;
+  const char* prefix;  // of the JSON members
+  Rows rows;
+  std::size_t threads;
+  milliseconds throughput_time;  // for all rounds of both sides
+  milliseconds cost_time;        // for each side; zero omits the cost
+};
 
-std::string json(const Stats& stats, const std::string& prefix) {
-  return fmt::format(
-      "\"{0}throughput_per_s\":{1:.0f},\"{0}p50_us\":{2:.0f},\"{0}p99_us\":{3:.0f},\"{0}p999_us\":{4:.0f}",
-      prefix, stats.per_second, stats.p50, stats.p99, stats.p999);
-}
-std::string json(const ComparisonResult& v) {
-  return fmt::format("{},{},\"ratio\":{:.4f},\"p50_ratio\":{:.4f}", json(v.with_vow, ""),
-                     json(v.bare, "bare_"), v.ratio, v.p50_ratio);
-}
-std::string json(const Cost& cost, const std::string& prefix) {
-  return fmt::format("\"{0}cpu_us_per_tx\":{1:.1f},\"{0}fsyncs_per_tx\":{2:.3f}", prefix,
-                     cost.local_us + cost.servers_us, cost.database_syncs + cost.coordinator_syncs);
-}
-
-void verify_databases(Accounts& from, Accounts& to) {
-  const std::int64_t sum = from.sum() + to.sum();
-  const std::size_t prepared = from.prepared() + to.prepared();
-  if (sum != 0 || from.sum() == 0) fatal(fmt::format("balances sum to {}, or no transfer committed", sum));
-  if (prepared != 0) fatal(fmt::format("{} branches are left prepared", prepared));
+// Measures a variant and returns its JSON members.
+std::string run_variant(Environment& environment, const Variant& variant, std::size_t rounds) {
+  fmt::print("{:<34}{:>12}{:>12}\n", variant.title, "Vow", "floor");
+  const Side vow_side = environment.vow_side(variant.rows);
+  const Side floor_side = environment.floor_side(variant.rows);
+  const milliseconds interval = variant.throughput_time / static_cast<std::int64_t>(2 * rounds);
+  std::string json = report(variant.prefix, compare(vow_side, floor_side, variant.threads, rounds, interval));
+  if (variant.cost_time == milliseconds::zero()) return json;
+  const Usage vow_cost = measure_cost(vow_side, variant.threads, variant.cost_time);
+  const Usage floor_cost = measure_cost(floor_side, variant.threads, variant.cost_time);
+  for (std::size_t i = 0; i < vow_cost.size(); ++i)
+    json += report(variant.prefix, vow_cost[i].first + "_per_tx", vow_cost[i].second, floor_cost[i].second);
+  return json;
 }
 
 }  // namespace
 
 TwoBranchesOptions TwoBranchesOptions::parse(int argc, char** argv) {
-  const Flags flags(argc, argv, {{"seconds", "60"}, {"threads", "32"}});
+  const Flags flags(argc, argv,
+                    {{"seconds", "60"}, {"rounds", "5"}, {"threads", "32"}, {"floor", "parallel"}});
   const std::size_t threads = flags.count("threads");
   if (threads > 500) fatal("--threads must be at most 500");
-  return {flags.seconds(), threads, flags.text("json")};
+  const bool is_parallel = flags.text("floor") == "parallel";
+  if (!is_parallel && flags.text("floor") != "sequential") fatal("--floor must be parallel or sequential");
+  return {flags.seconds(), flags.count("rounds"), threads, is_parallel, flags.text("json")};
 }
 
 void compare_two_branches(const std::string& name, const TwoBranchesOptions& options, Accounts& from,
                           Accounts& to) {
-  Environment environment(from, to);
-  client sdk_client(environment.client());
-  from.serve(sdk_client, "from");
-  to.serve(sdk_client, "to");
-  const Side vow_side{vow_transactions(sdk_client, from, to, options.threads),
-                      [&] { return environment.used(); }};
-  BareThreads threads(from, to, options.threads);
-  const Side bare{threads.transactions(), [&] { return environment.used(); }};
+  Environment environment(options, from, to);
+  if (!environment.is_on_disk())
+    fmt::print(stderr, "syncs are not measured: set TMPDIR to a directory on disk\n");
   const auto part = [&](double share) {
     return milliseconds(static_cast<std::int64_t>(options.seconds * 1'000 * share));
   };
-
-  fmt::print("{:<44}{:>11}{:>11}{:>9}\n", "", "Vow", "bare", "ratio");
-  const ComparisonResult concurrent =
-      compare(vow_side, bare, options.threads, rounds, part(0.55) / (2 * rounds));
-  print(options.threads, concurrent);
-  const ComparisonResult single = compare(vow_side, bare, 1, rounds, part(0.25) / (2 * rounds));
-  print(1, single);
-  const Cost vow_cost = measure_cost(vow_side, options.threads, part(0.1));
-  const Cost bare_cost = measure_cost(bare, options.threads, part(0.1));
-  print(vow_cost, bare_cost);
-
-  from.leave();
-  to.leave();
-  verify_databases(from, to);
-  print_result(
-      fmt::format("{{\"bench\":\"{}\",\"threads\":{},{},{},{},\"one_thread\":{{{}}}}}", name, options.threads,
-                  json(concurrent), json(vow_cost, ""), json(bare_cost, "bare_"), json(single)),
-      options.json);
+  std::string json =
+      fmt::format(R"({{"bench":"{}","threads":{},"rounds":{},"parallel_floor":{},"on_disk":{})", name,
+                  options.threads, options.rounds, options.is_floor_parallel, environment.is_on_disk());
+  for (const Variant& variant :
+       {Variant{"Disjoint rows", "", Rows::disjoint, options.threads, part(0.35), part(0.05)},
+        Variant{"Eight hot rows", "hot_", Rows::hot, options.threads, part(0.35), part(0.05)},
+        Variant{"One thread", "one_thread_", Rows::disjoint, 1, part(0.1), part(0)}})
+    json += run_variant(environment, variant, options.rounds);
+  environment.finish();
+  print_result(json + "}", options.json);
 }
 
 }  // namespace vow::bench

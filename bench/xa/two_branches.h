@@ -1,7 +1,7 @@
-// The driver of the xa benchmarks: compares two-branch transactions through Vow with the baseline.
+// The driver of the xa benchmarks: compares two-branch transactions through Vow with the floor (floor.h).
 //
-// Each transaction debits an account in one database and credits one in another. Threads use disjoint
-// accounts, so there is no row contention. The coordinator is one durable in-process node.
+// Each transaction debits an account in one database, then credits the account with the same id in another. The lock
+// order is fixed, so there are no deadlocks. The coordinator is one durable node in its own process.
 #pragma once
 
 #include <memory>
@@ -13,14 +13,16 @@ namespace vow::bench {
 
 struct TwoBranchesOptions {
   double seconds;
+  std::size_t rounds;
   std::size_t threads;
+  bool is_floor_parallel;
   std::string json;
 
   [[nodiscard]] static TwoBranchesOptions parse(int argc, char** argv);
 };
 
-// Prints the results, ending with one line of JSON. Exits with an error if the balances do not sum to zero or
-// a branch is left prepared.
+// Prints the results, ending with one line of JSON. Exits with an error if the balances do not match the number of
+// transactions, or if a transaction returned before its phase two had finished.
 void compare_two_branches(const std::string& name, const TwoBranchesOptions& options, Accounts& from,
                           Accounts& to);
 

@@ -1,4 +1,4 @@
-// Measures transactions across two SQLite files, with Vow and with a non-atomic baseline (see
+// Measures transactions across two SQLite files, with Vow and with a non-atomic floor (see
 // accounts_sqlite.h).
 #include "bench/xa/accounts_sqlite.h"
 #include "bench/xa/two_branches.h"
