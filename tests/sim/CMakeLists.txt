@@ -24,7 +24,8 @@ vow_test(sim_parts
     registered/registered_checker_test.cc
   DEPENDS simulator_injected)
 vow_test(sim_smoke OPTIMIZED SOURCES smoke_test.cc DEPENDS simulator_injected LABELS asan)
-set_tests_properties(sim_smoke PROPERTIES COST 100) # start first: it is the slowest test under sanitizers
+# It starts first, because it is the slowest test under sanitizers.
+set_tests_properties(sim_smoke PROPERTIES COST 100 TIMEOUT 1800)
 vow_test(sim_injected_bugs OPTIMIZED SOURCES injected_bugs_test.cc DEPENDS simulator_injected LABELS slow)
 add_test(NAME sim COMMAND vow_sim --seeds 200 --jobs 2)
 set_tests_properties(sim PROPERTIES LABELS slow)
