@@ -79,11 +79,11 @@ session::session(std::unique_ptr<sql::connection> conn, const options& opts) : c
 }
 
 void session::set_location(const std::vector<std::optional<std::string>>& row) {
-  const auto* cells = &row.at(row.size() - 5);
-  process_.pid = sql::number(cells[0]);
-  identity_ = {static_cast<std::uint64_t>(sql::number(cells[1])),
-               std::stoull(sql::text(cells[2]), nullptr, 16), std::stoull(sql::text(cells[3]))};
-  has_sync_standby_ = sql::is_true(cells[4]);
+  const auto* columns = &row.at(row.size() - 5);
+  process_.pid = sql::number(columns[0]);
+  identity_ = {static_cast<std::uint64_t>(sql::number(columns[1])),
+               std::stoull(sql::text(columns[2]), nullptr, 16), std::stoull(sql::text(columns[3]))};
+  has_sync_standby_ = sql::is_true(columns[4]);
 }
 
 const identity& session::current_identity() {
