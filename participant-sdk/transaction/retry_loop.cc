@@ -33,8 +33,8 @@ bool should_retry(const ClientCore& core, const std::exception_ptr& thrown) {
 
 // Runs one attempt. Returns true if it committed and false if it should be retried; throws otherwise.
 bool run_attempt(ClientCore& core, std::string_view name, const run_options& options,
-                 const std::function<void(tx&)>& body, bool is_last,
-                 const std::shared_ptr<RetryState>& attempts, bool needs_coordinator = false) {
+                 const std::function<void(tx&)>& body, const std::shared_ptr<RetryState>& attempts,
+                 bool needs_coordinator = false) {
   const auto current = begin_attempt(core, name, options, needs_coordinator);
   current->set_retry_state(attempts);
   try {
@@ -50,11 +50,12 @@ bool run_attempt(ClientCore& core, std::string_view name, const run_options& opt
     return true;
   } catch (const NeedsCoordinator&) {
     current->rollback();
-    return run_attempt(core, name, options, body, is_last, attempts, true);
+    return run_attempt(core, name, options, body, attempts, true);
   } catch (...) {
     const std::exception_ptr thrown = current->rollback_after(std::current_exception());
     // Being a deadlock victim does not count as an attempt, unless retries are disabled.
-    const bool can_retry = !is_last || (!attempts->deadlock_winner.empty() && options.retry.max_attempts > 1);
+    const bool can_retry =
+        !attempts->is_last_attempt || (!attempts->deadlock_winner.empty() && options.retry.max_attempts > 1);
     if (!can_retry || !should_retry(core, thrown)) std::rethrow_exception(thrown);
   }
   return false;
@@ -65,8 +66,8 @@ void run_attempts(ClientCore& core, std::string_view name, const run_options& op
   std::uint32_t failures = 0;
   for (std::uint32_t attempt_number = 1;; ++attempt_number) {
     const std::size_t conflicts_before = attempts->conflicts.size();
-    if (run_attempt(core, name, options, body, attempt_number >= options.retry.max_attempts, attempts))
-      return;
+    attempts->is_last_attempt = attempt_number >= options.retry.max_attempts;
+    if (run_attempt(core, name, options, body, attempts)) return;
     if (attempts->conflicts.size() > conflicts_before)
       continue;  // No backoff: the next attempt queues for the row lock.
     if (!attempts->deadlock_winner.empty()) {

@@ -166,12 +166,14 @@ branch& transaction::enlist(resource& target) {
     track_if_distributed();
   }
   // Only a participant's work can be a duplicate request.
+  const bool is_participant = path_ != root_path;
+  const bool may_be_retried = is_participant || (retry_state_ && !retry_state_->is_last_attempt);
   const auto make = [&](const preparation& id) {
     return target.database_->begin({.id = id,
                                     .deadline = deadline(),
-                                    .may_be_repeated = path_ != root_path,
+                                    .may_be_repeated = is_participant,
                                     .cancellation = tracker_->cancellation(),
-                                    .name = name_});
+                                    .name = may_be_retried ? std::string_view(name_) : ""});
   };
   tracker_->begin_enlist(target.name());
   try {

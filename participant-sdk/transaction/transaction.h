@@ -56,6 +56,7 @@ struct RetryState {
   std::set<std::tuple<std::string, std::string, row_key>> action_rows;
   // The winner of the deadlock that aborted the last attempt, or empty.
   std::string deadlock_winner;
+  bool is_last_attempt = false;
   TraceSpan span{};  // of all attempts
 };
 

@@ -28,7 +28,8 @@ struct begin_request {
   /// Signaled when the transaction is chosen as a deadlock victim. begin() must then stop waiting for a
   /// connection or for the database, and may throw any exception.
   std::stop_token cancellation{};
-  /// Name of the transaction, by which an adapter may predict the work. Valid only during begin().
+  /// Name of the transaction, by which an adapter may predict the work. Valid only during begin(). Empty
+  /// if no retry would follow an error that a wrong prediction causes.
   std::string_view name{};
 };
 

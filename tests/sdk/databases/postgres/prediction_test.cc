@@ -54,6 +54,25 @@ TEST_F(PredictionOnPostgres, TwoBranchesTakeEightRoundTrips) {
   EXPECT_EQ(balances(), "1=-50 2=50");
 }
 
+TEST_F(PredictionOnPostgres, WorkWithoutRetriesIsNotPredicted) {
+  const testing::TemporaryDirectory directory(testing::TemporaryDirectory::Location::memory);
+  testing::InProcessCluster cluster(1, directory.path());
+  client_options settings;
+  settings.endpoints = cluster.addresses();
+  client bank(settings);
+  auto database = open_adapter({.allow_non_durable = true});
+  database->predictor().observe("report", true);
+  basic_resource<pqxx::dbtransaction&> accounts(bank, "accounts", std::move(database));
+  const auto report = [&](tx& txn) {
+    accounts.enlist(txn).exec("set transaction isolation level serializable");
+  };
+
+  tx txn = bank.begin("report");
+  EXPECT_NO_THROW(report(txn));
+  bank.commit(txn);
+  EXPECT_NO_THROW(bank.run("report", {.retry = retry::never()}, report));
+}
+
 TEST_F(PredictionOnPostgres, ChecksAgainAndStopsPredictingForReaders) {
   const auto vote_of_reader = [&] {
     const auto reader = begin_named(adapter(), "order", some_preparation);
