@@ -169,8 +169,9 @@ void Actions::commit(const preparation& id) {
       hook = found;
       return;
     }
-    run(Completion::confirm, handle, *found, &table);
+    // The row changes first, so that it shares the fate of the work even if the callback commits or rolls back.
     table.update(id, state::committed, {});
+    run(Completion::confirm, handle, *found, &table);
   });
   if (hook) (void)finish_hook(Completion::confirm, *hook);
 }
@@ -190,8 +191,8 @@ void Actions::rollback(const preparation& id) {
         hook = found;
         return;
       }
+      table.update(id, state::cancelled, {});  // first, as in commit()
       run(Completion::cancel, handle, *found, &table);
-      table.update(id, state::cancelled, {});
     });
   } while (hook && !finish_hook(Completion::cancel, *hook));
 }

@@ -132,8 +132,8 @@ void Actions::compensate_step(const StepRequest& request) {
     if (!action->on_cancel) throw missing_compensation(request.id, request.name);
     const CallbackContext step{table, nullptr, resource_};
     std::string output = is_resolved ? step_output : found->payload;
+    table.update(request.id, state::cancelled, {});  // first, as in Actions::commit()
     action->on_cancel(handle, make_branch_info(request, &step), output);
-    table.update(request.id, state::cancelled, {});
   });
 }
 

@@ -49,6 +49,36 @@ class PostgresLedger final : public sdk::Ledger {
 
 std::unique_ptr<sdk::Ledger> make() { return std::make_unique<PostgresLedger>(); }
 
+class CallbackEndsTransaction : public sdk::ActionsContract {
+ protected:
+  // Ends the local transaction with `statement` in the first callback, and retries. Returns the change of the balance.
+  int effect_of(void (sdk::Actions::*finish)(const preparation&), const char* statement) {
+    const int before = ledger_->balance();
+    bool is_first = true;
+    sdk::ActionDefinition action = debit_action(0);
+    action.on_confirm = action.on_cancel = [&](void* handle, const branch_info&, std::string&) {
+      ledger_->add(handle, 1);
+      if (std::exchange(is_first, false)) static_cast<pqxx::dbtransaction*>(handle)->exec(statement);
+    };
+    sdk::Actions actions(&*store_);
+    (void)actions.add(std::move(action));
+    ++sequence_;
+    const preparation id = branch();
+    const auto active = begin_action_in(actions, id);
+    EXPECT_EQ(error_code([&] { (actions.*finish)(id); }), "VOW-5217");
+    (actions.*finish)(id);
+    return ledger_->balance() - before;
+  }
+};
+
+TEST_P(CallbackEndsTransaction, TakesEffectOnce) {
+  for (const char* statement : {"rollback", "commit"}) {
+    EXPECT_EQ(effect_of(&sdk::Actions::commit, statement), 1) << statement;
+    EXPECT_EQ(effect_of(&sdk::Actions::rollback, statement), 1) << statement;
+  }
+}
+INSTANTIATE_TEST_SUITE_P(InPostgres, CallbackEndsTransaction, ::testing::Values(&make));
+
 }  // namespace
 }  // namespace vow::postgres
 
