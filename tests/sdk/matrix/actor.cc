@@ -88,13 +88,17 @@ std::string send_request(const std::string& path, const std::string& request) {
 int initiate(client& app, EffectWriter& writer, const std::string& participant, int number) {
   run_options options;
   options.timeout = std::chrono::seconds(3);
-  options.retry = retry::never();
+  // The SDK predicts writes only if it may retry. A retry proves a rollback, and ends the case.
+  options.retry.max_attempts = 2;
+  struct Retried : std::exception {};
+  int attempts = 0;
   options.outcome_timeout = std::chrono::seconds(20);
   options.completion_timeout = std::chrono::seconds(1);
   try {
-    app.run("effect", options, [&](tx& stdin_pipe) {
-      writer.write(stdin_pipe, number);
-      call remote_call = stdin_pipe.call();
+    app.run("effect", options, [&](tx& txn) {
+      if (++attempts > 1) throw Retried();
+      writer.write(txn, number);
+      call remote_call = txn.call();
       const std::string response =
           send_request(participant, remote_call.headers().at(std::string(context_header)));
       if (response.empty()) throw std::runtime_error("the participant did not respond");
@@ -104,6 +108,8 @@ int initiate(client& app, EffectWriter& writer, const std::string& participant, 
   } catch (const outcome_unknown&) {
     print_line("unknown");
   } catch (const rolled_back&) {
+    print_line("rolled back");
+  } catch (const Retried&) {
     print_line("rolled back");
   } catch (const std::exception& e) {
     std::fprintf(stderr, "%d: %s\n", number, e.what());
@@ -131,7 +137,7 @@ int participate(client& app, EffectWriter& writer, const std::string& path, int 
       try {
         const std::string context(buffer, static_cast<std::size_t>(size));
         const reply response = app.serve("effect", {{std::string(context_header), context}},
-                                         [&](tx& stdin_pipe) { writer.write(stdin_pipe, number); });
+                                         [&](tx& txn) { writer.write(txn, number); });
         const std::string& branches = response.headers.at(std::string(branches_header));
         (void)::send(fd, branches.data(), branches.size(), MSG_NOSIGNAL);
       } catch (const std::exception& e) {
