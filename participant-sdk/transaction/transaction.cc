@@ -92,6 +92,12 @@ transaction::transaction(ClientCore& core, std::string name, const run_options& 
   // The xid's deadline refers to the leader's clock.
   const auto connection = core_.session().connection(core_.clock().now() + options.timeout, options_.stop);
   if (!connection) throw_unavailable();
+  // No decision would finish the branches of another cluster's transaction.
+  if (xid.cluster_id != connection->xids->session().cluster_id) {
+    wire::TransactionResponse rejection;
+    rejection.verdict = wire::Verdict::wrong_cluster;
+    throw rollback_error(rejection, xid_, name_);
+  }
   const auto now = core_.clock().now();
   start_time_ms_ = context.start_time_ms != 0 ? context.start_time_ms : xid.begin_ms;
   const auto deadline_ms = static_cast<std::int64_t>(xid.deadline_ms());

@@ -429,6 +429,21 @@ TEST_F(ServeTest, SupportsParallelCalls) {
   EXPECT_EQ(store.stock("thing"), -10);
 }
 
+TEST_F(ServeTest, RejectsTransactionOfAnotherClusterBeforeAnyWork) {
+  tx txn = shop_.begin("order");
+  headers request = txn.call().headers();
+  char& cluster_digit = request.at("vow-context").at(2);
+  cluster_digit = cluster_digit == '1' ? '2' : '1';
+  try {
+    (void)pay(request);
+    FAIL() << "expected vow::rolled_back";
+  } catch (const rolled_back& e) {
+    EXPECT_EQ(e.code(), "VOW-2010");
+  }
+  EXPECT_EQ(payments_made_, 0);
+  shop_.rollback(txn);
+}
+
 TEST_F(ServeTest, RejectsInvalidContext) {
   for (const headers& request :
        {headers{}, headers{{"vow-context", "1.nonsense"}}, headers{{"vow-context", ""}}}) {
