@@ -252,6 +252,11 @@ struct CommitRequest {
    * value is ignored.
    */
   8: optional string traceparent,
+  /**
+   * Votes of the caller's own branches, which are recorded first, as if by separate requests. If one of them is not
+   * accepted, the transaction rolls back. Each vote needs the rights of a participant.
+   */
+  9: optional list<Vote> votes (count = "1000"),
 }
 
 /** Request to roll back a transaction. */

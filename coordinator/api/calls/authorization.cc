@@ -139,6 +139,8 @@ Denial Authorizer::authorize(txn::Vote& request) const {
 
 Denial Authorizer::authorize(services::CommitRequest& request) const {
   if (Denial denial = check_owner(state.transaction_owner(request.xid), "transaction")) return denial;
+  for (txn::Vote& vote : request.votes)
+    if (Denial denial = authorize(vote)) return denial;
   for (sagas::Definition& saga : request.sagas)
     if (Denial denial = check_start(saga)) return denial;
   if (!request.step) return {};

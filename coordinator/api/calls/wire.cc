@@ -136,6 +136,11 @@ Result<services::CommitRequest, std::string> from_wire(wire::CommitRequest& from
   to.preparations.reserve(from.preparations.size());
   for (const wire::Preparation& item : from.preparations)
     to.preparations.push_back(preparation(item.branch, item.nonce));
+  for (wire::Vote& vote : from.votes) {
+    if (vote.xid != from.xid)
+      return Failure{fmt::format("votes[{}].xid: expected the xid of the transaction", to.votes.size())};
+    to.votes.push_back(*from_wire(vote));
+  }
   if (from.__isset.step) {
     const txn::BranchName branch = *txn::BranchName::parse(from.step.branch);
     if (!branch.is_saga_step())

@@ -166,9 +166,12 @@ txn::Response TxnService::vote(const txn::Vote& vote) {
 void TxnService::commit(CommitRequest commit, OutcomeCallback done) {
   const txn::Xid xid = commit.xid;
   if (xid.is_registered()) {
-    if (!commit.preparations.empty() || !commit.sagas.empty() || commit.step) return done(not_for_registered);
+    if (!commit.preparations.empty() || !commit.votes.empty() || !commit.sagas.empty() || commit.step)
+      return done(not_for_registered);
     return conclude_({.xid = xid, .commit = true}, commit.wait_finished_ms, std::move(done));
   }
+  // A vote that is rejected is missing from the table, so the commit below rolls back.
+  for (const txn::Vote& own : commit.votes) (void)vote(own);
   if (!leader_.machine.locks().transaction_requests(xid).empty())
     done = confirm_leadership(leader_.node, std::move(done));
   resume(xid);

@@ -171,7 +171,8 @@ struct CommitRequest {
   // that step.
   std::optional<sagas::TransactionalStep> step{};
   Labels labels{};
-  std::string traceparent{};  // valid or empty; the default is that of the RequestContext
+  std::string traceparent{};       // valid or empty; the default is that of the RequestContext
+  std::vector<txn::Vote> votes{};  // of the initiator's branches, for the same xid
 };
 
 struct RollbackRequest {

@@ -72,6 +72,28 @@ TEST_F(Ownership, OnlyTheInitiatorCommitsOrRollsBack) {
   EXPECT_EQ(post(orders_, path(xid, "commit"), preparations).member("verdict"), "committed");
 }
 
+TEST_F(Ownership, VotesInACommitFollowTheRulesOfVotes) {
+  const auto commit_with_vote = [&](const std::string& xid, const std::string& voted_xid,
+                                    const char* resource, const std::string& session = "0") {
+    return post(
+        orders_, path(xid, "commit"),
+        fmt::format(R"({{"preparations":[{{"branch":"a","nonce":1}}],"votes":[{{"xid":"{}","branch":"a",)"
+                    R"("nonce":1,"resource":"{}","vote_kind":"prepared","session":"{}"}}]}})",
+                    voted_xid, resource, session));
+  };
+  const std::string xid = begin(orders_), foreign = begin(intruder_);
+  expect_forbidden(commit_with_vote(xid, xid, "payments-db"), orders_, "commit", "may not serve");
+  expect_forbidden(commit_with_vote(xid, xid, "orders-db", open_session(intruder_)), orders_, "commit",
+                   "does not belong");
+  EXPECT_THAT(commit_with_vote(xid, foreign, "orders-db").body, HasSubstr("votes[0].xid"));
+  for (int repetition = 0; repetition < 2; ++repetition)
+    EXPECT_EQ(commit_with_vote(xid, xid, "orders-db").member("verdict"), "committed");
+
+  const std::string aborted = begin(orders_);
+  EXPECT_EQ(post(orders_, path(aborted, "rollback")).member("verdict"), "rolled_back");
+  EXPECT_EQ(commit_with_vote(aborted, aborted, "orders-db").member("verdict"), "rolled_back");
+}
+
 TEST_F(Ownership, RegisteredTransactionsFollowOwnersAndNames) {
   const auto begin_registered = [&] { return post(orders_, "/v1/registered", "{}").member("xid"); };
   const std::string xid = begin_registered(), base = "/v1/registered/" + xid;

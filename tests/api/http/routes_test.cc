@@ -38,7 +38,8 @@ const std::map<std::string, Example>& examples() {
         R"({"preparations":[)" + some_preparation +
             R"(],"wait_finished_ms":1,"sagas":[{"saga":{"name":"trip"})" +
             R"(,"input":7,"labels":["a=b"],"timeout_ms":9}],"name":"order","labels":["order=7"],"traceparent":"t","step":{"xid":")" +
-            xid + R"(","branch":"-0_1","compensation":true,"output":{"room":7}}})"}},
+            xid + R"(","branch":"-0_1","compensation":true,"output":{"room":7}},"votes":[{"xid":")" + xid +
+            R"(","branch":"a","nonce":1,"resource":"db","vote_kind":"prepared","session":2,"enlistment":3}]})"}},
       {"POST " + x + "/rollback",
        {transaction("/rollback"),
         R"({"wait_finished_ms":1,"name":"order","reason":"w","labels":["order=7"],"traceparent":"t"})"}},
