@@ -264,6 +264,11 @@ const Explanation client_entries[] = {
      "calls changed or locked the same row, or used the same SQLite database.",
      "Serve both calls with run_options::share and route them to one process, or do the work in one call. A "
      "Seata transaction cannot share branches."},
+    {"VOW-5061", "mode not supported by this SDK", "The SDK of this language does not support the mode.",
+     "Only the C++ SDK supports xa on MariaDB, SQLite and MySQL without xa_detach_on_prepare, and joins "
+     "transactions that a Seata client began.",
+     "Use tcc or saga steps on such a database, and begin the transaction with a Vow SDK; or use the C++ "
+     "SDK."},
 };
 
 }  // namespace

@@ -1,5 +1,5 @@
 vow_test(sdk_names
-  SOURCES ../propagation/context_test.cc ../databases/doctor/doctor_test.cc ../session/xid_generator_test.cc ../branch/branch_names_test.cc
+  SOURCES ../propagation/context_test.cc ../databases/doctor/doctor_test.cc ../session/xid_generator_test.cc ../branch/branch_names_test.cc ../branch/vectors_test.cc
   DEPENDS sdk
   LABELS asan)
 
