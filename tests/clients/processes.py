@@ -1,15 +1,22 @@
 """Child processes, ports and waiting, for the client suites of every language."""
+import contextlib
 import os
 import signal
 import socket
 import subprocess
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 BUILD = ROOT / "build/clients"
 
+# Owns the servers that the classes of a suite share. run.py closes it after each suite.
+suite_scope = contextlib.ExitStack()
+
 _reserved_ports = []
+# A child gets its parent-death signal when the starting thread ends, so this long-lived thread starts all children.
+_launcher = ThreadPoolExecutor(1)
 
 
 def free_port():
@@ -21,7 +28,7 @@ def free_port():
     return holder.getsockname()[1]
 
 
-def wait_until(description, condition, timeout=60):
+def wait_until(description, condition, timeout=60, interval=0.05):
     """Returns the first true value of the condition. An OSError, as from a server that is down, counts as false."""
     deadline = time.monotonic() + timeout
     while True:
@@ -32,24 +39,26 @@ def wait_until(description, condition, timeout=60):
             value = error
         if time.monotonic() > deadline:
             raise AssertionError(f"timed out after {timeout} s waiting until {description}; last result: {value}")
-        time.sleep(0.05)
+        time.sleep(interval)
 
 
 class Process:
-    """A restartable child process that also ends if the thread that started it dies."""
+    """A restartable child process that also ends if this process dies."""
 
-    def __init__(self, command, log, user=None, kill_signal=signal.SIGKILL, directory=None):
+    def __init__(self, command, log, user=None, kill_signal=signal.SIGKILL, directory=None, environment=None):
         as_user = [f"--reuid={user}", f"--regid={user}", "--clear-groups"] if user else []
         self._command = ["setpriv", *as_user, f"--pdeathsig={kill_signal.name}", *map(str, command)]
         self._kill_signal = kill_signal
         self._directory = directory
+        self._environment = environment
         self.log = log
         self.start()
 
     def start(self):
         with open(self.log, "ab") as output:
-            self._child = subprocess.Popen(self._command, stdin=subprocess.DEVNULL, stdout=output, stderr=output,
-                                           cwd=self._directory, start_new_session=True)
+            self._child = _launcher.submit(subprocess.Popen, self._command, stdin=subprocess.DEVNULL, stdout=output,
+                                           stderr=output, cwd=self._directory, env=self._environment,
+                                           start_new_session=True).result()
 
     def signal(self, number):
         self._child.send_signal(number)

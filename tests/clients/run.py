@@ -3,16 +3,31 @@
 The last line of output is "N passed, N failed".
 """
 import argparse
+import itertools
 import os
 import re
 import sys
 import unittest
 from pathlib import Path
 
+from processes import suite_scope
+
 
 def test_cases(suite):
     for item in suite:
         yield from test_cases(item) if isinstance(item, unittest.TestSuite) else [item]
+
+
+def suite_of(test):
+    return test.id().partition(".")[0]
+
+
+class Suite(unittest.TestSuite):
+    """The tests of one directory, whose shared servers stop after the last test."""
+
+    def run(self, result, debug=False):
+        with suite_scope:
+            return super().run(result, debug)
 
 
 class Result(unittest.TextTestResult):
@@ -27,14 +42,18 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--quick", action="store_true", help="skip the nightly tests")
     parser.add_argument("--filter", default="", help="run only the tests whose name matches this regular expression")
+    parser.add_argument("--list", action="store_true", help="print the names of the tests instead of running them")
     options = parser.parse_args()
     if options.quick:
         os.environ["VOW_QUICK"] = "1"
     found = unittest.defaultTestLoader.discover(str(Path(__file__).parent), "*_test.py")
     # A module that cannot be imported yields a test in unittest.loader, which no filter may hide.
     selected = [test for test in test_cases(found) if re.search(options.filter, test.id()) or "loader" in test.id()]
-    result = unittest.TextTestRunner(sys.stdout, descriptions=False, verbosity=2,
-                                     resultclass=Result).run(unittest.TestSuite(selected))
+    if options.list:
+        print(*(test.id() for test in selected), sep="\n")
+        return 0
+    suites = unittest.TestSuite(Suite(tests) for _, tests in itertools.groupby(selected, suite_of))
+    result = unittest.TextTestRunner(sys.stdout, descriptions=False, verbosity=2, resultclass=Result).run(suites)
     failed = len(result.failures) + len(result.errors) or int(result.passed == 0)
     print(f"{result.passed} passed, {failed} failed")
     return 1 if failed else 0

@@ -1,12 +1,14 @@
-"""Private servers on loopback: PostgreSQL, MariaDB and Vow."""
+"""Private servers on loopback: PostgreSQL, MariaDB, MySQL and Vow."""
 import contextlib
+import http.client
 import json
 import os
 import shutil
 import signal
+import sqlite3
+import ssl
 import subprocess
 import tempfile
-import urllib.request
 from pathlib import Path
 
 from processes import BUILD, ROOT, Process, free_port, wait_until
@@ -47,65 +49,151 @@ def output_of(*command):
     return result.stdout
 
 
+def request(port, method, path, body=None, headers=(), timeout=120, tls=None):
+    """Sends an HTTP request over loopback, and returns the response and its body. Raises OSError if none arrives."""
+    connection = (http.client.HTTPSConnection("127.0.0.1", port, timeout=timeout, context=tls) if tls else
+                  http.client.HTTPConnection("127.0.0.1", port, timeout=timeout))
+    try:
+        connection.request(method, path, body, dict(headers))
+        response = connection.getresponse()
+        return response, response.read()
+    except http.client.HTTPException as error:
+        raise OSError(f"{method} {path} failed: {error!r}") from error
+    finally:
+        connection.close()
+
+
 def unprivileged(user):
     """Returns the user for a server that does not run as root, or None if this process is not root."""
     return user if os.geteuid() == 0 else None
 
 
-class Postgres:
-    def __init__(self, sandbox, durable=False):
+class Server:
+    """A database server. Subclasses set `name`, `port` and `process`."""
+
+    def wait_until_ready(self):
+        wait_until(f"{self.name} is ready; see {self.process.log}", lambda: self.query(self.admin_database, "SELECT 1"),
+                   timeout=120)
+
+    def create(self, database):
+        self.query(self.admin_database, f"CREATE DATABASE {database}")
+
+    def crash_and_restart(self):
+        self.process.kill()
+        self.process.start()
+        self.wait_until_ready()
+
+
+class Postgres(Server):
+    name, admin_database = "postgres", "postgres"
+
+    def __init__(self, sandbox, durable=False, flags=()):
         binaries = max(Path("/usr/lib/postgresql").glob("*/bin/postgres"), key=lambda path: int(path.parts[-3])).parent
         user = unprivileged("postgres")
         data = sandbox.directory(user)
         # SIGKILL would leak a shared memory segment.
         options = {"user": user, "directory": data, "kill_signal": signal.SIGQUIT}
         self.port = free_port()
+        self._psql = binaries / "psql"  # The psql in PATH is a slow Perl wrapper.
         sandbox.run("postgres", [binaries / "initdb", data, "-U", "test", "--auth=trust", "--no-sync", "--locale=C",
                                  "--encoding=UTF8"], **options)
-        sandbox.spawn("postgres", [binaries / "postgres", "-D", data, "-p", self.port, "-k", data, "-h", "127.0.0.1",
-                                   "--max_prepared_transactions=100", "--max_connections=300", f"--fsync={durable}"],
-                      **options)
-        wait_until("PostgreSQL is ready", lambda: self.query("postgres", "SELECT 1"))
+        self.process = sandbox.spawn("postgres", [
+            binaries / "postgres", "-D", data, "-p", self.port, "-k", data, "-h", "127.0.0.1",
+            "--max_prepared_transactions=100", "--max_connections=300", f"--fsync={durable}", *flags], **options)
+        self.wait_until_ready()
+
+    def url(self, database):
+        return f"postgresql://test@127.0.0.1:{self.port}/{database}"
 
     def query(self, database, sql):
         """Returns the values of all rows as one list of strings."""
-        return output_of("psql", "-XqAt", "-F ", "-h127.0.0.1", f"-p{self.port}", "-Utest", database, "-c", sql).split()
-
-    def create(self, database):
-        self.query("postgres", f"CREATE DATABASE {database}")
+        return output_of(self._psql, "-XqAt", "-F ", self.url(database), "-c", sql).split()
 
     def prepared_branches(self):
         return self.query("postgres", "SELECT gid FROM pg_prepared_xacts")
 
 
-class Mariadb:
-    def __init__(self, sandbox):
-        user = unprivileged("mysql")
-        data = sandbox.directory(user)
+class MysqlFamily(Server):
+    admin_database = "mysql"
+
+    def start(self, sandbox, command, data, durable, user=None):
         self.port = free_port()
-        common = ["--no-defaults", f"--datadir={data}/data", f"--tmpdir={data}", "--skip-name-resolve",
-                  "--innodb-log-file-size=8M", "--innodb-flush-log-at-trx-commit=2"]
-        sandbox.run("mariadb", ["mariadb-install-db", *common, "--auth-root-authentication-method=normal",
-                                "--skip-test-db"], user=user, directory=data)
-        sandbox.spawn("mariadb", ["/usr/sbin/mariadbd", *common, f"--port={self.port}", "--bind-address=127.0.0.1",
-                                  f"--socket={data}/socket"], user=user, directory=data)
-        wait_until("MariaDB is ready", lambda: self.query("mysql", "SELECT 1"))
+        self.process = sandbox.spawn(self.name, [
+            *command, f"--port={self.port}", "--bind-address=127.0.0.1", f"--socket={data}/socket",
+            f"--innodb-flush-log-at-trx-commit={1 if durable else 2}"], user=user, directory=data)
+        self.wait_until_ready()
+
+    def url(self, database):
+        return f"mysql://root@127.0.0.1:{self.port}/{database}"
 
     def query(self, database, sql):
         """Returns the values of all rows as one list of strings."""
         return output_of("mariadb", "--no-defaults", "-BN", "-h127.0.0.1", f"-P{self.port}", "-uroot", database,
                          "-e", sql).split()
 
+    def prepared_branches(self):
+        return self.query("mysql", self.list_prepared)
+
+
+class Mariadb(MysqlFamily):
+    name, list_prepared = "mariadb", "XA RECOVER FORMAT='SQL'"
+
+    def __init__(self, sandbox, durable=False):
+        user = unprivileged("mysql")
+        data = sandbox.directory(user)
+        common = ["--no-defaults", f"--datadir={data}/data", f"--tmpdir={data}", "--skip-name-resolve",
+                  "--innodb-log-file-size=8M"]
+        sandbox.run("mariadb", ["mariadb-install-db", *common, "--innodb-flush-log-at-trx-commit=2", "--skip-test-db",
+                                "--auth-root-authentication-method=normal"], user=user, directory=data)
+        self.start(sandbox, ["/usr/sbin/mariadbd", *common], data, durable, user)
+
+
+class Mysql(MysqlFamily):
+    """The server from tools/dev/mysql.sh. It offers no TLS, so that a proxy can read the statements."""
+
+    name, list_prepared = "mysql", "XA RECOVER"
+
+    def __init__(self, sandbox, durable=False):
+        data = sandbox.directory()
+        # The binary may be readable only by root. Other users ignore --user.
+        common = [ROOT / "build/mysql/mysqld", "--no-defaults", f"--datadir={data}/data", f"--tmpdir={data}",
+                  "--user=root", "--secure-file-priv=", "--innodb-redo-log-capacity=32M", "--innodb-doublewrite=OFF",
+                  "--tls-version=", "--auto-generate-certs=OFF"]
+        sandbox.run("mysql", [*common, "--initialize-insecure"], directory=data)
+        self.start(sandbox, [*common, "--mysqlx=OFF", "--skip-log-bin"], data, durable)
+
+
+class Sqlite:
+    """A directory of SQLite files, with the interface of a server."""
+
+    name, port = "sqlite", None
+
+    def __init__(self, sandbox):
+        self._directory = sandbox.directory()
+
+    def url(self, database):
+        return f"sqlite:{self._directory / database}"
+
+    def connect(self, database):
+        return contextlib.closing(sqlite3.connect(self._directory / database, timeout=30, isolation_level=None))
+
+    def query(self, database, sql):
+        """Returns the values of all rows as one list of strings."""
+        with self.connect(database) as connection:
+            return [str(value) for statement in sql.split(";") for row in connection.execute(statement) for value in row]
+
     def create(self, database):
-        self.query("mysql", f"CREATE DATABASE {database}")
+        self.query(database, "PRAGMA journal_mode = WAL")
 
     def prepared_branches(self):
-        return self.query("mysql", "XA RECOVER FORMAT='SQL'")
+        """Returns no branches, because SQLite's are rows of vow_branch."""
+        return []
 
 
 class Node:
-    def __init__(self, name):
+    def __init__(self, name, tls=None):
         self.name = name
+        self._tls = tls
         self.ports = {key: free_port() for key in ("client.listen", "peer.listen", "http.listen", "seata.listen",
                                                    "seata.metadata_listen")}
         self.process = None
@@ -114,9 +202,10 @@ class Node:
         return f"127.0.0.1:{self.ports[key]}"
 
     def get(self, path):
-        without_proxy = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        with without_proxy.open(f"http://{self.address('http.listen')}{path}", timeout=10) as response:
-            return json.load(response)
+        response, body = request(self.ports["http.listen"], "GET", path, timeout=10, tls=self._tls)
+        if response.status != 200:
+            raise OSError(f"GET {path} failed with status {response.status}: {body}")
+        return json.loads(body)
 
     def is_leader(self):
         try:
@@ -126,8 +215,12 @@ class Node:
 
 
 class Cluster:
-    def __init__(self, sandbox, size=3, flags=()):
-        self.nodes = [Node(f"node-{number}") for number in range(size)]
+    def __init__(self, sandbox, size=3, flags=(), secure=False):
+        tls, self._credentials = None, []
+        if secure:
+            tls, tls_flags = self._create_certificates(sandbox.directory())
+            flags = [*flags, *tls_flags]
+        self.nodes = [Node(f"node-{number}", tls) for number in range(size)]
         for node in self.nodes:
             node.process = sandbox.spawn(node.name, [
                 VOW, "serve", f"--node.data={sandbox.directory()}", f"--node.name={node.name}",
@@ -135,12 +228,23 @@ class Cluster:
                 *(f"--{key}={node.address(key)}" for key in node.ports), *flags])
         self.wait_until_healthy()
 
+    def _create_certificates(self, directory):
+        """Returns the TLS context of an administrator, and the flags of a node."""
+        for arguments in (["create-ca"], ["create-node", "127.0.0.1"], ["create-client", "admin"]):
+            output_of(VOW, "cert", *arguments, "--dir", directory)
+        self.ca_file, certificate, key = directory / "ca.crt", directory / "admin.crt", directory / "admin.key"
+        self._credentials = ["--ca-file", self.ca_file, "--cert-file", certificate, "--key-file", key]
+        tls = ssl.create_default_context(cafile=self.ca_file)
+        tls.load_cert_chain(certificate, key)
+        return tls, [f"--tls.ca_file={self.ca_file}", f"--tls.cert_file={directory}/node.crt",
+                     f"--tls.key_file={directory}/node.key", "--auth.admins=admin"]
+
     def addresses(self, key):
         return ",".join(node.address(key) for node in self.nodes)
 
     def vow(self, *arguments):
         """Runs the command line against the cluster."""
-        return output_of(VOW, *arguments, "--endpoints", self.addresses("http.listen"))
+        return output_of(VOW, *arguments, "--endpoints", self.addresses("http.listen"), *self._credentials)
 
     def wait_until_healthy(self):
         wait_until("all members are healthy", lambda: self.vow("cluster", "status"))

@@ -17,12 +17,32 @@ run_client_suites() { # ARGUMENT...
   ((failed == 0))
 }
 
-test_clients() { # release|quick FILTER
-  local options=(--filter "$2") versions=(2.6.0 1.8.0)
-  if [ "$1" = quick ]; then options+=(--quick); else versions+=(2.0.0); fi
+# Returns whether a test in `selected_tests` matches, so that a filtered run builds only the programs that it needs.
+selects() { grep -qE "$1" <<<"$selected_tests"; } # REGEX
+selects_sdk() { selects "^conformance\.\w+\.(\w+$1|AllLanguages)\."; } # NAME_IN_SDKS_PY
+
+build_conformance_programs() {
+  need_mysql
+  if selects_sdk Cpp; then
+    required_step "build the C++ conformance program" build release conformance_bank || return
+  fi
+}
+
+build_seata_programs() { # release|quick
+  local versions=(2.6.0 1.8.0)
+  [ "$1" = quick ] || versions+=(2.0.0)
   need_packages_of java
+  required_step "build the Seata clients" build_seata_clients "${versions[@]}"
+}
+
+test_clients() { # release|quick FILTER
+  local options=(--filter "$2") selected_tests
+  [ "$1" != quick ] || options+=(--quick)
+  mkdir -p build/clients
+  selected_tests=$(python3 -B tests/clients/run.py --list "${options[@]}")
   required_step "build vow" build release vow || return 0
-  required_step "build the Seata clients" build_seata_clients "${versions[@]}" || return 0
+  if selects '^conformance\.'; then build_conformance_programs || return 0; fi
+  if selects '^seata\.'; then build_seata_programs "$1" || return 0; fi
   step "test clients" run_client_suites "${options[@]}" || true
   if [ -z "$2" ] && required_step "the Spring Boot example" ./dev demo --seata; then
     tests_passed=$((tests_passed + 1))

@@ -1,0 +1,302 @@
+// The conformance program of the C++ SDK. README.md specifies its behavior.
+#include <csignal>
+#include <cstdlib>
+#include <iostream>
+#include <map>
+#include <mutex>
+#include <sstream>
+
+#include <Poco/Environment.h>
+#include <Poco/JSON/Parser.h>
+#include <Poco/JSON/Stringifier.h>
+#include <Poco/Net/HTTPRequestHandler.h>
+#include <Poco/Net/HTTPRequestHandlerFactory.h>
+#include <Poco/Net/HTTPServer.h>
+#include <Poco/Net/ServerSocket.h>
+#include <Poco/String.h>
+#include <Poco/URI.h>
+#include <unistd.h>
+
+#include "tests/clients/conformance/tracer.h"
+
+#include "vow/mysql.h"
+#include "vow/poco.h"
+#include "vow/postgres.h"
+#include "vow/sqlite.h"
+
+namespace bank {
+namespace {
+
+using Poco::Environment;
+using Poco::Dynamic::Var;
+using Poco::JSON::Array;
+using Poco::JSON::Object;
+using Poco::Net::HTTPServerRequest;
+using Poco::Net::HTTPServerResponse;
+using std::chrono::milliseconds;
+
+Var parse(const std::string& text) { return Poco::JSON::Parser().parse(text); }
+Object::Ptr parse_object(const std::string& text) { return parse(text).extract<Object::Ptr>(); }
+std::string to_json(const Var& value) {
+  std::ostringstream text;
+  Poco::JSON::Stringifier::condense(value, text);
+  return text.str();
+}
+std::string to_json(std::initializer_list<std::pair<std::string, Var>> members) {
+  Object object;
+  for (const auto& [name, value] : members) object.set(name, value);
+  return to_json(object);
+}
+std::string text(const Object& object, const std::string& key) { return object.getValue<std::string>(key); }
+
+std::string error_response(const std::exception& cause) {
+  constexpr const char* outcomes[] = {"committed", "rolled_back", "unknown"};
+  const auto* const known = dynamic_cast<const vow::error*>(&cause);
+  const vow::error::details details = known != nullptr ? known->info() : vow::error::details{};
+  return to_json({{"outcome", outcomes[static_cast<int>(details.outcome)]},
+                  {"code", details.code},
+                  {"remedy", details.remedy},
+                  {"message", cause.what()}});
+}
+
+void execute(pqxx::dbtransaction& db, const std::string& sql) { db.exec(sql); }
+void execute(MYSQL* db, const std::string& sql) { vow::mysql::run(db, sql); }
+void execute(sqlite3* db, const std::string& sql) { vow::sqlite::run(db, sql); }
+
+void execute_all(auto&& db, const Var& statements) {
+  for (const std::string sql : *statements.extract<Array::Ptr>()) {
+    try {
+      execute(db, Poco::replace(sql, std::string("{trace}"), trace_id(current_context)));
+    } catch (const std::exception&) {
+      if (!sql.starts_with("-- ignore")) throw;
+    }
+  }
+}
+
+std::string run_saga(vow::saga& saga, const std::string& input) {
+  std::string outputs;
+  const auto elements = parse(input).extract<Array::Ptr>();
+  for (const Var& element : *elements) {
+    const Object& step = *element.extract<Object::Ptr>();
+    const std::string name = text(step, "name");
+    if (!outputs.empty()) outputs += ',';
+    if (step.has("record")) outputs += saga.record(name, [] { return to_json(random_hex(16)); });
+    if (step.has("wait")) outputs += saga.wait_for(name);
+    if (step.has("call"))
+      outputs += saga.step(name, {.call = text(step, "call"), .input = to_json(step.get("input"))});
+  }
+  return '[' + outputs + ']';
+}
+
+class Bank {
+ public:
+  template <class Resource>
+  Bank(vow::client& client, std::unique_ptr<Resource> opened)
+      : client_(client),
+        run_in_branch_([&db = *opened](vow::tx& tx, const Var& sql) { execute_all(db.enlist(tx), sql); }),
+        transfer_(opened->tcc("transfer", Callback("try"), Callback("confirm"), Callback("cancel"))) {
+    opened->saga_step(
+        "apply",
+        [](auto&& db, const vow::branch_info& info, std::string& output) {
+          const auto input = parse_object(info.input);
+          execute_all(db, input->get("execute"));
+          if (input->optValue("refuse", false)) throw vow::refused("the account is closed");
+          output = to_json(input->get("compensate"));
+        },
+        [](auto&& db, const vow::branch_info&, std::string& output) { execute_all(db, parse(output)); });
+    resource_ = std::move(opened);
+    saga_ = client.define_saga(resource_->name(), run_saga);
+  }
+
+  void serve(HTTPServerRequest& request, HTTPServerResponse& response, const Object& work) {
+    vow::poco::serve(client_, "transfer", request, response, [&](vow::tx& tx) { perform(tx, work); });
+  }
+
+  // Returns the response to any request other than /serve.
+  std::string handle(const std::string& path, const Object& request) {
+    if (path == "/run") return run(request);
+    if (path == "/lock") return lock(request);
+    if (path == "/unlock") return unlock(request);
+    if (path == "/fenced") return write_fenced(request);
+    if (path == "/start") return start(request);
+    if (path == "/signal") return signal(request);
+    if (path == "/wait") return wait(request);
+    throw std::invalid_argument("unknown path " + path);
+  }
+
+ private:
+  struct Callback {
+    explicit Callback(const char* list) : list_(list) {}
+    void operator()(auto&& db, const vow::branch_info&, std::string& payload) const {
+      execute_all(db, parse_object(payload)->get(list_));
+    }
+    const char* list_;
+  };
+
+  void perform(vow::tx& tx, const Object& work) {
+    if (work.has("xa")) run_in_branch_(tx, work.get("xa"));
+    if (work.has("tcc")) transfer_(tx, to_json(work.get("tcc")));
+    if (const auto call = work.getObject("call")) {
+      const Poco::URI url(text(*call, "url"));
+      Poco::Net::HTTPClientSession session(url.getHost(), url.getPort());
+      Poco::Net::HTTPRequest request("POST", url.getPath(), Poco::Net::HTTPMessage::HTTP_1_1);
+      vow::poco::send(tx, session, request, to_json(call->get("work")));
+    }
+    if (work.has("fail")) throw std::runtime_error("the work failed as requested");
+  }
+
+  std::string run(const Object& request) {
+    const milliseconds timeout(request.getValue<int>("timeout_ms"));
+    const vow::retry retry{.max_attempts = request.getValue<std::uint32_t>("attempts")};
+    client_.run("transfer", {.timeout = timeout, .retry = retry, .outcome_timeout = timeout},
+                [&](vow::tx& tx) { perform(tx, *request.getObject("work")); });
+    return to_json({{"outcome", "committed"}});
+  }
+
+  std::string lock(const Object& request) {
+    const auto held = std::make_shared<vow::lock>(
+        client_.lock(text(request, "name"), {.wait = milliseconds(request.getValue<int>("wait_ms"))}));
+    const std::lock_guard guard(mutex_);
+    locks_[held->name()] = held;
+    return to_json({{"token", std::to_string(held->token())}});
+  }
+
+  std::shared_ptr<vow::lock> find_lock(const Object& request) {
+    const std::lock_guard guard(mutex_);
+    return locks_.at(text(request, "name"));
+  }
+
+  std::string unlock(const Object& request) {
+    find_lock(request)->release();
+    return "{}";
+  }
+
+  std::string write_fenced(const Object& request) {
+    client_.run("fenced", [&](vow::tx& tx) {
+      if (request.has("token")) {
+        resource_->fence(tx, text(request, "name"), std::stoull(text(request, "token")));
+      } else {
+        resource_->fence(tx, *find_lock(request));
+      }
+      run_in_branch_(tx, request.get("sql"));
+    });
+    return to_json({{"outcome", "committed"}});
+  }
+
+  std::string start(const Object& request) {
+    const Var saga = request.get("saga");
+    const vow::saga_status status =
+        client_.start_saga(saga.isString() ? saga.toString() : to_json(saga), to_json(request.get("input")),
+                           {.key = text(request, "key")});
+    return to_json({{"id", status.id}});
+  }
+
+  std::string signal(const Object& request) {
+    constexpr const char* results[] = {"accepted", "duplicate", "timed_out", "saga_finished"};
+    const vow::signal_result result =
+        client_.signal_saga(text(request, "id"), text(request, "signal"), to_json(request.get("body")));
+    return to_json({{"result", results[static_cast<int>(result)]}});
+  }
+
+  std::string wait(const Object& request) {
+    constexpr const char* states[] = {"running", "compensating", "completed", "compensated", "forced"};
+    const vow::saga_status status =
+        client_.wait_for_saga(text(request, "id"), milliseconds(request.getValue<int>("timeout_ms")));
+    return to_json({{"state", states[static_cast<int>(status.state)]},
+                    {"result", status.result.empty() ? Var() : parse(status.result)}});
+  }
+
+  vow::client& client_;
+  std::unique_ptr<vow::resource> resource_;
+  const std::function<void(vow::tx&, const Var&)> run_in_branch_;
+  const vow::action transfer_;
+  vow::saga_registration saga_;
+  std::mutex mutex_;
+  std::map<std::string, std::shared_ptr<vow::lock>> locks_;  // guarded by mutex_
+};
+
+vow::client_options client_options() {
+  vow::client_options options = vow::client_options::from_env();
+  options.recovery_interval = milliseconds(std::stoi(Environment::get("BANK_RECOVERY_MS")));
+  options.recovery_age = options.recovery_interval;
+  options.lease_ttl = milliseconds(std::stoi(Environment::get("BANK_LEASE_MS")));
+  options.tracer = std::make_shared<Tracer>();
+  options.log = [](vow::log_level, std::string_view message) { std::cerr << std::string(message) + '\n'; };
+  return options;
+}
+
+std::unique_ptr<Bank> open_bank(vow::client& client) {
+  const std::string name = Environment::get("BANK_NAME");
+  const std::string address = Environment::get("BANK_DATABASE");
+  const Poco::URI url(address);
+  if (url.getScheme() == "sqlite")
+    return std::make_unique<Bank>(client,
+                                  std::make_unique<vow::sqlite::resource>(client, name, url.getPath()));
+  if (url.getScheme() == "postgresql") {
+    const auto connect = [address] { return std::make_shared<pqxx::connection>(address); };
+    return std::make_unique<Bank>(client, std::make_unique<vow::postgres::resource>(client, name, connect));
+  }
+  vow::mysql::parameters server;
+  server.port = url.getPort();
+  server.user = url.getUserInfo();
+  server.database = url.getPath().substr(1);
+  return std::make_unique<Bank>(
+      client, std::make_unique<vow::mysql::resource>(client, name, vow::mysql::connect_to(server)));
+}
+
+struct Application {
+  vow::client client{client_options()};
+  std::unique_ptr<Bank> bank;  // null after an error at startup
+  std::string startup_error;
+};
+
+class Handler final : public Poco::Net::HTTPRequestHandler {
+ public:
+  explicit Handler(Application& application) : application_(application) {}
+
+  void handleRequest(HTTPServerRequest& request, HTTPServerResponse& response) override {
+    const auto body = Poco::JSON::Parser().parse(request.stream()).extract<Object::Ptr>();
+    Bank* const bank = application_.bank.get();
+    if (bank != nullptr && request.getURI() == "/serve") return bank->serve(request, response, *body);
+    std::string result = application_.startup_error;
+    try {
+      const auto scope = enter_context(request.get("traceparent", ""));
+      if (bank != nullptr) result = bank->handle(request.getURI(), *body);
+    } catch (const std::exception& cause) {
+      result = error_response(cause);
+    }
+    response.sendBuffer(result.data(), result.size());
+  }
+
+ private:
+  Application& application_;
+};
+
+class HandlerFactory final : public Poco::Net::HTTPRequestHandlerFactory {
+ public:
+  explicit HandlerFactory(Application& application) : application_(application) {}
+  Handler* createRequestHandler(const HTTPServerRequest&) override { return new Handler(application_); }
+
+ private:
+  Application& application_;
+};
+
+}  // namespace
+}  // namespace bank
+
+int main() {
+  std::signal(SIGPIPE, SIG_IGN);
+  bank::Application application;
+  try {
+    application.bank = bank::open_bank(application.client);
+  } catch (const vow::error& cause) {
+    application.startup_error = bank::error_response(cause);
+  }
+  Poco::Net::ServerSocket socket;
+  socket.bind(Poco::Net::SocketAddress("127.0.0.1:" + Poco::Environment::get("BANK_PORT")), true, false);
+  socket.listen();
+  Poco::Net::HTTPServer server(new bank::HandlerFactory(application), socket,
+                               new Poco::Net::HTTPServerParams);
+  server.start();
+  for (;;) ::pause();
+}

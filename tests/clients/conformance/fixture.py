@@ -1,0 +1,188 @@
+"""The shared servers, the checks that follow every scenario, and the base class of the tests."""
+import functools
+import json
+import os
+import re
+import sys
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+
+from conformance.program import Database, Program
+from conformance.sdks import DATABASES, SDKS
+from conformance.transfers import Transfer
+from processes import ROOT, suite_scope, wait_until
+from servers import Cluster, Mariadb, Mysql, Postgres, Sandbox, Sqlite
+
+QUICK = "VOW_QUICK" in os.environ
+nightly = unittest.skipIf(QUICK, "nightly")
+VECTORS = json.loads((ROOT / "participant-sdk/vectors.json").read_text())
+RECOVERY_TIMEOUT = 15
+# The timeout of a transaction that may stay open until its deadline.
+SHORT_TIMEOUT_MS = 4000
+
+background = ThreadPoolExecutor(16)
+
+
+class Servers:
+    """Three nodes and the four databases, which all tests share."""
+
+    def __init__(self):
+        self.sandbox = sandbox = suite_scope.enter_context(Sandbox("conformance/servers"))
+        starting = [background.submit(server, sandbox, durable=True) for server in (Postgres, Mysql, Mariadb)]
+        self.cluster = Cluster(sandbox, flags=["--sessions.timeout=3s", "--delivery.report_timeout=2s",
+                                               "--delivery.max_backoff=1s"])
+        self.databases = {server.name: server for server in [*(start.result() for start in starting), Sqlite(sandbox)]}
+
+
+servers = functools.cache(Servers)
+
+
+class Bank:
+    """Programs on one cluster, and the transfers between them."""
+
+    def __init__(self, name, cluster=None):
+        self.cluster = cluster or servers().cluster
+        self.sandbox = Sandbox(f"conformance/{name}")
+        self.programs, self.transfers = [], []
+        self.is_checked = False  # true if no transfer has begun since the last successful check
+
+    def add(self, sdk, database, environment=()):
+        """Starts a program on an existing Database, or on a new one of the named server."""
+        if isinstance(database, str):
+            database = Database(servers().databases[database])
+        self.programs.append(Program(self.sandbox, sdk, self.cluster, database, environment))
+        return self.programs[-1]
+
+    def transfer(self, modes, programs=None, account=0):
+        """Returns a new transfer, by default through all programs. `modes` is one mode, or one for each program."""
+        programs = programs or self.programs
+        transfer = Transfer(programs, [modes] * len(programs) if isinstance(modes, str) else modes, account)
+        self.transfers.append(transfer)
+        self.is_checked = False
+        return transfer
+
+    def _databases(self):
+        return {program.database for program in self.programs}
+
+    def _is_finished(self):
+        """Returns true, or raises OSError with the unfinished work. The cheapest queries come first."""
+        def require_none(kind, found):
+            if found:
+                raise OSError(f"{kind} remain: {found}")
+
+        leader = self.cluster.leader()
+        for database in self._databases():
+            for kind, selector in (("transactions", "resource"), ("sagas", "name")):
+                require_none(kind, leader.get(f"/v1/{kind}?unfinished=true&{selector}={database.name}")[kind])
+        for server in {database.server for database in self._databases()}:
+            require_none("prepared branches", server.prepared_branches())
+        for database in self._databases():
+            require_none("reservations", database.reservations())
+        return True
+
+    def check(self, timeout=RECOVERY_TIMEOUT):
+        """Waits for all work to finish, verifies the databases, and returns the actual outcome of each transfer."""
+        wait_until("all work has finished", self._is_finished, timeout, interval=0.15)
+        effects = {database.name: database.effects() for database in self._databases()}
+        outcomes = {transfer: transfer.verify(effects) for transfer in self.transfers}
+        gains = [database.gain() for database in self._databases()]
+        assert sum(gains) == 0, f"the sum of all balances has changed: {gains}"
+        self.cluster.vow("audit", *(f"--db={database.url}" for database in self._databases()))
+        self.is_checked = True
+        return outcomes
+
+
+class ConformanceTest(unittest.TestCase):
+    """Keeps one bank for each database, with two programs of `sdk`: an initiator and a called service."""
+
+    sdk = None
+    maxDiff = None
+
+    @classmethod
+    def setUpClass(cls):
+        servers()
+        cls.banks = {}
+        cls.addClassCleanup(lambda: [bank.sandbox.close() for bank in cls.banks.values()])
+
+    def populate(self, bank, database):
+        bank.add(self.sdk, database)
+        bank.add(self.sdk, database)
+
+    def new_bank(self, suffix="", cluster=None):
+        """Returns an empty bank for this test alone."""
+        bank = Bank(f"{type(self).__name__}.{self._testMethodName}{suffix}", cluster)
+        self.enterContext(bank.sandbox)
+        return bank
+
+    def in_parallel(self, scenario, databases=DATABASES):
+        """Runs `scenario(database)` for all databases concurrently, because a scenario mostly waits."""
+        self.assertTrue(databases)
+        with ThreadPoolExecutor(len(databases)) as pool:
+            runs = {database: pool.submit(scenario, database) for database in databases}
+        for database, run in runs.items():
+            with self.subTest(database=database):
+                run.result()
+
+    def on_banks(self, scenario, databases=DATABASES):
+        """Runs `scenario(bank, *programs)` and then the checks, on the bank of each database."""
+        def run(database):
+            is_new = database not in self.banks
+            if is_new:
+                self.banks[database] = Bank(f"{type(self).__name__}.{self._testMethodName}.{database}")
+            bank = self.banks[database]
+            try:
+                if is_new:
+                    self.populate(bank, database)
+                scenario(bank, *bank.programs)
+                if not bank.is_checked:
+                    bank.check()
+            except Exception as error:
+                self.banks.pop(database).sandbox.close()  # The next test must not inherit the failure.
+                error.add_note(f"The programs' logs are in {bank.sandbox.logs}")
+                raise
+
+        self.in_parallel(run, databases)
+
+    def assert_outcome(self, response, outcome):
+        self.assertEqual(response.get("outcome"), outcome, response)
+
+    def assert_error(self, response, code, remedy=None):
+        """Checks an error against the test vectors. An SDK may replace the C++ identifiers in a remedy."""
+        self.assertEqual(response.get("code"), code, response)
+        if remedy is None:
+            expected = next(error for error in VECTORS["errors"] if error["code"] == code)
+            self.assert_outcome(response, expected["outcome"])
+            remedy = expected["remedy"]
+        literals = re.split(r"\w+::\w+(?:\(\))?|\w+\(\)|\{}", remedy)
+        self.assertRegex(response["remedy"], f"^{'.+'.join(map(re.escape, literals))}$")
+
+
+def for_each_sdk(scenarios):
+    """Replaces a class of scenarios with one test class for each SDK, such as CrashesCpp."""
+    for sdk in SDKS:
+        name = scenarios.__name__ + sdk.name
+        setattr(sys.modules[scenarios.__module__], name,
+                type(name, (scenarios,), {"sdk": sdk, "__module__": scenarios.__module__}))
+
+
+def on_each_database(scenario):
+    """Turns the method `scenario(self, bank, initiator, service)` into a test."""
+    return lambda self: self.on_banks(functools.partial(scenario, self))
+
+
+def with_fault(trap, action, restart=None):
+    """Runs `action` into a trap, restarts the program that the trap has killed, and returns the action's result."""
+    running = background.submit(action)
+    try:
+        trap.wait()
+    except AssertionError as error:
+        error.add_note(f"The request's result: {running.result() if running.done() else 'none yet'}")
+        raise
+    if restart:
+        restart.start()
+    return running.result()
+
+
+def databases_for(message, databases=DATABASES):
+    """Returns the databases on which a proxy sees the message. SQLite has no connection."""
+    return [database for database in databases if database != "sqlite" or message.channel != "database"]

@@ -1,0 +1,106 @@
+"""A conformance program behind its proxies, and its database."""
+import contextlib
+import itertools
+import json
+import os
+import signal
+
+from conformance.proxy import Network, Trap
+from processes import free_port
+from servers import Sqlite, request
+
+ACCOUNTS = 20
+BALANCE = 1000
+LEASE_MS = 2000
+RECOVERY_MS = 500
+
+_numbers = itertools.count(1)
+
+
+class Database:
+    """Accounts, and one entry for each effect of a transfer. Entries have no key, so that a duplicate is visible."""
+
+    def __init__(self, server):
+        self.server = server
+        self.name = f"bank{next(_numbers)}"
+        self.url = server.url(self.name)
+        server.create(self.name)
+        rows = ", ".join(f"({account}, {BALANCE}, 0)" for account in range(ACCOUNTS))
+        self.query("CREATE TABLE account (id int PRIMARY KEY, balance int NOT NULL, reserved int NOT NULL);"
+                   "CREATE TABLE entry (transfer varchar(20), effect varchar(20), trace varchar(40));"
+                   f"INSERT INTO account VALUES {rows}")
+
+    def query(self, sql):
+        return self.server.query(self.name, sql)
+
+    def effects(self):
+        """Returns the sorted effects of each transfer."""
+        values, found = self.query("SELECT transfer, effect FROM entry ORDER BY effect"), {}
+        for transfer, effect in zip(values[::2], values[1::2]):
+            found.setdefault(transfer, []).append(effect)
+        return found
+
+    def trace(self, transfer, effect):
+        """Returns the trace ID that the program saw during an effect."""
+        [trace] = self.query(f"SELECT trace FROM entry WHERE transfer = '{transfer.id}' AND effect = '{effect}'")
+        return trace.removeprefix("trace-")
+
+    def gain(self):
+        return int(self.query("SELECT sum(balance) FROM account")[0]) - ACCOUNTS * BALANCE
+
+    def reservations(self):
+        """Returns the accounts with a reservation, and the xids of the open rows in vow_branch."""
+        return self.query("SELECT id FROM account WHERE reserved <> 0;"
+                          "SELECT xid FROM vow_branch WHERE state NOT IN ('committed', 'cancelled')")
+
+
+class Program:
+    """One process of an SDK's program. Several may serve the same database."""
+
+    def __init__(self, sandbox, sdk, cluster, database, environment=()):
+        self.sdk, self.database, self.name = sdk, database, database.name
+        self.modes = sdk.modes(database.server.name)
+        self.network = sandbox.enter_context(contextlib.closing(Network()))
+        self.port = free_port()
+        self.url = f"http://127.0.0.1:{self.network.proxy('caller', self.port)}/serve"
+        endpoints = [self.network.proxy("coordinator", node.ports[sdk.listener]) for node in cluster.nodes]
+        url = database.url
+        if port := database.server.port:
+            url = url.replace(f":{port}/", f":{self.network.proxy('database', port)}/")
+        inherited = {name: value for name, value in os.environ.items()
+                     if not name.startswith("VOW_") and not name.lower().endswith("_proxy")}
+        self.process = sandbox.spawn(f"{self.name}-{sdk.name}-{self.port}", sdk.command, environment=inherited | {
+            "VOW_ENDPOINTS": ",".join(f"127.0.0.1:{port}" for port in endpoints), "BANK_PORT": str(self.port),
+            "BANK_DATABASE": url, "BANK_NAME": self.name, "BANK_RECOVERY_MS": str(RECOVERY_MS),
+            "BANK_LEASE_MS": str(LEASE_MS), **dict(environment)})
+        self.process.wait_for_port(self.port)
+
+    def post(self, path, headers=(), **fields):
+        """Returns the program's JSON response. Raises OSError if the program dies first."""
+        # Some languages sort the members of an object. A replayed step must have the same text in all of them.
+        response, body = request(self.port, "POST", path, json.dumps(fields, sort_keys=True).encode(),
+                                 {"Content-Type": "application/json", **dict(headers)})
+        assert response.status == 200, f"{path} responded with status {response.status}: {body}; see {self.process.log}"
+        return json.loads(body)
+
+    def kill(self):
+        self.process.kill()
+
+    def start(self):
+        self.process.start()
+        self.process.wait_for_port(self.port)
+
+    @contextlib.contextmanager
+    def paused(self):
+        with contextlib.ExitStack() as stack:
+            if isinstance(self.database.server, Sqlite):  # A program that stops during a write blocks the whole file.
+                stack.enter_context(self.database.server.connect(self.name)).execute("BEGIN IMMEDIATE")
+            self.process.signal(signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            self.process.signal(signal.SIGCONT)
+
+    def trap(self, moment, message, action):
+        self.network.trap = Trap(moment, message, action)
+        return self.network.trap

@@ -1,0 +1,27 @@
+"""The SDKs under test. tools/dev/clients.sh builds their programs."""
+import os
+from dataclasses import dataclass
+
+from processes import BUILD, ROOT
+
+DATABASES = ("postgres", "mysql", "mariadb", "sqlite")
+
+
+@dataclass(frozen=True)
+class Sdk:
+    name: str
+    command: tuple
+    listener: str = "http.listen"  # the port of a node that the SDK uses
+    xa_databases: tuple = ("postgres", "mysql")
+
+    def modes(self, database):
+        return ("xa", "tcc") if database in self.xa_databases else ("tcc",)
+
+
+CPP_BANK = os.environ.get("VOW_CPP_BANK", ROOT / "build/release/tests/clients/conformance/conformance_bank")
+
+SDKS = (
+    Sdk("Cpp", (CPP_BANK,), "client.listen", DATABASES),
+    Sdk("Python", (BUILD / "venv/bin/python", ROOT / "participant-sdk/python/conformance/main.py")),
+    Sdk("Go", (BUILD / "conformance-go",)),
+)

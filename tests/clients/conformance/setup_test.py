@@ -1,0 +1,115 @@
+"""TLS and tokens, and the errors of a wrong setup, which are the same in every SDK."""
+import functools
+import json
+
+from conformance.fixture import VECTORS, ConformanceTest, for_each_sdk, servers
+from conformance.program import Database
+from conformance.sdks import DATABASES
+from processes import free_port, suite_scope
+from servers import VOW, Cluster, Postgres, Sandbox, output_of, request
+
+
+@functools.cache
+def secure_cluster():
+    """Returns a cluster with TLS, and the environment of a program that may use it."""
+    cluster = Cluster(suite_scope.enter_context(Sandbox("conformance/tls")), 1, secure=True)
+    token = json.loads(cluster.vow("token", "create", "bank", "--reason=test", "--output=json"))["secret"]
+    cluster.vow("grant", "set", "token:bank", "--role=initiator,participant", "--serves=*", "--uses=*", "--reason=test")
+    cluster.vow("grant", "set", "cert:admin", "--role=participant", "--reason=vow audit opens a session")
+    return cluster, {"VOW_CA_FILE": str(cluster.ca_file), "VOW_TOKEN": token}
+
+
+@functools.cache
+def postgres_without_prepared_transactions():
+    return Postgres(suite_scope.enter_context(Sandbox("conformance/misconfigured")), durable=True,
+                    flags=["--max_prepared_transactions=0", "--max_connections=100"])
+
+
+def expected_error(vectors, setting, value):
+    """Returns the error of the first test vector with this setting."""
+    return next(vector for vector in VECTORS[vectors] if vector["settings"].get(setting) == value)
+
+
+@for_each_sdk
+class Setup(ConformanceTest):
+    def failed_transfer(self, bank, database="postgres", environment=(), mode=None):
+        """Returns the response to a transfer that must have no effect. A call makes it need the coordinator."""
+        program = bank.add(self.sdk, database, environment)
+        transfer = bank.transfer(mode or program.modes[0], [program])
+        response = transfer.run(transfer.work() | {"call": {"url": program.url, "work": {}}}, timeout_ms=2000)
+        self.assert_outcome(response, "rolled_back")
+        self.assertEqual(program.database.effects(), {})
+        return response
+
+    def test_token_over_tls(self):
+        cluster, environment = secure_cluster()
+
+        def scenario(database):
+            bank = self.new_bank(f".{database}", cluster)
+            with bank.sandbox:
+                initiator, _ = (bank.add(self.sdk, database, environment) for _ in range(2))
+                for mode in initiator.modes:
+                    self.assert_outcome(bank.transfer(mode).run(), "committed")
+                saga = bank.transfer("saga")
+                self.assertEqual(saga.wait(initiator, saga.start(initiator, saga.definition())).get("state"), "completed")
+                self.assertIn("token", initiator.post("/lock", name=initiator.name, wait_ms=30_000))
+                bank.check()
+
+        self.in_parallel(scenario)
+
+    def test_wrong_token(self):
+        cluster, environment = secure_cluster()
+        token = environment["VOW_TOKEN"]
+        wrong = {"VOW_TOKEN": token[:-8] + ("1" if token.endswith("0") else "0") * 8}
+        self.assert_error(self.failed_transfer(self.new_bank(cluster=cluster), environment=environment | wrong),
+                          "VOW-5046")
+
+    def test_wrong_authority(self):
+        cluster, environment = secure_cluster()
+        bank = self.new_bank(cluster=cluster)
+        directory = bank.sandbox.directory()
+        output_of(VOW, "cert", "create-ca", "--dir", directory)
+        response = self.failed_transfer(bank, environment=environment | {"VOW_CA_FILE": f"{directory}/ca.crt"})
+        self.assert_error(response, "VOW-5001")
+        self.assertIn("certificate", response["message"])
+
+    def test_unreachable_cluster(self):
+        address = f"127.0.0.1:{free_port()}"
+        response = self.failed_transfer(self.new_bank(), environment={"VOW_ENDPOINTS": address})
+        self.assert_error(response, "VOW-5001")
+        self.assertIn(address, response["message"])
+
+    def test_prepared_transactions_disabled(self):
+        response = self.failed_transfer(self.new_bank(), Database(postgres_without_prepared_transactions()))
+        expected = expected_error("postgres_settings", "max_prepared_transactions", "0")
+        self.assert_error(response, expected["code"], expected["remedy"])
+
+    def test_log_is_not_flushed_at_commit(self):
+        def scenario(database):
+            server = servers().databases[database]
+            server.query("mysql", "SET GLOBAL innodb_flush_log_at_trx_commit = 2")
+            try:
+                response = self.failed_transfer(self.new_bank(f".{database}"), database)
+            finally:
+                server.query("mysql", "SET GLOBAL innodb_flush_log_at_trx_commit = 1")
+            expected = expected_error("mysql_settings", "innodb_flush_log_at_trx_commit", "2")
+            self.assert_error(response, expected["code"], expected["remedy"])
+
+        self.in_parallel(scenario, ["mysql", "mariadb"])
+
+    def test_unsupported_xa_suggests_tcc(self):
+        def scenario(database):
+            response = self.failed_transfer(self.new_bank(f".{database}"), database, mode="xa")
+            self.assert_error(response, "VOW-5061")
+            self.assertIn("tcc", response["remedy"])
+
+        unsupported = [database for database in DATABASES if database not in self.sdk.xa_databases]
+        if not unsupported:
+            self.skipTest("the SDK supports xa on every database")
+        self.in_parallel(scenario, unsupported)
+
+    def test_malformed_context_is_rejected(self):
+        service = self.new_bank().add(self.sdk, "postgres")
+        response, body = request(service.port, "POST", "/serve", b"{}", {"vow-context": "1.malformed"})
+        self.assertEqual((response.status, response.headers.get_content_type()), (400, "application/problem+json"))
+        self.assert_error({"outcome": "rolled_back"} | json.loads(body), "VOW-5008")

@@ -1,0 +1,199 @@
+"""Transactions through two services, without crashes."""
+import contextlib
+import functools
+import http.server
+import threading
+import time
+
+from conformance.fixture import (SHORT_TIMEOUT_MS, ConformanceTest, databases_for, for_each_sdk, nightly,
+                                 on_each_database, with_fault)
+from conformance.transfers import MESSAGES
+from servers import request
+
+DUPLICATE_KEY = "INSERT INTO account VALUES (0, 0, 0)"
+
+
+def statements(work):
+    """Returns the list of statements that the work runs first."""
+    return work["xa"] if "xa" in work else work["tcc"]["try"]
+
+
+@contextlib.contextmanager
+def relay(service, copies):
+    """Yields a URL that delivers a request `copies` times, and a list with a function to deliver it once more."""
+    deliveries = []
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_POST(self):
+            body = self.rfile.read(int(self.headers["Content-Length"]))
+            deliveries.append(lambda: request(service.port, "POST", "/serve", body, self.headers.items()))
+            responses = [deliveries[-1]() for _ in range(copies)]
+            if not responses:
+                self.send_error(502)
+                return
+            response, content = responses[-1]
+            self.send_response(response.status)
+            for name in ("Content-Type", "vow-branches"):
+                if name in response.headers:
+                    self.send_header(name, response.headers[name])
+            self.send_header("Content-Length", str(len(content)))
+            self.end_headers()
+            self.wfile.write(content)
+
+        def log_message(self, *_):
+            pass
+
+    with http.server.HTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
+        try:
+            yield f"http://127.0.0.1:{server.server_port}/serve", deliveries
+        finally:
+            server.shutdown()
+
+
+@for_each_sdk
+class Transactions(ConformanceTest):
+    @on_each_database
+    def test_commit_in_each_pair_of_modes(self, bank, initiator, service):
+        for modes in [(first, second) for first in initiator.modes for second in service.modes]:
+            self.assert_outcome(bank.transfer(modes).run(), "committed")
+
+    @on_each_database
+    def test_single_database(self, bank, initiator, _):
+        for mode in initiator.modes:
+            self.assert_outcome(bank.transfer(mode, [initiator]).run(), "committed")
+
+    @on_each_database
+    def test_failure_rolls_back_both_services(self, bank, initiator, _):
+        for mode in initiator.modes:
+            for fails_in_service in (False, True):
+                transfer = bank.transfer(mode)
+                work = transfer.work()
+                (work["call"]["work"] if fails_in_service else work)["fail"] = True
+                self.assert_outcome(transfer.run(work), "rolled_back")
+                bank.check()
+
+    @on_each_database
+    def test_caller_reads_its_writes(self, bank, initiator, service):
+        def delay():
+            time.sleep(0.4)
+            return True
+
+        for mode in initiator.modes:
+            transfer = bank.transfer(mode)
+            service.trap("before", MESSAGES["commit_prepared" if mode == "xa" else "confirm"], delay)
+            self.assert_outcome(transfer.run(), "committed")
+            effects = {program.name: program.database.effects() for program in (service, initiator)}
+            self.assertEqual(transfer.verify(effects), "committed")
+            if service.database.server.port:
+                service.network.trap.wait()
+
+    @on_each_database
+    def test_trace_reaches_service_and_phase_two(self, bank, initiator, service):
+        for mode in initiator.modes:
+            transfer = bank.transfer(mode)
+            self.assert_outcome(transfer.run(), "committed")
+            bank.check()
+            for program in (initiator, service):
+                self.assertEqual(program.database.trace(transfer, "update" if mode == "xa" else "try"), transfer.trace)
+            # Only the command for phase two carries the trace from the coordinator to the service.
+            self.assertTrue(transfer.trace.encode() in service.network.received, "phase two has no trace context")
+            if mode == "tcc":
+                self.assertIn(service.database.trace(transfer, "confirm"), (transfer.trace, ""))
+
+    def run_with_extra_statements(self, bank, extra):
+        """Yields the response to a transfer for each mode and role, in which that role also runs `extra`."""
+        for mode in bank.programs[0].modes:
+            for in_service in (False, True):
+                transfer = bank.transfer(mode)
+                work = transfer.work()
+                statements(work["call"]["work"] if in_service else work).extend(extra)
+                yield transfer.run(work)
+                bank.check()
+
+    @on_each_database
+    def test_database_error_rolls_back(self, bank, *_):
+        for response in self.run_with_extra_statements(bank, [DUPLICATE_KEY]):
+            self.assert_outcome(response, "rolled_back")
+
+    @on_each_database
+    def test_swallowed_error_yields_true_outcome(self, bank, initiator, _):
+        # Only PostgreSQL aborts the whole transaction after an error.
+        outcome = "rolled_back" if initiator.database.server.name == "postgres" else "committed"
+        for response in self.run_with_extra_statements(bank, [f"-- ignore\n{DUPLICATE_KEY}"]):
+            self.assert_outcome(response, outcome)
+
+    @on_each_database
+    def test_work_that_rolls_back_by_itself_is_not_committed(self, bank, *_):
+        for response in self.run_with_extra_statements(bank, ["ROLLBACK", "BEGIN"]):
+            self.assert_outcome(response, "rolled_back")
+
+    def test_work_that_commits_by_itself_is_not_committed(self):
+        def scenario(bank, initiator, service):
+            # The transfer covers only the service, because no SDK can undo the initiator's commit.
+            transfer = bank.transfer("xa", [service])
+            work = {"xa": ["UPDATE account SET reserved = 0 WHERE id = 1", "COMMIT"],
+                    "call": {"url": service.url, "work": transfer.work()}}
+            response = initiator.post("/run", work=work, timeout_ms=30_000, attempts=1)
+            self.assert_outcome(response, "rolled_back")
+            self.assertEqual(bank.check()[transfer], "rolled_back")
+            if initiator.database.server.name == "postgres":
+                self.assert_error(response, "VOW-5217")
+
+        self.on_banks(scenario, self.sdk.xa_databases)
+
+    def run_through_relay(self, bank, mode, copies):
+        """Runs a transfer, and returns it with a function that delivers its call again."""
+        transfer = bank.transfer(mode)
+        work = transfer.work()
+        with relay(bank.programs[1], copies) as (work["call"]["url"], deliveries):
+            transfer.run(work)
+        return transfer, deliveries[0]
+
+    @on_each_database
+    def test_duplicate_request_takes_effect_once(self, bank, initiator, _):
+        for mode in initiator.modes:
+            transfer, _ = self.run_through_relay(bank, mode, 2)
+            self.assertNotEqual(transfer.outcome, "unknown", transfer.response)
+            bank.check()
+
+    @nightly
+    @on_each_database
+    def test_late_request_has_no_effect(self, bank, initiator, service):
+        for mode in initiator.modes:
+            for copies, outcome in ((0, "rolled_back"), (1, "committed")):
+                transfer, deliver = self.run_through_relay(bank, mode, copies)
+                self.assert_outcome(transfer.response, outcome)
+                bank.check()
+                service.kill()  # A new process has no cached response.
+                service.start()
+                deliver()
+                bank.check()
+
+    def test_lost_database_connection_is_retried(self):
+        def scenario(bank, initiator, _):
+            for mode in initiator.modes:
+                transfer = bank.transfer(mode)
+                trap = initiator.trap("after", MESSAGES["update" if mode == "xa" else "try"], lambda: False)
+                self.assert_outcome(with_fault(trap, functools.partial(transfer.run, attempts=12)), "committed")
+
+        self.on_banks(scenario, databases_for(MESSAGES["update"]))
+
+    def lose_commit(self, moment, actual_outcome):
+        def scenario(bank, initiator, _):
+            transfer = bank.transfer(initiator.modes[0])
+            trap = initiator.trap(moment, MESSAGES["commit"], initiator.network.partition)
+            response = with_fault(trap, lambda: transfer.run(timeout_ms=SHORT_TIMEOUT_MS, attempts=5))
+            initiator.network.heal()
+            self.assert_error(response, "VOW-2008")
+            self.assertEqual(bank.check()[transfer], actual_outcome)
+
+        self.on_banks(scenario)
+
+    @nightly
+    def test_lost_commit_request_yields_unknown_outcome(self):
+        self.lose_commit("before", "rolled_back")
+
+    @nightly
+    def test_lost_commit_response_yields_unknown_outcome(self):
+        self.lose_commit("after", "committed")
