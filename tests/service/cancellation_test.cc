@@ -54,6 +54,20 @@ TEST_F(CancellationTest, CancelledPollLeavesCommandsForNextPoll) {
   EXPECT_EQ(poll(session).commands.size(), 1u);
 }
 
+TEST_F(CancellationTest, AbandonedPollShortensSessionTimeout) {
+  const txn::SessionNumber abandoned = open_session({{"a", 1}}), denied = open_session({{"a", 1}});
+  const auto ignore = [](const Result<PollResponse, Error>&) {};
+  coordinator().sessions().poll({abandoned}, cancellable(ignore));
+  cancel_calls();
+  coordinator().sessions().poll({denied}, cancellable(ignore));  // as on an overloaded node
+  node.advance(2'000);
+  const auto is_open = [&](txn::SessionNumber session) {
+    return coordinator().sessions().find_deadlocks(session, {}).ok();
+  };
+  EXPECT_FALSE(is_open(abandoned));
+  EXPECT_TRUE(is_open(denied));
+}
+
 TEST_F(CancellationTest, EndsStatusLongPoll) {
   wire::StatusRequest request;
   node.advance(2'000);

@@ -59,8 +59,8 @@ class Delivery : public DeliveryState {
   // Registers a poll, whose result appears in the output exactly once. A second poll of a session completes
   // the first without commands.
   void poll(const PollRequest& poll, PollToken token, std::uint64_t now_ms);
-  // Completes the poll without commands, unless it is complete already.
-  void end_poll(txn::SessionNumber number, PollToken token, std::uint64_t now_ms);
+  // Completes the poll without commands, unless it is complete already. An abandoned poll counts as a disconnect.
+  void end_poll(txn::SessionNumber number, PollToken token, bool is_abandoned, std::uint64_t now_ms);
   // Handles a report. Success is accepted from any session at any time; failure only from the session that
   // holds the command.
   void report(txn::SessionNumber number, const Report& report, std::uint64_t now_ms);

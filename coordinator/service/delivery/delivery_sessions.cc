@@ -106,10 +106,11 @@ void Delivery::poll(const PollRequest& poll, PollToken token, std::uint64_t now_
   schedule(*session);
 }
 
-void Delivery::end_poll(txn::SessionNumber number, PollToken token, std::uint64_t now_ms) {
+void Delivery::end_poll(txn::SessionNumber number, PollToken token, bool is_abandoned, std::uint64_t now_ms) {
   advance_time(now_ms);
   Session* session = sessions_.find(number);
   if (session == nullptr || !session->poll || session->poll->token != token) return;
+  if (is_abandoned) return on_disconnect(number, session->connection_id, now_ms);
   complete_poll(*session, PollResult::Status::commands);
   schedule(*session);
 }

@@ -116,14 +116,16 @@ void SessionService::poll(const PollRequest& poll, PollCallback done) {
   last_poll_ = last_poll_.next();
   PollRequest local_poll = poll;
   local_poll.session = leader_.local_session(poll.session);
-  polls_.emplace_hint(polls_.end(), last_poll_, Poll{local_poll.session, std::move(done)});
+  const bool may_wait = !done.is_cancelled();
+  polls_.emplace_hint(polls_.end(), last_poll_, Poll{local_poll.session, std::move(done), may_wait});
   leader_.delivery.poll(local_poll, last_poll_, leader_.monotonic_ms());
 }
 
 void SessionService::tick() {
   recovery_.tick();
   for (const auto& [token, poll] : polls_)
-    if (poll.done.is_cancelled()) leader_.delivery.end_poll(poll.session, token, leader_.monotonic_ms());
+    if (poll.done.is_cancelled())
+      leader_.delivery.end_poll(poll.session, token, poll.may_wait, leader_.monotonic_ms());
 }
 
 void SessionService::report(txn::SessionNumber session, const Report& report) {

@@ -43,6 +43,7 @@ class SessionService final : public SessionApi {
   struct Poll {
     txn::SessionNumber session;
     PollCallback done;
+    bool may_wait = true;  // false if an overloaded node has cancelled the wait, rather than the client
   };
   [[nodiscard]] std::optional<Error> check_limits(const OpenSessionRequest& request);
   [[nodiscard]] Result<PollResponse, Error> make_response(Delivery::PollResult poll);
