@@ -64,7 +64,7 @@ bool CommandDispatcher::accept(std::vector<wire::Command> commands) {
           continue;
         }
       }
-      if (phase_two_.has_finished(lock, name, command.action)) {
+      if (phase_two_.finished(lock).contains(name, command.action)) {
         reports.push_back(make_report(command));
         reports.back().completed = true;
       } else if (phase_two_.defer_if_busy(lock, name, command)) {

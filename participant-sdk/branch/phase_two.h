@@ -54,9 +54,7 @@ class PhaseTwo {
   void acknowledge(const preparation& id, Action action, const std::string& resource);
   void report(wire::Report report, const std::string& resource);
 
-  [[nodiscard]] bool has_finished(const Lock&, const std::string& name, Action action) const {
-    return finished_.contains(name, action);
-  }
+  [[nodiscard]] RecentBranches& finished(const Lock&) { return finished_; }
   // If the branch is claimed, keeps the command until release() and returns true.
   [[nodiscard]] bool defer_if_busy(const Lock&, const std::string& name, const wire::Command& command);
   // Returns whether a thread is preparing the branch or has claimed it.

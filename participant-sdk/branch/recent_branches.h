@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <deque>
 #include <string>
 #include <unordered_map>
@@ -20,7 +21,7 @@ class RecentBranches {
 
   // Records a branch whose commit or rollback is durable.
   void add(const std::string& name, wire::Action::type action) {
-    if (!actions_.insert_or_assign(name, action).second) return;
+    if (!actions_.insert_or_assign(name, Entry{action, added_++}).second) return;
     order_.push_back(name);
     if (order_.size() <= capacity) return;
     actions_.erase(order_.front());
@@ -28,11 +29,24 @@ class RecentBranches {
   }
   [[nodiscard]] bool contains(const std::string& name, wire::Action::type action) const {
     const auto it = actions_.find(name);
-    return it != actions_.end() && it->second == action;
+    return it != actions_.end() && it->second.action == action;
+  }
+  // Returns the number of add() calls so far.
+  [[nodiscard]] std::uint64_t added() const { return added_; }
+  // Removes the branch if it was among the first `count` that were added.
+  void remove_if_before(const std::string& name, std::uint64_t count) {
+    if (const auto it = actions_.find(name); it != actions_.end() && it->second.number < count)
+      actions_.erase(it);
   }
 
  private:
-  std::unordered_map<std::string, wire::Action::type> actions_;
+  struct Entry {
+    wire::Action::type action;
+    std::uint64_t number;
+  };
+
+  std::uint64_t added_ = 0;
+  std::unordered_map<std::string, Entry> actions_;
   std::deque<std::string> order_;  // oldest first
 };
 

@@ -70,6 +70,7 @@ void Recovery::try_scan(const Resource& resource, State& state) {
 }
 
 void Recovery::scan(const Resource& resource, State& state) {
+  const std::uint64_t finished_earlier = phase_two_.finished(runtime_.lock()).added();
   std::vector<database::prepared_branch> listed = resource.db.list_prepared();
   record::store* const store = resource.db.records();
   const std::size_t first_row = listed.size();
@@ -80,6 +81,8 @@ void Recovery::scan(const Resource& resource, State& state) {
   Found found;
   auto errors = std::exchange(state.branch_errors, {});
   for (const auto& [id, listed_age] : listed) {
+    // A failover of the database can bring back a branch that this process has finished.
+    phase_two_.finished(runtime_.lock()).remove_if_before(id.name(), finished_earlier);
     const auto age = runtime_.clock().adjust_age(listed_age);
     // A process without actions can only report a row.
     const bool is_foreign_row = found.size() >= first_row && !resource.has_actions;
