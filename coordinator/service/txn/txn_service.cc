@@ -170,8 +170,15 @@ void TxnService::commit(CommitRequest commit, OutcomeCallback done) {
       return done(not_for_registered);
     return conclude_({.xid = xid, .commit = true}, commit.wait_finished_ms, std::move(done));
   }
-  // A vote that is rejected is missing from the table, so the commit below rolls back.
-  for (const txn::Vote& own : commit.votes) (void)vote(own);
+  for (const txn::Vote& own : commit.votes) {
+    const txn::Response response = vote(own);
+    // The transaction may have committed, but without this preparation.
+    if (response.reason == txn::Reason::preparation_mismatch)
+      return done({txn::Verdict::invalid, txn::Reason::commit_mismatch});
+    const bool is_rejected =
+        response.verdict == txn::Verdict::invalid || response.verdict == txn::Verdict::overloaded;
+    if (is_rejected && is_open_or_new(xid)) return done(response);
+  }
   if (!leader_.machine.locks().transaction_requests(xid).empty())
     done = confirm_leadership(leader_.node, std::move(done));
   resume(xid);

@@ -74,20 +74,24 @@ TEST_F(Ownership, OnlyTheInitiatorCommitsOrRollsBack) {
 
 TEST_F(Ownership, VotesInACommitFollowTheRulesOfVotes) {
   const auto commit_with_vote = [&](const std::string& xid, const std::string& voted_xid,
-                                    const char* resource, const std::string& session = "0") {
+                                    const char* resource, const std::string& session = "0",
+                                    const char* extra = R"("nonce":1)") {
     return post(
         orders_, path(xid, "commit"),
         fmt::format(R"({{"preparations":[{{"branch":"a","nonce":1}}],"votes":[{{"xid":"{}","branch":"a",)"
-                    R"("nonce":1,"resource":"{}","vote_kind":"prepared","session":"{}"}}]}})",
-                    voted_xid, resource, session));
+                    R"({},"resource":"{}","vote_kind":"prepared","session":"{}"}}]}})",
+                    voted_xid, extra, resource, session));
   };
   const std::string xid = begin(orders_), foreign = begin(intruder_);
   expect_forbidden(commit_with_vote(xid, xid, "payments-db"), orders_, "commit", "may not serve");
   expect_forbidden(commit_with_vote(xid, xid, "orders-db", open_session(intruder_)), orders_, "commit",
                    "does not belong");
   EXPECT_THAT(commit_with_vote(xid, foreign, "orders-db").body, HasSubstr("votes[0].xid"));
+  EXPECT_EQ(commit_with_vote(xid, xid, "orders-db", "0", R"("nonce":1,"enlistment":"7")").member("reason"),
+            "not_enlisted");
   for (int repetition = 0; repetition < 2; ++repetition)
     EXPECT_EQ(commit_with_vote(xid, xid, "orders-db").member("verdict"), "committed");
+  EXPECT_EQ(commit_with_vote(xid, xid, "orders-db", "0", R"("nonce":2)").member("reason"), "commit_mismatch");
 
   const std::string aborted = begin(orders_);
   EXPECT_EQ(post(orders_, path(aborted, "rollback")).member("verdict"), "rolled_back");
