@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The Debian packages that each command needs, and their non-interactive installation.
+# The Debian packages that each command needs, and the non-interactive installation of Debian and conda-forge packages.
 
 packages_of() { # COMMAND
   local build=(
@@ -27,6 +27,8 @@ packages_of() { # COMMAND
     package-test) echo "${build[@]}" sqlite3 libgrpc++-dev libprotobuf-dev protobuf-compiler-grpc ;;
     npm) echo npm ;;
     java) echo default-jdk-headless maven ;;
+    go) echo ca-certificates gcc libc6-dev ;; # for downloading modules, and for cgo
+    python) echo python3-venv ;;
     bench) echo "${build[@]}" "${databases[@]}" ;;
     bench_locks) echo etcd-server ;;
     mutate) echo "${build[@]}" "${databases[@]}" python3-venv ;;
@@ -79,4 +81,18 @@ apt_get() { # install|update [PACKAGE...]
   ((EUID == 0)) || as_root=(sudo -n)
   [ "$1" = update ] || options+=(--no-install-recommends)
   "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get "$1" "${options[@]}" "${@:2}" </dev/null
+}
+
+# Installs conda-forge packages in their own directory, unless that directory already has exactly these.
+need_conda_environment() { # PREFIX PACKAGE...
+  local prefix=$1
+  shift
+  [ "$(cat "$prefix/installed" 2>/dev/null)" != "$*" ] || return 0
+  command -v micromamba >/dev/null ||
+    die "cannot install $* from conda-forge: micromamba is not installed; see https://mamba.readthedocs.io"
+  info "installing $* from conda-forge"
+  mkdir -p "$(dirname "$prefix")"
+  run_logged "installing $*" "$prefix.log" \
+    micromamba create --yes --prefix "$prefix" --override-channels --channel conda-forge "$@" || exit 1
+  echo "$*" >"$prefix/installed"
 }

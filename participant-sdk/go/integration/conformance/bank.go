@@ -1,0 +1,240 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync"
+	"time"
+
+	_ "github.com/go-sql-driver/mysql"
+	_ "github.com/mattn/go-sqlite3"
+
+	"vow.invalid/vow"
+	"vow.invalid/vow/vowpgx"
+)
+
+type work struct {
+	XA   []string
+	TCC  *transfer
+	Call *struct {
+		URL  string
+		Work json.RawMessage
+	}
+	Fail bool
+}
+
+type transfer struct {
+	Try     []string `json:"try"`
+	Confirm []string `json:"confirm"`
+	Cancel  []string `json:"cancel"`
+}
+
+type stepInput struct {
+	Execute, Compensate []string
+	Refuse              bool
+}
+
+type sagaElement struct {
+	Name, Call   string
+	Input        json.RawMessage
+	Record, Wait bool
+}
+
+type bank struct {
+	client   *vow.Client
+	resource *vow.Resource
+	exec     func(ctx context.Context, statement string) error
+	transfer *vow.Action[transfer]
+	locks    sync.Map // *vow.Lock by name
+}
+
+var services = &http.Client{Transport: &vow.Transport{}}
+
+func openBank(ctx context.Context, client *vow.Client, name, address string) (b *bank, err error) {
+	b = &bank{client: client}
+	if err = b.connect(ctx, name, vow.Must(url.Parse(address))); err != nil {
+		return nil, err
+	}
+	b.transfer, err = vow.RegisterTCC(ctx, b.resource, "transfer", vow.TCC[transfer]{
+		Try:     func(ctx context.Context, t *transfer) error { return b.execAll(ctx, t.Try) },
+		Confirm: func(ctx context.Context, t transfer) error { return b.execAll(ctx, t.Confirm) },
+		Cancel:  func(ctx context.Context, t transfer) error { return b.execAll(ctx, t.Cancel) },
+	})
+	step := vow.Step[stepInput, []string]{
+		Execute:    b.apply,
+		Compensate: func(ctx context.Context, _ stepInput, output []string) error { return b.execAll(ctx, output) },
+	}
+	return b, errors.Join(err, vow.RegisterStep(ctx, b.resource, "apply", step),
+		vow.RegisterSaga(client, name, runSaga))
+}
+
+func (b *bank) connect(ctx context.Context, name string, address *url.URL) error {
+	source := vow.Source{Dialect: vow.SQLite, Driver: "sqlite3", DSN: address.Path}
+	switch address.Scheme {
+	case "mysql":
+		dsn := fmt.Sprintf("%s@tcp(%s)%s", address.User, address.Host, address.Path)
+		source = vow.Source{Dialect: vow.MySQL, Driver: "mysql", DSN: dsn}
+	case "postgresql":
+		db, err := vowpgx.Open(ctx, b.client, name, address.String())
+		if err != nil {
+			return err
+		}
+		b.resource, b.exec = db.Resource, withoutResult(db.Exec)
+		return nil
+	}
+	db, err := vow.Open(ctx, b.client, name, source)
+	if err != nil {
+		return err
+	}
+	b.resource, b.exec = db.Resource, withoutResult(db.ExecContext)
+	return nil
+}
+
+func withoutResult[R any](exec func(context.Context, string, ...any) (R, error)) func(context.Context, string) error {
+	return func(ctx context.Context, statement string) error {
+		_, err := exec(ctx, statement)
+		return err
+	}
+}
+
+func (b *bank) execAll(ctx context.Context, statements []string) error {
+	trace := traceID(tracer{}.Traceparent(ctx))
+	for _, statement := range statements {
+		err := b.exec(ctx, strings.ReplaceAll(statement, "{trace}", trace))
+		if err != nil && !strings.HasPrefix(statement, "-- ignore") {
+			return err
+		}
+	}
+	return nil
+}
+
+func (b *bank) apply(ctx context.Context, input stepInput) ([]string, error) {
+	if err := b.execAll(ctx, input.Execute); err != nil {
+		return nil, err
+	}
+	if input.Refuse {
+		return nil, vow.Refuse("the account is closed")
+	}
+	return input.Compensate, nil
+}
+
+func runSaga(saga *vow.Saga, elements []sagaElement) (_ []json.RawMessage, err error) {
+	outputs := make([]json.RawMessage, len(elements))
+	for i, e := range elements {
+		switch {
+		case e.Record:
+			err = saga.Record(e.Name, func(context.Context) (any, error) { return randomHex(8), nil }, &outputs[i])
+		case e.Wait:
+			err = saga.WaitFor(e.Name, vow.WaitOptions{}, &outputs[i])
+		default:
+			err = saga.Step(e.Name, vow.StepOptions{Call: e.Call, Input: e.Input}, &outputs[i])
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return outputs, nil
+}
+
+func (b *bank) perform(ctx context.Context, w work) error {
+	if err := b.execAll(ctx, w.XA); err != nil {
+		return err
+	}
+	if w.TCC != nil {
+		if err := b.transfer.Try(ctx, w.TCC); err != nil {
+			return err
+		}
+	}
+	if w.Call != nil {
+		response, err := services.Do(vow.Must(http.NewRequestWithContext(ctx, "POST", w.Call.URL,
+			bytes.NewReader(w.Call.Work))))
+		if err != nil {
+			return err
+		}
+		response.Body.Close()
+		if response.StatusCode/100 != 2 {
+			return errors.New("the service responded with " + response.Status)
+		}
+	}
+	if w.Fail {
+		return errors.New("the work failed as requested")
+	}
+	return nil
+}
+
+func (b *bank) serve(w http.ResponseWriter, r *http.Request) {
+	var in work
+	err := json.NewDecoder(r.Body).Decode(&in)
+	if err == nil {
+		err = b.perform(r.Context(), in)
+	}
+	if err != nil {
+		vow.WriteError(w, r, err)
+	}
+}
+
+func (b *bank) run(ctx context.Context, r request) (object, error) {
+	timeout := r.TimeoutMs * time.Millisecond
+	options := vow.RunOptions{Timeout: timeout, OutcomeTimeout: timeout, MaxAttempts: r.Attempts}
+	err := b.client.RunWith(ctx, "transfer", options, func(ctx context.Context) error { return b.perform(ctx, r.Work) })
+	return object{"outcome": vow.Committed}, err
+}
+
+func (b *bank) lock(ctx context.Context, r request) (object, error) {
+	lock, err := b.client.Lock(ctx, r.Name, vow.LockOptions{Wait: r.WaitMs * time.Millisecond})
+	if err != nil {
+		return nil, err
+	}
+	b.locks.Store(r.Name, lock)
+	return object{"token": fmt.Sprint(lock.Token())}, nil
+}
+
+func (b *bank) heldLock(name string) *vow.Lock {
+	lock, _ := b.locks.Load(name)
+	return lock.(*vow.Lock)
+}
+
+func (b *bank) unlock(_ context.Context, r request) (object, error) {
+	b.heldLock(r.Name).Unlock()
+	return object{}, nil
+}
+
+func (b *bank) writeFenced(ctx context.Context, r request) (object, error) {
+	return object{"outcome": vow.Committed}, b.resource.Local(ctx, func(ctx context.Context) (err error) {
+		if r.Token != 0 {
+			err = b.resource.FenceToken(ctx, r.Name, r.Token)
+		} else {
+			err = b.resource.Fence(ctx, b.heldLock(r.Name))
+		}
+		if err != nil {
+			return err
+		}
+		return b.execAll(ctx, r.SQL)
+	})
+}
+
+func (b *bank) start(ctx context.Context, r request) (object, error) {
+	status, err := b.client.StartSaga(ctx, r.Saga, r.Input, vow.SagaOptions{Key: r.Key})
+	return object{"id": status.ID}, err
+}
+
+func (b *bank) signal(ctx context.Context, r request) (object, error) {
+	result, err := b.client.Signal(ctx, r.ID, r.Signal, r.Body)
+	return object{"result": result}, err
+}
+
+func (b *bank) wait(ctx context.Context, r request) (object, error) {
+	ctx, cancel := context.WithTimeout(ctx, r.TimeoutMs*time.Millisecond)
+	defer cancel()
+	status, err := b.client.WaitSaga(ctx, r.ID)
+	if err == context.DeadlineExceeded {
+		err = nil // the saga is still running
+	}
+	return object{"state": status.State, "result": status.Result}, err
+}

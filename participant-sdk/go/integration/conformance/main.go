@@ -1,0 +1,120 @@
+// The conformance program of the Go SDK. tests/clients/conformance/README.md specifies its behavior.
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log"
+	"net/http"
+	"os"
+	"strings"
+	"syscall"
+	"time"
+
+	"vow.invalid/vow"
+)
+
+func main() {
+	client := vow.Must(vow.NewClient(vow.Config{
+		RecoveryInterval: milliseconds("BANK_RECOVERY_MS"),
+		RecoveryAge:      milliseconds("BANK_RECOVERY_MS"),
+		LeaseTTL:         milliseconds("BANK_LEASE_MS"),
+		Tracer:           tracer{},
+	}))
+	b, err := openBank(context.Background(), client, os.Getenv("BANK_NAME"), os.Getenv("BANK_DATABASE"))
+	if err != nil {
+		handle("/run", func(context.Context, request) (object, error) { return nil, err })
+	} else {
+		http.Handle("/serve", client.Middleware(http.HandlerFunc(b.serve)))
+		handle("/run", b.run)
+		handle("/lock", b.lock)
+		handle("/unlock", b.unlock)
+		handle("/fenced", b.writeFenced)
+		handle("/start", b.start)
+		handle("/signal", b.signal)
+		handle("/wait", b.wait)
+	}
+	log.Fatal(http.ListenAndServe("127.0.0.1:"+os.Getenv("BANK_PORT"), nil))
+}
+
+// init makes a data race fatal. It restarts the program, because the race detector has already read its options. Unlike
+// main, it runs on the first thread, whose parent-death signal the restart keeps.
+func init() {
+	const option = "halt_on_error=1"
+	if os.Getenv("GORACE") != option {
+		os.Setenv("GORACE", option)
+		log.Fatal(syscall.Exec(vow.Must(os.Executable()), os.Args, os.Environ()))
+	}
+}
+
+func milliseconds(variable string) time.Duration {
+	return vow.Must(time.ParseDuration(os.Getenv(variable) + "ms"))
+}
+
+type object = map[string]any
+
+// request has the fields of all paths.
+type request struct {
+	Work                  work
+	Attempts              int
+	TimeoutMs             time.Duration `json:"timeout_ms"`
+	WaitMs                time.Duration `json:"wait_ms"`
+	Name, Key, ID, Signal string
+	Token                 uint64 `json:"token,string"`
+	SQL                   []string
+	Saga, Input, Body     json.RawMessage
+}
+
+func handle(path string, fn func(context.Context, request) (object, error)) {
+	http.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) {
+		var in request
+		var out object
+		err := json.NewDecoder(r.Body).Decode(&in)
+		if err == nil {
+			out, err = fn(context.WithValue(r.Context(), traceKey{}, r.Header.Get("traceparent")), in)
+		}
+		if err != nil {
+			known := &vow.Error{Outcome: vow.RolledBack}
+			errors.As(err, &known)
+			out = object{"outcome": known.Outcome, "code": known.Code, "remedy": known.Remedy, "message": err.Error()}
+		}
+		json.NewEncoder(w).Encode(out)
+	})
+}
+
+// tracer exports nothing, and only tracks the current trace.
+type tracer struct{}
+
+type traceKey struct{}
+
+func (t tracer) Start(ctx context.Context, _, traceparent string) (context.Context, vow.EndSpan) {
+	if traceparent == "" {
+		traceparent = t.Traceparent(ctx)
+	}
+	trace := traceID(traceparent)
+	if trace == "" {
+		trace = randomHex(16)
+	}
+	return context.WithValue(ctx, traceKey{}, "00-"+trace+"-"+randomHex(8)+"-01"), func(map[string]string, bool) {}
+}
+
+func (tracer) Traceparent(ctx context.Context) string {
+	value, _ := ctx.Value(traceKey{}).(string)
+	return value
+}
+
+func traceID(traceparent string) string {
+	if parts := strings.Split(traceparent, "-"); len(parts) == 4 {
+		return parts[1]
+	}
+	return ""
+}
+
+func randomHex(size int) string {
+	data := make([]byte, size)
+	rand.Read(data)
+	return fmt.Sprintf("%x", data)
+}

@@ -1,0 +1,229 @@
+package integration
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"vow.invalid/vow"
+	"vow.invalid/vow/vowpgx"
+)
+
+func TestCancellationAfterPrepareRollsBack(t *testing.T) {
+	ctx, cancel := context.WithCancel(background)
+	defer cancel()
+	var s service
+	prepared := 0
+	s = startService(t, vow.Config{Tracer: on("end vow.prepare", func() {
+		prepared = s.prepared()
+		cancel()
+	})})
+	err := s.Run(ctx, "withdraw", s.withdraw)
+	expect(t, "the number of branches at the cancellation", prepared, 1)
+	expectError(t, err, context.Canceled)
+	expectError(t, err, vow.ErrRolledBack)
+	s.expectBalance(t, 100)
+}
+
+func TestCancellationDuringCommitReturnsTheTrueOutcome(t *testing.T) {
+	ctx, cancel := context.WithCancel(background)
+	defer cancel()
+	s := startService(t, vow.Config{Endpoints: lossyEndpoints(t, func(r *http.Request) bool {
+		isFirstCommit := strings.HasSuffix(r.URL.Path, "/commit") && ctx.Err() == nil
+		if isFirstCommit {
+			cancel()
+		}
+		return isFirstCommit
+	})})
+	expectError(t, s.Run(ctx, "withdraw", s.withdraw), nil)
+	expectError(t, ctx.Err(), context.Canceled)
+	s.expectBalance(t, 90)
+}
+
+func TestUnknownOutcomeIsNeitherRetriedNorRolledBack(t *testing.T) {
+	ctx, cancel := context.WithCancel(background)
+	defer cancel()
+	s := startService(t, vow.Config{Endpoints: lossyEndpoints(t, func(r *http.Request) bool {
+		return strings.HasSuffix(r.URL.Path, "/commit")
+	})})
+	attempts := 0
+	options := vow.RunOptions{Timeout: 2 * time.Second, OutcomeTimeout: time.Millisecond, MaxAttempts: 2}
+	err := s.RunWith(ctx, "withdraw", options, func(ctx context.Context) error {
+		attempts++
+		return s.withdraw(ctx)
+	})
+	expectError(t, err, vow.ErrOutcomeUnknown)
+	expect(t, "the number of attempts", attempts, 1)
+	expect(t, "the outcome", vow.Must(s.WaitOutcome(ctx, expectCode(t, err, "VOW-2008").XID)), vow.Committed)
+	waitUntil(t, "the branch is finished", func() bool { return s.prepared() == 0 })
+	s.expectBalance(t, 90)
+}
+
+func TestPanicRollsBackAndReachesTheCaller(t *testing.T) {
+	s := startService(t, vow.Config{})
+	reserve := vow.Must(registerReservation(background, s.db))
+	defer func() {
+		expect(t, "the panic", recover(), "bug")
+		s.expectBalance(t, 100)
+		expect(t, "the reserved amount", s.query("SELECT sum(reserved) FROM account"), 0)
+	}()
+	_ = s.Run(background, "withdraw", func(ctx context.Context) error {
+		expectError(t, errors.Join(s.withdraw(ctx), reserve.Try(ctx, &payment{Account: 2, Amount: 5})), nil)
+		panic("bug")
+	})
+}
+
+func TestPanicInAStepIsRetried(t *testing.T) {
+	s := startService(t, vow.Config{})
+	var attempts atomic.Int32
+	expectError(t, vow.RegisterStep(background, s.db, "withdraw", vow.Step[any, any]{
+		Execute: func(ctx context.Context, _ any) (any, error) {
+			err := s.withdraw(ctx)
+			if attempts.Add(1) == 1 {
+				panic("bug")
+			}
+			return nil, err
+		}}), nil)
+	steps := []any{map[string]any{"name": "withdraw", "call": s.name + "/withdraw", "pivot": true}}
+	saga := vow.Must(s.StartSaga(background, map[string]any{"name": "panic", "steps": steps}, nil, vow.SagaOptions{}))
+	expect(t, "the state", vow.Must(s.WaitSaga(background, saga.ID)).State, "completed")
+	expect(t, "the number of attempts", attempts.Load(), 2)
+	s.expectBalance(t, 90)
+}
+
+func TestPlainStepIsCompensatedWithTheSameKey(t *testing.T) {
+	s := startService(t, vow.Config{})
+	compensated := make(chan bool, 10)
+	expectError(t, vow.RegisterPlainStep(s.Client, s.name+"/mail", vow.Step[any, string]{
+		Execute: func(ctx context.Context, _ any) (string, error) { return vow.IdempotencyKey(ctx), nil },
+		Compensate: func(ctx context.Context, _ any, key string) error {
+			compensated <- key != "" && key == vow.IdempotencyKey(ctx)
+			return nil
+		}}), nil)
+	expectError(t, vow.RegisterSaga(s.Client, s.name, func(saga *vow.Saga, _ any) (any, error) {
+		if err := saga.Step("mail", vow.StepOptions{Call: s.name + "/mail"}, nil); err != nil {
+			return nil, err
+		}
+		panic("bug")
+	}), nil)
+	saga := vow.Must(s.StartSaga(background, s.name, nil, vow.SagaOptions{}))
+	expect(t, "the state", vow.Must(s.WaitSaga(background, saga.ID)).State, "compensated")
+	expect(t, "the equality of the keys", <-compensated, true)
+}
+
+// Neither database sees the cycle, so only the lock timeout ends it.
+func TestDeadlockAcrossDatabasesIsRetried(t *testing.T) {
+	s := startService(t, vow.Config{})
+	other := service{s.Client, vow.Must(vowpgx.Open(background, s.Client, uniqueName(), newPostgres())), ""}
+	var attempts atomic.Int32
+	var bothLocked sync.WaitGroup
+	bothLocked.Add(2)
+	results := make(chan error)
+	for _, order := range [][2]service{{s, other}, {other, s}} {
+		meet := sync.OnceFunc(func() {
+			bothLocked.Done()
+			bothLocked.Wait()
+		})
+		go func() {
+			results <- s.Run(background, "deadlock", func(ctx context.Context) error {
+				attempts.Add(1)
+				if err := order[0].withdraw(ctx); err != nil {
+					return err
+				}
+				meet()
+				return order[1].withdraw(ctx)
+			})
+		}()
+	}
+	expectError(t, errors.Join(<-results, <-results), nil)
+	expect(t, "the presence of a retry", attempts.Load() > 2, true)
+	s.expectBalance(t, 80)
+	other.expectBalance(t, 80)
+}
+
+func TestPgxBatchAndCopyAreTransactional(t *testing.T) {
+	s := startService(t, vow.Config{})
+	for _, c := range []struct {
+		result error
+		sum    int
+	}{{errors.New("declined"), 200}, {nil, 195}} {
+		expectError(t, s.Run(background, "native", func(ctx context.Context) error {
+			conn := vow.Must(s.db.Conn(ctx))
+			var batch pgx.Batch
+			batch.Queue(withdraw)
+			expectError(t, conn.SendBatch(ctx, &batch).Close(), nil)
+			rows := pgx.CopyFromRows([][]any{{3, 5}})
+			vow.Must(conn.CopyFrom(ctx, pgx.Identifier{"account"}, []string{"id", "balance"}, rows))
+			return c.result
+		}), c.result)
+		expect(t, "the sum", s.query("SELECT sum(balance) FROM account"), c.sum)
+	}
+}
+
+func TestStatementsOutsideTheTransactionFail(t *testing.T) {
+	s := startService(t, vow.Config{})
+	expectCode(t, s.withdraw(background), "VOW-5004")
+	var kept context.Context
+	expectError(t, s.Run(background, "keep", func(ctx context.Context) error {
+		kept = context.WithoutCancel(ctx)
+		return s.withdraw(ctx)
+	}), nil)
+	expectCode(t, s.withdraw(kept), "VOW-5005")
+	expectCode(t, s.db.QueryRow(kept, "SELECT 1").Scan(new(int)), "VOW-5005")
+	s.expectBalance(t, 90)
+}
+
+func TestLostLockNotifiesItsHolderAndPreventsTheCommit(t *testing.T) {
+	var cut atomic.Bool
+	s := startService(t, vow.Config{LeaseTTL: 2 * time.Second, Endpoints: lossyEndpoints(t, func(r *http.Request) bool {
+		return cut.Load() && strings.HasSuffix(r.URL.Path, "/renew")
+	})})
+	lock := vow.Must(s.Lock(background, s.name, vow.LockOptions{}))
+	_, err := s.Lock(background, s.name, vow.LockOptions{Try: true})
+	expectError(t, err, vow.ErrLockTimeout)
+	expectError(t, lock.Err(), nil)
+	cut.Store(true)
+	<-lock.Done()
+	cut.Store(false)
+	expectError(t, s.Run(background, "ignore the fence", func(ctx context.Context) error {
+		_ = s.db.Fence(ctx, lock)
+		return s.withdraw(ctx)
+	}), vow.ErrLockLost)
+	s.expectBalance(t, 100)
+	next := vow.Must(s.Lock(background, s.name, vow.LockOptions{}))
+	expect(t, "the rise of the token", next.Token() > lock.Token(), true)
+}
+
+func goroutines() []string {
+	stacks := make([]byte, 4<<20)
+	return regexp.MustCompile(`(?m)^goroutine \d+`).FindAllString(string(stacks[:runtime.Stack(stacks, true)]), -1)
+}
+
+func TestCloseEndsAllGoroutinesAndReleasesLocks(t *testing.T) {
+	before := goroutines()
+	s := startService(t, vow.Config{LeaseTTL: time.Minute})
+	db := openMySQL(t, s.Client)
+	expectError(t, s.Run(background, "both", func(ctx context.Context) error {
+		vow.Must(db.ExecContext(ctx, withdraw))
+		return s.withdraw(ctx)
+	}), nil)
+	lock := vow.Must(s.Lock(background, s.name, vow.LockOptions{}))
+	s.Close()
+	waitUntil(t, "the new goroutines have ended", func() bool {
+		return !slices.ContainsFunc(goroutines(), func(id string) bool { return !slices.Contains(before, id) })
+	})
+	expectError(t, lock.Err(), vow.ErrLockLost)
+	expectError(t, s.Run(background, "late", s.withdraw), vow.ErrUnavailable)
+	_, err := startService(t, vow.Config{}).Lock(background, s.name, vow.LockOptions{Try: true})
+	expectError(t, err, nil)
+}

@@ -1,0 +1,220 @@
+package vow
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"fmt"
+	"sync/atomic"
+)
+
+// local is a local transaction, which may hold the barrier row of a branch.
+type local struct {
+	*Resource
+	id      branchID
+	conn    Conn
+	check   string // fails if the application has ended the transaction; empty once it has run
+	failure error  // of a fence
+	ended   atomic.Bool
+}
+
+// Local runs fn in an ordinary transaction of this database alone, without the coordinator and without retries. Its
+// main use is a write under [Resource.Fence] on a database without xa.
+func (r *Resource) Local(ctx context.Context, fn func(context.Context) error) error {
+	if _, nested := ctx.Value(scopeKey{}).(*local); nested || transactionOf(ctx) != nil {
+		return errNested.with("a local transaction")
+	}
+	err := r.transact(ctx, r.pools.Work, branchID{preparation: preparation{Branch: "local"}}, func(l *local) error {
+		return l.call(ctx, fn)
+	})
+	if e, ok := err.(*Error); ok && e.Outcome == Unknown {
+		// No barrier row records the outcome.
+		e.class, e.Retryable, e.Remedy = ErrOutcomeUnknown, false, "check in the database whether the work took effect"
+	}
+	return err
+}
+
+// transact runs body in a local transaction. A cancellation does not interrupt the commit.
+func (r *Resource) transact(ctx context.Context, pool Pool, id branchID, body func(*local) error) (err error) {
+	l := &local{Resource: r, id: id}
+	l.conn, err = r.acquire(ctx, pool, func(conn Conn) (err error) {
+		l.check, err = r.dialect.beginLocal(ctx, conn)
+		return l.wrap(opLocal, err)
+	})
+	if err != nil {
+		return err
+	}
+	committed := false
+	end := func(statements []string) error {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), phaseTwoTimeout)
+		defer cancel()
+		return execAll(ctx, l.conn, statements...)
+	}
+	defer func() { l.conn.Release(committed || end(r.dialect.text().rollback) == nil) }()
+	if err = body(l); err == nil {
+		err = l.verify(ctx)
+	}
+	if err == nil {
+		err = l.wrap(opCommit, end(r.dialect.text().commit))
+	}
+	committed = err == nil
+	return err
+}
+
+func (l *local) wrap(op operation, err error) error {
+	if err == nil {
+		return nil
+	}
+	return l.dialect.wrap(op, l.id.Branch, err)
+}
+
+func (l *local) verify(ctx context.Context) (err error) {
+	if l.check != "" {
+		_, err = l.conn.Exec(ctx, l.check)
+		l.check = ""
+	}
+	return l.wrap(opCheck, err)
+}
+
+// call runs a callback of the application, and verifies that its work is intact.
+func (l *local) call(ctx context.Context, fn func(context.Context) error) error {
+	work, cancel := context.WithCancel(context.WithValue(withKey(ctx, l.id), scopeKey{}, l))
+	defer cancel()
+	defer l.ended.Store(true)
+	err := fn(work)
+	cancel() // closes forgotten rows, which would block the connection
+	if err = cmp.Or(err, l.failure); err == nil {
+		return l.verify(ctx)
+	}
+	if as[*Error](err) == nil && as[*refusal](err) == nil && l.dialect.isTransient(err) {
+		return errTransient.with(l.name, err)
+	}
+	return err
+}
+
+type keyKey struct{}
+
+func withKey(ctx context.Context, id branchID) context.Context {
+	if id.XID == "" {
+		return ctx
+	}
+	return context.WithValue(ctx, keyKey{}, id.key())
+}
+
+// IdempotencyKey returns a key that is the same in all attempts of all callbacks of one TCC branch or saga step. Pass
+// it to systems outside the database. It is "" outside such a callback.
+func IdempotencyKey(ctx context.Context) string {
+	key, _ := ctx.Value(keyKey{}).(string)
+	return key
+}
+
+// barrier is a row of vow_branch.
+type barrier struct {
+	nonce               uint64
+	kind, action, state string
+	payload             []byte
+}
+
+// barrierTable returns the name of vow_branch, which must be known before the local transaction begins.
+func (r *Resource) barrierTable() any {
+	name, _ := r.tables.Load("vow_branch")
+	return name
+}
+
+// add inserts the row, unless the branch has one or the deadline has passed.
+func (l *local) add(ctx context.Context, row barrier, deadlineMs int64) (added bool, err error) {
+	t := l.dialect.text()
+	result, err := l.conn.Exec(ctx, fmt.Sprintf(`insert into %s
+		(xid, branch, nonce, kind, action, state, payload, created_at, deadline)
+		select '%s', '%s', %d, '%s', %s, '%s', %s, %s, %d %s where %s < %d %s`, l.barrierTable(), l.id.XID, l.id.Branch,
+		row.nonce, row.kind, t.arg1, row.state, t.arg2, t.now, deadlineMs, t.fromDual, t.now, deadlineMs, t.onConflict),
+		row.action, row.payload)
+	if err != nil {
+		return false, l.wrap(opLocal, err)
+	}
+	count, err := result.RowsAffected()
+	if err == nil && l.dialect == MySQL {
+		var existed int64
+		existed, err = result.LastInsertId() // set by the update in onConflict
+		if existed != 0 {
+			count = 0
+		}
+	}
+	return count > 0, l.wrap(opLocal, err)
+}
+
+// find locks and returns the row. Its state is empty if there is none.
+func (l *local) find(ctx context.Context) (barrier, error) {
+	t := l.dialect.text()
+	rows, err := l.conn.Query(ctx, fmt.Sprintf(
+		"select nonce, kind, action, state, %s from %s where xid = '%s' and branch = '%s' %s",
+		t.hexPayload, l.barrierTable(), l.id.XID, l.id.Branch, t.forUpdate))
+	if err != nil || len(rows) == 0 {
+		return barrier{}, l.wrap(opLocal, err)
+	}
+	row := rows[0]
+	payload, err := hex.DecodeString(row[4])
+	return barrier{uint64(number(row[0])), row[1], row[2], row[3], payload}, l.wrap(opLocal, err)
+}
+
+func (l *local) set(ctx context.Context, state string, payload []byte) error {
+	t := l.dialect.text()
+	_, err := l.conn.Exec(ctx, fmt.Sprintf(
+		"update %s set state = '%s', payload = %s, created_at = %s where xid = '%s' and branch = '%s'",
+		l.barrierTable(), state, t.arg1, t.now, l.id.XID, l.id.Branch), payload)
+	return l.wrap(opLocal, err)
+}
+
+// Fence protects the work of the transaction in ctx from a lock that has passed on to another holder. Call it before
+// the first read. After an error, which matches [ErrLockLost] if the lock is lost, the transaction cannot commit.
+func (r *Resource) Fence(ctx context.Context, lock *Lock) error {
+	return r.fence(ctx, lock.name, lock.token, lock.Err())
+}
+
+// FenceToken is like [Resource.Fence], for a lock that another process holds.
+func (r *Resource) FenceToken(ctx context.Context, name string, token uint64) error {
+	return r.fence(ctx, name, token, nil)
+}
+
+func (r *Resource) fence(ctx context.Context, name string, token uint64, err error) error {
+	if err == nil {
+		err = r.raiseFence(ctx, name, token)
+	}
+	if l, ok := ctx.Value(scopeKey{}).(*local); ok && err != nil && !l.ended.Load() {
+		l.failure = err
+	}
+	if t := transactionOf(ctx); t != nil && err != nil {
+		t.fail(err)
+	}
+	return err
+}
+
+func (r *Resource) raiseFence(ctx context.Context, name string, token uint64) error {
+	table, err := r.ensureTable(ctx, "vow_fence")
+	if err != nil {
+		return err
+	}
+	conn, err := Enlist(ctx, r)
+	if err != nil {
+		return err
+	}
+	t := r.dialect.text()
+	var count int64
+	result, err := conn.Exec(ctx, fmt.Sprintf(t.fence[0], table, t.arg1, token), name)
+	if err == nil && len(t.fence) == 1 {
+		count, err = result.RowsAffected()
+	} else if err == nil {
+		var rows [][]string
+		rows, err = conn.Query(ctx, fmt.Sprintf(t.fence[1], table, t.arg1, token), name)
+		count = int64(len(rows))
+	}
+	switch {
+	case err != nil && r.dialect.isTransient(err):
+		return errRowHeld.with("the fence of '"+name+"'", r.name, err)
+	case err != nil:
+		return r.dialect.wrap(opQuery, "the fence of '"+name+"'", err)
+	case count == 0:
+		return errLockIsLost.with(name, fmt.Sprintf("%s has seen a later token than %d", r.name, token))
+	}
+	return nil
+}

@@ -1,0 +1,236 @@
+package vow
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+)
+
+// LockOptions configures a request for a named lock.
+type LockOptions struct {
+	Shared  bool
+	Wait    time.Duration // 60 s by default
+	Try     bool          // fail with ErrLockTimeout instead of queueing behind a holder
+	Holding []*Lock       // the caller's other locks, which lets the coordinator detect deadlocks
+}
+
+// Lock is a named lock, held until [Lock.Unlock] or until the process fails to renew its lease. A paused holder cannot
+// notice the loss in time, so protect its writes with [Resource.Fence].
+type Lock struct {
+	name          string
+	number, token uint64
+	client        *Client
+	lease         *lease
+	ctx           context.Context
+	cancel        context.CancelCauseFunc
+	release       sync.Once
+}
+
+// lease covers all locks of a process.
+type lease struct {
+	path   string
+	ctx    context.Context // ends when the lease is lost
+	cancel context.CancelCauseFunc
+
+	// Guarded by Client.mu.
+	expires  time.Time
+	requests uint64
+	locks    map[uint64]*Lock
+}
+
+var errLeaseExpired = errors.New("its lease was not renewed in time")
+
+// isValid reports whether the lease lives. An expiry is permanent. The wall clock reveals a suspend of the system.
+func (c *Client) isValid(l *lease) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if now := time.Now(); now.After(l.expires) || now.Round(0).After(l.expires) {
+		l.cancel(errLeaseExpired)
+	}
+	return l.ctx.Err() == nil
+}
+
+// currentLease returns a valid lease, and opens one if necessary.
+func (c *Client) currentLease(ctx context.Context) (*lease, error) {
+	select {
+	case c.leasing <- struct{}{}:
+		defer func() { <-c.leasing }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	if c.lease != nil && c.isValid(c.lease) {
+		return c.lease, nil
+	}
+	var sent time.Time
+	var response struct {
+		Lease uint64
+		TTL   int64 `json:"ttl_ms"`
+	}
+	body := object{"process": c.config.Process, "ttl_ms": c.config.LeaseTTL.Milliseconds()}
+	r := request{path: "/v1/leases", body: body, before: func(*session) { sent = time.Now() }}
+	if _, err := c.call(ctx, r, &response); err != nil {
+		return nil, err
+	}
+	ttl := time.Duration(response.TTL) * time.Millisecond
+	l := &lease{path: fmt.Sprint("/v1/leases/", response.Lease), expires: sent.Add(ttl), locks: map[uint64]*Lock{}}
+	l.ctx, l.cancel = context.WithCancelCause(c.ctx)
+	c.spawn(func() { c.keepRenewing(l, ttl, sent) })
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.ctx.Err() != nil {
+		return nil, errClosed
+	}
+	c.lease = l
+	return l, nil
+}
+
+// keepRenewing counts the TTL from the sending of a request, so that the lease ends here before it ends on the leader.
+func (c *Client) keepRenewing(l *lease, ttl time.Duration, sent time.Time) {
+	defer l.cancel(errLeaseExpired)
+	for sleep(l.ctx, time.Until(sent.Add(ttl/5))) {
+		ctx, cancel := context.WithDeadline(l.ctx, sent.Add(ttl))
+		var response struct{ Revoked []uint64 }
+		r := request{path: l.path + "/renew", body: object{}, before: func(*session) { sent = time.Now() }}
+		_, err := c.call(ctx, r, &response)
+		cancel()
+		if err != nil || !c.isValid(l) {
+			return
+		}
+		c.mu.Lock()
+		l.expires = sent.Add(ttl)
+		for _, number := range response.Revoked {
+			if lock := l.locks[number]; lock != nil {
+				lock.cancel(errors.New("an operator revoked it"))
+			}
+		}
+		c.mu.Unlock()
+	}
+}
+
+// Lock acquires a named lock. ctx limits only the wait. The lock is independent of a transaction in ctx, so acquire it
+// before [Client.Run], and release it afterwards.
+//
+// The error matches [ErrLockTimeout] if another owner still holds the lock at the end of the wait.
+func (c *Client) Lock(ctx context.Context, name string, options LockOptions) (lock *Lock, err error) {
+	ctx, span := c.startSpan(ctx, "vow.lock_wait", "")
+	defer func() {
+		failure := Outcome("failed")
+		if errors.Is(err, ErrLockTimeout) {
+			failure = "busy"
+		}
+		span.set("vow.resource", name).end("", err, "acquired", failure)
+	}()
+	end := time.Now().Add(cmp.Or(options.Wait, time.Minute))
+	ctx, cancel := context.WithDeadline(ctx, end.Add(callTimeout))
+	defer cancel()
+	for {
+		var l *lease
+		if l, err = c.currentLease(ctx); err == nil {
+			lock = &Lock{name: name, client: c, lease: l}
+			lock.ctx, lock.cancel = context.WithCancelCause(l.ctx)
+			c.mu.Lock()
+			l.requests++
+			lock.number, l.locks[l.requests] = l.requests, lock
+			c.mu.Unlock()
+			if err = lock.acquire(ctx, options, end); err == nil {
+				return lock, nil
+			}
+			lock.Unlock() // the request may be queued or granted
+		}
+		switch {
+		case err == errLeaseExpired:
+			sleep(ctx, 20*time.Millisecond)
+		case as[*Error](err) != nil:
+			return nil, err
+		case isDenied(err):
+			return nil, errAccessDenied.with(name, err)
+		case isRejected(err):
+			return nil, errBadOptions.with(err, "correct the lock's name or options")
+		default:
+			return nil, errLockUnavailable.with(name, err)
+		}
+	}
+}
+
+// acquire returns errLeaseExpired if the request must start again.
+func (l *Lock) acquire(ctx context.Context, options LockOptions, end time.Time) error {
+	var holding []uint64
+	for _, other := range options.Holding {
+		if other.lease == l.lease {
+			holding = append(holding, other.number)
+		}
+	}
+	body := object{"name": l.name}.set(options.Shared, "shared", true).set(options.Try, "queue", false).
+		set(holding != nil, "holding", holding)
+	var response struct {
+		State  string
+		Token  uint64
+		Holder struct{ Process string }
+		Cycle  []string
+	}
+	// The first request does not wait, so that a timeout can always name the holder.
+	for wait := time.Duration(0); ; wait = max(min(time.Until(end), 5*time.Second), 0) {
+		body["wait_ms"] = wait.Milliseconds()
+		_, err := l.client.call(ctx, request{path: l.path(), body: body, wait: wait}, &response)
+		holder := cmp.Or(response.Holder.Process, "another owner")
+		if hasCode(err, "not_found") {
+			l.lease.cancel(errLeaseExpired)
+		}
+		switch {
+		case err != nil && response.State == "waiting" && ctx.Err() != nil:
+			timeout := errLockHeld.with(l.name, holder)
+			timeout.cause = ctx.Err()
+			return timeout
+		case err != nil && !hasCode(err, "not_found"):
+			return err
+		case l.Err() != nil || response.State == "ended":
+			return errLeaseExpired
+		case response.State == "held":
+			l.token = response.Token
+			return nil
+		case response.State == "deadlock":
+			return errLockCycle.with(strings.Join(response.Cycle, " -> "), l.name)
+		case response.State == "busy" || time.Until(end) < time.Millisecond:
+			return errLockHeld.with(l.name, holder)
+		}
+	}
+}
+
+func (l *Lock) path() string { return fmt.Sprint(l.lease.path, "/locks/", l.number) }
+
+// Token returns the fencing token, which is higher for each later holder.
+func (l *Lock) Token() uint64 { return l.token }
+
+// Done returns a channel that is closed when the lock is lost or released.
+func (l *Lock) Done() <-chan struct{} { return l.ctx.Done() }
+
+// Err returns nil while the lock is held, and afterwards an error that matches [ErrLockLost].
+func (l *Lock) Err() error {
+	if l.client.isValid(l.lease) && l.ctx.Err() == nil {
+		return nil
+	}
+	return errLockIsLost.with(l.name, cmp.Or(context.Cause(l.ctx), errLeaseExpired))
+}
+
+// Unlock releases the lock, even a lost one. If the coordinator does not respond within two seconds, the release
+// continues in the background. Further calls do nothing.
+func (l *Lock) Unlock() {
+	l.release.Do(func() {
+		c := l.client
+		l.cancel(errors.New("it was released"))
+		c.mu.Lock()
+		delete(l.lease.locks, l.number)
+		c.mu.Unlock()
+		waiting, done := context.WithCancel(c.ctx)
+		defer done()
+		c.spawn(func() {
+			defer done()
+			_, _ = c.call(l.lease.ctx, request{method: "DELETE", path: l.path()}, nil) // or it ends with the lease
+		})
+		sleep(waiting, callTimeout)
+	})
+}

@@ -1,0 +1,165 @@
+package vow
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"time"
+)
+
+// SagaOptions configures the start of a saga.
+type SagaOptions struct {
+	Key     string        // makes the start idempotent: a second start with this key returns the first saga
+	Labels  []string      // up to 15 search terms, such as "order=4711"
+	Timeout time.Duration // after which the saga aborts; by default that of its definition, or 24 hours for code
+}
+
+// SagaStatus is the state of a saga.
+type SagaStatus struct {
+	ID          string          `json:"saga"`
+	State       string          `json:"state"`  // "running", "compensating", "completed", "compensated" or "forced"
+	Reason      string          `json:"reason"` // of an abort
+	Result      json.RawMessage `json:"result"`
+	ResultError string          `json:"result_error"` // the reason why a completed saga has no result
+}
+
+// Finished reports whether the state is final.
+func (s SagaStatus) Finished() bool { return s.State != "running" && s.State != "compensating" }
+
+// sagaJSON encodes a part of a saga request.
+func sagaJSON(part string, value any) (json.RawMessage, error) {
+	raw, err := marshal(value)
+	if err != nil {
+		return nil, errBadOptions.with(fmt.Errorf("cannot encode the saga's %s: %w", part, err), "pass a JSON value")
+	}
+	if len(raw) > 512<<10 {
+		return nil, errSagaRequestTooLarge.with(part, len(raw))
+	}
+	return raw, nil
+}
+
+// StartSaga starts a saga without waiting for it. saga is the name of a saga as code, or a definition: a
+// [json.RawMessage], or any other value that encodes as a JSON object.
+//
+// If ctx has a transaction, the saga starts if and only if that commits. It then has no key.
+func (c *Client) StartSaga(ctx context.Context, saga, input any, options SagaOptions) (status SagaStatus, err error) {
+	definition, err := sagaJSON("definition", saga)
+	rawInput, inputErr := sagaJSON("input", input)
+	body := object{"saga": definition, "input": rawInput}.set(len(options.Labels) > 0, "labels", options.Labels).
+		set(options.Timeout > 0, "timeout_ms", max(options.Timeout.Milliseconds(), 1))
+	err = cmp.Or(err, inputErr, checkLabels(options.Labels))
+	if t := transactionOf(ctx); t != nil {
+		return t.startSaga(body, options.Key, err)
+	}
+	if err != nil {
+		return status, err
+	}
+	var random [16]byte
+	_, _ = rand.Read(random[:]) // never fails
+	key, traceparent := cmp.Or(options.Key, hex.EncodeToString(random[:])), c.traceparent(ctx)
+	body["key"] = key
+	body.set(options.Key == "", "generated_key", true).set(traceparent != "", "traceparent", traceparent)
+	inDoubt, err := c.callSaga(ctx, request{path: "/v1/sagas", body: body}, &status)
+	if inDoubt && err != nil {
+		return status, errSagaStartInDoubt.with(key, err)
+	}
+	return status, err
+}
+
+func (t *transaction) startSaga(body object, key string, err error) (status SagaStatus, _ error) {
+	if err := t.enter("a saga", func() {
+		if t.origin == nil || key != "" || len(t.sagas) == 16 {
+			err = errBadOptions.with("cannot start this saga in '"+t.name+"'",
+				"start at most 16 sagas, without keys, and only in the service that began the transaction")
+		}
+	}); err != nil {
+		return status, err
+	}
+	err = t.leave("a saga", err, func() {
+		status = SagaStatus{ID: t.xid, State: "running"}
+		if t.sagas != nil {
+			status.ID += fmt.Sprint(".", len(t.sagas))
+		}
+		t.sagas = append(t.sagas, body)
+	})
+	return status, err
+}
+
+// callSaga sends a start or a signal. If it may have taken effect despite an error, that error is only the cause.
+func (c *Client) callSaga(ctx context.Context, r request, response any) (inDoubt bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute) // a key may expire after ten
+	defer cancel()
+	inDoubt, err = c.call(ctx, r, response)
+	switch {
+	case err == nil:
+		return inDoubt, nil
+	case hasCode(err, "invalid", "not_found", "conflict"):
+		return false, errSagaRequestRejected.with(err)
+	case inDoubt:
+		return true, err
+	case isDenied(err):
+		return false, errAccessDenied.with("the saga", err)
+	}
+	return false, errSagaUnavailable.with(err)
+}
+
+// WaitSaga waits until a saga has finished. If ctx ends first, it returns the latest status and the context's error, or
+// [ErrOutcomeUnknown] if the coordinator has not responded.
+func (c *Client) WaitSaga(ctx context.Context, id string) (SagaStatus, error) {
+	var last SagaStatus
+	for wait := time.Duration(0); ; wait = 10 * time.Second {
+		var status SagaStatus
+		path := fmt.Sprintf("/v1/sagas/%s/end?wait_ms=%d", url.PathEscape(id), wait.Milliseconds())
+		switch _, err := c.call(ctx, request{method: "GET", path: path, wait: wait}, &status); {
+		case err != nil && ctx.Err() != nil && last.State != "":
+			return last, ctx.Err()
+		case isDenied(err):
+			return last, errAccessDenied.with(id, err)
+		case hasCode(err, "invalid", "not_found"):
+			return last, errSagaRequestRejected.with(err)
+		case err != nil:
+			return last, errSagaInDoubt.with(err)
+		}
+		last = status
+		if last.Finished() {
+			return last, nil
+		}
+	}
+}
+
+// SignalResult tells whether a signal reached its saga.
+type SignalResult string
+
+// The results of a signal.
+const (
+	SignalAccepted     SignalResult = "accepted"
+	SignalDuplicate    SignalResult = "duplicate" // only the first signal of a name counts
+	SignalTimedOut     SignalResult = "timed_out" // the saga has stopped waiting
+	SignalSagaFinished SignalResult = "saga_finished"
+)
+
+// Signal sends a signal to a saga. It is not part of a transaction in ctx.
+func (c *Client) Signal(ctx context.Context, id, signal string, body any) (SignalResult, error) {
+	return c.signal(ctx, "/v1/sagas/"+url.PathEscape(id)+"/signals/"+url.PathEscape(signal), object{}, body)
+}
+
+// SignalByKey is like [Client.Signal], for the saga with this name and [SagaOptions.Key].
+func (c *Client) SignalByKey(ctx context.Context, name, key, signal string, body any) (SignalResult, error) {
+	return c.signal(ctx, "/v1/signals", object{"saga_name": name, "key": key, "signal": signal}, body)
+}
+
+func (c *Client) signal(ctx context.Context, path string, fields object, body any) (_ SignalResult, err error) {
+	if fields["body"], err = sagaJSON("signal", body); err != nil {
+		return "", err
+	}
+	var response struct{ Result SignalResult }
+	inDoubt, err := c.callSaga(ctx, request{path: path, body: fields}, &response)
+	if inDoubt && (err != nil || response.Result == SignalSagaFinished) {
+		return "", errSagaInDoubt.with(cmp.Or[any](err, "it has finished, perhaps after this signal"))
+	}
+	return response.Result, err
+}

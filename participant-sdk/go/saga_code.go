@@ -1,0 +1,235 @@
+package vow
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/url"
+	"regexp"
+	"time"
+)
+
+// ErrRunEnded is returned by the methods of a [Saga] when this run of its function is over: a step takes long, the saga
+// has aborted, or the connection was lost. The function must return. Its result is ignored, and the coordinator runs it
+// again if there is more to do.
+var ErrRunEnded = errors.New("vow: this run of the saga has ended")
+
+// Saga is one run of a saga as code. It is valid only within the function, and is not safe for concurrent use.
+//
+// The methods that take an output decode JSON into it, unless it is nil. The names of steps and signals have 1 to 64
+// letters, digits, '-' and '_'.
+type Saga struct {
+	ID string
+
+	client   *Client
+	session  *session
+	recorded int // steps that the coordinator has
+	position int
+	ended    bool
+}
+
+type runTask struct {
+	Saga, Name string
+	Input      json.RawMessage
+	Steps      int
+}
+
+type sagaHandler func(*Saga, json.RawMessage) (any, error)
+
+var sagaNamePattern = regexp.MustCompile(`^[\w-]{1,64}$`)
+
+// RegisterSaga serves a saga as code. The coordinator records each step, and after an interruption runs fn again from
+// the start, in any process, with the recorded outputs. fn must therefore be deterministic, and have effects only
+// through the Saga. An error or a panic aborts the saga, which compensates its steps.
+func RegisterSaga[In, Out any](c *Client, name string, fn func(*Saga, In) (Out, error)) error {
+	if !sagaNamePattern.MatchString(name) {
+		return errBadOptions.with("the saga name '"+name+"' is invalid", "use 1 to 64 letters, digits, '-' and '_'")
+	}
+	return announce(c, c.sagas, name, func(s *Saga, raw json.RawMessage) (any, error) {
+		var input In
+		if err := unmarshal(raw, &input); err != nil {
+			return nil, err
+		}
+		return fn(s, input)
+	})
+}
+
+func (c *Client) runSaga(cmd *command) {
+	fn := lookUp(c, c.sagas, cmd.Run.Name)
+	if fn == nil {
+		return
+	}
+	s := &Saga{ID: cmd.Run.Saga, client: c, session: cmd.session, recorded: cmd.Run.Steps}
+	err := protect(func() error {
+		result, err := fn(s, cmd.Run.Input)
+		if err != nil {
+			return err
+		}
+		raw, err := sagaJSON("result", result)
+		if err != nil {
+			return err
+		}
+		return s.send("end", object{"steps": s.position, "result": raw}, nil)
+	})
+	if err != nil {
+		_ = s.send("end", object{"steps": s.position, "error": brief(err)}, nil) // or the leader resends the command
+	}
+}
+
+// send makes one attempt at a request, unless the run has ended.
+func (s *Saga) send(operation string, body object, response any) error {
+	if s.ended {
+		return ErrRunEnded
+	}
+	r := request{path: "/v1/sagas/" + url.PathEscape(s.ID) + "/" + operation, body: body, wait: time.Second}
+	err := s.client.callOn(s.session.ctx, s.session, r, response)
+	if hasCode(err, "invalid", "forbidden") {
+		return errSagaRequestRejected.with(err)
+	}
+	if err != nil {
+		s.ended = true
+		return ErrRunEnded
+	}
+	return nil
+}
+
+func (s *Saga) take(step stepJSON, output any) error {
+	raw, err := sagaJSON("step", step)
+	if err != nil {
+		return err
+	}
+	var response struct {
+		Outcome, Message string
+		Output           json.RawMessage
+	}
+	if err := s.send("steps", object{"index": s.position, "wait_ms": 1000, "step": raw}, &response); err != nil {
+		return err
+	}
+	if response.Outcome != "completed" {
+		s.ended = true
+		if response.Outcome == "mismatch" {
+			s.client.log.Error("a saga's function is not deterministic", "saga", s.ID, "message", response.Message)
+		}
+		return ErrRunEnded
+	}
+	s.position++
+	if response.Output == nil && output != nil {
+		return errSagaRequestRejected.with("the output of '" + step.Name + "' is unusable: " + response.Message)
+	}
+	return unmarshal(response.Output, output)
+}
+
+// StepOptions describes a step of a saga as code. The fields mean the same as in a saga definition.
+type StepOptions struct {
+	Call       string    `json:"call,omitempty"` // a registered step, "<resource>/<action>", or "POST http://..."
+	HTTP       *HTTPCall `json:"http,omitempty"` // instead of Call
+	Input      any       `json:"input,omitempty"`
+	Compensate any       `json:"compensate,omitempty"` // "none", or for an HTTP step, a request like Call or HTTP
+	Pivot      bool      `json:"pivot,omitempty"`      // the point of no return
+	InDoubt    string    `json:"in_doubt,omitempty"`   // "repeat", or empty to compensate
+	RejectWhen any       `json:"reject_when,omitempty"`
+	Output     []string  `json:"output,omitempty"` // the paths of the response to keep
+	Retry      *Retry    `json:"retry,omitempty"`
+}
+
+// HTTPCall is a request that the coordinator sends to a service in its configuration.
+type HTTPCall struct {
+	Service  string            `json:"service"`
+	Method   string            `json:"method"` // POST by default
+	Path     string            `json:"path"`
+	Query    map[string]string `json:"query,omitempty"`
+	Headers  map[string]string `json:"headers,omitempty"`
+	Body     any               `json:"body,omitempty"`
+	Timeout  Duration          `json:"timeout,omitempty"`
+	RejectOn []int             `json:"reject_on,omitempty"`
+	AcceptOn []int             `json:"accept_on,omitempty"`
+}
+
+// MarshalJSON implements [json.Marshaler].
+func (h HTTPCall) MarshalJSON() ([]byte, error) {
+	type plain HTTPCall
+	h.Method = cmp.Or(h.Method, "POST")
+	return marshal(plain(h))
+}
+
+// Retry limits the attempts at a step.
+type Retry struct {
+	MaxAttempts    int      `json:"max_attempts,omitempty"`
+	InitialBackoff Duration `json:"initial_backoff,omitempty"`
+	MaxBackoff     Duration `json:"max_backoff,omitempty"`
+}
+
+// Duration is a [time.Duration] in the format of saga definitions.
+type Duration time.Duration
+
+// MarshalText implements [encoding.TextMarshaler].
+func (d Duration) MarshalText() ([]byte, error) {
+	return fmt.Appendf(nil, "%dms", max(time.Duration(d).Milliseconds(), 1)), nil
+}
+
+type stepJSON struct {
+	Name string `json:"name"`
+	StepOptions
+	Value   json.RawMessage `json:"value,omitempty"`
+	Sleep   any             `json:"sleep,omitempty"`
+	WaitFor *waitJSON       `json:"wait_for,omitempty"`
+}
+
+type waitJSON struct {
+	Signal  string   `json:"signal"`
+	Timeout Duration `json:"timeout,omitempty"`
+	Default any      `json:"default,omitempty"`
+}
+
+// Step executes a step. If the step is refused or runs out of attempts, the saga aborts and the run ends.
+func (s *Saga) Step(name string, options StepOptions, output any) error {
+	return s.take(stepJSON{Name: name, StepOptions: options}, output)
+}
+
+// Record stores the value that compute returns, such as the time or a random number, and yields that value in every
+// run. If compute fails, the run ends, and the coordinator retries it.
+func (s *Saga) Record(name string, compute func(context.Context) (any, error), output any) error {
+	step := stepJSON{Name: name, Value: json.RawMessage("null")}
+	if !s.ended && s.position >= s.recorded {
+		if err := protect(func() error {
+			value, err := compute(s.session.ctx)
+			if err == nil {
+				step.Value, err = marshal(value)
+			}
+			return err
+		}); err != nil {
+			// The leader also resends the command if this request is lost.
+			_ = s.send("end", object{"steps": s.position, "error": brief(err), "retryable": true}, nil)
+			s.ended = true
+		}
+	}
+	return s.take(step, output)
+}
+
+// Sleep waits without occupying a goroutine for long.
+func (s *Saga) Sleep(name string, duration time.Duration) error {
+	return s.take(stepJSON{Name: name, Sleep: Duration(duration)}, nil)
+}
+
+// SleepUntil is like [Saga.Sleep]. The time must come from the input or from an output.
+func (s *Saga) SleepUntil(name string, t time.Time) error {
+	return s.take(stepJSON{Name: name, Sleep: until(t)}, nil)
+}
+
+func until(t time.Time) object {
+	return object{"until": t.Add(time.Millisecond - 1).UTC().Format("2006-01-02T15:04:05.000Z")}
+}
+
+// WaitOptions limits the wait for a signal.
+type WaitOptions struct {
+	Timeout time.Duration // none by default
+	Default any           // the body after the timeout; if it is nil, the saga aborts instead
+}
+
+// WaitFor waits for a signal from [Client.Signal], and yields its body.
+func (s *Saga) WaitFor(signal string, options WaitOptions, output any) error {
+	wait := waitJSON{signal, Duration(options.Timeout), options.Default}
+	return s.take(stepJSON{Name: signal, WaitFor: &wait}, output)
+}

@@ -1,0 +1,149 @@
+package vow
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"time"
+)
+
+// The names of the headers that carry a transaction between services.
+const (
+	ContextHeader  = "vow-context"
+	BranchesHeader = "vow-branches"
+)
+
+// Problem is the error response of a called service, in the form of RFC 9457.
+type Problem struct {
+	Status    int    `json:"status"`
+	Title     string `json:"title"`
+	Detail    string `json:"detail"`
+	Code      string `json:"code"`
+	Remedy    string `json:"remedy"`
+	Retryable bool   `json:"retryable"` // the caller should retry in a new transaction
+}
+
+func (p *Problem) Error() string { return p.Detail }
+
+// ProblemOf returns the response for an error in the request whose context is ctx. For an error that is neither an
+// [Error] nor a transient database error, the response has the status 500 and no details, which may be confidential.
+func ProblemOf(ctx context.Context, err error) *Problem {
+	if t := transactionOf(ctx); t != nil {
+		err = t.classify(ctx, err)
+	}
+	p := &Problem{Status: http.StatusInternalServerError, Detail: "the handler failed"}
+	if e := as[*Error](err); e != nil {
+		p.Detail, p.Code, p.Remedy, p.Retryable = e.Message, e.Code, e.Remedy, e.Retryable || e.Outcome == Unknown
+		switch {
+		case e.Code == "VOW-5008" || e.Remedy == errRegisteredUnsupported.remedy:
+			p.Status = http.StatusBadRequest
+		case e.Is(ErrUnavailable) || e.Outcome == Unknown:
+			p.Status = http.StatusServiceUnavailable
+		case e.Retryable || e.Outcome == Committed || e.Is(ErrRolledBack):
+			p.Status = http.StatusConflict
+		}
+	}
+	p.Title = http.StatusText(p.Status)
+	return p
+}
+
+// Call extends the transaction in ctx to a request over any protocol. [Transport] uses it for HTTP.
+//
+// send must transmit the headers, and return the response's [BranchesHeader]. If the service responds with an error,
+// send returns one that wraps a [*Problem]; any other error means that there was no response. After an error, the
+// transaction cannot commit.
+func Call(ctx context.Context, target string, send func(headers map[string]string) (branches string, err error)) error {
+	t := transactionOf(ctx)
+	if t == nil {
+		return noTransaction(ctx, target)
+	}
+	var index uint32
+	if err := t.enter(target, func() { index, t.calls = t.calls, t.calls+1 }); err != nil {
+		return err
+	}
+	headers := map[string]string{ContextHeader: formatContext(t.xid, callPath(t.path, index))}
+	if traceparent := t.client.traceparent(ctx); traceparent != "" {
+		headers["traceparent"] = traceparent
+	}
+	header, err := send(headers)
+	branches, valid := parseBranches(header)
+	if p := as[*Problem](err); p != nil {
+		code, remedy := "", "check the request and the service's log"
+		if p.Code != "" {
+			code = p.Code + ": "
+		}
+		if p.Retryable {
+			remedy = "the transaction is rolled back"
+		}
+		failed := errServiceFailed.retryableIf(p.Retryable).with(target, code, err, cmp.Or(p.Remedy, remedy))
+		failed.class = ErrRolledBack
+		err = failed
+	} else if err != nil {
+		err = errServiceUnreachable.with(target, 1, err)
+	} else if !valid {
+		err = errBadResponse.with(target + " sent no valid " + BranchesHeader + " header")
+	}
+	return t.leave(target, err, func() { t.remote = append(t.remote, branches...) })
+}
+
+// Serve runs fn in the transaction of a request over any protocol. [Client.Middleware] uses it for HTTP.
+//
+// header returns a header of the request by its lowercase name. If fn succeeds, Serve prepares the work, votes, and
+// returns the [BranchesHeader] for the response, which must not be sent earlier. For an error, see [ProblemOf].
+//
+// If the request has no transaction, Serve calls fn and returns "". All transactional work in fn then fails.
+func (c *Client) Serve(ctx context.Context, name string, header func(string) string, fn func(context.Context) error,
+) (branches string, err error) {
+	text := header(ContextHeader)
+	if text == "" && header("tx_xid") == "" {
+		return "", fn(context.WithValue(ctx, scopeKey{}, errBadContext.with(name)))
+	}
+	xid, path, valid := parseContext(text)
+	x, _ := parseXID(xid)
+	if text == "" || x.registered() {
+		return "", errRegisteredUnsupported.with(name)
+	}
+	if !valid {
+		return "", errBadContext.with(name)
+	}
+	s, err := c.awaitSession(ctx, name, time.Duration(min(x.timeoutS, 60))*time.Second)
+	if err != nil {
+		return "", err
+	}
+	if x.cluster != s.ClusterID {
+		return "", verdict{Verdict: "wrong_cluster"}.asError(name, RolledBack)
+	}
+	c.mu.Lock()
+	t := &transaction{client: c, name: name, xid: xid, path: path, deadline: s.localTime(x.deadlineMs())}
+	c.mu.Unlock()
+	if err := t.run(ctx, "vow.serve", header("traceparent"), fn, t.vote); err != nil {
+		return "", err
+	}
+	return formatBranches(t.preparations()), nil
+}
+
+// vote sends the votes of a called service. The leader's commands finish the accepted branches.
+func (t *transaction) vote(ctx context.Context) error {
+	voting, cancel := outlive(ctx, t.deadline.Add(callTimeout))
+	defer cancel()
+	t.voted = true
+	err := t.eachBranch(func(b *branch) error {
+		body := &vote{preparation: b.preparation, Resource: b.resource.name, Kind: "prepared"}
+		v, err := t.client.decide(voting, request{path: "/v1/transactions/" + t.xid + "/votes", body: body,
+			before: func(s *session) { body.Session = s.ID }})
+		switch {
+		case err != nil:
+			return errInDoubt.with(t.name, err)
+		case v.Verdict == "accepted":
+			return nil
+		case v.Verdict == "rolled_back":
+			return v.asError(t.name, RolledBack)
+		}
+		return v.asError(t.name, Unknown)
+	})
+	if errors.Is(err, ErrRolledBack) {
+		t.execute(ctx, "rollback")
+	}
+	return err
+}

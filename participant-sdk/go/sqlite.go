@@ -1,0 +1,78 @@
+package vow
+
+import (
+	"context"
+	"fmt"
+	"time"
+)
+
+// SQLite is the dialect of SQLite, which supports no xa branches. Open each file only once in a process.
+var SQLite Dialect = sqlite{}
+
+type sqlite struct{}
+
+var sqliteText = statements{
+	now:        "CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)",
+	onConflict: "ON CONFLICT DO NOTHING",
+	arg1:       "?", arg2: "?", hexPayload: "hex(payload)",
+	findTable: "SELECT 'main.' || name FROM main.sqlite_master WHERE type = 'table' AND name = '%s'",
+	createTable: map[string][]string{
+		"vow_branch": {"BEGIN IMMEDIATE",
+			`CREATE TABLE IF NOT EXISTS main.vow_branch(xid TEXT NOT NULL, branch TEXT NOT NULL, nonce INTEGER NOT NULL,
+			kind TEXT NOT NULL, action TEXT NOT NULL, state TEXT NOT NULL, payload BLOB, created_at INTEGER NOT NULL,
+			deadline INTEGER NOT NULL, PRIMARY KEY(xid, branch))`,
+			`CREATE UNIQUE INDEX IF NOT EXISTS main.vow_branch_one_prepared ON vow_branch(state)
+			WHERE state = 'prepared' AND kind = 'xa'`,
+			"CREATE INDEX IF NOT EXISTS main.vow_branch_state ON vow_branch(state, created_at)", "COMMIT"},
+		"vow_fence": {
+			"CREATE TABLE IF NOT EXISTS main.vow_fence(name TEXT PRIMARY KEY NOT NULL, token INTEGER NOT NULL)"},
+	},
+	commit: []string{"COMMIT"}, rollback: []string{"ROLLBACK"},
+	fence:     []string{upsertFence},
+	retention: 24 * time.Hour,
+}
+
+func (sqlite) text() *statements { return &sqliteText }
+func (sqlite) isLost(error) bool { return false }
+
+func (sqlite) isTransient(err error) bool {
+	return containsAny(err.Error(), "database is locked", "SQLITE_BUSY")
+}
+
+func (s sqlite) wrap(op operation, subject string, err error) error {
+	const database = "the SQLite database"
+	switch {
+	case op == opCommit:
+		return errSQLiteLocalCommitInDoubt.with(subject, err)
+	case op == opWaitForPool || s.isTransient(err):
+		return errSQLiteBusy.with(database, err)
+	case op == opConnect:
+		return errSQLiteCannotUse.with(subject, err)
+	case op == opCheck && containsAny(err.Error(), "no such savepoint"):
+		return errSQLiteRolledBackBySQLite.with(database)
+	}
+	return errSQLiteActionFailed.with(subject, database, err)
+}
+
+func (sqlite) connect(ctx context.Context, conn Conn, _ bool) error {
+	return execAll(ctx, conn, fmt.Sprint("PRAGMA busy_timeout = ", lockTimeout.Milliseconds()),
+		"PRAGMA synchronous = FULL")
+}
+
+func (s sqlite) open(ctx context.Context, r *Resource, conn Conn) error {
+	r.xaError = errXAUnsupported.with(r.name, "SQLite")
+	row, err := queryRow(ctx, conn, "PRAGMA journal_mode = WAL")
+	if err != nil {
+		return s.wrap(opConnect, r.name, err)
+	}
+	if row[0] != "wal" {
+		return errSQLiteNoWAL.with(r.name, row[0])
+	}
+	// Later, the only connection is in the transaction that needs the table.
+	_, err = r.table(ctx, conn, "vow_fence", true)
+	return err
+}
+
+func (sqlite) beginLocal(ctx context.Context, conn Conn) (string, error) {
+	return "RELEASE SAVEPOINT vow_work", execAll(ctx, conn, "BEGIN IMMEDIATE", "SAVEPOINT vow_work")
+}

@@ -1,0 +1,232 @@
+package vow
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"strings"
+)
+
+// noDeadline keeps the row of a step until the coordinator releases it.
+const noDeadline = 253402300800000
+
+// Step is the callbacks of a saga step. Inputs and outputs travel as JSON. The coordinator retries a callback until it
+// succeeds, or until Execute returns [Refuse].
+type Step[In, Out any] struct {
+	Execute    func(ctx context.Context, input In) (Out, error)
+	Compensate func(ctx context.Context, input In, output Out) error // may be nil for the pivot and later steps
+}
+
+// Refuse returns the error with which a step declines for a business reason. The step is rolled back, and the saga
+// compensates its earlier steps. After the saga's pivot, a refusal is retried like any other error.
+func Refuse(reason string) error { return &refusal{cmp.Or(reason, "refused")} }
+
+type refusal struct{ reason string }
+
+func (r *refusal) Error() string { return r.reason }
+
+// RegisterStep serves the step "<name of db>/<action>". Each callback runs in a local transaction, which travels in
+// its context, and takes effect exactly once.
+func RegisterStep[In, Out any](ctx context.Context, db Database, action string, step Step[In, Out]) error {
+	r := db.resource()
+	if _, err := r.ensureTable(ctx, "vow_branch"); err != nil {
+		return err
+	}
+	return step.register(r.client, r, r.name+"/"+action)
+}
+
+// RegisterPlainStep serves the step "<service>/<action>" without a database. Its callbacks must be idempotent, and
+// Compensate must also handle a step that never ran; see [IdempotencyKey].
+func RegisterPlainStep[In, Out any](c *Client, name string, step Step[In, Out]) error {
+	return step.register(c, nil, name)
+}
+
+// stepHandler is a Step on JSON.
+type stepHandler struct {
+	resource   *Resource // nil for a plain step
+	execute    func(ctx context.Context, input []byte) ([]byte, error)
+	compensate func(ctx context.Context, input, output []byte) error
+}
+
+func (s Step[In, Out]) register(c *Client, r *Resource, name string) error {
+	service, action, _ := strings.Cut(name, "/")
+	if checkName(service) != nil || checkName(action) != nil || strings.Contains(action, "/") {
+		return errBadOptions.with("the step name '"+name+"' is invalid",
+			"use two parts of 1 to 64 bytes, joined by one '/'")
+	}
+	h := stepHandler{resource: r, execute: func(ctx context.Context, rawInput []byte) ([]byte, error) {
+		var input In
+		if err := unmarshal(rawInput, &input); err != nil {
+			return nil, err
+		}
+		output, err := s.Execute(ctx, input)
+		if err != nil {
+			return nil, err
+		}
+		raw, err := marshal(output)
+		if len(raw) > 65536 {
+			return nil, errOutputTooLong.with(name, len(raw))
+		}
+		return raw, err
+	}}
+	if s.Compensate != nil {
+		h.compensate = func(ctx context.Context, rawInput, rawOutput []byte) error {
+			var input In
+			var output Out
+			if string(rawOutput) == `""` {
+				rawOutput = nil // the step had no output
+			}
+			if err := errors.Join(unmarshal(rawInput, &input), unmarshal(rawOutput, &output)); err != nil {
+				return err
+			}
+			return s.Compensate(ctx, input, output)
+		}
+	}
+	return announce(c, c.steps, name, h)
+}
+
+type stepTask struct {
+	Saga, Name          string
+	Input, Output       json.RawMessage
+	MayRefuse           bool `json:"may_refuse"`
+	Compensable, Manual bool
+}
+
+var errOtherAttempt = errors.New("another attempt at the step is running")
+
+func (c *Client) runStep(cmd *command) {
+	h := lookUp(c, c.steps, cmd.Resource)
+	ctx, span := c.startSpan(c.ctx, "vow.saga_step", cmd.Traceparent)
+	var output []byte
+	outcome := Outcome("completed")
+	err := protect(func() (err error) {
+		switch {
+		case h.execute == nil:
+			return reassign{errStepUnknown.with(cmd.Resource)}
+		case cmd.Action == "compensate_step":
+			outcome = "compensated"
+			return h.runCompensation(ctx, cmd)
+		}
+		output, err = h.runExecution(ctx, cmd)
+		return err
+	})
+	result, failure := cmd.result(err), Outcome("failed")
+	switch {
+	case err == errOtherAttempt:
+		outcome, err = "duplicate", nil
+	case err == nil && outcome == "completed":
+		result.Output = json.RawMessage(cmp.Or(string(output), "null"))
+		if !json.Valid(result.Output) {
+			result.Output, _ = marshal(string(output)) // another SDK has stored plain text
+		}
+	case as[*refusal](err) != nil && cmd.Action == "execute_step" && cmd.Step.MayRefuse:
+		result.Refused, failure = true, "refused"
+	case err != nil && c.ctx.Err() == nil:
+		c.log.WarnContext(ctx, "a saga step failed", "saga", cmd.Step.Saga, "step", cmd.Resource, "error", err)
+	}
+	span.set("vow.saga", cmd.Step.Saga).set("vow.name", cmd.Step.Name).set("vow.resource", cmd.Resource).
+		end(cmd.XID, err, outcome, failure)
+	if outcome != "duplicate" {
+		c.report(result, 0)
+	}
+}
+
+func stepRow(cmd *command, state string, payload []byte) barrier {
+	_, action, _ := strings.Cut(cmd.Resource, "/")
+	return barrier{1, "step", action, state, payload}
+}
+
+// runExecution returns a refusal only if no attempt has taken effect, or can take effect later.
+func (h stepHandler) runExecution(ctx context.Context, cmd *command) (output []byte, err error) {
+	execute := func(ctx context.Context) (err error) {
+		if cmd.Step.Compensable && h.compensate == nil {
+			return Refuse("the step " + cmd.Resource + " has no compensation, but precedes the pivot")
+		}
+		output, err = h.execute(ctx, cmd.Step.Input)
+		return err
+	}
+	r := h.resource
+	if r == nil {
+		err = execute(withKey(ctx, cmd.branchID))
+		return output, err
+	}
+	// claim adds the row. If there is one, it takes the result from that row.
+	claim := func(l *local, state string, payload []byte) (added bool, err error) {
+		added, err = l.add(ctx, stepRow(cmd, state, payload), noDeadline)
+		if hasState(err, "55P03") || mysqlNumber(err) == 1205 { // a lock timeout
+			return false, errOtherAttempt
+		}
+		if added || err != nil {
+			return added, err
+		}
+		switch row, err := l.find(ctx); {
+		case err != nil:
+			return false, err
+		case row.state == "committed":
+			output = row.payload
+			return false, nil
+		case row.state == "cancelled":
+			return false, Refuse(cmp.Or(string(row.payload), "the step is already compensated"))
+		}
+		return false, errStepInDoubt.with()
+	}
+	err = r.transact(ctx, r.pools.Work, cmd.branchID, func(l *local) error {
+		if added, err := claim(l, "attempting", nil); !added {
+			return err
+		}
+		if err := l.call(ctx, execute); err != nil {
+			return err
+		}
+		return l.set(ctx, "committed", output)
+	})
+	if refused := err; as[*refusal](refused) != nil && cmd.Step.MayRefuse {
+		added := false
+		err = r.transact(ctx, r.pools.Work, cmd.branchID, func(l *local) (err error) {
+			added, err = claim(l, "cancelled", []byte(brief(refused)))
+			return err
+		})
+		if added && err == nil {
+			err = refused
+		}
+	}
+	return output, err
+}
+
+func (h stepHandler) runCompensation(ctx context.Context, cmd *command) error {
+	task, r := cmd.Step, h.resource
+	compensate := func(ctx context.Context, output []byte) error {
+		if h.compensate == nil {
+			return reassign{errMissingCompensation.with(cmd.Resource)}
+		}
+		return h.compensate(ctx, task.Input, output)
+	}
+	if r == nil {
+		if h.compensate == nil && task.Output == nil {
+			return nil // it refuses to run
+		}
+		return compensate(withKey(ctx, cmd.branchID), task.Output)
+	}
+	return r.transact(ctx, r.pools.Work, cmd.branchID, func(l *local) error {
+		row := stepRow(cmd, "cancelled", nil) // blocks a late step
+		if task.Manual {
+			row = stepRow(cmd, "committed", task.Output)
+		}
+		added, err := l.add(ctx, row, noDeadline)
+		if err == nil && !added {
+			row, err = l.find(ctx)
+		}
+		switch {
+		case err != nil || row.state == "cancelled":
+			return err
+		case row.state == "attempting" && task.Manual:
+			row.payload = task.Output
+		case row.state != "committed":
+			return errStepInDoubt.with()
+		}
+		if err := l.set(ctx, "cancelled", nil); err != nil {
+			return err
+		}
+		return l.call(ctx, func(ctx context.Context) error { return compensate(ctx, row.payload) })
+	})
+}

@@ -1,0 +1,183 @@
+package vow
+
+import (
+	"context"
+	"encoding/json"
+	"math/rand/v2"
+	"time"
+)
+
+// TCC is the callbacks of an action in the mode try, confirm, cancel. It holds no database locks between the phases,
+// and works on every supported database.
+//
+// Each callback runs in its own local transaction, which travels in its context, and takes effect at most once. Confirm
+// and Cancel may be nil. They run in any process that registered the action, and are retried until they succeed.
+type TCC[P any] struct {
+	Try     func(ctx context.Context, payload *P) error // may change the payload, which is then stored as JSON
+	Confirm func(ctx context.Context, payload P) error
+	Cancel  func(ctx context.Context, payload P) error
+}
+
+// Action is a registered [TCC] action.
+type Action[P any] struct {
+	resource *Resource
+	name     string
+	try      func(context.Context, *P) error
+}
+
+// finisher confirms or cancels a try.
+type finisher func(ctx context.Context, confirm bool, payload []byte) error
+
+// RegisterTCC registers an action. Call it at startup, so that the process can finish the tries of its predecessor.
+func RegisterTCC[P any](ctx context.Context, db Database, name string, tcc TCC[P]) (*Action[P], error) {
+	r := db.resource()
+	if err := checkName(name); err != nil {
+		return nil, err
+	}
+	if _, err := r.ensureTable(ctx, "vow_branch"); err != nil {
+		return nil, err
+	}
+	_, exists := r.actions.LoadOrStore(name, finisher(func(ctx context.Context, confirm bool, stored []byte) error {
+		callback := tcc.Cancel
+		if confirm {
+			callback = tcc.Confirm
+		}
+		var payload P
+		if err := unmarshal(stored, &payload); err != nil || callback == nil {
+			return err
+		}
+		return callback(ctx, payload)
+	}))
+	if exists {
+		return nil, errBadOptions.with("'"+name+"' is already registered", "register each name once")
+	}
+	return &Action[P]{r, name, tcc.Try}, nil
+}
+
+// unmarshal leaves the target unchanged if there is no data or no target.
+func unmarshal(data []byte, target any) error {
+	if len(data) == 0 || target == nil {
+		return nil
+	}
+	return json.Unmarshal(data, target)
+}
+
+// Try runs the action's try as a branch of the transaction in ctx. After an error, the transaction cannot commit.
+func (a *Action[P]) Try(ctx context.Context, payload *P) (err error) {
+	t, r := transactionOf(ctx), a.resource
+	if t == nil {
+		return noTransaction(ctx, a.name)
+	}
+	b := &branch{branchID: branchID{t.xid, preparation{Nonce: 1 + rand.Uint64N(maxNonce)}}, resource: r}
+	err = t.enter(r.name, func() {
+		b.Branch = barrierName(t.path, r.name, t.tries)
+		t.tries++
+	})
+	if err != nil {
+		return err
+	}
+	if time.Now().After(t.deadline) {
+		return t.leave(r.name, errDeadlinePassed.with(r.name, "begin"), nil)
+	}
+	r.client.branches.claim(b.branchID.String(), nil) // the random nonce makes it free
+	err = errPanicked
+	defer func() {
+		if err != nil {
+			b.release("")
+		}
+		err = t.adopt(ctx, b, err)
+	}()
+	worked := false
+	failure := r.transact(ctx, r.pools.Work, b.branchID, func(l *local) error {
+		err := a.run(ctx, l, payload)
+		worked = err == nil
+		return err
+	})
+	if worked && outcomeOf(failure) == Unknown {
+		_ = b.finish(context.WithoutCancel(ctx), "rollback", "") // or recovery does
+		return errTryInDoubt.with(b.Branch, failure)
+	}
+	return failure
+}
+
+func (a *Action[P]) run(ctx context.Context, l *local, payload *P) error {
+	before, err := marshal(payload)
+	if err != nil {
+		return err
+	}
+	x, _ := parseXID(l.id.XID)
+	added, err := l.add(ctx, barrier{l.id.Nonce, "tcc", a.name, "prepared", before}, x.deadlineMs())
+	if err != nil {
+		return err
+	}
+	if !added {
+		switch row, err := l.find(ctx); {
+		case err != nil:
+			return err
+		case row.state == "":
+			return errDatabaseDeadlinePassed.with(l.id, "begin")
+		case row.state == "cancelled":
+			return errAlreadyCancelled.with(l.id.Branch)
+		case row.state == "committed":
+			return errAlreadyCommitted.with(l.id.Branch)
+		default:
+			return errAlreadyTried.with(l.id.Branch, branchID{l.id.XID, preparation{l.id.Branch, row.nonce}})
+		}
+	}
+	if err := l.call(ctx, func(ctx context.Context) error { return a.try(ctx, payload) }); err != nil {
+		return err
+	}
+	after, err := marshal(payload)
+	if err != nil || string(after) == string(before) {
+		return err
+	}
+	return l.set(ctx, "prepared", after)
+}
+
+// finishBarrier confirms or cancels a try.
+func (r *Resource) finishBarrier(ctx context.Context, id branchID, confirm bool) error {
+	if _, err := r.ensureTable(ctx, "vow_branch"); err != nil {
+		return err
+	}
+	return r.transact(ctx, r.pools.Barriers, id, func(l *local) error {
+		target := "committed"
+		if !confirm {
+			// The tombstone blocks a late try.
+			target = "cancelled"
+			x, _ := parseXID(id.XID)
+			added, err := l.add(ctx, barrier{nonce: id.Nonce, kind: "tcc", state: target}, x.deadlineMs())
+			if added || err != nil {
+				return err
+			}
+		}
+		row, err := l.find(ctx)
+		switch {
+		case err != nil:
+			return err
+		case row.nonce != id.Nonce && confirm:
+			return errCannotCommit.with(id, "it has no row in vow_branch")
+		case row.nonce != id.Nonce || row.state == target:
+			return nil
+		case row.state == "cancelled":
+			return errCannotCommit.with(id, "it is cancelled")
+		case row.state == "committed":
+			return errCannotRollBack.with(id)
+		}
+		finish := r.finisherOf(row.kind, row.action)
+		if finish == nil {
+			return reassign{errActionUnknown.with(id, " '"+row.action+"' of the kind "+row.kind)}
+		}
+		// The row changes first, so that it shares the fate of the work even if the callback commits.
+		if err := l.set(ctx, target, nil); err != nil {
+			return err
+		}
+		return l.call(ctx, func(ctx context.Context) error { return finish(ctx, confirm, row.payload) })
+	})
+}
+
+func (r *Resource) finisherOf(kind, action string) finisher {
+	if finish, ok := r.actions.Load(action); ok && kind == "tcc" {
+		return finish.(finisher)
+	}
+	return nil
+}

@@ -1,0 +1,78 @@
+package vow
+
+import (
+	"context"
+	"strconv"
+)
+
+// Tracer connects the SDK to a tracing library. The README has an implementation for OpenTelemetry. The SDK ignores
+// panics of a tracer, so that they cannot change an outcome.
+type Tracer interface {
+	// Start begins a span, and returns a context that contains it. The parent is the W3C traceparent value, or the span
+	// in ctx if that is empty or malformed. The SDK calls end once.
+	Start(ctx context.Context, name, traceparent string) (_ context.Context, end EndSpan)
+	// Traceparent returns the W3C value for the span in ctx, or "" if there is none.
+	Traceparent(ctx context.Context) string
+}
+
+// EndSpan ends a span with its attributes, such as vow.xid and vow.outcome.
+type EndSpan func(attributes map[string]string, failed bool)
+
+// span is nil without a tracer.
+type span struct {
+	attributes map[string]string
+	finish     EndSpan
+}
+
+func (c *Client) startSpan(ctx context.Context, name, traceparent string) (context.Context, *span) {
+	if c.config.Tracer == nil {
+		return ctx, nil
+	}
+	var s *span
+	_ = protect(func() error {
+		if child, end := c.config.Tracer.Start(ctx, name, traceparent); child != nil {
+			ctx, s = child, &span{map[string]string{}, end}
+		}
+		return nil
+	})
+	return ctx, s
+}
+
+func (c *Client) traceparent(ctx context.Context) (value string) {
+	if c.config.Tracer != nil {
+		_ = protect(func() error {
+			value = c.config.Tracer.Traceparent(ctx)
+			return nil
+		})
+	}
+	return value
+}
+
+// set adds an attribute unless it is empty.
+func (s *span) set(name, value string) *span {
+	if s != nil && value != "" {
+		s.attributes[name] = value
+	}
+	return s
+}
+
+// end ends the span with the outcome that corresponds to err.
+func (s *span) end(xid string, err error, success, failure Outcome) {
+	if s == nil {
+		return
+	}
+	if x, ok := parseXID(xid); ok {
+		s.set("vow.xid", xid).set("vow.cluster", strconv.FormatUint(x.cluster, 10))
+	}
+	s.set("vow.outcome", string(success))
+	if err != nil {
+		s.set("vow.outcome", string(failure))
+	}
+	if e := as[*Error](err); e != nil {
+		s.set("error.type", e.Code)
+	}
+	_ = protect(func() error {
+		s.finish(s.attributes, err != nil)
+		return nil
+	})
+}

@@ -1,0 +1,316 @@
+package vow
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"sync"
+	"time"
+)
+
+// RunOptions configures a transaction. The zero value of a field selects its default.
+type RunOptions struct {
+	Timeout        time.Duration // of each attempt, and of its wait for a coordinator; 60 s
+	MaxAttempts    int           // 12
+	OutcomeTimeout time.Duration // for which a lost outcome is queried after the deadline; 30 s
+	Labels         []string      // up to 15 search terms, such as "order=4711"
+}
+
+// Run calls fn in a new transaction, and commits it if fn returns nil. It returns nil after the commit, once the
+// changes are visible in every database, or after 5 s if a participant does not confirm them.
+//
+// After a deadlock, a failover or another transient failure, Run rolls back and calls fn again, so fn must have no
+// effects outside the transaction. Other errors and panics of fn roll back the transaction and reach the caller. An
+// error that matches [ErrOutcomeUnknown] means that the transaction may have committed; after any other, it has not.
+//
+// Cancelling ctx rolls back the transaction until the commit request is sent. From then on, Run waits for the true
+// outcome for two more seconds.
+func (c *Client) Run(ctx context.Context, name string, fn func(context.Context) error) error {
+	return c.RunWith(ctx, name, RunOptions{}, fn)
+}
+
+// errPanicked is the result that deferred cleanup sees while a panic of the application unwinds the stack.
+var errPanicked = errors.New("the function panicked")
+
+// RunWith is like [Client.Run], with options.
+func (c *Client) RunWith(ctx context.Context, name string, options RunOptions, fn func(context.Context) error) error {
+	if err := checkLabels(options.Labels); err != nil {
+		return err
+	}
+	if transactionOf(ctx) != nil {
+		return errNested.with(name)
+	}
+	ctx, span := c.startSpan(ctx, "vow.transaction", "")
+	xid, err := "", errPanicked
+	defer func() { span.set("vow.name", name).end(xid, err, Committed, outcomeOf(err)) }()
+	for attempt := 1; ; attempt++ {
+		t, beginErr := c.begin(ctx, name, options)
+		if beginErr != nil {
+			err = beginErr // not retried, because begin has waited for the whole timeout
+			return err
+		}
+		xid = t.xid
+		if attempt == 1 {
+			options.Labels = append(slices.Clip(options.Labels), "retry_of="+xid)
+		}
+		err = t.run(ctx, "vow.attempt", "", fn, t.commit)
+		if !canRetry(err) || attempt >= cmp.Or(options.MaxAttempts, 12) {
+			return err
+		}
+		c.log.DebugContext(ctx, "retrying the transaction", "name", name, "error", err)
+		if !sleep(ctx, backoff(attempt-1, 10*time.Millisecond, 2*time.Second)) {
+			return err
+		}
+	}
+}
+
+// canRetry is false after an unknown outcome, because that attempt may have committed.
+func canRetry(err error) bool {
+	e := as[*Error](err)
+	return e != nil && e.Retryable && e.Outcome == RolledBack
+}
+
+var labelPattern = regexp.MustCompile(`^[\w.-]+=[^\x00-\x1f\x7f]*$`)
+
+func checkLabels(labels []string) error {
+	invalid := func(label string) bool { return len(label) > 128 || !labelPattern.MatchString(label) }
+	if len(labels) > 15 || slices.ContainsFunc(labels, invalid) {
+		return errBadOptions.with(fmt.Sprintf("the labels %q are invalid", labels),
+			"pass at most 15 labels of the form name=value, each of at most 128 bytes")
+	}
+	return nil
+}
+
+// scopeKey selects the *transaction or *local of a context, or the error that explains its absence.
+type scopeKey struct{}
+
+func transactionOf(ctx context.Context) *transaction {
+	t, _ := ctx.Value(scopeKey{}).(*transaction)
+	return t
+}
+
+// noTransaction returns the error for an operation that needs a transaction.
+func noTransaction(ctx context.Context, what string) error {
+	if err, ok := ctx.Value(scopeKey{}).(error); ok {
+		return err
+	}
+	return errBadOptions.with("cannot use "+what+": the context has no transaction for it",
+		"pass the context that Client.Run, the middleware or the callback received")
+}
+
+// XID returns the ID of the transaction in ctx, or "" if there is none.
+func XID(ctx context.Context) string {
+	if t := transactionOf(ctx); t != nil {
+		return t.xid
+	}
+	return ""
+}
+
+// WithoutTransaction returns a context for work outside the transaction in ctx, such as a request to a service that
+// does not take part.
+func WithoutTransaction(ctx context.Context) context.Context {
+	return context.WithValue(ctx, scopeKey{}, nil)
+}
+
+// transaction is this process's part of one attempt, as the initiator or as a called service.
+type transaction struct {
+	client    *Client
+	name, xid string
+	path      uint64
+	deadline  time.Time
+	options   RunOptions
+	origin    *session   // generated the xid; nil in a called service
+	enlisting sync.Mutex // held while an xa branch begins
+	voted     bool       // a vote may have been sent, so only the coordinator can decide
+
+	mu           sync.Mutex // guards the fields below until closed is set; then only the owner uses them
+	closed       bool
+	pending      int // operations in progress
+	calls, tries uint32
+	failure      error // prevents the commit
+	branches     []*branch
+	remote       []preparation
+	sagas        []object
+}
+
+func (c *Client) begin(ctx context.Context, name string, options RunOptions) (*transaction, error) {
+	timeout := cmp.Or(options.Timeout, time.Minute)
+	for {
+		s, err := c.awaitSession(ctx, name, timeout)
+		if err != nil {
+			return nil, err
+		}
+		c.mu.Lock()
+		s.sequence++
+		seconds := min(uint64(max((timeout+time.Second-1)/time.Second, 1)), s.MaxTimeoutS)
+		x := xidFields{s.ClusterID, s.Term, uint64(s.nowMs()), seconds, s.Epoch, uint64(number(s.ID)), s.sequence}
+		deadline := s.localTime(x.deadlineMs())
+		c.mu.Unlock()
+		if x.sequence < 1<<28 {
+			t := &transaction{client: c, name: name, xid: x.String(), deadline: deadline, options: options, origin: s}
+			return t, nil
+		}
+		s.end()
+	}
+}
+
+func (c *Client) awaitSession(ctx context.Context, name string, timeout time.Duration) (*session, error) {
+	limited, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	s, err := c.session(limited)
+	switch {
+	case err == nil:
+		return s, nil
+	case isDenied(err):
+		return nil, errAccessDenied.with(name, err)
+	case errors.Is(err, context.Canceled):
+		stopped := errStopped.with(name)
+		stopped.cause = err
+		return nil, stopped
+	}
+	return nil, errNoCoordinator.retryableIf(err != errClosed).with(name, err)
+}
+
+// run calls fn, prepares the branches, and calls decide. Even after a panic, it rolls back or releases every branch.
+func (t *transaction) run(ctx context.Context, spanName, traceparent string, fn, decide func(context.Context) error,
+) (err error) {
+	ctx, span := t.client.startSpan(ctx, spanName, traceparent)
+	work, cancel := context.WithDeadline(context.WithValue(ctx, scopeKey{}, t), t.deadline)
+	err = errPanicked
+	defer func() {
+		cancel()
+		t.close()
+		if !t.voted && err != nil {
+			t.rollBack(context.WithoutCancel(ctx), err)
+		}
+		for _, b := range t.branches {
+			b.release("")
+		}
+		if e, ok := err.(*Error); ok && e.XID == "" {
+			stamped := *e
+			stamped.XID = t.xid
+			err = &stamped
+		}
+		success := Committed
+		if t.origin == nil {
+			success = "prepared"
+		}
+		span.set("vow.name", t.name).end(t.xid, err, success, outcomeOf(err))
+	}()
+
+	failure := t.explain(work, fn(work))
+	cancel() // closes forgotten rows, which would block their connection
+	if failure == nil && ctx.Err() == nil {
+		failure = t.prepare(ctx)
+	}
+	if failure == nil && ctx.Err() != nil {
+		cancelled := verdict{"rolled_back", "requested", ctx.Err().Error()}.asError(t.name, RolledBack)
+		cancelled.cause = ctx.Err()
+		return cancelled
+	}
+	if failure != nil {
+		return failure
+	}
+	return decide(ctx)
+}
+
+func (t *transaction) close() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.closed && t.pending > 0 && t.failure == nil {
+		t.failure = errIncompleteCall.with(t.name)
+	}
+	t.closed = true
+}
+
+// explain closes the transaction, and combines the result of its function with the failures that the SDK has seen.
+func (t *transaction) explain(ctx context.Context, err error) error {
+	t.close()
+	if err == nil {
+		return t.failure
+	}
+	err = t.classify(ctx, err)
+	if as[*Error](err) == nil && as[*Error](t.failure) != nil {
+		// The application has described a failed call in its own words; the SDK's error decides about a retry.
+		return fmt.Errorf("%w (%w)", err, t.failure)
+	}
+	return err
+}
+
+// classify makes an error of the application retryable if the deadline or a database caused it.
+func (t *transaction) classify(ctx context.Context, err error) error {
+	if as[*Error](err) != nil {
+		return err
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, b := range t.branches {
+		if errors.Is(err, context.DeadlineExceeded) && time.Now().After(t.deadline) {
+			return errDeadlinePassed.with(b.resource.name, fmt.Errorf("continue (%w)", err))
+		}
+		if ctx.Err() == nil && b.resource.dialect.isTransient(err) {
+			return errTransient.with(t.name, err)
+		}
+	}
+	return err
+}
+
+// enter starts an operation that must succeed before the transaction can commit. It calls update under the mutex.
+func (t *transaction) enter(what string, update func()) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.closed {
+		return errTransactionFinished.with(what)
+	}
+	t.pending++
+	update()
+	return nil
+}
+
+// fail prevents the commit.
+func (t *transaction) fail(err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.closed && t.failure == nil {
+		t.failure = err
+	}
+}
+
+// leave ends the operation with its result, and calls update after a success. It fails if the transaction has ended.
+func (t *transaction) leave(what string, err error, update func()) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.closed {
+		return cmp.Or[error](err, errTransactionFinished.with(what))
+	}
+	t.pending--
+	if err == nil {
+		update()
+	} else if t.failure == nil {
+		t.failure = err
+	}
+	return err
+}
+
+// adopt ends an operation that produced the branch, or failed. If the transaction has ended, it rolls the branch back.
+func (t *transaction) adopt(ctx context.Context, b *branch, err error) error {
+	late := t.leave(b.resource.name, err, func() { t.branches = append(t.branches, b) })
+	if late != nil && err == nil {
+		_ = b.finish(context.WithoutCancel(ctx), "rollback", "") // or recovery does
+	}
+	return late
+}
+
+// eachBranch calls fn for all branches in parallel, and returns the first error.
+func (t *transaction) eachBranch(fn func(*branch) error) error {
+	errs := make([]error, len(t.branches))
+	var group sync.WaitGroup
+	for i, b := range t.branches {
+		group.Go(func() { errs[i] = protect(func() error { return fn(b) }) })
+	}
+	group.Wait()
+	return cmp.Or(errs...)
+}

@@ -1,0 +1,271 @@
+package vow
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+)
+
+// vector is an object of vectors.json.
+type vector map[string]json.RawMessage
+
+func (v vector) text(key string) string {
+	var text string
+	if json.Unmarshal(v[key], &text) != nil {
+		return string(v[key])
+	}
+	return text
+}
+
+func (v vector) uint(key string) uint64 { return Must(strconv.ParseUint(v.text(key), 10, 64)) }
+
+func (v vector) id(nonce uint64) branchID {
+	return branchID{v.text("xid"), preparation{v.text("branch"), nonce}}
+}
+
+func decode[T any](data []byte) (value T) {
+	return Must(value, json.Unmarshal(data, &value))
+}
+
+func load[T any](t *testing.T, section string) []T {
+	list := decode[[]T](decode[vector](Must(os.ReadFile("../vectors.json")))[section])
+	if len(list) == 0 {
+		t.Fatalf("%s has no vectors", section)
+	}
+	return list
+}
+
+func equal(t *testing.T, got, want any) {
+	t.Helper()
+	if fmt.Sprint(got) != fmt.Sprint(want) {
+		t.Errorf("\n got %v\nwant %v", got, want)
+	}
+}
+
+func TestXIDs(t *testing.T) {
+	for _, v := range load[vector](t, "xids") {
+		want := xidFields{v.uint("cluster_id"), v.uint("term"), v.uint("begin_ms"), v.uint("timeout_s"),
+			v.uint("epoch"), v.uint("session"), v.uint("sequence")}
+		equal(t, want, v.text("xid"))
+		x, ok := parseXID(v.text("xid"))
+		equal(t, ok && x == want, true)
+		equal(t, x.deadlineMs(), v.text("deadline_ms"))
+		equal(t, x.registered(), v.text("registered"))
+	}
+}
+
+func TestNames(t *testing.T) {
+	for _, v := range load[vector](t, "call_paths") {
+		equal(t, callPath(v.uint("path"), uint32(v.uint("index"))), v.text("call_path"))
+	}
+	for _, v := range load[vector](t, "branch_names") {
+		equal(t, branchName(v.uint("path"), v.text("resource")), v.text("branch"))
+	}
+	for _, v := range load[vector](t, "barrier_names") {
+		equal(t, barrierName(v.uint("path"), v.text("resource"), uint32(v.uint("index"))), v.text("branch"))
+	}
+	for _, v := range load[vector](t, "prepared_names") {
+		want := v.id(v.uint("nonce"))
+		equal(t, want, v.text("name"))
+		id, ok := parsePreparedName(v.text("name"))
+		equal(t, ok && id == want, true)
+		equal(t, id.isBarrier(), v.text("barrier"))
+	}
+	for _, v := range load[vector](t, "postgres_nonces") {
+		tag := postgresTag(v.text("system"), v.text("timeline"), v.text("database"))
+		equal(t, postgresNonce(tag, v.text("txid")), v.text("nonce"))
+	}
+	for _, v := range load[vector](t, "postgres_lock_keys") {
+		equal(t, postgresLockKey(v.id(0)), v.text("key"))
+	}
+	for _, v := range load[vector](t, "mysql_branches") {
+		id := v.id(mysqlNonce(mysqlTag(v.text("identity")), v.uint("random")))
+		equal(t, xaID(id), v.text("xa"))
+		equal(t, xaLock(id), "'"+v.text("lock")+"'")
+	}
+}
+
+func TestHeadersAndEndpoints(t *testing.T) {
+	for _, v := range load[vector](t, "contexts") {
+		xid, path, ok := parseContext(v.text("header"))
+		equal(t, []any{xid, path, ok}, []any{v.text("xid"), v.text("path"), true})
+		equal(t, formatContext(xid, path) == v.text("header"), v.text("canonical"))
+	}
+	for _, v := range load[vector](t, "branch_lists") {
+		var want []preparation
+		for _, b := range decode[[]vector](v["branches"]) {
+			want = append(want, preparation{b.text("branch"), b.uint("nonce")})
+		}
+		list, ok := parseBranches(v.text("header"))
+		equal(t, ok && slices.Equal(list, want), true)
+		equal(t, formatBranches(want), v.text("header"))
+	}
+	for _, v := range load[vector](t, "endpoints") {
+		addresses, err := parseEndpoints(v.text("text"))
+		equal(t, addresses, decode[[]string](v["http"]))
+		equal(t, err != nil, len(addresses) == 0)
+	}
+}
+
+func TestInvalidInput(t *testing.T) {
+	for section, accepts := range map[string]func(string) bool{
+		"invalid_xids":           func(s string) bool { _, ok := parseXID(s); return ok },
+		"invalid_prepared_names": func(s string) bool { _, ok := parsePreparedName(s); return ok },
+		"invalid_contexts":       func(s string) bool { _, _, ok := parseContext(s); return ok },
+		"invalid_branch_lists":   func(s string) bool { _, ok := parseBranches(s); return ok },
+		"invalid_endpoints":      func(s string) bool { _, err := parseEndpoints(s); return err == nil },
+	} {
+		for _, text := range load[string](t, section) {
+			if accepts(text) {
+				t.Errorf("%s: %q is accepted", section, text)
+			}
+		}
+	}
+}
+
+func TestSagaSteps(t *testing.T) {
+	steps := []stepJSON{
+		{Name: "hotel", StepOptions: StepOptions{Call: "hotels/book"}},
+		{Name: "quote", StepOptions: StepOptions{Call: "hotels/quote", Compensate: "none", Input: struct {
+			Nights int    `json:"nights"`
+			City   string `json:"city"`
+		}{2, `Zürich <"old">`}}},
+		{Name: "pay", StepOptions: StepOptions{Call: "payments/charge", Pivot: true,
+			Retry: &Retry{3, Duration(20 * time.Millisecond), Duration(2 * time.Second)}}},
+		{Name: "ship", StepOptions: StepOptions{Compensate: "none", HTTP: &HTTPCall{Service: "shipping",
+			Path: "/parcels", Query: map[string]string{"b": "2", "a": "1"}, Body: object{"kg": 3}}}},
+		{Name: "now", Value: json.RawMessage("17")},
+		{Name: "now", Value: json.RawMessage("null")},
+		{Name: "nap", Sleep: Duration(1500 * time.Millisecond)},
+		{Name: "nap", Sleep: Duration(0)},
+		{Name: "nap", Sleep: until(time.UnixMilli(1893553445005).Add(time.Nanosecond))},
+		{Name: "paid", WaitFor: &waitJSON{Signal: "paid"}},
+		{Name: "paid", WaitFor: &waitJSON{"paid", Duration(time.Minute), false}},
+	}
+	for i, v := range load[vector](t, "saga_steps") {
+		equal(t, string(Must(marshal(steps[i]))), v.text("json"))
+	}
+}
+
+// inGo replaces the identifiers of the C++ SDK in a text.
+var inGo = strings.NewReplacer(
+	"client::wait()", "Client.WaitOutcome",
+	"options::ignored_findings", "DBOptions.IgnoredFindings",
+	"client_options::endpoints", "Config.Endpoints",
+	"stop token", "context",
+	"to run()", "to Client.Run",
+	"keep the tx", "keep its context",
+	"run_options::timeout", "RunOptions.Timeout",
+	"call::complete()", "Call",
+	"and throw", "and return an error",
+	"tx::call()", "Call",
+	"client::serve()", "Client.Serve",
+	"saga_step()", "RegisterStep",
+	"client::wait_for_saga()", "Client.WaitSaga",
+	"lock_options::wait", "LockOptions.Wait",
+	"options::max_connections", "DBOptions.MaxConns",
+	"options::allow_non_durable", "DBOptions.AllowNonDurable",
+).Replace
+
+var catalog = map[string]template{
+	"in_doubt": errInDoubt, "no_coordinator": errNoCoordinator, "stopped": errStopped, "bad_options": errBadOptions,
+	"transaction_finished": errTransactionFinished, "deadline_passed": errDeadlinePassed,
+	"incomplete_call": errIncompleteCall, "bad_context": errBadContext, "bad_response": errBadResponse,
+	"action_unknown": errActionUnknown, "already_tried": errAlreadyTried, "already_cancelled": errAlreadyCancelled,
+	"already_committed": errAlreadyCommitted, "database_deadline_passed": errDatabaseDeadlinePassed,
+	"cannot_commit": errCannotCommit, "cannot_roll_back": errCannotRollBack, "try_in_doubt": errTryInDoubt,
+	"service_failed": errServiceFailed, "service_unreachable": errServiceUnreachable, "transient": errTransient,
+	"row_held": errRowHeld, "step_unknown": errStepUnknown, "missing_compensation": errMissingCompensation,
+	"output_too_long": errOutputTooLong, "step_in_doubt": errStepInDoubt,
+	"saga_request_too_large": errSagaRequestTooLarge, "saga_in_doubt": errSagaInDoubt,
+	"saga_start_in_doubt": errSagaStartInDoubt, "saga_request_rejected": errSagaRequestRejected,
+	"saga_unavailable": errSagaUnavailable, "lock_unavailable": errLockUnavailable, "lock_held": errLockHeld,
+	"lock_cycle": errLockCycle, "lock_is_lost": errLockIsLost, "access_denied": errAccessDenied,
+	"xa_unsupported": errXAUnsupported, "registered_unsupported": errRegisteredUnsupported,
+	"postgres.misconfigured": errPgMisconfigured, "postgres.prepare_disabled": errPgPrepareDisabled,
+	"postgres.not_permitted": errPgNotPermitted, "postgres.wrong_database": errPgWrongDatabase,
+	"postgres.query_rejected": errPgQueryRejected, "mysql.wrong_engine": errMySQLWrongEngine,
+	"sqlite.cannot_use": errSQLiteCannotUse, "sqlite.no_wal": errSQLiteNoWAL,
+	"postgres.pool_exhausted": errPgPoolExhausted, "postgres.connect_failed": errPgConnectFailed,
+	"postgres.duplicate_active": errPgDuplicateActive, "postgres.cannot_be_prepared": errPgCannotBePrepared,
+	"postgres.too_many_prepared": errPgTooManyPrepared, "postgres.prepare_failed": errPgPrepareFailed,
+	"postgres.ended_by_application": errPgEndedByApplication, "postgres.prepare_in_doubt": errPgPrepareInDoubt,
+	"postgres.begin_failed": errPgBeginFailed, "postgres.phase_two_failed": errPgPhaseTwoFailed,
+	"postgres.outcome_mismatch": errPgOutcomeMismatch, "postgres.branch_missing": errPgBranchMissing,
+	"postgres.query_failed": errPgQueryFailed, "postgres.local_transaction_failed": errPgLocalTransactionFailed,
+	"postgres.local_commit_in_doubt": errPgLocalCommitInDoubt, "mysql.pool_exhausted": errMySQLPoolExhausted,
+	"mysql.attached_to_session": errMySQLAttachedToSession, "mysql.server_changed": errMySQLServerChanged,
+	"mysql.session_left_branch": errMySQLSessionLeftBranch, "mysql.prepare_in_doubt": errMySQLPrepareInDoubt,
+	"mysql.duplicate_request": errMySQLDuplicateRequest, "sqlite.busy": errSQLiteBusy,
+	"sqlite.rolled_back_by_sqlite": errSQLiteRolledBackBySQLite, "sqlite.action_failed": errSQLiteActionFailed,
+	"sqlite.local_commit_in_doubt": errSQLiteLocalCommitInDoubt,
+	"mysql.local_commit_in_doubt":  errMySQLLocalCommitInDoubt,
+	"mysql.ended_by_application":   errMySQLEndedByApplication,
+}
+
+func TestErrorCatalog(t *testing.T) {
+	classes := map[string]error{"rolled_back": ErrRolledBack, "outcome_unknown": ErrOutcomeUnknown,
+		"unavailable": ErrUnavailable, "misuse": ErrMisuse, "lock_timeout": ErrLockTimeout, "deadlock": ErrDeadlock,
+		"lock_lost": ErrLockLost}
+	detail := regexp.MustCompile(`\{\w*\}`)
+	var absent []string
+	for _, v := range load[vector](t, "errors") {
+		entry, ok := catalog[v.text("name")]
+		if !ok {
+			absent = append(absent, v.text("name"))
+			continue
+		}
+		equal(t, []any{"VOW-" + strconv.Itoa(entry.code), entry.class, entry.retryable, entry.outcome},
+			[]any{v.text("code"), classes[v.text("class")], v.text("retryable"), v.text("outcome")})
+		equal(t, entry.message, inGo(detail.ReplaceAllString(v.text("message"), "%v")))
+		equal(t, entry.remedy, inGo(detail.ReplaceAllString(v.text("remedy"), "%v")))
+	}
+	// Go has no fork, and this SDK has no locks that a transaction owns.
+	equal(t, absent, []string{"used_after_fork", "lock_without_transaction", "lock_lease_ended"})
+}
+
+func TestVerdicts(t *testing.T) {
+	for _, v := range load[vector](t, "verdicts") {
+		outcome := Outcome(v.text("outcome"))
+		e := verdict{Verdict: v.text("verdict"), Reason: v.text("reason")}.asError("order", outcome)
+		equal(t, []any{e.Code, e.Retryable, e.Remedy},
+			[]any{v.text("code"), v.text("retryable"), inGo(v.text("remedy"))})
+		equal(t, errors.Is(e, ErrRolledBack), outcome == RolledBack)
+		equal(t, errors.Is(e, ErrOutcomeUnknown), outcome == Unknown)
+	}
+}
+
+func TestDatabaseErrors(t *testing.T) {
+	check := func(err error, v vector) {
+		t.Helper()
+		var got Error
+		if err != nil {
+			got = *as[*Error](err)
+		}
+		equal(t, []any{got.Code, got.Message, got.Remedy},
+			[]any{v.text("code"), v.text("message"), inGo(v.text("remedy"))})
+	}
+	for _, v := range load[vector](t, "postgres_settings") {
+		s := decode[map[string]string](v["settings"])
+		check(checkPostgres([]string{s["server_version_num"], s["max_prepared_transactions"], s["fsync"],
+			s["full_page_writes"], s["in_recovery"], s["default_transaction_read_only"], s["can_list_prepared"],
+			s["max_connections"]}, false), v)
+	}
+	for _, v := range load[vector](t, "mysql_settings") {
+		check(checkMySQL(v.text("database"), decode[map[string]string](v["settings"]), nil, nil), v)
+	}
+	for _, v := range load[vector](t, "mysql_errors") {
+		for _, n := range decode[[]int](v["numbers"]) {
+			e := mysqlTemplate(mysqlNumber(fmt.Errorf("Error %d (HY000): text", n))).with("a statement", "text")
+			equal(t, []any{e.Code, e.Retryable, e.Message, e.Remedy}, []any{v.text("code"), v.text("retryable"),
+				"a statement failed: " + v.text("cause") + " (text)", inGo(v.text("remedy"))})
+		}
+	}
+}

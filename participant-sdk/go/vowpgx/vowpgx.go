@@ -1,0 +1,190 @@
+// Package vowpgx lets PostgreSQL take part in Vow's transactions through pgx's native interface.
+package vowpgx
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"vow.invalid/vow"
+)
+
+// DB is a PostgreSQL database. Its methods run statements in the transaction of their context, and fail without one. It
+// satisfies the DBTX interface that sqlc generates.
+type DB struct {
+	*vow.Resource
+	Pool *pgxpool.Pool // for statements outside a transaction
+}
+
+// Open connects to a database, checks its settings, and serves it until the client is closed. All processes that serve
+// a database must use the same name and the same login role, and no other database may have that name.
+//
+// The pool has 16 connections, unless the connection string sets pool_max_conns.
+func Open(ctx context.Context, client *vow.Client, name, connString string) (*DB, error) {
+	config, err := pgxpool.ParseConfig(connString)
+	if err != nil {
+		return nil, fmt.Errorf("vowpgx: %w", err)
+	}
+	if plain, err := pgconn.ParseConfig(connString); err == nil && plain.RuntimeParams["pool_max_conns"] == "" {
+		config.MaxConns = 16
+	}
+	work, err := pgxpool.NewWithConfig(context.WithoutCancel(ctx), config)
+	if err != nil {
+		return nil, fmt.Errorf("vowpgx: %w", err)
+	}
+	return open(ctx, client, name, pool{work, true}, vow.DBOptions{})
+}
+
+// New is like [Open], but runs the application's work on an existing pool. Close the pool after the client.
+//
+// Phase two uses up to eight further connections with the same configuration, so an exhausted pool cannot delay it.
+func New(ctx context.Context, client *vow.Client, name string, work *pgxpool.Pool, options vow.DBOptions) (*DB, error) {
+	return open(ctx, client, name, pool{work, false}, options)
+}
+
+func open(ctx context.Context, client *vow.Client, name string, work pool, options vow.DBOptions) (*DB, error) {
+	config := work.pool.Config()
+	options.MaxConns = int(config.MaxConns)
+	config.MaxConns, config.MinConns, config.MinIdleConns = 4, 0, 0
+	barriers, err := pgxpool.NewWithConfig(ctx, config)
+	if err != nil {
+		work.Close()
+		return nil, fmt.Errorf("vowpgx: %w", err)
+	}
+	control := vow.Must(pgxpool.NewWithConfig(ctx, config.Copy())) // the configuration has just been accepted
+	pools := vow.Pools{Work: work, Barriers: pool{barriers, true}, Control: pool{control, true}}
+	resource, err := vow.NewResource(ctx, client, name, vow.Postgres, pools, options)
+	if err != nil {
+		return nil, err
+	}
+	return &DB{resource, work.pool}, nil
+}
+
+// Conn returns the connection of the transaction in ctx, for batches and COPY. Do not end its transaction, and do not
+// keep it after the transaction's function returns.
+func (db *DB) Conn(ctx context.Context) (*pgx.Conn, error) {
+	c, err := vow.Enlist(ctx, db.Resource)
+	if err != nil {
+		return nil, err
+	}
+	return c.(*conn).native, nil
+}
+
+// Exec executes a statement.
+func (db *DB) Exec(ctx context.Context, sql string, args ...any) (pgconn.CommandTag, error) {
+	c, err := db.Conn(ctx)
+	if err != nil {
+		return pgconn.CommandTag{}, err
+	}
+	return c.Exec(ctx, sql, args...)
+}
+
+// Query executes a query. Close the rows before the next statement. As in pgx, they also report the error.
+func (db *DB) Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error) {
+	c, err := db.Conn(ctx)
+	if err != nil {
+		return failedRows{err: err}, err
+	}
+	return c.Query(ctx, sql, args...)
+}
+
+// QueryRow executes a query that returns at most one row. Scan returns any error.
+func (db *DB) QueryRow(ctx context.Context, sql string, args ...any) pgx.Row {
+	c, err := db.Conn(ctx)
+	if err != nil {
+		return failedRows{err: err}
+	}
+	return c.QueryRow(ctx, sql, args...)
+}
+
+// failedRows embeds the interface, because pgx may add methods to it.
+type failedRows struct {
+	pgx.Rows
+	err error
+}
+
+func (r failedRows) Close()                                       {}
+func (r failedRows) Err() error                                   { return r.err }
+func (r failedRows) Next() bool                                   { return false }
+func (r failedRows) Scan(...any) error                            { return r.err }
+func (r failedRows) CommandTag() pgconn.CommandTag                { return pgconn.CommandTag{} }
+func (r failedRows) FieldDescriptions() []pgconn.FieldDescription { return nil }
+
+type pool struct {
+	pool  *pgxpool.Pool
+	owned bool
+}
+
+func (p pool) Close() {
+	if p.owned {
+		p.pool.Close()
+	}
+}
+
+func (p pool) Acquire(ctx context.Context) (vow.Conn, error) {
+	c, err := p.pool.Acquire(ctx)
+	if err != nil {
+		return nil, err
+	}
+	session := c.Conn().PgConn()
+	state, known := session.CustomData()["vow"].(*vow.ConnState)
+	if !known {
+		state = &vow.ConnState{PID: session.PID()}
+		session.CustomData()["vow"] = state
+	}
+	return &conn{c, c.Conn(), state}, nil
+}
+
+type conn struct {
+	pooled *pgxpool.Conn
+	native *pgx.Conn
+	state  *vow.ConnState
+}
+
+func (c *conn) State() *vow.ConnState { return c.state }
+
+func (c *conn) Release(reusable bool) {
+	if !reusable {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		c.native.Close(ctx)
+	}
+	c.pooled.Release()
+}
+
+func (c *conn) Exec(ctx context.Context, query string, args ...any) (sql.Result, error) {
+	if len(args) == 0 {
+		return driver.ResultNoRows, c.native.PgConn().Exec(ctx, query).Close()
+	}
+	// The SDK's statements rarely repeat, so they bypass the statement cache.
+	tag, err := c.pooled.Exec(ctx, query, append([]any{pgx.QueryExecModeExec}, args...)...)
+	return driver.RowsAffected(tag.RowsAffected()), err
+}
+
+func (c *conn) Query(ctx context.Context, query string, args ...any) (table [][]string, err error) {
+	if len(args) > 0 {
+		return nil, errors.ErrUnsupported // only the MySQL dialect binds arguments of queries
+	}
+	results := c.native.PgConn().Exec(ctx, query)
+	for results.NextResult() {
+		rows := results.ResultReader()
+		for rows.NextRow() {
+			row := make([]string, len(rows.Values()))
+			for i, value := range rows.Values() {
+				row[i] = string(value)
+			}
+			table = append(table, row)
+		}
+		_, closeErr := rows.Close()
+		err = cmp.Or(err, closeErr)
+	}
+	return table, cmp.Or(err, results.Close())
+}

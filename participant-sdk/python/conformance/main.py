@@ -1,0 +1,167 @@
+"""The conformance program of the Python SDK. tests/clients/conformance/README.md specifies its behavior."""
+
+import json
+import logging
+import os
+import secrets
+from collections.abc import Callable, Iterable
+from socketserver import ThreadingMixIn
+from typing import Any
+from wsgiref.simple_server import WSGIServer, make_server
+
+import httpx
+from opentelemetry import context, propagate, trace
+from opentelemetry.sdk.trace import TracerProvider
+
+import vow
+from vow.httpx import Transport
+from vow.mysql import MySQL
+from vow.postgres import Postgres
+from vow.sqlite import SQLite
+from vow.wsgi import VowMiddleware
+
+Json = dict[str, Any]
+
+
+def execute(connection: Any, statements: list[str]) -> None:
+    span = trace.get_current_span().get_span_context()
+    trace_id = trace.format_trace_id(span.trace_id) if span.is_valid else ""
+    for statement in statements:
+        try:
+            connection.cursor().execute(statement.replace("{trace}", trace_id))
+        except Exception:
+            if not statement.startswith("-- ignore"):
+                raise
+
+
+def execute_step(connection: Any, input: Json) -> object:
+    execute(connection, input["execute"])
+    if input.get("refuse"):
+        raise vow.Refused("the account is closed")
+    return input["compensate"]
+
+
+def run_saga(saga: vow.Saga, elements: list[Json]) -> list[object]:
+    outputs = []
+    for element in elements:
+        if "record" in element:
+            outputs.append(saga.record(element["name"], secrets.token_hex))
+        elif "wait" in element:
+            outputs.append(saga.wait_for(element["name"]))
+        else:
+            outputs.append(saga.step(element["name"], element["call"], element["input"]))
+    return outputs
+
+
+def open_database(client: vow.Client, name: str, url: str) -> vow.Database[Any]:
+    if url.startswith("sqlite:"):
+        return SQLite(client, name, url.removeprefix("sqlite:"))
+    return MySQL(client, name, url) if url.startswith("mysql:") else Postgres(client, name, url)
+
+
+class Bank:
+    """Each method with a `request` handles the path of its name."""
+
+    def __init__(self, client: vow.Client, name: str, url: str) -> None:
+        self.client = client
+        self.database = open_database(client, name, url)
+        self.http = httpx.Client(transport=Transport(httpx.HTTPTransport(verify=False)), timeout=None)
+        self.locks: dict[str, vow.Lock] = {}
+        self.transfer = self.database.tcc(
+            "transfer",
+            lambda connection, payload: execute(connection, payload["try"]),
+            lambda connection, payload: execute(connection, payload["confirm"]),
+            lambda connection, payload: execute(connection, payload["cancel"]),
+        )
+        self.database.step("apply", compensate=lambda connection, _, output: execute(connection, output))(execute_step)
+        client.saga(name)(run_saga)
+
+    def perform(self, work: Json) -> None:
+        if "xa" in work:
+            execute(self.database.connection(), work["xa"])
+        if "tcc" in work:
+            self.transfer(work["tcc"])
+        if "call" in work:
+            self.http.post(work["call"]["url"], json=work["call"]["work"])
+        if "fail" in work:
+            raise RuntimeError("the work failed as requested")
+
+    def run(self, request: Json) -> Json:
+        timeout = request["timeout_ms"] / 1000
+        options = vow.Options(timeout=timeout, outcome_timeout=timeout, attempts=request["attempts"])
+        self.client.run(lambda _: self.perform(request["work"]), "transfer", **options)
+        return {"outcome": "committed"}
+
+    def lock(self, request: Json) -> Json:
+        lock = self.locks[request["name"]] = self.client.lock(request["name"], timeout=request["wait_ms"] / 1000)
+        return {"token": str(lock.token)}
+
+    def unlock(self, request: Json) -> Json:
+        self.locks[request["name"]].release()
+        return {}
+
+    def fenced(self, request: Json) -> Json:
+        name = request["name"]
+        with self.database.local() as connection:
+            self.database.fence((name, int(request["token"])) if "token" in request else self.locks[name])
+            execute(connection, request["sql"])
+        return {"outcome": "committed"}
+
+    def start(self, request: Json) -> Json:
+        return {"id": self.client.start_saga(request["saga"], request["input"], key=request["key"])}
+
+    def signal(self, request: Json) -> Json:
+        return {"result": self.client.signal_saga(request["id"], request["signal"], request["body"])}
+
+    def wait(self, request: Json) -> Json:
+        status = self.client.wait_for_saga(request["id"], request["timeout_ms"] / 1000)
+        return {"state": status.state, "result": status.result}
+
+
+def error_response(error: Exception) -> Json:
+    if isinstance(error, vow.Error):
+        return {"outcome": error.outcome, "code": error.code, "remedy": error.remedy, "message": str(error)}
+    return {"outcome": "rolled_back", "code": "", "remedy": "", "message": repr(error)}
+
+
+def handle(bank: Bank | vow.Error, path: str, request: Json, traceparent: str) -> Json:
+    if isinstance(bank, vow.Error):
+        return error_response(bank)
+    if path == "/serve":
+        bank.perform(request)
+        return {}
+    token = context.attach(propagate.extract({"traceparent": traceparent}))
+    try:
+        return dict(getattr(bank, path[1:])(request))
+    except Exception as error:
+        return error_response(error)
+    finally:
+        context.detach(token)
+
+
+class Server(ThreadingMixIn, WSGIServer):
+    request_queue_size = 128
+
+
+def main() -> None:
+    logging.basicConfig(level=logging.INFO, format="%(asctime)s %(name)s %(message)s")
+    trace.set_tracer_provider(TracerProvider())
+    recovery, lease_ttl = (int(os.environ[name]) / 1000 for name in ("BANK_RECOVERY_MS", "BANK_LEASE_MS"))
+    client = vow.Client(recovery_interval=recovery, recovery_age=recovery, lease_ttl=lease_ttl)
+    bank: Bank | vow.Error
+    try:
+        bank = Bank(client, os.environ["BANK_NAME"], os.environ["BANK_DATABASE"])
+    except vow.Error as error:
+        bank = error
+
+    def application(environ: Json, start_response: Callable[..., Any]) -> Iterable[bytes]:
+        request = json.loads(environ["wsgi.input"].read(int(environ["CONTENT_LENGTH"])))
+        body = json.dumps(handle(bank, environ["PATH_INFO"], request, environ.get("HTTP_TRACEPARENT", ""))).encode()
+        start_response("200 OK", [("Content-Type", "application/json"), ("Content-Length", str(len(body)))])
+        return [body]
+
+    make_server("127.0.0.1", int(os.environ["BANK_PORT"]), VowMiddleware(application, client), Server).serve_forever()
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,49 @@
+"""Distributed transactions, sagas and locks with the Vow coordinator.
+
+The databases and frameworks have their own modules: vow.postgres, vow.mysql, vow.sqlite, vow.sqlalchemy, vow.asgi,
+vow.wsgi and vow.httpx.
+"""
+
+from ._client import Client
+from ._database import Database
+from ._errors import (
+    Deadlock,
+    Error,
+    LockLost,
+    LockTimeout,
+    Misuse,
+    OutcomeUnknown,
+    Refused,
+    RolledBack,
+    ServiceError,
+    Unavailable,
+)
+from ._locks import Lock
+from ._sagas import Saga, SagaStatus, UnusableOutput
+from ._scope import Options
+from ._steps import idempotency_key
+from ._transaction import Call, Transaction, current
+
+__all__ = [
+    "Call",
+    "Client",
+    "Database",
+    "Deadlock",
+    "Error",
+    "Lock",
+    "LockLost",
+    "LockTimeout",
+    "Misuse",
+    "Options",
+    "OutcomeUnknown",
+    "Refused",
+    "RolledBack",
+    "Saga",
+    "SagaStatus",
+    "ServiceError",
+    "Transaction",
+    "Unavailable",
+    "UnusableOutput",
+    "current",
+    "idempotency_key",
+]

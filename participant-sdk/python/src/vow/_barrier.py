@@ -1,0 +1,249 @@
+"""The table vow_branch, whose rows make tcc actions and saga steps take effect once.
+
+A row changes in the same local transaction as the work that it records. docs/participant-sql.md has the transitions.
+"""
+
+from __future__ import annotations
+
+import json
+import secrets
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar
+
+from ._errors import Error, fail
+from ._names import NONCE_LIMIT, Preparation, Xid, barrier_name, to_json
+from ._steps import Result, Step, blocking, completed, refused
+from ._transaction import Branch, current
+
+if TYPE_CHECKING:
+    from ._database import Database, Work
+
+T = TypeVar("T")
+Callback = Callable[..., object]
+_NO_DEADLINE = 253402300800000
+_FINISHED = "in ('committed', 'cancelled')"
+
+
+def _decode(payload: bytes) -> Any:
+    return json.loads(payload) if payload else None
+
+
+def _key(xid: str, branch: str) -> str:
+    return f"xid = '{xid}' and branch = '{branch}'"
+
+
+class Row(NamedTuple):
+    nonce: int
+    kind: str
+    action: str
+    state: str
+    payload: bytes
+
+
+class Rows:
+    """The statements on the table of one database."""
+
+    def __init__(self, database: Database[Any]) -> None:
+        self._database = database
+        self._sql = database._link_type
+
+    @property
+    def _table(self) -> str:
+        return self._database._table("vow_branch")
+
+    def add(self, work: Work[Any], xid: str, row: Row, deadline_ms: int) -> bool:
+        """Inserts the row, unless there is one or the deadline has passed."""
+        return work.write(
+            f"insert into {self._table} (xid, branch, nonce, kind, action, state, payload, created_at, deadline) "
+            f"select '{xid}', '{work.branch}', {row.nonce}, '{row.kind}', %s, '{row.state}', %s, {self._sql.NOW}, "
+            f"{deadline_ms} {self._sql.ADD_SUFFIX.format(condition=f'{self._sql.NOW} < {deadline_ms}')}",
+            row.action,
+            row.payload,
+        )
+
+    def find(self, work: Work[Any], xid: str) -> Row | None:
+        columns = "nonce, kind, action, state, payload"
+        rows = work.query(f"select {columns} from {self._table} where {_key(xid, work.branch)} {self._sql.FOR_UPDATE}")
+        return next((Row(*row)._replace(payload=bytes(row[4] or b"")) for row in rows), None)
+
+    def set(self, work: Work[Any], xid: str, state: str, payload: bytes | None = None) -> None:
+        changes = f"state = '{state}', payload = %s, created_at = {self._sql.NOW}"
+        work.write(f"update {self._table} set {changes} where {_key(xid, work.branch)}", payload)
+
+    def _query(self, sql: str) -> Sequence[Sequence[Any]]:
+        return self._database._control.run("scanning vow_branch", lambda link: link.query(sql))
+
+    def list_open(self) -> list[tuple[str, int, bool]]:
+        if not self._database._find_table("vow_branch"):
+            return []
+        rows = self._query(
+            f"select xid, branch, nonce, kind, action, {self._sql.NOW} - created_at from {self._table} "
+            "where state in ('attempting', 'prepared') and kind <> 'step' order by created_at limit 10000"
+        )
+        return [
+            (
+                str(Preparation(xid, branch, nonce)),
+                max(0, int(age)),
+                kind == "tcc" and action in self._database._actions,
+            )
+            for xid, branch, nonce, kind, action, age in rows
+        ]
+
+    def cutoff(self) -> int | None:
+        """Returns the time before which finished rows have expired, or None if there is no table."""
+        if "vow_branch" not in self._database._tables:
+            return None
+        return int(self._query(f"select {self._sql.NOW}")[0][0]) - self._sql.RETENTION_MS
+
+    def finished_sagas(self, cutoff: int, after: str, limit: int) -> list[str]:
+        rows = self._query(
+            f"select distinct xid from {self._table} where state {_FINISHED} and created_at < {cutoff} "
+            f"and kind = 'step' and deadline = {_NO_DEADLINE} and xid > '{after}' order by xid limit {limit}"
+        )
+        return [xid for (xid,) in rows]
+
+    def release_saga(self, xid: str) -> None:
+        self._query(
+            f"update {self._table} set deadline = {self._sql.NOW}, created_at = {self._sql.NOW} "
+            f"where xid = '{xid}' and kind = 'step' and deadline = {_NO_DEADLINE}"
+        )
+
+    def delete_expired(self, cutoff: int) -> None:
+        expired = f"state {_FINISHED} and created_at < {cutoff} and deadline < {cutoff}"
+        for _ in range(20):
+            # A delete along the state index could deadlock with updates.
+            if not (rows := self._query(f"select xid, branch from {self._table} where {expired} limit 500")):
+                return
+            keys = " or ".join(f"({_key(*Preparation(xid, branch, 0).validated()[:2])})" for xid, branch in rows)
+            self._query(
+                f"delete /*+ INDEX(vow_branch PRIMARY) */ from {self._table} "
+                f"where coalesce(state, '') {_FINISHED} and ({keys})"
+            )
+
+
+class Action(Generic[T]):
+    """A tcc action. Calling it tries the action in the current transaction."""
+
+    def __init__(
+        self,
+        database: Database[Any],
+        name: str,
+        try_: Callable[..., T],
+        confirm: Callback | None,
+        cancel: Callback | None,
+    ) -> None:
+        self._database = database
+        self._name = name
+        self._try = blocking(try_)
+        self.callbacks = {"commit": blocking(confirm), "rollback": blocking(cancel)}
+
+    def __call__(self, payload: object = None) -> T:
+        transaction, database = current(), self._database
+        with transaction._mutex:
+            transaction._check_active(database.name)
+            name = barrier_name(transaction._path, database.name, next(transaction._tries))
+            nonce = 1 + secrets.randbelow(NONCE_LIMIT - 1)
+            branch = Branch(database, Preparation(transaction.xid, name, nonce), None)
+            try:
+                transaction._add(branch)
+                database._check_enlistment(transaction)
+                with database._local(name, database._pool) as work:
+                    result = self._run(work, branch.preparation, to_json(payload), transaction._deadline_ms)
+                    branch.prepared = True  # the commit may take effect even if it fails, so a rollback must cancel
+                return result
+            except BaseException as error:
+                transaction._failure = transaction._failure or error
+                if branch.prepared and isinstance(error, Error) and error.outcome == "unknown":
+                    transaction._failure = fail("try_in_doubt", error.message, branch=name)
+                    raise transaction._failure from error
+                raise
+
+    def _run(self, work: Work[Any], preparation: Preparation, encoded: bytes, deadline_ms: int) -> T:
+        rows, xid = self._database._rows, preparation.xid
+        if not rows.add(work, xid, Row(preparation.nonce, "tcc", self._name, "prepared", encoded), deadline_ms):
+            if (row := rows.find(work, xid)) is None:
+                raise fail("database_deadline_passed", "be tried", name=preparation)
+            key = f"already_{row.state}" if row.state in ("cancelled", "committed") else "already_tried"
+            raise fail(key, branch=work.branch, name=preparation._replace(nonce=row.nonce))
+        payload = _decode(encoded)
+        result = work.call(self._try, payload)
+        if (changed := to_json(payload)) != encoded:
+            rows.set(work, xid, "prepared", changed)
+        return result
+
+
+def finish_action(database: Database[Any], preparation: Preparation, action: str) -> None:
+    """Confirms or cancels a tcc branch. Idempotent."""
+    rows, xid, commits = database._rows, preparation.xid, action == "commit"
+    final_state = "committed" if commits else "cancelled"
+    with database._local(preparation.branch, database._confirmations) as work:
+        tombstone = Row(preparation.nonce, "tcc", "", "cancelled", b"")
+        if not commits and rows.add(work, xid, tombstone, Xid.parse(xid).deadline_ms):
+            return
+        row = rows.find(work, xid)
+        if row is None or row.nonce != preparation.nonce:
+            if commits:
+                raise fail("cannot_commit", "its row is missing or belongs to another try", name=preparation)
+        elif row.state in ("committed", "cancelled"):
+            if row.state != final_state:
+                raise fail("cannot_commit" if commits else "cannot_roll_back", "it is cancelled", name=preparation)
+        elif row.kind != "tcc" or row.action not in database._actions:
+            raise fail("action_unknown", f" '{row.action}'", name=preparation)
+        else:
+            rows.set(work, xid, final_state)  # first, so that it shares the fate of a callback that commits
+            if callback := database._actions[row.action].callbacks[action]:
+                work.call(callback, _decode(row.payload))
+
+
+class DatabaseStep(Step):
+    def __init__(self, database: Database[Any], action: str, execute: Callback, compensate: Callback | None) -> None:
+        super().__init__(f"{database.name}/{action}", execute, compensate)
+        self._database = database
+        self._rows = database._rows
+        self._action = action
+
+    def _add(self, work: Work[Any], xid: str, state: str, payload: bytes = b"") -> bool:
+        return self._rows.add(work, xid, Row(1, "step", self._action, state, payload), _NO_DEADLINE)
+
+    def _recorded_result(self, work: Work[Any], xid: str) -> Result:
+        row = self._rows.find(work, xid)
+        if row and row.state == "committed":
+            return "duplicate", completed(_decode(row.payload))[1]
+        if row and row.state == "cancelled":
+            return refused(row.payload.decode(errors="replace") or "the step was compensated")
+        raise fail("step_in_doubt")
+
+    def execute(self, preparation: Preparation, task: dict[str, Any]) -> Result:
+        xid, added = preparation.xid, False
+        try:
+            with self._database._local(preparation.branch, self._database._pool) as work:
+                if not (added := self._add(work, xid, "attempting")):
+                    return self._recorded_result(work, xid)
+                output = self._encode(work.call(self._execute, task.get("input")))
+                self._rows.set(work, xid, "committed", output)
+                return completed(_decode(output))
+        except Error as error:
+            if not added and self._database._link_type.classify(error.__cause__ or error) == "lock_timeout":
+                return "duplicate", None  # another attempt is running, and will report
+            raise
+
+    def refuse(self, preparation: Preparation, reason: str) -> Result:
+        with self._database._local(preparation.branch, self._database._pool) as work:
+            if self._add(work, preparation.xid, "cancelled", reason.encode()):
+                return refused(reason)
+            return self._recorded_result(work, preparation.xid)
+
+    def compensate(self, preparation: Preparation, task: dict[str, Any]) -> None:
+        xid, manual = preparation.xid, task.get("manual")
+        with self._database._local(preparation.branch, self._database._pool) as work:
+            if manual:
+                self._add(work, xid, "committed", to_json(task.get("output")))
+            elif self._add(work, xid, "cancelled"):
+                return
+            row = self._rows.find(work, xid)
+            if row is None or (row.state == "attempting" and not manual):
+                raise fail("step_in_doubt")
+            if row.state != "cancelled":
+                output = _decode(row.payload) if row.state == "committed" else task.get("output")
+                self._rows.set(work, xid, "cancelled")
+                work.call(self._compensation(), task.get("input"), output)

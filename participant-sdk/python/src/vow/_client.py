@@ -1,0 +1,263 @@
+"""The client, which is the entry point of the SDK."""
+
+from __future__ import annotations
+
+import asyncio
+import atexit
+import functools
+import inspect
+import os
+import re
+import threading
+import time
+from collections.abc import Callable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, TypeVar, cast, overload
+
+from . import _sagas
+from ._errors import Error, Outcome, fail, misuse, verdict_error
+from ._http import parse_endpoints
+from ._locks import Lock
+from ._names import Xid
+from ._runtime import Registry, Runtime
+from ._sagas import Saga, SagaStatus
+from ._scope import Attempts, Options, Scope, serve, single_attempt
+from ._session import Settings
+from ._steps import Step, blocking
+from ._transaction import CURRENT, Transaction
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
+
+T = TypeVar("T")
+F = TypeVar("F", bound=Callable[..., Any])
+SagaFunction = TypeVar("SagaFunction", bound=Callable[[Saga, Any], object])
+_open_clients: set[Client] = set()
+
+
+class Client:
+    """A connection to a Vow cluster. A process needs one, which all its threads and forked children can use.
+
+    The first seven arguments default to VOW_ENDPOINTS, VOW_TOKEN, VOW_CA_FILE, VOW_CERT_FILE, VOW_KEY_FILE,
+    VOW_CLUSTER_ID and VOW_PROCESS. Durations are seconds. The client connects in the background on its first use.
+    """
+
+    def __init__(
+        self,
+        endpoints: str | Sequence[str] | None = None,
+        *,
+        token: str | None = None,
+        ca_file: str | None = None,
+        cert_file: str | None = None,
+        key_file: str | None = None,
+        cluster_id: int | None = None,
+        process: str | None = None,
+        call_timeout: float = 2,
+        recovery_interval: float = 5,
+        recovery_age: float = 3,
+        lease_ttl: float = 10,
+    ) -> None:
+        def setting(value: object, name: str) -> str:
+            return str(value or os.environ.get(f"VOW_{name}", "")).strip()
+
+        text = endpoints if endpoints is None or isinstance(endpoints, str) else ",".join(endpoints)
+        text = setting(text, "ENDPOINTS") or "127.0.0.1"
+        if not (addresses := parse_endpoints(text)):
+            raise misuse(f"'{text}' names only Thrift ports", "list the nodes' HTTP addresses, on port 7480 by default")
+        if not re.fullmatch("[0-9]*", cluster := setting(cluster_id, "CLUSTER_ID")):
+            raise misuse(f"invalid cluster ID {cluster!r}", "use the decimal ID from `vow cluster status`")
+        if not re.fullmatch("[!-~]*", token := setting(token, "TOKEN")):
+            raise misuse("the token contains invalid characters", "use the secret from `vow token create` unchanged")
+        files = setting(ca_file, "CA_FILE"), setting(cert_file, "CERT_FILE"), setting(key_file, "KEY_FILE")
+        self._settings = Settings(
+            endpoints=addresses,
+            use_tls="https://" in text or any(files) or bool(token),
+            ca_file=files[0] or None,
+            cert_file=files[1] or None,
+            key_file=files[2] or None,
+            token=token,
+            cluster_id=int(cluster or 0),
+            process=setting(process, "PROCESS"),
+            call_timeout=call_timeout,
+            recovery_interval=recovery_interval,
+            recovery_age=recovery_age,
+            lease_ttl=lease_ttl,
+        )
+        try:
+            self._settings.load_tls()
+        except OSError as error:
+            raise misuse(f"cannot load the TLS files: {error}", "check ca_file, cert_file and key_file") from error
+        self._registry = Registry()
+        self._mutex = threading.Lock()
+        self._started: Runtime | None = None
+        _open_clients.add(self)
+
+    def __enter__(self) -> Client:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+    def start(self) -> None:
+        """Starts serving commands. Only a forked child that begins no work of its own needs to call it."""
+        with self._mutex:
+            if self._started is None:
+                if self not in _open_clients:
+                    raise misuse("the client is closed", "create a new client")
+                self._started = Runtime(self._settings, self._registry)
+
+    def close(self, timeout: float = 5) -> None:
+        """Rejects new work, waits for running work, and releases locks and connections. Also runs at exit."""
+        with self._mutex:
+            if self not in _open_clients:
+                return
+            _open_clients.remove(self)
+        if self._started:
+            self._started.close(timeout)
+        for database in self._registry.databases.values():
+            database._close()
+
+    def transaction(self, name: str = "transaction", **options: Unpack[Options]) -> Scope:
+        """Returns a context manager, for `with` or `async with`, that makes one attempt."""
+        return single_attempt(self._runtime, name, options)
+
+    def run(self, function: Callable[[Transaction], T], name: str | None = None, **options: Unpack[Options]) -> T:
+        """Calls the function in a transaction, commits, and returns its result. Retries after transient failures."""
+        with Attempts(self._runtime, name or str(getattr(function, "__name__", "transaction")), options) as attempts:
+            while True:
+                try:
+                    with attempts.next() as transaction:
+                        result = function(transaction)
+                        if inspect.iscoroutine(result):
+                            result.close()
+                            raise misuse("run() cannot await a coroutine", "use @client.transactional")
+                        return result
+                except Error as error:
+                    time.sleep(attempts.delay(error))
+
+    @overload
+    def transactional(self, function: F, /) -> F: ...
+    @overload
+    def transactional(self, /, *, name: str | None = None, **options: Unpack[Options]) -> Callable[[F], F]: ...
+    def transactional(self, function: Any = None, /, *, name: str | None = None, **options: Unpack[Options]) -> Any:
+        """Decorates a function or coroutine function, so that each call executes as with run()."""
+        if function is None:
+            return functools.partial(self.transactional, name=name, **options)
+        if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+            raise misuse("a generator would run after its transaction has ended", "return a list instead")
+        title = name or function.__name__
+
+        def call(*args: object, **kwargs: object) -> object:
+            return self.run(lambda _: function(*args, **kwargs), title, **options)
+
+        async def call_async(*args: object, **kwargs: object) -> object:
+            with Attempts(self._runtime, title, options) as attempts:
+                while True:
+                    try:
+                        async with attempts.next():
+                            return await function(*args, **kwargs)
+                    except Error as error:
+                        await asyncio.sleep(attempts.delay(error))
+
+        return functools.wraps(function)(call_async if inspect.iscoroutinefunction(function) else call)
+
+    def serve(self, name: str, headers: Mapping[str, str]) -> Scope:
+        """Returns a context manager that joins a caller's transaction. Respond with `response_headers` after it."""
+        return serve(self._runtime, name, headers)
+
+    def wait_for_outcome(self, xid: str, timeout: float = 60) -> Outcome:
+        """Returns "committed" or "rolled_back", or raises OutcomeUnknown."""
+        until = time.monotonic() + timeout
+        while True:
+            reply = self._runtime.coordinator.request("GET", f"/v1/transactions/{Xid.parse(xid)}/outcome", None, 0.1)
+            verdict = reply.body.get("verdict", reply.code)
+            if verdict in ("committed", "rolled_back", "nothing_to_commit"):
+                return "committed" if verdict == "committed" else "rolled_back"
+            if verdict in ("forgotten", "wrong_cluster", "invalid", "denied"):
+                raise verdict_error(xid, {**reply.body, "verdict": verdict}, "unknown")
+            if time.monotonic() >= until:
+                raise fail("in_doubt", xid, reply.body.get("message", verdict))
+            time.sleep(0.05)
+
+    def step(self, name: str, *, compensate: Callable[[Any, Any], object] | None = None) -> Callable[[F], F]:
+        """Registers `function(input)` as the saga step "service/action". Without a database, it must be idempotent."""
+
+        def register(function: F) -> F:
+            self._register(self._registry.steps, name, Step(name, function, compensate))
+            return function
+
+        return register
+
+    def saga(self, name: str) -> Callable[[SagaFunction], SagaFunction]:
+        """Registers `function(saga, input)` as a saga. The function is replayed, so it must be deterministic."""
+        if not re.fullmatch("[A-Za-z0-9_-]{1,64}", name):
+            raise misuse(f"invalid saga name {name!r}", "use 1 to 64 letters, digits, '-' and '_'")
+
+        def register(function: SagaFunction) -> SagaFunction:
+            self._register(self._registry.sagas, name, blocking(function))
+            return function
+
+        return register
+
+    def start_saga(
+        self,
+        saga: str | Mapping[str, Any],
+        input: object = None,
+        *,
+        key: str | None = None,
+        labels: Mapping[str, object] | None = None,
+        timeout: float | None = None,
+    ) -> str:
+        """Starts a saga by name or from a definition, and returns its ID. A repeated `key` returns the first saga."""
+        return _sagas.start(self._runtime.coordinator, _sagas.new_saga(saga, input, labels, timeout), key)
+
+    def signal_saga(self, saga: str, signal: str, body: object = None, *, key: str | None = None) -> str:
+        """Signals the saga with this ID or, with `key`, this name.
+
+        Returns "accepted", "duplicate", "timed_out" or "saga_finished".
+        """
+        return _sagas.signal(self._runtime.coordinator, saga, signal, body, key)
+
+    def wait_for_saga(self, saga: str, timeout: float = 60) -> SagaStatus:
+        """Returns the status when the saga has finished, or after the timeout."""
+        return _sagas.wait(self._runtime.coordinator, saga, timeout)
+
+    def lock(
+        self, name: str, *, timeout: float = 30, shared: bool = False, on_lost: Callable[[], object] | None = None
+    ) -> Lock:
+        """Acquires a named lock. Raises LockTimeout, Deadlock or Unavailable."""
+        return cast(Lock, self._runtime.locks.acquire(name, timeout, shared, True, on_lost))
+
+    def try_lock(self, name: str, *, shared: bool = False, on_lost: Callable[[], object] | None = None) -> Lock | None:
+        """Acquires a named lock if it is free, and otherwise returns None."""
+        return self._runtime.locks.acquire(name, 10, shared, False, on_lost)
+
+    @property
+    def _runtime(self) -> Runtime:
+        if self._started is None:
+            self.start()
+        return cast(Runtime, self._started)
+
+    def _register(self, table: dict[str, Any], name: str, value: object) -> None:
+        if table.setdefault(name, value) is not value:
+            raise misuse(f"'{name}' is already registered", "use each name once in a client")
+        self._runtime.coordinator.announce_again()
+
+
+def _close_all() -> None:
+    for client in list(_open_clients):
+        client.close()
+
+
+def _restart_in_child() -> None:
+    CURRENT.set(None)
+    for client in _open_clients:
+        if client._started:
+            client._started.inherited = client._started.locks.inherited = True
+        client._mutex, client._started = threading.Lock(), None
+        for database in client._registry.databases.values():
+            database._restart_in_child()
+
+
+atexit.register(_close_all)
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_restart_in_child)

@@ -1,0 +1,118 @@
+"""The exception classes, and the construction of errors from errors.ini."""
+
+from __future__ import annotations
+
+import configparser
+from collections.abc import Mapping
+from importlib import resources
+from typing import Any, Literal, cast
+
+Outcome = Literal["committed", "rolled_back", "unknown"]
+
+
+class Error(Exception):
+    """The base class of the SDK's errors. `vow explain CODE` describes each code."""
+
+    def __init__(
+        self,
+        code: str,
+        message: str,
+        remedy: str = "",
+        *,
+        xid: str = "",
+        retryable: bool = False,
+        outcome: Outcome = "rolled_back",
+    ) -> None:
+        super().__init__(code, message, remedy)
+        self.code = code
+        self.message = message
+        self.remedy = remedy
+        self.xid = xid
+        self.retryable = retryable
+        self.outcome = outcome
+
+    def __str__(self) -> str:
+        xid = f" [{self.xid}]" if self.xid else ""
+        remedy = f"; {self.remedy}" if self.remedy else ""
+        return f"{self.code}: {self.message}{xid}{remedy}"
+
+
+class RolledBack(Error):
+    """The transaction can never commit."""
+
+
+class ServiceError(RolledBack):
+    """A called service responded with a status other than 2xx."""
+
+    status = 0
+    body = b""
+
+
+class LockLost(RolledBack):
+    """A fence rejected a write, because the lock may have passed to another holder."""
+
+
+class OutcomeUnknown(Error):
+    """The transaction or request may have taken effect, and must not be retried."""
+
+
+class Unavailable(Error):
+    """No coordinator was reached, and nothing took effect."""
+
+
+class Misuse(Error):
+    """A bug or misconfiguration in the application."""
+
+
+class LockTimeout(Error):
+    """A named lock was not granted in time."""
+
+
+class Deadlock(Error):
+    """A request for a named lock would wait forever."""
+
+
+class Refused(Exception):
+    """A business reason for which a saga step declines its work. The saga aborts."""
+
+
+_KINDS: list[type[Error]] = [Error, ServiceError, LockLost, *Error.__subclasses__()]
+_CLASSES = {kind.__name__: kind for kind in _KINDS}
+CATALOG = configparser.ConfigParser(interpolation=None)
+CATALOG.read_string(resources.files("vow").joinpath("errors.ini").read_text("utf-8"))
+
+
+def fail(key: str, /, *details: object, retryable: bool | None = None, **names: object) -> Error:
+    """Returns the error from errors.ini. The details fill the placeholders of the message, then of the remedy."""
+    entry = CATALOG[key]
+    code, kind, outcome, *flags = entry["error"].split()
+    text = f"{entry['message']}\0{entry['remedy']}".replace("\n", " ")
+    message, _, remedy = text.format(*details, **names).rpartition("\0")
+    retryable = bool(flags) if retryable is None else retryable
+    return _CLASSES[kind](code, message, remedy, retryable=retryable, outcome=cast(Outcome, outcome))
+
+
+def misuse(message: str, remedy: str) -> Error:
+    return fail("bad_options", message, remedy)
+
+
+def verdict_error(name: str, response: Mapping[str, Any], outcome: Outcome) -> Error:
+    """Returns the error for a response of the coordinator that did not commit the transaction."""
+    verdict, reason = response["verdict"], response.get("reason", "none")
+    code, *flags = CATALOG["reasons"].get(reason, CATALOG["verdicts"].get(verdict, "VOW-2001")).split()
+    cause = verdict if reason == "none" else reason
+    if response.get("message"):
+        cause += f" ({response['message']})"
+    if outcome == "rolled_back":
+        message = f"'{name}' was not committed: {cause}"
+        return RolledBack(code, message, f"see `vow explain {code}`", retryable=bool(flags) or verdict == "overloaded")
+    code = code if verdict == "forgotten" else "VOW-2008"
+    message = f"the outcome of '{name}' is unknown: the last response was {cause}"
+    remedy = f"do not retry; call Client.wait_for_outcome() to get the outcome; see `vow explain {code}`"
+    return OutcomeUnknown(code, message, remedy, outcome="unknown")
+
+
+def describe(error: BaseException, limit: int = 500) -> str:
+    """Returns the text of an error for the coordinator, as valid UTF-8 of at most `limit` bytes."""
+    text = str(error) if isinstance(error, Error | Refused) and str(error) else f"{type(error).__name__}: {error}"
+    return text.encode(errors="replace")[:limit].decode(errors="ignore")

@@ -1,0 +1,140 @@
+"""A minimal HTTP client for the coordinator. http.client would cost more CPU time than the rest of a commit."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import re
+import socket
+import ssl
+import time
+from collections import deque
+from typing import Any, NamedTuple
+
+from ._errors import misuse
+from ._names import to_json
+
+_ENDPOINT = re.compile(r"(?:(https?|vow)://)?(\[[0-9A-Fa-f:.]+\]|[\w.-]+)(?::([0-9]{1,5}))?(?(1)/?)", re.ASCII)
+_CONTENT_LENGTH = re.compile(rb"\r\ncontent-length: *([0-9]+)", re.IGNORECASE)
+_MAX_IDLE_CONNECTIONS = 64
+_MAX_IDLE_SECONDS = 20
+_ERROR_CODES = {"not_leader", "unknown", "overloaded", "invalid", "not_found", "conflict", "no_session"}
+
+
+def parse_endpoints(text: str) -> list[str]:
+    """Returns HOST:PORT of each HTTP address in the list, and skips the Thrift addresses."""
+    endpoints = []
+    for element in text.split(","):
+        match = _ENDPOINT.fullmatch(element.strip())
+        if not match or not 0 < (port := int(match[3] or 7480)) < 65536:
+            raise misuse(f"invalid endpoint {element!r}", "write it as HOST, HOST:PORT or https://HOST:PORT")
+        if match[1] != "vow" and (match[1] or port != 7400):
+            endpoints.append(f"{match[2]}:{port}")
+    return endpoints
+
+
+class Reply(NamedTuple):
+    """The result of one request.
+
+    `code` is "ok", an error code of the API, "denied" for both kinds of denial, "lost" if no valid response arrived,
+    or "unsent".
+    """
+
+    code: str
+    body: dict[str, Any]
+
+    @property
+    def message(self) -> str:
+        return str(self.body.get("message") or self.code)
+
+
+class Channel:
+    """Keep-alive connections to one node. Thread-safe."""
+
+    def __init__(self, endpoint: str, tls: ssl.SSLContext | None, token: str | None) -> None:
+        self.endpoint = endpoint
+        self._tls = tls
+        self._headers = f"Host: {endpoint}\r\nContent-Type: application/json\r\n"
+        if token:
+            self._headers += f"Authorization: Bearer {token}\r\n"
+        self._idle: deque[tuple[socket.socket, float]] = deque()
+        self._poll: socket.socket | None = None
+        self._closed = False
+
+    def request(
+        self, method: str, path: str, body: object, timeout: float, *, header: str = "", is_poll: bool = False
+    ) -> Reply:
+        """Sends one request. `body` is None, JSON as bytes, or a value to serialize."""
+        content = b"" if body is None else body if isinstance(body, bytes) else to_json(body)
+        head = f"{method} {path} HTTP/1.1\r\n{self._headers}{header}Content-Length: {len(content)}\r\n\r\n"
+        connection = None
+        try:
+            connection = self._connection(timeout)
+            if is_poll:
+                self._poll = connection
+                if self._closed:
+                    raise ConnectionAbortedError("the session was replaced")
+            connection.sendall(head.encode() + content)
+            reply, keep_alive = _read_reply(connection)
+            if is_poll:
+                self._poll = None
+            if keep_alive and not self._closed and len(self._idle) < _MAX_IDLE_CONNECTIONS:
+                reusable, connection = connection, None
+                self._idle.append((reusable, time.monotonic()))
+            return reply
+        except (OSError, ValueError) as error:
+            return Reply("lost" if connection else "unsent", {"message": f"{self.endpoint}: {error}"})
+        finally:
+            if connection:
+                connection.close()
+
+    def close(self) -> None:
+        """Interrupts the poll and closes the idle connections. Other requests continue."""
+        self._closed = True
+        if poll := self._poll:
+            with contextlib.suppress(OSError):
+                socket.socket.shutdown(poll, socket.SHUT_RDWR)  # SSLSocket.shutdown is not thread-safe
+        with contextlib.suppress(IndexError):
+            while True:
+                self._idle.pop()[0].close()
+
+    def _connection(self, timeout: float) -> socket.socket:
+        with contextlib.suppress(IndexError):
+            while True:
+                connection, last_used = self._idle.pop()
+                if time.monotonic() - last_used < _MAX_IDLE_SECONDS:
+                    if connection.gettimeout() != timeout:
+                        connection.settimeout(timeout)
+                    return connection
+                connection.close()
+        host, _, port = self.endpoint.rpartition(":")
+        host = host.strip("[]")
+        connection = socket.create_connection((host, int(port)), timeout)
+        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        return self._tls.wrap_socket(connection, server_hostname=host) if self._tls else connection
+
+
+def _receive(connection: socket.socket) -> bytes:
+    if not (data := connection.recv(65536)):
+        raise ConnectionResetError("the connection was closed")
+    return data
+
+
+def _read_reply(connection: socket.socket) -> tuple[Reply, bool]:
+    """Returns the reply, and whether the connection stays open."""
+    data = _receive(connection)
+    while b"\r\n\r\n" not in data and len(data) < 65536:
+        data += _receive(connection)
+    head, _, content = data.partition(b"\r\n\r\n")
+    if not (length := _CONTENT_LENGTH.search(head)):
+        raise ValueError(f"unexpected response {head[:40]!r}")
+    while len(content) < int(length[1]):
+        content += _receive(connection)
+    body = json.loads(content.decode(errors="replace"))
+    succeeded = head[9:12] == b"200"
+    if not isinstance(body, dict) or not (succeeded or isinstance(body.get("code"), str)):
+        raise ValueError(f"unexpected response {head[:40]!r}")
+    code = "ok" if succeeded else body["code"]
+    if not succeeded and code not in _ERROR_CODES:
+        code = "denied" if code in ("unauthenticated", "forbidden") else "not_ready"
+    return Reply(code, body), b"\r\nconnection: close" not in head.lower()

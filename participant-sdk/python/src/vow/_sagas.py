@@ -1,0 +1,213 @@
+"""Starting, signalling and awaiting sagas, and the replay of sagas as code."""
+
+from __future__ import annotations
+
+import math
+import secrets
+import time
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from datetime import datetime, timedelta, timezone
+from typing import TYPE_CHECKING, Any, Literal, NoReturn
+from urllib.parse import quote
+
+from ._errors import Error, describe, fail, misuse
+from ._http import Reply
+from ._names import format_labels, to_json
+from ._session import Coordinator, Session
+from ._threads import backoff, log
+from ._tracing import current_traceparent
+
+if TYPE_CHECKING:
+    from ._runtime import Runtime
+
+_REQUEST_TIMEOUT = 30  # far below the ten minutes after which a key may expire
+_STEP_WAIT_MS = 1000
+_UNSET: Any = object()
+
+
+@dataclass(frozen=True)
+class SagaStatus:
+    id: str
+    state: Literal["running", "compensating", "completed", "compensated", "forced"]
+    result: Any
+    reason: str  # the cause of the abort, or of a missing result
+
+
+@dataclass(frozen=True)
+class UnusableOutput:
+    """The output of a completed step that the coordinator could not keep, such as an oversized response."""
+
+    reason: str
+
+
+def _milliseconds(duration: float | timedelta) -> int:
+    seconds = duration.total_seconds() if isinstance(duration, timedelta) else duration
+    return max(1, round(seconds * 1000))
+
+
+def _present(**members: object) -> dict[str, Any]:
+    return {name: value for name, value in members.items() if value is not None}
+
+
+def new_saga(saga: object, input: object, labels: Mapping[str, object] | None, timeout: float | None) -> dict[str, Any]:
+    timeout_ms = None if timeout is None else _milliseconds(timeout)
+    return _present(saga=saga, input=input, labels=format_labels(labels), timeout_ms=timeout_ms)
+
+
+def check_size(request: object) -> None:
+    if (size := len(to_json(request))) > 512 << 10:
+        raise fail("saga_request_too_large", "request", size)
+
+
+def _send(coordinator: Coordinator, path: str, body: object, in_doubt: Callable[[str], Error]) -> tuple[Reply, bool]:
+    """Repeats a request until it succeeds. Also returns whether an earlier attempt may have taken effect."""
+    check_size(body)
+    until, delays, uncertain = time.monotonic() + _REQUEST_TIMEOUT, backoff(0.05, 2), False
+    while True:
+        coordinator.check_open()
+        reply = coordinator.request("POST", path, body, 1)
+        if reply.code == "ok":
+            return reply, uncertain
+        if reply.code in ("invalid", "not_found", "conflict") or (reply.code == "denied" and not uncertain):
+            raise fail("saga_request_rejected", reply.message)
+        uncertain |= reply.code in ("lost", "unknown")
+        if reply.code == "denied" or time.monotonic() >= until:
+            raise in_doubt(reply.message) if uncertain else fail("saga_unavailable", reply.message)
+        time.sleep(next(delays))
+
+
+def start(coordinator: Coordinator, request: dict[str, Any], key: str | None) -> str:
+    request.update(current_traceparent(), key=key or secrets.token_hex(16), generated_key=not key)
+    reply, _ = _send(coordinator, "/v1/sagas", request, lambda why: fail("saga_start_in_doubt", request["key"], why))
+    return str(reply.body["saga"])
+
+
+def signal(coordinator: Coordinator, saga: str, name: str, body: object, key: str | None) -> str:
+    path, request = f"/v1/sagas/{quote(saga, '')}/signals/{quote(name, '')}", {"body": body}
+    if key is not None:
+        path, request = "/v1/signals", {"saga_name": saga, "key": key, "signal": name, "body": body}
+    reply, uncertain = _send(coordinator, path, request, lambda cause: fail("saga_in_doubt", cause))
+    if uncertain and reply.body["result"] == "saga_finished":
+        raise fail("saga_in_doubt", "the saga has finished, possibly after an earlier attempt delivered the signal")
+    return str(reply.body["result"])
+
+
+def wait(coordinator: Coordinator, saga: str, timeout: float) -> SagaStatus:
+    until = time.monotonic() + timeout
+    while True:
+        coordinator.check_open()
+        wait_ms = math.ceil(max(0, min(until - time.monotonic(), 2)) * 1000)
+        reply = coordinator.request("GET", f"/v1/sagas/{quote(saga, '')}/end?wait_ms={wait_ms}", None, 1, wait_ms)
+        expired, body = time.monotonic() >= until, reply.body
+        if reply.code == "ok" and (expired or body["state"] not in ("running", "compensating")):
+            return SagaStatus(saga, body["state"], body.get("result"), body.get("result_error") or body["reason"])
+        if reply.code in ("invalid", "not_found", "denied"):
+            raise fail("saga_request_rejected", reply.message)
+        if expired:
+            raise fail("saga_in_doubt", reply.message)
+        if reply.code != "ok":
+            time.sleep(0.05)
+
+
+class _RunEnded(BaseException):
+    """Unwinds the function of a saga. The coordinator runs the function again when the saga can continue."""
+
+
+def _in_order(http: Any) -> Any:
+    """Returns an HTTP request in the form that all SDKs send, because a replayed step must equal the recorded one."""
+    if not isinstance(http, Mapping):
+        return http
+    maps = {key: dict(sorted(http[key].items())) for key in ("query", "headers") if key in http}
+    return {"service": None, "method": "POST", **http, **maps}
+
+
+class Saga:
+    """One run of a saga as code. Each method may end the run with a BaseException, which must propagate."""
+
+    def __init__(self, saga_id: str, recorded: int, send: Callable[[str, dict[str, Any]], Reply]) -> None:
+        self.id = saga_id
+        self._recorded = recorded
+        self._send = send
+        self._position = 0
+        self._ended = False
+
+    def step(
+        self,
+        name: str,
+        call: str | None = None,
+        input: object = None,
+        *,
+        http: Mapping[str, Any] | None = None,
+        compensate: str | Mapping[str, Any] | None = None,
+        pivot: bool = False,
+        **members: object,
+    ) -> Any:
+        """Executes a step and returns its output. The arguments are the members of a step in a saga definition."""
+        action = _present(call=call, http=_in_order(http), input=input, compensate=_in_order(compensate))
+        return self._take({"name": name, **action, **_present(pivot=pivot or None, **members)})
+
+    def record(self, name: str, compute: Callable[[], object]) -> Any:
+        """Returns the same value in every run. Use it for the time, a random number or any other changing input."""
+        value = None
+        if self._position >= self._recorded and not self._ended:
+            try:
+                to_json(value := compute())
+            except Exception as error:
+                log.exception("saga %s cannot compute '%s'", self.id, name)
+                self._end({"error": describe(error), "retryable": True})
+                self._stop()
+        return self._take({"name": name, "value": value})
+
+    def sleep(self, name: str, duration: float | timedelta) -> None:
+        self._take({"name": name, "sleep": f"{_milliseconds(duration)}ms"})
+
+    def sleep_until(self, name: str, moment: datetime) -> None:
+        if moment.tzinfo is None:
+            raise misuse("sleep_until() needs a time zone", "pass an aware datetime")
+        text = (moment + timedelta(microseconds=999)).astimezone(timezone.utc).isoformat(timespec="milliseconds")
+        self._take({"name": name, "sleep": {"until": text.replace("+00:00", "Z")}})
+
+    def wait_for(self, signal: str, timeout: float | timedelta | None = None, default: object = _UNSET) -> Any:
+        """Returns the body of a signal. After the timeout, returns `default`, or aborts the saga if there is none."""
+        wait = _present(signal=signal, timeout=None if timeout is None else f"{_milliseconds(timeout)}ms")
+        return self._take({"name": signal, "wait_for": wait if default is _UNSET else {**wait, "default": default}})
+
+    def _take(self, step: dict[str, Any]) -> Any:
+        if self._ended:
+            self._stop()
+        check_size(step)
+        reply = self._send("steps", {"index": self._position, "wait_ms": _STEP_WAIT_MS, "step": step})
+        if reply.code in ("invalid", "denied"):
+            raise fail("saga_request_rejected", reply.message)
+        if reply.code != "ok" or reply.body.get("outcome") != "completed":
+            self._stop()
+        self._position += 1
+        return reply.body["output"] if "output" in reply.body else UnusableOutput(reply.message)
+
+    def _stop(self) -> NoReturn:
+        self._ended = True
+        raise _RunEnded
+
+    def _end(self, fields: dict[str, Any]) -> None:
+        if not self._ended:
+            check_size(fields)
+            reply = self._send("end", {"steps": self._position, **fields})
+            if "result" in fields and reply.code in ("invalid", "denied"):
+                raise fail("saga_request_rejected", reply.message)
+
+
+def run_saga(runtime: Runtime, session: Session, function: Callable[[Saga, Any], object], run: dict[str, Any]) -> None:
+    def send(operation: str, body: dict[str, Any]) -> Reply:
+        if runtime.closing or not session.is_current:
+            return Reply("unsent", {})
+        return session.request("POST", f"/v1/sagas/{quote(run['saga'], '')}/{operation}", body, body.get("wait_ms", 0))
+
+    saga = Saga(run["saga"], run["steps"], send)
+    try:
+        saga._end({"result": function(saga, run.get("input"))})
+    except _RunEnded:
+        pass
+    except Exception as error:
+        log.warning("saga %s failed", saga.id, exc_info=True)
+        saga._end({"error": describe(error)})

@@ -1,0 +1,241 @@
+"""Context managers for transactions, in threads and in asyncio tasks, and the retry loop."""
+
+from __future__ import annotations
+
+import asyncio
+import contextvars
+import json
+from collections.abc import Callable, Mapping
+from concurrent.futures import Future
+from http import HTTPStatus
+from typing import TypedDict, TypeVar
+
+from ._errors import Error, RolledBack, Unavailable, fail, verdict_error
+from ._names import Xid, format_labels, parse_context
+from ._runtime import Runtime
+from ._threads import backoff, log
+from ._tracing import Span
+from ._transaction import CURRENT, Initiator, Participant, Transaction
+
+T = TypeVar("T")
+
+
+class Options(TypedDict, total=False):
+    """The keyword arguments of a transaction. Durations are seconds."""
+
+    timeout: float  # of one attempt; 60
+    attempts: int  # 12
+    labels: Mapping[str, object]
+    outcome_timeout: float  # the time after the deadline for which a lost outcome is queried; 30
+    wait_finished: bool  # whether a commit waits until the branches of other services are visible; True
+    traceparent: str  # the parent of the transaction's span; the current span
+
+
+class Scope:
+    """A `with` or `async with` block that commits when it ends, or rolls back if it raises."""
+
+    def __init__(self, runtime: Runtime, begin: Callable[[], Transaction], outer: Transaction | None = None) -> None:
+        self._runtime = runtime
+        self._begin = begin
+        self._outer = outer
+        self._ended = False
+
+    def __enter__(self) -> Transaction:
+        return self._outer or self._enter(self._begin())
+
+    async def __aenter__(self) -> Transaction:
+        if self._outer or self._runtime.coordinator.current:
+            return self.__enter__()
+        return self._enter(await asyncio.wrap_future(self._in_thread("begin", self._begin)))
+
+    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
+        if self._leave(error):
+            self.end(error)
+
+    async def __aexit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
+        if self._leave(error):
+            # A cancelled or timed-out asyncio.to_thread() leaves its thread running.
+            await self.end_async(error, abandoned=True)
+
+    def _enter(self, transaction: Transaction) -> Transaction:
+        self.transaction = transaction
+        self._previous = CURRENT.get()
+        CURRENT.set(transaction)
+        transaction._span.__enter__()
+        return transaction
+
+    def _leave(self, error: BaseException | None) -> bool:
+        """Returns true if the transaction has yet to end."""
+        if self._outer:
+            self._outer._failure = self._outer._failure or error
+            return False
+        self.transaction._span.__exit__()
+        CURRENT.set(self._previous)
+        return not self._ended
+
+    def end(self, error: BaseException | None, abandoned: bool = False) -> None:
+        """Ends the transaction. Raises the resulting error, unless that is `error` itself."""
+        self._ended = True
+        # Flushing a session may run application code, which needs the transaction.
+        previous = CURRENT.get()
+        CURRENT.set(self.transaction)
+        try:
+            result = self.transaction._end(error, abandoned=abandoned)
+        finally:
+            CURRENT.set(previous)
+        if result is not None and result is not error:
+            raise result
+
+    async def end_async(self, error: BaseException | None, abandoned: bool = False) -> None:
+        """Ends the transaction on a thread. A cancellation is raised only after the outcome is set."""
+        self._ended = True
+        done = asyncio.wrap_future(self._in_thread("commit", lambda: self.end(error, abandoned)))
+        cancellation = None
+        while not done.done():
+            try:
+                await asyncio.wait([done])
+            except asyncio.CancelledError as raised:
+                cancellation = raised
+                self.transaction._cancel()
+        if cancellation:
+            raise cancellation from done.exception()
+        done.result()
+
+    def _in_thread(self, pool: str, function: Callable[[], T]) -> Future[T]:
+        # The event loop's executor may be full of work that waits for the locks of this transaction.
+        future: Future[T] = Future()
+        context = contextvars.copy_context()
+
+        def execute() -> None:
+            try:
+                if future.set_running_or_notify_cancel():
+                    future.set_result(context.run(function))
+            except BaseException as error:
+                future.set_exception(error)
+
+        self._runtime.workers(pool, 64).submit(execute)
+        return future
+
+
+def _enclosing(runtime: Runtime) -> Transaction | None:
+    """Returns the running transaction that a new block joins."""
+    outer = CURRENT.get()
+    if outer is None or outer._runtime is not runtime or (not outer._active and outer._voted and not outer._failure):
+        return None
+    # A thread that outlives a failed transaction must not commit a part of its work separately.
+    outer._check_active("a nested transaction")
+    return outer
+
+
+def _labels(options: Options) -> list[str]:
+    if unknown := options.keys() - Options.__optional_keys__:
+        raise TypeError(f"unexpected keyword argument {unknown.pop()!r}")
+    return format_labels(options.get("labels"))
+
+
+def single_attempt(runtime: Runtime, name: str, options: Options) -> Scope:
+    labels = _labels(options)
+
+    def begin() -> Transaction:
+        return Initiator(
+            runtime, name, Span.start("transaction", options.get("traceparent"), name=name), labels, options
+        )
+
+    return Scope(runtime, begin, _enclosing(runtime))
+
+
+class Attempts:
+    """The state of a retry loop, which is a context manager for the span around all attempts."""
+
+    def __init__(self, runtime: Runtime, name: str, options: Options) -> None:
+        self._runtime = runtime
+        self._name = name
+        self._options = options
+        self._labels = _labels(options)
+        self._outer = _enclosing(runtime)
+        self._left = 1 if self._outer else options.get("attempts", 12)
+        self._delays = backoff(0.01, 2)
+        self._last: Transaction | None = None
+        self._retry_of: list[str] = []
+        self._span = Span() if self._outer else Span.start("transaction", options.get("traceparent"), name=name)
+
+    def __enter__(self) -> Attempts:
+        return self
+
+    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
+        if self._last:
+            self._span.set(xid=self._last.xid)
+        self._span.end((self._last.outcome or "unknown") if self._last else "rolled_back", error)
+
+    def next(self) -> Scope:
+        return Scope(self._runtime, self._begin, self._outer)
+
+    def _begin(self) -> Transaction:
+        if self._last and not self._retry_of:
+            self._retry_of = [f"retry_of={self._last.xid}"]
+        span = self._span.child("attempt", name=self._name)
+        self._last = None
+        self._last = Initiator(self._runtime, self._name, span, self._labels + self._retry_of, self._options)
+        return self._last
+
+    def delay(self, error: Error) -> float:
+        """Returns the backoff before the next attempt, or raises the error if there must be none."""
+        self._left -= 1
+        # An attempt that could not begin has already waited for its whole timeout.
+        rolled_back = self._last is not None and self._last.outcome == error.outcome == "rolled_back"
+        if self._left <= 0 or not error.retryable or not rolled_back:
+            raise error
+        log.info("retrying '%s' after %s", self._name, error)
+        return next(self._delays)
+
+
+def serve(runtime: Runtime, name: str, headers: Mapping[str, str]) -> Scope:
+    headers = {key.lower(): value for key, value in headers.items()}
+
+    def join() -> Transaction:
+        runtime.check_open()
+        if "tx_xid" in headers and "vow-context" not in headers:
+            raise fail("registered_unsupported", name)
+        try:
+            text, path = parse_context(headers.get("vow-context", ""))
+        except ValueError:
+            raise fail("bad_context", name) from None
+        xid = Xid.parse(text)
+        if xid.registered:
+            raise fail("registered_unsupported", name)
+        session = runtime.coordinator.require(name, min(xid.timeout_s, 10))
+        if xid.cluster_id != session.cluster_id:
+            raise verdict_error(name, {"verdict": "wrong_cluster"}, "rolled_back")
+        span = Span.start("serve", headers.get("traceparent"), name=name)
+        return Participant(runtime, session, name, xid, path, span)
+
+    return Scope(runtime, join)
+
+
+class ErrorResponse(Exception):
+    """The cause of a rollback in a service whose handler did not respond with 2xx."""
+
+
+def problem_response(error: Error) -> tuple[HTTPStatus, list[tuple[str, str]], bytes]:
+    """Returns the status, headers and body with which a service reports the error."""
+    headers = [("content-type", "application/problem+json")]
+    if error.code == "VOW-5008" or (error.code == "VOW-5061" and not error.xid):
+        status = HTTPStatus.BAD_REQUEST
+    elif isinstance(error, Unavailable) or error.outcome == "unknown":
+        status = HTTPStatus.SERVICE_UNAVAILABLE
+        headers.append(("retry-after", "1"))
+    elif error.retryable or error.outcome == "committed" or isinstance(error, RolledBack):
+        status = HTTPStatus.CONFLICT
+    else:
+        status = HTTPStatus.INTERNAL_SERVER_ERROR
+        log.error("a served call failed: %s", error)
+    problem = {
+        "status": status.value,
+        "title": status.phrase,
+        "detail": error.message,
+        "code": error.code,
+        "remedy": error.remedy,
+        "retryable": error.retryable or error.outcome == "unknown",
+    }
+    body = json.dumps(problem).encode()
+    return status, [*headers, ("content-length", str(len(body)))], body

@@ -1,0 +1,268 @@
+"""The session with the coordinator: finding the leader, polling for commands, and generating xids."""
+
+from __future__ import annotations
+
+import itertools
+import math
+import os
+import socket
+import ssl
+import sys
+import threading
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from typing import Any
+
+from ._errors import fail, misuse
+from ._http import Channel, Reply
+from ._names import Xid
+from ._threads import backoff, log, spawn
+
+_POLL_MS = 2000
+
+
+@dataclass(frozen=True)
+class Settings:
+    endpoints: list[str]
+    use_tls: bool
+    ca_file: str | None
+    cert_file: str | None
+    key_file: str | None
+    token: str | None = field(repr=False)
+    cluster_id: int
+    process: str | None
+    call_timeout: float
+    recovery_interval: float
+    recovery_age: float
+    lease_ttl: float
+
+    def load_tls(self) -> ssl.SSLContext | None:
+        if not self.use_tls:
+            return None
+        tls = ssl.create_default_context(cafile=self.ca_file)
+        if self.cert_file:
+            tls.load_cert_chain(self.cert_file, self.key_file)
+        return tls
+
+
+class Session:
+    """A session, which is bound to the node that opened it."""
+
+    def __init__(self, coordinator: Coordinator, channel: Channel, opened: dict[str, Any]) -> None:
+        self._coordinator = coordinator
+        self._opened = opened
+        self._sequence = itertools.count(1)
+        self._clock_offset_ms: float = opened["clock_ms"] - time.monotonic() * 1000
+        self.channel = channel
+        self.id: str = opened["session"]
+        self.cluster_id: int = opened["cluster_id"]
+        self.known_epoch = {key: opened[key] for key in ("incarnation", "term", "epoch")}
+
+    @property
+    def is_current(self) -> bool:
+        return self._coordinator.current is self
+
+    def request(self, method: str, path: str, body: object = None, wait_ms: int = 0, limit: float = math.inf) -> Reply:
+        """Sends one request, and replaces the session if its node has failed. `limit` caps the timeout."""
+        timeout = min(self._coordinator.settings.call_timeout + wait_ms / 1000, max(limit, 0.001))
+        reply = self.channel.request(method, path, body, timeout)
+        if reply.code in ("lost", "unsent", "not_leader", "no_session"):
+            self._coordinator.replace(self, reply)
+        return reply
+
+    def poll(self) -> Reply:
+        timeout = self._coordinator.settings.call_timeout + _POLL_MS / 1000
+        path = f"/v1/sessions/{self.id}/poll"
+        reply = self.channel.request("POST", path, {"wait_ms": _POLL_MS}, timeout, is_poll=True)
+        if reply.code == "ok":
+            self._clock_offset_ms = max(self._clock_offset_ms, reply.body["clock_ms"] - time.monotonic() * 1000)
+            self.known_epoch["epoch"] = reply.body["epoch"]
+        return reply
+
+    def new_xid(self, timeout: float) -> Xid | None:
+        """Returns an unused xid, or None after replacing a session that has none left."""
+        sequence = next(self._sequence)
+        if sequence >> 28:
+            self._coordinator.replace(self)
+            return None
+        now_ms = int(time.monotonic() * 1000 + self._clock_offset_ms)
+        timeout_s = max(1, math.ceil(min(timeout, self._opened["max_timeout_s"])))
+        epoch = self.known_epoch["epoch"]
+        return Xid(self.cluster_id, self._opened["term"], now_ms, timeout_s, epoch, int(self.id), sequence)
+
+    def deadline(self, xid: Xid) -> float:
+        """Returns the deadline of the transaction on the clock of time.monotonic()."""
+        return (xid.deadline_ms - self._clock_offset_ms) / 1000
+
+    def close(self) -> None:
+        self.channel.request("DELETE", f"/v1/sessions/{self.id}", None, 0.5)
+
+
+class Coordinator:
+    """Keeps one session open, and passes its commands to `on_commands`."""
+
+    def __init__(
+        self,
+        settings: Settings,
+        announce: Callable[[], dict[str, Any]],
+        on_session: Callable[[], None],
+        on_commands: Callable[[Session, list[dict[str, Any]]], None],
+    ) -> None:
+        self.settings = settings
+        program = os.path.basename(sys.argv[0]) if sys.argv else ""
+        self.process = settings.process or f"{program or 'python'}/{os.getpid()}@{socket.gethostname()}"
+        self.current: Session | None = None
+        self.closed = False
+        self.last_failure = Reply("unsent", {"message": "no node has responded"})
+        self._announce = announce
+        self._on_session = on_session
+        self._on_commands = on_commands
+        self._endpoints = list(settings.endpoints)
+        self._cluster_id = settings.cluster_id
+        self._superseded: set[int] = set()
+        self._known_epoch: dict[str, int] | None = None
+        self._changed = threading.Condition()
+        self._waiters = 0
+        self._thread = threading.Thread(target=self._run, name="vow-session", daemon=True)
+
+    def start(self) -> None:
+        self._thread.start()
+
+    def wait(self, timeout: float) -> Session | None:
+        """Returns the current session, or None if there is none within the timeout."""
+        if session := self.current:
+            return session
+        with self._changed:
+            self._waiters += 1
+            try:
+                self._changed.wait_for(lambda: self.current or self.closed, min(timeout, threading.TIMEOUT_MAX))
+            finally:
+                self._waiters -= 1
+            return self.current
+
+    def require(self, name: str, timeout: float) -> Session:
+        """Returns the current session, or raises the reason for its absence."""
+        if session := self.wait(timeout):
+            return session
+        self.check_open()
+        key = "access_denied" if self.last_failure.code == "denied" else "no_coordinator"
+        raise fail(key, name, self.last_failure.message)
+
+    def request(self, method: str, path: str, body: object, timeout: float, wait_ms: int = 0) -> Reply:
+        """Sends one request, after waiting up to `timeout` seconds for a session."""
+        if session := self.wait(timeout):
+            return session.request(method, path, body, wait_ms)
+        return Reply("denied" if self.last_failure.code == "denied" else "unsent", self.last_failure.body)
+
+    def check_open(self) -> None:
+        if self.closed:
+            raise misuse("the client is closed", "call Client.close() only after all work has finished")
+
+    def replace(self, session: Session | None, cause: Reply | None = None) -> None:
+        with self._changed:
+            if session is None or self.current is not session:
+                return
+            self.current = None
+            if cause:
+                self.last_failure = cause
+                self._endpoints.sort(key=lambda endpoint: endpoint == session.channel.endpoint)
+        if cause:
+            log.info("replacing the session at %s: %s", session.channel.endpoint, cause.message)
+        session.channel.close()
+
+    def close(self, timeout: float) -> None:
+        with self._changed:
+            self.closed = True
+            self._changed.notify_all()
+        self.replace(self.current)
+        self._thread.join(timeout)
+
+    def _run(self) -> None:
+        delays, next_warning = backoff(0.05, 1), time.monotonic() + 2
+        while not self.closed:
+            try:
+                if (session := self._open()) and self._serve(session):
+                    delays, next_warning = backoff(0.05, 1), time.monotonic() + 2
+                    continue
+            except Exception as error:  # such as an unreadable certificate
+                self.last_failure = Reply("unsent", {"message": repr(error)})
+            if time.monotonic() >= next_warning:
+                next_warning = time.monotonic() + 30
+                log.warning("cannot open a session with the Vow cluster: %s", self.last_failure.message)
+            resume = time.monotonic() + next(delays)
+            while not self.closed and (left := resume - time.monotonic()) > 0:
+                time.sleep(min(left, 0.1))
+                if self._waiters:
+                    break
+
+    def _open(self) -> Session | None:
+        tls = self.settings.load_tls()
+        announced = self._announce()
+        body = {"process": self.process, **announced}
+        if self._known_epoch:
+            body["known_epoch"] = self._known_epoch
+        # Only the leader accepts the header, so the first round avoids the hop through a follower.
+        attempts = [(endpoint, "Vow-Member: self\r\n") for endpoint in list(self._endpoints)]
+        failures: list[Reply] = []
+        for endpoint, header in attempts:
+            if self.closed:
+                break
+            channel = Channel(endpoint, tls, self.settings.token)
+            started = time.monotonic()
+            reply = channel.request("POST", "/v1/sessions", body, self.settings.call_timeout, header=header)
+            if reply.code == "ok":
+                session = Session(self, channel, reply.body)
+                if not (problem := self._install(session, reply.body, announced, time.monotonic() - started)):
+                    return session
+                session.close()
+                reply = Reply("invalid", {"message": f"{endpoint}: {problem}"})
+            elif header and reply.code in ("not_leader", "not_ready"):
+                attempts.append((endpoint, ""))
+            channel.close()
+            failures.append(reply)
+            self.last_failure = max(failures, key=lambda failure: (failure.code == "denied", failure.code == "invalid"))
+        return None
+
+    def _install(self, session: Session, opened: dict[str, Any], announced: object, elapsed: float) -> str | None:
+        """Makes the session current, or returns the reason against it."""
+        if self._cluster_id not in (0, session.cluster_id):
+            return f"the node belongs to the cluster {session.cluster_id}, not {self._cluster_id}"
+        if opened["incarnation"] in self._superseded:
+            return "the node has the state from before a restore"
+        if elapsed > self.settings.call_timeout:
+            return "the response was late"
+        self._cluster_id = session.cluster_id
+        self._superseded.update(opened.get("superseded_incarnations", ()))
+        self._known_epoch = session.known_epoch
+        with self._changed:
+            if self.closed or announced != self._announce():
+                return "the client has changed"
+            self.current = session
+            self._changed.notify_all()
+        return None
+
+    def announce_again(self) -> None:
+        with self._changed:
+            self.replace(self.current)
+
+    def _serve(self, session: Session) -> bool:
+        """Polls until the session is replaced. Returns false if the first poll failed, which calls for a backoff."""
+        worked = False
+        try:
+            self._on_session()
+            while session.is_current:
+                reply = session.poll()
+                if reply.code != "ok":
+                    worked = worked or not session.is_current
+                    self.replace(session, reply)
+                    break
+                worked = True
+                self._on_commands(session, reply.body.get("commands", []))
+        finally:
+            self.replace(session)
+            if self.closed:
+                session.close()
+            else:
+                spawn("close-session", session.close)
+        return worked

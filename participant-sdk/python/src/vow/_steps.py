@@ -1,0 +1,83 @@
+"""Saga steps without a database. _barrier.py extends them with the row that makes a step take effect once."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Callable
+from contextvars import ContextVar
+from typing import Any, TypeVar
+
+from ._errors import Refused, describe, fail, misuse
+from ._names import Preparation, is_name, to_json
+
+F = TypeVar("F", bound=Callable[..., Any] | None)
+Result = tuple[str, dict[str, Any] | None]  # the outcome for the span, and the fields of the report, if any
+_KEY: ContextVar[str] = ContextVar("vow.idempotency_key")
+
+
+def idempotency_key() -> str:
+    """Returns a string that is the same in all attempts of the running saga step and of its compensation."""
+    if key := _KEY.get(None):
+        return key
+    raise misuse("no saga step is running", "call idempotency_key() in a step or a compensation")
+
+
+def blocking(callback: F) -> F:
+    """Rejects a coroutine function, because calling it would appear to succeed without doing its work."""
+    if inspect.iscoroutinefunction(callback):
+        raise misuse(f"{callback.__name__} is a coroutine function", "define it with `def`; it runs on a thread")
+    return callback
+
+
+def completed(output: object) -> Result:
+    return "completed", {"completed": True, "output": output}
+
+
+def refused(reason: str) -> Result:
+    return "refused", {"completed": False, "refused": True, "error": reason}
+
+
+class Step:
+    def __init__(self, name: str, execute: Callable[..., object], compensate: Callable[..., object] | None) -> None:
+        if name.count("/") != 1 or not all(is_name(part, 64) for part in name.split("/")):
+            raise misuse(f"invalid step name {name!r}", "use RESOURCE/ACTION, each with 1 to 64 bytes and without '/'")
+        self.name = name
+        self._execute = blocking(execute)
+        self._compensate = blocking(compensate)
+
+    def run(self, action: str, preparation: Preparation, task: dict[str, Any]) -> Result:
+        token = _KEY.set(f"{preparation.xid}.{preparation.branch}")
+        try:
+            if action == "compensate_step":
+                self.compensate(preparation, task)
+                return "compensated", {"completed": True}
+            if task["compensable"] and not self._compensate:
+                raise Refused(f"'{self.name}' has no compensation; make it the pivot, or set compensate to 'none'")
+            return self.execute(preparation, task)
+        except Refused as refusal:
+            if action == "compensate_step" or not task["may_refuse"]:
+                raise
+            return self.refuse(preparation, describe(refusal))
+        finally:
+            _KEY.reset(token)
+
+    def execute(self, preparation: Preparation, task: dict[str, Any]) -> Result:
+        output = self._execute(task.get("input"))
+        self._encode(output)
+        return completed(output)
+
+    def refuse(self, preparation: Preparation, reason: str) -> Result:
+        return refused(reason)
+
+    def compensate(self, preparation: Preparation, task: dict[str, Any]) -> None:
+        self._compensation()(task.get("input"), task.get("output"))
+
+    def _compensation(self) -> Callable[..., object]:
+        if self._compensate is None:
+            raise fail("missing_compensation", self.name)
+        return self._compensate
+
+    def _encode(self, output: object) -> bytes:
+        if len(encoded := to_json(output)) > 65536:
+            raise fail("output_too_long", self.name, len(encoded))
+        return encoded

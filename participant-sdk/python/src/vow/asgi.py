@@ -1,0 +1,70 @@
+"""ASGI middleware for FastAPI, Starlette, Django and other frameworks on asyncio."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, MutableMapping
+from typing import Any
+
+from ._client import Client
+from ._errors import Error
+from ._scope import ErrorResponse, problem_response
+
+__all__ = ["VowMiddleware"]
+
+Message = MutableMapping[str, Any]
+Receive = Callable[[], Awaitable[Message]]
+Send = Callable[[Message], Awaitable[None]]
+_HEADERS = (b"vow-context", b"tx_xid", b"traceparent")
+
+
+async def _send_problem(send: Send, error: Error) -> None:
+    status, headers, body = problem_response(error)
+    encoded = [(name.encode(), value.encode()) for name, value in headers]
+    await send({"type": "http.response.start", "status": status.value, "headers": encoded})
+    await send({"type": "http.response.body", "body": body})
+
+
+class VowMiddleware:
+    """Runs each request that carries a transaction in that transaction, and passes on the others unchanged.
+
+    A 2xx response starts only after the work is prepared and has voted. Any other status rolls the work back.
+    """
+
+    def __init__(self, app: Callable[[Message, Receive, Send], Awaitable[None]], client: Client) -> None:
+        self.app = app
+        self.client = client
+
+    async def __call__(self, scope: Message, receive: Receive, send: Send) -> None:
+        received = scope["headers"] if scope["type"] == "http" else ()
+        headers = {
+            name.lower().decode(): value.decode("latin-1") for name, value in received if name.lower() in _HEADERS
+        }
+        if "vow-context" not in headers and "tx_xid" not in headers:
+            await self.app(scope, receive, send)
+            return
+        call = self.client.serve(f"{scope['method']} {scope['path']}", headers)
+        started = replaced = False
+
+        async def send_after_vote(message: Message) -> None:
+            nonlocal started, replaced
+            if message["type"] == "http.response.start" and not started:
+                started = True
+                try:
+                    await call.end_async(None if 200 <= message["status"] < 300 else ErrorResponse())
+                except Error as raised:
+                    replaced = True
+                    await _send_problem(send, raised)
+                added = [(name.encode(), value.encode()) for name, value in call.transaction.response_headers.items()]
+                message = {**message, "headers": [*message.get("headers", ()), *added]}
+            if not replaced:
+                await send(message)
+
+        try:
+            async with call:
+                await self.app(scope, receive, send_after_vote)
+                if not started:
+                    await call.end_async(ErrorResponse(), abandoned=True)
+        except Error as error:
+            if started:
+                raise
+            await _send_problem(send, error)

@@ -1,0 +1,310 @@
+"""MySQL and MariaDB through PyMySQL. xa needs MySQL 8.0.29 or later."""
+
+from __future__ import annotations
+
+import contextlib
+import math
+import re
+import secrets
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING, Any
+from urllib.parse import unquote, urlsplit
+
+import pymysql
+from pymysql.constants import CLIENT
+from pymysql.cursors import Cursor
+
+from ._client import Client
+from ._database import Database
+from ._errors import CATALOG, Error, fail, misuse
+from ._link import Borrowed, Fault, Link
+from ._names import Preparation, fnv1a
+
+__all__ = ["MySQL"]
+
+if TYPE_CHECKING:
+    Connection = pymysql.Connection[Any]
+else:
+    Connection = pymysql.Connection
+
+_FORMAT_ID = 7761783
+_LOST = "mysql.error.1053"
+_ERRORS = {int(number): key for key, entry in CATALOG.items() for number in entry.get("numbers", "").split()}
+_IDENTITY = ("datadir", "hostname", "port", "server_id", "server_uid", "server_uuid")
+_SETTINGS = ("version", "wsrep_on", "read_only", "super_read_only", "innodb_flush_log_at_trx_commit")
+_ASCII = "CHARACTER SET ascii COLLATE ascii_bin NOT NULL"
+_TABLES = {
+    "vow_branch": f"""xid CHAR(40) {_ASCII}, branch VARCHAR(10) {_ASCII}, nonce BIGINT UNSIGNED NOT NULL,
+      kind VARCHAR(8) {_ASCII}, action VARCHAR(64) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NOT NULL,
+      state VARCHAR(10) {_ASCII}, payload LONGBLOB, created_at BIGINT NOT NULL, deadline BIGINT NOT NULL,
+      PRIMARY KEY (xid, branch), KEY vow_branch_state (state, created_at)""",
+    "vow_fence": "name VARBINARY(200) PRIMARY KEY, token BIGINT NOT NULL, uses BIGINT NOT NULL DEFAULT 0",
+}
+
+
+def _tag(identity: str) -> int:
+    return 1 + fnv1a(identity) % 4095
+
+
+def _xa(preparation: Preparation) -> str:
+    return f"'{preparation}','',{_FORMAT_ID}"
+
+
+def _lock(preparation: Preparation) -> str:
+    return f"vow.{preparation.xid}.{preparation.branch}"
+
+
+def _number(error: BaseException) -> int:
+    if isinstance(error, pymysql.InterfaceError):  # the connection is closed
+        return 2006
+    return error.args[0] if error.args and isinstance(error.args[0], int) else -1
+
+
+def _translate(error: Exception, operation: str) -> Error:
+    number = _number(error)
+    return fail(_ERRORS.get(number, "mysql.error.other"), operation, number, error.args[-1] if error.args else "")
+
+
+def _setting_errors(database: str, settings: Mapping[str, str]) -> Iterator[Error]:
+    version = settings["version"]
+    numbers = [int(number) for number in re.findall("[0-9]+", version)[:3]]
+    if numbers < ([10, 5] if "MariaDB" in version else [5, 7, 7]):
+        yield fail("mysql.too_old", database, version)
+    if settings.get("wsrep_on") == "ON":
+        yield fail("mysql.galera", database)
+    if settings["read_only"] != "OFF" or settings.get("super_read_only") == "ON":
+        yield fail("mysql.read_only", database)
+    if settings["innodb_flush_log_at_trx_commit"] != "1":
+        yield fail("mysql.not_durable", database, settings["innodb_flush_log_at_trx_commit"])
+
+
+class _Connection(Borrowed, Connection):
+    pass
+
+
+class _Link(Link[Connection]):
+    DRIVER_ERROR = pymysql.MySQLError
+    NOW = "(TIMESTAMPDIFF(MICROSECOND,'1970-01-01',UTC_TIMESTAMP(3)) DIV 1000)"
+    # INSERT IGNORE would take a shared lock, on which two callers deadlock.
+    ADD_SUFFIX = "FROM DUAL where {condition} ON DUPLICATE KEY UPDATE state=IF(LAST_INSERT_ID(1),vow_branch.state,NULL)"
+
+    def __init__(self, options: dict[str, Any], lock_timeout: float) -> None:
+        seconds = max(1, math.ceil(lock_timeout))
+        try:
+            self.connection = _Connection(**options)
+            self.query(
+                f"SET SESSION autocommit = 1, innodb_lock_wait_timeout = {seconds}, lock_wait_timeout = {seconds}"
+            )
+            self.query("SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED")
+            variables = self._variables("SESSION", (*_IDENTITY, "version", "xa_detach_on_prepare"))
+        except pymysql.MySQLError as error:
+            raise _translate(error, "connecting") from error
+        self._database: str = options["database"]
+        self._schema = "`" + self._database.replace("`", "``") + "`"
+        self._identity = "".join(f"{name}={variables[name]} " for name in _IDENTITY if name in variables)
+        self._tag = _tag(self._identity)
+        if variables.get("xa_detach_on_prepare") != "ON":
+            self.without_xa = "MariaDB" if "MariaDB" in variables["version"] else "MySQL without xa_detach_on_prepare"
+
+    def _variables(self, scope: str, names: tuple[str, ...]) -> dict[str, str]:
+        return {row[0]: row[1] for row in self.query(f"SHOW {scope} VARIABLES WHERE Variable_name IN {names}")}
+
+    def findings(self) -> Iterator[Error]:
+        yield from _setting_errors(self._database, self._variables("GLOBAL", _SETTINGS))
+        if self.query("SELECT CONNECTION_ID()")[0][0] % 2**32 != self.connection.thread_id():  # type: ignore[no-untyped-call]
+            yield fail("mysql.proxy", self._database)
+        try:
+            self.list_prepared()
+        except pymysql.MySQLError as error:
+            yield fail("mysql.cannot_recover", self._database, error)
+        for table in _TABLES:
+            self.find_table(table)
+
+    @staticmethod
+    def classify(error: BaseException) -> Fault | None:
+        key = _ERRORS.get(_number(error)) if isinstance(error, pymysql.MySQLError) else None
+        if key is None or not CATALOG[key]["error"].endswith("retryable"):
+            return None
+        return "lost" if key == _LOST else "lock_timeout" if _number(error) == 1205 else "conflict"
+
+    def translate(self, error: Exception, operation: str, branch: str | None = None) -> Error:
+        return _translate(error, operation)
+
+    def query(self, sql: str, *parameters: object) -> Sequence[Sequence[Any]]:
+        cursor = Cursor(self.connection)
+        cursor.execute(sql, parameters or None)
+        return cursor.fetchall()
+
+    def write(self, sql: str, *parameters: object) -> bool:
+        cursor = Cursor(self.connection)
+        return cursor.execute(sql, parameters) > 0 and not cursor.lastrowid
+
+    def _send(self, operation: str, *statements: str) -> None:
+        try:
+            for statement in statements:
+                self.query(statement)
+        except pymysql.MySQLError as error:
+            raise _translate(error, operation) from error
+
+    def find_table(self, name: str) -> str | None:
+        sql = "SELECT engine FROM information_schema.tables WHERE table_schema = %s AND table_name = %s"
+        for (engine,) in self.query(sql, self._database, name):
+            if engine != "InnoDB":
+                raise fail("mysql.wrong_engine", name, engine, name)
+            return f"{self._schema}.{name}"
+        return None
+
+    def create_table(self, name: str) -> None:
+        self.query(f"CREATE TABLE IF NOT EXISTS {self._schema}.{name} ({_TABLES[name]}) ENGINE=InnoDB")
+
+    def raise_fence(self, table: str, name: str, token: int) -> bool:
+        update = "token = greatest(token, values(token)), uses = uses + 1"
+        self.query(f"insert into {table} (name, token) values (%s, {token}) on duplicate key update {update}", name)
+        return bool(self.query(f"select 1 from {table} where name = %s and token = {token} for update", name))
+
+    def begin_local(self, branch: str) -> None:
+        self._send("beginning a local transaction", "SET autocommit = 0", "SAVEPOINT vow_work")
+
+    def check_local(self, branch: str) -> None:
+        try:
+            self.query("RELEASE SAVEPOINT vow_work")
+        except pymysql.MySQLError as error:
+            if _number(error) == 1305:
+                raise fail("mysql.ended_by_application", branch=branch) from error
+            raise _translate(error, "checking the local transaction") from error
+
+    def commit_local(self, branch: str) -> None:
+        try:
+            self.query("COMMIT AND NO CHAIN NO RELEASE")
+            self.query("SET autocommit = 1")
+        except pymysql.MySQLError as error:
+            raise fail("mysql.local_commit_in_doubt", error, branch=branch) from error
+
+    def roll_back(self, preparation: Preparation | None) -> None:
+        if preparation is None:
+            self._send("ROLLBACK", "ROLLBACK AND NO CHAIN NO RELEASE", "SET autocommit = 1")
+            return
+        with contextlib.suppress(pymysql.MySQLError):
+            self.query(f"XA END {_xa(preparation)}")
+        self._send("XA ROLLBACK", f"XA ROLLBACK {_xa(preparation)}", f"DO RELEASE_LOCK('{_lock(preparation)}')")
+
+    def begin(self, xid: str, branch: str, time_left: float, is_service: bool) -> Preparation:
+        preparation = Preparation(xid, branch, self._tag << 28 | secrets.randbits(28))
+        if self.without_xa:  # the address may lead to another server than at startup
+            raise fail("xa_unsupported", self._database, self.without_xa)
+        try:
+            if self.query(f"SELECT GET_LOCK('{_lock(preparation)}', 0)")[0][0] != 1:
+                raise fail("mysql.duplicate_request", "active in another request", branch=branch)
+            if is_service and any(name.startswith(f"{_lock(preparation)}.") for name, _ in self.list_prepared()):
+                raise fail("mysql.duplicate_request", "already prepared", branch=branch)
+            self.query(f"XA START {_xa(preparation)}")
+        except pymysql.MySQLError as error:
+            raise _translate(error, "XA START") from error
+        return preparation
+
+    def prepare(self, preparation: Preparation) -> None:
+        (xid, branch, nonce), table, sent = preparation, f"{self._schema}.vow_branch", False
+        try:
+            # MySQL drops the locks of a branch that is prepared without changes.
+            self.query(f"INSERT INTO {table} VALUES ('{xid}', '{branch}', {nonce}, '', '', '', NULL, 0, 0)")
+            self.query(f"DELETE FROM {table} WHERE xid = '{xid}' AND branch = '{branch}'")
+            self.query(f"XA END {_xa(preparation)}")
+            sent = True
+            self.query(f"XA PREPARE {_xa(preparation)}")
+            self.query(f"DO RELEASE_LOCK('{_lock(preparation)}')")
+        except pymysql.MySQLError as error:
+            number = _number(error)
+            if sent and self.classify(error) == "lost":
+                raise fail("mysql.prepare_in_doubt", error, name=preparation) from error
+            if "ROLLBACK ONLY" in str(error):
+                raise fail(_ERRORS[1402], "XA PREPARE", number, error) from error
+            if number in (1397, 1399):
+                raise fail("mysql.session_left_branch", "XA PREPARE", number, error, name=preparation) from error
+            raise _translate(error, f"XA PREPARE of {preparation}") from error
+
+    def finish(self, preparation: Preparation, action: str, is_owner: bool = False) -> None:
+        if self.without_xa:
+            super().finish(preparation, action)
+        operation = f"XA {action.upper()}"
+        try:
+            if not is_owner and self.query(f"SELECT GET_LOCK('{_lock(preparation)}', 2)")[0][0] != 1:
+                raise fail("mysql.attached_to_session", operation, "another session", name=preparation)
+            try:
+                self.query(f"{operation} {_xa(preparation)}")
+            except pymysql.MySQLError as error:
+                if _number(error) not in (1397, 1402) or (is_owner and _number(error) == 1397):
+                    raise
+                if _number(error) == 1397:
+                    self._verify_finished(preparation, action, operation)
+            if not is_owner:
+                self.query(f"DO RELEASE_LOCK('{_lock(preparation)}')")
+        except pymysql.MySQLError as error:
+            translated = _translate(error, f"{operation} of {preparation}")
+            translated.outcome = "unknown"
+            raise translated from error
+
+    def _verify_finished(self, preparation: Preparation, action: str, operation: str) -> None:
+        if (str(preparation), None) in self.list_prepared():
+            raise fail("mysql.attached_to_session", operation, "another session", name=preparation)
+        if action == "commit" and preparation.nonce >> 28 != self._tag:
+            origin = f"the server with the tag {preparation.nonce >> 28}"
+            raise fail("mysql.server_changed", origin, self._identity.strip(), name=preparation)
+
+    def list_prepared(self) -> list[tuple[str, int | None]]:
+        rows = self.query("XA RECOVER")
+        names = [data for format_id, _, bqual_length, data in rows if format_id == _FORMAT_ID and not bqual_length]
+        return [(name if isinstance(name, str) else name.decode(errors="replace"), None) for name in names]
+
+    def fileno(self) -> int:
+        return int(self.connection._sock.fileno())  # type: ignore[attr-defined]
+
+    def close(self) -> None:
+        self.connection.close()
+
+
+class MySQL(Database[Connection]):
+    """A MySQL or MariaDB database. The constructor connects, and raises Misuse if a setting is unsuitable.
+
+    `url` is mysql://USER:PASSWORD@HOST:PORT/DATABASE. Further keyword arguments are passed to pymysql.connect(), and
+    override the URL. `ignored_findings` lists error codes of settings to accept. Durations are seconds.
+    """
+
+    _link_type = _Link
+
+    def __init__(
+        self,
+        client: Client,
+        name: str,
+        url: str = "",
+        *,
+        max_connections: int = 16,
+        pool_timeout: float = 5,
+        lock_timeout: float = 2,
+        ignored_findings: Collection[str] = (),
+        **options: Any,
+    ) -> None:
+        parts = urlsplit(url)
+        texts = {"user": parts.username, "password": parts.password, "database": parts.path[1:]}
+        address = {"host": parts.hostname, "port": parts.port or 3306}
+        options = {**address, **{key: unquote(text) for key, text in texts.items() if text}, **options}
+        if parts.query or not options.get("database"):
+            remedy = "use mysql://USER:PASSWORD@HOST:PORT/DATABASE, and pass other options as keyword arguments"
+            raise misuse(f"the URL of {name} has a query or no database", remedy)
+        # SQLAlchemy needs the number of matched rows, not of changed ones.
+        options.update(autocommit=True, client_flag=options.get("client_flag", 0) | CLIENT.FOUND_ROWS)
+        self._ignored_findings = ignored_findings
+        super().__init__(client, name, lambda: _Link(options, lock_timeout), max_connections, pool_timeout)
+
+    def _check(self, link: Link[Connection]) -> str:
+        assert isinstance(link, _Link)
+        for finding in link.findings():
+            if finding.code not in self._ignored_findings:
+                raise finding
+        return link.without_xa
+
+    def _prepare_tables(self) -> None:
+        if not self._without_xa:
+            self._table("vow_branch")
+
+    def _exhausted(self, size: int) -> Error:
+        return fail("mysql.pool_exhausted", size, round(self._pool_timeout * 1000))

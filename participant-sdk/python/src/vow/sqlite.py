@@ -1,0 +1,147 @@
+"""SQLite through the standard library, for tcc actions, saga steps and fences."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import sqlite3
+from collections.abc import Sequence
+from typing import Any
+
+from ._client import Client
+from ._database import Database
+from ._errors import Error, fail
+from ._link import Borrowed, Fault, Link
+from ._names import Preparation
+
+__all__ = ["SQLite"]
+
+_TABLES = {
+    "vow_branch": """CREATE TABLE IF NOT EXISTS main.vow_branch(xid TEXT NOT NULL, branch TEXT NOT NULL,
+      nonce INTEGER NOT NULL, kind TEXT NOT NULL, action TEXT NOT NULL, state TEXT NOT NULL, payload BLOB,
+      created_at INTEGER NOT NULL, deadline INTEGER NOT NULL, PRIMARY KEY(xid, branch));
+      CREATE UNIQUE INDEX IF NOT EXISTS main.vow_branch_one_prepared ON vow_branch(state)
+      WHERE state = 'prepared' AND kind = 'xa';
+      CREATE INDEX IF NOT EXISTS main.vow_branch_state ON vow_branch(state, created_at)""",
+    "vow_fence": "CREATE TABLE IF NOT EXISTS main.vow_fence(name TEXT PRIMARY KEY NOT NULL, token INTEGER NOT NULL)",
+}
+
+
+class _Connection(Borrowed, sqlite3.Connection):  # type: ignore[misc]
+    pass
+
+
+class _Link(Link[sqlite3.Connection]):
+    DRIVER_ERROR = sqlite3.Error
+    NOW = "CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)"
+    FOR_UPDATE = ""
+    RETENTION_MS = 24 * 3_600_000
+    without_xa = "SQLite"
+
+    def __init__(self, path: str, lock_timeout: float) -> None:
+        self._path = path
+        try:
+            self.connection = _Connection(path, lock_timeout, isolation_level=None, check_same_thread=False)
+            self.query("PRAGMA synchronous = FULL")
+            mode = self.query("PRAGMA journal_mode = WAL")[0][0]
+        except sqlite3.Error as error:
+            raise fail("sqlite.busy" if self.classify(error) else "sqlite.cannot_use", path, error) from error
+        if mode != "wal":
+            raise fail("sqlite.no_wal", path, mode)
+
+    @staticmethod
+    def classify(error: BaseException) -> Fault | None:
+        is_busy = isinstance(error, sqlite3.OperationalError) and "database is locked" in str(error)
+        return "conflict" if is_busy else None
+
+    def translate(self, error: Exception, operation: str, branch: str | None = None) -> Error:
+        if self.classify(error):
+            return fail("sqlite.busy", self._path, error)
+        return fail("sqlite.action_failed", self._path, error, name=branch or operation)
+
+    def _execute(self, sql: str, parameters: Sequence[object]) -> sqlite3.Cursor:
+        cursor = self.connection.cursor()
+        cursor.row_factory = None
+        return cursor.execute(sql.replace("%s", "?"), parameters)
+
+    def query(self, sql: str, *parameters: object) -> Sequence[Sequence[Any]]:
+        return self._execute(sql, parameters).fetchall()
+
+    def write(self, sql: str, *parameters: object) -> bool:
+        return self._execute(sql, parameters).rowcount > 0
+
+    def find_table(self, name: str) -> str | None:
+        return f"main.{name}" if self.query("SELECT 1 FROM main.sqlite_master WHERE name = %s", name) else None
+
+    def create_table(self, name: str) -> None:
+        self.connection.executescript(f"BEGIN IMMEDIATE; {_TABLES[name]}; COMMIT")
+
+    def begin_local(self, branch: str) -> None:
+        try:
+            self.query("BEGIN IMMEDIATE")
+            self.query("SAVEPOINT vow_work")
+        except sqlite3.Error as error:
+            raise self.translate(error, "", branch) from error
+
+    def check_local(self, branch: str) -> None:
+        try:
+            self.query("RELEASE SAVEPOINT vow_work")
+        except sqlite3.Error as error:
+            if "no such savepoint" in str(error):
+                raise fail("sqlite.rolled_back_by_sqlite", self._path) from error
+            raise self.translate(error, "", branch) from error
+
+    def commit_local(self, branch: str) -> None:
+        try:
+            self.query("COMMIT")
+        except sqlite3.Error as error:
+            raise fail("sqlite.local_commit_in_doubt", error, branch=branch) from error
+
+    def roll_back(self, preparation: Preparation | None) -> None:
+        self.query("ROLLBACK")
+
+    def close(self) -> None:
+        self.connection.close()
+
+
+class SQLite(Database[sqlite3.Connection]):
+    """A SQLite file, which is switched to WAL mode. Create one object for each file. Durations are seconds."""
+
+    _link_type = _Link
+
+    def __init__(
+        self,
+        client: Client,
+        name: str,
+        path: str | os.PathLike[str],
+        *,
+        pool_timeout: float = 5,
+        lock_timeout: float = 2,
+    ) -> None:
+        self._path = os.path.abspath(path)
+        self._forking: list[Link[sqlite3.Connection]] = []
+        super().__init__(client, name, lambda: _Link(self._path, lock_timeout), 1, pool_timeout)
+        if hasattr(os, "register_at_fork"):
+            os.register_at_fork(before=self._before_fork, after_in_parent=self._after_fork)
+
+    def _create_pools(self) -> None:
+        # Several writing connections in a process can corrupt a WAL database before SQLite 3.51.3.
+        self._pool = self._confirmations = self._control = self._new_pool(1)
+        self._forking = []
+
+    def _prepare_tables(self) -> None:
+        for table in _TABLES:  # a later creation would need a second connection
+            self._table(table)
+
+    def _exhausted(self, size: int) -> Error:
+        return fail("sqlite.busy", self._path, "another thread uses the connection")
+
+    def _before_fork(self) -> None:
+        # SQLite tracks its file locks in process memory, so a child would assume locks that only its parent holds.
+        if not self._pool.closed:
+            with contextlib.suppress(Error):
+                self._forking.append(self._pool.acquire(lambda link: link.close())[0])
+
+    def _after_fork(self) -> None:
+        while self._forking:
+            self._pool.release(self._forking.pop(), reuse=False)

@@ -1,0 +1,76 @@
+import itertools
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from servers import Cluster, Mariadb, Postgres, Sandbox
+
+import vow
+import vow.postgres
+
+_numbers = itertools.count()
+ACCOUNTS = "create table account (id int primary key, balance int); insert into account values (1, 100), (2, 100)"
+
+
+class Bank:
+    """A client with two new PostgreSQL databases, each with two accounts."""
+
+    def __init__(self, client, server):
+        self.client, self.server = client, server
+        self.east, self.west = self._open(), self._open()
+
+    def _open(self):
+        name = f"bank{next(_numbers)}"
+        self.server.query("postgres", f"create schema {name}; set search_path = {name}; {ACCOUNTS}")
+        url = self.server.url("postgres")
+        return vow.postgres.Postgres(self.client, name, url, options=f"-c search_path={name}", lock_timeout=0.5)
+
+    def add(self, database, amount):
+        database.connection().execute("update account set balance = balance + %s where id = 1", [amount])
+
+    def transfer(self, amount):
+        self.add(self.east, -amount)
+        self.add(self.west, amount)
+
+    def balances(self):
+        """Returns the first balance of both databases. Fails if a transaction keeps one locked."""
+        sql = "set lock_timeout = '20s'; select balance from {}.account where id = 1 for update"
+        return [int(*self.server.query("postgres", sql.format(side.name))) for side in (self.east, self.west)]
+
+
+@pytest.fixture(scope="session")
+def sandbox():
+    with Sandbox("python-sdk") as sandbox:
+        yield sandbox
+
+
+@pytest.fixture(scope="session")
+def servers(sandbox):
+    with ThreadPoolExecutor() as threads:
+        starting = [threads.submit(kind, sandbox, durable=True) for kind in (Postgres, Mariadb)]
+        return Cluster(sandbox, 1).nodes[0], *(server.result() for server in starting)
+
+
+@pytest.fixture
+def node(servers):
+    return servers[0]
+
+
+@pytest.fixture
+def postgres(servers):
+    return servers[1]
+
+
+@pytest.fixture
+def mariadb(servers):
+    return servers[2]
+
+
+@pytest.fixture
+def client(node):
+    with vow.Client(node.address("http.listen")) as client:
+        yield client
+
+
+@pytest.fixture
+def bank(client, postgres):
+    return Bank(client, postgres)

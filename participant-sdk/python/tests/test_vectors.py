@@ -1,0 +1,179 @@
+import json
+import re
+from datetime import datetime, timezone
+
+import pytest
+from processes import ROOT
+
+import vow
+from vow import _names as names
+from vow import mysql, postgres
+from vow._errors import CATALOG, fail, verdict_error
+from vow._http import Reply, parse_endpoints
+
+VECTORS = json.loads((ROOT / "participant-sdk/vectors.json").read_text())
+TRANSACTION_LOCK_ERRORS = {"lock_without_transaction", "lock_lease_ended"}  # of an optional feature
+
+
+def each(key):
+    return pytest.mark.parametrize("case", VECTORS[key])
+
+
+def assert_same_text(actual, expected):
+    """Allows the replacement of C++ identifiers and terms."""
+    literals = re.split(r"(?:\w+::)+\w+(?:\(\))?|\w+\(\)|\bthrow\b|its stop token", expected)
+    assert re.fullmatch(".+".join(map(re.escape, literals)), actual), (actual, expected)
+
+
+@each("xids")
+def test_xid(case):
+    xid = names.Xid(*(int(case[field]) for field in names.Xid._fields))
+    assert (str(xid), names.Xid.parse(case["xid"])) == (case["xid"], xid)
+    assert (xid.deadline_ms, xid.registered) == (int(case["deadline_ms"]), case["registered"])
+
+
+@each("call_paths")
+def test_call_path(case):
+    assert names.call_path(int(case["path"]), case["index"]) == int(case["call_path"])
+
+
+@each("branch_names")
+def test_branch_name(case):
+    assert names.branch_name(int(case["path"]), case["resource"]) == case["branch"]
+
+
+@each("barrier_names")
+def test_barrier_name(case):
+    assert names.barrier_name(int(case["path"]), case["resource"], case["index"]) == case["branch"]
+
+
+@each("prepared_names")
+def test_prepared_name(case):
+    preparation = names.Preparation.parse(case["name"])
+    assert preparation == (case["xid"], case["branch"], int(case["nonce"]))
+    assert (str(preparation), preparation.is_barrier) == (case["name"], case["barrier"])
+
+
+@each("contexts")
+def test_context(case):
+    assert names.parse_context(case["header"]) == (case["xid"], int(case["path"]))
+    assert (names.format_context(case["xid"], int(case["path"])) == case["header"]) == case["canonical"]
+
+
+@each("branch_lists")
+def test_branch_list(case):
+    branches = [(branch["branch"], int(branch["nonce"])) for branch in case["branches"]]
+    assert (names.parse_branches(case["header"]), names.format_branches(branches)) == (branches, case["header"])
+
+
+@each("endpoints")
+def test_endpoints(case):
+    assert parse_endpoints(case["text"]) == case["http"]
+
+
+@pytest.mark.parametrize(
+    ("key", "parse", "error"),
+    [
+        ("invalid_xids", names.Xid.parse, ValueError),
+        ("invalid_prepared_names", names.Preparation.parse, ValueError),
+        ("invalid_contexts", names.parse_context, ValueError),
+        ("invalid_branch_lists", names.parse_branches, ValueError),
+        ("invalid_endpoints", parse_endpoints, vow.Misuse),
+    ],
+)
+def test_invalid_text(key, parse, error):
+    for text in VECTORS[key]:
+        with pytest.raises(error):
+            parse(text)
+
+
+@each("postgres_nonces")
+def test_postgres_tag(case):
+    assert postgres._tag(int(case["system"]), int(case["timeline"], 16), case["database"]) == case["tag"]
+
+
+@each("postgres_lock_keys")
+def test_postgres_lock_key(case):
+    assert postgres._lock_key(case["xid"], case["branch"]) == int(case["key"])
+
+
+@each("mysql_branches")
+def test_mysql_branch(case):
+    preparation = names.Preparation(case["xid"], case["branch"], int(case["nonce"]))
+    assert mysql._tag(case["identity"]) == case["tag"]
+    assert (mysql._xa(preparation), mysql._lock(preparation)) == (case["xa"], case["lock"])
+
+
+@each("saga_steps")
+def test_saga_step(case):
+    sent = []
+
+    def send(operation, body):
+        sent.append(names.to_json(body["step"]).decode())
+        return Reply("ok", {"outcome": "completed", "output": None})
+
+    saga, members = vow.Saga("id", 0, send), {key: case[key] for key in case if key not in ("kind", "json")}
+    name, seconds = case["name"], case["duration_ms"] / 1000 if "duration_ms" in case else None
+    if "retry" in case:
+        members["retry"] = json.loads(case["json"])["retry"]  # the SDK passes it on unchanged
+    {
+        "call": lambda: saga.step(**members),
+        "value": lambda: saga.record(name, lambda: case.get("value")),
+        "sleep": lambda: saga.sleep(name, seconds),
+        "sleep_until": lambda: saga.sleep_until(name, datetime.fromtimestamp(int(case["unix_ms"]) / 1e3, timezone.utc)),
+        "wait_for": lambda: saga.wait_for(name, seconds, **{key: case[key] for key in case if key == "default"}),
+    }[case["kind"]]()
+    assert sent == [case["json"]]
+
+
+@pytest.mark.parametrize("case", [case for case in VECTORS["errors"] if case["name"] not in TRANSACTION_LOCK_ERRORS])
+def test_error(case):
+    error = fail(case["name"], *["{}"] * 8, name="{name}", branch="{branch}")
+    assert (error.code, error.retryable, error.outcome) == (case["code"], case["retryable"], case["outcome"])
+    kind = "service_error" if case["code"] == "VOW-5020" else case["class"]  # a subclass of rolled_back, as specified
+    assert type(error).__name__ == kind.title().replace("_", "")
+    assert_same_text(error.message, case["message"])
+    assert_same_text(error.remedy, case["remedy"])
+
+
+@each("verdicts")
+def test_verdict(case):
+    error = verdict_error("transfer", case, case["outcome"])
+    assert (error.code, error.retryable, error.outcome) == (case["code"], case["retryable"], case["outcome"])
+    assert_same_text(error.remedy, case["remedy"])
+
+
+def assert_finding(errors, case):
+    assert [error.code for error in errors[:1]] == ([case["code"]] if "code" in case else [])
+    for error in errors[:1]:
+        assert error.message == case["message"]
+        assert_same_text(error.remedy, case["remedy"])
+
+
+@each("postgres_settings")
+def test_postgres_settings(case):
+    errors = []
+    try:
+        postgres._check_settings(list(case["settings"].values()), allow_non_durable=False)
+    except vow.Misuse as error:
+        errors.append(error)
+    assert_finding(errors, case)
+
+
+@each("mysql_settings")
+def test_mysql_settings(case):
+    assert_finding(list(mysql._setting_errors(case["database"], case["settings"])), case)
+
+
+@each("mysql_errors")
+def test_mysql_error(case):
+    for number in case["numbers"]:
+        error = mysql._translate(Exception(number, "text"), "operation")
+        assert (error.code, error.retryable) == (case["code"], case["retryable"])
+        assert case["cause"] in error.message
+        assert_same_text(error.remedy, case["remedy"])
+
+
+def test_every_error_key_exists():
+    source = "".join(path.read_text() for path in (ROOT / "participant-sdk/python/src/vow").glob("*.py"))
+    assert set(re.findall(r'\bfail\(\s*"([\w.]+)"', source)) - set(CATALOG) == set()

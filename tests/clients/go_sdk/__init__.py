@@ -1,0 +1,1 @@
+"""The checks of the Go SDK: gofmt, go vet, go test and the README."""

@@ -1,0 +1,68 @@
+"""Runs the Go SDK's own checks and the first program of its README, with the `go` in PATH."""
+import functools
+import os
+import re
+import subprocess
+import unittest
+
+from processes import ROOT, suite_scope
+from servers import Cluster, Mysql, Postgres, Sandbox
+
+SDK = ROOT / "participant-sdk/go"
+MODULES = sorted(path.parent for path in SDK.rglob("go.mod"))
+
+
+class Servers:
+    def __init__(self):
+        self.sandbox = suite_scope.enter_context(Sandbox("go-sdk"))
+        self.postgres = Postgres(self.sandbox, durable=True)
+        self.environment = {
+            "VOW_ENDPOINTS": Cluster(self.sandbox, 1).addresses("http.listen"),
+            "VOW_TEST_POSTGRES": self.postgres.url("postgres"),
+            "VOW_TEST_MYSQL": f"root@tcp(127.0.0.1:{Mysql(self.sandbox, durable=True).port})/"}
+
+
+servers = functools.cache(Servers)
+
+
+def readme_blocks(language):
+    return re.findall(rf"^```{language}\n(.*?)^```$", (SDK / "README.md").read_text(), re.DOTALL | re.MULTILINE)
+
+
+class GoSdk(unittest.TestCase):
+    def check(self, directory, *command, environment=()):
+        inherited = {name: value for name, value in os.environ.items() if not name.startswith(("VOW_", "PG"))}
+        result = subprocess.run(command, cwd=directory, env=inherited | dict(environment), stdout=subprocess.PIPE,
+                                stderr=subprocess.STDOUT, text=True, timeout=900, check=False)
+        if result.returncode != 0:
+            self.fail(f"{' '.join(command)} failed in {directory}:\n{result.stdout}")
+        return result.stdout
+
+    def test_gofmt(self):
+        self.assertEqual(self.check(SDK, "gofmt", "-l", "."), "")
+
+    def test_vet(self):
+        for module in MODULES:
+            self.check(module, "go", "vet", "./...")
+
+    def test_with_race_detector(self):
+        for module in MODULES:
+            self.check(module, "go", "test", "-race", "-count=1", "-timeout=5m", "./...",
+                       environment=servers().environment)
+
+    def test_readme_snippets_are_tested(self):
+        examples = (SDK / "integration/example_test.go").read_text()
+        snippets = readme_blocks("go")[1:]
+        self.assertTrue(snippets)
+        self.assertEqual([snippet for snippet in snippets if snippet not in examples], [])
+
+    def test_readme_first_program(self):
+        program, (install, prepare, run) = readme_blocks("go")[0], readme_blocks("sh")[:3]
+        self.assertLessEqual(len(program.splitlines()), 25)
+        postgres, directory = servers().postgres, servers().sandbox.directory()
+        (directory / "main.go").write_text(program)
+        script = install.replace("/path/to/vow", str(ROOT)) + prepare + run
+        self.check(directory, "bash", "-ec", script, environment=servers().environment | {
+            "PGHOST": "127.0.0.1", "PGPORT": str(postgres.port), "PGUSER": "test"})
+        self.assertEqual([postgres.query(name, "SELECT balance FROM account") for name in ("east", "west")],
+                         [["90"], ["110"]])

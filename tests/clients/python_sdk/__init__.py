@@ -1,0 +1,1 @@
+"""The checks of the Python SDK: mypy, ruff and pytest."""
