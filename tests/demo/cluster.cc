@@ -37,6 +37,10 @@ std::string Cluster::join_addresses(std::size_t offset, const char* separator) c
   return list;
 }
 
+std::string Cluster::endpoints() const {
+  return "vow://" + join_addresses(0, ",vow://") + ",http://" + join_addresses(2 * size, ",http://");
+}
+
 std::optional<std::size_t> Cluster::find_leader() const {
   for (std::size_t i = 0; i < size; ++i) {
     const auto response = http::get(http_port(i), "/v1/cluster");

@@ -31,6 +31,8 @@ class Cluster {
   // Return the comma-separated client addresses and HTTP addresses.
   [[nodiscard]] std::string addresses() const { return join_addresses(0); }
   [[nodiscard]] std::string http_addresses() const { return join_addresses(2 * size); }
+  // Returns both kinds of addresses as a value of VOW_ENDPOINTS, from which each SDK selects its own.
+  [[nodiscard]] std::string endpoints() const;
   // Returns the Seata addresses in the format of Seata's setting `grouplist`.
   [[nodiscard]] std::string seata_addresses() const { return join_addresses(3 * size, ";"); }
   [[nodiscard]] std::uint16_t http_port(std::size_t index) const { return ports_[2 * size + index]; }

@@ -46,6 +46,8 @@ Options parse(int argc, char** argv) {
       options.config.database = value();
     } else if (arg == "--charges") {
       options.config.charges = value();
+    } else if (arg == "--inventory" || arg == "--payments" || arg == "--orders") {
+      options.config.programs[arg.substr(2)] = value();
     } else if (arg == "--seed") {
       options.config.seed = std::strtoull(value().c_str(), nullptr, 10);
     } else if (arg == "--json") {
@@ -99,6 +101,8 @@ int run_demo(int argc, char** argv) {
   Config config = options.config;
   Reporter reporter(::isatty(1) != 0);
   fmt::print("Vow demo (seed {})\n", config.seed);
+  for (const auto& [service, program] : config.programs)
+    fmt::print("The {} service is {}\n", service, program);
   std::optional<Outcome> baseline;
   if (options.compare) {
     std::puts("\nWithout Vow: each service commits its own part.");

@@ -87,10 +87,13 @@ void ResponseGate::accept() {
 void ResponseGate::serve(StreamSocket from) {
   try {
     StreamSocket to(SocketAddress("127.0.0.1", target_port_));
+    // A message may arrive in several chunks, and Nagle's algorithm would delay all but the first.
+    from.setNoDelay(true);
+    to.setNoDelay(true);
     while (true) {
       if (from.poll(Poco::Timespan(0, 1'000), poll_mode) && !forward_chunk(from, to)) return;
       if (to.poll(Poco::Timespan(0, 1'000), poll_mode)) {
-        wait_while_held();
+        if (to.available() > 0) wait_while_held();  // the end of an idle connection is no response
         if (!forward_chunk(to, from)) return;
       }
       const std::lock_guard lock(mutex_);

@@ -40,8 +40,9 @@ Scenario::Scenario(const Config& config, Reporter& reporter)
   }
   shop_.emplace(config_.dir, *databases_,
                 Shop::Options{.with_vow = config_.with_vow,
-                              .coordinators = cluster_ ? cluster_->addresses() : "",
-                              .charges = config_.charges},
+                              .coordinators = cluster_ ? cluster_->endpoints() : "",
+                              .charges = config_.charges,
+                              .programs = config_.programs},
                 initial_stock);
 }
 

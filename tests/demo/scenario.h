@@ -3,6 +3,7 @@
 
 #include <csignal>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <random>
@@ -23,6 +24,7 @@ struct Config {
   std::string charges = "xa";
   std::uint64_t seed = 0;  // determines when processes are killed
   std::string dir;
+  std::map<std::string, std::string> programs;  // see Shop::Options
 };
 
 // The results of one run.

@@ -17,15 +17,19 @@ constexpr int price_cents = 3;
 
 std::string local(std::uint16_t port) { return fmt::format("127.0.0.1:{}", port); }
 
+std::string program_of(const std::string& service, const Shop::Options& options) {
+  if (!options.with_vow) return SHOP_DIR "/shop-without-vow";
+  const auto replacement = options.programs.find(service);
+  return replacement != options.programs.end() ? replacement->second : SHOP_DIR "/shop-" + service;
+}
+
 }  // namespace
 
 Shop::Shop(const std::string& dir, const Databases& databases, const Options& options, std::int64_t quantity)
     : ports_(testing::free_ports(4)), gate_(ports_[1]) {
   for (std::size_t i = 0; i < 3; ++i) {
-    const std::string binary = options.with_vow ? fmt::format("{}/shop-{}", SHOP_DIR, names[i])
-                                                : fmt::format("{}/shop-without-vow", SHOP_DIR);
     processes_[i] = std::make_unique<Process>(
-        Process::Command{.args = {binary, names[i]},
+        Process::Command{.args = {program_of(names[i], options), names[i]},
                          .environment = {{"LISTEN", local(ports_[i])},
                                          {"COURIERS", "http://" + local(ports_[3])},
                                          {"DATABASE", databases.urls().at(i)},

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 
@@ -19,6 +20,7 @@ class Shop {
     std::string coordinators;
     std::string charges = "xa";
     int order_timeout_s = 3;
+    std::map<std::string, std::string> programs;  // executables that replace C++ services, by service name
   };
   // Starts the services, waits until they are healthy, and stocks `quantity` units of tea at 3 cents each.
   Shop(const std::string& dir, const Databases& databases, const Options& options, std::int64_t quantity);

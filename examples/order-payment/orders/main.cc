@@ -78,7 +78,8 @@ class Service {
   Poco::JSON::Object::Ptr post(vow::tx& tx, const std::string& path, const Poco::JSON::Object& body) const {
     Poco::Net::HTTPClientSession session(url_.getHost(), url_.getPort());
     session.setTimeout(Poco::Timespan(5, 0));
-    const HTTPRequest request(HTTPRequest::HTTP_POST, path, HTTPRequest::HTTP_1_1);
+    HTTPRequest request(HTTPRequest::HTTP_POST, path, HTTPRequest::HTTP_1_1);
+    request.setContentType("application/json");
     const auto response = vow::poco::send(tx, session, request, shop::to_json(body));
     return Poco::JSON::Parser().parse(response.body).extract<Poco::JSON::Object::Ptr>();
   }

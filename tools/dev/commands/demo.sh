@@ -1,9 +1,11 @@
 # shellcheck shell=bash
-# ./dev demo [--db sqlite|postgres|mariadb|mysql|mixed] [--without-vow] [--charges xa|reservations] [--seed S] [--watch|--keep|--runs N] [--json FILE] [--seata]
+# ./dev demo [--db sqlite|postgres|mariadb|mysql|mixed] [--polyglot|--without-vow] [--charges xa|reservations] [--seed S] [--watch|--keep|--runs N] [--json FILE] [--seata]
 # Runs a shop of three services while killing services and coordinators, then audits all databases.
 #
 #   --db KIND        sqlite (default); postgres, mariadb or mysql, on private servers; or mixed: SQLite, PostgreSQL and
 #                    MariaDB together
+#   --polyglot       run orders in Go, payments in Python and inventory in C++, on PostgreSQL; installs the Python
+#                    packages under build, and Go too (with micromamba) if yours is missing or too old
 #   --without-vow    first run the shop without Vow, with the same crashes, and compare the results
 #   --charges MODE   xa locks an account until the transaction finishes; reservations reserves the amount (TCC)
 #   --seed S         seed of the crash schedule; random by default
@@ -20,6 +22,20 @@
 
 # shellcheck source=tools/dev/mysql.sh
 source tools/dev/mysql.sh
+# shellcheck source=tools/dev/languages.sh
+source tools/dev/languages.sh
+
+# Builds the Go and Python services, and adds them to `arguments`.
+use_polyglot_services() {
+  local example=$PWD/examples/order-payment orders=$PWD/build/clients/shop-orders-go
+  need_go
+  need_python_sdk postgres
+  need_python_packages "$example/payments-python/requirements.txt" -r "$example/payments-python/requirements.txt"
+  info "building the orders service in Go"
+  go build -C "$example/orders-go" -o "$orders" . || die "cannot build the orders service; see the errors above"
+  PATH=$python_venv/bin:$PATH
+  arguments+=(--db postgres --orders "$orders" --payments "$example/payments-python/payments.py")
+}
 
 if [[ " $* " == *' --seata '* ]]; then
   [ $# -eq 1 ] || usage_error "--seata cannot be combined with other options"
@@ -36,7 +52,7 @@ if [[ " $* " == *' --seata '* ]]; then
 fi
 
 arguments=()
-database='' runs=''
+database='' runs='' polyglot=false
 while [ $# -gt 0 ]; do
   case $1 in
     --db | --charges | --seed | --json | --runs)
@@ -45,6 +61,7 @@ while [ $# -gt 0 ]; do
       if [ "$1" = --runs ]; then runs=$2; else arguments+=("$1" "$2"); fi
       shift
       ;;
+    --polyglot) polyglot=true ;;
     --without-vow | --keep | --watch) arguments+=("$1") ;;
     *) usage_error "unknown option '$1' for demo" ;;
   esac
@@ -54,6 +71,10 @@ done
 [[ $runs =~ ^([1-9][0-9]*)?$ ]] || usage_error "--runs must be a positive integer, not '$runs'"
 if [ -n "$runs" ]; then
   [[ " ${arguments[*]} " =~ \ --(keep|watch|without-vow|json)\  ]] && usage_error "--runs cannot be combined with${BASH_REMATCH[0]}"
+fi
+if $polyglot; then
+  [ "${database:=postgres}" = postgres ] || usage_error "--polyglot runs only on PostgreSQL, not with --db $database"
+  [[ " ${arguments[*]} " != *' --without-vow '* ]] || usage_error "--polyglot cannot be combined with --without-vow"
 fi
 
 case $database$runs in
@@ -66,6 +87,7 @@ case $database$runs in
     [ ! -x build/mysql/mysqld ] || export VOW_MYSQLD=$PWD/build/mysql/mysqld
     ;;
 esac
+if $polyglot; then use_polyglot_services; fi
 build release demo || die "cannot build the demo; see the errors above"
 rm -rf .demo
 demo=build/release/tests/demo/demo

@@ -1,0 +1,85 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"vow.invalid/vow"
+)
+
+// deliverySaga is a saga definition, which the coordinator runs by itself. Its argument is the couriers service's URL.
+const deliverySaga = `{"name": "delivery", "steps": [
+	{"name": "courier", "call": "POST %[1]s/reservations", "compensate": "POST %[1]s/cancellations",
+	 "input": "$.input"},
+	{"name": "assign", "call": "orders-db/assign-courier", "pivot": true,
+	 "input": {"order": "$.input.order", "to": "$.input.to", "courier": "$.steps.courier.courier"}},
+	{"name": "mail", "call": "POST %[1]s/mails",
+	 "input": {"order": "$.input.order", "to": "$.input.customer", "courier": "$.steps.courier.courier"}}]}`
+
+type delivery struct {
+	Order    string `json:"order"`
+	To       string `json:"to"`
+	Customer string `json:"customer"`
+	Courier  string `json:"courier,omitempty"`
+}
+
+func (s *service) registerDelivery(ctx context.Context) error {
+	step := vow.Step[delivery, struct{}]{Execute: s.assignCourier, Compensate: s.unassignCourier}
+	return errors.Join(
+		vow.RegisterStep(ctx, s.db, "assign-courier", step),
+		vow.RegisterSaga(s.client, "approved-delivery", s.approvedDelivery),
+	)
+}
+
+// startDelivery starts a saga if and only if the transaction in ctx commits.
+func (s *service) startDelivery(ctx context.Context, request orderRequest) error {
+	var saga any = json.RawMessage(fmt.Sprintf(deliverySaga, s.couriers))
+	if request.NeedsApproval {
+		saga = "approved-delivery"
+	}
+	input := delivery{Order: request.ID, To: request.DeliverTo, Customer: request.Customer}
+	_, err := s.client.StartSaga(ctx, saga, input, vow.SagaOptions{Labels: []string{"order=" + request.ID}})
+	return err
+}
+
+// approvedDelivery is the same saga as code, with a wait for approval. Any instance of this service can resume it.
+func (s *service) approvedDelivery(saga *vow.Saga, d delivery) (object, error) {
+	couriers := "POST " + s.couriers
+	var reservation struct{ Courier string }
+	reserve := vow.StepOptions{Call: couriers + "/reservations", Input: d, Compensate: couriers + "/cancellations"}
+	if err := saga.Step("courier", reserve, &reservation); err != nil {
+		return nil, err
+	}
+	var approval struct{ Approved bool }
+	if err := saga.WaitFor("approval", vow.WaitOptions{}, &approval); err != nil {
+		return nil, err
+	}
+	if !approval.Approved {
+		return nil, errors.New("the delivery was declined")
+	}
+	d.Courier = reservation.Courier
+	assign := vow.StepOptions{Call: "orders-db/assign-courier", Input: d, Pivot: true}
+	if err := saga.Step("assign", assign, nil); err != nil {
+		return nil, err
+	}
+	d.To = d.Customer
+	return object{"courier": d.Courier}, saga.Step("mail", vow.StepOptions{Call: couriers + "/mails", Input: d}, nil)
+}
+
+func (s *service) assignCourier(ctx context.Context, d delivery) (struct{}, error) {
+	if d.To == "nowhere" {
+		return struct{}{}, vow.Refuse("invalid delivery address")
+	}
+	tag, err := s.db.Exec(ctx, "UPDATE purchase SET courier = $1 WHERE id = $2", d.Courier, d.Order)
+	if err == nil && tag.RowsAffected() == 0 {
+		err = fmt.Errorf("unknown order %s", d.Order)
+	}
+	return struct{}{}, err
+}
+
+func (s *service) unassignCourier(ctx context.Context, d delivery, _ struct{}) error {
+	_, err := s.db.Exec(ctx, "UPDATE purchase SET courier = NULL WHERE id = $1", d.Order)
+	return err
+}

@@ -1,0 +1,77 @@
+// The orders service in Go, on PostgreSQL. It has the same HTTP API and table as ../orders/main.cc.
+//
+// Environment: LISTEN, DATABASE, INVENTORY, PAYMENTS, COURIERS, ORDER_TIMEOUT_S, VOW_ENDPOINTS, VOW_PROCESS.
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log"
+	"net/http"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"vow.invalid/vow"
+	"vow.invalid/vow/vowpgx"
+)
+
+const schema = `CREATE TABLE IF NOT EXISTS purchase(id VARCHAR(64) PRIMARY KEY, customer VARCHAR(64) NOT NULL,
+	item VARCHAR(64) NOT NULL, quantity BIGINT NOT NULL, amount BIGINT NOT NULL, courier VARCHAR(64))`
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if err := run(ctx); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func run(ctx context.Context) error {
+	timeout, err := time.ParseDuration(setting("ORDER_TIMEOUT_S", "10") + "s")
+	if err != nil {
+		return fmt.Errorf("ORDER_TIMEOUT_S: %w", err)
+	}
+	client, err := vow.NewClient(vow.Config{})
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	db, err := vowpgx.Open(ctx, client, "orders-db", setting("DATABASE", "postgresql:///orders"))
+	if err != nil {
+		return err
+	}
+	if _, err := db.Pool.Exec(ctx, schema); err != nil {
+		return err
+	}
+	s := &service{
+		client:    client,
+		db:        db,
+		http:      &http.Client{Transport: &vow.Transport{}},
+		inventory: setting("INVENTORY", "http://127.0.0.1:7501"),
+		payments:  setting("PAYMENTS", "http://127.0.0.1:7502"),
+		couriers:  setting("COURIERS", "http://127.0.0.1:7503"),
+		timeout:   timeout,
+	}
+	if err := s.registerDelivery(ctx); err != nil {
+		return err
+	}
+
+	http.HandleFunc("POST /orders", s.postOrder)
+	http.HandleFunc("GET /orders/{id}", s.getOrder)
+	http.HandleFunc("GET /health", func(http.ResponseWriter, *http.Request) {})
+	server := &http.Server{Addr: setting("LISTEN", "127.0.0.1:7500"), ReadHeaderTimeout: 10 * time.Second}
+	failed := make(chan error, 1)
+	go func() { failed <- server.ListenAndServe() }()
+	log.Print("orders listening on ", server.Addr)
+	select {
+	case err := <-failed:
+		return err
+	case <-ctx.Done():
+		return server.Shutdown(context.Background()) // running orders finish before the client closes
+	}
+}
+
+func setting(name, fallback string) string { return cmp.Or(os.Getenv(name), fallback) }

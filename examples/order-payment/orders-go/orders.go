@@ -1,0 +1,157 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"vow.invalid/vow"
+	"vow.invalid/vow/vowpgx"
+)
+
+type service struct {
+	client                        *vow.Client
+	db                            *vowpgx.DB
+	http                          *http.Client // adds each request to the transaction in its context
+	inventory, payments, couriers string       // base URLs
+	timeout                       time.Duration
+}
+
+type orderRequest struct {
+	ID            string `json:"id"`
+	Customer      string `json:"customer"`
+	Item          string `json:"item"`
+	Quantity      int64  `json:"quantity"`
+	DeliverTo     string `json:"deliver_to"` // empty if the customer picks the order up
+	NeedsApproval bool   `json:"needs_approval"`
+}
+
+type order struct {
+	ID       string `json:"id"`
+	Customer string `json:"customer"`
+	Item     string `json:"item"`
+	Quantity int64  `json:"quantity"`
+	Amount   int64  `json:"amount"`
+	Courier  string `json:"courier,omitempty"` // set by the delivery saga
+}
+
+type object = map[string]any
+
+// place deducts the stock, charges the customer and records the order, all in the transaction of ctx.
+func (s *service) place(ctx context.Context, request orderRequest) (order, error) {
+	o := order{ID: request.ID, Customer: request.Customer, Item: request.Item, Quantity: request.Quantity}
+	var allocation, charge struct{ Amount int64 }
+	err := s.post(ctx, s.inventory+"/allocations", object{"item": o.Item, "quantity": o.Quantity}, &allocation)
+	if err != nil {
+		return order{}, err
+	}
+	err = s.post(ctx, s.payments+"/charges", object{"owner": o.Customer, "amount": allocation.Amount}, &charge)
+	if err != nil {
+		return order{}, err
+	}
+	o.Amount = charge.Amount
+	_, err = s.db.Exec(ctx, "INSERT INTO purchase(id, customer, item, quantity, amount) VALUES ($1, $2, $3, $4, $5)",
+		o.ID, o.Customer, o.Item, o.Quantity, o.Amount)
+	if err != nil || request.DeliverTo == "" {
+		return o, err
+	}
+	return o, s.startDelivery(ctx, request)
+}
+
+// find returns the order with this ID, or pgx.ErrNoRows.
+func (s *service) find(ctx context.Context, id string) (order, error) {
+	rows, _ := s.db.Query(ctx, // the rows report the error
+		"SELECT id, customer, item, quantity, amount, COALESCE(courier, '') FROM purchase WHERE id = $1", id)
+	return pgx.CollectOneRow(rows, pgx.RowToStructByPos[order])
+}
+
+// post calls another service in the transaction of ctx.
+func (s *service) post(ctx context.Context, url string, body, result any) error {
+	encoded, err := json.Marshal(body)
+	if err != nil {
+		return err
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(encoded))
+	if err != nil {
+		return err
+	}
+	request.Header.Set("Content-Type", "application/json")
+	response, err := s.http.Do(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return fmt.Errorf("POST %s: %s", url, response.Status) // Run adds the response as a *vow.Problem
+	}
+	return json.NewDecoder(response.Body).Decode(result)
+}
+
+func (s *service) postOrder(w http.ResponseWriter, r *http.Request) {
+	var request orderRequest
+	err := json.NewDecoder(r.Body).Decode(&request)
+	if err != nil || request.ID == "" || request.Customer == "" || request.Item == "" || request.Quantity < 0 {
+		respond(w, http.StatusBadRequest, object{"detail": "expected an id, a customer, an item and a quantity"})
+		return
+	}
+	var placed order
+	var status int
+	options := vow.RunOptions{Timeout: s.timeout, MaxAttempts: 3} // the customer is waiting
+	err = s.client.RunWith(r.Context(), "place-order", options, func(ctx context.Context) (err error) {
+		status = http.StatusOK // a repeated request returns the existing order
+		if placed, err = s.find(ctx, request.ID); errors.Is(err, pgx.ErrNoRows) {
+			status = http.StatusCreated
+			placed, err = s.place(ctx, request)
+		}
+		return err
+	})
+	if err != nil {
+		respondError(w, err)
+		return
+	}
+	respond(w, status, placed)
+}
+
+func (s *service) getOrder(w http.ResponseWriter, r *http.Request) {
+	var found order
+	err := s.client.Run(r.Context(), "get-order", func(ctx context.Context) (err error) {
+		found, err = s.find(ctx, r.PathValue("id"))
+		return err
+	})
+	if err != nil {
+		respondError(w, err)
+		return
+	}
+	respond(w, http.StatusOK, found)
+}
+
+// respondError tells the customer whether the order was rejected, may have been placed, or can be retried.
+func respondError(w http.ResponseWriter, err error) {
+	status, body := http.StatusServiceUnavailable, object{"detail": err.Error()}
+	var problem *vow.Problem
+	switch {
+	case errors.Is(err, vow.ErrOutcomeUnknown):
+		status = http.StatusAccepted
+	case errors.Is(err, pgx.ErrNoRows):
+		status = http.StatusNotFound
+	case errors.As(err, &problem) && !problem.Retryable &&
+		(problem.Status == http.StatusPaymentRequired || problem.Status == http.StatusConflict):
+		status, body["detail"] = problem.Status, problem.Detail
+	}
+	if failure := (*vow.Error)(nil); errors.As(err, &failure) {
+		body["code"], body["xid"] = failure.Code, failure.XID
+	}
+	respond(w, status, body)
+}
+
+func respond(w http.ResponseWriter, status int, body any) {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(body) // a customer without the response retries
+}
