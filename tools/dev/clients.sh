@@ -3,6 +3,8 @@
 
 # shellcheck source=tools/dev/maven.sh
 source tools/dev/maven.sh
+# shellcheck source=tools/dev/languages.sh
+source tools/dev/languages.sh
 
 # Runs a step that counts as one test if it fails.
 required_step() { step "$@" || { tests_failed=$((tests_failed + 1)) && false; }; } # NAME COMMAND...
@@ -21,10 +23,16 @@ run_client_suites() { # ARGUMENT...
 selects() { grep -qE "$1" <<<"$selected_tests"; } # REGEX
 selects_sdk() { selects "^conformance\.\w+\.(\w+$1|AllLanguages)\."; } # NAME_IN_SDKS_PY
 
-build_conformance_programs() {
+build_sdk_programs() {
   need_mysql
   if selects_sdk Cpp; then
     required_step "build the C++ conformance program" build release conformance_bank || return
+  fi
+  if selects_sdk Python || selects '^python_sdk\.'; then need_python_sdk test; fi
+  if selects_sdk Go || selects '^go_sdk\.'; then
+    need_go
+    required_step "build the Go conformance program" \
+      go build -C participant-sdk/go/integration -race -o "$PWD/build/clients/conformance-go" ./conformance
   fi
 }
 
@@ -41,10 +49,12 @@ test_clients() { # release|quick FILTER
   mkdir -p build/clients
   selected_tests=$(python3 -B tests/clients/run.py --list "${options[@]}")
   required_step "build vow" build release vow || return 0
-  if selects '^conformance\.'; then build_conformance_programs || return 0; fi
+  if selects '^(conformance|\w+_sdk)\.'; then build_sdk_programs || return 0; fi
   if selects '^seata\.'; then build_seata_programs "$1" || return 0; fi
   step "test clients" run_client_suites "${options[@]}" || true
-  if [ -z "$2" ] && required_step "the Spring Boot example" ./dev demo --seata; then
-    tests_passed=$((tests_passed + 1))
-  fi
+  [ -z "$2" ] || return 0
+  local demo
+  for demo in --seata --polyglot; do
+    if required_step "./dev demo $demo" ./dev demo $demo; then tests_passed=$((tests_passed + 1)); fi
+  done
 }

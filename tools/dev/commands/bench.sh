@@ -23,12 +23,14 @@ done
 
 # shellcheck source=tools/dev/maven.sh
 source tools/dev/maven.sh
+# shellcheck source=tools/dev/languages.sh
+source tools/dev/languages.sh
 
 need_packages_of bench
 configure release
 mapfile -t known < <(cmake --build --preset release --target help | sed -n 's/^bench_\([a-z0-9_]*\): phony$/\1/p')
 ((${#known[@]} > 0)) || die "found no benchmark targets"
-known+=(seata) # a script, not a target
+known+=(seata sdks) # scripts, not targets
 for name in "${names[@]}"; do
   [[ " ${known[*]} " == *" $name "* ]] || usage_error "unknown benchmark '$name'; choose from: ${known[*]}"
 done
@@ -40,15 +42,21 @@ if [[ " ${names[*]} " == *" seata "* ]]; then
   need_packages_of java
   { build_seata_clients 2.6.0 && run_maven bench/seata/pom.xml dependency:build-classpath; } || exit
 fi
-targets=("${names[@]/#/bench_}")
-build release "${targets[@]/#bench_seata/vow}" || die "cannot build the benchmarks; see the errors above"
+if [[ " ${names[*]} " == *" sdks "* ]]; then
+  { need_python_sdk test && need_go && go build -C participant-sdk/go/integration -o "$PWD/build/clients/bench-go" ./bench; } || exit
+fi
+targets=()
+for name in "${names[@]}"; do
+  if [ -f "bench/$name/compare.py" ]; then targets+=(vow); else targets+=("bench_$name"); fi
+done
+build release "${targets[@]}" || die "cannot build the benchmarks; see the errors above"
 
 results=()
 for name in "${names[@]}"; do
   info "bench $name"
   output=build/release/bench/$name.out
   program=("build/release/bench/bench_$name")
-  [ "$name" != seata ] || program=(python3 -B bench/seata/compare.py)
+  [ ! -f "bench/$name/compare.py" ] || program=(python3 -B "bench/$name/compare.py")
   "${program[@]}" "${options[@]}" | tee "$output" || die "bench $name failed"
   results+=("$(tail -n 1 "$output")")
   [[ ${results[-1]} == '{'*'}' ]] || die "the last line of bench $name is not a JSON object: ${results[-1]}"
