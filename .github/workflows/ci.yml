@@ -40,6 +40,10 @@ jobs:
             /root/.m2
           key: ccache-test-${{ github.sha }}
           restore-keys: ccache-test-
+      - uses: mamba-org/setup-micromamba@v2 # for Go, which is too old in Debian 12
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
       - run: .ci/run
 
   nightly:

@@ -178,7 +178,7 @@ func (c *Client) sendReports(ctx context.Context, s *session) bool {
 	q.mu.Lock()
 	n := 0
 	for size := 0; n < len(q.items) && size < 400<<10; n++ {
-		size += 200 + len(q.items[n].Output) + 6*len(q.items[n].Error) // an escape takes up to 6 bytes
+		size += 200 + len(q.items[n].Output) + 6*len(q.items[n].Error) // an escape is at most 6 bytes
 	}
 	batch := q.items[:n]
 	if q.items = q.items[n:]; len(q.items) > 0 {

@@ -88,6 +88,8 @@ class Bank:
         gains = [database.gain() for database in self._databases()]
         assert sum(gains) == 0, f"the sum of all balances has changed: {gains}"
         self.cluster.vow("audit", *(f"--db={database.url}" for database in self._databases()))
+        for program in self.programs:  # A scenario that kills the program would hide the race detector's exit.
+            assert b"DATA RACE" not in program.process.log.read_bytes(), f"data race; see {program.process.log}"
         self.is_checked = True
         return outcomes
 

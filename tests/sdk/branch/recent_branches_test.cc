@@ -53,6 +53,31 @@ TEST_F(LocallyFinishedBranches, AreReportedBeforeShutdown) {
   EXPECT_TRUE(eventually([&] { return unfinished() == 0; }));
 }
 
+TEST_F(LocallyFinishedBranches, AreFinishedAgainIfAFailoverRestoresThem) {
+  FakeStore store;
+  std::string name;
+  store.set_fault_hook([&](FakeStore::Step step, const std::string& prepared) {
+    if (step == FakeStore::Step::prepared) name = prepared;
+  });
+  client app(options());
+  FakeResource stock(app, "shelf", store);
+  connect(app);
+  app.run("add", [&](tx& txn) { stock.enlist(txn).add("pens", 1); });
+  store.set_fault_hook({});
+  store.prepare(name, {{"restored", 1}});
+  EXPECT_TRUE(eventually([&] { return store.stock("restored") == 1; }));
+}
+
+TEST(RecentBranches, KeepsBranchesThatFinishedDuringAScan) {
+  RecentBranches recent;
+  recent.add("before", wire::Action::commit);
+  const std::uint64_t count = recent.added();
+  recent.add("during", wire::Action::commit);
+  for (const char* name : {"before", "during"}) recent.remove_if_before(name, count);
+  EXPECT_FALSE(recent.contains("before", wire::Action::commit));
+  EXPECT_TRUE(recent.contains("during", wire::Action::commit));
+}
+
 TEST(RecentBranches, RemembersOutcomesUpToLimit) {
   RecentBranches recent;
   recent.add("first", wire::Action::commit);

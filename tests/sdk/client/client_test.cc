@@ -249,17 +249,6 @@ TEST_F(OneClient, RecoverySkipsBranchBeingPrepared) {
   expect_moved(1);
 }
 
-TEST_F(OneClient, RecoversFinishedBranchThatFailoverRestores) {
-  std::string name;
-  order_store_.set_fault_hook([&](Step step, const std::string& prepared) {
-    if (step == Step::prepared) name = prepared;
-  });
-  client_.run("move", [&](tx& txn) { move(stock_, orders_, txn); });
-  order_store_.set_fault_hook({});
-  order_store_.prepare(name, {{"thing", 1}});
-  EXPECT_TRUE(eventually([&] { return order_store_.prepared() == 0; }));
-}
-
 TEST_F(OneClient, WaitReturnsOutcome) {
   std::string committed;
   client_.run("move", [&](tx& txn) {

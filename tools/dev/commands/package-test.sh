@@ -8,13 +8,7 @@
 
 own_prefix=$PWD/build/own-libraries
 need_packages_of package-test
-if [ ! -x "$own_prefix/bin/thrift" ]; then
-  command -v micromamba >/dev/null || die "micromamba is not installed; see https://mamba.readthedocs.io"
-  mkdir -p build
-  info "installing fmt, Thrift and libevent from conda-forge"
-  run_logged micromamba build/own-libraries.log micromamba create --yes --prefix "$own_prefix" --channel conda-forge \
-    'fmt>=12' 'libthrift>=0.22' thrift-compiler libevent || exit 1
-fi
+need_conda_environment "$own_prefix" 'fmt>=12' 'libthrift>=0.22' thrift-compiler libevent
 build release installed vow_sdk_static vow_sdk_shared || die "cannot build the SDK; see the errors above"
 tests/package/integrations_test build/release g++ "$own_prefix" || die "the package tests failed; see the output above"
 report_success "the package tests passed" "./dev install"

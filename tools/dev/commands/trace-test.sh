@@ -10,18 +10,9 @@ need_packages_of trace-test
 work=$PWD/build/tracing
 mkdir -p "$work"
 
-need_conda_packages() { # DIRECTORY PACKAGE...
-  [ ! -e "$work/$1/installed" ] || return 0
-  command -v micromamba >/dev/null || die "trace-test needs micromamba to install ${*:2}"
-  info "installing ${*:2}"
-  run_logged "the installation of $1" "$work/$1.log" \
-    micromamba create --yes --prefix "$work/$1" --channel conda-forge "${@:2}" || exit 1
-  touch "$work/$1/installed"
-}
-
-need_conda_packages opentelemetry libopentelemetry-cpp=1.21.0 libopentelemetry-cpp-headers=1.21.0
+need_conda_environment "$work/opentelemetry" libopentelemetry-cpp=1.21.0 libopentelemetry-cpp-headers=1.21.0
 if [ ! "$work/collector/otelcol" -nt tests/tracing/builder.yaml ]; then
-  command -v go >/dev/null || { need_conda_packages go go-nocgo && PATH=$work/go/bin:$PATH; }
+  command -v go >/dev/null || { need_conda_environment "$work/go" go-nocgo && PATH=$work/go/bin:$PATH; }
   info "building the collector"
   run_logged "building the collector" "$work/collector.log" env CGO_ENABLED=0 \
     go run go.opentelemetry.io/collector/cmd/builder@v0.165.0 --config tests/tracing/builder.yaml || exit 1
