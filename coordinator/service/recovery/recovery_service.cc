@@ -40,7 +40,8 @@ void RecoveryService::tick() {
     next_census_ms_ = leader_.monotonic_ms() + 10'000;
     for (const ResourceInfo& served : leader_.delivery.resources(leader_.monotonic_ms())) {
       const bool is_step = served.resource.find('/') != std::string::npos;
-      if (!is_step && leader_.delivery.instance_count(served.resource) > 0)
+      if (!is_step && !is_saga_resource(served.resource) &&
+          leader_.delivery.instance_count(served.resource) > 0)
         reports_.expect(served.resource, leader_.monotonic_ms());
     }
   }

@@ -98,7 +98,7 @@ TEST_F(ReconcileTest, ReportsAnExpiredBranchOfAnUnknownCluster) {
 }
 
 TEST_F(ReconcileTest, ReportsAServedResourceThatNeverScans) {
-  const txn::SessionNumber session = open_session({{"orders-db"}, {"hotels/book"}});
+  const txn::SessionNumber session = open_session({{"orders-db"}, {"hotels/book"}, {"saga:order"}});
   for (int i = 0; i < 18; ++i) {
     node.advance(5'000);
     (void)poll(session);
