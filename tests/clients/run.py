@@ -22,12 +22,11 @@ def suite_of(test):
     return test.id().partition(".")[0]
 
 
-class Suite(unittest.TestSuite):
-    """The tests of one directory, whose shared servers stop after the last test."""
-
-    def run(self, result, debug=False):
+def run_suites(tests, result):
+    """Runs each directory as a top-level suite, which cleans up its last class before the shared servers stop."""
+    for _, group in itertools.groupby(tests, suite_of):
         with suite_scope:
-            return super().run(result, debug)
+            unittest.TestSuite(group).run(result)
 
 
 class Result(unittest.TextTestResult):
@@ -52,8 +51,8 @@ def main():
     if options.list:
         print(*(test.id() for test in selected), sep="\n")
         return 0
-    suites = unittest.TestSuite(Suite(tests) for _, tests in itertools.groupby(selected, suite_of))
-    result = unittest.TextTestRunner(sys.stdout, descriptions=False, verbosity=2, resultclass=Result).run(suites)
+    runner = unittest.TextTestRunner(sys.stdout, descriptions=False, verbosity=2, resultclass=Result)
+    result = runner.run(lambda result: run_suites(selected, result))
     failed = len(result.failures) + len(result.errors) or int(result.passed == 0)
     print(f"{result.passed} passed, {failed} failed")
     return 1 if failed else 0

@@ -1,4 +1,7 @@
 import itertools
+import os
+import signal
+import traceback
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -35,6 +38,19 @@ class Bank:
         """Returns the first balance of both databases. Fails if a transaction keeps one locked."""
         sql = "set lock_timeout = '20s'; select balance from {}.account where id = 1 for update"
         return [int(*self.server.query("postgres", sql.format(side.name))) for side in (self.east, self.west)]
+
+
+def fork(function):
+    """Runs the function in a child, and returns the child's process ID."""
+    if child := os.fork():
+        return child
+    try:
+        signal.alarm(60)
+        function()
+        os._exit(0)
+    except BaseException:
+        traceback.print_exc()
+        os._exit(1)
 
 
 @pytest.fixture(scope="session")

@@ -15,6 +15,7 @@ from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 from processes import free_port, wait_until
+from sqlalchemy import event
 from sqlalchemy.exc import IntegrityError
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
 
@@ -50,6 +51,24 @@ def test_sessions_are_flushed_and_commit_only_with_the_transaction(bank):
         transfer()
         raise KeyError
     assert bank.balances() == [90, 110]
+
+
+def test_changes_by_flush_hooks_are_flushed(bank):
+    east, west = Sessions(bank.east), Sessions(bank.west)
+    with bank.client.transaction():
+        target = west().get(Account, 1)
+        event.listen(east(), "before_flush", lambda *_: setattr(target, "balance", 110))
+        east().get(Account, 1).balance -= 10
+    assert bank.balances() == [90, 110]
+
+
+def test_endless_flush_hook_prevents_commit(bank):
+    session = Sessions(bank.east)
+    with pytest.raises(vow.Misuse, match="flush"), bank.east.local():
+        account = session().get(Account, 1)
+        event.listen(session(), "after_flush_postexec", lambda *_: setattr(account, "balance", account.balance + 1))
+        account.balance += 1
+    assert bank.balances() == [100, 100]
 
 
 def test_session_rollback_prevents_commit_unless_nested(bank):

@@ -2,16 +2,18 @@ import asyncio
 import contextlib
 import os
 import signal
+import socket
 import threading
 import time
-import traceback
 from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
 import pytest
+from conftest import fork
 from processes import free_port, wait_until
 
 import vow
+from vow._http import _read_reply
 
 
 def test_deadlock_across_databases_is_retried(bank):
@@ -58,6 +60,20 @@ def test_unreachable_cluster_fails_after_one_timeout():
         started = time.monotonic()
         client.run(print, timeout=0.2, attempts=20)
     assert time.monotonic() - started < 10
+
+
+def test_thrift_port_gets_a_hint(node):
+    with vow.Client(node.address("client.listen")) as client, pytest.raises(vow.Unavailable, match="Thrift port"):
+        client.run(print, timeout=4)
+
+
+@pytest.mark.parametrize(("code", "expected"), [("not_ready", "not_ready"), ("new_code", "unknown")])
+def test_unknown_error_code_may_have_taken_effect(code, expected):
+    node, connection = socket.socketpair()
+    with node, connection:
+        body = f'{{"code": "{code}"}}'
+        node.sendall(f"HTTP/1.1 503 Error\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
+        assert _read_reply(connection)[0].code == expected
 
 
 def test_saga_starts_only_with_a_commit(bank):
@@ -110,7 +126,8 @@ def test_cancellation_between_prepare_and_vote_rolls_back(bank):
         blocker.execute(f"insert into {bank.west.name}.gate values (1)")
 
         async def enter_gate():
-            bank.west.connection().execute("set local lock_timeout = 0; insert into gate values (1)")
+            sql = "set local lock_timeout = 0; insert into gate values (1)"
+            await asyncio.to_thread(lambda: bank.west.connection().execute(sql))
 
         transaction = asyncio.run(cancel_transfer(bank, enter_gate, bank.server.prepared_branches, blocker.rollback))
     assert transaction.outcome == "rolled_back"
@@ -136,19 +153,6 @@ def test_cancellation_after_vote_leaves_the_decision_to_the_coordinator(bank, no
     assert (
         balances == {"committed": [90, 110], "rolled_back": [100, 100]}[bank.client.wait_for_outcome(transaction.xid)]
     )
-
-
-def fork(function):
-    """Runs the function in a child, and returns the child's process ID."""
-    if child := os.fork():
-        return child
-    try:
-        signal.alarm(60)
-        function()
-        os._exit(0)
-    except BaseException:
-        traceback.print_exc()
-        os._exit(1)
 
 
 def test_forked_workers_share_a_client(bank):

@@ -4,6 +4,8 @@ import unittest
 
 from processes import BUILD, ROOT
 
+EXAMPLE = "../../examples/order-payment/payments-python"
+
 
 class PythonSdk(unittest.TestCase):
     def check(self, *arguments):
@@ -17,8 +19,8 @@ class PythonSdk(unittest.TestCase):
         self.check("mypy")
 
     def test_ruff(self):
-        self.check("ruff", "check")
-        self.check("ruff", "format", "--diff")
+        self.check("ruff", "check", ".", EXAMPLE)
+        self.check("ruff", "format", "--diff", ".", EXAMPLE)
 
     def test_pytest(self):
         self.check("pytest", "--quiet")

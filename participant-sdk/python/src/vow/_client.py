@@ -22,8 +22,8 @@ from ._runtime import Registry, Runtime
 from ._sagas import Saga, SagaStatus
 from ._scope import Attempts, Options, Scope, serve, single_attempt
 from ._session import Settings
-from ._steps import Step, blocking
-from ._transaction import CURRENT, Transaction
+from ._steps import Step, blocking, finished
+from ._transaction import CURRENT, Transaction, reject_in_local
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -126,11 +126,7 @@ class Client:
             while True:
                 try:
                     with attempts.next() as transaction:
-                        result = function(transaction)
-                        if inspect.iscoroutine(result):
-                            result.close()
-                            raise misuse("run() cannot await a coroutine", "use @client.transactional")
-                        return result
+                        return finished(function(transaction))
                 except Error as error:
                     time.sleep(attempts.delay(error))
 
@@ -154,7 +150,7 @@ class Client:
                 while True:
                     try:
                         async with attempts.next():
-                            return await function(*args, **kwargs)
+                            return finished(await function(*args, **kwargs))
                     except Error as error:
                         await asyncio.sleep(attempts.delay(error))
 
@@ -208,6 +204,7 @@ class Client:
         timeout: float | None = None,
     ) -> str:
         """Starts a saga by name or from a definition, and returns its ID. A repeated `key` returns the first saga."""
+        reject_in_local("a saga")
         return _sagas.start(self._runtime.coordinator, _sagas.new_saga(saga, input, labels, timeout), key)
 
     def signal_saga(self, saga: str, signal: str, body: object = None, *, key: str | None = None) -> str:

@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
+import math
+import os
+import socket
+import threading
 import time
+import warnings
 from collections.abc import Callable, Iterator, Sequence
-from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar, cast
 
 from ._barrier import Action, DatabaseStep, Rows, finish_action
@@ -13,21 +18,20 @@ from ._errors import Error, fail, misuse
 from ._link import C, Link, Pool
 from ._locks import Lock
 from ._names import Preparation, branch_name, checked_name
-from ._transaction import Branch, Participant, Transaction, current
+from ._transaction import LOCAL, Branch, Participant, Transaction, current, flush_all
 
 if TYPE_CHECKING:
     from ._client import Client
 
 T = TypeVar("T")
 F = TypeVar("F", bound=Callable[..., Any])
-_LOCAL: ContextVar[tuple[Work[Any], ...]] = ContextVar("vow.local_transactions", default=())
 _CONTROL_CONNECTIONS = 4
 
 
 class Attachment(Protocol):
     """An object, such as an ORM session, that buffers changes for a database transaction."""
 
-    def flush_changes(self) -> None: ...
+    def flush_changes(self) -> bool: ...
     def detach(self) -> None: ...
 
 
@@ -41,8 +45,34 @@ class Work(Generic[C]):
         self.branch = branch
         self.failure: BaseException | None = None  # prevents the commit even if the application catches it
         self.attachments: dict[object, Attachment] = {}
-        self.checked = False
+        self.deadline = math.inf
+        self.revoked = False
         self.closed = False
+        self._mutex = threading.RLock()  # held during a statement of the application
+        self.handle = cast(C, link.HANDLE(self))
+
+    def guarded(self, statement: Callable[..., T], *arguments: object, **options: object) -> T:
+        """Executes a statement of the application, unless its handle is revoked."""
+        with self._mutex:
+            self.expire()
+            if self.revoked:
+                raise self.failure if self.failure and not self.closed else fail("transaction_finished", "a connection")
+            return statement(*arguments, **options)
+
+    def revoke(self) -> None:
+        """Waits for the application's running statement, and rejects later ones, such as those of a stray thread."""
+        with self._mutex:
+            self.revoked = True
+
+    def expire(self) -> None:
+        """Makes the server roll back an unprepared branch whose deadline has passed, unless a statement is running."""
+        if time.monotonic() >= self.deadline and self._mutex.acquire(blocking=False):
+            with contextlib.suppress(Exception):  # the connection is already lost
+                if not self.revoked:
+                    self.revoked, self.failure = True, fail("deadline_passed", self.database.name, "continue")
+                    with socket.socket(fileno=os.dup(cast(int, self.link.fileno()))) as duplicate:
+                        duplicate.shutdown(socket.SHUT_RDWR)
+            self._mutex.release()
 
     def query(self, sql: str, *parameters: object) -> Sequence[Sequence[Any]]:
         return self._translated(self.link.query, sql, parameters)
@@ -58,25 +88,29 @@ class Work(Generic[C]):
 
     def call(self, callback: Callable[..., T], *arguments: object) -> T:
         """Runs the application's callback in the local transaction."""
-        result = callback(self.link.connection, *arguments)
+        result = callback(self.handle, *arguments)
         self.check()
         return result
 
-    def flush(self) -> None:
+    def flush(self) -> bool:
+        """Returns true if there were buffered changes."""
         if self.failure:
             raise self.failure
-        for attachment in self.attachments.values():
-            attachment.flush_changes()
+        changed = False
+        for attachment in list(self.attachments.values()):
+            changed |= attachment.flush_changes()
+        return changed
 
     def check(self) -> None:
-        if not self.checked:
-            self.flush()
+        if not self.revoked:
+            flush_all(self.flush)
+            self.revoke()
             self.link.check_local(self.branch)
-            self.checked = True
 
     def roll_back(self, preparation: Preparation | None, reuse: bool) -> None:
         clean = False
         try:
+            self.revoke()
             if reuse:
                 with contextlib.suppress(Exception):
                     self.link.roll_back(preparation)
@@ -125,15 +159,15 @@ class Database(Generic[C]):
         """Returns the connection of the current transaction's xa branch, which begins with the first call.
 
         In a local transaction or a callback of this database, returns the connection of that instead. The connection
-        must not be used after its transaction has ended.
+        and its cursors raise Misuse after their transaction has ended.
         """
-        return self._work().link.connection
+        return self._work().handle
 
     @contextlib.contextmanager
     def local(self) -> Iterator[C]:
         """Runs the block in an ordinary transaction of this database, which does not involve the coordinator."""
         with self._local("(local)", self._pool) as work:
-            yield work.link.connection
+            yield work.handle
 
     def fence(self, lock: Lock | tuple[str, int]) -> None:
         """Raises LockLost if a later holder of the lock has written, and otherwise blocks it until the commit.
@@ -145,7 +179,8 @@ class Database(Generic[C]):
         try:
             if isinstance(lock, Lock) and not lock.held:
                 raise fail("lock_is_lost", name, "it was released or revoked, or its lease has expired")
-            if not work.link.raise_fence(self._table("vow_fence"), checked_name("lock", name, 200), int(token)):
+            table = self._table("vow_fence")
+            if not work.guarded(work.link.raise_fence, table, checked_name("lock", name, 200), int(token)):
                 raise fail("lock_is_lost", name, f"{self.name} has seen a later token than {token}")
         except work.link.DRIVER_ERROR as error:
             if work.link.classify(error):
@@ -209,7 +244,7 @@ class Database(Generic[C]):
         self._control = self._new_pool(_CONTROL_CONNECTIONS)
 
     def _restart_in_child(self) -> None:
-        _LOCAL.set(())
+        LOCAL.set(())
         for pool in {self._pool, self._confirmations, self._control}:
             pool.disown()
             self._inherited.append(pool)  # keeps the drivers' finalizers from running
@@ -231,7 +266,10 @@ class Database(Generic[C]):
         return self._find_table(name) or name
 
     def _work(self) -> Work[C]:
-        for work in reversed(_LOCAL.get()):
+        if asyncio._get_running_loop():
+            remedy = "use a `def` endpoint or asyncio.to_thread()"
+            warnings.warn(f"{self.name} blocks the event loop, which stalls under load; {remedy}", RuntimeWarning, 3)
+        for work in reversed(LOCAL.get()):
             if work.database is self:
                 if work.closed:
                     raise fail("transaction_finished", self.name)
@@ -251,6 +289,8 @@ class Database(Generic[C]):
             )
             work = Work(self, self._pool, link, name)
             transaction._add(Branch(self, preparation, work))
+            work.deadline = transaction._deadline
+            transaction._runtime.unprepared.add(work)
             return work
 
     def _check_enlistment(self, transaction: Transaction) -> None:
@@ -262,9 +302,9 @@ class Database(Generic[C]):
     @contextlib.contextmanager
     def _local(self, branch: str, pool: Pool[C]) -> Iterator[Work[C]]:
         link, _ = pool.acquire(lambda link: link.begin_local(branch))
-        work, previous = Work(self, pool, link, branch), _LOCAL.get()
+        work, previous = Work(self, pool, link, branch), LOCAL.get()
         try:
-            _LOCAL.set((*previous, work))
+            LOCAL.set((*previous, work))
             yield work
             if pool.inherited:
                 raise fail("used_after_fork")
@@ -277,7 +317,7 @@ class Database(Generic[C]):
                 raise transient from error
             raise
         finally:
-            _LOCAL.set(previous)
+            LOCAL.set(previous)
 
     def _as_transient(self, name: str, error: BaseException) -> Error | None:
         """Returns VOW-5023 for a transient error of the driver, which SQLAlchemy may have wrapped."""

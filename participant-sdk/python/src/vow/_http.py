@@ -18,7 +18,7 @@ _ENDPOINT = re.compile(r"(?:(https?|vow)://)?(\[[0-9A-Fa-f:.]+\]|[\w.-]+)(?::([0
 _CONTENT_LENGTH = re.compile(rb"\r\ncontent-length: *([0-9]+)", re.IGNORECASE)
 _MAX_IDLE_CONNECTIONS = 64
 _MAX_IDLE_SECONDS = 20
-_ERROR_CODES = {"not_leader", "unknown", "overloaded", "invalid", "not_found", "conflict", "no_session"}
+_ERROR_CODES = {"not_leader", "not_ready", "overloaded", "invalid", "not_found", "conflict", "no_session"}
 
 
 def parse_endpoints(text: str) -> list[str]:
@@ -136,5 +136,5 @@ def _read_reply(connection: socket.socket) -> tuple[Reply, bool]:
         raise ValueError(f"unexpected response {head[:40]!r}")
     code = "ok" if succeeded else body["code"]
     if not succeeded and code not in _ERROR_CODES:
-        code = "denied" if code in ("unauthenticated", "forbidden") else "not_ready"
+        code = "denied" if code in ("unauthenticated", "forbidden") else "unknown"
     return Reply(code, body), b"\r\nconnection: close" not in head.lower()

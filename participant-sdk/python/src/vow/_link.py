@@ -7,27 +7,47 @@ import os
 import threading
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
-from typing import Any, ClassVar, Generic, Literal, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Generic, Literal, TypeVar
 
 from ._errors import Error, fail, misuse
 from ._names import Preparation
+
+if TYPE_CHECKING:
+    from ._database import Work
 
 C = TypeVar("C")
 T = TypeVar("T")
 Fault = Literal["lost", "lock_timeout", "conflict"]
 
 
-class Borrowed:
-    """A base class for connections that keeps the usual idioms from ending a transaction that belongs to Vow."""
+class Handle:
+    """The base class of the application's view of a pooled connection, which is valid for one transaction.
 
-    def __exit__(self, *exception: object) -> None:
-        pass
+    A subclass also derives from the driver's class, shares the state of the connection, and passes each statement
+    through Work.guarded(). Cursors refer to the handle, so they are revoked with it.
+    """
+
+    __slots__ = ("_work",)
+
+    def __init__(self, work: Work[Any]) -> None:
+        self._work = work
+        self.__dict__ = work.link.connection.__dict__  # type: ignore[misc]
+
+    def __del__(self, *_: Any) -> None:
+        """Replaces the driver's finalizer, which would close the connection."""
+
+    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
+        self._work.failure = self._work.failure or error
 
     def commit(self) -> None:
         raise misuse("cannot commit a connection that belongs to Vow", "remove the call; Vow commits at the end")
 
     def rollback(self) -> None:
-        raise misuse("cannot roll back a connection that belongs to Vow", "raise an exception instead")
+        error = misuse("cannot roll back or close a connection that belongs to Vow", "raise an exception instead")
+        self._work.failure = self._work.failure or error
+        raise error
+
+    close = rollback
 
 
 class Link(ABC, Generic[C]):
@@ -37,6 +57,7 @@ class Link(ABC, Generic[C]):
     """
 
     DRIVER_ERROR: ClassVar[type[Exception]]
+    HANDLE: ClassVar[type[Handle]]
     NOW: ClassVar[str]
     ADD_SUFFIX: ClassVar[str] = "where {condition} on conflict do nothing"
     FOR_UPDATE: ClassVar[str] = "for update"
@@ -82,8 +103,7 @@ class Link(ABC, Generic[C]):
         """Rolls back the unprepared branch, or else the local transaction."""
 
     @abstractmethod
-    def close(self) -> None:
-        """Closes the connection, even while another thread uses it."""
+    def close(self) -> None: ...
 
     def fileno(self) -> int | None:
         return None

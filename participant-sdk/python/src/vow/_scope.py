@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextvars
 import json
+import sys
 from collections.abc import Callable, Mapping
 from concurrent.futures import Future
 from http import HTTPStatus
@@ -15,7 +16,7 @@ from ._names import Xid, format_labels, parse_context
 from ._runtime import Runtime
 from ._threads import backoff, log
 from ._tracing import Span
-from ._transaction import CURRENT, Initiator, Participant, Transaction
+from ._transaction import CURRENT, Initiator, Participant, Transaction, reject_in_local
 
 T = TypeVar("T")
 
@@ -54,8 +55,7 @@ class Scope:
 
     async def __aexit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
         if self._leave(error):
-            # A cancelled or timed-out asyncio.to_thread() leaves its thread running.
-            await self.end_async(error, abandoned=True)
+            await self.end_async(error)
 
     def _enter(self, transaction: Transaction) -> Transaction:
         self.transaction = transaction
@@ -73,23 +73,23 @@ class Scope:
         CURRENT.set(self._previous)
         return not self._ended
 
-    def end(self, error: BaseException | None, abandoned: bool = False) -> None:
-        """Ends the transaction. Raises the resulting error, unless that is `error` itself."""
+    def end(self, error: BaseException | None) -> None:
+        """Ends the transaction. Raises the resulting error, unless that is the application's own `error`."""
         self._ended = True
         # Flushing a session may run application code, which needs the transaction.
         previous = CURRENT.get()
         CURRENT.set(self.transaction)
         try:
-            result = self.transaction._end(error, abandoned=abandoned)
+            result = self.transaction._end(error)
         finally:
             CURRENT.set(previous)
-        if result is not None and result is not error:
+        if result is not None and (result is not error or isinstance(result, Error)):
             raise result
 
-    async def end_async(self, error: BaseException | None, abandoned: bool = False) -> None:
+    async def end_async(self, error: BaseException | None) -> None:
         """Ends the transaction on a thread. A cancellation is raised only after the outcome is set."""
         self._ended = True
-        done = asyncio.wrap_future(self._in_thread("commit", lambda: self.end(error, abandoned)))
+        done = asyncio.wrap_future(self._in_thread("commit", lambda: self.end(error)))
         cancellation = None
         while not done.done():
             try:
@@ -119,10 +119,11 @@ class Scope:
 
 def _enclosing(runtime: Runtime) -> Transaction | None:
     """Returns the running transaction that a new block joins."""
+    reject_in_local("a transaction")
     outer = CURRENT.get()
-    if outer is None or outer._runtime is not runtime or (not outer._active and outer._voted and not outer._failure):
+    if outer is None or outer._runtime is not runtime or outer.outcome == "committed":
         return None
-    # A thread that outlives a failed transaction must not commit a part of its work separately.
+    # A thread or a response body that outlives its transaction must not commit a part of the work separately.
     outer._check_active("a nested transaction")
     return outer
 
@@ -194,6 +195,7 @@ def serve(runtime: Runtime, name: str, headers: Mapping[str, str]) -> Scope:
 
     def join() -> Transaction:
         runtime.check_open()
+        reject_in_local("a served call")
         if "tx_xid" in headers and "vow-context" not in headers:
             raise fail("registered_unsupported", name)
         try:
@@ -214,6 +216,30 @@ def serve(runtime: Runtime, name: str, headers: Mapping[str, str]) -> Scope:
 
 class ErrorResponse(Exception):
     """The cause of a rollback in a service whose handler did not respond with 2xx."""
+
+
+def response_error(transaction: Transaction, status: int, relayed: list[str]) -> BaseException | None:
+    """Returns the error with which a response ends the transaction. `relayed` has its vow-branches headers."""
+    if not 200 <= status < 300:
+        return (status == 500 and transaction._failure) or ErrorResponse()
+    try:
+        for header in relayed:  # a proxy's own header replaces these, so it must include their branches
+            transaction.call().complete({"vow-branches": header})
+    except Error as error:
+        return error
+    return None
+
+
+def _record_exception(*_: object, **__: object) -> None:
+    if isinstance(transaction := CURRENT.get(), Participant):
+        transaction._failure = transaction._failure or sys.exc_info()[1]
+
+
+def observe_frameworks() -> None:
+    """Subscribes to the exceptions that Flask and Django turn into status 500, because some are retryable."""
+    for name in ("flask.signals", "django.core.signals"):
+        if signals := sys.modules.get(name):
+            signals.got_request_exception.connect(_record_exception)
 
 
 def problem_response(error: Error) -> tuple[HTTPStatus, list[tuple[str, str]], bytes]:

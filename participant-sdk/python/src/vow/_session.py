@@ -219,6 +219,8 @@ class Coordinator:
                 reply = Reply("invalid", {"message": f"{endpoint}: {problem}"})
             elif header and reply.code in ("not_leader", "not_ready"):
                 attempts.append((endpoint, ""))
+            elif reply.code == "lost":
+                reply.body["message"] += "; check that this is an HTTP port (7480 by default), not a Thrift port"
             channel.close()
             failures.append(reply)
             self.last_failure = max(failures, key=lambda failure: (failure.code == "denied", failure.code == "invalid"))

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import Callable
+from collections.abc import AsyncGenerator, Awaitable, Callable, Generator
 from contextvars import ContextVar
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
 from ._errors import Refused, describe, fail, misuse
 from ._names import Preparation, is_name, to_json
 
+T = TypeVar("T")
 F = TypeVar("F", bound=Callable[..., Any] | None)
 Result = tuple[str, dict[str, Any] | None]  # the outcome for the span, and the fields of the report, if any
 _KEY: ContextVar[str] = ContextVar("vow.idempotency_key")
@@ -22,11 +23,23 @@ def idempotency_key() -> str:
     raise misuse("no saga step is running", "call idempotency_key() in a step or a compensation")
 
 
+def finished(result: T) -> T:
+    """Rejects a result whose work has yet to run, because the function would only appear to have succeeded."""
+    if isinstance(result, Awaitable | Generator | AsyncGenerator):
+        if inspect.iscoroutine(result):
+            result.close()
+        remedy = "finish the work before returning; only @client.transactional accepts an `async def` function"
+        raise misuse(f"the function returned {result!r}, which has not run", remedy)
+    return result
+
+
 def blocking(callback: F) -> F:
-    """Rejects a coroutine function, because calling it would appear to succeed without doing its work."""
+    """Returns the callback with a check of its result."""
     if inspect.iscoroutinefunction(callback):
         raise misuse(f"{callback.__name__} is a coroutine function", "define it with `def`; it runs on a thread")
-    return callback
+    if callback is None:
+        return callback
+    return cast(F, lambda *arguments: finished(callback(*arguments)))
 
 
 def completed(output: object) -> Result:

@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from ._session import Session
 
 CURRENT: ContextVar[Transaction | None] = ContextVar("vow.transaction", default=None)
+LOCAL: ContextVar[tuple[Work[Any], ...]] = ContextVar("vow.local_transactions", default=())
 _VERDICTS = {"committed", "rolled_back", "nothing_to_commit", "accepted", "open", *CATALOG["verdicts"]}
 _WAIT_FINISHED_MS = 5000
 
@@ -37,9 +38,25 @@ _WAIT_FINISHED_MS = 5000
 def current() -> Transaction:
     """Returns the transaction of the calling thread or task. Raises Misuse if there is none."""
     if (transaction := CURRENT.get()) is None:
-        remedy = "use @client.transactional, or call the endpoint from a transaction through Vow's middleware"
+        remedy = (
+            "use @client.transactional, below a route's decorator, or call the endpoint from a transaction through "
+            "Vow's transport and middleware; Depends() runs before the decorator, so call session() in the function"
+        )
         raise misuse("no transaction is running", remedy)
     return transaction
+
+
+def reject_in_local(what: str) -> None:
+    """Raises Misuse in a local transaction, because the two would commit independently."""
+    if any(not work.closed for work in LOCAL.get()):
+        message = f"cannot begin {what} in local(), a TCC callback or a saga step of a database"
+        raise misuse(message, "use only the connection of the block or callback, or move the work to another step")
+
+
+def flush_all(flush: Callable[[], bool]) -> None:
+    """Repeats `flush` until it finds no changes, because the hooks of one flush may make further changes."""
+    if all(flush() for _ in range(100)):
+        raise misuse("a session still has changes after 100 flushes", "check its flush hooks for a cycle")
 
 
 class Branch:
@@ -169,11 +186,8 @@ class Transaction:
         timeout = self._runtime.coordinator.settings.call_timeout
         self._cancelled_until = min(self._cancelled_until, time.monotonic() + timeout)
 
-    def _end(self, error: BaseException | None, *, abandoned: bool = False) -> BaseException | None:
-        """Commits or votes, or rolls back after `error`. Returns the error for the caller, if any.
-
-        `abandoned` means that another thread may still use the connections, which therefore must not be reused.
-        """
+    def _end(self, error: BaseException | None) -> BaseException | None:
+        """Commits or votes, or rolls back after `error`. Returns the error for the caller, if any."""
         if self._runtime.inherited:
             return error or fail("used_after_fork")
         try:
@@ -184,7 +198,7 @@ class Transaction:
                 except BaseException as raised:
                     error = raised
             if error is not None and not self._voted:
-                error = self._abort(error, abandoned)
+                error = self._abort(error)
             elif self.outcome != "unknown":
                 self._finish("commit" if self.outcome == "committed" else "rollback")
         finally:
@@ -198,18 +212,20 @@ class Transaction:
             self._span.end("prepared" if self.response_headers else self.outcome or "unknown", error)
         return error
 
+    def _flush(self) -> bool:
+        if self._failure:
+            raise self._failure
+        return sum(branch.work.flush() for branch in self._branches if branch.work) > 0
+
     def _prepare(self) -> None:
         with self._mutex:
-            if self._failure:
-                raise self._failure
-            for branch in self._branches:
-                if branch.work:
-                    branch.work.flush()
+            flush_all(self._flush)
             self._active = False
         if self._incomplete:
             raise fail("incomplete_call", self.name)
         for branch in self._branches:
             if branch.work:
+                branch.work.revoke()
                 if self.time_left <= 0:
                     raise fail("deadline_passed", branch.database.name, "prepare")
                 span = self._span.child("prepare", xid=self.xid, resource=branch.database.name)
@@ -245,14 +261,14 @@ class Transaction:
     def _ended(self, error: BaseException | None) -> None:
         """Runs after all branches are finished or released."""
 
-    def _abort(self, error: BaseException, abandoned: bool) -> BaseException:
+    def _abort(self, error: BaseException) -> BaseException:
         self.outcome = "rolled_back"
         with self._mutex:
             self._active = False
         for branch in self._branches:
             if branch.work and not branch.prepared:
                 work, branch.work = branch.work, None
-                work.roll_back(branch.preparation, reuse=not abandoned and isinstance(error, Exception))
+                work.roll_back(branch.preparation, reuse=isinstance(error, Exception))
         self._finish("rollback")
         for branch in self._branches:
             if transient := branch.database._as_transient(self.name, error):
@@ -260,6 +276,7 @@ class Transaction:
         return error
 
     def _finish(self, action: str) -> None:
+        CURRENT.set(None)  # a tcc callback runs outside the transaction, as it does for a command
         # The xa branches come first, because a tcc callback may need their locks.
         for branch in sorted(self._branches, key=lambda branch: branch.preparation.is_barrier):
             if not branch.prepared:

@@ -7,7 +7,8 @@ from typing import Any
 
 from ._client import Client
 from ._errors import Error
-from ._scope import ErrorResponse, problem_response
+from ._scope import ErrorResponse, observe_frameworks, problem_response, response_error
+from ._transaction import CURRENT
 
 __all__ = ["VowMiddleware"]
 
@@ -33,6 +34,7 @@ class VowMiddleware:
     def __init__(self, app: Callable[[Message, Receive, Send], Awaitable[None]], client: Client) -> None:
         self.app = app
         self.client = client
+        observe_frameworks()
 
     async def __call__(self, scope: Message, receive: Receive, send: Send) -> None:
         received = scope["headers"] if scope["type"] == "http" else ()
@@ -40,8 +42,12 @@ class VowMiddleware:
             name.lower().decode(): value.decode("latin-1") for name, value in received if name.lower() in _HEADERS
         }
         if "vow-context" not in headers and "tx_xid" not in headers:
-            await self.app(scope, receive, send)
-            return
+            # Uvicorn can start a request in the context of an earlier one on the same connection.
+            token = CURRENT.set(None)
+            try:
+                return await self.app(scope, receive, send)
+            finally:
+                CURRENT.reset(token)
         call = self.client.serve(f"{scope['method']} {scope['path']}", headers)
         started = replaced = False
 
@@ -49,13 +55,16 @@ class VowMiddleware:
             nonlocal started, replaced
             if message["type"] == "http.response.start" and not started:
                 started = True
+                given = list(message.get("headers", ()))
+                relayed = [value.decode("latin-1") for name, value in given if name.lower() == b"vow-branches"]
                 try:
-                    await call.end_async(None if 200 <= message["status"] < 300 else ErrorResponse())
+                    await call.end_async(response_error(call.transaction, message["status"], relayed))
                 except Error as raised:
                     replaced = True
                     await _send_problem(send, raised)
                 added = [(name.encode(), value.encode()) for name, value in call.transaction.response_headers.items()]
-                message = {**message, "headers": [*message.get("headers", ()), *added]}
+                kept = [header for header in given if header[0].lower() != b"vow-branches"]
+                message = {**message, "headers": kept + added}
             if not replaced:
                 await send(message)
 
@@ -63,7 +72,7 @@ class VowMiddleware:
             async with call:
                 await self.app(scope, receive, send_after_vote)
                 if not started:
-                    await call.end_async(ErrorResponse(), abandoned=True)
+                    await call.end_async(ErrorResponse())
         except Error as error:
             if started:
                 raise

@@ -17,7 +17,7 @@ from pymysql.cursors import Cursor
 from ._client import Client
 from ._database import Database
 from ._errors import CATALOG, Error, fail, misuse
-from ._link import Borrowed, Fault, Link
+from ._link import Fault, Handle, Link
 from ._names import Preparation, fnv1a
 
 __all__ = ["MySQL"]
@@ -78,12 +78,21 @@ def _setting_errors(database: str, settings: Mapping[str, str]) -> Iterator[Erro
         yield fail("mysql.not_durable", database, settings["innodb_flush_log_at_trx_commit"])
 
 
-class _Connection(Borrowed, Connection):
-    pass
+class _Handle(Handle, Connection):  # type: ignore[misc]
+    def query(self, *arguments: Any, **options: Any) -> Any:
+        return self._work.guarded(super().query, *arguments, **options)
+
+    def _execute_command(self, *arguments: Any) -> Any:
+        return self._work.guarded(super()._execute_command, *arguments)  # type: ignore[misc]
+
+    def connect(self, sock: object = None) -> None:
+        """Rejects the reconnection of ping(), because the new session would be outside the transaction."""
+        raise pymysql.OperationalError(2006, "cannot reconnect during a transaction")
 
 
 class _Link(Link[Connection]):
     DRIVER_ERROR = pymysql.MySQLError
+    HANDLE = _Handle
     NOW = "(TIMESTAMPDIFF(MICROSECOND,'1970-01-01',UTC_TIMESTAMP(3)) DIV 1000)"
     # INSERT IGNORE would take a shared lock, on which two callers deadlock.
     ADD_SUFFIX = "FROM DUAL where {condition} ON DUPLICATE KEY UPDATE state=IF(LAST_INSERT_ID(1),vow_branch.state,NULL)"
@@ -91,7 +100,7 @@ class _Link(Link[Connection]):
     def __init__(self, options: dict[str, Any], lock_timeout: float) -> None:
         seconds = max(1, math.ceil(lock_timeout))
         try:
-            self.connection = _Connection(**options)
+            self.connection = Connection(**options)
             self.query(
                 f"SET SESSION autocommit = 1, innodb_lock_wait_timeout = {seconds}, lock_wait_timeout = {seconds}"
             )

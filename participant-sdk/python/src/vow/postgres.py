@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Sequence
 from typing import Any, Literal
 
@@ -13,7 +14,7 @@ from psycopg.rows import tuple_row
 from ._client import Client
 from ._database import Database
 from ._errors import Error, fail
-from ._link import Borrowed, Fault, Link
+from ._link import Fault, Handle, Link
 from ._names import Preparation, fnv1a
 
 __all__ = ["Postgres"]
@@ -38,6 +39,7 @@ _CHECK = (
     "then pg_catalog.current_setting('vow.transaction_ended') end; "
     "set local session authorization default; set local role to default; set local synchronous_commit = {}"
 )
+_LOST = ("08", "57P", "40003", "25P03")
 _TABLES = {
     "vow_branch": """create table if not exists vow_branch (xid text not null, branch text not null,
       nonce bigint not null, kind text not null, action text not null, state text not null, payload bytea,
@@ -106,12 +108,14 @@ def _is_retryable(error: Exception) -> bool:
     return _Link.classify(error) is not None or _state(error).startswith(("53", "57", "58"))
 
 
-class _Connection(Borrowed, Connection):
-    pass
+class _Handle(Handle, Connection):
+    def wait(self, *arguments: Any, **options: Any) -> Any:
+        return self._work.guarded(super().wait, *arguments, **options)
 
 
 class _Link(Link[Connection]):
     DRIVER_ERROR = psycopg.Error
+    HANDLE = _Handle
     NOW = "(extract(epoch from clock_timestamp()) * 1000)::bigint"
 
     def __init__(self, conninfo: str, options: dict[str, Any], lock_timeout: float, isolation: str | None) -> None:
@@ -120,7 +124,7 @@ class _Link(Link[Connection]):
         self._txid = 0
         try:
             defaults = {} if "connect_timeout" in conninfo_to_dict(conninfo) else {"connect_timeout": 5}
-            self.connection = _Connection.connect(conninfo, **{**defaults, **options, "autocommit": True})
+            self.connection = psycopg.connect(conninfo, **{**defaults, **options, "autocommit": True})
             identity = self.send(f"select {_IDENTITY}")
         except psycopg.Error as error:
             raise fail("postgres.connect_failed", error) from error
@@ -153,7 +157,7 @@ class _Link(Link[Connection]):
         if not isinstance(error, psycopg.Error):
             return None
         state = _state(error)
-        if state.startswith(("08", "57P", "40003")) or (not state and isinstance(error, psycopg.OperationalError)):
+        if state.startswith(_LOST) or (not state and isinstance(error, psycopg.OperationalError)):
             return "lost"
         return "lock_timeout" if state == "55P03" else "conflict" if state.startswith("40") else None
 
@@ -215,7 +219,9 @@ class _Link(Link[Connection]):
 
     def begin(self, xid: str, branch: str, time_left: float, is_service: bool) -> Preparation:
         is_first = f"pg_try_advisory_xact_lock({_lock_key(xid, branch)})" if is_service else "true"
-        if not self._start(branch, self._begin, min(self._lock_timeout, time_left), is_first):
+        # The server also releases the locks of a frozen or disconnected process.
+        begin = f"{self._begin}; set local idle_in_transaction_session_timeout = {max(1, math.ceil(time_left * 1000))}"
+        if not self._start(branch, begin, min(self._lock_timeout, time_left), is_first):
             raise fail("postgres.duplicate_active", branch=branch)
         return Preparation(xid, branch, self._tag << 32 | self._txid % 2**32)
 

@@ -8,8 +8,8 @@ from typing import Any, cast
 from sqlalchemy import Connection, NullPool, create_engine
 from sqlalchemy.orm import Session
 
-from ._database import Database, Work
-from ._errors import fail, misuse
+from ._database import Database
+from ._errors import misuse
 
 __all__ = ["Sessions"]
 
@@ -20,14 +20,12 @@ _URLS = {"vow.postgres": "postgresql+psycopg://", "vow.mysql": "mysql+pymysql://
 class _Adapter:
     """The driver's connection as SQLAlchemy sees it. Only Vow ends the transaction."""
 
-    def __init__(self, work: Work[Any]) -> None:
-        self._work = work
+    def __init__(self, connection: object) -> None:
+        self._connection = connection
         self.rolled_back = False
 
     def __getattr__(self, name: str) -> Any:
-        if self._work.closed:
-            raise fail("transaction_finished", "the session")
-        return getattr(self._work.link.connection, name)
+        return getattr(self._connection, name)
 
     def commit(self) -> None:
         pass
@@ -48,10 +46,12 @@ class _Session(Session):
     def close(self) -> None:
         """Keeps the session open until its transaction ends, so that a `with` block does not discard changes."""
 
-    def flush_changes(self) -> None:
+    def flush_changes(self) -> bool:
+        changed = bool(self.new or self.dirty or self.deleted)
         self.flush()
         if self.adapter.rolled_back:
             raise misuse("the session was rolled back", "let its error propagate, or use Session.begin_nested()")
+        return changed
 
     def detach(self) -> None:
         super().close()
@@ -77,7 +77,7 @@ class Sessions:
     def __call__(self) -> Session:
         work = self._database._work()
         if self not in work.attachments:
-            adapter = _Adapter(work)
+            adapter = _Adapter(work.handle)
             token = _CONNECTING.set(adapter)
             try:
                 session = _Session(self._engine.connect(), **self._options)

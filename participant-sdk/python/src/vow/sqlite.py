@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import contextlib
+import functools
+import inspect
 import os
 import sqlite3
 from collections.abc import Sequence
 from typing import Any
 
 from ._client import Client
-from ._database import Database
+from ._database import Database, Work
 from ._errors import Error, fail
-from ._link import Borrowed, Fault, Link
+from ._link import Fault, Handle, Link
 from ._names import Preparation
 
 __all__ = ["SQLite"]
@@ -27,12 +29,46 @@ _TABLES = {
 }
 
 
-class _Connection(Borrowed, sqlite3.Connection):  # type: ignore[misc]
-    pass
+class _Handle(Handle):
+    """A proxy for a connection or cursor, because objects of sqlite3 cannot share their state."""
+
+    _target: Any
+
+    def __init__(self, work: Work[Any], target: object = None) -> None:
+        object.__setattr__(self, "_work", work)
+        object.__setattr__(self, "_target", target or work.link.connection)
+
+    def __getattr__(self, name: str) -> Any:
+        value = getattr(self._target, name)
+        if name == "connection":
+            return self._work.handle
+        return functools.partial(self._call, value) if inspect.isbuiltin(value) else value
+
+    def __setattr__(self, name: str, value: object) -> None:
+        setattr(self._target, name, value)
+
+    def __enter__(self) -> _Handle:
+        return self
+
+    def __iter__(self) -> _Handle:
+        return self
+
+    def __next__(self) -> Any:
+        return self._call(next, self._target)
+
+    def close(self) -> None:
+        if self is self._work.handle:
+            super().close()
+        self._target.close()
+
+    def _call(self, method: Any, *arguments: object, **options: object) -> Any:
+        result = self._work.guarded(method, *arguments, **options)
+        return _Handle(self._work, result) if isinstance(result, sqlite3.Cursor) else result
 
 
 class _Link(Link[sqlite3.Connection]):
     DRIVER_ERROR = sqlite3.Error
+    HANDLE = _Handle
     NOW = "CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)"
     FOR_UPDATE = ""
     RETENTION_MS = 24 * 3_600_000
@@ -41,7 +77,7 @@ class _Link(Link[sqlite3.Connection]):
     def __init__(self, path: str, lock_timeout: float) -> None:
         self._path = path
         try:
-            self.connection = _Connection(path, lock_timeout, isolation_level=None, check_same_thread=False)
+            self.connection = sqlite3.connect(path, lock_timeout, isolation_level=None, check_same_thread=False)
             self.query("PRAGMA synchronous = FULL")
             mode = self.query("PRAGMA journal_mode = WAL")[0][0]
         except sqlite3.Error as error:

@@ -7,7 +7,7 @@ from typing import Any
 
 from ._client import Client
 from ._errors import Error
-from ._scope import ErrorResponse, problem_response
+from ._scope import observe_frameworks, problem_response, response_error
 
 __all__ = ["VowMiddleware"]
 
@@ -24,6 +24,7 @@ class VowMiddleware:
     def __init__(self, app: Application, client: Client) -> None:
         self.app = app
         self.client = client
+        observe_frameworks()
 
     def __call__(self, environ: dict[str, Any], start_response: Callable[..., Any]) -> Iterable[bytes]:
         headers = {name: environ[key] for key, name in _HEADERS.items() if key in environ}
@@ -33,13 +34,14 @@ class VowMiddleware:
         try:
             with call as transaction:
                 status, response_headers, chunks = self._buffer(environ)
-                if not status.startswith("2"):
-                    call.end(ErrorResponse())
+                relayed = [value for name, value in response_headers if name.lower() == "vow-branches"]
+                call.end(response_error(transaction, int(status[:3]), relayed))
         except Error as error:
             code, response_headers, body = problem_response(error)
             start_response(f"{code.value} {code.phrase}", response_headers)
             return [body]
-        start_response(status, [*response_headers, *transaction.response_headers.items()])
+        kept = [header for header in response_headers if header[0].lower() != "vow-branches"]
+        start_response(status, [*kept, *transaction.response_headers.items()])
         return chunks
 
     def _buffer(self, environ: dict[str, Any]) -> tuple[str, list[tuple[str, str]], list[bytes]]:
