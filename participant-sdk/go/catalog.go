@@ -25,11 +25,11 @@ var (
 		"pass every successful response to Call, and return an error if a call fails")
 	errBadContext = define(5008, ErrMisuse, permanent, RolledBack,
 		"cannot serve '%v': the request has no valid vow-context or TX_XID header",
-		"send the headers from Call unchanged, and use compatible SDK versions on both sides; a Seata client must"+
-			" have begun its transaction on Vow")
+		"send the headers from vow.Transport (with http.NewRequestWithContext) or vow.Call unchanged, and use"+
+			" compatible SDK versions on both sides; a Seata client must have begun its transaction on Vow")
 	errBadResponse = define(5009, ErrRolledBack, permanent, RolledBack,
 		"a service's response does not list its prepared branches: %v",
-		"make the service return the headers from Client.Serve unchanged")
+		"make the service return the headers from Client.Middleware or Client.Serve unchanged")
 	errActionUnknown = define(5010, nil, retryable, Unknown, "cannot finish %v: this process has no action%v",
 		"register the action at startup under its original name; Vow retries automatically")
 	errAlreadyTried = define(5012, nil, retryable, RolledBack,

@@ -3,8 +3,10 @@ package vow
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/url"
 	"slices"
+	"sync"
 	"time"
 )
 
@@ -17,9 +19,10 @@ const (
 type branch struct {
 	branchID
 	resource *Resource
-	conn     Conn   // of an xa branch that this process began
-	active   bool   // conn has the branch's unprepared transaction
-	check    string // PostgreSQL's statements that precede the prepare
+	conn     Conn    // of an xa branch that this process began
+	access   *Access // the application's use of conn
+	active   bool    // conn has the branch's unprepared transaction
+	check    string  // PostgreSQL's statements that precede the prepare
 	released bool
 }
 
@@ -50,7 +53,10 @@ func (b *branch) finish(ctx context.Context, action, traceparent string) (err er
 	finishOn := func(conn Conn) error { return r.xa.finish(ctx, conn, b.branchID, action == "commit") }
 	switch {
 	case b.isBarrier():
-		err = protect(func() error { return r.finishBarrier(ctx, b.branchID, action == "commit") })
+		var group sync.WaitGroup // on this goroutine, runtime.Goexit would leave the branch in use
+		err = errors.New("the callback called runtime.Goexit")
+		group.Go(func() { err = protect(func() error { return r.finishBarrier(ctx, b.branchID, action == "commit") }) })
+		group.Wait()
 	case r.xaError != nil:
 		err = reassign{r.xaError}
 	case b.conn == nil || finishOn(b.conn) != nil:

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"log/slog"
 	"maps"
 	"net/http"
 	"slices"
@@ -16,7 +17,9 @@ import (
 // Transport is an [http.RoundTripper] that adds a request to the transaction in its context. Requests without a
 // transaction pass unchanged.
 //
-// After any status other than 2xx, the transaction cannot commit. The application still receives the response.
+// After any status other than 2xx, the transaction cannot commit. The application still receives the response; see
+// [CheckResponse]. Transport follows the redirects 307 and 308 within one origin. Any other redirect is an error,
+// because it would change the request or disclose the transaction.
 type Transport struct {
 	Base http.RoundTripper // http.DefaultTransport if nil
 }
@@ -34,21 +37,22 @@ func (t *Transport) RoundTrip(request *http.Request) (response *http.Response, e
 	target := request.Method + " " + request.URL.Host + request.URL.Path
 	err = Call(ctx, target, func(headers map[string]string) (string, error) {
 		request, sent = request.Clone(ctx), true
+		request.RequestURI = "" // a proxy keeps it, and http.Client rejects it
 		for name, value := range headers {
 			if name == ContextHeader || request.Header.Get(name) == "" {
 				request.Header.Set(name, value)
 			}
 		}
-		if response, err = base.RoundTrip(request); err != nil {
-			return "", err
+		if response, err = (&http.Client{Transport: base, CheckRedirect: checkRedirect}).Do(request); err != nil {
+			return "", errors.Unwrap(err) // the application's client adds the URL
 		}
-		if response.StatusCode/100 != 2 {
-			return "", readProblem(response)
+		if err := CheckResponse(response); err != nil {
+			return "", err
 		}
 		return strings.Join(response.Header.Values(BranchesHeader), ","), nil
 	})
 	switch {
-	case err == nil || response != nil && response.StatusCode/100 != 2:
+	case err == nil || response != nil && response.StatusCode >= 400:
 		return response, nil
 	case response != nil:
 		response.Body.Close()
@@ -58,43 +62,65 @@ func (t *Transport) RoundTrip(request *http.Request) (response *http.Response, e
 	return nil, err
 }
 
-// readProblem describes an error response, whose body remains readable.
-func readProblem(response *http.Response) *Problem {
+func checkRedirect(next *http.Request, via []*http.Request) error {
+	sameOrigin := next.URL.Scheme == via[0].URL.Scheme && next.URL.Host == via[0].URL.Host
+	if next.Response.StatusCode < http.StatusTemporaryRedirect || !sameOrigin || len(via) >= 10 {
+		return http.ErrUseLastResponse
+	}
+	return nil
+}
+
+// CheckResponse returns nil for a status of 2xx, and otherwise a [*Problem]. A body of plain text becomes its
+// Detail. The body remains readable.
+func CheckResponse(response *http.Response) error {
+	if response.StatusCode/100 == 2 {
+		return nil
+	}
 	p := &Problem{Detail: response.Status}
-	p.Retryable = slices.Contains([]int{409, 429, 502, 503, 504}, response.StatusCode)
-	if strings.HasPrefix(response.Header.Get("Content-Type"), "application/problem+json") {
-		start, _ := io.ReadAll(io.LimitReader(response.Body, 64<<10))
-		_ = json.Unmarshal(start, p) // the status suffices
-		response.Body = struct {
-			io.Reader
-			io.Closer
-		}{io.MultiReader(bytes.NewReader(start), response.Body), response.Body}
+	p.Retryable = slices.Contains([]int{429, 502, 503, 504}, response.StatusCode)
+	switch kind := response.Header.Get("Content-Type"); {
+	case strings.HasPrefix(kind, "application/problem+json"):
+		_ = json.Unmarshal(peek(response, 64<<10), p) // the status suffices
+	case strings.HasPrefix(kind, "text/plain"):
+		p.Detail = cmp.Or(strings.TrimSpace(strings.ToValidUTF8(string(peek(response, 500)), "")), p.Detail)
 	}
 	p.Status = response.StatusCode
 	return p
 }
 
+// peek returns the start of the body without consuming it.
+func peek(response *http.Response, limit int64) []byte {
+	start, _ := io.ReadAll(io.LimitReader(response.Body, limit))
+	response.Body = struct {
+		io.Reader
+		io.Closer
+	}{io.MultiReader(bytes.NewReader(start), response.Body), response.Body}
+	return start
+}
+
 var errStatus = errors.New("the handler responded with a status other than 2xx")
 
 // Middleware runs a handler in the caller's transaction. It holds back the response until the work is prepared and has
-// voted, so the handler cannot stream. A status other than 2xx or a panic rolls the work back.
+// voted, so the handler cannot stream. A status other than 2xx, even after a write, or a panic rolls the work back.
+// If the handler is a proxy, the branches in its response join those of this service.
 //
 // Requests without a transaction pass through. Their transactional work fails with VOW-5008.
 func (c *Client) Middleware(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var held *heldResponse
 		branches, err := c.Serve(r.Context(), r.Method+" "+r.URL.Path, r.Header.Get, func(ctx context.Context) error {
-			if transactionOf(ctx) == nil {
+			t := transactionOf(ctx)
+			if t == nil {
 				next.ServeHTTP(w, r.WithContext(ctx))
 				return nil
 			}
 			held = &heldResponse{header: w.Header().Clone()}
 			next.ServeHTTP(held, r.WithContext(ctx))
 			held.WriteHeader(http.StatusOK) // unless the handler has set a status
-			if held.status/100 != 2 {
+			if held.failed {
 				return errStatus
 			}
-			return nil
+			return t.forward(held.header.Values(BranchesHeader))
 		})
 		if err != nil && (held == nil || held.status/100 == 2) {
 			WriteError(w, r, err)
@@ -102,7 +128,7 @@ func (c *Client) Middleware(next http.Handler) http.Handler {
 			clear(w.Header())
 			maps.Copy(w.Header(), held.header)
 			w.Header().Del(BranchesHeader)
-			if err == nil {
+			if branches != "" {
 				w.Header().Set(BranchesHeader, branches)
 			}
 			w.WriteHeader(held.status)
@@ -111,12 +137,42 @@ func (c *Client) Middleware(next http.Handler) http.Handler {
 	})
 }
 
+// forward adds the branches of a response that the handler has relayed.
+func (t *transaction) forward(headers []string) error {
+	branches, valid := parseBranches(strings.Join(headers, ","))
+	if headers != nil && !valid {
+		return errBadResponse.with(t.name + " relayed an invalid " + BranchesHeader + " header")
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.closed { // a nested handler may outlive the transaction, which has then failed
+		t.remote = append(t.remote, branches...)
+	}
+	return nil
+}
+
 // WriteError responds with the [ProblemOf] an error. Unlike [http.Error], it lets the caller retry after a deadlock or
-// another transient failure. It logs the errors that the response does not describe.
+// another transient failure. It prevents the commit, and logs the errors that the response does not describe. To choose
+// the status, pass a [*Problem].
+//
+// A request without a transaction may come from an end user. Its response omits the message of an [Error], which can
+// name internal addresses, and never invites a retry after [ErrOutcomeUnknown].
 func WriteError(w http.ResponseWriter, r *http.Request, err error) {
-	p := ProblemOf(r.Context(), err)
-	if t := transactionOf(r.Context()); t != nil && p.Code == "" {
-		t.client.log.ErrorContext(r.Context(), "the handler failed", "name", t.name, "xid", t.xid, "error", err)
+	p, log := ProblemOf(r.Context(), err), slog.Default()
+	described := p.Code != "" || chosenProblem(err) != nil
+	if t := transactionOf(r.Context()); t != nil {
+		t.fail(t.classify(r.Context(), cmp.Or(err, errStatus))) // w ignores the status after a write
+		log = t.client.log.With("name", t.name, "xid", t.xid)
+	} else if r.Header.Get(ContextHeader)+r.Header.Get("tx_xid") == "" && chosenProblem(err) == nil &&
+		!errors.Is(err, ErrMisuse) {
+		p.Detail, p.Remedy, described = "the handler failed", "", false
+		if outcomeOf(err) == Unknown {
+			p.Status, p.Retryable, p.Detail = http.StatusInternalServerError, false, "the request may have taken effect"
+			p.Title = http.StatusText(p.Status)
+		}
+	}
+	if !described {
+		log.ErrorContext(r.Context(), "the handler failed", "error", err)
 	}
 	w.Header().Set("Content-Type", "application/problem+json")
 	if p.Status == http.StatusServiceUnavailable {
@@ -129,6 +185,7 @@ func WriteError(w http.ResponseWriter, r *http.Request, err error) {
 type heldResponse struct {
 	header http.Header
 	status int
+	failed bool // any status, not only the first, was above 2xx
 	body   bytes.Buffer
 }
 
@@ -136,7 +193,7 @@ func (h *heldResponse) Header() http.Header { return h.header }
 
 func (h *heldResponse) WriteHeader(status int) {
 	if status >= 200 {
-		h.status = cmp.Or(h.status, status)
+		h.status, h.failed = cmp.Or(h.status, status), h.failed || status >= 300
 	}
 }
 

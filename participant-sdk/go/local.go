@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
-	"sync/atomic"
 )
 
 // local is a local transaction, which may hold the barrier row of a branch.
@@ -13,15 +12,20 @@ type local struct {
 	*Resource
 	id      branchID
 	conn    Conn
+	access  *Access
 	check   string // fails if the application has ended the transaction; empty once it has run
 	failure error  // of a fence
-	ended   atomic.Bool
+}
+
+func localOf(ctx context.Context) *local {
+	l, _ := ctx.Value(scopeKey{}).(*local)
+	return l
 }
 
 // Local runs fn in an ordinary transaction of this database alone, without the coordinator and without retries. Its
 // main use is a write under [Resource.Fence] on a database without xa.
 func (r *Resource) Local(ctx context.Context, fn func(context.Context) error) error {
-	if _, nested := ctx.Value(scopeKey{}).(*local); nested || transactionOf(ctx) != nil {
+	if localOf(ctx) != nil || transactionOf(ctx) != nil {
 		return errNested.with("a local transaction")
 	}
 	err := r.transact(ctx, r.pools.Work, branchID{preparation: preparation{Branch: "local"}}, func(l *local) error {
@@ -79,14 +83,16 @@ func (l *local) verify(ctx context.Context) (err error) {
 // call runs a callback of the application, and verifies that its work is intact.
 func (l *local) call(ctx context.Context, fn func(context.Context) error) error {
 	work, cancel := context.WithCancel(context.WithValue(withKey(ctx, l.id), scopeKey{}, l))
-	defer cancel()
-	defer l.ended.Store(true)
-	err := fn(work)
-	cancel() // closes forgotten rows, which would block the connection
+	l.access = &Access{resource: l.Resource, conn: l.conn}
+	err := func() error {
+		defer l.access.end()
+		defer cancel() // interrupts the statements of other goroutines
+		return fn(work)
+	}()
 	if err = cmp.Or(err, l.failure); err == nil {
 		return l.verify(ctx)
 	}
-	if as[*Error](err) == nil && as[*refusal](err) == nil && l.dialect.isTransient(err) {
+	if as[*Error](err) == nil && as[*refusal](err) == nil && l.access.isTransient(err) {
 		return errTransient.with(l.name, err)
 	}
 	return err
@@ -180,8 +186,8 @@ func (r *Resource) fence(ctx context.Context, name string, token uint64, err err
 	if err == nil {
 		err = r.raiseFence(ctx, name, token)
 	}
-	if l, ok := ctx.Value(scopeKey{}).(*local); ok && err != nil && !l.ended.Load() {
-		l.failure = err
+	if l := localOf(ctx); l != nil && err != nil {
+		_ = l.access.Do(func(Conn) error { l.failure = err; return nil }) // or the transaction has ended
 	}
 	if t := transactionOf(ctx); t != nil && err != nil {
 		t.fail(err)
@@ -194,21 +200,22 @@ func (r *Resource) raiseFence(ctx context.Context, name string, token uint64) er
 	if err != nil {
 		return err
 	}
-	conn, err := Enlist(ctx, r)
-	if err != nil {
-		return err
-	}
 	t := r.dialect.text()
 	var count int64
-	result, err := conn.Exec(ctx, fmt.Sprintf(t.fence[0], table, t.arg1, token), name)
-	if err == nil && len(t.fence) == 1 {
-		count, err = result.RowsAffected()
-	} else if err == nil {
-		var rows [][]string
-		rows, err = conn.Query(ctx, fmt.Sprintf(t.fence[1], table, t.arg1, token), name)
-		count = int64(len(rows))
-	}
+	err = r.use(ctx, func(a *Access) error {
+		result, err := a.conn.Exec(ctx, fmt.Sprintf(t.fence[0], table, t.arg1, token), name)
+		if err == nil && len(t.fence) == 1 {
+			count, err = result.RowsAffected()
+		} else if err == nil {
+			var rows [][]string
+			rows, err = a.conn.Query(ctx, fmt.Sprintf(t.fence[1], table, t.arg1, token), name)
+			count = int64(len(rows))
+		}
+		return err
+	})
 	switch {
+	case as[*Error](err) != nil:
+		return err
 	case err != nil && r.dialect.isTransient(err):
 		return errRowHeld.with("the fence of '"+name+"'", r.name, err)
 	case err != nil:

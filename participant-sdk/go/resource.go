@@ -24,7 +24,7 @@ const (
 
 // DBOptions configures a database. The zero value of a field selects its default.
 type DBOptions struct {
-	MaxConns  int                // for the application's work; 16. Phase two uses up to eight more
+	MaxConns  int                // for the application's work; 16. Tries and phase two use up to twelve more
 	Isolation sql.IsolationLevel // of xa branches; the database's default on PostgreSQL, read committed on MySQL
 
 	AllowNonDurable bool     // accepts a PostgreSQL server without fsync or full_page_writes, for tests
@@ -64,10 +64,11 @@ type Pool interface {
 	Close()
 }
 
-// Pools are the three pools of a resource. They are separate because a user of one may wait for a lock that only a user
+// Pools are the pools of a resource. They are separate because a user of one may wait for a lock that only a user
 // of the next can release.
 type Pools struct {
-	Work     Pool // xa branches, tries and saga steps
+	Work     Pool // xa branches, other tries and saga steps
+	Tries    Pool // tries of a transaction that already holds the connection of an xa branch
 	Barriers Pool // confirms and cancels
 	Control  Pool // phase two of xa branches, and recovery
 }
@@ -170,6 +171,7 @@ func NewResource(ctx context.Context, c *Client, name string, d Dialect, pools P
 
 func (r *Resource) close() {
 	r.pools.Work.Close()
+	r.pools.Tries.Close()
 	r.pools.Barriers.Close()
 	r.pools.Control.Close()
 }
@@ -213,40 +215,6 @@ func (r *Resource) withControl(ctx context.Context, fn func(Conn) error) error {
 		conn.Release(true)
 	}
 	return err
-}
-
-// Enlist returns the connection on which a driver adapter runs the application's statements. That is the connection of
-// the local transaction in ctx, or else of the resource's xa branch, which begins with the first call.
-func Enlist(ctx context.Context, r *Resource) (Conn, error) {
-	if l, ok := ctx.Value(scopeKey{}).(*local); ok && l.Resource == r {
-		if l.ended.Load() {
-			return nil, errTransactionFinished.with(r.name)
-		}
-		return l.conn, nil
-	}
-	t := transactionOf(ctx)
-	if t == nil {
-		return nil, noTransaction(ctx, r.name)
-	}
-	t.enlisting.Lock()
-	defer t.enlisting.Unlock()
-	var conn Conn
-	if err := t.enter(r.name, func() {
-		for _, b := range t.branches {
-			if b.resource == r && b.active {
-				conn = b.conn
-			}
-		}
-	}); err != nil {
-		return nil, err
-	}
-	if conn != nil {
-		return conn, t.leave(r.name, nil, func() {})
-	}
-	b := &branch{branchID: branchID{t.xid, preparation{Branch: branchName(t.path, r.name)}}, resource: r, active: true}
-	err := r.beginBranch(ctx, t, b)
-	conn = b.conn // adopt passes the branch to another goroutine
-	return conn, t.adopt(ctx, b, err)
 }
 
 func (r *Resource) beginBranch(ctx context.Context, t *transaction, b *branch) (err error) {

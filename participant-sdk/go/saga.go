@@ -45,7 +45,8 @@ func sagaJSON(part string, value any) (json.RawMessage, error) {
 // StartSaga starts a saga without waiting for it. saga is the name of a saga as code, or a definition: a
 // [json.RawMessage], or any other value that encodes as a JSON object.
 //
-// If ctx has a transaction, the saga starts if and only if that commits. It then has no key.
+// If ctx has a transaction, the saga starts if and only if that commits. It then has no key. In a local
+// transaction, such as that of a step or a try, StartSaga fails, because a rollback would not undo the start.
 func (c *Client) StartSaga(ctx context.Context, saga, input any, options SagaOptions) (status SagaStatus, err error) {
 	definition, err := sagaJSON("definition", saga)
 	rawInput, inputErr := sagaJSON("input", input)
@@ -54,6 +55,9 @@ func (c *Client) StartSaga(ctx context.Context, saga, input any, options SagaOpt
 	err = cmp.Or(err, inputErr, checkLabels(options.Labels))
 	if t := transactionOf(ctx); t != nil {
 		return t.startSaga(body, options.Key, err)
+	}
+	if localOf(ctx) != nil {
+		err = errNested.with("a saga")
 	}
 	if err != nil {
 		return status, err

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strings"
 	"time"
 )
 
@@ -24,11 +25,39 @@ type Problem struct {
 	Retryable bool   `json:"retryable"` // the caller should retry in a new transaction
 }
 
-func (p *Problem) Error() string { return p.Detail }
+func (p *Problem) Error() string {
+	if p.Code == "VOW-5008" { // the call bypassed the SDK, so no Error shows the remedy
+		return p.Code + ": " + p.Detail + "; " + p.Remedy
+	}
+	return p.Detail
+}
 
-// ProblemOf returns the response for an error in the request whose context is ctx. For an error that is neither an
-// [Error] nor a transient database error, the response has the status 500 and no details, which may be confidential.
+// chosenProblem returns the response that this application has chosen for an error, or the final rejection by the
+// application of a called service, or nil.
+func chosenProblem(err error) *Problem {
+	p := as[*Problem](err)
+	if refused := as[*refusal](err); refused != nil {
+		p = &Problem{Status: http.StatusUnprocessableEntity, Detail: refused.reason}
+	}
+	if p == nil || p.Status < 400 {
+		return nil
+	}
+	e := as[*Error](err)
+	if e != nil && (e.Retryable || e.Outcome != RolledBack || p.Status >= 500 || strings.HasPrefix(p.Code, "VOW-")) {
+		return nil
+	}
+	return p
+}
+
+// ProblemOf returns the response for an error in the request whose context is ctx. A [*Problem] keeps its status, and
+// so does a service's final rejection (4xx) in the error of [Client.Run]. [Refuse] yields 422. Any other error than an
+// [Error] or a transient database error has the status 500 and no details, which may be confidential.
 func ProblemOf(ctx context.Context, err error) *Problem {
+	if own := chosenProblem(err); own != nil {
+		p := *own
+		p.Title = cmp.Or(p.Title, http.StatusText(p.Status))
+		return &p
+	}
 	if t := transactionOf(ctx); t != nil {
 		err = t.classify(ctx, err)
 	}
@@ -81,8 +110,12 @@ func Call(ctx context.Context, target string, send func(headers map[string]strin
 		err = failed
 	} else if err != nil {
 		err = errServiceUnreachable.with(target, 1, err)
+		if !time.Now().Before(t.deadline) {
+			t.hung.Store(true)
+		}
 	} else if !valid {
-		err = errBadResponse.with(target + " sent no valid " + BranchesHeader + " header")
+		err = errBadResponse.with(target + " sent no valid " + BranchesHeader +
+			" header (call a service that does not use Vow with vow.WithoutTransaction)")
 	}
 	return t.leave(target, err, func() { t.remote = append(t.remote, branches...) })
 }
@@ -92,7 +125,9 @@ func Call(ctx context.Context, target string, send func(headers map[string]strin
 // header returns a header of the request by its lowercase name. If fn succeeds, Serve prepares the work, votes, and
 // returns the [BranchesHeader] for the response, which must not be sent earlier. For an error, see [ProblemOf].
 //
-// If the request has no transaction, Serve calls fn and returns "". All transactional work in fn then fails.
+// If the request has no transaction, Serve calls fn and returns "". All transactional work in fn then fails. If
+// an outer Serve already handles the request, fn joins it, and the result is also "". If fn then fails or
+// panics, the outer Serve fails too.
 func (c *Client) Serve(ctx context.Context, name string, header func(string) string, fn func(context.Context) error,
 ) (branches string, err error) {
 	text := header(ContextHeader)
@@ -100,6 +135,9 @@ func (c *Client) Serve(ctx context.Context, name string, header func(string) str
 		return "", fn(context.WithValue(ctx, scopeKey{}, errBadContext.with(name)))
 	}
 	xid, path, valid := parseContext(text)
+	if t := transactionOf(ctx); t != nil && t.xid == xid && t.path == path {
+		return "", t.join(ctx, name, fn)
+	}
 	x, _ := parseXID(xid)
 	if text == "" || x.registered() {
 		return "", errRegisteredUnsupported.with(name)
@@ -121,6 +159,16 @@ func (c *Client) Serve(ctx context.Context, name string, header func(string) str
 		return "", err
 	}
 	return formatBranches(t.preparations()), nil
+}
+
+// join runs a nested handler. Its failure prevents the commit, even if the code between the two handlers hides it.
+func (t *transaction) join(ctx context.Context, name string, fn func(context.Context) error) (err error) {
+	if err := t.enter(name, func() {}); err != nil {
+		return err
+	}
+	err = errPanicked
+	defer func() { err = t.leave(name, t.classify(ctx, err), func() {}) }()
+	return fn(ctx)
 }
 
 // vote sends the votes of a called service. The leader's commands finish the accepted branches.

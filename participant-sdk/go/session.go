@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net"
 	"net/http"
 	"slices"
 	"time"
@@ -107,7 +108,9 @@ func (c *Client) send(ctx context.Context, endpoint string, r request, response 
 		out.Header.Set("Vow-Member", "self")
 	}
 	in, err := c.transport.RoundTrip(out)
-	if err != nil {
+	if op := as[*net.OpError](err); err != nil && r.path == "/v1/sessions" && (op == nil || op.Op != "dial") {
+		return fmt.Errorf("%s: %w; is this the Thrift port instead of the HTTP port (7480)?", endpoint, err)
+	} else if err != nil {
 		return fmt.Errorf("%s: %w", endpoint, err)
 	}
 	defer in.Body.Close()
@@ -151,7 +154,7 @@ func (c *Client) call(ctx context.Context, r request, response any) (inDoubt boo
 		if err == nil || isRejected(err) || wantsVerdict && hasCode(err, "overloaded") {
 			return inDoubt, err
 		}
-		inDoubt = inDoubt || as[*apiError](err) == nil || hasCode(err, "unknown")
+		inDoubt = inDoubt || !hasCode(err, "not_leader", "not_ready", "overloaded", "no_session")
 		pause := 20 * time.Millisecond
 		if hasCode(err, "overloaded") {
 			pause = backoff(failures, 50*time.Millisecond, 2*time.Second)
@@ -190,18 +193,19 @@ func (c *Client) session(ctx context.Context) (*session, error) {
 func (c *Client) keepSession() {
 	order := slices.Clone(c.endpoints)
 	superseded := map[uint64]bool{}
-	for failures := 0; c.ctx.Err() == nil; {
+	for failures, warnAt := 0, time.Now().Add(time.Second); c.ctx.Err() == nil; {
 		s, err := c.openAny(order, superseded)
 		if err != nil {
-			if failures%100 == 10 && c.ctx.Err() == nil {
+			if time.Now().After(warnAt) && c.ctx.Err() == nil {
+				warnAt = time.Now().Add(10 * time.Second)
 				c.log.Warn("cannot reach the cluster's leader", "error", err)
 			}
 			sleep(c.ctx, backoff(failures, 50*time.Millisecond, 100*time.Millisecond))
 			failures++
 			continue
 		}
-		failures = 0
 		c.poll(s)
+		failures, warnAt = 0, time.Now().Add(time.Second)
 		s.end()
 		c.spawn(func() { c.closeSession(s) })
 		// The endpoint may be frozen, so it goes last.

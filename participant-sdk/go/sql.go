@@ -33,11 +33,11 @@ func Open(ctx context.Context, c *Client, name string, source Source) (*DB, erro
 	}
 	db.SetMaxIdleConns(0) // makes sql.Conn.Close end the session
 	work := newSQLPool(db, cmp.Or(source.MaxConns, 16))
-	pools := Pools{work, newSQLPool(db, controlConns), newSQLPool(db, controlConns)}
+	pools := Pools{work, newSQLPool(db, controlConns), newSQLPool(db, controlConns), newSQLPool(db, controlConns)}
 	if source.Dialect == SQLite {
 		// Several writers can corrupt the database before SQLite 3.51.3.
 		only := newSQLPool(db, 1)
-		pools = Pools{only, only, only}
+		pools = Pools{only, only, only, only}
 	}
 	r, err := NewResource(ctx, c, name, source.Dialect, pools, source.DBOptions)
 	if err != nil {
@@ -47,42 +47,47 @@ func Open(ctx context.Context, c *Client, name string, source Source) (*DB, erro
 }
 
 // ExecContext executes a statement that returns no rows.
-func (db *DB) ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error) {
-	conn, err := Enlist(ctx, db.Resource)
-	if err != nil {
-		return nil, err
-	}
-	return conn.(*sqlConn).conn.ExecContext(ctx, query, args...)
+func (db *DB) ExecContext(ctx context.Context, query string, args ...any) (result sql.Result, err error) {
+	err = db.use(ctx, func(a *Access) error {
+		result, err = a.conn.(*sqlConn).conn.ExecContext(ctx, query, args...)
+		return err
+	})
+	return result, err
 }
 
-// QueryContext executes a query. Close the rows before the next statement.
-func (db *DB) QueryContext(ctx context.Context, query string, args ...any) (*sql.Rows, error) {
-	conn, err := Enlist(ctx, db.Resource)
-	if err != nil {
-		return nil, err
-	}
-	return conn.(*sqlConn).conn.QueryContext(ctx, query, args...)
+// QueryContext executes a query. Close the rows before the next statement, and before the function returns.
+func (db *DB) QueryContext(ctx context.Context, query string, args ...any) (rows *sql.Rows, err error) {
+	err = db.use(ctx, func(a *Access) error {
+		rows, err = a.conn.(*sqlConn).conn.QueryContext(ctx, query, args...)
+		return err
+	})
+	return rows, err
 }
 
 // QueryRowContext executes a query that returns at most one row. Scan returns any error.
-func (db *DB) QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row {
-	conn, err := Enlist(ctx, db.Resource)
-	if err != nil {
+func (db *DB) QueryRowContext(ctx context.Context, query string, args ...any) (row *sql.Row) {
+	err := db.use(ctx, func(a *Access) error {
+		row = a.conn.(*sqlConn).conn.QueryRowContext(ctx, query, args...)
+		return row.Err()
+	})
+	if row == nil {
 		// Only database/sql can put an error into a Row.
 		failing := sql.OpenDB(failingConnector{err})
 		defer failing.Close()
 		return failing.QueryRowContext(context.Background(), query)
 	}
-	return conn.(*sqlConn).conn.QueryRowContext(ctx, query, args...)
+	return row
 }
 
-// PrepareContext prepares a statement for this transaction only. Close it before the transaction's function returns.
-func (db *DB) PrepareContext(ctx context.Context, query string) (*sql.Stmt, error) {
-	conn, err := Enlist(ctx, db.Resource)
-	if err != nil {
-		return nil, err
-	}
-	return conn.(*sqlConn).conn.PrepareContext(ctx, query)
+// PrepareContext prepares a statement, which is closed when the transaction's function returns.
+func (db *DB) PrepareContext(ctx context.Context, query string) (statement *sql.Stmt, err error) {
+	err = db.use(ctx, func(a *Access) error {
+		if statement, err = a.conn.(*sqlConn).conn.PrepareContext(ctx, query); err == nil {
+			a.closers.Store(statement, nil)
+		}
+		return err
+	})
+	return statement, err
 }
 
 type failingConnector struct{ err error }
@@ -131,7 +136,7 @@ func (p *sqlPool) Close() {
 	for range cap(p.vacant) {
 		select {
 		case conn := <-p.idle:
-			conn.conn.Close()
+			conn.close()
 		case <-p.vacant:
 		}
 	}
@@ -154,12 +159,32 @@ func (c *sqlConn) Release(reusable bool) {
 		c.pool.idle <- c
 		return
 	}
-	c.conn.Close()
+	c.close()
 	c.pool.vacant <- struct{}{}
 }
 
-func (c *sqlConn) Exec(ctx context.Context, query string, args ...any) (sql.Result, error) {
-	return c.conn.ExecContext(ctx, query, args...)
+// close ends the session through the driver, because sql.Conn.Close waits for rows that the application forgot.
+func (c *sqlConn) close() {
+	_ = c.conn.Raw(func(conn any) error {
+		conn.(driver.Conn).Close()
+		return nil
+	})
+	go c.conn.Close()
+}
+
+// Exec bypasses database/sql if it can, because that also waits for forgotten rows after driver.ErrBadConn.
+func (c *sqlConn) Exec(ctx context.Context, query string, args ...any) (result sql.Result, err error) {
+	err = driver.ErrSkip
+	_ = c.conn.Raw(func(conn any) error {
+		if execer, ok := conn.(driver.ExecerContext); ok && len(args) == 0 {
+			result, err = execer.ExecContext(ctx, query, nil)
+		}
+		return nil
+	})
+	if err == driver.ErrSkip {
+		return c.conn.ExecContext(ctx, query, args...)
+	}
+	return result, err
 }
 
 func (c *sqlConn) Query(ctx context.Context, query string, args ...any) (table [][]string, err error) {

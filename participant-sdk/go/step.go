@@ -18,8 +18,18 @@ type Step[In, Out any] struct {
 	Compensate func(ctx context.Context, input In, output Out) error // may be nil for the pivot and later steps
 }
 
+// StepWithoutOutput returns the [Step] for callbacks that have no output. compensate may be nil.
+func StepWithoutOutput[In any](execute, compensate func(ctx context.Context, input In) error) Step[In, any] {
+	step := Step[In, any]{Execute: func(ctx context.Context, input In) (any, error) { return nil, execute(ctx, input) }}
+	if compensate != nil {
+		step.Compensate = func(ctx context.Context, input In, _ any) error { return compensate(ctx, input) }
+	}
+	return step
+}
+
 // Refuse returns the error with which a step declines for a business reason. The step is rolled back, and the saga
 // compensates its earlier steps. After the saga's pivot, a refusal is retried like any other error.
+// [WriteError] responds to it with the status 422.
 func Refuse(reason string) error { return &refusal{cmp.Or(reason, "refused")} }
 
 type refusal struct{ reason string }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"math/rand/v2"
+	"slices"
 	"time"
 )
 
@@ -69,7 +70,11 @@ func (a *Action[P]) Try(ctx context.Context, payload *P) (err error) {
 		return noTransaction(ctx, a.name)
 	}
 	b := &branch{branchID: branchID{t.xid, preparation{Nonce: 1 + rand.Uint64N(maxNonce)}}, resource: r}
+	pool := r.pools.Work
 	err = t.enter(r.name, func() {
+		if slices.ContainsFunc(t.branches, func(b *branch) bool { return b.active }) {
+			pool = r.pools.Tries // all holders of Work could be waiting here
+		}
 		b.Branch = barrierName(t.path, r.name, t.tries)
 		t.tries++
 	})
@@ -88,7 +93,7 @@ func (a *Action[P]) Try(ctx context.Context, payload *P) (err error) {
 		err = t.adopt(ctx, b, err)
 	}()
 	worked := false
-	failure := r.transact(ctx, r.pools.Work, b.branchID, func(l *local) error {
+	failure := r.transact(ctx, pool, b.branchID, func(l *local) error {
 		err := a.run(ctx, l, payload)
 		worked = err == nil
 		return err

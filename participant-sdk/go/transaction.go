@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -40,7 +41,7 @@ func (c *Client) RunWith(ctx context.Context, name string, options RunOptions, f
 	if err := checkLabels(options.Labels); err != nil {
 		return err
 	}
-	if transactionOf(ctx) != nil {
+	if transactionOf(ctx) != nil || localOf(ctx) != nil {
 		return errNested.with(name)
 	}
 	ctx, span := c.startSpan(ctx, "vow.transaction", "")
@@ -57,7 +58,7 @@ func (c *Client) RunWith(ctx context.Context, name string, options RunOptions, f
 			options.Labels = append(slices.Clip(options.Labels), "retry_of="+xid)
 		}
 		err = t.run(ctx, "vow.attempt", "", fn, t.commit)
-		if !canRetry(err) || attempt >= cmp.Or(options.MaxAttempts, 12) {
+		if !canRetry(err) || t.hung.Load() || attempt >= cmp.Or(options.MaxAttempts, 12) {
 			return err
 		}
 		c.log.DebugContext(ctx, "retrying the transaction", "name", name, "error", err)
@@ -98,7 +99,7 @@ func noTransaction(ctx context.Context, what string) error {
 		return err
 	}
 	return errBadOptions.with("cannot use "+what+": the context has no transaction for it",
-		"pass the context that Client.Run, the middleware or the callback received")
+		"pass the context from Client.Run or the callback; in a handler, use Client.Middleware and r.Context()")
 }
 
 // XID returns the ID of the transaction in ctx, or "" if there is none.
@@ -122,9 +123,10 @@ type transaction struct {
 	path      uint64
 	deadline  time.Time
 	options   RunOptions
-	origin    *session   // generated the xid; nil in a called service
-	enlisting sync.Mutex // held while an xa branch begins
-	voted     bool       // a vote may have been sent, so only the coordinator can decide
+	origin    *session    // generated the xid; nil in a called service
+	enlisting sync.Mutex  // held while an xa branch begins
+	hung      atomic.Bool // a service did not respond until the deadline, so a retry would probably take as long
+	voted     bool        // a vote may have been sent, so only the coordinator can decide
 
 	mu           sync.Mutex // guards the fields below until closed is set; then only the owner uses them
 	closed       bool
@@ -181,8 +183,7 @@ func (t *transaction) run(ctx context.Context, spanName, traceparent string, fn,
 	work, cancel := context.WithDeadline(context.WithValue(ctx, scopeKey{}, t), t.deadline)
 	err = errPanicked
 	defer func() {
-		cancel()
-		t.close()
+		t.close(cancel)
 		if !t.voted && err != nil {
 			t.rollBack(context.WithoutCancel(ctx), err)
 		}
@@ -201,8 +202,9 @@ func (t *transaction) run(ctx context.Context, spanName, traceparent string, fn,
 		span.set("vow.name", t.name).end(t.xid, err, success, outcomeOf(err))
 	}()
 
-	failure := t.explain(work, fn(work))
-	cancel() // closes forgotten rows, which would block their connection
+	failure := t.classify(work, fn(work))
+	t.close(cancel)
+	failure = cmp.Or(failure, t.failure)
 	if failure == nil && ctx.Err() == nil {
 		failure = t.prepare(ctx)
 	}
@@ -217,32 +219,25 @@ func (t *transaction) run(ctx context.Context, spanName, traceparent string, fn,
 	return decide(ctx)
 }
 
-func (t *transaction) close() {
+// close rejects further work, and takes the connections back from the application.
+func (t *transaction) close(interrupt context.CancelFunc) {
 	t.mu.Lock()
-	defer t.mu.Unlock()
 	if !t.closed && t.pending > 0 && t.failure == nil {
 		t.failure = errIncompleteCall.with(t.name)
 	}
 	t.closed = true
+	t.mu.Unlock()
+	interrupt()
+	for _, b := range t.branches {
+		if b.access != nil {
+			b.access.end()
+		}
+	}
 }
 
-// explain closes the transaction, and combines the result of its function with the failures that the SDK has seen.
-func (t *transaction) explain(ctx context.Context, err error) error {
-	t.close()
-	if err == nil {
-		return t.failure
-	}
-	err = t.classify(ctx, err)
-	if as[*Error](err) == nil && as[*Error](t.failure) != nil {
-		// The application has described a failed call in its own words; the SDK's error decides about a retry.
-		return fmt.Errorf("%w (%w)", err, t.failure)
-	}
-	return err
-}
-
-// classify makes an error of the application retryable if the deadline or a database caused it.
+// classify makes an error of the application retryable if the deadline, a database or a service caused it.
 func (t *transaction) classify(ctx context.Context, err error) error {
-	if as[*Error](err) != nil {
+	if err == nil || as[*Error](err) != nil {
 		return err
 	}
 	t.mu.Lock()
@@ -251,9 +246,13 @@ func (t *transaction) classify(ctx context.Context, err error) error {
 		if errors.Is(err, context.DeadlineExceeded) && time.Now().After(t.deadline) {
 			return errDeadlinePassed.with(b.resource.name, fmt.Errorf("continue (%w)", err))
 		}
-		if ctx.Err() == nil && b.resource.dialect.isTransient(err) {
+		if ctx.Err() == nil && b.access != nil && b.access.isTransient(err) {
 			return errTransient.with(t.name, err)
 		}
+	}
+	if as[*Error](t.failure) != nil {
+		// The application has described a failed call in its own words; the SDK's error decides about a retry.
+		return fmt.Errorf("%w (%w)", err, t.failure)
 	}
 	return err
 }

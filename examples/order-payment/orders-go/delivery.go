@@ -26,7 +26,7 @@ type delivery struct {
 }
 
 func (s *service) registerDelivery(ctx context.Context) error {
-	step := vow.Step[delivery, struct{}]{Execute: s.assignCourier, Compensate: s.unassignCourier}
+	step := vow.StepWithoutOutput(s.assignCourier, s.unassignCourier)
 	return errors.Join(
 		vow.RegisterStep(ctx, s.db, "assign-courier", step),
 		vow.RegisterSaga(s.client, "approved-delivery", s.approvedDelivery),
@@ -68,18 +68,18 @@ func (s *service) approvedDelivery(saga *vow.Saga, d delivery) (object, error) {
 	return object{"courier": d.Courier}, saga.Step("mail", vow.StepOptions{Call: couriers + "/mails", Input: d}, nil)
 }
 
-func (s *service) assignCourier(ctx context.Context, d delivery) (struct{}, error) {
+func (s *service) assignCourier(ctx context.Context, d delivery) error {
 	if d.To == "nowhere" {
-		return struct{}{}, vow.Refuse("invalid delivery address")
+		return vow.Refuse("invalid delivery address")
 	}
 	tag, err := s.db.Exec(ctx, "UPDATE purchase SET courier = $1 WHERE id = $2", d.Courier, d.Order)
 	if err == nil && tag.RowsAffected() == 0 {
 		err = fmt.Errorf("unknown order %s", d.Order)
 	}
-	return struct{}{}, err
+	return err
 }
 
-func (s *service) unassignCourier(ctx context.Context, d delivery, _ struct{}) error {
+func (s *service) unassignCourier(ctx context.Context, d delivery) error {
 	_, err := s.db.Exec(ctx, "UPDATE purchase SET courier = NULL WHERE id = $1", d.Order)
 	return err
 }

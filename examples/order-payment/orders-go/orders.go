@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net/http"
 	"time"
 
@@ -87,8 +86,8 @@ func (s *service) post(ctx context.Context, url string, body, result any) error 
 		return err
 	}
 	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
-		return fmt.Errorf("POST %s: %s", url, response.Status) // Run adds the response as a *vow.Problem
+	if err := vow.CheckResponse(response); err != nil {
+		return err
 	}
 	return json.NewDecoder(response.Body).Decode(result)
 }

@@ -32,7 +32,8 @@ func paymentsHandler(client *vow.Client, db *vowpgx.DB) http.Handler {
 var services = &http.Client{Transport: &vow.Transport{}}
 
 func placeOrder(ctx context.Context, client *vow.Client, db *vowpgx.DB, paymentsURL string) error {
-	return client.Run(ctx, "place-order", func(ctx context.Context) error {
+	options := vow.RunOptions{Timeout: 5 * time.Second}
+	return client.RunWith(ctx, "place-order", options, func(ctx context.Context) error {
 		if _, err := db.Exec(ctx, "UPDATE account SET balance = balance - 10 WHERE id = 1"); err != nil {
 			return err
 		}
@@ -44,7 +45,8 @@ func placeOrder(ctx context.Context, client *vow.Client, db *vowpgx.DB, payments
 		if err != nil {
 			return err
 		}
-		return response.Body.Close() // after a status other than 2xx, Run fails with VOW-5020
+		defer response.Body.Close()
+		return vow.CheckResponse(response) // a *vow.Problem, unless the status is 2xx
 	})
 }
 
@@ -57,6 +59,26 @@ func Example_services() {
 	err := placeOrder(background, orders.Client, orders.db, server.URL)
 	fmt.Println(err, orders.balance(), payments.balance())
 	// Output: <nil> 90 110
+}
+
+func chargeHandler(client *vow.Client, db *vowpgx.DB) http.Handler {
+	return client.Middleware(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		tag, err := db.Exec(r.Context(), "UPDATE account SET balance = balance - 500 WHERE id = 1 AND balance >= 500")
+		if err == nil && tag.RowsAffected() == 0 {
+			err = &vow.Problem{Status: 402, Detail: "insufficient funds"} // vow.Refuse would yield 422
+		}
+		if err != nil {
+			vow.WriteError(w, r, err)
+		}
+	}))
+}
+
+func ordersHandler(client *vow.Client, db *vowpgx.DB, chargeURL string) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if err := placeOrder(r.Context(), client, db, chargeURL); err != nil {
+			vow.WriteError(w, r, err) // the end user receives 402 and "insufficient funds"
+		}
+	}
 }
 
 func grpcOptions(client *vow.Client) (grpc.ServerOption, grpc.DialOption) {
@@ -97,20 +119,19 @@ func Example_tcc() {
 }
 
 func registerCharge(ctx context.Context, db *vowpgx.DB) error {
-	return vow.RegisterStep(ctx, db, "charge", vow.Step[payment, struct{}]{
-		Execute: func(ctx context.Context, p payment) (struct{}, error) {
-			tag, err := db.Exec(ctx, "UPDATE account SET balance = balance - $2 WHERE id = $1 AND balance >= $2",
-				p.Account, p.Amount)
-			if err == nil && tag.RowsAffected() == 0 {
-				err = vow.Refuse("insufficient funds")
-			}
-			return struct{}{}, err
-		},
-		Compensate: func(ctx context.Context, p payment, _ struct{}) error {
-			_, err := db.Exec(ctx, "UPDATE account SET balance = balance + $2 WHERE id = $1", p.Account, p.Amount)
-			return err
-		},
-	})
+	charge := func(ctx context.Context, p payment) error {
+		tag, err := db.Exec(ctx, "UPDATE account SET balance = balance - $2 WHERE id = $1 AND balance >= $2",
+			p.Account, p.Amount)
+		if err == nil && tag.RowsAffected() == 0 {
+			return vow.Refuse("insufficient funds")
+		}
+		return err
+	}
+	refund := func(ctx context.Context, p payment) error {
+		_, err := db.Exec(ctx, "UPDATE account SET balance = balance + $2 WHERE id = $1", p.Account, p.Amount)
+		return err
+	}
+	return vow.RegisterStep(ctx, db, "charge", vow.StepWithoutOutput(charge, refund))
 }
 
 func registerPurchase(client *vow.Client) error {

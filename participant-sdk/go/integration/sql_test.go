@@ -80,20 +80,57 @@ func TestSQLTransactionKeepsOneConnection(t *testing.T) {
 	})
 }
 
-// database/sql cannot close a connection that has open rows.
-func TestSQLForgottenRowsDoNotBlock(t *testing.T) {
+func TestSQLStatementEndsWithItsTransaction(t *testing.T) {
 	forEachDriver(t, func(t *testing.T, client *vow.Client, db *vow.DB, _ string) {
-		start, want := time.Now(), 100
-		options := vow.RunOptions{Timeout: 20 * time.Second, MaxAttempts: 1}
-		err := client.RunWith(background, "forget", options, func(ctx context.Context) error {
-			vow.Must(db.ExecContext(ctx, withdraw))
-			vow.Must(db.QueryContext(ctx, "SELECT id FROM account"))
-			return nil
-		})
-		if err == nil { // the driver may close the rows or the connection
-			want = 90
+		var statement *sql.Stmt
+		prepare := func(ctx context.Context) (err error) {
+			statement, err = db.PrepareContext(ctx, withdraw)
+			return err
 		}
-		expect(t, "the return before the deadline", time.Since(start) < 15*time.Second, true)
-		expectSQLBalance(t, db, want)
+		for _, run := range []func() error{
+			func() error { return client.Run(background, "prepare", prepare) },
+			func() error { return db.Local(background, prepare) },
+		} {
+			expectError(t, run(), nil)
+			_, err := statement.Exec()
+			expect(t, "the failure of the statement", err != nil, true)
+		}
+		expectSQLBalance(t, db, 100)
+	})
+}
+
+// database/sql cannot close a connection that has open rows, and a cancellation does not close all rows.
+func TestSQLForgottenRowsDoNotBlock(t *testing.T) {
+	const query = "SELECT id FROM account"
+	forEachDriver(t, func(t *testing.T, client *vow.Client, db *vow.DB, _ string) {
+		want := 100
+		for name, forget := range map[string]func(context.Context){
+			"plain":         func(ctx context.Context) { vow.Must(db.QueryContext(ctx, query)) },
+			"WithoutCancel": func(ctx context.Context) { vow.Must(db.QueryContext(context.WithoutCancel(ctx), query)) },
+			"statement":     func(ctx context.Context) { vow.Must(vow.Must(db.PrepareContext(ctx, query)).Query()) },
+			"RawBytes": func(ctx context.Context) {
+				rows := vow.Must(db.QueryContext(ctx, query))
+				rows.Next()
+				_ = rows.Scan(new(sql.RawBytes))
+			},
+		} {
+			result, once := make(chan error), vow.RunOptions{MaxAttempts: 1}
+			go func() {
+				result <- client.RunWith(background, name, once, func(ctx context.Context) error {
+					vow.Must(db.ExecContext(ctx, withdraw))
+					forget(ctx)
+					return nil
+				})
+			}()
+			select {
+			case err := <-result:
+				if err == nil { // the driver may close the rows or the connection
+					want -= 10
+				}
+			case <-time.After(20 * time.Second):
+				panic("Run is blocked in the case " + name) // Client.Close would block too
+			}
+			expectSQLBalance(t, db, want)
+		}
 	})
 }

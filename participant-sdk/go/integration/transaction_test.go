@@ -3,7 +3,10 @@ package integration
 import (
 	"context"
 	"errors"
+	"io"
+	"net"
 	"net/http"
+	"net/url"
 	"regexp"
 	"runtime"
 	"slices"
@@ -158,12 +161,13 @@ func TestPgxBatchAndCopyAreTransactional(t *testing.T) {
 		sum    int
 	}{{errors.New("declined"), 200}, {nil, 195}} {
 		expectError(t, s.Run(background, "native", func(ctx context.Context) error {
-			conn := vow.Must(s.db.Conn(ctx))
 			var batch pgx.Batch
 			batch.Queue(withdraw)
-			expectError(t, conn.SendBatch(ctx, &batch).Close(), nil)
-			rows := pgx.CopyFromRows([][]any{{3, 5}})
-			vow.Must(conn.CopyFrom(ctx, pgx.Identifier{"account"}, []string{"id", "balance"}, rows))
+			expectError(t, s.db.WithConn(ctx, func(conn *pgx.Conn) error {
+				rows := pgx.CopyFromRows([][]any{{3, 5}})
+				vow.Must(conn.CopyFrom(ctx, pgx.Identifier{"account"}, []string{"id", "balance"}, rows))
+				return conn.SendBatch(ctx, &batch).Close()
+			}), nil)
 			return c.result
 		}), c.result)
 		expect(t, "the sum", s.query("SELECT sum(balance) FROM account"), c.sum)
@@ -226,4 +230,64 @@ func TestCloseEndsAllGoroutinesAndReleasesLocks(t *testing.T) {
 	expectError(t, s.Run(background, "late", s.withdraw), vow.ErrUnavailable)
 	_, err := startService(t, vow.Config{}).Lock(background, s.name, vow.LockOptions{Try: true})
 	expectError(t, err, nil)
+}
+
+func TestRunAndStartSagaFailInALocalTransaction(t *testing.T) {
+	s := startService(t, vow.Config{})
+	nest := func(ctx context.Context, _ *int) error {
+		_, err := s.StartSaga(ctx, s.name, nil, vow.SagaOptions{})
+		expectCode(t, err, "VOW-5004")
+		expectCode(t, s.Run(ctx, "nested", s.withdraw), "VOW-5004")
+		return nil
+	}
+	action := vow.Must(vow.RegisterTCC(background, s.db, "nest", vow.TCC[int]{Try: nest}))
+	expectError(t, s.Run(background, "try", func(ctx context.Context) error { return action.Try(ctx, new(int)) }), nil)
+	expectError(t, s.db.Local(background, func(ctx context.Context) error { return nest(ctx, nil) }), nil)
+	s.expectBalance(t, 100)
+}
+
+func TestTryDoesNotWaitForTheConnectionOfItsOwnBranch(t *testing.T) {
+	s := startService(t, vow.Config{})
+	address := vow.Must(url.Parse(newPostgres()))
+	address.RawQuery += "&pool_max_conns=1"
+	s.db = vow.Must(vowpgx.Open(background, s.Client, uniqueName(), address.String()))
+	reserve := vow.Must(registerReservation(background, s.db))
+	expectError(t, s.RunWith(background, "both", vow.RunOptions{MaxAttempts: 1}, func(ctx context.Context) error {
+		return errors.Join(s.withdraw(ctx), reserve.Try(ctx, &payment{Account: 2, Amount: 5}))
+	}), nil)
+	expect(t, "the sum", s.query("SELECT sum(balance) FROM account"), 185)
+}
+
+func TestGoexitInAConfirmIsRetried(t *testing.T) {
+	s := startService(t, vow.Config{})
+	var attempts atomic.Int32
+	action := vow.Must(vow.RegisterTCC(background, s.db, "exit", vow.TCC[int]{
+		Try: func(context.Context, *int) error { return nil },
+		Confirm: func(ctx context.Context, _ int) error {
+			if attempts.Add(1) <= 2 { // in the initiator's call, and in a command
+				runtime.Goexit()
+			}
+			return s.withdraw(ctx)
+		}}))
+	expectError(t, s.Run(background, "try", func(ctx context.Context) error { return action.Try(ctx, new(int)) }), nil)
+	waitUntil(t, "the try is confirmed", func() bool { return s.balance() == 90 })
+}
+
+func TestUnexpectedEOFIsRetriedOnlyIfItComesFromTheDatabase(t *testing.T) {
+	s := startService(t, vow.Config{})
+	for want, fail := range map[int]func(context.Context) error{
+		1: func(context.Context) error { return io.ErrUnexpectedEOF },
+		2: func(ctx context.Context) error {
+			_ = s.db.WithConn(ctx, func(c *pgx.Conn) error { return c.PgConn().Conn().(*net.TCPConn).CloseRead() })
+			return s.db.QueryRow(ctx, "SELECT pg_sleep(0.5)").Scan(nil)
+		},
+	} {
+		attempts := 0
+		expectError(t, s.RunWith(background, "fail", twice, func(ctx context.Context) error {
+			attempts++
+			vow.Must(s.db.Exec(ctx, "SELECT 1"))
+			return fail(ctx)
+		}), io.ErrUnexpectedEOF)
+		expect(t, "the number of attempts", attempts, want)
+	}
 }

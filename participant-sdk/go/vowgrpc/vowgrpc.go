@@ -3,6 +3,7 @@
 package vowgrpc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -116,7 +117,7 @@ func respondWithError(ctx context.Context, err error) error {
 	if !errors.As(err, new(*vow.Error)) {
 		return err
 	}
-	return status.Error(statusCodes[p.Status], clip(p.Detail))
+	return status.Error(cmp.Or(statusCodes[p.Status], codes.FailedPrecondition), clip(p.Detail))
 }
 
 // clip shortens a text, because some clients reject more than 8 KiB of metadata.

@@ -45,7 +45,8 @@ func Open(ctx context.Context, client *vow.Client, name, connString string) (*DB
 
 // New is like [Open], but runs the application's work on an existing pool. Close the pool after the client.
 //
-// Phase two uses up to eight further connections with the same configuration, so an exhausted pool cannot delay it.
+// Tries and phase two use up to twelve further connections with the same configuration, so that an exhausted pool
+// cannot block them.
 func New(ctx context.Context, client *vow.Client, name string, work *pgxpool.Pool, options vow.DBOptions) (*DB, error) {
 	return open(ctx, client, name, pool{work, false}, options)
 }
@@ -59,8 +60,8 @@ func open(ctx context.Context, client *vow.Client, name string, work pool, optio
 		work.Close()
 		return nil, fmt.Errorf("vowpgx: %w", err)
 	}
-	control := vow.Must(pgxpool.NewWithConfig(ctx, config.Copy())) // the configuration has just been accepted
-	pools := vow.Pools{Work: work, Barriers: pool{barriers, true}, Control: pool{control, true}}
+	another := func() pool { return pool{vow.Must(pgxpool.NewWithConfig(ctx, config.Copy())), true} } // config is valid
+	pools := vow.Pools{Work: work, Tries: another(), Barriers: pool{barriers, true}, Control: another()}
 	resource, err := vow.NewResource(ctx, client, name, vow.Postgres, pools, options)
 	if err != nil {
 		return nil, err
@@ -68,55 +69,99 @@ func open(ctx context.Context, client *vow.Client, name string, work pool, optio
 	return &DB{resource, work.pool}, nil
 }
 
-// Conn returns the connection of the transaction in ctx, for batches and COPY. Do not end its transaction, and do not
-// keep it after the transaction's function returns.
-func (db *DB) Conn(ctx context.Context) (*pgx.Conn, error) {
-	c, err := vow.Enlist(ctx, db.Resource)
+// WithConn calls fn with the connection of the transaction in ctx, for batches and COPY. fn must close its results, and
+// must neither end the transaction nor keep the connection.
+func (db *DB) WithConn(ctx context.Context, fn func(*pgx.Conn) error) error {
+	access, err := vow.Enlist(ctx, db.Resource)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return c.(*conn).native, nil
+	return access.Do(func(c vow.Conn) error { return fn(c.(*conn).native) })
 }
 
 // Exec executes a statement.
-func (db *DB) Exec(ctx context.Context, sql string, args ...any) (pgconn.CommandTag, error) {
-	c, err := db.Conn(ctx)
-	if err != nil {
-		return pgconn.CommandTag{}, err
-	}
-	return c.Exec(ctx, sql, args...)
+func (db *DB) Exec(ctx context.Context, sql string, args ...any) (tag pgconn.CommandTag, err error) {
+	err = db.WithConn(ctx, func(c *pgx.Conn) error {
+		tag, err = c.Exec(ctx, sql, args...)
+		return err
+	})
+	return tag, err
 }
 
 // Query executes a query. Close the rows before the next statement. As in pgx, they also report the error.
 func (db *DB) Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error) {
-	c, err := db.Conn(ctx)
-	if err != nil {
-		return failedRows{err: err}, err
+	r := &rows{}
+	if r.access, r.err = vow.Enlist(ctx, db.Resource); r.err == nil {
+		r.err = r.access.Do(func(c vow.Conn) (err error) {
+			r.Rows, err = c.(*conn).native.Query(ctx, sql, args...)
+			return err
+		})
 	}
-	return c.Query(ctx, sql, args...)
+	return r, r.err
 }
 
 // QueryRow executes a query that returns at most one row. Scan returns any error.
 func (db *DB) QueryRow(ctx context.Context, sql string, args ...any) pgx.Row {
-	c, err := db.Conn(ctx)
-	if err != nil {
-		return failedRows{err: err}
+	var pending pgx.Row
+	err := db.WithConn(ctx, func(c *pgx.Conn) error {
+		pending = c.QueryRow(ctx, sql, args...)
+		return nil
+	})
+	return row(func(targets ...any) error {
+		if err != nil {
+			return err
+		}
+		return db.WithConn(ctx, func(*pgx.Conn) error { return pending.Scan(targets...) })
+	})
+}
+
+type row func(targets ...any) error
+
+func (r row) Scan(targets ...any) error { return r(targets...) }
+
+// rows guards the methods that use the connection. It embeds the interface, because pgx may add methods to it.
+type rows struct {
+	pgx.Rows // nil if the query was not sent
+	access   *vow.Access
+	err      error
+}
+
+func (r *rows) guard(fn func()) {
+	if r.err == nil {
+		r.err = r.access.Do(func(vow.Conn) error {
+			fn()
+			return r.Rows.Err()
+		})
 	}
-	return c.QueryRow(ctx, sql, args...)
 }
 
-// failedRows embeds the interface, because pgx may add methods to it.
-type failedRows struct {
-	pgx.Rows
-	err error
+func (r *rows) Close()     { r.guard(func() { r.Rows.Close() }) }
+func (r *rows) Err() error { return r.err }
+
+func (r *rows) Next() (more bool) {
+	r.guard(func() { more = r.Rows.Next() })
+	return more
 }
 
-func (r failedRows) Close()                                       {}
-func (r failedRows) Err() error                                   { return r.err }
-func (r failedRows) Next() bool                                   { return false }
-func (r failedRows) Scan(...any) error                            { return r.err }
-func (r failedRows) CommandTag() pgconn.CommandTag                { return pgconn.CommandTag{} }
-func (r failedRows) FieldDescriptions() []pgconn.FieldDescription { return nil }
+func (r *rows) Scan(targets ...any) (err error) {
+	r.guard(func() { err = r.Rows.Scan(targets...) })
+	return cmp.Or(err, r.err)
+}
+
+func (r *rows) Values() (values []any, err error) {
+	r.guard(func() { values, err = r.Rows.Values() })
+	return values, cmp.Or(err, r.err)
+}
+
+func (r *rows) CommandTag() (tag pgconn.CommandTag) {
+	r.guard(func() { tag = r.Rows.CommandTag() })
+	return tag
+}
+
+func (r *rows) FieldDescriptions() (fields []pgconn.FieldDescription) {
+	r.guard(func() { fields = r.Rows.FieldDescriptions() })
+	return fields
+}
 
 type pool struct {
 	pool  *pgxpool.Pool

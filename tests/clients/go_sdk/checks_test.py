@@ -9,6 +9,7 @@ from processes import ROOT, suite_scope
 from servers import Cluster, Mysql, Postgres, Sandbox
 
 SDK = ROOT / "participant-sdk/go"
+EXAMPLE = ROOT / "examples/order-payment/orders-go"
 MODULES = sorted(path.parent for path in SDK.rglob("go.mod"))
 
 
@@ -39,10 +40,10 @@ class GoSdk(unittest.TestCase):
         return result.stdout
 
     def test_gofmt(self):
-        self.assertEqual(self.check(SDK, "gofmt", "-l", "."), "")
+        self.assertEqual(self.check(SDK, "gofmt", "-l", ".", str(EXAMPLE)), "")
 
     def test_vet(self):
-        for module in MODULES:
+        for module in [*MODULES, EXAMPLE]:
             self.check(module, "go", "vet", "./...")
 
     def test_with_race_detector(self):

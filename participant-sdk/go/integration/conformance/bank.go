@@ -157,9 +157,9 @@ func (b *bank) perform(ctx context.Context, w work) error {
 		if err != nil {
 			return err
 		}
-		response.Body.Close()
-		if response.StatusCode/100 != 2 {
-			return errors.New("the service responded with " + response.Status)
+		defer response.Body.Close()
+		if err := vow.CheckResponse(response); err != nil {
+			return err
 		}
 	}
 	if w.Fail {

@@ -1,0 +1,91 @@
+package vow
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"sync"
+	"sync/atomic"
+)
+
+// Access is the application's right to use a connection, which ends when the function of its transaction returns. A
+// goroutine or a statement that outlives the function would otherwise write outside the transaction. Only driver
+// adapters use this type.
+type Access struct {
+	resource *Resource
+	conn     Conn
+	gate     sync.RWMutex // shared by the statements; end takes it permanently
+	ended    sync.Once
+	closers  sync.Map    // a set of io.Closer
+	lost     atomic.Bool // a statement has lost the connection
+}
+
+// Do calls fn with the connection, unless the access has ended.
+func (a *Access) Do(fn func(Conn) error) error {
+	if !a.gate.TryRLock() {
+		return errTransactionFinished.with(a.resource.name)
+	}
+	defer a.gate.RUnlock()
+	err := fn(a.conn)
+	if err != nil && a.resource.dialect.isLost(err) {
+		a.lost.Store(true)
+	}
+	return err
+}
+
+// end waits for the running statements, and closes the prepared ones.
+func (a *Access) end() {
+	a.ended.Do(func() {
+		a.gate.Lock()
+		for closer := range a.closers.Range {
+			closer.(io.Closer).Close()
+		}
+	})
+}
+
+// isTransient reports whether this database caused an error of the application, and a retry may succeed.
+func (a *Access) isTransient(err error) bool {
+	ambiguous := as[*net.OpError](err) != nil || errors.Is(err, io.ErrUnexpectedEOF) // any socket or parser has these
+	return a.resource.dialect.isTransient(err) && (!ambiguous || a.lost.Load())
+}
+
+// Enlist returns the access through which a driver adapter runs the application's statements. Its connection is that of
+// the local transaction in ctx, or else of the resource's xa branch, which begins with the first call.
+func Enlist(ctx context.Context, r *Resource) (*Access, error) {
+	if l := localOf(ctx); l != nil && l.Resource == r {
+		return l.access, nil
+	}
+	t := transactionOf(ctx)
+	if t == nil {
+		return nil, noTransaction(ctx, r.name)
+	}
+	t.enlisting.Lock()
+	defer t.enlisting.Unlock()
+	var access *Access
+	if err := t.enter(r.name, func() {
+		for _, b := range t.branches {
+			if b.resource == r && b.active {
+				access = b.access
+			}
+		}
+	}); err != nil {
+		return nil, err
+	}
+	if access != nil {
+		return access, t.leave(r.name, nil, func() {})
+	}
+	b := &branch{branchID: branchID{t.xid, preparation{Branch: branchName(t.path, r.name)}}, resource: r, active: true}
+	err := r.beginBranch(ctx, t, b)
+	b.access = &Access{resource: r, conn: b.conn}
+	return b.access, t.adopt(ctx, b, err)
+}
+
+// use calls fn with the connection of the transaction in ctx.
+func (r *Resource) use(ctx context.Context, fn func(*Access) error) error {
+	access, err := Enlist(ctx, r)
+	if err != nil {
+		return err
+	}
+	return access.Do(func(Conn) error { return fn(access) })
+}
