@@ -44,6 +44,9 @@ target_link_libraries(bench_growth PRIVATE vow_bench_load)
 add_executable(bench_sagas sagas.cc)
 target_link_libraries(bench_sagas PRIVATE vow_bench_load vow_sdk)
 
+add_executable(bench_scale_out scale_out.cc)
+target_link_libraries(bench_scale_out PRIVATE vow_bench_processes vow_sdk)
+
 add_executable(bench_delivery delivery.cc)
 target_link_libraries(bench_delivery PRIVATE vow_delivery)
 

@@ -43,6 +43,7 @@ class ProcessCluster {
   ProcessCluster(const ProcessCluster&) = delete;
   ProcessCluster& operator=(const ProcessCluster&) = delete;
 
+  [[nodiscard]] pid_t pid(std::size_t index) const { return pids_[index]; }
   [[nodiscard]] std::uint16_t client_port(std::size_t index) const { return ports_[index]; }
   [[nodiscard]] std::uint16_t peer_port(std::size_t index) const { return ports_[pids_.size() + index]; }
   [[nodiscard]] std::uint16_t http_port(std::size_t index) const { return ports_[2 * pids_.size() + index]; }

@@ -135,6 +135,8 @@ enum ErrorCode {
   forbidden = 9,
   /** The idempotency key belongs to a saga with other content. */
   conflict = 10,
+  /** Only the home cluster serves named locks and idempotency keys. */
+  wrong_cluster = 11,
 }
 
 /** Error response. The request had no effect unless the code is `unknown`. */
@@ -254,7 +256,7 @@ struct CommitRequest {
   8: optional string traceparent,
   /**
    * Votes of the caller's own branches, which are recorded first, as if by separate requests. If one of them is not
-   * accepted, the transaction rolls back. Each vote needs the rights of a participant.
+   * accepted, its response is the response to this request. Each vote needs the rights of a participant.
    */
   9: optional list<Vote> votes (count = "1000"),
 }
@@ -491,6 +493,10 @@ struct OpenSessionResponse {
   8: i32 epoch = 0,
   /** Incarnations that restores have replaced. A client must never use a node of one of them again. */
   9: list<i32> superseded_incarnations = [],
+  /** Cluster that serves named locks and idempotency keys; by default this one. It never changes. */
+  10: i64 home_cluster_id = 0,
+  /** True if clients of several clusters should place new work elsewhere. The cluster still accepts it. */
+  11: bool drained = false,
 }
 
 /** Request to close a session. */
@@ -519,6 +525,8 @@ struct PollRequest {
   2: i32 max_commands = 1000 (min = "1", max = "10000"),
   /** Maximum time to wait for the first command. */
   3: i32 wait_ms = 20000 (max = "3600000"),
+  /** Value of `drained` that the client knows. If set, the poll also responds when the cluster's value differs. */
+  4: optional bool drained,
 }
 
 /**
@@ -587,6 +595,8 @@ struct PollResponse {
   3: list<Command> commands = [],
   /** Epoch for new xids. */
   4: i32 epoch = 0,
+  /** As in OpenSessionResponse. */
+  5: bool drained = false,
 }
 
 /** Result of one command. The xid, preparation and action are copied from the command. */
@@ -1271,6 +1281,12 @@ struct DeclaredMembers {
   4: bool is_changing = false,
 }
 
+/** Web console of another cluster, from the setting http.consoles. */
+struct ConsoleLink {
+  1: i64 cluster_id,
+  2: string url,
+}
+
 /** One node's view of the cluster. */
 struct ClusterInfo {
   /** ID of the responding node. */
@@ -1288,19 +1304,24 @@ struct ClusterInfo {
   8: list<MemberInfo> members,
   9: i64 cluster_id = 0,
   10: optional DeclaredMembers declared,
+  /** Cluster that serves named locks and idempotency keys; by default this one. */
+  11: i64 home_cluster_id = 0,
+  /** True if clients of several clusters place new work elsewhere. */
+  12: bool drained = false,
+  13: list<ConsoleLink> consoles = [],
 }
 
-/** Record format support of one member. */
+/** Cluster version that one member supports. */
 struct MemberVersion {
   1: string node,
-  /** Newest record version that the member supports; 0 if it has not responded to the leader yet. */
-  2: i64 records,
+  /** Highest cluster version that the member supports; 0 if it has not responded to the leader yet. */
+  2: i64 supported_version,
 }
 
-/** Record format versions in the cluster. */
+/** The cluster version, which determines the replicated records that the leader may write. */
 struct VersionInfo {
-  /** Record version in use, which all members support. */
-  1: i64 records,
+  /** Version in use. Only finalize_cluster raises it. */
+  1: i64 cluster_version,
   2: list<MemberVersion> members,
 }
 
@@ -1335,8 +1356,8 @@ struct ForceRequest {
   5: string reason (min = "1", max = "1024"),
 }
 
-/** Request to bootstrap a cluster. */
-struct InitClusterRequest {
+/** Admin action without parameters. */
+struct AdminRequest {
   /** Name of the operator, for the audit log. With authentication, the principal replaces it. */
   1: string operator_name (min = "1", max = "128"),
   /** Justification, for the audit log. */
@@ -2011,7 +2032,7 @@ service Coordinator {
   /** Returns this node's view of the cluster. */
   ClusterInfo show_cluster(1: Empty request) throws (1: Error error)
     (http = "GET /v1/cluster", role = "participant, initiator, viewer"),
-  /** Returns the record version that each member supports. Only the leader can respond. */
+  /** Returns the cluster version, and the highest that each member supports. Only the leader can respond. */
   VersionInfo show_versions(1: Empty request) throws (1: Error error)
     (http = "GET /v1/cluster/versions", role = "viewer", prefer_leader = "true"),
   /** Retries the failing branches of a transaction immediately. */
@@ -2030,7 +2051,7 @@ service Coordinator {
    * Lets the empty nodes bootstrap a cluster (cluster.bootstrap = manual). Fails with not_ready unless all initial
    * members are empty and respond. Has no effect on a member. An empty node serves only HTTP.
    */
-  Empty init_cluster(1: InitClusterRequest request) throws (1: Error error)
+  Empty init_cluster(1: AdminRequest request) throws (1: Error error)
     (http = "POST /v1/cluster/init", role = "admin", idempotent = "true"),
   /** Replaces the declared members. The leader then admits, promotes, replaces and removes nodes to match them. */
   Empty set_members(1: SetMembersRequest request) throws (1: Error error)
@@ -2041,6 +2062,18 @@ service Coordinator {
   /** Transfers leadership to another voter. */
   Empty transfer_leadership(1: ChangeMemberRequest request) throws (1: Error error)
     (http = "POST /v1/cluster/transfer", role = "admin", leader_only = "true"),
+  /** Makes clients of several clusters place new work elsewhere. Running work continues. */
+  Empty drain_cluster(1: AdminRequest request) throws (1: Error error)
+    (http = "POST /v1/cluster/drain", role = "admin", idempotent = "true", leader_only = "true"),
+  /** Lets clients of several clusters place new work on this one. */
+  Empty activate_cluster(1: AdminRequest request) throws (1: Error error)
+    (http = "POST /v1/cluster/activate", role = "admin", idempotent = "true", leader_only = "true"),
+  /**
+   * Raises the cluster version to the leader's, after which older binaries cannot run on the cluster's data. Fails
+   * unless every member supports that version. Has no effect if the cluster already has it.
+   */
+  Empty finalize_cluster(1: AdminRequest request) throws (1: Error error)
+    (http = "POST /v1/cluster/finalize", role = "admin", idempotent = "true", leader_only = "true"),
 
   // Backup and recovery
 

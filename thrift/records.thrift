@@ -12,9 +12,9 @@
 // - Never reuse or renumber a field id or an enum value, and never change the type of a field.
 // - A new field is not required, and its absence means the previous behavior. New readers then accept old
 //   records, and old readers accept new records that do not use the field.
-// - A new command, field or enum value in a command or snapshot needs a new record version
-//   (raft::Options::version). Note the version in its comment. The leader must not use it before all members have
-//   announced that version (raft::Configuration::version).
+// - A new command, field or enum value in a command or snapshot needs a new cluster version
+//   (docs/formats/commands.md). Note the version in its comment. The leader must not use it before an operator has
+//   finalized that version (raft::Configuration::version).
 //
 // records.py turns each struct into a function that takes the fields in the order of their ids;
 // coordinator/state/machine/record_fields.h passes the members of the C++ types to those functions.
@@ -69,6 +69,8 @@ enum CommandKind {
   conclude = 34,
   release_rows = 35,
   force_registered = 36,
+  /** Followed by a Placement. */
+  set_placement = 37,
 }
 
 /** The first byte of a snapshot chunk. Structs of the given type follow until the chunk ends. */
@@ -125,6 +127,13 @@ struct UpdateMember {
 struct DeclareMembers {
   1: list<string> voters,
   2: list<string> standbys,
+}
+
+/** The role of this cluster among several. As a command, it is ignored if it changes the home after the first epoch. */
+struct Placement {
+  /** 0 if this cluster is its own home. */
+  1: i32 home_cluster_id,
+  2: bool drained,
 }
 
 /** Records that a node has left the committed configuration, and drops its addresses. */
@@ -636,6 +645,7 @@ struct SnapshotHeader {
   13: DeclareMembers declared_members,
   /** The ids of the most recently removed members, oldest first. */
   14: list<i64> removed_members,
+  15: Placement placement,
 }
 
 struct DecidedBranch {

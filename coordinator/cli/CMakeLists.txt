@@ -24,6 +24,7 @@ vow_library(cli
     errors/catalog.cc errors/catalog_branches.cc errors/catalog_clients.cc errors/catalog_coordinator.cc errors/catalog_databases.cc
     errors/error.cc
     format/cluster.cc format/json.cc format/saga.cc format/table.cc format/tx.cc client/addresses.cc
+    client/listing.cc client/routing.cc commands/cluster_placement.cc inspect/outcome_router.cc
   DEPENDS calls certificates config server service_types history rpc_client txn
   LINKS CLI11::CLI11 CURL::libcurl Poco::JSON Poco::Net Poco::Foundation Threads::Threads
     vow_sdk_postgres vow_sdk_mysql vow_sdk_sqlite)
@@ -35,6 +36,7 @@ target_compile_definitions(vow_cli PRIVATE VOW_VERSION="${PROJECT_VERSION}")
 
 add_executable(vow main.cc)
 target_link_libraries(vow PRIVATE vow_cli vow_server)
+target_link_options(vow PRIVATE LINKER:-z,relro,-z,now) # makes the relocations read-only
 if(VOW_INSTALL)
   install(TARGETS vow RUNTIME COMPONENT coordinator)
   add_dependencies(installed vow)

@@ -70,10 +70,13 @@ const CLI::Option* add_global_flags(CLI::App& app, Context& context) {
   app.set_help_flag("-h,--help", "Show help");
   app.set_version_flag("--version", "", "Show the version");
   app.add_option("--endpoints", context.endpoints,
-                 "Comma-separated node addresses: HOST, HOST:PORT, http://HOST:PORT or vow://HOST:PORT "
-                 "(default: VOW_ENDPOINTS or 127.0.0.1)")
+                 "Comma-separated node addresses: HOST, HOST:PORT, http://HOST:PORT or vow://HOST:PORT; "
+                 "several clusters as 'a=LIST;b=LIST' (default: VOW_ENDPOINTS or 127.0.0.1)")
       ->option_text("LIST")
       ->check([](const std::string& list) { return list.empty() ? "must not be empty" : ""; });
+  app.add_option("--cluster", context.cluster, "Use only this one of several clusters in the endpoints")
+      ->option_text("NAME")
+      ->check([](const std::string& name) { return name.empty() ? "must not be empty" : ""; });
   app.add_option("--ca-file", context.tls_files.ca_file,
                  "Authorities that issued the nodes' certificates (default: VOW_CA_FILE)")
       ->option_text("FILE");

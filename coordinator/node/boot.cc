@@ -3,6 +3,7 @@
 #include "coordinator/common/base/bug_injection.h"
 #include "coordinator/node/batch.h"
 #include "coordinator/node/disk.h"
+#include "coordinator/node/version_check.h"
 
 namespace vow::node {
 namespace {
@@ -113,6 +114,9 @@ storage::Result<Replayed> replay_committed(storage::LogStore& log, storage::Snap
       ++replayed->skipped;
       continue;
     }
+    // The state may contain records of this version from here on, so a restore must keep the version.
+    if (entry.kind == storage::EntryKind::configuration)
+      replayed->configuration.version = version_of_configuration(entry.payload.view());
     if (entry.kind == storage::EntryKind::command) {
       for (const std::string_view command : unpack(entry.payload.view()))
         machine.apply(entry.position(), command);

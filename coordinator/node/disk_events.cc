@@ -5,6 +5,7 @@
 #include "coordinator/common/base/bug_injection.h"
 #include "coordinator/common/base/check.h"
 #include "coordinator/node/node.h"
+#include "coordinator/node/version_check.h"
 
 namespace vow::node {
 namespace {
@@ -162,6 +163,10 @@ void Node::handle(const SnapshotStored& event) {
   }
   SnapshotAck ack{options_.raft.self, chunk.from, chunk.term, chunk.id, event.result->offset, false};
   if (const auto& installed = event.result->installed) {
+    // A transfer that a newer binary began has bypassed the check of its first chunk.
+    const auto supported = check_version(
+        "the leader's snapshot", version_of_configuration(installed->configuration), options_.raft.version);
+    if (!supported) return stop(supported.error());
     const auto configuration = raft::decode_configuration(installed->configuration);
     if (!configuration) {
       return stop({storage::Fault::corrupt,
@@ -179,6 +184,11 @@ void Node::receive(const SnapshotChunk& chunk) {
   const raft::Leadership current = raft_.leadership();
   if (chunk.term != current.term || chunk.from != current.leader || chunk.id.position.term > current.term)
     return;
+  if (chunk.offset == 0) {
+    const auto supported = check_version("the leader's snapshot", version_of_snapshot(chunk.bytes.view()),
+                                         options_.raft.version);
+    if (!supported) return stop(supported.error());
+  }
   if (pending_chunks_ >= max_pending_chunks) return;
   ++pending_chunks_;
   deps_.disk.submit(ReceiveSnapshot{chunk});

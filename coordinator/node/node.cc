@@ -6,6 +6,7 @@
 #include "coordinator/common/base/check.h"
 #include "coordinator/common/base/limits.h"
 #include "coordinator/node/batch.h"
+#include "coordinator/node/version_check.h"
 
 namespace vow::node {
 
@@ -155,6 +156,10 @@ void Node::receive(const PeerMessage& message) {
 
 void Node::receive(const raft::Message& message) {
   if (const auto error = raft_.step(message)) return deps_.transport.on_rejected(message.from, *error);
+  // Stopping discards Raft's output, so the node neither persists nor acknowledges an entry of a newer version.
+  const auto supported =
+      check_version("the leader's log", raft_.configuration().version, options_.raft.version);
+  if (!supported) return stop(supported.error());
   const auto* append = std::get_if<raft::Append>(&message.body);
   if (append != nullptr && message.term == raft_.term()) leader_commit_ = append->commit;
 }

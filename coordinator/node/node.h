@@ -94,6 +94,7 @@ class Node {
   void read(ReadCallback done);
   // Completes when the first entry of the change has committed.
   void change_membership(const raft::Membership& target, CommandCallback done);
+  void raise_version(CommandCallback done);
   [[nodiscard]] Result<void, raft::RejectReason> transfer_leadership(NodeId to);
 
   // Reads a chunk of a snapshot file for a backup. Without an id, first takes a snapshot of the applied state. The node
@@ -163,6 +164,7 @@ class Node {
   };
 
   void propose_waiting();
+  void await_configuration(Result<storage::LogPosition, raft::RejectReason> position, CommandCallback done);
   void process_output(raft::Output output);
   void persist(raft::Persist persist);
   void apply_committed();

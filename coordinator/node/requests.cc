@@ -65,7 +65,16 @@ void Node::read(ReadCallback done) {
 
 void Node::change_membership(const raft::Membership& target, CommandCallback done) {
   if (stopped_) return done(make_rejection(raft::RejectReason::not_leader));
-  const auto position = raft_.change_membership(target);
+  await_configuration(raft_.change_membership(target), std::move(done));
+}
+
+void Node::raise_version(CommandCallback done) {
+  if (stopped_) return done(make_rejection(raft::RejectReason::not_leader));
+  await_configuration(raft_.raise_version(), std::move(done));
+}
+
+void Node::await_configuration(Result<storage::LogPosition, raft::RejectReason> position,
+                               CommandCallback done) {
   if (!position) return done(make_rejection(position.error()));
   ++proposed_commands_;
   std::vector<CommandCallback> waiting;

@@ -27,7 +27,7 @@ struct Configuration {
   std::set<NodeId> voters = {};
   std::set<NodeId> voters_outgoing = {};  // in a joint configuration, the voters before the change
   std::set<NodeId> learners = {};
-  // The highest record version that all members support. Higher versions must not be written yet.
+  // The cluster version, which all voters support. Records of a higher version must not be written yet.
   std::uint32_t version = 1;
 
   [[nodiscard]] bool joint() const { return !voters_outgoing.empty(); }

@@ -167,7 +167,6 @@ void Raft::handle(const Message& m, const HeartbeatReply& reply) {
   if (progress.on_heartbeat_reply() && progress.match() < log_.last().index)
     replicate_to(m.from, progress, true);
   confirm_reads();
-  maybe_raise_version();
 }
 
 void Raft::maybe_commit() {

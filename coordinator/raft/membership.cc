@@ -46,7 +46,7 @@ const Configuration& Raft::configuration_at(Index index) const {
   return *found;
 }
 
-std::optional<RejectReason> Raft::validate_membership(const Membership& target) const {
+std::optional<RejectReason> Raft::check_can_reconfigure() const {
   const Leader* leader = leader_state();
   if (leader == nullptr) return RejectReason::not_leader;
   if (leader->transfer) return RejectReason::transferring;
@@ -54,8 +54,15 @@ std::optional<RejectReason> Raft::validate_membership(const Membership& target) 
   // configurations with disjoint quorums.
   if (commit_ < leader->term_start && !VOW_INJECTED_BUG(change_before_own_entry))
     return RejectReason::not_ready;
+  if (configurations_.back().first > commit_ || configuration().joint())
+    return RejectReason::change_in_progress;
+  return std::nullopt;
+}
+
+std::optional<RejectReason> Raft::validate_membership(const Membership& target) const {
+  if (const auto reason = check_can_reconfigure()) return reason;
+  const Leader* leader = leader_state();
   const Configuration& current = configuration();
-  if (configurations_.back().first > commit_ || current.joint()) return RejectReason::change_in_progress;
   const bool overlap = std::any_of(target.voters.begin(), target.voters.end(),
                                    [&](NodeId node) { return target.learners.contains(node); });
   if (target.voters.empty() || overlap || target.voters.contains(NodeId()) ||
@@ -101,23 +108,27 @@ void Raft::continue_membership_change() {
     propose_configuration(next);
   } else if (!configuration().is_voter(options_.self)) {
     step_down_to_best_voter();
-  } else {
-    maybe_raise_version();
   }
 }
 
-// Enables a new record version once every member supports it. The version is part of the configuration, so
-// that validate_membership() can require future voters to support it.
-void Raft::maybe_raise_version() {
-  Leader& leader = *leader_state();
-  if (commit_ < leader.term_start || configurations_.back().first > commit_ || configuration().joint())
-    return;
-  std::uint32_t supported = options_.version;
-  for (const auto& [node, progress] : leader.followers) supported = std::min(supported, progress.version);
-  if (supported <= configuration().version) return;
+// The version is part of the configuration, so that validate_membership() can require future voters to support it. A
+// member that does not respond may have been rolled back since it announced its version. A member that is rolled back
+// before the leader notices stops when it receives the entry.
+Result<LogPosition, RejectReason> Raft::raise_version() {
+  if (const auto reason = check_can_reconfigure()) return Failure{*reason};
+  std::uint32_t highest = options_.version;
+  bool all_agree = true;
+  for (const auto& [node, progress] : leader_state()->followers) {
+    highest = std::max(highest, progress.version);
+    all_agree = all_agree && progress.is_active() && progress.version == options_.version;
+  }
+  // A repeated request has the same result while a member is down.
+  if (highest <= configuration().version) return Failure{RejectReason::unchanged};
+  if (!all_agree) return Failure{RejectReason::version_too_old};
   Configuration next = configuration();
-  next.version = supported;
+  next.version = options_.version;
   propose_configuration(next);
+  return log_.last();
 }
 
 Result<void, RejectReason> Raft::transfer_leadership(NodeId to) {

@@ -52,7 +52,7 @@ struct Heartbeat {
 };
 struct HeartbeatReply {
   std::uint64_t round = 0;
-  std::uint32_t version = 0;  // the highest record version that the sender supports
+  std::uint32_t version = 0;  // the highest cluster version that the sender supports
 };
 
 // An instruction to start an election immediately, for leadership transfer (dissertation, 3.10).

@@ -69,7 +69,7 @@ class Progress {
 
   // The latest read round that the follower acknowledged.
   std::uint64_t round = 0;
-  // The highest record version that the follower supports, or 0 if unknown.
+  // The highest cluster version that the follower supports, or 0 if unknown.
   std::uint32_t version = 0;
   // Set if the follower lacks entries that it acknowledged, as when its disk was restored from an old copy.
   bool lost_data = false;

@@ -41,7 +41,7 @@ enum class RejectReason : std::uint8_t {
   not_ready,           // the leader has not committed an entry of its term; retry soon
   change_in_progress,  // the previous membership change has not finished
   learner_behind,      // a new voter must first be a learner that has caught up
-  version_too_old,     // a new voter must support the cluster's record version
+  version_too_old,     // a new voter or a member does not support the required cluster version
   invalid,             // no voters, a node that is both voter and learner, or too many members
   unchanged,           // the request would change nothing
   unknown_node,        // the node is not a voter of this cluster
@@ -55,7 +55,7 @@ struct FollowerStatus {
   Index next;
   bool active = false;
   bool lost_data = false;
-  std::uint32_t version = 0;  // the highest supported record version, or 0 if unknown
+  std::uint32_t version = 0;  // the highest supported cluster version, or 0 if unknown
 };
 struct Status {
   Leadership leadership;
@@ -90,6 +90,8 @@ class Raft {
   // Proposes a membership change. The change has started once the returned entry commits, and is complete
   // once the configuration is no longer joint.
   [[nodiscard]] Result<LogPosition, RejectReason> change_membership(const Membership& target);
+  // Proposes this node's version as the cluster version, if all members respond and support the same version.
+  [[nodiscard]] Result<LogPosition, RejectReason> raise_version();
   [[nodiscard]] Result<void, RejectReason> transfer_leadership(NodeId to);
 
   // Reports that all writes up to `seq` are durable.
@@ -117,6 +119,7 @@ class Raft {
   [[nodiscard]] Leadership leadership() const;
   [[nodiscard]] Term term() const { return hard_state_.term; }
   [[nodiscard]] Index commit() const { return commit_; }
+  [[nodiscard]] std::uint32_t supported_version() const { return options_.version; }
   [[nodiscard]] const Configuration& configuration() const { return configurations_.back().second; }
   // Returns the configuration as of `index`, for a snapshot. The entry at `index` must have been delivered.
   [[nodiscard]] const Configuration& configuration_at(Index index) const;
@@ -178,7 +181,7 @@ class Raft {
   void truncate_configurations_from(Index index);
   void propose_configuration(const Configuration& configuration);
   void continue_membership_change();
-  void maybe_raise_version();
+  [[nodiscard]] std::optional<RejectReason> check_can_reconfigure() const;
   [[nodiscard]] std::optional<RejectReason> validate_membership(const Membership& target) const;
   void maybe_send_timeout_now(NodeId to);
   void step_down_to_best_voter();

@@ -7,7 +7,9 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 
+#include "coordinator/node/version_check.h"
 #include "coordinator/server/node_store.h"
+#include "coordinator/server/supported_version.h"
 #include "storage/disk/posix_file.h"
 #include "storage/snapshot/snapshot_scan.h"
 
@@ -49,6 +51,9 @@ storage::Result<void> Backup::read_file(const std::string& path, bool header_onl
   storage::PosixFile file(descriptor, path);
   auto scan = storage::SnapshotScan::begin(file, path);
   if (!scan) return Failure{scan.error()};
+  const std::uint32_t version = node::version_of_configuration(scan->configuration());
+  if (auto supported = node::check_version("the backup", version, supported_version()); !supported)
+    return supported;
   const auto undecodable = storage::failure(
       storage::Fault::wrong_version,
       "its checksums are valid, but this version of Vow cannot decode it; use the version that wrote it");

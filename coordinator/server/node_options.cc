@@ -5,7 +5,9 @@
 
 #include "coordinator/common/base/check.h"
 #include "coordinator/common/base/strings.h"
+#include "coordinator/server/console_links.h"
 #include "coordinator/server/fd_limits.h"
+#include "coordinator/server/supported_version.h"
 
 namespace vow::server {
 namespace {
@@ -14,6 +16,18 @@ services::Policy parse_policy(const std::string& name) {
   const auto policy = services::parse_policy(name);
   VOW_CHECK(policy.has_value(), "unknown policy {} in a validated configuration", name);
   return *policy;
+}
+
+std::vector<wire::ConsoleLink> console_links(const std::string& setting) {
+  const auto urls = parse_console_links(setting);
+  VOW_CHECK(urls.ok(), "invalid http.consoles in a validated configuration");
+  std::vector<wire::ConsoleLink> links;
+  for (const auto& [cluster_id, url] : *urls) {
+    wire::ConsoleLink& link = links.emplace_back();
+    link.cluster_id = cluster_id;
+    link.url = url;
+  }
+  return links;
 }
 
 }  // namespace
@@ -26,6 +40,8 @@ services::CoordinatorOptions coordinator_options(const ServeConfig& config,
                                                  const MemberAddresses& own_addresses) {
   services::CoordinatorOptions options;
   options.own_addresses = own_addresses;
+  options.home_cluster_id = static_cast<std::uint32_t>(config.cluster.home);
+  options.consoles = console_links(config.http.consoles);
   const MemoryShares& shares = config.memory.shares;
   options.max_pending_bytes = shares.calls;
   // The recent lists always fill their share, and the history on disk serves older entries.
@@ -85,6 +101,7 @@ HttpStepSender::Options step_sender_options(const ServeConfig& config) {
 node::Options node_options(const ServeConfig& config, NodeId self) {
   node::Options options;
   options.raft.self = self;
+  options.raft.version = supported_version();
   options.raft.election_ticks = static_cast<std::uint32_t>(config.raft.election_ticks);
   options.raft.heartbeat_ticks = static_cast<std::uint32_t>(config.raft.heartbeat_ticks);
   options.raft.write_timeout_ticks = static_cast<std::uint32_t>(config.raft.write_timeout_ticks);

@@ -288,6 +288,12 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::run(const std::atomic<bool>& st
   loop->on_iteration_end([this, elections = ElectionLog(self, log)]() mutable {
     elections.observe(coordinator->node().raft(), coordinator->machine().members());
   });
+  loop->on_iteration_end([this, logged = node->raft().configuration().version]() mutable {
+    const std::uint32_t version = coordinator->node().raft().configuration().version;
+    if (version > std::exchange(logged, version))
+      log(LogLevel::info,
+          fmt::format("the cluster version rises to {}; older releases can no longer run", version));
+  });
   coordinator->status().on_disk_changed([log = log](const services::Check& check) {
     log(check.ok ? LogLevel::info : LogLevel::warning, check.detail);
   });

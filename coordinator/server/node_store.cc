@@ -1,10 +1,15 @@
 #include "coordinator/server/node_store.h"
 
+#include <algorithm>
 #include <filesystem>
 
 #include <fmt/format.h>
 
 #include "coordinator/node/boot.h"
+#include "coordinator/node/version_check.h"
+#include "coordinator/server/supported_version.h"
+#include "storage/snapshot/snapshot_names.h"
+#include "storage/snapshot/snapshot_scan.h"
 
 namespace vow::server {
 namespace {
@@ -34,6 +39,42 @@ storage::Result<void> remove_all_files(storage::Disk& disk) {
     if (auto removed = disk.remove(name); !removed) return removed;
   }
   return disk.sync_directory();
+}
+
+// The next two functions return the highest cluster version in a store without opening it, because opening repairs and
+// removes files. They skip unreadable data, which opening reports with a better diagnosis.
+std::uint32_t version_in_snapshots(storage::Disk& disk) {
+  std::uint32_t version = 0;
+  const auto names = disk.list();
+  if (!names) return version;
+  for (const std::string& name : *names) {
+    if (!storage::snapshot_names::parse_installed(name)) continue;
+    const auto file = disk.open(name, storage::Disk::OpenMode::existing);
+    if (!file) continue;
+    if (const auto scan = storage::SnapshotScan::begin(**file, name))
+      version = std::max(version, node::version_of_configuration(scan->configuration()));
+  }
+  return version;
+}
+
+// Includes entries that are not known to be committed, because the leader may have committed them.
+std::uint32_t version_in_log(const storage::LogLocation& location) {
+  std::uint32_t version = 0;
+  if (const auto exists = storage::log_files_exist(location.disk); !exists || !*exists) return version;
+  const auto connection = storage::connect_to_log(location);
+  if (!connection) return version;
+  const auto state = storage::load_state(**connection);
+  auto runs = storage::RunTable::open(**connection);
+  if (!state || !runs) return version;
+  runs->seek(state->base.index.next());
+  while (true) {
+    const auto run = runs->next();
+    if (!run || !*run) return version;
+    for (const storage::Entry& entry : storage::decode_entries(**run)) {
+      if (entry.kind == storage::EntryKind::configuration)
+        version = std::max(version, node::version_of_configuration(entry.payload.view()));
+    }
+  }
 }
 
 }  // namespace
@@ -106,6 +147,10 @@ storage::Result<std::unique_ptr<storage::Disk>> NodeStore::open_history() const 
 
 storage::Result<void> NodeStore::open_log() {
   VOW_CHECK(has_cluster(), "node {} has no cluster yet", identity_.node.value());
+  const std::uint32_t version =
+      std::max(version_in_snapshots(*snapshot_disk_), version_in_log(log_location()));
+  if (auto supported = node::check_version("the data directory", version, supported_version()); !supported)
+    return supported;
   auto snapshots = storage::FileSnapshotStore::open_on(*snapshot_disk_);
   if (!snapshots) return Failure{snapshots.error()};
   auto log = storage::SqliteLogStore::open(log_location(), {ClusterId(identity_.cluster_id), identity_.node});

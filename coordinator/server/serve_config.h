@@ -57,6 +57,7 @@ struct ServeConfig {
     Endpoint advertise;
     std::uint64_t max_connections = 0;
     std::string allowed_hosts;  // comma-separated
+    std::string consoles;       // comma-separated ID=URL
   } http;
   struct Seata {
     Endpoint listen;  // unset disables the listener
@@ -80,6 +81,7 @@ struct ServeConfig {
     std::vector<Endpoint> standbys;
     std::string bootstrap;  // auto or manual
     std::uint64_t replace_after_ms = 0;
+    std::uint64_t home = 0;
   } cluster;
   struct Raft {
     std::uint64_t tick_ms = 0;

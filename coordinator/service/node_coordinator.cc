@@ -10,6 +10,7 @@ namespace vow::services {
 NodeCoordinator::NodeCoordinator(const CoordinatorOptions& options, Replica& replica, Random random)
     : options_(options), random_(random), local_(replica, options.max_history, options.max_recent_bytes) {
   local_.state_quota_bytes = options.leader.transactions.open.max_state_bytes;
+  local_.consoles = options.consoles;
   local_.call_budget = std::make_shared<CallBudget>(options.max_pending_bytes);
   replica.on_applied([this](const Replica::Change& change) {
     local_.expiry_clock.observe(local_.now.monotonic_ms, local_.machine().decisions().time_ms());
@@ -77,17 +78,29 @@ void NodeCoordinator::update_leadership() {
 
   VOW_CHECK(now.term.value() <= txn::Xid::max_term, "term {} does not fit an xid", now.term.value());
   ++local_.terms_led;
+  if (options_.home_cluster_id != 0 && options_.home_cluster_id != machine().home_cluster_id())
+    warn_(fmt::format(
+        "ignoring cluster.home = {}: this cluster was bootstrapped with the home {}, which cannot change",
+        options_.home_cluster_id, machine().home_cluster_id()));
   leader_ = std::make_unique<Leader>(options_.leader, now.term, local_, Random(random_.next()));
   const NodeId self = local_.node->self();
   if (options_.own_addresses != MemberAddresses()) on_peer_addresses(self, options_.own_addresses);
 }
 
-// The epoch is an entry of the term, so all entries of earlier terms are applied before it.
+// The epoch is an entry of the term, so all entries of earlier terms are applied before it. The first epoch of a cluster
+// fixes its home, so another home is replicated before it.
 bool NodeCoordinator::prepare_epoch(Term term) {
   if (machine().decisions().epochs().latest_term() == term) return true;
+  const std::uint32_t home = options_.home_cluster_id;
+  // Before an entry of this term is applied, the state may be that of a new cluster although the log has activated it.
+  if (home != 0 && machine().applied().term != term && !VOW_INJECTED_BUG(placement_before_own_entry))
+    return false;
   if (std::exchange(epoch_term_, term) == term) return false;
   const auto epoch = static_cast<std::uint32_t>(random_.below(txn::Xid::max_epoch + 1));
-  local_.node->submit(Payload(machine::encode(txn::BeginEpoch{.term = term, .epoch = epoch})),
+  machine::Command command = txn::BeginEpoch{.term = term, .epoch = epoch};
+  if (home != 0 && home != machine().home_cluster_id() && machine().decisions().epochs().terms().empty())
+    command = machine::Placement{.home_cluster_id = home, .drained = true};
+  local_.node->submit(Payload(machine::encode(command)),
                       [this](const node::CommandResult&) { epoch_term_ = Term(); });
   return false;
 }

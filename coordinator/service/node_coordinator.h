@@ -23,6 +23,8 @@ namespace vow::services {
 struct CoordinatorOptions {
   LeaderOptions leader;
   MemberAddresses own_addresses;
+  std::uint32_t home_cluster_id = 0;  // for a new cluster; 0 makes it its own home
+  std::vector<wire::ConsoleLink> consoles{};
   std::size_t max_history = 100'000;
   std::size_t max_recent_bytes = 128u << 20;  // of the finished transactions and sagas in memory
   std::size_t max_pending_bytes = CallBudget::default_bytes;

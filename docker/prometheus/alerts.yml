@@ -1,11 +1,15 @@
 # Alerting rules for Vow. docs/operations.md has a runbook section for each alert.
 #
 # critical: transactions cannot commit or cannot finish. warning: the cluster is slow, or at risk unless an operator acts.
+# The scrape configuration sets the label `cluster`. Every rule keeps it, so one cluster never hides another's problem.
 groups:
   - name: vow
     rules:
       - alert: VowNoLeader
-        expr: (sum(vow_is_leader) or vector(0)) == 0
+        # `up` covers a cluster whose nodes are all down, and absent() the case that no node is scraped.
+        expr: >-
+          sum by (cluster) (vow_is_leader or 0 * up{job="vow"}) == 0
+          or (absent(vow_is_leader) unless on () up{job="vow"})
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -14,7 +18,9 @@ groups:
           runbook: docs/operations.md#vownoleader
 
       - alert: VowDecisionsStalled
-        expr: sum(vow_transactions{state="deciding"}) > 0 and sum(rate(vow_transactions_total{outcome="committed"}[1m])) == 0
+        expr: >-
+          sum by (cluster) (vow_transactions{state="deciding"}) > 0
+          and sum by (cluster) (rate(vow_transactions_total{outcome="committed"}[1m])) == 0
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -48,7 +54,7 @@ groups:
           runbook: docs/operations.md#vownodeunresponsive
 
       - alert: VowNodeLagging
-        expr: scalar(max(vow_committed_index offset 30s)) - vow_applied_index > 10000
+        expr: max by (cluster) (vow_committed_index offset 30s) - on (cluster) group_right () vow_applied_index > 10000
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -56,7 +62,7 @@ groups:
           runbook: docs/operations.md#vownodelagging
 
       - alert: VowMembershipPending
-        expr: max(vow_membership_pending) > 0
+        expr: max by (cluster) (vow_membership_pending) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -64,7 +70,7 @@ groups:
           runbook: docs/operations.md#vowmembershippending
 
       - alert: VowFrequentLeaderChanges
-        expr: sum(increase(vow_terms_led_total[15m])) > 3.5
+        expr: sum by (cluster) (increase(vow_terms_led_total[15m])) > 3.5
         labels: {severity: warning}
         annotations:
           summary: The leader changed {{ $value | printf "%.0f" }} times in 15 minutes
@@ -72,7 +78,9 @@ groups:
           runbook: docs/operations.md#vowfrequentleaderchanges
 
       - alert: VowResourceUnserved
-        expr: max by (resource) (vow_resource_backlog) > 0 and max by (resource) (vow_resource_instances) == 0
+        expr: >-
+          max by (cluster, resource) (vow_resource_backlog) > 0
+          and max by (cluster, resource) (vow_resource_instances) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -81,7 +89,7 @@ groups:
           runbook: docs/operations.md#vowresourceunserved
 
       - alert: VowBranchesStuck
-        expr: max by (resource) (vow_resource_oldest_seconds) > 60
+        expr: max by (cluster, resource) (vow_resource_oldest_seconds) > 60
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -89,7 +97,7 @@ groups:
           runbook: docs/operations.md#vowbranchesstuck
 
       - alert: VowResourceFailing
-        expr: max by (resource) (vow_resource_failing) > 0
+        expr: max by (cluster, resource) (vow_resource_failing) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -99,8 +107,8 @@ groups:
       # max_over_time bridges the time that a new leader needs to receive the scans.
       - alert: VowPreparedBranchesStuck
         expr: >-
-          max by (resource) (max_over_time(vow_recovery_stuck_branches[1m])) > 0
-          unless on (resource) max_over_time(vow_recovery_operator_branches[1m])
+          max by (cluster, resource) (max_over_time(vow_recovery_stuck_branches[1m])) > 0
+          unless on (cluster, resource) max_over_time(vow_recovery_operator_branches[1m])
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -109,7 +117,7 @@ groups:
           runbook: docs/operations.md#vowpreparedbranchesstuck
 
       - alert: VowBranchNeedsOperator
-        expr: max by (resource, reason) (max_over_time(vow_recovery_operator_branches[1m])) > 0
+        expr: max by (cluster, resource, reason) (max_over_time(vow_recovery_operator_branches[1m])) > 0
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -119,7 +127,8 @@ groups:
 
       - alert: VowRegisteredBranchNeedsOperator
         expr: >-
-          max by (kind) (max_over_time(vow_registered_problems{kind=~"branch_blocked|branch_failed_after_commit"}[1m])) > 0
+          max by (cluster, kind)
+          (max_over_time(vow_registered_problems{kind=~"branch_blocked|branch_failed_after_commit"}[1m])) > 0
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -127,14 +136,14 @@ groups:
           runbook: docs/operations.md#vowregisteredbranchneedsoperator
 
       - alert: VowXaBranchUnconfirmed
-        expr: sum(increase(vow_branches_unconfirmed_total[1h])) > 0
+        expr: sum by (cluster) (increase(vow_branches_unconfirmed_total[1h])) > 0
         labels: {severity: warning}
         annotations:
           summary: XA branches were finished without a confirmation from their database
           runbook: docs/operations.md#vowxabranchunconfirmed
 
       - alert: VowRowLockConflicts
-        expr: sum(rate(vow_row_lock_conflicts_total[5m])) > 10
+        expr: sum by (cluster) (rate(vow_row_lock_conflicts_total[5m])) > 10
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -143,8 +152,8 @@ groups:
 
       - alert: VowStuckBranchesUnreported
         expr: >-
-          last_over_time(max by (resource) (vow_recovery_stuck_branches)[1d:1m]) > 0
-          unless on (resource) vow_recovery_stuck_branches
+          last_over_time(max by (cluster, resource) (vow_recovery_stuck_branches)[1d:1m]) > 0
+          unless on (cluster, resource) vow_recovery_stuck_branches
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -152,7 +161,7 @@ groups:
           runbook: docs/operations.md#vowstuckbranchesunreported
 
       - alert: VowRecoveryFailing
-        expr: max by (resource) (max_over_time(vow_recovery_failing[1m])) > 0
+        expr: max by (cluster, resource) (max_over_time(vow_recovery_failing[1m])) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -160,7 +169,7 @@ groups:
           runbook: docs/operations.md#vowrecoveryfailing
 
       - alert: VowLongLockWait
-        expr: max(vow_locks_oldest_wait_seconds) > 300
+        expr: max by (cluster) (vow_locks_oldest_wait_seconds) > 300
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -168,7 +177,7 @@ groups:
           runbook: docs/operations.md#vowlonglockwait
 
       - alert: VowLeasesExpiring
-        expr: sum(increase(vow_leases_expired_total[15m])) > 2.5
+        expr: sum by (cluster) (increase(vow_leases_expired_total[15m])) > 2.5
         labels: {severity: warning}
         annotations:
           summary: "{{ $value | printf \"%.0f\" }} leases with locks expired in 15 minutes"
@@ -176,7 +185,7 @@ groups:
           runbook: docs/operations.md#vowleasesexpiring
 
       - alert: VowLockDeadlocks
-        expr: sum(rate(vow_lock_deadlocks_total[5m])) > 0
+        expr: sum by (cluster) (rate(vow_lock_deadlocks_total[5m])) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -184,7 +193,7 @@ groups:
           runbook: docs/operations.md#vowlockdeadlocks
 
       - alert: VowCompensationFailing
-        expr: max(vow_saga_steps_failing{phase="compensate"}) > 0
+        expr: max by (cluster) (vow_saga_steps_failing{phase="compensate"}) > 0
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -193,7 +202,7 @@ groups:
           runbook: docs/operations.md#vowcompensationfailing
 
       - alert: VowSagasStalled
-        expr: max by (cause) (vow_sagas_stalled) > 0
+        expr: max by (cluster, cause) (vow_sagas_stalled) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -209,7 +218,7 @@ groups:
           runbook: docs/operations.md#vowoverloaded
 
       - alert: VowStateQuotaFilling
-        expr: max(vow_state_bytes / vow_state_quota_bytes) > 0.7
+        expr: max by (cluster) (vow_state_bytes / vow_state_quota_bytes) > 0.7
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -225,7 +234,7 @@ groups:
           runbook: docs/operations.md#vowmemorynearbudget
 
       - alert: VowHighDecisionLatency
-        expr: histogram_quantile(0.9, sum by (le) (rate(vow_decision_duration_seconds_bucket[5m]))) > 0.25
+        expr: histogram_quantile(0.9, sum by (cluster, le) (rate(vow_decision_duration_seconds_bucket[5m]))) > 0.25
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -233,7 +242,7 @@ groups:
           runbook: docs/operations.md#vowhighdecisionlatency
 
       - alert: VowTooManyOpenTransactions
-        expr: max(vow_limit_used_ratio{limit="budget.open"}) > 0.4
+        expr: max by (cluster) (vow_limit_used_ratio{limit="budget.open"}) > 0.4
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -241,7 +250,7 @@ groups:
           runbook: docs/operations.md#vowtoomanyopentransactions
 
       - alert: VowHttpConnectionsDropped
-        expr: sum by (instance, reason) (increase(vow_http_connections_dropped_total[5m])) > 0
+        expr: sum by (cluster, instance, reason) (increase(vow_http_connections_dropped_total[5m])) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -249,7 +258,7 @@ groups:
           runbook: docs/operations.md#vowhttpconnectionsdropped
 
       - alert: VowRecoveryMode
-        expr: max(vow_recovery_mode) > 0 or max(vow_sagas_suspended) > 0
+        expr: max by (cluster) (vow_recovery_mode) > 0 or max by (cluster) (vow_sagas_suspended) > 0
         for: 1m
         labels: {severity: critical}
         annotations:

@@ -367,3 +367,30 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 35m
         exp_samples: [{labels: '{alertname="VowXaBranchUnconfirmed"}', value: 1}]
+
+  - name: a healthy cluster does not hide the problems of others
+    interval: 15s
+    input_series:
+      - {series: 'up{job="vow",cluster="a",instance="0"}', values: "1x20"}
+      - {series: 'vow_is_leader{job="vow",cluster="a",instance="0"}', values: "1x20"}
+      - {series: 'vow_committed_index{cluster="a",instance="0"}', values: "900000x20"}
+      - {series: 'vow_applied_index{cluster="a",instance="0"}', values: "900000x20"}
+      - {series: 'vow_transactions_total{cluster="a",outcome="committed"}', values: "0+100x20"}
+      - {series: 'vow_resource_instances{cluster="a",resource="r"}', values: "2x20"}
+      - {series: 'vow_is_leader{cluster="b",instance="0"}', values: "0x20"}
+      - {series: 'vow_committed_index{cluster="b",instance="0"}', values: "100x20"}
+      - {series: 'vow_applied_index{cluster="b",instance="0"}', values: "100x20"}
+      - {series: 'vow_transactions{cluster="b",state="deciding"}', values: "5x20"}
+      - {series: 'vow_transactions_total{cluster="b",outcome="committed"}', values: "7x20"}
+      - {series: 'vow_resource_backlog{cluster="b",resource="r"}', values: "3x20"}
+      - {series: 'vow_resource_instances{cluster="b",resource="r"}', values: "0x20"}
+      - {series: 'up{job="vow",cluster="c",instance="0"}', values: "0x20"}
+    promql_expr_test:
+      - expr: count by (alertname, cluster) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="VowNoLeader", cluster="b"}', value: 1}
+          - {labels: '{alertname="VowDecisionsStalled", cluster="b"}', value: 1}
+          - {labels: '{alertname="VowResourceUnserved", cluster="b"}', value: 1}
+          - {labels: '{alertname="VowNoLeader", cluster="c"}', value: 1}
+          - {labels: '{alertname="VowNodeDown", cluster="c"}', value: 1}

@@ -13,3 +13,4 @@ scrape_configs:
       key_file: /etc/vow/tls/tls.key
     static_configs:
       - targets: ["coordinator-1:7480", "coordinator-2:7480", "coordinator-3:7480"]
+        labels: {cluster: vow}  # give the targets of each cluster their own value

@@ -76,7 +76,7 @@ bool CommandDispatcher::accept(std::vector<wire::Command> commands) {
       }
     }
   }
-  for (wire::Report& report : reports) session_.report(std::move(report));  // The first report may be lost.
+  for (wire::Report& report : reports) clusters_.report(std::move(report));  // The first report may be lost.
   const bool has_pending = !pending.empty();
   for (wire::Command& command : pending) dispatch(std::move(command));
   return has_pending;
@@ -191,6 +191,8 @@ void CommandDispatcher::execute(const wire::Command& command) {
 }
 
 void CommandDispatcher::prepare_shared(const wire::Command& command) {
+  CoordinatorSession* const session = clusters_.of(command.xid);
+  if (session == nullptr) throw std::runtime_error("the command belongs to an unknown cluster");
   const auto pin = resources_.pin(command.resource);
   wire::Vote vote;
   vote.xid = command.xid;
@@ -237,7 +239,7 @@ void CommandDispatcher::prepare_shared(const wire::Command& command) {
     connection.client().vote(vote, timeout, done);
   };
   runtime_.before(step::vote, command.resource);
-  const auto response = session_.request(call, runtime_.clock().now() + runtime_.options().call_timeout, {});
+  const auto response = session->request(call, runtime_.clock().now() + runtime_.options().call_timeout, {});
   runtime_.after(step::vote, command.resource);
   const bool is_rolled_back = response && response->verdict == wire::Verdict::rolled_back;
   if (held && is_rolled_back) {
@@ -245,7 +247,7 @@ void CommandDispatcher::prepare_shared(const wire::Command& command) {
   } else if (held) {
     phase_two_.release(*held);
   }
-  if (!response) throw std::runtime_error("no response to the vote: " + session_.last_error());
+  if (!response) throw std::runtime_error("no response to the vote: " + session->last_error());
 }
 
 }  // namespace vow::sdk

@@ -15,11 +15,10 @@ class CommandDispatcher {
   using RunSagaStep = std::function<void(const wire::Command&, std::stop_token, const SagaStepBody&)>;
 
   // `fallback` runs the commands for resources that have been removed.
-  CommandDispatcher(Runtime& runtime, CoordinatorSession& session, ResourceRegistry& resources,
-                    PhaseTwo& phase_two, SharedBranches& shared, ThreadPool& fallback,
-                    RunSagaStep run_saga_step)
+  CommandDispatcher(Runtime& runtime, Clusters& clusters, ResourceRegistry& resources, PhaseTwo& phase_two,
+                    SharedBranches& shared, ThreadPool& fallback, RunSagaStep run_saga_step)
       : runtime_(runtime),
-        session_(session),
+        clusters_(clusters),
         resources_(resources),
         phase_two_(phase_two),
         shared_(shared),
@@ -38,7 +37,7 @@ class CommandDispatcher {
   void prepare_shared(const wire::Command& command);
 
   Runtime& runtime_;
-  CoordinatorSession& session_;
+  Clusters& clusters_;
   ResourceRegistry& resources_;
   PhaseTwo& phase_two_;
   SharedBranches& shared_;

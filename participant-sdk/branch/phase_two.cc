@@ -122,7 +122,7 @@ void PhaseTwo::acknowledge(const preparation& id, Action action, const std::stri
 
 void PhaseTwo::report(wire::Report report, const std::string& resource) {
   runtime_.before(step::acknowledge, resource);
-  session_.report(std::move(report));
+  clusters_.report(std::move(report));
   runtime_.after(step::acknowledge, resource);
 }
 
@@ -148,11 +148,12 @@ std::vector<preparation> PhaseTwo::unclaimed(const std::string& resource) const 
   return result;
 }
 
-void PhaseTwo::detach_unclaimed(const std::string& resource) {
+void PhaseTwo::detach_unclaimed(const std::string& resource, const CoordinatorSession& cluster) {
   std::vector<std::shared_ptr<HeldBranch>> claimed;
   auto lock = runtime_.lock();
   for (const auto& [name, branch] : held_) {
-    if (branch->resource == resource && !std::exchange(branch->busy, true)) claimed.push_back(branch);
+    if (branch->resource != resource || clusters_.of(branch->id.xid) != &cluster) continue;
+    if (!std::exchange(branch->busy, true)) claimed.push_back(branch);
   }
   lock.unlock();
   for (const auto& branch : claimed) {

@@ -27,10 +27,10 @@ class PhaseTwo {
   using Action = wire::Action::type;
 
   // `redispatch` receives a deferred command when its branch is released.
-  PhaseTwo(Runtime& runtime, CoordinatorSession& session, ResourceRegistry& resources, SharedBranches& shared,
+  PhaseTwo(Runtime& runtime, Clusters& clusters, ResourceRegistry& resources, SharedBranches& shared,
            std::function<void(wire::Command)> redispatch)
       : runtime_(runtime),
-        session_(session),
+        clusters_(clusters),
         resources_(resources),
         shared_(shared),
         redispatch_(std::move(redispatch)) {}
@@ -61,8 +61,8 @@ class PhaseTwo {
   [[nodiscard]] bool is_busy(const preparation& id) const;
   // Returns the unclaimed branches of the resource.
   [[nodiscard]] std::vector<preparation> unclaimed(const std::string& resource) const;
-  // Calls branch::detach() on the unclaimed branches of the resource.
-  void detach_unclaimed(const std::string& resource);
+  // Calls branch::detach() on the unclaimed branches of the resource that belong to the cluster.
+  void detach_unclaimed(const std::string& resource, const CoordinatorSession& cluster);
   // Returns the database sessions of the transaction's branches on the resource.
   [[nodiscard]] std::vector<std::int64_t> sessions(const std::string& xid, const std::string& resource) const;
   [[nodiscard]] std::vector<std::string> names() const;
@@ -74,7 +74,7 @@ class PhaseTwo {
   void finish_by_name(const ResourceRegistry::Entry& resource, const preparation& id, Action action);
 
   Runtime& runtime_;
-  CoordinatorSession& session_;
+  Clusters& clusters_;
   ResourceRegistry& resources_;
   SharedBranches& shared_;
   const std::function<void(wire::Command)> redispatch_;

@@ -77,7 +77,7 @@ void ResourceRegistry::announce() {
       steps.insert(steps.end(), entry.steps.begin(), entry.steps.end());
     }
   }
-  session_.serve(std::move(resources), std::move(steps));
+  for (CoordinatorSession& session : clusters_.sessions()) session.serve(resources, steps);
 }
 
 }  // namespace vow::sdk

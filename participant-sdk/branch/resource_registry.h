@@ -3,7 +3,7 @@
 
 #include <map>
 
-#include "participant-sdk/session/coordinator_session.h"
+#include "participant-sdk/session/clusters.h"
 #include "participant-sdk/support/runtime.h"
 #include "participant-sdk/support/thread_pool.h"
 #include "participant-sdk/tcc/actions.h"
@@ -45,7 +45,7 @@ class ResourceRegistry {
   using Pin = std::unique_ptr<Entry, Unpin>;
   using Entries = std::map<std::string, Entry>;
 
-  ResourceRegistry(Runtime& runtime, CoordinatorSession& session) : runtime_(runtime), session_(session) {}
+  ResourceRegistry(Runtime& runtime, Clusters& clusters) : runtime_(runtime), clusters_(clusters) {}
 
   // Registers a resource and runs `recover` on a new thread. Throws misuse if the name is taken.
   void add(const ResourceRef& resource, std::function<void(const Entry&)> recover);
@@ -60,11 +60,11 @@ class ResourceRegistry {
   [[nodiscard]] std::vector<std::string> names() const;
 
  private:
-  // Sends the current resources and saga steps to the coordinator.
+  // Sends the current resources and saga steps to every cluster.
   void announce();
 
   Runtime& runtime_;
-  CoordinatorSession& session_;
+  Clusters& clusters_;
   Entries entries_;            // guarded by the client mutex
   std::mutex announce_mutex_;  // Ensures that the last announcement is the newest.
 };

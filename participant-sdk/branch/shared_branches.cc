@@ -94,7 +94,7 @@ void SharedBranches::run_cleanup() {
       for (const auto& [key, deadline] : idle_branches()) {
         if (clock.now() >= deadline) discard(key, "the deadline has passed");
       }
-      query_outcomes();
+      for (CoordinatorSession& session : clusters_.sessions()) query_outcomes(session);
     } catch (...) {
       if (!runtime_.is_dead()) throw;
     }
@@ -102,15 +102,16 @@ void SharedBranches::run_cleanup() {
 }
 
 // The coordinator forgets these branches when the leader changes or the session ends, and then sends no rollback.
-void SharedBranches::query_outcomes() {
-  const auto branches = idle_branches();
-  const auto connection = branches.empty() ? nullptr : session_.connection(runtime_.clock().now(), {});
+void SharedBranches::query_outcomes(CoordinatorSession& session) {
+  auto branches = idle_branches();
+  std::erase_if(branches, [&](const auto& branch) { return clusters_.of(branch.first.first) != &session; });
+  const auto connection = branches.empty() ? nullptr : session.connection(runtime_.clock().now(), {});
   if (!connection) return;
   // `involved` stays unset, because it would roll back a transaction that is still open.
   std::vector<wire::OutcomeRequest> queries(std::min(branches.size(), max_outcome_queries));
   for (std::size_t i = 0; i < queries.size(); ++i) queries[i].xid = branches[i].first.first;
   const auto responses = connection->client().outcomes(queries, runtime_.options().call_timeout);
-  if (!responses) return session_.abandon(connection);
+  if (!responses) return session.abandon(connection);
   for (std::size_t i = 0; i < std::min(queries.size(), responses->size()); ++i) {
     if ((*responses)[i].verdict == wire::Verdict::rolled_back)
       discard(branches[i].first, "the transaction is rolled back");

@@ -14,7 +14,7 @@
 
 #include <map>
 
-#include "participant-sdk/session/coordinator_session.h"
+#include "participant-sdk/session/clusters.h"
 #include "participant-sdk/support/runtime.h"
 
 #include "vow/branch.h"
@@ -32,7 +32,7 @@ struct SharedBranch {
 // Thread-safe.
 class SharedBranches {
  public:
-  SharedBranches(Runtime& runtime, CoordinatorSession& session) : runtime_(runtime), session_(session) {}
+  SharedBranches(Runtime& runtime, Clusters& clusters) : runtime_(runtime), clusters_(clusters) {}
 
   enum class Found : std::uint8_t { taken, none, in_use };
   struct Taken {
@@ -59,11 +59,11 @@ class SharedBranches {
   using Key = std::pair<std::string, std::string>;
   // Returns the branches that are not taken, with their deadlines.
   [[nodiscard]] std::vector<std::pair<Key, Instant>> idle_branches() const;
-  void query_outcomes();
+  void query_outcomes(CoordinatorSession& session);
   void discard(const Key& key, const char* reason);
 
   Runtime& runtime_;
-  CoordinatorSession& session_;
+  Clusters& clusters_;
   mutable std::mutex mutex_;  // guards the members below
   std::condition_variable changed_;
   std::map<Key, std::unique_ptr<SharedBranch>> branches_;  // null while in use

@@ -12,6 +12,25 @@
 #include "participant-sdk/transaction/transaction.h"
 
 namespace vow {
+namespace {
+
+std::vector<std::string> parse_endpoints_variable(std::string_view value) {
+  const auto invalid = [](const AddressError& cause) {
+    return sdk::bad_options("VOW_ENDPOINTS: " + cause.message, cause.remedy);
+  };
+  const auto clusters = split_clusters(value);
+  if (!clusters) throw invalid(clusters.error());
+  std::vector<std::string> endpoints;
+  for (const ClusterEndpoints& cluster : *clusters) {
+    const auto addresses = parse_client_addresses(cluster.addresses);
+    if (!addresses) throw invalid(addresses.error());
+    if (cluster.name.empty()) return *addresses;
+    endpoints.push_back(cluster.name + '=' + cluster.addresses);
+  }
+  return endpoints;
+}
+
+}  // namespace
 
 const std::string& tx::xid() const { return transaction_->expose_xid(); }
 std::chrono::steady_clock::time_point tx::deadline() const { return transaction_->deadline(); }
@@ -28,7 +47,7 @@ std::string tx::start_saga(const std::string& saga, const std::string& input, co
   if (!options.key.empty() || options.wait.count() != 0)
     throw sdk::bad_options("a saga that starts in a transaction has no key and no wait",
                            "use client::start_saga(), or client::wait_for_saga() after the commit");
-  return transaction_->start_saga(sdk::make_start_request<wire::NewSaga>(saga, input, options));
+  return transaction_->start_saga(sdk::make_start_request<wire::NewSaga>(saga, input, options), options.home);
 }
 
 std::uint64_t tx::lock(std::string_view name, const lock_options& options) {
@@ -46,12 +65,8 @@ void call::complete(const vow::headers& response_headers) {
 
 client_options client_options::from_env() {
   client_options options;
-  if (const char* const value = std::getenv("VOW_ENDPOINTS")) {
-    const auto addresses = parse_client_addresses(value);
-    if (!addresses)
-      throw sdk::bad_options("VOW_ENDPOINTS: " + addresses.error().message, addresses.error().remedy);
-    options.endpoints = *addresses;
-  }
+  if (const char* const value = std::getenv("VOW_ENDPOINTS"))
+    options.endpoints = parse_endpoints_variable(value);
   if (const char* const value = std::getenv("VOW_CLUSTER_ID"); value != nullptr && *value != 0) {
     const auto cluster_id = parse_number(value);
     if (!cluster_id || *cluster_id > UINT32_MAX)
@@ -93,7 +108,8 @@ tx client::begin(std::string_view name, const run_options& options) {
     std::shared_ptr<sdk::transaction> last(dropped);
     if (core->is_owner_process()) core->tasks().post([last = std::move(last)] {});
   };
-  tx txn(std::shared_ptr<sdk::transaction>(new sdk::transaction(*core_, std::string(name), options),
+  const sdk::Target target{.home = options.home, .routing_key = options.routing_key};
+  tx txn(std::shared_ptr<sdk::transaction>(new sdk::transaction(*core_, std::string(name), options, target),
                                            destroy_in_background));
   txn.impl().start_span("vow.transaction", sdk::choose_parent(core_->tracer(), options.traceparent));
   return txn;
@@ -104,7 +120,7 @@ namespace {
 std::optional<lock> acquire(const std::shared_ptr<sdk::ClientCore>& core, std::string_view name,
                             const lock_options& options, bool queue) {
   sdk::TraceSpan waiting(core->tracer(), "vow.lock_wait", sdk::choose_parent(core->tracer()), {}, name);
-  auto held = sdk::acquire_lock(*core, core->session(), core->leases(), name, options, queue);
+  auto held = sdk::acquire_lock(*core, core->clusters(), core->leases(), name, options, queue);
   waiting.finish(held ? "acquired" : "busy");
   if (!held) return std::nullopt;
   held->owner = core;

@@ -21,6 +21,8 @@ constexpr BackoffOptions saga_backoff{50, 2'000};
 constexpr std::chrono::milliseconds saga_long_poll{10'000};
 // Half of the time for which the coordinator keeps every idempotency key.
 constexpr std::chrono::minutes saga_retry_limit{5};
+// The time after which a start that no cluster can have accepted is placed again.
+constexpr std::chrono::milliseconds saga_placement_interval{500};
 
 std::int32_t long_poll_ms(const sdk::ClientCore& core, sdk::Instant until) {
   const auto remaining = std::chrono::ceil<std::chrono::milliseconds>(until - core.clock().now());
@@ -35,6 +37,7 @@ struct SagaRequest {
   std::stop_token stop;
   bool is_query = false;  // `unknown` then means that the outcome is not retained
   std::string key{};      // of a start
+  sdk::Target target = sdk::Target::of(id);
 };
 
 bool may_have_taken_effect(const rpc::CallError& cause) {
@@ -55,32 +58,69 @@ outcome_unknown unknown_saga_outcome(const SagaRequest& request, const std::stri
                              : sdk::saga_start_in_doubt(request.id, request.key, cause);
 }
 
-// Calls `method(client, timeout, done)` until the leader responds. Throws misuse if it rejects the request, unavailable
-// if no attempt of a start or a signal can have taken effect, and otherwise outcome_unknown.
 template <class Response>
-Response call_saga(sdk::ClientCore& core, const SagaRequest& request, const auto& method) {
+struct SagaAttempts {
+  std::optional<rpc::CallResult<Response>> result{};  // of the last attempt
+  sdk::CoordinatorSession* session = nullptr;         // null if no cluster was usable
+  std::uint32_t sent = 0;
+  std::uint32_t settled = 0;  // the effect of a settled attempt is known
+  bool is_final = false;
+};
+
+// Calls `method(client, timeout, done)` on one cluster, until the result is final or `until` has passed.
+template <class Response>
+void attempt_saga_request(sdk::ClientCore& core, const SagaRequest& request, const auto& method,
+                          sdk::Instant until, SagaAttempts<Response>& attempts) {
   using Retry = sdk::CoordinatorSession::Retry;
-  core.throw_if_forked();
-  if (!core.session().await_connection(request.stop)) core.session().throw_if_denied("the saga request");
-  std::uint32_t attempts = 0, settled = 0;  // the effect of a settled attempt is known
   const auto send = [&](sdk::Connection& connection, rpc::Done<Response> done) {
     if (core.clock().now() > request.until) return false;
-    ++attempts;
+    ++attempts.sent;
     method(connection.client(), core.options().call_timeout, std::move(done));
     return true;
   };
   const auto next_attempt = [&](const rpc::CallResult<Response>& attempt) -> std::optional<Retry> {
-    if (attempt.ok() || !may_have_taken_effect(attempt.error())) ++settled;
-    if (attempt.ok() || !is_transient_saga_error(request, attempt.error().server_error()))
-      return std::nullopt;
+    if (attempt.ok() || !may_have_taken_effect(attempt.error())) ++attempts.settled;
+    attempts.is_final = attempt.ok() || !is_transient_saga_error(request, attempt.error().server_error());
+    if (attempts.is_final) return std::nullopt;
     const wire::Error* const rejection = attempt.error().server_error();
-    const std::uint64_t half_ms = max_backoff_ms(saga_backoff, attempts) / 2;
+    const std::uint64_t half_ms = max_backoff_ms(saga_backoff, attempts.sent) / 2;
     const std::chrono::milliseconds delay(static_cast<std::int64_t>(half_ms + core.random_below(half_ms)));
     if (rejection == nullptr) return Retry{true, {}, delay};
+    if (rejection->code == wire::ErrorCode::overloaded) attempts.session->mark_overloaded();
     return Retry{rejection->code == wire::ErrorCode::not_leader, rejection->leader, delay};
   };
-  const auto result = core.session().call_leader<Response>(send, next_attempt, request.until, request.stop);
-  const bool is_ambiguous = settled < attempts;
+  attempts.result = attempts.session->template call_leader<Response>(send, next_attempt, until, request.stop);
+}
+
+// A start that may have arrived stays on its cluster, because only that cluster can detect the duplicate.
+template <class Response>
+SagaAttempts<Response> route_saga_request(sdk::ClientCore& core, const SagaRequest& request,
+                                          const auto& method) {
+  sdk::Clusters& clusters = core.clusters();
+  const sdk::Target& target = request.target;
+  if (!clusters.await_connection(target, request.stop)) clusters.throw_if_denied(target, "the saga request");
+  const bool is_fixed = !clusters.has_several() || target.cluster_id || target.home;
+  SagaAttempts<Response> attempts;
+  while ((attempts.session = clusters.resolve(target, request.until, request.stop)) != nullptr) {
+    if (!is_fixed) {
+      attempt_saga_request(core, request, method, core.clock().now() + saga_placement_interval, attempts);
+      if (attempts.is_final || request.stop.stop_requested() || core.clock().now() >= request.until) break;
+      if (attempts.settled == attempts.sent) continue;
+    }
+    attempt_saga_request(core, request, method, request.until, attempts);
+    break;
+  }
+  return attempts;
+}
+
+// Calls `method(client, timeout, done)` until the leader responds. Throws misuse if it rejects the request, unavailable
+// if no attempt of a start or a signal can have taken effect, and otherwise outcome_unknown.
+template <class Response>
+Response call_saga(sdk::ClientCore& core, const SagaRequest& request, const auto& method) {
+  core.throw_if_forked();
+  const auto attempts = route_saga_request<Response>(core, request, method);
+  const auto& result = attempts.result;
+  const bool is_ambiguous = attempts.settled < attempts.sent;
   if (result && result->ok()) {
     if constexpr (std::is_same_v<Response, wire::SignalResponse>) {
       if (is_ambiguous && (**result).result == wire::SignalResult::saga_finished)
@@ -92,7 +132,8 @@ Response call_saga(sdk::ClientCore& core, const SagaRequest& request, const auto
   if (!result || is_transient_saga_error(request, result->error().server_error())) {
     const std::string cause = request.stop.stop_requested() ? "a stop was requested"
                               : result                      ? result->error().message()
-                                                            : core.session().last_error();
+                              : attempts.session            ? attempts.session->last_error()
+                                                            : core.clusters().last_error(request.target);
     if (is_ambiguous || request.is_query) throw unknown_saga_outcome(request, cause);
     throw sdk::saga_unavailable(request.id, cause);
   }
@@ -100,6 +141,7 @@ Response call_saga(sdk::ClientCore& core, const SagaRequest& request, const auto
   // A denial does not cover an earlier attempt, which may have been accepted.
   if (failure.code == wire::ErrorCode::unknown || (is_ambiguous && sdk::is_denial(&failure)))
     throw unknown_saga_outcome(request, failure.message);
+  if (failure.code == wire::ErrorCode::wrong_cluster) throw sdk::home_not_configured(failure.message);
   throw sdk::saga_request_rejected(request.id, failure.message);
 }
 
@@ -154,9 +196,16 @@ saga_status client::start_saga(const std::string& saga, const std::string& input
   request.__set_key(request.generated_key ? fmt::format("{:016x}{:016x}", core_->random_below(UINT64_MAX),
                                                         core_->random_below(UINT64_MAX))
                                           : options.key);
+  const sdk::Target target{.home = options.home || !request.generated_key,
+                           .routing_key = options.routing_key};
   const sdk::Instant start_time = core_->clock().now(), wait_until = start_time + options.wait;
   const auto response = call_saga<wire::SagaStatus>(
-      *core_, {.id = {}, .until = start_time + saga_retry_limit, .stop = options.stop, .key = request.key},
+      *core_,
+      {.id = {},
+       .until = start_time + saga_retry_limit,
+       .stop = options.stop,
+       .key = request.key,
+       .target = target},
       [&](rpc::Client leader, rpc::CallTimeout timeout, const auto& done) {
         request.wait_ms = long_poll_ms(*core_, wait_until);
         leader.start_saga(request, timeout + std::chrono::milliseconds(request.wait_ms), done);
@@ -207,7 +256,8 @@ signal_result client::signal_saga(const saga_key& saga, const std::string& signa
   request.key = saga.key;
   if (!saga.principal.empty()) request.__set_principal(saga.principal);
   return to_signal_result(call_saga<wire::SignalResponse>(
-      *core_, {.id = {}, .until = core_->clock().now() + saga_retry_limit, .stop = stop},
+      *core_,
+      {.id = {}, .until = core_->clock().now() + saga_retry_limit, .stop = stop, .target = {.home = true}},
       [&](rpc::Client leader, rpc::CallTimeout timeout, const auto& done) {
         leader.signal_saga_by_key(request, timeout, done);
       }));

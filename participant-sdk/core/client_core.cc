@@ -8,7 +8,7 @@ namespace vow::sdk {
 
 ClientCore::ClientCore(client_options config, RunSagaStep run_saga_step)
     : Runtime(std::move(config)),
-      dispatcher_(*this, session_, resources_, phase_two_, shared_, tasks_,
+      dispatcher_(*this, clusters_, resources_, phase_two_, shared_, tasks_,
                   std::bind_front(run_saga_step, std::ref(*this))) {
   shared_recovery_ = std::thread([this] { shared_.run_cleanup(); });
   pthread_setname_np(shared_recovery_.native_handle(), "vow-sdk-shared");
@@ -23,12 +23,13 @@ ClientCore::~ClientCore() {
   if (probe() != nullptr) probe()->end();
   set_stopping(lock());
   changed().notify_all();
-  session_.finish();
+  clusters_.stop();
+  for (CoordinatorSession& session : clusters_.sessions()) session.finish();
   shared_recovery_.join();
 }
 
-bool ClientCore::accept(std::vector<wire::Command> commands) {
-  const bool has_new_runs = sagas_.accept(commands);
+bool ClientCore::accept(CoordinatorSession& session, std::vector<wire::Command> commands) {
+  const bool has_new_runs = sagas_.accept(session, commands);
   return dispatcher_.accept(std::move(commands)) || has_new_runs;
 }
 
@@ -63,13 +64,13 @@ void ClientCore::die() {
   lock.unlock();
   for (const std::string& resource : resources_.names()) (void)shared_.take_all(resource);
   changed().notify_all();
-  session_.stop();
+  clusters_.stop();
 }
 
 void ClientCore::time_jumped() {
   lock().unlock();  // Ensures that no thread is between reading the clock and waiting.
   changed().notify_all();
-  session_.time_jumped();
+  for (CoordinatorSession& session : clusters_.sessions()) session.time_jumped();
   leases_.time_jumped();
 }
 

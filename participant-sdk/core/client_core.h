@@ -18,7 +18,7 @@ class ClientCore final : public Runtime, private ProbeTarget {
   ClientCore(client_options config, RunSagaStep run_saga_step);
   ~ClientCore();
 
-  [[nodiscard]] CoordinatorSession& session() { return session_; }
+  [[nodiscard]] Clusters& clusters() { return clusters_; }
   [[nodiscard]] LeaseKeeper& leases() { return leases_; }
   [[nodiscard]] ResourceRegistry& resources() { return resources_; }
   [[nodiscard]] PhaseTwo& phase_two() { return phase_two_; }
@@ -44,25 +44,25 @@ class ClientCore final : public Runtime, private ProbeTarget {
 
  private:
   // Passes the commands of a poll to their components. Returns whether any command was new.
-  bool accept(std::vector<wire::Command> commands);
+  bool accept(CoordinatorSession& session, std::vector<wire::Command> commands);
   void die() override;
   void time_jumped() override;
   [[nodiscard]] std::vector<std::string> held() const override { return phase_two_.names(); }
   std::size_t recover_all() override { return recovery_.scan_all(); }
 
   DedupCache served_calls_;
-  SharedBranches shared_{*this, session_};
-  ResourceRegistry resources_{*this, session_};
-  PhaseTwo phase_two_{*this, session_, resources_, shared_,
+  SharedBranches shared_{*this, clusters_};
+  ResourceRegistry resources_{*this, clusters_};
+  PhaseTwo phase_two_{*this, clusters_, resources_, shared_,
                       [this](wire::Command command) { dispatcher_.dispatch(std::move(command)); }};
   CommandDispatcher dispatcher_;
-  Recovery recovery_{*this, session_, resources_, phase_two_};
-  OutcomeResolver outcomes_{*this, session_, resources_};
-  SagaRunner sagas_{*this, session_};
-  // Its thread calls the members above, whose constructors only store a reference to it.
-  CoordinatorSession session_{*this, std::bind_front(&ClientCore::accept, this)};
-  LeaseKeeper leases_{session_, clock(), options()};
-  DeadlockReporter deadlocks_{*this, session_, resources_, phase_two_};
+  Recovery recovery_{*this, clusters_, resources_, phase_two_};
+  OutcomeResolver outcomes_{*this, clusters_, resources_};
+  SagaRunner sagas_{*this, clusters_};
+  // Its threads call the members above, whose constructors only store a reference to it.
+  Clusters clusters_{*this, std::bind_front(&ClientCore::accept, this)};
+  LeaseKeeper leases_{clock(), options()};
+  DeadlockReporter deadlocks_{*this, clusters_, resources_, phase_two_};
   std::thread shared_recovery_;
   std::atomic<std::uint32_t> parallel_calls_{0};  // concurrent run_parallel() calls
   // If all threads are busy, the caller of run_parallel() does the work itself.

@@ -205,7 +205,7 @@ void DeadlockReporter::check_self_deadlock(WaitTracker& tracker, const std::stri
 }
 
 bool DeadlockReporter::report(const Waits& waits) {
-  const auto connection = session_.connection(std::chrono::steady_clock::now(), {});
+  const auto connection = clusters_.deadlock_connection();
   if (connection == nullptr) return true;  // A connection may be available soon.
   wire::FindDeadlocksRequest request;
   request.session = connection->session();

@@ -2,7 +2,7 @@
 //
 //  1. A transaction is tracked once it uses a second resource or process.
 //  2. If it is still running a few milliseconds later, its databases are queried for lock waits.
-//  3. The waits are reported to the coordinator, which chooses the victims.
+//  3. The waits are reported to the home cluster, which chooses the victims.
 //  4. A victim's statement is interrupted, and client::run() rolls back and retries.
 //
 // A transaction that spans calls can also wait for its own prepared branch. The database is queried for that
@@ -27,15 +27,14 @@
 #include "participant-sdk/branch/phase_two.h"
 #include "participant-sdk/branch/resource_registry.h"
 #include "participant-sdk/deadlock/wait_tracker.h"
-#include "participant-sdk/session/coordinator_session.h"
+#include "participant-sdk/session/clusters.h"
 
 namespace vow::sdk {
 
 class DeadlockReporter {
  public:
-  DeadlockReporter(Runtime& runtime, CoordinatorSession& session, ResourceRegistry& resources,
-                   PhaseTwo& phase_two)
-      : runtime_(runtime), session_(session), resources_(resources), phase_two_(phase_two) {}
+  DeadlockReporter(Runtime& runtime, Clusters& clusters, ResourceRegistry& resources, PhaseTwo& phase_two)
+      : runtime_(runtime), clusters_(clusters), resources_(resources), phase_two_(phase_two) {}
   ~DeadlockReporter() { stop(); }
   DeadlockReporter(const DeadlockReporter&) = delete;
   DeadlockReporter& operator=(const DeadlockReporter&) = delete;
@@ -80,7 +79,7 @@ class DeadlockReporter {
   [[nodiscard]] bool report(const Waits& waits);
 
   Runtime& runtime_;
-  CoordinatorSession& session_;
+  Clusters& clusters_;
   ResourceRegistry& resources_;
   PhaseTwo& phase_two_;
   Instant poll_quickly_until_;  // used only by thread_

@@ -193,6 +193,10 @@ func (c *Config) complete() (urls []string, err error) {
 var endpointPattern = regexp.MustCompile(`^(?:(https?|vow)://)?([\w.-]+|\[[\w:.%]+\])(?::([0-9]{1,5}))?(/?)$`)
 
 func parseEndpoints(list string) (addresses []string, err error) {
+	if strings.ContainsAny(list, "=;") {
+		return nil, fmt.Errorf("the endpoints %q name clusters, but this SDK supports only one: "+
+			"list only the nodes of the home cluster, without a name", list)
+	}
 	for element := range strings.SplitSeq(list, ",") {
 		parts := endpointPattern.FindStringSubmatch(strings.TrimSpace(element))
 		if parts == nil || number(parts[3]) > 65535 || parts[1] == "" && parts[4] != "" {

@@ -148,6 +148,8 @@ func (c *Client) Lock(ctx context.Context, name string, options LockOptions) (lo
 			return nil, err
 		case isDenied(err):
 			return nil, errAccessDenied.with(name, err)
+		case hasCode(err, "wrong_cluster"):
+			return nil, errBadOptions.with(err, "set the endpoints to the nodes of the home cluster")
 		case isRejected(err):
 			return nil, errBadOptions.with(err, "correct the lock's name or options")
 		default:

@@ -101,7 +101,7 @@ func (c *Client) callSaga(ctx context.Context, r request, response any) (inDoubt
 	switch {
 	case err == nil:
 		return inDoubt, nil
-	case hasCode(err, "invalid", "not_found", "conflict"):
+	case hasCode(err, "invalid", "not_found", "conflict", "wrong_cluster"):
 		return false, errSagaRequestRejected.with(err)
 	case inDoubt:
 		return true, err

@@ -83,7 +83,7 @@ func hasCode(err error, codes ...string) bool {
 
 func isDenied(err error) bool { return hasCode(err, "unauthenticated", "forbidden") }
 func isRejected(err error) bool {
-	return isDenied(err) || hasCode(err, "invalid", "not_found", "conflict")
+	return isDenied(err) || hasCode(err, "invalid", "not_found", "conflict", "wrong_cluster")
 }
 
 // send makes one attempt at a request. Any error other than an apiError means that there was no usable response.

@@ -269,3 +269,9 @@ func TestDatabaseErrors(t *testing.T) {
 		}
 	}
 }
+
+func TestSeveralClustersAreRejected(t *testing.T) {
+	if _, err := parseEndpoints("a=a0,a1;b=b0"); !strings.Contains(fmt.Sprint(err), "this SDK supports only one") {
+		t.Errorf("the error is %v", err)
+	}
+}

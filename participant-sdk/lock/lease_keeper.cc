@@ -7,6 +7,8 @@
 #include <fmt/format.h>
 #include <pthread.h>
 
+#include "participant-sdk/support/errors.h"
+
 namespace vow::sdk {
 namespace {
 
@@ -24,16 +26,19 @@ wire::LeaseRequest lease_request(std::int64_t lease) {
 
 }  // namespace
 
-Result<LockRequest, std::string> LeaseKeeper::begin(Instant until, const std::stop_token& stop) {
+Result<LockRequest, std::string> LeaseKeeper::begin(CoordinatorSession& home, Instant until,
+                                                    const std::stop_token& stop) {
   std::unique_lock lock(mutex_);
+  if (session_ == nullptr) session_ = &home;
   if (!watcher_.joinable()) watcher_ = std::thread([this] { expiry_loop(); });
   if (!renewer_.joinable()) renewer_ = std::thread([this] { renew_loop(); });
-  if (!is_open()) {
+  if (!is_open() && !is_not_home_) {
     if (waiters_++ == 0) changed_.notify_all();
-    clock_.wait(changed_, lock, stop, until, [&] { return is_open(); });
+    clock_.wait(changed_, lock, stop, until, [&] { return is_open() || is_not_home_; });
     --waiters_;
   }
-  if (lease_ == 0) return Failure{last_error_.empty() ? session_.last_error() : last_error_};
+  if (is_not_home_) throw home_not_configured(last_error_);
+  if (lease_ == 0) return Failure{last_error_.empty() ? session_->last_error() : last_error_};
   LockRequest request{lease_, ++last_number_};
   requests_.emplace(request.number, request.lost);
   return request;
@@ -69,14 +74,14 @@ bool LeaseKeeper::try_release(const LockRequest& request) {
     rpc_client.release_lock(release, options_.call_timeout, done);
   };
   return session_
-      .request_idempotent<wire::Empty>(call, clock_.now() + options_.call_timeout, finishing_.get_token())
+      ->request_idempotent<wire::Empty>(call, clock_.now() + options_.call_timeout, finishing_.get_token())
       .ok();
 }
 
 void LeaseKeeper::release(const LockRequest& request) {
   detach(request);
   std::stop_source(request.lost).request_stop();
-  if (session_.await_connection({}) && try_release(request)) return;
+  if (session_->await_connection({}) && try_release(request)) return;
   // A lease that is lost is not renewed any more, so the lock ends with it.
   releases_.post([this, request] {
     std::unique_lock lock(mutex_);
@@ -115,14 +120,20 @@ void LeaseKeeper::open() {
     sent = clock_.since_boot();
     rpc_client.open_lease(request, options_.call_timeout, done);
   };
-  const auto opened = session_.request_idempotent<wire::Lease>(call, clock_.now() + options_.call_timeout,
-                                                               finishing_.get_token());
+  const auto opened = session_->request_idempotent<wire::Lease>(call, clock_.now() + options_.call_timeout,
+                                                                finishing_.get_token());
   const std::lock_guard lock(mutex_);
+  if (is_not_home_) return;
   last_error_ = opened ? std::string() : opened.error().message();
-  if (!opened) return;
-  lease_ = opened->lease;
-  expiry_ = sent + options_.lease_ttl;
-  last_number_ = 0;
+  if (opened) {
+    lease_ = opened->lease;
+    expiry_ = sent + options_.lease_ttl;
+    last_number_ = 0;
+  } else if (const wire::Error* const cause = opened.error().server_error();
+             cause != nullptr && cause->code == wire::ErrorCode::wrong_cluster) {
+    is_not_home_ = true;
+    last_error_ = cause->message;
+  }
   changed_.notify_all();
 }
 
@@ -136,7 +147,7 @@ void LeaseKeeper::renew(std::int64_t lease) {
     sent = clock_.since_boot();
     rpc_client.renew_lease(lease_request(lease), options_.call_timeout, done);
   };
-  const auto renewed = session_.request_idempotent<wire::Lease>(call, until, finishing_.get_token());
+  const auto renewed = session_->request_idempotent<wire::Lease>(call, until, finishing_.get_token());
   lock.lock();
   if (lease != lease_ || !is_open()) return;
   if (renewed) {
@@ -188,7 +199,7 @@ void LeaseKeeper::finish() {
   if (renewer_.joinable()) renewer_.join();
   if (watcher_.joinable()) watcher_.join();
   if (lease_ == 0) return;
-  if (const auto connection = session_.connection(clock_.now(), {}))
+  if (const auto connection = session_->connection(clock_.now(), {}))
     (void)connection->client().close_lease(lease_request(lease_), close_timeout);
 }
 

@@ -35,14 +35,15 @@ struct LockRequest {
 // Thread-safe.
 class LeaseKeeper {
  public:
-  LeaseKeeper(CoordinatorSession& session, const Clock& clock, const client_options& options)
-      : session_(session), clock_(clock), options_(options) {}
+  LeaseKeeper(const Clock& clock, const client_options& options) : clock_(clock), options_(options) {}
   // Joins the threads and closes the lease. Must be called before the coordinator session stops.
   void finish();
   void time_jumped();
 
-  // Allocates a request number under the lease, opening one if necessary. On timeout, returns the cause.
-  [[nodiscard]] Result<LockRequest, std::string> begin(Instant until, const std::stop_token& stop);
+  // Allocates a request number under the lease, opening one if necessary. On timeout, returns the cause. `home`
+  // must be the same in all calls. Throws misuse if that cluster has another home.
+  [[nodiscard]] Result<LockRequest, std::string> begin(CoordinatorSession& home, Instant until,
+                                                       const std::stop_token& stop);
   // Returns 0 if the request is lost.
   [[nodiscard]] std::chrono::milliseconds time_left(const LockRequest& request) const;
   // Returns true from some time before the leader ends the lease.
@@ -67,7 +68,7 @@ class LeaseKeeper {
   [[nodiscard]] bool is_open() const { return lease_ != 0 && clock_.since_boot() < expiry_; }
   [[nodiscard]] bool try_release(const LockRequest& request);
 
-  CoordinatorSession& session_;
+  CoordinatorSession* session_ = nullptr;  // set by the first begin(), before the threads start
   const Clock& clock_;
   const client_options& options_;
   std::stop_source finishing_;
@@ -81,6 +82,7 @@ class LeaseKeeper {
   std::vector<std::stop_source> to_notify_;            // lost requests that have not been signaled yet
   std::size_t waiters_ = 0;                            // threads waiting for a lease
   std::string last_error_;                             // the last error of open(); if empty, see session_
+  bool is_not_home_ = false;                           // that error is wrong_cluster, which is permanent
   std::thread renewer_;
   std::thread watcher_;
   ThreadPool releases_{8};

@@ -51,9 +51,28 @@ rpc::CallResult<wire::AcquireLockResponse> wait_in_queue(CoordinatorSession& ses
   }
 }
 
+// Extends even a short wait by enough time to find the leader among unresponsive members.
+Instant allow_for_discovery(const Runtime& runtime, Clusters& clusters, Instant until) {
+  std::ptrdiff_t members = 0;
+  for (const CoordinatorSession& session : clusters.sessions())
+    members = std::max(members, std::ssize(session.endpoints()));
+  const auto call_timeout = runtime.options().call_timeout;
+  return std::max<Instant>(until, runtime.clock().now() + call_timeout * members) + call_timeout;
+}
+
+CoordinatorSession& await_home(const Runtime& runtime, Clusters& clusters,
+                               const wire::AcquireLockRequest& request, Instant until,
+                               const std::stop_token& stop) {
+  runtime.throw_if_forked();
+  if (CoordinatorSession* const home = clusters.resolve({.home = true}, until, stop)) return *home;
+  throw stop.stop_requested()
+      ? stopped("lock " + request.name)
+      : lock_unavailable(request.xid, request.name, clusters.last_error({.home = true}));
+}
+
 }  // namespace
 
-std::unique_ptr<HeldLock> acquire_lock(Runtime& runtime, CoordinatorSession& session, LeaseKeeper& leases,
+std::unique_ptr<HeldLock> acquire_lock(Runtime& runtime, Clusters& clusters, LeaseKeeper& leases,
                                        std::string_view name, const lock_options& options, bool queue,
                                        const std::string& xid, Instant deadline) {
   wire::AcquireLockRequest request;
@@ -66,15 +85,11 @@ std::unique_ptr<HeldLock> acquire_lock(Runtime& runtime, CoordinatorSession& ses
   constexpr std::chrono::milliseconds forever = std::chrono::years(30);
   const Instant until =
       std::min<Instant>(deadline, runtime.clock().now() + std::clamp(options.wait, {}, forever));
-  // Even with a short wait, allow enough time to find the leader among unresponsive members.
-  const auto call_timeout = runtime.options().call_timeout;
-  const Instant hard_deadline =
-      std::max<Instant>(until,
-                        runtime.clock().now() + call_timeout * std::ssize(runtime.options().endpoints)) +
-      call_timeout;
+  const Instant hard_deadline = allow_for_discovery(runtime, clusters, until);
+  CoordinatorSession& session = await_home(runtime, clusters, request, hard_deadline, options.stop);
   do {
     runtime.throw_if_forked();
-    const auto ticket = leases.begin(hard_deadline, options.stop);
+    const auto ticket = leases.begin(session, hard_deadline, options.stop);
     const bool is_stopped = !ticket && options.stop.stop_requested();
     if (!ticket)
       throw is_stopped ? stopped("lock " + request.name)

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "participant-sdk/lock/lease_keeper.h"
-#include "participant-sdk/support/runtime.h"
+#include "participant-sdk/session/clusters.h"
 
 namespace vow::sdk {
 
@@ -38,7 +38,7 @@ struct HeldLock {
 
 // Waits for the lock for `options.wait`, but not beyond `deadline`. `xid` is the transaction that will own the lock, or
 // empty. Returns null if the lock is taken and `queue` is false. A request whose lease is lost restarts under the next.
-[[nodiscard]] std::unique_ptr<HeldLock> acquire_lock(Runtime& runtime, CoordinatorSession& session,
+[[nodiscard]] std::unique_ptr<HeldLock> acquire_lock(Runtime& runtime, Clusters& clusters,
                                                      LeaseKeeper& leases, std::string_view name,
                                                      const lock_options& options, bool queue,
                                                      const std::string& xid = {},

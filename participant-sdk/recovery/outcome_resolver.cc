@@ -50,7 +50,7 @@ void OutcomeResolver::wait_for_winner(const std::string& xid, const std::stop_to
   query.xid = xid;
   const Instant until = runtime_.clock().now() + max_wait;
   while (runtime_.clock().now() < until && !stop.stop_requested()) {
-    const auto connection = session_.connection(runtime_.clock().now(), stop);
+    const auto connection = clusters_.connect(Target::of(xid), runtime_.clock().now(), stop).connection;
     if (connection == nullptr) return;
     const auto response = connection->client().outcome(query, max_wait);
     const bool is_open = response && (response->verdict == wire::Verdict::open ||
@@ -71,7 +71,9 @@ outcome OutcomeResolver::wait(const std::string& xid, Instant until, const std::
   while (true) {
     const std::optional<outcome> local = local_outcome(xid);
     if (local && *local != outcome::unknown) return *local;
-    const auto response = session_.request_unless_stopped(call, until, stop);
+    CoordinatorSession* const session = clusters_.resolve(Target::of(xid), until, stop);
+    const auto response =
+        session != nullptr ? session->request_unless_stopped(call, until, stop) : std::nullopt;
     runtime_.throw_if_forked();
     if (!response) return outcome::unknown;
     if (response->verdict == wire::Verdict::committed) return outcome::committed;

@@ -8,8 +8,8 @@ namespace vow::sdk {
 // Thread-safe.
 class OutcomeResolver {
  public:
-  OutcomeResolver(Runtime& runtime, CoordinatorSession& session, ResourceRegistry& resources)
-      : runtime_(runtime), session_(session), resources_(resources) {}
+  OutcomeResolver(Runtime& runtime, Clusters& clusters, ResourceRegistry& resources)
+      : runtime_(runtime), clusters_(clusters), resources_(resources) {}
 
   // Remembers a one-phase commit to which the database did not respond.
   void add_in_doubt(const preparation& id, const std::string& resource);
@@ -28,7 +28,7 @@ class OutcomeResolver {
   [[nodiscard]] outcome resolve(const InDoubt& entry);
 
   Runtime& runtime_;
-  CoordinatorSession& session_;
+  Clusters& clusters_;
   ResourceRegistry& resources_;
   std::map<std::string, InDoubt> in_doubt_;  // by xid; guarded by the client mutex
 };

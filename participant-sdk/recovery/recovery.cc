@@ -19,6 +19,9 @@ wire::FoundBranch found_branch(std::string name, wire::FoundState::type state = 
   return branch;
 }
 
+// Returns the text that begins with the xid. The name of a saga's rows is the xid alone.
+std::string_view xid_part(std::string_view name) { return name.substr(name.find('.') + 1); }
+
 }  // namespace
 
 // A new leader knows neither the votes nor the scans that its predecessor received, so every reconnect starts a round.
@@ -31,7 +34,9 @@ void Recovery::run(const Resource& resource) {
       if (state.startup_scans > 0 && runtime_.clock().now() >= next_scan) --state.startup_scans;
       const auto interval = static_cast<std::uint64_t>(runtime_.options().recovery_interval.count());
       state.delay = std::chrono::milliseconds(interval / 2 + runtime_.random_below(interval + 1));
-      if (session_.has_expired()) phase_two_.detach_unclaimed(resource.name);
+      for (const CoordinatorSession& session : clusters_.sessions()) {
+        if (session.has_expired()) phase_two_.detach_unclaimed(resource.name, session);
+      }
       Found held;
       for (const preparation& id : phase_two_.unclaimed(resource.name))
         held.push_back(found_branch(id.name()));
@@ -108,6 +113,40 @@ void Recovery::scan(const Resource& resource, State& state) {
 
 std::vector<std::string> Recovery::reconcile(const Resource& resource, State& state, const Found& found,
                                              bool is_scan) {
+  std::map<const CoordinatorSession*, Share> shares;
+  // The branches of an unidentified cluster wait for a later scan, in the share of the null session.
+  for (const wire::FoundBranch& branch : found)
+    shares[clusters_.of(xid_part(branch.name))].branches.push_back(branch);
+  std::vector<std::function<void()>> tasks;
+  for (CoordinatorSession& session : clusters_.sessions()) {
+    Share* const share = &shares[&session];
+    if (!is_scan && !found.empty() && share->branches.empty()) continue;
+    // Waiting would delay the next scan for the other clusters, and the reconnect starts a round anyway.
+    if (clusters_.has_several() && !session.is_connected())
+      ++share->found;
+    else
+      tasks.emplace_back(
+          [&, share, target = &session] { reconcile_share(*target, resource, state, *share, is_scan); });
+  }
+  run_parallel(helpers_, std::move(tasks));
+  std::vector<std::string> expired;
+  state.may_delete_rows = true;
+  for (const auto& [session, share] : shares) {
+    expired.insert(expired.end(), share.expired.begin(), share.expired.end());
+    state.found += share.found;
+    state.has_repaired |= share.has_finished_any && is_scan;
+    state.may_delete_rows &= share.may_delete_rows;
+    for (const auto& [name, message] : share.errors) {
+      if (state.branch_errors.insert_or_assign(name, message).second)
+        state.delay = std::min(state.delay, follow_up_delay);
+    }
+  }
+  return expired;
+}
+
+void Recovery::reconcile_share(CoordinatorSession& session, const Resource& resource, const State& state,
+                               Share& share, bool is_scan) {
+  const Found& found = share.branches;
   const client_options& options = runtime_.options();
   wire::ReconcileRequest request;
   request.resource = resource.name;
@@ -115,7 +154,6 @@ std::vector<std::string> Recovery::reconcile(const Resource& resource, State& st
   request.error = state.scan_error.substr(0, max_reported_error_bytes);
   request.min_age_ms = is_scan ? options.recovery_age.count() : 0;
   request.interval_ms = options.recovery_interval.count();
-  std::vector<std::string> expired;
   for (std::size_t first = 0; first == 0 || first < found.size(); first += max_outcome_queries) {
     request.page = is_scan ? static_cast<std::int32_t>(first / max_outcome_queries + 1) : 0;
     request.has_more = first + max_outcome_queries < found.size();
@@ -125,12 +163,12 @@ std::vector<std::string> Recovery::reconcile(const Resource& resource, State& st
       if (const auto it = state.branch_errors.find(branch.name); it != state.branch_errors.end())
         branch.error = it->second.substr(0, max_reported_error_bytes);
     }
-    const auto response = session_.request_idempotent<wire::ReconcileResponse>(
+    const auto response = session.request_idempotent<wire::ReconcileResponse>(
         [&](rpc::Client client, auto done) {
           client.reconcile(request, options.call_timeout, std::move(done));
         },
         runtime_.clock().now() + options.call_timeout, resource.removal.get_token());
-    state.may_delete_rows = response && !response->keep_rows;
+    share.may_delete_rows = response && !response->keep_rows;
     if (!response || response->resolutions.size() != request.branches.size()) {
       const wire::Error* const failure = response ? nullptr : response.error().server_error();
       if (failure != nullptr &&
@@ -139,41 +177,36 @@ std::vector<std::string> Recovery::reconcile(const Resource& resource, State& st
                                                    resource.name, failure->message));
       if (failure != nullptr && failure->code == wire::ErrorCode::invalid)
         runtime_.log(log_level::error, fmt::format("cannot recover {}: {}", resource.name, failure->message));
-      ++state.found;
+      ++share.found;
       break;
     }
     for (std::size_t i = 0; i < request.branches.size(); ++i) {
       const wire::BranchResolution& resolution = response->resolutions[i];
       const std::string& name = request.branches[i].name;
-      if (is_scan && resolution.verdict != wire::Verdict::wrong_cluster) ++state.found;
-      if (resolution.action == wire::RecoveryAction::delete_rows) expired.push_back(name);
+      if (is_scan && resolution.verdict != wire::Verdict::wrong_cluster) ++share.found;
+      if (resolution.action == wire::RecoveryAction::delete_rows) share.expired.push_back(name);
       if (resolution.action == wire::RecoveryAction::needs_operator)
         runtime_.log(log_level::error,
                      fmt::format("{} stays prepared in {}: {}", name, resource.name, resolution.message));
       if (resolution.action == wire::RecoveryAction::commit ||
           resolution.action == wire::RecoveryAction::rollback)
-        state.has_repaired |=
-            finish(resource, state, name, resolution.action == wire::RecoveryAction::commit) && is_scan;
+        finish(resource, share, name, resolution.action == wire::RecoveryAction::commit);
     }
   }
-  return expired;
 }
 
-bool Recovery::finish(const Resource& resource, State& state, const std::string& name, bool commits) {
+void Recovery::finish(const Resource& resource, Share& share, const std::string& name, bool commits) {
   const auto action = commits ? wire::Action::commit : wire::Action::rollback;
   try {
     preparation id;
-    if (!preparation::parse(name, id) || !phase_two_.finish(resource.name, id, action)) return false;
+    if (!preparation::parse(name, id) || !phase_two_.finish(resource.name, id, action)) return;
     phase_two_.acknowledge(id, action, resource.name);  // Stops the coordinator's retries.
     runtime_.log(log_level::info, fmt::format("{} was left prepared in {}: {}", name, resource.name,
                                               commits ? "committed" : "rolled back"));
-    return true;
+    share.has_finished_any = true;
   } catch (const std::exception& failure) {
-    const auto [entry, is_new] = state.branch_errors.insert_or_assign(name, without_retry_advice(failure));
-    runtime_.log(log_level::warning,
-                 fmt::format("cannot finish {} in {}: {}", name, resource.name, entry->second));
-    if (is_new) state.delay = std::min(state.delay, follow_up_delay);
-    return false;
+    const std::string& message = share.errors[name] = without_retry_advice(failure);
+    runtime_.log(log_level::warning, fmt::format("cannot finish {} in {}: {}", name, resource.name, message));
   }
 }
 

@@ -11,12 +11,13 @@ class Recovery {
  public:
   using Resource = ResourceRegistry::Entry;
 
-  Recovery(Runtime& runtime, CoordinatorSession& session, ResourceRegistry& resources, PhaseTwo& phase_two)
-      : runtime_(runtime), session_(session), resources_(resources), phase_two_(phase_two) {}
+  Recovery(Runtime& runtime, Clusters& clusters, ResourceRegistry& resources, PhaseTwo& phase_two)
+      : runtime_(runtime), clusters_(clusters), resources_(resources), phase_two_(phase_two) {}
 
   // Scans the resource periodically. Returns on shutdown or when the resource is being removed.
   void run(const Resource& resource);
-  // Scans every resource once. Returns the number of this cluster's prepared branches, plus 1 for each incomplete scan.
+  // Scans every resource once. Returns the number of the configured clusters' prepared branches, plus 1 for each
+  // incomplete scan.
   std::size_t scan_all();
 
  private:
@@ -28,23 +29,35 @@ class Recovery {
     std::size_t found = 0;                             // see scan_all()
     std::chrono::milliseconds delay{0};                // until the next scan
     bool has_repaired = false;                         // the last scan has finished a branch that it reported
-    bool may_delete_rows = false;                      // according to the last call
+    bool may_delete_rows = false;                      // according to the last call to every cluster
     int startup_scans = 3;                             // remaining scans that wait for young branches
   };
   using Found = std::vector<wire::FoundBranch>;
+  // The part of a reconciliation that concerns one cluster.
+  struct Share {
+    Found branches;
+    std::vector<std::string> expired;           // the xids whose rows may expire
+    std::map<std::string, std::string> errors;  // by name
+    std::size_t found = 0;
+    bool has_finished_any = false;
+    bool may_delete_rows = false;
+  };
   void try_scan(const Resource& resource, State& state);
   void scan(const Resource& resource, State& state);
-  // Sends the branches in pages and executes the instructions. `is_scan` means that they are all prepared branches
-  // of the resource. Returns the xids whose rows may expire.
+  // Sends each branch to its own cluster, to all clusters in parallel. `is_scan` means that they are all prepared
+  // branches of the resource. Returns the xids whose rows may expire.
   std::vector<std::string> reconcile(const Resource& resource, State& state, const Found& found,
                                      bool is_scan);
-  // Returns true if the branch is finished.
-  bool finish(const Resource& resource, State& state, const std::string& name, bool commits);
+  // Sends the share in pages and executes the instructions.
+  void reconcile_share(CoordinatorSession& session, const Resource& resource, const State& state,
+                       Share& share, bool is_scan);
+  void finish(const Resource& resource, Share& share, const std::string& name, bool commits);
 
   Runtime& runtime_;
-  CoordinatorSession& session_;
+  Clusters& clusters_;
   ResourceRegistry& resources_;
   PhaseTwo& phase_two_;
+  ThreadPool helpers_{64};  // has no threads with one cluster
 };
 
 }  // namespace vow::sdk

@@ -199,7 +199,7 @@ void SagaRunner::define(const std::string& name, saga_function function) {
       throw bad_options(fmt::format("saga '{}' is already defined in this client", name),
                         "define each saga once");
   }
-  session_.define_saga(name);
+  for (CoordinatorSession& session : clusters_.sessions()) session.define_saga(name);
 }
 
 void SagaRunner::undefine(const std::string& name) {
@@ -209,17 +209,17 @@ void SagaRunner::undefine(const std::string& name) {
   lock.unlock();
   Defined& defined = *entry.mapped();
   defined.stop.request_stop();
-  session_.undefine_saga(name);
+  for (CoordinatorSession& session : clusters_.sessions()) session.undefine_saga(name);
   lock.lock();
   returned_.wait(lock, [&] { return defined.running == 0; });
   lock.unlock();
   defined.function = nullptr;  // Queued runs must not keep its captures alive.
 }
 
-bool SagaRunner::accept(std::vector<wire::Command>& commands) {
+bool SagaRunner::accept(CoordinatorSession& session, std::vector<wire::Command>& commands) {
   const auto is_run = [](const wire::Command& command) { return command.action == wire::Action::run_saga; };
   if (std::ranges::none_of(commands, is_run)) return false;
-  const auto connection = session_.connection(runtime_.clock().now(), {});
+  const auto connection = session.connection(runtime_.clock().now(), {});
   bool has_new = false;
   for (wire::Command& command : commands) {
     if (!connection || !is_run(command)) continue;
@@ -231,20 +231,21 @@ bool SagaRunner::accept(std::vector<wire::Command>& commands) {
     const std::shared_ptr<Defined> defined = found->second;
     lock.unlock();
     has_new = true;
-    pool_.post([this, defined, key = std::move(key), task = std::move(command.run)] {
-      execute(*defined, key, task);
+    pool_.post([this, &session, defined, key = std::move(key), task = std::move(command.run)] {
+      execute(session, *defined, key, task);
     });
   }
   std::erase_if(commands, is_run);
   return has_new;
 }
 
-void SagaRunner::execute(Defined& defined, const RunKey& key, const wire::RunTask& task) {
+void SagaRunner::execute(CoordinatorSession& session, Defined& defined, const RunKey& key,
+                         const wire::RunTask& task) {
   std::unique_lock lock(mutex_);
   if (!defined.stop.stop_requested()) {
     ++defined.running;
     lock.unlock();
-    SagaRun run(runtime_, session_, std::get<0>(key), task, defined.stop.get_token(),
+    SagaRun run(runtime_, session, std::get<0>(key), task, defined.stop.get_token(),
                 [this] { return has_backlog(); });
     // The result was not reported, so the coordinator will resend the command if the saga needs it.
     (void)capture_exception([&] { run.execute(defined.function); });

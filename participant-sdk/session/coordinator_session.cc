@@ -69,8 +69,9 @@ auto close_session(Connection& connection, std::int64_t session) {
 
 }  // namespace
 
-CoordinatorSession::CoordinatorSession(Runtime& runtime, OnCommands on_commands)
+CoordinatorSession::CoordinatorSession(Runtime& runtime, Options cluster, OnCommands on_commands)
     : runtime_(runtime),
+      cluster_(std::move(cluster)),
       on_commands_(std::move(on_commands)),
       io_loop_("vow-sdk-io"),
       down_since_(clock_.now()),
@@ -139,14 +140,13 @@ std::shared_ptr<Connection> CoordinatorSession::connection(Instant until, const 
   return stopping_ ? nullptr : connection_;
 }
 
+Instant CoordinatorSession::election_deadline() const {
+  const std::lock_guard lock(mutex_);
+  return down_since_ + std::chrono::seconds(1);
+}
+
 bool CoordinatorSession::await_connection(const std::stop_token& stop) {
-  Instant until;
-  {
-    const std::lock_guard lock(mutex_);
-    if (connection_) return true;
-    until = down_since_ + std::chrono::seconds(1);
-  }
-  return connection(until, stop) != nullptr;
+  return is_connected_ || connection(election_deadline(), stop) != nullptr;
 }
 
 bool CoordinatorSession::has_expired() const {
@@ -159,6 +159,7 @@ void CoordinatorSession::abandon(const std::shared_ptr<Connection>& connection, 
     const std::lock_guard lock(mutex_);
     if (connection_ != connection) return;
     connection_.reset();
+    is_connected_ = false;
     down_since_ = clock_.now();
     if (!leader.empty()) leader_hint_ = leader;
   }
@@ -191,7 +192,12 @@ std::optional<wire::TransactionResponse> CoordinatorSession::request_unless_stop
   };
   const auto result = call_leader<wire::TransactionResponse>(send, retry_after_verdict, until, stop);
   if (!result || retry_after_verdict(*result)) return std::nullopt;
+  check_overload(*result);
   return **result;
+}
+
+void CoordinatorSession::check_overload(const rpc::CallResult<wire::TransactionResponse>& result) {
+  if (result.ok() && result->verdict == wire::Verdict::overloaded) mark_overloaded();
 }
 
 std::optional<CoordinatorSession::Retry> CoordinatorSession::retry_after(const rpc::CallError& error) {
@@ -239,6 +245,7 @@ void CoordinatorSession::publish(const std::shared_ptr<Connection>& connection) 
   {
     const std::lock_guard lock(mutex_);
     connection_ = connection;
+    is_connected_ = true;
     denial_.clear();
     wrong_cluster_.clear();
     sends = sends_;
@@ -257,7 +264,6 @@ std::shared_ptr<Connection> CoordinatorSession::find_leader() {
     {
       const std::lock_guard lock(mutex_);
       if (stopping_) return nullptr;
-      reopen_ = false;
       if (denied_round_ + 1 < round) denial_.clear();
       if (!leader_hint_.empty()) candidates.push_back(std::exchange(leader_hint_, {}));
     }
@@ -266,11 +272,11 @@ std::shared_ptr<Connection> CoordinatorSession::find_leader() {
         runtime_.log(log_level::warning, "cannot reload the TLS certificates: " + reloaded.error());
     }
     // Try an unresponsive member last, because its timeout could cost the lease.
-    std::remove_copy(options_.endpoints.begin(), options_.endpoints.end(), std::back_inserter(candidates),
+    std::remove_copy(cluster_.endpoints.begin(), cluster_.endpoints.end(), std::back_inserter(candidates),
                      unresponsive_);
     if (!unresponsive_.empty()) candidates.push_back(std::exchange(unresponsive_, {}));
     // Follow a redirect next, unless it is unconfirmed and that member was already tried in this round.
-    for (std::size_t i = 0; i < candidates.size() && i < options_.endpoints.size() * 2 + 2; ++i) {
+    for (std::size_t i = 0; i < candidates.size() && i < cluster_.endpoints.size() * 2 + 2; ++i) {
       Redirect redirect;
       if (auto connection = open_session(candidates[i], round, redirect)) return connection;
       const auto untried = candidates.begin() + static_cast<std::ptrdiff_t>(i + 1);
@@ -301,7 +307,7 @@ std::shared_ptr<Connection> CoordinatorSession::open_session(const std::string& 
   };
   auto connection = std::make_shared<Connection>(
       io_loop_, channel_to(address, 0),
-      LeaderMonitor::Options{address, options_.endpoints, cluster_id_, channel_to}, runtime_.probe());
+      LeaderMonitor::Options{address, cluster_.endpoints, cluster_id_, channel_to}, runtime_.probe());
   wire::OpenSessionRequest request;
   request.process = options_.process;
   if (known_epoch_) request.__set_known_epoch(*known_epoch_);
@@ -311,6 +317,7 @@ std::shared_ptr<Connection> CoordinatorSession::open_session(const std::string& 
     for (const std::string& resource : resources_) request.resources.emplace_back().resource = resource;
     request.steps = steps_;
     request.sagas = sagas_;
+    reopen_ = false;
   }
   const Instant sent_at = clock_.now();
   const auto opened = connection->client().open_session(request, options_.call_timeout);
@@ -330,7 +337,9 @@ std::shared_ptr<Connection> CoordinatorSession::open_session(const std::string& 
     known_epoch_->epoch = opened->epoch;
     connection->xids.emplace(to_session(*opened), clock_ms, now);
     connection->monitor.set_session(to_session(*opened).cluster_id, opened->term);
-    return check_cluster(*connection) ? connection : nullptr;
+    is_drained_ = opened->drained;
+    return check_cluster(*connection, static_cast<std::uint32_t>(opened->home_cluster_id)) ? connection
+                                                                                           : nullptr;
   }
   if (opened) (void)close_session(*connection, opened->session);
   if (!opened && opened.error().server_error() != nullptr)
@@ -353,16 +362,17 @@ std::shared_ptr<Connection> CoordinatorSession::open_session(const std::string& 
   return nullptr;
 }
 
-bool CoordinatorSession::check_cluster(Connection& connection) {
+bool CoordinatorSession::check_cluster(Connection& connection, std::uint32_t home_id) {
   const std::uint32_t found = connection.xids->session().cluster_id;
-  if (cluster_id_ == 0) cluster_id_ = found;
+  std::string message = cluster_id_ == 0 && cluster_.admit ? cluster_.admit(found, home_id) : std::string();
+  if (cluster_id_ == 0 && message.empty()) cluster_id_ = found;
   if (found == cluster_id_) return true;
   (void)close_session(connection, connection.session());
-  const std::string message = fmt::format(
-      "{} belongs to cluster {}, but this client uses cluster {}: the endpoints are wrong, or the cluster "
-      "has lost its "
-      "data and was initialized again (`vow explain VOW-1018`)",
-      connection.address, found, cluster_id_);
+  if (message.empty())
+    message = fmt::format(
+        "{} belongs to cluster {}, but this client uses cluster {}: the endpoints are wrong, or the cluster "
+        "has lost its data and was initialized again (`vow explain VOW-1018`)",
+        connection.address, found, cluster_id_.load());
   const std::lock_guard lock(mutex_);
   if (std::exchange(wrong_cluster_, message).empty()) runtime_.log(log_level::error, message);
   return false;
@@ -376,6 +386,7 @@ void CoordinatorSession::poll(const std::shared_ptr<Connection>& connection) {
   request.wait_ms = static_cast<std::int32_t>(poll_wait.count());
   while (true) {
     send_reports(*connection);  // First, so that the coordinator does not resend these commands.
+    request.__set_drained(is_drained_);
     connection->client().poll(request, poll_wait + options_.call_timeout,
                               [this, polling](rpc::CallResult<wire::PollResponse> response) {
                                 {
@@ -397,10 +408,11 @@ void CoordinatorSession::poll(const std::shared_ptr<Connection>& connection) {
     }
     connection->xids->update_clock(static_cast<std::uint64_t>((*response)->clock_ms), clock_.now());
     known_epoch_->epoch = (*response)->epoch;
+    is_drained_ = (*response)->drained;
     connection->xids->update_epoch(static_cast<std::uint32_t>((*response)->epoch));
     // A process that finishes its own branches receives commands that it is about to report. Delaying the
     // next poll lets the reports arrive first.
-    if (!(*response)->commands.empty() && !on_commands_(std::move((*response)->commands)))
+    if (!(*response)->commands.empty() && !on_commands_(*this, std::move((*response)->commands)))
       wait_until(clock_.now() + batch_window);
   }
   send_all_reports(*connection);  // the last chance on this session

@@ -1,4 +1,4 @@
-// The client's session with the cluster: discovers the leader, opens a session and polls for commands.
+// The client's session with one cluster: discovers the leader, opens a session and polls for commands.
 //
 //                  leader found, session opened
 //    discovering ────────────────────────────────▶ connected
@@ -67,9 +67,16 @@ struct Connection {
 class CoordinatorSession {
  public:
   // Called on the session thread and must not block. Returns whether any command was new.
-  using OnCommands = std::function<bool(std::vector<wire::Command> commands)>;
+  using OnCommands = std::function<bool(CoordinatorSession& session, std::vector<wire::Command> commands)>;
+  struct Options {
+    std::string name{};  // empty unless the endpoints name their clusters
+    std::vector<std::string> endpoints{};
+    std::uint32_t cluster_id = 0;  // 0 pins the cluster of the first session
+    // If set, called before a cluster is pinned. Returns the error that rejects the cluster, or an empty string.
+    std::function<std::string(std::uint32_t cluster_id, std::uint32_t home_id)> admit{};
+  };
 
-  CoordinatorSession(Runtime& runtime, OnCommands on_commands);
+  CoordinatorSession(Runtime& runtime, Options cluster, OnCommands on_commands);
   ~CoordinatorSession();
   CoordinatorSession(const CoordinatorSession&) = delete;
   CoordinatorSession& operator=(const CoordinatorSession&) = delete;
@@ -81,6 +88,18 @@ class CoordinatorSession {
   // Wakes waiters after a jump of the test clock.
   void time_jumped();
 
+  [[nodiscard]] const std::string& name() const { return cluster_.name; }
+  [[nodiscard]] const std::vector<std::string>& endpoints() const { return cluster_.endpoints; }
+  // Returns 0 until the cluster is pinned. The id never changes afterwards.
+  [[nodiscard]] std::uint32_t cluster_id() const { return cluster_id_; }
+  [[nodiscard]] bool is_connected() const { return is_connected_; }
+  [[nodiscard]] bool is_drained() const { return is_drained_; }
+  // Returns whether the cluster has rejected work for lack of capacity within the last second.
+  [[nodiscard]] bool is_overloaded() const { return clock_.now() < overloaded_until_.load(); }
+  void mark_overloaded() { overloaded_until_ = clock_.now() + std::chrono::seconds(1); }
+  // Calls mark_overloaded() if the result is such a rejection.
+  void check_overload(const rpc::CallResult<wire::TransactionResponse>& result);
+
   // Sets the resources and saga steps that this process serves, and opens a new session to announce them.
   void serve(std::vector<std::string> resources, std::vector<std::string> steps);
   // Adds a saga as code that this process defines, and opens a new session to announce it.
@@ -89,8 +108,9 @@ class CoordinatorSession {
 
   // Returns the current connection, waiting if necessary. Returns null on timeout, `stop` or shutdown.
   [[nodiscard]] std::shared_ptr<Connection> connection(Instant until, const std::stop_token& stop);
-  // Returns whether there is a connection. Waits until the outage has lasted one second, which covers a
-  // leader election.
+  // Returns the time at which the last outage has lasted one second, which covers a leader election.
+  [[nodiscard]] Instant election_deadline() const;
+  // Returns whether there is a connection. Waits until election_deadline().
   [[nodiscard]] bool await_connection(const std::stop_token& stop);
   // Abandons a failed connection and restarts discovery, unless it was already replaced. `leader` is a
   // redirect address, if any.
@@ -202,8 +222,8 @@ class CoordinatorSession {
   [[nodiscard]] std::shared_ptr<Connection> open_session(const std::string& address, std::uint32_t round,
                                                          Redirect& redirect);
   void back_off(std::uint32_t round);
-  // Pins the cluster of the first session. Closes a session with any other cluster, and returns false.
-  [[nodiscard]] bool check_cluster(Connection& connection);
+  // Pins the cluster of the first session. Closes a session with another or a rejected cluster, and returns false.
+  [[nodiscard]] bool check_cluster(Connection& connection, std::uint32_t home_id);
   // Polls until the connection is abandoned or the served resources change.
   void poll(const std::shared_ptr<Connection>& connection);
   // Waits for the poll's response and sends reports meanwhile. Returns nullopt if the connection is abandoned
@@ -219,8 +239,15 @@ class CoordinatorSession {
   const client_options& options_ = runtime_.options();
   const Clock& clock_ = runtime_.clock();
   const std::uint64_t seed_ = runtime_.random_below(~std::uint64_t{0});
+  const Options cluster_;
   const OnCommands on_commands_;
   net::EventLoop io_loop_;
+
+  // Placement reads these without the mutex.
+  std::atomic<std::uint32_t> cluster_id_{cluster_.cluster_id};
+  std::atomic<bool> is_connected_{false};
+  std::atomic<bool> is_drained_{false};
+  std::atomic<Instant> overloaded_until_{};
 
   mutable std::mutex mutex_;  // guards the members below
   std::condition_variable_any changed_;
@@ -242,10 +269,9 @@ class CoordinatorSession {
   bool reporting_ = false;       // a batch is in flight
   Instant next_report_at_ = {};  // the earliest time for the next batch
 
-  Random random_;                                   // session thread only
-  std::uint32_t cluster_id_ = options_.cluster_id;  // session thread only; 0 until it is pinned
-  std::uint32_t denied_round_ = 0;                  // session thread only; the round that set `denial_`
-  std::string unresponsive_;  // session thread only; the member that did not respond to close_session
+  Random random_;                   // session thread only
+  std::uint32_t denied_round_ = 0;  // session thread only; the round that set `denial_`
+  std::string unresponsive_;        // session thread only; the member that did not respond to close_session
   std::optional<wire::KnownEpoch> known_epoch_;  // session thread only
   std::set<std::int32_t> superseded_;  // session thread only; incarnations that a restore has replaced
   std::thread thread_;

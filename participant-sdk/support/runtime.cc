@@ -6,7 +6,6 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "coordinator/common/base/endpoint.h"
 #include "coordinator/common/types/branch.h"
 #include "participant-sdk/support/errors.h"
 
@@ -19,13 +18,6 @@ std::uint64_t random_seed() {
 }
 
 client_options validate_options(client_options options) {
-  if (options.endpoints.empty())
-    throw bad_options("no coordinator endpoint is configured",
-                      "list the cluster's members in client_options::endpoints");
-  for (const std::string& address : options.endpoints) {
-    if (!parse_endpoint(address))
-      throw bad_options(fmt::format("invalid coordinator endpoint '{}'", address), "use host:port");
-  }
   if (options.workers == 0 || options.workers > 1'000)
     throw bad_options(fmt::format("invalid number of workers: {}", options.workers),
                       "choose 1 to 1000; the default is 4");

@@ -58,8 +58,7 @@ std::vector<preparation> transaction::vote() {
     // Vote even after the deadline. Only the response tells this process to roll back; otherwise the branch
     // would keep its locks until the next recovery scan.
     core_.before(step::vote, enlisted->resource);
-    const auto response =
-        core_.session().request(call, deadline_ + core_.options().call_timeout, options_.stop);
+    const auto response = session_->request(call, deadline_ + core_.options().call_timeout, options_.stop);
     core_.after(step::vote, enlisted->resource);
     const bool is_rolled_back = response && response->verdict == wire::Verdict::rolled_back;
     if (is_registered_ && !is_rolled_back) may_have_registered_ = true;
@@ -70,7 +69,7 @@ std::vector<preparation> transaction::vote() {
       leave_in_doubt({prepared.begin(), std::ranges::find(prepared, enlisted)});
     is_rolled_back ? finish(false) : leave_in_doubt(prepared);
     if (response) throw_verdict(*response, xid_, name_);
-    throw in_doubt(xid_, name_, core_.session().last_error());
+    throw in_doubt(xid_, name_, session_->last_error());
   }
   state_ = State::finished;
   leave_in_doubt(prepared);  // The coordinator will send the outcome.
@@ -93,8 +92,8 @@ std::vector<preparation> transaction::hand_over_shared() {
       enlistment.enlistment = static_cast<std::int64_t>(enlisted.shared->enlistment);
       connection.client().enlist(enlistment, timeout, done);
     };
-    const auto response = core_.session().request(call, deadline_, options_.stop);
-    if (!response) throw in_doubt(xid_, name_, core_.session().last_error());
+    const auto response = session_->request(call, deadline_, options_.stop);
+    if (!response) throw in_doubt(xid_, name_, session_->last_error());
     if (response->verdict != wire::Verdict::accepted) throw_verdict(*response, xid_, name_);
     result.push_back({xid_, enlisted.id.branch, 0});
   }
@@ -160,7 +159,7 @@ void transaction::run_commit() {
   if (!is_final && !is_rolled_back) {
     leave_in_doubt(prepared);
     if (response) throw_verdict(*response, xid_, name_);
-    throw in_doubt(xid_, name_, core_.session().last_error());
+    throw in_doubt(xid_, name_, session_->last_error());
   }
   const bool committed = is_final && response->verdict == wire::Verdict::committed;
   finish(committed);
@@ -257,7 +256,7 @@ std::optional<wire::TransactionResponse> transaction::decide(const std::vector<E
     for (const Enlisted* enlisted : prepared) {
       core_.before(step::vote, enlisted->resource);
       connection.client().vote(vote_request(*enlisted, connection), timeout,
-                               [](const rpc::CallResult<wire::TransactionResponse>&) {});
+                               [session = session_](const auto& result) { session->check_overload(result); });
       core_.after(step::vote, enlisted->resource);
     }
     core_.before(step::commit);
@@ -265,7 +264,7 @@ std::optional<wire::TransactionResponse> transaction::decide(const std::vector<E
     core_.after(step::commit);
     core_.before(step::decide);
   };
-  return core_.session().request(call, deadline_ + options_.outcome_timeout, options_.stop);
+  return session_->request(call, deadline_ + options_.outcome_timeout, options_.stop);
 }
 
 // Waits for remote branches, so that the caller can read its own writes. A failure here does not affect the
@@ -280,7 +279,7 @@ void transaction::wait_for_remote_branches(const wire::CommitRequest& decided) {
         static_cast<std::int32_t>(std::clamp<std::int64_t>(remaining.count(), 1, max_wait_ms));
     connection.client().commit(waiting, timeout + std::max(remaining, std::chrono::milliseconds(0)), done);
   };
-  (void)core_.session().request_unless_stopped(call, until, options_.stop);
+  (void)session_->request_unless_stopped(call, until, options_.stop);
 }
 
 bool transaction::request_rollback() {
@@ -289,7 +288,7 @@ bool transaction::request_rollback() {
     connection.client().rollback(rollback, timeout, done);
   };
   const auto response =
-      core_.session().request(call, core_.clock().now() + core_.options().call_timeout, options_.stop);
+      session_->request(call, core_.clock().now() + core_.options().call_timeout, options_.stop);
   return response && response->verdict == wire::Verdict::rolled_back;
 }
 
@@ -307,7 +306,7 @@ void transaction::refuse() {
     connection.client().vote(vote, timeout, done);
   };
   const auto response =
-      core_.session().request(call, core_.clock().now() + core_.options().call_timeout, options_.stop);
+      session_->request(call, core_.clock().now() + core_.options().call_timeout, options_.stop);
   // A mismatch means that the transaction has committed, and excludes only this fictitious preparation.
   if (response && response->verdict == wire::Verdict::rolled_back &&
       response->reason != wire::Reason::preparation_mismatch)
@@ -360,7 +359,7 @@ void transaction::rollback() {
       !was_finished && path_ == root_path && (!calls_.empty() || lock_requested_);
   std::shared_ptr<CoordinatorSession::Send> notification;
   if (needs_remote_rollback && !lock_requested_) {
-    notification = core_.session().on_each_connection(
+    notification = session_->on_each_connection(
         [request = rollback_request(), timeout = core_.options().call_timeout](Connection& connection) {
           connection.client().rollback(request, timeout,
                                        [](const rpc::CallResult<wire::TransactionResponse>&) {});

@@ -10,11 +10,13 @@ namespace {
 // Begins an attempt. During a coordinator outage it begins without one, because single-database transactions
 // need none.
 std::shared_ptr<transaction> begin_attempt(ClientCore& core, std::string_view name,
-                                           const run_options& options, bool needs_coordinator) {
+                                           const run_options& options, const RetryState& attempts,
+                                           bool needs_coordinator) {
   core.throw_if_forked();
   if (options.stop.stop_requested()) throw stopped(name);
-  if (needs_coordinator || core.session().await_connection(options.stop))
-    return std::make_shared<transaction>(core, std::string(name), options);
+  const Target target{attempts.saga_cluster, options.home || attempts.needs_home, options.routing_key};
+  if (needs_coordinator || core.clusters().await_connection(target, options.stop))
+    return std::make_shared<transaction>(core, std::string(name), options, target);
   return std::make_shared<transaction>(core, std::string(name), options, transaction::WithoutCoordinator());
 }
 
@@ -35,7 +37,7 @@ bool should_retry(const ClientCore& core, const std::exception_ptr& thrown) {
 bool run_attempt(ClientCore& core, std::string_view name, const run_options& options,
                  const std::function<void(tx&)>& body, const std::shared_ptr<RetryState>& attempts,
                  bool needs_coordinator = false) {
-  const auto current = begin_attempt(core, name, options, needs_coordinator);
+  const auto current = begin_attempt(core, name, options, *attempts, needs_coordinator);
   current->set_retry_state(attempts);
   try {
     tx txn(current);
@@ -82,8 +84,9 @@ void run_attempts(ClientCore& core, std::string_view name, const run_options& op
 }  // namespace
 
 void run_until_committed(ClientCore& core, std::string_view name, const run_options& options,
-                         const std::function<void(tx&)>& body) {
+                         const std::function<void(tx&)>& body, std::optional<std::uint32_t> saga_cluster) {
   const auto attempts = std::make_shared<RetryState>();
+  attempts->saga_cluster = saga_cluster;
   if (tracer* const source = core.tracer()) {
     attempts->span.start(*source, "vow.transaction", choose_parent(source, options.traceparent), {});
     attempts->span.set("vow.name", name);
@@ -99,15 +102,16 @@ void run_until_committed(ClientCore& core, std::string_view name, const run_opti
 
 void run_saga_step(ClientCore& core, const wire::Command& command, std::stop_token stop,
                    const SagaStepBody& body) {
+  const auto run_step = [&](tx& txn) {
+    wire::SagaStepResult step;
+    step.xid = command.xid;
+    step.branch = command.preparation.branch;
+    step.compensation = command.action == wire::Action::compensate_step;
+    if (const std::string output = body(txn); !output.empty()) step.__set_output(output);
+    txn.impl().set_saga_step(std::move(step));
+  };
   run_until_committed(core, command.resource, {.stop = std::move(stop), .traceparent = command.traceparent},
-                      [&](tx& txn) {
-                        wire::SagaStepResult step;
-                        step.xid = command.xid;
-                        step.branch = command.preparation.branch;
-                        step.compensation = command.action == wire::Action::compensate_step;
-                        if (const std::string output = body(txn); !output.empty()) step.__set_output(output);
-                        txn.impl().set_saga_step(std::move(step));
-                      });
+                      run_step, Target::of(command.xid).cluster_id);
 }
 
 }  // namespace vow::sdk

@@ -30,22 +30,23 @@ run_options for_initiator(run_options options) {
 
 }  // namespace
 
-transaction::transaction(ClientCore& core, std::string name, const run_options& options)
+transaction::transaction(ClientCore& core, std::string name, const run_options& options, const Target& target)
     : core_(core),
       name_(std::move(name)),
       options_(for_initiator(options)),
       deadline_(core.clock().now() + options.timeout) {
   core_.throw_if_forked();
   while (true) {
-    const auto connection = core_.session().connection(deadline_, options_.stop);
-    if (!connection) throw_unavailable();
+    const auto [session, connection] = core_.clusters().connect(target, deadline_, options_.stop);
+    if (!connection) throw_unavailable(target);
+    session_ = session;
     if (const auto xid = connection->xids->next(options_.timeout, core_.clock().now())) {
       xid_ = txn::to_string(*xid);
       issued_xid_ = *xid;
       start_time_ms_ = xid->begin_ms;
       return;
     }
-    core_.session().abandon(connection, connection->address);  // sequence numbers exhausted
+    session_->abandon(connection, connection->address);  // sequence numbers exhausted
   }
 }
 
@@ -74,6 +75,22 @@ void transaction::require_coordinator() {
   throw NeedsCoordinator();
 }
 
+void transaction::require_home(std::string_view feature) {
+  if (!core_.clusters().has_several() || (has_coordinator_ && session_ == core_.clusters().home())) return;
+  if (!retry_state_) throw needs_home(xid_, name_, feature, "run_options::home in begin()");
+  if (retry_state_->saga_cluster) {
+    require_coordinator();  // The saga's cluster may be the home.
+    throw needs_home(xid_, name_, feature,
+                     "saga_options::home, or run_options::home of the transaction that starts the saga");
+  }
+  retry_state_->needs_home = true;
+  needed_coordinator_ = true;
+  rollback_reason_ = fmt::format("{} needs the home cluster", feature);
+  failure_ =
+      std::make_exception_ptr(NeedsCoordinator());  // A before_prepare callback may catch the exception.
+  throw NeedsCoordinator();
+}
+
 transaction::transaction(ClientCore& core, std::string name, const run_options& options,
                          const Context& context)
     : core_(core),
@@ -90,14 +107,14 @@ transaction::transaction(ClientCore& core, std::string name, const run_options& 
         "run_options::share is not supported in a Seata transaction, which has no prepare phase",
         "serve the requests of Seata services without it");
   // The xid's deadline refers to the leader's clock.
-  const auto connection = core_.session().connection(core_.clock().now() + options.timeout, options_.stop);
-  if (!connection) throw_unavailable();
-  // No decision would finish the branches of another cluster's transaction.
-  if (xid.cluster_id != connection->xids->session().cluster_id) {
-    wire::TransactionResponse rejection;
-    rejection.verdict = wire::Verdict::wrong_cluster;
-    throw rollback_error(rejection, xid_, name_);
-  }
+  const Target target{.cluster_id = xid.cluster_id};
+  const auto [session, connection] =
+      core_.clusters().connect(target, core_.clock().now() + options.timeout, options_.stop);
+  // No decision would finish the branches of an unconfigured cluster's transaction. A retry may use another cluster.
+  if (session != nullptr && session->cluster_id() != 0 && session->cluster_id() != xid.cluster_id)
+    throw cluster_not_configured(xid_, name_, xid.cluster_id);
+  if (!connection) throw_unavailable(target);
+  session_ = session;
   const auto now = core_.clock().now();
   start_time_ms_ = context.start_time_ms != 0 ? context.start_time_ms : xid.begin_ms;
   const auto deadline_ms = static_cast<std::int64_t>(xid.deadline_ms());
@@ -105,10 +122,11 @@ transaction::transaction(ClientCore& core, std::string name, const run_options& 
                                               static_cast<std::int64_t>(connection->xids->clock_ms(now)));
 }
 
-void transaction::throw_unavailable() const {
+void transaction::throw_unavailable(const Target& target) const {
   core_.throw_if_forked();  // A test may have crashed the client meanwhile.
-  if (!options_.stop.stop_requested()) core_.session().throw_if_denied(name_);
-  throw options_.stop.stop_requested() ? stopped(name_) : no_coordinator(name_, core_.session().last_error());
+  if (!options_.stop.stop_requested()) core_.clusters().throw_if_denied(target, name_);
+  throw options_.stop.stop_requested() ? stopped(name_)
+                                       : no_coordinator(name_, core_.clusters().last_error(target));
 }
 
 void transaction::start_span(std::string_view span_name, std::string_view parent) {
@@ -135,11 +153,12 @@ std::vector<std::string> transaction::labels() const {
   return all;
 }
 
-std::string transaction::start_saga(wire::NewSaga saga) {
+std::string transaction::start_saga(wire::NewSaga saga, bool on_home) {
   if (state_ != State::active) throw transaction_finished(xid_, name_);
   if (path_ != root_path)
     throw bad_options("start_saga() is not allowed in a called service",
                       "call it in the process that begins the transaction");
+  if (on_home) require_home("a saga with saga_options::home");
   sagas_.push_back(std::move(saga));
   return expose_xid() + (sagas_.size() == 1 ? "" : fmt::format(".{}", sagas_.size() - 1));
 }
@@ -399,13 +418,14 @@ std::uint64_t transaction::take_lock(std::string_view name, lock_options options
     throw bad_options(fmt::format("'{}' cannot upgrade the shared lock '{}' to exclusive", name_, name),
                       "acquire the lock exclusively from the start");
   }
+  require_home("tx::lock()");
   require_coordinator();
   lock_requested_ = true;
   if (options.owner.empty()) options.owner = name_.substr(0, 128);
   if (!options.stop.stop_possible()) options.stop = options_.stop;
   TraceSpan waiting = span_.child("vow.lock_wait", xid_, name);
   const auto held =
-      acquire_lock(core_, core_.session(), core_.leases(), name, options, true, expose_xid(), deadline_);
+      acquire_lock(core_, core_.clusters(), core_.leases(), name, options, true, expose_xid(), deadline_);
   held->detach();
   waiting.finish("acquired");
   locks_.emplace(name, OwnLock{held->token, options.shared, held->request.lease});

@@ -57,10 +57,13 @@ struct RetryState {
   // The winner of the deadlock that aborted the last attempt, or empty.
   std::string deadlock_winner;
   bool is_last_attempt = false;
-  TraceSpan span{};  // of all attempts
+  bool needs_home = false;                      // an attempt on another cluster needed the home
+  std::optional<std::uint32_t> saga_cluster{};  // set for a saga step, which commits with its saga's record
+  TraceSpan span{};                             // of all attempts
 };
 
-// Thrown before any prepare if a transaction without a coordinator needs one. The body is then run again.
+// Thrown before any prepare if a transaction without a coordinator needs one, or if a transaction on another
+// cluster needs the home. The body is then run again.
 struct NeedsCoordinator : std::exception {
   [[nodiscard]] const char* what() const noexcept override {
     return "this transaction needs a coordinator, but none is reachable";
@@ -69,8 +72,8 @@ struct NeedsCoordinator : std::exception {
 
 class transaction {
  public:
-  // Begins a new transaction. Waits for a session. Throws unavailable, or misuse.
-  transaction(ClientCore& core, std::string name, const run_options& options);
+  // Begins a new transaction on `target`. Waits for a session. Throws unavailable, or misuse.
+  transaction(ClientCore& core, std::string name, const run_options& options, const Target& target);
   // Begins a transaction without a coordinator. It can commit on a single database, and throws
   // NeedsCoordinator for anything more.
   struct WithoutCoordinator {};
@@ -125,7 +128,7 @@ class transaction {
   // Implements tx::lock().
   std::uint64_t take_lock(std::string_view name, lock_options options);
   // Adds a saga to the commit and returns its id.
-  std::string start_saga(wire::NewSaga saga);
+  std::string start_saga(wire::NewSaga saga, bool on_home);
   // Makes the transaction execute or compensate a saga step. It commits only if the saga still needs that.
   void set_saga_step(wire::SagaStepResult step) { step_ = std::move(step); }
   // Adds a callback that runs, in registration order, when the commit begins.
@@ -183,8 +186,10 @@ class transaction {
   // Enlists the shared branches with the coordinator, which requests their votes at commit time.
   [[nodiscard]] std::vector<preparation> hand_over_shared();
   branch& enlist_as(resource& target, std::string name, const MakeBranch& make);
-  [[noreturn]] void throw_unavailable() const;
+  [[noreturn]] void throw_unavailable(const Target& target) const;
   void require_coordinator();
+  // Throws unless the transaction runs on the home: NeedsCoordinator if run() can move it there, otherwise misuse.
+  void require_home(std::string_view feature);
   [[nodiscard]] std::vector<preparation> remote_branches() const;
   void begin_commit();
   void run_commit();
@@ -217,6 +222,7 @@ class transaction {
   ClientCore& core_;
   const std::string name_;
   const run_options options_;
+  CoordinatorSession* session_ = nullptr;  // of the xid's cluster; null without a coordinator
   std::string xid_;
   txn::Xid issued_xid_{};  // `xid_`, if this process began the transaction with a coordinator
   Instant deadline_;
@@ -253,7 +259,8 @@ class transaction {
 
 // client::run(): runs `body` in new transactions until one is committed, or the last attempt has failed.
 void run_until_committed(ClientCore& core, std::string_view name, const run_options& options,
-                         const std::function<void(tx&)>& body);
+                         const std::function<void(tx&)>& body,
+                         std::optional<std::uint32_t> saga_cluster = {});
 // Implements ClientCore::RunSagaStep.
 void run_saga_step(ClientCore& core, const wire::Command& command, std::stop_token stop,
                    const SagaStepBody& body);

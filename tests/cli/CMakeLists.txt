@@ -20,13 +20,14 @@ vow_test(cli
     inspect/audit_rules_test.cc
     inspect/database_url_test.cc
     inspect/perf_report_test.cc
+    client/routing_test.cc
   DEPENDS cli service test_support
   LABELS asan)
 
 # Tests against an in-process cluster.
 vow_test(cli_cluster
   SOURCES backup/snapshot_test.cc client/endpoints_test.cc commands/audit_test.cc commands/check_test.cc commands/history_test.cc
-    commands/saga_cluster_test.cc inspect/orphans_test.cc inspect/outcome_query_test.cc
+    commands/saga_cluster_test.cc inspect/orphans_test.cc inspect/outcome_query_test.cc commands/several_clusters_test.cc
   DEPENDS cli in_process_cluster rest_service)
 
 # Tests against real database servers.

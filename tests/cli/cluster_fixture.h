@@ -20,6 +20,19 @@ namespace vow::cli {
 
 class TestCluster {
  public:
+  TestCluster() = default;
+  explicit TestCluster(std::uint32_t home)
+      : cluster_(1, directory_.path(), [home](server::ServeConfig& config) { config.cluster.home = home; }) {}
+
+  // Opens a session that serves a resource and a saga step until it expires.
+  void serve(const std::string& resource, const std::string& step) {
+    wire::OpenSessionRequest request;
+    request.process = "test";
+    request.resources.emplace_back().resource = resource;
+    request.steps = {step};
+    EXPECT_TRUE(client_.open_session(request, call_timeout).ok());
+  }
+
   [[nodiscard]] std::string address() const { return cluster_.addresses().at(0); }
   [[nodiscard]] std::uint32_t id() { return txn::parse_xid(begin())->cluster_id; }
 

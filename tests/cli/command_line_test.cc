@@ -138,7 +138,8 @@ TEST(Explain, PrintsTextOrJson) {
 }
 
 TEST(Version, PrintsProjectVersion) {
-  EXPECT_THAT(run_vow({"version"}).out, ::testing::MatchesRegex("vow [0-9.]+, record version [0-9]+\n"));
+  EXPECT_THAT(run_vow({"version"}).out,
+              ::testing::MatchesRegex("vow [0-9.]+, supports cluster version [0-9]+\n"));
 }
 
 TEST(Color, IsUsedOnlyWhenEnabled) {

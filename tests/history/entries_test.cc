@@ -107,7 +107,9 @@ TEST_F(HistoryEntries, PreserveFinishedSagas) {
   machine::test::Generator workload(1, &state);
   state.apply(workload.position(), workload.bootstrap());
   std::set<sagas::State> final_states;
-  for (std::uint64_t i = 0; i < 40'000; ++i) {
+  for (std::uint64_t i = 0; i < 200'000; ++i) {
+    // Continues only until the rarest fields have varied.
+    if (i >= 40'000 && i % 5'000 == 0 && printer_.constant_fields().size() <= 3) break;
     const machine::Command command = workload.command();
     state.apply(workload.position(), command);
     if (!state.finished_saga()) continue;

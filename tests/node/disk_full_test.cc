@@ -1,4 +1,5 @@
-// Tests that a node recovers from a full disk and from running out of file descriptors.
+// Tests that a node recovers from a full disk and from running out of file descriptors, and that it stops before
+// it stores data of a newer cluster version.
 #include <deque>
 #include <utility>
 #include <vector>
@@ -43,12 +44,13 @@ class DiskFull : public ::testing::Test, private Transport, private Disk {
     process();
   }
   // Returns, as one chunk, the snapshot of a state machine that has applied one command.
-  SnapshotChunk snapshot_from_leader() {
+  SnapshotChunk snapshot_from_leader(std::uint32_t version = 1) {
     vow::testing::FaultyDisk disk(Random(3));
     const auto store = *storage::FileSnapshotStore::open_on(disk);
     JournalMachine machine;
     (void)machine.apply({}, "a command");
-    auto writer = store->begin({Index(7), Term(4)}, raft::encode({.voters = {leader}, .learners = {self}}));
+    auto writer = store->begin({Index(7), Term(4)},
+                               raft::encode({.voters = {leader}, .learners = {self}, .version = version}));
     EXPECT_TRUE((*writer)->append(*machine.freeze()->next_chunk()).ok());
     const auto meta = (*writer)->finish();
     return {leader, self, term, meta->id, 0, Payload(*store->read_raw(meta->id, 0, meta->id.size))};
@@ -106,6 +108,43 @@ TEST_F(DiskFull, FailedSnapshotReadDoesNotStopNode) {
   disk_.set_fds_exhausted(true);
   node_->disk_event(execute(ReadSnapshot{.follower = NodeId(3), .id = {}}, *snapshots_));
   EXPECT_FALSE(node_->stopped().has_value());
+}
+
+class NewerVersion : public DiskFull {
+ protected:
+  void expect_stopped() const {
+    ASSERT_TRUE(node_->stopped().has_value());
+    EXPECT_EQ(node_->stopped()->fault, storage::Fault::wrong_version);
+    EXPECT_TRUE(machine_.journal().empty());
+  }
+};
+
+TEST_F(NewerVersion, StopsNodeBeforeEntryIsStored) {
+  const Payload configuration(raft::encode({.voters = {leader}, .learners = {self}, .version = 2}));
+  raft::Append append;
+  append.entries = {{Index(1), term, storage::EntryKind::configuration, configuration}};
+  node_->receive(PeerMessage(raft::Message{leader, self, term, append}));
+  process();
+  expect_stopped();
+  EXPECT_EQ(log_.last().index, Index());
+}
+
+TEST_F(NewerVersion, StopsNodeBeforeSnapshotIsStored) {
+  node_->receive(PeerMessage(snapshot_from_leader(2)));
+  expect_stopped();
+  EXPECT_TRUE(jobs_.empty());
+}
+
+TEST_F(NewerVersion, StopsNodeBeforeResumedSnapshotIsLoaded) {
+  SnapshotChunk chunk = snapshot_from_leader(2);
+  const std::string bytes(chunk.bytes.view());
+  chunk.offset = bytes.size() - 1;
+  chunk.bytes = Payload(bytes.substr(chunk.offset));
+  ASSERT_TRUE(snapshots_->receive(chunk.id, 0, bytes.substr(0, chunk.offset)).ok());
+  node_->receive(PeerMessage(chunk));
+  run_snapshot_jobs();
+  expect_stopped();
+  EXPECT_TRUE(jobs_.empty());
 }
 
 }  // namespace

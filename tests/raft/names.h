@@ -20,7 +20,7 @@ inline const char* to_string(RejectReason reason) {
     case RejectReason::learner_behind:
       return "a new voter must first be a learner that has caught up";
     case RejectReason::version_too_old:
-      return "a new voter must support the record version of this cluster";
+      return "a member does not support the required version";
     case RejectReason::invalid:
       return "invalid membership";
     case RejectReason::unchanged:

@@ -91,6 +91,7 @@ const std::map<std::string, Command>& commands() {
        [](W& w, const Words& a) {
          w.change_membership(node(a, 1), {nodes(a, "voters"), nodes(a, "learners")});
        }},
+      {"finalize", [](W& w, const Words& a) { w.finalize(node(a, 1)); }},
       {"transfer", [](W& w, const Words& a) { w.transfer(node(a, 1), node(a, 2)); }},
       {"disk-full", [](W& w, const Words& a) { w.set_writable(node(a, 1), false); }},
       {"disk-free", [](W& w, const Words& a) { w.set_writable(node(a, 1), true); }},

@@ -19,7 +19,7 @@ std::string range(const std::vector<Entry>& entries) {
 std::string describe_members(const Configuration& configuration) {
   const std::string members = "members " + describe(configuration);
   return configuration.version == 1 ? members
-                                    : members + fmt::format(", record version {}", configuration.version);
+                                    : members + fmt::format(", cluster version {}", configuration.version);
 }
 
 std::string describe_entry(const Entry& entry) {
@@ -134,6 +134,12 @@ void ScriptWorld::read(NodeId id, ReadId read) {
 
 void ScriptWorld::change_membership(NodeId id, const Membership& target) {
   const auto position = nodes_.at(id).raft->change_membership(target);
+  if (!position) trace_line(fmt::format("{} rejects: {}", id.value(), to_string(position.error())));
+  drain_output(id);
+}
+
+void ScriptWorld::finalize(NodeId id) {
+  const auto position = nodes_.at(id).raft->raise_version();
   if (!position) trace_line(fmt::format("{} rejects: {}", id.value(), to_string(position.error())));
   drain_output(id);
 }

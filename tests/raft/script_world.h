@@ -26,6 +26,7 @@ class ScriptWorld {
   void propose(NodeId id, const std::string& command);
   void read(NodeId id, ReadId read);
   void change_membership(NodeId id, const Membership& target);
+  void finalize(NodeId id);
   void transfer(NodeId id, NodeId to);
   void set_writable(NodeId id, bool writable);
   // While the disk is stalled, writes neither complete nor fail.

@@ -1,4 +1,5 @@
 add_subdirectory(client)
+add_subdirectory(clusters)
 add_subdirectory(tcc)
 add_subdirectory(databases/postgres)
 add_subdirectory(databases/mysql)

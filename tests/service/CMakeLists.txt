@@ -15,7 +15,7 @@ vow_test(coordinator
     saga/saga_starter_test.cc txn/trace_quota_test.cc
     registered/phase_two_test.cc registered/registered_service_test.cc registered/row_waits_test.cc
     restore/restore_test.cc
-    membership/membership_test.cc
+    membership/membership_test.cc placement_test.cc
     recovery/recovery_service_test.cc recovery/rules_test.cc recovery/scan_reports_test.cc
   DEPENDS service test_support
   LABELS asan)

@@ -211,7 +211,7 @@ class ScriptedCoordinator : public services::Coordinator,
   }
   wire::ListSamplesResponse samples(const wire::ListSamplesRequest&) const override { return {}; }
   std::vector<services::Metric> metrics() const override { return {}; }
-  void describe_membership(wire::ClusterInfo&) const override {}
+  void describe_cluster(wire::ClusterInfo&) const override {}
   std::vector<services::Check> checks() const override { return {}; }
   Result<void, Problem> retry(const txn::Xid&) override { return {}; }
   void force(const txn::Xid&, txn::BranchName, bool, services::AuditInfo,
@@ -226,6 +226,8 @@ class ScriptedCoordinator : public services::Coordinator,
   void set_members(machine::DeclareMembers, services::Callback<void> done) override { done({}); }
   void add_member(NodeId, const std::string&, services::Callback<void> done) override { done({}); }
   Result<void, Problem> transfer_leadership(NodeId) override { return {}; }
+  void set_drained(bool, services::Callback<void> done) override { done({}); }
+  void finalize(services::Callback<void> done) override { done({}); }
   void change_access(access::Record, services::Callback<void> done) override { done({}); }
 
   // No object has an owner.

@@ -50,16 +50,16 @@ wire::ClusterInfo view_cluster(const services::Coordinator& coordinator) {
 Result<wire::VersionInfo, services::Error> view_versions(const services::Coordinator& coordinator) {
   if (!coordinator.is_leader())
     return Failure{services::Error{.code = services::Error::Code::not_leader,
-                                   .message = "only the leader knows the record versions of the members",
+                                   .message = "only the leader knows the versions of the members",
                                    .leader = coordinator.leader().client}};
   wire::VersionInfo versions;
-  const auto add = [&](NodeId node, std::uint32_t records) {
+  const auto add = [&](NodeId node, std::uint32_t version) {
     wire::MemberVersion& member = versions.members.emplace_back();
     member.node = to_string(node);
-    member.records = records;
+    member.supported_version = version;
   };
-  versions.records = coordinator.node().raft().configuration().version;
-  add(coordinator.node().self(), raft::Options().version);
+  versions.cluster_version = coordinator.node().raft().configuration().version;
+  add(coordinator.node().self(), coordinator.node().raft().supported_version());
   for (const raft::FollowerStatus& follower : coordinator.node().raft().status().followers)
     add(follower.node, follower.version);
   return versions;

@@ -7,7 +7,7 @@ namespace vow::api {
 
 // Must be called on the event loop.
 [[nodiscard]] wire::ClusterInfo view_cluster(const services::Coordinator& coordinator);
-// Returns the record version that each member supports.
+// Returns the cluster version that each member supports.
 [[nodiscard]] Result<wire::VersionInfo, services::Error> view_versions(
     const services::Coordinator& coordinator);
 

@@ -102,6 +102,8 @@ Result<wire::OpenSessionResponse, Error> open_session(SessionApi& service,
   response.epoch = static_cast<std::int32_t>(opened->epoch);
   response.superseded_incarnations.assign(opened->superseded_incarnations.begin(),
                                           opened->superseded_incarnations.end());
+  response.home_cluster_id = opened->home_cluster_id;
+  response.drained = opened->drained;
   return response;
 }
 wire::Empty close_session(Coordinator& coordinator, const wire::CloseSessionRequest& request) {
@@ -246,7 +248,7 @@ auto list_resources(Coordinator& coordinator, const wire::Empty&) {
 }
 auto show_cluster(Coordinator& coordinator, const wire::Empty&) {
   wire::ClusterInfo cluster = view_cluster(coordinator);
-  coordinator.status().describe_membership(cluster);
+  coordinator.status().describe_cluster(cluster);
   return cluster;
 }
 auto show_versions(Coordinator& coordinator, const wire::Empty&) { return view_versions(coordinator); }
@@ -267,7 +269,7 @@ void force(Coordinator& coordinator, const wire::ForceRequest& request, Callback
                             std::move(done));
 }
 // The loop runs only once the node has a cluster. Before that, the HTTP server passes the call to discovery.
-wire::Empty init_cluster(Coordinator&, const wire::InitClusterRequest&) { return {}; }
+wire::Empty init_cluster(Coordinator&, const wire::AdminRequest&) { return {}; }
 void set_members(AdminApi& service, const wire::SetMembersRequest& request, Callback<void> done) {
   machine::DeclareMembers declared;
   for (const std::string& address : request.voters) declared.voters.push_back(to_peer_address(address));
@@ -279,6 +281,15 @@ void add_member(AdminApi& service, const wire::AddMemberRequest& request, Callba
 }
 auto transfer_leadership(AdminApi& service, const wire::ChangeMemberRequest& request) {
   return service.transfer_leadership(to_node_id(request.node));
+}
+void drain_cluster(AdminApi& service, const wire::AdminRequest&, Callback<void> done) {
+  service.set_drained(true, std::move(done));
+}
+void activate_cluster(AdminApi& service, const wire::AdminRequest&, Callback<void> done) {
+  service.set_drained(false, std::move(done));
+}
+void finalize_cluster(AdminApi& service, const wire::AdminRequest&, Callback<void> done) {
+  service.finalize(std::move(done));
 }
 
 // Backup and recovery

@@ -223,7 +223,8 @@ Result<OutcomeQuery, std::string> from_wire(wire::OutcomeRequest& from) {
 Result<services::PollRequest, std::string> from_wire(wire::PollRequest& from) {
   return services::PollRequest{.session = to_session(from.session),
                                .max_commands = static_cast<std::uint32_t>(from.max_commands),
-                               .wait_ms = static_cast<std::uint32_t>(from.wait_ms)};
+                               .wait_ms = static_cast<std::uint32_t>(from.wait_ms),
+                               .drained = from.__isset.drained ? std::optional(from.drained) : std::nullopt};
 }
 
 Result<services::ReconcileRequest, std::string> from_wire(wire::ReconcileRequest& from) {
@@ -254,6 +255,7 @@ wire::PollResponse to_wire(const services::PollResponse& from) {
   to.clock_ms = number(from.clock_ms);
   to.term = number(from.term.value());
   to.epoch = static_cast<std::int32_t>(from.epoch);
+  to.drained = from.drained;
   to.commands.reserve(from.commands.size());
   for (const services::Command& item : from.commands) {
     wire::Command& command = to.commands.emplace_back();

@@ -3,6 +3,9 @@ import { queryString } from "./cluster.js";
 import { h } from "./dom.js";
 import { pluralize, state } from "./format.js";
 
+// Matches a full xid or saga ID.
+export const idPattern = /^[0-9a-v]{40}(\.\d+)?(\.end)?$/;
+
 // Returns the URL of a view.
 export const view = (path, query = {}) => `#/${path}${queryString(query)}`;
 

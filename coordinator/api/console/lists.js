@@ -3,10 +3,9 @@ import { callLeader, store, now } from "./cluster.js";
 import { h } from "./dom.js";
 import { capitalize, cause, duration, number, state, time, blockedOn } from "./format.js";
 import { endOf, idOf, Search } from "./history.js";
-import { filters, labelLinks, linkTo, sagaTag, untrusted, table, tabs, tag, view } from "./components.js";
+import { filters, idPattern, labelLinks, linkTo, sagaTag, untrusted, table, tabs, tag, view } from "./components.js";
 
 const limit = 50;
-const idPattern = /^[0-9a-v]{40}(\.\d+)?(\.end)?$/;
 const ages = { "": "any time", "5m": "5 minutes", "60m": "an hour", "1440m": "a day", "10080m": "a week" };
 
 const choices = (...names) => ({ "": "any", ...Object.fromEntries(names.map((item) => [item, state(item)])) });

@@ -2,6 +2,7 @@
 //
 // A page is a function of the URL that returns { load, draw }: load() fetches data and draw() returns elements.
 import { store, watchStatus } from "./cluster.js";
+import { clusterLinks, followOwner, placementNotices } from "./clusters.js";
 import { h, update } from "./dom.js";
 import { capitalize } from "./format.js";
 import { sagasPage, transactionsPage } from "./lists.js";
@@ -25,6 +26,7 @@ const sections = [
 const main = document.querySelector("main");
 const failoverParams = new URLSearchParams(location.search);
 let movedFrom = failoverParams.get("from")?.match(/^[\w.:[\]-]+$/)?.[0];
+let mayFollow = !failoverParams.has("followed"); // wrong links between consoles must not cause a loop
 let isDenied = false; // the login form replaces all pages until the next reload
 let page;
 
@@ -34,7 +36,7 @@ function open() {
   const query = Object.fromEntries(new URLSearchParams(search));
   const section = sections.find((entry) => entry.path === path) ?? sections[0];
   page?.close?.();
-  page = { section, ...(id && section.detail ? section.detail(id) : section.list(query)) };
+  page = { section, subject: id ?? query.q, ...(id && section.detail ? section.detail(id) : section.list(query)) };
   main.replaceChildren();
   load(page);
   draw();
@@ -44,6 +46,7 @@ function open() {
 async function load(target) {
   target.isStale = true;
   if (target.isLoading || !store.status || (target.isLoaded && document.hidden)) return;
+  if (followOwner(target.subject, mayFollow)) return;
   target.isLoading = true;
   while (target.isStale && target === page) {
     target.isStale = false;
@@ -105,17 +108,19 @@ function draw() {
   update(
     document.querySelector("#notices"),
     failoverNotice(),
+    placementNotices(page.subject),
     store.logoutError && h("p.critical", store.logoutError),
     isOtherCluster && h("p.critical", "This is a different cluster from the one you were viewing."),
     error && h("p.warning", capitalize(error)),
   );
   if (store.status) update(main, page.draw());
   main.setAttribute("aria-busy", !page.isLoaded);
-  update(document.querySelector("footer"), `Served by ${location.host}. Times are in your time zone.`);
+  update(document.querySelector("footer"), `Served by ${location.host}. Times are in your time zone.`, clusterLinks());
 }
 
 addEventListener("hashchange", () => {
   movedFrom = undefined;
+  mayFollow = true;
   open();
   scrollTo(0, 0);
   main.focus({ preventScroll: true });

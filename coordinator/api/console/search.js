@@ -3,7 +3,7 @@ import { callLeader } from "./cluster.js";
 import { h } from "./dom.js";
 import { blockedOn, cause, state, time } from "./format.js";
 import { idOf, merged, Search } from "./history.js";
-import { filters, labelLinks, linkTo, sagaTag, table, tag, untrusted, view } from "./components.js";
+import { filters, idPattern, labelLinks, linkTo, sagaTag, table, tag, untrusted, view } from "./components.js";
 
 const limit = 100;
 const labelPattern = /^[\w.-]+=/;
@@ -68,12 +68,15 @@ export function searchPage(query) {
     const rows = new Map(lists.flatMap((list) => list ?? []).map((row) => [`${!row.saga}${idOf(row)}`, row]));
     return rows.size > 0 || lists.every(Boolean) ? [...rows.values()] : undefined;
   };
+  const idLink = (kind) => h("a", { href: view(`${kind}s/${q}`) }, kind);
   return {
     load: () => Promise.all(searches.map((item) => item.load())),
     draw: () => [
       h("h1", "Search"),
       filters(query, { q: ["Label, such as order=4711, or the key of a saga"] }, (entered) => view("search", entered)),
       h("p.remark", [...new Set(searches.flatMap((item) => item.warnings))].join(" ")),
+      idPattern.test(q ?? "") &&
+        h("p", "Open this ID as a ", idLink("transaction"), " or as a ", idLink("saga"), "."),
       q && matchTable(results(), "No transaction or saga has this label or key."),
     ],
   };

@@ -38,6 +38,7 @@ int http_status(wire::ErrorCode::type code) {
     case wire::ErrorCode::forbidden:
       return 403;
     case wire::ErrorCode::conflict:
+    case wire::ErrorCode::wrong_cluster:
       return 409;
     case wire::ErrorCode::no_session:
       return 410;

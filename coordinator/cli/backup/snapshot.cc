@@ -45,6 +45,9 @@ T value_or_fail(storage::Result<T> result, const std::string& action, const std:
 }
 
 Backup checked_backup(storage::Result<Backup> loaded, const SnapshotFlags& flags) {
+  if (!loaded && loaded.error().fault == storage::Fault::wrong_version)
+    throw CommandFailed({"cannot use the backup", flags.path, sanitize(loaded.error().message),
+                         "Nothing was changed. Use the release that wrote it.", "VOW-1009"});
   Backup backup = value_or_fail(std::move(loaded), "use the backup", flags.path,
                                 "Nothing was changed. Use another backup.", "VOW-4030");
   const std::uint32_t found = backup.state().decisions().cluster_id();

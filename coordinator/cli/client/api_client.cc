@@ -49,6 +49,8 @@ std::string remedy_for(wire::ErrorCode::type code) {
       return "The request had no effect. Check the client certificate or token.";
     case wire::ErrorCode::forbidden:
       return "The request had no effect. Use credentials with the required rights.";
+    case wire::ErrorCode::wrong_cluster:
+      return "The request had no effect. Add the home cluster to --endpoints, and omit --cluster.";
     case wire::ErrorCode::unknown:
       return "The request may have taken effect. Check before retrying.";
     default:
@@ -68,7 +70,9 @@ CommandFailed rejection(const std::string& error_prefix, const std::string& node
     return CommandFailed(
         {error_prefix, node, fmt::format("unexpected HTTP status {}", status), "", "VOW-4004"});
   const std::string code = to_string(api_error->code);
-  const Explanation* entry = find_explanation(code);
+  // The verdict VOW-2010 has the same name.
+  const Explanation* entry =
+      find_explanation(api_error->code == wire::ErrorCode::wrong_cluster ? "VOW-3011" : code);
   return CommandFailed(
       {error_prefix, node, api_error->message.empty() ? code : api_error->message,
        remedy_for(api_error->code), entry == nullptr ? "VOW-4004" : std::string(entry->code)},

@@ -1,12 +1,42 @@
 #include "coordinator/cli/client/context.h"
 
+#include <algorithm>
 #include <array>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <pwd.h>
 #include <unistd.h>
 
 namespace vow::cli {
+namespace {
+
+CommandFailed invalid_endpoints(const Context& context, const AddressError& error) {
+  return CommandFailed({error.message, context.endpoints.empty() ? "VOW_ENDPOINTS" : "--endpoints", "",
+                        error.remedy, "VOW-4005"});
+}
+
+std::string cluster_names(const std::vector<ClusterEndpoints>& clusters) {
+  std::vector<std::string> names;
+  for (const ClusterEndpoints& cluster : clusters) names.push_back(cluster.name);
+  return fmt::format("{}", fmt::join(names, ", "));
+}
+
+std::vector<ClusterEndpoints> selected_endpoints(const Context& context) {
+  const std::string text = context.endpoints.empty() ? context.variable("VOW_ENDPOINTS") : context.endpoints;
+  const auto all = split_clusters(text.empty() ? "127.0.0.1" : text);
+  if (!all) throw invalid_endpoints(context, all.error());
+  if (context.cluster.empty()) return *all;
+  const auto named = std::ranges::find(*all, context.cluster, &ClusterEndpoints::name);
+  if (named != all->end()) return {*named};
+  throw CommandFailed({fmt::format("the endpoints have no cluster named '{}'", context.cluster), "--cluster",
+                       "",
+                       all->front().name.empty() ? "Name the clusters: --endpoints 'a=HOST,HOST;b=HOST,HOST'."
+                                                 : fmt::format("Use one of: {}.", cluster_names(*all)),
+                       "VOW-4005"});
+}
+
+}  // namespace
 
 std::string Context::variable(const std::string& name) const {
   const auto found = environment.find(name);
@@ -14,8 +44,14 @@ std::string Context::variable(const std::string& name) const {
 }
 
 Client Context::client() const {
-  const std::string endpoint_list = endpoints.empty() ? variable("VOW_ENDPOINTS") : endpoints;
-  const auto addresses = parse_node_addresses(endpoint_list.empty() ? "127.0.0.1" : endpoint_list);
+  const std::vector<ClusterEndpoints> listed = selected_endpoints(*this);
+  if (listed.size() > 1) {
+    throw CommandFailed({"this subcommand requires --cluster", "", "the endpoints list several clusters",
+                         fmt::format("Add --cluster NAME, with one of: {}.", cluster_names(listed)),
+                         "VOW-4005"});
+  }
+  const std::string& endpoint_list = listed.front().addresses;
+  const auto addresses = parse_node_addresses(endpoint_list);
   const auto setting = [this](const std::string& flag, const char* name) {
     return flag.empty() ? variable(name) : flag;
   };
@@ -29,8 +65,17 @@ Client Context::client() const {
                          "VOW-1015"});
   }
   if (addresses) return Client({.endpoints = *addresses, .credentials = *credentials});
-  throw CommandFailed({addresses.error().message, endpoints.empty() ? "VOW_ENDPOINTS" : "--endpoints", "",
-                       addresses.error().remedy, "VOW-4005"});
+  throw invalid_endpoints(*this, addresses.error());
+}
+
+std::vector<Context> Context::clusters() const {
+  const std::vector<ClusterEndpoints> listed = selected_endpoints(*this);
+  std::vector<Context> contexts(listed.size(), *this);
+  for (std::size_t i = 0; i < listed.size(); ++i) {
+    contexts[i].cluster = listed[i].name;
+    if (listed.size() > 1) contexts[i].report_prefix = fmt::format("cluster {}: ", listed[i].name);
+  }
+  return contexts;
 }
 
 void Context::require_reason(const std::string& action) const {
@@ -45,7 +90,9 @@ void Context::print(const json::Value& value, const std::string& text) const {
 }
 
 void Context::report(const Diagnostic& diagnostic) const {
-  err << (as_json() ? to_json_line(diagnostic) : to_string(diagnostic)) << "\n";
+  Diagnostic prefixed = diagnostic;
+  prefixed.message.insert(0, report_prefix);
+  err << (as_json() ? to_json_line(prefixed) : to_string(prefixed)) << "\n";
 }
 
 std::string operator_identity() {

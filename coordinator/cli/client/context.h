@@ -27,17 +27,23 @@ struct Context {
   // Set by flags.
   Format format = Format::table;
   std::string endpoints{};
+  std::string cluster{};  // the name of one cluster in the endpoints
   tls::Options tls_files{};
   std::string reason{};
   std::vector<std::string> command{};  // the arguments after `--` in `vow lock run`
+
+  std::string report_prefix{};  // names the cluster while a subcommand queries several
 
   // The selected subcommand, which runs after all arguments are parsed.
   std::function<Exit()> selected{};
 
   // Returns the value of an environment variable, or an empty string.
   [[nodiscard]] std::string variable(const std::string& name) const;
-  // Returns a client for --endpoints, else VOW_ENDPOINTS, else this machine.
+  // Returns a client for --endpoints, else VOW_ENDPOINTS, else this machine. Throws CommandFailed if they list several
+  // clusters and `cluster` names none of them.
   [[nodiscard]] Client client() const;
+  // Returns one context for each cluster in the endpoints, or only for `cluster` if that is set.
+  [[nodiscard]] std::vector<Context> clusters() const;
 
   // Throws CommandFailed unless --reason is given. `action` names the admin action: "resolve a branch".
   void require_reason(const std::string& action) const;

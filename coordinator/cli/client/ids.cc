@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "coordinator/cli/client/history_query.h"
+#include "coordinator/cli/client/routing.h"
 #include "coordinator/cli/format/cluster.h"
 #include "coordinator/cli/format/table.h"
 
@@ -35,27 +36,33 @@ CommandFailed ambiguous(const std::string& input, const std::vector<std::string>
                         "Repeat the command with the full ID.", "VOW-4005"});
 }
 
+struct SuffixMatch {
+  std::string description;
+  Context owner;
+};
+using SuffixMatches = std::map<std::string, SuffixMatch>;  // by ID
+
+// The sources of one kind of ID.
 template <class Request, class List, class Info>
-std::string resolve_suffix(const Context& context, const std::string& input, IdUse use,
-                           wire::HistoryKind::type kind, ApiCall<Request, List> list,
-                           std::vector<Info> List::*listed,
-                           std::vector<Info> wire::SearchHistoryResponse::*finished) {
-  const std::string suffix = parse_suffix(input);
-  if (suffix.empty()) {
-    throw CommandFailed(
-        {fmt::format("'{}' is not a {} ID", input, to_string(kind)), "",
-         "expected a full ID or at least its last 4 characters",
-         fmt::format("`vow {} list` shows the IDs.", kind == wire::HistoryKind::saga ? "saga" : "tx"),
-         "VOW-4005"});
-  }
-  const std::string error_prefix = fmt::format("cannot resolve the abbreviation '{}'", input);
-  const Client client = context.client();
-  std::map<std::string, std::string> matches;  // from ID to description
+struct IdSources {
+  wire::HistoryKind::type kind;
+  ApiCall<Request, List> list;
+  std::vector<Info> List::*listed;
+  std::vector<Info> wire::SearchHistoryResponse::*finished;
+};
+
+// Adds the matches on one cluster. Returns true if the search covered everything that the cluster remembers.
+template <class Request, class List, class Info>
+bool search_suffix(const Context& cluster, const IdSources<Request, List, Info>& sources,
+                   const std::string& suffix, const std::string& error_prefix, SuffixMatches& matches) {
+  const auto& [kind, list, listed, finished] = sources;
+  const Client client = cluster.client();
   const auto collect = [&](const std::vector<Info>& items) {
     for (const Info& item : items) {
       if (!id_of(item).ends_with(suffix)) continue;
       const std::string details = item.name.empty() ? item.state : item.name + ", " + item.state;
-      matches.try_emplace(id_of(item), fmt::format("{} ({})", id_of(item), sanitize(details)));
+      matches.try_emplace(id_of(item),
+                          SuffixMatch{fmt::format("{} ({})", id_of(item), sanitize(details)), cluster});
     }
   };
 
@@ -77,14 +84,40 @@ std::string resolve_suffix(const Context& context, const std::string& input, IdU
     search.limit = search_limit;
     const HistoryResult result = query_history(client, error_prefix, search);
     collect(result.entries.*finished);
-    is_exhaustive =
-        is_exhaustive && result.warnings.empty() && std::ssize(result.entries.*finished) < search_limit;
+    return is_exhaustive && result.warnings.empty() && std::ssize(result.entries.*finished) < search_limit;
   } catch (const CommandFailed&) {
-    is_exhaustive = false;
+    return false;
+  }
+}
+
+template <class Request, class List, class Info>
+ResolvedId resolve_suffix(const Context& context, const std::string& input, IdUse use,
+                          const IdSources<Request, List, Info>& sources) {
+  const wire::HistoryKind::type kind = sources.kind;
+  const std::string suffix = parse_suffix(input);
+  if (suffix.empty()) {
+    throw CommandFailed(
+        {fmt::format("'{}' is not a {} ID", input, to_string(kind)), "",
+         "expected a full ID or at least its last 4 characters",
+         fmt::format("`vow {} list` shows the IDs.", kind == wire::HistoryKind::saga ? "saga" : "tx"),
+         "VOW-4005"});
+  }
+  const std::string error_prefix = fmt::format("cannot resolve the abbreviation '{}'", input);
+  const std::vector<Context> clusters = context.clusters();
+  SuffixMatches matches;
+  bool is_exhaustive = true;
+  for (const Context& cluster : clusters) {
+    try {
+      if (!search_suffix(cluster, sources, suffix, error_prefix, matches)) is_exhaustive = false;
+    } catch (const CommandFailed& failed) {
+      if (clusters.size() == 1) throw;
+      cluster.report(failed.diagnostic());
+      is_exhaustive = false;
+    }
   }
 
   std::vector<std::string> candidates;
-  for (const auto& [id, description] : matches) candidates.push_back(description);
+  for (const auto& [id, match] : matches) candidates.push_back(match.description);
   if (candidates.size() > 1) throw ambiguous(input, candidates);
   if (candidates.empty()) {
     throw CommandFailed({error_prefix, "",
@@ -96,22 +129,26 @@ std::string resolve_suffix(const Context& context, const std::string& input, IdU
                          fmt::format("it matches {}, but the search was incomplete", candidates.front()),
                          "Nothing was changed. Repeat the command with the full ID.", "VOW-4005"});
   }
-  return matches.begin()->first;
+  return {matches.begin()->first, matches.begin()->second.owner};
 }
 
 }  // namespace
 
-std::string resolve_xid(const Context& context, const std::string& input, IdUse use) {
-  if (api::is_xid(input)) return input;
-  return resolve_suffix(context, input, use, wire::HistoryKind::transaction, calls::list_transactions,
-                        &wire::ListTransactionsResponse::transactions,
-                        &wire::SearchHistoryResponse::transactions);
+ResolvedId resolve_xid(const Context& context, const std::string& input, IdUse use) {
+  if (api::is_xid(input)) return {input, route_by_id(context, input)};
+  return resolve_suffix(
+      context, input, use,
+      IdSources<wire::ListTransactionsRequest, wire::ListTransactionsResponse, wire::TransactionInfo>{
+          wire::HistoryKind::transaction, calls::list_transactions,
+          &wire::ListTransactionsResponse::transactions, &wire::SearchHistoryResponse::transactions});
 }
 
-std::string resolve_saga_id(const Context& context, const std::string& input, IdUse use) {
-  if (api::is_saga(input)) return input;
-  return resolve_suffix(context, input, use, wire::HistoryKind::saga, calls::list_sagas,
-                        &wire::ListSagasResponse::sagas, &wire::SearchHistoryResponse::sagas);
+ResolvedId resolve_saga_id(const Context& context, const std::string& input, IdUse use) {
+  if (api::is_saga(input)) return {input, route_by_id(context, input)};
+  return resolve_suffix(context, input, use,
+                        IdSources<wire::ListSagasRequest, wire::ListSagasResponse, wire::SagaInfo>{
+                            wire::HistoryKind::saga, calls::list_sagas, &wire::ListSagasResponse::sagas,
+                            &wire::SearchHistoryResponse::sagas});
 }
 
 wire::MemberInfo resolve_member(const Client& client, const std::string& input) {

@@ -82,7 +82,7 @@ Reply<wire::ListTransactionsResponse> search_transactions(const Client& client,
   return transactions_with_history(client, request, {}, warnings);
 }
 
-std::vector<wire::TransactionInfo> find_attempts(const Client& client,
+std::vector<wire::TransactionInfo> find_attempts(const Context& context,
                                                  const wire::TransactionInfo& transaction) {
   // The first attempt has no retry label, and was retried only if it rolled back.
   wire::ListTransactionsRequest request;
@@ -95,13 +95,17 @@ std::vector<wire::TransactionInfo> find_attempts(const Client& client,
   window.since_ms = std::max<std::int64_t>(transaction.start_time_ms - attempts_window_ms, 0);
   window.until_ms = transaction.deadline_ms + attempts_window_ms;
   std::vector<std::string> ignored;
-  try {
-    auto attempts = transactions_with_history(client, request, window, ignored).body.transactions;
-    std::ranges::sort(attempts, {}, &wire::TransactionInfo::start_time_ms);
-    return attempts;
-  } catch (const CommandFailed&) {
-    return {};
+  std::vector<wire::TransactionInfo> attempts;
+  for (const Context& cluster : context.clusters()) {
+    try {
+      const auto found = transactions_with_history(cluster.client(), request, window, ignored);
+      attempts.insert(attempts.end(), found->transactions.begin(), found->transactions.end());
+    } catch (const CommandFailed&) {
+      continue;
+    }
   }
+  std::ranges::sort(attempts, {}, &wire::TransactionInfo::start_time_ms);
+  return attempts;
 }
 
 Exit report_warnings(const Context& context, const std::vector<std::string>& warnings) {

@@ -17,8 +17,8 @@ namespace vow::cli {
 [[nodiscard]] Reply<wire::ListTransactionsResponse> search_transactions(
     const Client& client, const wire::ListTransactionsRequest& request, std::vector<std::string>& warnings);
 
-// Returns the attempts of the run() to which the transaction belongs, oldest first. Best effort.
-[[nodiscard]] std::vector<wire::TransactionInfo> find_attempts(const Client& client,
+// Returns the attempts of the run() to which the transaction belongs, oldest first, from all clusters. Best effort.
+[[nodiscard]] std::vector<wire::TransactionInfo> find_attempts(const Context& context,
                                                                const wire::TransactionInfo& transaction);
 
 // Prints the warnings, and returns Exit::degraded if there are any.

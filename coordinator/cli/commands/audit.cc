@@ -12,6 +12,7 @@
 #include "coordinator/cli/format/time.h"
 #include "coordinator/cli/inspect/audit_rules.h"
 #include "coordinator/cli/inspect/database_flags.h"
+#include "coordinator/cli/inspect/outcome_router.h"
 #include "coordinator/cli/inspect/seata_branches.h"
 
 namespace vow::cli {
@@ -34,9 +35,27 @@ std::vector<preparation> preparation_ids(const std::vector<Branch>& branches) {
   return ids;
 }
 
+template <class Branch>
+std::vector<Outcome> select_and_query(std::vector<Branch>& branches, OutcomeRouter& clusters) {
+  std::erase_if(branches, [&](const Branch& branch) { return !clusters.is_selected(branch.id); });
+  std::vector<Outcome> outcomes;
+  for (const std::optional<Outcome> outcome : clusters.outcomes(preparation_ids(branches)))
+    outcomes.push_back(outcome.value_or(Outcome::undetermined));
+  return outcomes;
+}
+
+std::vector<preparation> audited_branches(const std::vector<DatabaseSnapshot>& snapshots) {
+  std::vector<preparation> ids;
+  for (const DatabaseSnapshot& snapshot : snapshots) {
+    for (const PreparedBranch& branch : snapshot.prepared) ids.push_back(branch.id);
+    for (const FinishedBranch& branch : snapshot.finished) ids.push_back(branch.id);
+  }
+  return ids;
+}
+
 // Reads the databases before querying the coordinator, so that a branch that advances in between can only
 // move toward the reported outcome.
-std::vector<DatabaseSnapshot> take_snapshots(const Databases& databases, OutcomeQuerier& cluster,
+std::vector<DatabaseSnapshot> take_snapshots(const Databases& databases, OutcomeRouter& clusters,
                                              std::size_t max_rows) {
   std::vector<DatabaseSnapshot> snapshots;
   std::set<std::string> seen;  // a server lists the branches of all its databases
@@ -55,8 +74,8 @@ std::vector<DatabaseSnapshot> take_snapshots(const Databases& databases, Outcome
     });
   }
   for (DatabaseSnapshot& snapshot : snapshots) {
-    snapshot.prepared_outcomes = cluster.outcomes(preparation_ids(snapshot.prepared));
-    snapshot.finished_outcomes = cluster.outcomes(preparation_ids(snapshot.finished));
+    snapshot.prepared_outcomes = select_and_query(snapshot.prepared, clusters);
+    snapshot.finished_outcomes = select_and_query(snapshot.finished, clusters);
   }
   return snapshots;
 }
@@ -72,7 +91,8 @@ JsonObject to_json_object(const Violation& violation) {
                       {"remedy", violation.remedy}});
 }
 
-void print_json(const Context& context, const AuditResult& result, std::uint32_t cluster, bool passed) {
+void print_json(const Context& context, const AuditResult& result, const OutcomeRouter& clusters,
+                const std::vector<preparation>& branches, bool passed) {
   const JsonObject checked = json_object({{"databases", result.counts.databases},
                                           {"transactions", result.counts.transactions},
                                           {"prepared", result.counts.prepared},
@@ -82,18 +102,28 @@ void print_json(const Context& context, const AuditResult& result, std::uint32_t
                                           {"lost", result.counts.lost},
                                           {"unknown", result.counts.unknown}});
   Poco::JSON::Array violations;
-  for (const Violation& violation : result.violations) violations.add(to_json_object(violation));
-  context.out << pretty(json_object({{"passed", passed},
-                                     {"cluster_id", cluster},
-                                     {"checked", checked},
-                                     {"not_checked", std::string(audit_limits)},
-                                     {"violations", violations}}));
+  for (const Violation& violation : result.violations) {
+    JsonObject entry = to_json_object(violation);
+    if (clusters.has_several())
+      entry.set("cluster", violation.id.xid.empty() ? "" : clusters.owner_name(violation.id));
+    violations.add(entry);
+  }
+  JsonObject report = json_object({{"passed", passed},
+                                   {"cluster_id", clusters.only_cluster_id()},
+                                   {"checked", checked},
+                                   {"not_checked", std::string(audit_limits)},
+                                   {"violations", violations}});
+  if (clusters.has_several()) clusters.add_summary(report, branches);
+  context.out << pretty(report);
 }
 
-void print_text(const Context& context, const AuditResult& result, bool passed) {
+void print_text(const Context& context, const AuditResult& result, const OutcomeRouter& clusters,
+                const std::vector<preparation>& branches, bool passed) {
+  if (clusters.has_several()) context.out << clusters.summary_table(branches).text(context.color) << "\n";
   for (const Violation& violation : result.violations) {
-    const std::string branch_name =
-        violation.id.xid.empty() ? std::string() : " " + branch_label(violation.id);
+    std::string branch_name = violation.id.xid.empty() ? std::string() : " " + branch_label(violation.id);
+    if (!branch_name.empty() && clusters.has_several())
+      branch_name += " of cluster " + clusters.owner_name(violation.id);
     fmt::print(context.out, "FAIL {}{} in {}: {}\n      {} (vow explain {})\n", name(violation.kind),
                branch_name, sanitize(violation.database), sanitize(violation.message), violation.remedy,
                error_code(violation.kind));
@@ -123,22 +153,25 @@ void print_text(const Context& context, const AuditResult& result, bool passed) 
 Exit audit(const Context& context, const AuditFlags& flags) {
   const auto grace_period = parse_duration_flag("--grace-period", flags.grace_period);
   const Databases databases = open_databases(context, flags.databases);
-  const Client client = context.client();
-  OutcomeQuerier cluster(client.client_addresses("cannot audit"), client.credentials());
-  AuditResult result = evaluate(take_snapshots(databases, cluster, flags.rows), now_ms());
+  OutcomeRouter clusters(context, "cannot audit");
+  std::vector<DatabaseSnapshot> snapshots = take_snapshots(databases, clusters, flags.rows);
+  AuditResult result = evaluate(snapshots, now_ms());
   // A mismatch may be a transaction in flight. It is a violation only if it lasts for the whole grace period.
   const auto deadline = std::chrono::steady_clock::now() + grace_period;
   for (bool expired = false; !result.violations.empty() && !expired;) {
     std::this_thread::sleep_for(grace_period / 8);
     expired = std::chrono::steady_clock::now() >= deadline;
-    AuditResult recheck = evaluate(take_snapshots(databases, cluster, flags.rows), now_ms());
+    snapshots = take_snapshots(databases, clusters, flags.rows);
+    AuditResult recheck = evaluate(snapshots, now_ms());
     recheck.violations = persistent_violations(result.violations, recheck.violations);
     result = std::move(recheck);
   }
   const bool is_truncated = report_truncated_tables(context, databases);
-  const bool passed = result.violations.empty() && result.counts.unknown == 0 && !is_truncated;
-  context.as_json() ? print_json(context, result, cluster.cluster_id(), passed)
-                    : print_text(context, result, passed);
+  const bool passed =
+      result.violations.empty() && result.counts.unknown == 0 && !is_truncated && !clusters.is_partial();
+  const std::vector<preparation> branches = audited_branches(snapshots);
+  context.as_json() ? print_json(context, result, clusters, branches, passed)
+                    : print_text(context, result, clusters, branches, passed);
   if (!result.violations.empty()) return Exit::error;
   return passed ? Exit::ok : Exit::degraded;
 }

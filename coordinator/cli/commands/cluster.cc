@@ -1,4 +1,4 @@
-// vow cluster init|members|members set|status|versions|add|transfer-leadership
+// vow cluster init|members|members set|status|versions|finalize|add|transfer-leadership|drain|activate
 #include "coordinator/cli/format/cluster.h"
 
 #include <algorithm>
@@ -10,6 +10,7 @@
 #include <fmt/ostream.h>
 
 #include "coordinator/cli/client/ids.h"
+#include "coordinator/cli/commands/cluster_placement.h"
 #include "coordinator/cli/commands/commands.h"
 #include "coordinator/cli/commands/flags.h"
 #include "coordinator/cli/errors/catalog.h"
@@ -26,6 +27,7 @@ struct ClusterFlags {
   std::string standbys;
   std::string wait;
   std::string timeout = "60s";
+  bool force = false;
 };
 
 // Calls `blocked_on` until it returns an empty string, and prints each new reason for waiting. Retries after errors
@@ -68,7 +70,7 @@ Request deployment_request(const Context& context, const char* default_reason) {
 
 Exit init(const Context& context, const ClusterFlags& flags) {
   const std::string error_prefix = "cannot initialize the cluster";
-  const auto request = deployment_request<wire::InitClusterRequest>(context, "initialize the cluster");
+  const auto request = deployment_request<wire::AdminRequest>(context, "initialize the cluster");
   const Client client = context.client();
   bool is_accepted = false;
   wait_until_unblocked(
@@ -94,7 +96,8 @@ Exit list_members(const Context& context, const ClusterFlags&) {
 
 Exit status(const Context& context, const ClusterFlags&) {
   const auto cluster = context.client().call_leader("cannot show the cluster's status", calls::show_cluster);
-  std::string text = members_table(cluster.body, context.color) + declared_members(cluster.body);
+  std::string text = members_table(cluster.body, context.color) + declared_members(cluster.body) +
+                     describe_placement(cluster.body);
   if (!cluster->leader.empty()) {
     const auto leader = std::ranges::find(cluster->members, cluster->leader, &wire::MemberInfo::node);
     text += fmt::format("Leader: {}. Term: {}. Commit index: {}. Snapshot index: {}.\n",
@@ -106,7 +109,21 @@ Exit status(const Context& context, const ClusterFlags&) {
   return warnings.empty() ? Exit::ok : Exit::degraded;
 }
 
-// Exits with 2 while the members' versions differ, because the newer record format is not in use yet.
+// Explains the state of an upgrade, from the lowest and the highest version that the members support.
+std::string upgrade_state(std::int64_t cluster_version, std::int64_t lowest, std::int64_t highest) {
+  if (highest <= cluster_version) {
+    return lowest == 0
+               ? "Some members have not responded to the leader."
+               : "No finalization is pending. A release that supports only older versions cannot run.";
+  }
+  return fmt::format(
+      "Rollback to a release that supports version {} is still possible. {}", cluster_version,
+      lowest == highest
+          ? fmt::format("Finalization is pending: `vow cluster finalize` raises the version to {}.", highest)
+          : "Upgrade and start all members before you finalize.");
+}
+
+// Exits with 2 while the members' versions differ.
 Exit versions(const Context& context, const ClusterFlags&) {
   const Client client = context.client();
   const std::string error_prefix = "cannot show the members' versions";
@@ -115,18 +132,33 @@ Exit versions(const Context& context, const ClusterFlags&) {
   for (const auto cluster = client.call(error_prefix, calls::show_cluster);
        const wire::MemberInfo& member : cluster->members)
     names[member.node] = member.name;
-  bool all_equal = true;
-  Table table({"NODE", "NAME", "RECORD VERSION"});
+  std::int64_t lowest = INT64_MAX;
+  std::int64_t highest = 0;
+  Table table({"NODE", "NAME", "SUPPORTED VERSION"});
   for (const wire::MemberVersion& member : response->members) {
-    all_equal = all_equal && member.records == response->members.front().records;
-    table.row(
-        {member.node, names[member.node], member.records == 0 ? "unknown" : std::to_string(member.records)});
+    lowest = std::min(lowest, member.supported_version);
+    highest = std::max(highest, member.supported_version);
+    table.row({member.node, names[member.node],
+               member.supported_version == 0 ? "unknown" : std::to_string(member.supported_version)});
   }
+  context.print(response.json, fmt::format("{}The cluster version is {}.\n{}\n", table.text(context.color),
+                                           response->cluster_version,
+                                           upgrade_state(response->cluster_version, lowest, highest)));
+  return lowest == highest ? Exit::ok : Exit::degraded;
+}
+
+Exit finalize(const Context& context, const ClusterFlags&) {
+  const auto request =
+      context.admin_request<wire::AdminRequest>("finalize an upgrade, which cannot be undone");
+  const Client client = context.client();
+  (void)client.call("cannot finalize the upgrade", calls::finalize_cluster, request);
+  const auto response = client.call_leader("finalized, but cannot show the version", calls::show_versions);
   context.print(
       response.json,
-      fmt::format("{}The cluster writes record version {}.\n{}", table.text(context.color), response->records,
-                  all_equal ? "" : "The newer version takes effect when all members are upgraded.\n"));
-  return all_equal ? Exit::ok : Exit::degraded;
+      fmt::format("The cluster version is {}. This cannot be undone: a release that supports only older "
+                  "versions can neither run on the data nor restore new backups.\n",
+                  response->cluster_version));
+  return Exit::ok;
 }
 
 std::string checked_address(const char* flag, const std::string& address) {
@@ -228,6 +260,20 @@ void add_members(CLI::App& cluster, Context& context, const std::shared_ptr<Clus
       ->option_text("DURATION");
 }
 
+void add_placement(CLI::App& cluster, Context& context, const std::shared_ptr<ClusterFlags>& flags) {
+  as_admin_action(
+      add_subcommand(cluster, context, "drain", "Stop placing new work on one of several clusters",
+                     "vow cluster drain --cluster b --reason 'to be removed'",
+                     [&context] { return run_drain_command(context); }),
+      context);
+  as_admin_action(add_subcommand(cluster, context, "activate", "Start placing new work on a drained cluster",
+                                 "vow cluster activate --cluster b --reason 'more capacity'",
+                                 [&context, flags] { return run_activate_command(context, flags->force); }),
+                  context)
+      ->add_flag("--force", flags->force,
+                 "Skip the check that the home's resources and steps are served on this cluster");
+}
+
 }  // namespace
 
 void add_cluster(CLI::App& app, Context& context) {
@@ -247,10 +293,15 @@ void add_cluster(CLI::App& app, Context& context) {
       ->add_option("--timeout", flags->timeout, "Time to wait for the nodes and for a leader (default: 60s)")
       ->option_text("DURATION");
   add_members(*cluster, context, flags);
+  add_placement(*cluster, context, flags);
   add_command("status", "Show the leader and member health (exit 2 if degraded)",
               "vow cluster status --endpoints node-a,node-b", status);
-  add_command("versions", "Show the record version that each member supports (exit 2 if they differ)",
+  add_command("versions",
+              "Show the cluster version and the state of an upgrade (exit 2 if the members differ)",
               "vow cluster versions", versions);
+  as_admin_action(add_command("finalize", "Raise the cluster version after an upgrade; this cannot be undone",
+                              "vow cluster finalize --reason 'ran for a week'", finalize),
+                  context);
   CLI::App* added =
       with_node(add_command("add", "Admit an empty node at a declared address; needed only without TLS",
                             "vow cluster add 7315293829 --peer d:7401 --reason 'replaces c'", add));

@@ -21,7 +21,7 @@ void add_cases(const CLI::App& app, const std::string& path, std::string& cases)
   for (const CLI::Option* option : app.get_options()) {
     for (const std::string& name : option->get_lnames()) words += "--" + name + " ";
   }
-  words += path.empty() ? "" : "--output --endpoints ";
+  words += path.empty() ? "" : "--output --endpoints --cluster ";
   words.pop_back();
   cases += fmt::format("    '{}') words='{}' ;;\n{}", path, words, nested_cases);
 }
@@ -38,9 +38,9 @@ std::string completion_script(const CLI::App& app, bool zsh) {
   return preamble +
          "_vow() {\n"
          "  local words='' path='' word skip=''\n"
-         "  for word in \"${COMP_WORDS[@]:1:COMP_CWORD-1}\"; do\n"
+         "  for word in \"${COMP_WORDS[@]:1:$((COMP_CWORD-1))}\"; do\n"
          "    case $skip$word in\n"
-         "      -o | --output | --endpoints) skip=' '; continue ;;\n"
+         "      -o | --output | --endpoints | --cluster) skip=' '; continue ;;\n"
          "      ' '*) skip=''; continue ;;\n"
          "      -*) break ;;\n"
          "    esac\n"

@@ -8,6 +8,7 @@
 #include <fmt/ostream.h>
 
 #include "coordinator/cli/client/history_query.h"
+#include "coordinator/cli/client/routing.h"
 #include "coordinator/cli/format/table.h"
 #include "coordinator/cli/format/time.h"
 #include "coordinator/cli/inspect/orphans.h"
@@ -26,13 +27,15 @@ std::uint32_t parse_cluster_id(const std::string& text) {
                        "`vow doctor --orphans` shows the cluster ID of each branch.", "VOW-4005"});
 }
 
-// Connects to the cluster. If it is unreachable, a listing continues without it, but a rollback fails: the
-// operator must confirm with --offline that no cluster is left.
-std::optional<OutcomeQuerier> connect_to_cluster(const Context& context, bool rolling_back) {
-  const Client client = context.client();
+// Connects to the clusters. If none is reachable, a listing of all branches continues without them, but a rollback
+// fails: the operator must confirm with --offline that no cluster is left.
+std::optional<OutcomeRouter> connect_to_clusters(const Context& context, bool rolling_back) {
+  for (const Context& cluster : context.clusters())
+    (void)cluster.client();  // invalid flags are always an error
   try {
-    return OutcomeQuerier(client.client_addresses("cannot query the cluster"), client.credentials());
+    return OutcomeRouter(context, "cannot query the cluster");
   } catch (const CommandFailed& failed) {
+    if (!context.cluster.empty()) throw;  // its branches cannot be selected without its ID
     if (!rolling_back) {
       context.report(failed.diagnostic());
       return std::nullopt;
@@ -54,7 +57,7 @@ void check_withdrawals(const Context& context, std::vector<PreparedBranchInfo>& 
       continue;
     wire::TransactionInfo details;
     try {
-      details = find_transaction(context, orphan.branch.id.xid).body;
+      details = find_transaction(route_by_id(context, orphan.branch.id.xid), orphan.branch.id.xid).body;
     } catch (const CommandFailed& failed) {
       context.report(failed.diagnostic());
     }
@@ -79,23 +82,41 @@ JsonObject to_json_object(const PreparedBranchInfo& orphan) {
                       {"status", status_text(orphan)}});
 }
 
+std::vector<preparation> branch_ids(const std::vector<PreparedBranchInfo>& orphans) {
+  std::vector<preparation> ids;
+  for (const PreparedBranchInfo& orphan : orphans) ids.push_back(orphan.branch.id);
+  return ids;
+}
+
 void print_json(const Context& context, const std::vector<PreparedBranchInfo>& orphans,
-                const OutcomeQuerier* cluster) {
+                const OutcomeRouter* clusters) {
+  const bool has_several = clusters != nullptr && clusters->has_several();
   Poco::JSON::Array list;
-  for (const PreparedBranchInfo& orphan : orphans) list.add(to_json_object(orphan));
-  context.out << pretty(
-      json_object({{"cluster_id", cluster != nullptr ? json::Value(cluster->cluster_id()) : json::Value()},
-                   {"prepared", list}}));
+  for (const PreparedBranchInfo& orphan : orphans) {
+    JsonObject entry = to_json_object(orphan);
+    if (has_several) entry.set("cluster", clusters->owner_name(orphan.branch.id));
+    list.add(entry);
+  }
+  JsonObject result =
+      json_object({{"cluster_id", clusters != nullptr ? clusters->only_cluster_id() : json::Value()},
+                   {"prepared", list}});
+  if (has_several) clusters->add_summary(result, branch_ids(orphans));
+  context.out << pretty(result);
 }
 
 void print_text(const Context& context, const std::vector<PreparedBranchInfo>& orphans,
-                const OutcomeQuerier* cluster, std::uint64_t now_ms) {
-  if (cluster != nullptr) fmt::print(context.out, "Connected to cluster {}.\n", cluster->cluster_id());
+                const OutcomeRouter* clusters, std::uint64_t now_ms) {
+  if (clusters != nullptr && clusters->has_several())
+    context.out << clusters->summary_table(branch_ids(orphans)).text(context.color) << "\n";
+  else if (clusters != nullptr)
+    fmt::print(context.out, "Connected to cluster {}.\n", clusters->only_cluster_id().toString());
   Table table({"NAME", "CLUSTER", "AGE", "MODE", "STATUS", "DATABASE"});
   for (const PreparedBranchInfo& orphan : orphans)
-    table.row({branch_label(orphan.branch.id), std::to_string(orphan.cluster_id),
-               format_age(orphan.branch, now_ms), orphan.branch.mode, status_text(orphan),
-               orphan.database->redacted_url()});
+    table.row(
+        {branch_label(orphan.branch.id),
+         clusters != nullptr ? clusters->owner_name(orphan.branch.id) : std::to_string(orphan.cluster_id),
+         format_age(orphan.branch, now_ms), orphan.branch.mode, status_text(orphan),
+         orphan.database->redacted_url()});
   context.out << (table.is_empty() ? "No prepared branches found.\n" : table.text(context.color));
   std::string statements;
   for (const PreparedBranchInfo& orphan : orphans) {
@@ -114,17 +135,21 @@ Exit run_orphans_command(const Context& context, const DatabaseFlags& flags, con
                          bool offline) {
   const bool rolling_back = !cluster_id.empty();
   const std::uint32_t lost_cluster_id = rolling_back ? parse_cluster_id(cluster_id) : 0;
+  if (!context.cluster.empty() && (rolling_back || offline)) {
+    throw CommandFailed({"--cluster excludes --cluster-id and --offline", "--cluster",
+                         "it selects a running cluster", "", "VOW-4005"});
+  }
   if (rolling_back) context.require_reason("roll back orphaned branches");
   const Databases databases = open_databases(context, flags);
-  std::optional<OutcomeQuerier> querier = offline ? std::nullopt : connect_to_cluster(context, rolling_back);
-  OutcomeQuerier* const cluster = querier ? &*querier : nullptr;
+  std::optional<OutcomeRouter> router = offline ? std::nullopt : connect_to_clusters(context, rolling_back);
+  OutcomeRouter* const clusters = router ? &*router : nullptr;
 
   const std::uint64_t now_ms = cli::now_ms();
-  std::vector<PreparedBranchInfo> orphans = find_orphans(databases, cluster, now_ms);
+  std::vector<PreparedBranchInfo> orphans = find_orphans(databases, clusters, now_ms);
   const bool is_truncated = report_truncated_tables(context, databases);
   check_withdrawals(context, orphans);
-  if (rolling_back) roll_back_orphans(lost_cluster_id, cluster, orphans, now_ms);
-  context.as_json() ? print_json(context, orphans, cluster) : print_text(context, orphans, cluster, now_ms);
+  if (rolling_back) roll_back_orphans(lost_cluster_id, clusters, orphans, now_ms);
+  context.as_json() ? print_json(context, orphans, clusters) : print_text(context, orphans, clusters, now_ms);
   if (rolling_back) {
     context.report({fmt::format("rollback of the branches of cluster {} requested by {}: {}", lost_cluster_id,
                                 operator_identity(), context.reason)});
@@ -134,7 +159,8 @@ Exit run_orphans_command(const Context& context, const DatabaseFlags& flags, con
     return std::ranges::any_of(orphans, remains) ? Exit::error : Exit::ok;
   }
   const bool has_orphans = std::ranges::any_of(orphans, &PreparedBranchInfo::is_orphaned);
-  const bool is_conclusive = !is_truncated && (cluster != nullptr || orphans.empty() || offline);
+  const bool is_conclusive =
+      !is_truncated && (clusters != nullptr ? !clusters->is_partial() : orphans.empty() || offline);
   return has_orphans || !is_conclusive ? Exit::degraded : Exit::ok;
 }
 

@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <memory>
 
-#include <fmt/ostream.h>
+#include <fmt/format.h>
 
 #include "coordinator/cli/client/history_query.h"
 #include "coordinator/cli/client/search.h"
@@ -86,21 +86,21 @@ Table history_table(const wire::SearchHistoryResponse& entries) {
   return table;
 }
 
-Exit search(const Context& context, const HistoryFlags& flags) {
+Listing search(const Context& context, const HistoryFlags& flags) {
   const HistoryResult result =
       query_history(context.client(), "cannot search the history", make_query(flags));
-  if (context.as_json()) {
-    context.out << pretty(parse_json(api::to_json(result.entries)));
-  } else {
-    const Table table = history_table(result.entries);
-    context.out << (table.is_empty() ? "No history entries found.\n" : table.text(context.color));
-    if (result.entries.since_ms != 0)
-      fmt::print(context.out, "History of rollbacks and sagas starts {}", ago(result.entries.since_ms));
-    if (result.entries.since_ms != 0 && result.entries.commits_since_ms != 0)
-      fmt::print(context.out, "; history of commits starts {}", ago(result.entries.commits_since_ms));
-    if (result.entries.since_ms != 0) context.out << ".\n";
+  std::string notes;
+  if (result.entries.since_ms != 0) {
+    notes = "History of rollbacks and sagas starts " + ago(result.entries.since_ms);
+    if (result.entries.commits_since_ms != 0)
+      notes += "; history of commits starts " + ago(result.entries.commits_since_ms);
+    notes += ".\n";
   }
-  return report_warnings(context, result.warnings);
+  return {parse_json(api::to_json(result.entries)),
+          {history_table(result.entries)},
+          "No history entries found.\n",
+          notes,
+          report_warnings(context, result.warnings)};
 }
 
 struct SearchFlags {
@@ -131,7 +131,7 @@ wire::SearchHistoryResponse find_term(const Client& client, const SearchFlags& f
   return found;
 }
 
-Exit search_term(const Context& context, const SearchFlags& flags) {
+Listing search_term(const Context& context, const SearchFlags& flags) {
   std::vector<std::string> warnings;
   const wire::SearchHistoryResponse found = find_term(context.client(), flags, warnings);
   Table table({"STARTED", "KIND", "ID", "NAME", "STATE", "DETAILS"});
@@ -141,11 +141,12 @@ Exit search_term(const Context& context, const SearchFlags& flags) {
   for (const wire::SagaInfo& entry : found.sagas)
     table.row({ago(entry.start_time_ms), "saga", entry.saga, entry.name, display_state(entry),
                entry.blocked_on.empty() ? entry.reason : "waiting for " + entry.blocked_on});
-  context.print(
-      parse_json(fmt::format(R"({{"transactions":{},"sagas":{}}})", api::to_json(found.transactions),
-                             api::to_json(found.sagas))),
-      table.is_empty() ? "No transaction or saga has this label or key.\n" : table.text(context.color));
-  return report_warnings(context, warnings);
+  return {parse_json(fmt::format(R"({{"transactions":{},"sagas":{}}})", api::to_json(found.transactions),
+                                 api::to_json(found.sagas))),
+          {table},
+          "No transaction or saga has this label or key.\n",
+          "",
+          report_warnings(context, warnings)};
 }
 
 }  // namespace
@@ -163,10 +164,9 @@ void add_search(CLI::App& app, Context& context) {
 
 void add_history(CLI::App& app, Context& context) {
   const auto flags = std::make_shared<HistoryFlags>();
-  CLI::App* subcommand =
-      add_subcommand(app, context, "history", "Search finished transactions and sagas on all members",
-                     "vow history --name order --state rolled_back --since 24h",
-                     [&context, flags] { return search(context, *flags); });
+  CLI::App* subcommand = subcommand_adder(app, context, flags)(
+      "history", "Search finished transactions and sagas on all members",
+      "vow history --name order --state rolled_back --since 24h", search);
   subcommand->add_option("--name", flags->name, "Filter by name");
   subcommand->add_option(
       "--state", flags->state,

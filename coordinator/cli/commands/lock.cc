@@ -4,6 +4,7 @@
 
 #include <fmt/ostream.h>
 
+#include "coordinator/cli/client/routing.h"
 #include "coordinator/cli/commands/commands.h"
 #include "coordinator/cli/commands/flags.h"
 #include "coordinator/cli/commands/lock_run.h"
@@ -42,7 +43,8 @@ std::vector<std::string> lock_row(const std::string& name, const wire::LockReque
           note};
 }
 
-Exit list_locks(const Context& context, const LockFlags& flags) {
+// Named locks are on the home cluster, but any cluster may have row locks.
+Listing list_locks(const Context& context, const LockFlags& flags) {
   wire::ListLocksRequest request;
   request.prefix = flags.name;
   request.limit = flags.limit;
@@ -56,20 +58,19 @@ Exit list_locks(const Context& context, const LockFlags& flags) {
   for (const wire::RowLockInfo& lock : reply->row_locks)
     rows.row({lock.resource, lock.row_summary, std::to_string(lock.locked_rows), lock.xid, lock.name,
               lock.application, lock.state, ago(lock.start_time_ms)});
-  std::string text = table.is_empty() ? "" : table.text(context.color);
-  if (!rows.is_empty()) text += (text.empty() ? "" : "\n") + rows.text(context.color);
-  if (text.empty()) text = "No locks found.\n";
-  if (std::ssize(reply->locks) == flags.limit || std::ssize(reply->row_locks) == flags.limit)
-    text += "The list may be truncated. Use a prefix or raise --limit.\n";
-  context.print(reply.json, text);
-  return Exit::ok;
+  const bool is_full = std::ssize(reply->locks) == flags.limit || std::ssize(reply->row_locks) == flags.limit;
+  return {reply.json,
+          {table, rows},
+          "No locks found.\n",
+          is_full ? "The list may be truncated. Use a prefix or raise --limit.\n" : ""};
 }
 
 Exit revoke_lock(const Context& context, const LockFlags& flags) {
   auto request = context.admin_request<wire::RevokeLockRequest>("revoke a lock");
   request.name = flags.name;
   request.token = flags.token;
-  context.print(context.client().call("cannot revoke lock " + flags.name, calls::revoke_lock, request).json,
+  const Client home = route_to_home(context).client();
+  context.print(home.call("cannot revoke lock " + flags.name, calls::revoke_lock, request).json,
                 "Lock revoked. It becomes available when the holder releases it or its lease expires.\n");
   return Exit::ok;
 }
@@ -101,8 +102,9 @@ Exit run_with_lock(const Context& context, const LockFlags& flags) {
                                .note = flags.note};
   client_options options;
   options.lease_ttl = parse_duration_flag("--lease", flags.lease);
-  options.endpoints = client_addresses(context, error_prefix);
-  const rpc::Credentials credentials = context.client().credentials();
+  const Context home = route_to_home(context);
+  options.endpoints = client_addresses(home, error_prefix);
+  const rpc::Credentials credentials = home.client().credentials();
   options.ca_file = credentials.files.ca_file;
   options.cert_file = credentials.files.cert_file;
   options.key_file = credentials.files.key_file;

@@ -1,5 +1,5 @@
 // vow participants
-#include <fmt/ostream.h>
+#include <fmt/format.h>
 
 #include "coordinator/cli/commands/commands.h"
 #include "coordinator/cli/commands/flags.h"
@@ -9,18 +9,20 @@
 namespace vow::cli {
 namespace {
 
-void print_resources(const Context& context, const std::vector<wire::ResourceInfo>& resources) {
-  Table table({"RESOURCE", "INSTANCES", "BACKLOG", "FAILING", "OLDEST", "COMPLETED"});
+Table resources_table(const std::vector<wire::ResourceInfo>& resources) {
+  Table table({"RESOURCE", "INSTANCES", "BACKLOG", "FAILING", "OLDEST", "COMPLETED"},
+              "No resources found.\n");
   for (const wire::ResourceInfo& resource : resources) {
     table.row({resource.resource, std::to_string(resource.instances), std::to_string(resource.backlog),
                std::to_string(resource.failing), humanize_duration(resource.oldest_ms),
                std::to_string(resource.completed)});
   }
-  context.out << (table.is_empty() ? "No resources found.\n" : table.text(context.color));
+  return table;
 }
 
-void print_sessions(const Context& context, const std::vector<wire::SessionInfo>& sessions) {
-  Table table({"SESSION", "PROCESS", "RESOURCES", "POLLING", "IDLE", "IN FLIGHT", "QUEUED"});
+Table sessions_table(const std::vector<wire::SessionInfo>& sessions) {
+  Table table({"SESSION", "PROCESS", "RESOURCES", "POLLING", "IDLE", "IN FLIGHT", "QUEUED"},
+              "No sessions found.\n");
   for (const wire::SessionInfo& session : sessions) {
     std::string names;
     for (const wire::ServedResource& served : session.resources)
@@ -31,7 +33,7 @@ void print_sessions(const Context& context, const std::vector<wire::SessionInfo>
                humanize_duration(session.idle_ms), std::to_string(session.in_flight),
                std::to_string(session.queued)});
   }
-  context.out << "\n" << (table.is_empty() ? "No sessions found.\n" : table.text(context.color));
+  return table;
 }
 
 std::string resource_warnings(const std::vector<wire::ResourceInfo>& resources) {
@@ -49,21 +51,17 @@ std::string resource_warnings(const std::vector<wire::ResourceInfo>& resources) 
   return warning_text;
 }
 
-Exit participants(const Context& context) {
+Listing participants(const Context& context) {
   const Client client = context.client();
   const auto resources = client.call_leader("cannot show resources", calls::list_resources);
   const auto sessions = client.call_leader("cannot show sessions", calls::list_sessions);
   const std::string warning_text = resource_warnings(resources->resources);
-  if (context.as_json()) {
-    JsonObject merged = *resources.json;
-    for (const auto& [key, value] : *sessions.json) merged.set(key, value);
-    context.out << pretty(merged);
-  } else {
-    print_resources(context, resources->resources);
-    print_sessions(context, sessions->sessions);
-    context.out << warning_text;
-  }
-  return warning_text.empty() ? Exit::ok : Exit::degraded;
+  JsonObject merged = *resources.json;
+  for (const auto& [key, value] : *sessions.json) merged.set(key, value);
+  return {.json = merged,
+          .tables = {resources_table(resources->resources), sessions_table(sessions->sessions)},
+          .notes = warning_text,
+          .exit = warning_text.empty() ? Exit::ok : Exit::degraded};
 }
 
 }  // namespace
@@ -71,7 +69,7 @@ Exit participants(const Context& context) {
 void add_participants(CLI::App& app, Context& context) {
   add_subcommand(app, context, "participants",
                  "List resources, their backlogs and sessions (exit 2 if delivery is failing)",
-                 "vow participants -o json", [&context] { return participants(context); });
+                 "vow participants -o json", [&context] { return print_listing(context, participants); });
 }
 
 }  // namespace vow::cli

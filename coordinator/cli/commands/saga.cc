@@ -29,7 +29,7 @@ struct SagaFlags {
   std::int32_t limit = 100;
 };
 
-Exit list(const Context& context, const SagaFlags& flags) {
+Listing list(const Context& context, const SagaFlags& flags) {
   wire::ListSagasRequest request;
   request.limit = flags.limit;
   if (!flags.state.empty()) request.__set_state(flags.state);
@@ -43,12 +43,12 @@ Exit list(const Context& context, const SagaFlags& flags) {
   Table table({"SAGA", "NAME", "STATE", "STARTED", "WAITING FOR"});
   for (const wire::SagaInfo& saga : reply->sagas)
     table.row({saga.saga, saga.name, display_state(saga), ago(saga.start_time_ms), saga.blocked_on});
-  context.print(reply.json, table.is_empty() ? "No sagas found.\n" : table.text(context.color));
-  return report_warnings(context, warnings);
+  return {reply.json, {table}, "No sagas found.\n", "", report_warnings(context, warnings)};
 }
 
 Exit show(const Context& context, const SagaFlags& flags) {
-  const auto saga = find_saga(context, resolve_saga_id(context, flags.saga, IdUse::query));
+  const auto [id, owner] = resolve_saga_id(context, flags.saga, IdUse::query);
+  const auto saga = find_saga(owner, id);
   context.print(saga.json, describe_saga(saga.body, now_ms(), context.color));
   return Exit::ok;
 }
@@ -60,9 +60,10 @@ Exit run_admin_action(const Context& context, const SagaFlags& flags, const std:
   if (!flags.step.empty()) request.__set_step(flags.step);
   if (!flags.output.empty()) request.__set_output(checked_json("--result", flags.output));
   request.compensated = flags.compensated;
-  request.saga = resolve_saga_id(context, flags.saga, IdUse::admin_action);
+  const auto [id, owner] = resolve_saga_id(context, flags.saga, IdUse::admin_action);
+  request.saga = id;
   const std::string error_prefix = fmt::format("cannot {} saga {}", subcommand, request.saga);
-  context.print(context.client().call(error_prefix, calls::manage_saga, request).json,
+  context.print(owner.client().call(error_prefix, calls::manage_saga, request).json,
                 fmt::format("{} See: vow saga show {}\n", confirmation, request.saga));
   return Exit::ok;
 }

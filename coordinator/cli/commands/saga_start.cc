@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 
 #include "coordinator/cli/client/ids.h"
+#include "coordinator/cli/client/routing.h"
 #include "coordinator/cli/commands/commands.h"
 #include "coordinator/cli/commands/flags.h"
 #include "coordinator/cli/format/saga.h"
@@ -149,7 +150,7 @@ Exit start_saga(const Context& context, const StartFlags& flags) {
   std::optional<std::chrono::milliseconds> wait_time;
   if (!flags.wait_timeout.empty()) wait_time = parse_duration_flag("--wait", flags.wait_timeout);
 
-  const Client client = context.client();
+  const Client client = (request.generated_key ? route_new_work(context) : route_to_home(context)).client();
   const auto started = retry_saga_call(
       context, std::chrono::steady_clock::now() + retry_time, false,
       "The saga may have started. See: vow saga list --key " + sanitize(request.key),
@@ -170,21 +171,22 @@ Exit start_saga(const Context& context, const StartFlags& flags) {
 
 Reply<wire::SignalResponse> send_signal(const Context& context, const SignalFlags& flags) {
   const std::string error_prefix = fmt::format("cannot send the signal {} to {}", flags.signal, flags.saga);
-  const auto send = [&](auto call, auto request) {
+  const auto send = [&](const Context& cluster, auto call, auto request) {
     request.signal = flags.signal;
     if (!flags.body.empty()) request.__set_body(checked_json("--body", flags.body));
-    return context.client().call(error_prefix, call, request);
+    return cluster.client().call(error_prefix, call, request);
   };
   if (flags.key.empty()) {
+    const auto [id, owner] = resolve_saga_id(context, flags.saga, IdUse::admin_action);
     wire::SignalSagaRequest by_id;
-    by_id.saga = resolve_saga_id(context, flags.saga, IdUse::admin_action);
-    return send(calls::signal_saga, by_id);
+    by_id.saga = id;
+    return send(owner, calls::signal_saga, by_id);
   }
   wire::SignalSagaByKeyRequest by_key;
   by_key.saga_name = flags.saga;
   by_key.key = flags.key;
   if (!flags.principal.empty()) by_key.__set_principal(flags.principal);
-  return send(calls::signal_saga_by_key, by_key);
+  return send(route_to_home(context), calls::signal_saga_by_key, by_key);
 }
 
 const char* describe_signal_result(wire::SignalResult::type result) {

@@ -1,4 +1,6 @@
 // vow status
+#include <sstream>
+
 #include <fmt/ostream.h>
 
 #include "coordinator/cli/commands/commands.h"
@@ -20,32 +22,30 @@ void print_finding(std::ostream& out, const wire::Finding& finding) {
   out << "\n";
 }
 
-Exit show_findings(const Context& context) {
+Listing show_findings(const Context& context) {
   const auto status = context.client().call_leader("cannot show the status", calls::show_status);
   const bool is_healthy = status->findings.empty() && status->is_leader;
-  if (context.as_json()) {
-    context.out << pretty(status.json);
-  } else {
-    for (const wire::Finding& finding : status->findings) print_finding(context.out, finding);
-    if (status->has_more) context.out << "More findings were omitted.\n";
-    if (status->is_leader)
-      fmt::print(context.out, "{}Unfinished transactions: {}. Running sagas: {}.\n",
-                 is_healthy ? "No problems found. " : "", status->transactions, status->sagas);
-    else
-      context.out << "No leader responded; the state of transactions and participants is unknown.\n";
-    if (status->state_quota_bytes > 0)
-      fmt::print(context.out, "Memory budget: {} MiB. The state uses {} of its {} MiB ({} %).\n",
-                 status->memory_budget_bytes >> 20, status->state_bytes >> 20,
-                 status->state_quota_bytes >> 20, status->state_bytes * 100 / status->state_quota_bytes);
-  }
-  return is_healthy ? Exit::ok : Exit::degraded;
+  std::ostringstream out;
+  for (const wire::Finding& finding : status->findings) print_finding(out, finding);
+  if (status->has_more) out << "More findings were omitted.\n";
+  if (status->is_leader)
+    fmt::print(out, "{}Unfinished transactions: {}. Running sagas: {}.\n",
+               is_healthy ? "No problems found. " : "", status->transactions, status->sagas);
+  else
+    out << "No leader responded; the state of transactions and participants is unknown.\n";
+  if (status->state_quota_bytes > 0)
+    fmt::print(out, "Memory budget: {} MiB. The state uses {} of its {} MiB ({} %).\n",
+               status->memory_budget_bytes >> 20, status->state_bytes >> 20, status->state_quota_bytes >> 20,
+               status->state_bytes * 100 / status->state_quota_bytes);
+  return {.json = status.json, .notes = out.str(), .exit = is_healthy ? Exit::ok : Exit::degraded};
 }
 
 }  // namespace
 
 void add_status(CLI::App& app, Context& context) {
   add_subcommand(app, context, "status", "Show current problems and their remedies (exit 2 if there are any)",
-                 "vow status --endpoints vow-1:7480", [&context] { return show_findings(context); });
+                 "vow status --endpoints vow-1:7480",
+                 [&context] { return print_listing(context, show_findings); });
 }
 
 }  // namespace vow::cli

@@ -35,7 +35,7 @@ struct TransactionFlags {
   bool rolled_back = false;
 };
 
-Exit list(const Context& context, const TransactionFlags& flags) {
+Listing list(const Context& context, const TransactionFlags& flags) {
   wire::ListTransactionsRequest request;
   request.limit = flags.limit;
   if (!flags.state.empty()) request.__set_state(flags.state);
@@ -51,19 +51,20 @@ Exit list(const Context& context, const TransactionFlags& flags) {
   for (const wire::TransactionInfo& transaction : reply->transactions)
     table.row({transaction.xid, transaction.name, transaction.state, ago(transaction.start_time_ms),
                std::to_string(transaction.branches.size()), transaction.blocked_on});
-  context.print(reply.json, table.is_empty() ? "No transactions found.\n" : table.text(context.color));
-  if (reply->is_leader) return report_warnings(context, warnings);
-  context.report(
-      {fmt::format("partial list: the node at {} is not the leader and does not see open transactions",
-                   to_string(reply.node))});
-  return Exit::degraded;
+  if (!reply->is_leader) {
+    warnings.push_back(
+        fmt::format("partial list: the node at {} is not the leader and does not see open transactions",
+                    to_string(reply.node)));
+  }
+  return {reply.json, {table}, "No transactions found.\n", "", report_warnings(context, warnings)};
 }
 
 Exit show(const Context& context, const TransactionFlags& flags) {
-  const auto transaction = find_transaction(context, resolve_xid(context, flags.xid, IdUse::query));
+  const auto [xid, owner] = resolve_xid(context, flags.xid, IdUse::query);
+  const auto transaction = find_transaction(owner, xid);
   std::string text = describe(transaction.body, now_ms(), context.color);
   if (!context.as_json())
-    text += describe_attempts(find_attempts(context.client(), transaction.body), now_ms(), context.color);
+    text += describe_attempts(find_attempts(context, transaction.body), now_ms(), context.color);
   context.print(transaction.json, text);
   return transaction->state == "unknown" ? Exit::unknown : Exit::ok;
 }
@@ -78,9 +79,10 @@ std::string watched_fields(const wire::TransactionInfo& transaction) {
 
 // Prints one line per change until the transaction finishes.
 Exit watch(const Context& context, const TransactionFlags& flags) {
+  const auto [xid, owner] = resolve_xid(context, flags.xid, IdUse::query);
   wire::ShowTransactionRequest request;
-  request.xid = resolve_xid(context, flags.xid, IdUse::query);
-  const Client client = context.client();
+  request.xid = xid;
+  const Client client = owner.client();
   const auto deadline = std::chrono::steady_clock::now() + parse_duration_flag("--timeout", flags.timeout);
   const milliseconds interval = parse_duration_flag("--interval", flags.interval);
   std::string last;
@@ -104,9 +106,10 @@ Exit watch(const Context& context, const TransactionFlags& flags) {
 
 Exit retry(const Context& context, const TransactionFlags& flags) {
   auto request = context.admin_request<wire::RetryRequest>("retry a transaction's branches");
-  request.xid = resolve_xid(context, flags.xid, IdUse::admin_action);
+  const auto [xid, owner] = resolve_xid(context, flags.xid, IdUse::admin_action);
+  request.xid = xid;
   context.print(
-      context.client().call("cannot retry transaction " + request.xid, calls::retry_branches, request).json,
+      owner.client().call("cannot retry transaction " + request.xid, calls::retry_branches, request).json,
       fmt::format("Retry scheduled. See: vow tx watch {}\n", request.xid));
   return Exit::ok;
 }
@@ -137,10 +140,11 @@ CommandFailed rollback_error(const std::string& error_prefix, const std::string&
 
 Exit roll_back(const Context& context, const TransactionFlags& flags) {
   auto request = context.admin_request<wire::AdminRollbackRequest>("roll back a transaction");
+  const auto [xid, owner] = resolve_xid(context, flags.xid, IdUse::admin_action);
   wire::OutcomeRequest query;
-  query.xid = resolve_xid(context, flags.xid, IdUse::admin_action);
+  query.xid = xid;
   const std::string error_prefix = "cannot roll back transaction " + query.xid;
-  const Client client = context.client();
+  const Client client = owner.client();
   // A rollback is idempotent, so only a prior query shows whether the transaction was already rolled back.
   auto reply = client.call(error_prefix, calls::outcome, query);
   const bool was_open = reply->verdict == wire::Verdict::open;
@@ -165,12 +169,13 @@ Exit resolve_branch(const Context& context, const TransactionFlags& flags) {
                          "VOW-4005"});
   }
   auto request = context.admin_request<wire::ForceRequest>("resolve a branch");
-  request.xid = resolve_xid(context, flags.xid, IdUse::admin_action);
+  const auto [xid, owner] = resolve_xid(context, flags.xid, IdUse::admin_action);
+  request.xid = xid;
   request.branch = flags.branch;
   request.committed = flags.committed;
   const std::string error_prefix =
       fmt::format("cannot resolve branch {} of transaction {}", flags.branch, request.xid);
-  context.print(context.client().call(error_prefix, calls::force, request).json,
+  context.print(owner.client().call(error_prefix, calls::force, request).json,
                 fmt::format("Branch {} of {} is recorded as {}, forced by {}.\n", flags.branch, request.xid,
                             flags.committed ? "committed" : "rolled back", request.operator_name));
   return Exit::ok;

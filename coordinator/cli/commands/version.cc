@@ -3,14 +3,14 @@
 
 #include "coordinator/cli/commands/commands.h"
 #include "coordinator/cli/commands/flags.h"
-#include "coordinator/raft/options.h"
+#include "coordinator/server/supported_version.h"
 
 namespace vow::cli {
 
 Exit print_version(const Context& context) {
-  const std::uint32_t records = raft::Options().version;
-  context.print(json_object({{"version", VOW_VERSION}, {"records", records}}),
-                fmt::format("vow {}, record version {}\n", VOW_VERSION, records));
+  const std::uint32_t supported = server::supported_version();
+  context.print(json_object({{"version", VOW_VERSION}, {"supported_version", supported}}),
+                fmt::format("vow {}, supports cluster version {}\n", VOW_VERSION, supported));
   return Exit::ok;
 }
 

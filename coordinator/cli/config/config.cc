@@ -12,6 +12,7 @@
 #include "coordinator/common/base/units.h"
 #include "coordinator/common/net/network.h"
 #include "coordinator/common/net/socket.h"
+#include "coordinator/server/console_links.h"
 #include "coordinator/state/machine/members.h"
 
 namespace vow::cli {
@@ -189,6 +190,11 @@ std::vector<Diagnostic> find_conflicts(const server::ServeConfig& config) {
     require_dialable("client", config.client.advertise, errors);
     require_dialable("peer", config.peer.advertise, errors);
     require_dialable("http", config.http.advertise, errors);
+  }
+  if (const auto links = server::parse_console_links(config.http.consoles); !links) {
+    errors.push_back({"invalid http.consoles value", "", links.error(),
+                      "List the consoles as in 17=https://vow-a.example.com,42=https://vow-b.example.com.",
+                      "VOW-1003"});
   }
   check_security(config, errors);
   check_seata(config, errors);

@@ -84,6 +84,9 @@ const Key keys[] = {
      "names "
      "are rejected",
      [](C& c) -> Target { return &c.http.allowed_hosts; }},
+    {"http.consoles", Kind::string, "",
+     "Consoles of other clusters as ID=URL, such as 17=https://vow-b.example.com; the console links to them",
+     [](C& c) -> Target { return &c.http.consoles; }},
 
     {"seata.listen", Kind::address, "",
      "Listen address for Seata clients, such as 127.0.0.1:8091; empty disables the listener",
@@ -142,6 +145,10 @@ const Key keys[] = {
     {"cluster.replace_after", Kind::duration, "30s",
      "Time for which a member must be silent before a new node at its address replaces it",
      [](C& c) -> Target { return &c.cluster.replace_after_ms; }, 100, 3600 * second},
+    {"cluster.home", Kind::count, "0",
+     "ID of the home cluster, if this cluster is added to others; it is fixed at bootstrap, and 0 means this "
+     "cluster",
+     [](C& c) -> Target { return &c.cluster.home; }, 0, UINT32_MAX},
 
     {"raft.tick", Kind::duration, "50ms", "Tick interval, the time unit of the other Raft settings",
      [](C& c) -> Target { return &c.raft.tick_ms; }, 1, 10 * second},

@@ -25,6 +25,17 @@ const Explanation client_entries[] = {
      "The branches were not rolled back, because their cluster is still running.",
      "The cluster may have decided to commit. While it runs, only it may decide its transactions.",
      "Start a process that serves the resource; it finishes the branches. See `vow participants`."},
+    {"VOW-4007", "cluster not found", "The endpoints do not lead to the cluster that the command needs.",
+     "An xid or saga ID names its cluster, and locks and keys need the home cluster. That cluster is missing "
+     "from the endpoints or is unreachable, or the listed clusters have different homes.",
+     "List all clusters, as in --endpoints 'a=HOST,HOST;b=HOST,HOST'. `vow cluster status --cluster NAME` "
+     "shows the ID and the home of each."},
+    {"VOW-4008", "resources not served",
+     "The cluster was not activated, because some services do not use it yet.",
+     "A resource or saga step is served on the home cluster, but not on this one. Work that needs it would "
+     "fail or wait there.",
+     "Add the cluster to the endpoints of those services and restart them. Pass --force if work on this "
+     "cluster never needs them."},
     {"VOW-4010", "orphan",
      "A branch is still prepared and holds locks, although its transaction is decided or belongs to another "
      "cluster and has expired.",
@@ -269,6 +280,12 @@ const Explanation client_entries[] = {
      "transactions that a Seata client began.",
      "Use tcc or saga steps on such a database, and begin the transaction with a Vow SDK; or use the C++ "
      "SDK."},
+    {"VOW-5062", "transaction needs the home cluster",
+     "A transaction on another cluster requested a named lock, or a saga on the home cluster.",
+     "Only the home cluster serves named locks. run() moves its transaction there, but a transaction from "
+     "begin() "
+     "cannot move, and a saga step runs on the cluster of its saga.",
+     "Set run_options::home in begin(). For a saga step, start the saga with saga_options::home."},
 };
 
 }  // namespace

@@ -38,9 +38,12 @@ const Explanation entries[] = {
      "earlier copy of the directory, with `vow snapshot restore` (docs/runbooks/restore.md). Never start a "
      "node "
      "directly from a copy: it would repeat saga steps and grant locks that are held."},
-    {"VOW-1009", "data from a newer version", "The data directory was written by a newer version of Vow.",
-     "This version cannot read the newer records, and ignoring them would be unsafe.",
-     "Run the newer version on this directory."},
+    {"VOW-1009", "data from a newer version",
+     "A data directory, a backup or the leader has a newer cluster version than this binary supports.",
+     "An upgrade was finalized with `vow cluster finalize`. This release cannot read the newer records, and "
+     "ignoring them would be unsafe, so it stopped without changing the data.",
+     "Install the newer release; `vow version` shows the cluster version that a binary supports. A finalized "
+     "upgrade cannot be rolled back (docs/runbooks/upgrade.md)."},
     {"VOW-1010", "cannot listen", "The node cannot listen on one of its addresses.",
      "Another process, often another Vow node, is listening on it, or the address is not local.",
      "Stop that process, or change client.listen, peer.listen and http.listen."},
@@ -329,6 +332,10 @@ const Explanation entries[] = {
      "had "
      "no effect.",
      "Repeat the first request unchanged to get its saga, or use a new key to start another one."},
+    {"VOW-3011", "wrong_cluster", "Only the home cluster serves named locks and idempotency keys.",
+     "The request went to another cluster, because the client's endpoints lack the home. It had no effect.",
+     "Add the home cluster to the endpoints; `vow cluster status` shows its ID. Point Python and Go services "
+     "at the home."},
 };
 
 }  // namespace

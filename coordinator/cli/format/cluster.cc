@@ -43,6 +43,15 @@ std::string declared_members(const wire::ClusterInfo& cluster) {
   return text;
 }
 
+std::string describe_placement(const wire::ClusterInfo& cluster) {
+  std::string text;
+  if (cluster.home_cluster_id != 0 && cluster.home_cluster_id != cluster.cluster_id)
+    text += fmt::format("Home cluster: {}.\n", cluster.home_cluster_id);
+  if (cluster.drained)
+    text += "Drained: clients place new work on other clusters until `vow cluster activate`.\n";
+  return text;
+}
+
 std::string cluster_warnings(const wire::ClusterInfo& cluster) {
   if (cluster.leader.empty()) {
     return "No leader: a majority of the voters must be running and connected. No transaction can commit "

@@ -20,6 +20,10 @@ std::string sanitize(std::string_view text) {
   return clean;
 }
 
+void Table::prepend_column(const std::string& header, const std::string& cell) {
+  for (auto& row : rows_) row.insert(row.begin(), &row == &rows_.front() ? header : cell);
+}
+
 std::string Table::text(bool color) const {
   std::vector<std::size_t> widths(rows_.front().size());
   for (const auto& row : rows_) {

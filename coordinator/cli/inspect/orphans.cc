@@ -27,7 +27,7 @@ bool is_left_behind(const PreparedBranchInfo& orphan, std::uint64_t now_ms) {
 
 }  // namespace
 
-std::vector<PreparedBranchInfo> find_orphans(const Databases& databases, OutcomeQuerier* cluster,
+std::vector<PreparedBranchInfo> find_orphans(const Databases& databases, OutcomeRouter* clusters,
                                              std::uint64_t now_ms) {
   std::vector<PreparedBranchInfo> orphans;
   std::set<std::string> seen;  // a server lists the branches of all its databases
@@ -36,16 +36,17 @@ std::vector<PreparedBranchInfo> find_orphans(const Databases& databases, Outcome
          with_database("list prepared branches", *database, [&] { return database->prepared(); })) {
       const auto xid = txn::parse_xid(branch.id.xid);
       if (!xid || !seen.insert(branch.id.name()).second) continue;
+      if (clusters != nullptr && !clusters->is_selected(branch.id)) continue;
       orphans.push_back({.database = database.get(),
                          .branch = std::move(branch),
                          .cluster_id = xid->cluster_id,
                          .deadline_ms = xid->deadline_ms()});
     }
   }
-  if (cluster == nullptr || orphans.empty()) return orphans;
+  if (clusters == nullptr || orphans.empty()) return orphans;
   std::vector<preparation> ids;
   for (const PreparedBranchInfo& orphan : orphans) ids.push_back(orphan.branch.id);
-  const std::vector<Outcome> outcomes = cluster->outcomes(ids);
+  const std::vector<std::optional<Outcome>> outcomes = clusters->outcomes(ids);
   for (std::size_t i = 0; i < orphans.size(); ++i) {
     orphans[i].outcome = outcomes[i];
     orphans[i].is_orphaned = is_left_behind(orphans[i], now_ms);
@@ -97,14 +98,19 @@ std::string status_text(const PreparedBranchInfo& orphan) {
   }
 }
 
-void roll_back_orphans(std::uint32_t lost_cluster_id, const OutcomeQuerier* cluster,
+void roll_back_orphans(std::uint32_t lost_cluster_id, const OutcomeRouter* clusters,
                        std::vector<PreparedBranchInfo>& orphans, std::uint64_t now_ms) {
-  if (cluster != nullptr && cluster->cluster_id() == lost_cluster_id) {
+  if (clusters != nullptr && clusters->is_running(lost_cluster_id)) {
     throw CommandFailed(
         {fmt::format("cannot roll back the branches of cluster {}", lost_cluster_id), "--cluster-id",
          "that cluster is running and decides its own transactions",
          "Start a process that serves the resource to finish the branches. See `vow participants`.",
          "VOW-4006"});
+  }
+  if (clusters != nullptr && clusters->is_partial()) {
+    throw CommandFailed({fmt::format("cannot roll back the branches of cluster {}", lost_cluster_id),
+                         "--cluster-id", "a cluster in the endpoints did not respond, and may be that one",
+                         "If it is permanently lost, remove it from the endpoints.", "VOW-4006"});
   }
   for (PreparedBranchInfo& orphan : orphans) {
     if (orphan.cluster_id != lost_cluster_id) continue;

@@ -1,6 +1,7 @@
 #include "coordinator/common/base/endpoint.h"
 
 #include <algorithm>
+#include <cctype>
 
 #include <fmt/format.h>
 
@@ -112,6 +113,26 @@ Result<std::vector<std::string>, AddressError> parse_client_addresses(std::strin
       fmt::format("'{}' names only the HTTP API, but the SDK connects to the client port", text),
       fmt::format("set VOW_ENDPOINTS={}, or use the CLIENT addresses that `vow cluster members` lists",
                   fmt::join(suggested, ","))}};
+}
+
+Result<std::vector<ClusterEndpoints>, AddressError> split_clusters(std::string_view text) {
+  if (text.find_first_of("=;") == text.npos) return std::vector{ClusterEndpoints{{}, std::string(text)}};
+  std::vector<ClusterEndpoints> clusters;
+  for (const std::string_view group : split_at(text, ';')) {
+    const std::size_t equals = group.find('=');
+    const std::string name(trim_blanks(group.substr(0, equals)));
+    const auto is_name_char = [](unsigned char c) { return std::isalnum(c) != 0 || c == '-' || c == '_'; };
+    if (equals == group.npos || name.empty() || !std::ranges::all_of(name, is_name_char)) {
+      return Failure{
+          AddressError{fmt::format("'{}' does not begin with the name of a cluster", trim_blanks(group)),
+                       "list several clusters as NAME=HOST,HOST;NAME=HOST,HOST"}};
+    }
+    if (std::ranges::count(clusters, name, &ClusterEndpoints::name) > 0)
+      return Failure{AddressError{fmt::format("the cluster '{}' is listed twice", name),
+                                  "give each cluster its own name"}};
+    clusters.push_back({name, std::string(trim_blanks(group.substr(equals + 1)))});
+  }
+  return clusters;
 }
 
 }  // namespace vow

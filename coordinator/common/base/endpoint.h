@@ -58,4 +58,12 @@ struct AddressError {
 // Returns the client ports in such a list as `host:port`. Skips HTTP addresses, and fails if no others remain.
 [[nodiscard]] Result<std::vector<std::string>, AddressError> parse_client_addresses(std::string_view text);
 
+struct ClusterEndpoints {
+  std::string name;  // empty if the text names no clusters
+  std::string addresses;
+  bool operator==(const ClusterEndpoints&) const = default;
+};
+// Splits `a=a0,a1;b=b0,b1` into clusters with distinct names. A plain list is one cluster. The lists are not parsed.
+[[nodiscard]] Result<std::vector<ClusterEndpoints>, AddressError> split_clusters(std::string_view text);
+
 }  // namespace vow

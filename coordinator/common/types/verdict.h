@@ -69,7 +69,7 @@ enum class Reason : std::uint8_t {
   backlog_full = 34,  // the resource's backlog
   state_quota_full = 35,
   too_many_sagas = 36,
-  members_too_old = 37,  // some members do not support the record version
+  members_too_old = 37,  // some members do not support the cluster version
 };
 
 struct Response {

@@ -25,10 +25,13 @@ Error to_error(raft::RejectReason reason, NodeId node) {
       return {Code::invalid, "the cluster already has the requested configuration", {}};
     case RejectReason::unknown_node:
       return {Code::not_found, fmt::format("node {} is not a voter of this cluster", node.value()), {}};
-    case RejectReason::invalid:
     case RejectReason::change_in_progress:
-    case RejectReason::learner_behind:
+      return {Code::not_ready, "a change of the configuration is in progress; retry the request", {}};
     case RejectReason::version_too_old:
+      return {
+          Code::invalid, "not all members respond and run the same version; see `vow cluster versions`", {}};
+    case RejectReason::invalid:
+    case RejectReason::learner_behind:
       break;
   }
   return {Code::invalid, "the request was rejected", {}};
@@ -208,6 +211,18 @@ void AdminService::change_key(const sagas::SagaId& id, sagas::AdminAction action
 void AdminService::change_access(access::Record record, Callback<void> done) {
   leader_.node.submit(Payload(machine::encode(record)),
                       to_command_callback(std::move(done), ignored_error(record)));
+}
+
+void AdminService::set_drained(bool drained, Callback<void> done) {
+  const machine::Placement placement{leader_.machine.placement().home_cluster_id, drained};
+  leader_.node.submit(Payload(machine::encode(placement)), to_command_callback(std::move(done), NodeId()));
+}
+
+void AdminService::finalize(Callback<void> done) {
+  leader_.node.raise_version([done = std::move(done)](const node::CommandResult& result) {
+    if (result.reject_reason == raft::RejectReason::unchanged) return done({});
+    to_command_callback(done, NodeId())(result);
+  });
 }
 
 void AdminService::set_members(machine::DeclareMembers declared, Callback<void> done) {

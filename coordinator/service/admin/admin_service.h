@@ -26,6 +26,8 @@ class AdminService final : public AdminApi {
   void set_members(machine::DeclareMembers declared, Callback<void> done) override;
   void add_member(NodeId node, const std::string& address, Callback<void> done) override;
   Result<void, Error> transfer_leadership(NodeId target) override;
+  void set_drained(bool drained, Callback<void> done) override;
+  void finalize(Callback<void> done) override;
   void change_access(access::Record record, Callback<void> done) override;
 
   // Replicates a member's addresses unless they are unchanged.

@@ -64,6 +64,16 @@ class LeaderContext {
     return machine.resolve_registered(xid, machine.applied().term == term);
   }
 
+  // Returns an error unless this is the home cluster, the only one that serves `feature`.
+  [[nodiscard]] std::optional<Error> check_home(std::string_view feature) const {
+    const std::uint32_t own = machine.decisions().cluster_id(), home = machine.home_cluster_id();
+    if (own == home || VOW_INJECTED_BUG(other_cluster_serves_locks_and_keys)) return std::nullopt;
+    return Error{Code::wrong_cluster,
+                 fmt::format("cluster {} does not serve {}; send the request to its home cluster {}", own,
+                             feature, home),
+                 {}};
+  }
+
   void propose(const machine::Command& command) { propose(Payload(machine::encode(command))); }
   // Replicates the command, after which Leader::on_applied() is called. A command is never withdrawn: if the log has no
   // capacity for it, it is proposed again at the next tick. An unknown outcome means that leadership is lost.

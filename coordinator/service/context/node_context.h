@@ -53,6 +53,7 @@ struct NodeContext {
   txn::ClockTime now;
   ExpiryClock expiry_clock;
   PeerHealth peers;
+  std::vector<wire::ConsoleLink> consoles;  // of other clusters
   std::function<void(const std::string&)> log_membership = [](const std::string&) {};
   RecentTransactions recent_transactions;
   RecentSagas recent_sagas;

@@ -84,6 +84,7 @@ void LockService::replicate(locks::Record replicate, Callback<Response> done, On
 }
 
 void LockService::open_lease(const wire::OpenLeaseRequest& request, Callback<wire::Lease> done) {
+  if (auto error = leader_.check_home("named locks")) return done(Failure{*std::move(error)});
   const locks::OpenLease open{leader_.clock_ms(), static_cast<std::uint32_t>(request.ttl_ms), request.process,
                               done.owner()};
   const std::size_t used = table().leases().size() + proposed_.leases;

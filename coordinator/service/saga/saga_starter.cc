@@ -50,6 +50,8 @@ std::optional<Error> SagaStarter::check_new_saga(const sagas::Definition& defini
   if (auto message = check_destinations(leader_.http_steps, definition))
     return Error{Code::invalid, *std::move(message), {}};
   if (!definition.key) return std::nullopt;
+  if (auto error = definition.key->is_generated ? std::nullopt : leader_.check_home("idempotency keys"))
+    return error;
   if (leader_.machine.restore_info().is_recovering && !definition.key->is_generated &&
       !VOW_INJECTED_BUG(restore_accepts_new_keys))
     return Error{

@@ -100,7 +100,9 @@ Result<OpenSessionResponse, Error> SessionService::open_session(const OpenSessio
       .expires_after_ms = static_cast<std::uint32_t>(leader_.delivery.options().session_timeout_ms),
       .max_timeout_s = transactions_.options().open.max_timeout_s,
       .epoch = decisions.epochs().latest(),
-      .superseded_incarnations = {decisions.incarnations().begin(), decisions.incarnations().end() - 1}};
+      .superseded_incarnations = {decisions.incarnations().begin(), decisions.incarnations().end() - 1},
+      .home_cluster_id = leader_.machine.home_cluster_id(),
+      .drained = leader_.machine.placement().drained};
 }
 
 void SessionService::on_disconnect(txn::SessionNumber session, std::uint64_t connection_id) {
@@ -117,15 +119,18 @@ void SessionService::poll(const PollRequest& poll, PollCallback done) {
   PollRequest local_poll = poll;
   local_poll.session = leader_.local_session(poll.session);
   const bool may_wait = !done.is_cancelled();
-  polls_.emplace_hint(polls_.end(), last_poll_, Poll{local_poll.session, std::move(done), may_wait});
+  polls_.emplace_hint(polls_.end(), last_poll_,
+                      Poll{local_poll.session, std::move(done), may_wait, poll.drained});
   leader_.delivery.poll(local_poll, last_poll_, leader_.monotonic_ms());
 }
 
 void SessionService::tick() {
   recovery_.tick();
-  for (const auto& [token, poll] : polls_)
-    if (poll.done.is_cancelled())
-      leader_.delivery.end_poll(poll.session, token, poll.may_wait, leader_.monotonic_ms());
+  for (const auto& [token, poll] : polls_) {
+    const bool is_cancelled = poll.done.is_cancelled();
+    if (is_cancelled || poll.drained == !leader_.machine.placement().drained)
+      leader_.delivery.end_poll(poll.session, token, is_cancelled && poll.may_wait, leader_.monotonic_ms());
+  }
 }
 
 void SessionService::report(txn::SessionNumber session, const Report& report) {
@@ -186,7 +191,7 @@ Result<PollResponse, Error> SessionService::make_response(Delivery::PollResult p
   phase_two_.attach_tasks(poll.commands);
   transactions_.attach_traces(poll.commands);
   return PollResponse{leader_.clock_ms(), leader_.term, std::move(poll.commands),
-                      leader_.machine.decisions().epochs().latest()};
+                      leader_.machine.decisions().epochs().latest(), leader_.machine.placement().drained};
 }
 
 }  // namespace vow::services

@@ -32,7 +32,7 @@ class SessionService final : public SessionApi {
     return recovery_.reconcile(request);
   }
 
-  // Ends the polls that have been cancelled, and expires scan reports.
+  // Ends the polls that are cancelled or outdated, and expires scan reports.
   void tick();
   // Takes the output of Delivery and dispatches it.
   void deliver();
@@ -44,6 +44,7 @@ class SessionService final : public SessionApi {
     txn::SessionNumber session;
     PollCallback done;
     bool may_wait = true;  // false if an overloaded node has cancelled the wait, rather than the client
+    std::optional<bool> drained;  // as the client knows it
   };
   [[nodiscard]] std::optional<Error> check_limits(const OpenSessionRequest& request);
   [[nodiscard]] Result<PollResponse, Error> make_response(Delivery::PollResult poll);

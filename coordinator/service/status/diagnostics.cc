@@ -114,6 +114,19 @@ void diagnose_membership(const MembershipService& membership, Findings& findings
   }
 }
 
+void diagnose_version(const StatusService& service, Findings& findings) {
+  const raft::Raft& raft = service.node().raft();
+  const std::uint32_t supported = raft.supported_version();
+  const auto is_upgraded = [&](const raft::FollowerStatus& member) { return member.version == supported; };
+  if (supported <= raft.configuration().version || !std::ranges::all_of(raft.status().followers, is_upgraded))
+    return;
+  add_finding(
+      findings, "upgrade_not_finalized", Severity::warning,
+      fmt::format("All members support cluster version {}, but the cluster still has version {}.", supported,
+                  raft.configuration().version),
+      "When you no longer need to roll back, run `vow cluster finalize`. See docs/runbooks/upgrade.md.");
+}
+
 // Ignores small differences, which the physical memory of equal machines also has.
 void diagnose_budgets(const StatusService& service, Findings& findings) {
   const std::uint64_t own = service.memory_budget_bytes();
@@ -276,6 +289,7 @@ std::vector<wire::Finding> diagnose(const StatusService& status, const Trends& t
     diagnose_members(status, trends, findings);
     diagnose_membership(leader->membership(), findings);
     diagnose_budgets(status, findings);
+    diagnose_version(status, findings);
     diagnose_limits(*leader, findings);
     diagnose_registered(status, findings);
     diagnose_resources(status.monitored_resources(), findings);

@@ -247,8 +247,11 @@ Check StatusService::check_disk() const {
                   static_cast<double>(waited_ms) / 1000));
 }
 
-void StatusService::describe_membership(wire::ClusterInfo& cluster) const {
+void StatusService::describe_cluster(wire::ClusterInfo& cluster) const {
   cluster.cluster_id = machine().decisions().cluster_id();
+  cluster.home_cluster_id = machine().home_cluster_id();
+  cluster.drained = machine().placement().drained;
+  cluster.consoles = local_.consoles;
   wire::DeclaredMembers declared;
   declared.voters = machine().roster().declared.voters;
   declared.standbys = machine().roster().declared.standbys;

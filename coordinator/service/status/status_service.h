@@ -50,7 +50,7 @@ class StatusService final : public StatusApi {
     return monitor_.time_series().between(static_cast<std::uint64_t>(request.since_ms), local_.now.wall_ms);
   }
   std::vector<Metric> metrics() const override;
-  void describe_membership(wire::ClusterInfo& cluster) const override;
+  void describe_cluster(wire::ClusterInfo& cluster) const override;
   std::vector<Check> checks() const override;
 
   // Returns the resources for findings and metrics. Failing commands that have a finding of their own are left out, so

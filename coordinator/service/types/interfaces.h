@@ -128,6 +128,9 @@ class AdminApi {
   // Admits the node at a declared peer address as a learner.
   virtual void add_member(NodeId node, const std::string& address, Callback<void> done) = 0;
   [[nodiscard]] virtual Result<void, Error> transfer_leadership(NodeId target) = 0;
+  virtual void set_drained(bool drained, Callback<void> done) = 0;
+  // Raises the cluster version to that of this binary.
+  virtual void finalize(Callback<void> done) = 0;
   // Changes a grant or a token.
   virtual void change_access(access::Record record, Callback<void> done) = 0;
 };
@@ -191,7 +194,7 @@ class StatusApi {
   [[nodiscard]] virtual wire::ListSamplesResponse samples(const wire::ListSamplesRequest& request) const = 0;
   [[nodiscard]] virtual std::vector<Metric> metrics() const = 0;
   // Fills in the cluster ID and the declared members.
-  virtual void describe_membership(wire::ClusterInfo& cluster) const = 0;
+  virtual void describe_cluster(wire::ClusterInfo& cluster) const = 0;
   // Returns the checks of /readyz. The node is ready when all of them pass.
   [[nodiscard]] virtual std::vector<Check> checks() const = 0;
 };

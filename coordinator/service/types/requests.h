@@ -38,6 +38,7 @@ struct Error {
     unauthenticated = 8,  // the credentials are missing, invalid, revoked or expired
     forbidden = 9,        // the principal lacks a role, a name or the ownership
     conflict = 10,        // the idempotency key belongs to a saga with other content
+    wrong_cluster = 11,   // only the home cluster serves the request
   };
   Code code = Code::invalid;
   std::string message;
@@ -87,6 +88,8 @@ struct OpenSessionResponse {
   std::uint32_t max_timeout_s = 0;
   std::uint32_t epoch = 0;
   std::vector<std::uint32_t> superseded_incarnations{};
+  std::uint32_t home_cluster_id = 0;
+  bool drained = false;
 };
 
 struct BeginResponse {
@@ -117,6 +120,7 @@ struct PollRequest {
   std::uint32_t max_commands = 1000;
   std::uint32_t wait_ms = 20'000;   // maximum wait for the first command
   std::uint64_t connection_id = 0;  // 0 if the closing of the connection is not reported
+  std::optional<bool> drained{};    // the value that the client knows; the poll ends if it is outdated
 };
 
 // The details that a participant needs to execute or compensate a saga step.
@@ -156,6 +160,7 @@ struct PollResponse {
   Term term;
   std::vector<Command> commands;
   std::uint32_t epoch = 0;
+  bool drained = false;
 };
 using PollCallback = Callback<PollResponse>;
 

@@ -36,6 +36,7 @@ constexpr std::tuple struct_commands{
     KindOf<UpdateMember>{CommandKind::update_member},
     KindOf<DeclareMembers>{CommandKind::declare_members},
     KindOf<RemoveMember>{CommandKind::remove_member},
+    KindOf<Placement>{CommandKind::set_placement},
     KindOf<txn::ResetTime>{CommandKind::reset_time},
     KindOf<txn::BeginEpoch>{CommandKind::begin_epoch},
     KindOf<txn::ForceOutcome>{CommandKind::force_outcome},

@@ -38,6 +38,14 @@ struct Bootstrap {
   bool operator==(const Bootstrap&) const = default;
 };
 
+// The role of this cluster among several (docs/scaling-out.md). As a command, it replaces the previous value, but it can
+// change the home only before the first epoch, when no client has had a session yet.
+struct Placement {
+  std::uint32_t home_cluster_id = 0;  // 0 if this cluster is its own home
+  bool drained = false;
+  bool operator==(const Placement&) const = default;
+};
+
 // Sets the advertised addresses of a member.
 struct UpdateMember {
   NodeId node_id;
@@ -56,7 +64,7 @@ using Command =
                  txn::ResetTime, txn::BeginEpoch, txn::ForceOutcome, FinishRecovery, sagas::CompleteStep,
                  sagas::CompensateStep, sagas::AbortSaga, sagas::AdministerSaga, sagas::AddStep,
                  sagas::CloseSaga, sagas::FireTimer, sagas::SignalSaga, sagas::ExpireKeys, locks::Record,
-                 access::Record, DeclareMembers, RemoveMember, registered::Record>;
+                 access::Record, DeclareMembers, RemoveMember, registered::Record, Placement>;
 
 [[nodiscard]] std::string encode(const Command& command);
 // Returns nothing if the bytes are malformed, or use a command or field that this binary does not know.

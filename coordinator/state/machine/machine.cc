@@ -95,6 +95,12 @@ Effect Machine::apply(storage::LogPosition position, const Command& command) {
       if (is_new) machine.decisions_.bootstrap(bootstrap.cluster_id, bootstrap.incarnation);
       return effect_if(is_new);
     }
+    Effect operator()(const Placement& placement) const {
+      const bool is_fixed = !machine.decisions_.epochs().terms().empty();
+      if (is_fixed && placement.home_cluster_id != machine.placement_.home_cluster_id) return Effect::ignored;
+      machine.placement_ = placement;
+      return Effect::applied;
+    }
     Effect operator()(const UpdateMember& update) const {
       machine.update_member(update);
       return Effect::applied;

@@ -60,6 +60,10 @@ class Machine {
   [[nodiscard]] const locks::Effect& lock_effect() const { return lock_effect_; }
   [[nodiscard]] const Members& members() const { return members_; }
   [[nodiscard]] const Roster& roster() const { return roster_; }
+  [[nodiscard]] const Placement& placement() const { return placement_; }
+  [[nodiscard]] std::uint32_t home_cluster_id() const {
+    return placement_.home_cluster_id != 0 ? placement_.home_cluster_id : decisions_.cluster_id();
+  }
   // Returns the grants and tokens. The table is immutable; a change replaces the pointer.
   [[nodiscard]] const std::shared_ptr<const access::AccessTable>& access() const { return access_; }
   // Returns the position of the last applied entry.
@@ -86,14 +90,16 @@ class Machine {
     Roster roster;
     sagas::KeyTable::Storage::Frozen keys;
     registered::Table::Frozen registered;
+    Placement placement;
   };
   [[nodiscard]] Frozen freeze() {
-    return {members_, decisions_.freeze(), sagas_.freeze(),     locks_.freeze(), access_, restore_info_,
-            roster_,  keys_.freeze(),      registered_.freeze()};
+    return {members_, decisions_.freeze(), sagas_.freeze(),      locks_.freeze(), access_, restore_info_,
+            roster_,  keys_.freeze(),      registered_.freeze(), placement_};
   }
   void restore(Members members) { members_ = std::move(members); }
   void restore(RestoreInfo info) { restore_info_ = std::move(info); }
   void restore(Roster roster) { roster_ = std::move(roster); }
+  void restore(Placement placement) { placement_ = placement; }
   void restore(access::AccessTable table) {
     access_ = std::make_shared<access::AccessTable>(std::move(table));
   }
@@ -112,6 +118,7 @@ class Machine {
   storage::LogPosition applied_;
   Members members_;
   Roster roster_;
+  Placement placement_;
   txn::Decisions decisions_;
   registered::Table registered_;
   sagas::SagaTable sagas_;

@@ -23,6 +23,9 @@ void map_fields(auto& codec, Is<UpdateMember> auto& v) {
 void map_fields(auto& codec, Is<DeclareMembers> auto& v) {
   schema::DeclareMembers(codec, v.voters, v.standbys);
 }
+void map_fields(auto& codec, Is<Placement> auto& v) {
+  schema::Placement(codec, v.home_cluster_id, v.drained);
+}
 void map_fields(auto& codec, Is<RemoveMember> auto& v) { schema::RemoveMember(codec, v.node_id); }
 void map_fields(auto& codec, Is<txn::Finish> auto& v) { schema::Finish(codec, v.timestamp_ms, v.xids); }
 void map_fields(auto& codec, Is<txn::AdvanceTime> auto& v) {

@@ -18,20 +18,23 @@ struct SnapshotHeader {
   std::uint64_t lock_counter = 0;
   RestoreInfo restore_info{};
   Roster roster{};
+  Placement placement{};
 };
 
 void map_fields(auto& codec, Is<SnapshotHeader> auto& v) {
   auto& head = v.decisions;
   schema::SnapshotHeader(codec, head.cluster_id, head.incarnations, v.members, head.grace_period_ms,
                          head.horizon_ms, head.time_ms, head.time_resets, head.finished_count, head.resources,
-                         v.lock_counter, head.epochs, v.restore_info, v.roster.declared, v.roster.removed);
+                         v.lock_counter, head.epochs, v.restore_info, v.roster.declared, v.roster.removed,
+                         v.placement);
 }
 
 std::string encode_header(Machine::Frozen& state) {
   SnapshotHeader header{.decisions = std::move(state.decisions.header),
                         .lock_counter = state.locks.counter,
                         .restore_info = state.restore_info,
-                        .roster = std::move(state.roster)};
+                        .roster = std::move(state.roster),
+                        .placement = state.placement};
   for (const auto& [node, addresses] : state.members) header.members.push_back({node, addresses});
   return encode_struct(header, {static_cast<char>(ChunkKind::header)});
 }
@@ -177,6 +180,7 @@ bool SnapshotReader::restore_header(std::string_view bytes) {
   resources_ = header.decisions.resources;
   machine_->restore(std::move(members));
   machine_->restore(std::move(header.roster));
+  machine_->restore(header.placement);
   machine_->mutable_decisions().restore(std::move(header.decisions));
   machine_->mutable_locks().restore_counter(header.lock_counter);
   machine_->restore(std::move(header.restore_info));

@@ -7,6 +7,12 @@ standbys: 0
 # Stops all nodes and backups, and keeps the volumes. A restore requires it.
 stopped: false
 
+# Each release is one cluster. If it is added to others, this is the ID of their home cluster; 0 means this cluster.
+# It takes effect only at `vow cluster init`.
+home: 0
+# The consoles of other clusters by cluster ID, such as {"3054198966": "https://vow-a.example.com"}.
+consoles: {}
+
 image:
   repository: vow
   tag: ""  # defaults to the chart's appVersion
@@ -121,6 +127,8 @@ metrics:
     enabled: false
     labels: {}
     interval: 15s
+    # The label `cluster` of the metrics and alerts. The default is NAMESPACE/FULLNAME.
+    cluster: ""
     # A Secret with the client certificate of Prometheus, which needs the viewer role. The default is
     # FULLNAME-metrics-tls.
     tlsSecret: ""

@@ -47,10 +47,11 @@ class Probe;
 
 /// Options for connecting to the coordinator and for the client's background work.
 struct VOW_EXPORT client_options {
-  /// Addresses ("host:port") of cluster members. The client discovers the leader through any of them.
+  /// Addresses ("host:port") of cluster members. The client discovers the leader through any of them. For several
+  /// clusters (docs/scaling-out.md), each element names one: `{"a=a0:7400,a1:7400", "b=b0:7400,b1:7400"}`.
   std::vector<std::string> endpoints{"127.0.0.1:7400"};
   /// The only cluster that the client uses, as shown by `vow cluster members`. With 0, the client pins the cluster of
-  /// its first session.
+  /// its first session. With several clusters, this is the id of their home.
   std::uint32_t cluster_id = 0;
   /// The process name shown by `vow participants`. Defaults to the program name, process id and host.
   std::string process;
@@ -82,8 +83,9 @@ struct VOW_EXPORT client_options {
   /// @private
   std::function<std::shared_ptr<sdk::Probe>(const std::string& process)> probe;
 
-  /// Returns the defaults, overridden by the environment variables VOW_ENDPOINTS ("a,b:7400,vow://c:7400"),
-  /// VOW_CLUSTER_ID, VOW_PROCESS, VOW_CA_FILE, VOW_CERT_FILE, VOW_KEY_FILE and VOW_TOKEN.
+  /// Returns the defaults, overridden by the environment variables VOW_ENDPOINTS ("a,b:7400,vow://c:7400", or
+  /// "a=a0,a1;b=b0,b1" for several clusters), VOW_CLUSTER_ID, VOW_PROCESS, VOW_CA_FILE, VOW_CERT_FILE,
+  /// VOW_KEY_FILE and VOW_TOKEN.
   [[nodiscard]] static client_options from_env();
 };
 
@@ -109,6 +111,11 @@ struct run_options {
   /// The W3C trace context to continue, for example from a message. The tracer's current span is the parent instead if
   /// it belongs to the same trace, or if this is empty or malformed. serve() uses the request's header.
   std::string traceparent{};
+  /// With several clusters, transactions with the same key prefer the same cluster; without a key, the clusters take
+  /// turns. The key never guarantees uniqueness or ordering.
+  std::string routing_key{};
+  /// With several clusters, runs the transaction on the home cluster, as tx::lock() requires.
+  bool home = false;
 };
 
 /// The result of try_run(): a value or an error.
@@ -135,7 +142,7 @@ class result {
   std::variant<value_type, vow::error> storage_;
 };
 
-/// A connection to a cluster. Thread-safe. The client runs background threads, so a child process must create
+/// A connection to one or more clusters. Thread-safe. The client runs background threads, so a child process must create
 /// its own after fork().
 class VOW_EXPORT client {
  public:

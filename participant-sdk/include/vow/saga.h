@@ -160,6 +160,10 @@ struct saga_options {
   /// The maximum time for which client::start_saga() waits for the saga to finish.
   std::chrono::milliseconds wait{0};
   std::stop_token stop{};
+  /// With several clusters, sagas with the same routing key prefer the same cluster; see run_options::routing_key.
+  std::string routing_key{};
+  /// With several clusters, runs the saga on the home cluster, as tx::lock() in its steps requires. `key` implies this.
+  bool home = false;
 };
 
 /// The state of a saga.

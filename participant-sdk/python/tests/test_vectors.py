@@ -87,6 +87,11 @@ def test_invalid_text(key, parse, error):
             parse(text)
 
 
+def test_several_clusters_are_rejected():
+    with pytest.raises(vow.Misuse, match="this SDK supports only one"):
+        parse_endpoints("a=a0,a1;b=b0")
+
+
 @each("postgres_nonces")
 def test_postgres_tag(case):
     assert postgres._tag(int(case["system"]), int(case["timeline"], 16), case["database"]) == case["tag"]

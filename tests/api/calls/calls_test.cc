@@ -32,12 +32,17 @@ TEST(Interface, EnumNamesMatchInternalTypes) {
   expect_same_names<txn::Reason>(wire::_Reason_VALUES_TO_NAMES);
   expect_same_names<txn::Action>(wire::_Action_VALUES_TO_NAMES);
   using enum services::Error::Code;
-  const std::map<std::string, services::Error::Code> codes{
-      {"not_leader", not_leader}, {"not_ready", not_ready},
-      {"overloaded", overloaded}, {"invalid", invalid},
-      {"no_session", no_session}, {"not_found", not_found},
-      {"unknown", unknown},       {"unauthenticated", unauthenticated},
-      {"forbidden", forbidden},   {"conflict", conflict}};
+  const std::map<std::string, services::Error::Code> codes{{"not_leader", not_leader},
+                                                           {"not_ready", not_ready},
+                                                           {"overloaded", overloaded},
+                                                           {"invalid", invalid},
+                                                           {"no_session", no_session},
+                                                           {"not_found", not_found},
+                                                           {"unknown", unknown},
+                                                           {"unauthenticated", unauthenticated},
+                                                           {"forbidden", forbidden},
+                                                           {"conflict", conflict},
+                                                           {"wrong_cluster", wrong_cluster}};
   for (const auto& [number, enum_name] : wire::_ErrorCode_VALUES_TO_NAMES)
     EXPECT_EQ(static_cast<int>(codes.at(enum_name)), number) << enum_name;
   const auto& reasons = wire::_Reason_VALUES_TO_NAMES;

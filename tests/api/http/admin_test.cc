@@ -92,7 +92,8 @@ TEST(Cluster, LeaderViewIncludesProgress) {
       R"({"node":"43","role":"learner","peer":"10.0.0.2:7401","client":"10.0.0.2:7400",)"
       R"("http":"10.0.0.2:7480","matched":0,"active":false,"name":""},)"
       R"({"node":"18000000000000000001","role":"leader","peer":"10.0.0.1:7401","client":"10.0.0.1:7400",)"
-      R"("http":"10.0.0.1:7480","matched":1,"active":true,"name":"vow-1"}],"cluster_id":0})"
+      R"("http":"10.0.0.1:7480","matched":1,"active":true,"name":"vow-1"}],"cluster_id":0,)"
+      R"("home_cluster_id":0,"drained":false,"consoles":[]})"
       "\n");
 }
 

@@ -76,7 +76,8 @@ const std::map<std::string, Example>& examples() {
         R"("participant":{"application":"shop","connection_id":"3","resources":["db"]},)"
         R"("known_epoch":{"incarnation":1,"term":1,"epoch":1}})"}},
       {"DELETE /v1/sessions/{session}", {"/v1/sessions/1", ""}},
-      {"POST /v1/sessions/{session}/poll", {"/v1/sessions/1/poll", R"({"max_commands":1,"wait_ms":1})"}},
+      {"POST /v1/sessions/{session}/poll",
+       {"/v1/sessions/1/poll", R"({"max_commands":1,"wait_ms":1,"drained":true})"}},
       {"POST /v1/sessions/{session}/reports",
        {"/v1/sessions/1/reports",
         R"({"reports":[{"xid":")" + xid + R"(","preparation":)" + some_preparation +
@@ -133,6 +134,9 @@ const std::map<std::string, Example>& examples() {
       {"POST /v1/cluster/members",
        {"/v1/cluster/members", R"({"node":"44","peer":"h:1",)" + audit_fields + "}"}},
       {"POST /v1/cluster/init", {"/v1/cluster/init", "{" + audit_fields + "}"}},
+      {"POST /v1/cluster/drain", {"/v1/cluster/drain", "{" + audit_fields + "}"}},
+      {"POST /v1/cluster/activate", {"/v1/cluster/activate", "{" + audit_fields + "}"}},
+      {"POST /v1/cluster/finalize", {"/v1/cluster/finalize", "{" + audit_fields + "}"}},
       {"POST /v1/cluster/declared-members",
        {"/v1/cluster/declared-members", R"({"voters":["h:1"],"standbys":["h:2"],)" + audit_fields + "}"}},
       {"POST /v1/cluster/transfer", {"/v1/cluster/transfer", R"({"node":"43",)" + audit_fields + "}"}},

@@ -28,7 +28,8 @@ TEST(Sessions, OpenPassesResources) {
   EXPECT_EQ(
       reply.body,
       R"({"session":"5","cluster_id":7,"incarnation":1,"term":3,"clock_ms":1700000000000,"expires_after_ms":30000,)"
-      "\"max_timeout_s\":86400,\"epoch\":1,\"superseded_incarnations\":[]}\n");
+      "\"max_timeout_s\":86400,\"epoch\":1,\"superseded_incarnations\":[],\"home_cluster_id\":0,\"drained\":"
+      "false}\n");
   ASSERT_TRUE(received);
   EXPECT_EQ(received->process, "pay@host");
   ASSERT_EQ(received->resources.size(), 2u);
@@ -69,11 +70,12 @@ TEST(Sessions, PollUntilThereIsACommand) {
                                               .resource = "db",
                                               .attempt = 2}}});
   });
-  EXPECT_EQ(wire.read().body,
-            R"({"clock_ms":11,"term":4,"commands":[{"action":"rollback","xid":")" +
-                to_string(FakeCoordinator::some_xid()) +
-                R"(","preparation":{"branch":"a","nonce":9},"resource":"db","attempt":2}],"epoch":0})"
-                "\n");
+  EXPECT_EQ(
+      wire.read().body,
+      R"({"clock_ms":11,"term":4,"commands":[{"action":"rollback","xid":")" +
+          to_string(FakeCoordinator::some_xid()) +
+          R"(","preparation":{"branch":"a","nonce":9},"resource":"db","attempt":2}],"epoch":0,"drained":false})"
+          "\n");
   EXPECT_EQ(received.session, txn::SessionNumber(12));
   EXPECT_EQ(received.max_commands, 7u);
   EXPECT_EQ(received.wait_ms, 9000u);

@@ -93,7 +93,7 @@ TEST(Walkthrough, ReadmeExampleCommits) {
                 xid +
                 "\","
                 "\"preparation\":{\"branch\":\"a\",\"nonce\":17},\"resource\":\"shop-db\",\"attempt\":1}],"
-                "\"epoch\":0}\n"
+                "\"epoch\":0,\"drained\":false}\n"
                 "{}\n"
                 "{\"verdict\":\"committed\",\"reason\":\"none\",\"unfinished\":0}\n");
 }

@@ -16,7 +16,7 @@ using ::testing::IsEmpty;
 using ::testing::SizeIs;
 
 constexpr const char* read_path = "/v1/cluster/versions";
-constexpr const char* read_response = R"({"records":1,"members":[]})";
+constexpr const char* read_response = R"({"cluster_version":1,"members":[]})";
 constexpr const char* change_path = "/v1/cluster/transfer";
 
 Client make_client(const std::string& endpoints,
@@ -54,7 +54,7 @@ TEST(Client, TriesEndpointsInOrder) {
   node.set_response("GET", read_path, read_response);
   const auto reply =
       make_client(dead_address() + "," + node.address()).call("cannot query", calls::show_versions);
-  EXPECT_EQ(reply->records, 1);
+  EXPECT_EQ(reply->cluster_version, 1);
   EXPECT_EQ(to_string(reply.node), node.address());
 }
 
@@ -192,8 +192,9 @@ TEST(Client, EscapesPathParameters) {
 
 TEST(Client, RejectsAResponseOfTheWrongShape) {
   ScriptedNode node;
-  for (const char* response : {"", "[]", R"({"records":"1","members":[]})", R"({"records":1.5,"members":[]})",
-                               R"({"records":1,"members":{}})", R"({"records":1})"}) {
+  for (const char* response :
+       {"", "[]", R"({"cluster_version":"1","members":[]})", R"({"cluster_version":1.5,"members":[]})",
+        R"({"cluster_version":1,"members":{}})", R"({"cluster_version":1})"}) {
     node.set_response("GET", read_path, response);
     EXPECT_EQ(
         expect_failure([&] { return make_client(node.address()).call("cannot query", calls::show_versions); })

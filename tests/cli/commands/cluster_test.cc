@@ -66,18 +66,21 @@ TEST_F(Subcommands, StatusIsDegradedWithoutLeader) {
   EXPECT_THAT(result.out, HasSubstr("No leader"));
 }
 
-TEST_F(Subcommands, VersionsAreDegradedWhileTheyDiffer) {
-  const auto members = [](const std::string& second_version) {
-    return R"({"records":1,"members":[{"node":"1","records":2},{"node":"2","records":)" + second_version +
-           "}]}";
+TEST_F(Subcommands, VersionsDescribeTheStateOfAnUpgrade) {
+  const auto expect = [&](int cluster, int second_member, Exit exit, const std::string& text) {
+    node_.set_response(
+        "GET", "/v1/cluster/versions",
+        R"({"cluster_version":)" + std::to_string(cluster) +
+            R"(,"members":[{"node":"1","supported_version":2},{"node":"2","supported_version":)" +
+            std::to_string(second_member) + "}]}");
+    const CliResult result = run_cli({"cluster", "versions"});
+    EXPECT_EQ(result.exit, exit) << text;
+    EXPECT_THAT(result.out, HasSubstr(text));
   };
-  node_.set_response("GET", "/v1/cluster/versions", members("2"));
-  EXPECT_EQ(run_cli({"cluster", "versions"}).exit, Exit::ok);
-  node_.set_response("GET", "/v1/cluster/versions", members("1"));
-  const CliResult result = run_cli({"cluster", "versions"});
-  EXPECT_EQ(result.exit, Exit::degraded);
-  EXPECT_THAT(result.out, AllOf(ContainsRegex("2 +1\n"), HasSubstr("writes record version 1"),
-                                HasSubstr("takes effect when all members are upgraded.")));
+  expect(1, 1, Exit::degraded, "version 1 is still possible. Upgrade and start all members");
+  expect(1, 2, Exit::ok, "version 1 is still possible. Finalization is pending");
+  expect(2, 2, Exit::ok, "The cluster version is 2.\nNo finalization is pending");
+  expect(2, 0, Exit::degraded, "Some members have not responded");
 }
 
 TEST_F(Subcommands, MembersAreChangedByTheirIds) {

@@ -9,6 +9,7 @@
 
 #include "coordinator/cli/config/config_keys.h"
 #include "coordinator/cli/config/memory_limit.h"
+#include "coordinator/server/console_links.h"
 #include "tests/support/temporary_directory.h"
 
 namespace vow::cli {
@@ -88,6 +89,19 @@ TEST(Config, SeataPortsBeyondLoopbackNeedAllowedNetworks) {
   EXPECT_EQ(resolve_config({listen, allow, metadata, {"seata.advertise", "a:8091", "f:4"}})
                 .seata.metadata_advertise,
             (Endpoint{"a", 7091}));
+}
+
+TEST(Config, ConsoleLinksAreHttpUrlsOfDistinctClusters) {
+  const std::string valid = "17=https://a.example/vow/, 4294967295 = http://[::1]:7480";
+  EXPECT_THAT(*server::parse_console_links(resolve_config({{"http.consoles", valid, "f:1"}}).http.consoles),
+              ElementsAre(Pair(17u, "https://a.example/vow/"), Pair(4294967295u, "http://[::1]:7480")));
+  for (const char* invalid :
+       {"https://a", "17", "b=https://a", "0=https://a", "4294967296=https://a", "17=a:7480",
+        "17=javascript:alert(1)", "17=https://", "17=https:///a", "17=https://ada:secret@a",
+        "17=https://a/#/sagas", "17=https://a,", "17=https://a,17=https://b"}) {
+    EXPECT_THAT(resolve_errors({{"http.consoles", invalid, "f:1"}}), HasSubstr("invalid http.consoles"))
+        << invalid;
+  }
 }
 
 TEST(MemoryBudget, HasAMinimum) {

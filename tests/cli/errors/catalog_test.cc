@@ -49,7 +49,7 @@ TEST(Explain, EveryReasonHasACode) {
 }
 
 TEST(Explain, EveryApiErrorHasACode) {
-  for (int number = 1; number <= static_cast<int>(services::Error::Code::conflict); ++number) {
+  for (int number = 1; number <= static_cast<int>(services::Error::Code::wrong_cluster); ++number) {
     const Explanation* entry = find_explanation(std::to_string(3000 + number));
     const std::string code_name = to_string(static_cast<wire::ErrorCode::type>(number));
     ASSERT_NE(entry, nullptr) << code_name;

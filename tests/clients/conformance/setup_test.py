@@ -113,3 +113,25 @@ class Setup(ConformanceTest):
         response, body = request(service.port, "POST", "/serve", b"{}", {"vow-context": "1.malformed"})
         self.assertEqual((response.status, response.headers.get_content_type()), (400, "application/problem+json"))
         self.assert_error({"outcome": "rolled_back"} | json.loads(body), "VOW-5008")
+
+    def test_transaction_of_another_cluster_is_rejected(self):
+        bank = self.new_bank()
+        service = bank.add(self.sdk, "postgres")
+        work = json.dumps(bank.transfer(service.modes[0]).work()).encode()
+        foreign = {"vow-context": VECTORS["contexts"][0]["header"]}
+        response, body = request(service.port, "POST", "/serve", work, foreign)
+        self.assertGreaterEqual(response.status, 400)
+        self.assertEqual(json.loads(body).get("code"), "VOW-2010", body)
+        self.assertEqual(service.database.effects(), {})
+
+    def test_locks_and_keys_need_the_home_cluster(self):
+        if self.sdk.listener != "http.listen":
+            self.skipTest("the SDK routes between clusters")
+        sandbox = self.enterContext(Sandbox(f"conformance/foreign-home.{self.sdk.name}"))
+        bank = self.new_bank(cluster=Cluster(sandbox, 1, ["--cluster.home=7"]))
+        program = bank.add(self.sdk, "postgres")
+        self.assert_error(program.post("/lock", name="a", wait_ms=30_000), "VOW-5004",
+                          "set the endpoints to the nodes of the home cluster")
+        response = program.post("/start", saga=bank.transfer("saga").definition(), input=None, key="a")
+        self.assert_error(response, "VOW-5036")
+        self.assertIn("home", response["message"])

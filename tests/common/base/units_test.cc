@@ -94,5 +94,13 @@ TEST(EditDistance, CountsCharacterEdits) {
   EXPECT_EQ(edit_distance("kitten", "sitting"), 3u);
 }
 
+TEST(SplitClusters, AcceptsAPlainListOrDistinctNames) {
+  using Clusters = std::vector<ClusterEndpoints>;
+  EXPECT_EQ(*split_clusters("a0,[::1]:7"), (Clusters{{"", "a0,[::1]:7"}}));
+  EXPECT_EQ(*split_clusters("a=a0,a1; eu-2 = b0:7"), (Clusters{{"a", "a0,a1"}, {"eu-2", "b0:7"}}));
+  for (const char* text : {"a0;b0", "a=a0;b0", "=a0", "a=a0;", "a=a0;a=a1", "a0,b=b0"})
+    EXPECT_FALSE(split_clusters(text).ok()) << text;
+}
+
 }  // namespace
 }  // namespace vow

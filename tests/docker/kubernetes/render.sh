@@ -40,6 +40,14 @@ test_rendering() {
   check "large integers keep their digits" \
     renders configmap 'locks.max_requests = 1000000' --set-json config.locks.max_requests=1000000
 
+  check "a lone cluster has no home" fails renders configmap cluster.home
+  check "the home keeps its digits" renders configmap 'cluster.home = 3054198966' --set-json home=3054198966
+  check "the consoles are linked" renders configmap 'http.consoles = "17=https://a.example,42=http://b:7480"' \
+    --set consoles.17=https://a.example,consoles.42=http://b:7480
+  check "the metrics name the release" renders monitoring 'replacement: "prod/vow"' "${monitored[@]}"
+  check "that name can be set" \
+    renders monitoring 'replacement: "b"' "${monitored[@]}" --set metrics.serviceMonitor.cluster=b
+
   local seata=(--set 'seata.enabled=true,seata.allow={10.0.0.0/8,fd00::/8},seata.accessKeysSecret=keys')
   local restricted=(--set 'seata.from[0].podSelector.matchLabels.app=orders')
   check "the chart passes with Seata's listener" lints docker/helm/vow "${seata[@]}" "${restricted[@]}"
@@ -51,7 +59,8 @@ test_rendering() {
   check "a NetworkPolicy restricts it" renders network-policy 'app: orders' "${seata[@]}" "${restricted[@]}"
 
   for assignment in voters=2 voter=3 resources.limits.memory=256Mi spread.zones=always config.cluster.initial=a:7401 \
-    config.peer.advertise=a:7401 backup.keep=0 seata.enabled=true config.seata.listen=a:8091; do
+    config.peer.advertise=a:7401 backup.keep=0 seata.enabled=true config.seata.listen=a:8091 home=-1 \
+    config.cluster.home=7 consoles.b=https://b consoles.7=javascript:x config.http.consoles=x config.http.listen=a:1; do
     check "the schema rejects $assignment" is_invalid $assignment
   done
 }

@@ -1,5 +1,7 @@
 #include "tests/sim/coordinator/options.h"
 
+#include "tests/sim/coordinator/placement_operator.h"
+
 namespace vow::sim::coordinator {
 namespace {
 
@@ -114,6 +116,7 @@ ScenarioOptions draw_scenario_options(const Options& options) {
   result.starters = random.chance(0.7) ? random.between(1, 3) : 0;
   result.coordinator.leader.registered = draw_registered(random);
   result.coordinator.leader.delivery.registered_report_timeout_ms = random.between(300, 3'000);
+  if (varies_placement(options)) result.lock_clients = result.starters = 0;
   return result;
 }
 

@@ -46,6 +46,7 @@ CoordinatorScenario::CoordinatorScenario(World& world)
       saga_workload_(world, checker_.sagas(), Random(world.options.seed ^ 0x5a9a5a9a5a9a5a9aULL)),
       next_process_(first_process) {
   if (world.options.declares_members) membership_.emplace(world, Random(world.options.seed));
+  if (varies_placement(world.options)) placement_.emplace(world, Random(world.options.seed));
   if (world.options.has_registered_workload)
     registered_.emplace(world, checker_, identity, options_.decisions,
                         Random(world.options.seed ^ 0x5ea7a5ea7a5ea7a5ULL));
@@ -57,6 +58,7 @@ std::unique_ptr<Program> CoordinatorScenario::make(NodeId node, Random random) {
   services::CoordinatorOptions options = options_.coordinator;
   options.own_addresses.client = to_string(node);
   if (membership_) options.own_addresses.peer = membership_->address_of(node);
+  if (placement_) options.home_cluster_id = placement_->draw_home();
   options.leader.replace_after_ms = 2'000;
   auto program = std::make_unique<CoordinatorProgram>(world_, access_checker_, saga_workload_.rest(),
                                                       options_.decisions, options, random);
@@ -109,13 +111,17 @@ void CoordinatorScenario::start(const Context& context) {
   restorer_ = std::make_unique<Restorer>(
       context, *this, Restorer::Checkers{checker_, lock_checker_, access_checker_, saga_workload_.effects()},
       victims.processes, databases, random.fork());
-  if (registered_) restorer_->on_restored([this](services::Replica& state) { registered_->restored(state); });
+  restorer_->on_restored([this](services::Replica& state) {
+    if (registered_) registered_->restored(state);
+    if (placement_) placement_->restored(state.machine());
+  });
   restorer_->start();
   nemesis_ = std::make_unique<ClientNemesis>(context, std::move(victims), random.fork());
   nemesis_->start();
   operator_ = std::make_unique<TransactionOperator>(context, checker_, std::move(databases), random.fork());
   operator_->start();
   if (membership_) membership_->start(context);
+  if (placement_) placement_->start(context.cluster);
 }
 
 void CoordinatorScenario::add_participants(const Client::Environment& env, Random& random) {
@@ -155,6 +161,7 @@ void CoordinatorScenario::settle() {
   operator_->settle();
   restorer_->settle();
   if (membership_) membership_->settle();
+  if (placement_) placement_->settle();
   nemesis_->heal_all();
 }
 

@@ -13,6 +13,7 @@
 #include "tests/sim/coordinator/nemesis.h"
 #include "tests/sim/coordinator/operator.h"
 #include "tests/sim/coordinator/options.h"
+#include "tests/sim/coordinator/placement_operator.h"
 #include "tests/sim/coordinator/restorer.h"
 #include "tests/sim/coordinator/watcher.h"
 #include "tests/sim/registered/registered_workload.h"
@@ -69,6 +70,7 @@ class CoordinatorScenario final : public Scenario {
   std::unique_ptr<TransactionOperator> operator_;
   std::unique_ptr<Restorer> restorer_;
   std::optional<MembershipOperator> membership_;  // set if the run declares its members
+  std::optional<PlacementOperator> placement_;
   NodeId next_process_;
   std::optional<Time> skipped_at_;  // when time last skipped past all deadlines to trigger compaction
   std::optional<std::pair<Time, Index>> idle_since_;

@@ -30,6 +30,7 @@ inline std::uint64_t digest_of(const Machine& machine) {
   for (const auto& [principal, grant] : machine.access()->grants()) encoder.write(*grant);
   for (const auto& [id, token] : machine.access()->tokens()) encoder.write(*token);
   encoder.write(machine.restore_info());
+  encoder.write(machine.placement());
   encoder.write(tables + machine.locks().counter());
   return checksum(encoder.take(), txn::digest_of(machine.decisions()));
 }

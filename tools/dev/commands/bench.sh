@@ -36,7 +36,13 @@ for name in "${names[@]}"; do
 done
 
 as_array=true
-if ((${#names[@]} == 0)); then names=("${known[@]}"); elif ((${#names[@]} == 1)); then as_array=false; fi
+if ((${#names[@]} == 0)); then
+  for name in "${known[@]}"; do
+    if [ "$name" = scale_out ] && ((EUID != 0)); then info "skipping scale_out, which needs root"; else names+=("$name"); fi
+  done
+elif ((${#names[@]} == 1)); then
+  as_array=false
+fi
 [[ " ${names[*]} " != *" locks "* ]] || need_packages_of bench_locks
 if [[ " ${names[*]} " == *" seata "* ]]; then
   need_packages_of java

@@ -151,6 +151,10 @@ has_nodes() {
 {{- $_ := set $tls "node_names" (join "," $nodeNames) -}}
 {{- $auth := dict "admins" (compact $admins | join ",") -}}
 {{- $http := dict "allowed_hosts" (compact $hosts | join ",") -}}
+{{- $consoles := list -}}
+{{- range $id, $url := .Values.consoles }}{{ $consoles = append $consoles (print $id "=" $url) }}{{ end -}}
+{{- with $consoles }}{{ $_ := set $http "consoles" (join "," .) }}{{ end -}}
+{{- with int64 .Values.home }}{{ $config = mergeOverwrite $config (dict "cluster" (dict "home" .)) }}{{ end -}}
 {{- if .Values.seata.enabled -}}
 {{- $seata := dict "listen" "0.0.0.0:8091" "metadata_listen" "0.0.0.0:7091" "tls" .Values.seata.tls -}}
 {{- with .Values.seata.allow }}{{ $_ := set $seata "allow" (join "," .) }}{{ end -}}

@@ -25,6 +25,9 @@ spec:
       relabelings:
         - {action: replace, targetLabel: job, replacement: vow}  # the alerts and the dashboard expect this name
         - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
+        - action: replace
+          targetLabel: cluster
+          replacement: {{ .cluster | default (printf "%s/%s" $.Release.Namespace (include "vow.fullname" $)) | quote }}
 {{- end }}
 {{- end }}
 {{- with .Values.metrics.prometheusRule }}

@@ -18,11 +18,15 @@ _ENDPOINT = re.compile(r"(?:(https?|vow)://)?(\[[0-9A-Fa-f:.]+\]|[\w.-]+)(?::([0
 _CONTENT_LENGTH = re.compile(rb"\r\ncontent-length: *([0-9]+)", re.IGNORECASE)
 _MAX_IDLE_CONNECTIONS = 64
 _MAX_IDLE_SECONDS = 20
-_ERROR_CODES = {"not_leader", "not_ready", "overloaded", "invalid", "not_found", "conflict", "no_session"}
+REJECTIONS = {"invalid", "not_found", "conflict", "wrong_cluster"}  # a retry cannot succeed
+_ERROR_CODES = {"not_leader", "not_ready", "overloaded", "no_session", *REJECTIONS}
 
 
 def parse_endpoints(text: str) -> list[str]:
     """Returns HOST:PORT of each HTTP address in the list, and skips the Thrift addresses."""
+    if "=" in text or ";" in text:
+        remedy = "list only the nodes of the home cluster, without a name"
+        raise misuse(f"the endpoints {text!r} name clusters, but this SDK supports only one", remedy)
     endpoints = []
     for element in text.split(","):
         match = _ENDPOINT.fullmatch(element.strip())

@@ -197,6 +197,8 @@ def _pause(name: str, reply: Reply, until: float) -> None:
     """Waits before the retry of a failed request, or raises its error if there must be none."""
     if reply.code == "invalid":
         raise misuse(f"the request for the lock '{name}' is invalid: {reply.message}", "correct the request")
+    if reply.code == "wrong_cluster":
+        raise misuse(reply.message, "set the endpoints to the nodes of the home cluster")
     if reply.code == "denied":
         raise fail("access_denied", name, reply.message)
     if time.monotonic() >= until:

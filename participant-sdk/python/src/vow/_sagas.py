@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Literal, NoReturn
 from urllib.parse import quote
 
 from ._errors import Error, describe, fail, misuse
-from ._http import Reply
+from ._http import REJECTIONS, Reply
 from ._names import format_labels, to_json
 from ._session import Coordinator, Session
 from ._threads import backoff, log
@@ -69,7 +69,7 @@ def _send(coordinator: Coordinator, path: str, body: object, in_doubt: Callable[
         reply = coordinator.request("POST", path, body, 1)
         if reply.code == "ok":
             return reply, uncertain
-        if reply.code in ("invalid", "not_found", "conflict") or (reply.code == "denied" and not uncertain):
+        if reply.code in REJECTIONS or (reply.code == "denied" and not uncertain):
             raise fail("saga_request_rejected", reply.message)
         uncertain |= reply.code in ("lost", "unknown")
         if reply.code == "denied" or time.monotonic() >= until:

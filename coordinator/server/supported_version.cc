@@ -1,0 +1,7 @@
+#include "coordinator/server/supported_version.h"
+
+namespace vow::server {
+
+std::uint32_t supported_version() { return 1; }
+
+}  // namespace vow::server

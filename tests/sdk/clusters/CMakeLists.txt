@@ -1,0 +1,3 @@
+vow_test(sdk_clusters
+  SOURCES home_test.cc placement_test.cc
+  DEPENDS sdk_sqlite in_process_cluster)

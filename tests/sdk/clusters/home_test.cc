@@ -1,0 +1,177 @@
+// Tests the features that need the home cluster, and sagas on several clusters.
+#include <latch>
+#include <thread>
+
+#include "tests/sdk/clusters/fixture.h"
+
+#include "vow/sqlite.h"
+
+namespace vow::sdk {
+namespace {
+
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+
+constexpr const char* nap = R"({"name": "nap", "steps": [{"name": "a", "wait_for": "wake"}]})";
+constexpr const char* booking =
+    R"({"name": "booking", "steps": [{"name": "a", "call": "seats/book", "pivot": true}]})";
+
+class HomeTest : public ClustersTest {
+ protected:
+  HomeTest() { start_active_clusters(3); }
+
+  std::string create_counter(const std::string& name) {
+    const std::string path = directory_.path() + '/' + name;
+    sqlite3* db = nullptr;
+    sqlite3_open(path.c_str(), &db);
+    sqlite::run(db, "create table counter (n int); insert into counter values (0)");
+    sqlite3_close(db);
+    return path;
+  }
+  // The lock timeout is 50 s, so only the deadlock detector can resolve the deadlock in time.
+  void expect_one_victim(const Indexes& running) {
+    client app(options({0, 1, 2}));
+    sqlite::resource left(app, "left", create_counter("left"), {.lock_timeout = 50s});
+    sqlite::resource right(app, "right", create_counter("right"), {.lock_timeout = 50s});
+    ASSERT_TRUE(serves_on(app, "right", running));
+    std::latch both(2);
+    std::atomic<int> runs{0};
+    const auto cross = [&](std::size_t index, sqlite::resource& one, sqlite::resource& other) {
+      app.run("cross", {.routing_key = key_for(app, index)}, [&](tx& txn) {
+        EXPECT_EQ(cluster_of(txn.xid()), index);
+        sqlite::run(one.enlist(txn), "update counter set n = n + 1");
+        if (runs++ < 2) both.arrive_and_wait();
+        sqlite::run(other.enlist(txn), "update counter set n = n + 1");
+      });
+    };
+    const auto begun = std::chrono::steady_clock::now();
+    {
+      const std::jthread first([&] { cross(1, left, right); });
+      const std::jthread second([&] { cross(2, right, left); });
+    }
+    EXPECT_LT(std::chrono::steady_clock::now() - begun, 20s);
+    EXPECT_EQ(runs, 3);
+  }
+};
+
+TEST_F(HomeTest, ClientsWithDifferentListsShareLocksAndKeys) {
+  client first(options({1, 0})), second(options({2, 0, 1}));
+  ASSERT_TRUE(places_on(first, {0, 1}));
+  const lock held = first.lock("report");
+  EXPECT_FALSE(second.try_lock("report"));
+  const std::string id = first.start_saga(nap, {}, {.key = "k", .routing_key = key_for(first, 1)}).id;
+  EXPECT_EQ(cluster_of(id), home);
+  EXPECT_EQ(second.start_saga(nap, {}, {.key = "k"}).id, id);
+  EXPECT_EQ(second.signal_saga(saga_key{"nap", "k"}, "wake"), signal_result::accepted);
+  for (const auto& without_home : {options({1}), options({1, 2})}) {
+    client third(without_home);
+    const error rejection = error_of([&] { (void)third.try_lock("report"); });
+    EXPECT_EQ(rejection.code(), "VOW-3011");
+    EXPECT_THAT(rejection.what(), HasSubstr(std::to_string(ids_[home])));
+    EXPECT_EQ(error_of([&] { third.start_saga(nap, {}, {.key = "k"}); }).code(), "VOW-3011");
+  }
+}
+
+TEST_F(HomeTest, RejectsAClusterWithAnotherHome) {
+  add_cluster([](server::ServeConfig& config) { config.cluster.home = 0; });
+  client undecided(options({0, 3}));
+  ASSERT_TRUE(eventually([&] { return has_logged("but this client uses the home"); }));
+  EXPECT_THROW((void)undecided.try_lock("report"), misuse);
+  EXPECT_THROW(undecided.start_saga(nap, {}, {.key = "k"}), misuse);
+
+  client_options pinned = options({3, 1, 0});
+  pinned.cluster_id = ids_[home];
+  client app(pinned);
+  EXPECT_TRUE(places_on(app, {0, 1}));
+  EXPECT_TRUE(app.try_lock("report"));
+}
+
+TEST_F(HomeTest, ResolvesADeadlockBetweenOtherClusters) { expect_one_victim({0, 1, 2}); }
+
+TEST_F(HomeTest, ResolvesADeadlockWhileTheHomeIsDown) {
+  clusters_[home].stop(0);
+  expect_one_victim({1, 2});
+}
+
+TEST_F(HomeTest, RunMovesToTheHomeForALock) {
+  client app(options({0, 1, 2}));
+  FakeStore store;
+  FakeResource seats(app, "seats", store);
+  ASSERT_TRUE(serves_on(app, "seats", {0, 1, 2}));
+  const run_options elsewhere{.retry = retry::never(), .routing_key = key_for(app, 1)};
+  std::vector<std::size_t> attempts;
+  app.run("book", elsewhere, [&](tx& txn) {
+    attempts.push_back(cluster_of(txn.xid()));
+    seats.enlist(txn).add("booked", 1);
+    txn.before_prepare([&] {
+      try {
+        txn.lock("flight");
+      } catch (const std::exception&) {
+        // The transaction must not commit without its lock.
+      }
+    });
+  });
+  EXPECT_THAT(attempts, ElementsAre(1, home));
+  EXPECT_EQ(store.stock("booked"), 1);
+
+  tx fixed = app.begin("book", elsewhere);
+  EXPECT_THAT(error_of([&] { fixed.lock("flight"); }).what(), HasSubstr("run_options::home"));
+  EXPECT_GT(app.begin("book", {.home = true}).lock("flight"), 0u);
+}
+
+TEST_F(HomeTest, TransactionalStepRunsOnceOnTheClusterOfItsSaga) {
+  FakeStore store;
+  client app(options({0, 1, 2}));
+  FakeResource seats(app, "seats", store);
+  seats.saga_transaction("book", [&](tx& txn, const branch_info&, std::string&) {
+    seats.enlist(txn).add(std::to_string(cluster_of(txn.xid())), 1);
+  });
+  const auto as_code = app.define_saga(
+      "trip", [](saga& s, const std::string&) { return s.step("a", {.call = "seats/book", .pivot = true}); });
+  client starter(options({2, 1, 0}));
+  ASSERT_TRUE(places_on(starter, {0, 1, 2}));
+  for (std::size_t index = 0; index < 3; ++index) {
+    const std::string key = key_for(starter, index);
+    const auto start = [](tx& txn) { return txn.start_saga(booking); };
+    for (const std::string& id : {starter.start_saga("trip", {}, {.routing_key = key}).id,
+                                  starter.run("start", {.routing_key = key}, start)}) {
+      EXPECT_EQ(cluster_of(id), index);
+      const saga_status status = starter.wait_for_saga(id, 20s);
+      EXPECT_EQ(status.state, saga_state::completed) << status.reason;
+    }
+    EXPECT_EQ(store.stock(std::to_string(index)), 2);
+  }
+}
+
+TEST_F(HomeTest, LockInASagaStepNeedsASagaOnTheHome) {
+  client app(options({0, 1, 2}));
+  resource seats(app, "seats");
+  seats.saga_transaction("book", [](tx& txn, const branch_info&, std::string&) {
+    try {
+      txn.lock("flight");
+    } catch (const misuse& cause) {
+      throw refused(cause.what());
+    }
+  });
+  client starter(options({0, 1, 2}));
+  ASSERT_TRUE(places_on(starter, {0, 1, 2}));
+  const std::string key = key_for(starter, 2);
+  EXPECT_THAT(starter.start_saga(booking, {}, {.wait = 20s, .routing_key = key}).reason,
+              HasSubstr("saga_options::home"));
+  EXPECT_EQ(starter.start_saga(booking, {}, {.wait = 20s, .routing_key = key, .home = true}).state,
+            saga_state::completed);
+  const auto start = [](tx& txn) { return txn.start_saga(nap, {}, {.home = true}); };
+  EXPECT_EQ(cluster_of(starter.run("start", {.routing_key = key}, start)), home);
+}
+
+TEST_F(HomeTest, SignalFollowsTheIdOfItsSaga) {
+  client app(options({0, 1, 2}));
+  ASSERT_TRUE(places_on(app, {0, 1, 2}));
+  const std::string id = app.start_saga(nap, {}, {.routing_key = key_for(app, 2)}).id;
+  EXPECT_EQ(cluster_of(id), 2u);
+  EXPECT_EQ(client(options({0, 1, 2})).signal_saga(id, "wake"), signal_result::accepted);
+  EXPECT_EQ(app.wait_for_saga(id, 20s).state, saga_state::completed);
+}
+
+}  // namespace
+}  // namespace vow::sdk
