@@ -3,6 +3,35 @@
 #   docker build -f docker/Dockerfile -t vow .
 #   docker build -f docker/Dockerfile --target shop -t vow-shop .
 
+# The base of both images: runtime libraries and an unprivileged user that owns only the data directory. Saga steps
+# over HTTPS need ca-certificates, the health check needs curl, and setup/certificates needs openssl.
+FROM debian:bookworm-slim AS runtime
+RUN apt-get update \
+ && apt-get install -y --no-install-recommends \
+      libpoconet80 libpocojson80 libpocofoundation80 libsqlite3-0 libxxhash0 libfmt9 libevent-2.1-7 libssl3 libcurl4 \
+      libgoogle-glog0v6 libprometheus-cpp-core1.0 libtomlplusplus3 libpqxx-6.4 libmariadb3 \
+      ca-certificates curl openssl \
+ && rm -rf /var/lib/apt/lists/* /var/cache/apt/* /var/cache/debconf/* /var/log/* /usr/share/doc /usr/share/locale \
+ && useradd --system --uid 7400 --home-dir /var/lib/vow --create-home --shell /usr/sbin/nologin vow
+COPY docker/healthy /usr/local/bin/healthy
+USER vow
+WORKDIR /var/lib/vow
+VOLUME /var/lib/vow
+STOPSIGNAL SIGTERM
+
+# The coordinator without its binary, which comes from the stage `build` or, in `./dev release`, from the Debian package.
+# It is configured with VOW_* variables; see docs/configuration.md.
+FROM runtime AS coordinator
+ENV VOW_NODE_DATA=/var/lib/vow \
+    VOW_CLIENT_LISTEN=0.0.0.0:7400 \
+    VOW_PEER_LISTEN=0.0.0.0:7401 \
+    VOW_HTTP_LISTEN=0.0.0.0:7480
+EXPOSE 7400 7401 7480
+HEALTHCHECK --interval=5s --timeout=3s --start-period=20s CMD ["healthy", "7480", "/livez"]
+ENTRYPOINT ["vow"]
+CMD ["serve"]
+
+# This stage follows `coordinator`, because Docker without BuildKit builds all stages that precede its target.
 FROM debian:bookworm-slim AS build
 RUN apt-get update \
  && apt-get install -y --no-install-recommends \
@@ -22,22 +51,6 @@ RUN cmake -S /src -B /build -G Ninja -DCMAKE_BUILD_TYPE=Release -DVOW_BUILD_TEST
  && cmake --build /build --target vow shop-orders shop-payments shop-inventory \
  && mkdir /out && cp /build/coordinator/cli/vow /build/examples/order-payment/shop-* /out/ && strip /out/*
 
-# The base of both images: runtime libraries and an unprivileged user that owns only the data directory. Saga steps
-# over HTTPS need ca-certificates, the health check needs curl, and setup/certificates needs openssl.
-FROM debian:bookworm-slim AS runtime
-RUN apt-get update \
- && apt-get install -y --no-install-recommends \
-      libpoconet80 libpocojson80 libpocofoundation80 libsqlite3-0 libxxhash0 libfmt9 libevent-2.1-7 libssl3 libcurl4 \
-      libgoogle-glog0v6 libprometheus-cpp-core1.0 libtomlplusplus3 libpqxx-6.4 libmariadb3 \
-      ca-certificates curl openssl \
- && rm -rf /var/lib/apt/lists/* /var/cache/apt/* /var/cache/debconf/* /var/log/* /usr/share/doc /usr/share/locale \
- && useradd --system --uid 7400 --home-dir /var/lib/vow --create-home --shell /usr/sbin/nologin vow
-COPY docker/healthy /usr/local/bin/healthy
-USER vow
-WORKDIR /var/lib/vow
-VOLUME /var/lib/vow
-STOPSIGNAL SIGTERM
-
 # The example's services. The command selects orders, payments, inventory or couriers; couriers needs Python.
 FROM runtime AS shop
 USER root
@@ -52,14 +65,5 @@ EXPOSE 7500
 HEALTHCHECK --interval=5s --timeout=3s --start-period=20s CMD ["healthy", "7500", "/health"]
 CMD ["shop-orders"]
 
-# The coordinator. It is configured with VOW_* variables; see docs/configuration.md.
-FROM runtime AS vow
+FROM coordinator AS vow
 COPY --from=build /out/vow /usr/local/bin/vow
-ENV VOW_NODE_DATA=/var/lib/vow \
-    VOW_CLIENT_LISTEN=0.0.0.0:7400 \
-    VOW_PEER_LISTEN=0.0.0.0:7401 \
-    VOW_HTTP_LISTEN=0.0.0.0:7480
-EXPOSE 7400 7401 7480
-HEALTHCHECK --interval=5s --timeout=3s --start-period=20s CMD ["healthy", "7480", "/livez"]
-ENTRYPOINT ["vow"]
-CMD ["serve"]

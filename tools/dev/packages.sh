@@ -14,7 +14,9 @@ packages_of() { # COMMAND
   local databases=(postgresql mariadb-server sqlite3)
   case $1 in
     build | sim | cluster | trace-test) echo "${build[@]}" ;;
-    image) echo docker.io ;;
+    image | release-test) echo docker.io ;;
+    release) ;; # each part installs its own tools
+    release_packages) echo "${build[@]}" debhelper ;;
     compose-test) echo docker.io docker-compose curl sqlite3 ;;
     k8s-test) echo jq ;;
     # The README's example creates its databases with sqlite3.
@@ -56,6 +58,12 @@ need_packages_of() { # COMMAND
   fi
   mapfile -t missing < <(missing_packages "${required[@]}")
   ((${#missing[@]} == 0)) || install_packages "${missing[@]}"
+}
+
+need_docker() {
+  command -v docker >/dev/null || need_packages_of image
+  docker info >/dev/null 2>&1 ||
+    die "cannot connect to the Docker daemon; start it (systemctl start docker) or join the docker group"
 }
 
 missing_packages() { # PACKAGE...

@@ -3,8 +3,7 @@
 # Builds the container images vow and vow-shop from the working tree, and prints their sizes.
 
 [ $# -eq 0 ] || usage_error "image takes no arguments"
-command -v docker >/dev/null || need_packages_of image
-docker info >/dev/null 2>&1 || die "cannot connect to the Docker daemon; start it (systemctl start docker) or join the docker group"
+need_docker
 
 size_of() { docker image inspect --format '{{.Size}}' "$1"; }
 for image in vow shop; do
