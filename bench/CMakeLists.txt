@@ -47,6 +47,10 @@ target_link_libraries(bench_sagas PRIVATE vow_bench_load vow_sdk)
 add_executable(bench_scale_out scale_out.cc)
 target_link_libraries(bench_scale_out PRIVATE vow_bench_processes vow_sdk)
 
+# The C++ client of compare/compare.py. Its name keeps it out of the list of benchmarks.
+add_executable(vow_bench_tcc_load compare/tcc_load.cc)
+target_link_libraries(vow_bench_tcc_load PRIVATE vow_sdk fmt::fmt)
+
 add_executable(bench_delivery delivery.cc)
 target_link_libraries(bench_delivery PRIVATE vow_delivery)
 

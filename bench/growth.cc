@@ -57,7 +57,7 @@ Latencies measure_during_snapshots(InProcessCluster& cluster, PipelinedCommits& 
 void run(const Options& options) {
   // Take frequent snapshots: one per 4 MiB of log.
   InProcessCluster cluster(1, options.dir, [](server::ServeConfig& config) {
-    config.log.snapshot_bytes = 4u << 20;
+    config.raft.snapshot_bytes = 4u << 20;
     config.memory.shares.state = config.memory.shares.undelivered = std::size_t{16} << 30;
   });
   const auto interval = std::chrono::milliseconds(static_cast<std::int64_t>(options.seconds * 1000 / 12));

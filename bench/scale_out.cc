@@ -107,12 +107,18 @@ std::uint32_t placed_cluster(client& app, const run_options& options) {
   return txn::parse_xid(app.begin("place", options).xid())->cluster_id;
 }
 
-client_options endpoints_of(const std::deque<ProcessCluster>& clusters, std::size_t count) {
+client_options endpoints_of(const std::deque<ProcessCluster>& clusters, std::size_t count,
+                            std::uint32_t home) {
   client_options options;
-  options.endpoints.clear();
+  options.cluster_id = home;
   for (std::size_t i = 0; i < count; ++i)
     options.endpoints.push_back(fmt::format("c{}={}", i, clusters[i].endpoints().front()));
   return options;
+}
+
+std::uint32_t home_id(const std::deque<ProcessCluster>& clusters) {
+  client app(endpoints_of(clusters, 1, 0));
+  return placed_cluster(app, {});
 }
 
 std::deque<ProcessCluster> start_clusters(const std::string& dir, const Cgroups& cgroups) {
@@ -129,8 +135,7 @@ std::deque<ProcessCluster> start_clusters(const std::string& dir, const Cgroups&
       return admin.read().status == 200;
     });
     cgroups.add(i, cluster.pid(0));
-    client app(endpoints_of(clusters, 1));
-    home = placed_cluster(app, {});
+    home = home_id(clusters);
   }
   return clusters;
 }
@@ -211,7 +216,7 @@ void measure(Setup& setup, const std::deque<ProcessCluster>& clusters, const Cgr
              const Flags& flags, std::chrono::duration<double> length) {
   for (std::size_t i = 0; i < setup.clusters; ++i)
     cgroups.limit(i, flags.count("percent") * setup.quota_factor);
-  client app(endpoints_of(clusters, setup.clusters));
+  client app(endpoints_of(clusters, setup.clusters, home_id(clusters)));
   resource from(app, "from", std::make_unique<MemoryDatabase>());
   resource to(app, "to", std::make_unique<MemoryDatabase>());
   const std::vector<std::string> keys = find_keys(app, setup.clusters);

@@ -48,6 +48,7 @@ COPY participant-sdk /src/participant-sdk
 COPY coordinator /src/coordinator
 COPY examples /src/examples
 RUN cmake -S /src -B /build -G Ninja -DCMAKE_BUILD_TYPE=Release -DVOW_BUILD_TESTS=OFF -DVOW_BUILD_EXAMPLES=ON \
+      -DCMAKE_CXX_FLAGS="-D_GLIBCXX_ASSERTIONS -D_FORTIFY_SOURCE=2 -fstack-protector-strong" \
  && cmake --build /build --target vow shop-orders shop-payments shop-inventory \
  && mkdir /out && cp /build/coordinator/cli/vow /build/examples/order-payment/shop-* /out/ && strip /out/*
 

@@ -1264,7 +1264,7 @@ struct MemberInfo {
   4: string client,
   5: string http,
   /** Highest log index known to be durable on the member. Reported only by the leader. */
-  6: optional i64 matched,
+  6: optional i64 match_index,
   /** True if the member responded recently. Reported only by the leader. */
   7: optional bool active,
   /** Value of the member's node.name setting. */
@@ -1296,11 +1296,11 @@ struct ClusterInfo {
   3: string leader,
   4: i64 term,
   /** Raft commit index. */
-  5: i64 committed,
+  5: i64 commit_index,
   /** Index of the last applied log entry. */
-  6: i64 applied,
+  6: i64 applied_index,
   /** Log index of the latest snapshot. */
-  7: i64 snapshot,
+  7: i64 snapshot_index,
   8: list<MemberInfo> members,
   9: i64 cluster_id = 0,
   10: optional DeclaredMembers declared,
@@ -1344,7 +1344,7 @@ struct AdminRollbackRequest {
 }
 
 /** Request to mark a branch as resolved manually. */
-struct ForceRequest {
+struct ForceBranchRequest {
   1: string xid (check = "xid"),
   /** Name of the branch, or the decimal ID of a registered branch. */
   2: string branch (check = "name", max = "19"),
@@ -1386,7 +1386,7 @@ struct AddMemberRequest {
 }
 
 /** Request to transfer leadership to a member. */
-struct ChangeMemberRequest {
+struct TransferLeadershipRequest {
   1: string node (check = "node"),
   /** Name of the operator, for the audit log. With authentication, the principal replaces it. */
   2: string operator_name (min = "1", max = "128"),
@@ -1667,8 +1667,7 @@ struct SnapshotInfo {
   /** ID of the node, which must receive the read_snapshot calls. */
   1: string node,
   2: string snapshot,
-  /** Size of the file in bytes. */
-  3: i64 size,
+  3: i64 size_bytes,
 }
 
 /** Selects a part of a snapshot file. */
@@ -2045,7 +2044,7 @@ service Coordinator {
    * Marks a stuck branch as resolved manually. This never makes or changes a decision; the branch is
    * reported as forced from then on.
    */
-  Empty force(1: ForceRequest request) throws (1: Error error)
+  Empty force_branch(1: ForceBranchRequest request) throws (1: Error error)
     (http = "POST /v1/transactions/{xid}/branches/{branch}/force", role = "operator", leader_only = "true"),
   /**
    * Lets the empty nodes bootstrap a cluster (cluster.bootstrap = manual). Fails with not_ready unless all initial
@@ -2060,8 +2059,8 @@ service Coordinator {
   Empty add_member(1: AddMemberRequest request) throws (1: Error error)
     (http = "POST /v1/cluster/members", role = "admin", leader_only = "true"),
   /** Transfers leadership to another voter. */
-  Empty transfer_leadership(1: ChangeMemberRequest request) throws (1: Error error)
-    (http = "POST /v1/cluster/transfer", role = "admin", leader_only = "true"),
+  Empty transfer_leadership(1: TransferLeadershipRequest request) throws (1: Error error)
+    (http = "POST /v1/cluster/transfer-leadership", role = "admin", leader_only = "true"),
   /** Makes clients of several clusters place new work elsewhere. Running work continues. */
   Empty drain_cluster(1: AdminRequest request) throws (1: Error error)
     (http = "POST /v1/cluster/drain", role = "admin", idempotent = "true", leader_only = "true"),

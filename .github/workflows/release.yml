@@ -22,6 +22,7 @@ jobs:
           persist-credentials: false
       - run: ./dev release packages
       - run: ./dev test
+      - run: ./dev test --simulation
       - uses: actions/upload-artifact@v4
         with:
           name: packages

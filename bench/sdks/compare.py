@@ -2,12 +2,13 @@
 import argparse
 import json
 import os
-import statistics
 import sys
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests/clients"))
+HERE = Path(__file__).resolve().parent
+sys.path[:0] = [str(HERE.parents[1]), str(HERE.parents[1] / "tests/clients")]
 
+from bench.rounds import alternate, medians, ratio
 from processes import BUILD, ROOT
 from servers import Cluster, Postgres, Sandbox
 
@@ -17,15 +18,10 @@ PROGRAMS = {"python": [BUILD / "venv/bin/python", ROOT / "participant-sdk/python
 
 def compare(run, rounds):
     """Returns the medians of both modes, and the median and range of the ratios of their throughput."""
-    runs = {"vow": [], "bare": []}
-    for number in range(rounds):
-        for mode in sorted(runs, reverse=number % 2 == 1):
-            runs[mode].append(run(mode))
-    ratios = [vow["per_second"] / bare["per_second"] for vow, bare in zip(runs["vow"], runs["bare"])]
-    medians = {mode: {key: round(statistics.median(result[key] for result in results)) for key in results[0]}
-               for mode, results in runs.items()}
-    return medians | {"ratio_to_bare": round(statistics.median(ratios), 3),
-                      "ratio_range": [round(min(ratios), 3), round(max(ratios), 3)]}
+    runs = alternate(("vow", "bare"), rounds, run)
+    result = {mode: medians(results) for mode, results in runs.items()}
+    result["ratio_to_bare"], result["ratio_range"] = ratio(runs["vow"], runs["bare"], "per_second")
+    return result
 
 
 def main():

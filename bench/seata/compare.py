@@ -2,35 +2,22 @@
 import argparse
 import contextlib
 import json
-import statistics
 import sys
 import time
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests/clients"))
+HERE = Path(__file__).resolve().parent
+sys.path[:0] = [str(HERE.parents[1]), str(HERE.parents[1] / "tests/clients")]
 
-from processes import BUILD, free_port, wait_until
+from bench.rounds import alternate, medians, ratio
+from bench.seata.coordinators import start_coordinator
+from processes import wait_until
 from seata.service import BALANCE, LATEST, Database, Service, file_registry
-from servers import Cluster, Postgres, Sandbox
+from servers import Postgres, Sandbox
 
 ACCOUNTS = 10_000
 THREADS = {"tcc": 64, "at": 16, "hot_row": 16}
 BRANCHES = 2
-
-
-def start_seata_server(sandbox):
-    """Returns the process and its address."""
-    port, directory = free_port(), sandbox.directory()
-    settings = {"server.address": "127.0.0.1", "server.port": free_port(), "seata.server.service-port": port,
-                "seata.store.mode": "file", "seata.store.file.flush-disk-mode": "sync",
-                "seata.store.file.dir": directory / "store", "logging.file.path": directory / "logs",
-                "logging.level.root": "warn"}
-    process = sandbox.spawn("seata-server", [
-        "java", "-Xmx2g", *(f"-D{key}={value}" for key, value in settings.items()),
-        "-cp", (BUILD / "seata-server/classpath").read_text(), "io.seata.server.ServerApplication"],
-        directory=directory)
-    process.wait_for_port(port)
-    return process, f"127.0.0.1:{port}"
 
 
 class Contender:
@@ -38,12 +25,7 @@ class Contender:
 
     def __init__(self, stack, name, options):
         sandbox = stack.enter_context(Sandbox(f"bench-{name}"))
-        if name == "vow":
-            cluster = Cluster(sandbox, options.nodes)
-            self.processes, address = [node.process for node in cluster.nodes], cluster.addresses("seata.listen")
-        else:
-            process, address = start_seata_server(sandbox)
-            self.processes = [process]
+        self.processes, address = start_coordinator(sandbox, name, options.nodes)
         postgres = Postgres(sandbox, durable=True)
         self.databases = [Database(postgres, database, ACCOUNTS) for database in ("at_first", "at_second")]
         self.service = Service(sandbox, file_registry(address), self.databases, options.client)
@@ -81,18 +63,16 @@ def compare(contenders, workload, options):
     """Returns the medians of each contender, and the medians of the ratios of Vow to Seata."""
     for contender in contenders.values():
         contender.run(workload, options.warmup)
-    runs = {name: [] for name in contenders}
-    for number in range(options.rounds):
-        for name in sorted(contenders, reverse=number % 2 == 1):
-            run = contenders[name].run(workload, options.seconds)
-            runs[name].append(run)
-            print(f"{workload:8} {name:6}", *(f"{key}={value:.0f}" for key, value in run.items()), flush=True)
-    result = {name: {key: round(statistics.median(run[key] for run in runs[name]), 1) for key in runs[name][0]}
-              for name in runs}
+
+    def run(name):
+        result = contenders[name].run(workload, options.seconds)
+        print(f"{workload:8} {name:6}", *(f"{key}={value:.0f}" for key, value in result.items()), flush=True)
+        return result
+
+    runs = alternate(contenders, options.rounds, run)
+    result = {name: medians(results, 1) for name, results in runs.items()}
     for label, key in (("throughput_ratio", "per_second"), ("cpu_ratio", "cpu_us")):
-        ratios = [vow[key] / seata[key] for vow, seata in zip(runs["vow"], runs["seata"])]
-        result[label] = round(statistics.median(ratios), 3)
-        result[f"{label}_range"] = [round(min(ratios), 3), round(max(ratios), 3)]
+        result[label], result[f"{label}_range"] = ratio(runs["vow"], runs["seata"], key)
     return result
 
 

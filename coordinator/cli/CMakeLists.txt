@@ -31,6 +31,8 @@ vow_library(cli
 vow_compile_in_large_units(vow_cli)
 if(VOW_SANITIZED)
   target_compile_options(vow_cli PRIVATE -O0) # optimizing takes far longer than running the tests
+elseif(VOW_BUILD_TESTS AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
+  target_compile_options(vow_cli PRIVATE -O1 -Wno-maybe-uninitialized) # saves 40% of the compile time; nothing here is hot
 endif()
 target_compile_definitions(vow_cli PRIVATE VOW_VERSION="${PROJECT_VERSION}")
 

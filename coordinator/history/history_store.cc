@@ -136,7 +136,10 @@ class HistoryStore final : public services::HistorySink {
 
  private:
   std::optional<FileSeries> open(const char* name, std::uint64_t max_bytes) {
-    auto opened = FileSeries::open(*disk_, {.name = name, .max_bytes = max_bytes});
+    FileSeries::Options series{.name = name, .max_bytes = max_bytes};
+    // Only whole files are removed, so a small quota needs small files.
+    series.file_bytes = std::min(series.file_bytes, max_bytes / 8);
+    auto opened = FileSeries::open(*disk_, std::move(series));
     if (opened) return *std::move(opened);
     options_.warn(
         fmt::format("history is disabled: {}. Transactions are not affected. To reset the history, "

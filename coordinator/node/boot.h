@@ -27,7 +27,7 @@ namespace vow::node {
 // The result of replay_committed().
 struct Replayed {
   storage::LogPosition position;
-  raft::Configuration configuration;  // of the snapshot
+  raft::Configuration configuration;  // the snapshot's members, with the cluster version at `position`
   std::uint64_t skipped = 0;          // entries that are not known to be committed
 };
 

@@ -155,12 +155,16 @@ void Node::receive(const PeerMessage& message) {
 }
 
 void Node::receive(const raft::Message& message) {
-  if (const auto error = raft_.step(message)) return deps_.transport.on_rejected(message.from, *error);
-  // Stopping discards Raft's output, so the node neither persists nor acknowledges an entry of a newer version.
-  const auto supported =
-      check_version("the leader's log", raft_.configuration().version, options_.raft.version);
-  if (!supported) return stop(supported.error());
   const auto* append = std::get_if<raft::Append>(&message.body);
+  const auto error = raft_.step(message);
+  // Raft rejects a configuration that it cannot decode, which may have the format of a newer version.
+  const std::uint32_t version = append != nullptr && error == raft::MessageError::invalid_entries
+                                    ? version_of_entries(append->entries)
+                                    : raft_.configuration().version;
+  // Stopping discards Raft's output, so the node neither persists nor acknowledges an entry of a newer version.
+  if (const auto supported = check_version("the leader's log", version, options_.raft.version); !supported)
+    return stop(supported.error());
+  if (error) return deps_.transport.on_rejected(message.from, *error);
   if (append != nullptr && message.term == raft_.term()) leader_commit_ = append->commit;
 }
 

@@ -1,5 +1,7 @@
 #include "coordinator/node/version_check.h"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "coordinator/common/base/bytes.h"
@@ -9,6 +11,15 @@
 namespace vow::node {
 
 std::uint32_t version_of_configuration(std::string_view encoded) { return ByteReader(encoded).u32(); }
+
+std::uint32_t version_of_entries(std::span<const storage::Entry> entries) {
+  std::uint32_t version = 0;
+  for (const storage::Entry& entry : entries) {
+    if (entry.kind == storage::EntryKind::configuration)
+      version = std::max(version, version_of_configuration(entry.payload.view()));
+  }
+  return version;
+}
 
 std::uint32_t version_of_snapshot(std::string_view start) {
   storage::MemoryDisk disk;

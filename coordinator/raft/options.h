@@ -28,7 +28,7 @@ struct Options {
   // Limits for one append message. An entry above the byte limit is sent alone.
   std::size_t max_append_bytes = limits::max_append_bytes;
   std::size_t max_append_entries = limits::max_append_entries;
-  // The highest cluster version that this binary supports (docs/formats/commands.md).
+  // The highest cluster version that this node supports. The server passes server::supported_version().
   std::uint32_t version = 1;
 };
 

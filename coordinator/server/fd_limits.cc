@@ -45,7 +45,7 @@ std::vector<services::Metric> connection_metrics(const std::map<std::string, net
     metrics.push_back(
         {.name = name, .help = help, .kind = kind, .labels = labels, .value = static_cast<double>(value)});
   };
-  add("vow_max_open_files", "Maximum number of open file descriptors, including connections", Kind::gauge,
+  add("process_max_fds", "Maximum number of open file descriptors, including connections", Kind::gauge,
       max_open_files(), {});
   for (const auto& [port, stats] : ports) {
     add("vow_connections", "Open connections on the client, peer and Seata ports", Kind::gauge,

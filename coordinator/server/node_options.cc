@@ -69,7 +69,7 @@ services::CoordinatorOptions coordinator_options(const ServeConfig& config,
   registered.max_data_bytes = config.seata.max_branch_data_bytes;
 
   options.leader.replace_after_ms = config.cluster.replace_after_ms;
-  options.leader.max_sessions = config.sessions.max;
+  options.leader.max_sessions = config.sessions.max_sessions;
   options.leader.max_closed_sessions = std::min(options.leader.max_closed_sessions, shares.sessions / 256);
   options.leader.locks = {.max_requests = config.locks.max_requests, .max_leases = config.locks.max_leases};
   options.leader.max_concurrent_requests = config.sagas.max_concurrent_requests;
@@ -105,11 +105,11 @@ node::Options node_options(const ServeConfig& config, NodeId self) {
   options.raft.election_ticks = static_cast<std::uint32_t>(config.raft.election_ticks);
   options.raft.heartbeat_ticks = static_cast<std::uint32_t>(config.raft.heartbeat_ticks);
   options.raft.write_timeout_ticks = static_cast<std::uint32_t>(config.raft.write_timeout_ticks);
-  options.snapshot_entries = config.log.snapshot_entries;
-  options.snapshot_bytes = config.log.snapshot_bytes;
+  options.snapshot_entries = config.raft.snapshot_entries;
+  options.snapshot_bytes = config.raft.snapshot_bytes;
   options.max_log_bytes = config.memory.shares.log;
   options.memory_budget_bytes = config.memory.budget_bytes;
-  options.log_trailing_entries = config.log.trailing_entries;
+  options.log_trailing_entries = config.raft.trailing_entries;
   return options;
 }
 

@@ -377,7 +377,7 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_http_server() {
     if (seata_listener) ports["seata"] = seata_listener->stats();
     std::vector<services::Metric> metrics = connection_metrics(ports);
     for (services::Metric& metric : audit->audit_log()->metrics()) metrics.push_back(std::move(metric));
-    metrics.push_back({.name = "vow_resident_memory_bytes",
+    metrics.push_back({.name = "process_resident_memory_bytes",
                        .help = "Resident memory of the process",
                        .kind = services::Metric::Kind::gauge,
                        .labels = {},

@@ -1,6 +1,5 @@
 #include "coordinator/server/node_store.h"
 
-#include <algorithm>
 #include <filesystem>
 
 #include <fmt/format.h>
@@ -41,39 +40,44 @@ storage::Result<void> remove_all_files(storage::Disk& disk) {
   return disk.sync_directory();
 }
 
-// The next two functions return the highest cluster version in a store without opening it, because opening repairs and
-// removes files. They skip unreadable data, which opening reports with a better diagnosis.
-std::uint32_t version_in_snapshots(storage::Disk& disk) {
-  std::uint32_t version = 0;
+storage::Result<void> check_supported(std::uint32_t version) {
+  return node::check_version("the data directory", version, supported_version());
+}
+
+// The next two functions reject a store of a newer cluster version or format without opening it, because opening repairs
+// and removes files. They skip other unreadable data, which opening reports with a better diagnosis.
+storage::Result<void> check_snapshot_versions(storage::Disk& disk) {
   const auto names = disk.list();
-  if (!names) return version;
+  if (!names) return {};
   for (const std::string& name : *names) {
     if (!storage::snapshot_names::parse_installed(name)) continue;
     const auto file = disk.open(name, storage::Disk::OpenMode::existing);
     if (!file) continue;
-    if (const auto scan = storage::SnapshotScan::begin(**file, name))
-      version = std::max(version, node::version_of_configuration(scan->configuration()));
+    const auto scan = storage::SnapshotScan::begin(**file, name);
+    if (!scan && scan.error().fault == Fault::wrong_version) return Failure{scan.error()};
+    if (!scan) continue;
+    if (auto supported = check_supported(node::version_of_configuration(scan->configuration())); !supported)
+      return supported;
   }
-  return version;
+  return {};
 }
 
 // Includes entries that are not known to be committed, because the leader may have committed them.
-std::uint32_t version_in_log(const storage::LogLocation& location) {
-  std::uint32_t version = 0;
-  if (const auto exists = storage::log_files_exist(location.disk); !exists || !*exists) return version;
+storage::Result<void> check_log_versions(const storage::LogLocation& location) {
+  if (const auto exists = storage::log_files_exist(location.disk); !exists || !*exists) return {};
   const auto connection = storage::connect_to_log(location);
-  if (!connection) return version;
+  if (!connection) return {};
   const auto state = storage::load_state(**connection);
+  if (!state && state.error().fault == Fault::wrong_version) return Failure{state.error()};
   auto runs = storage::RunTable::open(**connection);
-  if (!state || !runs) return version;
+  if (!state || !runs) return {};
   runs->seek(state->base.index.next());
   while (true) {
     const auto run = runs->next();
-    if (!run || !*run) return version;
-    for (const storage::Entry& entry : storage::decode_entries(**run)) {
-      if (entry.kind == storage::EntryKind::configuration)
-        version = std::max(version, node::version_of_configuration(entry.payload.view()));
-    }
+    if (!run || !*run) return {};
+    if (auto supported = check_supported(node::version_of_entries(storage::decode_entries(**run)));
+        !supported)
+      return supported;
   }
 }
 
@@ -147,10 +151,8 @@ storage::Result<std::unique_ptr<storage::Disk>> NodeStore::open_history() const 
 
 storage::Result<void> NodeStore::open_log() {
   VOW_CHECK(has_cluster(), "node {} has no cluster yet", identity_.node.value());
-  const std::uint32_t version =
-      std::max(version_in_snapshots(*snapshot_disk_), version_in_log(log_location()));
-  if (auto supported = node::check_version("the data directory", version, supported_version()); !supported)
-    return supported;
+  if (auto supported = check_snapshot_versions(*snapshot_disk_); !supported) return supported;
+  if (auto supported = check_log_versions(log_location()); !supported) return supported;
   auto snapshots = storage::FileSnapshotStore::open_on(*snapshot_disk_);
   if (!snapshots) return Failure{snapshots.error()};
   auto log = storage::SqliteLogStore::open(log_location(), {ClusterId(identity_.cluster_id), identity_.node});

@@ -82,7 +82,7 @@ int serve(const ServeConfig& config) {
   log(LogLevel::info,
       fmt::format("memory budget is {} MiB: up to {} MiB of state, {} client connections and {} sessions",
                   config.memory.budget_bytes >> 20, config.memory.shares.state >> 20,
-                  config.client.max_connections, config.sessions.max));
+                  config.client.max_connections, config.sessions.max_sessions));
   if (config.node.insecure)
     log(LogLevel::warning,
         "running without TLS and authentication: anyone who reaches a port has all rights");

@@ -88,11 +88,11 @@ struct ServeConfig {
     std::uint64_t election_ticks = 0;
     std::uint64_t heartbeat_ticks = 0;
     std::uint64_t write_timeout_ticks = 0;
-  } raft;
-  struct Log {
     std::uint64_t snapshot_entries = 0;
     std::uint64_t snapshot_bytes = 0;
     std::uint64_t trailing_entries = 0;
+  } raft;
+  struct Log {
     std::string level;   // info, warning or error
     std::string dir;     // empty for standard error
     std::string format;  // text or json
@@ -113,7 +113,7 @@ struct ServeConfig {
   } delivery;
   struct Sessions {
     std::uint64_t timeout_ms = 0;
-    std::uint64_t max = 0;
+    std::uint64_t max_sessions = 0;
   } sessions;
   struct Sagas {
     std::string allowed_hosts;  // comma-separated

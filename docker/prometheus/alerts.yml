@@ -226,7 +226,7 @@ groups:
           runbook: docs/operations.md#vowstatequotafilling
 
       - alert: VowMemoryNearBudget
-        expr: vow_resident_memory_bytes / vow_memory_budget_bytes > 0.9
+        expr: process_resident_memory_bytes / vow_memory_budget_bytes > 0.9
         for: 1m
         labels: {severity: critical}
         annotations:

@@ -296,7 +296,7 @@ tests:
       - {series: 'vow_state_quota_bytes{instance="a"}', values: "100x60"}
       - {series: 'vow_state_bytes{instance="a"}', values: "65x19 85x40"}
       - {series: 'vow_memory_budget_bytes{instance="a"}', values: "300x60"}
-      - {series: 'vow_resident_memory_bytes{instance="a"}', values: "260x39 280x20"}
+      - {series: 'process_resident_memory_bytes{instance="a"}', values: "260x39 280x20"}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 4m, exp_samples: []}
       - expr: count by (alertname) (ALERTS{alertstate="firing"})

@@ -12,7 +12,7 @@
 namespace shop {
 
 inline vow::client_options client_options() {
-  vow::client_options options = vow::client_options::from_env();
+  vow::client_options options;
   options.log = [](vow::log_level level, std::string_view message) {
     if (level == vow::log_level::debug) return;
     const std::string line = std::string(vow::name(level)) + ": " + std::string(message) + "\n";

@@ -86,6 +86,7 @@ bool CommandDispatcher::accept(std::vector<wire::Command> commands) {
 void CommandDispatcher::dispatch(wire::Command command) {
   const preparation id = branch_id(command);
   const std::string resource = resource_name(command);
+  const CoordinatorSession* const cluster = clusters_.of(command.xid);
   ++queued_;
   auto task = [this, command = std::move(command)] {
     --queued_;
@@ -97,8 +98,9 @@ void CommandDispatcher::dispatch(wire::Command command) {
     }
   };
   const auto pin = resources_.pin(resource);
-  if (!pin) return fallback_.post(std::move(task));
-  ThreadPool& pool = id.is_saga_step() ? pin->saga_pool : id.is_barrier() ? pin->tcc_pool : pin->xa_pool;
+  if (!pin || cluster == nullptr) return fallback_.post(std::move(task));
+  ResourceRegistry::Pools& pools = pin->pools.at(cluster);
+  ThreadPool& pool = id.is_saga_step() ? pools.saga : id.is_barrier() ? pools.tcc : pools.xa;
   pool.post(std::move(task));
 }
 

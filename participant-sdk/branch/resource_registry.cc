@@ -10,7 +10,8 @@ namespace vow::sdk {
 void ResourceRegistry::add(const ResourceRef& resource, std::function<void(const Entry&)> recover) {
   {
     const auto lock = runtime_.lock();
-    const auto [it, is_new] = entries_.try_emplace(resource.name, resource, runtime_.options().workers);
+    const auto [it, is_new] =
+        entries_.try_emplace(resource.name, resource, clusters_, runtime_.options().workers);
     if (!is_new) {
       throw bad_options(fmt::format("resource '{}' is already registered with this client", resource.name),
                         "create one resource per database, each with a unique name");

@@ -23,18 +23,23 @@ struct ResourceRef {
 // Thread-safe.
 class ResourceRegistry {
  public:
-  // Each resource has its own threads, so that a slow or unreachable database delays no other.
+  struct Pools {
+    explicit Pools(std::uint32_t workers) : xa(workers), tcc(workers), saga(workers) {}
+    ThreadPool xa;
+    ThreadPool tcc;   // Barrier branches may wait for XA branches.
+    ThreadPool saga;  // Saga steps may take long.
+  };
+  // Each resource has its own threads for each cluster, so that an unreachable database or cluster delays no other.
   struct Entry : ResourceRef {
-    Entry(const ResourceRef& resource, std::uint32_t workers)
-        : ResourceRef(resource), xa_pool(workers), tcc_pool(workers), saga_pool(workers) {}
+    Entry(const ResourceRef& resource, Clusters& clusters, std::uint32_t workers) : ResourceRef(resource) {
+      for (const CoordinatorSession& session : clusters.sessions()) pools.try_emplace(&session, workers);
+    }
     const Instant added_at = std::chrono::steady_clock::now();
     std::uint32_t pins = 0;          // guarded by the client mutex
     bool is_removing = false;        // guarded by the client mutex
     std::vector<std::string> steps;  // same guard; saga steps, such as "hotels/book"
     std::stop_source removal;        // signaled when is_removing is set
-    ThreadPool xa_pool;
-    ThreadPool tcc_pool;   // Barrier branches may wait for XA branches.
-    ThreadPool saga_pool;  // Saga steps may take long.
+    std::map<const CoordinatorSession*, Pools> pools;
     std::thread recovery;
   };
   struct Unpin {

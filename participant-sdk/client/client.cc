@@ -63,28 +63,34 @@ void call::complete(const vow::headers& response_headers) {
   transaction_->complete_call(index_, response_headers);
 }
 
-client_options client_options::from_env() {
-  client_options options;
-  if (const char* const value = std::getenv("VOW_ENDPOINTS"))
-    options.endpoints = parse_endpoints_variable(value);
-  if (const char* const value = std::getenv("VOW_CLUSTER_ID"); value != nullptr && *value != 0) {
-    const auto cluster_id = parse_number(value);
-    if (!cluster_id || *cluster_id > UINT32_MAX)
+client_options client_options::resolved() const {
+  client_options options = *this;
+  if (!endpoints.empty()) return options;
+  const char* const addresses = std::getenv("VOW_ENDPOINTS");
+  options.endpoints =
+      parse_endpoints_variable(addresses != nullptr && *addresses != 0 ? addresses : "127.0.0.1:7400");
+  if (const char* const value = std::getenv("VOW_CLUSTER_ID");
+      cluster_id == 0 && value != nullptr && *value != 0) {
+    const auto id = parse_number(value);
+    if (!id || *id > UINT32_MAX)
       throw sdk::bad_options("VOW_CLUSTER_ID is not a cluster ID",
                              "Use the number that `vow cluster members` shows.");
-    options.cluster_id = static_cast<std::uint32_t>(*cluster_id);
+    options.cluster_id = static_cast<std::uint32_t>(*id);
   }
-  for (const auto& [name, option] :
-       {std::pair("VOW_PROCESS", &options.process), std::pair("VOW_CA_FILE", &options.ca_file),
-        std::pair("VOW_CERT_FILE", &options.cert_file), std::pair("VOW_KEY_FILE", &options.key_file),
-        std::pair("VOW_TOKEN", &options.token)}) {
-    if (const char* const value = std::getenv(name)) *option = value;
-  }
+  const auto fill = [](std::string& option, const char* variable) {
+    if (const char* const value = std::getenv(variable); value != nullptr && option.empty()) option = value;
+  };
+  fill(options.process, "VOW_PROCESS");
+  fill(options.ca_file, "VOW_CA_FILE");
+  fill(options.cert_file, "VOW_CERT_FILE");
+  fill(options.key_file, "VOW_KEY_FILE");
+  // A token would take precedence over the certificate that the application has chosen.
+  if (cert_file.empty()) fill(options.token, "VOW_TOKEN");
   return options;
 }
 
-client::client(client_options options)
-    : core_(std::make_shared<sdk::ClientCore>(std::move(options), sdk::run_saga_step)) {}
+client::client(const client_options& options)
+    : core_(std::make_shared<sdk::ClientCore>(options.resolved(), sdk::run_saga_step)) {}
 client::~client() {
   // A forked child has no client threads to join, so it leaks the client.
   if (core_->is_owner_process()) {

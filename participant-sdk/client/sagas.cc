@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "coordinator/common/base/backoff.h"
+#include "coordinator/common/types/generated_key.h"
 #include "participant-sdk/core/client_core.h"
 #include "participant-sdk/saga/start_request.h"
 #include "participant-sdk/support/errors.h"
@@ -35,8 +36,8 @@ struct SagaRequest {
   std::string id;  // of the saga, if it is known
   sdk::Instant until;
   std::stop_token stop;
-  bool is_query = false;  // `unknown` then means that the outcome is not retained
-  std::string key{};      // of a start
+  bool is_query = false;             // `unknown` then means that the outcome is not retained
+  const std::string* key = nullptr;  // of the last attempt of a start
   sdk::Target target = sdk::Target::of(id);
 };
 
@@ -54,8 +55,8 @@ bool is_transient_saga_error(const SagaRequest& request, const wire::Error* fail
 }
 
 outcome_unknown unknown_saga_outcome(const SagaRequest& request, const std::string& cause) {
-  return request.key.empty() ? sdk::saga_in_doubt(request.id, cause)
-                             : sdk::saga_start_in_doubt(request.id, request.key, cause);
+  return request.key == nullptr ? sdk::saga_in_doubt(request.id, cause)
+                                : sdk::saga_start_in_doubt(request.id, *request.key, cause);
 }
 
 template <class Response>
@@ -67,7 +68,7 @@ struct SagaAttempts {
   bool is_final = false;
 };
 
-// Calls `method(client, timeout, done)` on one cluster, until the result is final or `until` has passed.
+// Calls `method(connection, timeout, done)` on one cluster, until the result is final or `until` has passed.
 template <class Response>
 void attempt_saga_request(sdk::ClientCore& core, const SagaRequest& request, const auto& method,
                           sdk::Instant until, SagaAttempts<Response>& attempts) {
@@ -75,7 +76,7 @@ void attempt_saga_request(sdk::ClientCore& core, const SagaRequest& request, con
   const auto send = [&](sdk::Connection& connection, rpc::Done<Response> done) {
     if (core.clock().now() > request.until) return false;
     ++attempts.sent;
-    method(connection.client(), core.options().call_timeout, std::move(done));
+    method(connection, core.options().call_timeout, std::move(done));
     return true;
   };
   const auto next_attempt = [&](const rpc::CallResult<Response>& attempt) -> std::optional<Retry> {
@@ -113,8 +114,8 @@ SagaAttempts<Response> route_saga_request(sdk::ClientCore& core, const SagaReque
   return attempts;
 }
 
-// Calls `method(client, timeout, done)` until the leader responds. Throws misuse if it rejects the request, unavailable
-// if no attempt of a start or a signal can have taken effect, and otherwise outcome_unknown.
+// Calls `method(connection, timeout, done)` until the leader responds. Throws misuse if it rejects the request,
+// unavailable if no attempt of a start or a signal can have taken effect, and otherwise outcome_unknown.
 template <class Response>
 Response call_saga(sdk::ClientCore& core, const SagaRequest& request, const auto& method) {
   core.throw_if_forked();
@@ -193,22 +194,26 @@ saga_status client::start_saga(const std::string& saga, const std::string& input
   request.traceparent = sdk::choose_parent(core_->tracer());
   request.__isset.traceparent = !request.traceparent.empty();
   request.generated_key = options.key.empty();
-  request.__set_key(request.generated_key ? fmt::format("{:016x}{:016x}", core_->random_below(UINT64_MAX),
-                                                        core_->random_below(UINT64_MAX))
-                                          : options.key);
-  const sdk::Target target{.home = options.home || !request.generated_key,
-                           .routing_key = options.routing_key};
+  request.__set_key(options.key);
+  const sdk::Target target = request.generated_key
+                                 ? sdk::Target{.home = options.home, .routing_key = options.routing_key}
+                                 : sdk::Target::of_key(options.key);
+  const std::uint64_t high_bits = core_->random_below(UINT64_MAX), low_bits = core_->random_below(UINT64_MAX);
+  const bool has_named_clusters = !core_->clusters().sessions().front().name().empty();
   const sdk::Instant start_time = core_->clock().now(), wait_until = start_time + options.wait;
   const auto response = call_saga<wire::SagaStatus>(
       *core_,
       {.id = {},
        .until = start_time + saga_retry_limit,
        .stop = options.stop,
-       .key = request.key,
+       .key = &request.key,
        .target = target},
-      [&](rpc::Client leader, rpc::CallTimeout timeout, const auto& done) {
+      [&](sdk::Connection& leader, rpc::CallTimeout timeout, const auto& done) {
+        // The key changes only with the cluster, and thus only if no earlier attempt has taken effect.
+        const std::uint32_t cluster_id = has_named_clusters ? leader.xids->session().cluster_id : 0;
+        if (request.generated_key) request.key = format_generated_key(cluster_id, high_bits, low_bits);
         request.wait_ms = long_poll_ms(*core_, wait_until);
-        leader.start_saga(request, timeout + std::chrono::milliseconds(request.wait_ms), done);
+        leader.client().start_saga(request, timeout + std::chrono::milliseconds(request.wait_ms), done);
       });
   const saga_status status = to_saga_status(response.saga, response);
   const auto remaining = std::chrono::floor<std::chrono::milliseconds>(wait_until - core_->clock().now());
@@ -225,9 +230,9 @@ saga_status client::wait_for_saga(const std::string& id, std::chrono::millisecon
   const sdk::Instant until = core_->clock().now() + timeout;
   wire::AwaitSagaRequest request;
   request.saga = id;
-  const auto method = [&](rpc::Client leader, rpc::CallTimeout call_timeout, const auto& done) {
+  const auto method = [&](sdk::Connection& leader, rpc::CallTimeout call_timeout, const auto& done) {
     request.wait_ms = long_poll_ms(*core_, until);
-    leader.await_saga(request, call_timeout + std::chrono::milliseconds(request.wait_ms), done);
+    leader.client().await_saga(request, call_timeout + std::chrono::milliseconds(request.wait_ms), done);
   };
   while (true) {
     const sdk::Instant limit = std::max(until, core_->clock().now()) + core_->options().call_timeout;
@@ -244,8 +249,8 @@ signal_result client::signal_saga(const std::string& id, const std::string& sign
   request.saga = id;
   return to_signal_result(call_saga<wire::SignalResponse>(
       *core_, {.id = id, .until = core_->clock().now() + saga_retry_limit, .stop = stop},
-      [&](rpc::Client leader, rpc::CallTimeout timeout, const auto& done) {
-        leader.signal_saga(request, timeout, done);
+      [&](sdk::Connection& leader, rpc::CallTimeout timeout, const auto& done) {
+        leader.client().signal_saga(request, timeout, done);
       }));
 }
 
@@ -257,9 +262,12 @@ signal_result client::signal_saga(const saga_key& saga, const std::string& signa
   if (!saga.principal.empty()) request.__set_principal(saga.principal);
   return to_signal_result(call_saga<wire::SignalResponse>(
       *core_,
-      {.id = {}, .until = core_->clock().now() + saga_retry_limit, .stop = stop, .target = {.home = true}},
-      [&](rpc::Client leader, rpc::CallTimeout timeout, const auto& done) {
-        leader.signal_saga_by_key(request, timeout, done);
+      {.id = {},
+       .until = core_->clock().now() + saga_retry_limit,
+       .stop = stop,
+       .target = sdk::Target::of_key(saga.key)},
+      [&](sdk::Connection& leader, rpc::CallTimeout timeout, const auto& done) {
+        leader.client().signal_saga_by_key(request, timeout, done);
       }));
 }
 

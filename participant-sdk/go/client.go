@@ -160,7 +160,10 @@ func (c *Config) complete() (urls []string, err error) {
 	host, _ := os.Hostname()
 	process := fmt.Sprintf("%s/%d@%s", filepath.Base(os.Args[0]), os.Getpid(), host)
 	c.Process = cmp.Or(c.Process, os.Getenv("VOW_PROCESS"), process)
-	c.Token = cmp.Or(c.Token, os.Getenv("VOW_TOKEN"))
+	// A token would take precedence over the certificate that the application has chosen.
+	if c.TLS == nil || len(c.TLS.Certificates) == 0 && c.TLS.GetClientCertificate == nil {
+		c.Token = cmp.Or(c.Token, os.Getenv("VOW_TOKEN"))
+	}
 	c.RecoveryInterval = cmp.Or(c.RecoveryInterval, 5*time.Second)
 	c.RecoveryAge = cmp.Or(c.RecoveryAge, 3*time.Second)
 	c.LeaseTTL = cmp.Or(c.LeaseTTL, 10*time.Second)

@@ -122,7 +122,7 @@ func (t *transaction) requestRollback(ctx context.Context, reason string) bool {
 
 func (t *transaction) describe(ctx context.Context, body object) object {
 	traceparent := t.client.traceparent(ctx)
-	return body.set(t.name != "", "name", t.name).set(len(t.options.Labels) > 0, "labels", t.options.Labels).
+	return body.set(t.name != "", "name", t.name).set(len(t.labels) > 0, "labels", t.labels).
 		set(traceparent != "", "traceparent", traceparent)
 }
 

@@ -28,8 +28,8 @@ var postgresText = statements{
 	createTable: map[string][]string{
 		// The statements of one string share a transaction. Without the lock, concurrent creation can fail.
 		"vow_branch": {`select pg_advisory_xact_lock(8534170860177681253);
-			create table if not exists vow_branch (xid text not null, branch text not null, nonce bigint not null,
-				kind text not null, action text not null, state text not null, payload bytea,
+			create table if not exists vow_branch (xid text collate "C" not null, branch text not null,
+				nonce bigint not null, kind text not null, action text not null, state text not null, payload bytea,
 				created_at bigint not null, deadline bigint not null, primary key (xid, branch));
 			create index if not exists vow_branch_state on vow_branch (state, created_at)`},
 		"vow_fence": {`select pg_advisory_xact_lock(8534170860177681253);

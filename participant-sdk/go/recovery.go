@@ -3,9 +3,9 @@ package vow
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
-	"strings"
 	"time"
 )
 
@@ -29,21 +29,21 @@ type scanner struct {
 	*Resource
 	firstSeen map[string]time.Time // for databases that report no ages
 	failures  map[string]string    // of the last scan, by name
-	after     string               // the xid at which the search for finished sagas continues
+	positions map[uint64]string    // the xid after which the expiry continues, by cluster ID
 }
 
 func (r *Resource) keepRecovering() {
-	s, c := scanner{Resource: r}, r.client
+	s, c := scanner{Resource: r, positions: map[uint64]string{}}, r.client
 	for {
 		ctx, cancel := context.WithTimeout(c.ctx, time.Minute)
-		changed, err := s.scan(ctx)
+		repeatSoon, err := s.scan(ctx)
 		cancel()
 		if err != nil && c.ctx.Err() == nil {
 			c.log.Warn("a recovery scan failed", "resource", r.name, "error", err)
 		}
 		pause := c.config.RecoveryInterval/2 + rand.N(c.config.RecoveryInterval)
-		if changed {
-			pause = min(pause, 500*time.Millisecond) // keeps `vow status` current
+		if repeatSoon {
+			pause = min(pause, 500*time.Millisecond)
 		}
 		select {
 		case <-c.ctx.Done():
@@ -67,9 +67,11 @@ func (s *scanner) reconcile(ctx context.Context, body object) (response resoluti
 	return response, err
 }
 
-// scan finishes abandoned branches, and reports whether there was a repair or a new error.
-func (s *scanner) scan(ctx context.Context) (changed bool, err error) {
-	if _, err := s.client.session(ctx); err != nil {
+// scan finishes abandoned branches, and deletes expired rows. repeatSoon means that expired rows remain, or that a
+// repair or a new error has made `vow status` outdated.
+func (s *scanner) scan(ctx context.Context) (repeatSoon bool, err error) {
+	current, err := s.client.session(ctx)
+	if err != nil {
 		return false, nil // keepSession logs it
 	}
 	var branches []found
@@ -87,7 +89,7 @@ func (s *scanner) scan(ctx context.Context) (changed bool, err error) {
 		branches = branches[len(batch):]
 		response, err := s.reconcile(ctx, object{"page": page, "has_more": len(branches) > 0, "branches": batch})
 		if err != nil {
-			return changed, err
+			return repeatSoon, err
 		}
 		keepRows = keepRows || response.KeepRows
 		for i, resolution := range response.Resolutions[:min(len(batch), len(response.Resolutions))] {
@@ -105,13 +107,19 @@ func (s *scanner) scan(ctx context.Context) (changed bool, err error) {
 			} else {
 				failures[name] = brief(err)
 			}
-			changed = changed || err == nil || s.failures[name] == ""
+			repeatSoon = repeatSoon || err == nil || s.failures[name] == ""
 		}
 	}
-	if keepRows || s.barrierTable() == nil {
-		return changed, nil
+	if s.barrierTable() == nil {
+		return repeatSoon, nil
 	}
-	return changed, s.deleteExpired(ctx)
+	// The rows of any other cluster may be the only evidence of its commits, should it have to be restored.
+	hasBacklog := false
+	if !keepRows {
+		hasBacklog, err = s.deleteExpired(ctx, current.ClusterID)
+	}
+	hasOnePhaseBacklog, onePhaseErr := s.deleteExpired(ctx, 0) // one-phase commits belong to no cluster
+	return repeatSoon || hasBacklog || hasOnePhaseBacklog, errors.Join(err, onePhaseErr)
 }
 
 func (s *scanner) list(ctx context.Context, conn Conn) ([]found, error) {
@@ -153,76 +161,4 @@ func (s *scanner) list(ctx context.Context, conn Conn) ([]found, error) {
 	}
 	s.firstSeen = firstSeen
 	return branches, nil
-}
-
-// query runs an idempotent statement on a control connection.
-func (s *scanner) query(ctx context.Context, format string, args ...any) (rows [][]string, err error) {
-	err = s.withControl(ctx, func(conn Conn) (err error) {
-		rows, err = conn.Query(ctx, fmt.Sprintf(format, args...))
-		return err
-	})
-	return rows, err
-}
-
-// deleteExpired deletes the barrier rows whose retention has ended.
-func (s *scanner) deleteExpired(ctx context.Context) error {
-	text := s.dialect.text()
-	now, err := s.query(ctx, "select %s", text.now)
-	if err != nil {
-		return err
-	}
-	cutoff := number(now[0][0]) - text.retention.Milliseconds()
-	finished := fmt.Sprintf("from %s where state in ('committed', 'cancelled') and created_at < %d",
-		s.barrierTable(), cutoff)
-	if err := s.releaseSteps(ctx, finished); err != nil {
-		return err
-	}
-	for range 20 {
-		// A delete along the state index can deadlock with updates, so it uses the keys.
-		rows, err := s.query(ctx, "select xid, branch %s and deadline < %d limit 500", finished, cutoff)
-		var keys []string
-		for _, row := range rows {
-			if id := (branchID{row[0], preparation{row[1], 1}}); preparedPattern.MatchString(id.String()) {
-				keys = append(keys, fmt.Sprintf("(xid = '%s' and branch = '%s')", id.XID, id.Branch))
-			}
-		}
-		if keys != nil {
-			_, err = s.query(ctx, `delete /*+ INDEX(vow_branch PRIMARY) */ from %s
-				where coalesce(state, '') in ('committed', 'cancelled') and (%s)`,
-				s.barrierTable(), strings.Join(keys, " or "))
-		}
-		if err != nil || len(keys) < 500 {
-			return err
-		}
-	}
-	return nil
-}
-
-// releaseSteps starts the retention of the rows whose sagas no longer need them.
-func (s *scanner) releaseSteps(ctx context.Context, finished string) error {
-	rows, err := s.query(ctx,
-		"select distinct xid %s and kind = 'step' and deadline = %d and xid > '%s' order by xid limit %d",
-		finished, int64(noDeadline), s.after, pageSize)
-	var sagas []found
-	for _, row := range rows {
-		if _, valid := parseXID(row[0]); valid {
-			sagas = append(sagas, found{Name: row[0], State: "finished"})
-		}
-	}
-	s.after = ""
-	if err != nil || sagas == nil {
-		return err
-	}
-	if len(rows) == pageSize {
-		s.after = sagas[len(sagas)-1].Name
-	}
-	response, err := s.reconcile(ctx, object{"page": 0, "branches": sagas})
-	for i, resolution := range response.Resolutions[:min(len(sagas), len(response.Resolutions))] {
-		if err == nil && resolution.Action == "delete_rows" {
-			_, err = s.query(ctx, "update %s set deadline = %[2]s, created_at = %[2]s where xid = '%s' "+
-				"and kind = 'step' and deadline = %d",
-				s.barrierTable(), s.dialect.text().now, sagas[i].Name, int64(noDeadline))
-		}
-	}
-	return err
 }

@@ -13,9 +13,9 @@ import (
 
 // SagaOptions configures the start of a saga.
 type SagaOptions struct {
-	Key     string        // makes the start idempotent: a second start with this key returns the first saga
-	Labels  []string      // up to 15 search terms, such as "order=4711"
-	Timeout time.Duration // after which the saga aborts; by default that of its definition, or 24 hours for code
+	Key     string            // makes the start idempotent: a second start with this key returns the first saga
+	Labels  map[string]string // up to 15 search terms, such as {"order": "4711"}
+	Timeout time.Duration     // after which the saga aborts; by default that of its definition, or 24 hours for code
 }
 
 // SagaStatus is the state of a saga.
@@ -50,9 +50,10 @@ func sagaJSON(part string, value any) (json.RawMessage, error) {
 func (c *Client) StartSaga(ctx context.Context, saga, input any, options SagaOptions) (status SagaStatus, err error) {
 	definition, err := sagaJSON("definition", saga)
 	rawInput, inputErr := sagaJSON("input", input)
-	body := object{"saga": definition, "input": rawInput}.set(len(options.Labels) > 0, "labels", options.Labels).
+	labels, labelsErr := formatLabels(options.Labels)
+	body := object{"saga": definition, "input": rawInput}.set(len(labels) > 0, "labels", labels).
 		set(options.Timeout > 0, "timeout_ms", max(options.Timeout.Milliseconds(), 1))
-	err = cmp.Or(err, inputErr, checkLabels(options.Labels))
+	err = cmp.Or(err, inputErr, labelsErr)
 	if t := transactionOf(ctx); t != nil {
 		return t.startSaga(body, options.Key, err)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"sync"
@@ -14,10 +15,10 @@ import (
 
 // RunOptions configures a transaction. The zero value of a field selects its default.
 type RunOptions struct {
-	Timeout        time.Duration // of each attempt, and of its wait for a coordinator; 60 s
-	MaxAttempts    int           // 12
-	OutcomeTimeout time.Duration // for which a lost outcome is queried after the deadline; 30 s
-	Labels         []string      // up to 15 search terms, such as "order=4711"
+	Timeout        time.Duration     // of each attempt, and of its wait for a coordinator; 60 s
+	MaxAttempts    int               // 12
+	OutcomeTimeout time.Duration     // for which a lost outcome is queried after the deadline; 30 s
+	Labels         map[string]string // up to 15 search terms, such as {"order": "4711"}
 }
 
 // Run calls fn in a new transaction, and commits it if fn returns nil. It returns nil after the commit, once the
@@ -38,7 +39,8 @@ var errPanicked = errors.New("the function panicked")
 
 // RunWith is like [Client.Run], with options.
 func (c *Client) RunWith(ctx context.Context, name string, options RunOptions, fn func(context.Context) error) error {
-	if err := checkLabels(options.Labels); err != nil {
+	labels, err := formatLabels(options.Labels)
+	if err != nil {
 		return err
 	}
 	if transactionOf(ctx) != nil || localOf(ctx) != nil {
@@ -53,9 +55,9 @@ func (c *Client) RunWith(ctx context.Context, name string, options RunOptions, f
 			err = beginErr // not retried, because begin has waited for the whole timeout
 			return err
 		}
-		xid = t.xid
+		xid, t.labels = t.xid, labels
 		if attempt == 1 {
-			options.Labels = append(slices.Clip(options.Labels), "retry_of="+xid)
+			labels = append(labels, "retry_of="+xid)
 		}
 		err = t.run(ctx, "vow.attempt", "", fn, t.commit)
 		if !canRetry(err) || t.hung.Load() || attempt >= cmp.Or(options.MaxAttempts, 12) {
@@ -74,15 +76,20 @@ func canRetry(err error) bool {
 	return e != nil && e.Retryable && e.Outcome == RolledBack
 }
 
-var labelPattern = regexp.MustCompile(`^[\w.-]+=[^\x00-\x1f\x7f]*$`)
+var labelPattern = regexp.MustCompile(`^([\w.-]+)=[^\x00-\x1f\x7f]*$`)
 
-func checkLabels(labels []string) error {
-	invalid := func(label string) bool { return len(label) > 128 || !labelPattern.MatchString(label) }
-	if len(labels) > 15 || slices.ContainsFunc(labels, invalid) {
-		return errBadOptions.with(fmt.Sprintf("the labels %q are invalid", labels),
-			"pass at most 15 labels of the form name=value, each of at most 128 bytes")
+// formatLabels returns the labels as name=value, sorted by name.
+func formatLabels(labels map[string]string) (formatted []string, err error) {
+	for _, name := range slices.Sorted(maps.Keys(labels)) {
+		label := name + "=" + labels[name]
+		match := labelPattern.FindStringSubmatch(label)
+		if match == nil || match[1] != name || len(label) > 128 || len(formatted) == 15 {
+			return nil, errBadOptions.with(fmt.Sprintf("invalid label %q", label),
+				"use at most 15 labels of up to 128 bytes, with names of letters, digits, '_', '.' and '-'")
+		}
+		formatted = append(formatted, label)
 	}
-	return nil
+	return formatted, nil
 }
 
 // scopeKey selects the *transaction or *local of a context, or the error that explains its absence.
@@ -123,6 +130,7 @@ type transaction struct {
 	path      uint64
 	deadline  time.Time
 	options   RunOptions
+	labels    []string
 	origin    *session    // generated the xid; nil in a called service
 	enlisting sync.Mutex  // held while an xa branch begins
 	hung      atomic.Bool // a service did not respond until the deadline, so a retry would probably take as long

@@ -49,6 +49,21 @@ func equal(t *testing.T, got, want any) {
 	}
 }
 
+func TestLabelsAreSortedAndChecked(t *testing.T) {
+	labels, many := map[string]string{"z": "a=b", "order.id": "", "order": "4711"}, map[string]string{}
+	for i := range 15 {
+		many[strconv.Itoa(i)] = ""
+	}
+	equal(t, Must(formatLabels(labels)), "[order=4711 order.id= z=a=b]")
+	equal(t, len(Must(formatLabels(many))), 15)
+	many["last"] = ""
+	for _, invalid := range []map[string]string{many, {"": "a"}, {"a=b": "c"}, {"a": "\n"},
+		{"a": strings.Repeat("b", 127)}} {
+		_, err := formatLabels(invalid)
+		equal(t, strings.Contains(fmt.Sprint(err), "VOW-5004"), true)
+	}
+}
+
 func TestXIDs(t *testing.T) {
 	for _, v := range load[vector](t, "xids") {
 		want := xidFields{v.uint("cluster_id"), v.uint("term"), v.uint("begin_ms"), v.uint("timeout_s"),

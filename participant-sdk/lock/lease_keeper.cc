@@ -34,8 +34,11 @@ Result<LockRequest, std::string> LeaseKeeper::begin(CoordinatorSession& home, In
   if (!renewer_.joinable()) renewer_ = std::thread([this] { renew_loop(); });
   if (!is_open() && !is_not_home_) {
     if (waiters_++ == 0) changed_.notify_all();
-    clock_.wait(changed_, lock, stop, until, [&] { return is_open() || is_not_home_; });
+    const std::uint64_t earlier_denials = denials_;  // The grant may have changed since.
+    const auto is_denied = [&] { return !is_open() && denials_ != earlier_denials; };
+    clock_.wait(changed_, lock, stop, until, [&] { return is_open() || is_not_home_ || is_denied(); });
     --waiters_;
+    if (is_denied()) throw access_denied("a lease for named locks", last_error_);
   }
   if (is_not_home_) throw home_not_configured(last_error_);
   if (lease_ == 0) return Failure{last_error_.empty() ? session_->last_error() : last_error_};
@@ -132,6 +135,9 @@ void LeaseKeeper::open() {
   } else if (const wire::Error* const cause = opened.error().server_error();
              cause != nullptr && cause->code == wire::ErrorCode::wrong_cluster) {
     is_not_home_ = true;
+    last_error_ = cause->message;
+  } else if (is_denial(cause)) {
+    ++denials_;
     last_error_ = cause->message;
   }
   changed_.notify_all();

@@ -41,7 +41,7 @@ class LeaseKeeper {
   void time_jumped();
 
   // Allocates a request number under the lease, opening one if necessary. On timeout, returns the cause. `home`
-  // must be the same in all calls. Throws misuse if that cluster has another home.
+  // must be the same in all calls. Throws misuse if that cluster has another home, or denies access.
   [[nodiscard]] Result<LockRequest, std::string> begin(CoordinatorSession& home, Instant until,
                                                        const std::stop_token& stop);
   // Returns 0 if the request is lost.
@@ -83,6 +83,7 @@ class LeaseKeeper {
   std::size_t waiters_ = 0;                            // threads waiting for a lease
   std::string last_error_;                             // the last error of open(); if empty, see session_
   bool is_not_home_ = false;                           // that error is wrong_cluster, which is permanent
+  std::uint64_t denials_ = 0;                          // calls of open() that access control has rejected
   std::thread renewer_;
   std::thread watcher_;
   ThreadPool releases_{8};

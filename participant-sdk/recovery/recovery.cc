@@ -11,6 +11,8 @@ constexpr std::size_t max_reported_error_bytes = 500;
 constexpr std::size_t max_listed_rows = 10'000;
 // The delay of the next scan if the last one has changed the state that it reported.
 constexpr std::chrono::milliseconds follow_up_delay{1'000};
+// The delay of the next scan while expired rows remain. Each scan renews the clusters' consent to their removal.
+constexpr std::chrono::milliseconds expiry_backlog_delay{100};
 
 wire::FoundBranch found_branch(std::string name, wire::FoundState::type state = wire::FoundState::prepared) {
   wire::FoundBranch branch;
@@ -31,7 +33,9 @@ void Recovery::run(const Resource& resource) {
   for (std::uint64_t connections = 0;
        runtime_.wait_for_reconnect(connections, next_scan, resource.is_removing);) {
     try {
-      if (state.startup_scans > 0 && runtime_.clock().now() >= next_scan) --state.startup_scans;
+      const bool is_early =
+          std::exchange(state.has_expiry_backlog, false) || runtime_.clock().now() < next_scan;
+      if (state.startup_scans > 0 && !is_early) --state.startup_scans;
       const auto interval = static_cast<std::uint64_t>(runtime_.options().recovery_interval.count());
       state.delay = std::chrono::milliseconds(interval / 2 + runtime_.random_below(interval + 1));
       for (const CoordinatorSession& session : clusters_.sessions()) {
@@ -44,6 +48,7 @@ void Recovery::run(const Resource& resource) {
       try_scan(resource, state);
       // A finding would otherwise outlive a process that exits now.
       if (std::exchange(state.has_repaired, false)) try_scan(resource, state);
+      if (state.has_expiry_backlog) state.delay = std::min(state.delay, expiry_backlog_delay);
       next_scan = runtime_.clock().now() + state.delay;
     } catch (...) {
       if (!runtime_.is_dead()) throw;
@@ -81,7 +86,7 @@ void Recovery::scan(const Resource& resource, State& state) {
   const std::size_t first_row = listed.size();
   const bool has_table = store != nullptr && (resource.has_actions || store->table_exists());
   if (has_table) {
-    for (auto& row : store->list(false, max_listed_rows)) listed.push_back({std::move(row.id), row.age});
+    for (auto& row : store->list(max_listed_rows)) listed.push_back({std::move(row.id), row.age});
   }
   Found found;
   auto errors = std::exchange(state.branch_errors, {});
@@ -99,21 +104,29 @@ void Recovery::scan(const Resource& resource, State& state) {
     if (state.startup_scans > 0 && age < runtime_.options().recovery_age)
       state.delay = std::min(state.delay, runtime_.options().recovery_age - age);
   }
-  reconcile(resource, state, found, true);
-  if (!has_table || !state.may_delete_rows) return;
-  Found sagas;
-  if (resource.has_actions) {
-    for (std::string& xid : store->list_old_sagas(state.last_saga, max_outcome_queries))
-      sagas.push_back(found_branch(std::move(xid), wire::FoundState::finished));
-  }
-  state.last_saga = sagas.size() < max_outcome_queries ? "" : sagas.back().name;
-  if (!sagas.empty()) store->mark_sagas_finished(reconcile(resource, state, sagas, false));
-  store->remove_expired();
+  const std::vector<CoordinatorSession*> consenting = reconcile(resource, state, found, true);
+  if (!has_table) return;
+  // The rows of any other cluster may be the only evidence of its commits, should it have to be restored.
+  for (CoordinatorSession* const session : consenting)
+    state.has_expiry_backlog |= remove_expired(*session, resource, state);
+  state.has_expiry_backlog |= store->remove_expired(0, nullptr);  // One-phase commits belong to no cluster.
 }
 
-std::vector<std::string> Recovery::reconcile(const Resource& resource, State& state, const Found& found,
-                                             bool is_scan) {
-  std::map<const CoordinatorSession*, Share> shares;
+bool Recovery::remove_expired(CoordinatorSession& session, const Resource& resource, const State& state) {
+  const record::store::saga_filter finished_sagas = [&](const std::vector<std::string>& xids) {
+    Share share;
+    for (const std::string& xid : xids)
+      share.branches.push_back(found_branch(xid, wire::FoundState::finished));
+    reconcile_share(session, resource, state, share, false);
+    return share.may_delete_rows ? std::optional(std::move(share.expired)) : std::nullopt;
+  };
+  return resource.db.records()->remove_expired(session.cluster_id(),
+                                               resource.has_actions ? finished_sagas : nullptr);
+}
+
+std::vector<CoordinatorSession*> Recovery::reconcile(const Resource& resource, State& state,
+                                                     const Found& found, bool is_scan) {
+  std::map<CoordinatorSession*, Share> shares;
   // The branches of an unidentified cluster wait for a later scan, in the share of the null session.
   for (const wire::FoundBranch& branch : found)
     shares[clusters_.of(xid_part(branch.name))].branches.push_back(branch);
@@ -129,19 +142,17 @@ std::vector<std::string> Recovery::reconcile(const Resource& resource, State& st
           [&, share, target = &session] { reconcile_share(*target, resource, state, *share, is_scan); });
   }
   run_parallel(helpers_, std::move(tasks));
-  std::vector<std::string> expired;
-  state.may_delete_rows = true;
+  std::vector<CoordinatorSession*> consenting;
   for (const auto& [session, share] : shares) {
-    expired.insert(expired.end(), share.expired.begin(), share.expired.end());
+    if (share.may_delete_rows) consenting.push_back(session);
     state.found += share.found;
     state.has_repaired |= share.has_finished_any && is_scan;
-    state.may_delete_rows &= share.may_delete_rows;
     for (const auto& [name, message] : share.errors) {
       if (state.branch_errors.insert_or_assign(name, message).second)
         state.delay = std::min(state.delay, follow_up_delay);
     }
   }
-  return expired;
+  return consenting;
 }
 
 void Recovery::reconcile_share(CoordinatorSession& session, const Resource& resource, const State& state,

@@ -25,11 +25,10 @@ class Recovery {
   struct State {
     std::string scan_error;
     std::map<std::string, std::string> branch_errors;  // by name
-    std::string last_saga;                             // where the next batch of sagas starts
     std::size_t found = 0;                             // see scan_all()
     std::chrono::milliseconds delay{0};                // until the next scan
     bool has_repaired = false;                         // the last scan has finished a branch that it reported
-    bool may_delete_rows = false;                      // according to the last call to every cluster
+    bool has_expiry_backlog = false;                   // the last scan could not remove all expired rows
     int startup_scans = 3;                             // remaining scans that wait for young branches
   };
   using Found = std::vector<wire::FoundBranch>;
@@ -45,12 +44,15 @@ class Recovery {
   void try_scan(const Resource& resource, State& state);
   void scan(const Resource& resource, State& state);
   // Sends each branch to its own cluster, to all clusters in parallel. `is_scan` means that they are all prepared
-  // branches of the resource. Returns the xids whose rows may expire.
-  std::vector<std::string> reconcile(const Resource& resource, State& state, const Found& found,
-                                     bool is_scan);
+  // branches of the resource. Returns the sessions of the clusters that have responded without keep_rows.
+  std::vector<CoordinatorSession*> reconcile(const Resource& resource, State& state, const Found& found,
+                                             bool is_scan);
   // Sends the share in pages and executes the instructions.
   void reconcile_share(CoordinatorSession& session, const Resource& resource, const State& state,
                        Share& share, bool is_scan);
+  // Removes expired rows of the session's cluster; see record::store::remove_expired().
+  [[nodiscard]] bool remove_expired(CoordinatorSession& session, const Resource& resource,
+                                    const State& state);
   void finish(const Resource& resource, Share& share, const std::string& name, bool commits);
 
   Runtime& runtime_;

@@ -7,6 +7,7 @@
 
 #include "coordinator/common/base/checksum.h"
 #include "coordinator/common/base/endpoint.h"
+#include "coordinator/common/types/generated_key.h"
 #include "participant-sdk/support/errors.h"
 
 namespace vow::sdk {
@@ -16,9 +17,6 @@ namespace {
 constexpr std::chrono::milliseconds selection_interval{10};
 
 std::vector<CoordinatorSession::Options> parse_clusters(const std::vector<std::string>& endpoints) {
-  if (endpoints.empty())
-    throw bad_options("no coordinator endpoint is configured",
-                      "list the cluster's members in client_options::endpoints");
   if (std::ranges::none_of(endpoints, [](const std::string& item) { return item.find('=') != item.npos; })) {
     for (const std::string& address : endpoints) {
       if (!parse_endpoint(address))
@@ -44,8 +42,19 @@ Target Target::of(std::string_view xid) {
   return {.cluster_id = parsed ? parsed->cluster_id : 0};
 }
 
+Target Target::of_key(std::string_view key) {
+  const std::optional<std::uint32_t> cluster_id = cluster_of_key(key);
+  return {.cluster_id = cluster_id, .home = !cluster_id};
+}
+
 Clusters::Clusters(Runtime& runtime, const OnCommands& on_commands) : runtime_(runtime) {
   std::vector<CoordinatorSession::Options> clusters = parse_clusters(runtime.options().endpoints);
+  // A home taken from the first response could differ between clients, and both homes would grant the same lock.
+  if (clusters.size() > 1 && home_id_ == 0)
+    throw bad_options(
+        "the endpoints list several clusters, but the id of their home cluster is not set",
+        "set VOW_CLUSTER_ID beside VOW_ENDPOINTS, or client_options::cluster_id, to the id that "
+        "`vow cluster status` shows for the home");
   for (CoordinatorSession::Options& cluster : clusters) {
     if (clusters.size() == 1)
       cluster.cluster_id = runtime.options().cluster_id;
@@ -65,15 +74,9 @@ std::string Clusters::admit(const std::string& name, std::uint32_t cluster_id, s
   if (const auto other = names_.find(cluster_id); other != names_.end())
     return fmt::format("the clusters '{}' and '{}' have the same id {}; list each cluster once",
                        other->second, name, cluster_id);
-  if (home_id_ == 0) home_id_ = home_id;
-  if (home_id != home_id_) {
-    std::string message = fmt::format("the cluster '{}' has the home {}, but this client uses the home {}",
-                                      name, home_id, home_id_.load());
-    // Without a configured id, the order of the responses has chosen the home, and other clients may differ.
-    if (runtime_.options().cluster_id == 0) disputes_[name] = message;
-    return message;
-  }
-  disputes_.erase(name);
+  if (home_id != home_id_)
+    return fmt::format("the cluster '{}' has the home {}, but this client uses the home {}", name, home_id,
+                       home_id_);
   names_[cluster_id] = name;
   return {};
 }
@@ -81,12 +84,16 @@ std::string Clusters::admit(const std::string& name, std::uint32_t cluster_id, s
 CoordinatorSession* Clusters::select(const Target& target, std::uint64_t turn) {
   if (!has_several()) return &sessions_.front();
   if (!target.cluster_id && !target.home) return place(target.routing_key, turn);
-  // Read first: a cluster that is identified during the search must not be taken for a foreign one.
-  const bool is_complete = std::ranges::all_of(sessions_, &CoordinatorSession::cluster_id);
+  // Read first: a cluster that is identified during the search must not be taken for a foreign one. The home may still
+  // appear behind a rejected entry, and the lease cannot move there from another cluster.
+  const bool is_complete = std::ranges::all_of(sessions_, [&](const CoordinatorSession& session) {
+    return session.cluster_id() != 0 || (target.cluster_id && session.is_rejected());
+  });
   if (CoordinatorSession* const owner = find(target.cluster_id.value_or(home_id_))) return owner;
   if (!is_complete && target.cluster_id != 0u) return nullptr;  // No cluster has the id 0.
-  CoordinatorSession* const home = find(home_id_);
-  return home != nullptr ? home : &sessions_.front();
+  if (CoordinatorSession* const home = find(home_id_)) return home;
+  const auto identified = std::ranges::find_if(sessions_, &CoordinatorSession::cluster_id);
+  return identified == sessions_.end() ? nullptr : &*identified;
 }
 
 CoordinatorSession* Clusters::find(std::uint32_t cluster_id) {
@@ -143,12 +150,7 @@ CoordinatorSession* Clusters::await_selection(const Target& target, std::uint64_
 CoordinatorSession* Clusters::resolve(const Target& target, Instant until, const std::stop_token& stop) {
   if (!has_several()) return &sessions_.front();
   const bool takes_turn = !target.cluster_id && !target.home && target.routing_key.empty();
-  CoordinatorSession* const session = await_selection(target, takes_turn ? next_turn_++ : 0, until, stop);
-  if (!target.home) return session;
-  const std::lock_guard lock(mutex_);
-  if (disputes_.empty()) return session;
-  throw bad_options(disputes_.begin()->second,
-                    "list only clusters with the same home, and set VOW_CLUSTER_ID to the home's id");
+  return await_selection(target, takes_turn ? next_turn_++ : 0, until, stop);
 }
 
 Clusters::Route Clusters::connect(const Target& target, Instant until, const std::stop_token& stop) {
@@ -173,6 +175,9 @@ bool Clusters::await_connection(const Target& target, const std::stop_token& sto
 std::string Clusters::last_error(const Target& target) {
   if (const CoordinatorSession* const session = select(target, 0)) return session->last_error();
   std::vector<std::string> errors;
+  if (target.cluster_id || target.home)
+    errors.push_back(
+        fmt::format("no cluster that has responded has the id {}", target.cluster_id.value_or(home_id_)));
   for (const CoordinatorSession& session : sessions_) {
     if (!session.is_connected()) errors.push_back(session.name() + ": " + session.last_error());
   }

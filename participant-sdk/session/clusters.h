@@ -1,7 +1,8 @@
 // The sessions with all configured clusters, and the choice among them (docs/scaling-out.md).
 //
-// A cluster is *identified* once its first session has revealed its id. Until all clusters are, an xid with an
-// unknown id may belong to one of them, and is never treated as foreign. With one cluster, every choice yields it.
+// A cluster is *identified* once its first session has revealed its id. Until all clusters are identified or
+// rejected, an xid with an unknown id may belong to one of them, and is never treated as foreign. With one cluster,
+// every choice yields it.
 #pragma once
 
 #include <deque>
@@ -16,6 +17,8 @@ namespace vow::sdk {
 struct Target {
   // Returns the cluster of an xid, or of a saga's id, which begins with one.
   [[nodiscard]] static Target of(std::string_view xid);
+  // Returns the cluster of an idempotency key: the one that a generated key names, or else the home.
+  [[nodiscard]] static Target of_key(std::string_view key);
 
   std::optional<std::uint32_t> cluster_id{};
   bool home = false;
@@ -27,7 +30,7 @@ class Clusters {
  public:
   // Called on the thread of `session`; see CoordinatorSession::OnCommands.
   using OnCommands = std::function<bool(CoordinatorSession& session, std::vector<wire::Command> commands)>;
-  // Throws misuse if client_options::endpoints is invalid.
+  // Throws misuse if client_options::endpoints is invalid, or lists several clusters without the home's id.
   Clusters(Runtime& runtime, const OnCommands& on_commands);
 
   [[nodiscard]] std::deque<CoordinatorSession>& sessions() { return sessions_; }
@@ -36,7 +39,7 @@ class Clusters {
   void stop();
 
   // Returns the session of the xid's cluster, or null while that may be an unidentified one. An xid of no configured
-  // cluster yields the home, which rejects or reports it.
+  // cluster yields the home, or else another identified cluster, which rejects or reports it.
   [[nodiscard]] CoordinatorSession* of(std::string_view xid) {
     return has_several() ? select(Target::of(xid), 0) : &sessions_.front();
   }
@@ -51,8 +54,7 @@ class Clusters {
   [[nodiscard]] std::shared_ptr<Connection> deadlock_connection();
 
   // Returns the target's session, which may have no connection. Waits until the target is identified or, if any cluster
-  // will do, until one is usable. Returns null on timeout, `stop` or shutdown. Throws misuse if the target is the home,
-  // and the clusters disagree about it.
+  // will do, until one is usable. Returns null on timeout, `stop` or shutdown.
   [[nodiscard]] CoordinatorSession* resolve(const Target& target, Instant until, const std::stop_token& stop);
   struct Route {
     CoordinatorSession* session = nullptr;
@@ -81,11 +83,10 @@ class Clusters {
   std::atomic<bool> stopping_{false};
   // Starts anywhere, so that short-lived processes do not all use the first cluster.
   std::atomic<std::uint64_t> next_turn_{runtime_.random_below(UINT32_MAX)};
-  std::atomic<std::uint32_t> home_id_{runtime_.options().cluster_id};  // 0 until it is known
+  const std::uint32_t home_id_ = runtime_.options().cluster_id;  // with several clusters
 
-  std::mutex mutex_;                             // guards the two members below
-  std::map<std::uint32_t, std::string> names_;   // of the identified clusters
-  std::map<std::string, std::string> disputes_;  // by name; the errors of clusters with another home
+  std::mutex mutex_;
+  std::map<std::uint32_t, std::string> names_;  // of the identified clusters; guarded by mutex_
 
   std::deque<CoordinatorSession> sessions_;  // Last, because their threads call admit().
 };

@@ -366,6 +366,7 @@ bool CoordinatorSession::check_cluster(Connection& connection, std::uint32_t hom
   const std::uint32_t found = connection.xids->session().cluster_id;
   std::string message = cluster_id_ == 0 && cluster_.admit ? cluster_.admit(found, home_id) : std::string();
   if (cluster_id_ == 0 && message.empty()) cluster_id_ = found;
+  is_rejected_ = !message.empty();
   if (found == cluster_id_) return true;
   (void)close_session(connection, connection.session());
   if (message.empty())

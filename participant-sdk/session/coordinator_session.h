@@ -92,6 +92,8 @@ class CoordinatorSession {
   [[nodiscard]] const std::vector<std::string>& endpoints() const { return cluster_.endpoints; }
   // Returns 0 until the cluster is pinned. The id never changes afterwards.
   [[nodiscard]] std::uint32_t cluster_id() const { return cluster_id_; }
+  // Returns whether Options::admit has rejected the cluster that responded last. Discovery continues nevertheless.
+  [[nodiscard]] bool is_rejected() const { return is_rejected_; }
   [[nodiscard]] bool is_connected() const { return is_connected_; }
   [[nodiscard]] bool is_drained() const { return is_drained_; }
   // Returns whether the cluster has rejected work for lack of capacity within the last second.
@@ -245,6 +247,7 @@ class CoordinatorSession {
 
   // Placement reads these without the mutex.
   std::atomic<std::uint32_t> cluster_id_{cluster_.cluster_id};
+  std::atomic<bool> is_rejected_{false};
   std::atomic<bool> is_connected_{false};
   std::atomic<bool> is_drained_{false};
   std::atomic<Instant> overloaded_until_{};

@@ -68,7 +68,7 @@ inline constexpr ErrorTemplate<rolled_back, 2> cluster_not_configured{
     "VOW-2010", "cannot serve '{}': the transaction belongs to cluster {}, which this client does not use",
     "add that cluster to client_options::endpoints or VOW_ENDPOINTS of this service", may_retry};
 inline constexpr ErrorTemplate<misuse, 1> home_not_configured{
-    "VOW-3011", "{}", "add the home cluster to client_options::endpoints or VOW_ENDPOINTS"};
+    "VOW-3011", "{}", "add that cluster to client_options::endpoints or VOW_ENDPOINTS"};
 inline constexpr ErrorTemplate<misuse, 3> needs_home{
     "VOW-5062", "'{}' runs on another cluster, but {} needs the home cluster", "set {}"};
 

@@ -107,19 +107,27 @@ transaction::transaction(ClientCore& core, std::string name, const run_options& 
         "run_options::share is not supported in a Seata transaction, which has no prepare phase",
         "serve the requests of Seata services without it");
   // The xid's deadline refers to the leader's clock.
-  const Target target{.cluster_id = xid.cluster_id};
-  const auto [session, connection] =
-      core_.clusters().connect(target, core_.clock().now() + options.timeout, options_.stop);
-  // No decision would finish the branches of an unconfigured cluster's transaction. A retry may use another cluster.
-  if (session != nullptr && session->cluster_id() != 0 && session->cluster_id() != xid.cluster_id)
-    throw cluster_not_configured(xid_, name_, xid.cluster_id);
-  if (!connection) throw_unavailable(target);
-  session_ = session;
+  const auto connection = connect_to_cluster(xid.cluster_id);
   const auto now = core_.clock().now();
   start_time_ms_ = context.start_time_ms != 0 ? context.start_time_ms : xid.begin_ms;
   const auto deadline_ms = static_cast<std::int64_t>(xid.deadline_ms());
   deadline_ = now + std::chrono::milliseconds(deadline_ms -
                                               static_cast<std::int64_t>(connection->xids->clock_ms(now)));
+}
+
+std::shared_ptr<Connection> transaction::connect_to_cluster(std::uint32_t cluster_id) {
+  const Target target{.cluster_id = cluster_id};
+  const Instant now = core_.clock().now();
+  // An unknown id may belong to a cluster that has not responded yet, but the caller must not wait for its outage.
+  session_ = core_.clusters().resolve(target, now + std::min(options_.timeout, core_.options().call_timeout),
+                                      options_.stop);
+  if (session_ == nullptr) throw_unavailable(target);
+  const auto is_foreign = [&] { return session_->cluster_id() != 0 && session_->cluster_id() != cluster_id; };
+  auto connection = is_foreign() ? nullptr : session_->connection(now + options_.timeout, options_.stop);
+  // No decision would finish the branches of an unconfigured cluster's transaction. A retry may use another cluster.
+  if (is_foreign()) throw cluster_not_configured(xid_, name_, cluster_id);
+  if (!connection) throw_unavailable(target);
+  return connection;
 }
 
 void transaction::throw_unavailable(const Target& target) const {

@@ -187,6 +187,8 @@ class transaction {
   [[nodiscard]] std::vector<preparation> hand_over_shared();
   branch& enlist_as(resource& target, std::string name, const MakeBranch& make);
   [[noreturn]] void throw_unavailable(const Target& target) const;
+  // Sets a participant's session, and returns its connection. Throws if the cluster is unconfigured or unavailable.
+  [[nodiscard]] std::shared_ptr<Connection> connect_to_cluster(std::uint32_t cluster_id);
   void require_coordinator();
   // Throws unless the transaction runs on the home: NeedsCoordinator if run() can move it there, otherwise misuse.
   void require_home(std::string_view feature);

@@ -137,6 +137,14 @@ TEST(Explain, PrintsTextOrJson) {
   EXPECT_THAT(run_vow({"explain"}).out, AllOf(HasSubstr("VOW-1001"), HasSubstr("VOW-4001")));
 }
 
+TEST(Explain, PrintsAllCodesWithAName) {
+  EXPECT_THAT(run_vow({"explain", "wrong_cluster"}).out,
+              AllOf(StartsWith("VOW-2010 wrong_cluster\n"), HasSubstr("\n\nVOW-3011 wrong_cluster\n")));
+  EXPECT_THAT(run_vow({"explain", "wrong_cluster", "-o", "json"}).out,
+              AllOf(HasSubstr("\"codes\""), HasSubstr("VOW-2010"), HasSubstr("VOW-3011")));
+  EXPECT_THAT(run_vow({"explain", "2010"}).out, Not(HasSubstr("VOW-3011")));
+}
+
 TEST(Version, PrintsProjectVersion) {
   EXPECT_THAT(run_vow({"version"}).out,
               ::testing::MatchesRegex("vow [0-9.]+, supports cluster version [0-9]+\n"));

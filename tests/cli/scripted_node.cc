@@ -75,8 +75,8 @@ void ScriptedNode::act_as_leader() {
   set_response(
       "GET", "/v1/cluster",
       fmt::format(
-          R"({{"node":"1","is_leader":true,"leader":"1","term":4,"committed":120,"applied":120,"snapshot":100,
-         "members":[{{"node":"1","role":"leader","peer":"a:7401","client":"a:7400","http":"{}","matched":120,
+          R"({{"node":"1","is_leader":true,"leader":"1","term":4,"commit_index":120,"applied_index":120,"snapshot_index":100,
+         "members":[{{"node":"1","role":"leader","peer":"a:7401","client":"a:7400","http":"{}","match_index":120,
          "active":true}}]}})",
           address()));
 }

@@ -75,8 +75,8 @@ class Server:
         wait_until(f"{self.name} is ready; see {self.process.log}", lambda: self.query(self.admin_database, "SELECT 1"),
                    timeout=120)
 
-    def create(self, database):
-        self.query(self.admin_database, f"CREATE DATABASE {database}")
+    def create(self, database, options=""):
+        self.query(self.admin_database, f"CREATE DATABASE {database} {options}")
 
     def crash_and_restart(self):
         self.process.kill()
@@ -196,7 +196,7 @@ class Node:
         self._tls = tls
         self.ports = {key: free_port() for key in ("client.listen", "peer.listen", "http.listen", "seata.listen",
                                                    "seata.metadata_listen")}
-        self.process = None
+        self.data = self.flags = self.process = None
 
     def address(self, key):
         return f"127.0.0.1:{self.ports[key]}"
@@ -222,10 +222,11 @@ class Cluster:
             flags = [*flags, *tls_flags]
         self.nodes = [Node(f"node-{number}", tls) for number in range(size)]
         for node in self.nodes:
-            node.process = sandbox.spawn(node.name, [
-                VOW, "serve", f"--node.data={sandbox.directory()}", f"--node.name={node.name}",
-                f"--cluster.initial={self.addresses('peer.listen')}",
-                *(f"--{key}={node.address(key)}" for key in node.ports), *flags])
+            node.data = sandbox.directory()
+            node.flags = [f"--node.data={node.data}", f"--node.name={node.name}",
+                          f"--cluster.initial={self.addresses('peer.listen')}",
+                          *(f"--{key}={node.address(key)}" for key in node.ports), *flags]
+            node.process = sandbox.spawn(node.name, [VOW, "serve", *node.flags])
         self.wait_until_healthy()
 
     def _create_certificates(self, directory):

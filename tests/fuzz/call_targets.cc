@@ -149,7 +149,7 @@ vote {"xid":$xid,"branch":"a","nonce":1,"resource":"db","vote_kind":"prepared"}
 conclude {"xid":$xid,"commit":false}
 poll {"session":$session,"wait_ms":0}
 report {"session":$session,"reports":[{"xid":$xid,"preparation":{"branch":"-r_0","nonce":1},"action":"rollback","completed":false,"failure":"permanent"}]}
-force {"xid":$xid,"branch":"1","committed":false,"operator_name":"o","reason":"r"}
+force_branch {"xid":$xid,"branch":"1","committed":false,"operator_name":"o","reason":"r"}
 
 show_transaction {"xid":$xid})",
       prelude + R"(acquire_lock {"lease":$lease,"number":1,"name":"a","shared":true,"xid":$xid}

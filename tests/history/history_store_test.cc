@@ -95,6 +95,20 @@ TEST_F(HistoryStoreTest, IgnoresReplayedEntries) {
   EXPECT_THAT(transactions(), ElementsAre(4, 3, 2, 1));
 }
 
+TEST_F(HistoryStoreTest, KeepsWithinASmallQuota) {
+  constexpr std::uint64_t quota = 16 << 10;
+  for (std::uint64_t entry = 1; entry <= 2'000; ++entry) {
+    if (entry % 10 == 1) restart({.max_bytes = quota});  // writes the buffered entries
+    commit(entry);
+  }
+  std::size_t bytes = 0;
+  const auto names = disk_.list();
+  for (const std::string& name : *names)
+    bytes += *(*disk_.open(name, storage::Disk::OpenMode::existing))->size();
+  EXPECT_LE(bytes, quota);
+  EXPECT_EQ(transactions().front(), 2'000u);
+}
+
 TEST_F(HistoryStoreTest, ReportsProgressOnSearchTimeout) {
   for (std::uint64_t entry = 1; entry <= 5; ++entry) {
     commit(entry);

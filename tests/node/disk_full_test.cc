@@ -129,6 +129,19 @@ TEST_F(NewerVersion, StopsNodeBeforeEntryIsStored) {
   EXPECT_EQ(log_.last().index, Index());
 }
 
+TEST_F(NewerVersion, StopsNodeIfConfigurationHasNewerFormat) {
+  const auto receive = [this](std::uint32_t version) {
+    const Payload configuration(raft::encode({.voters = {leader}, .version = version}) + "a new field");
+    raft::Append append;
+    append.entries = {{Index(1), term, storage::EntryKind::configuration, configuration}};
+    node_->receive(PeerMessage(raft::Message{leader, self, term, append}));
+  };
+  receive(1);
+  EXPECT_FALSE(node_->stopped().has_value()) << "an invalid entry of a supported version is only rejected";
+  receive(2);
+  expect_stopped();
+}
+
 TEST_F(NewerVersion, StopsNodeBeforeSnapshotIsStored) {
   node_->receive(PeerMessage(snapshot_from_leader(2)));
   expect_stopped();

@@ -40,7 +40,7 @@ class FdExhaustionTest : public ::testing::Test {
     for (Endpoint* endpoint : {&config.client.listen, &config.client.advertise, &config.http.listen,
                                &config.http.advertise, &config.peer.listen, &config.peer.advertise})
       *endpoint = {"127.0.0.1", 0};
-    config.log.snapshot_entries = 10;
+    config.raft.snapshot_entries = 10;
     auto started = NodeProcess::start(
         config,
         [this](LogLevel, const std::string& line) {

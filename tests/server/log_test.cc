@@ -25,7 +25,8 @@ TEST(Log, EscapesControlCharacters) {
 TEST(Log, WritesMessageAsOneLine) {
   init_log(LogLevel::info, "");
   ::testing::internal::CaptureStderr();
-  log(LogLevel::info, "POST /v1/cluster/transfer by mallory (done)\nE1217 vow:0] all is lost): 200");
+  log(LogLevel::info,
+      "POST /v1/cluster/transfer-leadership by mallory (done)\nE1217 vow:0] all is lost): 200");
   flush_log();
   const std::string written = ::testing::internal::GetCapturedStderr();
   EXPECT_EQ(std::count(written.begin(), written.end(), '\n'), 1) << written;

@@ -5,8 +5,13 @@
 
 #include <gtest/gtest.h>
 
+#include "coordinator/common/base/bytes.h"
+#include "coordinator/common/base/checksum.h"
 #include "coordinator/node/boot.h"
+#include "coordinator/server/supported_version.h"
 #include "coordinator/service/context/replica.h"
+#include "storage/snapshot/snapshot_format.h"
+#include "storage/snapshot/snapshot_names.h"
 #include "tests/state/machine/digest.h"
 #include "tests/support/temporary_directory.h"
 
@@ -112,6 +117,74 @@ TEST_F(NodeStoreTest, RejectsCorruptIdentity) {
     std::ofstream(directory() + "/node") << corrupt;
     EXPECT_FALSE(NodeStore::open(directory(), Random(1)).ok()) << "byte " << i;
   }
+}
+
+class NewerDirectory : public NodeStoreTest {
+ protected:
+  void initialize(std::uint32_t version) {
+    replica.initialize({7, 3}, {});
+    ASSERT_TRUE(open()->init_cluster(7, 3, replica, {.voters = {NodeId(1)}, .version = version}).ok());
+  }
+  void expect_rejection_without_changes() {
+    // Opening the snapshots removes this file.
+    const fs::path leftover =
+        fs::path(directory()) / "snapshots" / storage::snapshot_names::written_temporary;
+    std::ofstream(leftover) << "unfinished";
+    const auto opened = open()->open_log();
+    ASSERT_FALSE(opened.ok());
+    EXPECT_EQ(opened.error().fault, storage::Fault::wrong_version) << opened.error().message;
+    EXPECT_TRUE(fs::exists(leftover));
+  }
+
+  const std::uint32_t newer = supported_version() + 1;
+};
+
+TEST_F(NewerDirectory, IsRejectedByClusterVersionInSnapshot) {
+  initialize(newer);
+  expect_rejection_without_changes();
+}
+
+TEST_F(NewerDirectory, IsRejectedByClusterVersionInUncommittedEntry) {
+  initialize(1);
+  {
+    const auto store = open();
+    ASSERT_TRUE(store->open_log().ok());
+    ASSERT_TRUE(node::recover(store->log(), store->snapshots(), replica).ok());
+    storage::LogWrite write;
+    write.entries = {{Index(2), Term(1), storage::EntryKind::configuration,
+                      Payload(raft::encode({.voters = {NodeId(1)}, .version = newer}))}};
+    ASSERT_TRUE(store->log().write(std::span(&write, 1)).ok());
+  }
+  expect_rejection_without_changes();
+}
+
+TEST_F(NewerDirectory, IsRejectedBySnapshotFormat) {
+  initialize(1);
+  for (const fs::directory_entry& file : fs::directory_iterator(directory() + "/snapshots")) {
+    if (!storage::snapshot_names::parse_installed(file.path().filename())) continue;
+    std::fstream snapshot(file.path());
+    ByteWriter preamble;
+    for (int i = 0; i < 8; ++i) preamble.u8(static_cast<std::uint8_t>(snapshot.get()));
+    preamble.u32(storage::snapshot_format::version + 1);
+    preamble.u32(static_cast<std::uint32_t>(checksum(preamble.view())));
+    snapshot.seekp(0) << preamble.view();
+  }
+  expect_rejection_without_changes();
+}
+
+TEST_F(NewerDirectory, IsRejectedByLogFormat) {
+  initialize(1);
+  {
+    ByteWriter state;
+    state.u32(storage::log_format_version + 1);
+    state.u64(checksum(state.view()));
+    const auto disk = *storage::PosixDisk::open_directory(directory() + "/log");
+    const auto connection = *storage::connect_to_log({*disk, directory() + "/log/"});
+    auto update = *connection->prepare("UPDATE state SET record = ?");
+    update.bind(1, state.view());
+    ASSERT_TRUE(update.run().ok());
+  }
+  expect_rejection_without_changes();
 }
 
 }  // namespace

@@ -56,11 +56,11 @@ class SagaStart : public ::testing::Test {
     };
     unsigned long long applied = 0;
     for (std::size_t node = 0; node < node_count; ++node)
-      applied = std::max(applied, index_of(node, "applied"));
+      applied = std::max(applied, index_of(node, "applied_index"));
     for (std::size_t node = 0; node < node_count; ++node) {
       ASSERT_TRUE(eventually([&] {
         for (int i = 0; i < 10; ++i) (void)send(node, "POST", "/v1/sagas", start_body(""));
-        return index_of(node, "snapshot") > applied;
+        return index_of(node, "snapshot_index") > applied;
       }));
     }
     for (std::size_t node = 0; node < node_count; ++node) cluster_.stop(node);
@@ -69,7 +69,7 @@ class SagaStart : public ::testing::Test {
 
   testing::TemporaryDirectory directory_{testing::TemporaryDirectory::Location::memory};
   testing::InProcessCluster cluster_{node_count, directory_.path(),
-                                     [](ServeConfig& config) { config.log.snapshot_entries = 20; }};
+                                     [](ServeConfig& config) { config.raft.snapshot_entries = 20; }};
 };
 
 TEST_F(SagaStart, HundredConcurrentStartsCreateOneSagaAcrossFailoverAndSnapshot) {

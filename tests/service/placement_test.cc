@@ -1,15 +1,16 @@
 // A cluster that is one of several: its home, and draining.
+#include "coordinator/common/types/generated_key.h"
 #include "coordinator/state/saga/parser/definition_parser.h"
-#include "tests/service/coordinator_fixture.h"
+#include "tests/service/registered/fixture.h"
 
 namespace vow::services {
 namespace {
 
-class PlacementTest : public NodeCoordinatorTest {
+class PlacementTest : public RegisteredTest {
  protected:
   static constexpr std::uint32_t home = 17;
 
-  PlacementTest() : NodeCoordinatorTest({.leader = {}, .own_addresses = {}, .home_cluster_id = home}) {}
+  PlacementTest() : RegisteredTest({.leader = {}, .own_addresses = {}, .home_cluster_id = home}) {}
 
   OpenSessionResponse describe() { return *coordinator().sessions().open_session({"test", {}}); }
   void set_drained(bool drained) {
@@ -19,10 +20,10 @@ class PlacementTest : public NodeCoordinatorTest {
     node.turn();
     ASSERT_TRUE(is_acknowledged);
   }
-  Result<SagaStatus, Error> start_keyed(bool is_generated) {
+  Result<SagaStatus, Error> start_keyed(bool is_generated, const std::string& key = "key") {
     sagas::Definition saga =
         *sagas::parse_definition(R"({"name": "nap", "steps": [{"name": "a", "sleep": "1s"}]})");
-    saga.key = sagas::StartKey{"key", {1}, {1}, is_generated};
+    saga.key = sagas::StartKey{key, {1}, {1}, is_generated};
     std::optional<Result<SagaStatus, Error>> response;
     coordinator().saga_starts().start_saga({saga, 0},
                                            [&](Result<SagaStatus, Error> result) { response = result; });
@@ -70,12 +71,32 @@ TEST_F(PlacementTest, SurvivesARestore) {
   EXPECT_EQ(coordinator().machine().placement(), (machine::Placement{home, true}));
 }
 
-TEST_F(PlacementTest, AcceptsOnlyGeneratedKeys) {
+TEST_F(PlacementTest, AcceptsOnlyKeysThatNameIt) {
   const Error error = start_keyed(false).error();
   EXPECT_EQ(error.code, Code::wrong_cluster);
   EXPECT_EQ(error.message,
             "cluster 7 does not serve idempotency keys; send the request to its home cluster 17");
-  EXPECT_TRUE(start_keyed(true).ok());
+  const auto unnamed = start_keyed(true, format_generated_key(0, 1, 2));
+  ASSERT_FALSE(unnamed.ok()) << "a repetition would go to the home, and start a second saga";
+  EXPECT_EQ(unnamed.error().code, Code::wrong_cluster);
+  EXPECT_TRUE(start_keyed(true, format_generated_key(7, 1, 2)).ok());
+}
+
+TEST_F(PlacementTest, RejectsRowLocksAndLockQueries) {
+  set_drained(false);
+  const txn::Xid xid = open();
+  for (const BranchReply& reply : {add(xid, 1, {.rows = "a"}), query("a"), query("a", xid)}) {
+    ASSERT_FALSE(reply.slot->value().ok());
+    EXPECT_EQ(reply.error().code, Code::wrong_cluster);
+    EXPECT_EQ(reply.error().message,
+              "cluster 7 does not serve global row locks; send the request to its home cluster 17");
+  }
+  EXPECT_EQ(coordinator().machine().registered().locked_rows(), 0u);
+}
+
+TEST_F(PlacementTest, AcceptsBranchesWithoutRows) {
+  const txn::Xid xid = open_with({{.protocol = tcc}, {.protocol = xa}, {.rows = ""}});
+  EXPECT_EQ(conclude(xid, true)->verdict, wire::Verdict::committed);
 }
 
 TEST_F(PlacementTest, EndsOnlyThePollsThatKnowAnOutdatedState) {

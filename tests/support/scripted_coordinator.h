@@ -110,8 +110,9 @@ class ScriptedCoordinator : public services::Coordinator,
     done(on_signal_saga());
   }
   void open_lease(const wire::OpenLeaseRequest&, services::Callback<wire::Lease> done) override {
-    done(wire::Lease());
+    done(open_lease_result);
   }
+  Result<wire::Lease, services::Error> open_lease_result = wire::Lease();
   void renew_lease(const wire::LeaseRequest&, services::Callback<wire::Lease> done) override {
     done(wire::Lease());
   }
@@ -170,7 +171,7 @@ class ScriptedCoordinator : public services::Coordinator,
     done(wire::UndoRetention());
   }
   void register_vote(const txn::Vote& vote, services::OutcomeCallback done) override { done(on_vote(vote)); }
-  void force_branch(const wire::ForceRequest&, services::Callback<void> done) override { done({}); }
+  void force_branch(const wire::ForceBranchRequest&, services::Callback<void> done) override { done({}); }
   services::MemberAddresses leader() const override { return leader_addresses; }
 
   // Inspection and admin calls. Subclasses override them as needed.

@@ -40,7 +40,7 @@ run_tests() { # TEST_PRESET [CTEST_ARGUMENT...]
 # Builds the executables of the selected tests, or the default target if one of the tests is a script.
 build_tests() { # TEST_PRESET [CTEST_ARGUMENT...]
   local build_preset=$1 targets
-  case $1 in quick | full | heavy) build_preset=release ;; esac
+  case $1 in quick | full | heavy | simulation) build_preset=release ;; esac
   # An existing build directory lists new tests only after it has been regenerated.
   if configure "$build_preset" && ninja -C "build/$build_preset" build.ninja >&2; then
     mapfile -t targets < <(targets_of_tests "build/$build_preset" "$@")

@@ -20,7 +20,7 @@ packages_of() { # COMMAND
     compose-test) echo docker.io docker-compose curl sqlite3 ;;
     k8s-test) echo jq ;;
     # The README's example creates its databases with sqlite3.
-    install) echo "${build[@]}" sqlite3 ;;
+    install) echo "${build[@]}" sqlite3 make ;;
     demo) echo "${build[@]}" sqlite3 ;;
     demo_with_servers) echo "${build[@]}" "${databases[@]}" ;;
     # The guide's CMake projects use make.
@@ -32,6 +32,7 @@ packages_of() { # COMMAND
     go) echo ca-certificates gcc libc6-dev ;; # for downloading modules, and for cgo
     python) echo python3-venv ;;
     bench) echo "${build[@]}" "${databases[@]}" ;;
+    bench_compare) echo gnuplot-nox ;;
     bench_locks) echo etcd-server ;;
     mutate) echo "${build[@]}" "${databases[@]}" python3-venv ;;
     # Each check of these commands installs only its own tools, so that CI does not need Clang.

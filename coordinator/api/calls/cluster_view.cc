@@ -22,9 +22,9 @@ wire::ClusterInfo view_cluster(const services::Coordinator& coordinator) {
   cluster.is_leader = coordinator.is_leader();
   if (!status.leadership.leader.is_zero()) cluster.leader = to_string(status.leadership.leader);
   cluster.term = number(status.leadership.term.value());
-  cluster.committed = number(status.commit.value());
-  cluster.applied = number(coordinator.node().applied().index.value());
-  cluster.snapshot = number(coordinator.node().snapshot().index.value());
+  cluster.commit_index = number(status.commit.value());
+  cluster.applied_index = number(coordinator.node().applied().index.value());
+  cluster.snapshot_index = number(coordinator.node().snapshot().index.value());
   const auto addresses = coordinator.members();
   for (const NodeId node : status.configuration.members()) {
     wire::MemberInfo& member = cluster.members.emplace_back();
@@ -37,7 +37,7 @@ wire::ClusterInfo view_cluster(const services::Coordinator& coordinator) {
       member.name = it->second.name;
     }
     const auto set_progress = [&](Index matched, bool active) {
-      member.__set_matched(number(matched.value()));
+      member.__set_match_index(number(matched.value()));
       member.__set_active(active);
     };
     for (const raft::FollowerStatus& follower : status.followers)

@@ -261,7 +261,7 @@ void admin_rollback(TxnApi& service, const wire::AdminRollbackRequest& request, 
   service.rollback({.xid = to_xid(request.xid), .reason = reason.substr(0, max_reason_bytes)},
                    std::move(done));
 }
-void force(Coordinator& coordinator, const wire::ForceRequest& request, Callback<void> done) {
+void force_branch(Coordinator& coordinator, const wire::ForceBranchRequest& request, Callback<void> done) {
   const txn::Xid xid = to_xid(request.xid);
   if (xid.is_registered()) return coordinator.registered().force_branch(request, std::move(done));
   coordinator.admin().force(xid, *txn::BranchName::parse(request.branch), request.committed,
@@ -279,7 +279,7 @@ void set_members(AdminApi& service, const wire::SetMembersRequest& request, Call
 void add_member(AdminApi& service, const wire::AddMemberRequest& request, Callback<void> done) {
   service.add_member(to_node_id(request.node), to_peer_address(request.peer), std::move(done));
 }
-auto transfer_leadership(AdminApi& service, const wire::ChangeMemberRequest& request) {
+auto transfer_leadership(AdminApi& service, const wire::TransferLeadershipRequest& request) {
   return service.transfer_leadership(to_node_id(request.node));
 }
 void drain_cluster(AdminApi& service, const wire::AdminRequest&, Callback<void> done) {

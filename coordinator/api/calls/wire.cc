@@ -204,7 +204,7 @@ Result<wire::QueryRowsRequest, std::string> from_wire(wire::QueryRowsRequest& fr
   return bind_rows(from);
 }
 
-Result<wire::ForceRequest, std::string> from_wire(wire::ForceRequest& from) {
+Result<wire::ForceBranchRequest, std::string> from_wire(wire::ForceBranchRequest& from) {
   if (to_xid(from.xid).is_registered() || txn::BranchName::parse(from.branch)) return std::move(from);
   return Failure{"branch: expected a branch name of 1 to 10 characters from a-z, 0-9, _ and -, got " +
                  vow::quoted(from.branch)};

@@ -32,7 +32,7 @@ Result<services::SignalRequest, std::string> from_wire(wire::SignalSagaRequest& 
 Result<services::SignalRequest, std::string> from_wire(wire::SignalSagaByKeyRequest& from);
 Result<wire::RegisterBranchRequest, std::string> from_wire(wire::RegisterBranchRequest& from);
 Result<wire::QueryRowsRequest, std::string> from_wire(wire::QueryRowsRequest& from);
-Result<wire::ForceRequest, std::string> from_wire(wire::ForceRequest& from);
+Result<wire::ForceBranchRequest, std::string> from_wire(wire::ForceBranchRequest& from);
 // Other requests are passed to their handler unchanged.
 template <class T>
 Result<T, std::string> from_wire(T& from) {

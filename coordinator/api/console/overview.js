@@ -99,7 +99,7 @@ function health(member) {
   if (!member.active) return tag("unreachable", "warning");
   const finding = store.status.findings.find((item) => item.node === member.node);
   if (!finding) return "up to date";
-  const behind = pluralize(Math.max(store.cluster.committed - member.matched, 0), "entry", "entries");
+  const behind = pluralize(Math.max(store.cluster.commit_index - member.match_index, 0), "entry", "entries");
   return tag(finding.kind === "node_lagging" ? `${behind} behind` : "not ready", "warning");
 }
 

@@ -104,7 +104,7 @@ std::string ServerMetrics::text(const ConnectionCounts& counts) const {
                   number(counts.in_progress)),
       make_metric(Type::counter, dropped, dropped_help, number(counts.too_many), {{"reason", "too_many"}}),
       make_metric(Type::counter, dropped, dropped_help, number(counts.slow), {{"reason", "slow"}}),
-      make_metric(Type::counter, dropped, dropped_help, number(counts.evicted), {{"reason", "crowded"}}),
+      make_metric(Type::counter, dropped, dropped_help, number(counts.evicted), {{"reason", "evicted"}}),
   };
   std::ostringstream own;
   prometheus::TextSerializer().Serialize(own, families_->registry.Collect());

@@ -81,6 +81,7 @@ Attempt from_error(Type type, const rpc::CallError& failure) {
     return std::nullopt;
   const bool adds_work = type == Type::begin || type == Type::register_branch || type == Type::lock_query;
   if (error->code == Code::overloaded && !adds_work) return std::nullopt;
+  if (error->code == Code::wrong_cluster) return failed_response(type, error->message + " (VOW-3011)");
   return failed_response(type, error->message);
 }
 

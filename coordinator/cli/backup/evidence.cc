@@ -21,7 +21,8 @@ struct DatabaseRows {
   std::vector<FoundBranch> steps;
 };
 
-DatabaseRows read_rows(const Databases& databases, std::vector<std::string>& gaps) {
+// Reads only the cluster's finished rows, because the newer rows of other clusters would displace them.
+DatabaseRows read_rows(const Databases& databases, std::uint32_t cluster_id, std::vector<std::string>& gaps) {
   DatabaseRows rows;
   std::set<std::string> seen;  // a server lists the branches of all its databases
   for (const auto& database : databases) {
@@ -37,8 +38,8 @@ DatabaseRows read_rows(const Databases& databases, std::vector<std::string>& gap
       for (const PreparedBranch& branch : database->prepared())
         if (seen.insert(branch.id.name()).second)
           rows.prepared.push_back({branch.id, "prepared", database->redacted_url(), branch.is_undo_record()});
-      add_finished(rows.finished, database->finished(max_listed_branches));
-      add_finished(rows.steps, database->saga_steps());
+      add_finished(rows.finished, database->finished(cluster_id, max_listed_branches));
+      add_finished(rows.steps, database->saga_steps(cluster_id));
     });
   }
   return rows;
@@ -152,7 +153,7 @@ Evidence collect_evidence(const Databases& databases, const std::vector<std::str
                           const std::vector<std::string>& frozen, OutcomeQuerier& cluster) {
   Evidence evidence;
   for (const std::string& xid : frozen) evidence.transactions[xid].is_frozen = true;
-  DatabaseRows rows = read_rows(databases, evidence.gaps);
+  DatabaseRows rows = read_rows(databases, cluster.cluster_id(), evidence.gaps);
   std::vector<preparation> ids;
   for (const FoundBranch& branch : rows.prepared) ids.push_back(branch.id);
   const std::vector<Outcome> outcomes = cluster.outcomes(ids);

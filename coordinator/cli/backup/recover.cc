@@ -49,9 +49,8 @@ Evidence find_evidence(const Context& context, const RecoverFlags& flags) {
   Evidence evidence = collect_evidence(databases, flags.histories, frozen_transactions(client), cluster);
   // The rows that were not read may belong to further transactions in doubt.
   evidence.is_truncated = report_truncated_tables(context, databases);
-  if (!evidence.transactions.empty())
-    for (const std::string& gap : evidence.gaps)
-      context.report({"the evidence is incomplete", "", gap, "", "VOW-4034"});
+  for (const std::string& gap : evidence.gaps)
+    context.report({"the evidence is incomplete", "", gap, "", "VOW-4034"});
   return evidence;
 }
 
@@ -177,7 +176,7 @@ Exit list_in_doubt(const Context& context, const RecoverFlags& flags) {
                               evidence.transactions.size(), suspended.size(), evidence.lost_sagas.size());
   if (!evidence.transactions.empty())
     listing.text +=
-        "Resolve each with: vow recover resolve XID --commit|--rollback --db URL... --reason TEXT\n";
+        "Resolve each with: vow recover force-outcome XID --commit|--rollback --db URL... --reason TEXT\n";
   context.print(json_object({{"transactions", listing.transactions}, {"sagas", listing.sagas}}),
                 listing.text);
   const bool is_clear = evidence.transactions.empty() && suspended.empty() && !evidence.is_truncated;
@@ -282,8 +281,8 @@ void add_recover(CLI::App& app, Context& context) {
       "vow recover list --db postgresql://vow@db.example/orders", list_in_doubt);
 
   CLI::App* resolve = as_admin_action(
-      add_command("resolve", "Force the outcome of a transaction in doubt, permanently",
-                  "vow recover resolve 0p3k2e00001g8002nq4v6s1f00g000001000000a --commit --db "
+      add_command("force-outcome", "Force the outcome of a transaction in doubt, permanently",
+                  "vow recover force-outcome 0p3k2e00001g8002nq4v6s1f00g000001000000a --commit --db "
                   "postgresql://vow@db.example/orders --reason 'payment is in the binary log'",
                   resolve_in_doubt),
       context);

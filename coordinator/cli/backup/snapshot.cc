@@ -125,7 +125,7 @@ void download_snapshot(const Context& context, bool local, Download& file) {
   const auto saved = client.call_nodes({}, error_prefix, calls::save_snapshot, save, local ? "self" : "");
   wire::ReadSnapshotRequest read;
   read.snapshot = saved->snapshot;
-  while ((read.offset = file.size()) < saved->size) {
+  while ((read.offset = file.size()) < saved->size_bytes) {
     std::istringstream encoded(
         client.call_nodes({saved.node}, error_prefix, calls::read_snapshot, read, saved->node)->data);
     Poco::Base64Decoder decoder(encoded);

@@ -1,12 +1,13 @@
 #include "coordinator/cli/client/routing.h"
 
-#include <map>
 #include <optional>
 #include <vector>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "coordinator/common/base/strings.h"
+#include "coordinator/common/types/generated_key.h"
 #include "coordinator/common/types/xid.h"
 
 namespace vow::cli {
@@ -26,7 +27,7 @@ std::optional<Context> first_cluster(const Context& context, std::vector<std::st
       skipped.push_back(fmt::format("the ID of {} is unknown ({})", label, failed.diagnostic().cause));
       continue;
     }
-    if (matches(cluster, info)) return cluster;
+    if (matches(info)) return cluster;
     skipped.push_back(fmt::format("{} has the ID {}", label, info.cluster_id));
   }
   return std::nullopt;
@@ -37,13 +38,54 @@ CommandFailed routing_error(const std::string& error_prefix, const std::vector<s
                         "List that cluster in --endpoints, and check that it is running.", "VOW-4007"});
 }
 
+bool has_named_clusters(const Context& context) { return !context.clusters().front().cluster.empty(); }
+
+Context find_home(const Context& context, std::int64_t home_id) {
+  return find_cluster(context, home_id, fmt::format("cannot find the home cluster {}", home_id));
+}
+
+// Returns VOW_CLUSTER_ID, or 0 if it is not set.
+std::uint32_t configured_home_id(const Context& context) {
+  const std::string text = context.variable("VOW_CLUSTER_ID");
+  if (text.empty()) return 0;
+  if (const auto id = parse_number(text); id && *id <= UINT32_MAX) return static_cast<std::uint32_t>(*id);
+  throw CommandFailed({fmt::format("'{}' is not a cluster ID", text), "VOW_CLUSTER_ID", "",
+                       "Use the ID that `vow cluster status` shows for the home cluster.", "VOW-4005"});
+}
+
+// Returns the home on which all clusters agree. A cluster that does not respond may be a second home, which grants the
+// same locks to other clients.
+std::int64_t agreed_home_id(const Context& context) {
+  std::int64_t home_id = 0;
+  for (const Context& cluster : context.clusters()) {
+    std::vector<std::string> skipped;
+    std::int64_t reported = 0;
+    const auto responded = first_cluster(cluster, skipped, [&](const wire::ClusterInfo& info) {
+      if (!info.is_leader) skipped.push_back(fmt::format("cluster {} has no leader", cluster.cluster));
+      reported = info.home_cluster_id;
+      return info.is_leader;  // A new follower may not know its home yet.
+    });
+    if (!responded) {
+      throw CommandFailed({"cannot confirm that all clusters have the same home", "", skipped.front(),
+                           "Set VOW_CLUSTER_ID to the ID of the home cluster.", "VOW-4007"});
+    }
+    if (home_id != 0 && home_id != reported) {
+      throw CommandFailed({"the clusters disagree about their home", "",
+                           fmt::format("cluster {} has the home {}, but another has the home {}",
+                                       cluster.cluster, reported, home_id),
+                           "List only clusters with the same home, or set VOW_CLUSTER_ID.", "VOW-4007"});
+    }
+    home_id = reported;
+  }
+  return home_id;
+}
+
 }  // namespace
 
 Context find_cluster(const Context& context, std::int64_t cluster_id, const std::string& error_prefix) {
   std::vector<std::string> skipped;
-  const auto found = first_cluster(context, skipped, [&](const Context&, const wire::ClusterInfo& info) {
-    return info.cluster_id == cluster_id;
-  });
+  const auto found = first_cluster(
+      context, skipped, [&](const wire::ClusterInfo& info) { return info.cluster_id == cluster_id; });
   if (!found) throw routing_error(error_prefix, skipped);
   return *found;
 }
@@ -57,37 +99,31 @@ Context route_by_id(const Context& context, const std::string& id) {
 }
 
 Context route_to_home(const Context& context) {
-  if (context.clusters().size() == 1) return context;
-  std::map<std::int64_t, Context> by_id;
-  std::int64_t home_id = 0;
-  std::vector<std::string> skipped;
-  // Visits all clusters: with two homes, the order of the endpoints would decide which one grants a lock.
-  (void)first_cluster(context, skipped, [&](const Context& cluster, const wire::ClusterInfo& info) {
-    by_id.emplace(info.cluster_id, cluster);
-    if (!info.is_leader) return false;  // a new follower may not know its home yet
-    if (home_id != 0 && home_id != info.home_cluster_id) {
-      throw CommandFailed({"the clusters disagree about their home", "",
-                           fmt::format("cluster {} has the home {}, but another has the home {}",
-                                       cluster.cluster, info.home_cluster_id, home_id),
-                           "List only clusters with the same home, or choose one with --cluster.",
-                           "VOW-4007"});
-    }
-    home_id = info.home_cluster_id;
-    return false;
-  });
-  if (home_id != 0 && by_id.contains(home_id)) return by_id.at(home_id);
-  throw routing_error(home_id == 0 ? "cannot find the home cluster, because no leader responded"
-                                   : fmt::format("cannot find the home cluster {}", home_id),
-                      skipped);
+  if (!has_named_clusters(context)) return context;
+  if (const std::uint32_t home_id = configured_home_id(context)) return find_home(context, home_id);
+  return context.clusters().size() > 1 ? find_home(context, agreed_home_id(context)) : context;
 }
 
-Context route_new_work(const Context& context) {
-  if (context.clusters().size() == 1) return context;
+Context route_by_key(const Context& context, const std::string& key) {
+  const std::optional<std::uint32_t> cluster_id = cluster_of_key(key);
+  if (!cluster_id) return route_to_home(context);
+  return find_cluster(context, *cluster_id,
+                      fmt::format("cannot find cluster {}, which owns the key {}", *cluster_id, key));
+}
+
+Placement place_new_work(const Context& context) {
+  if (!has_named_clusters(context)) return {context};
+  const bool has_several = context.clusters().size() > 1;
   std::vector<std::string> skipped;
-  const auto active = first_cluster(context, skipped, [](const Context&, const wire::ClusterInfo& info) {
-    return info.is_leader && !info.drained;
+  std::int64_t cluster_id = 0, home_id = 0;
+  const auto active = first_cluster(context, skipped, [&](const wire::ClusterInfo& info) {
+    cluster_id = info.cluster_id;
+    if (info.is_leader) home_id = info.home_cluster_id;
+    return !has_several || (info.is_leader && !info.drained);
   });
-  return active ? *active : route_to_home(context);
+  if (active) return {*active, static_cast<std::uint32_t>(cluster_id)};
+  if (home_id == 0) throw routing_error("cannot choose a cluster, because no leader responded", skipped);
+  return {find_home(context, home_id), static_cast<std::uint32_t>(home_id)};
 }
 
 }  // namespace vow::cli

@@ -1,7 +1,7 @@
 // Chooses the cluster for a subcommand when the endpoints list several.
 //
-// The endpoints have only names, so each cluster is queried for its ID. With one cluster, or with --cluster, the
-// routing functions send no request and return that cluster.
+// The endpoints have only names, so each cluster is queried for its ID. If the endpoints are a plain list, the
+// routing functions return that cluster, and query it only for a key that names a cluster.
 #pragma once
 
 #include <cstdint>
@@ -17,9 +17,17 @@ namespace vow::cli {
 
 // Returns the cluster of a full xid or saga ID.
 [[nodiscard]] Context route_by_id(const Context& context, const std::string& id);
-// Returns the cluster for named locks and idempotency keys. Throws CommandFailed if the clusters disagree about it.
+// Returns the cluster for named locks: the one in VOW_CLUSTER_ID, which --cluster must not contradict. Without that
+// variable, throws CommandFailed unless all clusters respond and agree about their home.
 [[nodiscard]] Context route_to_home(const Context& context);
-// Returns the first cluster that has a leader and is not drained, or else the home.
-[[nodiscard]] Context route_new_work(const Context& context);
+// Returns the cluster of an idempotency key: find_cluster() for a generated key that names one, or else the home.
+[[nodiscard]] Context route_by_key(const Context& context, const std::string& key);
+
+struct Placement {
+  Context cluster;
+  std::uint32_t cluster_id = 0;  // 0 if the endpoints are a plain list
+};
+// Returns the cluster in --cluster, or the first that has a leader and is not drained, or else the home.
+[[nodiscard]] Placement place_new_work(const Context& context);
 
 }  // namespace vow::cli

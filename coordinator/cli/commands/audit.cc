@@ -63,7 +63,7 @@ std::vector<DatabaseSnapshot> take_snapshots(const Databases& databases, Outcome
     with_database("audit a database", *database, [&] {
       DatabaseSnapshot snapshot{.database = database->redacted_url(),
                                 .prepared = {},
-                                .finished = database->finished(max_rows),
+                                .finished = database->finished(clusters.selected_id(), max_rows),
                                 .leaked_locks = database->leaked_locks(),
                                 .prepared_outcomes = {},
                                 .finished_outcomes = {}};

@@ -102,7 +102,7 @@ Exit status(const Context& context, const ClusterFlags&) {
     const auto leader = std::ranges::find(cluster->members, cluster->leader, &wire::MemberInfo::node);
     text += fmt::format("Leader: {}. Term: {}. Commit index: {}. Snapshot index: {}.\n",
                         leader == cluster->members.end() ? cluster->leader : display_name(*leader),
-                        cluster->term, cluster->committed, cluster->snapshot);
+                        cluster->term, cluster->commit_index, cluster->snapshot_index);
   }
   const std::string warnings = cluster_warnings(cluster.body);
   context.print(cluster.json, text + warnings);
@@ -228,7 +228,7 @@ Exit add(const Context& context, const ClusterFlags& flags) {
 }
 
 Exit transfer(const Context& context, const ClusterFlags& flags) {
-  auto request = context.admin_request<wire::ChangeMemberRequest>("transfer leadership to a member");
+  auto request = context.admin_request<wire::TransferLeadershipRequest>("transfer leadership to a member");
   const Client client = context.client();
   const wire::MemberInfo member = resolve_member(client, flags.node);
   request.node = member.node;

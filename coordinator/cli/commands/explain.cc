@@ -45,10 +45,16 @@ Exit explain_all(const Context& context) {
 
 Exit explain(const Context& context, const std::string& code) {
   if (code.empty()) return explain_all(context);
-  const Explanation& entry = find_or_fail(code);
-  context.print(to_json_object(entry),
-                fmt::format("{} {}\n{}\n\nCause: {}\n\nRemedy: {}\n", entry.code, entry.name, entry.summary,
-                            entry.cause, entry.full_remedy()));
+  const Explanation& first = find_or_fail(code);
+  Poco::JSON::Array list;
+  std::string text;
+  for (const Explanation& entry : explanations()) {
+    if (&entry != &first && entry.name != code) continue;  // A verdict and an API error may share a name.
+    list.add(to_json_object(entry));
+    text += fmt::format("{}{} {}\n{}\n\nCause: {}\n\nRemedy: {}\n", text.empty() ? "" : "\n", entry.code,
+                        entry.name, entry.summary, entry.cause, entry.full_remedy());
+  }
+  context.print(list.size() == 1 ? to_json_object(first) : json_object({{"codes", list}}), text);
   return Exit::ok;
 }
 

@@ -18,6 +18,7 @@
 #include "coordinator/cli/format/table.h"
 #include "coordinator/cli/format/time.h"
 #include "coordinator/common/json/text.h"
+#include "coordinator/common/types/generated_key.h"
 #include "coordinator/state/saga/parser/definition_parser.h"
 
 namespace vow::cli {
@@ -130,9 +131,10 @@ Exit wait_for_saga(const Context& context, const Client& client, wire::SagaStatu
   return saga.state == "completed" ? Exit::ok : Exit::degraded;
 }
 
-std::string generate_start_key() {
+std::string generate_start_key(std::uint32_t cluster_id) {
   std::random_device random;
-  return fmt::format("{:08x}{:08x}{:08x}{:08x}", random(), random(), random(), random());
+  std::uniform_int_distribution<std::uint64_t> bits;
+  return format_generated_key(cluster_id, bits(random), bits(random));
 }
 
 Exit start_saga(const Context& context, const StartFlags& flags) {
@@ -140,8 +142,6 @@ Exit start_saga(const Context& context, const StartFlags& flags) {
   request.saga = sagas::is_valid_name(flags.saga) ? json::quote(flags.saga)
                                                   : checked_json("the file", read_definition(flags.saga));
   if (!flags.input.empty()) request.__set_input(checked_json("--input", flags.input));
-  request.generated_key = flags.key.empty();
-  request.__set_key(flags.key.empty() ? generate_start_key() : flags.key);
   request.labels = flags.labels;
   if (!flags.timeout.empty())
     request.__set_timeout_ms(parse_duration_flag("--timeout", flags.timeout).count());
@@ -150,7 +150,11 @@ Exit start_saga(const Context& context, const StartFlags& flags) {
   std::optional<std::chrono::milliseconds> wait_time;
   if (!flags.wait_timeout.empty()) wait_time = parse_duration_flag("--wait", flags.wait_timeout);
 
-  const Client client = (request.generated_key ? route_new_work(context) : route_to_home(context)).client();
+  request.generated_key = flags.key.empty();
+  const Placement placed =
+      request.generated_key ? place_new_work(context) : Placement{route_by_key(context, flags.key)};
+  request.__set_key(request.generated_key ? generate_start_key(placed.cluster_id) : flags.key);
+  const Client client = placed.cluster.client();
   const auto started = retry_saga_call(
       context, std::chrono::steady_clock::now() + retry_time, false,
       "The saga may have started. See: vow saga list --key " + sanitize(request.key),
@@ -186,7 +190,7 @@ Reply<wire::SignalResponse> send_signal(const Context& context, const SignalFlag
   by_key.saga_name = flags.saga;
   by_key.key = flags.key;
   if (!flags.principal.empty()) by_key.__set_principal(flags.principal);
-  return send(route_to_home(context), calls::signal_saga_by_key, by_key);
+  return send(route_by_key(context, flags.key), calls::signal_saga_by_key, by_key);
 }
 
 const char* describe_signal_result(wire::SignalResult::type result) {

@@ -168,14 +168,14 @@ Exit resolve_branch(const Context& context, const TransactionFlags& flags) {
                          "Check the branch's database first; this command only records the outcome.",
                          "VOW-4005"});
   }
-  auto request = context.admin_request<wire::ForceRequest>("resolve a branch");
+  auto request = context.admin_request<wire::ForceBranchRequest>("resolve a branch");
   const auto [xid, owner] = resolve_xid(context, flags.xid, IdUse::admin_action);
   request.xid = xid;
   request.branch = flags.branch;
   request.committed = flags.committed;
   const std::string error_prefix =
       fmt::format("cannot resolve branch {} of transaction {}", flags.branch, request.xid);
-  context.print(owner.client().call(error_prefix, calls::force, request).json,
+  context.print(owner.client().call(error_prefix, calls::force_branch, request).json,
                 fmt::format("Branch {} of {} is recorded as {}, forced by {}.\n", flags.branch, request.xid,
                             flags.committed ? "committed" : "rolled back", request.operator_name));
   return Exit::ok;

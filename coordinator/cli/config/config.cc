@@ -153,9 +153,9 @@ void apply_memory_budget(EffectiveConfig& effective, std::vector<Diagnostic>& er
         std::pair("http.max_connections", shares.http_connections / item::connection),
         std::pair("seata.max_connections",
                   has_seata ? shares.seata_connections / item::seata_connection : SIZE_MAX),
-        std::pair("sessions.max", shares.sessions / item::session),
+        std::pair("sessions.max_sessions", shares.sessions / item::session),
         std::pair("transactions.max_resources", shares.resources / item::resource),
-        std::pair("log.snapshot_bytes", shares.log / 4 >> 20 << 20)}) {
+        std::pair("raft.snapshot_bytes", shares.log / 4 >> 20 << 20)}) {
     const Key& key = *find_key(name);
     std::uint64_t& value = *std::get<std::uint64_t*>(key.target(effective.config));
     if (value <= max) continue;

@@ -160,15 +160,15 @@ const Key keys[] = {
     {"raft.write_timeout_ticks", Kind::count, "40",
      "Ticks without a completed disk write after which the leader gives up leadership",
      [](C& c) -> Target { return &c.raft.write_timeout_ticks; }, 10, 10'000},
-
-    {"log.snapshot_entries", Kind::count, "100000", "Number of log entries that triggers a snapshot",
-     [](C& c) -> Target { return &c.log.snapshot_entries; }, 100, 100 * million},
-    {"log.snapshot_bytes", Kind::size, "64MiB",
+    {"raft.snapshot_entries", Kind::count, "100000", "Number of log entries that triggers a snapshot",
+     [](C& c) -> Target { return &c.raft.snapshot_entries; }, 100, 100 * million},
+    {"raft.snapshot_bytes", Kind::size, "64MiB",
      "Size of new log entries that triggers a snapshot; memory.budget may lower it",
-     [](C& c) -> Target { return &c.log.snapshot_bytes; }, 64 * kib, 16 * gib},
-    {"log.trailing_entries", Kind::count, "10000",
+     [](C& c) -> Target { return &c.raft.snapshot_bytes; }, 64 * kib, 16 * gib},
+    {"raft.trailing_entries", Kind::count, "10000",
      "Number of log entries retained after a snapshot so that slow followers can catch up",
-     [](C& c) -> Target { return &c.log.trailing_entries; }, 0, 100 * million},
+     [](C& c) -> Target { return &c.raft.trailing_entries; }, 0, 100 * million},
+
     {"log.level", Kind::choice, "info", "Minimum severity of log messages",
      [](C& c) -> Target { return &c.log.level; }, 0, 0, levels},
     {"log.format", Kind::choice, "text", "Format of log messages; json writes one object per line",
@@ -203,10 +203,10 @@ const Key keys[] = {
 
     {"sessions.timeout", Kind::duration, "10s", "Idle time after which a session expires",
      [](C& c) -> Target { return &c.sessions.timeout_ms; }, second, hour},
-    {"sessions.max", Kind::count, "10000",
+    {"sessions.max_sessions", Kind::count, "10000",
      "Maximum number of sessions; a session counts once more for every 100 resources that it serves; "
      "memory.budget may lower it",
-     [](C& c) -> Target { return &c.sessions.max; }, 1, million},
+     [](C& c) -> Target { return &c.sessions.max_sessions; }, 1, million},
 
     {"sagas.allowed_hosts", Kind::string, "",
      "Hosts that HTTP steps may call, such as flights,hotels:8080; --dev also allows the local machine",

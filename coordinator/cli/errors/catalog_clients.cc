@@ -27,9 +27,10 @@ const Explanation client_entries[] = {
      "Start a process that serves the resource; it finishes the branches. See `vow participants`."},
     {"VOW-4007", "cluster not found", "The endpoints do not lead to the cluster that the command needs.",
      "An xid or saga ID names its cluster, and locks and keys need the home cluster. That cluster is missing "
-     "from the endpoints or is unreachable, or the listed clusters have different homes.",
+     "from the endpoints or is unreachable, or the listed clusters have different homes. Without "
+     "VOW_CLUSTER_ID, a command that needs the home requires a response from every cluster.",
      "List all clusters, as in --endpoints 'a=HOST,HOST;b=HOST,HOST'. `vow cluster status --cluster NAME` "
-     "shows the ID and the home of each."},
+     "shows the ID and the home of each. Set VOW_CLUSTER_ID to the ID of the home."},
     {"VOW-4008", "resources not served",
      "The cluster was not activated, because some services do not use it yet.",
      "A resource or saga step is served on the home cluster, but not on this one. Work that needs it would "

@@ -232,7 +232,7 @@ const Explanation entries[] = {
      "stop it and "
      "restore from that copy with `vow snapshot restore`."},
     {"VOW-2118", "forced", "An admin chose the outcome after the transaction's history was lost.",
-     "The admin ran `vow recover resolve`. A caller may have seen another outcome before the loss.",
+     "The admin ran `vow recover force-outcome`. A caller may have seen another outcome before the loss.",
      "`vow tx show XID` shows the admin and the reason."},
     {"VOW-2119", "duplicate_key", "The transaction would have started a saga whose idempotency key is taken.",
      "Several requests with one key arrived concurrently, and another one started the saga.",
@@ -332,10 +332,11 @@ const Explanation entries[] = {
      "had "
      "no effect.",
      "Repeat the first request unchanged to get its saga, or use a new key to start another one."},
-    {"VOW-3011", "wrong_cluster", "Only the home cluster serves named locks and idempotency keys.",
-     "The request went to another cluster, because the client's endpoints lack the home. It had no effect.",
-     "Add the home cluster to the endpoints; `vow cluster status` shows its ID. Point Python and Go services "
-     "at the home."},
+    {"VOW-3011", "wrong_cluster", "Only the home cluster serves named locks, row locks and idempotency keys.",
+     "The request went to another cluster, because the client's endpoints lack the home, or the cluster that "
+     "a generated key names. It had no effect.",
+     "Add that cluster to the endpoints; `vow cluster status` shows its ID. Point Python, Go and Seata "
+     "services at the home."},
 };
 
 }  // namespace

@@ -23,9 +23,10 @@ std::string members_table(const wire::ClusterInfo& cluster, bool color) {
   Table table({"NODE", "NAME", "ROLE", "PEER", "CLIENT", "HTTP", "LAG", "REACHABLE"});
   for (const wire::MemberInfo& member : cluster.members) {
     const bool is_known = cluster.is_leader && member.node != cluster.leader;
-    table.row({member.node, member.name, member.role, member.peer, member.client, member.http,
-               is_known ? std::to_string(std::max<std::int64_t>(cluster.committed - member.matched, 0)) : "",
-               is_known ? (is_active(member) ? "yes" : "no") : ""});
+    table.row(
+        {member.node, member.name, member.role, member.peer, member.client, member.http,
+         is_known ? std::to_string(std::max<std::int64_t>(cluster.commit_index - member.match_index, 0)) : "",
+         is_known ? (is_active(member) ? "yes" : "no") : ""});
   }
   return table.text(color);
 }
@@ -70,9 +71,10 @@ std::string cluster_warnings(const wire::ClusterInfo& cluster) {
     if (!is_reachable) {
       text += fmt::format("Member {} is unreachable from the leader ({}).\n", display_name(member),
                           is_voter ? "voter" : "learner");
-    } else if (is_voter && member.__isset.matched && cluster.committed - member.matched > max_lag) {
+    } else if (is_voter && member.__isset.match_index &&
+               cluster.commit_index - member.match_index > max_lag) {
       text += fmt::format("Member {} is {} entries behind.\n", display_name(member),
-                          cluster.committed - member.matched);
+                          cluster.commit_index - member.match_index);
     }
   }
   if (const std::size_t declared = cluster.declared.voters.size();

@@ -64,6 +64,10 @@ std::vector<std::optional<Outcome>> OutcomeRouter::outcomes(const std::vector<pr
 
 bool OutcomeRouter::is_selected(const preparation& id) const { return !is_narrowed_ || owner(id) != nullptr; }
 
+std::optional<std::uint32_t> OutcomeRouter::selected_id() const {
+  return is_narrowed_ ? clusters_.front().id : std::nullopt;
+}
+
 bool OutcomeRouter::is_running(std::uint32_t cluster_id) const {
   return std::ranges::any_of(clusters_, [&](const Cluster& cluster) { return cluster.id == cluster_id; });
 }

@@ -24,6 +24,8 @@ class OutcomeRouter {
   [[nodiscard]] std::vector<std::optional<Outcome>> outcomes(const std::vector<preparation>& preparations);
   // Returns false for the branches of other clusters than the one in --cluster.
   [[nodiscard]] bool is_selected(const preparation& id) const;
+  // Returns the ID of the cluster in --cluster, if any.
+  [[nodiscard]] std::optional<std::uint32_t> selected_id() const;
   [[nodiscard]] bool is_running(std::uint32_t cluster_id) const;
   [[nodiscard]] bool is_partial() const;
   [[nodiscard]] bool has_several() const { return clusters_.size() > 1; }

@@ -26,7 +26,8 @@ class ServerDatabase final : public ParticipantDatabase {
     for (auto& row : adapter_->list_prepared())
       branches.push_back(
           {std::move(row.id), "xa", reports_age ? std::optional(row.age) : std::nullopt, false});
-    auto rows = records(false, max_listed_branches);
+    std::vector<record::store::row_summary> rows;
+    if (has_branch_table()) rows = adapter_->records()->list(max_listed_branches);
     if (rows.size() >= max_listed_branches) truncated_tables_.emplace("vow_branch");
     for (auto& row : rows) branches.push_back({std::move(row.id), std::move(row.kind), row.age, true});
     for (auto& branch : prepared_seata_branches(*connect_(), kind(), truncated_tables_))
@@ -34,15 +35,15 @@ class ServerDatabase final : public ParticipantDatabase {
     return branches;
   }
 
-  std::vector<FinishedBranch> finished(std::size_t limit) override {
-    std::vector<FinishedBranch> branches = to_finished(records(true, limit));
-    for (auto& row : finished_seata_branches(*connect_(), kind(), limit)) branches.push_back(std::move(row));
+  std::vector<FinishedBranch> finished(std::optional<std::uint32_t> cluster_id, std::size_t limit) override {
+    std::vector<FinishedBranch> branches = finished_rows({.cluster_id = cluster_id, .limit = limit});
+    for (auto& row : finished_seata_branches(*connect_(), kind(), cluster_id, limit))
+      branches.push_back(std::move(row));
     return branches;
   }
 
-  std::vector<FinishedBranch> saga_steps() override {
-    if (!has_branch_table()) return {};
-    return to_finished(adapter_->records()->list_steps(max_listed_branches));
+  std::vector<FinishedBranch> saga_steps(std::uint32_t cluster_id) override {
+    return finished_rows({.saga_steps = true, .cluster_id = cluster_id, .limit = max_listed_branches});
   }
 
   // Locks cannot leak here: they are released with their session or prepared transaction.
@@ -58,9 +59,9 @@ class ServerDatabase final : public ParticipantDatabase {
     adapter_->records()->detect_table();
     return adapter_->records()->table_exists();
   }
-  [[nodiscard]] std::vector<record::store::row_summary> records(bool finished_only, std::size_t limit) {
+  [[nodiscard]] std::vector<FinishedBranch> finished_rows(const record::store::finished_query& query) {
     if (!has_branch_table()) return {};
-    return adapter_->records()->list(finished_only, limit);
+    return to_finished(adapter_->records()->list_finished(query));
   }
 
   const std::unique_ptr<database> adapter_;

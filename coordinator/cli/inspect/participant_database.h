@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <set>
@@ -60,10 +61,11 @@ class ParticipantDatabase {
   virtual void create_table(const sql::table_schema& schema) = 0;
   // Returns the prepared branches, oldest first if ages are known.
   virtual std::vector<PreparedBranch> prepared() = 0;
-  // Returns the finished branches, newest first.
-  virtual std::vector<FinishedBranch> finished(std::size_t limit) = 0;
-  // Returns the rows of saga steps. A cancelled one was refused or compensated.
-  virtual std::vector<FinishedBranch> saga_steps() = 0;
+  // Returns the finished branches of a cluster, or else of all clusters, newest first.
+  virtual std::vector<FinishedBranch> finished(std::optional<std::uint32_t> cluster_id,
+                                               std::size_t limit) = 0;
+  // Returns the rows of a cluster's saga steps. A cancelled one was refused or compensated.
+  virtual std::vector<FinishedBranch> saga_steps(std::uint32_t cluster_id) = 0;
   // Describes locks of Vow that belong to no prepared branch.
   virtual std::vector<std::string> leaked_locks() = 0;
   // Rolls back a prepared branch that is not a row.

@@ -39,8 +39,10 @@ namespace vow::cli {
 [[nodiscard]] std::vector<PreparedBranch> prepared_seata_branches(sql::connection& connection,
                                                                   DatabaseUrl::Kind kind,
                                                                   std::set<std::string>& truncated);
-// Returns at most `limit` rows of each table, newest first.
+// Returns at most `limit` rows of each table, newest first, and only those of the cluster if one is given.
 [[nodiscard]] std::vector<FinishedBranch> finished_seata_branches(sql::connection& connection,
-                                                                  DatabaseUrl::Kind kind, std::size_t limit);
+                                                                  DatabaseUrl::Kind kind,
+                                                                  std::optional<std::uint32_t> cluster_id,
+                                                                  std::size_t limit);
 
 }  // namespace vow::cli

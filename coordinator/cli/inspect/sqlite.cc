@@ -66,13 +66,14 @@ class SqliteDatabase final : public ParticipantDatabase {
     return branches;
   }
 
-  std::vector<FinishedBranch> finished(std::size_t limit) override {
-    return to_finished(sqlite::records::list(open_read_only().get(), true, limit));
+  std::vector<FinishedBranch> finished(std::optional<std::uint32_t> cluster_id, std::size_t limit) override {
+    return to_finished(sqlite::records::list(open_read_only().get(), true, limit,
+                                             "kind <> 'step' and " + sql::cluster_condition(cluster_id)));
   }
 
-  std::vector<FinishedBranch> saga_steps() override {
-    return to_finished(
-        sqlite::records::list(open_read_only().get(), true, max_listed_branches, "kind = 'step'"));
+  std::vector<FinishedBranch> saga_steps(std::uint32_t cluster_id) override {
+    return to_finished(sqlite::records::list(open_read_only().get(), true, max_listed_branches,
+                                             "kind = 'step' and " + sql::cluster_condition(cluster_id)));
   }
 
   // Reports guard triggers that block all writes because their table was dropped.

@@ -135,7 +135,7 @@ class LeaderContext {
   bool has_proposed_ = false;
   std::uint32_t last_session_ = 0;
   RejectionCounts rejections_{
-      {"budget.backlog", 0},     {"budget.sagas", 0},      {"sessions.max", 0},
+      {"budget.backlog", 0},     {"budget.sagas", 0},      {"sessions.max_sessions", 0},
       {"budget.state", 0},       {"budget.open", 0},       {"transactions.max_resources", 0},
       {"budget.undelivered", 0}, {"locks.max_leases", 0},  {"locks.max_requests", 0},
       {"budget.keys", 0},        {"budget.registered", 0},

@@ -31,7 +31,7 @@ struct InstanceRef {
   std::uint32_t index = 0;  // index in Resource::instances
 };
 
-// Returns how much a session counts against `sessions.max`. Its memory grows with the resources that it serves.
+// Returns how much a session counts against `sessions.max_sessions`. Its memory grows with the resources that it serves.
 [[nodiscard]] constexpr std::size_t session_weight(std::size_t resources) { return 1 + resources / 100; }
 
 struct Session {

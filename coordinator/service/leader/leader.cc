@@ -87,7 +87,7 @@ void Leader::shutdown() {
 std::vector<Limit> Leader::limits() const {
   std::vector<Limit> result = transactions_.limits();
   result.push_back(registered_.limit());
-  result.push_back({"sessions.max", delivery().sessions_weight(), options_.max_sessions});
+  result.push_back({"sessions.max_sessions", delivery().sessions_weight(), options_.max_sessions});
   result.push_back({"locks.max_leases", context_.machine.locks().leases().size(), options_.locks.max_leases});
   result.push_back(
       {"locks.max_requests", context_.machine.locks().entries().size(), options_.locks.max_requests});

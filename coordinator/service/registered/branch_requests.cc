@@ -58,6 +58,8 @@ Failure<Error> rows_unknown() {
 
 void RegisteredService::register_branch(const wire::RegisterBranchRequest& request,
                                         Callback<wire::BranchResponse> done) {
+  if (auto error = request.rows.empty() ? std::nullopt : leader_.check_home("global row locks"))
+    return done(Failure{*std::move(error)});
   registered::Register record{
       .xid = *txn::parse_xid(request.xid),
       .branch_id = static_cast<std::uint64_t>(request.branch_id),
@@ -403,6 +405,7 @@ RegisteredService::BranchResult RegisteredService::unknown_branch(const register
 // A deposed leader would report a row as free that its successor has locked.
 void RegisteredService::query_rows(const wire::QueryRowsRequest& request,
                                    Callback<wire::BranchResponse> done) {
+  if (auto error = leader_.check_home("global row locks")) return done(Failure{*std::move(error)});
   auto read = [this, xid = txn::parse_xid(request.xid).value_or(txn::Xid()),
                rows = to_rows(request.rows)]() -> BranchResult {
     if (leader_.machine.restore_info().is_recovering) return rows_unknown();

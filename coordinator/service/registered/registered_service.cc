@@ -296,7 +296,7 @@ void RegisteredService::undo_retention(const wire::Empty&, Callback<wire::UndoRe
   });
 }
 
-void RegisteredService::force_branch(const wire::ForceRequest& request, Callback<void> done) {
+void RegisteredService::force_branch(const wire::ForceBranchRequest& request, Callback<void> done) {
   const registered::Transaction* const entry = table().find(*txn::parse_xid(request.xid));
   if (entry == nullptr || !entry->is_concluded())
     return done(reject(

@@ -27,7 +27,7 @@ class RegisteredService final : public RegisteredApi {
   Result<wire::RegisteredStatus, Error> registered_status(
       const wire::RegisteredStatusRequest& request) override;
   void undo_retention(const wire::Empty& request, Callback<wire::UndoRetention> done) override;
-  void force_branch(const wire::ForceRequest& request, Callback<void> done) override;
+  void force_branch(const wire::ForceBranchRequest& request, Callback<void> done) override;
 
   // Requests about branches and rows (branch_requests.cc).
   void register_branch(const wire::RegisterBranchRequest& request,

@@ -57,7 +57,7 @@ void save_snapshot(const NodeContext& local, Callback<wire::SnapshotInfo> done) 
                                 wire::SnapshotInfo info;
                                 info.node = to_string(self);
                                 info.snapshot = format_snapshot_id(read.id);
-                                info.size = number(read.id.size);
+                                info.size_bytes = number(read.id.size);
                                 done(std::move(info));
                               });
 }

@@ -57,10 +57,13 @@ void reject_unknown_key(node::Node& local_node, const SignalRequest& request,
 
 void SagaStarter::signal_saga(SignalRequest request, Callback<wire::SignalResponse> done) {
   if (!request.saga) {
-    if (auto error = leader_.check_home("idempotency keys")) return done(Failure{*std::move(error)});
     const sagas::KeyTable::Entry* const keyed =
         leader_.machine.keys().find(request.principal, request.key_hash);
-    if (keyed == nullptr) return reject_unknown_key(leader_.node, request, std::move(done));
+    if (keyed == nullptr) {
+      if (auto error = leader_.check_home("idempotency keys, except the generated keys of its own sagas"))
+        return done(Failure{*std::move(error)});
+      return reject_unknown_key(leader_.node, request, std::move(done));
+    }
     request.saga = keyed->saga;
   }
   const sagas::SagaId id = *request.saga;

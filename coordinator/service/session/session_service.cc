@@ -32,10 +32,11 @@ std::optional<Error> SessionService::check_limits(const OpenSessionRequest& requ
   const Delivery& delivery = leader_.delivery;
   const std::size_t weight = session_weight(request.resources.size()), total = delivery.sessions_weight();
   if (total + weight > max_sessions_) {
-    leader_.count_rejection("sessions.max");
-    return Error{Code::overloaded,
-                 fmt::format("too many sessions: {} are open (sessions.max)", delivery.session_count()),
-                 {}};
+    leader_.count_rejection("sessions.max_sessions");
+    return Error{
+        Code::overloaded,
+        fmt::format("too many sessions: {} are open (sessions.max_sessions)", delivery.session_count()),
+        {}};
   }
   const std::size_t max_resources = transactions_.options().open.max_resources;
   const bool may_exceed_half = delivery.served_count() + request.resources.size() > max_resources / 2;
@@ -67,7 +68,7 @@ std::optional<Error> SessionService::check_limits(const OpenSessionRequest& requ
   const auto usable = [&](std::size_t max) { return has_principal ? max : max - max / 4; };
   const Account& account = has_principal ? *owner : host;
   if (auto error = leader_.check_quota(account, account.session_weight + weight - 1,
-                                       {"sessions.max", total + weight - 1, usable(max_sessions_)}))
+                                       {"sessions.max_sessions", total + weight - 1, usable(max_sessions_)}))
     return error;
   if (auto error =
           leader_.check_quota(account, account.session_numbers,

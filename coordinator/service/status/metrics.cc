@@ -165,7 +165,7 @@ std::vector<Metric> StatusService::metrics() const {
       gauge("vow_locks_waiting", "Number of requests waiting for a named lock",
             machine().locks().entries().size() - machine().locks().held_count()),
       gauge("vow_leases", "Number of open lock leases", machine().locks().leases().size()),
-      gauge("vow_committed_bits_bytes", "Memory used by the commit bitmap of compacted decisions",
+      gauge("vow_commit_bitmap_bytes", "Memory used by the commit bitmap of compacted decisions",
             decisions.bits().bytes()),
       counter("vow_records_applied_total", "Total number of log records applied",
               local_.replica.stats().records),
@@ -173,7 +173,7 @@ std::vector<Metric> StatusService::metrics() const {
               local_.replica.stats().bytes),
       counter("vow_terms_led_total", "Total number of terms in which this node was the leader",
               local_.terms_led),
-      gauge("vow_pending_bytes", "Memory held by calls whose response has not been encoded yet",
+      gauge("vow_calls_bytes", "Memory held by calls whose response has not been encoded yet",
             local_.call_budget->used_bytes()),
   };
   auto rejections = local_.call_budget->overloads().counts;
@@ -260,7 +260,7 @@ void StatusService::add_leader_metrics(std::vector<Metric>& result) const {
   if (waiting.size() <= max_exported_resources) {
     for (const auto& [service, bytes] : waiting)
       result.push_back(gauge("vow_sagas_waiting_bytes", "Total size of the sagas waiting for a service",
-                             bytes, {{"service", service}}));
+                             bytes, {{"destination", service}}));
   }
   result.push_back(gauge("vow_waiting_calls", "Number of calls waiting for a transaction's outcome",
                          transactions.waiter_count()));
@@ -269,7 +269,7 @@ void StatusService::add_leader_metrics(std::vector<Metric>& result) const {
 
 void StatusService::add_delivery_metrics(std::vector<Metric>& result) const {
   const Delivery& delivery = leader_->delivery();
-  result.push_back(gauge("vow_undelivered", "Number of unconfirmed commands", delivery.undelivered()));
+  result.push_back(gauge("vow_commands_pending", "Number of unconfirmed commands", delivery.undelivered()));
   result.push_back(
       gauge("vow_sessions", "Number of open participant and initiator sessions", delivery.session_count()));
   result.push_back(

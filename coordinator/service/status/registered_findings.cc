@@ -73,7 +73,7 @@ void diagnose_registered(const StatusService& status, Findings& findings) {
         findings, "transactions_in_doubt", Severity::critical,
         fmt::format("{} open in the restored backup. Their rows stay locked until an admin decides them.",
                     pluralize(number(count), "registered transaction was", "registered transactions were")),
-        "Run `vow recover list` with all databases, then `vow recover resolve` for each transaction.");
+        "Run `vow recover list` with all databases, then `vow recover force-outcome` for each transaction.");
 
   // One finding covers the branches with the same problem in one resource. The order puts critical kinds first.
   const std::vector<BranchProblem> problems = status.leader_state()->registered().problems();

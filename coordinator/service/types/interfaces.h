@@ -72,7 +72,7 @@ class RegisteredApi {
   // Replaces TxnApi::vote() for a registered xid, because the vote must be replicated before it is accepted.
   virtual void register_vote(const txn::Vote& vote, OutcomeCallback done) = 0;
   // Replaces AdminApi::force() for a registered xid.
-  virtual void force_branch(const wire::ForceRequest& request, Callback<void> done) = 0;
+  virtual void force_branch(const wire::ForceBranchRequest& request, Callback<void> done) = 0;
 };
 
 // Running sagas. Leader only, because a follower may not have applied the start of a saga yet.

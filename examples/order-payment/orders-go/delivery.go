@@ -40,7 +40,7 @@ func (s *service) startDelivery(ctx context.Context, request orderRequest) error
 		saga = "approved-delivery"
 	}
 	input := delivery{Order: request.ID, To: request.DeliverTo, Customer: request.Customer}
-	_, err := s.client.StartSaga(ctx, saga, input, vow.SagaOptions{Labels: []string{"order=" + request.ID}})
+	_, err := s.client.StartSaga(ctx, saga, input, vow.SagaOptions{Labels: map[string]string{"order": request.ID}})
 	return err
 }
 

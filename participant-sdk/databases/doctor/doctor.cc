@@ -85,8 +85,9 @@ void check_versions(const sql::query_result& tables, const std::string& column,
   std::ranges::sort(without);
   findings.push_back(
       {severity::info, "VOW-5166",
-       fmt::format("expect() and advance() cannot be used on tables without the column {}: {}", column,
-                   fmt::join(without, ", ")),
+       fmt::format(
+           "expect_version() and advance_version() cannot be used on tables without the column {}: {}",
+           column, fmt::join(without, ", ")),
        "where they are needed, run: alter table ... add " + column + " bigint not null default 0"});
 }
 

@@ -38,7 +38,7 @@ server::server(sql::connect_function connect, options opts)
       sessions_(
           options_.max_connections, options_.keep_connections, [this] { return open(); },
           [this] {
-            return failures::pool_exhausted(options_.max_connections, options_.connection_timeout.count());
+            return failures::pool_exhausted(options_.max_connections, options_.pool_timeout.count());
           }) {}
 
 // Converts any exception from the application's connect function to vow::error.
@@ -94,7 +94,7 @@ void server::configure(lease& conn, instant deadline, sql::isolation level, bool
 }
 
 server::lease server::acquire(instant deadline, bool autocommit) {
-  lease conn = sessions_.acquire(std::chrono::steady_clock::now() + options_.connection_timeout);
+  lease conn = sessions_.acquire(std::chrono::steady_clock::now() + options_.pool_timeout);
   configure(conn, deadline, sql::isolation::read_committed, autocommit);
   return conn;
 }
@@ -102,8 +102,8 @@ server::lease server::acquire(instant deadline, bool autocommit) {
 server::lease server::acquire_with_lock(const std::string& lock, instant deadline, bool& has_lock,
                                         const preparation* start, const std::stop_token& stop) {
   // Branches leave spare connections for the action callbacks that they may wait for.
-  lease conn = sessions_.acquire(std::chrono::steady_clock::now() + options_.connection_timeout,
-                                 sessions_.reserve(), stop);
+  lease conn =
+      sessions_.acquire(std::chrono::steady_clock::now() + options_.pool_timeout, sessions_.reserve(), stop);
   const auto start_sql = [&] { return "XA START " + xa_name(with_server_tag(*start, conn->server())); };
   const std::string condition =
       fmt::format("{} AND COALESCE(GET_LOCK('{}',0),0)=1", conn->unchanged_condition(), lock);

@@ -58,7 +58,7 @@ class server final : public database {
 
   [[nodiscard]] const options& config() const { return options_; }
   // Returns a live session, configured for a transaction that expires at `deadline`. Waits up to
-  // options::connection_timeout.
+  // options::pool_timeout.
   [[nodiscard]] lease acquire(instant deadline = instant::max(), bool autocommit = true);
   // Returns a session without waiting or configuring it, for a single statement. Throws if none is free.
   [[nodiscard]] lease acquire_nowait() { return sessions_.acquire(std::chrono::steady_clock::now()); }

@@ -99,7 +99,7 @@ std::unique_ptr<session> server::open(const sql::connect_function& connect) cons
 }
 
 server::lease server::acquire(purpose priority, const std::stop_token& stop) {
-  const auto until = std::chrono::steady_clock::now() + options_.connection_timeout;
+  const auto until = std::chrono::steady_clock::now() + options_.pool_timeout;
   if (priority == purpose::phase_two) return acquire(until);
   return sessions_.acquire(until, static_cast<std::size_t>(priority) * sessions_.reserve(), stop);
 }

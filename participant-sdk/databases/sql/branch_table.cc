@@ -1,6 +1,7 @@
 #include "participant-sdk/databases/sql/branch_table.h"
 
 #include <algorithm>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -23,12 +24,18 @@ std::string key_condition(const preparation& id) {
   return fmt::format("xid = '{}' and branch = '{}'", id.xid, id.branch);
 }
 
+constexpr std::string_view is_action_row = "kind not in ('step', 'xa')";
 constexpr std::string_view open_states = "('attempting', 'prepared')";
 constexpr std::string_view final_states = "('committed', 'cancelled')";
 
-// Returns an SQL condition that matches the steps of sagas not yet known to be finished.
-std::string running_saga_condition() {
-  return fmt::format("kind = 'step' and deadline = {}", record::running_saga_deadline);
+constexpr std::size_t expiry_batch_rows = 500;
+constexpr int max_expiry_batches = 20;
+
+// Returns the greatest xid of the term. The cluster id and the term fill the first 12 digits.
+std::string last_xid(std::uint32_t cluster_id, std::uint32_t term) {
+  std::string xid = txn::to_string(txn::Xid{.cluster_id = cluster_id, .term = term}).substr(0, 12);
+  xid.resize(txn::Xid::text_size, 'v');
+  return xid;
 }
 
 }  // namespace
@@ -75,6 +82,15 @@ void record_rows::update(const preparation& id, record::state new_state, std::st
                    key_condition(id)));
 }
 
+// The cluster id fills six digits and the upper two bits of the seventh.
+std::string cluster_condition(std::optional<std::uint32_t> cluster_id) {
+  if (!cluster_id) return "1 = 1";
+  const std::string first = txn::to_string(txn::Xid{.cluster_id = *cluster_id});
+  const std::string last = last_xid(*cluster_id, txn::Xid::max_term);
+  return fmt::format("xid like '{}%' and substr(xid, 7, 1) between '{}' and '{}'", first.substr(0, 6),
+                     first[6], last[6]);
+}
+
 std::vector<record::store::row_summary> list_records(const run_function& run, const dialect& syntax,
                                                      std::string_view condition, bool finished,
                                                      std::size_t limit) {
@@ -92,24 +108,20 @@ std::vector<record::store::row_summary> list_records(const run_function& run, co
   return result;
 }
 
-std::int64_t store::retention_cutoff(const run_function& run) const {
-  return number(run(fmt::format("select {}", dialect_.now)).rows.at(0).at(0)) - retention_.count();
-}
-
-std::string store::literal(std::string_view text) const { return substitute(dialect_.text, to_hex(text)); }
-
-std::vector<record::store::row_summary> store::list(bool finished, std::size_t limit) {
+std::vector<record::store::row_summary> store::list(std::size_t limit) {
   std::vector<row_summary> result;
   with_table("listing the rows of vow_branch", [&](const run_function& run) {
-    result = list_records(run, dialect_, "kind not in ('step', 'xa')", finished, limit);
+    result = list_records(run, dialect_, is_action_row, false, limit);
   });
   return result;
 }
 
-std::vector<record::store::row_summary> store::list_steps(std::size_t limit) {
+std::vector<record::store::row_summary> store::list_finished(const finished_query& query) {
+  const std::string condition = fmt::format("{} and {}", query.saga_steps ? "kind = 'step'" : is_action_row,
+                                            cluster_condition(query.cluster_id));
   std::vector<row_summary> result;
-  with_table("listing saga steps", [&](const run_function& run) {
-    result = list_records(run, dialect_, "kind = 'step'", true, limit);
+  with_table("listing the finished rows of vow_branch", [&](const run_function& run) {
+    result = list_records(run, dialect_, condition, true, query.limit);
   });
   return result;
 }
@@ -124,49 +136,67 @@ bool store::has_committed_branch(const std::string& xid) {
   return exists;
 }
 
-std::vector<std::string> store::list_old_sagas(const std::string& after, std::size_t limit) {
-  std::vector<std::string> result;
-  with_table("listing old saga steps", [&](const run_function& run) {
-    const query_result found = run(
-        fmt::format("select distinct xid from vow_branch where state in {} and created_at < {} and {} and "
-                    "xid > {} order by xid limit {}",
-                    final_states, retention_cutoff(run), running_saga_condition(), literal(after), limit));
-    for (const auto& row : found.rows) result.push_back(text(row.at(0)));
-  });
-  return result;
+store::expiry_batch store::find_expired(const run_function& run, std::uint32_t cluster_id,
+                                        const std::string& after) const {
+  const std::int64_t cutoff =
+      number(run(fmt::format("select {}", dialect_.now)).rows.at(0).at(0)) - retention_.count();
+  // Any further condition could make the database use the state index, or read more rows than the limit.
+  const query_result found = run(fmt::format(
+      "select xid, branch, state, created_at, deadline from vow_branch where xid > '{}' and xid <= '{}' "
+      "order by xid limit {}",
+      after.empty() ? txn::to_string(txn::Xid{.cluster_id = cluster_id}) : after,
+      last_xid(cluster_id, txn::Xid::max_term), expiry_batch_rows));
+  expiry_batch batch;
+  for (const auto& row : found.rows) {
+    preparation id;
+    if (!preparation::parse(preparation{text(row[0]), text(row[1]), 1}.name(), id)) continue;
+    const txn::Xid xid = txn::parse_xid(id.xid).value();
+    // The rest of the term began even later, so none of it has expired.
+    batch.next = std::cmp_less(xid.begin_ms, cutoff) ? id.xid : last_xid(xid.cluster_id, xid.term);
+    const bool is_finished = text(row[2]) == "committed" || text(row[2]) == "cancelled";
+    // Some collations sort the xids of other clusters into the range.
+    if (xid.cluster_id != cluster_id || !is_finished || number(row[3]) >= cutoff) continue;
+    if (number(row[4]) < cutoff)
+      batch.keys += fmt::format("{}({})", batch.keys.empty() ? "" : " or ", key_condition(id));
+    else if (number(row[4]) == record::running_saga_deadline &&
+             (batch.sagas.empty() || batch.sagas.back() != id.xid))
+      batch.sagas.push_back(id.xid);
+  }
+  if (found.rows.size() < expiry_batch_rows) batch.next.clear();
+  return batch;
 }
 
-void store::mark_sagas_finished(const std::vector<std::string>& xids) {
-  with_table("marking sagas as finished", [&](const run_function& run) {
-    for (const std::string& xid : xids)
-      run(fmt::format("update vow_branch set deadline = {0}, created_at = {0} where xid = {1} and {2}",
-                      dialect_.now, literal(xid), running_saga_condition()));
-  });
-}
-
-void store::remove_expired() {
-  with_table("removing expired rows from vow_branch", [&](const run_function& run) {
-    constexpr std::size_t batch = 500;
-    const std::int64_t cutoff = retention_cutoff(run);
-    for (int batches_left = 20; batches_left > 0; --batches_left) {
-      const query_result old =
-          run(fmt::format("select xid, branch from vow_branch where state in {} and created_at < {} and "
-                          "deadline < {} limit {}",
-                          final_states, cutoff, cutoff, batch));
-      std::string keys;
-      for (const auto& row : old.rows)
-        keys += fmt::format("{}(xid = {} and branch = {})", keys.empty() ? "" : " or ", literal(text(row[0])),
-                            literal(text(row[1])));
-      // coalesce() prevents the use of the state index. MySQL also needs the hint, or it may scan the whole
-      // table and block on rows locked by other transactions.
-      if (!keys.empty())
-        run(
-            fmt::format("delete /*+ INDEX(vow_branch PRIMARY) */ from vow_branch where coalesce(state, '') "
-                        "in {} and ({})",
-                        final_states, keys));
-      if (old.rows.size() < batch) return;
-    }
-  });
+// MySQL needs the hints, or it may scan the whole table and block on rows locked by other transactions.
+bool store::remove_expired(std::uint32_t cluster_id, const saga_filter& finished_sagas) {
+  const std::string operation = "removing expired rows from vow_branch";
+  const std::lock_guard lock(expiry_mutex_);
+  std::string& position = expiry_positions_[cluster_id];
+  bool has_changed_rows = false;
+  for (int i = 0; i < max_expiry_batches; ++i) {
+    expiry_batch batch;
+    with_table(operation, [&](const run_function& run) { batch = find_expired(run, cluster_id, position); });
+    position = batch.next;
+    const auto finished =
+        finished_sagas && !batch.sagas.empty() ? finished_sagas(batch.sagas) : std::vector<std::string>();
+    if (!finished) return false;
+    const auto write = [&](const std::string& sql) {
+      with_table(operation, [&](const run_function& run) { run(sql); });
+      has_changed_rows = true;
+    };
+    if (!finished->empty())
+      write(fmt::format(
+          "update /*+ INDEX(vow_branch PRIMARY) */ vow_branch set deadline = {0}, created_at = {0} "
+          "where xid in ('{1}') and kind = 'step' and deadline = {2}",
+          dialect_.now, fmt::join(*finished, "', '"), record::running_saga_deadline));
+    // coalesce() prevents a delete along the state index, which could deadlock with updates of a row's state.
+    if (!batch.keys.empty())
+      write(
+          fmt::format("delete /*+ INDEX(vow_branch PRIMARY) */ from vow_branch "
+                      "where coalesce(state, '') in {} and ({})",
+                      final_states, batch.keys));
+    if (position.empty()) return false;
+  }
+  return has_changed_rows;
 }
 
 }  // namespace vow::sql

@@ -3,6 +3,8 @@
 
 #include <chrono>
 #include <functional>
+#include <map>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <utility>
@@ -41,7 +43,10 @@ class record_rows final : public record::rows {
   const access_function access_;
 };
 
-// Implements record::store::list() for the rows that match `condition`.
+// Returns a condition that matches the cluster's xids in any collation, or all rows if `cluster_id` is unset.
+[[nodiscard]] std::string cluster_condition(std::optional<std::uint32_t> cluster_id);
+
+// Implements record::store::list() and list_finished() for the rows that match `condition`.
 [[nodiscard]] std::vector<record::store::row_summary> list_records(const run_function& run,
                                                                    const dialect& syntax,
                                                                    std::string_view condition, bool finished,
@@ -52,14 +57,12 @@ class store : public record::store {
   store(const dialect& syntax, std::chrono::milliseconds retention)
       : dialect_(syntax), retention_(retention) {}
 
-  [[nodiscard]] std::vector<row_summary> list(bool finished, std::size_t limit) final;
-  [[nodiscard]] std::vector<row_summary> list_steps(std::size_t limit) final;
+  [[nodiscard]] std::vector<row_summary> list(std::size_t limit) final;
+  [[nodiscard]] std::vector<row_summary> list_finished(const finished_query& query) final;
   [[nodiscard]] bool has_committed_branch(const std::string& xid) final;
-  [[nodiscard]] std::vector<std::string> list_old_sagas(const std::string& after, std::size_t limit) final;
-  void mark_sagas_finished(const std::vector<std::string>& xids) final;
-  // Removes up to 10,000 rows. Finds them without locking and then deletes by primary key: a single DELETE
-  // along the state index could deadlock with transactions that update a row's state.
-  void remove_expired() override;
+  // Examines up to 10,000 rows in the order of the primary key, in which the rows of a cluster are adjacent. The
+  // rows of other clusters, which may never expire, therefore cost nothing.
+  bool remove_expired(std::uint32_t cluster_id, const saga_filter& finished_sagas) final;
 
  protected:
   // with_table() calls `use` outside a transaction, possibly more than once. A missing table is a no-op.
@@ -67,13 +70,19 @@ class store : public record::store {
   virtual void with_table(const std::string& operation, const table_use& use) = 0;
 
  private:
-  // Returns the time before which rows have expired. It is passed as a constant, because calling the clock in
-  // a condition would prevent the use of the index.
-  [[nodiscard]] std::int64_t retention_cutoff(const run_function& run) const;
-  [[nodiscard]] std::string literal(std::string_view text) const;
+  struct expiry_batch {
+    std::string keys;                // a condition that matches the expired rows; empty if there are none
+    std::vector<std::string> sagas;  // the xids of old steps whose sagas may still run
+    std::string next;                // the xid after which the next batch starts; empty at the cluster's end
+  };
+  // Examines the cluster's rows after the xid `after`, or else its first rows, without locking them.
+  [[nodiscard]] expiry_batch find_expired(const run_function& run, std::uint32_t cluster_id,
+                                          const std::string& after) const;
 
   const dialect& dialect_;
   const std::chrono::milliseconds retention_;
+  std::mutex expiry_mutex_;                                // held during remove_expired()
+  std::map<std::uint32_t, std::string> expiry_positions_;  // the last `next`, by cluster id
 };
 
 }  // namespace vow::sql

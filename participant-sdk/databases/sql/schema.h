@@ -24,7 +24,7 @@ inline constexpr table_schema branch_schema{
     .privileges = "select, insert, update, delete",
     .needed_by = "actions (tcc, hooks)",
     .postgres =
-        "create table if not exists vow_branch (xid text not null, branch text not null, "
+        "create table if not exists vow_branch (xid text collate \"C\" not null, branch text not null, "
         "nonce bigint not null, kind text not null, action text not null, state text not null, "
         "payload bytea, created_at bigint not null, deadline bigint not null, "
         "primary key (xid, branch)); "

@@ -88,15 +88,4 @@ std::vector<record::store::row_summary> list(engine& database, bool finished, st
   return sql::list_records(run, dialect, condition, finished, limit);
 }
 
-int remove_expired(engine& database, std::chrono::milliseconds retention) {
-  statement remove(
-      database,
-      fmt::format(
-          "DELETE FROM main.vow_branch WHERE rowid IN (SELECT rowid FROM main.vow_branch WHERE state IN "
-          "('committed', 'cancelled') AND created_at < {0} - ?1 AND deadline < {0} - ?1 LIMIT {1})",
-          dialect.now, max_removed));
-  remove.bind(1, std::int64_t{retention.count()}).run();
-  return api->changes(database);
-}
-
 }  // namespace vow::sqlite::records

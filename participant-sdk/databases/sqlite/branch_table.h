@@ -14,7 +14,6 @@
 // that arrives after the rollback. Rows can be removed after the deadline, because no work begins after it.
 #pragma once
 
-#include <chrono>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -42,14 +41,9 @@ void create_table(engine& database);
 void update(engine& database, const preparation& id, record::state new_state, std::string_view payload = {});
 [[nodiscard]] bool is_past_deadline(engine& database, const std::string& xid);
 
-// Like record::store::list(), but includes rows of kind "xa".
+// Like record::store::list() or list_finished(), but includes rows of kind "xa".
 [[nodiscard]] std::vector<record::store::row_summary> list(engine& database, bool finished, std::size_t limit,
                                                            std::string_view condition = "kind <> 'step'");
-
-// remove_expired() deletes rows of any kind that finished more than `retention` ago, and returns their
-// number. It deletes at most this many, to keep the write lock short.
-inline constexpr int max_removed = 1'000;
-int remove_expired(engine& database, std::chrono::milliseconds retention);
 
 }  // namespace records
 

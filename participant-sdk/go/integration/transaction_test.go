@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"regexp"
 	"runtime"
 	"slices"
@@ -84,6 +85,29 @@ func TestPanicRollsBackAndReachesTheCaller(t *testing.T) {
 		expectError(t, errors.Join(s.withdraw(ctx), reserve.Try(ctx, &payment{Account: 2, Amount: 5})), nil)
 		panic("bug")
 	})
+}
+
+func TestLabelsReachTheCoordinator(t *testing.T) {
+	s := startService(t, vow.Config{})
+	var xids []string
+	nap := map[string]any{"name": "nap", "steps": []any{map[string]any{"name": "nap", "sleep": "1h"}}}
+	options := vow.RunOptions{Labels: map[string]string{"order": s.name}}
+	expectError(t, s.RunWith(background, "label", options, func(ctx context.Context) error {
+		if xids = append(xids, vow.XID(ctx)); len(xids) == 1 {
+			return &vow.Error{Retryable: true, Outcome: vow.RolledBack}
+		}
+		_, err := s.StartSaga(ctx, nap, nil, vow.SagaOptions{Labels: map[string]string{"trip": s.name}})
+		return err
+	}), nil)
+	expect(t, "the number of the caller's labels", len(options.Labels), 1)
+	for _, query := range []string{"history?label=order%3D" + s.name, "history?label=retry_of%3D" + xids[0],
+		"sagas?label=trip%3D" + s.name} {
+		waitUntil(t, query+" finds the second attempt", func() bool {
+			response := vow.Must(http.Get("http://" + os.Getenv("VOW_ENDPOINTS") + "/v1/" + query))
+			defer response.Body.Close()
+			return strings.Contains(string(vow.Must(io.ReadAll(response.Body))), xids[1])
+		})
+	}
 }
 
 func TestPanicInAStepIsRetried(t *testing.T) {

@@ -2,7 +2,7 @@
 /// The client, which connects a process to the coordinator. Create one per process.
 ///
 /// @code
-/// vow::client client{vow::client_options::from_env()};
+/// vow::client client;
 /// vow::postgres::resource orders{client, "orders-db",
 ///                                [] { return std::make_unique<pqxx::connection>(dsn); }};
 /// auto id = client.run("place-order", [&](vow::tx& tx) {
@@ -49,13 +49,17 @@ class Probe;
 struct VOW_EXPORT client_options {
   /// Addresses ("host:port") of cluster members. The client discovers the leader through any of them. For several
   /// clusters (docs/scaling-out.md), each element names one: `{"a=a0:7400,a1:7400", "b=b0:7400,b1:7400"}`.
-  std::vector<std::string> endpoints{"127.0.0.1:7400"};
+  ///
+  /// If this is empty, the environment configures the connection. The client then uses VOW_ENDPOINTS
+  /// ("a,b:7400,vow://c:7400", or "a=a0,a1;b=b0,b1" for several clusters; by default 127.0.0.1:7400), and takes the options
+  /// that are unset from VOW_CLUSTER_ID, VOW_PROCESS, VOW_CA_FILE, VOW_CERT_FILE, VOW_KEY_FILE and VOW_TOKEN.
+  std::vector<std::string> endpoints{};
   /// The only cluster that the client uses, as shown by `vow cluster members`. With 0, the client pins the cluster of
-  /// its first session. With several clusters, this is the id of their home.
+  /// its first session. With several clusters, this is required, and is the id of their home.
   std::uint32_t cluster_id = 0;
   /// The process name shown by `vow participants`. Defaults to the program name, process id and host.
-  std::string process;
-  /// The number of threads per resource that execute the coordinator's commands.
+  std::string process{};
+  /// The number of threads per resource and cluster that execute the coordinator's commands.
   std::uint32_t workers = 4;
   /// The maximum number of saga functions (see client::define_saga()) that run concurrently, each on its own thread.
   std::uint32_t saga_workers = 256;
@@ -76,17 +80,15 @@ struct VOW_EXPORT client_options {
   std::string key_file{};
   /// A token from `vow token create`, in place of a client certificate.
   std::string token{};
-  log_handler log;
+  log_handler log{};
   /// Receives the spans of transactions, lock waits and saga steps. Null disables tracing.
   std::shared_ptr<vow::tracer> tracer{};
   /// Set only by vow::testing. Creates the probe through which a test controls the client.
   /// @private
-  std::function<std::shared_ptr<sdk::Probe>(const std::string& process)> probe;
+  std::function<std::shared_ptr<sdk::Probe>(const std::string& process)> probe{};
 
-  /// Returns the defaults, overridden by the environment variables VOW_ENDPOINTS ("a,b:7400,vow://c:7400", or
-  /// "a=a0,a1;b=b0,b1" for several clusters), VOW_CLUSTER_ID, VOW_PROCESS, VOW_CA_FILE, VOW_CERT_FILE,
-  /// VOW_KEY_FILE and VOW_TOKEN.
-  [[nodiscard]] static client_options from_env();
+  /// Returns the options that a client constructed from these would use; see `endpoints`.
+  [[nodiscard]] client_options resolved() const;
 };
 
 /// Options for one transaction.
@@ -147,7 +149,7 @@ class result {
 class VOW_EXPORT client {
  public:
   /// Starts the client's background threads.
-  explicit client(client_options options = client_options::from_env());
+  explicit client(const client_options& options = {});
   /// Waits for the background threads to finish their current work. Prepared branches remain prepared until
   /// the next client that serves their resource recovers them.
   ~client();

@@ -107,8 +107,8 @@ class VOW_EXPORT store {
   virtual void create_table() = 0;
   /// Checks whether the table exists, and caches the result for table_exists(). One-phase commit needs it.
   virtual void detect_table() {}
-  /// Returns whether the table is known to exist. If so, recovery removes expired rows even if the resource has
-  /// no actions. SQLite need not override it, because its branches create the table and remove those rows.
+  /// Returns whether the table is known to exist, or is created on demand. If so, recovery removes expired rows
+  /// even if the resource has no actions.
   [[nodiscard]] virtual bool table_exists() const { return false; }
   /// Body of a local transaction. `handle` is the driver object for the application's callbacks.
   using transaction = std::function<void(void* handle, rows& table)>;
@@ -122,24 +122,26 @@ class VOW_EXPORT store {
     record::state state = record::state::prepared;
     std::chrono::milliseconds age{0};
   };
-  /// Returns up to `limit` unfinished rows, oldest first, or, if `finished` is set, finished rows, newest
-  /// first. Omits saga steps.
-  [[nodiscard]] virtual std::vector<row_summary> list(bool finished, std::size_t limit) = 0;
-  /// Returns up to `limit` rows of saga steps, newest first, for an operator.
-  [[nodiscard]] virtual std::vector<row_summary> list_steps(std::size_t /*limit*/) { return {}; }
+  /// Returns up to `limit` unfinished rows, oldest first. Omits saga steps.
+  [[nodiscard]] virtual std::vector<row_summary> list(std::size_t limit) = 0;
+  /// Selection of finished rows.
+  struct finished_query {
+    bool saga_steps = false;                    ///< Selects the rows of saga steps instead of all others.
+    std::optional<std::uint32_t> cluster_id{};  ///< Selects only the xids of this cluster.
+    std::size_t limit = 0;
+  };
+  /// Returns finished rows, newest first, for an operator.
+  [[nodiscard]] virtual std::vector<row_summary> list_finished(const finished_query& /*query*/) { return {}; }
   /// Returns true if the table has a committed branch of the transaction.
   [[nodiscard]] virtual bool has_committed_branch(const std::string& /*xid*/) { return false; }
-  /// Returns, in ascending order, up to `limit` xids greater than `after` whose saga steps are older than the
-  /// retention period. Sagas may run for days, so these rows may be removed only once the coordinator no
-  /// longer knows the saga.
-  [[nodiscard]] virtual std::vector<std::string> list_old_sagas(const std::string& /*after*/,
-                                                                std::size_t /*limit*/) {
-    return {};
-  }
-  /// Marks the sagas as finished, so that their rows expire like those of any transaction past its deadline.
-  virtual void mark_sagas_finished(const std::vector<std::string>& /*xids*/) {}
-  /// Removes finished rows whose retention period has expired.
-  virtual void remove_expired() = 0;
+  /// Function that returns those of `xids` whose sagas have finished, or nullopt if no row may be removed now.
+  using saga_filter =
+      std::function<std::optional<std::vector<std::string>>(const std::vector<std::string>& xids)>;
+  /// Removes finished rows whose retention period has expired and whose xid has this cluster id. The work of a
+  /// call is bounded; the next call continues it. Sagas may run for days, so the period of their steps starts
+  /// only once `finished_sagas`, which may be null, has returned their xid. Returns true if the call reached its
+  /// bound while removing rows, so that the next one should follow soon.
+  virtual bool remove_expired(std::uint32_t cluster_id, const saga_filter& finished_sagas) = 0;
 };
 
 /// Returns the outcome of a one-phase commit. If the branch has no row, ensures that it can never commit.

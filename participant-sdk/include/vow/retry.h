@@ -18,7 +18,7 @@ struct retry {
   [[nodiscard]] static constexpr retry never() { return {.max_attempts = 1}; }
   /// Returns a policy whose backoff doubles after each attempt. Jitter shortens each delay by up to half.
   [[nodiscard]] static constexpr retry exponential(
-      std::uint32_t max_attempts, std::chrono::milliseconds initial_backoff = std::chrono::milliseconds(20),
+      std::uint32_t max_attempts, std::chrono::milliseconds initial_backoff = std::chrono::milliseconds(10),
       std::chrono::milliseconds max_backoff = std::chrono::milliseconds(2'000)) {
     return {max_attempts, initial_backoff, max_backoff};
   }

@@ -88,7 +88,7 @@ class Bank:
 
     def run(self, request: Json) -> Json:
         timeout = request["timeout_ms"] / 1000
-        options = vow.Options(timeout=timeout, outcome_timeout=timeout, attempts=request["attempts"])
+        options = vow.Options(timeout=timeout, outcome_timeout=timeout, max_attempts=request["attempts"])
         self.client.run(lambda _: self.perform(request["work"]), "transfer", **options)
         return {"outcome": "committed"}
 

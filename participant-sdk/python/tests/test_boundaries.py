@@ -208,3 +208,11 @@ def test_database_on_an_event_loop_warns(bank):
 
     with pytest.warns(RuntimeWarning, match="event loop"):
         asyncio.run(transfer())
+
+
+def test_token_in_environment_does_not_replace_certificate(monkeypatch):
+    monkeypatch.setenv("VOW_TOKEN", "not a valid token")
+    with pytest.raises(vow.Error, match="invalid characters"):
+        vow.Client()
+    with pytest.raises(vow.Error, match="cannot load the TLS files"):
+        vow.Client(cert_file="missing.pem")

@@ -117,7 +117,7 @@ def post_to_wsgi(bank, status, served):
 
     http = httpx.Client(transport=Transport(httpx.WSGITransport(wsgi.VowMiddleware(service, bank.client))))
 
-    @bank.client.transactional(attempts=1)
+    @bank.client.transactional(max_attempts=1)
     def pay():
         bank.add(bank.east, -10)
         return http.post("http://service/")
@@ -135,7 +135,7 @@ def post_to_asgi(bank, status, served):
         bank.add(bank.west, 10)
         return Response("body", status)
 
-    @bank.client.transactional(attempts=1)
+    @bank.client.transactional(max_attempts=1)
     async def pay():
         await asyncio.to_thread(bank.add, bank.east, -10)
         return await httpx.AsyncClient(transport=AsyncTransport(httpx.ASGITransport(service))).post("http://service/")

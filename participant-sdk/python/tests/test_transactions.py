@@ -58,8 +58,31 @@ def test_caught_failure_of_nested_block_prevents_commit(bank):
 def test_unreachable_cluster_fails_after_one_timeout():
     with vow.Client(f"127.0.0.1:{free_port()}") as client, pytest.raises(vow.Unavailable, match="VOW-5001"):
         started = time.monotonic()
-        client.run(print, timeout=0.2, attempts=20)
+        client.run(print, timeout=0.2, max_attempts=20)
     assert time.monotonic() - started < 10
+
+
+@pytest.mark.parametrize(("timeout", "at_least", "below"), [(0, 0, 5), (6, 6, 60)])
+def test_commit_waits_for_a_stopped_service_until_the_completion_timeout(node, postgres, timeout, at_least, below):
+    name, url = f"stopped{timeout}", postgres.url("postgres")
+
+    def work(headers):
+        with vow.Client(node.address("http.listen")) as service:
+            database = vow.postgres.Postgres(service, name, url)
+            with service.serve("work", headers) as served:
+                database.connection().execute(f"create table {name} ()")
+        return served.response_headers
+
+    # The initiator opens the database only afterwards, because its recovery would finish the branch.
+    with vow.Client(node.address("http.listen")) as client, ThreadPoolExecutor() as threads:
+        with client.transaction(completion_timeout=timeout) as transaction:
+            call = transaction.call()
+            call.complete(threads.submit(work, call.headers).result())
+            started = time.monotonic()
+        waited = time.monotonic() - started
+        vow.postgres.Postgres(client, name, url)
+        wait_until("the branch is committed", lambda: not postgres.prepared_branches())
+    assert at_least - 0.1 <= waited < below
 
 
 def test_thrift_port_gets_a_hint(node):

@@ -180,20 +180,21 @@ TEST(Calls, ThriftAndJsonGiveSameResults) {
     question.involved = values.number({0, 1}) == 1;
     compare(via_thrift<wire::Coordinator_outcome_args>("outcome", question), via_json("outcome", question));
 
-    wire::ForceRequest force;
+    wire::ForceBranchRequest force;
     force.xid = values.xid();
     force.branch = values.branch();
     force.committed = values.number({0, 1}) == 1;
     force.operator_name = values.text({"ann", "", "bob"});
     force.reason = values.text({"disk lost", "", "x"});
-    compare(via_thrift<wire::Coordinator_force_args>("force", force), via_json("force", force));
+    compare(via_thrift<wire::Coordinator_force_branch_args>("force_branch", force),
+            via_json("force_branch", force));
   }
   EXPECT_GT(results.size(), 12u) << "too few distinct results";
 }
 
 // Thrift silently default-initializes a missing field.
 TEST(Calls, RejectMissingRequiredThriftField) {
-  struct IncompleteForce : wire::ForceRequest {
+  struct IncompleteForce : wire::ForceBranchRequest {
     std::uint32_t write(apache::thrift::protocol::TProtocol* to) const override {
       to->writeStructBegin("Force");
       for (const auto& [number, text] :
@@ -212,7 +213,7 @@ TEST(Calls, RejectMissingRequiredThriftField) {
   bytes.writeFieldBegin("request", apache::thrift::protocol::T_STRUCT, 1);
   force.write(&bytes);
   bytes.writeFieldStop();
-  EXPECT_EQ(result_of(all_calls().at("force").from_thrift(bytes, false)),
+  EXPECT_EQ(result_of(all_calls().at("force_branch").from_thrift(bytes, false)),
             "committed: expected true or false");
 }
 

@@ -30,8 +30,8 @@ const std::vector<AdminCall>& admin_calls() {
       {"POST", "/v1/cluster/declared-members",
        R"({"voters":["H:1","[::1]:2"],"standbys":["s:3"],"operator_name":"ann","reason":"disk lost"})",
        "set voters=h:1,[::1]:2 standbys=s:3"},
-      {"POST", "/v1/cluster/transfer", R"({"node":"43","operator_name":"ann","reason":"disk lost"})",
-       "transfer 43"},
+      {"POST", "/v1/cluster/transfer-leadership",
+       R"({"node":"43","operator_name":"ann","reason":"disk lost"})", "transfer 43"},
   };
   return all;
 }
@@ -87,12 +87,12 @@ TEST(Cluster, LeaderViewIncludesProgress) {
   TestServer server;
   EXPECT_EQ(
       server.get("/v1/cluster").body,
-      R"({"node":"18000000000000000001","is_leader":true,"leader":"18000000000000000001","term":1,"committed":1,)"
-      R"("applied":1,"snapshot":0,"members":[)"
+      R"({"node":"18000000000000000001","is_leader":true,"leader":"18000000000000000001","term":1,"commit_index":1,)"
+      R"("applied_index":1,"snapshot_index":0,"members":[)"
       R"({"node":"43","role":"learner","peer":"10.0.0.2:7401","client":"10.0.0.2:7400",)"
-      R"("http":"10.0.0.2:7480","matched":0,"active":false,"name":""},)"
+      R"("http":"10.0.0.2:7480","match_index":0,"active":false,"name":""},)"
       R"({"node":"18000000000000000001","role":"leader","peer":"10.0.0.1:7401","client":"10.0.0.1:7400",)"
-      R"("http":"10.0.0.1:7480","matched":1,"active":true,"name":"vow-1"}],"cluster_id":0,)"
+      R"("http":"10.0.0.1:7480","match_index":1,"active":true,"name":"vow-1"}],"cluster_id":0,)"
       R"("home_cluster_id":0,"drained":false,"consoles":[]})"
       "\n");
 }

@@ -316,10 +316,10 @@ TEST(Limits, EvictsIdleConnectionsAtDescriptorLimit) {
 TEST(Limits, MetricsIncludeProcessMetrics) {
   Options options = few_connections();
   options.process_metrics = [] {
-    return std::vector<services::Metric>{{"vow_max_open_files", "help", {}, {}, 7}};
+    return std::vector<services::Metric>{{"process_max_fds", "help", {}, {}, 7}};
   };
   TestServer server(options);
-  EXPECT_THAT(server.get("/metrics").body, HasSubstr("vow_max_open_files 7\n"));
+  EXPECT_THAT(server.get("/metrics").body, HasSubstr("process_max_fds 7\n"));
 }
 
 TEST(Limits, RejectsOversizedBodyEarly) {

@@ -105,5 +105,19 @@ TEST_F(SeataRequests, OverloadFailsNewWork) {
   EXPECT_EQ(response_->exception, Exception::register_failed);
 }
 
+// A client would retry a lock conflict, and would not show the message of a successful query.
+TEST_F(SeataRequests, WrongClusterIsAFailureAndNoConflict) {
+  send(Type::register_branch);
+  leader_.reject("register_branch", wire::ErrorCode::wrong_cluster);
+  EXPECT_EQ(response_.value().exception, Exception::register_failed);
+
+  send(Type::lock_query);
+  leader_.reject("query_rows", wire::ErrorCode::wrong_cluster);
+  EXPECT_EQ(response_.value().exception, Exception::lock_query_failed);
+  EXPECT_FALSE(response_->is_success);
+  EXPECT_FALSE(response_->is_free);
+  EXPECT_TRUE(response_->error.ends_with("(VOW-3011)")) << response_->error;
+}
+
 }  // namespace
 }  // namespace vow::seata

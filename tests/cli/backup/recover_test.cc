@@ -2,9 +2,12 @@
 #include <filesystem>
 #include <fstream>
 
+#include <fmt/format.h>
+
 #include "coordinator/cli/backup/evidence.h"
 #include "tests/cli/database_fixture.h"
 #include "tests/cli/json_view.h"
+#include "tests/cli/sqlite_fixture.h"
 #include "tests/sdk/databases/mixed/shop.h"
 #include "tests/support/eventually.h"
 
@@ -45,6 +48,14 @@ class Recovering : public DatabaseServersTest {
                    mysql::connect_to(sdk::money_parameters({{}, {}, mysql_.socket(), mysql_database_, {}})));
   }
 
+  // Adds as many committed rows of a cluster as a listing reads. They are newer than those of TestSqlite::record().
+  static void fill(TestSqlite& database, std::uint32_t cluster_id) {
+    database.run(fmt::format(
+        "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < {}) INSERT INTO vow_branch "
+        "SELECT printf('%.33s%07d', '{}', i), '-b', 1, 'tcc', '', 'committed', NULL, 1, 1 FROM n",
+        max_listed_branches, txn::to_string({.cluster_id = cluster_id})));
+  }
+
   const vow::testing::TemporaryDirectory directory_{vow::testing::TemporaryDirectory::Location::memory};
   const std::string backup_ = directory_.path() + "/backup";
   std::string old_data_;
@@ -70,8 +81,8 @@ TEST_F(Recovering, OmittedDatabaseStaysPreparedUntilItIsAdded) {
   EXPECT_EQ(listed.exit, Exit::degraded) << listed.err;
   EXPECT_THAT(listed.out, ::testing::AllOf(HasSubstr(in_postgres.name()), HasSubstr(in_mysql.name()),
                                            HasSubstr("No proof")));
-  const std::vector<std::string> resolve{"recover",  "resolve",  finished.xid,
-                                         "--commit", "--reason", "in the WAL"};
+  const std::vector<std::string> resolve{"recover",  "force-outcome", finished.xid,
+                                         "--commit", "--reason",      "in the WAL"};
   const CliResult resolved = run_with(resolve, {postgres_url()});
   ASSERT_EQ(resolved.exit, Exit::ok) << resolved.err;
   ASSERT_TRUE(eventually([&] { return query_postgres("select count(*) from purchase") == "2"; }));
@@ -99,7 +110,8 @@ TEST_F(Recovering, OldHistoryProvesACommitAndItsBranches) {
   cluster_.commit({committed});
   restore();
   const auto resolve = [&](const preparation& id, const char* outcome) {
-    return run_with_all({"recover", "resolve", id.xid, outcome, "--history", old_data_, "--reason", "test"});
+    return run_with_all(
+        {"recover", "force-outcome", id.xid, outcome, "--history", old_data_, "--reason", "test"});
   };
   const std::string damaged = old_data_ + "/history/commits-0000000099";
   std::ofstream(damaged) << "not a block";
@@ -134,6 +146,31 @@ TEST_F(Recovering, ListsTheStepsOfLostSagas) {
   ASSERT_EQ(sagas.size(), 1u);
   EXPECT_EQ(sagas[0].text("saga"), saga);
   EXPECT_EQ(sagas[0].list("steps").at(0).text("name"), "step 1");
+}
+
+TEST_F(Recovering, RowsOfOtherClustersDisplaceNoEvidence) {
+  const preparation prepared = cluster_.new_preparation();
+  TestSqlite stock;
+  stock.prepare(prepared);
+  stock.record(cluster_.sibling(prepared, "b"), "tcc", "committed");
+  stock.record({cluster_.begin(), "-0_1", 1}, "step", "committed");
+  fill(stock, cluster_.id() ^ 1);
+  restore();
+  const CliResult forced =
+      run_with({"recover", "force-outcome", prepared.xid, "--rollback", "--reason", "test"}, {stock.url()});
+  EXPECT_THAT(forced.err, HasSubstr("because branch b has committed"));
+  stock.run("UPDATE vow_branch SET kind = 'step' WHERE created_at = 1");
+  const CliResult listed = run_with({"recover", "list", "-o", "json"}, {stock.url()});
+  EXPECT_EQ(Json::parse(listed.out).list("sagas").size(), 1u);
+  EXPECT_THAT(listed.err, ::testing::Not(HasSubstr("incomplete")));
+}
+
+TEST_F(Recovering, ReportsAGapWithoutAnyTransactionInDoubt) {
+  TestSqlite stock;
+  stock.commit(cluster_.new_preparation());
+  fill(stock, cluster_.id());
+  restore();
+  EXPECT_THAT(run_with({"recover", "list"}, {stock.url()}).err, HasSubstr("the evidence is incomplete"));
 }
 
 TEST_F(Recovering, IdentifiesASuspendedSaga) {

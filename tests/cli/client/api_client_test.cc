@@ -17,7 +17,7 @@ using ::testing::SizeIs;
 
 constexpr const char* read_path = "/v1/cluster/versions";
 constexpr const char* read_response = R"({"cluster_version":1,"members":[]})";
-constexpr const char* change_path = "/v1/cluster/transfer";
+constexpr const char* change_path = "/v1/cluster/transfer-leadership";
 
 Client make_client(const std::string& endpoints,
                    std::chrono::milliseconds timeout = std::chrono::milliseconds(20'000)) {
@@ -29,8 +29,8 @@ Client make_client(const std::string& endpoints,
 // Returns an address with no listener.
 std::string dead_address() { return "127.0.0.1:" + std::to_string(testing::free_port()); }
 
-wire::ChangeMemberRequest body() {
-  wire::ChangeMemberRequest request;
+wire::TransferLeadershipRequest body() {
+  wire::TransferLeadershipRequest request;
   request.node = "7";
   request.operator_name = "ann";
   request.reason = "a test";

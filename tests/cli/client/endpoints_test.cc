@@ -65,11 +65,26 @@ TEST_F(RealNode, SagaIsFoundByItsAbbreviation) {
 
 TEST(SdkEndpoints, UsesClientPortsAndExplainsAnHttpOnlyValue) {
   ::setenv("VOW_ENDPOINTS", "a, b:1, vow://c:7480, http://d:2, e:7480, [::1]", 1);
-  EXPECT_THAT(client_options::from_env().endpoints, ElementsAre("a:7400", "b:1", "c:7480", "[::1]:7400"));
+  EXPECT_THAT(client_options{}.resolved().endpoints, ElementsAre("a:7400", "b:1", "c:7480", "[::1]:7400"));
   ::setenv("VOW_ENDPOINTS", "http://a:7480,b:7480", 1);
-  EXPECT_THAT([] { (void)client_options::from_env(); },
+  EXPECT_THAT([] { (void)client_options{}.resolved(); },
               ::testing::ThrowsMessage<error>(HasSubstr("set VOW_ENDPOINTS=vow://a:7400,vow://b:7400")));
   ::unsetenv("VOW_ENDPOINTS");
+}
+
+TEST(SdkEndpoints, EnvironmentFillsUnsetOptionsUnlessEndpointsAreGiven) {
+  ::setenv("VOW_ENDPOINTS", "a", 1);
+  ::setenv("VOW_TOKEN", "from the environment", 1);
+  const client_options filled = client_options{.workers = 8}.resolved();
+  EXPECT_THAT(filled.endpoints, ElementsAre("a:7400"));
+  EXPECT_EQ(filled.token, "from the environment");
+  EXPECT_EQ(filled.workers, 8u);
+  EXPECT_EQ(client_options{.token = "mine"}.resolved().token, "mine");
+  EXPECT_EQ(client_options{.cert_file = "mine.pem"}.resolved().token, "");
+  EXPECT_EQ(client_options{.endpoints = {"b:1"}}.resolved().token, "");
+  ::unsetenv("VOW_TOKEN");
+  ::unsetenv("VOW_ENDPOINTS");
+  EXPECT_THAT(client_options{}.resolved().endpoints, ElementsAre("127.0.0.1:7400"));
 }
 
 }  // namespace

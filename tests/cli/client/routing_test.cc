@@ -1,4 +1,5 @@
 // Routing and listings with two scripted clusters: `b` is listed first, and `a` is the home.
+#include "coordinator/common/types/generated_key.h"
 #include "coordinator/common/types/xid.h"
 #include "tests/cli/commands/fixture.h"
 
@@ -44,7 +45,8 @@ class TwoClusters : public ::testing::Test {
   // `more` is appended to the endpoints.
   CliResult run_cli(std::vector<std::string> arguments, const std::string& more = "") {
     return run_vow(std::move(arguments),
-                   {{"VOW_ENDPOINTS", "b=http://" + b_.address() + ";a=http://" + a_.address() + more}});
+                   {{"VOW_ENDPOINTS", "b=http://" + b_.address() + ";a=http://" + a_.address() + more},
+                    {"VOW_CLUSTER_ID", home_id_}});
   }
   // Runs a subcommand and returns the name of the cluster for each change that it requested.
   std::string recipients(std::vector<std::string> arguments, const std::string& more = "") {
@@ -55,6 +57,7 @@ class TwoClusters : public ::testing::Test {
   }
 
   ScriptedNode a_, b_;
+  std::string home_id_;
   const std::string xid_a_ = xid_of(7, 1), xid_b_ = xid_of(8, 2);
   const std::string down_ = ";c=http://127.0.0.1:1";
 };
@@ -89,9 +92,37 @@ TEST_F(TwoClusters, AdminActionNeedsAnAbbreviationThatIsUniqueOnAllClusters) {
 
 TEST_F(TwoClusters, LocksAndKeysGoToTheHomeEvenIfItIsDrained) {
   identify(a_, 7, 7, true);
-  EXPECT_EQ(recipients({"lock", "revoke", "job", "--reason", "x"}, down_), "a");
+  EXPECT_EQ(recipients({"lock", "revoke", "job", "--reason", "x"}), "a");
   EXPECT_EQ(recipients({"saga", "start", "trip", "--key", "t-1"}), "a");
   EXPECT_EQ(recipients({"saga", "signal", "trip", "paid", "--key", "t-1"}), "a");
+}
+
+TEST_F(TwoClusters, HomeNeedsItsIdOrAResponseFromEveryCluster) {
+  const std::vector<std::string> revoke{"lock", "revoke", "job", "--reason", "x"};
+  EXPECT_THAT(run_cli(revoke, down_).err, AllOf(HasSubstr("cluster c"), HasSubstr("Set VOW_CLUSTER_ID")));
+  b_.set_response("GET", "/v1/cluster", api::to_json(wire::ClusterInfo()));
+  EXPECT_THAT(run_cli(revoke).err, HasSubstr("cluster b has no leader"));
+  home_id_ = "seven";
+  EXPECT_THAT(run_cli(revoke).err, HasSubstr("'seven' is not a cluster ID"));
+  EXPECT_THAT(a_.changes(), IsEmpty());
+
+  home_id_ = "7";
+  identify(b_, 8, 8);
+  EXPECT_EQ(recipients(revoke, down_), "a");
+  EXPECT_EQ(recipients({"saga", "start", "trip", "--key", "t-1", "--cluster", "b"}), "");
+}
+
+TEST_F(TwoClusters, GeneratedKeyLeadsToTheClusterOfItsSaga) {
+  const auto last_key = [](const ScriptedNode& node) {
+    return Json::parse(node.changes().back().body).text("key");
+  };
+  ASSERT_EQ(recipients({"saga", "start", "trip"}), "b");
+  const std::string key = last_key(b_);
+  EXPECT_EQ(recipients({"saga", "start", "trip", "--key", key}, down_), "b");
+  EXPECT_EQ(recipients({"saga", "signal", "trip", "paid", "--key", key}), "b");
+  identify(b_, 8, 7, true);
+  ASSERT_EQ(recipients({"saga", "start", "trip", "--cluster", "b"}), "b");
+  EXPECT_EQ(cluster_of_key(last_key(b_)), 8u);
 }
 
 TEST_F(TwoClusters, SagaWithoutKeyAvoidsDrainedClusters) {
@@ -99,7 +130,7 @@ TEST_F(TwoClusters, SagaWithoutKeyAvoidsDrainedClusters) {
   identify(b_, 8, 7, true);
   EXPECT_EQ(recipients({"saga", "start", "trip"}), "a");
   identify(a_, 7, 7, true);
-  EXPECT_EQ(recipients({"saga", "start", "trip"}), "a") << "the home is the last resort";
+  EXPECT_EQ(recipients({"saga", "start", "trip"}, down_), "a") << "the home is the last resort";
 }
 
 TEST_F(TwoClusters, HomeMustBeUniqueAndListed) {

@@ -11,11 +11,11 @@ namespace {
 // reachable.
 std::string cluster_of_three(const std::string& second_is_active,
                              const std::string& learner_is_active = "true") {
-  return R"({"node":"1","is_leader":true,"leader":"1","term":4,"committed":120,"applied":120,"snapshot":100,"members":[
-    {"node":"1","role":"leader","peer":"a:7401","client":"a:7400","http":"","matched":120,"active":true},
-    {"node":"2","name":"node-b","role":"follower","peer":"b:7401","client":"b:7400","http":"","matched":90,"active":)" +
+  return R"({"node":"1","is_leader":true,"leader":"1","term":4,"commit_index":120,"applied_index":120,"snapshot_index":100,"members":[
+    {"node":"1","role":"leader","peer":"a:7401","client":"a:7400","http":"","match_index":120,"active":true},
+    {"node":"2","name":"node-b","role":"follower","peer":"b:7401","client":"b:7400","http":"","match_index":90,"active":)" +
          second_is_active + R"(},
-    {"node":"3","role":"follower","peer":"c:7401","client":"c:7400","http":"","matched":120,"active":true},
+    {"node":"3","role":"follower","peer":"c:7401","client":"c:7400","http":"","match_index":120,"active":true},
     {"node":"4","role":"learner","peer":"d:7401","client":"d:7400","http":"","active":)" +
          learner_is_active + "}]}";
 }
@@ -47,10 +47,10 @@ TEST_F(Subcommands, UnreachableLearnerDoesNotAffectQuorum) {
 
 TEST_F(Subcommands, StatusIsDegradedWhileAVoterLagsOrHasNotJoined) {
   node_.set_response("GET", "/v1/cluster", R"({"node":"1","is_leader":true,"leader":"1","term":4,
-    "committed":100091,"applied":100091,"snapshot":0,
+    "commit_index":100091,"applied_index":100091,"snapshot_index":0,
     "declared":{"voters":["a:7401","b:7401","c:7401"],"standbys":[],"pending":[]},"members":[
-    {"node":"1","role":"leader","peer":"a:7401","client":"","http":"","matched":100091,"active":true},
-    {"node":"2","role":"follower","peer":"b:7401","client":"","http":"","matched":90,"active":true}]})");
+    {"node":"1","role":"leader","peer":"a:7401","client":"","http":"","match_index":100091,"active":true},
+    {"node":"2","role":"follower","peer":"b:7401","client":"","http":"","match_index":90,"active":true}]})");
   const CliResult result = run_cli({"cluster", "status"});
   EXPECT_EQ(result.exit, Exit::degraded);
   EXPECT_THAT(result.out, AllOf(HasSubstr("Member 2 is 100001 entries behind."),
@@ -60,7 +60,7 @@ TEST_F(Subcommands, StatusIsDegradedWhileAVoterLagsOrHasNotJoined) {
 TEST_F(Subcommands, StatusIsDegradedWithoutLeader) {
   node_.set_response(
       "GET", "/v1/cluster",
-      R"({"node":"1","is_leader":false,"leader":"","term":4,"committed":1,"applied":1,"snapshot":0,"members":[]})");
+      R"({"node":"1","is_leader":false,"leader":"","term":4,"commit_index":1,"applied_index":1,"snapshot_index":0,"members":[]})");
   const CliResult result = run_cli({"cluster", "status"});
   EXPECT_EQ(result.exit, Exit::degraded);
   EXPECT_THAT(result.out, HasSubstr("No leader"));
@@ -85,7 +85,7 @@ TEST_F(Subcommands, VersionsDescribeTheStateOfAnUpgrade) {
 
 TEST_F(Subcommands, MembersAreChangedByTheirIds) {
   node_.set_response("POST", "/v1/cluster/members", "{}");
-  node_.set_response("POST", "/v1/cluster/transfer", "{}");
+  node_.set_response("POST", "/v1/cluster/transfer-leadership", "{}");
   EXPECT_EQ(run_cli({"cluster", "add", "18446744073709551615", "--peer", "d:1", "--reason", "x"}).exit,
             Exit::ok);
   EXPECT_EQ(run_cli({"cluster", "transfer-leadership", "7", "--reason", "x"}).exit, Exit::ok);
@@ -122,7 +122,7 @@ TEST_F(Subcommands, MembersSetWaitsForRemovalsButNotForAdditions) {
 TEST_F(Subcommands, MembersSetWaitsUntilTheChangeIsCommitted) {
   node_.set_response("POST", "/v1/cluster/declared-members", "{}");
   node_.set_response("GET", "/v1/cluster", R"({"node":"1","is_leader":true,"leader":"1","term":4,
-    "committed":1,"applied":1,"snapshot":0,"members":[],
+    "commit_index":1,"applied_index":1,"snapshot_index":0,"members":[],
     "declared":{"voters":["a:7401"],"standbys":[],"pending":[],"is_changing":true}})");
   const CliResult result = run_cli({"cluster", "members", "set", "--voters", "a:7401", "--wait", "1ms"});
   EXPECT_EQ(result.exit, Exit::error);
@@ -162,7 +162,7 @@ TEST_F(Subcommands, MembersAreListedRegardlessOfHealth) {
 
 TEST_F(Subcommands, MemberIsFoundByName) {
   node_.set_response("GET", "/v1/cluster", cluster_of_three("true"));
-  node_.set_response("POST", "/v1/cluster/transfer", "{}");
+  node_.set_response("POST", "/v1/cluster/transfer-leadership", "{}");
   EXPECT_THAT(run_cli({"cluster", "transfer-leadership", "node-b", "--reason", "x"}).out,
               HasSubstr("Node node-b (2) was requested"));
   for (const char* unknown : {"node-", ""})

@@ -110,8 +110,9 @@ TEST(MemoryBudget, HasAMinimum) {
 }
 
 TEST(MemoryBudget, LowersOnlySettingsThatExceedTheirShare) {
-  const std::vector<RawSetting> settings{{"memory.budget", "512MiB", "f:1"}, {"sessions.max", "50", "f:2"}};
-  EXPECT_EQ(resolve_config(settings).sessions.max, 50u);
+  const std::vector<RawSetting> settings{{"memory.budget", "512MiB", "f:1"},
+                                         {"sessions.max_sessions", "50", "f:2"}};
+  EXPECT_EQ(resolve_config(settings).sessions.max_sessions, 50u);
   EXPECT_EQ(resolve_config(settings).client.max_connections, 471u);
   EXPECT_EQ(find_setting(settings, "client.max_connections").origin, "memory.budget");
 }

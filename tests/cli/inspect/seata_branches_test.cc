@@ -136,6 +136,26 @@ TEST_F(SeataBranches, TruncatedReadOfUndoRecordsIsInconclusive) {
   }
 }
 
+TEST_F(SeataBranches, AuditOfOneClusterSpendsNoRowsOnOthers) {
+  ASSERT_EQ(run_cli({"doctor", "--fix"}).exit, Exit::ok);
+  const auto add_finished_rows = [&](const std::string& xid, int day) {
+    const std::string row = fmt::format(
+        "insert into vow_branch values ('{}', 'b', 1, 'tcc', '', 'cancelled', null, {}, 0)", xid, day);
+    query_postgres(row);
+    query_mysql(row);
+    query_postgres(fmt::format("insert into undo_log values ('{}', 1, 1, '2020-01-0{}')", xid, day));
+    query_mysql(fmt::format("INSERT INTO tcc_fence_log VALUES ('{}', 2, 3, '2020-01-0{}')", xid, day));
+  };
+  add_finished_rows(seata_cluster_.begin_registered(), 1);
+  // The xids of the first three clusters have the same first six digits.
+  for (const std::uint32_t bits : {1u, 2u, 3u, 4u})
+    add_finished_rows(TestCluster::foreign_preparation(seata_cluster_.id() ^ bits).xid, 2);
+  EXPECT_THAT(run_cli({"audit", "--endpoints", "a=" + seata_cluster_.address(), "--cluster", "a",
+                       "--max-rows", "1", "--grace-period", "10ms"})
+                  .out,
+              HasSubstr("finished branches 4."));
+}
+
 TEST_F(SeataBranches, DoctorRollsBackTheXaBranchesOfALostCluster) {
   const std::string lost = TestCluster::foreign_preparation(77).xid;
   prepare_postgres_xa(lost, "21");
@@ -202,7 +222,7 @@ TEST_F(SeataBranches, RecoverResolvesFrozenAndLostTransactions) {
               UnorderedElementsAre(frozen + " no_proof", proven + " commit", lost + " rollback"));
 
   const auto resolve = [&](const std::string& transaction, const char* outcome) {
-    return run_cli({"recover", "resolve", transaction, outcome, "--reason", "test"});
+    return run_cli({"recover", "force-outcome", transaction, outcome, "--reason", "test"});
   };
   const std::vector<std::string> finish{"recover", "finish", "--holders-stopped", "--reason", "test"};
   EXPECT_THAT(resolve(proven, "--rollback").err, HasSubstr("branch 1 has committed"));

@@ -216,7 +216,7 @@ class Bank {
 };
 
 vow::client_options client_options() {
-  vow::client_options options = vow::client_options::from_env();
+  vow::client_options options;
   options.recovery_interval = milliseconds(std::stoi(Environment::get("BANK_RECOVERY_MS")));
   options.recovery_age = options.recovery_interval;
   options.lease_ttl = milliseconds(std::stoi(Environment::get("BANK_LEASE_MS")));

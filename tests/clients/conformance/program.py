@@ -20,11 +20,11 @@ _numbers = itertools.count(1)
 class Database:
     """Accounts, and one entry for each effect of a transfer. Entries have no key, so that a duplicate is visible."""
 
-    def __init__(self, server):
+    def __init__(self, server, *options):
         self.server = server
         self.name = f"bank{next(_numbers)}"
         self.url = server.url(self.name)
-        server.create(self.name)
+        server.create(self.name, *options)
         rows = ", ".join(f"({account}, {BALANCE}, 0)" for account in range(ACCOUNTS))
         self.query("CREATE TABLE account (id int PRIMARY KEY, balance int NOT NULL, reserved int NOT NULL);"
                    "CREATE TABLE entry (transfer varchar(20), effect varchar(20), trace varchar(40));"

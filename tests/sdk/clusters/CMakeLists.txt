@@ -1,3 +1,4 @@
 vow_test(sdk_clusters
-  SOURCES home_test.cc placement_test.cc
-  DEPENDS sdk_sqlite in_process_cluster)
+  SOURCES expiry_test.cc home_test.cc placement_test.cc
+  DEPENDS sdk_sqlite in_process_cluster
+  LABELS asan tsan)

@@ -54,6 +54,7 @@ class ClustersTest : public ::testing::Test {
     options.endpoints.clear();
     for (const std::size_t index : indexes)
       options.endpoints.push_back(fmt::format("c{}={}", index, clusters_[index].addresses().front()));
+    if (indexes.size() > 1) options.cluster_id = ids_[home];
     options.recovery_interval = 50ms;
     options.log = [this](log_level level, std::string_view message) {
       const std::lock_guard lock(mutex_);

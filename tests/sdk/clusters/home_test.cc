@@ -2,6 +2,8 @@
 #include <latch>
 #include <thread>
 
+#include "coordinator/common/types/generated_key.h"
+#include "participant-sdk/support/errors.h"
 #include "tests/sdk/clusters/fixture.h"
 
 #include "vow/sqlite.h"
@@ -52,6 +54,33 @@ class HomeTest : public ClustersTest {
     EXPECT_LT(std::chrono::steady_clock::now() - begun, 20s);
     EXPECT_EQ(runs, 3);
   }
+
+  struct Start {
+    std::string id;
+    std::string key;
+  };
+  // Starts the saga "nap" without a key, and stops waiting for the response once the saga runs.
+  Start start_in_doubt(client& app, const std::string& routing_key) {
+    std::stop_source stop;
+    std::string id;
+    std::string message;
+    {
+      client worker(options({0, 1, 2}));
+      const auto defined = worker.define_saga("nap", [&](saga& s, const std::string&) {
+        if (stop.request_stop()) id = s.id();
+        return s.wait_for("wake", 1h);
+      });
+      message =
+          error_of([&] {
+            app.start_saga("nap", {}, {.wait = 20s, .stop = stop.get_token(), .routing_key = routing_key});
+          })
+              .info()
+              .message;
+    }
+    EXPECT_THAT(message, HasSubstr("may or may not have started"));
+    const std::size_t begin = message.find('\'') + 1;
+    return {id, message.substr(begin, message.find('\'', begin) - begin)};
+  }
 };
 
 TEST_F(HomeTest, ClientsWithDifferentListsShareLocksAndKeys) {
@@ -74,14 +103,12 @@ TEST_F(HomeTest, ClientsWithDifferentListsShareLocksAndKeys) {
 
 TEST_F(HomeTest, RejectsAClusterWithAnotherHome) {
   add_cluster([](server::ServeConfig& config) { config.cluster.home = 0; });
-  client undecided(options({0, 3}));
-  ASSERT_TRUE(eventually([&] { return has_logged("but this client uses the home"); }));
-  EXPECT_THROW((void)undecided.try_lock("report"), misuse);
-  EXPECT_THROW(undecided.start_saga(nap, {}, {.key = "k"}), misuse);
+  client_options undecided = options({0, 3});
+  undecided.cluster_id = 0;
+  EXPECT_THAT(error_of([&] { client{undecided}; }).what(), HasSubstr("VOW_CLUSTER_ID"));
 
-  client_options pinned = options({3, 1, 0});
-  pinned.cluster_id = ids_[home];
-  client app(pinned);
+  client app(options({3, 1, 0}));
+  EXPECT_TRUE(eventually([&] { return has_logged("but this client uses the home"); }));
   EXPECT_TRUE(places_on(app, {0, 1}));
   EXPECT_TRUE(app.try_lock("report"));
 }
@@ -162,6 +189,83 @@ TEST_F(HomeTest, LockInASagaStepNeedsASagaOnTheHome) {
             saga_state::completed);
   const auto start = [](tx& txn) { return txn.start_saga(nap, {}, {.home = true}); };
   EXPECT_EQ(cluster_of(starter.run("start", {.routing_key = key}, start)), home);
+}
+
+TEST_F(HomeTest, LockInASagaStepOnTheHomeWaitsForItsOutage) {
+  client app(options({0, 1, 2}));
+  std::atomic<int> attempts{0};
+  resource seats(app, "seats");
+  seats.saga_transaction("book", [&](tx& txn, const branch_info&, std::string&) {
+    if (++attempts == 1) {
+      clusters_[home].stop(0);
+      EXPECT_TRUE(places_on(app, {1, 2}));
+      throw transient(txn.xid(), "book", "the next attempt begins without a coordinator");
+    }
+    if (attempts == 2) clusters_[home].start(0);
+    try {
+      txn.lock("flight");
+    } catch (const misuse& cause) {
+      // The saga's state would not show this error, because the new leader resends the step.
+      ADD_FAILURE() << cause.what();
+    }
+  });
+  ASSERT_TRUE(places_on(app, {0, 1, 2}));
+  const saga_status status = app.start_saga(booking, {}, {.wait = 30s, .home = true});
+  EXPECT_EQ(status.state, saga_state::completed) << status.reason;
+  EXPECT_GE(attempts, 3);
+}
+
+TEST_F(HomeTest, StepThatWaitsForALostClusterDelaysNoOtherCluster) {
+  client_options one_worker = options({0, 1, 2});
+  one_worker.workers = 1;
+  client app(one_worker);
+  std::atomic<bool> is_running{false}, is_lost{false};
+  resource seats(app, "seats");
+  seats.saga_transaction("book", [&](tx&, const branch_info&, std::string&) {
+    is_running = true;
+    EXPECT_TRUE(eventually([&] { return is_lost.load(); }));
+  });
+  client starter(options({0, 1, 2}));
+  ASSERT_TRUE(places_on(starter, {0, 1, 2}));
+  ASSERT_EQ(cluster_of(starter.start_saga(booking, {}, {.routing_key = key_for(starter, 2)}).id), 2u);
+  ASSERT_TRUE(eventually([&] { return is_running.load(); }));
+  clusters_[2].stop(0);
+  is_lost = true;
+  EXPECT_EQ(starter.start_saga(booking, {}, {.wait = 20s, .home = true}).state, saga_state::completed);
+}
+
+TEST_F(HomeTest, GeneratedKeyLeadsToTheClusterOfItsSaga) {
+  client app(options({0, 1, 2}));
+  ASSERT_TRUE(places_on(app, {0, 1, 2}));
+  const auto [id, key] = start_in_doubt(app, key_for(app, 2));
+  EXPECT_EQ(app.start_saga("nap", {}, {.key = key}).id, id);
+  EXPECT_EQ(app.signal_saga(saga_key{"nap", key}, "wake"), signal_result::accepted);
+  client without_owner(options({0, 1}));
+  EXPECT_EQ(error_of([&] { without_owner.start_saga("nap", {}, {.key = key}); }).code(), "VOW-3011");
+  const std::string never_arrived = format_generated_key(ids_[1], 1, 2);
+  EXPECT_EQ(cluster_of(app.start_saga("nap", {}, {.key = never_arrived}).id), 1u);
+}
+
+TEST_F(HomeTest, OnlyTheHomeStartsSagasForAPlainList) {
+  client_options plain = options({});
+  plain.endpoints = clusters_[1].addresses();
+  const error rejected = error_of([&] { client(plain).start_saga(nap, {}); });
+  EXPECT_EQ(rejected.code(), "VOW-3011");
+  EXPECT_THAT(rejected.what(), HasSubstr("do not name it in their endpoints"));
+  EXPECT_EQ(cluster_of(client(options({1})).start_saga(nap, {}).id), 1u);
+  plain.endpoints = clusters_[home].addresses();
+  EXPECT_EQ(cluster_of(client(plain).start_saga(nap, {}).id), home);
+}
+
+TEST_F(HomeTest, RejectedStartIsPlacedAgainWithTheKeyOfItsNewCluster) {
+  add_cluster([](server::ServeConfig& config) { config.memory.shares.open = 1; });
+  set_drained(3, false);
+  client app(options({1, 3}));
+  ASSERT_TRUE(places_on(app, {1, 3}));
+  const auto [id, key] = start_in_doubt(app, key_for(app, 3));
+  EXPECT_EQ(cluster_of(id), 1u);
+  EXPECT_EQ(cluster_of_key(key), ids_[1]);
+  EXPECT_EQ(app.start_saga("nap", {}, {.key = key}).id, id);
 }
 
 TEST_F(HomeTest, SignalFollowsTheIdOfItsSaga) {

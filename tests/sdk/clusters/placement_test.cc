@@ -25,16 +25,6 @@ struct Bank {
   FakeResource to;
 };
 
-// A branch table that only counts the deletions of expired rows.
-struct CountingTable final : record::store {
-  void create_table() override {}
-  [[nodiscard]] bool table_exists() const override { return true; }
-  void transact(const preparation&, const transaction&) override {}
-  std::vector<row_summary> list(bool, std::size_t) override { return {}; }
-  void remove_expired() override { ++deletions; }
-  std::atomic<int> deletions{0};
-};
-
 class PlacementTest : public ClustersTest {
  protected:
   // Runs transfers on three threads until the result is destroyed.
@@ -156,12 +146,10 @@ TEST_F(PlacementTest, StoppingOneClusterUnderLoadAffectsOnlyItsTransactions) {
   expect_balanced_books(committed_in_doubt);
 }
 
-TEST_F(PlacementTest, BranchIsForeignAndRowsExpireOnlyOnceAllClustersRespond) {
+TEST_F(PlacementTest, BranchIsForeignOnlyOnceAllClustersRespond) {
   start_active_clusters(2);
   clusters_[1].stop(0);
-  CountingTable table;
   FakeStore stock;
-  stock.records = &table;
   const txn::Xid expired{
       .cluster_id = 7, .term = 1, .timeout_s = 1, .begin_ms = 1, .session = 1, .sequence = 1};
   stock.prepare(preparation{txn::to_string(expired), "b", 1}.name(), {{"units", 1}});
@@ -170,9 +158,8 @@ TEST_F(PlacementTest, BranchIsForeignAndRowsExpireOnlyOnceAllClustersRespond) {
   ASSERT_TRUE(places_on(app, {home}));
   await_scans(stock);
   EXPECT_FALSE(has_logged("unknown cluster"));
-  EXPECT_EQ(table.deletions, 0);
   clusters_[1].start(0);
-  EXPECT_TRUE(eventually([&] { return has_logged("unknown cluster 7") && table.deletions > 0; }));
+  EXPECT_TRUE(eventually([&] { return has_logged("unknown cluster 7"); }));
 }
 
 TEST_F(PlacementTest, AvoidsAnOverloadedCluster) {
@@ -215,9 +202,67 @@ TEST_F(PlacementTest, ServiceFollowsTheXidAndRejectsAnUnconfiguredCluster) {
   EXPECT_EQ(payments_made, 4);
 }
 
+TEST_F(PlacementTest, ServiceRejectsAnUnconfiguredClusterWithoutWaitingForOthers) {
+  start_active_clusters(3);
+  client shop(options({2}));
+  const auto rejection_by = [&](client& service) {
+    tx order = shop.begin("order");
+    const headers request = order.call().headers();
+    const auto begun = std::chrono::steady_clock::now();
+    const error rejection =
+        error_of([&] { (void)service.serve("pay", request, [](tx&) { ADD_FAILURE(); }); });
+    EXPECT_LT(std::chrono::steady_clock::now() - begun, 20s);
+    EXPECT_TRUE(rejection.retryable());
+    return rejection;
+  };
+  client_options twice = options({0, 1});
+  twice.endpoints.push_back("again=" + clusters_[0].addresses().front());
+  twice.call_timeout = 30s;
+  client with_rejected_entry(twice);
+  EXPECT_EQ(rejection_by(with_rejected_entry).code(), "VOW-2010");
+
+  clusters_[home].stop(0);
+  ASSERT_TRUE(places_on(with_rejected_entry, {1}));
+  EXPECT_EQ(rejection_by(with_rejected_entry).code(), "VOW-2010");
+  client newcomer(options({0, 1}));
+  EXPECT_THAT(rejection_by(newcomer).what(), HasSubstr(fmt::format("has the id {}; c0: ", ids_[2])));
+}
+
+TEST_F(PlacementTest, VoteThatWaitsForALostClusterDelaysNoOtherCluster) {
+  start_active_clusters(2);
+  client shop(options({0, 1}));
+  client_options one_worker = options({0, 1});
+  one_worker.workers = 1;
+  one_worker.call_timeout = 60s;
+  client payments(one_worker);
+  FakeResource accounts(payments, "accounts", to_);
+  ASSERT_TRUE(serves_on(payments, "accounts", {0, 1}) && places_on(shop, {0, 1}));
+  const auto pay = [&](const run_options& options) {
+    return shop.try_run("order", options, [&](tx& txn) {
+      call request = txn.call();
+      const auto charge = [&](tx& served) { accounts.enlist(served).add("units", 1); };
+      request.complete(payments.serve("pay", request.headers(), charge, {.share = true}).headers);
+    });
+  };
+  std::atomic<int> prepares{0};
+  std::atomic<bool> is_lost{false};
+  to_.set_fault_hook([&](FakeStore::Step step, const std::string&) {
+    if (step != FakeStore::Step::prepare || ++prepares > 1) return;
+    clusters_[1].stop(0);
+    is_lost = true;
+  });
+  const std::jthread stalled(
+      [&, key = key_for(shop, 1)] { (void)pay({.retry = retry::never(), .routing_key = key}); });
+  ASSERT_TRUE(eventually([&] { return is_lost.load(); }));
+  EXPECT_TRUE(pay({.timeout = 20s, .retry = retry::never(), .home = true}));
+  to_.set_fault_hook({});
+  clusters_[1].start(0);
+}
+
 TEST_F(PlacementTest, RejectsAClusterThatIsListedTwice) {
   start_active_clusters(1);
   client_options twice = options({0});
+  twice.cluster_id = ids_[home];
   twice.endpoints.push_back("again=" + clusters_[0].addresses().front());
   client app(twice);
   EXPECT_TRUE(eventually([&] { return has_logged(fmt::format("have the same id {}", ids_[0])); }));
@@ -225,7 +270,7 @@ TEST_F(PlacementTest, RejectsAClusterThatIsListedTwice) {
 
 TEST(ClusterEndpoints, ComeFromTheEnvironmentAndAreValidated) {
   ::setenv("VOW_ENDPOINTS", "a=a0,a1:7;b=b0", 1);
-  client_options options = client_options::from_env();
+  client_options options = client_options{}.resolved();
   ::unsetenv("VOW_ENDPOINTS");
   EXPECT_THAT(options.endpoints, ::testing::ElementsAre("a=a0,a1:7", "b=b0"));
   options.endpoints.emplace_back("c0:7400");

@@ -155,7 +155,6 @@ int main(int argc, char** argv) {
   using namespace vow::sdk;
   if (argc != 12) return 2;
   vow::client_options options;
-  options.endpoints.clear();
   std::stringstream addresses(argv[2]);
   for (std::string endpoint; std::getline(addresses, endpoint, ',');) options.endpoints.push_back(endpoint);
   options.process = std::string(argv[1]) + ' ' + argv[10];

@@ -76,8 +76,11 @@ TEST_F(Denied, RecoveryDeletesRowsOnlyWithTheCoordinatorsConsent) {
     void create_table() override {}
     bool table_exists() const override { return true; }
     void transact(const preparation&, const transaction&) override {}
-    std::vector<row_summary> list(bool, std::size_t) override { return {}; }
-    void remove_expired() override { ++removals; }
+    std::vector<row_summary> list(std::size_t) override { return {}; }
+    bool remove_expired(std::uint32_t cluster_id, const saga_filter&) override {
+      removals += cluster_id != 0;
+      return false;
+    }
     std::atomic<int> scans = 0, removals = 0, early_removals = -1;
   };
   const auto table = std::make_shared<Table>();
@@ -94,6 +97,14 @@ TEST_F(Denied, RecoveryDeletesRowsOnlyWithTheCoordinatorsConsent) {
   const FakeResource stock(app, "stock-db", stock_);
   EXPECT_TRUE(eventually([&] { return table->removals > 0; }));
   EXPECT_EQ(table->early_removals, 0);
+}
+
+TEST_F(Denied, LockFailsWithoutWaitingIfTheLeaseIsDenied) {
+  server_.coordinator.open_lease_result =
+      services::reject(services::Code::forbidden, "needs the role initiator");
+  client app(start());
+  EXPECT_THAT([&] { (void)app.lock("ledger"); },
+              ::testing::ThrowsMessage<misuse>(::testing::ContainsRegex("VOW-5046.*role initiator")));
 }
 
 TEST_F(Denied, SessionErrorNamesTheMissingRight) {

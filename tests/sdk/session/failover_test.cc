@@ -53,7 +53,6 @@ class Failover : public ::testing::Test {
   [[nodiscard]] std::size_t follower(std::size_t nth) const { return (leader_ + nth) % failover_nodes; }
   client_options options(const std::vector<std::size_t>& nodes) {
     client_options result;
-    result.endpoints.clear();
     for (const std::size_t node : nodes) result.endpoints.push_back(address_of(relays_[node]));
     result.call_timeout = 60s;
     result.lease_ttl = 10min;

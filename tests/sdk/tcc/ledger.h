@@ -33,10 +33,11 @@ class Ledger {
 class ActionsContract : public ::testing::TestWithParam<std::unique_ptr<Ledger> (*)()> {
  protected:
   using milliseconds = std::chrono::milliseconds;
+  static constexpr std::uint32_t cluster_id = 7;
 
   preparation branch(std::uint64_t nonce = 1, milliseconds time_to_deadline = milliseconds(60'000)) const {
     txn::Xid xid;
-    xid.cluster_id = 7;
+    xid.cluster_id = cluster_id;
     xid.epoch = 1;
     xid.term = 3;
     xid.begin_ms = static_cast<std::uint64_t>(

@@ -78,10 +78,10 @@ class MemoryStore final : public record::store {
     work(&changed, rows);
     ledger_.contents_ = std::move(changed);
   }
-  std::vector<row_summary> list(bool finished, std::size_t) override {
+  std::vector<row_summary> list(std::size_t) override {
     std::vector<row_summary> result;
     for (const auto& [key, stored] : ledger_.contents_.rows) {
-      if (is_open(stored) != finished)
+      if (is_open(stored))
         result.push_back({stored.row.id, std::string(record::name(stored.row.kind)), stored.row.state,
                           std::chrono::milliseconds(now_ms() - stored.created_at)});
     }
@@ -92,27 +92,22 @@ class MemoryStore final : public record::store {
       return entry.first.first == xid && entry.second.row.state == record::state::committed;
     });
   }
-  std::vector<std::string> list_old_sagas(const std::string& after, std::size_t) override {
-    std::vector<std::string> result;
-    for (const auto& [key, stored] : ledger_.contents_.rows) {
-      if (stored.deadline == record::running_saga_deadline && key.first > after &&
-          stored.created_at + retention_ < now_ms())
-        result.push_back(key.first);
+  bool remove_expired(std::uint32_t cluster_id, const saga_filter& finished_sagas) override {
+    auto& rows = ledger_.contents_.rows;
+    const auto is_old = [&](const StoredRow& stored) {
+      return txn::parse_xid(stored.row.id.xid)->cluster_id == cluster_id && !is_open(stored) &&
+             stored.created_at + retention_ < now_ms();
+    };
+    for (auto& [key, stored] : rows) {
+      if (!finished_sagas || !is_old(stored) || stored.deadline != record::running_saga_deadline) continue;
+      const auto finished = finished_sagas({key.first});
+      if (!finished) return false;
+      if (!finished->empty()) stored.created_at = stored.deadline = now_ms();
     }
-    return result;
-  }
-  void mark_sagas_finished(const std::vector<std::string>& xids) override {
-    for (auto& [key, stored] : ledger_.contents_.rows) {
-      if (std::find(xids.begin(), xids.end(), key.first) != xids.end())
-        stored.created_at = stored.deadline = now_ms();
-    }
-  }
-  void remove_expired() override {
-    std::erase_if(ledger_.contents_.rows, [&](const auto& entry) {
-      const auto& [key, stored] = entry;
-      const std::int64_t last = std::max(stored.created_at, stored.deadline);
-      return !is_open(stored) && last + retention_ < now_ms();
+    std::erase_if(rows, [&](const auto& entry) {
+      return is_old(entry.second) && entry.second.deadline + retention_ < now_ms();
     });
+    return false;
   }
 
  private:

@@ -155,18 +155,22 @@ TEST_P(StepsContract, KeepsRecordUntilSagaFinishes) {
   (void)actions_.execute_step(old);
   const auto no_retention = ledger_->open(milliseconds(0));
   std::this_thread::sleep_for(milliseconds(3));
-  no_retention->remove_expired();
-  EXPECT_EQ(ledger_->row_state(old.id), "committed");
-  EXPECT_THAT(no_retention->list_old_sagas("", 10), ::testing::ElementsAre(old.id.xid));
-  EXPECT_THAT(store_->list_old_sagas("", 10), ::testing::IsEmpty())
-      << "the saga is within the retention period";
-  EXPECT_THAT(no_retention->list_old_sagas(old.id.xid, 10), ::testing::IsEmpty())
-      << "listing must resume after the given xid";
-  no_retention->mark_sagas_finished({old.id.xid});
-  EXPECT_THAT(no_retention->list_old_sagas("", 10), ::testing::IsEmpty());
+  using Xids = std::vector<std::string>;
+  // Returns the xids that the store has queried.
+  const auto remove_expired = [&](record::store& store, const Xids& finished) {
+    Xids queried;
+    store.remove_expired(cluster_id, [&](const Xids& xids) {
+      queried = xids;
+      return finished;
+    });
+    return queried;
+  };
+  EXPECT_EQ(remove_expired(*store_, {old.id.xid}), Xids()) << "the saga is within the retention period";
+  EXPECT_EQ(remove_expired(*no_retention, {}), Xids{old.id.xid});
+  EXPECT_EQ(remove_expired(*no_retention, {old.id.xid}), Xids{old.id.xid});
   EXPECT_EQ(ledger_->row_state(old.id), "committed") << "a late attempt may still arrive";
   std::this_thread::sleep_for(milliseconds(3));
-  no_retention->remove_expired();
+  EXPECT_EQ(remove_expired(*no_retention, {}), Xids());
   EXPECT_EQ(ledger_->row_state(old.id), "");
 }
 

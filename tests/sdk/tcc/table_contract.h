@@ -32,14 +32,14 @@ TEST_P(ActionsContract, ResolvesOnePhaseCommit) {
 
 TEST_P(ActionsContract, ListsUnfinishedBranches) {
   (void)actions_.add(debit_action(10));
-  EXPECT_TRUE(store_->list(false, 10).empty());
+  EXPECT_TRUE(store_->list(10).empty());
   const auto active = begin_action(branch(5));
-  const auto open = store_->list(false, 10);
+  const auto open = store_->list(10);
   ASSERT_EQ(open.size(), 1u);
   EXPECT_EQ(open[0].id, branch(5));
   EXPECT_LT(open[0].age, std::chrono::seconds(30));
   active->commit();
-  EXPECT_TRUE(store_->list(false, 10).empty());
+  EXPECT_TRUE(store_->list(10).empty());
 }
 
 TEST_P(ActionsContract, RemovesExpiredRows) {
@@ -52,11 +52,15 @@ TEST_P(ActionsContract, RemovesExpiredRows) {
   ++sequence_;
   const preparation recent = branch();
   begin_action(recent)->rollback();
-  store_->remove_expired();
+  store_->remove_expired(cluster_id, nullptr);
   EXPECT_EQ(ledger_->row_state(finished), "committed") << "the request may still be retried";
   const std::int64_t deadline = record::row_deadline_ms(unfinished.xid);
   std::this_thread::sleep_until(std::chrono::system_clock::time_point(milliseconds(deadline + 20)));
-  ledger_->open(milliseconds(0))->remove_expired();
+  const auto no_retention = ledger_->open(milliseconds(0));
+  for (const std::uint32_t other : {0u, cluster_id - 1, cluster_id + 1, UINT32_MAX})
+    no_retention->remove_expired(other, nullptr);
+  EXPECT_EQ(ledger_->row_state(finished), "committed") << "the row belongs to another cluster";
+  no_retention->remove_expired(cluster_id, nullptr);
   EXPECT_EQ(ledger_->row_state(finished), "");
   EXPECT_EQ(ledger_->row_state(unfinished), "prepared");
   EXPECT_EQ(ledger_->row_state(recent), "cancelled") << "a late attempt may still arrive";
@@ -65,7 +69,7 @@ TEST_P(ActionsContract, RemovesExpiredRows) {
 TEST_P(ActionsContract, CreatesTableConcurrently) {
   const std::unique_ptr<Ledger> fresh = GetParam()();
   run_on_threads(4, [&](int) { fresh->open(milliseconds(0))->create_table(); });
-  EXPECT_TRUE(fresh->open(milliseconds(0))->list(false, 10).empty());
+  EXPECT_TRUE(fresh->open(milliseconds(0))->list(10).empty());
 }
 
 TEST_P(ActionsContract, RejectsInvalidActions) {

@@ -241,10 +241,8 @@ class InDoubtStore final : public record::store {
     }
     throw error(unknown);
   }
-  std::vector<row_summary> list(bool finished, std::size_t limit) override {
-    return inner_.list(finished, limit);
-  }
-  void remove_expired() override { inner_.remove_expired(); }
+  std::vector<row_summary> list(std::size_t limit) override { return inner_.list(limit); }
+  bool remove_expired(std::uint32_t, const saga_filter&) override { return false; }
 
   static inline const error::details unknown{
       .code = "VOW-0000", .message = "lost", .remedy = "", .xid = {}, .outcome = outcome::unknown};

@@ -101,7 +101,7 @@ class Cluster {
     const std::string id = http::call(processes_.http_port(node), "GET", "/v1/cluster").member("node");
     const auto transfer = [&] {
       if (leader() == node) return true;
-      (void)call("POST", "/v1/cluster/transfer",
+      (void)call("POST", "/v1/cluster/transfer-leadership",
                  fmt::format(R"({{"node":"{}","operator_name":"ann","reason":"test"}})", id));
       return false;
     };

@@ -104,14 +104,14 @@ QUOTA_TEST(Session, max_sessions) {
   const txn::SessionNumber large = open_as(greedy, 950)->session;
   EXPECT_EQ(successes([&] { return open_as(greedy).ok(); }), 10) << "the first session counts ten times";
   EXPECT_THAT(open_as(greedy).error().message,
-              ::testing::AllOf(HasSubstr("cert:greedy"), HasSubstr("sessions.max")));
+              ::testing::AllOf(HasSubstr("cert:greedy"), HasSubstr("sessions.max_sessions")));
   EXPECT_TRUE(open_as(modest).ok());
-  EXPECT_EQ(rejection_count("sessions.max"), 2);
+  EXPECT_EQ(rejection_count("sessions.max_sessions"), 2);
   node.advance(50);
   std::string findings;
   coordinator().status().await_status({},
                                       [&](const auto& status) { findings = status->findings.at(0).message; });
-  EXPECT_THAT(findings, HasSubstr("cert:greedy has reached its quota (sessions.max)"));
+  EXPECT_THAT(findings, HasSubstr("cert:greedy has reached its quota (sessions.max_sessions)"));
 
   coordinator().sessions().close_session(large);
   EXPECT_EQ(successes([&] { return open_as(greedy).ok(); }), 10);

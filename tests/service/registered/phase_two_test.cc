@@ -128,7 +128,7 @@ TEST_F(RegisteredTest, PermanentFailureKeepsTheRowsAndIsRetriedSlowly) {
 TEST_F(RegisteredTest, ForcedBranchIsSkippedByEveryLeader) {
   const txn::Xid xid = open_with({{.rows = "a"}, {.rows = "a"}});
   const auto force = [&](const char* branch) {
-    wire::ForceRequest request;
+    wire::ForceBranchRequest request;
     request.xid = to_string(xid);
     request.branch = branch;
     request.operator_name = "ann";
@@ -228,7 +228,7 @@ TEST_F(RegisteredTest, ForcedBranchIsStillShownAsWithdrawn) {
   const txn::Xid xid = open_with({{.protocol = xa}, {.protocol = xa}});
   EXPECT_EQ(update(xid, 1, wire::PhaseOne::failed)->result, ok);
   EXPECT_EQ(conclude(xid, true)->verdict, wire::Verdict::committed);
-  wire::ForceRequest request;
+  wire::ForceBranchRequest request;
   request.xid = to_string(xid);
   request.branch = "1";
   request.operator_name = "ann";

@@ -66,7 +66,7 @@ TEST_F(LimitsTest, CountsRejectionsByLimit) {
   EXPECT_EQ(rejection_count("budget.open"), 3);
   (void)open_session();
   EXPECT_FALSE(coordinator().sessions().open_session({"one more", {}}).ok());
-  EXPECT_EQ(rejection_count("sessions.max"), 1);
+  EXPECT_EQ(rejection_count("sessions.max_sessions"), 1);
   EXPECT_EQ(rejection_count("budget.backlog"), 0);
 }
 
@@ -118,7 +118,7 @@ TEST_F(NodeCoordinatorTest, OverloadNamesLargestConsumerAndKeepsNodeReady) {
 TEST(LimitMonitor, RepeatsWarningOnlyAfterCooldown) {
   LimitMonitor monitor;
   const auto warning_count = [&](std::size_t used, std::uint64_t now_s) {
-    return monitor.check({{"sessions.max", used, 100}}, now_s * 1'000).size();
+    return monitor.check({{"sessions.max_sessions", used, 100}}, now_s * 1'000).size();
   };
   EXPECT_EQ(warning_count(79, 0), 0u);
   EXPECT_EQ(warning_count(80, 1), 1u);

@@ -11,8 +11,8 @@ namespace vow::sim::coordinator {
 
 using services::NodeCoordinator;
 
-wire::ForceRequest to_force_request(const txn::Xid& xid, std::string_view branch, bool committed) {
-  wire::ForceRequest request;
+wire::ForceBranchRequest to_force_request(const txn::Xid& xid, std::string_view branch, bool committed) {
+  wire::ForceBranchRequest request;
   request.xid = to_string(xid);
   request.branch = branch;
   request.committed = committed;
@@ -56,7 +56,8 @@ void TransactionOperator::force(Database& database, const BranchKey& key) {
   leader->call([this, leader, &database, key, committed](node::Node&) {
     auto& coordinator = dynamic_cast<CoordinatorProgram&>(leader->program()).coordinator();
     if (!coordinator.is_leader()) return;
-    const wire::ForceRequest request = to_force_request(key.xid, key.preparation.branch.view(), committed);
+    const wire::ForceBranchRequest request =
+        to_force_request(key.xid, key.preparation.branch.view(), committed);
     const auto done = [this, &coordinator, &database, key,
                        committed](const Result<void, services::Error>& result) {
       if (result.ok()) on_forced(coordinator, database, key, committed);

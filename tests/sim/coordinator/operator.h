@@ -14,8 +14,8 @@ class NodeCoordinator;
 
 namespace vow::sim::coordinator {
 
-[[nodiscard]] wire::ForceRequest to_force_request(const txn::Xid& xid, std::string_view branch,
-                                                  bool committed);
+[[nodiscard]] wire::ForceBranchRequest to_force_request(const txn::Xid& xid, std::string_view branch,
+                                                        bool committed);
 
 class TransactionOperator {
  public:

@@ -70,9 +70,10 @@ void PlacementOperator::request_home_services(services::NodeCoordinator& leader)
   saga.key = sagas::StartKey{"key", {1}, {1}, false};
   leader.saga_starts().start_saga({std::move(saga), 0}, count);
   leader.saga_starts().signal_saga({.key_hash = {1}, .name = "wake", .body = ""}, count);
-  if (rejected != 3)
+  leader.registered().query_rows({}, count);
+  if (rejected != 4)
     throw Violation("only the home serves locks and keys",
-                    fmt::format("{} of 3 requests were rejected", rejected));
+                    fmt::format("{} of 4 requests were rejected", rejected));
 }
 
 }  // namespace vow::sim::coordinator

@@ -1,5 +1,5 @@
 // A simulated admin of a cluster that is one of several. Each process starts with a random `cluster.home`. The admin drains
-// and activates the cluster, requests leases and keyed sagas from a cluster that is not the home, and checks the results.
+// and activates the cluster, and checks that only the home accepts leases, keyed sagas and lock queries.
 #pragma once
 
 #include <optional>
@@ -9,7 +9,8 @@
 
 namespace vow::sim::coordinator {
 
-// Returns whether the run has a PlacementOperator. Such a run has no other clients that need the home.
+// Returns whether the run has a PlacementOperator. Such a run has no lock clients or saga starters, which need the home.
+// Its registered transactions continue after their row locks are rejected.
 [[nodiscard]] inline bool varies_placement(const Options& options) { return options.seed % 16 == 13; }
 
 class PlacementOperator {

@@ -30,7 +30,7 @@ need_packages_of bench
 configure release
 mapfile -t known < <(cmake --build --preset release --target help | sed -n 's/^bench_\([a-z0-9_]*\): phony$/\1/p')
 ((${#known[@]} > 0)) || die "found no benchmark targets"
-known+=(seata sdks) # scripts, not targets
+known+=(compare seata sdks) # scripts, not targets
 for name in "${names[@]}"; do
   [[ " ${known[*]} " == *" $name "* ]] || usage_error "unknown benchmark '$name'; choose from: ${known[*]}"
 done
@@ -44,7 +44,7 @@ elif ((${#names[@]} == 1)); then
   as_array=false
 fi
 [[ " ${names[*]} " != *" locks "* ]] || need_packages_of bench_locks
-if [[ " ${names[*]} " == *" seata "* ]]; then
+if [[ " ${names[*]} " =~ \ (compare|seata)\  ]]; then
   need_packages_of java
   { build_seata_clients 2.6.0 && run_maven bench/seata/pom.xml dependency:build-classpath; } || exit
 fi
@@ -55,6 +55,10 @@ targets=()
 for name in "${names[@]}"; do
   if [ -f "bench/$name/compare.py" ]; then targets+=(vow); else targets+=("bench_$name"); fi
 done
+if [[ " ${names[*]} " == *" compare "* ]]; then
+  need_packages_of bench_compare
+  targets+=(vow_bench_tcc_load)
+fi
 build release "${targets[@]}" || die "cannot build the benchmarks; see the errors above"
 
 results=()

@@ -2,7 +2,7 @@
 # ./dev k8s-test [SCENARIO...] [OPTION...]
 # Tests the Helm chart and the runbooks on the Kubernetes cluster that kubectl reaches, under the example's load.
 #
-# Scenarios, which run in this order; the default is all of them:
+# Scenarios, which run in this order; the default is all except soak:
 #   render          lint and render the charts; needs no cluster
 #   init            delay `vow cluster init`
 #   scale           scale up and down, replace a volume, evict a pod, and reuse retained volumes
@@ -10,10 +10,13 @@
 #   flood           flood nodes that have 512 MiB each
 #   restore         destroy all volumes, restore an older backup, and resolve the branches in doubt
 #   partition       upgrade, replace a leader that is cut off, and let it return
+#   soak            kill pods at random, and check that memory, open files and disk use level off
 #   lose-volumes    delete two volumes, then all, and initialize a new cluster
 #
 #   --init-delay SECONDS    the delay in the scenario init (default 300)
 #   --flood-time SECONDS    the duration of the flood (default 300)
+#   --soak-time SECONDS     the duration of the soak (default 1800); below 1200, growth is not checked
+#   --seed NUMBER           the seed that selects the pods to kill (default random)
 #   --values FILE           further values for the Vow chart
 #   --keep                  keep the namespace
 #

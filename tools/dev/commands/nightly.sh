@@ -23,7 +23,7 @@ nightly_package() { ./dev package-test; }
 nightly_tracing() { ./dev trace-test; }
 nightly_tsan() { ./dev test --tsan; }
 nightly_headers() { ./dev lint headers; }
-nightly_clang() { ./dev build clang && build clang bench/all; }
+nightly_clang() { ./dev build clang && build clang bench/all tests/sim/all tests/explore/all; }
 nightly_tidy() { ./dev lint tidy; }
 nightly_bench() { ./dev bench --json build/benchmarks.json; }
 

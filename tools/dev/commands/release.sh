@@ -43,6 +43,9 @@ check_binaries() { # DIRECTORY_OF_PACKAGE_ROOTS
   for property in 'Flags:.* PIE' GNU_RELRO BIND_NOW 'GNU_STACK.* RW '; do
     grep -q "$property" <<<"$headers" || die "vow is not hardened: readelf does not show '$property'"
   done
+  for property in __stack_chk_fail __memcpy_chk; do
+    grep -q "$property" "$1/vow/usr/bin/vow" || die "vow is not hardened: it does not use $property"
+  done
   ! grep -E 'RPATH|RUNPATH' <<<"$headers" || die "vow has a library search path"
   ! LC_ALL=C grep -rlP "(?<![\w./-])\Q$PWD\E/" "$1"/{vow,libvow-dev} || die "these files contain the build path"
 }
@@ -109,5 +112,6 @@ for part in packages image chart wheel; do
   info "building the $part"
   "release_$part"
 done
+chmod 644 "$dist"/*
 (cd "$dist" && sha256sum -- * >"$work/SHA256SUMS" && mv "$work/SHA256SUMS" . && du -h -- *)
 report_success "built Vow $version in build/dist" "./dev release-test"

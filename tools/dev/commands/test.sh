@@ -1,10 +1,11 @@
 # shellcheck shell=bash
-# ./dev test [--quick|--full|--heavy|--asan|--tsan] [--clients] [--filter REGEX]
+# ./dev test [--quick|--full|--heavy|--simulation|--asan|--tsan] [--clients] [--filter REGEX]
 # Builds Vow and runs its tests.
 #
 #   --quick         skip the tests labelled `slow`
-#   --full          include the heavy tests, labelled `full`, which are skipped by default
-#   --heavy         run only the heavy tests
+#   --full          include the simulation and the heavy tests, which are skipped by default
+#   --heavy         run only the heavy tests, labelled `full`
+#   --simulation    run only the deterministic simulator and the exhaustive explorer
 #   --asan          build with AddressSanitizer and UndefinedBehaviorSanitizer, and run the tests labelled `asan`
 #   --tsan          build with ThreadSanitizer, and run the tests labelled `tsan`
 #   --clients       run only the tests of conformance and of the Python, Go and Java clients: about 50 minutes, or 10 with --quick
@@ -15,7 +16,7 @@
 preset=release clients=false filter=()
 while [ $# -gt 0 ]; do
   case $1 in
-    --quick | --full | --heavy | --asan | --tsan)
+    --quick | --full | --heavy | --simulation | --asan | --tsan)
       [ "$preset" = release ] || usage_error "--$preset and $1 are mutually exclusive"
       preset=${1#--}
       ;;
@@ -44,7 +45,7 @@ need_packages_of test
 if $clients; then
   test_clients "$preset" "${filter[1]:-}"
 else
-  [[ $preset == ?san ]] || need_mysql
+  [[ $preset == ?san ]] || [ "$preset" = simulation ] || need_mysql
   if step "build $preset" build_tests "$preset" "${filter[@]}"; then
     step "test $preset" run_tests "$preset" "${filter[@]}" || true
   fi

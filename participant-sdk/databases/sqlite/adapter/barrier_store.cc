@@ -101,13 +101,4 @@ void record_store::with_table(const std::string&, const table_use& use) {
   });
 }
 
-void record_store::remove_expired() {
-  for (int batch = 0, removed = records::max_removed; batch < 10 && removed == records::max_removed;
-       ++batch) {
-    between_branches(db_, access_failed, {}, [&](engine& conn) {
-      removed = records::table_exists(conn) ? records::remove_expired(conn, retention_) : 0;
-    });
-  }
-}
-
 }  // namespace vow::sqlite

@@ -17,18 +17,17 @@ namespace vow::sqlite {
 // Thread-safe.
 class record_store final : public sql::store {
  public:
-  record_store(database& db, std::chrono::milliseconds retention)
-      : store(dialect, retention), db_(db), retention_(retention) {}
+  record_store(database& db, std::chrono::milliseconds retention) : store(dialect, retention), db_(db) {}
 
   void create_table() override;
+  // Any branch creates the table, and queries treat a missing one as empty.
+  [[nodiscard]] bool table_exists() const override { return true; }
   void transact(const preparation& id, const transaction& work) override;
-  void remove_expired() override;
 
  private:
   void with_table(const std::string& operation, const table_use& use) override;
 
   database& db_;
-  const std::chrono::milliseconds retention_;
 };
 
 }  // namespace vow::sqlite

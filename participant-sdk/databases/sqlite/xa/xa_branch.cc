@@ -73,7 +73,6 @@ void xa_branch::commit_one_phase(const preparation& record_id) {
 void xa_branch::commit_locally(engine& conn, const preparation& record_id) {
   transaction_->finish_work(id_.xid);
   if (writes_.recorded_keys().empty()) return;
-  records::remove_expired(conn, db_.config().retention);
   if (!records::add(conn, {record_id, record::kind::one_phase, {}, record::state::committed, {}}))
     throw failures::committed_too_late(record_id, "be committed");
   if (const auto commit_error = transaction_->commit())
@@ -89,7 +88,6 @@ prepare_result xa_branch::store_images(engine& conn) {
   statement(conn, "RELEASE vow_work").run();
   keeping::record_before_state(conn, db_.schema(), images);
   if (!holds_locks_ && images.tables.empty() && images.sequences.empty()) return prepare_result::read_only;
-  records::remove_expired(conn, db_.config().retention);
   if (!records::add(conn, {id_, record::kind::xa, {}, record::state::prepared, images.encode(), true}))
     throw std::runtime_error("cannot insert the branch into vow_branch");
   guards::create_missing(conn, db_.schema());

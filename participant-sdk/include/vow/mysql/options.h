@@ -21,7 +21,7 @@ struct options {
   /// Size of the connection pool. On MariaDB, a prepared branch holds its connection until phase two.
   std::uint32_t max_connections = 32;
   /// Maximum wait for a free connection.
-  std::chrono::milliseconds connection_timeout{2'000};
+  std::chrono::milliseconds pool_timeout{5'000};
   /// Maximum wait for a row or table lock. Capped at the time left until the transaction's deadline when the
   /// branch begins, then rounded up to whole seconds.
   std::chrono::milliseconds lock_timeout{2'000};
@@ -40,7 +40,7 @@ struct options {
   /// Isolation level of branches. Above READ COMMITTED, a plain SELECT may return an old snapshot of a row
   /// that was locked later, and row locks also lock adjacent gaps.
   vow::mysql::isolation isolation = vow::mysql::isolation::read_committed;
-  /// Column used by resource::expect() and resource::advance().
+  /// Column used by resource::expect_version() and resource::advance_version().
   std::string version_column = "version";
   /// Whether Vow pools idle connections. Set to false if the connect function borrows from the application's
   /// pool. Each connection is then returned after its branch, at the cost of four more round trips, and loses

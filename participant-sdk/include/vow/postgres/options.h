@@ -19,7 +19,7 @@ struct options {
   /// Size of the connection pool.
   std::size_t max_connections = 32;
   /// Maximum wait for a free connection.
-  std::chrono::milliseconds connection_timeout{5'000};
+  std::chrono::milliseconds pool_timeout{5'000};
   /// Maximum wait of a statement for a lock. Deadlocks across databases are resolved by the coordinator's
   /// deadlock detector; this timeout is the fallback for those that it cannot see.
   std::chrono::milliseconds lock_timeout{2'000};
@@ -37,7 +37,7 @@ struct options {
   /// pool. Each connection is then returned after its branch, at the cost of one more round trip, and is
   /// reset as with reset_session. Vow uses up to three connections beyond max_connections.
   bool keep_connections = true;
-  /// Column used by resource::expect() and resource::advance().
+  /// Column used by resource::expect_version() and resource::advance_version().
   std::string version_column = "version";
   /// Allows a server with fsync or full_page_writes off, which can lose prepared branches. For tests only.
   bool allow_non_durable = false;

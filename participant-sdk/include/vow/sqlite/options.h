@@ -29,7 +29,7 @@ struct options {
   bool allow_non_durable = false;
   /// Time for which rows of finished branches are kept after their deadline, to detect duplicates.
   std::chrono::milliseconds retention{24 * 3'600 * 1'000};
-  /// Column used by resource::expect() and resource::advance().
+  /// Column used by resource::expect_version() and resource::advance_version().
   std::string version_column = "version";
   /// Existing connection to use instead of opening one. Set by the corresponding constructor of `resource`.
   std::shared_ptr<sqlite3> connection = {};

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 Callback = Callable[..., object]
 _NO_DEADLINE = 253402300800000
-_FINISHED = "in ('committed', 'cancelled')"
+_EXPIRY_BATCH = 500
 
 
 def _decode(payload: bytes) -> Any:
@@ -30,6 +30,11 @@ def _decode(payload: bytes) -> Any:
 
 def _key(xid: str, branch: str) -> str:
     return f"xid = '{xid}' and branch = '{branch}'"
+
+
+def _last_xid(cluster_id: int, term: int) -> str:
+    """Returns the greatest xid of the term. The cluster ID and the term fill the first 12 digits."""
+    return str(Xid(cluster_id, term, 0, 0, 0, 0, 0))[:12].ljust(40, "v")
 
 
 class Row(NamedTuple):
@@ -89,36 +94,49 @@ class Rows:
             for xid, branch, nonce, kind, action, age in rows
         ]
 
-    def cutoff(self) -> int | None:
-        """Returns the time before which finished rows have expired, or None if there is no table."""
-        if "vow_branch" not in self._database._tables:
-            return None
-        return int(self._query(f"select {self._sql.NOW}")[0][0]) - self._sql.RETENTION_MS
+    def find_expired(self, cluster_id: int, after: str) -> tuple[list[str], list[str], str]:
+        """Examines a batch of the cluster's rows after the xid `after`, or else its first rows.
 
-    def finished_sagas(self, cutoff: int, after: str, limit: int) -> list[str]:
+        Returns the keys of the expired rows, the xids of old steps whose sagas may still run, and the next `after`.
+        The rows of a cluster are adjacent in the primary key, so those of other clusters cost nothing.
+        """
+        cutoff = int(self._query(f"select {self._sql.NOW}")[0][0]) - self._sql.RETENTION_MS
+        after, last = after or str(Xid(cluster_id, 0, 0, 0, 0, 0, 0)), _last_xid(cluster_id, (1 << 28) - 1)
+        # Any further condition could make the database use the state index, or read more rows than the limit.
         rows = self._query(
-            f"select distinct xid from {self._table} where state {_FINISHED} and created_at < {cutoff} "
-            f"and kind = 'step' and deadline = {_NO_DEADLINE} and xid > '{after}' order by xid limit {limit}"
+            f"select xid, branch, state, created_at, deadline from {self._table} "
+            f"where xid > '{after}' and xid <= '{last}' order by xid limit {_EXPIRY_BATCH}"
         )
-        return [xid for (xid,) in rows]
+        keys, sagas, after = [], set(), ""
+        for xid, branch, state, created_at, deadline in rows:
+            try:
+                fields = Xid.parse(Preparation(xid, branch, 0).validated().xid)
+            except ValueError:
+                continue
+            # The rest of the term began even later, so none of it has expired.
+            after = xid if fields.begin_ms < cutoff else _last_xid(fields.cluster_id, fields.term)
+            # Some collations sort the xids of other clusters into the range.
+            if fields.cluster_id != cluster_id or state not in ("committed", "cancelled") or created_at >= cutoff:
+                continue
+            if deadline < cutoff:
+                keys.append(f"({_key(xid, branch)})")
+            elif deadline == _NO_DEADLINE:
+                sagas.add(xid)
+        return keys, sorted(sagas), after if len(rows) == _EXPIRY_BATCH else ""
 
-    def release_saga(self, xid: str) -> None:
+    def release_sagas(self, xids: list[str]) -> None:
+        listed, now = "', '".join(xids), self._sql.NOW
         self._query(
-            f"update {self._table} set deadline = {self._sql.NOW}, created_at = {self._sql.NOW} "
-            f"where xid = '{xid}' and kind = 'step' and deadline = {_NO_DEADLINE}"
+            f"update /*+ INDEX(vow_branch PRIMARY) */ {self._table} set deadline = {now}, created_at = {now} "
+            f"where xid in ('{listed}') and kind = 'step' and deadline = {_NO_DEADLINE}"
         )
 
-    def delete_expired(self, cutoff: int) -> None:
-        expired = f"state {_FINISHED} and created_at < {cutoff} and deadline < {cutoff}"
-        for _ in range(20):
-            # A delete along the state index could deadlock with updates.
-            if not (rows := self._query(f"select xid, branch from {self._table} where {expired} limit 500")):
-                return
-            keys = " or ".join(f"({_key(*Preparation(xid, branch, 0).validated()[:2])})" for xid, branch in rows)
-            self._query(
-                f"delete /*+ INDEX(vow_branch PRIMARY) */ from {self._table} "
-                f"where coalesce(state, '') {_FINISHED} and ({keys})"
-            )
+    def delete(self, keys: list[str]) -> None:
+        # A delete along the state index could deadlock with updates.
+        self._query(
+            f"delete /*+ INDEX(vow_branch PRIMARY) */ from {self._table} "
+            f"where coalesce(state, '') in ('committed', 'cancelled') and ({' or '.join(keys)})"
+        )
 
 
 class Action(Generic[T]):

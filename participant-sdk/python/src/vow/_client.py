@@ -65,7 +65,9 @@ class Client:
             raise misuse(f"'{text}' names only Thrift ports", "list the nodes' HTTP addresses, on port 7480 by default")
         if not re.fullmatch("[0-9]*", cluster := setting(cluster_id, "CLUSTER_ID")):
             raise misuse(f"invalid cluster ID {cluster!r}", "use the decimal ID from `vow cluster status`")
-        if not re.fullmatch("[!-~]*", token := setting(token, "TOKEN")):
+        # A token would take precedence over the certificate that the application has chosen.
+        token = "" if cert_file and not token else setting(token, "TOKEN")
+        if not re.fullmatch("[!-~]*", token):
             raise misuse("the token contains invalid characters", "use the secret from `vow token create` unchanged")
         files = setting(ca_file, "CA_FILE"), setting(cert_file, "CERT_FILE"), setting(key_file, "KEY_FILE")
         self._settings = Settings(
@@ -219,7 +221,7 @@ class Client:
         return _sagas.wait(self._runtime.coordinator, saga, timeout)
 
     def lock(
-        self, name: str, *, timeout: float = 30, shared: bool = False, on_lost: Callable[[], object] | None = None
+        self, name: str, *, timeout: float = 60, shared: bool = False, on_lost: Callable[[], object] | None = None
     ) -> Lock:
         """Acquires a named lock. Raises LockTimeout, Deadlock or Unavailable."""
         return cast(Lock, self._runtime.locks.acquire(name, timeout, shared, True, on_lost))

@@ -7,7 +7,7 @@ import threading
 from typing import TYPE_CHECKING, Any
 
 from ._errors import describe
-from ._names import Preparation, Xid
+from ._names import Preparation
 from ._threads import log, spawn
 
 if TYPE_CHECKING:
@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from ._runtime import Runtime
 
 _PAGE_SIZE = 1000
+_MAX_EXPIRY_BATCHES = 20
 
 
 class Recovery:
@@ -22,25 +23,25 @@ class Recovery:
         self._runtime = runtime
         self._database = database
         self._errors: dict[str, str] = {}  # of the previous scan, by branch name
-        self._last_saga = ""
+        self._positions: dict[int, str] = {}  # the xid after which the expiry continues, by cluster ID
         self._due = threading.Event()
         self.wake = self._due.set
         spawn(f"recovery-{database.name}", self._run)
 
     def _run(self) -> None:
         interval = self._runtime.coordinator.settings.recovery_interval
-        changed, last_error = False, ""
+        repeat_soon, last_error = False, ""
         while True:
-            self._due.wait(min(interval, 0.5) if changed else interval * random.uniform(0.5, 1.5))
+            self._due.wait(min(interval, 0.5) if repeat_soon else interval * random.uniform(0.5, 1.5))
             self._due.clear()
             if self._runtime.closing:
                 return
             try:
-                changed, last_error = self._scan(), ""
+                repeat_soon, last_error = self._scan(), ""
             except Exception as error:
                 if describe(error) != last_error and not self._runtime.closing:
                     log.warning("the recovery scan of %s failed: %s", self._database.name, error)
-                changed, last_error = False, describe(error)
+                repeat_soon, last_error = False, describe(error)
                 self._reconcile(page=0, error=last_error)
 
     def _reconcile(self, **fields: object) -> dict[str, Any] | None:
@@ -56,7 +57,7 @@ class Recovery:
         return reply.body if reply.code == "ok" else None
 
     def _scan(self) -> bool:
-        """Returns true after a repair or a new error."""
+        """Returns true after a repair or a new error, and while expired rows remain."""
         found = []
         for name, age_ms, can_finish in self._database._list_open():
             try:
@@ -66,7 +67,7 @@ class Recovery:
             state = "prepared" if can_finish and not in_use else "in_use"
             found.append({"name": name, "state": state, "age_ms": age_ms, "error": self._errors.get(name, "")})
         errors: dict[str, str] = {}
-        repaired = keep_rows = False
+        repaired = keep_rows = has_backlog = False
         for start in range(0, len(found) or 1, _PAGE_SIZE):
             page, has_more = found[start : start + _PAGE_SIZE], start + _PAGE_SIZE < len(found)
             if (response := self._reconcile(branches=page, page=start // _PAGE_SIZE + 1, has_more=has_more)) is None:
@@ -79,9 +80,12 @@ class Recovery:
                     repaired |= self._finish(str(branch["name"]), resolution["action"], errors)
         has_new_error = not errors.keys() <= self._errors.keys()
         self._errors = errors
-        if not keep_rows:
-            self._expire_rows()
-        return repaired or has_new_error
+        if "vow_branch" in self._database._tables:
+            # The rows of any other cluster may be the only evidence of its commits, should it have to be restored.
+            if not keep_rows:
+                has_backlog = self._expire_rows(self._runtime.coordinator.cluster_id)
+            has_backlog |= self._expire_rows(0)  # One-phase commits belong to no cluster.
+        return repaired or has_new_error or has_backlog
 
     def _finish(self, name: str, action: str, errors: dict[str, str]) -> bool:
         preparation = Preparation.parse(name)
@@ -98,17 +102,23 @@ class Recovery:
             self._runtime.release(preparation)
         return name not in errors
 
-    def _expire_rows(self) -> None:
-        rows = self._database._rows
-        if (cutoff := rows.cutoff()) is None:
-            return
-        xids = [str(Xid.parse(xid)) for xid in rows.finished_sagas(cutoff, self._last_saga, _PAGE_SIZE)]
-        self._last_saga = xids[-1] if len(xids) == _PAGE_SIZE else ""
-        if xids:
-            response = self._reconcile(page=0, branches=[{"name": xid, "state": "finished"} for xid in xids])
-            if response is None or response["keep_rows"]:
-                return
-            for xid, resolution in zip(xids, response["resolutions"], strict=True):
-                if resolution["action"] == "delete_rows":
-                    rows.release_saga(xid)
-        rows.delete_expired(cutoff)
+    def _expire_rows(self, cluster_id: int) -> bool:
+        """Returns true if it reached its bound while it was changing rows."""
+        rows, has_changed_rows = self._database._rows, False
+        for _ in range(_MAX_EXPIRY_BATCHES):
+            keys, sagas, after = rows.find_expired(cluster_id, self._positions.get(cluster_id, ""))
+            self._positions[cluster_id] = after
+            if sagas:
+                response = self._reconcile(page=0, branches=[{"name": xid, "state": "finished"} for xid in sagas])
+                if response is None or response["keep_rows"]:
+                    return False
+                resolved = zip(sagas, response["resolutions"], strict=True)
+                if finished := [xid for xid, resolution in resolved if resolution["action"] == "delete_rows"]:
+                    rows.release_sagas(finished)
+                    has_changed_rows = True
+            if keys:
+                rows.delete(keys)
+                has_changed_rows = True
+            if not after:
+                return False
+        return has_changed_rows

@@ -25,10 +25,10 @@ class Options(TypedDict, total=False):
     """The keyword arguments of a transaction. Durations are seconds."""
 
     timeout: float  # of one attempt; 60
-    attempts: int  # 12
+    max_attempts: int  # 12
     labels: Mapping[str, object]
     outcome_timeout: float  # the time after the deadline for which a lost outcome is queried; 30
-    wait_finished: bool  # whether a commit waits until the branches of other services are visible; True
+    completion_timeout: float  # for which a commit waits until the branches of other services are visible; 5
     traceparent: str  # the parent of the transaction's span; the current span
 
 
@@ -154,7 +154,7 @@ class Attempts:
         self._options = options
         self._labels = _labels(options)
         self._outer = _enclosing(runtime)
-        self._left = 1 if self._outer else options.get("attempts", 12)
+        self._left = 1 if self._outer else options.get("max_attempts", 12)
         self._delays = backoff(0.01, 2)
         self._last: Transaction | None = None
         self._retry_of: list[str] = []

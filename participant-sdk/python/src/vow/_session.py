@@ -119,7 +119,7 @@ class Coordinator:
         self._on_session = on_session
         self._on_commands = on_commands
         self._endpoints = list(settings.endpoints)
-        self._cluster_id = settings.cluster_id
+        self.cluster_id = settings.cluster_id  # if 0, the first session pins it
         self._superseded: set[int] = set()
         self._known_epoch: dict[str, int] | None = None
         self._changed = threading.Condition()
@@ -228,13 +228,13 @@ class Coordinator:
 
     def _install(self, session: Session, opened: dict[str, Any], announced: object, elapsed: float) -> str | None:
         """Makes the session current, or returns the reason against it."""
-        if self._cluster_id not in (0, session.cluster_id):
-            return f"the node belongs to the cluster {session.cluster_id}, not {self._cluster_id}"
+        if self.cluster_id not in (0, session.cluster_id):
+            return f"the node belongs to the cluster {session.cluster_id}, not {self.cluster_id}"
         if opened["incarnation"] in self._superseded:
             return "the node has the state from before a restore"
         if elapsed > self.settings.call_timeout:
             return "the response was late"
-        self._cluster_id = session.cluster_id
+        self.cluster_id = session.cluster_id
         self._superseded.update(opened.get("superseded_incarnations", ()))
         self._known_epoch = session.known_epoch
         with self._changed:

@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 CURRENT: ContextVar[Transaction | None] = ContextVar("vow.transaction", default=None)
 LOCAL: ContextVar[tuple[Work[Any], ...]] = ContextVar("vow.local_transactions", default=())
 _VERDICTS = {"committed", "rolled_back", "nothing_to_commit", "accepted", "open", *CATALOG["verdicts"]}
-_WAIT_FINISHED_MS = 5000
+_MAX_WAIT = 3600  # the coordinator rejects a longer wait
 
 
 def current() -> Transaction:
@@ -345,7 +345,7 @@ class Initiator(Transaction):
             raise
         super().__init__(runtime, session, name, xid, 0, span)
         self._outcome_timeout = options.get("outcome_timeout", 30)
-        self._wait_finished = options.get("wait_finished", True)
+        self._completion_timeout = min(options.get("completion_timeout", 5), _MAX_WAIT)
         self._description: dict[str, Any] = {"name": name.encode(errors="replace")[:64].decode(errors="ignore")}
         self._description.update(span.traceparent(), **({"labels": labels} if labels else {}))
 
@@ -392,9 +392,10 @@ class Initiator(Transaction):
         if error is not None:
             if self._has_called and not self._voted:
                 self._request_rollback(describe(error))
-        elif self._wait_finished and (self._remote or any(branch.prepared for branch in self._branches)):
-            body = {**self._commit_request(), "wait_finished_ms": _WAIT_FINISHED_MS}
-            self._runtime.coordinator.request("POST", f"/v1/transactions/{self.xid}/commit", body, 2, _WAIT_FINISHED_MS)
+        elif self._completion_timeout > 0 and (self._remote or any(branch.prepared for branch in self._branches)):
+            path, wait_ms = f"/v1/transactions/{self.xid}/commit", math.ceil(self._completion_timeout * 1000)
+            body = {**self._commit_request(), "wait_finished_ms": wait_ms}
+            self._runtime.coordinator.request("POST", path, body, min(self._completion_timeout, 2), wait_ms)
 
 
 class Participant(Transaction):

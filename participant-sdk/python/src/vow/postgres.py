@@ -41,7 +41,7 @@ _CHECK = (
 )
 _LOST = ("08", "57P", "40003", "25P03")
 _TABLES = {
-    "vow_branch": """create table if not exists vow_branch (xid text not null, branch text not null,
+    "vow_branch": """create table if not exists vow_branch (xid text collate "C" not null, branch text not null,
       nonce bigint not null, kind text not null, action text not null, state text not null, payload bytea,
       created_at bigint not null, deadline bigint not null, primary key (xid, branch));
       create index if not exists vow_branch_state on vow_branch (state, created_at)""",

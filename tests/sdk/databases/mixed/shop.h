@@ -23,7 +23,6 @@ struct ShopAddresses {
 
 inline client_options client_options_for(const ShopAddresses& places) {
   client_options options;
-  options.endpoints.clear();
   for (std::size_t from = 0; from <= places.coordinators.size();) {
     const std::size_t comma = std::min(places.coordinators.find(',', from), places.coordinators.size());
     options.endpoints.push_back(places.coordinators.substr(from, comma - from));

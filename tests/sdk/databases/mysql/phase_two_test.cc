@@ -257,7 +257,7 @@ TEST_F(PhaseTwoByName, IgnoresForeignTransactions) {
 
 TEST_F(PhaseTwoByName, NeedsNoPooledConnection) {
   const auto pool = database_.open_adapter(
-      {.max_connections = 1, .connection_timeout = 1ms, .release_timeout = 5s, .ignored_findings = {}});
+      {.max_connections = 1, .pool_timeout = 1ms, .release_timeout = 5s, .ignored_findings = {}});
   const preparation left = new_preparation();
   { const auto gone = database_.prepared_payment(left, 2); }
   const auto holding = begin(pool, new_preparation());

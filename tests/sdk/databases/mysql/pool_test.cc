@@ -222,13 +222,13 @@ TEST_F(Connections, StayPinnedWhilePrepared) {
 
 TEST_F(Connections, AreBounded) {
   const auto pool =
-      database_.open_adapter({.max_connections = 1, .connection_timeout = 20s, .ignored_findings = {}});
+      database_.open_adapter({.max_connections = 1, .pool_timeout = 20s, .ignored_findings = {}});
   server::lease only = pool->acquire();
   std::thread waiting([&] { EXPECT_EQ(run(db(pool->acquire()), "SELECT 1")[0][0], "1"); });
   release_session(std::move(only));
   waiting.join();
   const auto short_timeout =
-      database_.open_adapter({.max_connections = 1, .connection_timeout = 1ms, .ignored_findings = {}});
+      database_.open_adapter({.max_connections = 1, .pool_timeout = 1ms, .ignored_findings = {}});
   const server::lease taken = short_timeout->acquire();
   const error cause = error_of([&] { (void)short_timeout->acquire(); });
   EXPECT_EQ(cause.code(), "VOW-5235");

@@ -104,9 +104,9 @@ TEST_F(MysqlRecords, IgnoreSessionTimeZone) {
   server served(adapt(elsewhere), options{.ignored_findings = {}});
   record::store& store = *served.records();
   attempt(store, recorded(), [](MYSQL*) {});
-  ASSERT_EQ(store.list(false, 10).size(), 1u);
-  EXPECT_LT(store.list(false, 10)[0].age, 30s);
-  EXPECT_LT(store_.list(false, 10)[0].age, 30s);
+  ASSERT_EQ(store.list(10).size(), 1u);
+  EXPECT_LT(store.list(10)[0].age, 30s);
+  EXPECT_LT(store_.list(10)[0].age, 30s);
   EXPECT_THROW(attempt(store, recorded(61s), [](MYSQL*) {}), std::logic_error) << "its deadline is past";
 }
 
@@ -322,7 +322,7 @@ TEST_F(MysqlRecords, AreRemovedInBatches) {
                 "FROM numbers a, numbers b");
   const preparation open = recorded();
   attempt(store_, open, [](MYSQL*) {});
-  store_.remove_expired();
+  store_.remove_expired(0, nullptr);
   EXPECT_EQ(database_.sql("SELECT COUNT(*) FROM vow_branch").at(0).at(0), "1");
   EXPECT_EQ(rows_of(open), "1");
 }
@@ -337,7 +337,7 @@ TEST_F(MysqlRecords, CleanupRunsConcurrentlyWithUpdates) {
     }
   };
   std::jthread cleaning([&] {
-    while (!stopping) without_error([&] { store_.remove_expired(); });
+    while (!stopping) without_error([&] { store_.remove_expired(1, nullptr); });
   });
   std::vector<std::jthread> writers;
   for (int i = 0; i < 4; ++i) {

@@ -126,6 +126,14 @@ TEST_F(ExamineOnPostgres, TableCreationMayLoseARace) {
   EXPECT_TRUE(adapter().records()->table_exists());
 }
 
+TEST_F(ExamineOnPostgres, AcceptsItsTableWhoseXidsSortBytewise) {
+  adapter().records()->create_table();
+  EXPECT_EQ(query("select collation_name from information_schema.columns "
+                  "where table_name = 'vow_branch' and column_name = 'xid'"),
+            "C");
+  EXPECT_THAT(found_by(dsn_), IsEmpty());
+}
+
 TEST_F(ExamineOnPostgres, RejectsForeignTable) {
   query("create table vow_branch (id int)");
   EXPECT_THAT(found_by(dsn_), ElementsAre("VOW-5122!"));

@@ -10,7 +10,7 @@ namespace {
 using PoolOnPostgres = OnPostgres;
 
 TEST_F(PoolOnPostgres, IsBoundedWithTimeout) {
-  server two(connecting(), {.max_connections = 2, .connection_timeout = milliseconds(50)});
+  server two(connecting(), {.max_connections = 2, .pool_timeout = milliseconds(50)});
   const auto first = two.acquire();
   {
     const auto second = two.acquire();
@@ -20,7 +20,7 @@ TEST_F(PoolOnPostgres, IsBoundedWithTimeout) {
 }
 
 TEST_F(PoolOnPostgres, WaiterGetsReleasedSession) {
-  server one(connecting(), {.max_connections = 1, .connection_timeout = milliseconds(20'000)});
+  server one(connecting(), {.max_connections = 1, .pool_timeout = milliseconds(20'000)});
   auto first = one.acquire();
   const auto backend = first->process().pid;
   auto second = std::async(std::launch::async, [&] { return one.acquire()->process().pid; });
@@ -34,7 +34,7 @@ TEST_F(PoolOnPostgres, FailedConnectFreesSlot) {
                if (is_down) throw pqxx::broken_connection("down");
                return std::make_unique<pqxx::connection>(dsn_);
              }),
-             {.max_connections = 1, .connection_timeout = milliseconds(50)});
+             {.max_connections = 1, .pool_timeout = milliseconds(50)});
   EXPECT_EQ(code_of([&] { (void)one.acquire(); }), "VOW-5211");
   is_down = false;
   EXPECT_NO_THROW((void)one.acquire());
@@ -220,7 +220,7 @@ TEST_F(PoolOnPostgres, NothingLeaksFromACommitToTheNextBranch) {
 
 // Otherwise branches blocked on the rows of prepared branches could starve phase two.
 TEST_F(PoolOnPostgres, ReservesSlotsForPhaseTwo) {
-  adapter({.max_connections = 4, .connection_timeout = milliseconds(50)});
+  adapter({.max_connections = 4, .pool_timeout = milliseconds(50)});
   const auto prepared_branch = prepare(preparation_of("a"), 1, 10);
   std::vector<std::unique_ptr<branch>> active;
   std::string code;

@@ -2,6 +2,7 @@
 // their work.
 #include <future>
 
+#include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -68,7 +69,7 @@ TEST_F(RecordsInSqlite, AreNotListedAsPrepared) {
   const preparation holder = prepare(db_, "INSERT INTO t VALUES (4)");
   ASSERT_EQ(list_prepared(db_).size(), 1u);
   EXPECT_EQ(list_prepared(db_)[0].id, holder);
-  EXPECT_EQ(store_.list(false, 10).size(), 2u);
+  EXPECT_EQ(store_.list(10).size(), 2u);
   commit_prepared(db_, holder);
   EXPECT_EQ(rows(), "1,2,3,4");
 }
@@ -204,12 +205,39 @@ TEST_F(RecordsInSqlite, PropagateApplicationExceptions) {
 TEST_F(RecordsInSqlite, AreRemovedInBatches) {
   plain(path_).run(
       "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 2500) INSERT INTO vow_branch "
-      "SELECT i, '-b', i, 'tcc', 'take', 'committed', NULL, 1, 1 FROM n");
+      "SELECT printf('%040d', i), '-b', i, 'tcc', 'take', 'committed', NULL, 1, 1 FROM n");
   attempt(recorded());
   const preparation holder = prepare(db_, "INSERT INTO t VALUES (4)");
-  store_.remove_expired();
+  store_.remove_expired(0, nullptr);
   EXPECT_EQ(plain(path_).text("SELECT count(*) FROM vow_branch"), "2");
   rollback_prepared(db_, holder);
+}
+
+TEST_F(RecordsInSqlite, ExpiryReadsNeitherForeignNorRecentRows) {
+  // Adds more rows than one call examines, whose xids differ from `like` in the last digits.
+  const auto add_many = [&](const txn::Xid& like) {
+    ASSERT_EQ(plain(path_).run(fmt::format("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n "
+                                           "WHERE i < 11000) INSERT INTO vow_branch "
+                                           "SELECT printf('%.35s%05d', '{0}', i), '-b', i, 'tcc', 'take', "
+                                           "'committed', NULL, {1}, {1} FROM n",
+                                           txn::to_string(like), like.begin_ms)),
+              "");
+  };
+  const auto count_old = [&] {
+    return plain(path_).text("SELECT count(*) FROM vow_branch WHERE created_at = 1");
+  };
+  add_many({.cluster_id = 6, .term = 1, .begin_ms = 2});
+  add_many({.cluster_id = 7, .term = 1, .begin_ms = txn::Xid::max_clock_ms});
+  add_many({.cluster_id = 7, .term = 2, .begin_ms = 1});
+  EXPECT_TRUE(store_.remove_expired(7, nullptr));
+  EXPECT_EQ(count_old(), "1500") << "one batch finds recent rows, and the other 19 remove 500 each";
+  EXPECT_FALSE(store_.remove_expired(7, nullptr));
+  EXPECT_EQ(count_old(), "0");
+  EXPECT_EQ(plain(path_).text("SELECT count(*) FROM vow_branch"), "22000");
+  ASSERT_EQ(
+      plain(path_).run(fmt::format("UPDATE vow_branch SET deadline = {}", record::running_saga_deadline)),
+      "");
+  EXPECT_FALSE(store_.remove_expired(6, nullptr)) << "rows that stay are no reason for an early scan";
 }
 
 }  // namespace

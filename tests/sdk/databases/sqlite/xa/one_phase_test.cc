@@ -77,13 +77,14 @@ TEST_F(OnePhaseOnSqlite, RejectsDuplicateWork) {
   EXPECT_EQ(rows(), "1,2");
 }
 
-TEST_F(OnePhaseOnSqlite, RemovesExpiredRows) {
+// Only recovery knows whether a row's cluster may still need it.
+TEST_F(OnePhaseOnSqlite, KeepsExpiredRows) {
   run_one_phase();
   EXPECT_EQ(plain(path_).run("UPDATE vow_branch SET created_at = 0, deadline = 0"), "");
   const std::string first = id_.xid;
   id_ = new_preparation();
   run_one_phase("INSERT INTO t VALUES (3)");
-  EXPECT_EQ(plain(path_).text("SELECT count(*) FROM vow_branch WHERE xid = '" + first + "'"), "0");
+  EXPECT_EQ(plain(path_).text("SELECT count(*) FROM vow_branch WHERE xid = '" + first + "'"), "1");
 }
 
 TEST_F(OnePhaseOnSqlite, OutcomeIsKnownAfterAnyCrash) {

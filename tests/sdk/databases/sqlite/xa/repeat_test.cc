@@ -2,6 +2,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "participant-sdk/databases/sqlite/adapter/barrier_store.h"
 #include "tests/sdk/databases/sqlite/databases.h"
 
 namespace vow::sqlite {
@@ -86,11 +87,13 @@ TEST_F(RepeatsOnSqlite, RejectsWorkAfterDeadline) {
   EXPECT_EQ(plain(path_).text("SELECT count(*) FROM vow_branch"), "0");
 }
 
-TEST_F(RepeatsOnSqlite, TombstonesExpire) {
+TEST_F(RepeatsOnSqlite, OnlyRecoveryRemovesExpiredTombstones) {
   rollback_prepared(db_, prepare(db_, "INSERT INTO t VALUES (10)"));
   plain(path_).run(
       "UPDATE vow_branch SET deadline = deadline - 2*86400000, created_at = created_at - 2*86400000");
   rollback_prepared(db_, prepare(db_, "INSERT INTO t VALUES (10)"));
+  EXPECT_EQ(plain(path_).text("SELECT count(*) FROM vow_branch"), "2");
+  record_store(db_, db_.config().retention).remove_expired(7, nullptr);
   EXPECT_EQ(plain(path_).text("SELECT count(*) FROM vow_branch"), "1");
 }
 

@@ -4,7 +4,9 @@ import java.sql.SQLException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Queue;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
@@ -34,6 +36,7 @@ public class Load {
   private final AtomicLong failed = new AtomicLong();
   private final Map<Long, String> outcomes = new ConcurrentHashMap<>();
   private volatile boolean running;
+  private volatile Queue<Long> latenciesUs; // null outside a measurement
 
   public Load(Scopes scopes, Databases databases, CountingAction action) {
     this.scopes = scopes;
@@ -61,6 +64,15 @@ public class Load {
     return Map.of("committed", committed.get(), "failed", failed.get(), "unfinished_tcc", action.unfinished());
   }
 
+  /** Returns the latency of each transaction that commits within the given time from now. */
+  Queue<Long> measureLatenciesUs(long millis) throws InterruptedException {
+    var samples = new ConcurrentLinkedQueue<Long>();
+    latenciesUs = samples;
+    Thread.sleep(millis);
+    latenciesUs = null;
+    return samples;
+  }
+
   /** Returns the outcome that the application saw for each audited transfer: committed, rejected or unknown. */
   Map<Long, String> outcomes() {
     return outcomes;
@@ -70,6 +82,7 @@ public class Load {
     long id = lastId.incrementAndGet();
     var commitRequested = new AtomicBoolean();
     String outcome = "committed";
+    long startNanos = System.nanoTime();
     try {
       if (workload == Workload.AUDITED) {
         scopes.shortTransaction(() -> {
@@ -80,6 +93,8 @@ public class Load {
         scopes.transaction(() -> transfer(workload, accounts));
       }
       committed.incrementAndGet();
+      Queue<Long> samples = latenciesUs;
+      if (samples != null) samples.add((System.nanoTime() - startNanos) / 1000);
     } catch (Exception error) {
       outcome = !commitRequested.get() || reportsRollback(error) ? "rejected" : "unknown";
       failed.incrementAndGet();

@@ -78,15 +78,16 @@ final class Session implements Runnable {
           Load.Workload.valueOf(request.get(1).asText()), request.get(2).asInt(), request.get(3).asInt());
       case "stop_load" -> load.stop();
       default -> {
-        return query(command, load);
+        return query(command, request, load);
       }
     }
     return null;
   }
 
-  private static Object query(String command, Load load) {
+  private static Object query(String command, JsonNode request, Load load) throws InterruptedException {
     return switch (command) {
       case "counters" -> load.counters();
+      case "latencies_us" -> load.measureLatenciesUs(request.get(1).asLong());
       case "outcomes" -> load.outcomes();
       case "coordinator_ports" -> coordinators().stream().map(InetSocketAddress::getPort).toList();
       default -> throw new IllegalArgumentException("unknown command " + command);

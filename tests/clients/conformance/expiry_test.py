@@ -1,0 +1,148 @@
+"""The expiry of rows in vow_branch, which may be the only evidence of a commit after a restore."""
+import json
+
+from conformance.fixture import ConformanceTest, for_each_sdk, servers
+from conformance.program import Database
+from processes import wait_until
+from servers import VOW, Cluster, Sandbox, output_of, request
+
+RUNNING_SAGA = 253402300800000
+FUTURE_MS = 4_000_000_000_000
+MAX_TERM = 2**28 - 1
+MANY = 11_000  # more rows than one scan examines
+
+
+def xid(cluster_id, term=1, begin_ms=1, rest=0):
+    value = ((cluster_id << 28 | term) << 42 | begin_ms) << 98 | rest
+    return "".join("0123456789abcdefghijklmnopqrstuv"[value >> shift & 31] for shift in range(195, -1, -5))
+
+
+def old_xid(cluster):
+    """Returns an xid from the cluster's history whose deadline has passed."""
+    _, body = request(cluster.leader().ports["http.listen"], "POST", "/v1/transactions", b'{"timeout_s": 1}',
+                      {"Content-Type": "application/json"})
+    value = int(json.loads(body)["xid"], 32)
+    return xid(value >> 168, term=value >> 140 & MAX_TERM, rest=value % 2**98)
+
+
+class Rows:
+    """Committed rows, whose xids differ from `like` in the last five digits. By default, they have expired."""
+
+    def __init__(self, database, like, count=1, kind="tcc", created_at=1, deadline=1):
+        self._database, prefix = database, like[:35]
+        self._where = f"xid LIKE '{prefix}%'"
+        text = "'{}' || n" if database.server.name in ("postgres", "sqlite") else "concat('{}', n)"
+        digits = " UNION ALL ".join(f"SELECT {digit}" for digit in range(11))
+        database.query(f"INSERT INTO vow_branch WITH d(i) AS ({digits}), numbers(n) AS ("
+                       "SELECT 10000 + a.i * 1331 + b.i * 121 + c.i * 11 + d.i FROM d a, d b, d c, d) "
+                       f"SELECT {text.format(prefix)}, '-b', 1, '{kind}', 'a', 'committed', NULL, {created_at}, "
+                       f"{deadline} FROM numbers WHERE n < {10_000 + count}")
+
+    def count(self, condition="1 = 1"):
+        return int(*self._database.query(f"SELECT count(*) FROM vow_branch WHERE {self._where} AND {condition}"))
+
+    def await_deletion(self):
+        wait_until("the expired rows are deleted", lambda: self.count() == 0, interval=0.2)
+
+
+def await_whole_scan(database, cluster_id):
+    """Lets rows of this cluster expire three times, which takes at least one whole scan."""
+    for _ in range(3):
+        Rows(database, xid(cluster_id, begin_ms=9)).await_deletion()
+
+
+@for_each_sdk
+class Expiry(ConformanceTest):
+    def on_new_databases(self, scenario):
+        """Runs `scenario(bank, database, cluster_id)` with one program on each database."""
+        def run(name):
+            bank = self.new_bank(f".{name}")
+            scenario(bank, bank.add(self.sdk, name).database, bank.cluster.get("/v1/cluster")["cluster_id"])
+
+        self.in_parallel(run)
+
+    def test_rows_of_other_clusters_stay(self):
+        def scenario(_, database, own):
+            # Four clusters share the first six digits of their xids.
+            foreign = [Rows(database, xid(own ^ bits)) for bits in (1, 2, 3)]
+            foreign += [Rows(database, xid(own - 1, MAX_TERM)), Rows(database, xid(own + 1, 0))]
+            for rows in [Rows(database, xid(cluster_id, term)) for cluster_id in (own, 0) for term in (0, MAX_TERM)]:
+                rows.await_deletion()
+            await_whole_scan(database, own)
+            self.assertEqual([rows.count() for rows in foreign], [1] * 5)
+
+        self.on_new_databases(scenario)
+
+    def test_foreign_row_stays_if_a_collation_sorts_it_among_the_expiring_rows(self):
+        database = self.new_bank().add(self.sdk, "postgres").database
+        database.query("CREATE COLLATION by_number (provider = icu, locale = 'en-u-kn-true');"
+                       "ALTER TABLE vow_branch ALTER xid TYPE text COLLATE by_number")
+        foreign = Rows(database, xid(int("1a0000", 32) << 2))  # sorts between 0 and 0000007v
+        Rows(database, xid(0, term=int("a0000", 32))).await_deletion()
+        self.assertEqual(foreign.count(), 1)
+
+    def test_own_row_expires_whatever_the_collation_of_the_database(self):
+        by_number = "TEMPLATE template0 LOCALE_PROVIDER icu ICU_LOCALE 'en-u-kn-true'"
+        database = Database(servers().databases["postgres"], by_number)
+        self.new_bank().add(self.sdk, database)
+        Rows(database, xid(0, term=int("99999", 32))).await_deletion()  # sorts after 0000003v by number
+
+    def test_backlog_expires_without_waiting_for_the_recovery_interval(self):
+        def scenario(bank, database, own):
+            for cluster_id in (0, own):
+                bank.programs.pop().process.kill()
+                # The start of a program causes fewer scans than these rows need.
+                backlog = [Rows(database, xid(cluster_id, begin_ms=begin_ms), MANY) for begin_ms in range(4)]
+                bank.add(self.sdk, database, {"BANK_RECOVERY_MS": "600000"})
+                for rows in backlog:
+                    rows.await_deletion()
+
+        self.on_new_databases(scenario)
+
+    def test_rows_that_stay_do_not_starve_the_expiry(self):
+        def scenario(_, database, own):
+            staying = [Rows(database, xid(1), MANY), Rows(database, xid(own), MANY, deadline=FUTURE_MS),
+                       Rows(database, xid(own, begin_ms=2), created_at=FUTURE_MS),
+                       Rows(database, xid(own, begin_ms=FUTURE_MS), 600, deadline=FUTURE_MS)]
+            for rows in [Rows(database, xid(own, begin_ms=3), 600), Rows(database, xid(own, term=2), 600)]:
+                rows.await_deletion()
+            self.assertEqual([rows.count() for rows in staying], [MANY, MANY, 1, 600])
+
+        self.on_new_databases(scenario)
+
+    def test_only_their_cluster_releases_steps(self):
+        def scenario(bank, database, own):
+            # The own cluster has no history of the second row, as after a restore.
+            foreign, lost, finished = (Rows(database, like, 2, "step", deadline=RUNNING_SAGA)
+                                       for like in (xid(own ^ 1), xid(own, term=0), old_xid(bank.cluster)))
+            is_released = f"deadline < {RUNNING_SAGA} AND created_at > 1"
+            wait_until("the retention period starts", lambda: finished.count(is_released) == 2, interval=0.2)
+            await_whole_scan(database, own)
+            self.assertEqual([rows.count(f"deadline = {RUNNING_SAGA}") for rows in (foreign, lost)], [2, 2])
+            self.assertEqual(finished.count(), 2)
+
+        self.on_new_databases(scenario)
+
+    def test_rows_stay_until_a_restored_cluster_leaves_recovery_mode(self):
+        sandbox = self.enterContext(Sandbox(f"conformance/restore.{self.sdk.name}"))
+        cluster = Cluster(sandbox, 1)
+        [node], before_restore, backup = cluster.nodes, old_xid(cluster), sandbox.directory() / "backup"
+        node.process.kill()
+        node.data.rename(backup)
+        output_of(VOW, "snapshot", "restore", f"--from={backup}", "--reason=test", *node.flags)
+        node.process.start()
+        cluster.leader()
+        evidence = {}  # by database URL
+
+        def in_recovery_mode(name):
+            bank = self.new_bank(f".{name}", cluster)
+            first, second = bank.add(self.sdk, name), bank.add(self.sdk, name)
+            rows = evidence[first.database.url] = Rows(first.database, before_restore)
+            self.assert_outcome(bank.transfer(first.modes[0], [first, second]).run(), "committed")
+            await_whole_scan(first.database, 0)
+            self.assertEqual(rows.count(), 1)
+
+        self.in_parallel(in_recovery_mode)
+        cluster.vow("recover", "finish", "--holders-stopped", "--reason=test", *(f"--db={url}" for url in evidence))
+        for rows in evidence.values():
+            rows.await_deletion()
