@@ -40,5 +40,4 @@ add_subdirectory(docker)
 # The simulators compile the coordinator a second time, with bug injection, so `./dev test --simulation` builds them on demand.
 foreach(directory sim explore)
   add_subdirectory(${directory} EXCLUDE_FROM_ALL)
-  set_property(DIRECTORY ${directory} PROPERTY LABELS simulation)
 endforeach()

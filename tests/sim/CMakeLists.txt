@@ -29,3 +29,6 @@ set_tests_properties(sim_smoke PROPERTIES COST 100 TIMEOUT 1800)
 vow_test(sim_injected_bugs OPTIMIZED SOURCES injected_bugs_test.cc DEPENDS simulator_injected LABELS slow)
 add_test(NAME sim COMMAND vow_sim --seeds 200 --jobs 2)
 set_tests_properties(sim PROPERTIES LABELS slow)
+
+get_directory_property(tests TESTS)
+set_property(TEST ${tests} APPEND PROPERTY LABELS simulation)
