@@ -131,6 +131,8 @@ endfunction()
 #   asan     also run with AddressSanitizer and UndefinedBehaviorSanitizer; for parsers, memory management and threads
 #   tsan     also run with ThreadSanitizer; for code with threads
 #
+# The tests in tests/sim and tests/explore also get the label `simulation`, which `./dev test --simulation` selects.
+#
 # Pure code needs no sanitizer label, because sim_smoke runs it under AddressSanitizer. Tests of whole processes have none.
 #
 # `SHARDS 3` splits a test that mostly waits into raft_1 to raft_3, which run in parallel.
