@@ -123,6 +123,8 @@ void Raft::handle(const Message& m, const VoteReply& reply) {
 
 void Raft::handle(const Message& m, const TimeoutNow&) {
   (void)m;
+  // All logs fill up together under overload. A leader change would then only abort the open transactions.
+  if (log_.is_backlogged()) return;
   if (std::holds_alternative<Follower>(role_) && can_campaign()) become_candidate(true);
 }
 

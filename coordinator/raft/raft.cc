@@ -36,7 +36,9 @@ Raft::Raft(const Options& options, RecoveredState restored, Random random)
 
 void Raft::tick() {
   raise_term_limit();
-  ticks_without_write_ = log_.has_pending_writes() ? ticks_without_write_ + 1 : 0;
+  // A full log waits for a snapshot and accepts no entries, so no write to the log would reveal a hung disk.
+  const bool awaits_disk = log_.has_pending_writes() || log_.is_backlogged();
+  ticks_without_write_ = awaits_disk ? ticks_without_write_ + 1 : 0;
   if (Leader* leader = leader_state()) {
     tick_leader(*leader);
     return;

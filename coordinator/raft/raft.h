@@ -101,9 +101,9 @@ class Raft {
   // While the log takes more memory than this, a leader rejects proposals and a follower drops appends.
   void set_max_log_bytes(std::size_t bytes) { log_.set_max_bytes(bytes); }
   [[nodiscard]] bool is_writable() const { return writable_; }
-  // Returns true if a write is pending and none has completed within the write timeout.
+  // Returns true if a write is pending or the log is full, and no write has completed within the write timeout.
   [[nodiscard]] bool is_disk_stalled() const { return ticks_without_write_ >= options_.write_timeout_ticks; }
-  // Returns the number of ticks since the last write completed, or 0 if no write is pending.
+  // Returns the number of ticks since the last write completed, or 0 if the node does not wait for its disk.
   [[nodiscard]] std::uint32_t ticks_without_write() const { return ticks_without_write_; }
   // Discards the entries up to `upto`, which must have been delivered and be covered by a durable snapshot.
   void compact(Index upto);

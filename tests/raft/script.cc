@@ -97,6 +97,7 @@ const std::map<std::string, Command>& commands() {
       {"disk-free", [](W& w, const Words& a) { w.set_writable(node(a, 1), true); }},
       {"disk-stall", [](W& w, const Words& a) { w.set_disk_stalled(node(a, 1), true); }},
       {"disk-resume", [](W& w, const Words& a) { w.set_disk_stalled(node(a, 1), false); }},
+      {"limit-log", [](W& w, const Words& a) { w.set_max_log_bytes(node(a, 1), number(a.at(2))); }},
       {"persist",
        [](W& w, const Words& a) { w.persist(node(a, 1), a.size() > 2 ? number(a[2]) : SIZE_MAX); }},
       {"crash", [](W& w, const Words& a) { w.crash(node(a, 1)); }},

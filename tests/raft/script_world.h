@@ -31,6 +31,7 @@ class ScriptWorld {
   void set_writable(NodeId id, bool writable);
   // While the disk is stalled, writes neither complete nor fail.
   void set_disk_stalled(NodeId id, bool stalled);
+  void set_max_log_bytes(NodeId id, std::size_t bytes) { nodes_.at(id).raft->set_max_log_bytes(bytes); }
 
   // Completes up to `count` of the node's oldest pending writes.
   void persist(NodeId id, std::size_t count);

@@ -105,10 +105,14 @@ std::optional<TransactionInfo> StatusService::show(const txn::Xid& xid) const {
   if (transaction != nullptr) {
     info = to_info(xid, *transaction, leader_->context());
     info.labels = leader_->transactions().labels(xid);
-    // An abort tombstone has no branches.
+    // An abort tombstone has no branches, name or message.
     const RecentTransactions::Entry* ended =
         info.branches.empty() ? local_.recent_transactions.find(xid) : nullptr;
-    if (ended != nullptr) info.branches = to_info(*ended).branches;
+    if (ended != nullptr) {
+      info.branches = to_info(*ended).branches;
+      info.name = ended->name;
+      info.message = ended->reason;
+    }
   } else if (const RecentTransactions::Entry* ended = local_.recent_transactions.find(xid)) {
     info = to_info(*ended);
   } else if (const auto decision = machine().decisions().find(xid)) {
@@ -240,10 +244,10 @@ Check StatusService::check_disk() const {
   }
   const std::uint64_t waited_ms = local_.now.monotonic_ms - disk_idle_at_ms_;
   return failed(
-      fmt::format("the disk is stalled: a write has waited for {:.1f} s without an error. This node applies "
-                  "no entries until "
-                  "the write completes, and is the leader only if no other node can be. Check the disk and "
-                  "the kernel log",
+      fmt::format("the disk is stalled: {} has waited for {:.1f} s without an error. This node applies "
+                  "no entries until the write completes, and is the leader only if no other node can be. "
+                  "Check the disk and the kernel log",
+                  raft.log().has_pending_writes() ? "a write" : "the log is full, and a snapshot",
                   static_cast<double>(waited_ms) / 1000));
 }
 
