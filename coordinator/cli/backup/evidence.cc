@@ -15,34 +15,49 @@
 namespace vow::cli {
 namespace {
 
-struct DatabaseRows {
-  std::vector<FoundBranch> prepared;
-  std::vector<FoundBranch> finished;
-  std::vector<FoundBranch> steps;
-};
-
-// Reads only the cluster's finished rows, because the newer rows of other clusters would displace them.
-DatabaseRows read_rows(const Databases& databases, std::uint32_t cluster_id, std::vector<std::string>& gaps) {
-  DatabaseRows rows;
+std::vector<FoundBranch> read_prepared(const Databases& databases) {
+  std::vector<FoundBranch> rows;
   std::set<std::string> seen;  // a server lists the branches of all its databases
   for (const auto& database : databases) {
-    const auto add_finished = [&](std::vector<FoundBranch>& to, const std::vector<FinishedBranch>& from) {
-      if (from.size() >= max_listed_branches)
-        gaps.push_back(fmt::format(
-            "only the newest {} finished branches in {} were searched; query the tables for each xid",
-            from.size(), database->redacted_url()));
-      for (const FinishedBranch& row : from)
-        to.push_back({row.id, row.committed ? "committed" : "cancelled", database->redacted_url()});
-    };
     with_database("read a database", *database, [&] {
       for (const PreparedBranch& branch : database->prepared())
         if (seen.insert(branch.id.name()).second)
-          rows.prepared.push_back({branch.id, "prepared", database->redacted_url(), branch.is_undo_record()});
-      add_finished(rows.finished, database->finished(cluster_id, max_listed_branches));
-      add_finished(rows.steps, database->saga_steps(cluster_id));
+          rows.push_back({branch.id, "prepared", database->redacted_url(), branch.is_undo_record()});
     });
   }
   return rows;
+}
+
+std::vector<FoundBranch> read_finished(const Databases& databases, FinishedQuery query,
+                                       std::vector<std::string>& gaps) {
+  query.limit = max_listed_branches;
+  std::vector<FoundBranch> rows;
+  for (const auto& database : databases) {
+    with_database("read a database", *database, [&] {
+      const std::vector<FinishedBranch> found = database->finished(query);
+      if (found.size() >= query.limit)
+        gaps.push_back(fmt::format("only the newest {} {} in {} were read; query the table for the others",
+                                   found.size(), query.saga_steps ? "saga steps" : "branches",
+                                   database->redacted_url()));
+      for (const FinishedBranch& row : found)
+        rows.push_back({row.id, row.committed ? "committed" : "cancelled", database->redacted_url()});
+    });
+  }
+  return rows;
+}
+
+// Looks up each xid, because in a listing the rows written since the restore could displace the proof of a commit.
+void add_finished_branches(const Databases& databases, Evidence& evidence) {
+  constexpr std::size_t xids_per_query = 500;
+  for (auto next = evidence.transactions.begin(); next != evidence.transactions.end();) {
+    FinishedQuery query;
+    for (; next != evidence.transactions.end() && query.xids.size() < xids_per_query; ++next)
+      query.xids.push_back(next->first);
+    for (FoundBranch& row : read_finished(databases, query, evidence.gaps)) {
+      const auto found = evidence.transactions.find(row.id.xid);
+      if (found != evidence.transactions.end()) found->second.branches.push_back(std::move(row));
+    }
+  }
 }
 
 void add_commits(std::string_view entries, bool has_decisions, std::map<std::string, InDoubt>& transactions) {
@@ -153,25 +168,22 @@ Evidence collect_evidence(const Databases& databases, const std::vector<std::str
                           const std::vector<std::string>& frozen, OutcomeQuerier& cluster) {
   Evidence evidence;
   for (const std::string& xid : frozen) evidence.transactions[xid].is_frozen = true;
-  DatabaseRows rows = read_rows(databases, cluster.cluster_id(), evidence.gaps);
+  const std::vector<FoundBranch> prepared = read_prepared(databases);
   std::vector<preparation> ids;
-  for (const FoundBranch& branch : rows.prepared) ids.push_back(branch.id);
+  for (const FoundBranch& branch : prepared) ids.push_back(branch.id);
   const std::vector<Outcome> outcomes = cluster.outcomes(ids);
   for (std::size_t i = 0; i < ids.size(); ++i) {
     if (outcomes[i] == Outcome::undetermined)
       throw CommandFailed({"cannot determine the outcome of " + branch_label(ids[i]), "",
                            "the leader is changing", "Retry in a few seconds.", "VOW-4001"});
-    if (outcomes[i] == Outcome::committed && !rows.prepared[i].is_undo_record)
+    if (outcomes[i] == Outcome::committed && !prepared[i].is_undo_record)
       evidence.committing.push_back(ids[i]);
     if (outcomes[i] == Outcome::rolled_back && is_seata_branch(ids[i]))
       evidence.rolling_back.push_back(ids[i]);
     if (outcomes[i] == Outcome::history_lost)
-      evidence.transactions[ids[i].xid].branches.push_back(rows.prepared[i]);
+      evidence.transactions[ids[i].xid].branches.push_back(prepared[i]);
   }
-  for (FoundBranch& row : rows.finished) {
-    const auto found = evidence.transactions.find(row.id.xid);
-    if (found != evidence.transactions.end()) found->second.branches.push_back(std::move(row));
-  }
+  add_finished_branches(databases, evidence);
 
   ids.clear();
   for (const auto& [xid, transaction] : evidence.transactions) ids.push_back({xid, {}, 0});
@@ -184,7 +196,8 @@ Evidence collect_evidence(const Databases& databases, const std::vector<std::str
       throw CommandFailed({"cannot read the history", directory, searched.error().message,
                            "Pass the data directory of a stopped member.", "VOW-4005"});
   }
-  find_sagas(std::move(rows.steps), cluster, evidence);
+  const FinishedQuery steps{.saga_steps = true, .cluster_id = cluster.cluster_id()};
+  find_sagas(read_finished(databases, steps, evidence.gaps), cluster, evidence);
   return evidence;
 }
 

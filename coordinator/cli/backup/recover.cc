@@ -179,7 +179,8 @@ Exit list_in_doubt(const Context& context, const RecoverFlags& flags) {
         "Resolve each with: vow recover force-outcome XID --commit|--rollback --db URL... --reason TEXT\n";
   context.print(json_object({{"transactions", listing.transactions}, {"sagas", listing.sagas}}),
                 listing.text);
-  const bool is_clear = evidence.transactions.empty() && suspended.empty() && !evidence.is_truncated;
+  const bool is_clear =
+      evidence.transactions.empty() && suspended.empty() && !evidence.is_truncated && evidence.gaps.empty();
   return is_clear ? Exit::ok : Exit::degraded;
 }
 
@@ -248,6 +249,9 @@ Exit finish_recovery(const Context& context, const RecoverFlags& flags) {
   if (const std::size_t count = evidence.transactions.size(); count > 0)
     throw CommandFailed({error_prefix, "", fmt::format("transactions are still in doubt: {}", count),
                          "See `vow recover list`.", "VOW-4034"});
+  if (evidence.is_truncated)
+    throw CommandFailed({error_prefix, "", "the rows that were not read may belong to transactions in doubt",
+                         "Finish or delete the table's obsolete prepared rows, and retry.", "VOW-4034"});
   // The restore has dropped the named locks that such a transaction holds until its branches have committed.
   const std::int64_t restored_ms = context.client().call(error_prefix, calls::show_recovery)->restored_ms;
   const auto require_finished = [&](const std::vector<preparation>& ids, const char* outcome) {

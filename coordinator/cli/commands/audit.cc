@@ -61,12 +61,13 @@ std::vector<DatabaseSnapshot> take_snapshots(const Databases& databases, Outcome
   std::set<std::string> seen;  // a server lists the branches of all its databases
   for (const auto& database : databases) {
     with_database("audit a database", *database, [&] {
-      DatabaseSnapshot snapshot{.database = database->redacted_url(),
-                                .prepared = {},
-                                .finished = database->finished(clusters.selected_id(), max_rows),
-                                .leaked_locks = database->leaked_locks(),
-                                .prepared_outcomes = {},
-                                .finished_outcomes = {}};
+      DatabaseSnapshot snapshot{
+          .database = database->redacted_url(),
+          .prepared = {},
+          .finished = database->finished({.cluster_id = clusters.selected_id(), .limit = max_rows}),
+          .leaked_locks = database->leaked_locks(),
+          .prepared_outcomes = {},
+          .finished_outcomes = {}};
       for (PreparedBranch& branch : database->prepared()) {
         if (seen.insert(branch.id.name()).second) snapshot.prepared.push_back(std::move(branch));
       }

@@ -35,15 +35,12 @@ class ServerDatabase final : public ParticipantDatabase {
     return branches;
   }
 
-  std::vector<FinishedBranch> finished(std::optional<std::uint32_t> cluster_id, std::size_t limit) override {
-    std::vector<FinishedBranch> branches = finished_rows({.cluster_id = cluster_id, .limit = limit});
-    for (auto& row : finished_seata_branches(*connect_(), kind(), cluster_id, limit))
-      branches.push_back(std::move(row));
+  std::vector<FinishedBranch> finished(const FinishedQuery& query) override {
+    std::vector<FinishedBranch> branches;
+    if (has_branch_table()) branches = to_finished(adapter_->records()->list_finished(query));
+    if (query.saga_steps) return branches;
+    for (auto& row : finished_seata_branches(*connect_(), kind(), query)) branches.push_back(std::move(row));
     return branches;
-  }
-
-  std::vector<FinishedBranch> saga_steps(std::uint32_t cluster_id) override {
-    return finished_rows({.saga_steps = true, .cluster_id = cluster_id, .limit = max_listed_branches});
   }
 
   // Locks cannot leak here: they are released with their session or prepared transaction.
@@ -58,10 +55,6 @@ class ServerDatabase final : public ParticipantDatabase {
   [[nodiscard]] bool has_branch_table() {
     adapter_->records()->detect_table();
     return adapter_->records()->table_exists();
-  }
-  [[nodiscard]] std::vector<FinishedBranch> finished_rows(const record::store::finished_query& query) {
-    if (!has_branch_table()) return {};
-    return to_finished(adapter_->records()->list_finished(query));
   }
 
   const std::unique_ptr<database> adapter_;

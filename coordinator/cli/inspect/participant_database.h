@@ -39,6 +39,8 @@ struct FinishedBranch {
   bool committed = false;
 };
 
+using FinishedQuery = record::store::finished_query;
+
 [[nodiscard]] std::vector<FinishedBranch> to_finished(std::vector<record::store::row_summary> rows);
 
 // Maximum number of branches in a listing.
@@ -61,11 +63,8 @@ class ParticipantDatabase {
   virtual void create_table(const sql::table_schema& schema) = 0;
   // Returns the prepared branches, oldest first if ages are known.
   virtual std::vector<PreparedBranch> prepared() = 0;
-  // Returns the finished branches of a cluster, or else of all clusters, newest first.
-  virtual std::vector<FinishedBranch> finished(std::optional<std::uint32_t> cluster_id,
-                                               std::size_t limit) = 0;
-  // Returns the rows of a cluster's saga steps. A cancelled one was refused or compensated.
-  virtual std::vector<FinishedBranch> saga_steps(std::uint32_t cluster_id) = 0;
+  // Returns finished branches or saga steps, newest first. A cancelled step was refused or compensated.
+  virtual std::vector<FinishedBranch> finished(const FinishedQuery& query) = 0;
   // Describes locks of Vow that belong to no prepared branch.
   virtual std::vector<std::string> leaked_locks() = 0;
   // Rolls back a prepared branch that is not a row.

@@ -99,8 +99,8 @@ bool has_seata_table(sql::connection& connection, DatabaseUrl::Kind kind, const 
 }
 
 std::vector<FinishedBranch> read_seata_rows(sql::connection& connection, DatabaseUrl::Kind kind,
-                                            bool is_prepared, std::optional<std::uint32_t> cluster_id,
-                                            std::size_t limit, std::set<std::string>* truncated = nullptr) {
+                                            bool is_prepared, const FinishedQuery& query,
+                                            std::set<std::string>* truncated = nullptr) {
   std::vector<FinishedBranch> branches;
   for (const SeataTable& table : seata_tables) {
     if (!has_seata_table(connection, kind, table)) continue;
@@ -108,8 +108,8 @@ std::vector<FinishedBranch> read_seata_rows(sql::connection& connection, Databas
         fmt::format("select xid, branch_id, {0} from {1} where {0} {2} {3} and xid not like '%:%' and {4} "
                     "order by {5} desc limit {6}",
                     table.status_column, table.name, is_prepared ? "=" : "<>", table.prepared_status,
-                    sql::cluster_condition(cluster_id), table.time_column, limit));
-    if (truncated != nullptr && listed.rows.size() >= limit) truncated->emplace(table.name);
+                    sql::xid_condition(query), table.time_column, query.limit));
+    if (truncated != nullptr && listed.rows.size() >= query.limit) truncated->emplace(table.name);
     for (const auto& row : listed.rows) {
       if (const auto id = make_seata_id(row.at(0).value_or(""), row.at(1).value_or("")))
         branches.push_back({*id, std::string(table.mode), row.at(2).value_or("0") == table.committed_status});
@@ -145,15 +145,14 @@ std::vector<PreparedBranch> prepared_seata_branches(sql::connection& connection,
                                                     std::set<std::string>& truncated) {
   std::vector<PreparedBranch> branches = prepared_xa_branches(connection, kind);
   for (FinishedBranch& row :
-       read_seata_rows(connection, kind, true, std::nullopt, max_listed_branches, &truncated))
+       read_seata_rows(connection, kind, true, {.limit = max_listed_branches}, &truncated))
     branches.push_back({std::move(row.id), std::move(row.mode), std::nullopt, true});
   return branches;
 }
 
 std::vector<FinishedBranch> finished_seata_branches(sql::connection& connection, DatabaseUrl::Kind kind,
-                                                    std::optional<std::uint32_t> cluster_id,
-                                                    std::size_t limit) {
-  return read_seata_rows(connection, kind, false, cluster_id, limit);
+                                                    const FinishedQuery& query) {
+  return read_seata_rows(connection, kind, false, query);
 }
 
 }  // namespace vow::cli

@@ -39,10 +39,9 @@ namespace vow::cli {
 [[nodiscard]] std::vector<PreparedBranch> prepared_seata_branches(sql::connection& connection,
                                                                   DatabaseUrl::Kind kind,
                                                                   std::set<std::string>& truncated);
-// Returns at most `limit` rows of each table, newest first, and only those of the cluster if one is given.
+// Returns at most `query.limit` rows of each table, newest first.
 [[nodiscard]] std::vector<FinishedBranch> finished_seata_branches(sql::connection& connection,
                                                                   DatabaseUrl::Kind kind,
-                                                                  std::optional<std::uint32_t> cluster_id,
-                                                                  std::size_t limit);
+                                                                  const FinishedQuery& query);
 
 }  // namespace vow::cli

@@ -66,14 +66,10 @@ class SqliteDatabase final : public ParticipantDatabase {
     return branches;
   }
 
-  std::vector<FinishedBranch> finished(std::optional<std::uint32_t> cluster_id, std::size_t limit) override {
-    return to_finished(sqlite::records::list(open_read_only().get(), true, limit,
-                                             "kind <> 'step' and " + sql::cluster_condition(cluster_id)));
-  }
-
-  std::vector<FinishedBranch> saga_steps(std::uint32_t cluster_id) override {
-    return to_finished(sqlite::records::list(open_read_only().get(), true, max_listed_branches,
-                                             "kind = 'step' and " + sql::cluster_condition(cluster_id)));
+  std::vector<FinishedBranch> finished(const FinishedQuery& query) override {
+    const std::string condition =
+        sql::xid_condition(query) + (query.saga_steps ? " and kind = 'step'" : " and kind <> 'step'");
+    return to_finished(sqlite::records::list(open_read_only().get(), true, query.limit, condition));
   }
 
   // Reports guard triggers that block all writes because their table was dropped.

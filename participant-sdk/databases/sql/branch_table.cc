@@ -38,6 +38,15 @@ std::string last_xid(std::uint32_t cluster_id, std::uint32_t term) {
   return xid;
 }
 
+// The cluster id fills six digits and the upper two bits of the seventh.
+std::string cluster_condition(std::optional<std::uint32_t> cluster_id) {
+  if (!cluster_id) return "1 = 1";
+  const std::string first = txn::to_string(txn::Xid{.cluster_id = *cluster_id});
+  const std::string last = last_xid(*cluster_id, txn::Xid::max_term);
+  return fmt::format("xid like '{}%' and substr(xid, 7, 1) between '{}' and '{}'", first.substr(0, 6),
+                     first[6], last[6]);
+}
+
 }  // namespace
 
 void validate_name(const preparation& id) {
@@ -82,13 +91,13 @@ void record_rows::update(const preparation& id, record::state new_state, std::st
                    key_condition(id)));
 }
 
-// The cluster id fills six digits and the upper two bits of the seventh.
-std::string cluster_condition(std::optional<std::uint32_t> cluster_id) {
-  if (!cluster_id) return "1 = 1";
-  const std::string first = txn::to_string(txn::Xid{.cluster_id = *cluster_id});
-  const std::string last = last_xid(*cluster_id, txn::Xid::max_term);
-  return fmt::format("xid like '{}%' and substr(xid, 7, 1) between '{}' and '{}'", first.substr(0, 6),
-                     first[6], last[6]);
+std::string xid_condition(const record::store::finished_query& query) {
+  std::string condition = cluster_condition(query.cluster_id);
+  if (query.xids.empty()) return condition;
+  condition += " and xid in (''";
+  for (const std::string& xid : query.xids)
+    if (txn::parse_xid(xid)) condition += fmt::format(", '{}'", xid);  // one that parses needs no quoting
+  return condition + ')';
 }
 
 std::vector<record::store::row_summary> list_records(const run_function& run, const dialect& syntax,
@@ -117,8 +126,8 @@ std::vector<record::store::row_summary> store::list(std::size_t limit) {
 }
 
 std::vector<record::store::row_summary> store::list_finished(const finished_query& query) {
-  const std::string condition = fmt::format("{} and {}", query.saga_steps ? "kind = 'step'" : is_action_row,
-                                            cluster_condition(query.cluster_id));
+  const std::string condition =
+      fmt::format("{} and {}", query.saga_steps ? "kind = 'step'" : is_action_row, xid_condition(query));
   std::vector<row_summary> result;
   with_table("listing the finished rows of vow_branch", [&](const run_function& run) {
     result = list_records(run, dialect_, condition, true, query.limit);

@@ -43,8 +43,8 @@ class record_rows final : public record::rows {
   const access_function access_;
 };
 
-// Returns a condition that matches the cluster's xids in any collation, or all rows if `cluster_id` is unset.
-[[nodiscard]] std::string cluster_condition(std::optional<std::uint32_t> cluster_id);
+// Returns a condition that matches the query's cluster and xids in any collation. A malformed xid matches no row.
+[[nodiscard]] std::string xid_condition(const record::store::finished_query& query);
 
 // Implements record::store::list() and list_finished() for the rows that match `condition`.
 [[nodiscard]] std::vector<record::store::row_summary> list_records(const run_function& run,

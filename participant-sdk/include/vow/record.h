@@ -128,6 +128,7 @@ class VOW_EXPORT store {
   struct finished_query {
     bool saga_steps = false;                    ///< Selects the rows of saga steps instead of all others.
     std::optional<std::uint32_t> cluster_id{};  ///< Selects only the xids of this cluster.
+    std::vector<std::string> xids{};            ///< If not empty, selects only these xids.
     std::size_t limit = 0;
   };
   /// Returns finished rows, newest first, for an operator.

@@ -49,11 +49,12 @@ class Recovering : public DatabaseServersTest {
   }
 
   // Adds as many committed rows of a cluster as a listing reads. They are newer than those of TestSqlite::record().
-  static void fill(TestSqlite& database, std::uint32_t cluster_id) {
+  // Their branch names are invalid, so that no outcome is queried for them.
+  static void fill(TestSqlite& database, std::uint32_t cluster_id, const char* kind) {
     database.run(fmt::format(
         "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < {}) INSERT INTO vow_branch "
-        "SELECT printf('%.33s%07d', '{}', i), '-b', 1, 'tcc', '', 'committed', NULL, 1, 1 FROM n",
-        max_listed_branches, txn::to_string({.cluster_id = cluster_id})));
+        "SELECT printf('%.33s%07d', '{}', i), '?', 1, '{}', '', 'committed', NULL, 1, 1 FROM n",
+        max_listed_branches, txn::to_string({.cluster_id = cluster_id}), kind));
   }
 
   const vow::testing::TemporaryDirectory directory_{vow::testing::TemporaryDirectory::Location::memory};
@@ -148,29 +149,37 @@ TEST_F(Recovering, ListsTheStepsOfLostSagas) {
   EXPECT_EQ(sagas[0].list("steps").at(0).text("name"), "step 1");
 }
 
-TEST_F(Recovering, RowsOfOtherClustersDisplaceNoEvidence) {
-  const preparation prepared = cluster_.new_preparation();
+TEST_F(Recovering, StepsOfOtherClustersDisplaceNoLostSaga) {
   TestSqlite stock;
-  stock.prepare(prepared);
-  stock.record(cluster_.sibling(prepared, "b"), "tcc", "committed");
+  stock.commit(cluster_.new_preparation());
   stock.record({cluster_.begin(), "-0_1", 1}, "step", "committed");
-  fill(stock, cluster_.id() ^ 1);
+  fill(stock, cluster_.id() ^ 1, "step");
   restore();
-  const CliResult forced =
-      run_with({"recover", "force-outcome", prepared.xid, "--rollback", "--reason", "test"}, {stock.url()});
-  EXPECT_THAT(forced.err, HasSubstr("because branch b has committed"));
-  stock.run("UPDATE vow_branch SET kind = 'step' WHERE created_at = 1");
   const CliResult listed = run_with({"recover", "list", "-o", "json"}, {stock.url()});
   EXPECT_EQ(Json::parse(listed.out).list("sagas").size(), 1u);
   EXPECT_THAT(listed.err, ::testing::Not(HasSubstr("incomplete")));
 }
 
+TEST_F(Recovering, NewerRowsDisplaceNoProofOfACommit) {
+  const preparation prepared = cluster_.new_preparation();
+  TestSqlite stock;
+  stock.prepare(prepared);
+  stock.record(cluster_.sibling(prepared, "b"), "tcc", "committed");
+  fill(stock, cluster_.id(), "tcc");
+  restore();
+  const CliResult forced =
+      run_with({"recover", "force-outcome", prepared.xid, "--rollback", "--reason", "test"}, {stock.url()});
+  EXPECT_THAT(forced.err, HasSubstr("because branch b has committed"));
+}
+
 TEST_F(Recovering, ReportsAGapWithoutAnyTransactionInDoubt) {
   TestSqlite stock;
   stock.commit(cluster_.new_preparation());
-  fill(stock, cluster_.id());
+  fill(stock, cluster_.id(), "step");
   restore();
-  EXPECT_THAT(run_with({"recover", "list"}, {stock.url()}).err, HasSubstr("the evidence is incomplete"));
+  const CliResult listed = run_with({"recover", "list"}, {stock.url()});
+  EXPECT_THAT(listed.err, HasSubstr("the evidence is incomplete"));
+  EXPECT_EQ(listed.exit, Exit::degraded);
 }
 
 TEST_F(Recovering, IdentifiesASuspendedSaga) {

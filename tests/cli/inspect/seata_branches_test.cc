@@ -134,6 +134,7 @@ TEST_F(SeataBranches, TruncatedReadOfUndoRecordsIsInconclusive) {
     EXPECT_EQ(result.exit, Exit::degraded) << result.out;
     EXPECT_THAT(result.err, HasSubstr("prepared rows of undo_log were read"));
   }
+  EXPECT_THAT(run_cli({"recover", "finish", "--reason", "test"}).err, HasSubstr("rows that were not read"));
 }
 
 TEST_F(SeataBranches, AuditOfOneClusterSpendsNoRowsOnOthers) {
