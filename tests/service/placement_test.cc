@@ -38,6 +38,15 @@ TEST_F(NodeCoordinatorTest, IsItsOwnActiveHomeByDefault) {
   EXPECT_FALSE(opened->drained);
 }
 
+// The response `not_found` would invite the caller to start the saga again.
+TEST_F(NodeCoordinatorTest, HomeRejectsASignalByTheKeyOfAnotherCluster) {
+  std::optional<Code> code;
+  coordinator().saga_starts().signal_saga({.key_owner = SingleNode::cluster_id + 1, .name = "wake"},
+                                          [&](const auto& result) { code = result.error().code; });
+  node.turn();
+  EXPECT_EQ(code, Code::wrong_cluster);
+}
+
 TEST_F(PlacementTest, StartsDrainedButAcceptsTransactions) {
   EXPECT_EQ(describe().home_cluster_id, home);
   EXPECT_TRUE(describe().drained);

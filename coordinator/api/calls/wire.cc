@@ -6,6 +6,7 @@
 #include "coordinator/common/base/bytes.h"
 #include "coordinator/common/base/strings.h"
 #include "coordinator/common/json/text.h"
+#include "coordinator/common/types/generated_key.h"
 #include "coordinator/common/types/traceparent.h"
 #include "coordinator/state/machine/command.h"
 #include "coordinator/state/saga/parser/definition_parser.h"
@@ -191,6 +192,7 @@ Result<services::SignalRequest, std::string> from_wire(wire::SignalSagaRequest& 
 Result<services::SignalRequest, std::string> from_wire(wire::SignalSagaByKeyRequest& from) {
   return read_signal(from, {.saga_name = from.saga_name,
                             .key_hash = hash_key(from.saga_name, from.key),
+                            .key_owner = cluster_of_key(from.key),
                             .principal = from.principal});
 }
 

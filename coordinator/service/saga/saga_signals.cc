@@ -60,8 +60,7 @@ void SagaStarter::signal_saga(SignalRequest request, Callback<wire::SignalRespon
     const sagas::KeyTable::Entry* const keyed =
         leader_.machine.keys().find(request.principal, request.key_hash);
     if (keyed == nullptr) {
-      if (auto error = leader_.check_home("idempotency keys, except the generated keys of its own sagas"))
-        return done(Failure{*std::move(error)});
+      if (auto error = check_key_owner(request.key_owner, false)) return done(Failure{*std::move(error)});
       return reject_unknown_key(leader_.node, request, std::move(done));
     }
     request.saga = keyed->saga;

@@ -13,20 +13,6 @@ namespace {
 // The decision is proposed immediately, and a short timeout lets the replicas compact it early.
 constexpr std::uint32_t start_timeout_s = 1;
 
-// Returns an error if another cluster may know the key, and this one would therefore start a second saga.
-std::optional<Error> check_key_owner(const LeaderContext& leader, const sagas::StartKey& key) {
-  const std::optional<std::uint32_t> owner = cluster_of_key(key.text);
-  // A repetition with a key that names no cluster goes to the home, even if the key was generated.
-  if (!owner)
-    return leader.check_home(key.is_generated ? "the sagas of clients that do not name it in their endpoints"
-                                              : "idempotency keys");
-  if (*owner == leader.machine.decisions().cluster_id()) return std::nullopt;
-  return Error{Code::wrong_cluster,
-               fmt::format("the key {} was generated for another cluster; send the request to cluster {}",
-                           vow::quoted(key.text), *owner),
-               {}};
-}
-
 }  // namespace
 
 void SagaStarter::start_saga(StartSagaRequest request, SagaStatusCallback done) {
@@ -61,11 +47,25 @@ bool SagaStarter::respond_if_duplicate(const Start& start) {
   return true;
 }
 
+std::optional<Error> SagaStarter::check_key_owner(std::optional<std::uint32_t> owner,
+                                                  bool is_generated) const {
+  // A repetition with a key that names no cluster goes to the home, even if the key was generated.
+  if (!owner)
+    return leader_.check_home(is_generated ? "the sagas of clients that do not name it in their endpoints"
+                                           : "idempotency keys");
+  if (*owner == leader_.machine.decisions().cluster_id()) return std::nullopt;
+  return Error{
+      Code::wrong_cluster,
+      fmt::format("the key was generated for another cluster; send the request to cluster {}", *owner),
+      {}};
+}
+
 std::optional<Error> SagaStarter::check_new_saga(const sagas::Definition& definition) {
   if (auto message = check_destinations(leader_.http_steps, definition))
     return Error{Code::invalid, *std::move(message), {}};
   if (!definition.key) return std::nullopt;
-  if (auto error = check_key_owner(leader_, *definition.key)) return error;
+  if (auto error = check_key_owner(cluster_of_key(definition.key->text), definition.key->is_generated))
+    return error;
   if (leader_.machine.restore_info().is_recovering && !definition.key->is_generated &&
       !VOW_INJECTED_BUG(restore_accepts_new_keys))
     return Error{

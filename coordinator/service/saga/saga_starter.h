@@ -40,6 +40,9 @@ class SagaStarter final : public SagaStartApi {
   };
   // Responds with the saga that has the request's key, or with a conflict. Returns false if no saga has the key.
   [[nodiscard]] bool respond_if_duplicate(const Start& start);
+  // Returns an error if another cluster may know a key that this one lacks. `owner` is the cluster that the key names.
+  [[nodiscard]] std::optional<Error> check_key_owner(std::optional<std::uint32_t> owner,
+                                                     bool is_generated) const;
   [[nodiscard]] std::optional<Error> check_new_saga(const sagas::Definition& definition);
   void on_decided(const sagas::SagaId& id, const Start& start, const txn::Response& response);
   void await_outcome(const sagas::SagaId& id, const Start& start, bool is_duplicate);

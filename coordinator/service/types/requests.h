@@ -198,9 +198,10 @@ struct StartSagaRequest {
 };
 
 struct SignalRequest {
-  std::optional<sagas::SagaId> saga{};  // if absent, the next three members select the saga
+  std::optional<sagas::SagaId> saga{};  // if absent, the next four members select the saga
   std::string saga_name{};              // for authorization
   sagas::Digest key_hash{};
+  std::optional<std::uint32_t> key_owner{};  // the cluster that a generated key names
   std::string principal{};
   std::string name{};
   std::string body{};  // JSON, or empty
