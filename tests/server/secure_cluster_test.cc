@@ -124,6 +124,9 @@ TEST_F(SecureCluster, TokenWorksOnEachNewConnectionUntilItIsRevoked) {
   administer(0, {"grant", "set", "token:jobs", "--role", "initiator", "--uses", "job-*"});
   const cli::Environment holder{{"VOW_CA_FILE", certs_ + "/ca.crt"}, {"VOW_TOKEN", token}};
   await_all_nodes(holder, cli::Exit::ok);
+  const std::string admin = certs_ + "/admin";
+  EXPECT_THAT(run_at(0, holder, {"whoami", "--cert-file", admin + ".crt", "--key-file", admin + ".key"}).out,
+              ::testing::HasSubstr("cert:admin"));
   {
     client_options options = sdk_options();
     options.token = token;

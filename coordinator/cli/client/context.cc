@@ -55,10 +55,12 @@ Client Context::client() const {
   const auto setting = [this](const std::string& flag, const char* name) {
     return flag.empty() ? variable(name) : flag;
   };
+  // The server prefers a token, so one from the environment would override an explicit certificate.
+  const std::string token = tls_files.cert_file.empty() ? variable("VOW_TOKEN") : "";
   const auto credentials = rpc::Credentials::load(
       {setting(tls_files.ca_file, "VOW_CA_FILE"), setting(tls_files.cert_file, "VOW_CERT_FILE"),
        setting(tls_files.key_file, "VOW_KEY_FILE")},
-      variable("VOW_TOKEN"), endpoint_list.find("https://") != std::string::npos);
+      token, endpoint_list.find("https://") != std::string::npos);
   if (!credentials) {
     throw CommandFailed({"cannot load the credentials", "", credentials.error(),
                          "Check VOW_CA_FILE, VOW_CERT_FILE, VOW_KEY_FILE and VOW_TOKEN, or their flags.",
