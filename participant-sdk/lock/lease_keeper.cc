@@ -125,6 +125,7 @@ void LeaseKeeper::open() {
   };
   const auto opened = session_->request_idempotent<wire::Lease>(call, clock_.now() + options_.call_timeout,
                                                                 finishing_.get_token());
+  const std::string session_denial = session_->denial();
   const std::lock_guard lock(mutex_);
   if (is_not_home_) return;
   last_error_ = opened ? std::string() : opened.error().message();
@@ -136,9 +137,9 @@ void LeaseKeeper::open() {
              cause != nullptr && cause->code == wire::ErrorCode::wrong_cluster) {
     is_not_home_ = true;
     last_error_ = cause->message;
-  } else if (is_denial(cause)) {
+  } else if (is_denial(cause) || !session_denial.empty()) {
     ++denials_;
-    last_error_ = cause->message;
+    last_error_ = is_denial(cause) ? cause->message : session_denial;
   }
   changed_.notify_all();
 }

@@ -171,9 +171,13 @@ std::string CoordinatorSession::last_error() const {
   return !wrong_cluster_.empty() ? wrong_cluster_ : !denial_.empty() ? denial_ : last_error_;
 }
 
-void CoordinatorSession::throw_if_denied(const std::string& name) const {
+std::string CoordinatorSession::denial() const {
   const std::lock_guard lock(mutex_);
-  if (!denial_.empty()) throw access_denied(name, denial_);
+  return denial_;
+}
+
+void CoordinatorSession::throw_if_denied(const std::string& name) const {
+  if (const std::string message = denial(); !message.empty()) throw access_denied(name, message);
 }
 
 std::optional<wire::TransactionResponse> CoordinatorSession::request(const Call& call, Instant until,

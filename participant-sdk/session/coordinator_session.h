@@ -121,7 +121,9 @@ class CoordinatorSession {
   [[nodiscard]] bool has_expired() const;
   // Returns the last connection error, for messages.
   [[nodiscard]] std::string last_error() const;
-  // Throws misuse if the last search for the leader failed because access was denied. `name` is for the message.
+  // Returns the error if the last search for the leader failed because access was denied, or an empty string.
+  [[nodiscard]] std::string denial() const;
+  // Throws misuse if there is a denial. `name` is for the message.
   void throw_if_denied(const std::string& name) const;
 
   // Sends one attempt of a transaction request.

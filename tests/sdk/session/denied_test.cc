@@ -115,6 +115,8 @@ TEST_F(Denied, SessionErrorNamesTheMissingRight) {
   ASSERT_TRUE(eventually([&] { return session_errors_ > 0; }));
   EXPECT_THAT([&] { (void)app.begin("move", {.timeout = std::chrono::milliseconds(1)}); },
               ::testing::ThrowsMessage<misuse>(::testing::ContainsRegex("VOW-5046.*vow grant add")));
+  EXPECT_THAT([&] { (void)app.lock("ledger"); },
+              ::testing::ThrowsMessage<misuse>(::testing::ContainsRegex("VOW-5046.*vow grant add")));
 }
 
 }  // namespace
