@@ -176,6 +176,7 @@ Reply<wire::TransactionInfo> find_transaction(const Context& context, const std:
                         &wire::SearchHistoryResponse::transactions,
                         [](const auto& known) { return !is_finished(known) || known.end_time_ms != 0; });
   if (found.node.is_set()) add_names(context.client(), found.node, {&found.body, 1});
+  if (!found->name.empty()) found.json->set("name", found->name);
   return found;
 }
 

@@ -47,6 +47,10 @@ Listing list(const Context& context, const TransactionFlags& flags) {
                    ? client.call_leader("cannot list transactions", calls::list_transactions, request)
                    : search_transactions(client, request, warnings);
   add_names(client, reply.node, reply.body.transactions);
+  for (unsigned i = 0; i < reply->transactions.size(); ++i) {
+    if (const std::string& found = reply->transactions[i].name; !found.empty())
+      reply.json->getArray("transactions")->getObject(i)->set("name", found);
+  }
   Table table({"XID", "NAME", "STATE", "STARTED", "BRANCHES", "BLOCKED ON"});
   for (const wire::TransactionInfo& transaction : reply->transactions)
     table.row({transaction.xid, transaction.name, transaction.state, ago(transaction.start_time_ms),

@@ -96,6 +96,14 @@ TEST_F(ClusterHistory, SuppliesTheNamesOfCommittedTransactions) {
   EXPECT_THAT(run_cli({"tx", "list"}).out,
               AllOf(ContainsRegex(first + " +refund +committing"), ContainsRegex(second + " +refund")));
   EXPECT_THAT(run_cli({"tx", "show", first}).out, HasSubstr(first + ": refund\n"));
+  EXPECT_THAT(run_cli({"tx", "list", "-o", "json"}).out, HasSubstr("refund"));
+  EXPECT_THAT(run_cli({"tx", "show", first, "-o", "json"}).out, HasSubstr("refund"));
+}
+
+TEST_F(ClusterHistory, ListsTheNameOfAnAbortTombstone) {
+  ASSERT_EQ(run_until_ok({"cluster", "versions"}).exit, Exit::ok);
+  const std::string xid = rolled_back();
+  EXPECT_THAT(run_cli({"tx", "list"}).out, ContainsRegex(xid + " +order +rolled_back"));
 }
 
 TEST_F(ClusterHistory, SurvivesLeaderChange) {
