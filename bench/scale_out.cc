@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "bench/measure.h"
+#include "bench/null_database.h"
 #include "bench/options.h"
 #include "bench/processes.h"
 #include "coordinator/common/types/xid.h"
@@ -84,23 +85,6 @@ class Cgroups {
   const bool is_v1_ = fs::exists("/sys/fs/cgroup/cpu/cpu.cfs_quota_us");
   const fs::path root_ = is_v1_ ? "/sys/fs/cgroup/cpu" : "/sys/fs/cgroup";
   const pid_t owner_ = ::getpid();
-};
-
-// A participant that stores nothing, so that only the clusters limit the throughput.
-class MemoryDatabase final : public database {
-  struct Branch final : branch {
-    prepare_result prepare() override { return prepare_result::prepared; }
-    void commit() override {}
-    void rollback() override {}
-  };
-  std::unique_ptr<branch> begin(const begin_request&) override { return std::make_unique<Branch>(); }
-  void commit_prepared(const preparation&) override {}
-  void rollback_prepared(const preparation&) override {}
-  std::vector<prepared_branch> list_prepared() override { return {}; }
-  bool try_run_exclusive(const std::function<void()>& task) override {
-    task();
-    return true;
-  }
 };
 
 std::uint32_t placed_cluster(client& app, const run_options& options) {
@@ -217,8 +201,8 @@ void measure(Setup& setup, const std::deque<ProcessCluster>& clusters, const Cgr
   for (std::size_t i = 0; i < setup.clusters; ++i)
     cgroups.limit(i, flags.count("percent") * setup.quota_factor);
   client app(endpoints_of(clusters, setup.clusters, home_id(clusters)));
-  resource from(app, "from", std::make_unique<MemoryDatabase>());
-  resource to(app, "to", std::make_unique<MemoryDatabase>());
+  resource from(app, "from", std::make_unique<NullDatabase>());
+  resource to(app, "to", std::make_unique<NullDatabase>());
   const std::vector<std::string> keys = find_keys(app, setup.clusters);
   std::vector<std::vector<double>> latencies_ms(keys.size() * flags.count("concurrency"));
   std::atomic<bool> is_measuring{false};

@@ -6,6 +6,7 @@
 
 #include <fmt/ranges.h>
 
+#include "bench/null_database.h"
 #include "bench/options.h"
 
 #include "vow/client.h"
@@ -32,15 +33,7 @@ class EmptyStore final : public record::store, record::rows {
   void update(const preparation&, record::state, std::string_view) override {}
 };
 
-class EmptyDatabase final : public database {
-  std::unique_ptr<branch> begin(const begin_request&) override { fatal("the load has no xa branches"); }
-  void commit_prepared(const preparation&) override {}
-  void rollback_prepared(const preparation&) override {}
-  std::vector<prepared_branch> list_prepared() override { return {}; }
-  bool try_run_exclusive(const std::function<void()>& task) override {
-    task();
-    return true;
-  }
+class EmptyDatabase final : public NullDatabase {
   record::store* records() override { return &store_; }
 
   EmptyStore store_;
