@@ -40,15 +40,14 @@ RUN apt-get update \
       thrift-compiler libthrift-dev libboost-dev libevent-dev libssl-dev zlib1g-dev \
       libpoco-dev libcurl4-openssl-dev prometheus-cpp-dev libgoogle-glog-dev libcli11-dev \
       libtomlplusplus-dev libpqxx-dev libmariadb-dev
-COPY CMakeLists.txt /src/
+COPY CMakeLists.txt CMakePresets.json /src/
 COPY cmake /src/cmake
 COPY thrift /src/thrift
 COPY storage /src/storage
 COPY participant-sdk /src/participant-sdk
 COPY coordinator /src/coordinator
 COPY examples /src/examples
-RUN cmake -S /src -B /build -G Ninja -DCMAKE_BUILD_TYPE=Release -DVOW_BUILD_TESTS=OFF -DVOW_BUILD_EXAMPLES=ON \
-      -DCMAKE_CXX_FLAGS="-D_GLIBCXX_ASSERTIONS -D_FORTIFY_SOURCE=2 -fstack-protector-strong" \
+RUN cmake -S /src -B /build --preset release -DVOW_BUILD_TESTS=OFF -DVOW_BUILD_EXAMPLES=ON \
  && cmake --build /build --target vow shop-orders shop-payments shop-inventory \
  && mkdir /out && cp /build/coordinator/cli/vow /build/examples/order-payment/shop-* /out/ && strip /out/*
 
