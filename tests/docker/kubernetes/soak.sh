@@ -7,10 +7,21 @@
 soak_targets=(leader leader follower orders payments inventory postgres mariadb)
 # A node's caches and log need up to half of this time to fill up.
 min_soak_time=1200
+sdk_cache_branches=20000 # RecentBranches::capacity
 declare -A spared
 
 pods_of() { kubectl get pods --selector "app.kubernetes.io/component=$1" --output name | cut -d / -f 2; } # COMPONENT
 await_rollout() { kubectl rollout status "$1" --timeout=5m >/dev/null || die "$1 does not become ready"; } # OBJECT
+
+# Fills the SDK's cache of finished branches, which would otherwise grow during the whole run.
+warm_up_services() {
+  log "placing $sdk_cache_branches orders to warm up the services"
+  kubectl exec load -- bash -c "$(<"$root/tests/docker/kubernetes/warm_up")" warm_up "$customers" $sdk_cache_branches ||
+    die "the warm-up failed"
+  # A leak could hide in the heap that the nodes have allocated for this burst.
+  kubectl rollout restart statefulset/vow >/dev/null
+  await_rollout statefulset/vow
+}
 
 prepare_soak() {
   local name
@@ -24,6 +35,7 @@ prepare_soak() {
     kubectl patch "deploy/$name" --patch '{"spec": {"template": {"spec": {"shareProcessNamespace": true}}}}' >/dev/null
     await_rollout "deploy/$name"
   done
+  warm_up_services
   for name in payments inventory; do
     spared[$name]=$(pods_of $name)
     kubectl scale "deploy/$name" --replicas=2 >/dev/null
