@@ -35,7 +35,7 @@
 //     new field of OpenSessionRequest.
 //   - A new call gets a new name. An older server responds with UNKNOWN_METHOD and keeps the connection open.
 //
-// By default, a list holds at most 10,000 elements and a frame at most 1 MiB.
+// By default, a list holds at most 10,000 elements and a request at most 4 MiB (client.max_frame_bytes).
 namespace cpp vow.wire
 namespace * vow.wire
 
@@ -960,7 +960,6 @@ struct AddStepRequest {
   1: string saga (check = "saga"),
   /** Zero-based position of the step: the number of outputs that this run has received. */
   2: i32 index (min = "0", max = "200"),
-  // 3 to 7 were the fields of the step
   /** Maximum time to wait for the step to complete. A longer sleep, or a wait for a signal, does not wait at all. */
   3: i32 wait_ms = 0 (max = "3600000"),
   /** The step as in a definition, without `after` and `when`. Its input is literal. A repeated name gets a suffix. */

@@ -54,7 +54,7 @@ groups:
           runbook: docs/operations.md#vownodeunresponsive
 
       - alert: VowNodeLagging
-        expr: max by (cluster) (vow_committed_index offset 30s) - on (cluster) group_right () vow_applied_index > 10000
+        expr: max by (cluster) (vow_commit_index offset 30s) - on (cluster) group_right () vow_applied_index > 10000
         for: 2m
         labels: {severity: warning}
         annotations:

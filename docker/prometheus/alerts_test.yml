@@ -12,7 +12,7 @@ tests:
       - {series: 'vow_loop_responsive{instance="a"}', values: "1x40"}
       - {series: 'vow_check_ok{instance="a",check="disk"}', values: "1x40"}
       # 5,000 entries per second; b is scraped 5 s apart from a.
-      - {series: 'vow_committed_index{instance="a"}', values: "100000+75000x40"}
+      - {series: 'vow_commit_index{instance="a"}', values: "100000+75000x40"}
       - {series: 'vow_applied_index{instance="a"}', values: "100000+75000x40"}
       - {series: 'vow_applied_index{instance="b"}', values: "75000+75000x40"}
       - {series: 'vow_terms_led_total{instance="a"}', values: "1x10 2x10 3x10 4x10"}
@@ -168,7 +168,7 @@ tests:
       - {series: 'up{job="vow",instance="b"}', values: "0x40"}
       - {series: 'vow_loop_responsive{instance="c"}', values: "0x40"}
       - {series: 'vow_check_ok{instance="c",check="disk"}', values: "0x40"}
-      - {series: 'vow_committed_index{instance="a"}', values: "30000x40"}
+      - {series: 'vow_commit_index{instance="a"}', values: "30000x40"}
       - {series: 'vow_applied_index{instance="a"}', values: "30000x40"}
       - {series: 'vow_applied_index{instance="c"}', values: "100x40"}
     promql_expr_test:
@@ -373,12 +373,12 @@ tests:
     input_series:
       - {series: 'up{job="vow",cluster="a",instance="0"}', values: "1x20"}
       - {series: 'vow_is_leader{job="vow",cluster="a",instance="0"}', values: "1x20"}
-      - {series: 'vow_committed_index{cluster="a",instance="0"}', values: "900000x20"}
+      - {series: 'vow_commit_index{cluster="a",instance="0"}', values: "900000x20"}
       - {series: 'vow_applied_index{cluster="a",instance="0"}', values: "900000x20"}
       - {series: 'vow_transactions_total{cluster="a",outcome="committed"}', values: "0+100x20"}
       - {series: 'vow_resource_instances{cluster="a",resource="r"}', values: "2x20"}
       - {series: 'vow_is_leader{cluster="b",instance="0"}', values: "0x20"}
-      - {series: 'vow_committed_index{cluster="b",instance="0"}', values: "100x20"}
+      - {series: 'vow_commit_index{cluster="b",instance="0"}', values: "100x20"}
       - {series: 'vow_applied_index{cluster="b",instance="0"}', values: "100x20"}
       - {series: 'vow_transactions{cluster="b",state="deciding"}', values: "5x20"}
       - {series: 'vow_transactions_total{cluster="b",outcome="committed"}', values: "7x20"}

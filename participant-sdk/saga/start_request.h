@@ -19,7 +19,7 @@ template <class Request>
   Request request;
   const bool is_name = saga.find('{') == std::string::npos;
   request.saga = is_name ? json::quote(saga) : saga;
-  if (is_name) request.__set_timeout_ms(options.timeout.count());
+  if (options.timeout.count() != 0) request.__set_timeout_ms(options.timeout.count());
   if (!input.empty()) request.__set_input(input);
   for (const auto& [key, value] : options.labels) request.labels.push_back(key + '=' + value);
   return request;

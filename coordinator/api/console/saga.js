@@ -81,7 +81,7 @@ function availableActions(saga) {
       command: ["saga", "skip", saga.saga, name],
       flags: compensated ? ["--compensated"] : [],
       body: { action: "skip", step: name, compensated },
-      json: !compensated && { label: "Step output", field: "output", flag: "--result" },
+      json: !compensated && { label: "Step output", field: "output", flag: "--step-output" },
       isFinal: true,
     });
   const newKey = ({ name }) =>

@@ -105,7 +105,7 @@ void Relay::send(const std::shared_ptr<Job>& job, const std::string& address) {
   const bool is_wait_denied = call.wait.count() > 0 && call.context.cancellation.stop_requested();
   if (is_wait_denied || !has_connection_for(call, in_flight_, options_.client.max_connections)) {
     if (!is_wait_denied)
-      budget_->count_overload("open files", fmt::format("{} calls are being forwarded", in_flight_));
+      budget_->count_overload("open_files", fmt::format("{} calls are being forwarded", in_flight_));
     return job->exchange->respond(error_response(
         services::Code::overloaded, "too many calls are being forwarded; retry later, or call the leader"));
   }

@@ -58,7 +58,7 @@ Exit run_admin_action(const Context& context, const SagaFlags& flags, const std:
   auto request = context.admin_request<wire::ManageSagaRequest>(subcommand + " a saga");
   request.action = flags.new_key ? wire::SagaAction::new_key : action;
   if (!flags.step.empty()) request.__set_step(flags.step);
-  if (!flags.output.empty()) request.__set_output(checked_json("--result", flags.output));
+  if (!flags.output.empty()) request.__set_output(checked_json("--step-output", flags.output));
   request.compensated = flags.compensated;
   const auto [id, owner] = resolve_saga_id(context, flags.saga, IdUse::admin_action);
   request.saga = id;
@@ -116,7 +116,7 @@ void add_sagas(CLI::App& app, Context& context) {
       add_action("skip", wire::SagaAction::skip, "Mark a step as completed after performing it manually",
                  "Step skipped.");
   skip_command->add_option("step", flags->step, "Step name")->required()->option_text("STEP");
-  skip_command->add_option("--result", flags->output, "JSON output of the step, for use by later steps");
+  skip_command->add_option("--step-output", flags->output, "JSON output of the step, for use by later steps");
   skip_command->add_flag("--compensated", flags->compensated,
                          "Mark a step of an aborted saga as compensated instead");
 }

@@ -40,7 +40,8 @@ const Key keys[] = {
     {"tls.ca_file", Kind::string, "", "PEM file with the authorities that issue node and client certificates",
      [](C& c) -> Target { return &c.tls.ca_file; }},
     {"tls.cert_file", Kind::string, "",
-     "PEM file with this node's certificate; enables TLS and authentication on all ports",
+     "PEM file with this node's certificate; enables TLS and authentication on the client, peer and HTTP "
+     "ports",
      [](C& c) -> Target { return &c.tls.cert_file; }},
     {"tls.key_file", Kind::string, "", "PEM file with this node's private key",
      [](C& c) -> Target { return &c.tls.key_file; }},

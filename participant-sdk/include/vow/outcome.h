@@ -21,9 +21,4 @@ enum class outcome : std::uint8_t {
 /// Returns the name of the outcome.
 [[nodiscard]] VOW_EXPORT std::string_view name(outcome value);
 
-/// The mechanism that prepares a branch.
-enum class mode : std::uint8_t {
-  xa,  ///< the database's native prepared transactions
-};
-
 }  // namespace vow

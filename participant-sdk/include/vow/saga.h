@@ -153,8 +153,9 @@ struct saga_options {
   /// The idempotency key, of up to 128 bytes. Starting the same saga again with this key returns the first saga, for at
   /// least ten minutes and normally 24 hours after it has finished.
   std::string key{};
-  /// For a saga as code, the time after which it aborts, unless its pivot may have started. A definition has its own.
-  std::chrono::milliseconds timeout{std::chrono::hours(24)};
+  /// The time after which the saga aborts, unless its pivot may have started. With 0, the definition's timeout applies,
+  /// which is 24 hours by default and for a saga as code.
+  std::chrono::milliseconds timeout{0};
   /// Labels by which operators find the saga, such as `{{"order", "4711"}}`.
   std::map<std::string, std::string> labels{};
   /// The maximum time for which client::start_saga() waits for the saga to finish.

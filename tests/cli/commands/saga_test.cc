@@ -72,7 +72,7 @@ TEST_F(Subcommands, SagaActionsSendTheirArguments) {
   node_.set_response("POST", "/v1/sagas/" + xid + ".1/actions", "{}");
   EXPECT_EQ(run_cli({"saga", "abort", xid + ".1", "--reason", "cancelled"}).exit, Exit::ok);
   EXPECT_EQ(
-      run_cli({"saga", "skip", xid + ".1", "hotel", "--result", "[1]", "--compensated", "--reason", "x"})
+      run_cli({"saga", "skip", xid + ".1", "hotel", "--step-output", "[1]", "--compensated", "--reason", "x"})
           .exit,
       Exit::ok);
   EXPECT_EQ(Json::parse(node_.changes().at(0).body).text("action"), to_string(wire::SagaAction::abort));

@@ -92,6 +92,17 @@ TEST_P(SagaReplayCrash, AnotherProcessResumes) {
   EXPECT_EQ(trace(), "do 1; do [1]; do 3; ");
 }
 
+TEST_F(SagaReplay, TimeoutOptionOverridesTheDefinitionOnlyIfSet) {
+  const auto state_after = [&](const std::string& timeout, const saga_options& options) {
+    const std::string definition =
+        R"({"name": "trip", "steps": [{"name": "approve", "wait_for": "approval"}], "timeout": ")" + timeout +
+        "\"}";
+    return outcome_of(app_.start_saga(definition, "1", options).id).state;
+  };
+  EXPECT_EQ(state_after("1h", {.timeout = 100ms}), saga_state::compensated);
+  EXPECT_EQ(state_after("100ms", {}), saga_state::compensated);
+}
+
 TEST_F(SagaReplay, LostMessagesOnlyEndTheRun) {
   cluster_.drop_response(testing::request::start_saga);
   cluster_.drop_request(testing::request::add_step);
