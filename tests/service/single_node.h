@@ -85,6 +85,11 @@ class SingleNode final : private node::Transport, private node::Disk {
     for (node::LogJob& job : std::exchange(held_, {})) submit(std::move(job));
     turn();
   }
+  // Restarts with a log that is full once the first entry has triggered a snapshot, which never completes.
+  void restart_with_hung_snapshots() {
+    snapshots_hang_ = true;
+    restart();
+  }
   // Declares an unreachable member. Messages to it are dropped.
   void set_absent(NodeId node) { absent_ = node; }
   void drop_peer_messages() { drops_peer_messages_ = true; }
@@ -109,6 +114,7 @@ class SingleNode final : private node::Transport, private node::Disk {
     node::Options options;
     options.raft.self = id;
     options.memory_budget_bytes = memory_budget_bytes;
+    if (snapshots_hang_) options.snapshot_entries = options.max_log_bytes = 1;
     node_ = std::make_unique<node::Node>(options, *std::move(recovered),
                                          node::Node::Dependencies{*this, *this, *replica_}, Random(2));
     coordinator_->attach(*node_);
@@ -124,7 +130,7 @@ class SingleNode final : private node::Transport, private node::Disk {
     events_.push_back(node::execute(jobs, log_));
   }
   void submit(node::SnapshotJob job) override {
-    events_.push_back(node::execute(std::move(job), *snapshots_));
+    if (!snapshots_hang_) events_.push_back(node::execute(std::move(job), *snapshots_));
   }
   void retry_log() override {}
 
@@ -140,6 +146,7 @@ class SingleNode final : private node::Transport, private node::Disk {
   std::vector<node::LogJob> held_;
   std::uint64_t starts_ = 0;
   bool disk_available_ = true;
+  bool snapshots_hang_ = false;
   bool drops_peer_messages_ = false;
   std::optional<NodeId> absent_;
 };

@@ -222,10 +222,18 @@ std::optional<std::string> StatusService::check_overload() {
                      overloads.total, overloads.last_cause);
 }
 
+bool StatusService::is_disk_hung() const {
+  // Under overload, the logs of all nodes wait for a snapshot together, and the nodes must stay ready for phase two.
+  constexpr std::uint64_t snapshot_timeout_ms = 60'000;
+  const raft::Raft& raft = node().raft();
+  return raft.is_disk_stalled() && (raft.log().has_pending_writes() ||
+                                    local_.now.monotonic_ms - disk_idle_at_ms_ >= snapshot_timeout_ms);
+}
+
 void StatusService::update_disk_health() {
   const raft::Raft& raft = node().raft();
   if (raft.ticks_without_write() == 0) disk_idle_at_ms_ = local_.now.monotonic_ms;
-  const bool healthy = node().write_error().empty() && !raft.is_disk_stalled();
+  const bool healthy = node().write_error().empty() && !is_disk_hung();
   if (std::exchange(disk_healthy_, healthy) == healthy) return;
   disk_changed_({"disk", healthy, healthy ? "the disk has recovered" : check_disk().detail});
 }
@@ -236,7 +244,7 @@ Check StatusService::check_disk() const {
   const raft::Raft& raft = node().raft();
   if (!raft.is_writable())
     return failed("this node rejects new entries until its disk is writable: " + node().write_error());
-  if (!raft.is_disk_stalled()) {
+  if (!is_disk_hung()) {
     const std::string& write_error = node().write_error();
     return {"disk", true,
             write_error.empty() ? "the log is writable"

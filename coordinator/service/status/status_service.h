@@ -93,6 +93,7 @@ class StatusService final : public StatusApi {
   [[nodiscard]] std::optional<TransactionInfo> show_registered(const txn::Xid& xid) const;
   void add_leader_metrics(std::vector<Metric>& result) const;
   void add_delivery_metrics(std::vector<Metric>& result) const;
+  [[nodiscard]] bool is_disk_hung() const;
   void update_disk_health();
   [[nodiscard]] Check check_disk() const;
   [[nodiscard]] Check check_clock() const;

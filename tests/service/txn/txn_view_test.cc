@@ -101,6 +101,17 @@ TEST_F(NodeCoordinatorTest, ReportsDurationOfDiskStall) {
   EXPECT_TRUE(results[1].ok);
 }
 
+TEST_F(NodeCoordinatorTest, StaysReadyForAMinuteWhileItsFullLogWaitsForASnapshot) {
+  node.restart_with_hung_snapshots();
+  const auto disk = [&] { return coordinator().status().checks().at(0); };
+  node.advance(55'000);
+  ASSERT_TRUE(node.node().raft().is_disk_stalled());
+  EXPECT_TRUE(disk().ok);
+  node.advance(10'000);
+  EXPECT_FALSE(disk().ok);
+  EXPECT_THAT(disk().detail, HasSubstr("the log is full"));
+}
+
 TEST_F(NodeCoordinatorTest, ShowsWhatBlocksTransaction) {
   const txn::Xid xid = begin_with_votes();
   EXPECT_EQ(coordinator().status().show(xid)->state, "open");
