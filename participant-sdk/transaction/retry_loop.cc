@@ -52,6 +52,7 @@ bool run_attempt(ClientCore& core, std::string_view name, const run_options& opt
     return true;
   } catch (const NeedsCoordinator&) {
     current->rollback();
+    if (!current->needed_coordinator()) throw;  // An enclosing run() has to repeat its transaction.
     return run_attempt(core, name, options, body, attempts, true);
   } catch (...) {
     const std::exception_ptr thrown = current->rollback_after(std::current_exception());

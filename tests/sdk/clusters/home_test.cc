@@ -146,6 +146,19 @@ TEST_F(HomeTest, RunMovesToTheHomeForALock) {
   EXPECT_GT(app.begin("book", {.home = true}).lock("flight"), 0u);
 }
 
+TEST_F(HomeTest, ALockWithinANestedRunMovesItsOwnTransaction) {
+  client app(options({0, 1, 2}));
+  ASSERT_TRUE(places_on(app, {0, 1, 2}));
+  std::vector<std::size_t> attempts;
+  app.run("outer", {.routing_key = key_for(app, 1)}, [&](tx& outer) {
+    app.run("inner", [&](tx&) {
+      attempts.push_back(cluster_of(outer.xid()));
+      if (attempts.size() < 10) outer.lock("flight");
+    });
+  });
+  EXPECT_THAT(attempts, ElementsAre(1, home));
+}
+
 TEST_F(HomeTest, TransactionalStepRunsOnceOnTheClusterOfItsSaga) {
   FakeStore store;
   client app(options({0, 1, 2}));
