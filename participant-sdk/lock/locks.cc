@@ -64,7 +64,16 @@ CoordinatorSession& await_home(const Runtime& runtime, Clusters& clusters,
                                const wire::AcquireLockRequest& request, Instant until,
                                const std::stop_token& stop) {
   runtime.throw_if_forked();
-  if (CoordinatorSession* const home = clusters.resolve({.home = true}, until, stop)) return *home;
+  // The home is among the unidentified clusters, so waiting is pointless if all of them deny access.
+  const auto may_appear = [](const CoordinatorSession& session) {
+    return session.cluster_id() == 0 && session.denial().empty();
+  };
+  do {
+    const Instant next_check = std::min<Instant>(until, runtime.clock().now() + lock_retry_delay);
+    if (CoordinatorSession* const home = clusters.resolve({.home = true}, next_check, stop)) return *home;
+    if (std::ranges::none_of(clusters.sessions(), may_appear))
+      clusters.throw_if_denied({.home = true}, "lock " + request.name);
+  } while (runtime.clock().now() < until && !stop.stop_requested() && !clusters.is_stopping());
   throw stop.stop_requested()
       ? stopped("lock " + request.name)
       : lock_unavailable(request.xid, request.name, clusters.last_error({.home = true}));

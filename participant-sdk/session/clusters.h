@@ -37,6 +37,7 @@ class Clusters {
   [[nodiscard]] bool has_several() const { return sessions_.size() > 1; }
   // Stops all sessions; see CoordinatorSession::stop().
   void stop();
+  [[nodiscard]] bool is_stopping() const { return stopping_; }
 
   // Returns the session of the xid's cluster, or null while that may be an unidentified one. An xid of no configured
   // cluster yields the home, or else another identified cluster, which rejects or reports it.
