@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 )
 
@@ -76,7 +77,7 @@ func (s *scanner) scan(ctx context.Context) (repeatSoon bool, err error) {
 	}
 	var branches []found
 	if err := s.withControl(ctx, func(conn Conn) (err error) {
-		branches, err = s.list(ctx, conn)
+		branches, err = s.list(ctx, conn, current.ClusterID)
 		return err
 	}); err != nil {
 		_, _ = s.reconcile(ctx, object{"page": 0, "error": brief(err)}) // the next scan repeats it
@@ -122,7 +123,28 @@ func (s *scanner) scan(ctx context.Context) (repeatSoon bool, err error) {
 	return repeatSoon || hasBacklog || hasOnePhaseBacklog, errors.Join(err, onePhaseErr)
 }
 
-func (s *scanner) list(ctx context.Context, conn Conn) ([]found, error) {
+// listOpenRows returns the oldest open barrier rows. The rows of a lost cluster stay open and can fill the listing, so
+// a full listing is followed by one for this client's cluster alone.
+func (s *scanner) listOpenRows(ctx context.Context, conn Conn, table string, cluster uint64) ([][]string, error) {
+	const limit = 10_000
+	query := func(condition string) ([][]string, error) {
+		return conn.Query(ctx, fmt.Sprintf(`select xid, branch, nonce, kind, action, %s - created_at from %s
+			where state in ('attempting', 'prepared') and kind <> 'step' %s order by created_at limit %d`,
+			s.dialect.text().now, table, condition, limit))
+	}
+	rows, err := query("")
+	if err != nil || len(rows) < limit {
+		return rows, err
+	}
+	isListed := map[[2]string]bool{}
+	for _, row := range rows {
+		isListed[[2]string(row)] = true
+	}
+	own, err := query(fmt.Sprintf("and xid between '%s' and '%s'", xidFields{cluster: cluster}, lastXID(cluster, maxTerm)))
+	return append(rows, slices.DeleteFunc(own, func(row []string) bool { return isListed[[2]string(row)] })...), err
+}
+
+func (s *scanner) list(ctx context.Context, conn Conn, cluster uint64) ([]found, error) {
 	table, err := s.table(ctx, conn, "vow_branch", false)
 	if err != nil {
 		return nil, err
@@ -132,9 +154,7 @@ func (s *scanner) list(ctx context.Context, conn Conn) ([]found, error) {
 		prepared, err = s.xa.listPrepared(ctx, conn)
 	}
 	if err == nil && table != "" {
-		rows, err = conn.Query(ctx, fmt.Sprintf(`select xid, branch, nonce, kind, action, %s - created_at from %s
-			where state in ('attempting', 'prepared') and kind <> 'step' order by created_at limit 10000`,
-			s.dialect.text().now, table))
+		rows, err = s.listOpenRows(ctx, conn, table, cluster)
 	}
 	if err != nil {
 		return nil, s.dialect.wrap(opQuery, "listing the prepared branches", err)

@@ -1,5 +1,7 @@
 #include "participant-sdk/recovery/recovery.h"
 
+#include <set>
+
 #include <fmt/format.h>
 
 #include "participant-sdk/support/errors.h"
@@ -23,6 +25,21 @@ wire::FoundBranch found_branch(std::string name, wire::FoundState::type state = 
 
 // Returns the text that begins with the xid. The name of a saga's rows is the xid alone.
 std::string_view xid_part(std::string_view name) { return name.substr(name.find('.') + 1); }
+
+// The rows of a lost cluster stay open and can fill the listing, which must not hide those of a connected cluster.
+std::vector<record::store::row_summary> list_open_rows(record::store& store, Clusters& clusters) {
+  auto rows = store.list(max_listed_rows, std::nullopt);
+  if (rows.size() < max_listed_rows) return rows;
+  std::set<std::string> names;
+  for (const auto& row : rows) names.insert(row.id.name());
+  for (const CoordinatorSession& session : clusters.sessions()) {
+    if (!session.is_connected()) continue;
+    for (auto& row : store.list(max_listed_rows, session.cluster_id())) {
+      if (names.insert(row.id.name()).second) rows.push_back(std::move(row));
+    }
+  }
+  return rows;
+}
 
 }  // namespace
 
@@ -86,7 +103,7 @@ void Recovery::scan(const Resource& resource, State& state) {
   const std::size_t first_row = listed.size();
   const bool has_table = store != nullptr && (resource.has_actions || store->table_exists());
   if (has_table) {
-    for (auto& row : store->list(max_listed_rows)) listed.push_back({std::move(row.id), row.age});
+    for (auto& row : list_open_rows(*store, clusters_)) listed.push_back({std::move(row.id), row.age});
   }
   Found found;
   auto errors = std::exchange(state.branch_errors, {});

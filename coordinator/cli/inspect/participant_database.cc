@@ -27,7 +27,7 @@ class ServerDatabase final : public ParticipantDatabase {
       branches.push_back(
           {std::move(row.id), "xa", reports_age ? std::optional(row.age) : std::nullopt, false});
     std::vector<record::store::row_summary> rows;
-    if (has_branch_table()) rows = adapter_->records()->list(max_listed_branches);
+    if (has_branch_table()) rows = adapter_->records()->list(max_listed_branches, std::nullopt);
     if (rows.size() >= max_listed_branches) truncated_tables_.emplace("vow_branch");
     for (auto& row : rows) branches.push_back({std::move(row.id), std::move(row.kind), row.age, true});
     for (auto& branch : prepared_seata_branches(*connect_(), kind(), truncated_tables_))

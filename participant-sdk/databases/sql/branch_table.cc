@@ -117,11 +117,12 @@ std::vector<record::store::row_summary> list_records(const run_function& run, co
   return result;
 }
 
-std::vector<record::store::row_summary> store::list(std::size_t limit) {
+std::vector<record::store::row_summary> store::list(std::size_t limit,
+                                                    std::optional<std::uint32_t> cluster_id) {
+  const std::string condition = fmt::format("{} and {}", is_action_row, cluster_condition(cluster_id));
   std::vector<row_summary> result;
-  with_table("listing the rows of vow_branch", [&](const run_function& run) {
-    result = list_records(run, dialect_, is_action_row, false, limit);
-  });
+  with_table("listing the rows of vow_branch",
+             [&](const run_function& run) { result = list_records(run, dialect_, condition, false, limit); });
   return result;
 }
 

@@ -57,7 +57,8 @@ class store : public record::store {
   store(const dialect& syntax, std::chrono::milliseconds retention)
       : dialect_(syntax), retention_(retention) {}
 
-  [[nodiscard]] std::vector<row_summary> list(std::size_t limit) final;
+  [[nodiscard]] std::vector<row_summary> list(std::size_t limit,
+                                              std::optional<std::uint32_t> cluster_id) final;
   [[nodiscard]] std::vector<row_summary> list_finished(const finished_query& query) final;
   [[nodiscard]] bool has_committed_branch(const std::string& xid) final;
   // Examines up to 10,000 rows in the order of the primary key, in which the rows of a cluster are adjacent. The

@@ -122,8 +122,9 @@ class VOW_EXPORT store {
     record::state state = record::state::prepared;
     std::chrono::milliseconds age{0};
   };
-  /// Returns up to `limit` unfinished rows, oldest first. Omits saga steps.
-  [[nodiscard]] virtual std::vector<row_summary> list(std::size_t limit) = 0;
+  /// Returns up to `limit` unfinished rows, oldest first, of one cluster or of all. Omits saga steps.
+  [[nodiscard]] virtual std::vector<row_summary> list(std::size_t limit,
+                                                      std::optional<std::uint32_t> cluster_id) = 0;
   /// Selection of finished rows.
   struct finished_query {
     bool saga_steps = false;                    ///< Selects the rows of saga steps instead of all others.

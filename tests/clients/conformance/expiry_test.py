@@ -1,8 +1,9 @@
 """The expiry of rows in vow_branch, which may be the only evidence of a commit after a restore."""
 import json
 
-from conformance.fixture import ConformanceTest, for_each_sdk, servers
+from conformance.fixture import SHORT_TIMEOUT_MS, ConformanceTest, for_each_sdk, servers, with_fault
 from conformance.program import Database
+from conformance.transfers import MESSAGES
 from processes import wait_until
 from servers import VOW, Cluster, Sandbox, output_of, request
 
@@ -26,16 +27,16 @@ def old_xid(cluster):
 
 
 class Rows:
-    """Committed rows, whose xids differ from `like` in the last five digits. By default, they have expired."""
+    """Rows whose xids differ from `like` in the last five digits. By default, they are committed and have expired."""
 
-    def __init__(self, database, like, count=1, kind="tcc", created_at=1, deadline=1):
+    def __init__(self, database, like, count=1, kind="tcc", created_at=1, deadline=1, state="committed"):
         self._database, prefix = database, like[:35]
         self._where = f"xid LIKE '{prefix}%'"
         text = "'{}' || n" if database.server.name in ("postgres", "sqlite") else "concat('{}', n)"
         digits = " UNION ALL ".join(f"SELECT {digit}" for digit in range(11))
         database.query(f"INSERT INTO vow_branch WITH d(i) AS ({digits}), numbers(n) AS ("
                        "SELECT 10000 + a.i * 1331 + b.i * 121 + c.i * 11 + d.i FROM d a, d b, d c, d) "
-                       f"SELECT {text.format(prefix)}, '-b', 1, '{kind}', 'a', 'committed', NULL, {created_at}, "
+                       f"SELECT {text.format(prefix)}, '-b', 1, '{kind}', 'a', '{state}', NULL, {created_at}, "
                        f"{deadline} FROM numbers WHERE n < {10_000 + count}")
 
     def count(self, condition="1 = 1"):
@@ -109,6 +110,21 @@ class Expiry(ConformanceTest):
             self.assertEqual([rows.count() for rows in staying], [MANY, MANY, 1, 600])
 
         self.on_new_databases(scenario)
+
+    def test_open_rows_of_a_lost_cluster_do_not_starve_recovery(self):
+        def scenario(bank, initiator, _):
+            database, own = initiator.database, bank.cluster.get("/v1/cluster")["cluster_id"]
+            lost = Rows(database, xid(own ^ 1), MANY, state="prepared")
+            transfer = bank.transfer("tcc")
+            trap = initiator.trap("after", MESSAGES["try_commit"], initiator.kill)
+            with_fault(trap, lambda: transfer.run(timeout_ms=SHORT_TIMEOUT_MS), initiator)
+            cancelled = "SELECT xid FROM vow_branch WHERE state = 'cancelled'"
+            wait_until("recovery cancels the try", lambda: database.query(cancelled), interval=0.2)
+            self.assertEqual(lost.count("state = 'prepared'"), MANY)
+            database.query("DELETE FROM vow_branch WHERE created_at = 1")
+            self.assertEqual(bank.check()[transfer], "rolled_back")
+
+        self.on_banks(scenario, ["postgres"])
 
     def test_only_their_cluster_releases_steps(self):
         def scenario(bank, database, own):

@@ -76,7 +76,7 @@ TEST_F(Denied, RecoveryDeletesRowsOnlyWithTheCoordinatorsConsent) {
     void create_table() override {}
     bool table_exists() const override { return true; }
     void transact(const preparation&, const transaction&) override {}
-    std::vector<row_summary> list(std::size_t) override { return {}; }
+    std::vector<row_summary> list(std::size_t, std::optional<std::uint32_t>) override { return {}; }
     bool remove_expired(std::uint32_t cluster_id, const saga_filter&) override {
       removals += cluster_id != 0;
       return false;
@@ -116,6 +116,18 @@ TEST_F(Denied, SessionErrorNamesTheMissingRight) {
   EXPECT_THAT([&] { (void)app.begin("move", {.timeout = std::chrono::milliseconds(1)}); },
               ::testing::ThrowsMessage<misuse>(::testing::ContainsRegex("VOW-5046.*vow grant add")));
   EXPECT_THAT([&] { (void)app.lock("ledger"); },
+              ::testing::ThrowsMessage<misuse>(::testing::ContainsRegex("VOW-5046.*vow grant add")));
+}
+
+TEST_F(Denied, LockFailsWithoutWaitingIfSeveralClustersDenyTheSession) {
+  server_.coordinator.on_open_session = [](const auto&) {
+    return services::reject(services::Code::forbidden, "run `vow grant add`");
+  };
+  client_options options = start();
+  options.endpoints = {"a=" + options.endpoints[0], "b=" + options.endpoints[0]};
+  options.cluster_id = 7;
+  client app(options);
+  EXPECT_THAT([&] { (void)app.lock("ledger", {.wait = std::chrono::seconds(20)}); },
               ::testing::ThrowsMessage<misuse>(::testing::ContainsRegex("VOW-5046.*vow grant add")));
 }
 

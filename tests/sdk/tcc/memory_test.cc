@@ -78,7 +78,7 @@ class MemoryStore final : public record::store {
     work(&changed, rows);
     ledger_.contents_ = std::move(changed);
   }
-  std::vector<row_summary> list(std::size_t) override {
+  std::vector<row_summary> list(std::size_t, std::optional<std::uint32_t>) override {
     std::vector<row_summary> result;
     for (const auto& [key, stored] : ledger_.contents_.rows) {
       if (is_open(stored))

@@ -32,14 +32,14 @@ TEST_P(ActionsContract, ResolvesOnePhaseCommit) {
 
 TEST_P(ActionsContract, ListsUnfinishedBranches) {
   (void)actions_.add(debit_action(10));
-  EXPECT_TRUE(store_->list(10).empty());
+  EXPECT_TRUE(store_->list(10, {}).empty());
   const auto active = begin_action(branch(5));
-  const auto open = store_->list(10);
+  const auto open = store_->list(10, {});
   ASSERT_EQ(open.size(), 1u);
   EXPECT_EQ(open[0].id, branch(5));
   EXPECT_LT(open[0].age, std::chrono::seconds(30));
   active->commit();
-  EXPECT_TRUE(store_->list(10).empty());
+  EXPECT_TRUE(store_->list(10, {}).empty());
 }
 
 TEST_P(ActionsContract, RemovesExpiredRows) {
@@ -69,7 +69,7 @@ TEST_P(ActionsContract, RemovesExpiredRows) {
 TEST_P(ActionsContract, CreatesTableConcurrently) {
   const std::unique_ptr<Ledger> fresh = GetParam()();
   run_on_threads(4, [&](int) { fresh->open(milliseconds(0))->create_table(); });
-  EXPECT_TRUE(fresh->open(milliseconds(0))->list(10).empty());
+  EXPECT_TRUE(fresh->open(milliseconds(0))->list(10, {}).empty());
 }
 
 TEST_P(ActionsContract, RejectsInvalidActions) {

@@ -241,7 +241,9 @@ class InDoubtStore final : public record::store {
     }
     throw error(unknown);
   }
-  std::vector<row_summary> list(std::size_t limit) override { return inner_.list(limit); }
+  std::vector<row_summary> list(std::size_t limit, std::optional<std::uint32_t> cluster_id) override {
+    return inner_.list(limit, cluster_id);
+  }
   bool remove_expired(std::uint32_t, const saga_filter&) override { return false; }
 
   static inline const error::details unknown{

@@ -22,6 +22,7 @@ T = TypeVar("T")
 Callback = Callable[..., object]
 _NO_DEADLINE = 253402300800000
 _EXPIRY_BATCH = 500
+_MAX_LISTED = 10_000
 
 
 def _decode(payload: bytes) -> Any:
@@ -35,6 +36,11 @@ def _key(xid: str, branch: str) -> str:
 def _last_xid(cluster_id: int, term: int) -> str:
     """Returns the greatest xid of the term. The cluster ID and the term fill the first 12 digits."""
     return str(Xid(cluster_id, term, 0, 0, 0, 0, 0))[:12].ljust(40, "v")
+
+
+def _xid_range(cluster_id: int) -> tuple[str, str]:
+    """Returns the least and the greatest xid of the cluster."""
+    return str(Xid(cluster_id, 0, 0, 0, 0, 0, 0)), _last_xid(cluster_id, (1 << 28) - 1)
 
 
 class Row(NamedTuple):
@@ -78,20 +84,30 @@ class Rows:
     def _query(self, sql: str) -> Sequence[Sequence[Any]]:
         return self._database._control.run("scanning vow_branch", lambda link: link.query(sql))
 
-    def list_open(self) -> list[tuple[str, int, bool]]:
+    def list_open(self, cluster_id: int) -> list[tuple[str, int, bool]]:
         if not self._database._find_table("vow_branch"):
             return []
-        rows = self._query(
-            f"select xid, branch, nonce, kind, action, {self._sql.NOW} - created_at from {self._table} "
-            "where state in ('attempting', 'prepared') and kind <> 'step' order by created_at limit 10000"
-        )
+
+        def select(condition: str) -> dict[tuple[str, str], Sequence[Any]]:
+            rows = self._query(
+                f"select xid, branch, nonce, kind, action, {self._sql.NOW} - created_at from {self._table} "
+                f"where state in ('attempting', 'prepared') and kind <> 'step' {condition} "
+                f"order by created_at limit {_MAX_LISTED}"
+            )
+            return {(row[0], row[1]): row for row in rows}
+
+        rows = select("")
+        # The rows of a lost cluster stay open and can fill the listing.
+        if len(rows) == _MAX_LISTED:
+            first, last = _xid_range(cluster_id)
+            rows |= select(f"and xid between '{first}' and '{last}'")
         return [
             (
                 str(Preparation(xid, branch, nonce)),
                 max(0, int(age)),
                 kind == "tcc" and action in self._database._actions,
             )
-            for xid, branch, nonce, kind, action, age in rows
+            for xid, branch, nonce, kind, action, age in rows.values()
         ]
 
     def find_expired(self, cluster_id: int, after: str) -> tuple[list[str], list[str], str]:
@@ -101,11 +117,11 @@ class Rows:
         The rows of a cluster are adjacent in the primary key, so those of other clusters cost nothing.
         """
         cutoff = int(self._query(f"select {self._sql.NOW}")[0][0]) - self._sql.RETENTION_MS
-        after, last = after or str(Xid(cluster_id, 0, 0, 0, 0, 0, 0)), _last_xid(cluster_id, (1 << 28) - 1)
+        first, last = _xid_range(cluster_id)
         # Any further condition could make the database use the state index, or read more rows than the limit.
         rows = self._query(
             f"select xid, branch, state, created_at, deadline from {self._table} "
-            f"where xid > '{after}' and xid <= '{last}' order by xid limit {_EXPIRY_BATCH}"
+            f"where xid > '{after or first}' and xid <= '{last}' order by xid limit {_EXPIRY_BATCH}"
         )
         keys, sagas, after = [], set(), ""
         for xid, branch, state, created_at, deadline in rows:

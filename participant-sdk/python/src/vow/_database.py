@@ -334,10 +334,10 @@ class Database(Generic[C]):
         else:
             self._control.run(action, lambda link: link.finish(preparation, action))
 
-    def _list_open(self) -> list[tuple[str, int, bool]]:
+    def _list_open(self, cluster_id: int) -> list[tuple[str, int, bool]]:
         """Returns the name and age of each prepared branch, and whether this process can finish it."""
         prepared = self._control.run("listing the prepared branches", lambda link: link.list_prepared())
         now = time.monotonic()
         seen = self._first_seen = {name: self._first_seen.get(name, now) for name, _ in prepared}
         ages = [(name, round((now - seen[name]) * 1000) if age is None else age) for name, age in prepared]
-        return [(name, age, not self._without_xa) for name, age in ages] + self._rows.list_open()
+        return [(name, age, not self._without_xa) for name, age in ages] + self._rows.list_open(cluster_id)

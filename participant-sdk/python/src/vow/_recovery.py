@@ -59,7 +59,7 @@ class Recovery:
     def _scan(self) -> bool:
         """Returns true after a repair or a new error, and while expired rows remain."""
         found = []
-        for name, age_ms, can_finish in self._database._list_open():
+        for name, age_ms, can_finish in self._database._list_open(self._runtime.coordinator.cluster_id):
             try:
                 in_use = self._runtime.is_in_use(Preparation.parse(name))
             except ValueError:

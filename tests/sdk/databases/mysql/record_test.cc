@@ -104,9 +104,9 @@ TEST_F(MysqlRecords, IgnoreSessionTimeZone) {
   server served(adapt(elsewhere), options{.ignored_findings = {}});
   record::store& store = *served.records();
   attempt(store, recorded(), [](MYSQL*) {});
-  ASSERT_EQ(store.list(10).size(), 1u);
-  EXPECT_LT(store.list(10)[0].age, 30s);
-  EXPECT_LT(store_.list(10)[0].age, 30s);
+  ASSERT_EQ(store.list(10, {}).size(), 1u);
+  EXPECT_LT(store.list(10, {})[0].age, 30s);
+  EXPECT_LT(store_.list(10, {})[0].age, 30s);
   EXPECT_THROW(attempt(store, recorded(61s), [](MYSQL*) {}), std::logic_error) << "its deadline is past";
 }
 

@@ -69,7 +69,7 @@ TEST_F(RecordsInSqlite, AreNotListedAsPrepared) {
   const preparation holder = prepare(db_, "INSERT INTO t VALUES (4)");
   ASSERT_EQ(list_prepared(db_).size(), 1u);
   EXPECT_EQ(list_prepared(db_)[0].id, holder);
-  EXPECT_EQ(store_.list(10).size(), 2u);
+  EXPECT_EQ(store_.list(10, {}).size(), 2u);
   commit_prepared(db_, holder);
   EXPECT_EQ(rows(), "1,2,3,4");
 }
