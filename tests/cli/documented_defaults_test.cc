@@ -45,7 +45,6 @@ DefaultValues sdk_defaults() {
       {"retry::initial_backoff", ms(vow::run_options().retry.initial_backoff)},
       {"retry::max_backoff", ms(vow::run_options().retry.max_backoff)},
       {"lock_options::wait", ms(vow::lock_options().wait)},
-      {"saga_options::timeout", ms(vow::saga_options().timeout)},
       {"service::default_retry.max_attempts", vow::service::default_retry.max_attempts},
       {"service::default_retry.initial_backoff", ms(vow::service::default_retry.initial_backoff)},
       {"service::default_retry.max_backoff", ms(vow::service::default_retry.max_backoff)},
