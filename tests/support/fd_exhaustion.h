@@ -1,13 +1,28 @@
-// Simulates file descriptor exhaustion.
+// Avoids or simulates file descriptor exhaustion.
 #pragma once
 
+#include <stdexcept>
+
 #include <fcntl.h>
+#include <fmt/format.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
 #include "coordinator/common/base/check.h"
 
 namespace vow::testing {
+
+// Raises the soft limit on open files, which is 1,024 in a login shell, to the hard limit. Throws if that is below `count`.
+// A connection within the process needs two descriptors.
+inline void require_open_files(rlim_t count) {
+  rlimit limit{};
+  VOW_CHECK(::getrlimit(RLIMIT_NOFILE, &limit) == 0, "getrlimit failed");
+  if (limit.rlim_max < count)
+    throw std::runtime_error(
+        fmt::format("this test needs {} open files; raise the hard limit (ulimit -Hn)", count));
+  limit.rlim_cur = limit.rlim_max;
+  VOW_CHECK(::setrlimit(RLIMIT_NOFILE, &limit) == 0, "setrlimit failed");
+}
 
 // Prevents the process from opening files during its lifetime.
 class ScopedFdExhaustion {

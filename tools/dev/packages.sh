@@ -23,8 +23,8 @@ packages_of() { # COMMAND
     install) echo "${build[@]}" sqlite3 make ;;
     demo) echo "${build[@]}" sqlite3 ;;
     demo_with_servers) echo "${build[@]}" "${databases[@]}" ;;
-    # The guide's CMake projects use make.
-    test) echo "${build[@]}" "${databases[@]}" pgbouncer make ;;
+    # The guide's CMake projects use make, and the release fixtures are compressed with xz.
+    test) echo "${build[@]}" "${databases[@]}" pgbouncer make xz-utils ;;
     console-test) echo "${build[@]}" postgresql sqlite3 chromium chromium-driver python3-selenium fonts-inter libnss3-tools openssl ;;
     package-test) echo "${build[@]}" sqlite3 libgrpc++-dev libprotobuf-dev protobuf-compiler-grpc ;;
     npm) echo npm ;;

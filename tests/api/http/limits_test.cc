@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/api/http/test_server.h"
+#include "tests/support/fd_exhaustion.h"
 
 namespace vow::http {
 namespace {
@@ -61,6 +62,7 @@ std::string poll_request() { return request_text("POST", "/v1/sessions/1/poll", 
 TEST(Limits, LongPollsAndSlowClientsDoNotDelayOthers) {
   constexpr std::size_t polls_open = 5'000;
   constexpr std::size_t half_open = 1'000;
+  vow::testing::require_open_files(2 * (polls_open + half_open) + 1'000);
   Options options = test_options();
   options.read_timeout_ms = 120'000;
   TestServer server(options);

@@ -11,7 +11,6 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <gtest/gtest.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
 #include "coordinator/common/base/random.h"
@@ -19,6 +18,7 @@
 #include "tests/common/rpc/frames.h"
 #include "tests/common/rpc/raw_socket.h"
 #include "tests/common/rpc/served.h"
+#include "tests/support/fd_exhaustion.h"
 
 namespace vow::rpc {
 namespace {
@@ -131,15 +131,6 @@ void flood_connections(std::uint16_t port, Random& random, const std::atomic<boo
   for (RawSocket& socket : sockets) socket.send_some(ping_frame());
 }
 
-// Both sides of each connection need a descriptor in this process.
-void raise_descriptor_limit() {
-  rlimit limit{};
-  ASSERT_EQ(::getrlimit(RLIMIT_NOFILE, &limit), 0);
-  limit.rlim_cur = limit.rlim_max;
-  ASSERT_EQ(::setrlimit(RLIMIT_NOFILE, &limit), 0);
-  ASSERT_GE(limit.rlim_cur, 3 * max_connections) << "raise the hard limit of open files for this test";
-}
-
 void expect_vote_accepted(Client& client, std::uint32_t sequence) {
   const auto response = client.vote(sample_vote(sequence), 30s);
   ASSERT_TRUE(response.ok()) << response.error().message();
@@ -147,7 +138,7 @@ void expect_vote_accepted(Client& client, std::uint32_t sequence) {
 }
 
 TEST(HostileClients, DoNotAffectOtherClients) {
-  raise_descriptor_limit();
+  vow::testing::require_open_files(3 * max_connections);
   net::ServerOptions options;
   options.max_connections = max_connections;
   options.max_total_partial_bytes = partial_bytes_max_total;
