@@ -79,6 +79,14 @@ class NodeCoordinatorTest : public ::testing::Test {
     return coordinator().transactions().outcome(xid, std::nullopt, role).verdict;
   }
 
+  std::vector<std::string> findings() {
+    std::vector<std::string> messages;
+    coordinator().status().await_status({}, [&](const Result<wire::Status, Error>& status) {
+      for (const wire::Finding& finding : status->findings)
+        messages.push_back(finding.message + finding.error);
+    });
+    return messages;
+  }
   double rejection_count(const std::string& limit) {
     for (const Metric& metric : coordinator().status().metrics())
       if (metric.name == "vow_overloaded_total" && metric.labels.at("limit") == limit) return metric.value;

@@ -85,10 +85,15 @@ class SingleNode final : private node::Transport, private node::Disk {
     for (node::LogJob& job : std::exchange(held_, {})) submit(std::move(job));
     turn();
   }
-  // Restarts with a log that is full once the first entry has triggered a snapshot, which never completes.
+  // Restarts with a log that is full once the first entry has triggered a snapshot, which hangs.
   void restart_with_hung_snapshots() {
     snapshots_hang_ = true;
     restart();
+  }
+  void resume_snapshots() {
+    snapshots_hang_ = false;
+    for (node::SnapshotJob& job : std::exchange(held_snapshots_, {})) submit(std::move(job));
+    turn();
   }
   // Declares an unreachable member. Messages to it are dropped.
   void set_absent(NodeId node) { absent_ = node; }
@@ -130,7 +135,8 @@ class SingleNode final : private node::Transport, private node::Disk {
     events_.push_back(node::execute(jobs, log_));
   }
   void submit(node::SnapshotJob job) override {
-    if (!snapshots_hang_) events_.push_back(node::execute(std::move(job), *snapshots_));
+    if (snapshots_hang_) return held_snapshots_.push_back(std::move(job));
+    events_.push_back(node::execute(std::move(job), *snapshots_));
   }
   void retry_log() override {}
 
@@ -144,6 +150,7 @@ class SingleNode final : private node::Transport, private node::Disk {
   std::unique_ptr<node::Node> node_;
   std::vector<node::DiskEvent> events_;
   std::vector<node::LogJob> held_;
+  std::vector<node::SnapshotJob> held_snapshots_;
   std::uint64_t starts_ = 0;
   bool disk_available_ = true;
   bool snapshots_hang_ = false;

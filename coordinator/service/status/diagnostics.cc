@@ -74,6 +74,19 @@ void diagnose_overload(const StatusService& service, Findings& findings) {
       .__set_node(to_string(service.node().self()));
 }
 
+// A stalled disk stops all commits, even while the node still passes its readiness checks.
+void diagnose_disk(const StatusService& service, Findings& findings) {
+  const raft::Raft& raft = service.node().raft();
+  if (!raft.is_disk_stalled()) return;
+  add_finding(
+      findings, "disk_stalled", Severity::critical,
+      fmt::format("Transactions cannot commit: the log of the leader, {}, {}.",
+                  node_label(service, service.node().self()),
+                  raft.log().has_pending_writes() ? "waits for a write" : "is full and waits for a snapshot"),
+      "Check the disk. If it is only slow, reduce the load, or raise memory.budget for a larger log.")
+      .__set_node(to_string(service.node().self()));
+}
+
 void diagnose_members(const StatusService& service, const Trends& trends, Findings& findings) {
   const raft::Status status = service.node().raft().status();
   for (const raft::FollowerStatus& entry : status.followers) {
@@ -286,6 +299,7 @@ std::vector<wire::Finding> diagnose(const StatusService& status, const Trends& t
   diagnose_overload(status, findings);
   diagnose_certificates(status, findings);
   if (const Leader* const leader = status.leader_state()) {
+    diagnose_disk(status, findings);
     diagnose_members(status, trends, findings);
     diagnose_membership(leader->membership(), findings);
     diagnose_budgets(status, findings);

@@ -222,18 +222,12 @@ std::optional<std::string> StatusService::check_overload() {
                      overloads.total, overloads.last_cause);
 }
 
-bool StatusService::is_disk_hung() const {
-  // Under overload, the logs of all nodes wait for a snapshot together, and the nodes must stay ready for phase two.
-  constexpr std::uint64_t snapshot_timeout_ms = 60'000;
-  const raft::Raft& raft = node().raft();
-  return raft.is_disk_stalled() && (raft.log().has_pending_writes() ||
-                                    local_.now.monotonic_ms - disk_idle_at_ms_ >= snapshot_timeout_ms);
-}
-
 void StatusService::update_disk_health() {
   const raft::Raft& raft = node().raft();
-  if (raft.ticks_without_write() == 0) disk_idle_at_ms_ = local_.now.monotonic_ms;
-  const bool healthy = node().write_error().empty() && !is_disk_hung();
+  // The count is 1 at the first tick of a wait. On a busy disk, it is never 0 at a tick.
+  if (raft.ticks_without_write() <= 1)
+    disk_wait_ = {.since_ms = local_.now.monotonic_ms, .is_for_snapshot = !raft.log().has_pending_writes()};
+  const bool healthy = node().write_error().empty() && !raft.is_disk_stalled();
   if (std::exchange(disk_healthy_, healthy) == healthy) return;
   disk_changed_({"disk", healthy, healthy ? "the disk has recovered" : check_disk().detail});
 }
@@ -244,13 +238,17 @@ Check StatusService::check_disk() const {
   const raft::Raft& raft = node().raft();
   if (!raft.is_writable())
     return failed("this node rejects new entries until its disk is writable: " + node().write_error());
-  if (!is_disk_hung()) {
+  if (!raft.is_disk_stalled()) {
     const std::string& write_error = node().write_error();
     return {"disk", true,
             write_error.empty() ? "the log is writable"
                                 : "the log is writable, but snapshots are failing: " + write_error};
   }
-  const std::uint64_t waited_ms = local_.now.monotonic_ms - disk_idle_at_ms_;
+  const std::uint64_t waited_ms = local_.now.monotonic_ms - disk_wait_.since_ms;
+  // Under overload, the logs of all nodes wait for a snapshot together, and the nodes must stay ready for phase two.
+  constexpr std::uint64_t snapshot_timeout_ms = 60'000;
+  if (disk_wait_.is_for_snapshot && waited_ms < snapshot_timeout_ms)
+    return {"disk", true, "the log is full, and this node rejects new entries until its snapshot completes"};
   return failed(
       fmt::format("the disk is stalled: {} has waited for {:.1f} s without an error. This node applies "
                   "no entries until the write completes, and is the leader only if no other node can be. "

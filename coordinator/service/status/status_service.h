@@ -93,7 +93,6 @@ class StatusService final : public StatusApi {
   [[nodiscard]] std::optional<TransactionInfo> show_registered(const txn::Xid& xid) const;
   void add_leader_metrics(std::vector<Metric>& result) const;
   void add_delivery_metrics(std::vector<Metric>& result) const;
-  [[nodiscard]] bool is_disk_hung() const;
   void update_disk_health();
   [[nodiscard]] Check check_disk() const;
   [[nodiscard]] Check check_clock() const;
@@ -112,7 +111,11 @@ class StatusService final : public StatusApi {
     return std::vector<CertificateStatus>();
   };
   bool disk_healthy_ = true;
-  std::uint64_t disk_idle_at_ms_ = 0;  // the last time that no write was pending
+  // The current wait for the disk, which ends when a write completes or the node becomes idle.
+  struct {
+    std::uint64_t since_ms = 0;
+    bool is_for_snapshot = false;
+  } disk_wait_;
 };
 
 }  // namespace vow::services

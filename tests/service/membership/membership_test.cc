@@ -129,14 +129,6 @@ class MembershipServiceTest : public NodeCoordinatorTest {
     node.turn();
     return result;
   }
-  std::vector<std::string> findings() {
-    std::vector<std::string> messages;
-    coordinator().status().await_status({}, [&](const Result<wire::Status, Error>& status) {
-      for (const wire::Finding& finding : status->findings)
-        messages.push_back(finding.message + finding.error);
-    });
-    return messages;
-  }
 };
 
 TEST_F(MembershipServiceTest, RejectsInvalidLists) {

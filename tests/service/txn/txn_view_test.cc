@@ -80,18 +80,26 @@ TEST_F(NodeCoordinatorTest, ReportsDurationOfDiskStall) {
   std::vector<Check> results;
   coordinator().status().on_disk_changed([&](const Check& disk) { results.push_back(disk); });
   const auto disk = [&] { return coordinator().status().checks().at(0); };
-  node.advance(10'000);
+  // A busy disk has a pending write at every tick, but that time is not part of the stall.
+  for (int tick = 0; tick < 20; ++tick) {
+    node.set_disk_available(false);
+    commit(begin_with_votes());
+    node.turn();
+    node.advance(50);
+    node.set_disk_available(true);
+  }
+  responses.clear();
   node.set_disk_available(false);
   commit(begin_with_votes());
   node.turn();
   node.advance(1'000);
   EXPECT_TRUE(disk().ok) << "a slow disk may take so long";
-  node.advance(2'000);
+  node.advance(2'050);  // the stall is measured from its first tick
   EXPECT_FALSE(disk().ok);
   EXPECT_THAT(disk().detail, HasSubstr("waited for 3.0 s"));
   EXPECT_TRUE(coordinator().is_leader()) << "there is no other node";
   ASSERT_EQ(results.size(), 1u);
-  EXPECT_THAT(results[0].detail, HasSubstr("waited for 2.0 s"));
+  EXPECT_THAT(results[0].detail, HasSubstr("waited for 1.9 s"));
 
   node.set_disk_available(true);
   EXPECT_EQ(responses.size(), 1u);
@@ -110,6 +118,27 @@ TEST_F(NodeCoordinatorTest, StaysReadyForAMinuteWhileItsFullLogWaitsForASnapshot
   node.advance(10'000);
   EXPECT_FALSE(disk().ok);
   EXPECT_THAT(disk().detail, HasSubstr("the log is full"));
+}
+
+TEST_F(NodeCoordinatorTest, ReportsAFullLogUntilItsSnapshotCompletes) {
+  node.restart_with_hung_snapshots();
+  node.run_until_leader();
+  std::vector<std::string> logged;
+  coordinator().status().on_disk_changed([&](const Check& disk) { logged.push_back(disk.detail); });
+  node.advance(10'000);
+  EXPECT_THAT(findings(), ::testing::Contains(HasSubstr("is full and waits for a snapshot")));
+  EXPECT_THAT(logged, ::testing::ElementsAre(HasSubstr("the log is full")));
+
+  node.set_disk_available(false);
+  node.resume_snapshots();
+  commit(begin_with_votes());
+  node.turn();
+  node.advance(50);
+  ASSERT_TRUE(node.node().raft().log().has_pending_writes());
+  EXPECT_TRUE(coordinator().status().checks().at(0).ok) << "the first write after the snapshot is not late";
+  node.set_disk_available(true);
+  node.advance(1'000);  // the status is cached
+  EXPECT_THAT(findings(), ::testing::Not(::testing::Contains(HasSubstr("cannot commit"))));
 }
 
 TEST_F(NodeCoordinatorTest, ShowsWhatBlocksTransaction) {
