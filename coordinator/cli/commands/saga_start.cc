@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <chrono>
 #include <fstream>
+#include <iostream>
 #include <memory>
 #include <optional>
 #include <random>
@@ -26,6 +27,7 @@ namespace {
 
 // A generated key expires ten minutes after its saga, so retries must end well before that.
 constexpr std::chrono::milliseconds max_start_retry_time = std::chrono::minutes(5);
+constexpr std::string_view standard_input = "-";
 
 struct StartFlags {
   std::string saga;
@@ -46,6 +48,7 @@ struct SignalFlags {
 };
 
 std::string read_definition(const std::string& file) {
+  if (file == standard_input) return {std::istreambuf_iterator<char>(std::cin), {}};
   std::ifstream stream(file);
   std::stringstream text;
   text << stream.rdbuf();
@@ -139,8 +142,8 @@ std::string generate_start_key(std::uint32_t cluster_id) {
 
 Exit start_saga(const Context& context, const StartFlags& flags) {
   wire::StartSagaRequest request;
-  request.saga = sagas::is_valid_name(flags.saga) ? json::quote(flags.saga)
-                                                  : checked_json("the file", read_definition(flags.saga));
+  const bool is_name = flags.saga != standard_input && sagas::is_valid_name(flags.saga);
+  request.saga = is_name ? json::quote(flags.saga) : checked_json("the file", read_definition(flags.saga));
   if (!flags.input.empty()) request.__set_input(checked_json("--input", flags.input));
   request.labels = flags.labels;
   if (!flags.timeout.empty())
@@ -242,7 +245,8 @@ void add_saga_starts(CLI::App& group, Context& context) {
                   "vow saga start trip.json --key t-17 --input '{\"city\": \"Oslo\"}'", start_saga);
   start
       ->add_option("saga", flags->saga,
-                   "Path of a JSON definition, which must contain '.' or '/', or the name of a saga as code")
+                   "Path of a JSON definition, which must contain '.' or '/'; '-' for standard input; or "
+                   "the name of a saga as code")
       ->required()
       ->option_text("FILE|NAME");
   start->add_option("--input", flags->input,
@@ -261,7 +265,7 @@ void add_saga_starts(CLI::App& group, Context& context) {
 
   add_command("validate", "Validate a saga definition offline", "vow saga validate trip.json",
               validate_definition)
-      ->add_option("file", flags->saga, "Saga definition")
+      ->add_option("file", flags->saga, "Path of a JSON definition, or '-' for standard input")
       ->required()
       ->option_text("FILE");
   add_signal_subcommand(group, context);

@@ -1,5 +1,7 @@
 // vow saga
 #include <fstream>
+#include <iostream>
+#include <sstream>
 
 #include "coordinator/api/calls/json.h"
 #include "tests/cli/commands/fixture.h"
@@ -48,6 +50,16 @@ TEST_F(Subcommands, SagaStartSendsItsInputUnchanged) {
   const std::string input = R"({"a":1,"a":2,"city":"K\u00f6ln\/Bonn"})";
   (void)run_cli({"saga", "start", "trip", "--key", "t-1", "--input", input});
   EXPECT_THAT(node_.changes().at(0).body, HasSubstr(R"("input":)" + input));
+}
+
+TEST_F(Subcommands, SagaStartReadsStandardInput) {
+  node_.set_response("POST", "/v1/sagas", R"({"code":"conflict","message":"other content"})", 409);
+  const std::string definition = R"({"name":"trip","steps":[{"name":"a","call":"hotels/book"}]})";
+  std::stringbuf input(definition + "\n");
+  std::streambuf* const original = std::cin.rdbuf(&input);
+  (void)run_cli({"saga", "start", "-", "--key", "t-1"});
+  std::cin.rdbuf(original);
+  EXPECT_THAT(node_.changes().at(0).body, HasSubstr(R"("saga":)" + definition));
 }
 
 TEST_F(Subcommands, SagaSearchIncludesTheHistory) {
