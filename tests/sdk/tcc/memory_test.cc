@@ -78,10 +78,10 @@ class MemoryStore final : public record::store {
     work(&changed, rows);
     ledger_.contents_ = std::move(changed);
   }
-  std::vector<row_summary> list(std::size_t, std::optional<std::uint32_t>) override {
+  std::vector<row_summary> list(std::size_t, std::optional<std::uint32_t> cluster_id) override {
     std::vector<row_summary> result;
     for (const auto& [key, stored] : ledger_.contents_.rows) {
-      if (is_open(stored))
+      if (is_open(stored) && (!cluster_id || txn::parse_xid(key.first)->cluster_id == *cluster_id))
         result.push_back({stored.row.id, std::string(record::name(stored.row.kind)), stored.row.state,
                           std::chrono::milliseconds(now_ms() - stored.created_at)});
     }

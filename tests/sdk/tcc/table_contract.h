@@ -38,6 +38,9 @@ TEST_P(ActionsContract, ListsUnfinishedBranches) {
   ASSERT_EQ(open.size(), 1u);
   EXPECT_EQ(open[0].id, branch(5));
   EXPECT_LT(open[0].age, std::chrono::seconds(30));
+  EXPECT_EQ(store_->list(10, cluster_id).size(), 1u);
+  for (const std::uint32_t other : {cluster_id - 1, cluster_id + 1})
+    EXPECT_TRUE(store_->list(10, other).empty()) << "cluster " << other;
   active->commit();
   EXPECT_TRUE(store_->list(10, {}).empty());
 }
