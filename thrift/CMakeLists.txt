@@ -14,6 +14,9 @@ function(vow_thrift name options)
     COMMAND ${CMAKE_COMMAND} -E make_directory ${out}
     COMMAND ${VOW_THRIFT} --gen cpp:no_skeleton,${options} -out ${out}
             ${CMAKE_CURRENT_SOURCE_DIR}/${name}.thrift
+    # Vow has its own transport. Thrift's clients and processor, which end a service's source, would double its size.
+    COMMAND sed -i "/^void [A-Za-z]*Client::/,$ { /^}.*namespace$/!d }" ${sources}
+    VERBATIM
     DEPENDS ${name}.thrift
     COMMENT "Generating from ${name}.thrift")
   add_library(vow_thrift_${name} STATIC ${sources})
