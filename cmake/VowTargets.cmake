@@ -6,11 +6,13 @@ option(VOW_SANITIZE_THREAD "Build with ThreadSanitizer" OFF)
 option(VOW_FUZZ "Build with libFuzzer's coverage instrumentation; requires Clang" OFF)
 
 # Object files contain no absolute paths, so that clones share ccache entries. ccache rewrites paths under CCACHE_BASEDIR
-# relative to the build directory, hence the second prefix. Debug builds keep full paths for the debugger.
+# relative to the build directory, hence the second prefix. Debug builds keep full paths for the debugger. The depend
+# mode saves a run of the preprocessor for each cache miss.
 find_program(VOW_CCACHE ccache)
 if(VOW_CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
   set(CMAKE_CXX_COMPILER_LAUNCHER
-      env CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_ABSSTDERR=1 CCACHE_SLOPPINESS=pch_defines,time_macros ${VOW_CCACHE})
+      env CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_ABSSTDERR=1 CCACHE_DEPEND=1
+          CCACHE_SLOPPINESS=pch_defines,time_macros ${VOW_CCACHE})
   set(CMAKE_C_COMPILER_LAUNCHER ${CMAKE_CXX_COMPILER_LAUNCHER})
 endif()
 if(NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
@@ -64,13 +66,6 @@ target_compile_options(vow_options INTERFACE
   $<IF:$<CXX_COMPILER_ID:GNU>,-Wshadow=local,$<$<NOT:$<BOOL:${CMAKE_UNITY_BUILD}>>:-Wshadow>>
   $<$<AND:$<BOOL:${CMAKE_UNITY_BUILD}>,$<CXX_COMPILER_ID:GNU>>:-Wno-subobject-linkage>)
 
-# Larger unity batches speed up a full build and slow down an incremental one. Use them for targets that are rarely rebuilt.
-function(vow_compile_in_large_units target)
-  if($CACHE{CMAKE_UNITY_BUILD})
-    set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 12)
-  endif()
-endfunction()
-
 # `vow_library(raft SOURCES a.cc DEPENDS base storage)` defines vow_raft for the product, and vow_raft_injected for the
 # simulators: the same sources with the injectable bugs compiled in, but disabled. SIMULATES marks a part of a simulator,
 # which has only the second variant.
@@ -81,12 +76,10 @@ function(vow_library name)
   endif()
   if(VOW_SANITIZED)
     add_library(vow_${name}_injected ALIAS vow_${name})
-    vow_compile_in_large_units(vow_${name})
     return()
   endif()
   vow_add_library(${name} _injected)
   target_compile_definitions(vow_${name}_injected PUBLIC VOW_BUG_INJECTION)
-  vow_compile_in_large_units(vow_${name}_injected)
   # This variant is built only if a simulator needs it. Tools that read compile_commands.json should see each file once,
   # with the product's options.
   set_target_properties(vow_${name}_injected PROPERTIES EXPORT_COMPILE_COMMANDS ${ARG_SIMULATES} EXCLUDE_FROM_ALL ON)
@@ -119,7 +112,6 @@ function(vow_test_program program)
     target_compile_options(${program} PRIVATE -fno-sanitize=null,alignment)
   endif()
   target_link_options(${program} PRIVATE $<$<BOOL:${VOW_HAS_MOLD}>:-fuse-ld=mold>)
-  vow_compile_in_large_units(${program})
   list(TRANSFORM ARG_DEPENDS PREPEND vow_)
   target_link_libraries(${program} PRIVATE ${ARG_DEPENDS} vow_options ${ARG_LINKS})
 endfunction()

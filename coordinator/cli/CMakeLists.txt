@@ -28,7 +28,6 @@ vow_library(cli
   DEPENDS calls certificates config server service_types history rpc_client txn
   LINKS CLI11::CLI11 CURL::libcurl Poco::JSON Poco::Net Poco::Foundation Threads::Threads
     vow_sdk_postgres vow_sdk_mysql vow_sdk_sqlite)
-vow_compile_in_large_units(vow_cli)
 if(VOW_SANITIZED)
   target_compile_options(vow_cli PRIVATE -O0) # optimizing takes far longer than running the tests
 elseif(VOW_BUILD_TESTS AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT CMAKE_BUILD_TYPE STREQUAL "Debug")

@@ -1,6 +1,3 @@
-# No unity build: editing one source of the core recompiles only that source.
-set(CMAKE_UNITY_BUILD OFF)
-
 vow_library(raft
   SOURCES admission.cc configuration.cc election.cc follower.cc leader.cc log.cc membership.cc message.cc output.cc progress.cc
           raft.cc reads.cc

@@ -7,7 +7,6 @@ vow_library(fuzz_targets
   LINKS GTest::gtest)
 target_include_directories(vow_fuzz_targets PRIVATE ${PROJECT_SOURCE_DIR}/participant-sdk/include)
 target_compile_options(vow_fuzz_targets PRIVATE -O0)
-vow_compile_in_large_units(vow_fuzz_targets)
 
 vow_test(fuzz_replay SOURCES replay_test.cc DEPENDS fuzz_targets LABELS asan)
 

@@ -57,7 +57,8 @@ make_copy() { # COPY
   mkdir -p "$1"
   find "$1" -mindepth 1 -maxdepth 1 ! -name build -exec rm -rf {} +
   git ls-files -z --cached --others --exclude-standard | tar --null --files-from - --ignore-failed-read -c 2>/dev/null | tar -x --touch -C "$1"
-  run_logged "configuring a copy" "$1/configure.log" cmake -S "$1" --preset release
+  # Without a unity build, each mutant recompiles only its own source.
+  run_logged "configuring a copy" "$1/configure.log" cmake -S "$1" --preset release -DCMAKE_UNITY_BUILD=OFF
 }
 
 mutate_file() { # COPY FILE SECONDS

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Configures and builds the presets of CMakePresets.json, each in build/PRESET.
 
-# Prints the number of parallel jobs. A compiler process needs up to 1.5 GB, so memory may be the limit.
+# Prints the number of parallel jobs. A compiler process rarely needs more than 1.5 GB, but memory may be the limit.
 build_jobs() {
   local memory limit jobs
   memory=$(sed -n 's/^MemAvailable: *\([0-9]*\) kB/\1/p' /proc/meminfo)

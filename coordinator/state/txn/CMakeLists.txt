@@ -1,6 +1,3 @@
-# These sources change often. Without a unity build, an edit recompiles only one of them.
-set(CMAKE_UNITY_BUILD OFF)
-
 vow_library(txn
   SOURCES
     admission.cc
