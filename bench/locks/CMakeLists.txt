@@ -12,3 +12,4 @@ vow_test_program(bench_lock_pauses SOURCES lock_pauses.cc
 add_test(NAME lock_faults COMMAND bench_lock_faults --seconds 10 --held 1000)
 add_test(NAME lock_pauses COMMAND bench_lock_pauses --pauses 5)
 set_tests_properties(lock_faults lock_pauses PROPERTIES LABELS slow TIMEOUT 300)
+set_tests_properties(lock_faults PROPERTIES COST 50) # mostly waits, so it should not start last

@@ -1,12 +1,11 @@
 vow_test(node_store SOURCES log_test.cc node_store_test.cc DEPENDS server test_support LABELS asan)
 # Not run under sanitizers: their object checks need file descriptors and report false errors without them.
 vow_test(open_files SOURCES fd_limits_test.cc DEPENDS cli server test_support)
-vow_test(startup SOURCES startup_test.cc DEPENDS cli server test_support)
+vow_test(server
+  SOURCES member_names_test.cc saga_start_test.cc service_secrets_test.cc startup_test.cc
+  DEPENDS in_process_cluster http_fakes rest_service test_support)
 find_package(Poco REQUIRED COMPONENTS Foundation Net)
 vow_test(step_requests SOURCES http_step_sender_test.cc named_service_test.cc DEPENDS server rest_service test_support LINKS Poco::Net Poco::Foundation LABELS asan tsan)
-vow_test(service_secrets SOURCES service_secrets_test.cc DEPENDS in_process_cluster rest_service http_fakes)
-vow_test(saga_start SOURCES saga_start_test.cc DEPENDS in_process_cluster http_fakes test_support)
-vow_test(member_names SOURCES member_names_test.cc DEPENDS in_process_cluster test_support)
 vow_test(secure_cluster SOURCES secure_cluster_test.cc DEPENDS in_process_cluster sdk_sqlite test_support LABELS asan)
 vow_test(membership SOURCES membership_test.cc DEPENDS cli server sdk test_support LABELS asan)
 

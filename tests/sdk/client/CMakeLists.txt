@@ -10,11 +10,9 @@ vow_test(sdk_client
   SHARDS 3)
 
 vow_test(sdk_outage
-  SOURCES ../session/outage_test.cc
-  DEPENDS sdk in_process_cluster
+  SOURCES ../session/failover_test.cc ../session/outage_test.cc
+  DEPENDS sdk_poco in_process_cluster
   LABELS slow
-  SHARDS 2)
+  SHARDS 4)
 
 vow_test(sdk_denied SOURCES ../session/denied_test.cc ../session/saga_requests_test.cc DEPENDS sdk thrift_api LABELS asan tsan)
-
-vow_test(sdk_failover SOURCES ../session/failover_test.cc DEPENDS sdk_poco in_process_cluster LABELS slow SHARDS 2)
