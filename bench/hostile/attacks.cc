@@ -194,7 +194,7 @@ void hold_http_polls(const Target& target) {
 }
 
 // Keeps sending all but the end of large requests, on both ports.
-template <std::shared_ptr<tls::Context> Target::*identity>
+template <std::shared_ptr<tls::Context> Target::* identity>
 void send_partial_requests(const Target& target) {
   const std::string body(1'000'000, ' '), frame = rpc::framed(body),
                                           request = http::request_text("POST", "/v1/sessions", body);

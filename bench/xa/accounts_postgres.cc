@@ -73,8 +73,7 @@ class PostgresAccounts : public Accounts {
   void serve(client& sdk_client, const std::string& name) override {
     postgres::options options;
     options.max_connections = threads_ + 4;
-    resource_.emplace(
-        sdk_client, name, [dsn = dsn_] { return connect_to(dsn); }, options);
+    resource_.emplace(sdk_client, name, [dsn = dsn_] { return connect_to(dsn); }, options);
   }
   void leave() override { resource_.reset(); }
   void work(tx& txn, std::size_t account, int amount) override {

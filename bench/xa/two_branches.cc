@@ -50,7 +50,7 @@ class Environment {
   }
 
   [[nodiscard]] bool is_on_disk() const {
-    struct statfs file_system {};
+    struct statfs file_system{};
     return ::statfs(dir_.path().c_str(), &file_system) == 0 && file_system.f_type != TMPFS_MAGIC;
   }
   void finish() {

@@ -156,7 +156,7 @@ class HistoryStore final : public services::HistorySink {
   }
   // Adds an entry that has no log index.
   void add_local(const Entry& record) { add_entry({}, record, &Batch::others); }
-  void add_entry(Index entry, const Entry& record, Buffer Batch::*series) {
+  void add_entry(Index entry, const Entry& record, Buffer Batch::* series) {
     const std::lock_guard lock(mutex_);
     if (!entry.is_zero()) advance_to(entry, record.timestamp_ms);
     if (!has_capacity(record.timestamp_ms)) return;

@@ -196,7 +196,9 @@ void LeaseKeeper::expiry_loop() {
 }
 
 void LeaseKeeper::time_jumped() {
-  { const std::lock_guard lock(mutex_); }  // Ensures that no thread is between reading the clock and waiting.
+  {
+    const std::lock_guard lock(mutex_);
+  }  // Ensures that no thread is between reading the clock and waiting.
   changed_.notify_all();
 }
 

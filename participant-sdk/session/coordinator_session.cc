@@ -99,7 +99,9 @@ void CoordinatorSession::stop() {
 }
 
 void CoordinatorSession::time_jumped() {
-  { const std::lock_guard lock(mutex_); }  // Ensures that no thread is between reading the clock and waiting.
+  {
+    const std::lock_guard lock(mutex_);
+  }  // Ensures that no thread is between reading the clock and waiting.
   changed_.notify_all();
 }
 

@@ -55,17 +55,20 @@ class ErrorTemplate {
   }
 
   [[nodiscard]] Error operator()(const preparation& id, const auto&... args) const
-      requires(sizeof...(args) == count) {
+    requires(sizeof...(args) == count)
+  {
     return Error(
         format_details({code_, message_, remedy_, id.xid, consequence_.retryable, consequence_.outcome}, id,
                        {fmt::to_string(args)...}));
   }
   [[nodiscard]] Error operator()(const std::string& xid, const auto&... args) const
-      requires(sizeof...(args) == count) {
+    requires(sizeof...(args) == count)
+  {
     return (*this)(preparation{xid, {}}, args...);
   }
   [[nodiscard]] Error operator()(const auto&... args) const
-      requires(sizeof...(args) == count && (fmt::is_formattable<decltype(args)>::value && ...)) {
+    requires(sizeof...(args) == count && (fmt::is_formattable<decltype(args)>::value && ...))
+  {
     return (*this)(preparation(), args...);
   }
 

@@ -20,7 +20,7 @@ constexpr off_t truncate_step_bytes = 1 << 20;
 // Shrinks an unlinked file in steps. Freeing a large file in one operation occupies the file system's journal
 // for tens of milliseconds and delays every sync.
 void free_gradually(int descriptor) {
-  struct stat status {};
+  struct stat status{};
   const bool has_links = ::fstat(descriptor, &status) != 0 || status.st_nlink > 0;
   if (has_links) return;
   for (off_t size = status.st_size - truncate_step_bytes; size > 0; size -= truncate_step_bytes) {
@@ -62,7 +62,7 @@ Result<std::unique_ptr<File>> PosixDisk::open(const std::string& name, OpenMode 
 }
 
 Result<bool> PosixDisk::exists(const std::string& name) {
-  struct stat status {};
+  struct stat status{};
   if (::fstatat(directory_, name.c_str(), &status, AT_SYMLINK_NOFOLLOW) == 0) return true;
   if (errno == ENOENT) return false;
   return posix_failure("stat", path_of(name), errno);

@@ -80,7 +80,7 @@ Result<void> PosixFile::truncate(std::uint64_t size) {
 }
 
 Result<std::uint64_t> PosixFile::size() {
-  struct stat status {};
+  struct stat status{};
   if (::fstat(descriptor_, &status) == -1) return posix_failure("stat", path_, errno);
   return static_cast<std::uint64_t>(status.st_size);
 }

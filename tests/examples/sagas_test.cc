@@ -84,14 +84,14 @@ class Backend {
   bool is_ticket_pending_ = false;
   std::vector<std::string> executed_;
   // The first request fails, so that an error reaches the views and the history.
-  RestService service_{
-      {.uses_tls = true,
-       .requires_secret = true,
-       .intercept =
-           [this](const RestService::Request& request, const RestService::Handler& next) {
-             return has_failed_.exchange(true) ? next(request) : RestService::Response{503, echo(request)};
-           }},
-      [this](const RestService::Request& request) { return execute(request); }};
+  RestService service_{{.uses_tls = true,
+                        .requires_secret = true,
+                        .intercept =
+                            [this](const RestService::Request& request, const RestService::Handler& next) {
+                              return has_failed_.exchange(true) ? next(request)
+                                                                : RestService::Response{503, echo(request)};
+                            }},
+                       [this](const RestService::Request& request) { return execute(request); }};
 };
 
 // The parameter is the form: "definition" or "code".

@@ -20,8 +20,7 @@ TEST(Startup, ErrorsHaveCodes) {
                                &config.http.advertise, &config.peer.listen, &config.peer.advertise})
       *endpoint = {"127.0.0.1", 0};
     config.peer.listen.port = peer_port;
-    return NodeProcess::start(
-        config, [](LogLevel, const std::string&) {}, stop);
+    return NodeProcess::start(config, [](LogLevel, const std::string&) {}, stop);
   };
   const auto error_of = [&](const std::string& name, std::uint16_t peer_port) {
     const auto started = start(name, peer_port);

@@ -44,9 +44,7 @@ class ScriptedCoordinator : public services::Coordinator,
     done({txn::Verdict::committed});
   };
   std::function<void(const txn::Xid&, std::uint32_t, services::OutcomeCallback)> on_rollback =
-      [](const auto&, auto, auto done) {
-        done({txn::Verdict::rolled_back, txn::Reason::requested});
-      };
+      [](const auto&, auto, auto done) { done({txn::Verdict::rolled_back, txn::Reason::requested}); };
   std::function<txn::Response(const txn::Xid&, const std::optional<txn::Preparation>&, txn::CallerRole)>
       on_outcome = [](const auto&, const auto&, auto) { return txn::Response{txn::Verdict::open}; };
   std::function<Result<wire::ReconcileResponse, Problem>(const services::ReconcileRequest&)> on_reconcile =

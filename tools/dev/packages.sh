@@ -38,7 +38,7 @@ packages_of() { # COMMAND
     # Each check of these commands installs only its own tools, so that CI does not need Clang.
     lint | nightly) ;;
     lint_layering) echo python3 ;;
-    format | lint_format) echo clang-format-14 ;;
+    format | lint_format) echo clang-format-19 ;;
     lint_shell) echo shellcheck ;;
     clang) echo "${build[@]}" clang-14 ;;
     lint_headers) echo "${build[@]}" clang-14 libgrpc++-dev ;;

@@ -27,7 +27,7 @@ sagas::SagaId to_saga_id(const std::string& text) {
 }
 
 template <class List, class Item>
-List make_list(const Coordinator& coordinator, std::vector<Item> List::*field, std::vector<Item> items) {
+List make_list(const Coordinator& coordinator, std::vector<Item> List::* field, std::vector<Item> items) {
   List list;
   list.node = to_string(coordinator.node().self());
   list.is_leader = coordinator.is_leader();

@@ -81,7 +81,7 @@ CommandFailed rejection(const std::string& error_prefix, const std::string& node
 
 // Returns an address that the responding node advertises for itself.
 Result<Endpoint, std::string> own_address(const wire::ClusterInfo& cluster,
-                                          std::string wire::MemberInfo::*field, const std::string& host) {
+                                          std::string wire::MemberInfo::* field, const std::string& host) {
   const auto self = std::ranges::find(cluster.members, cluster.node, &wire::MemberInfo::node);
   return parse_advertised(self == cluster.members.end() ? std::string() : (*self).*field, host);
 }

@@ -65,7 +65,7 @@ void warn_about_gaps(const std::vector<wire::SearchHistoryResponse>& responses,
 }
 
 std::int64_t earliest(const std::vector<wire::SearchHistoryResponse>& responses,
-                      std::int64_t wire::SearchHistoryResponse::*field) {
+                      std::int64_t wire::SearchHistoryResponse::* field) {
   std::int64_t first = 0;
   for (const wire::SearchHistoryResponse& entry : responses)
     if (entry.*field != 0 && (first == 0 || entry.*field < first)) first = entry.*field;
@@ -76,7 +76,7 @@ std::int64_t earliest(const std::vector<wire::SearchHistoryResponse>& responses,
 template <class Request, class Info, class Predicate>
 Reply<Info> find_with_history(const Context& context, ApiCall<Request, Info> show, const Request& request,
                               const std::string& id, wire::HistoryKind::type kind,
-                              std::vector<Info> wire::SearchHistoryResponse::*list, Predicate is_complete) {
+                              std::vector<Info> wire::SearchHistoryResponse::* list, Predicate is_complete) {
   const Client client = context.client();
   std::optional<Reply<Info>> found;
   std::exception_ptr not_found;

@@ -47,8 +47,8 @@ template <class Request, class List, class Info>
 struct IdSources {
   wire::HistoryKind::type kind;
   ApiCall<Request, List> list;
-  std::vector<Info> List::*listed;
-  std::vector<Info> wire::SearchHistoryResponse::*finished;
+  std::vector<Info> List::* listed;
+  std::vector<Info> wire::SearchHistoryResponse::* finished;
 };
 
 // Adds the matches on one cluster. Returns true if the search covered everything that the cluster remembers.

@@ -28,7 +28,7 @@ wire::SearchHistoryResponse history_matches(const Client& client, const wire::Se
 // Appends the entries of `stored` whose id is not listed yet, up to `limit` in total. The leader does not keep the names
 // of committed transactions, so those come from `stored` too.
 template <class Info>
-void append_unlisted(std::vector<Info>& listed, const std::vector<Info>& stored, std::string Info::*id,
+void append_unlisted(std::vector<Info>& listed, const std::vector<Info>& stored, std::string Info::* id,
                      std::int32_t limit) {
   for (const Info& entry : stored) {
     const auto found = std::ranges::find(listed, entry.*id, id);

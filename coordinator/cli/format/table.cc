@@ -15,8 +15,7 @@ std::size_t display_width(std::string_view text) {
 
 std::string sanitize(std::string_view text) {
   std::string clean(text);
-  std::ranges::replace_if(
-      clean, [](unsigned char c) { return c < 0x20 || c == 0x7f; }, ' ');
+  std::ranges::replace_if(clean, [](unsigned char c) { return c < 0x20 || c == 0x7f; }, ' ');
   return clean;
 }
 

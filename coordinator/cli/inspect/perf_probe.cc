@@ -149,7 +149,7 @@ Machine inspect_machine(const std::string& directory) {
   const int state = ::adjtimex(&clock);
   machine.clock_is_synchronized = state >= 0 && state != TIME_ERROR;
   constexpr long tmpfs_magic = 0x01021994;
-  struct statfs disk {};
+  struct statfs disk{};
   machine.disk_is_memory = ::statfs(directory.c_str(), &disk) == 0 && disk.f_type == tmpfs_magic;
   return machine;
 }

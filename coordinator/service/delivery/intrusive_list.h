@@ -7,7 +7,7 @@
 
 namespace vow::services {
 
-template <Links PendingCommand::*links>
+template <Links PendingCommand::* links>
 class SlotList {
  public:
   // Returns no_slot if the list is empty.

@@ -76,9 +76,8 @@ class Responder {
  public:
   Responder() = default;
   template <class Function>
-  requires(!std::same_as<Function, Responder> && std::invocable<Function&, Value>)
-      Responder(Function function)
-      : function_(std::move(function)) {}
+    requires(!std::same_as<Function, Responder> && std::invocable<Function&, Value>)
+  Responder(Function function) : function_(std::move(function)) {}
   template <class Function>
   Responder(WithContext<Function> bound) : function_(std::move(bound.function)), context_(bound.context) {}
 

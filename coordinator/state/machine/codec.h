@@ -49,9 +49,7 @@ concept Is = std::is_same_v<std::remove_const_t<Value>, T>;
 template <class T>
 concept Optional = Is<T, std::optional<typename T::value_type>> || Is<T, Boxed<typename T::value_type>>;
 template <class T>
-concept StrongInteger = std::is_class_v<T> && requires(T number) {
-  number.is_zero();
-};
+concept StrongInteger = std::is_class_v<T> && requires(T number) { number.is_zero(); };
 template <class T>
 concept Bitmap = Is<T, std::array<std::uint64_t, sizeof(T) / sizeof(std::uint64_t)>>;
 
@@ -67,8 +65,7 @@ constexpr protocol::TType wire_type() {
   } else if constexpr (Is<T, std::string> || Is<T, txn::Xid> || Is<T, txn::BranchName> || Bitmap<T>) {
     return protocol::T_STRING;
   } else {
-    return requires { typename T::value_type; }
-    ? protocol::T_LIST : protocol::T_STRUCT;
+    return requires { typename T::value_type; } ? protocol::T_LIST : protocol::T_STRUCT;
   }
 }
 

@@ -61,7 +61,7 @@ std::optional<Response> OpenTransactions::check_admission(const Xid& xid, std::u
   return std::nullopt;
 }
 
-bool OpenTransactions::exceeds_share(const PrincipalCounts* principal, std::size_t PrincipalCounts::*kind,
+bool OpenTransactions::exceeds_share(const PrincipalCounts* principal, std::size_t PrincipalCounts::* kind,
                                      std::size_t max) const {
   return principal != nullptr && principal->*kind > 0 &&
          !is_within_share(principal->*kind, total_.*kind, max);

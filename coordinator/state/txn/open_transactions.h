@@ -315,7 +315,7 @@ class OpenTransactions {
     }
   };
   [[nodiscard]] SessionCounts counts_of(const Xid& xid) const;
-  [[nodiscard]] bool exceeds_share(const PrincipalCounts* principal, std::size_t PrincipalCounts::*kind,
+  [[nodiscard]] bool exceeds_share(const PrincipalCounts* principal, std::size_t PrincipalCounts::* kind,
                                    std::size_t max) const;
   [[nodiscard]] bool has_too_many_undecided(const SessionCounts& session) const;
   // Returns a rejection if the open transaction may not have another branch. Otherwise updates its weight.

@@ -68,8 +68,7 @@ void database::close() noexcept {
   if (options_.connection) {
     api->commit_hook(connection_, nullptr, nullptr);
   } else {
-    api->commit_hook(
-        connection_, [](void*) { return 1; }, nullptr);
+    api->commit_hook(connection_, [](void*) { return 1; }, nullptr);
     api->close_v2(connection_);
   }
   const std::lock_guard lock(registry().mutex);
@@ -97,7 +96,7 @@ void database::open() {
 }
 
 void database::claim() {
-  struct stat status {};
+  struct stat status{};
   if (::stat(path_.c_str(), &status) != 0) return;  // not on the default file system
   identity_ = {status.st_dev, status.st_ino};
   const std::lock_guard lock(registry().mutex);

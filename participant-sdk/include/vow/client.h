@@ -269,8 +269,7 @@ class VOW_EXPORT client {
       };
       return serve_erased(name, request, with_empty_result, options);
     } else {
-      return serve_erased(
-          name, request, [&](tx& txn) -> std::string { return body(txn); }, options);
+      return serve_erased(name, request, [&](tx& txn) -> std::string { return body(txn); }, options);
     }
   }
 

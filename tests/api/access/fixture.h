@@ -116,15 +116,15 @@ class AccessTest : public ::testing::Test {
   const std::shared_ptr<tls::Context> anonymous_tls_ = testing::load_tls({.ca_file = authority_.ca_file()});
   const testing::InProcessCluster::Adjust adjust_;
   const std::string audit_path_ = directory_.path() + "/audit.log";
-  testing::InProcessCluster cluster_{
-      1, directory_.path(), [this](server::ServeConfig& config) {
-        config.tls = {node_.ca_file, node_.cert_file, node_.key_file, config.tls.node_names};
-        config.auth.admins = "first-admin";
-        config.audit.file = audit_path_;
-        config.client.allow_admin = true;
-        config.sessions.timeout_ms = 600'000;
-        adjust_(config);
-      }};
+  testing::InProcessCluster cluster_{1, directory_.path(), [this](server::ServeConfig& config) {
+                                       config.tls = {node_.ca_file, node_.cert_file, node_.key_file,
+                                                     config.tls.node_names};
+                                       config.auth.admins = "first-admin";
+                                       config.audit.file = audit_path_;
+                                       config.client.allow_admin = true;
+                                       config.sessions.timeout_ms = 600'000;
+                                       adjust_(config);
+                                     }};
   net::EventLoop loop_;
   Credentials admin_;
 };

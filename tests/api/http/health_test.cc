@@ -30,9 +30,8 @@ TEST(Readyz, ListsFailingChecks) {
   });
   EXPECT_EQ(server.get("/readyz").status, 200);
   EXPECT_EQ(server.get("/readyz").body, "ready\n");
-  server.run_on_loop([](FakeCoordinator& coordinator) {
-    coordinator.check_list[1] = {"disk", false, "disk is full"};
-  });
+  server.run_on_loop(
+      [](FakeCoordinator& coordinator) { coordinator.check_list[1] = {"disk", false, "disk is full"}; });
   const Reply reply = server.get("/readyz");
   EXPECT_EQ(reply.status, 503);
   EXPECT_EQ(reply.headers.at("content-type"), "text/plain; charset=utf-8");

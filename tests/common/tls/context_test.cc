@@ -20,7 +20,7 @@ std::string load_error(const Options& options) {
 TEST(TlsContext, NamesTheUnusableFile) {
   Authority authority;
   const Options good = authority.client("orders");
-  const auto with = [&](std::string Options::*field, const std::string& value) {
+  const auto with = [&](std::string Options::* field, const std::string& value) {
     Options options = good;
     options.*field = value;
     return load_error(options);

@@ -118,20 +118,20 @@ TEST_F(ShareTest, RollsBackIfLaterCallThrows) {
 
 TEST_F(ShareTest, RollsBackIfCallerIgnoresFailedCall) {
   int attempts = 0;
-  EXPECT_THROW(
-      shop_.run(
-          "order", {.retry = retry::never()},
-          [&](tx& txn) {
-            ++attempts;
-            order(txn);
-            account_store_.set_fault_hook([](Step step, const std::string&) {
-              if (step == Step::work) throw std::logic_error("no such account");
-            });
-            call payment_call = txn.call();
-            EXPECT_THROW((void)pay(payments_, accounts_, payment_call.headers()), std::logic_error);
-            payment_call.complete({{std::string(branches_header), "1"}});  // falsely reports no branches
-          }),
-      rolled_back);
+  EXPECT_THROW(shop_.run("order", {.retry = retry::never()},
+                         [&](tx& txn) {
+                           ++attempts;
+                           order(txn);
+                           account_store_.set_fault_hook([](Step step, const std::string&) {
+                             if (step == Step::work) throw std::logic_error("no such account");
+                           });
+                           call payment_call = txn.call();
+                           EXPECT_THROW((void)pay(payments_, accounts_, payment_call.headers()),
+                                        std::logic_error);
+                           payment_call.complete(
+                               {{std::string(branches_header), "1"}});  // falsely reports no branches
+                         }),
+               rolled_back);
   expect_balance(0);
 }
 

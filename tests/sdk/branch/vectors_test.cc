@@ -383,7 +383,7 @@ TEST(Vectors, MysqlErrors) {
 TEST(Specification, ShowsTheSdksTables) {
   const std::string page =
       std::regex_replace(read_file("docs/participant-sql.md"), std::regex(R"(\s+)"), " ");
-  const auto expect_block = [&](const char* title, std::string_view sql::table_schema::*statements) {
+  const auto expect_block = [&](const char* title, std::string_view sql::table_schema::* statements) {
     std::string block = std::string("```sql -- ") + title + ' ';
     for (const sql::table_schema* schema : sql::table_schemas) block.append(schema->*statements).append("; ");
     EXPECT_NE(page.find(block + "```"), std::string::npos) << block;

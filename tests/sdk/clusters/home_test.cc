@@ -256,9 +256,7 @@ TEST_F(HomeTest, GeneratedKeyLeadsToTheClusterOfItsSaga) {
   client without_owner(options({0, 1}));
   EXPECT_EQ(error_of([&] { without_owner.start_saga("nap", {}, {.key = key}); }).code(), "VOW-3011");
   const std::string never_arrived = format_generated_key(ids_[1], 1, 2);
-  EXPECT_THAT(error_of([&] {
-                (void)app.signal_saga(saga_key{"nap", never_arrived}, "wake");
-              }).what(),
+  EXPECT_THAT(error_of([&] { (void)app.signal_saga(saga_key{"nap", never_arrived}, "wake"); }).what(),
               HasSubstr("the saga has not started"));
   EXPECT_EQ(cluster_of(app.start_saga("nap", {}, {.key = never_arrived}).id), 1u);
 }

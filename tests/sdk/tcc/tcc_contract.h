@@ -284,7 +284,9 @@ TEST_P(ActionsContract, PropagatesExceptionFromTry) {
 
 TEST_P(ActionsContract, AnotherProcessCanFinishBranch) {
   (void)actions_.add(debit_action(10));
-  { const auto abandoned = begin_action(branch()); }
+  {
+    const auto abandoned = begin_action(branch());
+  }
   const auto other_store = ledger_->open(milliseconds(3'600'000));
   Actions other(&*other_store);
   EXPECT_EQ(error_code([&] { other.rollback(branch()); }), "VOW-5010");

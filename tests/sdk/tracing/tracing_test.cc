@@ -147,8 +147,7 @@ TEST_F(TracingTest, MalformedContextIsIgnored) {
 
 TEST_F(TracingTest, SagaKeepsTraceAcrossLeaders) {
   resource hotels(payments_, "hotels");
-  hotels.saga_step(
-      "book", [](const branch_info&, std::string&) {}, [](const branch_info&, std::string&) {});
+  hotels.saga_step("book", [](const branch_info&, std::string&) {}, [](const branch_info&, std::string&) {});
   hotels.saga_step(
       "pay", [](const branch_info&, std::string&) { throw refused("no funds"); },
       [](const branch_info&, std::string&) {});
@@ -174,8 +173,7 @@ TEST_F(TracingTest, RepeatedStartWithAnotherTraceIsTheSameSaga) {
   const std::string saga = start("app.first");
   EXPECT_EQ(start("app.second"), saga);
   resource hotels(payments_, "hotels");
-  hotels.saga_step(
-      "book", [](const branch_info&, std::string&) {}, [](const branch_info&, std::string&) {});
+  hotels.saga_step("book", [](const branch_info&, std::string&) {}, [](const branch_info&, std::string&) {});
   EXPECT_TRUE(finishes("first/saga_step hotels: completed"));
 }
 
@@ -205,8 +203,7 @@ TEST_F(TracingTest, ThrowingTracerChangesNoOutcome) {
   FakeStore store;
   client service(traced(cluster_.options("trips"), faulty));
   FakeResource hotels(service, "hotels", store);
-  hotels.saga_step(
-      "book", [](const branch_info&, std::string&) {}, [](const branch_info&, std::string&) {});
+  hotels.saga_step("book", [](const branch_info&, std::string&) {}, [](const branch_info&, std::string&) {});
   const std::string saga = service.run("trip", {.retry = retry::never()}, [&](tx& txn) {
     hotels.enlist(txn).add("rooms", 1);
     return txn.start_saga(booking);

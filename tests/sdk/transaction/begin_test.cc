@@ -66,7 +66,9 @@ TEST_F(BeginTest, RollsBackExplicitly) {
 }
 
 TEST_F(BeginTest, RollsBackOnDestruction) {
-  { const tx dropped = work(); }
+  {
+    const tx dropped = work();
+  }
   expect_moved(0);
 }
 
@@ -76,7 +78,9 @@ TEST_F(BeginTest, DestructorDoesNotWaitForDatabase) {
   stock_store_.set_fault_hook([&](Step step, const std::string&) {
     if (step == Step::rollback) released.wait();
   });
-  { const tx dropped = work(); }
+  {
+    const tx dropped = work();
+  }
   release.set_value();  // reached only if the destructor did not block
   expect_moved(0);
 }
@@ -90,7 +94,9 @@ TEST_F(BeginTest, DroppedTransactionMayOutliveResource) {
     released.wait();
     databases = FakeDatabase::alive.load();
   });
-  { const tx dropped = work(); }
+  {
+    const tx dropped = work();
+  }
   stock_.reset();
   orders_.reset();
   release.set_value();

@@ -40,9 +40,8 @@ TEST_F(StateEstimateTest, CoversSagas) {
   saga.name = "trip";
   for (const char* name : {"flight", "hotel"})
     saga.steps.push_back({name, "travel/book", "", "", {}, false, {}});
-  expect_covered([&](int) {
-    coordinator().transactions().commit({begin(), {}, 0, {saga}}, [](const auto&) {});
-  });
+  expect_covered(
+      [&](int) { coordinator().transactions().commit({begin(), {}, 0, {saga}}, [](const auto&) {}); });
 }
 
 TEST_F(NodeCoordinatorTest, WarnsIfMemoryBudgetsDiffer) {

@@ -5,5 +5,5 @@
 need_packages_of format
 files=("$@")
 [ $# -gt 0 ] || mapfile -t files < <(tools/lint/sources)
-clang-format-14 -i "${files[@]}"
+clang-format-19 -i "${files[@]}"
 report_success "formatted ${#files[@]} files" "git diff"

@@ -11,7 +11,7 @@
 # shellcheck source=tools/dev/steps.sh
 source tools/dev/steps.sh
 
-lint_format() { tools/lint/sources | xargs clang-format-14 --dry-run -Werror --ferror-limit=5; }
+lint_format() { tools/lint/sources | xargs clang-format-19 --dry-run -Werror --ferror-limit=5; }
 lint_layering() { tools/lint/layering; }
 lint_headers() { tools/lint/headers g++ && tools/lint/headers clang++-14; }
 lint_tidy() { configure tidy && tools/lint/tidy build/tidy; }

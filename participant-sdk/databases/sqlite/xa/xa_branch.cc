@@ -12,8 +12,7 @@ namespace vow::sqlite {
 xa_branch::xa_branch(database& db, preparation id, database::clock::time_point until,
                      const std::stop_token& stop)
     : db_(db), id_(std::move(id)) {
-  transaction_.emplace(
-      db_, until, id_.xid, [&](engine& conn) { return try_start(conn); }, &writes_, stop);
+  transaction_.emplace(db_, until, id_.xid, [&](engine& conn) { return try_start(conn); }, &writes_, stop);
 }
 
 bool xa_branch::access_row(const row_request& request) {

@@ -109,8 +109,8 @@ TEST_F(RetryAdvice, IsAbsentWhenMariaDbIsDownInPhaseTwo) {
   // Hooks are prepared last, so the server dies between its prepare and the decision.
   sqlite::resource records(client_, "records", directory_.path() + "/records.db");
   const hook nothing = [](const branch_info&, std::string&) {};
-  const action kill = records.hooks(
-      "kill", [&](const branch_info&, std::string&) { server.kill(); }, nothing, nothing);
+  const action kill =
+      records.hooks("kill", [&](const branch_info&, std::string&) { server.kill(); }, nothing, nothing);
 
   const std::string xid = client_.run("charge", [&](tx& txn) {
     mysql::run(payments.enlist(txn), "INSERT INTO charge VALUES (1)");

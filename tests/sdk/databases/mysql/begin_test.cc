@@ -49,7 +49,9 @@ TEST_F(DuplicateRequest, ReturnsExistingPreparation) {
 
 TEST_F(DuplicateRequest, FindsPreparationOfExitedProcess) {
   const preparation id = new_preparation();
-  { const auto first = database_.prepared_payment(id); }
+  {
+    const auto first = database_.prepared_payment(id);
+  }
   ASSERT_TRUE(eventually([&] { return begin_duplicate(id) == result::prepared; }));
   database_.adapter().rollback_prepared(id);
 }
@@ -64,7 +66,9 @@ TEST_F(DuplicateRequest, BeginsAfterOriginalFinishes) {
 
 TEST_F(DuplicateRequest, BeginsAfterOriginalIsAbandoned) {
   const preparation id = new_preparation();
-  { const auto lost = database_.begin_payment(id); }
+  {
+    const auto lost = database_.begin_payment(id);
+  }
   ASSERT_TRUE(eventually([&] { return begin_duplicate(id) == result::begun; }));
 }
 

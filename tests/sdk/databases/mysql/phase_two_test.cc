@@ -156,7 +156,9 @@ TEST_F(PhaseTwoByName, NewProcessDetectsPromotedReplica) {
 TEST_F(PhaseTwoByName, FinishesAfterBranchObjectIsDestroyed) {
   for (const xa_decision decision : {xa_decision::rollback, xa_decision::commit}) {
     const preparation id = new_preparation();
-    { const auto left = database_.prepared_payment(id); }
+    {
+      const auto left = database_.prepared_payment(id);
+    }
     EXPECT_THAT(database_.prepared(), Contains(id));
     end(id, decision);
     EXPECT_THAT(database_.prepared(), Not(Contains(id)));
@@ -259,7 +261,9 @@ TEST_F(PhaseTwoByName, NeedsNoPooledConnection) {
   const auto pool = database_.open_adapter(
       {.max_connections = 1, .pool_timeout = 1ms, .release_timeout = 5s, .ignored_findings = {}});
   const preparation left = new_preparation();
-  { const auto gone = database_.prepared_payment(left, 2); }
+  {
+    const auto gone = database_.prepared_payment(left, 2);
+  }
   const auto holding = begin(pool, new_preparation());
   EXPECT_EQ(error_of([&] { (void)begin(pool, new_preparation()); }).code(), "VOW-5235");
   finish_by_name(*pool, left, xa_decision::commit);

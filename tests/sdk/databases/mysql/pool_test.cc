@@ -124,7 +124,9 @@ TEST_F(Connections, BorrowedAreReturnedUnchanged) {
   EXPECT_EQ(database_.cents(1), "101");
   EXPECT_TRUE(conn.list_prepared().empty());
   EXPECT_EQ(run(one.get(), settings_query)[0][0], expected_settings) << "recovery closed the connection";
-  { const server::lease abandoned = conn.acquire(); }
+  {
+    const server::lease abandoned = conn.acquire();
+  }
   EXPECT_FALSE(is_taken);
   EXPECT_NE(::mysql_ping(one.get()), 0) << "a session in an unknown state was returned to the pool";
 }
@@ -182,7 +184,9 @@ TEST_F(Connections, AreUsableWithOrWithoutLock) {
 }
 
 TEST_F(Connections, AreClosedUnlessReleased) {
-  { const server::lease dropped = database_.adapter().acquire(); }
+  {
+    const server::lease dropped = database_.adapter().acquire();
+  }
   EXPECT_EQ(database_.adapter().idle(), 0u);
   EXPECT_EQ(database_.adapter().leased(), 0u);
 }

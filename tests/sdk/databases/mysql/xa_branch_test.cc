@@ -32,7 +32,9 @@ TEST_F(MysqlXa, WorkIsInvisibleUntilCommit) {
 TEST_F(MysqlXa, RollbackLeavesNothing) {
   database_.begin_payment(new_preparation(), 1)->rollback();
   database_.prepared_payment(new_preparation(), 2)->rollback();
-  { const auto forgotten = database_.begin_payment(new_preparation(), 3); }
+  {
+    const auto forgotten = database_.begin_payment(new_preparation(), 3);
+  }
   EXPECT_EQ(database_.cents(1), "100");
   EXPECT_EQ(database_.cents(2), "100");
   EXPECT_EQ(database_.sql("SELECT cents FROM accounts WHERE id = 3 FOR UPDATE")[0][0], "100");

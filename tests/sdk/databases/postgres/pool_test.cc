@@ -331,7 +331,9 @@ TEST_F(PoolOnPostgres, BorrowedConnectionsAreReturnedUnchanged) {
     expect_unchanged();
   }
   EXPECT_EQ(balances(), "1=10");
-  { const auto abandoned = begin_on(borrowing, preparation_of("b", 3)); }
+  {
+    const auto abandoned = begin_on(borrowing, preparation_of("b", 3));
+  }
   EXPECT_FALSE(pool.is_taken());
   EXPECT_FALSE(pool.one().is_open()) << "a session in an unknown state was returned to the pool";
 }

@@ -126,10 +126,7 @@ TEST_F(PermissionsOnSqlite, RejectsSecondResourceOnConnection) {
 
 TEST_F(PermissionsOnSqlite, DetectsApplicationHook) {
   plain program(path_);
-  const auto set_hook = [&] {
-    sqlite3_commit_hook(
-        program.connection(), [](void*) { return 0; }, &program);
-  };
+  const auto set_hook = [&] { sqlite3_commit_hook(program.connection(), [](void*) { return 0; }, &program); };
   const options opts{.connection = {program.connection(), [](sqlite3*) {}}};
   set_hook();
   EXPECT_EQ(code_of([&] { const database db(path_, opts); }), "VOW-5165");
