@@ -11,7 +11,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "coordinator/common/base/check.h"
+#include "common/base/check.h"
 
 namespace vow::bench {
 

@@ -13,7 +13,7 @@
 #include <event2/bufferevent.h>
 #include <event2/event.h>
 
-#include "coordinator/common/net/socket.h"
+#include "common/net/socket.h"
 
 namespace vow::bench {
 

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "bench/measure.h"
-#include "coordinator/common/rpc/channel.h"
-#include "coordinator/common/rpc/client.h"
+#include "common/rpc/channel.h"
+#include "common/rpc/client.h"
 
 namespace vow::bench {
 

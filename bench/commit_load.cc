@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "bench/options.h"
-#include "coordinator/common/rpc/channel.h"
+#include "common/rpc/channel.h"
 
 namespace vow::bench {
 namespace {

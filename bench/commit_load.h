@@ -15,9 +15,9 @@
 
 #include "bench/calls.h"
 #include "bench/measure.h"
-#include "coordinator/common/rpc/channel.h"
-#include "coordinator/common/rpc/client.h"
-#include "coordinator/common/types/xid.h"
+#include "common/rpc/channel.h"
+#include "common/rpc/client.h"
+#include "common/types/xid.h"
 
 namespace vow::bench {
 

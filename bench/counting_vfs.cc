@@ -4,7 +4,7 @@
 
 #include <sqlite3.h>
 
-#include "coordinator/common/base/check.h"
+#include "common/base/check.h"
 
 namespace vow::bench {
 

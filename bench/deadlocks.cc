@@ -9,7 +9,7 @@
 #include "bench/contention.h"
 #include "bench/measure.h"
 #include "bench/options.h"
-#include "coordinator/common/base/random.h"
+#include "common/base/random.h"
 #include "tests/sdk/databases/rows/databases.h"
 #include "tests/support/in_process_cluster.h"
 #include "tests/support/temporary_directory.h"

@@ -16,8 +16,8 @@
 #include "bench/measure.h"
 #include "bench/options.h"
 #include "bench/processes.h"
-#include "coordinator/common/rpc/channel.h"
-#include "coordinator/common/rpc/client.h"
+#include "common/rpc/channel.h"
+#include "common/rpc/client.h"
 
 namespace vow::bench {
 namespace {

@@ -14,8 +14,8 @@
 
 #include "bench/options.h"
 #include "bench/processes.h"
-#include "coordinator/common/base/random.h"
-#include "coordinator/common/json/text.h"
+#include "common/base/random.h"
+#include "common/json/text.h"
 #include "tests/api/http/wire.h"
 #include "tests/support/rest_service.h"
 

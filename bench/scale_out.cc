@@ -15,7 +15,7 @@
 #include "bench/null_database.h"
 #include "bench/options.h"
 #include "bench/processes.h"
-#include "coordinator/common/types/xid.h"
+#include "common/types/xid.h"
 #include "tests/api/http/wire.h"
 
 #include "vow/client.h"

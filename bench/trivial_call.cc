@@ -20,9 +20,9 @@
 #include "bench/calls.h"
 #include "bench/measure.h"
 #include "bench/options.h"
+#include "common/net/server.h"
+#include "common/rpc/channel.h"
 #include "coordinator/api/thrift/handler.h"
-#include "coordinator/common/net/server.h"
-#include "coordinator/common/rpc/channel.h"
 #include "tests/support/scripted_coordinator.h"
 
 namespace vow::bench {

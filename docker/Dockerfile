@@ -43,6 +43,7 @@ RUN apt-get update \
 COPY CMakeLists.txt CMakePresets.json /src/
 COPY cmake /src/cmake
 COPY thrift /src/thrift
+COPY common /src/common
 COPY storage /src/storage
 COPY participant-sdk /src/participant-sdk
 COPY coordinator /src/coordinator

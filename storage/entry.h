@@ -4,8 +4,8 @@
 #include <cstdint>
 #include <optional>
 
-#include "coordinator/common/base/ids.h"
-#include "coordinator/common/base/payload.h"
+#include "common/base/ids.h"
+#include "common/base/payload.h"
 
 namespace vow::storage {
 

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <string>
 
-#include "coordinator/common/base/result.h"
+#include "common/base/result.h"
 
 namespace vow::storage {
 

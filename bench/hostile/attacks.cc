@@ -10,10 +10,10 @@
 #include <openssl/ssl.h>
 
 #include "bench/commit_load.h"
+#include "common/base/random.h"
+#include "common/rpc/channel.h"
+#include "common/rpc/client.h"
 #include "coordinator/cluster/peers/codec.h"
-#include "coordinator/common/base/random.h"
-#include "coordinator/common/rpc/channel.h"
-#include "coordinator/common/rpc/client.h"
 #include "tests/api/http/wire.h"
 #include "tests/common/rpc/frames.h"
 #include "tests/common/rpc/raw_socket.h"

@@ -7,7 +7,7 @@
 #include <span>
 
 #include "bench/processes.h"
-#include "coordinator/common/base/ids.h"
+#include "common/base/ids.h"
 
 namespace vow::bench {
 

@@ -8,7 +8,7 @@
 
 #include "bench/options.h"
 #include "bench/processes.h"
-#include "coordinator/common/base/random.h"
+#include "common/base/random.h"
 #include "tests/sdk/propagation/http/relay.h"
 #include "tests/support/temporary_directory.h"
 

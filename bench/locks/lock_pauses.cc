@@ -12,7 +12,7 @@
 
 #include "bench/options.h"
 #include "bench/processes.h"
-#include "coordinator/common/base/random.h"
+#include "common/base/random.h"
 #include "tests/sdk/databases/rows/databases.h"
 
 namespace vow::bench {

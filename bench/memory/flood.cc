@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "bench/options.h"
-#include "coordinator/common/types/branch.h"
+#include "common/types/branch.h"
 
 namespace vow::bench {
 namespace {

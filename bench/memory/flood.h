@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "bench/commit_load.h"
-#include "coordinator/common/rpc/credentials.h"
+#include "common/rpc/credentials.h"
 
 namespace vow::bench {
 

@@ -12,7 +12,7 @@
 
 #include "bench/memory/flood.h"
 #include "bench/processes.h"
-#include "coordinator/common/base/units.h"
+#include "common/base/units.h"
 
 namespace vow::bench {
 namespace {

@@ -6,9 +6,9 @@
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
+#include "common/base/strings.h"
 #include "coordinator/cli/commands/config_flags.h"
 #include "coordinator/cli/commands/flags.h"
-#include "coordinator/common/base/strings.h"
 
 namespace vow::cli {
 namespace {

@@ -1,6 +1,6 @@
 #include "coordinator/history/entries.h"
 
-#include "coordinator/common/base/bytes.h"
+#include "common/base/bytes.h"
 #include "coordinator/service/saga/saga_view.h"
 #include "coordinator/service/txn/registered_view.h"
 #include "coordinator/service/txn/txn_view.h"

@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "coordinator/common/base/ids.h"
+#include "common/base/ids.h"
 #include "storage/disk/disk.h"
 
 namespace vow::history {

@@ -4,7 +4,7 @@
 #include <limits>
 #include <utility>
 
-#include "coordinator/common/types/labels.h"
+#include "common/types/labels.h"
 #include "coordinator/state/machine/codec.h"
 #include "coordinator/state/saga/saga_table.h"
 

@@ -9,7 +9,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "coordinator/common/types/xid.h"
+#include "common/types/xid.h"
 #include "coordinator/history/entries.h"
 
 namespace vow::history {

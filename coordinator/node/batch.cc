@@ -1,7 +1,7 @@
 #include "coordinator/node/batch.h"
 
-#include "coordinator/common/base/bytes.h"
-#include "coordinator/common/base/check.h"
+#include "common/base/bytes.h"
+#include "common/base/check.h"
 
 namespace vow::node {
 

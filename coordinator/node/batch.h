@@ -5,7 +5,7 @@
 #include <string_view>
 #include <vector>
 
-#include "coordinator/common/base/payload.h"
+#include "common/base/payload.h"
 
 namespace vow::node {
 

@@ -1,6 +1,6 @@
 #include "coordinator/node/boot.h"
 
-#include "coordinator/common/base/bug_injection.h"
+#include "common/base/bug_injection.h"
 #include "coordinator/node/batch.h"
 #include "coordinator/node/disk.h"
 #include "coordinator/node/version_check.h"

@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/limits.h"
+#include "common/base/bug_injection.h"
+#include "common/base/limits.h"
 
 namespace vow::node {
 namespace {

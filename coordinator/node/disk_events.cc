@@ -2,8 +2,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/check.h"
+#include "common/base/bug_injection.h"
+#include "common/base/check.h"
 #include "coordinator/node/node.h"
 #include "coordinator/node/version_check.h"
 

@@ -10,8 +10,8 @@
 #include <optional>
 #include <set>
 
-#include "coordinator/common/base/clock_reading.h"
-#include "coordinator/common/base/ids.h"
+#include "common/base/clock_reading.h"
+#include "common/base/ids.h"
 
 namespace vow::node {
 

@@ -2,9 +2,9 @@
 
 #include <utility>
 
-#include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/check.h"
-#include "coordinator/common/base/limits.h"
+#include "common/base/bug_injection.h"
+#include "common/base/check.h"
+#include "common/base/limits.h"
 #include "coordinator/node/batch.h"
 #include "coordinator/node/version_check.h"
 

@@ -27,7 +27,7 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/common/base/limits.h"
+#include "common/base/limits.h"
 #include "coordinator/node/disk.h"
 #include "coordinator/node/member_clocks.h"
 #include "coordinator/node/snapshot_transfer.h"

@@ -1,7 +1,7 @@
 // External requests to a node: commands, reads, membership changes and leadership transfers.
 #include <utility>
 
-#include "coordinator/common/base/limits.h"
+#include "common/base/limits.h"
 #include "coordinator/node/batch.h"
 #include "coordinator/node/node.h"
 

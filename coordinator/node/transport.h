@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <variant>
 
-#include "coordinator/common/base/payload.h"
+#include "common/base/payload.h"
 #include "coordinator/raft/message.h"
 #include "storage/snapshot/snapshot_store.h"
 

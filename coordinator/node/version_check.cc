@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/bytes.h"
+#include "common/base/bytes.h"
 #include "storage/disk/memory_disk.h"
 #include "storage/snapshot/snapshot_scan.h"
 

@@ -11,8 +11,8 @@
 // limit, which rises by one per tick. docs/protocol.md has the argument.
 #include <algorithm>
 
-#include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/limits.h"
+#include "common/base/bug_injection.h"
+#include "common/base/limits.h"
 #include "coordinator/raft/raft.h"
 
 namespace vow::raft {

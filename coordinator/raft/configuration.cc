@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <vector>
 
-#include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/bytes.h"
-#include "coordinator/common/base/limits.h"
+#include "common/base/bug_injection.h"
+#include "common/base/bytes.h"
+#include "common/base/limits.h"
 
 namespace vow::raft {
 namespace {

@@ -12,7 +12,7 @@
 #include <string>
 #include <string_view>
 
-#include "coordinator/common/base/ids.h"
+#include "common/base/ids.h"
 
 namespace vow::raft {
 

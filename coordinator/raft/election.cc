@@ -1,7 +1,7 @@
 // Leader election: pre-vote, vote requests and vote counting (Raft paper, sections 5.2 and 5.4.1;
 // dissertation, section 9.6).
-#include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/check.h"
+#include "common/base/bug_injection.h"
+#include "common/base/check.h"
 #include "coordinator/raft/raft.h"
 
 namespace vow::raft {

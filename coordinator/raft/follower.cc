@@ -1,8 +1,8 @@
 // Log replication on the follower (Raft paper, section 5.3).
 #include <algorithm>
 
-#include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/check.h"
+#include "common/base/bug_injection.h"
+#include "common/base/check.h"
 #include "coordinator/raft/raft.h"
 
 namespace vow::raft {

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/limits.h"
+#include "common/base/bug_injection.h"
+#include "common/base/limits.h"
 #include "coordinator/raft/raft.h"
 
 namespace vow::raft {

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/check.h"
-#include "coordinator/common/base/limits.h"
+#include "common/base/bug_injection.h"
+#include "common/base/check.h"
+#include "common/base/limits.h"
 
 namespace vow::raft {
 

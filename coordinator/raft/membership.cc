@@ -6,9 +6,9 @@
 // alters no quorum and skips the joint configuration.
 #include <algorithm>
 
-#include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/check.h"
-#include "coordinator/common/base/limits.h"
+#include "common/base/bug_injection.h"
+#include "common/base/check.h"
+#include "common/base/limits.h"
 #include "coordinator/raft/raft.h"
 
 namespace vow::raft {

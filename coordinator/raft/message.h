@@ -6,7 +6,7 @@
 #include <variant>
 #include <vector>
 
-#include "coordinator/common/base/ids.h"
+#include "common/base/ids.h"
 #include "storage/entry.h"
 
 namespace vow::raft {

@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "coordinator/common/base/limits.h"
+#include "common/base/limits.h"
 #include "coordinator/raft/configuration.h"
 #include "coordinator/raft/message.h"
 

@@ -1,9 +1,9 @@
 // Construction of Output (output.h).
 #include <algorithm>
 
-#include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/check.h"
-#include "coordinator/common/base/limits.h"
+#include "common/base/bug_injection.h"
+#include "common/base/check.h"
+#include "common/base/limits.h"
 #include "coordinator/raft/raft.h"
 
 namespace vow::raft {

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "coordinator/common/base/check.h"
-#include "coordinator/common/base/limits.h"
+#include "common/base/check.h"
+#include "common/base/limits.h"
 
 namespace vow::raft {
 

@@ -21,9 +21,9 @@
 #include <variant>
 #include <vector>
 
-#include "coordinator/common/base/payload.h"
-#include "coordinator/common/base/random.h"
-#include "coordinator/common/base/result.h"
+#include "common/base/payload.h"
+#include "common/base/random.h"
+#include "common/base/result.h"
 #include "coordinator/raft/configuration.h"
 #include "coordinator/raft/log.h"
 #include "coordinator/raft/message.h"

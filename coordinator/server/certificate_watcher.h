@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/common/base/result.h"
-#include "coordinator/common/net/event_loop.h"
+#include "common/base/result.h"
+#include "common/net/event_loop.h"
 #include "coordinator/server/logging/log.h"
 
 namespace vow::server {

@@ -6,8 +6,8 @@
 #include <string>
 #include <string_view>
 
-#include "coordinator/common/base/result.h"
-#include "coordinator/common/base/strings.h"
+#include "common/base/result.h"
+#include "common/base/strings.h"
 
 namespace vow::server {
 

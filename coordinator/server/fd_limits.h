@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/common/net/server.h"
+#include "common/net/server.h"
 #include "coordinator/service/types/requests.h"
 
 namespace vow::server {

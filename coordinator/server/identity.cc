@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/checksum.h"
+#include "common/base/checksum.h"
 
 namespace vow::server {
 namespace {

@@ -9,7 +9,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "coordinator/common/base/ids.h"
+#include "common/base/ids.h"
 #include "storage/disk/disk.h"
 
 namespace vow::server {

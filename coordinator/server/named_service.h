@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "coordinator/common/tls/context.h"
+#include "common/tls/context.h"
 #include "coordinator/server/serve_config.h"
 
 namespace vow::server {

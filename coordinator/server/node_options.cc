@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <sstream>
 
-#include "coordinator/common/base/check.h"
-#include "coordinator/common/base/strings.h"
+#include "common/base/check.h"
+#include "common/base/strings.h"
 #include "coordinator/server/console_links.h"
 #include "coordinator/server/fd_limits.h"
 #include "coordinator/server/supported_version.h"

@@ -1,9 +1,9 @@
 // Derives the options of each component from the server configuration.
 #pragma once
 
+#include "common/net/server.h"
 #include "coordinator/api/http/server.h"
 #include "coordinator/api/seata/options.h"
-#include "coordinator/common/net/server.h"
 #include "coordinator/node/node.h"
 #include "coordinator/server/http_step_sender.h"
 #include "coordinator/server/serve_config.h"

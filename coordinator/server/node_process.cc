@@ -4,13 +4,13 @@
 #include <random>
 #include <thread>
 
+#include "common/base/strings.h"
+#include "common/net/server.h"
 #include "coordinator/api/http/relay.h"
 #include "coordinator/api/http/server.h"
 #include "coordinator/api/seata/listener.h"
 #include "coordinator/api/thrift/handler.h"
 #include "coordinator/cluster/discovery/bootstrap.h"
-#include "coordinator/common/base/strings.h"
-#include "coordinator/common/net/server.h"
 #include "coordinator/history/history_store.h"
 #include "coordinator/node/boot.h"
 #include "coordinator/node/disk_thread.h"

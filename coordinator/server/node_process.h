@@ -22,7 +22,7 @@
 #include <memory>
 #include <string>
 
-#include "coordinator/common/base/result.h"
+#include "common/base/result.h"
 #include "coordinator/server/logging/log.h"
 #include "coordinator/server/serve_config.h"
 #include "coordinator/service/coordinator.h"

@@ -11,7 +11,7 @@
 #include <memory>
 #include <string>
 
-#include "coordinator/common/base/random.h"
+#include "common/base/random.h"
 #include "coordinator/node/state_machine.h"
 #include "coordinator/raft/configuration.h"
 #include "coordinator/server/identity.h"

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/common/base/endpoint.h"
+#include "common/base/endpoint.h"
 #include "coordinator/server/memory_budget.h"
 
 namespace vow::server {

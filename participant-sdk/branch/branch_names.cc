@@ -1,7 +1,7 @@
 // Formats and parses the names under which branches are prepared in databases.
 #include <array>
 
-#include "coordinator/common/types/prepared_name.h"
+#include "common/types/prepared_name.h"
 
 #include "vow/branch.h"
 #include "vow/log.h"

@@ -3,9 +3,9 @@
 #include <cstdlib>
 #include <new>
 
-#include "coordinator/common/base/endpoint.h"
-#include "coordinator/common/base/strings.h"
-#include "coordinator/common/types/xid.h"
+#include "common/base/endpoint.h"
+#include "common/base/strings.h"
+#include "common/types/xid.h"
 #include "participant-sdk/lock/locks.h"
 #include "participant-sdk/saga/start_request.h"
 #include "participant-sdk/support/errors.h"

@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/backoff.h"
-#include "coordinator/common/types/generated_key.h"
+#include "common/base/backoff.h"
+#include "common/types/generated_key.h"
 #include "participant-sdk/core/client_core.h"
 #include "participant-sdk/saga/start_request.h"
 #include "participant-sdk/support/errors.h"

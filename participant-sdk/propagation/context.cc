@@ -5,10 +5,10 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/bytes.h"
-#include "coordinator/common/base/checksum.h"
-#include "coordinator/common/types/branch.h"
-#include "coordinator/common/types/xid.h"
+#include "common/base/bytes.h"
+#include "common/base/checksum.h"
+#include "common/types/branch.h"
+#include "common/types/xid.h"
 
 namespace vow::sdk {
 namespace {

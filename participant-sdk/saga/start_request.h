@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "coordinator/common/json/text.h"
+#include "common/json/text.h"
 #include "participant-sdk/support/errors.h"
 
 #include "vow/saga.h"

@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "coordinator/common/json/text.h"
+#include "common/json/text.h"
 #include "participant-sdk/support/errors.h"
 
 namespace vow::sdk {

@@ -5,9 +5,9 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/checksum.h"
-#include "coordinator/common/base/endpoint.h"
-#include "coordinator/common/types/generated_key.h"
+#include "common/base/checksum.h"
+#include "common/base/endpoint.h"
+#include "common/types/generated_key.h"
 #include "participant-sdk/support/errors.h"
 
 namespace vow::sdk {

@@ -6,8 +6,8 @@
 #include <fmt/format.h>
 #include <pthread.h>
 
-#include "coordinator/common/base/backoff.h"
-#include "coordinator/common/base/endpoint.h"
+#include "common/base/backoff.h"
+#include "common/base/endpoint.h"
 #include "participant-sdk/support/errors.h"
 
 namespace vow::sdk {

@@ -25,9 +25,9 @@
 #include <thread>
 #include <vector>
 
-#include "coordinator/common/base/random.h"
-#include "coordinator/common/rpc/channel.h"
-#include "coordinator/common/rpc/client.h"
+#include "common/base/random.h"
+#include "common/rpc/channel.h"
+#include "common/rpc/client.h"
 #include "participant-sdk/session/leader_monitor.h"
 #include "participant-sdk/session/xid_generator.h"
 #include "participant-sdk/support/runtime.h"

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "coordinator/common/base/endpoint.h"
-#include "coordinator/common/net/socket.h"
+#include "common/base/endpoint.h"
+#include "common/net/socket.h"
 
 namespace vow::sdk {
 namespace {

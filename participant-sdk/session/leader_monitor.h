@@ -23,8 +23,8 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/common/rpc/channel.h"
-#include "coordinator/common/rpc/client.h"
+#include "common/rpc/channel.h"
+#include "common/rpc/client.h"
 
 namespace vow::sdk {
 

@@ -7,7 +7,7 @@
 #include <mutex>
 #include <optional>
 
-#include "coordinator/common/types/xid.h"
+#include "common/types/xid.h"
 
 namespace vow::sdk {
 

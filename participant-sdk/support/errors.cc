@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/types/verdict.h"
+#include "common/types/verdict.h"
 #include "thrift/gen/client/client_types.h"
 
 namespace vow {

@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "coordinator/common/types/branch.h"
+#include "common/types/branch.h"
 #include "participant-sdk/support/errors.h"
 
 namespace vow::sdk {

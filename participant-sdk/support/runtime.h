@@ -6,8 +6,8 @@
 #include <memory>
 #include <mutex>
 
-#include "coordinator/common/base/backoff.h"
-#include "coordinator/common/rpc/credentials.h"
+#include "common/base/backoff.h"
+#include "common/rpc/credentials.h"
 #include "participant-sdk/support/clock.h"
 
 #include "vow/client.h"

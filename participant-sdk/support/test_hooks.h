@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/common/rpc/caller.h"
+#include "common/rpc/caller.h"
 
 #include "vow/step.h"
 

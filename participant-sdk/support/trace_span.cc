@@ -1,7 +1,7 @@
 #include "participant-sdk/support/trace_span.h"
 
-#include "coordinator/common/types/traceparent.h"
-#include "coordinator/common/types/xid.h"
+#include "common/types/traceparent.h"
+#include "common/types/xid.h"
 
 #include "vow/error.h"
 

@@ -2,7 +2,7 @@
 #include <array>
 #include <thread>
 
-#include "coordinator/common/types/xid.h"
+#include "common/types/xid.h"
 
 #include "vow/record.h"
 

@@ -5,9 +5,9 @@
 #include <stdexcept>
 #include <utility>
 
+#include "common/base/check.h"
+#include "common/net/server.h"
 #include "coordinator/api/thrift/handler.h"
-#include "coordinator/common/base/check.h"
-#include "coordinator/common/net/server.h"
 #include "coordinator/node/boot.h"
 #include "coordinator/node/disk_thread.h"
 #include "coordinator/service/coordinator_loop.h"

@@ -4,7 +4,7 @@
 #include <chrono>
 #include <memory>
 
-#include "coordinator/common/rpc/caller.h"
+#include "common/rpc/caller.h"
 #include "participant-sdk/testing/timers.h"
 
 namespace vow::testing {

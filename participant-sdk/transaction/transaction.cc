@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/types/labels.h"
-#include "coordinator/common/types/xid.h"
+#include "common/types/labels.h"
+#include "common/types/xid.h"
 #include "participant-sdk/lock/locks.h"
 #include "participant-sdk/support/errors.h"
 

@@ -26,7 +26,7 @@
 #include <tuple>
 #include <vector>
 
-#include "coordinator/common/types/xid.h"
+#include "common/types/xid.h"
 #include "participant-sdk/core/client_core.h"
 #include "participant-sdk/support/trace_span.h"
 #include "participant-sdk/transaction/completion_callbacks.h"

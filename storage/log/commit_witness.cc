@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/bytes.h"
-#include "coordinator/common/base/checksum.h"
+#include "common/base/bytes.h"
+#include "common/base/checksum.h"
 
 namespace vow::storage {
 

@@ -2,9 +2,9 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/bytes.h"
-#include "coordinator/common/base/checksum.h"
+#include "common/base/bug_injection.h"
+#include "common/base/bytes.h"
+#include "common/base/checksum.h"
 
 namespace vow::storage {
 

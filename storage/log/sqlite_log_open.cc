@@ -1,7 +1,7 @@
 // Creation, opening and startup verification of SqliteLogStore.
 #include <fmt/format.h>
 
-#include "coordinator/common/base/bug_injection.h"
+#include "common/base/bug_injection.h"
 #include "storage/log/sqlite_log_store.h"
 #include "storage/log/wal_scan.h"
 

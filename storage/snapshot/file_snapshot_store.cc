@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/bug_injection.h"
+#include "common/base/bug_injection.h"
 #include "storage/snapshot/file_snapshot_writer.h"
 #include "storage/snapshot/snapshot_names.h"
 #include "storage/snapshot/snapshot_scan.h"

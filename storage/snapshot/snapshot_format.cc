@@ -1,8 +1,8 @@
 #include "storage/snapshot/snapshot_format.h"
 
-#include "coordinator/common/base/bytes.h"
-#include "coordinator/common/base/check.h"
-#include "coordinator/common/base/checksum.h"
+#include "common/base/bytes.h"
+#include "common/base/check.h"
+#include "common/base/checksum.h"
 
 namespace vow::storage::snapshot_format {
 namespace {

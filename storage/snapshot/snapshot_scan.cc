@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/bytes.h"
+#include "common/base/bytes.h"
 #include "storage/snapshot/snapshot_names.h"
 
 namespace vow::storage {

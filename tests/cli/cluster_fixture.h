@@ -7,10 +7,10 @@
 
 #include <gtest/gtest.h>
 
-#include "coordinator/common/base/endpoint.h"
-#include "coordinator/common/rpc/channel.h"
-#include "coordinator/common/rpc/client.h"
-#include "coordinator/common/types/xid.h"
+#include "common/base/endpoint.h"
+#include "common/rpc/channel.h"
+#include "common/rpc/client.h"
+#include "common/types/xid.h"
 #include "tests/support/in_process_cluster.h"
 #include "tests/support/temporary_directory.h"
 

@@ -7,9 +7,9 @@
 
 #include <gtest/gtest.h>
 
+#include "common/base/strings.h"
+#include "common/base/units.h"
 #include "coordinator/cli/config/config_keys.h"
-#include "coordinator/common/base/strings.h"
-#include "coordinator/common/base/units.h"
 
 #include "vow/client.h"
 #include "vow/mysql.h"

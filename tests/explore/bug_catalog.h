@@ -1,4 +1,4 @@
-// The injected bugs (coordinator/common/base/bug_injection.h) that the exploration must detect: those in
+// The injected bugs (common/base/bug_injection.h) that the exploration must detect: those in
 // coordinator/state/txn and coordinator/state/registered, one in leader startup, and those of the model participants.
 #pragma once
 

@@ -1,5 +1,5 @@
 // Enumerates the enabled steps of a state.
-#include "coordinator/common/base/bug_injection.h"
+#include "common/base/bug_injection.h"
 #include "tests/explore/model.h"
 
 namespace vow::explore {

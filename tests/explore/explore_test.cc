@@ -5,7 +5,7 @@
 
 #include <gmock/gmock.h>
 
-#include "coordinator/common/base/check.h"
+#include "common/base/check.h"
 #include "tests/explore/search.h"
 
 namespace vow::explore {

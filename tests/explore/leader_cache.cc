@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <limits>
 
-#include "coordinator/common/base/check.h"
+#include "common/base/check.h"
 #include "coordinator/state/txn/resolve.h"
 #include "tests/explore/real_leader.h"
 

@@ -13,7 +13,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "coordinator/common/types/verdict.h"
+#include "common/types/verdict.h"
 #include "tests/explore/input.h"
 
 namespace vow::explore {

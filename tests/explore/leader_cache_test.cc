@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-#include "coordinator/common/base/random.h"
+#include "common/base/random.h"
 #include "tests/explore/real_leader.h"
 
 namespace vow::explore {

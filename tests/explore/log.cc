@@ -1,6 +1,6 @@
 // The replicated log, modelled by the guarantees of Raft.
-#include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/check.h"
+#include "common/base/bug_injection.h"
+#include "common/base/check.h"
 #include "tests/explore/invariants.h"
 #include "tests/explore/model.h"
 

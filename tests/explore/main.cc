@@ -13,8 +13,8 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/check.h"
+#include "common/base/bug_injection.h"
+#include "common/base/check.h"
 #include "tests/explore/bug_catalog.h"
 #include "tests/explore/search.h"
 

@@ -1,8 +1,8 @@
 // Applies a step to a state.
 #include <fmt/format.h>
 
-#include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/check.h"
+#include "common/base/bug_injection.h"
+#include "common/base/check.h"
 #include "coordinator/state/txn/resolve.h"
 #include "tests/explore/invariants.h"
 #include "tests/explore/model.h"

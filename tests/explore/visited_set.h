@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "coordinator/common/base/checksum.h"
+#include "common/base/checksum.h"
 
 namespace vow::explore {
 

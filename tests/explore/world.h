@@ -12,7 +12,7 @@
 #include <string_view>
 #include <type_traits>
 
-#include "coordinator/common/types/verdict.h"
+#include "common/types/verdict.h"
 #include "tests/explore/input.h"
 
 namespace vow::explore {

@@ -2,9 +2,9 @@
 #include <algorithm>
 #include <map>
 
+#include "common/base/strings.h"
+#include "common/net/message.h"
 #include "coordinator/api/calls/call.h"
-#include "coordinator/common/base/strings.h"
-#include "coordinator/common/net/message.h"
 #include "tests/fuzz/sample_calls.h"
 #include "tests/fuzz/target.h"
 #include "tests/service/single_node.h"

@@ -1,10 +1,10 @@
 // Targets for the messages between members.
 #include <algorithm>
 
+#include "common/base/checksum.h"
+#include "common/net/message.h"
 #include "coordinator/cluster/discovery/wire.h"
 #include "coordinator/cluster/peers/codec.h"
-#include "coordinator/common/base/checksum.h"
-#include "coordinator/common/net/message.h"
 #include "coordinator/raft/configuration.h"
 #include "tests/cluster/peers/messages.h"
 #include "tests/fuzz/target.h"

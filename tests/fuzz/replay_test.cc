@@ -6,7 +6,7 @@
 
 #include <gtest/gtest.h>
 
-#include "coordinator/common/base/check.h"
+#include "common/base/check.h"
 #include "tests/fuzz/target.h"
 
 namespace vow::fuzz {

@@ -1,8 +1,8 @@
 #include "tests/fuzz/sample_calls.h"
 
+#include "common/base/check.h"
+#include "common/net/message.h"
 #include "coordinator/api/calls/json.h"
-#include "coordinator/common/base/check.h"
-#include "coordinator/common/net/message.h"
 #include "thrift/gen/client/Coordinator.h"
 #include "thrift/gen/client/calls.h"
 

@@ -4,11 +4,11 @@
 
 #include <openssl/sha.h>
 
+#include "common/base/random.h"
+#include "common/net/frame_reader.h"
 #include "coordinator/api/http/request_parser.h"
 #include "coordinator/api/http/router.h"
 #include "coordinator/api/seata/requests.h"
-#include "coordinator/common/base/random.h"
-#include "coordinator/common/net/frame_reader.h"
 #include "tests/fuzz/sample_calls.h"
 #include "tests/fuzz/target.h"
 #include "tests/support/seata_frames.h"

@@ -1,11 +1,11 @@
 // Targets for JSON, saga definitions, propagation headers, the configuration file and identifiers.
 #include <algorithm>
 
+#include "common/base/endpoint.h"
+#include "common/base/units.h"
+#include "common/json/json.h"
 #include "coordinator/cli/config/config.h"
 #include "coordinator/cli/config/config_keys.h"
-#include "coordinator/common/base/endpoint.h"
-#include "coordinator/common/base/units.h"
-#include "coordinator/common/json/json.h"
 #include "coordinator/state/machine/command.h"
 #include "coordinator/state/saga/inputs.h"
 #include "coordinator/state/saga/outputs.h"

@@ -1,7 +1,7 @@
 // Sample xids for history tests.
 #pragma once
 
-#include "coordinator/common/types/xid.h"
+#include "common/types/xid.h"
 
 namespace vow::history {
 

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/common/base/bytes.h"
+#include "common/base/bytes.h"
 #include "coordinator/node/state_machine.h"
 
 namespace vow::node {

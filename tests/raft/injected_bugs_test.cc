@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-#include "coordinator/common/base/bug_injection.h"
+#include "common/base/bug_injection.h"
 #include "tests/raft/script.h"
 
 namespace vow::raft {

@@ -2,8 +2,8 @@
 
 #include <gtest/gtest.h>
 
-#include "coordinator/common/base/limits.h"
-#include "coordinator/common/base/random.h"
+#include "common/base/limits.h"
+#include "common/base/random.h"
 
 namespace vow::raft {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "coordinator/common/base/limits.h"
+#include "common/base/limits.h"
 
 namespace vow::raft {
 namespace {

@@ -6,7 +6,7 @@
 #include <sstream>
 #include <stdexcept>
 
-#include "coordinator/common/base/check.h"
+#include "common/base/check.h"
 #include "tests/raft/script_world.h"
 
 namespace vow::raft {

@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/check.h"
+#include "common/base/check.h"
 #include "tests/raft/names.h"
 
 namespace vow::raft {

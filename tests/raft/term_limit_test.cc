@@ -7,7 +7,7 @@
 
 #include <gtest/gtest.h>
 
-#include "coordinator/common/base/limits.h"
+#include "common/base/limits.h"
 #include "coordinator/raft/raft.h"
 
 namespace vow::raft {

@@ -6,8 +6,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "coordinator/common/base/check.h"
-#include "coordinator/common/types/xid.h"
+#include "common/base/check.h"
+#include "common/types/xid.h"
 #include "coordinator/server/logging/log_lines.h"
 
 namespace vow::server {

@@ -5,8 +5,8 @@
 
 #include <gtest/gtest.h>
 
-#include "coordinator/common/base/bytes.h"
-#include "coordinator/common/base/checksum.h"
+#include "common/base/bytes.h"
+#include "common/base/checksum.h"
 #include "coordinator/node/boot.h"
 #include "coordinator/server/supported_version.h"
 #include "coordinator/service/context/replica.h"

@@ -1,5 +1,5 @@
 // A cluster that is one of several: its home, and draining.
-#include "coordinator/common/types/generated_key.h"
+#include "common/types/generated_key.h"
 #include "coordinator/state/saga/parser/definition_parser.h"
 #include "tests/service/registered/fixture.h"
 

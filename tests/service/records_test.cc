@@ -1,5 +1,5 @@
 // Tests the Finish records and the compaction of decisions.
-#include "coordinator/common/base/limits.h"
+#include "common/base/limits.h"
 #include "tests/service/coordinator_fixture.h"
 
 namespace vow::services {

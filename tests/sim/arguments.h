@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "coordinator/common/base/result.h"
+#include "common/base/result.h"
 #include "tests/sim/options.h"
 
 namespace vow::sim {

@@ -1,4 +1,4 @@
-// The injected bugs (coordinator/common/base/bug_injection.h). Some checker must detect each of them.
+// The injected bugs (common/base/bug_injection.h). Some checker must detect each of them.
 #pragma once
 
 #include <cstdint>

@@ -30,6 +30,7 @@ std::set<std::string> bugs_in(const std::string& directory) {
 
 TEST(BugCatalog, MatchesSources) {
   std::set<std::string> in_code = bugs_in("coordinator");
+  in_code.merge(bugs_in("common"));
   in_code.merge(bugs_in("storage"));
   in_code.merge(bugs_in("tests/sim/coordinator"));
   std::set<std::string> in_table;

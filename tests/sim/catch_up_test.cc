@@ -2,7 +2,7 @@
 // between snapshots.
 #include <gtest/gtest.h>
 
-#include "coordinator/common/base/check.h"
+#include "common/base/check.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/register_scenario.h"
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "coordinator/common/base/check.h"
+#include "common/base/check.h"
 
 namespace vow::sim {
 

@@ -7,7 +7,7 @@
 #include <unordered_set>
 #include <utility>
 
-#include "coordinator/common/base/checksum.h"
+#include "common/base/checksum.h"
 
 namespace vow::sim {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/checksum.h"
+#include "common/base/checksum.h"
 #include "coordinator/raft/message.h"
 
 namespace vow::sim {

@@ -4,7 +4,7 @@
 
 #include <memory>
 
-#include "coordinator/common/base/random.h"
+#include "common/base/random.h"
 #include "storage/log/log_store.h"
 #include "tests/support/faulty_disk.h"
 

@@ -7,8 +7,8 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/check.h"
+#include "common/base/bug_injection.h"
+#include "common/base/check.h"
 #include "tests/sim/arguments.h"
 #include "tests/sim/bug_catalog.h"
 #include "tests/sim/report.h"

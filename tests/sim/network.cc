@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "coordinator/common/base/checksum.h"
+#include "common/base/checksum.h"
 
 namespace vow::sim {
 namespace {

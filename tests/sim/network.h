@@ -8,7 +8,7 @@
 #include <map>
 #include <set>
 
-#include "coordinator/common/base/random.h"
+#include "common/base/random.h"
 #include "coordinator/node/transport.h"
 #include "tests/sim/world.h"
 

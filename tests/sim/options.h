@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "coordinator/common/base/random.h"
+#include "common/base/random.h"
 #include "coordinator/node/node.h"
 #include "tests/sim/event_queue.h"
 

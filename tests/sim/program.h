@@ -5,7 +5,7 @@
 #include <memory>
 #include <string_view>
 
-#include "coordinator/common/base/random.h"
+#include "common/base/random.h"
 #include "coordinator/node/node.h"
 #include "coordinator/state/txn/term_clock.h"
 

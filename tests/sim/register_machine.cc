@@ -4,9 +4,9 @@
 #include <cstring>
 #include <utility>
 
-#include "coordinator/common/base/bytes.h"
-#include "coordinator/common/base/check.h"
-#include "coordinator/common/base/checksum.h"
+#include "common/base/bytes.h"
+#include "common/base/check.h"
+#include "common/base/checksum.h"
 
 namespace vow::sim {
 namespace {

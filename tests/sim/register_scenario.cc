@@ -1,6 +1,6 @@
 #include "tests/sim/register_scenario.h"
 
-#include "coordinator/common/base/check.h"
+#include "common/base/check.h"
 
 namespace vow::sim {
 

@@ -12,8 +12,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "coordinator/common/base/bytes.h"
-#include "coordinator/common/base/check.h"
+#include "common/base/bytes.h"
+#include "common/base/check.h"
 
 namespace vow::sim {
 namespace {

@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/checksum.h"
+#include "common/base/checksum.h"
 #include "tests/raft/names.h"
 #include "tests/sim/violation.h"
 

@@ -7,7 +7,7 @@
 #include <memory>
 #include <vector>
 
-#include "coordinator/common/base/random.h"
+#include "common/base/random.h"
 #include "coordinator/node/disk.h"
 #include "tests/sim/world.h"
 

@@ -4,7 +4,7 @@
 #include <exception>
 #include <functional>
 
-#include "coordinator/common/base/check.h"
+#include "common/base/check.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/nemesis.h"
 #include "tests/sim/operator.h"

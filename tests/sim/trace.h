@@ -8,7 +8,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/checksum.h"
+#include "common/base/checksum.h"
 #include "tests/sim/event_queue.h"
 
 namespace vow::sim {

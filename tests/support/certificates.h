@@ -10,8 +10,8 @@
 
 #include <openssl/ssl.h>
 
-#include "coordinator/common/tls/certificate.h"
-#include "coordinator/common/tls/context.h"
+#include "common/tls/certificate.h"
+#include "common/tls/context.h"
 #include "tests/support/temporary_directory.h"
 
 namespace vow::testing {

@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "coordinator/common/base/check.h"
+#include "common/base/check.h"
 #include "storage/disk/disk.h"
 
 namespace vow::testing {

@@ -21,7 +21,7 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/common/base/random.h"
+#include "common/base/random.h"
 #include "storage/disk/disk.h"
 #include "tests/support/name_table.h"
 

@@ -8,7 +8,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "coordinator/common/base/check.h"
+#include "common/base/check.h"
 
 namespace vow::testing {
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "coordinator/common/base/check.h"
+#include "common/base/check.h"
 
 namespace vow::testing {
 namespace {

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/common/base/random.h"
+#include "common/base/random.h"
 #include "tests/support/file_image.h"
 
 namespace vow::testing {

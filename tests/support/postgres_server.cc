@@ -16,7 +16,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "coordinator/common/base/check.h"
+#include "common/base/check.h"
 #include "tests/support/free_ports.h"
 
 namespace vow::testing {

@@ -10,8 +10,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "coordinator/common/base/check.h"
-#include "coordinator/common/base/strings.h"
+#include "common/base/check.h"
+#include "common/base/strings.h"
 
 namespace vow::testing {
 namespace {

@@ -5,7 +5,7 @@
 #include <memory>
 #include <new>
 
-#include "coordinator/common/base/check.h"
+#include "common/base/check.h"
 
 namespace vow::testing {
 

@@ -6,7 +6,7 @@
 #include <filesystem>
 #include <string>
 
-#include "coordinator/common/base/check.h"
+#include "common/base/check.h"
 
 namespace vow::testing {
 

@@ -2,7 +2,7 @@
 // the leader. The linker redirects calls to the two wrappers (CMakeLists.txt).
 #include <string>
 
-#include "coordinator/common/base/bytes.h"
+#include "common/base/bytes.h"
 #include "coordinator/node/node.h"
 #include "coordinator/server/supported_version.h"
 #include "coordinator/state/machine/command.h"

@@ -12,7 +12,7 @@ test_dir_of() { # FILE
   local dir
   case $1 in
     participant-sdk/*) dir=tests/sdk/${1#*/} ;;
-    coordinator/common/net/*) dir=tests/common/rpc ;;
+    common/net/*) dir=tests/common/rpc ;;
     *) dir=tests/${1#coordinator/} ;;
   esac
   while [ "$dir" != tests ] && [ ! -f "$dir/CMakeLists.txt" ]; do dir=${dir%/*}; done

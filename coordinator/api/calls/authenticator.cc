@@ -9,8 +9,8 @@
 #include <openssl/rand.h>
 #include <openssl/sha.h>
 
-#include "coordinator/common/base/check.h"
-#include "coordinator/common/net/clock.h"
+#include "common/base/check.h"
+#include "common/net/clock.h"
 
 namespace vow::api {
 namespace {

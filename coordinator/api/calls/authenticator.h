@@ -13,7 +13,7 @@
 #include <string>
 #include <string_view>
 
-#include "coordinator/common/net/peer.h"
+#include "common/net/peer.h"
 #include "coordinator/service/types/call_budget.h"
 #include "coordinator/service/types/requests.h"
 #include "coordinator/state/access/access_table.h"

@@ -4,9 +4,9 @@
 
 #include <fmt/format.h>
 
+#include "common/base/strings.h"
+#include "common/types/prepared_name.h"
 #include "coordinator/api/calls/authenticator.h"
-#include "coordinator/common/base/strings.h"
-#include "coordinator/common/types/prepared_name.h"
 #include "coordinator/service/types/routes.h"
 #include "coordinator/state/saga/parser/definition_parser.h"
 

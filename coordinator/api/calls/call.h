@@ -13,10 +13,10 @@
 #include <string>
 #include <unordered_map>
 
+#include "common/base/call_id.h"
+#include "common/json/json.h"
 #include "coordinator/api/calls/audit_log.h"
 #include "coordinator/api/calls/contract.h"
-#include "coordinator/common/base/call_id.h"
-#include "coordinator/common/json/json.h"
 #include "coordinator/service/coordinator.h"
 #include "coordinator/service/types/call_budget.h"
 

@@ -3,9 +3,9 @@
 // class, selects the service that it receives. It may declare a `const RequestContext&` after the request.
 #include <cctype>
 
+#include "common/base/endpoint.h"
 #include "coordinator/api/calls/cluster_view.h"
 #include "coordinator/api/calls/typed_call.h"
-#include "coordinator/common/base/endpoint.h"
 #include "coordinator/service/types/routes.h"
 #include "thrift/gen/client/Coordinator.h"
 #include "thrift/gen/client/calls.h"

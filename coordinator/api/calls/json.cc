@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "coordinator/common/base/strings.h"
+#include "common/base/strings.h"
 
 namespace vow::api {
 namespace {

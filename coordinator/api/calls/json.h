@@ -1,8 +1,8 @@
 // JSON conversion for any IDL struct.
 #pragma once
 
+#include "common/json/json.h"
 #include "coordinator/api/calls/limits.h"
-#include "coordinator/common/json/json.h"
 
 namespace vow::api {
 

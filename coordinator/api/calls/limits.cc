@@ -2,10 +2,10 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/endpoint.h"
-#include "coordinator/common/base/strings.h"
-#include "coordinator/common/types/labels.h"
-#include "coordinator/common/types/verdict.h"
+#include "common/base/endpoint.h"
+#include "common/base/strings.h"
+#include "common/types/labels.h"
+#include "common/types/verdict.h"
 #include "coordinator/state/saga/records.h"
 #include "coordinator/state/txn/open_transactions.h"
 

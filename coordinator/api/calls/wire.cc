@@ -2,12 +2,12 @@
 
 #include <fmt/ranges.h>
 
+#include "common/base/bytes.h"
+#include "common/base/strings.h"
+#include "common/json/text.h"
+#include "common/types/generated_key.h"
+#include "common/types/traceparent.h"
 #include "coordinator/api/calls/authenticator.h"
-#include "coordinator/common/base/bytes.h"
-#include "coordinator/common/base/strings.h"
-#include "coordinator/common/json/text.h"
-#include "coordinator/common/types/generated_key.h"
-#include "coordinator/common/types/traceparent.h"
 #include "coordinator/state/machine/command.h"
 #include "coordinator/state/saga/parser/definition_parser.h"
 

@@ -5,8 +5,8 @@
 #include <Poco/String.h>
 #include <fmt/format.h>
 
-#include "coordinator/common/base/strings.h"
-#include "coordinator/common/net/socket.h"
+#include "common/base/strings.h"
+#include "common/net/socket.h"
 
 namespace vow::http {
 namespace {

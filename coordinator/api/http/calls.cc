@@ -3,10 +3,10 @@
 
 #include <fmt/format.h>
 
+#include "common/base/strings.h"
 #include "coordinator/api/calls/json.h"
 #include "coordinator/api/http/relay.h"
 #include "coordinator/api/http/route.h"
-#include "coordinator/common/base/strings.h"
 
 namespace vow::http {
 namespace {

@@ -10,7 +10,7 @@
 #include <fmt/format.h>
 #include <pthread.h>
 
-#include "coordinator/common/base/check.h"
+#include "common/base/check.h"
 
 namespace vow::http {
 namespace {

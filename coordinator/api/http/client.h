@@ -12,8 +12,8 @@
 #include <utility>
 #include <vector>
 
+#include "common/tls/context.h"
 #include "coordinator/api/http/host_resolver.h"
-#include "coordinator/common/tls/context.h"
 #include "coordinator/service/coordinator.h"
 
 namespace vow::http {

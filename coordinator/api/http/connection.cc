@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/net/clock.h"
+#include "common/net/clock.h"
 
 namespace vow::http {
 namespace {

@@ -19,10 +19,10 @@
 #include <utility>
 #include <vector>
 
+#include "common/net/connection_table.h"
+#include "common/net/stream.h"
 #include "coordinator/api/http/request_parser.h"
 #include "coordinator/api/http/router.h"
-#include "coordinator/common/net/connection_table.h"
-#include "coordinator/common/net/stream.h"
 
 namespace vow::http {
 

@@ -1,9 +1,9 @@
 // Serves the files of the console, and its login.
 #include <fmt/format.h>
 
+#include "common/base/strings.h"
 #include "coordinator/api/console/files.h"
 #include "coordinator/api/http/route.h"
-#include "coordinator/common/base/strings.h"
 
 namespace vow::http {
 namespace {

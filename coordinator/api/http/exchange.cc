@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "coordinator/common/base/fair_share.h"
+#include "common/base/fair_share.h"
 
 namespace vow::http {
 

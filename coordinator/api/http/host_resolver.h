@@ -9,7 +9,7 @@
 #include <optional>
 #include <string>
 
-#include "coordinator/common/net/socket.h"
+#include "common/net/socket.h"
 
 namespace vow::http {
 

@@ -10,9 +10,9 @@
 #include <Poco/URI.h>
 #include <fmt/format.h>
 
+#include "common/base/strings.h"
+#include "common/types/traceparent.h"
 #include "coordinator/api/calls/json.h"
-#include "coordinator/common/base/strings.h"
-#include "coordinator/common/types/traceparent.h"
 
 namespace vow::http {
 namespace {

@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
-#include "coordinator/common/base/result.h"
-#include "coordinator/common/net/peer.h"
+#include "common/base/result.h"
+#include "common/net/peer.h"
 #include "coordinator/service/types/requests.h"
 #include "thrift/gen/client/client_types.h"
 

@@ -8,7 +8,7 @@
 #include <prometheus/registry.h>
 #include <prometheus/text_serializer.h>
 
-#include "coordinator/common/base/strings.h"
+#include "common/base/strings.h"
 
 namespace vow::http {
 namespace {

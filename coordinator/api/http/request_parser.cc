@@ -7,7 +7,7 @@
 #include <boost/beast/http/basic_parser.hpp>
 #include <fmt/format.h>
 
-#include "coordinator/common/base/strings.h"
+#include "common/base/strings.h"
 
 namespace vow::http {
 namespace {

@@ -6,8 +6,8 @@
 #include <fmt/ranges.h>
 #include <strings.h>
 
+#include "common/base/strings.h"
 #include "coordinator/api/calls/openapi.h"
-#include "coordinator/common/base/strings.h"
 
 namespace vow::http {
 namespace {

@@ -6,8 +6,8 @@
 
 #include <fmt/format.h>
 
+#include "common/net/clock.h"
 #include "coordinator/api/http/connection.h"
-#include "coordinator/common/net/clock.h"
 
 namespace vow::http {
 namespace {

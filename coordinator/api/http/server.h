@@ -15,10 +15,10 @@
 #include <string>
 #include <vector>
 
+#include "common/base/result.h"
+#include "common/net/acceptor.h"
 #include "coordinator/api/calls/audit_log.h"
 #include "coordinator/api/http/allowed_hosts.h"
-#include "coordinator/common/base/result.h"
-#include "coordinator/common/net/acceptor.h"
 #include "coordinator/service/coordinator.h"
 #include "coordinator/service/types/call_budget.h"
 

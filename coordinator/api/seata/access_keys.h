@@ -10,7 +10,7 @@
 #include <string_view>
 #include <utility>
 
-#include "coordinator/common/base/result.h"
+#include "common/base/result.h"
 
 namespace vow::seata {
 

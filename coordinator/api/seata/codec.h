@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "coordinator/common/base/result.h"
+#include "common/base/result.h"
 
 namespace vow::seata {
 

@@ -6,9 +6,9 @@
 #include <fmt/format.h>
 #include <openssl/rand.h>
 
+#include "common/base/strings.h"
+#include "common/net/clock.h"
 #include "coordinator/api/calls/footprint.h"
-#include "coordinator/common/base/strings.h"
-#include "coordinator/common/net/clock.h"
 
 namespace vow::seata {
 namespace {

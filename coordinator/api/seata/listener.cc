@@ -7,8 +7,8 @@
 
 #include <fmt/format.h>
 
+#include "common/net/clock.h"
 #include "coordinator/api/seata/connection.h"
-#include "coordinator/common/net/clock.h"
 
 namespace vow::seata {
 namespace {

@@ -7,10 +7,10 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "coordinator/common/base/endpoint.h"
-#include "coordinator/common/base/fair_share.h"
-#include "coordinator/common/base/strings.h"
-#include "coordinator/common/json/text.h"
+#include "common/base/endpoint.h"
+#include "common/base/fair_share.h"
+#include "common/base/strings.h"
+#include "common/json/text.h"
 
 namespace vow::seata {
 namespace {

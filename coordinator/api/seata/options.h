@@ -6,10 +6,10 @@
 #include <optional>
 #include <vector>
 
+#include "common/net/network.h"
+#include "common/net/server.h"
 #include "coordinator/api/calls/audit_log.h"
 #include "coordinator/api/seata/access_keys.h"
-#include "coordinator/common/net/network.h"
-#include "coordinator/common/net/server.h"
 
 namespace vow::seata {
 

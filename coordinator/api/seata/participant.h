@@ -10,9 +10,9 @@
 #include <memory>
 #include <vector>
 
+#include "common/rpc/client.h"
 #include "coordinator/api/seata/charge.h"
 #include "coordinator/api/seata/codec.h"
-#include "coordinator/common/rpc/client.h"
 
 namespace vow::seata {
 

@@ -6,8 +6,8 @@
 #include <fmt/format.h>
 #include <xxhash.h>
 
-#include "coordinator/common/base/strings.h"
-#include "coordinator/common/types/xid.h"
+#include "common/base/strings.h"
+#include "common/types/xid.h"
 
 namespace vow::seata {
 namespace {

@@ -5,8 +5,8 @@
 #include <optional>
 #include <variant>
 
+#include "common/rpc/client.h"
 #include "coordinator/api/seata/codec.h"
-#include "coordinator/common/rpc/client.h"
 
 namespace vow::seata {
 

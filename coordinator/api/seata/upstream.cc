@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/rpc/credentials.h"
+#include "common/rpc/credentials.h"
 
 namespace vow::seata {
 namespace {

@@ -10,9 +10,9 @@
 #include <string>
 #include <vector>
 
+#include "common/rpc/channel.h"
 #include "coordinator/api/calls/call.h"
 #include "coordinator/api/seata/options.h"
-#include "coordinator/common/rpc/channel.h"
 
 namespace vow::seata {
 

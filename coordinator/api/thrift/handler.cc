@@ -8,9 +8,9 @@
 
 #include <fmt/format.h>
 
+#include "common/base/check.h"
+#include "common/net/clock.h"
 #include "coordinator/api/calls/call.h"
-#include "coordinator/common/base/check.h"
-#include "coordinator/common/net/clock.h"
 #include "coordinator/service/types/fair_queue.h"
 
 namespace vow::rpc {

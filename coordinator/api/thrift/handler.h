@@ -18,9 +18,9 @@
 #include <string>
 #include <vector>
 
+#include "common/net/message.h"
+#include "common/net/service.h"
 #include "coordinator/api/calls/audit_log.h"
-#include "coordinator/common/net/message.h"
-#include "coordinator/common/net/service.h"
 #include "coordinator/service/coordinator.h"
 #include "coordinator/service/types/call_budget.h"
 

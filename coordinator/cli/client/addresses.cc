@@ -1,6 +1,6 @@
 #include "coordinator/cli/client/addresses.h"
 
-#include "coordinator/common/net/socket.h"
+#include "common/net/socket.h"
 
 namespace vow::cli {
 

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "coordinator/common/base/endpoint.h"
+#include "common/base/endpoint.h"
 
 namespace vow::cli {
 

@@ -10,11 +10,11 @@
 #include <curl/curl.h>
 #include <fmt/format.h>
 
+#include "common/json/text.h"
+#include "common/rpc/channel.h"
+#include "common/rpc/client.h"
 #include "coordinator/cli/client/addresses.h"
 #include "coordinator/cli/errors/catalog.h"
-#include "coordinator/common/json/text.h"
-#include "coordinator/common/rpc/channel.h"
-#include "coordinator/common/rpc/client.h"
 
 namespace vow::cli {
 namespace {

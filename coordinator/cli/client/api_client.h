@@ -10,11 +10,11 @@
 #include <utility>
 #include <vector>
 
+#include "common/base/endpoint.h"
+#include "common/rpc/credentials.h"
 #include "coordinator/api/calls/json.h"
 #include "coordinator/cli/errors/error.h"
 #include "coordinator/cli/format/json.h"
-#include "coordinator/common/base/endpoint.h"
-#include "coordinator/common/rpc/credentials.h"
 #include "thrift/gen/client/calls.h"
 
 namespace vow::cli {

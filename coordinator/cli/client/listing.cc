@@ -5,7 +5,7 @@
 #include <Poco/JSON/Array.h>
 #include <fmt/format.h>
 
-#include "coordinator/common/base/strings.h"
+#include "common/base/strings.h"
 
 namespace vow::cli {
 namespace {

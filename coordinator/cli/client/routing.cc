@@ -6,9 +6,9 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "coordinator/common/base/strings.h"
-#include "coordinator/common/types/generated_key.h"
-#include "coordinator/common/types/xid.h"
+#include "common/base/strings.h"
+#include "common/types/generated_key.h"
+#include "common/types/xid.h"
 
 namespace vow::cli {
 namespace {

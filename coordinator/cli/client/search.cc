@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <set>
 
+#include "common/types/labels.h"
 #include "coordinator/cli/client/history_query.h"
-#include "coordinator/common/types/labels.h"
 
 namespace vow::cli {
 namespace {

@@ -9,11 +9,11 @@
 #include <fmt/chrono.h>
 #include <unistd.h>
 
+#include "common/net/socket.h"
+#include "common/tls/certificate.h"
+#include "common/tls/context.h"
 #include "coordinator/cli/commands/commands.h"
 #include "coordinator/cli/commands/flags.h"
-#include "coordinator/common/net/socket.h"
-#include "coordinator/common/tls/certificate.h"
-#include "coordinator/common/tls/context.h"
 
 namespace vow::cli {
 namespace {

@@ -4,11 +4,11 @@
 #include <Poco/JSON/Array.h>
 #include <fmt/ostream.h>
 
+#include "common/base/units.h"
 #include "coordinator/cli/commands/commands.h"
 #include "coordinator/cli/commands/flags.h"
 #include "coordinator/cli/format/table.h"
 #include "coordinator/cli/inspect/perf_probe.h"
-#include "coordinator/common/base/units.h"
 
 namespace vow::cli {
 namespace {

@@ -9,13 +9,13 @@
 #include <fmt/format.h>
 #include <fmt/ostream.h>
 
+#include "common/base/strings.h"
 #include "coordinator/cli/client/ids.h"
 #include "coordinator/cli/commands/cluster_placement.h"
 #include "coordinator/cli/commands/commands.h"
 #include "coordinator/cli/commands/flags.h"
 #include "coordinator/cli/errors/catalog.h"
 #include "coordinator/cli/format/table.h"
-#include "coordinator/common/base/strings.h"
 
 namespace vow::cli {
 namespace {

@@ -7,13 +7,13 @@
 #include <Poco/JSON/Array.h>
 #include <fmt/ostream.h>
 
+#include "common/base/strings.h"
 #include "coordinator/cli/client/history_query.h"
 #include "coordinator/cli/client/routing.h"
 #include "coordinator/cli/format/table.h"
 #include "coordinator/cli/format/time.h"
 #include "coordinator/cli/inspect/orphans.h"
 #include "coordinator/cli/inspect/seata_branches.h"
-#include "coordinator/common/base/strings.h"
 
 namespace vow::cli {
 namespace {

@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/units.h"
-#include "coordinator/common/json/text.h"
+#include "common/base/units.h"
+#include "common/json/text.h"
 
 namespace vow::cli {
 namespace {

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "common/types/labels.h"
 #include "coordinator/cli/client/history_query.h"
 #include "coordinator/cli/client/search.h"
 #include "coordinator/cli/commands/commands.h"
@@ -11,7 +12,6 @@
 #include "coordinator/cli/format/saga.h"
 #include "coordinator/cli/format/table.h"
 #include "coordinator/cli/format/time.h"
-#include "coordinator/common/types/labels.h"
 
 namespace vow::cli {
 namespace {

@@ -1,10 +1,10 @@
 // vow participants
 #include <fmt/format.h>
 
+#include "common/base/units.h"
 #include "coordinator/cli/commands/commands.h"
 #include "coordinator/cli/commands/flags.h"
 #include "coordinator/cli/format/table.h"
-#include "coordinator/common/base/units.h"
 
 namespace vow::cli {
 namespace {

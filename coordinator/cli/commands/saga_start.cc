@@ -11,6 +11,8 @@
 
 #include <fmt/format.h>
 
+#include "common/json/text.h"
+#include "common/types/generated_key.h"
 #include "coordinator/cli/client/ids.h"
 #include "coordinator/cli/client/routing.h"
 #include "coordinator/cli/commands/commands.h"
@@ -18,8 +20,6 @@
 #include "coordinator/cli/format/saga.h"
 #include "coordinator/cli/format/table.h"
 #include "coordinator/cli/format/time.h"
-#include "coordinator/common/json/text.h"
-#include "coordinator/common/types/generated_key.h"
 #include "coordinator/state/saga/parser/definition_parser.h"
 
 namespace vow::cli {

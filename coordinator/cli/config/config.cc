@@ -4,14 +4,14 @@
 
 #include <fmt/format.h>
 
+#include "common/base/strings.h"
+#include "common/base/units.h"
+#include "common/net/network.h"
+#include "common/net/socket.h"
 #include "coordinator/cli/config/config_keys.h"
 #include "coordinator/cli/config/memory_limit.h"
 #include "coordinator/cli/config/service_settings.h"
 #include "coordinator/cli/errors/did_you_mean.h"
-#include "coordinator/common/base/strings.h"
-#include "coordinator/common/base/units.h"
-#include "coordinator/common/net/network.h"
-#include "coordinator/common/net/socket.h"
 #include "coordinator/server/console_links.h"
 #include "coordinator/state/machine/members.h"
 

@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
+#include "common/base/result.h"
 #include "coordinator/cli/config/config_file.h"
 #include "coordinator/cli/errors/error.h"
-#include "coordinator/common/base/result.h"
 #include "coordinator/server/serve_config.h"
 
 namespace vow::cli {

@@ -8,9 +8,9 @@
 #include <fmt/format.h>
 #include <toml++/toml.h>
 
+#include "common/base/strings.h"
 #include "coordinator/cli/config/config_keys.h"
 #include "coordinator/cli/config/service_settings.h"
-#include "coordinator/common/base/strings.h"
 
 namespace vow::cli {
 namespace {

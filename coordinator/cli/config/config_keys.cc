@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/units.h"
+#include "common/base/units.h"
 
 namespace vow::cli {
 namespace {

@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "common/base/strings.h"
 #include "coordinator/cli/config/config_keys.h"
-#include "coordinator/common/base/strings.h"
 
 namespace vow::cli {
 namespace {

@@ -14,7 +14,7 @@
 #include <string>
 #include <string_view>
 
-#include "coordinator/common/types/verdict.h"
+#include "common/types/verdict.h"
 
 namespace vow::cli {
 

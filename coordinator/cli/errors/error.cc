@@ -3,7 +3,7 @@
 #include <Poco/JSONString.h>
 #include <fmt/format.h>
 
-#include "coordinator/common/base/strings.h"
+#include "common/base/strings.h"
 
 namespace vow::cli {
 namespace {

@@ -4,7 +4,7 @@
 #include <initializer_list>
 #include <string>
 
-#include "coordinator/common/json/json.h"
+#include "common/json/json.h"
 
 namespace vow::cli {
 

@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <string>
 
-#include "coordinator/common/base/units.h"
+#include "common/base/units.h"
 
 namespace vow::cli {
 

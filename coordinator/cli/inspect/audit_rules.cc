@@ -6,9 +6,9 @@
 
 #include <fmt/format.h>
 
+#include "common/base/check.h"
+#include "common/types/xid.h"
 #include "coordinator/cli/inspect/seata_branches.h"
-#include "coordinator/common/base/check.h"
-#include "coordinator/common/types/xid.h"
 
 namespace vow::cli {
 namespace {

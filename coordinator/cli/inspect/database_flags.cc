@@ -4,9 +4,9 @@
 
 #include <fmt/format.h>
 
+#include "common/base/units.h"
+#include "common/types/xid.h"
 #include "coordinator/cli/format/table.h"
-#include "coordinator/common/base/units.h"
-#include "coordinator/common/types/xid.h"
 
 namespace vow::cli {
 

@@ -4,10 +4,10 @@
 
 #include <fmt/format.h>
 
+#include "common/types/verdict.h"
+#include "common/types/xid.h"
 #include "coordinator/cli/format/table.h"
 #include "coordinator/cli/inspect/seata_branches.h"
-#include "coordinator/common/types/verdict.h"
-#include "coordinator/common/types/xid.h"
 
 namespace vow::cli {
 namespace {

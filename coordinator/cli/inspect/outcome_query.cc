@@ -5,11 +5,11 @@
 
 #include <fmt/format.h>
 
+#include "common/rpc/channel.h"
+#include "common/rpc/client.h"
+#include "common/types/verdict.h"
 #include "coordinator/cli/errors/catalog.h"
 #include "coordinator/cli/format/table.h"
-#include "coordinator/common/rpc/channel.h"
-#include "coordinator/common/rpc/client.h"
-#include "coordinator/common/types/verdict.h"
 
 namespace vow::cli {
 namespace {

@@ -9,9 +9,9 @@
 #include <string>
 #include <vector>
 
+#include "common/base/endpoint.h"
+#include "common/rpc/credentials.h"
 #include "coordinator/cli/errors/error.h"
-#include "coordinator/common/base/endpoint.h"
-#include "coordinator/common/rpc/credentials.h"
 
 #include "vow/branch.h"
 

@@ -4,7 +4,7 @@
 
 #include <Poco/JSON/Array.h>
 
-#include "coordinator/common/types/xid.h"
+#include "common/types/xid.h"
 
 namespace vow::cli {
 namespace {

@@ -16,8 +16,8 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-#include "coordinator/common/rpc/channel.h"
-#include "coordinator/common/rpc/client.h"
+#include "common/rpc/channel.h"
+#include "common/rpc/client.h"
 
 namespace vow::cli {
 namespace {

@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/common/base/endpoint.h"
-#include "coordinator/common/base/result.h"
-#include "coordinator/common/rpc/credentials.h"
+#include "common/base/endpoint.h"
+#include "common/base/result.h"
+#include "common/rpc/credentials.h"
 
 namespace vow::cli {
 

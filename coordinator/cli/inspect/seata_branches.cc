@@ -8,8 +8,8 @@
 #include <Poco/Exception.h>
 #include <fmt/format.h>
 
-#include "coordinator/common/base/strings.h"
-#include "coordinator/common/types/xid.h"
+#include "common/base/strings.h"
+#include "common/types/xid.h"
 #include "participant-sdk/databases/sql/branch_table.h"
 
 namespace vow::cli {

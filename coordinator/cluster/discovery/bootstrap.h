@@ -19,9 +19,9 @@
 #include <thread>
 #include <vector>
 
+#include "common/base/result.h"
 #include "coordinator/cluster/discovery/discovery.h"
 #include "coordinator/cluster/peers/service.h"
-#include "coordinator/common/base/result.h"
 
 namespace vow::discovery {
 

@@ -5,9 +5,9 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/bytes.h"
-#include "coordinator/common/base/check.h"
-#include "coordinator/common/base/checksum.h"
+#include "common/base/bytes.h"
+#include "common/base/check.h"
+#include "common/base/checksum.h"
 
 namespace vow::discovery {
 namespace {

@@ -35,8 +35,8 @@
 #include <string>
 #include <variant>
 
+#include "common/base/ids.h"
 #include "coordinator/cluster/peers/address.h"
-#include "coordinator/common/base/ids.h"
 
 namespace vow::discovery {
 

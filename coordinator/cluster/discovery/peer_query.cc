@@ -1,7 +1,7 @@
 #include "coordinator/cluster/discovery/peer_query.h"
 
+#include "common/rpc/channel.h"
 #include "coordinator/cluster/discovery/wire.h"
-#include "coordinator/common/rpc/channel.h"
 #include "thrift/gen/peer/Peer.h"
 
 namespace vow::discovery {

@@ -5,9 +5,9 @@
 #include <memory>
 #include <string>
 
+#include "common/tls/context.h"
 #include "coordinator/cluster/discovery/discovery.h"
 #include "coordinator/cluster/peers/address.h"
-#include "coordinator/common/tls/context.h"
 
 namespace vow::discovery {
 

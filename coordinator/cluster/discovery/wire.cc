@@ -1,6 +1,6 @@
 #include "coordinator/cluster/discovery/wire.h"
 
-#include "coordinator/common/base/limits.h"
+#include "common/base/limits.h"
 
 namespace vow::discovery {
 namespace {

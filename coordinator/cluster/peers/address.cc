@@ -3,8 +3,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "coordinator/common/base/limits.h"
-#include "coordinator/common/base/strings.h"
+#include "common/base/limits.h"
+#include "common/base/strings.h"
 
 namespace vow::peers {
 namespace {

@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "coordinator/common/base/endpoint.h"
+#include "common/base/endpoint.h"
 
 namespace vow::peers {
 

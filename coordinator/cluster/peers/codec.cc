@@ -2,8 +2,8 @@
 
 #include <utility>
 
+#include "common/base/checksum.h"
 #include "coordinator/cluster/peers/fields.h"
-#include "coordinator/common/base/checksum.h"
 
 namespace vow::peers {
 namespace {

@@ -19,8 +19,8 @@
 #include <string>
 #include <string_view>
 
-#include "coordinator/common/base/bytes.h"
-#include "coordinator/common/base/result.h"
+#include "common/base/bytes.h"
+#include "common/base/result.h"
 #include "coordinator/node/transport.h"
 
 namespace vow::peers {

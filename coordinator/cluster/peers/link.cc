@@ -7,8 +7,8 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 
-#include "coordinator/common/base/backoff.h"
-#include "coordinator/common/net/clock.h"
+#include "common/base/backoff.h"
+#include "common/net/clock.h"
 #include "thrift/gen/peer/Peer.h"
 
 namespace vow::peers {

@@ -23,13 +23,13 @@
 #include <optional>
 #include <string>
 
+#include "common/base/random.h"
+#include "common/net/dialer.h"
+#include "common/net/frame_reader.h"
 #include "coordinator/cluster/peers/address.h"
 #include "coordinator/cluster/peers/codec.h"
 #include "coordinator/cluster/peers/identity.h"
 #include "coordinator/cluster/peers/queue.h"
-#include "coordinator/common/base/random.h"
-#include "coordinator/common/net/dialer.h"
-#include "coordinator/common/net/frame_reader.h"
 #include "thrift/gen/peer/peer_types.h"
 
 namespace vow::peers {

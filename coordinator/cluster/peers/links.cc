@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/limits.h"
-#include "coordinator/common/net/clock.h"
+#include "common/base/limits.h"
+#include "common/net/clock.h"
 
 namespace vow::peers {
 

@@ -20,9 +20,9 @@
 #include <string>
 #include <vector>
 
+#include "common/net/event_loop.h"
+#include "common/net/throttled_log.h"
 #include "coordinator/cluster/peers/link.h"
-#include "coordinator/common/net/event_loop.h"
-#include "coordinator/common/net/throttled_log.h"
 #include "coordinator/node/transport.h"
 #include "coordinator/state/machine/members.h"
 

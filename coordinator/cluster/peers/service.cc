@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/limits.h"
+#include "common/base/limits.h"
 #include "thrift/gen/peer/Peer.h"
 
 namespace vow::peers {

@@ -14,10 +14,10 @@
 #include <string>
 #include <vector>
 
+#include "common/net/message.h"
+#include "common/net/server.h"
+#include "common/net/throttled_log.h"
 #include "coordinator/cluster/peers/links.h"
-#include "coordinator/common/net/message.h"
-#include "coordinator/common/net/server.h"
-#include "coordinator/common/net/throttled_log.h"
 #include "coordinator/node/transport.h"
 #include "thrift/gen/peer/peer_types.h"
 

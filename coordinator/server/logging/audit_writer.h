@@ -9,8 +9,8 @@
 #include <thread>
 #include <vector>
 
+#include "common/base/result.h"
 #include "coordinator/api/calls/audit_log.h"
-#include "coordinator/common/base/result.h"
 #include "coordinator/server/logging/log.h"
 
 namespace vow::server {

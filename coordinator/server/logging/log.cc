@@ -13,7 +13,7 @@
 #include <glog/logging.h>
 #include <unistd.h>
 
-#include "coordinator/common/net/clock.h"
+#include "common/net/clock.h"
 #include "coordinator/server/logging/log_lines.h"
 
 namespace vow::server {

@@ -6,9 +6,9 @@
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 
-#include "coordinator/common/base/strings.h"
-#include "coordinator/common/json/json.h"
-#include "coordinator/common/types/xid.h"
+#include "common/base/strings.h"
+#include "common/json/json.h"
+#include "common/types/xid.h"
 
 namespace vow::server {
 namespace {

@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/strings.h"
+#include "common/base/strings.h"
 #include "coordinator/service/txn/txn_view.h"
 
 namespace vow::services {

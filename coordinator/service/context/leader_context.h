@@ -11,8 +11,8 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/fair_share.h"
+#include "common/base/bug_injection.h"
+#include "common/base/fair_share.h"
 #include "coordinator/service/context/node_context.h"
 #include "coordinator/service/context/session_owners.h"
 #include "coordinator/service/delivery/delivery.h"

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "coordinator/common/base/check.h"
+#include "common/base/check.h"
 #include "coordinator/node/batch.h"
 #include "coordinator/state/machine/snapshot.h"
 

@@ -41,7 +41,7 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/common/base/random.h"
+#include "common/base/random.h"
 #include "coordinator/service/delivery/delivery_state.h"
 
 namespace vow::services {

@@ -2,8 +2,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/checksum.h"
+#include "common/base/bug_injection.h"
+#include "common/base/checksum.h"
 #include "coordinator/service/delivery/delivery.h"
 
 namespace vow::services {

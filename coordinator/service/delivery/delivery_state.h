@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/common/base/backoff.h"
+#include "common/base/backoff.h"
 #include "coordinator/service/delivery/pending_commands.h"
 #include "coordinator/service/delivery/resources.h"
 #include "coordinator/service/delivery/sessions.h"

@@ -17,8 +17,8 @@
 #include <optional>
 #include <string_view>
 
-#include "coordinator/common/base/random.h"
-#include "coordinator/common/types/xid.h"
+#include "common/base/random.h"
+#include "common/types/xid.h"
 
 namespace vow::services {
 

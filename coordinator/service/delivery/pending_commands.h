@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/common/base/check.h"
+#include "common/base/check.h"
 #include "coordinator/service/types/work_key.h"
 #include "coordinator/state/txn/open_transactions.h"
 

@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "coordinator/common/base/limits.h"
+#include "common/base/limits.h"
 
 namespace vow::services {
 

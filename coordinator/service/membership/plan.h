@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/common/base/result.h"
+#include "common/base/result.h"
 #include "coordinator/raft/configuration.h"
 #include "coordinator/state/machine/members.h"
 

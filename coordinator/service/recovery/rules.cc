@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/types/prepared_name.h"
+#include "common/base/bug_injection.h"
+#include "common/types/prepared_name.h"
 
 namespace vow::services {
 namespace {

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/fair_share.h"
+#include "common/base/bug_injection.h"
+#include "common/base/fair_share.h"
 
 namespace vow::services {
 namespace {

@@ -4,10 +4,10 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/bytes.h"
-#include "coordinator/common/base/checksum.h"
-#include "coordinator/common/base/strings.h"
+#include "common/base/bug_injection.h"
+#include "common/base/bytes.h"
+#include "common/base/checksum.h"
+#include "common/base/strings.h"
 #include "coordinator/service/registered/registered_service.h"
 #include "coordinator/service/txn/registered_view.h"
 #include "coordinator/service/types/routes.h"

@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/bug_injection.h"
+#include "common/base/bug_injection.h"
 #include "coordinator/service/txn/registered_view.h"
 #include "coordinator/service/txn/txn_view.h"
 #include "coordinator/service/types/routes.h"

@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/strings.h"
+#include "common/base/strings.h"
 
 namespace vow::services {
 

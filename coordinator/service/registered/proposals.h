@@ -8,7 +8,7 @@
 #include <string>
 #include <utility>
 
-#include "coordinator/common/base/fair_share.h"
+#include "common/base/fair_share.h"
 #include "coordinator/service/txn/txn_service.h"
 
 namespace vow::services {

@@ -5,9 +5,9 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/strings.h"
-#include "coordinator/common/base/units.h"
+#include "common/base/bug_injection.h"
+#include "common/base/strings.h"
+#include "common/base/units.h"
 #include "coordinator/service/txn/registered_view.h"
 
 namespace vow::services {

@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/units.h"
+#include "common/base/units.h"
 #include "coordinator/service/admin/admin_service.h"
 
 namespace vow::services {

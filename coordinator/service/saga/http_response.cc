@@ -4,9 +4,9 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/strings.h"
-#include "coordinator/common/json/text.h"
+#include "common/base/bug_injection.h"
+#include "common/base/strings.h"
+#include "common/json/text.h"
 #include "coordinator/state/saga/outputs.h"
 
 namespace vow::services {

@@ -5,9 +5,9 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/strings.h"
-#include "coordinator/common/json/text.h"
+#include "common/base/bug_injection.h"
+#include "common/base/strings.h"
+#include "common/json/text.h"
 #include "coordinator/service/saga/saga_runs.h"
 #include "coordinator/state/saga/outputs.h"
 #include "coordinator/state/saga/parser/definition_parser.h"

@@ -4,8 +4,8 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/strings.h"
+#include "common/base/bug_injection.h"
+#include "common/base/strings.h"
 #include "coordinator/service/saga/saga_starter.h"
 
 namespace vow::services {

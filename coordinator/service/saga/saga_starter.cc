@@ -2,9 +2,9 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/strings.h"
-#include "coordinator/common/types/generated_key.h"
+#include "common/base/bug_injection.h"
+#include "common/base/strings.h"
+#include "common/types/generated_key.h"
 #include "coordinator/service/types/http_step_client.h"
 
 namespace vow::services {

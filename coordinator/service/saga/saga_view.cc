@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/units.h"
+#include "common/base/units.h"
 #include "coordinator/state/saga/outputs.h"
 
 namespace vow::services {

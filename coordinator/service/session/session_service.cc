@@ -4,8 +4,8 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/check.h"
-#include "coordinator/common/base/strings.h"
+#include "common/base/check.h"
+#include "common/base/strings.h"
 
 namespace vow::services {
 namespace {

@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/fair_share.h"
+#include "common/base/fair_share.h"
 #include "coordinator/service/status/diagnostics.h"
 
 namespace vow::services {

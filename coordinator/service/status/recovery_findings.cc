@@ -1,7 +1,7 @@
 // Findings about the branches and errors that participants report with `reconcile`.
 #include <fmt/format.h>
 
-#include "coordinator/common/base/units.h"
+#include "common/base/units.h"
 #include "coordinator/service/status/diagnostics.h"
 
 namespace vow::services {

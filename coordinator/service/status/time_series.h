@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <map>
 
-#include "coordinator/common/types/xid.h"
+#include "common/types/xid.h"
 #include "thrift/gen/client/client_types.h"
 
 namespace vow::services {

@@ -3,7 +3,7 @@
 #include <set>
 #include <utility>
 
-#include "coordinator/common/base/fair_share.h"
+#include "common/base/fair_share.h"
 
 namespace vow::services {
 namespace {

@@ -21,8 +21,8 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/common/base/ids.h"
-#include "coordinator/common/types/xid.h"
+#include "common/base/ids.h"
+#include "common/types/xid.h"
 #include "thrift/gen/client/client_types.h"
 
 namespace vow::services {

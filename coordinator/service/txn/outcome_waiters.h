@@ -6,7 +6,7 @@
 #include <optional>
 #include <vector>
 
-#include "coordinator/common/base/slot_map.h"
+#include "common/base/slot_map.h"
 #include "coordinator/service/types/requests.h"
 
 namespace vow::services {

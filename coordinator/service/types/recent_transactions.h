@@ -8,9 +8,9 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/common/base/boxed.h"
-#include "coordinator/common/base/slot_index.h"
-#include "coordinator/common/types/labels.h"
+#include "common/base/boxed.h"
+#include "common/base/slot_index.h"
+#include "common/types/labels.h"
 #include "coordinator/state/registered/transaction.h"
 #include "coordinator/state/txn/open_transactions.h"
 

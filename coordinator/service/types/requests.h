@@ -10,11 +10,11 @@
 #include <utility>
 #include <vector>
 
-#include "coordinator/common/base/boxed.h"
-#include "coordinator/common/base/ids.h"
-#include "coordinator/common/base/result.h"
-#include "coordinator/common/types/labels.h"
-#include "coordinator/common/types/verdict.h"
+#include "common/base/boxed.h"
+#include "common/base/ids.h"
+#include "common/base/result.h"
+#include "common/types/labels.h"
+#include "common/types/verdict.h"
 #include "coordinator/service/types/request_context.h"
 #include "coordinator/service/types/work_key.h"
 #include "coordinator/state/machine/members.h"

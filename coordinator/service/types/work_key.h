@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <variant>
 
-#include "coordinator/common/types/branch.h"
+#include "common/types/branch.h"
 
 namespace vow::services {
 

@@ -1,6 +1,6 @@
 #include "coordinator/state/access/access_table.h"
 
-#include "coordinator/common/base/bug_injection.h"
+#include "common/base/bug_injection.h"
 
 namespace vow::access {
 

@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <deque>
 
-#include "coordinator/common/base/bug_injection.h"
+#include "common/base/bug_injection.h"
 #include "coordinator/state/lock/lock_table.h"
 
 namespace vow::locks {

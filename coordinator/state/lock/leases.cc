@@ -1,6 +1,6 @@
 #include "coordinator/state/lock/leases.h"
 
-#include "coordinator/common/base/bug_injection.h"
+#include "common/base/bug_injection.h"
 
 namespace vow::locks {
 

@@ -23,7 +23,7 @@
 #include <utility>
 #include <vector>
 
-#include "coordinator/common/base/paged_array.h"
+#include "common/base/paged_array.h"
 #include "coordinator/state/lock/records.h"
 #include "coordinator/state/lock/sequence_set.h"
 

@@ -8,8 +8,8 @@
 #include <variant>
 #include <vector>
 
-#include "coordinator/common/base/ids.h"
-#include "coordinator/common/types/xid.h"
+#include "common/base/ids.h"
+#include "common/types/xid.h"
 
 namespace vow::locks {
 

@@ -21,10 +21,10 @@
 #include <thrift/protocol/TCompactProtocol.h>
 #include <thrift/transport/TBufferTransports.h>
 
-#include "coordinator/common/base/boxed.h"
-#include "coordinator/common/base/bytes.h"
-#include "coordinator/common/types/branch.h"
-#include "coordinator/common/types/xid.h"
+#include "common/base/boxed.h"
+#include "common/base/bytes.h"
+#include "common/types/branch.h"
+#include "common/types/xid.h"
 
 namespace vow::machine {
 

@@ -3,8 +3,8 @@
 #include <limits>
 #include <tuple>
 
-#include "coordinator/common/base/bytes.h"
-#include "coordinator/common/base/check.h"
+#include "common/base/bytes.h"
+#include "common/base/check.h"
 #include "coordinator/state/machine/record_fields.h"
 
 namespace vow::machine {

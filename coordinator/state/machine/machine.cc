@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "coordinator/common/base/bug_injection.h"
+#include "common/base/bug_injection.h"
 
 namespace vow::machine {
 namespace {

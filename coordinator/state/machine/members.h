@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/common/base/ids.h"
+#include "common/base/ids.h"
 
 namespace vow::machine {
 

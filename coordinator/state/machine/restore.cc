@@ -1,6 +1,6 @@
 #include <algorithm>
 
-#include "coordinator/common/base/bug_injection.h"
+#include "common/base/bug_injection.h"
 #include "coordinator/state/machine/machine.h"
 
 namespace vow::machine {

@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <string>
 
-#include "coordinator/common/base/ids.h"
+#include "common/base/ids.h"
 
 namespace vow::machine {
 

@@ -1,7 +1,7 @@
 #include "coordinator/state/machine/snapshot.h"
 
-#include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/check.h"
+#include "common/base/bug_injection.h"
+#include "common/base/check.h"
 #include "coordinator/state/machine/record_fields.h"
 
 namespace vow::machine {

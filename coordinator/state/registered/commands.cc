@@ -4,7 +4,7 @@
 #include <type_traits>
 #include <utility>
 
-#include "coordinator/common/base/bug_injection.h"
+#include "common/base/bug_injection.h"
 #include "coordinator/state/registered/table.h"
 
 namespace vow::registered {

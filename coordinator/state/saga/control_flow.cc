@@ -4,8 +4,8 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/units.h"
+#include "common/base/bug_injection.h"
+#include "common/base/units.h"
 #include "coordinator/state/saga/inputs.h"
 #include "coordinator/state/saga/outputs.h"
 #include "coordinator/state/saga/references.h"

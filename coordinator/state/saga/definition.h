@@ -9,8 +9,8 @@
 #include <string_view>
 #include <vector>
 
-#include "coordinator/common/base/boxed.h"
-#include "coordinator/common/types/labels.h"
+#include "common/base/boxed.h"
+#include "common/types/labels.h"
 
 namespace vow::sagas {
 

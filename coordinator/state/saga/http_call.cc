@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/strings.h"
+#include "common/base/strings.h"
 #include "coordinator/state/saga/quota.h"
 
 namespace vow::sagas {

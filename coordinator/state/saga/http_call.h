@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "coordinator/common/base/result.h"
+#include "common/base/result.h"
 #include "coordinator/state/saga/definition.h"
 #include "coordinator/state/saga/references.h"
 

@@ -18,7 +18,7 @@
 #include <string_view>
 #include <vector>
 
-#include "coordinator/common/base/result.h"
+#include "common/base/result.h"
 #include "coordinator/state/saga/saga.h"
 
 namespace vow::sagas {

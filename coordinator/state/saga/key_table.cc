@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "coordinator/common/base/bug_injection.h"
+#include "common/base/bug_injection.h"
 
 namespace vow::sagas {
 namespace {

@@ -15,8 +15,8 @@
 #include <string_view>
 #include <vector>
 
-#include "coordinator/common/base/paged_array.h"
-#include "coordinator/common/base/slot_index.h"
+#include "common/base/paged_array.h"
+#include "common/base/slot_index.h"
 #include "coordinator/state/saga/records.h"
 
 namespace vow::sagas {

@@ -5,9 +5,9 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/strings.h"
-#include "coordinator/common/base/units.h"
-#include "coordinator/common/json/text.h"
+#include "common/base/strings.h"
+#include "common/base/units.h"
+#include "common/json/text.h"
 #include "coordinator/state/saga/references.h"
 
 namespace vow::sagas {

@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "coordinator/common/base/result.h"
+#include "common/base/result.h"
 #include "coordinator/state/saga/definition.h"
 
 namespace vow::sagas {

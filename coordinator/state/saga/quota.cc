@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/fair_share.h"
+#include "common/base/fair_share.h"
 
 namespace vow::sagas {
 namespace {

@@ -10,9 +10,9 @@
 #include <string_view>
 #include <variant>
 
-#include "coordinator/common/base/ids.h"
-#include "coordinator/common/types/branch.h"
-#include "coordinator/common/types/xid.h"
+#include "common/base/ids.h"
+#include "common/types/branch.h"
+#include "common/types/xid.h"
 #include "coordinator/state/saga/saga.h"
 
 namespace vow::sagas {

@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/strings.h"
+#include "common/base/strings.h"
 #include "coordinator/state/saga/http_call.h"
 #include "coordinator/state/saga/references.h"
 

@@ -6,8 +6,8 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/strings.h"
-#include "coordinator/common/base/units.h"
+#include "common/base/strings.h"
+#include "common/base/units.h"
 
 namespace vow::sagas {
 namespace {

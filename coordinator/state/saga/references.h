@@ -10,8 +10,8 @@
 #include <string_view>
 #include <vector>
 
-#include "coordinator/common/base/result.h"
-#include "coordinator/common/json/text.h"
+#include "common/base/result.h"
+#include "common/json/text.h"
 #include "coordinator/state/saga/definition.h"
 
 namespace vow::sagas {

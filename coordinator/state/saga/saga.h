@@ -40,8 +40,8 @@
 #include <string_view>
 #include <vector>
 
-#include "coordinator/common/base/ids.h"
-#include "coordinator/common/types/xid.h"
+#include "common/base/ids.h"
+#include "common/types/xid.h"
 #include "coordinator/state/saga/definition.h"
 
 namespace vow::sagas {

@@ -5,8 +5,8 @@
 #include <string>
 #include <utility>
 
-#include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/strings.h"
+#include "common/base/bug_injection.h"
+#include "common/base/strings.h"
 #include "coordinator/state/saga/inputs.h"
 
 namespace vow::sagas {

@@ -6,7 +6,7 @@
 #include <map>
 #include <optional>
 
-#include "coordinator/common/base/paged_array.h"
+#include "common/base/paged_array.h"
 #include "coordinator/state/saga/records.h"
 
 namespace vow::sagas {

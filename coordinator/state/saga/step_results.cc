@@ -3,8 +3,8 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/backoff.h"
-#include "coordinator/common/base/bug_injection.h"
+#include "common/base/backoff.h"
+#include "common/base/bug_injection.h"
 #include "coordinator/state/saga/inputs.h"
 #include "coordinator/state/saga/outputs.h"
 #include "coordinator/state/saga/step_scheduler.h"

@@ -26,7 +26,7 @@
 #include <utility>
 #include <vector>
 
-#include "coordinator/common/base/random.h"
+#include "common/base/random.h"
 #include "coordinator/state/saga/saga_table.h"
 
 namespace vow::sagas {

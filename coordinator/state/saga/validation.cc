@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/strings.h"
+#include "common/base/strings.h"
 #include "coordinator/state/saga/definition.h"
 #include "coordinator/state/saga/http_call.h"
 #include "coordinator/state/saga/outputs.h"

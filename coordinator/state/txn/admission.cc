@@ -6,8 +6,8 @@
 //    from 95 %    they get no further weight either, and watermarks replace new tombstones
 #include <algorithm>
 
-#include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/fair_share.h"
+#include "common/base/bug_injection.h"
+#include "common/base/fair_share.h"
 #include "coordinator/state/txn/open_transactions.h"
 
 namespace vow::txn {

@@ -1,8 +1,8 @@
 // Transaction completion: commit, rollback, deadlines and phase-two confirmations.
 #include <algorithm>
 
-#include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/check.h"
+#include "common/base/bug_injection.h"
+#include "common/base/check.h"
 #include "coordinator/state/txn/open_transactions.h"
 #include "coordinator/state/txn/resolve.h"
 

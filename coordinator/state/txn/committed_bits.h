@@ -9,8 +9,8 @@
 #include <map>
 #include <unordered_map>
 
-#include "coordinator/common/base/paged_array.h"
-#include "coordinator/common/types/xid.h"
+#include "common/base/paged_array.h"
+#include "common/types/xid.h"
 
 namespace vow::txn {
 

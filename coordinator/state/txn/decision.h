@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/common/base/small_vector.h"
-#include "coordinator/common/types/branch.h"
-#include "coordinator/common/types/xid.h"
+#include "common/base/small_vector.h"
+#include "common/types/branch.h"
+#include "common/types/xid.h"
 
 namespace vow::txn {
 

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/check.h"
+#include "common/base/bug_injection.h"
+#include "common/base/check.h"
 
 namespace vow::txn {
 namespace {

@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <set>
 
-#include "coordinator/common/base/check.h"
+#include "common/base/check.h"
 #include "coordinator/state/txn/decisions.h"
 
 namespace vow::txn {

@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "coordinator/common/types/xid.h"
+#include "common/types/xid.h"
 
 namespace vow::txn {
 

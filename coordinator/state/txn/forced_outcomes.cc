@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "coordinator/common/base/bug_injection.h"
+#include "common/base/bug_injection.h"
 
 namespace vow::txn {
 

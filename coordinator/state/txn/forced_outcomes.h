@@ -10,9 +10,9 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/common/types/branch.h"
-#include "coordinator/common/types/verdict.h"
-#include "coordinator/common/types/xid.h"
+#include "common/types/branch.h"
+#include "common/types/verdict.h"
+#include "common/types/xid.h"
 
 namespace vow::txn {
 

@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "coordinator/common/base/bug_injection.h"
+#include "common/base/bug_injection.h"
 #include "coordinator/state/txn/resolve.h"
 
 namespace vow::txn {

@@ -48,8 +48,8 @@
 #include <utility>
 #include <vector>
 
-#include "coordinator/common/base/slot_map.h"
-#include "coordinator/common/types/verdict.h"
+#include "common/base/slot_map.h"
+#include "common/types/verdict.h"
 #include "coordinator/state/txn/decisions.h"
 
 namespace vow::txn {

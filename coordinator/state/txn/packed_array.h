@@ -13,7 +13,7 @@
 #include <string_view>
 #include <vector>
 
-#include "coordinator/common/base/check.h"
+#include "common/base/check.h"
 
 namespace vow::txn {
 

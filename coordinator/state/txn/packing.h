@@ -5,7 +5,7 @@
 #include <string>
 #include <tuple>
 
-#include "coordinator/common/types/xid.h"
+#include "common/types/xid.h"
 
 namespace vow::txn {
 

@@ -1,7 +1,7 @@
 #include "coordinator/state/txn/resolve.h"
 
-#include "coordinator/common/base/bug_injection.h"
-#include "coordinator/common/base/check.h"
+#include "common/base/bug_injection.h"
+#include "common/base/check.h"
 
 namespace vow::txn {
 namespace {

@@ -9,8 +9,8 @@
 #include <unordered_map>
 #include <vector>
 
-#include "coordinator/common/base/check.h"
-#include "coordinator/common/types/branch.h"
+#include "common/base/check.h"
+#include "common/types/branch.h"
 
 namespace vow::txn {
 

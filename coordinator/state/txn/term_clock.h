@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "coordinator/common/base/clock_reading.h"
+#include "common/base/clock_reading.h"
 
 namespace vow::txn {
 

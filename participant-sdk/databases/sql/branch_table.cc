@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/types/xid.h"
+#include "common/types/xid.h"
 #include "participant-sdk/databases/sql/values.h"
 #include "participant-sdk/support/errors.h"
 

@@ -10,10 +10,10 @@
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 
+#include "common/rpc/channel.h"
+#include "common/rpc/client.h"
+#include "common/rpc/credentials.h"
 #include "coordinator/api/calls/authenticator.h"
-#include "coordinator/common/rpc/channel.h"
-#include "coordinator/common/rpc/client.h"
-#include "coordinator/common/rpc/credentials.h"
 #include "tests/api/http/wire.h"
 #include "tests/support/certificates.h"
 #include "tests/support/eventually.h"

@@ -8,12 +8,12 @@
 #include <thrift/protocol/TBinaryProtocol.h>
 #include <thrift/transport/TBufferTransports.h>
 
+#include "common/base/random.h"
+#include "common/json/json.h"
 #include "coordinator/api/calls/call.h"
 #include "coordinator/api/calls/json.h"
 #include "coordinator/api/calls/openapi.h"
 #include "coordinator/api/calls/wire.h"
-#include "coordinator/common/base/random.h"
-#include "coordinator/common/json/json.h"
 #include "tests/api/http/fake_coordinator.h"
 #include "thrift/gen/client/Coordinator.h"
 

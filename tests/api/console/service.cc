@@ -10,10 +10,10 @@
 #include <vow/client.h>
 #include <vow/postgres.h>
 
-#include "coordinator/common/base/check.h"
-#include "coordinator/common/rpc/channel.h"
-#include "coordinator/common/rpc/client.h"
-#include "coordinator/common/types/xid.h"
+#include "common/base/check.h"
+#include "common/rpc/channel.h"
+#include "common/rpc/client.h"
+#include "common/types/xid.h"
 #include "tests/support/postgres_server.h"
 
 namespace vow {

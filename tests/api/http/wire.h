@@ -10,7 +10,7 @@
 
 #include <Poco/JSON/Object.h>
 
-#include "coordinator/common/tls/context.h"
+#include "common/tls/context.h"
 
 namespace vow::http {
 

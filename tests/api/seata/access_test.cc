@@ -1,8 +1,8 @@
 // Access keys and allowed networks.
 #include <gtest/gtest.h>
 
+#include "common/net/network.h"
 #include "coordinator/api/seata/access_keys.h"
-#include "coordinator/common/net/network.h"
 #include "tests/api/seata/golden.h"
 #include "tests/support/temporary_directory.h"
 

@@ -6,7 +6,7 @@
 #include <stdexcept>
 #include <string>
 
-#include "coordinator/common/rpc/client.h"
+#include "common/rpc/client.h"
 #include "thrift/gen/client/Coordinator.h"
 
 namespace vow::seata {

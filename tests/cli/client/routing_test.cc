@@ -1,6 +1,6 @@
 // Routing and listings with two scripted clusters: `b` is listed first, and `a` is the home.
-#include "coordinator/common/types/generated_key.h"
-#include "coordinator/common/types/xid.h"
+#include "common/types/generated_key.h"
+#include "common/types/xid.h"
 #include "tests/cli/commands/fixture.h"
 
 namespace vow::cli {

@@ -4,7 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "coordinator/common/tls/context.h"
+#include "common/tls/context.h"
 #include "tests/cli/terminal.h"
 #include "tests/support/temporary_directory.h"
 

@@ -6,8 +6,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "coordinator/common/rpc/channel.h"
-#include "coordinator/common/rpc/client.h"
+#include "common/rpc/channel.h"
+#include "common/rpc/client.h"
 #include "tests/cli/terminal.h"
 #include "tests/support/in_process_cluster.h"
 #include "tests/support/temporary_directory.h"

@@ -5,7 +5,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "coordinator/common/base/endpoint.h"
+#include "common/base/endpoint.h"
 #include "tests/cli/json_view.h"
 #include "tests/cli/terminal.h"
 #include "tests/support/eventually.h"

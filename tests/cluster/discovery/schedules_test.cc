@@ -6,8 +6,8 @@
 
 #include <gtest/gtest.h>
 
+#include "common/base/random.h"
 #include "coordinator/cluster/discovery/discovery.h"
-#include "coordinator/common/base/random.h"
 
 namespace vow::discovery {
 namespace {

@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "coordinator/common/base/checksum.h"
+#include "common/base/checksum.h"
 #include "tests/cluster/peers/messages.h"
 
 namespace vow::peers {

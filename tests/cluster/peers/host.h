@@ -11,9 +11,9 @@
 
 #include <gtest/gtest.h>
 
+#include "common/net/server.h"
 #include "coordinator/cluster/peers/links.h"
 #include "coordinator/cluster/peers/service.h"
-#include "coordinator/common/net/server.h"
 #include "tests/support/free_ports.h"
 
 namespace vow::peers {

@@ -9,8 +9,8 @@
 
 #include <gtest/gtest.h>
 
+#include "common/base/random.h"
 #include "coordinator/cluster/peers/identity.h"
-#include "coordinator/common/base/random.h"
 
 namespace vow::peers {
 namespace {

@@ -5,8 +5,8 @@
 
 #include <gtest/gtest.h>
 
-#include "coordinator/common/base/limits.h"
-#include "coordinator/common/base/random.h"
+#include "common/base/limits.h"
+#include "common/base/random.h"
 #include "tests/cluster/peers/host.h"
 #include "tests/cluster/peers/messages.h"
 

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "coordinator/common/base/random.h"
+#include "common/base/random.h"
 #include "coordinator/node/transport.h"
 
 namespace vow::peers {

@@ -12,7 +12,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "coordinator/common/base/check.h"
+#include "common/base/check.h"
 
 namespace vow::peers {
 

@@ -1,7 +1,7 @@
 // Tests how the peer port handles Thrift requests.
 #include "coordinator/cluster/peers/service.h"
 
-#include "coordinator/common/rpc/channel.h"
+#include "common/rpc/channel.h"
 #include "tests/cluster/peers/host.h"
 #include "thrift/gen/peer/Peer.h"
 

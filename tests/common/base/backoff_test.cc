@@ -1,4 +1,4 @@
-#include "coordinator/common/base/backoff.h"
+#include "common/base/backoff.h"
 
 #include <algorithm>
 

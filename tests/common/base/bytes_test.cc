@@ -1,8 +1,8 @@
-#include "coordinator/common/base/bytes.h"
+#include "common/base/bytes.h"
 
 #include <gtest/gtest.h>
 
-#include "coordinator/common/base/checksum.h"
+#include "common/base/checksum.h"
 
 namespace vow {
 namespace {

@@ -1,9 +1,9 @@
-#include "coordinator/common/base/check.h"
+#include "common/base/check.h"
 
 #include <gtest/gtest.h>
 
-#include "coordinator/common/base/ids.h"
-#include "coordinator/common/base/result.h"
+#include "common/base/ids.h"
+#include "common/base/result.h"
 
 namespace vow {
 namespace {

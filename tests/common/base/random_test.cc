@@ -1,4 +1,4 @@
-#include "coordinator/common/base/random.h"
+#include "common/base/random.h"
 
 #include <set>
 

@@ -1,12 +1,12 @@
 // Tests of SlotIndex and SlotMap.
-#include "coordinator/common/base/slot_map.h"
+#include "common/base/slot_map.h"
 
 #include <map>
 #include <string>
 
 #include <gtest/gtest.h>
 
-#include "coordinator/common/base/random.h"
+#include "common/base/random.h"
 
 namespace vow {
 namespace {

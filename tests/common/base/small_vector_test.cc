@@ -1,5 +1,5 @@
 // Tests of SmallVector.
-#include "coordinator/common/base/small_vector.h"
+#include "common/base/small_vector.h"
 
 #include <vector>
 

@@ -1,10 +1,10 @@
 // Tests of parsing and formatting durations, sizes and endpoints, and of edit distance.
-#include "coordinator/common/base/units.h"
+#include "common/base/units.h"
 
 #include <gtest/gtest.h>
 
-#include "coordinator/common/base/endpoint.h"
-#include "coordinator/common/base/strings.h"
+#include "common/base/endpoint.h"
+#include "common/base/strings.h"
 
 namespace vow {
 namespace {

@@ -1,11 +1,11 @@
-#include "coordinator/common/json/json.h"
+#include "common/json/json.h"
 
 #include <string>
 #include <vector>
 
 #include <gtest/gtest.h>
 
-#include "coordinator/common/json/text.h"
+#include "common/json/text.h"
 
 namespace vow::json {
 namespace {

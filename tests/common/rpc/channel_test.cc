@@ -1,5 +1,5 @@
 // Tests of Channel against a manually scripted server.
-#include "coordinator/common/rpc/channel.h"
+#include "common/rpc/channel.h"
 
 #include <atomic>
 #include <deque>
@@ -9,8 +9,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "coordinator/common/net/frame_reader.h"
-#include "coordinator/common/rpc/client.h"
+#include "common/net/frame_reader.h"
+#include "common/rpc/client.h"
 #include "tests/common/rpc/frames.h"
 #include "tests/common/rpc/raw_socket.h"
 #include "tests/common/rpc/served.h"

@@ -1,4 +1,4 @@
-#include "coordinator/common/net/connection_table.h"
+#include "common/net/connection_table.h"
 
 #include <deque>
 

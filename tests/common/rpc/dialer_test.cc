@@ -1,4 +1,4 @@
-#include "coordinator/common/net/dialer.h"
+#include "common/net/dialer.h"
 
 #include <future>
 #include <optional>

@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <string>
 
-#include "coordinator/common/rpc/caller.h"
+#include "common/rpc/caller.h"
 #include "thrift/gen/client/Coordinator.h"
 
 namespace vow::rpc {

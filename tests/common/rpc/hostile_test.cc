@@ -13,8 +13,8 @@
 #include <gtest/gtest.h>
 #include <unistd.h>
 
-#include "coordinator/common/base/random.h"
-#include "coordinator/common/rpc/channel.h"
+#include "common/base/random.h"
+#include "common/rpc/channel.h"
 #include "tests/common/rpc/frames.h"
 #include "tests/common/rpc/raw_socket.h"
 #include "tests/common/rpc/served.h"

@@ -6,10 +6,10 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "coordinator/common/base/random.h"
-#include "coordinator/common/net/frame_reader.h"
-#include "coordinator/common/net/message.h"
-#include "coordinator/common/rpc/pending_calls.h"
+#include "common/base/random.h"
+#include "common/net/frame_reader.h"
+#include "common/net/message.h"
+#include "common/rpc/pending_calls.h"
 #include "tests/common/rpc/frames.h"
 #include "thrift/gen/client/Coordinator.h"
 

@@ -12,8 +12,8 @@
 #include <poll.h>
 #include <sys/socket.h>
 
-#include "coordinator/common/base/check.h"
-#include "coordinator/common/net/socket.h"
+#include "common/base/check.h"
+#include "common/net/socket.h"
 #include "tests/support/small_socket_buffer.h"
 
 namespace vow::rpc {

@@ -9,11 +9,11 @@
 #include <thread>
 #include <vector>
 
+#include "common/base/check.h"
+#include "common/net/server.h"
+#include "common/rpc/channel.h"
+#include "common/rpc/client.h"
 #include "coordinator/api/thrift/handler.h"
-#include "coordinator/common/base/check.h"
-#include "coordinator/common/net/server.h"
-#include "coordinator/common/rpc/channel.h"
-#include "coordinator/common/rpc/client.h"
 #include "tests/support/eventually.h"
 #include "tests/support/scripted_coordinator.h"
 

@@ -1,13 +1,13 @@
 // Tests of the server's connection handling and limits.
-#include "coordinator/common/net/server.h"
+#include "common/net/server.h"
 
 #include <atomic>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "coordinator/common/net/frame_reader.h"
-#include "coordinator/common/rpc/channel.h"
+#include "common/net/frame_reader.h"
+#include "common/rpc/channel.h"
 #include "tests/common/rpc/frames.h"
 #include "tests/common/rpc/raw_socket.h"
 #include "tests/common/rpc/served.h"

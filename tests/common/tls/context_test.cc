@@ -1,4 +1,4 @@
-#include "coordinator/common/tls/context.h"
+#include "common/tls/context.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "coordinator/common/types/generated_key.h"
+#include "common/types/generated_key.h"
 
 #include <gtest/gtest.h>
 

@@ -1,11 +1,11 @@
-#include "coordinator/common/types/xid.h"
+#include "common/types/xid.h"
 
 #include <algorithm>
 
 #include <gmock/gmock.h>
 
-#include "coordinator/common/base/check.h"
-#include "coordinator/common/base/random.h"
+#include "common/base/check.h"
+#include "common/base/random.h"
 #include "tests/state/txn/test_util.h"
 
 namespace vow::txn {

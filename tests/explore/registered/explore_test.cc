@@ -1,7 +1,7 @@
 // Explores the quick bounds of the registered model completely.
 #include <gmock/gmock.h>
 
-#include "coordinator/common/base/check.h"
+#include "common/base/check.h"
 #include "tests/explore/registered/search.h"
 
 namespace vow::explore::registered_model {

@@ -3,7 +3,7 @@
 #include <chrono>
 #include <deque>
 
-#include "coordinator/common/base/check.h"
+#include "common/base/check.h"
 #include "tests/explore/invariants.h"
 #include "tests/explore/visited_set.h"
 

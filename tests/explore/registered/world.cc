@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/bytes.h"
+#include "common/base/bytes.h"
 #include "coordinator/state/machine/snapshot.h"
 #include "tests/explore/invariants.h"
 

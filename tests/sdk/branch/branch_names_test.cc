@@ -3,8 +3,8 @@
 
 #include <gtest/gtest.h>
 
-#include "coordinator/common/types/branch.h"
-#include "coordinator/common/types/xid.h"
+#include "common/types/branch.h"
+#include "common/types/xid.h"
 #include "participant-sdk/propagation/context.h"
 #include "participant-sdk/session/xid_generator.h"
 

@@ -10,9 +10,9 @@
 
 #include <gtest/gtest.h>
 
-#include "coordinator/common/base/endpoint.h"
-#include "coordinator/common/json/text.h"
-#include "coordinator/common/types/xid.h"
+#include "common/base/endpoint.h"
+#include "common/json/text.h"
+#include "common/types/xid.h"
 #include "participant-sdk/databases/mysql/check.h"
 #include "participant-sdk/databases/mysql/error_mapping.h"
 #include "participant-sdk/databases/mysql/names.h"

@@ -9,7 +9,7 @@
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 
-#include "coordinator/common/types/xid.h"
+#include "common/types/xid.h"
 #include "tests/sdk/client/fake_resource.h"
 #include "tests/support/eventually.h"
 #include "tests/support/in_process_cluster.h"

@@ -2,7 +2,7 @@
 #include <latch>
 #include <thread>
 
-#include "coordinator/common/types/generated_key.h"
+#include "common/types/generated_key.h"
 #include "participant-sdk/support/errors.h"
 #include "tests/sdk/clusters/fixture.h"
 

@@ -3,9 +3,9 @@
 
 #include <gtest/gtest.h>
 
-#include "coordinator/common/base/random.h"
-#include "coordinator/common/types/branch.h"
-#include "coordinator/common/types/xid.h"
+#include "common/base/random.h"
+#include "common/types/branch.h"
+#include "common/types/xid.h"
 
 namespace vow::sdk {
 namespace {

@@ -6,9 +6,9 @@
 #include <string>
 #include <type_traits>
 
-#include "coordinator/common/base/endpoint.h"
-#include "coordinator/common/rpc/channel.h"
-#include "coordinator/common/rpc/client.h"
+#include "common/base/endpoint.h"
+#include "common/rpc/channel.h"
+#include "common/rpc/client.h"
 #include "tests/support/eventually.h"
 
 #include "vow/call.h"

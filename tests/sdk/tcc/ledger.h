@@ -12,7 +12,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "coordinator/common/types/xid.h"
+#include "common/types/xid.h"
 #include "participant-sdk/tcc/actions.h"
 
 namespace vow::sdk {

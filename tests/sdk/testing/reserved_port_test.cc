@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-#include "coordinator/common/net/socket.h"
+#include "common/net/socket.h"
 
 namespace vow::testing {
 namespace {

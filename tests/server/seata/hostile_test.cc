@@ -2,7 +2,7 @@
 // node must have stayed within its memory budget.
 #include <algorithm>
 
-#include "coordinator/common/base/random.h"
+#include "common/base/random.h"
 #include "tests/common/rpc/raw_socket.h"
 #include "tests/server/seata/cluster.h"
 

@@ -1,7 +1,7 @@
 // Checks that the randomized model detects injected bugs.
 #include <gtest/gtest.h>
 
-#include "coordinator/common/base/bug_injection.h"
+#include "common/base/bug_injection.h"
 #include "tests/service/delivery/model.h"
 
 namespace vow::services {

@@ -1,5 +1,5 @@
 // Tests the start and the end of a term as leader.
-#include "coordinator/common/base/limits.h"
+#include "common/base/limits.h"
 #include "coordinator/state/machine/command.h"
 #include "tests/service/coordinator_fixture.h"
 

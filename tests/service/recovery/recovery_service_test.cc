@@ -1,5 +1,5 @@
 // Tests `reconcile` against the leader's state, with its findings and metrics.
-#include "coordinator/common/types/prepared_name.h"
+#include "common/types/prepared_name.h"
 #include "tests/service/saga/fixture.h"
 
 namespace vow::services {

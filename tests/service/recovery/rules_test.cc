@@ -2,7 +2,7 @@
 
 #include <gmock/gmock.h>
 
-#include "coordinator/common/types/prepared_name.h"
+#include "common/types/prepared_name.h"
 
 namespace vow::services {
 namespace {

@@ -12,7 +12,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "coordinator/common/base/random.h"
+#include "common/base/random.h"
 
 namespace vow::services {
 namespace {

@@ -6,8 +6,8 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/types/branch.h"
-#include "coordinator/common/types/xid.h"
+#include "common/types/branch.h"
+#include "common/types/xid.h"
 
 namespace vow::sim::coordinator {
 

@@ -15,7 +15,7 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/common/base/random.h"
+#include "common/base/random.h"
 #include "tests/sim/coordinator/branch_key.h"
 #include "tests/sim/coordinator/outcome_checker.h"
 #include "tests/sim/world.h"

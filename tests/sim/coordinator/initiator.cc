@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/check.h"
+#include "common/base/check.h"
 #include "coordinator/state/saga/parser/definition_parser.h"
 #include "tests/sim/saga/plan.h"
 

@@ -21,7 +21,7 @@
 #include <string_view>
 #include <vector>
 
-#include "coordinator/common/types/verdict.h"
+#include "common/types/verdict.h"
 #include "coordinator/state/machine/machine.h"
 #include "coordinator/state/txn/open_transactions.h"
 #include "storage/entry.h"

@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/bug_injection.h"
+#include "common/base/bug_injection.h"
 
 namespace vow::sim::coordinator {
 

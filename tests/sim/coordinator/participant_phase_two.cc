@@ -1,7 +1,7 @@
 // Phase two: finishing a branch by command or by querying its outcome.
 #include <fmt/format.h>
 
-#include "coordinator/common/base/bug_injection.h"
+#include "common/base/bug_injection.h"
 #include "tests/sim/coordinator/participant.h"
 #include "tests/sim/violation.h"
 

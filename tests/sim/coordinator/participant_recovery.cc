@@ -3,7 +3,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/types/prepared_name.h"
+#include "common/types/prepared_name.h"
 #include "coordinator/service/node_coordinator.h"
 #include "tests/sim/coordinator/participant.h"
 #include "tests/sim/coordinator/recovery_checker.h"

@@ -4,7 +4,7 @@
 
 #include <functional>
 
-#include "coordinator/common/base/random.h"
+#include "common/base/random.h"
 #include "tests/sim/network.h"
 #include "tests/sim/world.h"
 

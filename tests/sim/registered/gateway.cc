@@ -1,6 +1,6 @@
 #include "tests/sim/registered/gateway.h"
 
-#include "coordinator/common/base/bytes.h"
+#include "common/base/bytes.h"
 #include "coordinator/service/node_coordinator.h"
 
 namespace vow::sim::coordinator {

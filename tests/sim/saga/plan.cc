@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/json/text.h"
+#include "common/json/text.h"
 
 namespace vow::sim::coordinator {
 namespace {

@@ -12,7 +12,7 @@
 #include <string_view>
 #include <vector>
 
-#include "coordinator/common/base/random.h"
+#include "common/base/random.h"
 
 namespace vow::sim::coordinator {
 

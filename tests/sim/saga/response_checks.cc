@@ -3,7 +3,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/strings.h"
+#include "common/base/strings.h"
 #include "tests/sim/saga/effect_checker.h"
 #include "tests/sim/violation.h"
 

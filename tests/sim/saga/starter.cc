@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/check.h"
+#include "common/base/check.h"
 #include "coordinator/service/node_coordinator.h"
 #include "coordinator/state/saga/parser/definition_parser.h"
 

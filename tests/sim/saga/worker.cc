@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/strings.h"
-#include "coordinator/common/json/text.h"
+#include "common/base/strings.h"
+#include "common/json/text.h"
 #include "coordinator/service/node_coordinator.h"
 
 namespace vow::sim::coordinator {

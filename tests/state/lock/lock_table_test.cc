@@ -4,7 +4,7 @@
 
 #include <gmock/gmock.h>
 
-#include "coordinator/common/base/random.h"
+#include "common/base/random.h"
 #include "coordinator/state/machine/snapshot.h"
 #include "tests/state/machine/digest.h"
 

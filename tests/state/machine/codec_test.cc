@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "coordinator/common/base/checksum.h"
+#include "common/base/checksum.h"
 #include "coordinator/state/machine/record_fields.h"
 #include "coordinator/state/machine/snapshot.h"
 #include "tests/state/machine/generator.h"

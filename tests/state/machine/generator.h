@@ -7,7 +7,7 @@
 #include <variant>
 #include <vector>
 
-#include "coordinator/common/base/random.h"
+#include "common/base/random.h"
 #include "tests/state/machine/reflection.h"
 
 namespace vow::machine::test {

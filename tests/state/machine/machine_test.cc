@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "coordinator/common/base/random.h"
+#include "common/base/random.h"
 #include "coordinator/state/machine/command.h"
 #include "coordinator/state/machine/snapshot.h"
 #include "tests/state/machine/digest.h"

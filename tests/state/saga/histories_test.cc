@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
-#include "coordinator/common/base/bug_injection.h"
+#include "common/base/bug_injection.h"
 #include "coordinator/state/saga/parser/definition_parser.h"
 #include "coordinator/state/saga/step_scheduler.h"
 #include "tests/state/saga/golden.h"

@@ -7,7 +7,7 @@
 
 #include <gtest/gtest.h>
 
-#include "coordinator/common/base/random.h"
+#include "common/base/random.h"
 #include "tests/state/txn/digest.h"
 #include "tests/state/txn/test_util.h"
 

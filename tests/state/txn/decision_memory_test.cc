@@ -1,7 +1,7 @@
 // Compares the memory that decisions really take with the estimate that the state quota charges.
 #include <gtest/gtest.h>
 
-#include "coordinator/common/base/random.h"
+#include "common/base/random.h"
 #include "tests/state/txn/test_util.h"
 #include "tests/support/heap.h"
 

@@ -3,8 +3,8 @@
 
 #include <cstdint>
 
-#include "coordinator/common/base/bytes.h"
-#include "coordinator/common/base/checksum.h"
+#include "common/base/bytes.h"
+#include "common/base/checksum.h"
 #include "coordinator/state/txn/decisions.h"
 
 namespace vow::txn {

@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "coordinator/common/base/check.h"
+#include "common/base/check.h"
 #include "coordinator/state/txn/decisions.h"
 #include "coordinator/state/txn/open_transactions.h"
 

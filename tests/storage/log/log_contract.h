@@ -13,7 +13,7 @@
 
 #include <gtest/gtest.h>
 
-#include "coordinator/common/base/random.h"
+#include "common/base/random.h"
 #include "storage/log/log_store.h"
 
 namespace vow::storage {

@@ -4,7 +4,7 @@
 #include <ostream>
 #include <vector>
 
-#include "coordinator/common/base/random.h"
+#include "common/base/random.h"
 #include "storage/log/log_store.h"
 
 namespace vow::storage {

@@ -6,8 +6,8 @@
 #include <gmock/gmock.h>
 #include <unistd.h>
 
-#include "coordinator/common/base/bytes.h"
-#include "coordinator/common/base/checksum.h"
+#include "common/base/bytes.h"
+#include "common/base/checksum.h"
 #include "storage/disk/posix_disk.h"
 #include "storage/log/wal_scan.h"
 #include "tests/storage/log/log_contract.h"

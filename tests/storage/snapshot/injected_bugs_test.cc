@@ -1,7 +1,7 @@
 // Tests the crash tests themselves: they must detect each bug injected into snapshot installation.
 #include <gtest/gtest.h>
 
-#include "coordinator/common/base/bug_injection.h"
+#include "common/base/bug_injection.h"
 #include "tests/storage/snapshot/snapshot_crashes.h"
 
 namespace vow::storage {

@@ -3,8 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "coordinator/common/base/bytes.h"
-#include "coordinator/common/base/checksum.h"
+#include "common/base/bytes.h"
+#include "common/base/checksum.h"
 #include "storage/snapshot/snapshot_names.h"
 #include "tests/storage/snapshot/snapshot_samples.h"
 #include "tests/support/faulty_disk.h"

@@ -7,7 +7,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/strings.h"
+#include "common/base/strings.h"
 #include "coordinator/state/saga/http_call.h"
 
 namespace vow::sagas {

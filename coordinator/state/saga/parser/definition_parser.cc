@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/common/base/strings.h"
-#include "coordinator/common/json/text.h"
+#include "common/base/strings.h"
+#include "common/json/text.h"
 #include "coordinator/state/saga/parser/call_parser.h"
 #include "coordinator/state/saga/parser/object_reader.h"
 #include "coordinator/state/saga/references.h"

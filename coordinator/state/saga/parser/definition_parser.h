@@ -28,7 +28,7 @@
 #include <string_view>
 #include <vector>
 
-#include "coordinator/common/base/result.h"
+#include "common/base/result.h"
 #include "coordinator/state/saga/definition.h"
 
 namespace vow::sagas {

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "coordinator/common/json/text.h"
+#include "common/json/text.h"
 
 namespace vow::sagas {
 

@@ -8,7 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "coordinator/common/types/xid.h"
+#include "common/types/xid.h"
 #include "tests/sdk/client/fixture.h"
 #include "tests/sdk/databases/mixed/stores.h"
 #include "tests/support/mysql_server.h"

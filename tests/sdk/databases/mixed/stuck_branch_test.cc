@@ -5,7 +5,7 @@
 
 #include <gmock/gmock.h>
 
-#include "coordinator/common/types/xid.h"
+#include "common/types/xid.h"
 #include "tests/sdk/client/fake_resource.h"
 #include "tests/sdk/client/fixture.h"
 #include "tests/support/postgres_server.h"

@@ -14,7 +14,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "coordinator/common/types/xid.h"
+#include "common/types/xid.h"
 #include "participant-sdk/databases/mysql/error_mapping.h"
 #include "participant-sdk/databases/mysql/names.h"
 #include "participant-sdk/databases/mysql/phase_two.h"

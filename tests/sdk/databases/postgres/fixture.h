@@ -12,7 +12,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "coordinator/common/types/xid.h"
+#include "common/types/xid.h"
 #include "participant-sdk/databases/postgres/server.h"
 #include "tests/support/postgres_server.h"
 

@@ -7,7 +7,7 @@
 
 #include <gtest/gtest.h>
 
-#include "coordinator/common/types/xid.h"
+#include "common/types/xid.h"
 #include "participant-sdk/databases/sqlite/adapter/barrier_store.h"
 #include "participant-sdk/databases/sqlite/encoding.h"
 #include "participant-sdk/databases/sqlite/xa/phase_two.h"

@@ -1,0 +1,53 @@
+#include "common/base/random.h"
+
+#include <bit>
+
+namespace vow {
+namespace {
+
+// Spreads any seed, even 0 or 1, over the whole state.
+std::uint64_t splitmix64(std::uint64_t& x) {
+  x += 0x9e3779b97f4a7c15ULL;
+  std::uint64_t z = x;
+  z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9ULL;
+  z = (z ^ (z >> 27)) * 0x94d049bb133111ebULL;
+  return z ^ (z >> 31);
+}
+
+}  // namespace
+
+Random::Random(std::uint64_t seed) : state_{} {
+  for (auto& word : state_) word = splitmix64(seed);
+}
+
+std::uint64_t Random::next() {
+  const std::uint64_t result = std::rotl(state_[1] * 5, 7) * 9;
+  const std::uint64_t t = state_[1] << 17;
+  state_[2] ^= state_[0];
+  state_[3] ^= state_[1];
+  state_[1] ^= state_[2];
+  state_[0] ^= state_[3];
+  state_[2] ^= t;
+  state_[3] = std::rotl(state_[3], 45);
+  return result;
+}
+
+std::uint64_t Random::below(std::uint64_t bound) {
+  VOW_CHECK(bound > 0, "bound must be positive");
+  // Rejection sampling avoids modulo bias.
+  const std::uint64_t limit = ~std::uint64_t{0} - ~std::uint64_t{0} % bound;
+  std::uint64_t sample = next();
+  while (sample >= limit) sample = next();
+  return sample % bound;
+}
+
+std::uint64_t Random::between(std::uint64_t low, std::uint64_t high) {
+  VOW_CHECK(low <= high, "empty range {}..{}", low, high);
+  return high - low == ~std::uint64_t{0} ? next() : low + below(high - low + 1);
+}
+
+bool Random::chance(double probability) {
+  return static_cast<double>(next() >> 11) * 0x1.0p-53 < probability;
+}
+
+}  // namespace vow

@@ -1,0 +1,359 @@
+#include "common/json/text.h"
+
+#include <algorithm>
+#include <charconv>
+
+#include <fmt/format.h>
+
+#include "common/base/strings.h"
+
+namespace vow::json {
+namespace {
+
+constexpr std::string_view escape_letters = "\"\\/bfnrt";
+constexpr std::string_view escaped_characters = "\"\\/\b\f\n\r\t";
+
+bool is_space(char c) { return c == ' ' || c == '\n' || c == '\r' || c == '\t'; }
+
+std::size_t skip_space(std::string_view text, std::size_t position) {
+  while (position < text.size() && is_space(text[position])) ++position;
+  return position;
+}
+
+// Parses the four hexadecimal digits at the start of `text`.
+std::optional<std::uint32_t> parse_code_unit(std::string_view text) {
+  std::uint32_t unit = 0;
+  if (text.size() < 4 || std::from_chars(text.data(), text.data() + 4, unit, 16).ptr != text.data() + 4)
+    return std::nullopt;
+  return unit;
+}
+
+// Checks the grammar. After a failure, the position is at the offending byte.
+class Validator {
+ public:
+  explicit Validator(std::string_view text) : text_(text) {}
+
+  bool value(std::size_t depth_left) {
+    position_ = skip_space(text_, position_);
+    if (peek() == '{' || peek() == '[')
+      return depth_left > 0 ? container(depth_left - 1) : fail("the values are nested too deeply");
+    if (peek() == '"') return string();
+    if (peek() == '-' || (peek() >= '0' && peek() <= '9')) return number() || fail("expected a digit");
+    return word("true") || word("false") || word("null") || fail("expected a value");
+  }
+  bool end() {
+    position_ = skip_space(text_, position_);
+    return position_ == text_.size() || fail("unexpected text after the value");
+  }
+  [[nodiscard]] std::size_t position() const { return position_; }
+  [[nodiscard]] std::string error() const {
+    const std::string_view before = text_.substr(0, position_);
+    const std::size_t line_start = before.rfind('\n') + 1;  // 0 if there is no line break
+    return fmt::format("{} at line {}, column {}", error_, std::ranges::count(before, '\n') + 1,
+                       position_ - line_start + 1);
+  }
+
+ private:
+  [[nodiscard]] char peek() const { return position_ < text_.size() ? text_[position_] : '\0'; }
+  bool fail(const char* error) {
+    error_ = error;
+    return false;
+  }
+  bool word(std::string_view expected) {
+    if (!text_.substr(position_).starts_with(expected)) return false;
+    position_ += expected.size();
+    return true;
+  }
+  bool token(std::string_view expected) {
+    position_ = skip_space(text_, position_);
+    return word(expected);
+  }
+  bool digits() {
+    const std::size_t start = position_;
+    while (peek() >= '0' && peek() <= '9') ++position_;
+    return position_ > start;
+  }
+  bool number() {
+    word("-");
+    if (!word("0") && !digits()) return false;
+    if (word(".") && !digits()) return false;
+    if (!word("e") && !word("E")) return true;
+    if (!word("+")) word("-");
+    return digits();
+  }
+  bool string() {
+    const std::size_t start = ++position_;
+    bool is_ascii = true;
+    for (; peek() != '"'; ++position_) {
+      const auto byte = static_cast<unsigned char>(peek());
+      if (byte < 0x20)
+        return fail(position_ == text_.size() ? "unterminated string" : "control character in a string");
+      is_ascii = is_ascii && byte < 0x80;
+      if (byte != '\\') continue;
+      ++position_;
+      const bool is_valid = peek() == 'u' ? parse_code_unit(text_.substr(position_ + 1)).has_value()
+                                          : escape_letters.find(peek()) != std::string_view::npos;
+      if (!is_valid) return fail("invalid escape sequence");
+    }
+    const std::string_view content = text_.substr(start, position_ - start);
+    if (!is_ascii && sanitize_utf8(content) != content) return fail("invalid UTF-8 in the string that ends");
+    return word("\"");
+  }
+  bool container(std::size_t depth_left) {
+    const bool is_object = text_[position_++] == '{';
+    const std::string_view close = is_object ? "}" : "]";
+    if (token(close)) return true;
+    do {
+      if (is_object) {
+        position_ = skip_space(text_, position_);
+        if (peek() != '"') return fail("expected a member name in double quotes");
+        if (!string()) return false;
+        if (!token(":")) return fail("expected ':'");
+      }
+      if (!value(depth_left)) return false;
+    } while (token(","));
+    return token(close) || fail(is_object ? "expected ',' or '}'" : "expected ',' or ']'");
+  }
+
+  std::string_view text_;
+  std::size_t position_ = 0;
+  const char* error_ = "";
+};
+
+// The next two functions return the position after the token or value at `position` of valid JSON.
+std::size_t string_end(std::string_view text, std::size_t position) {
+  for (++position; text[position] != '"'; ++position) {
+    if (text[position] == '\\') ++position;
+  }
+  return position + 1;
+}
+
+std::size_t value_end(std::string_view text, std::size_t position) {
+  if (text[position] != '"' && text[position] != '{' && text[position] != '[')
+    return text.find_first_of(",]} \n\r\t", position);  // a scalar inside a container
+  std::size_t depth = 0;
+  do {
+    const char c = text[position];
+    position = c == '"' ? string_end(text, position) : position + 1;
+    if (c == '{' || c == '[') ++depth;
+    if (c == '}' || c == ']') --depth;
+  } while (depth > 0);
+  return position;
+}
+
+void append_utf8(std::string& out, std::uint32_t code_point) {
+  const unsigned trailing = code_point < 0x80 ? 0 : code_point < 0x800 ? 1 : code_point < 0x10000 ? 2 : 3;
+  constexpr std::uint32_t prefixes[] = {0x00, 0xc0, 0xe0, 0xf0};
+  out += static_cast<char>(prefixes[trailing] | (code_point >> (6 * trailing)));
+  for (unsigned i = trailing; i-- > 0;) out += static_cast<char>(0x80 | ((code_point >> (6 * i)) & 0x3f));
+}
+
+// Decodes the content of a valid string. An unpaired surrogate becomes U+FFFD.
+std::string unescape(std::string_view content) {
+  std::string out;
+  for (std::size_t slash = content.find('\\'); slash != std::string_view::npos; slash = content.find('\\')) {
+    out += content.substr(0, slash);
+    const char letter = content[slash + 1];
+    content.remove_prefix(slash + 2);
+    if (letter != 'u') {
+      out += escaped_characters[escape_letters.find(letter)];
+      continue;
+    }
+    std::uint32_t code_point = parse_code_unit(content).value_or(0);
+    content.remove_prefix(4);
+    const std::uint32_t low = content.starts_with("\\u") ? parse_code_unit(content.substr(2)).value_or(0) : 0;
+    if ((code_point & 0xfc00) == 0xd800 && (low & 0xfc00) == 0xdc00) {
+      code_point = 0x10000 + ((code_point & 0x3ff) << 10) + (low & 0x3ff);
+      content.remove_prefix(6);
+    } else if ((code_point & 0xf800) == 0xd800) {
+      code_point = 0xfffd;
+    }
+    append_utf8(out, code_point);
+  }
+  out += content;
+  return out;
+}
+
+// The number sign * 0.digits * 10^exponent. The digits have no leading or trailing zeros.
+struct Decimal {
+  int sign = 0;
+  std::int64_t exponent = 0;
+  std::string digits{};
+};
+
+Decimal to_decimal(std::string_view number) {
+  Decimal decimal{.sign = number.starts_with('-') ? -1 : 1};
+  if (decimal.sign < 0) number.remove_prefix(1);
+  const std::size_t letter = std::min(number.find_first_of("eE"), number.size());
+  constexpr std::int64_t max_exponent = 100'000'000'000'000'000;  // larger exponents saturate
+  for (const char c : number.substr(letter)) {
+    if (c >= '0' && c <= '9') decimal.exponent = std::min(decimal.exponent * 10 + (c - '0'), max_exponent);
+  }
+  if (number.find('-') != std::string_view::npos) decimal.exponent = -decimal.exponent;
+  decimal.digits = number.substr(0, letter);
+  const std::size_t point = std::min(decimal.digits.find('.'), decimal.digits.size());
+  decimal.digits.erase(point, 1);
+  const std::size_t first = decimal.digits.find_first_not_of('0');
+  if (first == std::string::npos) return {};
+  decimal.exponent += static_cast<std::int64_t>(point) - static_cast<std::int64_t>(first);
+  decimal.digits = decimal.digits.substr(first, decimal.digits.find_last_not_of('0') + 1 - first);
+  return decimal;
+}
+
+std::strong_ordering compare_decimals(const Decimal& a, const Decimal& b) {
+  if (a.sign != b.sign) return a.sign <=> b.sign;
+  const std::strong_ordering magnitude =
+      a.exponent != b.exponent ? a.exponent <=> b.exponent : a.digits <=> b.digits;
+  return a.sign < 0 ? 0 <=> magnitude : magnitude;
+}
+
+}  // namespace
+
+Result<Text, std::string> Text::parse(std::string_view text, std::size_t max_depth) {
+  Validator validator(text);
+  const bool has_value = validator.value(max_depth);
+  const std::size_t end = validator.position();
+  if (!has_value || !validator.end()) return Failure{validator.error()};
+  const std::size_t start = skip_space(text, 0);
+  return Text(text.substr(start, end - start));
+}
+
+Text::Type Text::type() const {
+  switch (text_.front()) {
+    case 'n':
+      return Type::null;
+    case 't':
+    case 'f':
+      return Type::boolean;
+    case '"':
+      return Type::string;
+    case '[':
+      return Type::array;
+    case '{':
+      return Type::object;
+    default:
+      return Type::number;
+  }
+}
+
+std::string Text::compact() const {
+  std::string out;
+  out.reserve(text_.size());
+  for (std::size_t position = 0; position < text_.size();) {
+    if (text_[position] == '"') {
+      const std::size_t start = std::exchange(position, string_end(text_, position));
+      out += text_.substr(start, position - start);
+    } else if (const char c = text_[position++]; !is_space(c)) {
+      out += c;
+    }
+  }
+  return out;
+}
+
+std::string Text::to_string() const {
+  return type() == Type::string ? unescape(text_.substr(1, text_.size() - 2)) : compact();
+}
+
+// Calls visit(name, value) for each child of an array or an object. The name of an element is null.
+template <class Visit>
+void Text::for_each_child(const Visit& visit) const {
+  std::size_t position = skip_space(text_, 1);
+  const auto next = [&] {
+    const std::size_t end = value_end(text_, position);
+    const Text value(text_.substr(position, end - position));
+    position = skip_space(text_, skip_space(text_, end) + 1);  // after the separator
+    return value;
+  };
+  while (position + 1 < text_.size()) {
+    const Text name = type() == Type::object ? next() : Text();
+    visit(name, next());
+  }
+}
+
+std::optional<Text> Text::find(std::string_view key) const {
+  std::optional<Text> result;
+  if (type() == Type::object) {
+    for_each_child([&](const Text& name, const Text& value) {
+      const std::string_view content = name.text_.substr(1, name.text_.size() - 2);
+      if (content.find('\\') == std::string_view::npos ? content == key : unescape(content) == key)
+        result = value;
+    });
+  } else if (const auto wanted = parse_number(key); wanted && type() == Type::array) {
+    std::uint64_t index = 0;
+    for_each_child([&](const Text&, const Text& value) {
+      if (index++ == *wanted) result = value;
+    });
+  }
+  return result;
+}
+
+std::vector<std::pair<std::string, Text>> Text::members() const {
+  std::vector<std::pair<std::string, Text>> result;
+  if (type() == Type::object)
+    for_each_child(
+        [&](const Text& name, const Text& value) { result.emplace_back(name.to_string(), value); });
+  return result;
+}
+
+std::vector<Text> Text::elements() const {
+  std::vector<Text> result;
+  if (type() == Type::array) for_each_child([&](const Text&, const Text& value) { result.push_back(value); });
+  return result;
+}
+
+std::partial_ordering compare(const Text& a, const Text& b) {
+  if (a.type() != b.type() || a.type() == Text::Type::array || a.type() == Text::Type::object)
+    return std::partial_ordering::unordered;
+  if (a.type() == Text::Type::number) return compare_decimals(to_decimal(a.view()), to_decimal(b.view()));
+  if (a.type() == Text::Type::string) return a.to_string() <=> b.to_string();
+  return a.view() == b.view() ? std::partial_ordering::equivalent : std::partial_ordering::unordered;
+}
+
+std::string replace_strings(std::string_view text,
+                            const std::function<std::optional<std::string>(const Text&)>& replace) {
+  std::string out;
+  for (std::size_t start = text.find('"'); start != std::string_view::npos; start = text.find('"')) {
+    const std::size_t end = string_end(text, start);
+    const Text value(text.substr(start, end - start));
+    const bool is_name = text.substr(skip_space(text, end)).starts_with(':');
+    const std::optional<std::string> replacement = is_name ? std::nullopt : replace(value);
+    out += text.substr(0, start);
+    out += replacement ? std::string_view(*replacement) : value.view();
+    text.remove_prefix(end);
+  }
+  out += text;
+  return out;
+}
+
+std::string quote(std::string_view content) {
+  std::string out = "\"";
+  for (const char c : sanitize_utf8(content)) {
+    if (static_cast<unsigned char>(c) >= 0x20 && c != 0x7f && c != '"' && c != '\\') {
+      out += c;
+    } else if (const std::size_t index = escaped_characters.find(c); index != std::string_view::npos) {
+      out += '\\';
+      out += escape_letters[index];
+    } else {
+      out += fmt::format("\\u{:04X}", static_cast<int>(c));
+    }
+  }
+  out += '"';
+  return out;
+}
+
+std::string value_or_string(std::string_view text) {
+  if (text.empty()) return "null";
+  const auto value = Text::parse(text);
+  return value ? value->compact() : quote(text);
+}
+
+void add_member(std::string& object, std::string_view name, std::string_view value) {
+  if (object.empty()) {
+    object += '{';
+  } else {
+    object.back() = ',';
+  }
+  object.append(quote(name)).append(":").append(value).append("}");
+}
+
+}  // namespace vow::json

@@ -1,0 +1,163 @@
+#include "common/net/connection.h"
+
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "common/net/io_thread.h"
+
+namespace vow::net {
+
+namespace {
+
+// Output above this size is flushed before the end of the iteration.
+constexpr std::size_t flush_bytes = 64u << 10;
+
+}  // namespace
+
+Connection::Connection(ServerCore& core, IoThread& io, Transport transport, const CallId& id)
+    : core_(core),
+      io_(io),
+      id_(id),
+      stream_(io.loop(), std::move(transport), *this),
+      frame_reader_(core.options.max_frame_bytes, core.options.frame_format),
+      last_activity_ms_(coarse_ms()) {}
+
+void Connection::close(std::string_view reason) {
+  if (state_ == State::closed) return;
+  state_ = State::closed;
+  stream_.pause_reading();
+  io_.stats().calls_in_flight.subtract(calls_in_flight_);
+  for (const Buffer buffer : {Buffer::partial, Buffer::unsent}) static_cast<void>(slot().charge(buffer, 0));
+  if (!reason.empty()) {
+    core_.log(fmt::format("closed the connection from {}: {}", peer().address, reason));
+    io_.stats().dropped.add(1);
+  }
+  io_.release(id_);
+}
+
+void Connection::on_data(Bytes input) {
+  io_.stats().bytes_in.add(input.size());
+  last_activity_ms_ = coarse_ms();
+  dispatch(input);
+}
+
+void Connection::on_sent() {
+  last_write_ms_ = last_activity_ms_ = coarse_ms();
+  io_.schedule(*this);
+}
+
+void Connection::dispatch(Bytes input) {
+  const bool had_partial = frame_reader_.buffered() > 0;
+  bool dispatched = false, has_allowance = true;
+  std::string error;
+  const auto status = frame_reader_.feed(input, [&](Bytes message) {
+    dispatched = true;
+    ++calls_in_flight_;
+    io_.stats().calls.add(1);
+    io_.stats().calls_in_flight.add(1);
+    error = core_.service.call(io_, id_, message);
+    has_allowance = slot().count_request(message.size());
+    return error.empty() && has_allowance && state_ == State::reading && !is_full();
+  });
+  if (dispatched) {
+    has_received_call_ = true;
+    io_.schedule(*this);
+  }
+  if (!had_partial || dispatched) partial_since_ms_ = coarse_ms();
+  if (state_ == State::closed) return;
+  if (!error.empty()) return close("malformed call: " + error);
+  if (status == FrameReader::Status::too_large)
+    return close(fmt::format("frame exceeds the limit of {} bytes", core_.options.max_frame_bytes));
+  if (status == FrameReader::Status::empty) return close("empty frame");
+  const std::size_t charge = frame_reader_.buffered() > 0 ? frame_reader_.capacity() : 0;
+  if (!has_allowance || !slot().charge(Buffer::partial, charge)) {
+    if (!slot().is_stranger()) return close("the server's memory limit for partial frames is exceeded");
+    stream_.flush();
+    return close("too much input from a client without credentials or without a role");
+  }
+  if (is_full()) pause();
+}
+
+bool Connection::is_full() const {
+  return calls_in_flight_ >= core_.options.max_calls_in_flight || unsent() >= core_.options.max_unsent_bytes;
+}
+
+void Connection::pause() {
+  if (state_ != State::reading) return;
+  state_ = State::paused;
+  stream_.pause_reading();
+  io_.stats().pauses.add(1);
+}
+
+bool Connection::can_resume() const {
+  return state_ == State::paused && calls_in_flight_ <= core_.options.max_calls_in_flight / 2 &&
+         unsent() <= core_.options.max_unsent_bytes / 2;
+}
+
+void Connection::resume() {
+  state_ = State::reading;
+  stream_.resume_reading();
+  partial_since_ms_ = coarse_ms();
+  if (frame_reader_.buffered() > 0) dispatch({});
+}
+
+std::string& Connection::begin_response() {
+  frame_begin_ = begin_frame(stream_.output());
+  return stream_.output();
+}
+
+void Connection::end_response() {
+  end_frame(stream_.output(), frame_begin_);
+  last_response_bytes_ = stream_.output().size() - frame_begin_;
+  io_.stats().bytes_out.add(last_response_bytes_);
+  if (unsent() >= flush_bytes && !stream_.is_blocked()) flush();
+  end_call();
+}
+
+void Connection::end_call() {
+  if (state_ == State::closed) return;
+  --calls_in_flight_;
+  io_.stats().calls_in_flight.subtract(1);
+  io_.schedule(*this);
+}
+
+void Connection::send(std::string_view frame) {
+  if (state_ == State::closed) return;
+  stream_.output().append(frame);
+  io_.stats().bytes_out.add(frame.size());
+  io_.schedule(*this);
+}
+
+void Connection::flush() {
+  if (state_ == State::closed) return;
+  if (!stream_.is_blocked() && unsent() > 0) {
+    stream_.flush();
+    last_write_ms_ = last_activity_ms_ = coarse_ms();
+  }
+  const std::size_t charge = unsent() > 0 ? stream_.output().capacity() : 0;
+  if (!slot().charge(Buffer::unsent, charge))
+    return close("the server's memory limit for unsent responses is exceeded");
+  // A single response, such as a list of transactions, may have any size.
+  if (unsent() > 4 * core_.options.max_unsent_bytes + last_response_bytes_)
+    return close(fmt::format("the client has not read {} bytes of responses", unsent()));
+  if (is_full()) pause();
+}
+
+void Connection::check_timeouts(std::uint64_t now_ms) {
+  const ServerOptions& options = core_.options;
+  if (state_ == State::closed) return;
+  if (state_ == State::paused && stream_.has_hung_up()) return close();
+  // Output buffered in this iteration has not been offered to the peer yet, so it does not count.
+  if (stream_.is_blocked() && now_ms - last_write_ms_ > options.write_timeout_ms)
+    return close(fmt::format("the client read no responses for {} ms", now_ms - last_write_ms_));
+  if (state_ == State::reading && frame_reader_.buffered() > 0 &&
+      now_ms - partial_since_ms_ > options.frame_timeout_ms)
+    return close(fmt::format("frame still incomplete after {} ms", now_ms - partial_since_ms_));
+  if (!has_received_call_ && now_ms - last_activity_ms_ > options.first_call_timeout_ms &&
+      frame_reader_.buffered() == 0)
+    return close(fmt::format("no call within {} ms of connecting", now_ms - last_activity_ms_));
+  if (calls_in_flight_ == 0 && unsent() == 0 && now_ms - last_activity_ms_ > options.idle_timeout_ms) close();
+}
+
+}  // namespace vow::net
