@@ -45,7 +45,7 @@ COPY cmake /src/cmake
 COPY thrift /src/thrift
 COPY common /src/common
 COPY storage /src/storage
-COPY participant-sdk /src/participant-sdk
+COPY participant-sdk/cpp /src/participant-sdk/cpp
 COPY coordinator /src/coordinator
 COPY examples /src/examples
 RUN cmake -S /src -B /build --preset release -DVOW_BUILD_TESTS=OFF -DVOW_BUILD_EXAMPLES=ON \

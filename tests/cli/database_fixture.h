@@ -10,9 +10,9 @@
 #include <gtest/gtest.h>
 #include <pqxx/pqxx>
 
-#include "participant-sdk/databases/mysql/names.h"
-#include "participant-sdk/databases/mysql/server.h"
-#include "participant-sdk/databases/postgres/server.h"
+#include "participant-sdk/cpp/databases/mysql/names.h"
+#include "participant-sdk/cpp/databases/mysql/server.h"
+#include "participant-sdk/cpp/databases/postgres/server.h"
 #include "tests/cli/cluster_fixture.h"
 #include "tests/cli/terminal.h"
 #include "tests/support/mysql_server.h"

@@ -5,8 +5,8 @@
 
 #include <gtest/gtest.h>
 
-#include "participant-sdk/databases/sqlite/xa/phase_two.h"
-#include "participant-sdk/databases/sqlite/xa/xa_branch.h"
+#include "participant-sdk/cpp/databases/sqlite/xa/phase_two.h"
+#include "participant-sdk/cpp/databases/sqlite/xa/xa_branch.h"
 #include "tests/support/temporary_directory.h"
 
 #include "vow/sqlite.h"

@@ -11,7 +11,7 @@
 #include "coordinator/state/saga/outputs.h"
 #include "coordinator/state/saga/parser/definition_parser.h"
 #include "coordinator/state/saga/quota.h"
-#include "participant-sdk/propagation/context.h"
+#include "participant-sdk/cpp/propagation/context.h"
 #include "tests/fuzz/sample_calls.h"
 #include "tests/fuzz/target.h"
 

@@ -11,7 +11,7 @@ max_mutants_per_file=20
 test_dir_of() { # FILE
   local dir
   case $1 in
-    participant-sdk/*) dir=tests/sdk/${1#*/} ;;
+    participant-sdk/cpp/*) dir=tests/sdk/${1#*/cpp/} ;;
     common/net/*) dir=tests/common/rpc ;;
     *) dir=tests/${1#coordinator/} ;;
   esac

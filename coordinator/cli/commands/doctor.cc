@@ -12,7 +12,7 @@
 #include "coordinator/cli/format/table.h"
 #include "coordinator/cli/inspect/checklist.h"
 #include "coordinator/cli/inspect/database_flags.h"
-#include "participant-sdk/databases/doctor/schema_check.h"
+#include "participant-sdk/cpp/databases/doctor/schema_check.h"
 
 namespace vow::cli {
 namespace {

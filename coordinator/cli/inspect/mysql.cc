@@ -3,7 +3,7 @@
 #include <memory>
 
 #include "coordinator/cli/inspect/participant_database.h"
-#include "participant-sdk/databases/mysql/server.h"
+#include "participant-sdk/cpp/databases/mysql/server.h"
 
 namespace vow::cli {
 

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "coordinator/cli/inspect/database_url.h"
-#include "participant-sdk/databases/sql/schema.h"
+#include "participant-sdk/cpp/databases/sql/schema.h"
 
 #include "vow/branch.h"
 #include "vow/database.h"

@@ -5,7 +5,7 @@
 #include <pqxx/pqxx>
 
 #include "coordinator/cli/inspect/participant_database.h"
-#include "participant-sdk/databases/postgres/server.h"
+#include "participant-sdk/cpp/databases/postgres/server.h"
 
 namespace vow::cli {
 

@@ -10,7 +10,7 @@
 
 #include "common/base/strings.h"
 #include "common/types/xid.h"
-#include "participant-sdk/databases/sql/branch_table.h"
+#include "participant-sdk/cpp/databases/sql/branch_table.h"
 
 namespace vow::cli {
 namespace {

@@ -8,10 +8,10 @@
 #include <vector>
 
 #include "coordinator/cli/inspect/participant_database.h"
-#include "participant-sdk/databases/sqlite/adapter/check.h"
-#include "participant-sdk/databases/sqlite/branch_table.h"
-#include "participant-sdk/databases/sqlite/xa/guard_triggers.h"
-#include "participant-sdk/databases/sqlite/xa/phase_two.h"
+#include "participant-sdk/cpp/databases/sqlite/adapter/check.h"
+#include "participant-sdk/cpp/databases/sqlite/branch_table.h"
+#include "participant-sdk/cpp/databases/sqlite/xa/guard_triggers.h"
+#include "participant-sdk/cpp/databases/sqlite/xa/phase_two.h"
 
 namespace vow::cli {
 namespace {

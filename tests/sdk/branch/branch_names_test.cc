@@ -5,8 +5,8 @@
 
 #include "common/types/branch.h"
 #include "common/types/xid.h"
-#include "participant-sdk/propagation/context.h"
-#include "participant-sdk/session/xid_generator.h"
+#include "participant-sdk/cpp/propagation/context.h"
+#include "participant-sdk/cpp/session/xid_generator.h"
 
 #include "vow/branch.h"
 

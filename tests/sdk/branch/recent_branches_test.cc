@@ -1,5 +1,5 @@
 // Tests that a process does not repeat phase two for branches that it has already finished.
-#include "participant-sdk/branch/recent_branches.h"
+#include "participant-sdk/cpp/branch/recent_branches.h"
 
 #include <atomic>
 #include <thread>

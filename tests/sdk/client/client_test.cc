@@ -7,7 +7,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "participant-sdk/support/errors.h"
+#include "participant-sdk/cpp/support/errors.h"
 #include "tests/sdk/client/fake_resource.h"
 #include "tests/sdk/client/fixture.h"
 

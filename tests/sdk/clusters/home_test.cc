@@ -3,7 +3,7 @@
 #include <thread>
 
 #include "common/types/generated_key.h"
-#include "participant-sdk/support/errors.h"
+#include "participant-sdk/cpp/support/errors.h"
 #include "tests/sdk/clusters/fixture.h"
 
 #include "vow/sqlite.h"

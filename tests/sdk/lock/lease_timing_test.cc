@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-#include "participant-sdk/support/test_hooks.h"
+#include "participant-sdk/cpp/support/test_hooks.h"
 #include "tests/support/eventually.h"
 
 #include "vow/testing.h"

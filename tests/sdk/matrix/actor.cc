@@ -17,7 +17,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "participant-sdk/support/test_hooks.h"
+#include "participant-sdk/cpp/support/test_hooks.h"
 #include "tests/sdk/matrix/effect_writer.h"
 
 namespace vow::sdk {

@@ -7,7 +7,7 @@
 #include <stdexcept>
 #include <string>
 
-#include "participant-sdk/databases/postgres/server.h"
+#include "participant-sdk/cpp/databases/postgres/server.h"
 
 #include "vow/client.h"
 #include "vow/mysql.h"

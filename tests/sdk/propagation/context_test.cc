@@ -1,5 +1,5 @@
 // Tests parsing of the propagation headers, which are untrusted input.
-#include "participant-sdk/propagation/context.h"
+#include "participant-sdk/cpp/propagation/context.h"
 
 #include <gtest/gtest.h>
 

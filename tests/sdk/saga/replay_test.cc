@@ -6,7 +6,7 @@
 
 #include <gmock/gmock.h>
 
-#include "participant-sdk/saga/step_json.h"
+#include "participant-sdk/cpp/saga/step_json.h"
 #include "tests/support/eventually.h"
 
 #include "vow/resource.h"

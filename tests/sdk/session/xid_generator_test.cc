@@ -1,4 +1,4 @@
-#include "participant-sdk/session/xid_generator.h"
+#include "participant-sdk/cpp/session/xid_generator.h"
 
 #include <gtest/gtest.h>
 

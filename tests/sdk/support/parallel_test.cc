@@ -8,7 +8,7 @@
 
 #include <gtest/gtest.h>
 
-#include "participant-sdk/support/thread_pool.h"
+#include "participant-sdk/cpp/support/thread_pool.h"
 
 namespace vow::sdk {
 namespace {

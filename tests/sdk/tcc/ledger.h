@@ -13,7 +13,7 @@
 #include <gtest/gtest.h>
 
 #include "common/types/xid.h"
-#include "participant-sdk/tcc/actions.h"
+#include "participant-sdk/cpp/tcc/actions.h"
 
 namespace vow::sdk {
 

@@ -7,7 +7,7 @@
 
 #include <gtest/gtest.h>
 
-#include "participant-sdk/support/test_hooks.h"
+#include "participant-sdk/cpp/support/test_hooks.h"
 #include "tests/sdk/client/fake_resource.h"
 
 #include "vow/testing.h"

@@ -1,5 +1,5 @@
 // Tests that a crashed process sends no requests.
-#include "participant-sdk/testing/faulty_channel.h"
+#include "participant-sdk/cpp/testing/faulty_channel.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "participant-sdk/testing/reserved_port.h"
+#include "participant-sdk/cpp/testing/reserved_port.h"
 
 #include <cerrno>
 

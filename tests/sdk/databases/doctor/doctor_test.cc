@@ -4,7 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "participant-sdk/databases/doctor/schema_check.h"
+#include "participant-sdk/cpp/databases/doctor/schema_check.h"
 
 namespace vow {
 namespace {

@@ -4,7 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "participant-sdk/support/errors.h"
+#include "participant-sdk/cpp/support/errors.h"
 #include "tests/sdk/client/fake_resource.h"
 #include "tests/sdk/client/fixture.h"
 #include "tests/support/mysql_server.h"

@@ -1,6 +1,6 @@
 // Tests the server configuration checks, the recovery lock and branch ages.
 
-#include "participant-sdk/databases/mysql/check.h"
+#include "participant-sdk/cpp/databases/mysql/check.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

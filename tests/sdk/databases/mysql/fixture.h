@@ -15,10 +15,10 @@
 #include <gtest/gtest.h>
 
 #include "common/types/xid.h"
-#include "participant-sdk/databases/mysql/error_mapping.h"
-#include "participant-sdk/databases/mysql/names.h"
-#include "participant-sdk/databases/mysql/phase_two.h"
-#include "participant-sdk/databases/mysql/server.h"
+#include "participant-sdk/cpp/databases/mysql/error_mapping.h"
+#include "participant-sdk/cpp/databases/mysql/names.h"
+#include "participant-sdk/cpp/databases/mysql/phase_two.h"
+#include "participant-sdk/cpp/databases/mysql/server.h"
 #include "tests/support/eventually.h"
 #include "tests/support/mysql_server.h"
 

@@ -6,7 +6,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "participant-sdk/tcc/actions.h"
+#include "participant-sdk/cpp/tcc/actions.h"
 #include "tests/sdk/databases/mysql/cutting_proxy.h"
 #include "tests/sdk/databases/mysql/fixture.h"
 

@@ -1,5 +1,5 @@
 // Tests XA branches on a healthy MariaDB or MySQL server.
-#include "participant-sdk/databases/mysql/xa_branch.h"
+#include "participant-sdk/cpp/databases/mysql/xa_branch.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

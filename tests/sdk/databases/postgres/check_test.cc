@@ -1,8 +1,8 @@
 // Tests the findings of `vow doctor` for PostgreSQL.
 
-#include "participant-sdk/databases/postgres/check.h"
+#include "participant-sdk/cpp/databases/postgres/check.h"
 
-#include "participant-sdk/databases/sql/schema.h"
+#include "participant-sdk/cpp/databases/sql/schema.h"
 #include "tests/sdk/databases/postgres/fixture.h"
 
 namespace vow::postgres {

@@ -13,7 +13,7 @@
 #include <gtest/gtest.h>
 
 #include "common/types/xid.h"
-#include "participant-sdk/databases/postgres/server.h"
+#include "participant-sdk/cpp/databases/postgres/server.h"
 #include "tests/support/postgres_server.h"
 
 #include "vow/postgres.h"

@@ -1,5 +1,5 @@
 // Tests the order in which threads get the connection.
-#include "participant-sdk/databases/sqlite/connection_queue.h"
+#include "participant-sdk/cpp/databases/sqlite/connection_queue.h"
 
 #include <atomic>
 #include <chrono>

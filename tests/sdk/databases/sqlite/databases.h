@@ -8,10 +8,10 @@
 #include <gtest/gtest.h>
 
 #include "common/types/xid.h"
-#include "participant-sdk/databases/sqlite/adapter/barrier_store.h"
-#include "participant-sdk/databases/sqlite/encoding.h"
-#include "participant-sdk/databases/sqlite/xa/phase_two.h"
-#include "participant-sdk/databases/sqlite/xa/xa_branch.h"
+#include "participant-sdk/cpp/databases/sqlite/adapter/barrier_store.h"
+#include "participant-sdk/cpp/databases/sqlite/encoding.h"
+#include "participant-sdk/cpp/databases/sqlite/xa/phase_two.h"
+#include "participant-sdk/cpp/databases/sqlite/xa/xa_branch.h"
 #include "tests/support/temporary_directory.h"
 
 #include "vow/sqlite.h"

@@ -8,7 +8,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "participant-sdk/propagation/context.h"
+#include "participant-sdk/cpp/propagation/context.h"
 #include "tests/sdk/client/fixture.h"
 #include "tests/sdk/propagation/http/db_inspector.h"
 #include "tests/sdk/propagation/http/payments.h"

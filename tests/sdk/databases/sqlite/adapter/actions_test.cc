@@ -1,5 +1,5 @@
 // Runs the action contract tests on SQLite.
-#include "participant-sdk/databases/sqlite/adapter/barrier_store.h"
+#include "participant-sdk/cpp/databases/sqlite/adapter/barrier_store.h"
 #include "tests/sdk/databases/sqlite/databases.h"
 #include "tests/sdk/tcc/contract.h"
 

@@ -1,4 +1,4 @@
-#include "participant-sdk/databases/sqlite/adapter/check.h"
+#include "participant-sdk/cpp/databases/sqlite/adapter/check.h"
 
 #include <algorithm>
 

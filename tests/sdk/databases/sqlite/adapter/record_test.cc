@@ -6,7 +6,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "participant-sdk/databases/sqlite/adapter/barrier_store.h"
+#include "participant-sdk/cpp/databases/sqlite/adapter/barrier_store.h"
 #include "tests/sdk/databases/sqlite/databases.h"
 
 namespace vow::sqlite {

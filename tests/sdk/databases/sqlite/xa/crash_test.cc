@@ -9,8 +9,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "participant-sdk/databases/sqlite/adapter/barrier_store.h"
-#include "participant-sdk/tcc/actions.h"
+#include "participant-sdk/cpp/databases/sqlite/adapter/barrier_store.h"
+#include "participant-sdk/cpp/tcc/actions.h"
 #include "tests/sdk/databases/sqlite/crashing_vfs.h"
 #include "tests/sdk/databases/sqlite/databases.h"
 

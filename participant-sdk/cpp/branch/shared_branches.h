@@ -1,0 +1,72 @@
+// Branches shared by several calls of one transaction. Each call continues the same local transaction, and
+// the coordinator requests the prepare at commit time.
+//
+//            first call              call served            prepare, rollback or expiry
+//    (none) ────────────▶ in use ─────────────────▶ idle ───────────────────────────────▶ (none)
+//                          │  ▲       next call       │
+//                          │  └───────────────────────┘
+//                          └──▶ (none), if the handler throws
+//
+// The thread that takes a branch has exclusive use of it. A branch that is dropped unprepared never returns:
+// a later branch with the same name has a different enlistment id, from which the coordinator detects the
+// lost work.
+#pragma once
+
+#include <map>
+
+#include "participant-sdk/cpp/session/clusters.h"
+#include "participant-sdk/cpp/support/runtime.h"
+
+#include "vow/branch.h"
+
+namespace vow::sdk {
+
+struct SharedBranch {
+  std::string resource;
+  preparation id;
+  std::uint64_t enlistment = 0;  // random; new for each instance of the branch
+  Instant deadline;
+  std::unique_ptr<vow::branch> work;
+};
+
+// Thread-safe.
+class SharedBranches {
+ public:
+  SharedBranches(Runtime& runtime, Clusters& clusters) : runtime_(runtime), clusters_(clusters) {}
+
+  enum class Found : std::uint8_t { taken, none, in_use };
+  struct Taken {
+    Found found = Found::none;
+    std::unique_ptr<SharedBranch> branch{};
+  };
+  // Takes the branch, waiting until it is not in use. If it does not exist, returns `none` and reserves its
+  // slot until put() or drop().
+  [[nodiscard]] Taken take(const std::string& xid, const std::string& branch, Instant until,
+                           bool reserve = true);
+  // Same as take(), but waits for at most the call timeout and does not reserve a slot.
+  [[nodiscard]] Taken take_existing(const std::string& xid, const std::string& branch);
+  void put(std::unique_ptr<SharedBranch> branch);
+  // Releases the branch's slot.
+  void drop(const std::string& xid, const std::string& branch);
+  // Removes and returns the idle branches of a resource.
+  [[nodiscard]] std::vector<std::unique_ptr<SharedBranch>> take_all(const std::string& resource);
+  // Rolls back the branch if it exists. Throws if it remains in use.
+  void rollback(const std::string& xid, const std::string& branch);
+  // Periodically rolls back branches whose transactions have expired or were rolled back. Returns on shutdown.
+  void run_cleanup();
+
+ private:
+  using Key = std::pair<std::string, std::string>;
+  // Returns the branches that are not taken, with their deadlines.
+  [[nodiscard]] std::vector<std::pair<Key, Instant>> idle_branches() const;
+  void query_outcomes(CoordinatorSession& session);
+  void discard(const Key& key, const char* reason);
+
+  Runtime& runtime_;
+  Clusters& clusters_;
+  mutable std::mutex mutex_;  // guards the members below
+  std::condition_variable changed_;
+  std::map<Key, std::unique_ptr<SharedBranch>> branches_;  // null while in use
+};
+
+}  // namespace vow::sdk

@@ -1,0 +1,229 @@
+#include "vow/client.h"
+
+#include <cstdlib>
+#include <new>
+
+#include "common/base/endpoint.h"
+#include "common/base/strings.h"
+#include "common/types/xid.h"
+#include "participant-sdk/cpp/lock/locks.h"
+#include "participant-sdk/cpp/saga/start_request.h"
+#include "participant-sdk/cpp/support/errors.h"
+#include "participant-sdk/cpp/transaction/transaction.h"
+
+namespace vow {
+namespace {
+
+std::vector<std::string> parse_endpoints_variable(std::string_view value) {
+  const auto invalid = [](const AddressError& cause) {
+    return sdk::bad_options("VOW_ENDPOINTS: " + cause.message, cause.remedy);
+  };
+  const auto clusters = split_clusters(value);
+  if (!clusters) throw invalid(clusters.error());
+  std::vector<std::string> endpoints;
+  for (const ClusterEndpoints& cluster : *clusters) {
+    const auto addresses = parse_client_addresses(cluster.addresses);
+    if (!addresses) throw invalid(addresses.error());
+    if (cluster.name.empty()) return *addresses;
+    endpoints.push_back(cluster.name + '=' + cluster.addresses);
+  }
+  return endpoints;
+}
+
+}  // namespace
+
+const std::string& tx::xid() const { return transaction_->expose_xid(); }
+std::chrono::steady_clock::time_point tx::deadline() const { return transaction_->deadline(); }
+
+void tx::before_prepare(std::function<void()> callback) { transaction_->before_prepare(std::move(callback)); }
+void tx::after_commit(std::function<void()> callback) {
+  transaction_->add_callback(true, std::move(callback));
+}
+void tx::after_rollback(std::function<void()> callback) {
+  transaction_->add_callback(false, std::move(callback));
+}
+
+std::string tx::start_saga(const std::string& saga, const std::string& input, const saga_options& options) {
+  if (!options.key.empty() || options.wait.count() != 0)
+    throw sdk::bad_options("a saga that starts in a transaction has no key and no wait",
+                           "use client::start_saga(), or client::wait_for_saga() after the commit");
+  return transaction_->start_saga(sdk::make_start_request<wire::NewSaga>(saga, input, options), options.home);
+}
+
+std::uint64_t tx::lock(std::string_view name, const lock_options& options) {
+  return transaction_->take_lock(name, options);
+}
+
+vow::call tx::call() {
+  auto [index, request] = transaction_->next_call();
+  return {transaction_, index, std::move(request)};
+}
+
+void call::complete(const vow::headers& response_headers) {
+  transaction_->complete_call(index_, response_headers);
+}
+
+client_options client_options::resolved() const {
+  client_options options = *this;
+  if (!endpoints.empty()) return options;
+  const char* const addresses = std::getenv("VOW_ENDPOINTS");
+  options.endpoints =
+      parse_endpoints_variable(addresses != nullptr && *addresses != 0 ? addresses : "127.0.0.1:7400");
+  if (const char* const value = std::getenv("VOW_CLUSTER_ID");
+      cluster_id == 0 && value != nullptr && *value != 0) {
+    const auto id = parse_number(value);
+    if (!id || *id > UINT32_MAX)
+      throw sdk::bad_options("VOW_CLUSTER_ID is not a cluster ID",
+                             "Use the number that `vow cluster members` shows.");
+    options.cluster_id = static_cast<std::uint32_t>(*id);
+  }
+  const auto fill = [](std::string& option, const char* variable) {
+    if (const char* const value = std::getenv(variable); value != nullptr && option.empty()) option = value;
+  };
+  fill(options.process, "VOW_PROCESS");
+  fill(options.ca_file, "VOW_CA_FILE");
+  fill(options.cert_file, "VOW_CERT_FILE");
+  fill(options.key_file, "VOW_KEY_FILE");
+  // A token would take precedence over the certificate that the application has chosen.
+  if (cert_file.empty()) fill(options.token, "VOW_TOKEN");
+  return options;
+}
+
+client::client(const client_options& options)
+    : core_(std::make_shared<sdk::ClientCore>(options.resolved(), sdk::run_saga_step)) {}
+client::~client() {
+  // A forked child has no client threads to join, so it leaks the client.
+  if (core_->is_owner_process()) {
+    core_->sagas().finish();
+    core_->runs().finish();
+    core_->tasks().finish();
+  } else {
+    (void)new (std::nothrow) std::shared_ptr<sdk::ClientCore>(std::move(core_));
+  }
+}
+
+vow::outcome client::wait(const std::string& xid, std::chrono::milliseconds timeout,
+                          const std::stop_token& stop) {
+  return core_->outcomes().wait(xid, core_->clock().now() + timeout, stop);
+}
+
+// The thread that drops the last handle must not block on databases, so a background task destroys the
+// transaction.
+tx client::begin(std::string_view name, const run_options& options) {
+  const auto destroy_in_background = [core = core_](sdk::transaction* dropped) {
+    std::shared_ptr<sdk::transaction> last(dropped);
+    if (core->is_owner_process()) core->tasks().post([last = std::move(last)] {});
+  };
+  const sdk::Target target{.home = options.home, .routing_key = options.routing_key};
+  tx txn(std::shared_ptr<sdk::transaction>(new sdk::transaction(*core_, std::string(name), options, target),
+                                           destroy_in_background));
+  txn.impl().start_span("vow.transaction", sdk::choose_parent(core_->tracer(), options.traceparent));
+  return txn;
+}
+
+namespace {
+
+std::optional<lock> acquire(const std::shared_ptr<sdk::ClientCore>& core, std::string_view name,
+                            const lock_options& options, bool queue) {
+  sdk::TraceSpan waiting(core->tracer(), "vow.lock_wait", sdk::choose_parent(core->tracer()), {}, name);
+  auto held = sdk::acquire_lock(*core, core->clusters(), core->leases(), name, options, queue);
+  waiting.finish(held ? "acquired" : "busy");
+  if (!held) return std::nullopt;
+  held->owner = core;
+  return lock(std::move(held));
+}
+
+// Only the initiator may rerun a transaction. A participant's failure does not imply a rollback: another
+// process may have served a duplicate of the request.
+void as_initiator(const auto& work) {
+  try {
+    work();
+  } catch (error& cause) {
+    cause.add_retry_advice();
+    throw;
+  }
+}
+
+}  // namespace
+
+vow::lock client::lock(std::string_view name, const lock_options& options) {
+  return *acquire(core_, name, options, true);
+}
+
+std::optional<vow::lock> client::try_lock(std::string_view name, const lock_options& options) {
+  return acquire(core_, name, options, false);
+}
+
+void client::commit(tx& txn) {
+  as_initiator([&] {
+    try {
+      txn.impl().commit();
+    } catch (...) {
+      std::rethrow_exception(txn.impl().rollback_after(std::current_exception()));
+    }
+  });
+}
+
+void client::rollback(tx& txn) { txn.impl().rollback(); }
+
+void client::commit_async(tx txn, std::function<void(std::exception_ptr failure)> callback) {
+  core_->throw_if_forked();
+  core_->tasks().post([this, txn = std::move(txn), callback = std::move(callback)]() mutable {
+    callback(sdk::capture_exception([&] { commit(txn); }));
+  });
+}
+
+void client::run_async(std::string name, std::function<void(tx&)> body,
+                       std::function<void(std::exception_ptr failure)> callback, run_options options) {
+  core_->throw_if_forked();
+  // A callback may start another run, so reject new runs during shutdown.
+  if (core_->runs().has_finished()) return callback(std::make_exception_ptr(sdk::stopped(name)));
+  options.traceparent = sdk::choose_parent(core_->tracer(), options.traceparent);
+  core_->runs().post([this, name = std::move(name), body = std::move(body), callback = std::move(callback),
+                      options = std::move(options)] {
+    callback(sdk::capture_exception([&] { run_erased(name, options, body); }));
+  });
+}
+
+reply client::serve_erased(std::string_view name, const headers& request,
+                           const std::function<std::string(tx&)>& body, const run_options& options) {
+  std::optional<sdk::Context> context = sdk::find_context(request);
+  if (!context) throw sdk::bad_context(name);
+  const auto run = [&]() -> sdk::DedupCache::Response {
+    const auto participant = std::make_shared<sdk::transaction>(*core_, std::string(name), options, *context);
+    if (tracer* const source = core_->tracer())
+      participant->start_span("vow.serve", sdk::choose_parent(source, sdk::find_traceparent(request)));
+    try {
+      tx txn(participant);
+      const auto scope = participant->trace().activate();
+      std::string output = body(txn);
+      return {sdk::encode(participant->vote()), std::move(output)};
+    } catch (const already_prepared& cause) {
+      participant->rollback();
+      throw sdk::served_elsewhere(context->xid, name, cause.info().message);
+    } catch (...) {
+      std::rethrow_exception(participant->rollback_after(std::current_exception()));
+    }
+  };
+  if (context->path == sdk::root_path) {  // From TX_XID: a duplicate is indistinguishable from a new request.
+    context->path = core_->random_below(sdk::shared_path - 1) + 1;
+    auto [branches, output] = run();
+    return {.headers = {{std::string(branches_header), std::move(branches)}}, .body = std::move(output)};
+  }
+  // A request is useless after the transaction's timeout.
+  const auto until =
+      std::chrono::steady_clock::now() + std::chrono::seconds(txn::parse_xid(context->xid)->timeout_s);
+  auto served = core_->served_calls().run_once(*context, until, run);
+  if (!served) throw sdk::being_served(context->xid, name);
+  if (!served->body) throw sdk::response_not_cached(context->xid, name);
+  return {.headers = {{std::string(branches_header), std::move(served->branches)}},
+          .body = *std::move(served->body),
+          .replayed = served->replayed};
+}
+
+void client::run_erased(std::string_view name, const run_options& options,
+                        const std::function<void(tx&)>& body) {
+  as_initiator([&] { sdk::run_until_committed(*core_, name, options, body); });
+}
+
+}  // namespace vow

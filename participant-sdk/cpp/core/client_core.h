@@ -1,0 +1,74 @@
+// Owns and connects the components of one client, and defines the order in which they start and stop.
+#pragma once
+
+#include "participant-sdk/cpp/branch/command_dispatcher.h"
+#include "participant-sdk/cpp/deadlock/deadlock_reporter.h"
+#include "participant-sdk/cpp/lock/lease_keeper.h"
+#include "participant-sdk/cpp/propagation/dedup_cache.h"
+#include "participant-sdk/cpp/recovery/outcome_resolver.h"
+#include "participant-sdk/cpp/recovery/recovery.h"
+#include "participant-sdk/cpp/saga/saga_runner.h"
+
+namespace vow::sdk {
+
+class ClientCore final : public Runtime, private ProbeTarget {
+ public:
+  // Saga steps may run transactions, which depend on this class, so the owner passes that function in.
+  using RunSagaStep = void (*)(ClientCore&, const wire::Command&, std::stop_token, const SagaStepBody&);
+  ClientCore(client_options config, RunSagaStep run_saga_step);
+  ~ClientCore();
+
+  [[nodiscard]] Clusters& clusters() { return clusters_; }
+  [[nodiscard]] LeaseKeeper& leases() { return leases_; }
+  [[nodiscard]] ResourceRegistry& resources() { return resources_; }
+  [[nodiscard]] PhaseTwo& phase_two() { return phase_two_; }
+  [[nodiscard]] SharedBranches& shared() { return shared_; }
+  [[nodiscard]] OutcomeResolver& outcomes() { return outcomes_; }
+  [[nodiscard]] DedupCache& served_calls() { return served_calls_; }
+  [[nodiscard]] SagaRunner& sagas() { return sagas_; }
+  [[nodiscard]] ThreadPool& tasks() { return tasks_; }
+  // The pool for run_async(). Its transactions wait for databases, so they must not occupy tasks().
+  [[nodiscard]] ThreadPool& runs() { return runs_; }
+  [[nodiscard]] bool is_dead() const override { return Runtime::is_dead(); }
+
+  // Registers the resource and starts its recovery thread.
+  void add(const ResourceRef& resource);
+  // Waits until the resource is unused, then unregisters it. Its prepared branches stay in the database.
+  void remove(const std::string& resource);
+  // Enables deadlock detection for a transaction, except under a probe, where the test controls the timing.
+  void watch(const std::shared_ptr<WaitTracker>& work) {
+    if (probe() == nullptr) deadlocks_.add(work);
+  }
+  // Runs the functions in parallel; under a probe sequentially, so that tests are deterministic.
+  void run_parallel(std::vector<std::function<void()>> functions);
+
+ private:
+  // Passes the commands of a poll to their components. Returns whether any command was new.
+  bool accept(CoordinatorSession& session, std::vector<wire::Command> commands);
+  void die() override;
+  void time_jumped() override;
+  [[nodiscard]] std::vector<std::string> held() const override { return phase_two_.names(); }
+  std::size_t recover_all() override { return recovery_.scan_all(); }
+
+  DedupCache served_calls_;
+  SharedBranches shared_{*this, clusters_};
+  ResourceRegistry resources_{*this, clusters_};
+  PhaseTwo phase_two_{*this, clusters_, resources_, shared_,
+                      [this](wire::Command command) { dispatcher_.dispatch(std::move(command)); }};
+  CommandDispatcher dispatcher_;
+  Recovery recovery_{*this, clusters_, resources_, phase_two_};
+  OutcomeResolver outcomes_{*this, clusters_, resources_};
+  SagaRunner sagas_{*this, clusters_};
+  // Its threads call the members above, whose constructors only store a reference to it.
+  Clusters clusters_{*this, std::bind_front(&ClientCore::accept, this)};
+  LeaseKeeper leases_{clock(), options()};
+  DeadlockReporter deadlocks_{*this, clusters_, resources_, phase_two_};
+  std::thread shared_recovery_;
+  std::atomic<std::uint32_t> parallel_calls_{0};  // concurrent run_parallel() calls
+  // If all threads are busy, the caller of run_parallel() does the work itself.
+  ThreadPool helpers_{64};
+  ThreadPool runs_{64};
+  ThreadPool tasks_{options().workers};  // Last, because its tasks use all other members.
+};
+
+}  // namespace vow::sdk

@@ -1,0 +1,37 @@
+// Database-independent checks of Vow's tables and of version columns.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "participant-sdk/cpp/databases/sql/schema.h"
+
+#include "vow/doctor.h"
+#include "vow/sql.h"
+
+namespace vow::sdk {
+
+// State of one of Vow's tables as observed by an adapter.
+struct table_info {
+  bool exists = false;
+  bool can_create = true;            // whether the connecting user can create it
+  bool can_access = true;            // whether that user can read and write it
+  std::vector<std::string> columns;  // column names, if it exists
+  std::string statement{};           // SQL that creates the table; may be empty
+  const sql::table_schema* schema = &sql::branch_schema;
+};
+
+// Returns at most one finding. `branch_code` is the database's code for findings about vow_branch. Findings about
+// vow_fence are never errors, because only fence() needs it.
+[[nodiscard]] std::vector<finding> check_table(const table_info& table, const std::string& branch_code);
+// Returns true if the finding says that the table does not exist.
+[[nodiscard]] inline bool reports_missing(const finding& item, const sql::table_schema& schema) {
+  return item.message.starts_with("there is no table " + std::string(schema.name));
+}
+
+// Reports tables that lack the version column, unless all do. `tables` has one row per application table: its
+// name and whether it has the column.
+void check_versions(const sql::query_result& tables, const std::string& column,
+                    std::vector<finding>& findings);
+
+}  // namespace vow::sdk

@@ -1,0 +1,45 @@
+// The vow_branch table in MariaDB and MySQL, and local transactions that update it atomically with the
+// application's work.
+//
+// These transactions run at READ COMMITTED, where a lookup of a missing row takes no gap lock. Two
+// transactions that lock the same gap and then insert into it would deadlock.
+//
+// The application may end the transaction by accident: with COMMIT, with DDL, or by continuing after a
+// deadlock. A missing savepoint reveals this. Autocommit is off, so later statements are not committed, but
+// statements before the application's own COMMIT stay committed.
+#pragma once
+
+#include <atomic>
+#include <string>
+#include <string_view>
+
+#include "participant-sdk/cpp/databases/sql/branch_table.h"
+
+namespace vow::mysql {
+
+class server;
+
+extern const sql::dialect dialect;
+
+// Returns the table name qualified with `database`, since the application may change the default database.
+[[nodiscard]] std::string qualified_table(const std::string& database);
+
+// Thread-safe. The table is in the connections' initial database.
+class record_store final : public sql::store {
+ public:
+  record_store(server& owner, std::chrono::milliseconds retention)
+      : store(dialect, retention), server_(owner) {}
+
+  void create_table() override;
+  void detect_table() override;
+  [[nodiscard]] bool table_exists() const override { return table_exists_; }
+  void transact(const preparation& id, const transaction& work) override;
+
+ private:
+  void with_table(const std::string& operation, const table_use& use) override;
+
+  server& server_;
+  std::atomic<bool> table_exists_{false};
+};
+
+}  // namespace vow::mysql

@@ -1,0 +1,263 @@
+#include "participant-sdk/cpp/databases/mysql/check.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <cstdlib>
+#include <utility>
+
+#include "participant-sdk/cpp/databases/doctor/schema_check.h"
+#include "participant-sdk/cpp/databases/mysql/branch_table.h"
+#include "participant-sdk/cpp/databases/sql/values.h"
+
+#include "vow/error.h"
+
+namespace vow::mysql {
+namespace {
+
+struct server_version {
+  bool is_mariadb = false;
+  int number = 0;  // 101119 is 10.11.19
+
+  // Parses the result of VERSION().
+  [[nodiscard]] static server_version parse(const std::string& text) {
+    server_version version;
+    version.is_mariadb = text.find("MariaDB") != std::string::npos;
+    const char* cursor = text.c_str();
+    for (const int weight : {10000, 100, 1}) {
+      char* end = nullptr;
+      version.number += static_cast<int>(std::strtol(cursor, &end, 10)) * weight;
+      if (*end != '.') break;
+      cursor = end + 1;
+    }
+    return version;
+  }
+  // Older servers roll a prepared branch back when its connection closes.
+  [[nodiscard]] bool keeps_prepared() const { return number >= (is_mariadb ? 100500 : 50707); }
+};
+
+bool is_on(const settings& variables, const std::string& name) {
+  const auto findings = variables.find(name);
+  return findings != variables.end() && (findings->second == "ON" || findings->second == "1");
+}
+std::string value_of(const settings& variables, const std::string& name) {
+  const auto findings = variables.find(name);
+  return findings == variables.end() ? std::string() : findings->second;
+}
+
+settings read_settings(session& conn) {
+  settings variables;
+  for (const auto& row :
+       conn.run("SHOW GLOBAL VARIABLES WHERE Variable_name IN ('innodb_flush_log_at_trx_commit', 'log_bin', "
+                "'sync_binlog', 'default_storage_engine', 'read_only', 'super_read_only', 'wsrep_on', "
+                "'group_replication_group_name', 'innodb_doublewrite', 'innodb_flush_method', "
+                "'max_connections')")
+           .rows) {
+    variables[sql::text(row.at(0))] = sql::text(row.at(1));
+  }
+  return variables;
+}
+
+// Checks the server's version, replication mode and writability.
+void check_server(const settings& variables, const std::string& version, std::vector<finding>& findings) {
+  if (!server_version::parse(version).keeps_prepared()) {
+    findings.push_back({severity::error, "VOW-5130",
+                        "server version " + version + " rolls back prepared transactions on disconnect",
+                        "upgrade to MariaDB 10.5 or MySQL 5.7.7, or later"});
+  }
+  if (is_on(variables, "wsrep_on")) {
+    findings.push_back(
+        {severity::error, "VOW-5131",
+         "the server is a node of a Galera cluster (wsrep_on), which does not replicate prepared "
+         "transactions",
+         "use a server outside the cluster, with standard replication"});
+  }
+  if (!value_of(variables, "group_replication_group_name").empty()) {
+    findings.push_back(
+        {severity::warning, "VOW-5142",
+         "the server uses group replication, which is untested with Vow: a failover may lose prepared "
+         "transactions",
+         "use a server outside the group, or use single-primary mode and finish all prepared transactions "
+         "before changing the primary"});
+  }
+  if (is_on(variables, "read_only") || is_on(variables, "super_read_only")) {
+    findings.push_back({severity::error, "VOW-5133", "the server is read_only and may be a replica",
+                        "connect to the primary, or SET GLOBAL read_only = 0"});
+  }
+}
+
+// Checks for settings that can lose data on power failure.
+void check_durability(const settings& variables, std::vector<finding>& findings) {
+  const std::string flush = value_of(variables, "innodb_flush_log_at_trx_commit");
+  if (flush != "1") {
+    findings.push_back(
+        {severity::error, "VOW-5132",
+         "innodb_flush_log_at_trx_commit is " + flush + ": a power failure can lose prepared transactions",
+         "SET GLOBAL innodb_flush_log_at_trx_commit = 1, and update the server's configuration file"});
+  }
+  const std::string method = value_of(variables, "innodb_flush_method");
+  if (value_of(variables, "innodb_doublewrite") == "OFF" || method == "nosync" ||
+      method == "O_DIRECT_NO_FSYNC") {
+    findings.push_back({severity::warning, "VOW-5143",
+                        "innodb_doublewrite is " + value_of(variables, "innodb_doublewrite") +
+                            " and innodb_flush_method " + method +
+                            ": a power failure can cause torn pages and lose prepared transactions",
+                        "set innodb_doublewrite = ON and innodb_flush_method = O_DIRECT in the server's "
+                        "configuration, and restart it"});
+  }
+  if (is_on(variables, "log_bin") && value_of(variables, "sync_binlog") != "1") {
+    findings.push_back({severity::warning, "VOW-5134",
+                        "sync_binlog is " + value_of(variables, "sync_binlog") +
+                            ": after a power failure, replicas may diverge from the primary",
+                        "SET GLOBAL sync_binlog = 1, and update the server's configuration file"});
+  }
+}
+
+// A branch may hold its connection until phase two.
+void check_connection_limit(const settings& variables, std::uint32_t pool_size,
+                            std::vector<finding>& findings) {
+  const std::string text = value_of(variables, "max_connections");
+  const unsigned long limit = std::strtoul(text.c_str(), nullptr, 10);
+  if (text.empty() || limit > pool_size) return;
+  findings.push_back({severity::warning, "VOW-5141",
+                      "the server allows " + text + " connections, and one process may hold " +
+                          std::to_string(pool_size) + ", each until its branch finishes",
+                      "SET GLOBAL max_connections = " + std::to_string(4 * pool_size) +
+                          ", and update the server's configuration file; or lower options::max_connections"});
+}
+
+void check_tables(session& conn, std::vector<finding>& findings) {
+  const auto others =
+      conn.run(
+              "SELECT table_name, engine FROM information_schema.tables WHERE table_schema = DATABASE() "
+              "AND table_type = 'BASE TABLE' AND engine <> 'InnoDB' ORDER BY table_name LIMIT 6")
+          .rows;
+  if (others.empty()) return;
+  std::string names;
+  for (const auto& row : others)
+    names += (names.empty() ? "" : ", ") + sql::text(row.at(0)) + " (" + sql::text(row.at(1)) + ")";
+  findings.push_back({severity::warning, "VOW-5136",
+                      "changes to these tables cannot be prepared or rolled back: " + names,
+                      "ALTER TABLE ... ENGINE = InnoDB, or keep them out of transactions"});
+}
+
+// Detects a proxy by comparing the session ID from the handshake with the server's. MySQL's handshake carries
+// only the low 32 bits.
+void check_proxy(session& conn, std::vector<finding>& findings) {
+  const std::int64_t server_id =
+      sql::number(conn.run("SELECT CONNECTION_ID() & 0xffffffff").rows.at(0).at(0));
+  const std::int64_t handshake_id = conn.connection().session_id() & 0xffffffff;
+  if (server_id == handshake_id) return;
+  findings.push_back(
+      {severity::error, "VOW-5137",
+       "a proxy (such as MaxScale or ProxySQL) is in front of the server and may route the statements of one "
+       "branch to several servers or sessions",
+       "connect directly to the server, or pin each connection to one session on the "
+       "primary, and add VOW-5137 to options::ignored_findings"});
+}
+
+void check_privileges(session& conn, std::vector<finding>& findings) {
+  if (const auto problem = conn.try_run("XA RECOVER")) {
+    findings.push_back({severity::error, "VOW-5138",
+                        std::string("this user is not allowed to list prepared transactions (XA RECOVER: ") +
+                            problem->message + ")",
+                        "on MySQL 8: GRANT XA_RECOVER_ADMIN ON *.* TO the user"});
+  }
+  if (const auto problem = conn.try_run("SELECT COUNT(*) FROM information_schema.innodb_trx")) {
+    findings.push_back(
+        {severity::warning, "VOW-5139",
+         std::string("read-only branches cannot be detected and will be prepared (") + problem->message + ")",
+         "GRANT PROCESS ON *.* TO the user, or set detect_read_only to false, which saves a round trip"});
+  }
+  if (conn.server().is_mariadb) return;
+  if (const auto problem = conn.try_run("SELECT COUNT(*) FROM performance_schema.data_lock_waits")) {
+    findings.push_back(
+        {severity::warning, "VOW-5145",
+         std::string("cross-database deadlocks cannot be detected and last until a lock timeout (") +
+             problem->message + ")",
+         "GRANT SELECT ON performance_schema.* TO the user"});
+  }
+}
+
+// Checks the columns of one of Vow's tables and the user's privileges on it.
+std::vector<finding> check_own_table(session& conn, const sql::table_schema& schema) {
+  sdk::table_info table;
+  table.schema = &schema;
+  table.statement = schema.mysql;
+  const char* const columns =
+      "SELECT column_name FROM information_schema.columns WHERE table_schema = DATABASE() AND table_name = "
+      "'{}'";
+  for (const auto& row : conn.run(sql::substitute(columns, schema.name)).rows)
+    table.columns.push_back(sql::text(row.at(0)));
+  table.exists = !table.columns.empty();
+  const auto may_run = [&](const std::string& pattern) {
+    return !conn.try_run(sql::substitute(pattern, schema.name));
+  };
+  if (table.exists) {
+    const std::string column(schema.columns.substr(0, schema.columns.find(' ')));
+    table.can_access = may_run("INSERT INTO {0} SELECT * FROM {0} WHERE 1 = 0") &&
+                       may_run("UPDATE {} SET " + column + " = " + column + " WHERE 1 = 0") &&
+                       (!schema.privileges.ends_with("delete") || may_run("DELETE FROM {} WHERE 1 = 0"));
+  } else {
+    // PREPARE checks the privilege without running the statement.
+    table.can_create = may_run("PREPARE vow_check FROM 'CREATE TABLE {} (a INT)'");
+    if (table.can_create) conn.run("DEALLOCATE PREPARE vow_check");
+  }
+  return sdk::check_table(table, "VOW-5140");
+}
+
+}  // namespace
+
+std::vector<finding> check_settings(const settings& variables, const std::string& version,
+                                    const options& opts) {
+  std::vector<finding> findings;
+  check_server(variables, version, findings);
+  check_durability(variables, findings);
+  check_connection_limit(variables, opts.max_connections, findings);
+  if (const std::string engine = value_of(variables, "default_storage_engine"); engine != "InnoDB") {
+    findings.push_back(
+        {severity::warning, "VOW-5135",
+         "default_storage_engine is " + engine + ", which does not support transactions",
+         "SET GLOBAL default_storage_engine = InnoDB, and update the server's configuration file"});
+  }
+  return findings;
+}
+
+std::vector<finding> check(session& conn, const options& opts) {
+  std::vector<finding> findings =
+      check_settings(read_settings(conn), sql::text(conn.run("SELECT VERSION()").rows.at(0).at(0)), opts);
+  check_proxy(conn, findings);
+  check_privileges(conn, findings);
+  check_tables(conn, findings);
+  return findings;
+}
+
+std::vector<finding> diagnose(session& conn, const options& opts) {
+  std::vector<finding> findings = check(conn, opts);
+  for (const sql::table_schema* schema : sql::table_schemas) {
+    for (finding& item : check_own_table(conn, *schema)) findings.push_back(std::move(item));
+  }
+  const std::string tables =
+      "SELECT table_name, MAX(column_name = {}) FROM information_schema.columns WHERE table_schema = "
+      "DATABASE() AND "
+      "table_name IN (SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() AND "
+      "table_type = 'BASE TABLE') AND LEFT(table_name, 4) <> 'vow_' GROUP BY table_name";
+  sdk::check_versions(conn.run(sql::substitute(tables, dialect.literal(opts.version_column))),
+                      opts.version_column, findings);
+  return findings;
+}
+
+void throw_if_unusable(const std::vector<finding>& findings, const options& opts,
+                       const std::string& database) {
+  for (const finding& item : findings) {
+    const bool is_accepted = std::find(opts.ignored_findings.begin(), opts.ignored_findings.end(),
+                                       item.code) != opts.ignored_findings.end();
+    if (item.level != severity::error || is_accepted) continue;
+    throw misuse(
+        {.code = item.code,
+         .message = "the database " + database + " is misconfigured: " + item.message,
+         .remedy = item.remedy + "; or accept the risk by adding this code to options::ignored_findings",
+         .xid = {}});
+  }
+}
+
+}  // namespace vow::mysql

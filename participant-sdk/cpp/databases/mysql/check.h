@@ -1,0 +1,31 @@
+// Read-only checks that a server is configured for durable prepared transactions. Used by `vow doctor` and
+// when a resource starts.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "participant-sdk/cpp/databases/mysql/session.h"
+
+#include "vow/doctor.h"
+#include "vow/mysql/options.h"
+
+namespace vow::mysql {
+
+using settings = std::map<std::string, std::string>;
+// Checks the global variables. `version` is the result of VERSION().
+[[nodiscard]] std::vector<finding> check_settings(const settings& variables, const std::string& version,
+                                                  const options& opts = {});
+
+// Checks the settings, privileges and tables. `conn` must use the same database and user as the branches.
+// Throws if the server does not respond.
+[[nodiscard]] std::vector<finding> check(session& conn, const options& opts = {});
+// Runs check(), and also checks the vow_branch table and the version columns.
+[[nodiscard]] std::vector<finding> diagnose(session& conn, const options& opts = {});
+
+// Throws for the first error finding that is not in options::ignored_findings.
+void throw_if_unusable(const std::vector<finding>& findings, const options& opts,
+                       const std::string& database);
+
+}  // namespace vow::mysql

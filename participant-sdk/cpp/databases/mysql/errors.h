@@ -1,0 +1,54 @@
+// Errors of the adapter, other than those mapped from server errors (error_mapping.h). See `vow explain`.
+#pragma once
+
+#include "participant-sdk/cpp/support/errors.h"
+
+namespace vow::mysql::failures {
+
+using sdk::ErrorTemplate, sdk::may_retry;
+
+inline constexpr ErrorTemplate<misuse, 3> wrong_engine{
+    "VOW-5144", "the table {} uses the engine {}, which does not support transactions",
+    "ALTER TABLE {} ENGINE = InnoDB"};
+inline constexpr ErrorTemplate<error, 2> pool_exhausted{
+    "VOW-5235", "connection pool exhausted: all {} connections stayed in use for {} ms",
+    "if this recurs, raise options::max_connections; a branch holds its connection until it finishes",
+    may_retry};
+inline constexpr ErrorTemplate<error, 2> attached_to_session{
+    "VOW-5236",
+    "{} of {name} is blocked: {} holds the branch, and no other session can finish it until that one closes",
+    "Vow retries automatically. If the preparing process has died, the server eventually closes its "
+    "session; KILL closes it immediately and loses nothing",
+    sdk::retryable_unknown_outcome};
+inline constexpr ErrorTemplate<error, 2> server_changed{
+    "VOW-5237",
+    "XA COMMIT of {name} found no such branch, and the server has changed since prepare, so the branch may "
+    "be lost. Prepared on: {}; current server: {}",
+    "check whether a replica without the branch was promoted or the address has changed; apply any missing "
+    "changes, then record the outcome with `vow tx resolve`",
+    sdk::unknown_outcome};
+inline constexpr ErrorTemplate<rolled_back, 3> session_left_branch{
+    "VOW-5238", "{} of {name} failed: the session left the branch, so its work is lost ({}: {})",
+    "do not reset or reconnect the connection, change its user, or run XA statements inside a branch"};
+inline constexpr ErrorTemplate<error, 1> prepare_in_doubt{
+    "VOW-5239", "the connection was lost during XA PREPARE of {name}, and the branch is in doubt ({})",
+    "recovery rolls back the branch once the server responds", may_retry};
+inline constexpr ErrorTemplate<misuse> no_connection{"VOW-5246", "the connect function returned null",
+                                                     "return an open connection or throw an exception"};
+inline constexpr ErrorTemplate<misuse, 2> wrong_state{
+    "VOW-5247", "the branch {name} is {}: {}",
+    "run statements before commit or rollback, and finish only once"};
+inline constexpr ErrorTemplate<error, 1> duplicate_request{
+    "VOW-5248", "the branch {branch} is {}: the request is a duplicate",
+    "the first request may still succeed", may_retry};
+inline constexpr auto local_commit_in_doubt = sdk::local_commit_in_doubt.with_code("VOW-5270");
+inline constexpr ErrorTemplate<misuse> ended_by_application{
+    "VOW-5271",
+    "the local transaction of branch {branch} ended prematurely: the application ran COMMIT, ROLLBACK or "
+    "DDL, or continued after a deadlock",
+    "remove such statements and let database errors propagate to Vow; review any changes that the "
+    "application committed, because they are not rolled back"};
+inline constexpr auto deadline_passed = sdk::database_deadline_passed.with_code("VOW-5272");
+inline constexpr auto one_phase_in_doubt = sdk::one_phase_in_doubt.with_code("VOW-5273");
+
+}  // namespace vow::mysql::failures

@@ -1,0 +1,43 @@
+// The vow_branch table in PostgreSQL, and local transactions that update it with the application's work.
+#pragma once
+
+#include <mutex>
+#include <string>
+#include <string_view>
+
+#include "participant-sdk/cpp/databases/sql/branch_table.h"
+
+namespace vow::postgres {
+
+class server;
+class session;
+
+extern const sql::dialect dialect;
+
+// Runs `statement` unless the table exists.
+void create_if_missing(session& conn, std::string_view name, std::string_view statement);
+
+// Thread-safe. The table is located through the session's search_path.
+class record_store final : public sql::store {
+ public:
+  record_store(server& owner, std::chrono::milliseconds retention)
+      : store(dialect, retention), server_(owner) {}
+
+  void create_table() override;
+  void detect_table() override;
+  [[nodiscard]] bool table_exists() const override { return !table().empty(); }
+  void transact(const preparation& id, const transaction& work) override;
+
+  // Returns the schema-qualified name, since the application may change search_path. Returns an empty string
+  // if the table is missing or inaccessible.
+  [[nodiscard]] std::string table() const;
+
+ private:
+  void with_table(const std::string& operation, const table_use& use) override;
+
+  server& server_;
+  mutable std::mutex mutex_;
+  std::string table_;  // guarded by mutex_
+};
+
+}  // namespace vow::postgres

@@ -1,0 +1,246 @@
+#include "participant-sdk/cpp/databases/postgres/check.h"
+
+#include <cstdint>
+#include <string>
+#include <utility>
+
+#include "participant-sdk/cpp/databases/doctor/schema_check.h"
+#include "participant-sdk/cpp/databases/postgres/branch_table.h"
+#include "participant-sdk/cpp/databases/postgres/errors.h"
+#include "participant-sdk/cpp/databases/postgres/session.h"
+#include "participant-sdk/cpp/databases/sql/values.h"
+
+namespace vow::postgres {
+
+namespace {
+
+constexpr std::int64_t min_version = 120'000;
+
+struct server_settings {
+  std::int64_t version = 0;
+  std::int64_t max_prepared = 0;
+  std::int64_t max_connections = 0;
+  std::int64_t reserved = 0;
+  std::string fsync, full_page_writes, synchronous_commit;
+  bool has_no_sync_standby = false;
+  std::int64_t replicas = 0;
+  bool is_standby = false, is_read_only = false;
+  std::int64_t backend = 0;
+  bool can_list_prepared = false;
+  std::string session_timeouts;
+};
+
+// Settings that the role may not read are returned as NULL.
+server_settings read_settings(sql::connection& conn) {
+  const auto row = conn.run(R"(
+    select current_setting('server_version_num'), current_setting('max_prepared_transactions'),
+           current_setting('max_connections'), current_setting('superuser_reserved_connections'),
+           current_setting('fsync'), current_setting('full_page_writes'),
+           (select reset_val from pg_catalog.pg_settings where name = 'synchronous_commit'),
+           current_setting('synchronous_standby_names') = '',
+           (select count(*) from pg_catalog.pg_stat_replication), pg_is_in_recovery(),
+           current_setting('default_transaction_read_only')::bool, pg_backend_pid(),
+           has_table_privilege('pg_catalog.pg_prepared_xacts', 'select'),
+           (select string_agg(name || ' = ' || setting || 'ms', ', ' order by name)
+              from pg_catalog.pg_settings where setting <> '0' and name in
+              ('idle_in_transaction_session_timeout', 'idle_session_timeout', 'transaction_timeout')))")
+                       .rows.at(0);
+  using sql::is_true, sql::number, sql::text;
+  return {.version = number(row[0]),
+          .max_prepared = number(row[1]),
+          .max_connections = number(row[2]),
+          .reserved = number(row[3]),
+          .fsync = text(row[4]),
+          .full_page_writes = text(row[5]),
+          .synchronous_commit = text(row[6]),
+          .has_no_sync_standby = is_true(row[7]),
+          .replicas = number(row[8]),
+          .is_standby = is_true(row[9]),
+          .is_read_only = is_true(row[10]),
+          .backend = number(row[11]),
+          .can_list_prepared = is_true(row[12]),
+          .session_timeouts = text(row[13])};
+}
+
+std::string alter_system_remedy(const std::string& name, std::int64_t value) {
+  return "run: alter system set " + name + " = " + std::to_string(value) + "; and restart the server";
+}
+
+void check_prepared_transactions(const server_settings& settings, std::vector<finding>& findings) {
+  const std::int64_t connections = settings.max_connections;
+  if (settings.max_prepared == 0) {
+    findings.push_back({severity::error, "VOW-5114",
+                        "max_prepared_transactions is 0: prepared transactions are disabled",
+                        alter_system_remedy("max_prepared_transactions", connections)});
+  } else if (settings.max_prepared < connections) {
+    findings.push_back({severity::warning, "VOW-5114",
+                        "max_prepared_transactions is " + std::to_string(settings.max_prepared) +
+                            ", less than max_connections (" + std::to_string(connections) +
+                            "): transactions roll back when the limit is reached",
+                        alter_system_remedy("max_prepared_transactions", connections)});
+  }
+  if (!settings.can_list_prepared)
+    findings.push_back({severity::error, "VOW-5115",
+                        "this role cannot read pg_prepared_xacts: branches cannot be recovered after a crash",
+                        "run: grant select on pg_catalog.pg_prepared_xacts to the connecting role"});
+}
+
+void check_durability(const server_settings& settings, const options& opts, std::vector<finding>& findings) {
+  const auto level = opts.allow_non_durable ? severity::warning : severity::error;
+  if (settings.fsync == "off")
+    findings.push_back(
+        {level, "VOW-5116", "fsync is off: a power failure can lose prepared transactions",
+         "run: alter system set fsync = on; select pg_reload_conf(); or, for tests, allow it with "
+         "options::allow_non_durable"});
+  if (settings.full_page_writes == "off")
+    findings.push_back(
+        {level, "VOW-5117",
+         "full_page_writes is off: a power failure can cause torn pages and lose prepared transactions",
+         "run: alter system set full_page_writes = on; select pg_reload_conf(); or, for tests, allow it "
+         "with options::allow_non_durable"});
+  if (settings.synchronous_commit != "on" && settings.synchronous_commit != "remote_apply")
+    findings.push_back({severity::info, "VOW-5118",
+                        "synchronous_commit is " + settings.synchronous_commit +
+                            " for other sessions; branches set it on for themselves",
+                        "no action is needed"});
+  if (settings.replicas > 0 && settings.has_no_sync_standby)
+    findings.push_back({severity::info, "VOW-5126",
+                        "replication is asynchronous: a failover can lose prepared transactions",
+                        "list the failover candidates in synchronous_standby_names, or accept the risk"});
+}
+
+void check_server(const server_settings& settings, const options& opts, std::vector<finding>& findings) {
+  if (settings.version < min_version)
+    findings.push_back({severity::error, "VOW-5119",
+                        "the server's version is " + std::to_string(settings.version / 10'000) +
+                            ", but 12 or later is required",
+                        "upgrade the server"});
+  if (settings.is_standby)
+    findings.push_back(
+        {severity::error, "VOW-5120", "the server is a standby and does not accept writes",
+         "connect to the primary: add target_session_attrs=read-write to the connection string"});
+  else if (settings.is_read_only)
+    findings.push_back({severity::error, "VOW-5120",
+                        "default_transaction_read_only is on: branches cannot write",
+                        "set default_transaction_read_only = off for this role and database"});
+  const std::int64_t available = settings.max_connections - settings.reserved;
+  const auto pool_size = static_cast<std::int64_t>(opts.max_connections);
+  if (available < pool_size)
+    findings.push_back(
+        {severity::warning, "VOW-5124",
+         "the server allows " + std::to_string(available) + " connections, and one process may use " +
+             std::to_string(pool_size),
+         alter_system_remedy("max_connections", 2 * pool_size) + "; or lower options::max_connections"});
+  if (!settings.session_timeouts.empty())
+    findings.push_back({severity::info, "VOW-5123",
+                        "the server terminates idle sessions: " + settings.session_timeouts,
+                        "keep branches within these timeouts; prepared branches are not affected"});
+}
+
+// Only the role that prepared a transaction, or a superuser, may finish it.
+void check_owners(sql::connection& conn, std::vector<finding>& findings) {
+  const auto can_list_prepared =
+      conn.run("select has_table_privilege('pg_catalog.pg_prepared_xacts', 'select')");
+  if (!sql::is_true(can_list_prepared.rows.at(0)[0])) return;  // reported by check_prepared_transactions()
+  const auto others = conn.run(R"(
+      select count(*), min(owner) from pg_catalog.pg_prepared_xacts
+       where database = current_database() and left(gid, 4) = 'vow.' and owner <> current_user
+         and not (select rolsuper from pg_catalog.pg_roles where rolname = current_user))")
+                          .rows.at(0);
+  if (sql::number(others[0]) == 0) return;
+  const std::string owner = sql::text(others[1]);
+  findings.push_back(
+      {severity::warning, "VOW-5112",
+       "the connecting role cannot commit or roll back branches prepared by " + owner,
+       "connect all processes of this resource as the same role: " + owner + ", or a superuser"});
+}
+
+void check_own_table(sql::connection& conn, const sql::table_schema& schema, std::vector<finding>& findings) {
+  sdk::table_info table;
+  table.schema = &schema;
+  table.statement = schema.postgres;
+  const std::string oid = sql::substitute("to_regclass('{}')", schema.name);
+  const auto privileges =
+      conn.run("select " + oid +
+               " is not null, coalesce(has_schema_privilege(current_schema(), 'create'), false), " +
+               "coalesce(bool_and(has_table_privilege(" + oid + ", privilege)), false) " +
+               sql::substitute("from unnest(string_to_array('{}', ', ')) privilege", schema.privileges))
+          .rows.at(0);
+  table.exists = sql::is_true(privileges[0]);
+  table.can_create = sql::is_true(privileges[1]);
+  table.can_access = sql::is_true(privileges[2]);
+  const auto columns = conn.run(
+      "select attname from pg_catalog.pg_attribute where attnum > 0 and not attisdropped and attrelid = " +
+      oid);
+  for (const auto& row : columns.rows) table.columns.push_back(sql::text(row[0]));
+  for (finding& item : sdk::check_table(table, "VOW-5122")) findings.push_back(std::move(item));
+}
+
+// session_id() comes from the handshake; behind a pooler it differs from the backend's PID.
+void check_pooler(sql::connection& conn, std::int64_t backend, const options& opts,
+                  std::vector<finding>& findings) {
+  if (conn.session_id() == backend || opts.phase_two_connect) return;
+  findings.push_back(
+      {severity::warning, "VOW-5121",
+       "a connection pooler is in front of the server: if work that waits for locks takes all of its server "
+       "connections, the commits that would release those locks wait until the work times out",
+       "set options::phase_two_connect to a separate pool (PgBouncer: a second entry in [databases]) or to "
+       "the "
+       "server, or make pool_size at least the sum of options::max_connections + 2 over all processes"});
+}
+
+}  // namespace
+
+std::vector<finding> check(sql::connection& conn, const options& opts) {
+  std::vector<finding> found;
+  const server_settings settings = read_settings(conn);
+  check_prepared_transactions(settings, found);
+  check_durability(settings, opts, found);
+  check_server(settings, opts, found);
+  check_pooler(conn, settings.backend, opts, found);
+  return found;
+}
+
+void throw_if_unusable(const std::vector<finding>& found) {
+  std::string problems, remedies;
+  for (const finding& item : found) {
+    if (item.level != severity::error) continue;
+    problems += (problems.empty() ? "" : "; ") + item.message;
+    remedies += (remedies.empty() ? "" : "; ") + item.remedy;
+  }
+  if (!problems.empty()) throw failures::misconfigured(problems, remedies);
+}
+
+std::vector<finding> check(const sql::connect_function& connect, const options& opts) {
+  try {
+    const auto first = connect();
+    std::vector<finding> found = check(*first, opts);
+    first->release_to_pool();
+    return found;
+  } catch (const error&) {
+    throw;
+  } catch (const std::exception& cause) {
+    throw failures::connect_failed(trimmed(cause.what()));
+  }
+}
+
+std::vector<finding> diagnose(const sql::connect_function& connect, const options& opts) {
+  std::vector<finding> found = check(connect, opts);
+  try {
+    const auto conn = connect();
+    conn->run("set session authorization default; reset role");
+    check_owners(*conn, found);
+    for (const sql::table_schema* schema : sql::table_schemas) check_own_table(*conn, *schema, found);
+    const std::string tables = R"(
+        select relname, exists (select from pg_catalog.pg_attribute where attrelid = t.oid and attname = {})
+          from pg_catalog.pg_class t where relkind in ('r', 'p') and not relispartition and pg_table_is_visible(t.oid)
+           and relnamespace <> 'pg_catalog'::regnamespace and left(relname, 4) <> 'vow_')";
+    sdk::check_versions(conn->run(sql::substitute(tables, dialect.literal(opts.version_column))),
+                        opts.version_column, found);
+  } catch (const std::exception& cause) {
+    throw failures::query_failed("checking the configuration", trimmed(cause.what()));
+  }
+  return found;
+}
+
+}  // namespace vow::postgres

@@ -1,0 +1,107 @@
+// SQL dialect and row requests for PostgreSQL.
+#include <fmt/format.h>
+
+#include "participant-sdk/cpp/databases/postgres/server.h"
+#include "participant-sdk/cpp/databases/sql/schema.h"
+#include "participant-sdk/cpp/databases/sql/values.h"
+
+namespace vow::postgres {
+namespace {
+
+// Returns an untyped literal, which the server coerces to the column's type. Quotes and backslashes are
+// hex-escaped, so the literal is safe under any client encoding and server setting.
+std::string literal(const column_value& value) {
+  std::string text = "E'";
+  for (const char c : value.text()) {
+    if (c == '\'' || c == '\\' || c == '\0') {
+      text += fmt::format("\\x{:02x}", static_cast<unsigned>(c));
+    } else {
+      text += c;
+    }
+  }
+  return text + "'";
+}
+
+// Describes the transaction that locks the row, using the row's xmax. Returns an empty string if the holder
+// is unknown, as with shared locks.
+std::string holder_of(server& owner, const row_request& request) {
+  const std::string query = fmt::format(
+      R"(with by as (select xmax::text as number from {} limit 1)
+         select coalesce(
+           (select format('%s, prepared %s s ago', gid, extract(epoch from clock_timestamp() - prepared)::int)
+              from pg_catalog.pg_prepared_xacts, by where transaction::text = number),
+           (select format('session %s (%s), whose transaction began %s s ago', pid,
+                          coalesce(nullif(application_name, ''), usename),
+                          extract(epoch from clock_timestamp() - xact_start)::int)
+              from pg_catalog.pg_stat_activity, by where backend_xid::text = number)))",
+      sql::from_clause(request, dialect));
+  try {
+    server::lease conn = owner.acquire_spare();
+    const sql::query_result found = conn->run(query);
+    conn.release();
+    return found.rows.empty() ? std::string() : sql::text(found.rows[0][0]);
+  } catch (const std::exception&) {
+    return {};  // best effort: the lock timeout is reported without the holder
+  }
+}
+
+}  // namespace
+
+const sql::dialect dialect{.now = "(extract(epoch from clock_timestamp()) * 1000)::bigint",
+                           .text = "convert_from(decode('{}', 'hex'), 'UTF8')",
+                           .bytes = "decode('{}', 'hex')",
+                           .text_to_hex = "encode(convert_to({}, 'UTF8'), 'hex')",
+                           .bytes_to_hex = "encode({}, 'hex')",
+                           .on_conflict_ignore = "on conflict do nothing",
+                           .quote = '"',
+                           .literal = literal,
+                           .exclusive_lock = " for update",
+                           .shared_lock = " for share"};
+
+bool server::execute_row_request(session& conn, const row_request& request) {
+  try {
+    const sql::query_result found = conn.run(sql::statement_for(request, dialect, options_.version_column));
+    return found.affected_rows > 0 || !found.rows.empty();
+  } catch (const sql::failure& cause) {
+    sql::error_info info = cause.info();
+    const bool is_timeout =
+        info.sqlstate == "55P03" || info.sqlstate == "57014";  // lock_timeout or statement_timeout
+    if (!is_timeout) throw;
+    info.sqlstate = "55P03";
+    if (const std::string holder = holder_of(*this, request); !holder.empty())
+      info.message = trimmed(info.message) + ", held by " + holder;
+    throw sql::failure(info);
+  }
+}
+
+// Only the first waiter for a row waits for its holder's transaction. The others queue on that waiter's tuple lock.
+bool server::is_blocked_by(std::int64_t session, const std::string& xid,
+                           const std::vector<std::int64_t>& /*prepared_sessions*/) {
+  const std::string query = fmt::format(R"(
+      with locks as materialized (select * from pg_catalog.pg_locks)
+      select 1 from locks w join pg_catalog.pg_prepared_xacts on transaction = w.transactionid
+       where not w.granted and starts_with(gid, {1}) and (w.pid = {0} or w.pid in (
+         select head.pid from locks own join locks head using (locktype, database, relation, page, tuple)
+          where own.pid = {0} and not own.granted and head.granted)))",
+                                        session, literal("vow." + xid + "."));
+  return !side_connection_.run(query).rows.empty();
+}
+
+std::string server::create_fence_table() {
+  std::string name;
+  with_session("creating the table vow_fence", [&](session& conn) {
+    // Fence checks run under the application's role.
+    const std::string role =
+        sql::text(conn.run(conn.work_role_sql() + "; select quote_ident(current_user)").rows.at(0)[0]);
+    create_if_missing(conn, "vow_fence",
+                      fmt::format("{}; grant {} on vow_fence to {}", sql::fence_schema.postgres,
+                                  sql::fence_schema.privileges, role));
+    const auto found = conn.run(
+        "select nspname from pg_catalog.pg_class t join pg_catalog.pg_namespace n on n.oid = relnamespace "
+        "where t.oid = to_regclass('vow_fence')");
+    name = sql::text(found.rows.at(0)[0]) + ".vow_fence";
+  });
+  return name;
+}
+
+}  // namespace vow::postgres

@@ -1,0 +1,260 @@
+#include "participant-sdk/cpp/databases/postgres/xa_branch.h"
+
+#include <chrono>
+#include <thread>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "participant-sdk/cpp/databases/postgres/begin.h"
+#include "participant-sdk/cpp/databases/postgres/nonce.h"
+#include "participant-sdk/cpp/databases/sql/values.h"
+
+namespace vow::postgres {
+namespace {
+
+error prepare_error(const preparation& id, const sql::error_info& cause) {
+  return failures::prepare_failed.retryable_if(is_retryable(cause))(id, cause.message);
+}
+
+// Returns the remedy for a transaction that the server cannot prepare. The causes share one SQLSTATE and the
+// message may be localized, so all causes are listed if none is recognized.
+const char* remedy_for(const std::string& message) {
+  static constexpr std::pair<const char*, const char*> remedies[] = {
+      {"session-level", "do not hold both session-level and transaction-level locks on one object"},
+      {"snapshot", "export the snapshot in a separate transaction"},
+      {"temporary",
+       "replace the temporary table with a regular or unlogged table, or a common table expression"},
+      {"LISTEN", "run NOTIFY, LISTEN or UNLISTEN after the commit, or write to an outbox"},
+      {"WITH HOLD", "close the cursor WITH HOLD before the commit, or read it in full"}};
+  for (const auto& [keyword, remedy] : remedies)
+    if (message.find(keyword) != std::string::npos) return remedy;
+  return "a branch must not use temporary tables, NOTIFY, LISTEN or cursors WITH HOLD, or export its "
+         "snapshot";
+}
+
+}  // namespace
+
+xa_branch::xa_branch(server& owner, const begin_request& request, server::lease conn,
+                     std::optional<std::int64_t> txid)
+    : server_(owner),
+      transaction_name_(request.name),
+      is_predicted_(txid.has_value()),
+      txid_(txid),
+      initial_id_(request.id),
+      may_be_repeated_(request.may_be_repeated),
+      id_(request.id),
+      lease_(std::move(conn)),
+      handle_((*lease_)->begin_work()),
+      origin_((*lease_)->identity()),
+      process_((*lease_)->process()),
+      has_sync_standby_((*lease_)->has_sync_standby()) {}
+
+void* xa_branch::handle() {
+  if (state_ != state::active) throw failures::ended_by_application(id_);
+  return handle_;
+}
+
+bool xa_branch::access_row(const row_request& request) {
+  if (state_ != state::active) throw failures::ended_by_application(id_);
+  return server_.execute_row_request(**lease_, request);
+}
+
+void xa_branch::release_connection() {
+  (*lease_)->end_work();
+  lease_->release();
+  lease_.reset();
+}
+
+sql::error_info xa_branch::close_session(const std::exception& cause) {
+  sql::error_info info = (*lease_)->describe_error(cause);
+  lease_.reset();
+  return info;
+}
+
+bool xa_branch::is_transient(const std::exception& cause) const {
+  if (!lease_) return false;
+  const sql::error_info info = (*lease_)->describe_error(cause);
+  return is_mispredicted(info) || info.connection_lost || info.sqlstate.starts_with("40") ||
+         info.sqlstate.starts_with("57P") || info.sqlstate == "55P03";
+}
+
+// The states are those of SET TRANSACTION after a query, of a one-phase commit in a read-only transaction,
+// and of the features that PREPARE rejects.
+bool xa_branch::is_mispredicted(const sql::error_info& cause) const {
+  const std::string& code = cause.sqlstate;
+  const bool is_caused =
+      state_ == state::active ? code == "25001" : code == "25006" || code == "0A000" || code == "55000";
+  if (is_predicted_ && is_caused) server_.predictor().observe(transaction_name_, false);
+  return is_predicted_ && is_caused;
+}
+
+bool xa_branch::finish_work(session::ending how) {
+  if (state_ != state::active) throw failures::ended_by_application(id_);
+  state_ = state::finished;  // unless it is prepared later
+  if (is_predicted_) return true;
+  try {
+    const session::transaction_state end = (*lease_)->inspect();
+    if (end.marker != id_.name()) throw failures::ended_by_application(id_);
+    txid_ = end.txid ? end.txid : txid_if_locked();
+    // Taking the ID with BEGIN also takes the snapshot, which only the higher isolation levels would keep.
+    if (how == session::ending::prepare)
+      server_.predictor().observe(transaction_name_, txid_ && end.isolation_level == "read committed");
+    if (txid_) return true;
+    // The reads of a serializable transaction are valid only if it commits.
+    if (end.isolation_level == "serializable") (*lease_)->run(closing_sql(session::ending::other) + "commit");
+    rollback_and_release(*lease_);
+    lease_.reset();
+    return false;
+  } catch (const error&) {
+    lease_.reset();
+    throw;
+  } catch (const std::exception& cause) {
+    const sql::error_info info = close_session(cause);
+    if (is_connection_lost(info)) throw failures::connection_lost(id_, info.message);
+    throw prepare_error(id_, info);
+  }
+}
+
+// Assigns and returns a transaction ID if the branch holds locks beyond those of plain reads. An UPDATE that
+// matches no row, or LOCK TABLE, takes a lock without assigning an ID.
+std::optional<std::int64_t> xa_branch::txid_if_locked() {
+  const auto txid =
+      (*lease_)
+          ->run(fmt::format(
+              "select case when exists (select from pg_catalog.pg_locks where pid = pg_backend_pid() and "
+              "granted and case locktype when 'advisory' then {} when 'virtualxid' then false else mode "
+              "not in ('AccessShareLock', 'SIReadLock') end) then txid_current() end",
+              is_other_lock(id_)))
+          .rows.at(0)[0];
+  return txid ? std::optional(sql::number(txid)) : std::nullopt;
+}
+
+// Deferred constraints are checked first, under the application's role and settings. In a failed transaction
+// that raises an error, whereas PREPARE or COMMIT would roll back silently.
+std::string xa_branch::closing_sql(session::ending how) const {
+  return "set constraints all immediate; " + (*lease_)->restore_sql(how, txid_);
+}
+
+prepare_result xa_branch::prepare() {
+  if (!finish_work(session::ending::prepare)) return prepare_result::read_only;
+  id_.nonce = make_nonce(origin_, *txid_);
+  try {
+    (*lease_)->run(
+        fmt::format("{}prepare transaction '{}'", closing_sql(session::ending::prepare), id_.name()));
+  } catch (const std::exception& cause) {
+    const sql::error_info info = close_session(cause);
+    if (is_outcome_unknown(info)) return resolve_prepare(info.message);
+    throw_prepare_error(info);
+  }
+  state_ = state::prepared;
+  release_connection();
+  return prepare_result::prepared;
+}
+
+// Commits the vow_branch row atomically with the work, under the login role.
+void xa_branch::commit_one_phase(const preparation& record_id) {
+  if (!finish_work(session::ending::other)) return;
+  session& conn = **lease_;
+  bool is_committing = false;
+  try {
+    const auto run = [&](const std::string& sql) {
+      return conn.run(closing_sql(session::ending::other) + sql);
+    };
+    sql::record_rows rows(run, dialect, server_.records()->table());
+    if (!rows.add({record_id, record::kind::one_phase, {}, record::state::committed, {}}))
+      throw failures::deadline_passed(record_id, "be committed");
+    is_committing = true;
+    conn.run("commit");
+  } catch (const error&) {
+    lease_.reset();
+    throw;
+  } catch (const std::exception& cause) {
+    const sql::error_info info = close_session(cause);
+    if (!is_outcome_unknown(info) && is_predicted_) throw_prepare_error(info);
+    if (!is_outcome_unknown(info)) throw prepare_error(id_, info);
+    if (!is_committing) throw failures::connection_lost(id_, info.message);
+    return resolve_one_phase(record_id, info.message);
+  }
+  release_connection();
+}
+
+void xa_branch::resolve_one_phase(const preparation& record_id, const std::string& problem) {
+  const auto until = std::chrono::steady_clock::now() + server_.config().in_doubt_timeout;
+  const outcome result = record::resolve_one_phase(*server_.records(), record_id, until);
+  if (result == outcome::unknown) throw failures::one_phase_in_doubt(record_id, problem);
+  if (result == outcome::rolled_back) throw failures::connection_lost(id_, problem);
+}
+
+// The query checks the name last: if the transaction has ended by then, the name is either listed or never
+// will be.
+std::optional<bool> xa_branch::is_prepared() const {
+  const std::string query = fmt::format(
+      "with seen as (select coalesce({0} = 'aborted', false) or not exists (select from "
+      "pg_catalog.pg_stat_activity where pid = {1} and (extract(epoch from backend_start)::text = '{2}' or "
+      "backend_start is null or '{2}' = '')) as is_over) "
+      "select is_over, case when exists (select from pg_catalog.pg_prepared_xacts where gid = '{3}' and "
+      "is_over is not null) then {4} end from seen",
+      status_sql(id_), process_.pid, process_.start_time, id_.name(),
+      may_be_repeated_ ? request_lock_is_held(initial_id_) : "true");
+  std::optional<bool> prepared;
+  server_.with_session("looking up " + id_.name(), [&](session& conn) {
+    const bool has_failed_over = conn.current_identity() != origin_;
+    const auto row = conn.run(query).rows.at(0);
+    // After a failover, the new primary either has the branch already or never will.
+    if (sql::is_true(row[0]) || sql::is_true(row[1]) || has_failed_over) prepared = sql::is_true(row[1]);
+  });
+  return prepared;
+}
+
+prepare_result xa_branch::resolve_prepare(const std::string& problem) {
+  state_ = state::in_doubt;
+  const auto until = std::chrono::steady_clock::now() + server_.config().in_doubt_timeout;
+  for (std::string last_error = problem;;) {
+    try {
+      if (const auto prepared = is_prepared()) state_ = *prepared ? state::prepared : state::finished;
+    } catch (const error& cause) {
+      if (!cause.retryable()) throw;
+      last_error = sdk::without_retry_advice(cause);
+    }
+    if (state_ != state::in_doubt) break;
+    if (std::chrono::steady_clock::now() >= until) throw failures::prepare_in_doubt(id_, last_error);
+    std::this_thread::sleep_for(server::retry_backoff);
+  }
+  if (state_ == state::finished) throw failures::connection_lost(id_, problem);
+  return prepare_result::prepared;
+}
+
+void xa_branch::throw_prepare_error(const sql::error_info& cause) const {
+  if (cause.message.find(session::transaction_ended) != std::string::npos)
+    throw failures::ended_by_application(id_);
+  if (is_mispredicted(cause))
+    throw failures::prepare_failed.retryable_if(true)(
+        id_, cause.message + " (the branch was expected to write; a retry checks whether it is read-only)");
+  if (cause.sqlstate == "55000" && cause.message.find("session-level") == std::string::npos)
+    throw failures::prepare_disabled(id_);
+  if (cause.sqlstate == "0A000" || cause.sqlstate == "55000")
+    throw failures::cannot_be_prepared(id_, cause.message, remedy_for(cause.message));
+  if (cause.sqlstate == "53200") throw failures::too_many_prepared(id_, cause.message);
+  throw prepare_error(id_, cause);
+}
+
+void xa_branch::commit() {
+  if (state_ == state::finished) return;
+  if (state_ != state::prepared) throw failures::phase_two_failed(id_, "committing", "it is not prepared");
+  server_.finish(true, id_, &origin_, has_sync_standby_);
+  state_ = state::finished;
+}
+
+void xa_branch::rollback() {
+  if (state_ == state::finished) return;
+  if (state_ == state::active) {
+    state_ = state::finished;
+    rollback_and_release(*lease_);
+    return lease_.reset();
+  }
+  if (state_ == state::prepared || is_prepared() == true) server_.finish(false, id_, &origin_);
+  state_ = state::finished;
+}
+
+}  // namespace vow::postgres

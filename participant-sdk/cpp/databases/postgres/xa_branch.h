@@ -1,0 +1,93 @@
+// A branch implemented as a PostgreSQL prepared transaction.
+//
+//                prepare()                     commit(), rollback()
+//    active ───────────────▶ prepared ───────────────────────────────▶ finished
+//       │  │ read-only, or rollback()                                     ▲ ▲
+//       │  └──────────────────────────────────────────────────────────────┘ │
+//       │  connection lost in PREPARE, not resolved in time      rollback() │
+//       └────────────────────────────▶ in_doubt ────────────────────────────┘
+//
+//    active     A pooled session is inside the transaction. Losing the session loses the work.
+//    prepared   The transaction is durable and listed in pg_prepared_xacts. No session is held.
+//    in_doubt   prepare() threw. The branch has not voted, so the transaction rolls back; recovery
+//               rolls back the branch if it turns out to be prepared.
+//    finished   Nothing remains to be done.
+//
+// The name of a prepared branch contains its transaction ID (nonce.h). A branch that is predicted to write
+// takes the ID with BEGIN and is prepared in one round trip. Any other branch is inspected first, and is
+// finished without PREPARE if it is read-only. If a prediction may have caused an error, the error is
+// retryable, and that transaction name is inspected from then on.
+//
+// If the connection is lost during PREPARE, prepare() looks up the name. If it is found, the branch is
+// prepared. Its absence proves nothing, because the backend may still be preparing. The branch can never
+// become prepared once the server reports its transaction ID as aborted or the backend has exited. (After a
+// crash the ID alone is insufficient, because it may be reused.) prepare() waits for one of these conditions,
+// and leaves the branch in doubt on timeout.
+#pragma once
+
+#include <cstdint>
+#include <exception>
+#include <optional>
+#include <string>
+
+#include "participant-sdk/cpp/databases/postgres/server.h"
+
+#include "vow/branch.h"
+
+namespace vow::postgres {
+
+class xa_branch final : public branch {
+ public:
+  // `conn` must be inside the branch's transaction; see begin.h. `txid` is set if a write is predicted.
+  xa_branch(server& owner, const begin_request& request, server::lease conn,
+            std::optional<std::int64_t> txid);
+
+  [[nodiscard]] void* handle() override;
+  [[nodiscard]] std::int64_t session_id() const override { return process_.pid; }
+  [[nodiscard]] bool access_row(const row_request& request) override;
+  [[nodiscard]] prepare_result prepare() override;
+  [[nodiscard]] preparation prepared_id(const preparation&) const override { return id_; }
+  // One-phase commit requires vow_branch, whose row records the outcome.
+  [[nodiscard]] bool can_commit_one_phase() const override { return server_.records()->table_exists(); }
+  void commit_one_phase(const preparation& record_id) override;
+  void commit() override;
+  void rollback() override;
+  [[nodiscard]] bool is_transient(const std::exception& cause) const override;
+
+ private:
+  enum class state : std::uint8_t { active, prepared, in_doubt, finished };
+
+  // Ends the application's work. Returns false if the branch was read-only, in which case it is finished.
+  [[nodiscard]] bool finish_work(session::ending how);
+  // Returns SQL that fails unless the branch's own transaction is open and intact, and restores the session.
+  [[nodiscard]] std::string closing_sql(session::ending how) const;
+  // Returns true, and stops predicting, if the error might not have occurred without the prediction.
+  [[nodiscard]] bool is_mispredicted(const sql::error_info& cause) const;
+  [[nodiscard]] std::optional<std::int64_t> txid_if_locked();
+  void resolve_one_phase(const preparation& record_id, const std::string& problem);
+  // Queries whether an in-doubt branch is prepared. Returns nullopt while the server may still be preparing
+  // it. Throws if the server does not respond.
+  [[nodiscard]] std::optional<bool> is_prepared() const;
+  [[nodiscard]] prepare_result resolve_prepare(const std::string& problem);
+  [[noreturn]] void throw_prepare_error(const sql::error_info& cause) const;
+  // Returns the session, which must already be restored, to the pool.
+  void release_connection();
+  // Closes the session and returns the database error behind `cause`.
+  [[nodiscard]] sql::error_info close_session(const std::exception& cause);
+
+  server& server_;
+  const std::string transaction_name_;
+  const bool is_predicted_;
+  std::optional<std::int64_t> txid_;
+  const preparation initial_id_;
+  const bool may_be_repeated_;
+  preparation id_;  // gets the nonce of nonce.h in prepare()
+  state state_ = state::active;
+  std::optional<server::lease> lease_;  // set while active
+  void* handle_ = nullptr;              // set while active
+  const identity origin_;
+  const server_process process_;  // backend that runs the transaction
+  const bool has_sync_standby_;
+};
+
+}  // namespace vow::postgres

@@ -1,0 +1,212 @@
+#include "participant-sdk/cpp/databases/sql/branch_table.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "common/types/xid.h"
+#include "participant-sdk/cpp/databases/sql/values.h"
+#include "participant-sdk/cpp/support/errors.h"
+
+namespace vow::sql {
+namespace {
+
+std::string from_hex(const std::string& text) {
+  const auto digit = [](char c) { return c <= '9' ? c - '0' : (c | ' ') - 'a' + 10; };
+  std::string bytes;
+  for (std::size_t i = 0; i + 1 < text.size(); i += 2)
+    bytes += static_cast<char>(digit(text[i]) << 4 | digit(text[i + 1]));
+  return bytes;
+}
+
+std::string key_condition(const preparation& id) {
+  return fmt::format("xid = '{}' and branch = '{}'", id.xid, id.branch);
+}
+
+constexpr std::string_view is_action_row = "kind not in ('step', 'xa')";
+constexpr std::string_view open_states = "('attempting', 'prepared')";
+constexpr std::string_view final_states = "('committed', 'cancelled')";
+
+constexpr std::size_t expiry_batch_rows = 500;
+constexpr int max_expiry_batches = 20;
+
+// Returns the greatest xid of the term. The cluster id and the term fill the first 12 digits.
+std::string last_xid(std::uint32_t cluster_id, std::uint32_t term) {
+  std::string xid = txn::to_string(txn::Xid{.cluster_id = cluster_id, .term = term}).substr(0, 12);
+  xid.resize(txn::Xid::text_size, 'v');
+  return xid;
+}
+
+// The cluster id fills six digits and the upper two bits of the seventh.
+std::string cluster_condition(std::optional<std::uint32_t> cluster_id) {
+  if (!cluster_id) return "1 = 1";
+  const std::string first = txn::to_string(txn::Xid{.cluster_id = *cluster_id});
+  const std::string last = last_xid(*cluster_id, txn::Xid::max_term);
+  return fmt::format("xid like '{}%' and substr(xid, 7, 1) between '{}' and '{}'", first.substr(0, 6),
+                     first[6], last[6]);
+}
+
+}  // namespace
+
+void validate_name(const preparation& id) {
+  preparation parsed;
+  if (!preparation::parse(id.name(), parsed)) throw sdk::invalid_branch_name(id);
+}
+
+bool record_rows::add(const record::row& entry) {
+  validate_name(entry.id);
+  const std::int64_t deadline_ms = record::row_deadline_ms(entry.id);
+  const query_result added = run_(
+      fmt::format("insert into {} (xid, branch, nonce, kind, action, state, payload, created_at, deadline) "
+                  "select '{}', '{}', {}, '{}', {}, '{}', {}, {}, {}{} where {} < {} {}",
+                  table_, entry.id.xid, entry.id.branch, entry.id.nonce, record::name(entry.kind),
+                  substitute(dialect_.text, to_hex(entry.action)), record::name(entry.state),
+                  substitute(dialect_.bytes, to_hex(entry.payload)), dialect_.now, deadline_ms,
+                  dialect_.from_dual, entry.ignore_deadline ? "0" : dialect_.now,
+                  entry.ignore_deadline ? 1 : deadline_ms, substitute(dialect_.on_conflict_ignore, table_)));
+  return added.affected_rows > 0 && added.last_insert_id == 0;
+}
+
+std::optional<record::row> record_rows::find(const preparation& id) {
+  validate_name(id);
+  const query_result found =
+      run_(fmt::format("select nonce, kind, state, {}, {} from {} where {} for update",
+                       substitute(dialect_.text_to_hex, "action"),
+                       substitute(dialect_.bytes_to_hex, "payload"), table_, key_condition(id)));
+  if (found.rows.empty()) return std::nullopt;
+  const auto& cells = found.rows[0];
+  return record::row{{id.xid, id.branch, static_cast<std::uint64_t>(number(cells[0]))},
+                     record::parse_kind(text(cells[1])),
+                     from_hex(text(cells[3])),
+                     record::parse_state(text(cells[2])),
+                     from_hex(text(cells[4]))};
+}
+
+void record_rows::update(const preparation& id, record::state new_state, std::string_view payload) {
+  validate_name(id);
+  run_(fmt::format("update {} set state = '{}', payload = {}, created_at = {} where {}", table_,
+                   record::name(new_state),
+                   payload.empty() ? "null" : substitute(dialect_.bytes, to_hex(payload)), dialect_.now,
+                   key_condition(id)));
+}
+
+std::string xid_condition(const record::store::finished_query& query) {
+  std::string condition = cluster_condition(query.cluster_id);
+  if (query.xids.empty()) return condition;
+  condition += " and xid in (''";
+  for (const std::string& xid : query.xids)
+    if (txn::parse_xid(xid)) condition += fmt::format(", '{}'", xid);  // one that parses needs no quoting
+  return condition + ')';
+}
+
+std::vector<record::store::row_summary> list_records(const run_function& run, const dialect& syntax,
+                                                     std::string_view condition, bool finished,
+                                                     std::size_t limit) {
+  const query_result found = run(fmt::format(
+      "select xid, branch, nonce, kind, state, {} - created_at from vow_branch "
+      "where state in {} and {} order by created_at {} limit {}",
+      syntax.now, finished ? final_states : open_states, condition, finished ? "desc" : "", limit));
+  std::vector<record::store::row_summary> result;
+  for (const auto& row : found.rows) {
+    result.push_back({{text(row[0]), text(row[1]), static_cast<std::uint64_t>(number(row[2]))},
+                      text(row[3]),
+                      record::parse_state(text(row[4])),
+                      std::chrono::milliseconds(std::max<std::int64_t>(0, number(row[5])))});
+  }
+  return result;
+}
+
+std::vector<record::store::row_summary> store::list(std::size_t limit,
+                                                    std::optional<std::uint32_t> cluster_id) {
+  const std::string condition = fmt::format("{} and {}", is_action_row, cluster_condition(cluster_id));
+  std::vector<row_summary> result;
+  with_table("listing the rows of vow_branch",
+             [&](const run_function& run) { result = list_records(run, dialect_, condition, false, limit); });
+  return result;
+}
+
+std::vector<record::store::row_summary> store::list_finished(const finished_query& query) {
+  const std::string condition =
+      fmt::format("{} and {}", query.saga_steps ? "kind = 'step'" : is_action_row, xid_condition(query));
+  std::vector<row_summary> result;
+  with_table("listing the finished rows of vow_branch", [&](const run_function& run) {
+    result = list_records(run, dialect_, condition, true, query.limit);
+  });
+  return result;
+}
+
+bool store::has_committed_branch(const std::string& xid) {
+  bool exists = false;
+  if (!txn::parse_xid(xid)) return false;  // one that parses needs no quoting
+  with_table("looking up " + xid, [&](const run_function& run) {
+    exists = !run("select 1 from vow_branch where state = 'committed' and xid = '" + xid + "' limit 1")
+                  .rows.empty();
+  });
+  return exists;
+}
+
+store::expiry_batch store::find_expired(const run_function& run, std::uint32_t cluster_id,
+                                        const std::string& after) const {
+  const std::int64_t cutoff =
+      number(run(fmt::format("select {}", dialect_.now)).rows.at(0).at(0)) - retention_.count();
+  // Any further condition could make the database use the state index, or read more rows than the limit.
+  const query_result found = run(fmt::format(
+      "select xid, branch, state, created_at, deadline from vow_branch where xid > '{}' and xid <= '{}' "
+      "order by xid limit {}",
+      after.empty() ? txn::to_string(txn::Xid{.cluster_id = cluster_id}) : after,
+      last_xid(cluster_id, txn::Xid::max_term), expiry_batch_rows));
+  expiry_batch batch;
+  for (const auto& row : found.rows) {
+    preparation id;
+    if (!preparation::parse(preparation{text(row[0]), text(row[1]), 1}.name(), id)) continue;
+    const txn::Xid xid = txn::parse_xid(id.xid).value();
+    // The rest of the term began even later, so none of it has expired.
+    batch.next = std::cmp_less(xid.begin_ms, cutoff) ? id.xid : last_xid(xid.cluster_id, xid.term);
+    const bool is_finished = text(row[2]) == "committed" || text(row[2]) == "cancelled";
+    // Some collations sort the xids of other clusters into the range.
+    if (xid.cluster_id != cluster_id || !is_finished || number(row[3]) >= cutoff) continue;
+    if (number(row[4]) < cutoff)
+      batch.keys += fmt::format("{}({})", batch.keys.empty() ? "" : " or ", key_condition(id));
+    else if (number(row[4]) == record::running_saga_deadline &&
+             (batch.sagas.empty() || batch.sagas.back() != id.xid))
+      batch.sagas.push_back(id.xid);
+  }
+  if (found.rows.size() < expiry_batch_rows) batch.next.clear();
+  return batch;
+}
+
+// MySQL needs the hints, or it may scan the whole table and block on rows locked by other transactions.
+bool store::remove_expired(std::uint32_t cluster_id, const saga_filter& finished_sagas) {
+  const std::string operation = "removing expired rows from vow_branch";
+  const std::lock_guard lock(expiry_mutex_);
+  std::string& position = expiry_positions_[cluster_id];
+  bool has_changed_rows = false;
+  for (int i = 0; i < max_expiry_batches; ++i) {
+    expiry_batch batch;
+    with_table(operation, [&](const run_function& run) { batch = find_expired(run, cluster_id, position); });
+    position = batch.next;
+    const auto finished =
+        finished_sagas && !batch.sagas.empty() ? finished_sagas(batch.sagas) : std::vector<std::string>();
+    if (!finished) return false;
+    const auto write = [&](const std::string& sql) {
+      with_table(operation, [&](const run_function& run) { run(sql); });
+      has_changed_rows = true;
+    };
+    if (!finished->empty())
+      write(fmt::format(
+          "update /*+ INDEX(vow_branch PRIMARY) */ vow_branch set deadline = {0}, created_at = {0} "
+          "where xid in ('{1}') and kind = 'step' and deadline = {2}",
+          dialect_.now, fmt::join(*finished, "', '"), record::running_saga_deadline));
+    // coalesce() prevents a delete along the state index, which could deadlock with updates of a row's state.
+    if (!batch.keys.empty())
+      write(
+          fmt::format("delete /*+ INDEX(vow_branch PRIMARY) */ from vow_branch "
+                      "where coalesce(state, '') in {} and ({})",
+                      final_states, batch.keys));
+    if (position.empty()) return false;
+  }
+  return has_changed_rows;
+}
+
+}  // namespace vow::sql

@@ -1,0 +1,59 @@
+// Implementation of vow::database for SQLite.
+#include <utility>
+
+#include "participant-sdk/cpp/databases/sqlite/adapter/barrier_store.h"
+#include "participant-sdk/cpp/databases/sqlite/adapter/check.h"
+#include "participant-sdk/cpp/databases/sqlite/errors.h"
+#include "participant-sdk/cpp/databases/sqlite/xa/phase_two.h"
+#include "participant-sdk/cpp/databases/sqlite/xa/xa_branch.h"
+
+#include "vow/database.h"
+
+namespace vow::sqlite {
+namespace {
+
+class participant final : public vow::database {
+ public:
+  participant(std::string path, options opts)
+      : database_(std::move(path), std::move(opts)), records_(database_, database_.config().retention) {}
+
+  std::unique_ptr<branch> begin(const begin_request& request) override {
+    return std::make_unique<xa_branch>(database_, request.id, request.deadline, request.cancellation);
+  }
+  void commit_prepared(const preparation& id) override { sqlite::commit_prepared(database_, id); }
+  void rollback_prepared(const preparation& id) override { sqlite::rollback_prepared(database_, id); }
+  std::vector<prepared_branch> list_prepared() override { return sqlite::list_prepared(database_); }
+  bool try_run_exclusive(const std::function<void()>& task) override {
+    return sqlite::run_with_file_lock(database_, task);
+  }
+  record::store* records() override { return &records_; }
+  std::string create_fence_table() override {
+    database_.wants_fence_table = true;
+    return "vow_fence";
+  }
+  std::vector<finding> diagnose() override { return check(database_); }
+
+ private:
+  sqlite::database database_;
+  record_store records_;
+};
+
+}  // namespace
+
+std::unique_ptr<vow::database> open(const functions& library, std::string path, options opts) {
+  bind_library(library);
+  return std::make_unique<participant>(std::move(path), std::move(opts));
+}
+
+void throw_error(const sqlite3* conn, int result, const std::string& message,
+                 const std::string& absolute_path) {
+  const sqlite::database* const db = sqlite::database::find(conn);
+  const std::string& path = db == nullptr ? absolute_path : db->path();
+  const std::string xid = db == nullptr ? std::string() : db->xid();
+  if (db != nullptr && result == SQLITE_AUTH)
+    throw failures::not_permitted(xid, path,
+                                  db->rejection_reason().empty() ? message : db->rejection_reason());
+  throw failures::statement_failed(xid, path, message);
+}
+
+}  // namespace vow::sqlite

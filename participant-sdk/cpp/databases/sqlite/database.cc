@@ -1,0 +1,249 @@
+#include "participant-sdk/cpp/databases/sqlite/database.h"
+
+#include <algorithm>
+#include <map>
+#include <new>
+#include <set>
+
+#include "participant-sdk/cpp/databases/sqlite/authorizer.h"
+#include "participant-sdk/cpp/databases/sqlite/branch_table.h"
+#include "participant-sdk/cpp/databases/sqlite/errors.h"
+
+namespace vow::sqlite {
+
+// The open databases of this process. Function-local, because resources may precede main().
+struct database::Registry {
+  std::mutex mutex;  // guards what follows
+  std::set<identity> files;
+  std::map<const sqlite3*, const database*> by_connection;
+};
+
+database::Registry& database::registry() {
+  static Registry instance;
+  return instance;
+}
+
+const database* database::find(const sqlite3* connection) {
+  const std::lock_guard lock(registry().mutex);
+  const auto it = registry().by_connection.find(connection);
+  return it == registry().by_connection.end() ? nullptr : it->second;
+}
+
+database::database(std::string path, options opts) : path_(std::move(path)), options_(std::move(opts)) {
+  try {
+    open();
+    claim();
+    configure();
+    install_hooks();
+  } catch (const engine_error& cause) {
+    close();
+    throw failures::cannot_use(path_, cause.what());
+  } catch (...) {
+    close();
+    throw;
+  }
+}
+
+// After fork(), the child must not close the connection: that would checkpoint the parent's file.
+database::~database() {
+  if (is_owner_process()) {
+    close();
+  } else {
+    (void)engine_.release();
+  }
+}
+
+// Statements that the application has not finalized keep the connection open, but can no longer write.
+void database::close() noexcept {
+  if (connection_ == nullptr) return;
+  engine_.reset();
+  if (options_.connection && !has_hooks_) {  // the hooks may belong to another resource
+    connection_ = nullptr;
+    const std::lock_guard lock(registry().mutex);
+    if (claimed_) registry().files.erase(identity_);
+    return;
+  }
+  api->set_authorizer(connection_, nullptr, nullptr);
+  api->preupdate_hook(connection_, nullptr, nullptr);
+  if (options_.connection) {
+    api->commit_hook(connection_, nullptr, nullptr);
+  } else {
+    api->commit_hook(connection_, [](void*) { return 1; }, nullptr);
+    api->close_v2(connection_);
+  }
+  const std::lock_guard lock(registry().mutex);
+  registry().by_connection.erase(std::exchange(connection_, nullptr));
+  if (claimed_) registry().files.erase(identity_);
+}
+
+void database::throw_if_unusable(const std::vector<finding>& found) const {
+  for (const finding& item : found) {
+    if (item.level != severity::error || (item.code == "VOW-5153" && options_.allow_non_durable)) continue;
+    throw misuse({item.code, path_ + " is misconfigured: " + item.message, item.remedy, {}});
+  }
+}
+
+void database::open() {
+  throw_if_unusable(check_library());
+  connection_ = options_.connection.get();
+  const int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_FULLMUTEX;
+  const int result =
+      connection_ != nullptr ? SQLITE_OK : api->open_v2(path_.c_str(), &connection_, flags, options_.vfs);
+  if (connection_ == nullptr) throw std::bad_alloc();
+  if (result != SQLITE_OK) throw engine_error(connection_, result);
+  api->busy_timeout(connection_, static_cast<int>(options_.lock_timeout.count()));
+  engine_ = std::make_unique<engine>(connection_);
+}
+
+void database::claim() {
+  struct stat status{};
+  if (::stat(path_.c_str(), &status) != 0) return;  // not on the default file system
+  identity_ = {status.st_dev, status.st_ino};
+  const std::lock_guard lock(registry().mutex);
+  claimed_ = registry().files.insert(identity_).second;
+  if (!claimed_) throw failures::opened_twice(path_);
+}
+
+void database::configure() {
+  execute(connection_, "PRAGMA synchronous = FULL");
+  if (options_.on_open) options_.on_open(connection_);
+  const std::string mode = query_text(connection_, "PRAGMA journal_mode = WAL");
+  if (mode != "wal") throw failures::no_wal(path_, mode);
+  throw_if_unusable(check_settings(*engine_));
+  foreign_keys_ = query_integer(connection_, "PRAGMA foreign_keys") != 0;
+}
+
+void database::install_hooks() {
+  has_hooks_ = true;
+  {
+    const std::lock_guard lock(registry().mutex);
+    registry().by_connection.emplace(connection_, this);
+  }
+  api->set_authorizer(connection_, &database::authorize, this);
+  if (set_hooks() != hooks{}) throw failures::hook_conflict(path_);
+}
+
+void database::check_hooks(const std::string& xid) {
+  if (set_hooks() != hooks{this, this}) throw failures::hook_conflict(xid, path_);
+}
+
+database::hooks database::set_hooks() {
+  // The hook stays installed: a statement compiled without it could truncate a table unnoticed.
+  void* const previous_preupdate = api->preupdate_hook(
+      connection_,
+      [](void* self, sqlite3* conn, int operation, char const* db_name, char const* name,
+         sqlite3_int64 old_rowid, sqlite3_int64 new_rowid) {
+        auto& db = *static_cast<database*>(self);
+        if (!db.is_adapter_thread() && db.writes_ != nullptr)
+          db.writes_->record_change(conn, operation, db_name, name, old_rowid, new_rowid);
+      },
+      this);
+  void* const previous_commit = api->commit_hook(
+      connection_, [](void* self) { return static_cast<database*>(self)->is_adapter_thread() ? 0 : 1; },
+      this);
+  return {previous_preupdate, previous_commit};
+}
+
+int database::authorize(void* self, int action, const char* first, const char* second, const char* db_name,
+                        const char*) noexcept {
+  auto& db = *static_cast<database*>(self);
+  if (db.is_adapter_thread()) return SQLITE_OK;
+  try {
+    db.rejection_reason_ = !db.is_active_
+                               ? "no branch is active on this connection"
+                               : sqlite::rejection_reason(db.tables_, action, first, second, db_name);
+    return db.rejection_reason_.empty() ? SQLITE_OK : SQLITE_DENY;
+  } catch (...) {
+    return SQLITE_DENY;
+  }
+}
+
+void database::throw_if_forked() const {
+  if (!is_owner_process()) throw failures::opened_before_fork(path_);
+}
+
+database::lease::lease(database& db, connection_queue::ticket& ticket, clock::time_point until,
+                       const std::string& xid, const std::stop_token& stop)
+    : db_(db) {
+  db.throw_if_forked();
+  if (!ticket.acquire(until, stop)) throw failures::busy(xid, db.path_, db.queue_.wait_reason());
+}
+
+database::lease::lease(database& db, clock::time_point until, const std::string& xid) : db_(db) {
+  db.throw_if_forked();
+  if (!db.queue_.acquire_priority(std::min(until, clock::now() + db.options_.lock_timeout)))
+    throw failures::busy(xid, db.path_, db.queue_.wait_reason());
+}
+
+void database::release() {
+  writes_ = nullptr;
+  is_active_ = false;
+  {
+    const std::lock_guard lock(mutex_);
+    active_xid_.clear();
+  }
+  queue_.release();
+}
+
+std::vector<finding> check_library() {
+  std::vector<finding> findings;
+  if (api->compileoption_used("ENABLE_PREUPDATE_HOOK") == 0 || api->libversion_number() < 3'037'000) {
+    findings.push_back(
+        {severity::error, "VOW-5150",
+         std::string("SQLite ") + api->libversion() + " cannot report which rows a statement changes",
+         "link SQLite 3.37 or later, compiled with SQLITE_ENABLE_PREUPDATE_HOOK"});
+  }
+  if (api->threadsafe() == 0) {
+    findings.push_back({severity::error, "VOW-5150", "SQLite is compiled without SQLITE_THREADSAFE",
+                        "link a thread-safe build: phase two runs on the client's threads"});
+  }
+  if (api->libversion_number() < 3'051'003) {
+    findings.push_back(
+        {severity::warning, "VOW-5160",
+         std::string("SQLite ") + api->libversion() +
+             " can corrupt a database in WAL mode that several connections write to or checkpoint",
+         "use SQLite 3.51.3 or later; until then open the file from one process with one connection"});
+  }
+  return findings;
+}
+
+std::vector<finding> check_settings(engine& conn) {
+  std::vector<finding> findings;
+  const std::string mode = query_text(conn, "PRAGMA main.journal_mode");
+  if (mode != "wal") {
+    findings.push_back({severity::info, "VOW-5152", "the journal is in mode " + mode,
+                        "no action is needed: opening the resource switches it to WAL permanently"});
+  }
+  if (query_integer(conn, "PRAGMA main.synchronous") < 2) {
+    findings.push_back({severity::error, "VOW-5153",
+                        "PRAGMA synchronous is below FULL: a power failure could lose prepared branches",
+                        "set it to FULL or EXTRA in on_open, or accept the risk with allow_non_durable"});
+  }
+  const std::string encoding = query_text(conn, "PRAGMA encoding");
+  if (encoding != "UTF-8") {
+    findings.push_back({severity::error, "VOW-5154", "the text encoding is " + encoding,
+                        "copy the data into a database created with PRAGMA encoding = 'UTF-8'"});
+  }
+  if (query_integer(conn, "SELECT count(*) FROM temp.sqlite_schema") > 0) {
+    findings.push_back(
+        {severity::error, "VOW-5155", "the connection has temporary tables, views or triggers",
+         "create them on another connection: temporary triggers would fire again at the commit"});
+  }
+  return findings;
+}
+
+bool database::execute_row_request(const row_request& request) const {
+  try {
+    statement stmt(connection_, sql::statement_for(request, dialect, options_.version_column));
+    const bool is_there = stmt.step();
+    const bool changes =
+        request.operation == row_request::kind::advance || request.operation == row_request::kind::fence;
+    return changes ? api->changes(connection_) > 0 : is_there;
+  } catch (const engine_error& cause) {
+    if (cause.code != SQLITE_ERROR && cause.code != SQLITE_AUTH) throw;  // not caused by the request
+    const bool is_refused = cause.code == SQLITE_AUTH && !rejection_reason_.empty();
+    throw sql::failure({.sqlstate = {}, .message = is_refused ? rejection_reason_ : cause.what()});
+  }
+}
+
+}  // namespace vow::sqlite

@@ -1,0 +1,186 @@
+#include "participant-sdk/cpp/databases/sqlite/tables.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace vow::sqlite {
+
+// vow_fence counts as an application table, because branches update it with their work.
+bool is_vow_object(std::string_view name) {
+  return name.size() >= 4 && api->strnicmp(name.data(), "vow_", 4) == 0 && name != "vow_fence";
+}
+bool is_sqlite_object(std::string_view name) {
+  return name.size() >= 7 && api->strnicmp(name.data(), "sqlite_", 7) == 0;
+}
+
+namespace {
+
+std::string quoted_list(const std::vector<std::string>& names) {
+  std::string text;
+  for (const std::string& item : names) text += (text.empty() ? "" : ", ") + sql_quote(item);
+  return text;
+}
+
+}  // namespace
+
+std::string table::select() const {
+  return "SELECT " + quoted_list(key) + (columns.empty() ? "" : ", " + quoted_list(columns)) + " FROM main." +
+         sql_quote(name) + where_key();
+}
+
+std::string table::erase() const { return "DELETE FROM main." + sql_quote(name) + where_key(); }
+
+std::string table::insert() const {
+  std::string placeholders = "?";
+  for (std::size_t i = 1; i < key.size() + columns.size(); ++i) placeholders += ", ?";
+  return "INSERT OR ABORT INTO main." + sql_quote(name) + "(" + quoted_list(key) +
+         (columns.empty() ? "" : ", " + quoted_list(columns)) + ") VALUES (" + placeholders + ")";
+}
+
+std::string table::where_key() const {
+  std::string text;
+  for (const std::string& item : key) text += (text.empty() ? " WHERE " : " AND ") + sql_quote(item) + " = ?";
+  return text;
+}
+
+namespace {
+
+struct column {
+  std::string name;
+  std::string type;
+  int key_position = 0;  // 1-based position in the primary key, or 0
+  bool is_virtual = false;
+  bool is_generated = false;
+};
+
+std::vector<column> columns_of(engine& database, const std::string& name) {
+  std::vector<column> definitions;
+  statement stmt(database, "SELECT name, type, pk, hidden FROM pragma_table_xinfo(?1, 'main') ORDER BY cid");
+  stmt.bind(1, name);
+  while (stmt.step()) {
+    const auto hidden = stmt.integer(3);  // 2: virtual generated column, 3: stored generated column
+    definitions.push_back(
+        {stmt.text(0), stmt.text(1), static_cast<int>(stmt.integer(2)), hidden == 2, hidden >= 2});
+  }
+  return definitions;
+}
+
+// Follows SQLite's rules for deriving affinity from the declared type.
+bool has_real_affinity(const column& definition) {
+  const auto has = [&](const char* part) { return api->strlike(part, definition.type.c_str(), 0) == 0; };
+  if (has("%INT%") || has("%CHAR%") || has("%CLOB%") || has("%TEXT%") || has("%BLOB%")) return false;
+  return has("%REAL%") || has("%FLOA%") || has("%DOUB%");
+}
+
+void find_rowid(table& info, const std::vector<column>& definitions) {
+  for (const char* name : {"rowid", "_rowid_", "oid"}) {
+    bool is_hidden = false;
+    for (const column& item : definitions) is_hidden |= api->stricmp(item.name.c_str(), name) == 0;
+    if (is_hidden) continue;
+    info.key = {name};
+    return;
+  }
+  info.rejection_reason = "its columns shadow every alias of the rowid";
+}
+
+// SQLite's preupdate hook returns wrong values for some keys: it wrongly counts virtual columns, and takes a
+// column's affinity from its position in the key instead of in the table. Such tables are rejected.
+void find_primary_key(table& info, const std::vector<column>& definitions) {
+  std::map<int, int> by_position;
+  for (int i = 0; i < static_cast<int>(definitions.size()); ++i) {
+    if (definitions[static_cast<std::size_t>(i)].key_position > 0)
+      by_position[definitions[static_cast<std::size_t>(i)].key_position] = i;
+  }
+  bool virtual_before = false;
+  int last = -1;
+  for (const auto& [position, number] : by_position) {
+    info.key.push_back(definitions[static_cast<std::size_t>(number)].name);
+    info.key_columns.push_back(number);
+    last = std::max(last, number);
+    const bool is_misread =
+        position - 1 != number && has_real_affinity(definitions[static_cast<std::size_t>(position - 1)]);
+    if (is_misread) info.rejection_reason = "its primary key comes after a REAL column";
+  }
+  for (int i = 0; i < last; ++i) virtual_before |= definitions[static_cast<std::size_t>(i)].is_virtual;
+  if (virtual_before) info.rejection_reason = "its primary key comes after a generated column";
+}
+
+bool declares_foreign_keys(engine& database, const std::string& name) {
+  statement stmt(database, "SELECT count(*) FROM pragma_foreign_key_list(?1, 'main')");
+  stmt.bind(1, name);
+  return stmt.step() && stmt.integer(0) > 0;
+}
+
+std::size_t count_guards(engine& database, const std::string& name) {
+  statement stmt(database,
+                 "SELECT count(*) FROM main.sqlite_schema WHERE type = 'trigger' AND tbl_name = ?1 "
+                 "AND name LIKE 'vow\\_guard\\_%' ESCAPE '\\'");
+  stmt.bind(1, name);
+  return stmt.step() ? static_cast<std::size_t>(stmt.integer(0)) : 0;
+}
+
+table describe(engine& database, std::string name, std::string sql, bool without_rowid) {
+  table info{.name = std::move(name),
+             .sql = std::move(sql),
+             .key = {},
+             .key_columns = {},
+             .columns = {},
+             .rejection_reason = {}};
+  info.has_foreign_keys = declares_foreign_keys(database, info.name);
+  info.guards = count_guards(database, info.name);
+  const std::vector<column> definitions = columns_of(database, info.name);
+  if (without_rowid) {
+    find_primary_key(info, definitions);
+  } else {
+    find_rowid(info, definitions);
+  }
+  for (const column& item : definitions) {
+    const bool in_key = without_rowid && item.key_position > 0;
+    if (!item.is_generated && !in_key) info.columns.push_back(item.name);
+  }
+  return info;
+}
+
+}  // namespace
+
+void tables::refresh(engine& database) {
+  const std::int64_t version = query_integer(database, "PRAGMA main.schema_version");
+  if (version == schema_version_) return;
+  by_name_.clear();
+  views_.clear();
+  has_rules_ =
+      query_integer(database,
+                    "SELECT count(*) FROM main.sqlite_schema WHERE type = 'trigger' AND name NOT LIKE "
+                    "'vow\\_%' ESCAPE '\\' OR type = 'table' AND upper(sql) LIKE '%CHECK%'") > 0;
+  statement stmt(database,
+                 "SELECT l.name, l.type, l.wr, coalesce(s.sql, '') FROM pragma_table_list l "
+                 "LEFT JOIN main.sqlite_schema s ON s.name = l.name AND s.type IN ('table', 'view') "
+                 "WHERE l.schema = 'main'");
+  while (stmt.step()) add(database, stmt.text(0), stmt.text(1), stmt.text(3), stmt.integer(2) != 0);
+  schema_version_ = version;
+}
+
+const table* tables::find(const std::string& name) const {
+  const auto it = by_name_.find(name);
+  return it == by_name_.end() ? nullptr : &it->second;
+}
+
+void tables::add(engine& database, const std::string& name, const std::string& type, const std::string& sql,
+                 bool without_rowid) {
+  if (is_vow_object(name) || is_sqlite_object(name)) return;
+  if (type == "view") {
+    views_.insert(name);
+  } else if (type == "table") {
+    const table info = describe(database, name, sql, without_rowid);
+    has_rules_ |= info.has_foreign_keys;
+    by_name_.emplace(name, info);
+  } else {
+    table virtual_table;
+    virtual_table.name = name;
+    virtual_table.rejection_reason =
+        type == "virtual" ? "it is virtual: its changes cannot be tracked" : "it belongs to a virtual table";
+    by_name_.emplace(name, std::move(virtual_table));
+  }
+}
+
+}  // namespace vow::sqlite

@@ -1,0 +1,34 @@
+// Keys of the rows that a branch modifies, including through triggers and foreign key actions. If an update
+// changes a row's key, both keys are recorded.
+#pragma once
+
+#include <exception>
+#include <map>
+#include <set>
+#include <string>
+
+#include "participant-sdk/cpp/databases/sqlite/api.h"
+#include "participant-sdk/cpp/databases/sqlite/tables.h"
+
+namespace vow::sqlite {
+
+class write_set {
+ public:
+  // Encoded keys per table. Ordered, so that the encoding is deterministic.
+  using keys = std::map<std::string, std::set<std::string>>;
+
+  explicit write_set(const tables& schema) : tables_(schema) {}
+
+  // Records a change; called by the preupdate hook. Exceptions must not pass through SQLite, so
+  // recorded_keys() rethrows them.
+  void record_change(sqlite3* database, int operation, const char* db_name, const char* name,
+                     sqlite3_int64 old_rowid, sqlite3_int64 new_rowid) noexcept;
+  [[nodiscard]] const keys& recorded_keys() const;
+
+ private:
+  const tables& tables_;
+  keys keys_;
+  std::exception_ptr error_;
+};
+
+}  // namespace vow::sqlite

@@ -1,0 +1,96 @@
+#include "participant-sdk/cpp/databases/sqlite/write_transaction.h"
+
+#include <algorithm>
+#include <cstdint>
+
+#include "participant-sdk/cpp/databases/sql/schema.h"
+#include "participant-sdk/cpp/databases/sqlite/errors.h"
+
+namespace vow::sqlite {
+namespace {
+
+// SQLite's busy wait cannot be interrupted, so it is done in slices of this length.
+constexpr std::int64_t busy_slice_ms = 20;
+
+}  // namespace
+
+write_transaction::write_transaction(database& db, clock::time_point until, const std::string& xid,
+                                     const holder_check& check_holder, write_set* writes,
+                                     const std::stop_token& stop)
+    : db_(db) {
+  until = std::min(until, clock::now() + db.config().lock_timeout);
+  connection_queue::ticket place(db.queue());
+  for (;;) {
+    lease_ = std::make_unique<database::lease>(db, place, until, xid, stop);
+    std::string holder;
+    try {
+      holder = db.as_adapter([&] { return try_begin(until, check_holder); });
+    } catch (const engine_error& cause) {
+      if (!cause.is_busy()) {
+        rollback();
+        throw failures::prepare_failed(xid, db.path(), cause.what());
+      }
+      holder = "another process that is writing to it";
+    } catch (...) {
+      rollback();
+      throw;
+    }
+    db.queue().set_holder(holder);
+    if (holder.empty()) break;
+    rollback();  // phase two of that branch needs the connection
+  }
+  db.begin_work(xid, writes);
+}
+
+write_transaction::~write_transaction() { rollback(); }
+
+std::string write_transaction::try_begin(clock::time_point until, const holder_check& check_holder) {
+  reset_statements(connection());
+  const auto remaining = std::chrono::ceil<std::chrono::milliseconds>(until - clock::now());
+  api->busy_timeout(connection(),
+                    static_cast<int>(std::clamp<std::int64_t>(remaining.count(), 0, busy_slice_ms)));
+  statement begin(cached(), "BEGIN IMMEDIATE");
+  const int result = begin.try_run();
+  api->busy_timeout(connection(), static_cast<int>(db_.config().lock_timeout.count()));
+  if (result != SQLITE_DONE) throw engine_error(connection(), result);
+  if (db_.wants_fence_table) {
+    execute(connection(), std::string(sql::fence_schema.sqlite) + "; COMMIT");
+    db_.wants_fence_table = false;
+    return try_begin(until, check_holder);
+  }
+  db_.schema().refresh(cached());  // before the callback can create vow_branch
+  return check_holder(cached());
+}
+
+// Checks deferred foreign keys, because prepare rolls back the work before SQLite would check them.
+void write_transaction::finish_work(const std::string& xid) const {
+  reset_statements(connection());
+  db_.check_hooks(xid);
+  if (api->get_autocommit(connection()) != 0) throw failures::rolled_back_by_sqlite(xid, db_.path());
+  int violations = 0;
+  int highest = 0;
+  api->db_status(connection(), SQLITE_DBSTATUS_DEFERRED_FKS, &violations, &highest, 0);
+  if (violations != 0) throw failures::dangling_keys(xid, db_.path());
+}
+
+std::optional<std::string> write_transaction::commit() const {
+  const int result = api->exec(connection(), "COMMIT", nullptr, nullptr, nullptr);
+  if (result == SQLITE_OK) return std::nullopt;
+  const engine_error cause(connection(), result);
+  if (api->get_autocommit(connection()) == 0) throw cause;
+  return db_.path() + ": " + cause.what();
+}
+
+void write_transaction::rollback() noexcept {
+  if (!lease_) return;
+  if (!db_.is_owner_process()) return (void)lease_.release();
+  db_.as_adapter([&] {
+    reset_statements(connection());
+    if (api->get_autocommit(connection()) == 0) {
+      api->exec(connection(), "ROLLBACK", nullptr, nullptr, nullptr);
+    }
+  });
+  lease_.reset();
+}
+
+}  // namespace vow::sqlite

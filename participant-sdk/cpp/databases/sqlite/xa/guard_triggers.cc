@@ -1,0 +1,58 @@
+#include "participant-sdk/cpp/databases/sqlite/xa/guard_triggers.h"
+
+#include <array>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace vow::sqlite {
+
+namespace guards {
+namespace {
+
+constexpr std::array<std::string_view, per_table> events{"INSERT", "UPDATE", "DELETE"};
+constexpr std::string_view is_held =
+    "EXISTS (SELECT 1 FROM vow_branch WHERE state = 'prepared' AND kind = 'xa')";
+constexpr std::string_view message =
+    "VOW-5250: this database is held by a prepared branch; retry after its transaction finishes. To find "
+    "the branch, run: SELECT xid, branch FROM vow_branch WHERE state = ''prepared''";
+
+// Triggers are named by number rather than by table, because they follow a table that is renamed.
+void create_triggers(engine& database, const table& target) {
+  statement stmt(database,
+                 "SELECT name FROM main.sqlite_schema WHERE type = 'trigger' AND tbl_name = ?1 AND name LIKE "
+                 "'vow\\_guard\\_%' ESCAPE '\\'");
+  std::vector<std::string> old;
+  stmt.bind(1, target.name);
+  while (stmt.step()) old.push_back(stmt.text(0));
+  stmt.reset();
+  for (const std::string& name : old) execute(database, "DROP TRIGGER main." + sql_quote(name));
+  const std::int64_t number =
+      query_integer(database,
+                    "SELECT coalesce(max(CAST(substr(name, 11) AS INTEGER)), 0) + 1 FROM main.sqlite_schema "
+                    "WHERE type = 'trigger' AND name LIKE 'vow\\_guard\\_%' ESCAPE '\\'");
+  for (const std::string_view event : events) {
+    execute(database, "CREATE TRIGGER main.vow_guard_" + std::to_string(number) + "_" + std::string(event) +
+                          " BEFORE " + std::string(event) + " ON " + sql_quote(target.name) + " WHEN " +
+                          std::string(is_held) + " BEGIN SELECT RAISE(ABORT, '" + std::string(message) +
+                          "'); END");
+  }
+}
+
+}  // namespace
+
+std::int64_t count(engine& database) {
+  return query_integer(database,
+                       "SELECT count(*) FROM main.sqlite_schema WHERE type = 'trigger' AND name LIKE "
+                       "'vow\\_guard\\_%' ESCAPE '\\'");
+}
+
+void create_missing(engine& database, const tables& schema) {
+  for (const auto& [name, target] : schema.all()) {
+    if (target.can_have_triggers() && target.guards != per_table) create_triggers(database, target);
+  }
+}
+
+}  // namespace guards
+
+}  // namespace vow::sqlite

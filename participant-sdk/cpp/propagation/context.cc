@@ -1,0 +1,183 @@
+#include "participant-sdk/cpp/propagation/context.h"
+
+#include <algorithm>
+#include <charconv>
+
+#include <fmt/format.h>
+
+#include "common/base/bytes.h"
+#include "common/base/checksum.h"
+#include "common/types/branch.h"
+#include "common/types/xid.h"
+
+namespace vow::sdk {
+namespace {
+
+constexpr std::string_view version = "1";
+constexpr std::size_t path_digits = 16;
+// Exceeds the coordinator's limit per transaction.
+constexpr std::size_t max_branches = 1'000;
+constexpr std::size_t max_resource_name_size = 64;
+
+template <class Integer>
+bool read(std::string_view text, Integer& out, int base) {
+  const auto [end, status] = std::from_chars(text.data(), text.data() + text.size(), out, base);
+  return !text.empty() && status == std::errc() && end == text.data() + text.size();
+}
+
+// Consumes and returns the text before the next `delimiter`. Returns nullopt if there is no delimiter.
+std::optional<std::string_view> next_token(std::string_view& text, char delimiter) {
+  const std::size_t position = text.find(delimiter);
+  if (position == std::string_view::npos) return std::nullopt;
+  const std::string_view token = text.substr(0, position);
+  text.remove_prefix(position + 1);
+  return token;
+}
+
+constexpr std::string_view unreserved = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_:/-";
+
+// Percent-encodes all bytes that are not in `unreserved`.
+std::string percent_encode(std::string_view name) {
+  std::string text;
+  for (const char c : name) {
+    if (unreserved.find(c) != std::string_view::npos)
+      text += c;
+    else
+      text += fmt::format("%{:02x}", static_cast<unsigned char>(c));
+  }
+  return text;
+}
+
+std::optional<std::string> percent_decode(std::string_view text) {
+  std::string name;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    unsigned char byte = 0;
+    if (text[i] != '%') {
+      name += text[i];
+    } else if (read(text.substr(i + 1, 2), byte, 16) && i + 2 < text.size()) {
+      name += static_cast<char>(byte);
+      i += 2;
+    } else {
+      return std::nullopt;
+    }
+  }
+  return name;
+}
+
+bool parse_deadlock_fields(std::string_view text, Context& out) {
+  const auto start = next_token(text, '.');
+  if (!start || !read(*start, out.start_time_ms, 10) || out.start_time_ms > txn::Xid::max_begin_ms)
+    return false;
+  while (!text.empty() || !out.held_resources.empty()) {
+    const std::size_t comma = text.find(',');
+    auto name = percent_decode(text.substr(0, comma));
+    if (!name || name->empty() || name->size() > max_resource_name_size ||
+        out.held_resources.size() == max_resources)
+      return false;
+    out.held_resources.push_back(*std::move(name));
+    if (comma == std::string_view::npos) break;
+    text.remove_prefix(comma + 1);
+  }
+  return true;
+}
+
+std::string to_base32(std::uint64_t hash, std::size_t size) {
+  constexpr std::string_view digits = "0123456789abcdefghijklmnopqrstuv";
+  std::string text;
+  for (std::size_t i = 0; i < size; ++i, hash >>= 5) text += digits[hash & 31];
+  return text;
+}
+
+}  // namespace
+
+Path call_path(Path caller, std::uint32_t call_index) {
+  ByteWriter bytes;
+  bytes.u64(caller);
+  bytes.u32(call_index);
+  return checksum(bytes.view());
+}
+
+std::string branch_name(Path path, std::string_view resource) {
+  return to_base32(checksum(resource, path), txn::BranchName::max_size);
+}
+
+std::string barrier_branch_name(Path path, std::string_view resource, std::uint32_t index) {
+  return '-' + to_base32(checksum(resource, call_path(path, index)), txn::BranchName::max_size - 1);
+}
+
+std::string encode(const Context& context) {
+  std::string text = fmt::format("{}.{}.{:016x}", version, context.xid, context.path);
+  if (context.start_time_ms == 0) return text;
+  text += fmt::format(".{}.", context.start_time_ms);
+  for (std::size_t i = 0; i < std::min(context.held_resources.size(), max_resources); ++i)
+    text += (i == 0 ? "" : ",") + percent_encode(context.held_resources[i]);
+  return text;
+}
+
+std::optional<Context> parse_context(std::string_view text) {
+  if (next_token(text, '.') != version) return std::nullopt;
+  const auto xid = next_token(text, '.');
+  Context context;
+  if (!xid || !txn::parse_xid(*xid) || !read(text.substr(0, path_digits), context.path, 16) ||
+      text.size() < path_digits)
+    return std::nullopt;
+  context.xid = *xid;
+  text.remove_prefix(path_digits);
+  if (!text.empty() && (next_token(text, '.') != "" || !parse_deadlock_fields(text, context)))
+    return std::nullopt;
+  return context;
+}
+
+bool is_header(std::string_view name, std::string_view expected) {
+  return std::equal(name.begin(), name.end(), expected.begin(), expected.end(),
+                    [](char a, char b) { return (a >= 'A' && a <= 'Z' ? a - 'A' + 'a' : a) == b; });
+}
+
+std::optional<Context> find_context(const headers& request) {
+  std::optional<Context> seata;
+  for (const auto& [name, value] : request) {
+    if (is_header(name, context_header) && !value.empty()) return parse_context(value);
+    if (!is_header(name, seata_header)) continue;
+    // A native transaction commits only the branches that its calls have returned, so it would lose the work.
+    if (const auto xid = txn::parse_xid(value); xid && xid->is_registered()) seata = Context{value};
+  }
+  return seata;
+}
+
+std::string_view find_traceparent(const headers& request) {
+  for (const auto& [name, value] : request) {
+    if (is_header(name, traceparent_header)) return value;
+  }
+  return {};
+}
+
+std::string encode(const std::vector<preparation>& branches) {
+  if (branches.empty()) return std::string(version);
+  std::string text;
+  for (const preparation& entry : branches)
+    text += fmt::format("{}{}.{}.{}", text.empty() ? "" : ",", version, entry.branch, entry.nonce);
+  return text;
+}
+
+std::optional<std::vector<preparation>> parse_branches(std::string_view text, const std::string& xid) {
+  std::vector<preparation> branches;
+  if (text == version) return branches;
+  while (branches.size() < max_branches) {
+    const std::size_t comma = text.find(',');
+    std::string_view entry = text.substr(0, comma);
+    if (next_token(entry, '.') != version) return std::nullopt;
+    const auto branch = next_token(entry, '.');
+    preparation id;
+    const bool is_valid =
+        branch && txn::BranchName::parse(*branch) && read(entry, id.nonce, 10) && id.nonce <= txn::max_nonce;
+    if (!is_valid) return std::nullopt;
+    id.xid = xid;
+    id.branch = *branch;
+    branches.push_back(std::move(id));
+    if (comma == std::string_view::npos) return branches;
+    text.remove_prefix(comma + 1);
+  }
+  return std::nullopt;
+}
+
+}  // namespace vow::sdk

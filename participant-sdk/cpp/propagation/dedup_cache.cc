@@ -1,0 +1,62 @@
+#include "participant-sdk/cpp/propagation/dedup_cache.h"
+
+namespace vow::sdk {
+namespace {
+
+constexpr std::chrono::minutes dedup_ttl{10};
+constexpr std::size_t max_dedup_entries = 100'000;
+constexpr std::size_t max_body_bytes = 64 << 20;
+
+}  // namespace
+
+std::optional<DedupCache::Served> DedupCache::run_once(const Context& call, Instant until,
+                                                       const std::function<Response()>& run) {
+  const Key key{call.xid, call.path};
+  {
+    std::unique_lock lock(mutex_);
+    const bool is_ready = changed_.wait_until(lock, until, [&] {
+      const auto it = calls_.find(key);
+      return it == calls_.end() || !it->second.running;
+    });
+    if (!is_ready) return std::nullopt;
+    const auto it = calls_.find(key);
+    if (it != calls_.end()) return Served{it->second.branches, it->second.body, true};
+    calls_.try_emplace(key);
+  }
+  try {
+    Response response = run();
+    store(key, response);
+    return Served{std::move(response.branches), std::move(response.body), false};
+  } catch (...) {
+    const std::lock_guard lock(mutex_);
+    calls_.erase(key);
+    changed_.notify_all();
+    throw;
+  }
+}
+
+void DedupCache::store(const Key& key, const Response& response) {
+  const std::lock_guard lock(mutex_);
+  Call& call = calls_[key];
+  call = {.running = false, .branches = response.branches, .body = std::nullopt};
+  if (response.body.size() <= max_body) {
+    call.body = response.body;
+    body_bytes_ += response.body.size();
+  }
+  const Instant now = std::chrono::steady_clock::now();
+  done_.emplace_back(now, key);
+  evict(now);
+  changed_.notify_all();
+}
+
+void DedupCache::evict(Instant now) {
+  while (!done_.empty() && (now - done_.front().first > dedup_ttl || done_.size() > max_dedup_entries ||
+                            body_bytes_ > max_body_bytes)) {
+    const auto it = calls_.find(done_.front().second);
+    body_bytes_ -= it->second.body.value_or(std::string()).size();
+    calls_.erase(it);
+    done_.pop_front();
+  }
+}
+
+}  // namespace vow::sdk

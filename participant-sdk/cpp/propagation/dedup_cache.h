@@ -1,0 +1,62 @@
+// Deduplicates incoming calls, so that a retried request gets the result of the first one.
+//
+//            first request             success          after 10 minutes
+//    (none) ───────────────▶ running ──────────▶ done ──────────────────▶ (none)
+//                               └──▶ (none) on an exception; the next request runs again
+//
+// A duplicate waits while the first request is running. Calls that another process served, or that were
+// evicted early, are detected by the database instead.
+#pragma once
+
+#include <chrono>
+#include <condition_variable>
+#include <deque>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "participant-sdk/cpp/propagation/context.h"
+
+namespace vow::sdk {
+
+class DedupCache {
+ public:
+  struct Response {
+    std::string branches;
+    std::string body;
+  };
+  struct Served {
+    std::string branches;
+    std::optional<std::string> body;  // nullopt if it exceeded max_body and was not cached
+    bool replayed = false;
+  };
+  // Calls `run` unless the call is a duplicate. Returns nullopt if the first request is still running at
+  // `until`.
+  [[nodiscard]] std::optional<Served> run_once(const Context& call,
+                                               std::chrono::steady_clock::time_point until,
+                                               const std::function<Response()>& run);
+
+  static constexpr std::size_t max_body = 64 << 10;
+
+ private:
+  using Key = std::pair<std::string, Path>;
+  using Instant = std::chrono::steady_clock::time_point;
+  struct Call {
+    bool running = true;
+    std::string branches;
+    std::optional<std::string> body;
+  };
+  void store(const Key& key, const Response& response);
+  void evict(Instant now);
+
+  std::mutex mutex_;  // guards the members below
+  std::condition_variable changed_;
+  std::map<Key, Call> calls_;
+  std::deque<std::pair<Instant, Key>> done_;  // oldest first
+  std::size_t body_bytes_ = 0;                // total size of the cached bodies
+};
+
+}  // namespace vow::sdk

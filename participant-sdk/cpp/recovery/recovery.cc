@@ -1,0 +1,241 @@
+#include "participant-sdk/cpp/recovery/recovery.h"
+
+#include <set>
+
+#include <fmt/format.h>
+
+#include "participant-sdk/cpp/support/errors.h"
+
+namespace vow::sdk {
+namespace {
+
+constexpr std::size_t max_reported_error_bytes = 500;
+constexpr std::size_t max_listed_rows = 10'000;
+// The delay of the next scan if the last one has changed the state that it reported.
+constexpr std::chrono::milliseconds follow_up_delay{1'000};
+// The delay of the next scan while expired rows remain. Each scan renews the clusters' consent to their removal.
+constexpr std::chrono::milliseconds expiry_backlog_delay{100};
+
+wire::FoundBranch found_branch(std::string name, wire::FoundState::type state = wire::FoundState::prepared) {
+  wire::FoundBranch branch;
+  branch.name = std::move(name);
+  branch.state = state;
+  return branch;
+}
+
+// Returns the text that begins with the xid. The name of a saga's rows is the xid alone.
+std::string_view xid_part(std::string_view name) { return name.substr(name.find('.') + 1); }
+
+// The rows of a lost cluster stay open and can fill the listing, which must not hide those of a connected cluster.
+std::vector<record::store::row_summary> list_open_rows(record::store& store, Clusters& clusters) {
+  auto rows = store.list(max_listed_rows, std::nullopt);
+  if (rows.size() < max_listed_rows) return rows;
+  std::set<std::string> names;
+  for (const auto& row : rows) names.insert(row.id.name());
+  for (const CoordinatorSession& session : clusters.sessions()) {
+    if (!session.is_connected()) continue;
+    for (auto& row : store.list(max_listed_rows, session.cluster_id())) {
+      if (names.insert(row.id.name()).second) rows.push_back(std::move(row));
+    }
+  }
+  return rows;
+}
+
+}  // namespace
+
+// A new leader knows neither the votes nor the scans that its predecessor received, so every reconnect starts a round.
+void Recovery::run(const Resource& resource) {
+  State state;
+  Instant next_scan = runtime_.clock().now();
+  for (std::uint64_t connections = 0;
+       runtime_.wait_for_reconnect(connections, next_scan, resource.is_removing);) {
+    try {
+      const bool is_early =
+          std::exchange(state.has_expiry_backlog, false) || runtime_.clock().now() < next_scan;
+      if (state.startup_scans > 0 && !is_early) --state.startup_scans;
+      const auto interval = static_cast<std::uint64_t>(runtime_.options().recovery_interval.count());
+      state.delay = std::chrono::milliseconds(interval / 2 + runtime_.random_below(interval + 1));
+      for (const CoordinatorSession& session : clusters_.sessions()) {
+        if (session.has_expired()) phase_two_.detach_unclaimed(resource.name, session);
+      }
+      Found held;
+      for (const preparation& id : phase_two_.unclaimed(resource.name))
+        held.push_back(found_branch(id.name()));
+      if (!held.empty()) reconcile(resource, state, held, false);
+      try_scan(resource, state);
+      // A finding would otherwise outlive a process that exits now.
+      if (std::exchange(state.has_repaired, false)) try_scan(resource, state);
+      if (state.has_expiry_backlog) state.delay = std::min(state.delay, expiry_backlog_delay);
+      next_scan = runtime_.clock().now() + state.delay;
+    } catch (...) {
+      if (!runtime_.is_dead()) throw;
+    }
+  }
+}
+
+std::size_t Recovery::scan_all() {
+  std::size_t found = 0;
+  for (const std::string& name : resources_.names()) {
+    State state;
+    if (const auto resource = resources_.pin(name)) try_scan(*resource, state);
+    found += state.found;
+  }
+  return found;
+}
+
+void Recovery::try_scan(const Resource& resource, State& state) {
+  try {
+    const bool has_scanned = resource.db.try_run_exclusive([&] { scan(resource, state); });
+    if (!std::exchange(state.scan_error, {}).empty()) state.delay = std::min(state.delay, follow_up_delay);
+    if (has_scanned) return;
+  } catch (const std::exception& failure) {
+    state.scan_error = without_retry_advice(failure);
+    runtime_.log(log_level::warning, fmt::format("cannot scan {}: {}", resource.name, state.scan_error));
+  }
+  ++state.found;
+  reconcile(resource, state, {}, false);  // Reports the error, or that the leader should expect a scan.
+}
+
+void Recovery::scan(const Resource& resource, State& state) {
+  const std::uint64_t finished_earlier = phase_two_.finished(runtime_.lock()).added();
+  std::vector<database::prepared_branch> listed = resource.db.list_prepared();
+  record::store* const store = resource.db.records();
+  const std::size_t first_row = listed.size();
+  const bool has_table = store != nullptr && (resource.has_actions || store->table_exists());
+  if (has_table) {
+    for (auto& row : list_open_rows(*store, clusters_)) listed.push_back({std::move(row.id), row.age});
+  }
+  Found found;
+  auto errors = std::exchange(state.branch_errors, {});
+  for (const auto& [id, listed_age] : listed) {
+    // A failover of the database can bring back a branch that this process has finished.
+    phase_two_.finished(runtime_.lock()).remove_if_before(id.name(), finished_earlier);
+    const auto age = runtime_.clock().adjust_age(listed_age);
+    // A process without actions can only report a row.
+    const bool is_foreign_row = found.size() >= first_row && !resource.has_actions;
+    const auto usage =
+        is_foreign_row || phase_two_.is_busy(id) ? wire::FoundState::in_use : wire::FoundState::prepared;
+    found.emplace_back(found_branch(id.name(), usage)).age_ms = age.count();
+    state.branch_errors.insert(errors.extract(id.name()));
+    // A young branch may be left by a process that has just died, perhaps this one before it was restarted.
+    if (state.startup_scans > 0 && age < runtime_.options().recovery_age)
+      state.delay = std::min(state.delay, runtime_.options().recovery_age - age);
+  }
+  const std::vector<CoordinatorSession*> consenting = reconcile(resource, state, found, true);
+  if (!has_table) return;
+  // The rows of any other cluster may be the only evidence of its commits, should it have to be restored.
+  for (CoordinatorSession* const session : consenting)
+    state.has_expiry_backlog |= remove_expired(*session, resource, state);
+  state.has_expiry_backlog |= store->remove_expired(0, nullptr);  // One-phase commits belong to no cluster.
+}
+
+bool Recovery::remove_expired(CoordinatorSession& session, const Resource& resource, const State& state) {
+  const record::store::saga_filter finished_sagas = [&](const std::vector<std::string>& xids) {
+    Share share;
+    for (const std::string& xid : xids)
+      share.branches.push_back(found_branch(xid, wire::FoundState::finished));
+    reconcile_share(session, resource, state, share, false);
+    return share.may_delete_rows ? std::optional(std::move(share.expired)) : std::nullopt;
+  };
+  return resource.db.records()->remove_expired(session.cluster_id(),
+                                               resource.has_actions ? finished_sagas : nullptr);
+}
+
+std::vector<CoordinatorSession*> Recovery::reconcile(const Resource& resource, State& state,
+                                                     const Found& found, bool is_scan) {
+  std::map<CoordinatorSession*, Share> shares;
+  // The branches of an unidentified cluster wait for a later scan, in the share of the null session.
+  for (const wire::FoundBranch& branch : found)
+    shares[clusters_.of(xid_part(branch.name))].branches.push_back(branch);
+  std::vector<std::function<void()>> tasks;
+  for (CoordinatorSession& session : clusters_.sessions()) {
+    Share* const share = &shares[&session];
+    if (!is_scan && !found.empty() && share->branches.empty()) continue;
+    // Waiting would delay the next scan for the other clusters, and the reconnect starts a round anyway.
+    if (clusters_.has_several() && !session.is_connected())
+      ++share->found;
+    else
+      tasks.emplace_back(
+          [&, share, target = &session] { reconcile_share(*target, resource, state, *share, is_scan); });
+  }
+  run_parallel(helpers_, std::move(tasks));
+  std::vector<CoordinatorSession*> consenting;
+  for (const auto& [session, share] : shares) {
+    if (share.may_delete_rows) consenting.push_back(session);
+    state.found += share.found;
+    state.has_repaired |= share.has_finished_any && is_scan;
+    for (const auto& [name, message] : share.errors) {
+      if (state.branch_errors.insert_or_assign(name, message).second)
+        state.delay = std::min(state.delay, follow_up_delay);
+    }
+  }
+  return consenting;
+}
+
+void Recovery::reconcile_share(CoordinatorSession& session, const Resource& resource, const State& state,
+                               Share& share, bool is_scan) {
+  const Found& found = share.branches;
+  const client_options& options = runtime_.options();
+  wire::ReconcileRequest request;
+  request.resource = resource.name;
+  request.process = options.process;
+  request.error = state.scan_error.substr(0, max_reported_error_bytes);
+  request.min_age_ms = is_scan ? options.recovery_age.count() : 0;
+  request.interval_ms = options.recovery_interval.count();
+  for (std::size_t first = 0; first == 0 || first < found.size(); first += max_outcome_queries) {
+    request.page = is_scan ? static_cast<std::int32_t>(first / max_outcome_queries + 1) : 0;
+    request.has_more = first + max_outcome_queries < found.size();
+    const auto begin = found.begin() + static_cast<std::ptrdiff_t>(first);
+    request.branches.assign(begin, request.has_more ? begin + max_outcome_queries : found.end());
+    for (wire::FoundBranch& branch : request.branches) {
+      if (const auto it = state.branch_errors.find(branch.name); it != state.branch_errors.end())
+        branch.error = it->second.substr(0, max_reported_error_bytes);
+    }
+    const auto response = session.request_idempotent<wire::ReconcileResponse>(
+        [&](rpc::Client client, auto done) {
+          client.reconcile(request, options.call_timeout, std::move(done));
+        },
+        runtime_.clock().now() + options.call_timeout, resource.removal.get_token());
+    share.may_delete_rows = response && !response->keep_rows;
+    if (!response || response->resolutions.size() != request.branches.size()) {
+      const wire::Error* const failure = response ? nullptr : response.error().server_error();
+      if (failure != nullptr &&
+          (failure->code == wire::ErrorCode::unauthenticated || failure->code == wire::ErrorCode::forbidden))
+        runtime_.log(log_level::error, fmt::format("cannot recover {}: {}; see `vow explain VOW-2013`",
+                                                   resource.name, failure->message));
+      if (failure != nullptr && failure->code == wire::ErrorCode::invalid)
+        runtime_.log(log_level::error, fmt::format("cannot recover {}: {}", resource.name, failure->message));
+      ++share.found;
+      break;
+    }
+    for (std::size_t i = 0; i < request.branches.size(); ++i) {
+      const wire::BranchResolution& resolution = response->resolutions[i];
+      const std::string& name = request.branches[i].name;
+      if (is_scan && resolution.verdict != wire::Verdict::wrong_cluster) ++share.found;
+      if (resolution.action == wire::RecoveryAction::delete_rows) share.expired.push_back(name);
+      if (resolution.action == wire::RecoveryAction::needs_operator)
+        runtime_.log(log_level::error,
+                     fmt::format("{} stays prepared in {}: {}", name, resource.name, resolution.message));
+      if (resolution.action == wire::RecoveryAction::commit ||
+          resolution.action == wire::RecoveryAction::rollback)
+        finish(resource, share, name, resolution.action == wire::RecoveryAction::commit);
+    }
+  }
+}
+
+void Recovery::finish(const Resource& resource, Share& share, const std::string& name, bool commits) {
+  const auto action = commits ? wire::Action::commit : wire::Action::rollback;
+  try {
+    preparation id;
+    if (!preparation::parse(name, id) || !phase_two_.finish(resource.name, id, action)) return;
+    phase_two_.acknowledge(id, action, resource.name);  // Stops the coordinator's retries.
+    runtime_.log(log_level::info, fmt::format("{} was left prepared in {}: {}", name, resource.name,
+                                              commits ? "committed" : "rolled back"));
+    share.has_finished_any = true;
+  } catch (const std::exception& failure) {
+    const std::string& message = share.errors[name] = without_retry_advice(failure);
+    runtime_.log(log_level::warning, fmt::format("cannot finish {} in {}: {}", name, resource.name, message));
+  }
+}
+
+}  // namespace vow::sdk

@@ -1,0 +1,67 @@
+// Reports completed commands to the coordinator: immediately, or in a batch if a report was sent recently. A
+// lost report is harmless, because the coordinator resends the command.
+#include <iterator>
+#include <utility>
+
+#include "participant-sdk/cpp/session/coordinator_session.h"
+
+namespace vow::sdk {
+namespace {
+
+// The limit per request.
+constexpr std::size_t max_reports = 10'000;
+// The limit on saga step outputs per request. A request may have 1 MiB.
+constexpr std::size_t max_outputs_bytes = 512u << 10;
+
+}  // namespace
+
+void CoordinatorSession::report(wire::Report report) {
+  std::shared_ptr<Connection> connection;
+  {
+    const std::lock_guard lock(mutex_);
+    reports_.push_back(std::move(report));
+    if (reporting_ || !connection_) return;
+    if (clock_.now() < next_report_at_) {
+      if (reports_.size() == 1) changed_.notify_all();  // The session thread sends it.
+      return;
+    }
+    connection = connection_;
+  }
+  send_reports(*connection);
+}
+
+void CoordinatorSession::send_reports(Connection& connection) {
+  {
+    const std::lock_guard lock(mutex_);
+    if (reports_.empty() || std::exchange(reporting_, true)) return;
+  }
+  send_all_reports(connection);
+}
+
+void CoordinatorSession::send_all_reports(Connection& connection) {
+  wire::ReportRequest batch;
+  batch.session = connection.session();
+  {
+    const std::lock_guard lock(mutex_);
+    std::size_t bytes = 0;
+    auto end = reports_.begin();
+    for (; end != reports_.end() && static_cast<std::size_t>(end - reports_.begin()) < max_reports &&
+           bytes < max_outputs_bytes;
+         ++end)
+      bytes += end->output.size();
+    batch.reports.assign(std::make_move_iterator(reports_.begin()), std::make_move_iterator(end));
+    reports_.erase(reports_.begin(), end);
+    next_report_at_ = clock_.now() + batch_window;
+  }
+  if (batch.reports.empty()) return;
+  connection.client().report(batch, options_.call_timeout, [this](const auto&) {
+    {
+      const std::lock_guard lock(mutex_);
+      reporting_ = false;
+      if (reports_.empty()) return;
+    }
+    changed_.notify_all();
+  });
+}
+
+}  // namespace vow::sdk

@@ -1,0 +1,458 @@
+#include "participant-sdk/cpp/session/coordinator_session.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+#include <pthread.h>
+
+#include "common/base/backoff.h"
+#include "common/base/endpoint.h"
+#include "participant-sdk/cpp/support/errors.h"
+
+namespace vow::sdk {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr std::uint16_t default_port = 7400;
+constexpr BackoffOptions discovery_backoff{.first_ms = 50, .cap_ms = 1'000};
+// The backoff while a caller waits for a connection, in the rounds that cover an election.
+constexpr auto urgent_discovery_backoff = 100ms;
+constexpr std::uint32_t max_urgent_rounds = 30;
+constexpr std::string_view superseded_message =
+    "this node belongs to the cluster from before a restore, and must be stopped permanently";
+constexpr auto poll_wait = 20'000ms;
+constexpr auto close_session_timeout = 200ms;
+constexpr std::int32_t max_commands_per_poll = 1'000;
+
+rpc::ChannelOptions channel_options(const rpc::Credentials& credentials, const std::string& address,
+                                    std::uint64_t seed, std::uint32_t round) {
+  rpc::ChannelOptions options =
+      credentials.channel_to(parse_endpoint(address).value_or(Endpoint{address, default_port}));
+  options.connect_timeout_ms = 2'000;
+  options.seed = seed;
+  options.first_address = round - 1;  // Each attempt has a new channel, so the rounds rotate the addresses.
+  return options;
+}
+
+XidGenerator::Session to_session(const wire::OpenSessionResponse& opened) {
+  return {.cluster_id = static_cast<std::uint32_t>(opened.cluster_id),
+          .epoch = static_cast<std::uint32_t>(opened.epoch),
+          .term = Term(static_cast<std::uint64_t>(opened.term)),
+          .number = txn::SessionNumber(static_cast<std::uint64_t>(opened.session)),
+          .max_timeout_s = static_cast<std::uint32_t>(opened.max_timeout_s)};
+}
+
+std::string describe_invalid(const wire::OpenSessionResponse& opened) {
+  return fmt::format(
+      "invalid session parameters (session {} of term {}, clock {} ms since 1970, maximum timeout {} s): "
+      "the server's clock may be years off, or it is not a Vow coordinator",
+      opened.session, opened.term, opened.clock_ms, opened.max_timeout_s);
+}
+
+std::optional<CoordinatorSession::Retry> retry_after_verdict(
+    const rpc::CallResult<wire::TransactionResponse>& result) {
+  if (!result.ok()) return CoordinatorSession::Retry{.reconnect = true};
+  if (result->verdict == wire::Verdict::not_leader) return CoordinatorSession::Retry{true, result->leader};
+  if (result->verdict == wire::Verdict::pending || result->verdict == wire::Verdict::unknown)
+    return CoordinatorSession::Retry{};
+  return std::nullopt;
+}
+
+// Closes a session. The leader would otherwise assign commands to it until it expires.
+auto close_session(Connection& connection, std::int64_t session) {
+  wire::CloseSessionRequest request;
+  request.session = session;
+  return connection.client().close_session(request, close_session_timeout);
+}
+
+}  // namespace
+
+CoordinatorSession::CoordinatorSession(Runtime& runtime, Options cluster, OnCommands on_commands)
+    : runtime_(runtime),
+      cluster_(std::move(cluster)),
+      on_commands_(std::move(on_commands)),
+      io_loop_("vow-sdk-io"),
+      down_since_(clock_.now()),
+      random_(seed_),
+      thread_([this] { run(); }) {
+  pthread_setname_np(thread_.native_handle(), "vow-sdk-link");
+}
+
+CoordinatorSession::~CoordinatorSession() {
+  finish();
+  connection_.reset();
+}
+
+void CoordinatorSession::finish() {
+  stop();
+  if (thread_.joinable()) thread_.join();
+}
+
+void CoordinatorSession::stop() {
+  {
+    const std::lock_guard lock(mutex_);
+    stopping_ = true;
+  }
+  changed_.notify_all();
+}
+
+void CoordinatorSession::time_jumped() {
+  {
+    const std::lock_guard lock(mutex_);
+  }  // Ensures that no thread is between reading the clock and waiting.
+  changed_.notify_all();
+}
+
+void CoordinatorSession::serve(std::vector<std::string> resources, std::vector<std::string> steps) {
+  {
+    const std::lock_guard lock(mutex_);
+    resources_ = std::move(resources);
+    steps_ = std::move(steps);
+    reopen_ = true;
+  }
+  changed_.notify_all();
+}
+
+void CoordinatorSession::define_saga(std::string name) {
+  {
+    const std::lock_guard lock(mutex_);
+    sagas_.push_back(std::move(name));
+    reopen_ = true;
+  }
+  changed_.notify_all();
+}
+
+void CoordinatorSession::undefine_saga(const std::string& name) {
+  {
+    const std::lock_guard lock(mutex_);
+    // Another thread may already have defined the name again.
+    if (const auto it = std::ranges::find(sagas_, name); it != sagas_.end()) sagas_.erase(it);
+    reopen_ = true;
+  }
+  changed_.notify_all();
+}
+
+std::shared_ptr<Connection> CoordinatorSession::connection(Instant until, const std::stop_token& stop) {
+  std::unique_lock lock(mutex_);
+  if (waiters_++ == 0 && !connection_) changed_.notify_all();  // shortens back_off()
+  clock_.wait(changed_, lock, stop, until, [&] { return stopping_ || connection_; });
+  --waiters_;
+  return stopping_ ? nullptr : connection_;
+}
+
+Instant CoordinatorSession::election_deadline() const {
+  const std::lock_guard lock(mutex_);
+  return down_since_ + std::chrono::seconds(1);
+}
+
+bool CoordinatorSession::await_connection(const std::stop_token& stop) {
+  return is_connected_ || connection(election_deadline(), stop) != nullptr;
+}
+
+bool CoordinatorSession::has_expired() const {
+  const std::lock_guard lock(mutex_);
+  return !connection_ && clock_.now() >= down_since_ + expires_after_.load();
+}
+
+void CoordinatorSession::abandon(const std::shared_ptr<Connection>& connection, const std::string& leader) {
+  {
+    const std::lock_guard lock(mutex_);
+    if (connection_ != connection) return;
+    connection_.reset();
+    is_connected_ = false;
+    down_since_ = clock_.now();
+    if (!leader.empty()) leader_hint_ = leader;
+  }
+  changed_.notify_all();
+}
+
+std::string CoordinatorSession::last_error() const {
+  const std::lock_guard lock(mutex_);
+  return !wrong_cluster_.empty() ? wrong_cluster_ : !denial_.empty() ? denial_ : last_error_;
+}
+
+std::string CoordinatorSession::denial() const {
+  const std::lock_guard lock(mutex_);
+  return denial_;
+}
+
+void CoordinatorSession::throw_if_denied(const std::string& name) const {
+  if (const std::string message = denial(); !message.empty()) throw access_denied(name, message);
+}
+
+std::optional<wire::TransactionResponse> CoordinatorSession::request(const Call& call, Instant until,
+                                                                     const std::stop_token& stop) {
+  auto response = request_unless_stopped(call, until, stop);
+  if (response || !stop.stop_requested()) return response;
+  return request_unless_stopped(call, std::min(until, clock_.now() + options_.call_timeout), {});
+}
+
+std::optional<wire::TransactionResponse> CoordinatorSession::request_unless_stopped(
+    const Call& call, Instant until, const std::stop_token& stop) {
+  const auto send = [&](Connection& connection, rpc::Done<wire::TransactionResponse> done) {
+    const auto remaining = std::chrono::ceil<std::chrono::milliseconds>(until - clock_.now());
+    if (remaining > 0ms) call(connection, std::min(remaining, options_.call_timeout), std::move(done));
+    return remaining > 0ms;
+  };
+  const auto result = call_leader<wire::TransactionResponse>(send, retry_after_verdict, until, stop);
+  if (!result || retry_after_verdict(*result)) return std::nullopt;
+  check_overload(*result);
+  return **result;
+}
+
+void CoordinatorSession::check_overload(const rpc::CallResult<wire::TransactionResponse>& result) {
+  if (result.ok() && result->verdict == wire::Verdict::overloaded) mark_overloaded();
+}
+
+std::optional<CoordinatorSession::Retry> CoordinatorSession::retry_after(const rpc::CallError& error) {
+  if (const wire::Error* const failure = error.server_error()) {
+    if (failure->code == wire::ErrorCode::not_leader) return Retry{true, failure->leader};
+    if (failure->code == wire::ErrorCode::not_ready || failure->code == wire::ErrorCode::unknown)
+      return Retry{};
+  } else if (error.failure()->kind != rpc::CallFailure::Kind::rejected) {
+    return Retry{.reconnect = true};
+  }
+  return std::nullopt;
+}
+
+std::shared_ptr<CoordinatorSession::Send> CoordinatorSession::on_each_connection(Send send) {
+  auto handle = std::make_shared<Send>(std::move(send));
+  {
+    const std::lock_guard lock(mutex_);
+    std::erase_if(sends_, [](const auto& item) { return item.expired(); });
+    sends_.push_back(handle);
+  }
+  if (const auto current = connection(clock_.now(), {})) (*handle)(*current);
+  return handle;
+}
+
+void CoordinatorSession::run() {
+  while (const auto connection = find_leader()) {
+    publish(connection);
+    poll(connection);
+    abandon(connection);
+    if (std::string successor = connection->monitor.successor(); !successor.empty()) {
+      runtime_.log(log_level::warning,
+                   fmt::format("the leader at {} does not respond; the new leader is at {}",
+                               connection->address, successor));
+      const std::lock_guard lock(mutex_);
+      leader_hint_ = std::move(successor);
+    }
+  }
+}
+
+void CoordinatorSession::publish(const std::shared_ptr<Connection>& connection) {
+  runtime_.log(log_level::info, fmt::format("session {} with the coordinator at {} (term {})",
+                                            txn::session_index(connection->xids->session().number),
+                                            connection->address, connection->xids->session().term.value()));
+  std::vector<std::weak_ptr<Send>> sends;
+  {
+    const std::lock_guard lock(mutex_);
+    connection_ = connection;
+    is_connected_ = true;
+    denial_.clear();
+    wrong_cluster_.clear();
+    sends = sends_;
+  }
+  changed_.notify_all();
+  for (const auto& item : sends) {
+    if (const auto send = item.lock()) (*send)(*connection);
+  }
+  runtime_.on_connected();
+}
+
+// Returns null on shutdown.
+std::shared_ptr<Connection> CoordinatorSession::find_leader() {
+  for (std::uint32_t round = 1;; ++round) {
+    std::vector<std::string> candidates;
+    {
+      const std::lock_guard lock(mutex_);
+      if (stopping_) return nullptr;
+      if (denied_round_ + 1 < round) denial_.clear();
+      if (!leader_hint_.empty()) candidates.push_back(std::exchange(leader_hint_, {}));
+    }
+    if (const auto& tls = runtime_.credentials().tls) {
+      if (const auto reloaded = tls->reload(); !reloaded)
+        runtime_.log(log_level::warning, "cannot reload the TLS certificates: " + reloaded.error());
+    }
+    // Try an unresponsive member last, because its timeout could cost the lease.
+    std::remove_copy(cluster_.endpoints.begin(), cluster_.endpoints.end(), std::back_inserter(candidates),
+                     unresponsive_);
+    if (!unresponsive_.empty()) candidates.push_back(std::exchange(unresponsive_, {}));
+    // Follow a redirect next, unless it is unconfirmed and that member was already tried in this round.
+    for (std::size_t i = 0; i < candidates.size() && i < cluster_.endpoints.size() * 2 + 2; ++i) {
+      Redirect redirect;
+      if (auto connection = open_session(candidates[i], round, redirect)) return connection;
+      const auto untried = candidates.begin() + static_cast<std::ptrdiff_t>(i + 1);
+      const bool is_new = std::find(candidates.begin(), untried, redirect.address) == untried;
+      if (redirect.is_confirmed || (!redirect.address.empty() && is_new))
+        candidates.insert(untried, redirect.address);
+    }
+    back_off(round);
+  }
+}
+
+// Idle processes back off exponentially, so that thousands of them do not disturb the election.
+void CoordinatorSession::back_off(std::uint32_t round) {
+  const Instant now = clock_.now();
+  const Instant until = now + std::chrono::milliseconds(backoff_ms(discovery_backoff, round, random_));
+  wait_until(std::min<Instant>(until, now + urgent_discovery_backoff));
+  std::unique_lock lock(mutex_);
+  clock_.wait(changed_, lock, {}, until,
+              [&] { return stopping_ || (waiters_ > 0 && round <= max_urgent_rounds); });
+}
+
+std::shared_ptr<Connection> CoordinatorSession::open_session(const std::string& address, std::uint32_t round,
+                                                             Redirect& redirect) {
+  const std::uint64_t seed = random_.next();
+  const auto channel_to = [&credentials = runtime_.credentials(), seed, round](const std::string& member,
+                                                                               std::uint32_t attempt) {
+    return channel_options(credentials, member, seed, round + attempt);
+  };
+  auto connection = std::make_shared<Connection>(
+      io_loop_, channel_to(address, 0),
+      LeaderMonitor::Options{address, cluster_.endpoints, cluster_id_, channel_to}, runtime_.probe());
+  wire::OpenSessionRequest request;
+  request.process = options_.process;
+  if (known_epoch_) request.__set_known_epoch(*known_epoch_);
+  {
+    const std::lock_guard lock(mutex_);
+    if (stopping_) return nullptr;
+    for (const std::string& resource : resources_) request.resources.emplace_back().resource = resource;
+    request.steps = steps_;
+    request.sagas = sagas_;
+    reopen_ = false;
+  }
+  const Instant sent_at = clock_.now();
+  const auto opened = connection->client().open_session(request, options_.call_timeout);
+  const Instant now = clock_.now();
+  // If this process was paused during the call, the leader's clock reading is stale, and deadlines computed
+  // from it would already have passed.
+  const bool is_late = now - sent_at > options_.call_timeout;
+  const auto clock_ms = opened ? static_cast<std::uint64_t>(opened->clock_ms) : 0;
+  const bool is_valid = opened && XidGenerator::is_valid(to_session(*opened), clock_ms);
+  const bool is_superseded = opened && superseded_.contains(opened->incarnation);
+  if (is_valid && !is_late && !is_superseded) {
+    superseded_.insert(opened->superseded_incarnations.begin(), opened->superseded_incarnations.end());
+    expires_after_ = std::chrono::milliseconds(opened->expires_after_ms);
+    known_epoch_.emplace();
+    known_epoch_->incarnation = opened->incarnation;
+    known_epoch_->term = opened->term;
+    known_epoch_->epoch = opened->epoch;
+    connection->xids.emplace(to_session(*opened), clock_ms, now);
+    connection->monitor.set_session(to_session(*opened).cluster_id, opened->term);
+    is_drained_ = opened->drained;
+    return check_cluster(*connection, static_cast<std::uint32_t>(opened->home_cluster_id)) ? connection
+                                                                                           : nullptr;
+  }
+  if (opened) (void)close_session(*connection, opened->session);
+  if (!opened && opened.error().server_error() != nullptr)
+    redirect.address = opened.error().server_error()->leader;
+  if (std::string successor = connection->monitor.successor(); !successor.empty())
+    redirect = {std::move(successor), true};
+  const std::string message = fmt::format("{}: {}", address,
+                                          !opened         ? opened.error().message()
+                                          : is_superseded ? std::string(superseded_message)
+                                          : is_late ? std::string("the response arrived too late to be used")
+                                                    : describe_invalid(*opened));
+  const std::lock_guard lock(mutex_);
+  if (last_error_ != message) runtime_.log(log_level::debug, message);
+  if (!opened && is_denial(opened.error().server_error())) {
+    if (denial_.empty()) runtime_.log(log_level::error, message);
+    denial_ = message;
+    denied_round_ = round;
+  }
+  last_error_ = message;
+  return nullptr;
+}
+
+bool CoordinatorSession::check_cluster(Connection& connection, std::uint32_t home_id) {
+  const std::uint32_t found = connection.xids->session().cluster_id;
+  std::string message = cluster_id_ == 0 && cluster_.admit ? cluster_.admit(found, home_id) : std::string();
+  if (cluster_id_ == 0 && message.empty()) cluster_id_ = found;
+  is_rejected_ = !message.empty();
+  if (found == cluster_id_) return true;
+  (void)close_session(connection, connection.session());
+  if (message.empty())
+    message = fmt::format(
+        "{} belongs to cluster {}, but this client uses cluster {}: the endpoints are wrong, or the cluster "
+        "has lost its data and was initialized again (`vow explain VOW-1018`)",
+        connection.address, found, cluster_id_.load());
+  const std::lock_guard lock(mutex_);
+  if (std::exchange(wrong_cluster_, message).empty()) runtime_.log(log_level::error, message);
+  return false;
+}
+
+void CoordinatorSession::poll(const std::shared_ptr<Connection>& connection) {
+  const auto polling = std::make_shared<PollResult>();
+  wire::PollRequest request;
+  request.session = connection->session();
+  request.max_commands = max_commands_per_poll;
+  request.wait_ms = static_cast<std::int32_t>(poll_wait.count());
+  while (true) {
+    send_reports(*connection);  // First, so that the coordinator does not resend these commands.
+    request.__set_drained(is_drained_);
+    connection->client().poll(request, poll_wait + options_.call_timeout,
+                              [this, polling](rpc::CallResult<wire::PollResponse> response) {
+                                {
+                                  const std::lock_guard lock(mutex_);
+                                  polling->emplace(std::move(response));
+                                }
+                                changed_.notify_all();
+                              });
+    auto response = wait_for(*polling, connection);
+    if (!response) break;
+    if (!*response) {
+      const wire::Error* failure = response->error().server_error();
+      const std::string message = fmt::format("{}: {}", connection->address, response->error().message());
+      runtime_.log(log_level::warning, message);
+      const std::lock_guard lock(mutex_);
+      last_error_ = message;
+      leader_hint_ = failure != nullptr && !failure->leader.empty() ? failure->leader : connection->address;
+      return;
+    }
+    connection->xids->update_clock(static_cast<std::uint64_t>((*response)->clock_ms), clock_.now());
+    known_epoch_->epoch = (*response)->epoch;
+    is_drained_ = (*response)->drained;
+    connection->xids->update_epoch(static_cast<std::uint32_t>((*response)->epoch));
+    // A process that finishes its own branches receives commands that it is about to report. Delaying the
+    // next poll lets the reports arrive first.
+    if (!(*response)->commands.empty() && !on_commands_(*this, std::move((*response)->commands)))
+      wait_until(clock_.now() + batch_window);
+  }
+  send_all_reports(*connection);  // the last chance on this session
+  const auto closed = close_session(*connection, connection->session());
+  if (!closed && closed.error().failure() != nullptr) {
+    unresponsive_ = connection->address;
+    return;
+  }
+  const std::lock_guard lock(mutex_);
+  if (leader_hint_.empty()) leader_hint_ = connection->address;
+}
+
+CoordinatorSession::PollResult CoordinatorSession::wait_for(PollResult& polling,
+                                                            const std::shared_ptr<Connection>& connection) {
+  std::unique_lock lock(mutex_);
+  while (!polling) {
+    if (stopping_ || reopen_ || connection_ != connection) return std::nullopt;
+    if (reports_.empty() || reporting_) {
+      changed_.wait(lock);
+    } else if (clock_.now() < next_report_at_) {
+      changed_.wait_until(lock, clock_.to_steady(next_report_at_));
+    } else {
+      lock.unlock();
+      send_reports(*connection);
+      lock.lock();
+    }
+  }
+  return std::exchange(polling, std::nullopt);
+}
+
+void CoordinatorSession::wait_until(Instant until, const std::stop_token& stop) {
+  std::unique_lock lock(mutex_);
+  clock_.wait(changed_, lock, stop, until, [&] { return stopping_; });
+}
+
+}  // namespace vow::sdk

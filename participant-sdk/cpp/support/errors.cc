@@ -1,0 +1,133 @@
+#include "participant-sdk/cpp/support/errors.h"
+
+#include <fmt/format.h>
+
+#include "common/types/verdict.h"
+#include "thrift/gen/client/client_types.h"
+
+namespace vow {
+
+namespace {
+
+std::string format_message(const error::details& fields, bool advises_retry) {
+  return fmt::format(
+      "{}: {}{}{}{}", fields.code, fields.message, fields.xid.empty() ? "" : " [" + fields.xid + "]",
+      advises_retry ? "; run the transaction again" : "", fields.remedy.empty() ? "" : "; " + fields.remedy);
+}
+
+}  // namespace
+
+error::error(details fields)
+    : std::runtime_error(format_message(fields, false)),
+      details_(std::make_shared<const details>(std::move(fields))) {}
+
+void error::add_retry_advice() {
+  if (retryable() && outcome() == vow::outcome::rolled_back && !xid().empty())
+    std::runtime_error::operator=(std::runtime_error(format_message(info(), true)));
+}
+
+namespace sdk {
+namespace {
+
+using txn::Reason;
+
+// Returns whether a new transaction may succeed after a rollback for this reason.
+bool is_retryable_reason(Reason reason) {
+  switch (reason) {
+    case Reason::deadline_exceeded:
+    case Reason::vote_missing:
+    case Reason::vote_mismatch:
+    case Reason::outcome_queried:
+    case Reason::leader_changed:
+    case Reason::enlistment_mismatch:
+    case Reason::vote_refused:
+    case Reason::too_many_tombstones:
+    case Reason::begin_time_in_future:
+    case Reason::unknown_session:
+    case Reason::session_retired:
+      return true;
+    default:
+      return false;
+  }
+}
+
+std::string error_code(const wire::TransactionResponse& response) {
+  if (response.reason != 0) return fmt::format("VOW-{}", 2100 + response.reason);
+  if (response.verdict == wire::Verdict::overloaded) return "VOW-3003";
+  if (response.verdict == wire::Verdict::invalid) return "VOW-3004";
+  return fmt::format("VOW-{}", 2000 + static_cast<int>(response.verdict));
+}
+
+// A rejection that is not a rollback says nothing about the outcome, because an earlier attempt of the same
+// request may have been accepted. Its own code, which is explained as having no effect, would mislead.
+error::details verdict_details(const wire::TransactionResponse& response, const std::string& xid,
+                               const std::string& name, outcome result) {
+  const auto reason = static_cast<Reason>(response.reason);
+  const auto verdict = static_cast<txn::Verdict>(response.verdict);
+  const bool is_known = result == outcome::rolled_back;
+  const std::string code = is_known || verdict == txn::Verdict::forgotten ? error_code(response) : "VOW-2008";
+  std::string cause(reason == Reason::none ? txn::name(verdict) : txn::name(reason));
+  if (const auto limit = txn::limit_setting(reason); !limit.empty())
+    cause += fmt::format(" (the coordinator's {})", limit);
+  if (response.__isset.message) cause += " (" + response.message + ")";
+  return {
+      .code = code,
+      .message = is_known
+                     ? fmt::format("'{}' was not committed: {}", name, cause)
+                     : fmt::format("the outcome of '{}' is unknown: the last response was {}", name, cause),
+      .remedy = fmt::format("{}see `vow explain {}`",
+                            is_known ? "" : "do not retry; call client::wait() to get the outcome; ", code),
+      .xid = xid,
+      .retryable = is_known && (verdict == txn::Verdict::overloaded || is_retryable_reason(reason)),
+      .outcome = result};
+}
+
+}  // namespace
+
+error::details format_details(error::details fields, const preparation& id,
+                              std::initializer_list<std::string> args) {
+  const std::string* next = args.begin();
+  for (std::string* text : {&fields.message, &fields.remedy}) {
+    for (std::size_t position = text->find('{'); position != std::string::npos;
+         position = text->find('{', position)) {
+      const std::string placeholder = text->substr(position, text->find('}', position) + 1 - position);
+      const std::string replacement = placeholder == "{}"       ? *next++
+                                      : placeholder == "{name}" ? id.name()
+                                                                : id.branch;
+      text->replace(position, placeholder.size(), replacement);
+      position += replacement.size();
+    }
+  }
+  return fields;
+}
+
+std::string without_retry_advice(const std::exception& cause) {
+  const auto* const known = dynamic_cast<const error*>(&cause);
+  return known == nullptr ? cause.what() : format_message(known->info(), false);
+}
+
+std::string describe_row(const row_request& request) {
+  std::string key;
+  for (const auto& [column, value] : request.key)
+    key += fmt::format("{}{} = {}", key.empty() ? "" : ", ", column, value.text());
+  return fmt::format("the row of {} with {}", request.table, key);
+}
+
+bool is_denial(const wire::Error* error) {
+  return error != nullptr &&
+         (error->code == wire::ErrorCode::unauthenticated || error->code == wire::ErrorCode::forbidden);
+}
+
+rolled_back rollback_error(const wire::TransactionResponse& response, const std::string& xid,
+                           const std::string& name) {
+  return rolled_back(verdict_details(response, xid, name, outcome::rolled_back));
+}
+
+void throw_verdict(const wire::TransactionResponse& response, const std::string& xid,
+                   const std::string& name) {
+  if (response.verdict == wire::Verdict::rolled_back) throw rollback_error(response, xid, name);
+  throw outcome_unknown(verdict_details(response, xid, name, outcome::unknown));
+}
+
+}  // namespace sdk
+}  // namespace vow

@@ -1,0 +1,108 @@
+#include "participant-sdk/cpp/support/thread_pool.h"
+
+#include <atomic>
+#include <memory>
+#include <system_error>
+#include <utility>
+
+#include <pthread.h>
+
+namespace vow::sdk {
+
+void ThreadPool::finish() {
+  std::vector<std::thread> threads;
+  {
+    const std::lock_guard lock(mutex_);
+    finished_ = true;
+    threads.swap(threads_);
+  }
+  changed_.notify_all();
+  for (std::thread& thread : threads) thread.join();
+}
+
+void ThreadPool::post(std::function<void()> task) {
+  std::unique_lock lock(mutex_);
+  if (finished_) {
+    lock.unlock();
+    return task();
+  }
+  tasks_.push_back(std::move(task));
+  if (idle_ < tasks_.size() && threads_.size() < max_threads_) {
+    try {
+      threads_.emplace_back([this] { run(); });
+      pthread_setname_np(threads_.back().native_handle(), "vow-sdk-task");
+    } catch (const std::system_error&) {
+      if (threads_.empty()) {
+        tasks_.pop_back();
+        throw;
+      }
+    }
+  }
+  lock.unlock();
+  changed_.notify_one();
+}
+
+void ThreadPool::run() {
+  while (true) {
+    std::function<void()> task;
+    {
+      std::unique_lock lock(mutex_);
+      ++idle_;
+      changed_.wait(lock, [&] { return finished_ || !tasks_.empty(); });
+      --idle_;
+      if (tasks_.empty()) return;
+      task = std::move(tasks_.front());
+      tasks_.pop_front();
+    }
+    task();
+  }
+}
+
+namespace {
+
+// A set of functions that threads claim one at a time, so the caller never waits for a busy pool thread. A
+// helper that starts late finds no work and does not touch the caller's state.
+class ParallelBatch {
+ public:
+  explicit ParallelBatch(std::vector<std::function<void()>> functions)
+      : functions_(std::move(functions)), errors_(functions_.size()) {}
+
+  void drain() {
+    for (std::size_t index = next_++; index < functions_.size(); index = next_++) {
+      errors_[index] = capture_exception(functions_[index]);
+      const std::lock_guard lock(mutex_);
+      if (++completed_ == functions_.size()) changed_.notify_one();
+    }
+  }
+  void wait() {
+    std::unique_lock lock(mutex_);
+    changed_.wait(lock, [&] { return completed_ == functions_.size(); });
+    // Move the exceptions out, because the last helper may destroy this object while the caller is handling
+    // one.
+    const std::vector<std::exception_ptr> errors = std::move(errors_);
+    for (const std::exception_ptr& failure : errors) {
+      if (failure) std::rethrow_exception(failure);
+    }
+  }
+
+ private:
+  const std::vector<std::function<void()>> functions_;
+  std::atomic<std::size_t> next_{0};
+  std::mutex mutex_;
+  std::condition_variable changed_;
+  std::size_t completed_ = 0;               // guarded by mutex_
+  std::vector<std::exception_ptr> errors_;  // each written by the thread that claimed the function
+};
+
+}  // namespace
+
+void run_parallel(ThreadPool& pool, std::vector<std::function<void()>> functions) {
+  if (functions.size() == 1) return functions.front()();
+  const std::size_t helpers = functions.empty() ? 0 : functions.size() - 1;
+  const auto batch = std::make_shared<ParallelBatch>(std::move(functions));
+  for (std::size_t i = 0; i < helpers; ++i) pool.post([batch] { batch->drain(); });
+  batch->drain();
+  batch->wait();
+}
+
+}  // namespace vow::sdk

@@ -1,0 +1,141 @@
+// Saga steps. A step in a database takes effect exactly once despite duplicate or late commands (actions.h).
+
+#include "participant-sdk/cpp/support/errors.h"
+#include "participant-sdk/cpp/tcc/actions.h"
+
+#include "vow/tx.h"
+
+namespace vow {
+
+refused::~refused() = default;
+
+namespace sdk {
+namespace {
+
+using record::state;
+
+// The coordinator's limit on a step's output.
+constexpr std::size_t max_output_bytes = std::size_t{64} * 1024;
+
+branch_info make_branch_info(const StepRequest& request, const CallbackContext* step = nullptr) {
+  return {.xid = request.id.xid,
+          .action = request.name,
+          .branch = request.id.branch,
+          .input = request.input,
+          .step = step};
+}
+
+void check_compensable(const ActionDefinition& action, const StepRequest& request) {
+  if (request.compensable && !action.on_cancel)
+    throw refused("the saga may have to compensate " + request.name + ", which has no compensation");
+}
+
+std::string run_step(const ActionDefinition& action, const StepRequest& request, void* handle,
+                     const CallbackContext* step = nullptr) {
+  std::string output;
+  action.on_try(handle, make_branch_info(request, step), output);
+  if (output.size() > max_output_bytes) throw output_too_long(request.id, request.name, output.size());
+  return output;
+}
+
+// Returns the stored output. Throws if the step was refused or compensated, or is in doubt.
+std::string stored_output(record::rows& table, const preparation& id) {
+  const auto found = table.find(id);
+  if (found && found->state == state::attempting) throw step_in_doubt(id);
+  if (found && found->state == state::committed) return found->payload;
+  throw refused(found && !found->payload.empty() ? found->payload : "the step was already compensated");
+}
+
+}  // namespace
+
+std::shared_ptr<const ActionDefinition> Actions::find_step(const StepRequest& request) const {
+  auto found = find(request.name);
+  if (found == nullptr || found->kind != record::kind::step) throw step_unknown(request.id, request.name);
+  return found;
+}
+
+std::string Actions::execute_step(const StepRequest& request) {
+  const auto action = find_step(request);
+  if (action->mode == StepMode::in_database) return execute_in_database(*action, request);
+  check_compensable(*action, request);
+  if (action->mode == StepMode::external) return run_step(*action, request, nullptr);
+  std::string output;
+  request.transact([&](tx& txn) { return output = run_step(*action, request, &txn); });
+  return output;
+}
+
+std::string Actions::execute_in_database(const ActionDefinition& action, const StepRequest& request) {
+  std::string output;
+  bool insert_attempted = false;
+  bool callback_started = false;
+  try {
+    check_compensable(action, request);
+    store_->transact(request.id, [&](void* handle, record::rows& table) {
+      insert_attempted = true;
+      // The row stays `attempting` during the callback, which exposes a callback that wrongly commits the
+      // local transaction.
+      if (!table.add({request.id, record::kind::step, request.name, state::attempting, {}})) {
+        output = stored_output(table, request.id);
+        return;
+      }
+      callback_started = true;
+      const CallbackContext step{table, nullptr, resource_};
+      output = run_step(action, request, handle, &step);
+      table.update(request.id, state::committed, output);
+    });
+    return output;
+  } catch (const error& cause) {
+    // Another attempt of the same step holds the row.
+    if (insert_attempted && !callback_started && cause.retryable()) throw StepAlreadyRunning();
+    throw;
+  } catch (const refused& cause) {
+    if (!request.may_refuse) throw;
+    // A refusal must hold for all attempts, so check for an earlier success and block later ones.
+    bool has_row = false;
+    store_->transact(request.id, [&](void*, record::rows& table) {
+      has_row = !table.add({request.id, record::kind::step, request.name, state::cancelled, cause.what()});
+      if (has_row) output = stored_output(table, request.id);
+    });
+    if (!has_row) throw;
+  }
+  return output;
+}
+
+void Actions::compensate_step(const StepRequest& request) {
+  const auto action = find_step(request);
+  std::string step_output = request.output.value_or("");
+  if (action->mode == StepMode::as_transaction) {
+    // Without an output, no transaction has executed the step, and the coordinator will not commit one.
+    if (!request.output) return;
+    if (!action->on_cancel) throw missing_compensation(request.id, request.name);
+    return request.transact([&](tx& txn) {
+      std::string output = step_output;
+      action->on_cancel(&txn, make_branch_info(request), output);
+      return std::string();
+    });
+  }
+  if (action->mode == StepMode::external) {
+    if (!action->on_cancel && !request.output) return;  // execute_step() refused the step
+    if (!action->on_cancel) throw missing_compensation(request.id, request.name);
+    return action->on_cancel(nullptr, make_branch_info(request), step_output);
+  }
+  store_->transact(request.id, [&](void* handle, record::rows& table) {
+    const bool is_new = table.add({request.id, record::kind::step, request.name,
+                                   request.manual ? state::committed : state::cancelled,
+                                   request.manual ? step_output : std::string()});
+    if (is_new && !request.manual) return;
+    const auto found = table.find(request.id);
+    // An operator has resolved the in-doubt step.
+    const bool is_resolved = found && found->state == state::attempting && request.manual;
+    if (found && found->state == state::attempting && !is_resolved) throw step_in_doubt(request.id);
+    if (!is_resolved && (!found || found->state != state::committed)) return;
+    if (!action->on_cancel) throw missing_compensation(request.id, request.name);
+    const CallbackContext step{table, nullptr, resource_};
+    std::string output = is_resolved ? step_output : found->payload;
+    table.update(request.id, state::cancelled, {});  // first, as in Actions::commit()
+    action->on_cancel(handle, make_branch_info(request, &step), output);
+  });
+}
+
+}  // namespace sdk
+}  // namespace vow

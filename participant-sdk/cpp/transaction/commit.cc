@@ -1,0 +1,427 @@
+// The commit protocol: branches prepare and vote, the coordinator decides, and the branches finish.
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "participant-sdk/cpp/support/errors.h"
+#include "participant-sdk/cpp/transaction/transaction.h"
+
+namespace vow::sdk {
+namespace {
+
+wire::Preparation to_wire(const preparation& id) {
+  wire::Preparation result;
+  result.branch = id.branch;
+  result.nonce = static_cast<std::int64_t>(id.nonce);
+  return result;
+}
+
+std::string_view decision_attribute(const std::optional<wire::TransactionResponse>& response) {
+  if (response && response->verdict == wire::Verdict::committed) return "committed";
+  if (response && response->verdict == wire::Verdict::rolled_back) return "rolled_back";
+  return response && response->verdict == wire::Verdict::nothing_to_commit ? "read_only" : "unknown";
+}
+
+void run_callbacks(const Runtime& runtime, const CompletionCallbacks& callbacks, bool is_committed) {
+  for (const auto& callback : callbacks.for_outcome(is_committed)) {
+    std::string message;
+    try {
+      callback();
+      continue;
+    } catch (const std::exception& cause) {
+      message = without_retry_advice(cause);
+    } catch (...) {
+      if (runtime.is_dead()) throw;  // injected crash
+      message = "unknown exception (not a std::exception)";
+    }
+    runtime.log(log_level::warning, fmt::format("an after_{} callback failed: {}",
+                                                is_committed ? "commit" : "rollback", message));
+  }
+}
+
+}  // namespace
+
+// A participant waits for each vote to be accepted before it responds to its caller.
+std::vector<preparation> transaction::vote() {
+  begin_commit();
+  const std::vector<Enlisted*> prepared = prepare();
+  defer_callbacks();
+  std::vector<preparation> result = remote_branches();
+  const std::vector<preparation> shared = hand_over_shared();
+  result.insert(result.end(), shared.begin(), shared.end());
+  for (Enlisted* enlisted : prepared) {
+    result.push_back(enlisted->id);
+    const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
+      connection.client().vote(vote_request(*enlisted, connection), timeout, done);
+    };
+    // Vote even after the deadline. Only the response tells this process to roll back; otherwise the branch
+    // would keep its locks until the next recovery scan.
+    core_.before(step::vote, enlisted->resource);
+    const auto response = session_->request(call, deadline_ + core_.options().call_timeout, options_.stop);
+    core_.after(step::vote, enlisted->resource);
+    const bool is_rolled_back = response && response->verdict == wire::Verdict::rolled_back;
+    if (is_registered_ && !is_rolled_back) may_have_registered_ = true;
+    if (response && response->verdict == wire::Verdict::accepted) continue;
+    state_ = State::finished;
+    // A registered transaction may have committed between two votes, with the branches that had voted.
+    if (is_rolled_back && is_registered_)
+      leave_in_doubt({prepared.begin(), std::ranges::find(prepared, enlisted)});
+    is_rolled_back ? finish(false) : leave_in_doubt(prepared);
+    if (response) throw_verdict(*response, xid_, name_);
+    throw in_doubt(xid_, name_, session_->last_error());
+  }
+  state_ = State::finished;
+  leave_in_doubt(prepared);  // The coordinator will send the outcome.
+  span_.finish("prepared");
+  return result;
+}
+
+// If the coordinator rejects the enlistment, the work of this and earlier calls is lost, and the transaction
+// can only roll back.
+std::vector<preparation> transaction::hand_over_shared() {
+  std::vector<preparation> result;
+  for (Enlisted& enlisted : branches_) {
+    if (!enlisted.shared) continue;
+    const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
+      wire::Enlistment enlistment;
+      enlistment.xid = xid_;
+      enlistment.branch = enlisted.id.branch;
+      enlistment.resource = enlisted.resource;
+      enlistment.session = connection.session();
+      enlistment.enlistment = static_cast<std::int64_t>(enlisted.shared->enlistment);
+      connection.client().enlist(enlistment, timeout, done);
+    };
+    const auto response = session_->request(call, deadline_, options_.stop);
+    if (!response) throw in_doubt(xid_, name_, session_->last_error());
+    if (response->verdict != wire::Verdict::accepted) throw_verdict(*response, xid_, name_);
+    result.push_back({xid_, enlisted.id.branch, 0});
+  }
+  for (Enlisted& enlisted : branches_) {
+    if (enlisted.shared) core_.shared().put(std::move(enlisted.shared));
+  }
+  return result;
+}
+
+// Commits in one phase, because no other party knows the transaction. The xid's cluster id is cleared, since
+// a coordinator would presume a rollback for one of its own xids that it never saw.
+void transaction::commit_one_phase() {
+  Enlisted& only = branches_.front();
+  txn::Xid xid = *txn::parse_xid(xid_);
+  xid.cluster_id = 0;
+  only.id.xid = xid_ = txn::to_string(xid);
+  span_.set_xid(xid_);
+  if (retry_state_) retry_state_->span.set_xid(xid_);
+  core_.before(step::finish, only.resource);
+  state_ = State::finished;
+  try {
+    only.work->commit_one_phase(only.id);
+  } catch (const outcome_unknown&) {
+    callbacks_.reset();
+    core_.outcomes().add_in_doubt(only.id, only.resource);
+    throw;
+  }
+  core_.after(step::finish, only.resource);
+}
+
+void transaction::commit() {
+  run_commit();
+  span_.finish("committed");
+  run_completion_callbacks(true);
+}
+
+void transaction::run_commit() {
+  if (state_ != State::active) throw transaction_finished(xid_, name_);
+  begin_commit();
+  const bool is_single_branch = branches_.size() == 1 && calls_.empty() && !branches_.front().shared;
+  const bool needs_decision = (xid_exposed_ && has_coordinator_) || involves_saga();
+  if (is_single_branch && !needs_decision && branches_.front().work->can_commit_one_phase())
+    return commit_one_phase();
+  if (!branches_.empty() || involves_saga()) require_coordinator();
+  const std::vector<Enlisted*> prepared = prepare();
+  const std::vector<preparation> remote = remote_branches();
+  if (prepared.empty() && remote.empty() && !involves_saga() && !lock_requested_) {
+    state_ = State::finished;
+    return;
+  }
+  TraceSpan deciding = span_.child("vow.decision", xid_);
+  const auto response = decide(prepared);
+  deciding.finish(decision_attribute(response));
+  core_.after(step::decide);
+  state_ = State::finished;
+  // All shared branches turned out to be read-only.
+  if (response && response->verdict == wire::Verdict::nothing_to_commit && !involves_saga()) return;
+  const bool is_final = response && (response->verdict == wire::Verdict::committed ||
+                                     response->verdict == wire::Verdict::rolled_back);
+  // This request was rejected, but an earlier one whose response was lost may have been accepted. Only an
+  // explicit rollback makes the outcome certain.
+  const bool is_rolled_back = response && !is_final && request_rollback();
+  if (!is_final && !is_rolled_back) {
+    leave_in_doubt(prepared);
+    if (response) throw_verdict(*response, xid_, name_);
+    throw in_doubt(xid_, name_, session_->last_error());
+  }
+  const bool committed = is_final && response->verdict == wire::Verdict::committed;
+  finish(committed);
+  if (!committed) throw_if_lease_ended(*response);
+  if (!committed) throw rollback_error(*response, xid_, name_);
+  if (!remote.empty()) wait_for_remote_branches(commit_request(prepared));
+}
+
+// Runs `task` on the XA branches in parallel, then on the barrier branches sequentially. Those come last
+// because hooks have external effects, and because SQLite cannot finish a barrier branch while an XA branch
+// is open.
+void transaction::for_each(const std::function<void(Enlisted&)>& task) {
+  std::vector<std::function<void()>> tasks;
+  for (Enlisted& enlisted : branches_) {
+    if (!enlisted.id.is_barrier()) tasks.emplace_back([&] { task(enlisted); });
+  }
+  core_.run_parallel(std::move(tasks));
+  for (Enlisted& enlisted : branches_) {
+    if (enlisted.id.is_barrier()) task(enlisted);
+  }
+}
+
+// Prepares all branches. If one fails, rolls back all of them.
+std::vector<transaction::Enlisted*> transaction::prepare() {
+  try {
+    for_each([&](Enlisted& enlisted) {
+      if (enlisted.shared) return;
+      if (core_.clock().now() >= deadline_) throw deadline_passed(xid_, enlisted.resource, "be prepared");
+      core_.before(step::prepare, enlisted.resource);
+      TraceSpan preparing = span_.child("vow.prepare", xid_, enlisted.resource);
+      enlisted.held = core_.phase_two().prepare(enlisted.resource, enlisted.id, enlisted.work);
+      preparing.finish(enlisted.held ? "prepared" : "read_only");
+      if (!enlisted.held) return;
+      enlisted.id = enlisted.held->id;
+      core_.after(step::prepare, enlisted.resource);
+    });
+  } catch (...) {
+    rollback();
+    throw;
+  }
+  std::vector<Enlisted*> prepared;
+  for (Enlisted& enlisted : branches_) {
+    if (enlisted.held) prepared.push_back(&enlisted);
+  }
+  return prepared;
+}
+
+wire::CommitRequest transaction::commit_request(const std::vector<Enlisted*>& prepared) const {
+  wire::CommitRequest commit;
+  commit.xid = xid_;
+  for (const Enlisted* enlisted : prepared) commit.preparations.push_back(to_wire(enlisted->id));
+  for (const preparation& enlisted : remote_branches()) {
+    const wire::Preparation entry = to_wire(enlisted);
+    // A shared branch is listed by every call that used it.
+    if (std::find(commit.preparations.begin(), commit.preparations.end(), entry) == commit.preparations.end())
+      commit.preparations.push_back(entry);
+  }
+  commit.sagas = sagas_;
+  if (step_) commit.__set_step(*step_);
+  commit.__set_name(name_);
+  commit.labels = labels();
+  commit.__isset.labels = !commit.labels.empty();
+  if (!span_.traceparent().empty()) commit.__set_traceparent(span_.traceparent());
+  return commit;
+}
+
+wire::RollbackRequest transaction::rollback_request() const {
+  wire::RollbackRequest rollback;
+  rollback.xid = xid_;
+  rollback.__set_name(name_);
+  rollback.labels = labels();
+  rollback.__isset.labels = !rollback.labels.empty();
+  if (!span_.traceparent().empty()) rollback.__set_traceparent(span_.traceparent());
+  if (!rollback_reason_.empty()) rollback.__set_reason(rollback_reason_);
+  return rollback;
+}
+
+wire::Vote transaction::vote_request(const Enlisted& enlisted, const Connection& connection) const {
+  wire::Vote vote;
+  vote.xid = xid_;
+  vote.branch = enlisted.id.branch;
+  vote.nonce = static_cast<std::int64_t>(enlisted.id.nonce);
+  vote.resource = enlisted.resource;
+  vote.vote_kind = wire::VoteKind::prepared;
+  vote.session = connection.session();
+  return vote;
+}
+
+// Pipelines the votes and the commit request on one connection, in a single round trip. All are idempotent
+// and are resent if the response is lost.
+std::optional<wire::TransactionResponse> transaction::decide(const std::vector<Enlisted*>& prepared) {
+  const wire::CommitRequest commit = commit_request(prepared);
+  const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
+    for (const Enlisted* enlisted : prepared) {
+      core_.before(step::vote, enlisted->resource);
+      connection.client().vote(vote_request(*enlisted, connection), timeout,
+                               [session = session_](const auto& result) { session->check_overload(result); });
+      core_.after(step::vote, enlisted->resource);
+    }
+    core_.before(step::commit);
+    connection.client().commit(commit, timeout, done);
+    core_.after(step::commit);
+    core_.before(step::decide);
+  };
+  return session_->request(call, deadline_ + options_.outcome_timeout, options_.stop);
+}
+
+// Waits for remote branches, so that the caller can read its own writes. A failure here does not affect the
+// commit.
+void transaction::wait_for_remote_branches(const wire::CommitRequest& decided) {
+  const Instant until = core_.clock().now() + options_.completion_timeout;
+  const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
+    const auto remaining = std::chrono::duration_cast<std::chrono::milliseconds>(until - core_.clock().now());
+    wire::CommitRequest waiting = decided;
+    constexpr std::int64_t max_wait_ms = 3'600'000;  // the coordinator's maximum wait
+    waiting.wait_finished_ms =
+        static_cast<std::int32_t>(std::clamp<std::int64_t>(remaining.count(), 1, max_wait_ms));
+    connection.client().commit(waiting, timeout + std::max(remaining, std::chrono::milliseconds(0)), done);
+  };
+  (void)session_->request_unless_stopped(call, until, options_.stop);
+}
+
+bool transaction::request_rollback() {
+  const wire::RollbackRequest rollback = rollback_request();
+  const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
+    connection.client().rollback(rollback, timeout, done);
+  };
+  const auto response =
+      session_->request(call, core_.clock().now() + core_.options().call_timeout, options_.stop);
+  return response && response->verdict == wire::Verdict::rolled_back;
+}
+
+// The initiator may ignore the failure of the request and commit. A process without resources votes for a fictitious
+// one, which its grant must allow.
+void transaction::refuse() {
+  const std::vector<std::string> served = core_.resources().names();
+  wire::Vote vote;
+  vote.xid = xid_;
+  vote.resource = !branches_.empty() ? branches_.front().resource : served.empty() ? "relay" : served.front();
+  vote.branch = branch_name(path_, {});
+  vote.nonce = 1;
+  vote.vote_kind = wire::VoteKind::refused;
+  const auto call = [&](Connection& connection, rpc::CallTimeout timeout, const auto& done) {
+    connection.client().vote(vote, timeout, done);
+  };
+  const auto response =
+      session_->request(call, core_.clock().now() + core_.options().call_timeout, options_.stop);
+  // A mismatch means that the transaction has committed, and excludes only this fictitious preparation.
+  if (response && response->verdict == wire::Verdict::rolled_back &&
+      response->reason != wire::Reason::preparation_mismatch)
+    return;
+  core_.log(
+      log_level::warning,
+      fmt::format("cannot roll back {} after '{}' failed; a commit may include part of the request's work",
+                  xid_, name_));
+}
+
+void transaction::finish_branch(Enlisted& enlisted, bool committed) {
+  core_.before(step::finish, enlisted.resource);
+  TraceSpan finishing = span_.child("vow.phase_two", xid_, enlisted.resource);
+  committed ? enlisted.held->work->commit() : enlisted.held->work->rollback();
+  finishing.finish(committed ? "committed" : "rolled_back");
+  core_.after(step::finish, enlisted.resource);
+  const auto action = committed ? wire::Action::commit : wire::Action::rollback;
+  core_.phase_two().mark_finished(*enlisted.held, action);
+  core_.phase_two().acknowledge(enlisted.held->id, action, enlisted.held->resource);
+}
+
+// A branch that fails to finish stays held, and the coordinator keeps resending its command.
+void transaction::finish(bool committed) {
+  for_each([&](Enlisted& enlisted) {
+    if (!enlisted.held) return;
+    try {
+      finish_branch(enlisted, committed);
+    } catch (const std::exception& failure) {
+      core_.log(log_level::warning, fmt::format("cannot finish branch {} of {}, will retry: {}",
+                                                enlisted.resource, xid_, without_retry_advice(failure)));
+      core_.phase_two().release(*enlisted.held);
+    }
+    enlisted.held.reset();
+  });
+}
+
+void transaction::leave_in_doubt(const std::vector<Enlisted*>& prepared) {
+  callbacks_.reset();  // The outcome is unknown, and the callbacks' captures may not outlive the caller.
+  for (Enlisted* enlisted : prepared) core_.phase_two().release(*std::exchange(enlisted->held, nullptr));
+}
+
+void transaction::rollback() {
+  const bool was_finished = std::exchange(state_, State::finished) == State::finished;
+  // A crashed client only drops its branches, and a forked child must not use its parent's connections.
+  if (core_.is_dead() || !core_.is_owner_process()) return branches_.clear();
+  if (tracker_) (void)tracker_->finish();
+  // Other services may hold branches. Notify the coordinator before blocking on local databases, unless that
+  // would release named locks that protect work not yet rolled back.
+  const bool needs_remote_rollback =
+      !was_finished && path_ == root_path && (!calls_.empty() || lock_requested_);
+  std::shared_ptr<CoordinatorSession::Send> notification;
+  if (needs_remote_rollback && !lock_requested_) {
+    notification = session_->on_each_connection(
+        [request = rollback_request(), timeout = core_.options().call_timeout](Connection& connection) {
+          connection.client().rollback(request, timeout,
+                                       [](const rpc::CallResult<wire::TransactionResponse>&) {});
+        });
+  }
+  for_each([&](Enlisted& enlisted) {
+    try {
+      if (enlisted.held) {
+        finish_branch(enlisted, false);
+      } else if (enlisted.active_branch() != nullptr) {
+        enlisted.active_branch()->rollback();
+      }
+    } catch (const std::exception& failure) {
+      core_.log(log_level::warning, fmt::format("cannot roll back branch {} of {} yet: {}", enlisted.resource,
+                                                xid_, without_retry_advice(failure)));
+      if (enlisted.held) core_.phase_two().release(*enlisted.held);
+    }
+    if (!enlisted.held && enlisted.active_branch() != nullptr)
+      enlisted.active_branch()->notify_completion(false);
+    enlisted.held.reset();
+    enlisted.work.reset();
+    if (std::exchange(enlisted.shared, nullptr)) core_.shared().drop(xid_, enlisted.id.branch);
+  });
+  run_completion_callbacks(false);
+  notification.reset();
+  try {
+    if (may_have_registered_.exchange(false)) refuse();
+    if (needs_remote_rollback) (void)request_rollback();
+  } catch (const std::exception& failure) {
+    core_.log(log_level::warning,
+              fmt::format("{} will be rolled back at its deadline: {}", xid_, without_retry_advice(failure)));
+  }
+  if (!was_finished) span_.finish("rolled_back");
+}
+
+void transaction::add_callback(bool if_committed, std::function<void()> callback) {
+  if (state_ != State::active) throw transaction_finished(xid_, name_);
+  if (!callbacks_) callbacks_ = std::make_shared<CompletionCallbacks>();
+  callbacks_->add(if_committed, std::move(callback));
+}
+
+void transaction::run_completion_callbacks(bool is_committed) {
+  if (const auto callbacks = std::exchange(callbacks_, nullptr))
+    run_callbacks(core_, *callbacks, is_committed);
+}
+
+void transaction::defer_callbacks() {
+  const auto callbacks = std::exchange(callbacks_, nullptr);
+  if (!callbacks) return;
+  std::vector<branch*> result;
+  for (const Enlisted& enlisted : branches_) {
+    if (enlisted.held) result.push_back(enlisted.held->work.get());
+    if (enlisted.shared) result.push_back(enlisted.shared->work.get());
+  }
+  callbacks->expect_branches(result.size());
+  for (branch* enlisted : result) {
+    // Run the callbacks on the pool, because the notifying thread has more branches to finish.
+    enlisted->on_completion([callbacks, &core = core_](std::optional<bool> is_committed) {
+      if (const auto outcome = callbacks->on_branch_finished(is_committed))
+        core.tasks().post([callbacks, outcome, &core] { run_callbacks(core, *callbacks, *outcome); });
+    });
+  }
+}
+
+}  // namespace vow::sdk

@@ -1,0 +1,118 @@
+// Runs a function in new transactions until one commits.
+#include <utility>
+
+#include "participant-sdk/cpp/support/errors.h"
+#include "participant-sdk/cpp/transaction/transaction.h"
+
+namespace vow::sdk {
+namespace {
+
+// Begins an attempt. During a coordinator outage it begins without one, because single-database transactions
+// need none.
+std::shared_ptr<transaction> begin_attempt(ClientCore& core, std::string_view name,
+                                           const run_options& options, const RetryState& attempts,
+                                           bool needs_coordinator) {
+  core.throw_if_forked();
+  if (options.stop.stop_requested()) throw stopped(name);
+  const Target target{attempts.saga_cluster, options.home || attempts.needs_home, options.routing_key};
+  if (needs_coordinator || core.clusters().await_connection(target, options.stop))
+    return std::make_shared<transaction>(core, std::string(name), options, target);
+  return std::make_shared<transaction>(core, std::string(name), options, transaction::WithoutCoordinator());
+}
+
+// Returns whether the error is a definite rollback that a new transaction may avoid.
+bool should_retry(const ClientCore& core, const std::exception_ptr& thrown) {
+  try {
+    std::rethrow_exception(thrown);
+  } catch (const error& cause) {
+    if (!cause.retryable() || cause.outcome() != outcome::rolled_back) return false;
+    core.log(log_level::info, without_retry_advice(cause));
+    return true;
+  } catch (...) {
+    return false;
+  }
+}
+
+// Runs one attempt. Returns true if it committed and false if it should be retried; throws otherwise.
+bool run_attempt(ClientCore& core, std::string_view name, const run_options& options,
+                 const std::function<void(tx&)>& body, const std::shared_ptr<RetryState>& attempts,
+                 bool needs_coordinator = false) {
+  const auto current = begin_attempt(core, name, options, *attempts, needs_coordinator);
+  current->set_retry_state(attempts);
+  try {
+    tx txn(current);
+    try {
+      const auto scope = current->trace().activate();
+      body(txn);
+      if (!current->needed_coordinator()) current->commit();
+    } catch (...) {
+      if (!current->needed_coordinator()) throw;
+    }
+    if (current->needed_coordinator()) throw NeedsCoordinator();
+    return true;
+  } catch (const NeedsCoordinator&) {
+    current->rollback();
+    if (!current->needed_coordinator()) throw;  // An enclosing run() has to repeat its transaction.
+    return run_attempt(core, name, options, body, attempts, true);
+  } catch (...) {
+    const std::exception_ptr thrown = current->rollback_after(std::current_exception());
+    // Being a deadlock victim does not count as an attempt, unless retries are disabled.
+    const bool can_retry =
+        !attempts->is_last_attempt || (!attempts->deadlock_winner.empty() && options.retry.max_attempts > 1);
+    if (!can_retry || !should_retry(core, thrown)) std::rethrow_exception(thrown);
+  }
+  return false;
+}
+
+void run_attempts(ClientCore& core, std::string_view name, const run_options& options,
+                  const std::function<void(tx&)>& body, const std::shared_ptr<RetryState>& attempts) {
+  std::uint32_t failures = 0;
+  for (std::uint32_t attempt_number = 1;; ++attempt_number) {
+    const std::size_t conflicts_before = attempts->conflicts.size();
+    attempts->is_last_attempt = attempt_number >= options.retry.max_attempts;
+    if (run_attempt(core, name, options, body, attempts)) return;
+    if (attempts->conflicts.size() > conflicts_before)
+      continue;  // No backoff: the next attempt queues for the row lock.
+    if (!attempts->deadlock_winner.empty()) {
+      core.outcomes().wait_for_winner(std::exchange(attempts->deadlock_winner, {}), options.stop);
+      --attempt_number;
+      continue;
+    }
+    core.sleep_for(core.backoff(options.retry, ++failures), options.stop);
+  }
+}
+
+}  // namespace
+
+void run_until_committed(ClientCore& core, std::string_view name, const run_options& options,
+                         const std::function<void(tx&)>& body, std::optional<std::uint32_t> saga_cluster) {
+  const auto attempts = std::make_shared<RetryState>();
+  attempts->saga_cluster = saga_cluster;
+  if (tracer* const source = core.tracer()) {
+    attempts->span.start(*source, "vow.transaction", choose_parent(source, options.traceparent), {});
+    attempts->span.set("vow.name", name);
+  }
+  try {
+    run_attempts(core, name, options, body, attempts);
+    attempts->span.finish("committed");
+  } catch (...) {
+    attempts->span.finish_after(std::current_exception());
+    throw;
+  }
+}
+
+void run_saga_step(ClientCore& core, const wire::Command& command, std::stop_token stop,
+                   const SagaStepBody& body) {
+  const auto run_step = [&](tx& txn) {
+    wire::SagaStepResult step;
+    step.xid = command.xid;
+    step.branch = command.preparation.branch;
+    step.compensation = command.action == wire::Action::compensate_step;
+    if (const std::string output = body(txn); !output.empty()) step.__set_output(output);
+    txn.impl().set_saga_step(std::move(step));
+  };
+  run_until_committed(core, command.resource, {.stop = std::move(stop), .traceparent = command.traceparent},
+                      run_step, Target::of(command.xid).cluster_id);
+}
+
+}  // namespace vow::sdk

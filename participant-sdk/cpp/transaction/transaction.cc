@@ -1,0 +1,452 @@
+#include "participant-sdk/cpp/transaction/transaction.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "common/types/labels.h"
+#include "common/types/xid.h"
+#include "participant-sdk/cpp/lock/locks.h"
+#include "participant-sdk/cpp/support/errors.h"
+
+#include "vow/sql.h"
+
+namespace vow::sdk {
+namespace {
+
+// Checks the labels, and disables sharing, which applies only to served calls: the initiator never receives a prepare
+// command.
+run_options for_initiator(run_options options) {
+  // The coordinator would reject the commit and the rollback. One label is reserved for retries.
+  const auto is_valid = [](const auto& label) { return is_valid_label(label.first + '=' + label.second); };
+  if (options.labels.size() >= max_labels || !std::ranges::all_of(options.labels, is_valid))
+    throw bad_options(
+        "run_options::labels is invalid",
+        "pass at most 15 labels of at most 128 bytes, whose names have only letters, digits, _, - and .");
+  options.share = false;
+  return options;
+}
+
+}  // namespace
+
+transaction::transaction(ClientCore& core, std::string name, const run_options& options, const Target& target)
+    : core_(core),
+      name_(std::move(name)),
+      options_(for_initiator(options)),
+      deadline_(core.clock().now() + options.timeout) {
+  core_.throw_if_forked();
+  while (true) {
+    const auto [session, connection] = core_.clusters().connect(target, deadline_, options_.stop);
+    if (!connection) throw_unavailable(target);
+    session_ = session;
+    if (const auto xid = connection->xids->next(options_.timeout, core_.clock().now())) {
+      xid_ = txn::to_string(*xid);
+      issued_xid_ = *xid;
+      start_time_ms_ = xid->begin_ms;
+      return;
+    }
+    session_->abandon(connection, connection->address);  // sequence numbers exhausted
+  }
+}
+
+// The xid has cluster id 0, so it belongs to no coordinator.
+transaction::transaction(ClientCore& core, std::string name, const run_options& options, WithoutCoordinator)
+    : core_(core),
+      name_(std::move(name)),
+      options_(for_initiator(options)),
+      deadline_(core.clock().now() + options.timeout),
+      has_coordinator_(false) {
+  core_.throw_if_forked();
+  const auto now = std::chrono::system_clock::now().time_since_epoch();
+  txn::Xid xid;
+  xid.begin_ms =
+      static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(now).count());
+  xid.timeout_s = static_cast<std::uint32_t>(std::clamp<std::int64_t>(
+      std::chrono::ceil<std::chrono::seconds>(options.timeout).count(), 1, txn::Xid::max_timeout_s));
+  xid.session = static_cast<std::uint32_t>(core_.random_below(txn::Xid::max_native_session)) + 1;
+  xid.sequence = static_cast<std::uint32_t>(core_.random_below(txn::Xid::max_sequence)) + 1;
+  xid_ = txn::to_string(xid);
+}
+
+void transaction::require_coordinator() {
+  if (has_coordinator_) return;
+  needed_coordinator_ = true;
+  throw NeedsCoordinator();
+}
+
+void transaction::require_home(std::string_view feature) {
+  if (!core_.clusters().has_several() || (has_coordinator_ && session_ == core_.clusters().home())) return;
+  if (!retry_state_) throw needs_home(xid_, name_, feature, "run_options::home in begin()");
+  if (retry_state_->saga_cluster) {
+    require_coordinator();  // The saga's cluster may be the home.
+    throw needs_home(xid_, name_, feature,
+                     "saga_options::home, or run_options::home of the transaction that starts the saga");
+  }
+  retry_state_->needs_home = true;
+  needed_coordinator_ = true;
+  rollback_reason_ = fmt::format("{} needs the home cluster", feature);
+  failure_ =
+      std::make_exception_ptr(NeedsCoordinator());  // A before_prepare callback may catch the exception.
+  throw NeedsCoordinator();
+}
+
+transaction::transaction(ClientCore& core, std::string name, const run_options& options,
+                         const Context& context)
+    : core_(core),
+      name_(std::move(name)),
+      options_(options),
+      xid_(context.xid),
+      path_(context.path),
+      remote_resources_(context.held_resources) {
+  core_.throw_if_forked();
+  const txn::Xid xid = *txn::parse_xid(xid_);
+  is_registered_ = xid.is_registered();
+  if (is_registered_ && options.share)
+    throw bad_options(
+        "run_options::share is not supported in a Seata transaction, which has no prepare phase",
+        "serve the requests of Seata services without it");
+  // The xid's deadline refers to the leader's clock.
+  const auto connection = connect_to_cluster(xid.cluster_id);
+  const auto now = core_.clock().now();
+  start_time_ms_ = context.start_time_ms != 0 ? context.start_time_ms : xid.begin_ms;
+  const auto deadline_ms = static_cast<std::int64_t>(xid.deadline_ms());
+  deadline_ = now + std::chrono::milliseconds(deadline_ms -
+                                              static_cast<std::int64_t>(connection->xids->clock_ms(now)));
+}
+
+std::shared_ptr<Connection> transaction::connect_to_cluster(std::uint32_t cluster_id) {
+  const Target target{.cluster_id = cluster_id};
+  const Instant now = core_.clock().now();
+  // An unknown id may belong to a cluster that has not responded yet, but the caller must not wait for its outage.
+  session_ = core_.clusters().resolve(target, now + std::min(options_.timeout, core_.options().call_timeout),
+                                      options_.stop);
+  if (session_ == nullptr) throw_unavailable(target);
+  const auto is_foreign = [&] { return session_->cluster_id() != 0 && session_->cluster_id() != cluster_id; };
+  auto connection = is_foreign() ? nullptr : session_->connection(now + options_.timeout, options_.stop);
+  // No decision would finish the branches of an unconfigured cluster's transaction. A retry may use another cluster.
+  if (is_foreign()) throw cluster_not_configured(xid_, name_, cluster_id);
+  if (!connection) throw_unavailable(target);
+  return connection;
+}
+
+void transaction::throw_unavailable(const Target& target) const {
+  core_.throw_if_forked();  // A test may have crashed the client meanwhile.
+  if (!options_.stop.stop_requested()) core_.clusters().throw_if_denied(target, name_);
+  throw options_.stop.stop_requested() ? stopped(name_)
+                                       : no_coordinator(name_, core_.clusters().last_error(target));
+}
+
+void transaction::start_span(std::string_view span_name, std::string_view parent) {
+  if (core_.tracer() == nullptr) return;
+  span_.start(*core_.tracer(), span_name, parent, xid_);
+  span_.set("vow.name", name_);
+}
+
+void transaction::set_retry_state(std::shared_ptr<RetryState> retry_state) {
+  retry_state_ = std::move(retry_state);
+  retry_state_->span.set_xid(xid_);
+  start_span("vow.attempt", retry_state_->span.traceparent());
+  retry_state_->deadlock_winner.clear();
+  if (retry_state_->start_time_ms != 0) start_time_ms_ = retry_state_->start_time_ms;
+  retry_state_->start_time_ms = start_time_ms_;
+  if (has_coordinator_ && !retry_state_->first_xid) retry_state_->first_xid = issued_xid_;
+}
+
+std::vector<std::string> transaction::labels() const {
+  std::vector<std::string> all;
+  for (const auto& [label, value] : options_.labels) all.push_back(label + '=' + value);
+  if (retry_state_ && retry_state_->first_xid.value_or(issued_xid_) != issued_xid_)
+    all.push_back(std::string(retry_label_prefix) + txn::to_string(*retry_state_->first_xid));
+  return all;
+}
+
+std::string transaction::start_saga(wire::NewSaga saga, bool on_home) {
+  if (state_ != State::active) throw transaction_finished(xid_, name_);
+  if (path_ != root_path)
+    throw bad_options("start_saga() is not allowed in a called service",
+                      "call it in the process that begins the transaction");
+  if (on_home) require_home("a saga with saga_options::home");
+  sagas_.push_back(std::move(saga));
+  return expose_xid() + (sagas_.size() == 1 ? "" : fmt::format(".{}", sagas_.size() - 1));
+}
+
+transaction::~transaction() {
+  try {
+    if (state_ == State::active) rollback();
+  } catch (...) {
+    // An injected crash.
+  }
+}
+
+Instant transaction::deadline() const { return core_.clock().to_steady(deadline_); }
+
+void transaction::check_may_enlist(const resource& target) const {
+  if (state_ != State::active) throw transaction_finished(xid_, target.name());
+  if (core_.clock().now() >= deadline_) throw deadline_passed(xid_, target.name(), "begin");
+}
+
+branch& transaction::enlist(resource& target) {
+  const std::string name = branch_name(options_.share ? shared_path : path_, target.name());
+  const auto existing = std::find_if(branches_.begin(), branches_.end(),
+                                     [&](const Enlisted& b) { return b.id.branch == name; });
+  if (state_ == State::active && existing != branches_.end()) return *existing->active_branch();
+  if (!branches_.empty()) require_coordinator();
+  check_may_enlist(target);
+  {
+    const std::lock_guard lock(calls_mutex_);
+    if (!tracker_) tracker_ = std::make_shared<WaitTracker>(xid_, start_time_ms_, remote_resources_);
+    track_if_distributed();
+  }
+  // Only a participant's work can be a duplicate request.
+  const bool is_participant = path_ != root_path;
+  const bool may_be_retried = is_participant || (retry_state_ && !retry_state_->is_last_attempt);
+  const auto make = [&](const preparation& id) {
+    return target.database_->begin({.id = id,
+                                    .deadline = deadline(),
+                                    .may_be_repeated = is_participant,
+                                    .cancellation = tracker_->cancellation(),
+                                    .name = may_be_retried ? std::string_view(name_) : ""});
+  };
+  tracker_->begin_enlist(target.name());
+  try {
+    branch& created = options_.share ? enlist_shared(target, name, make) : enlist_as(target, name, make);
+    tracker_->end_enlist(created.session_id());
+    lock_conflict_rows(created, target.name());
+    return created;
+  } catch (...) {
+    tracker_->cancel_enlist();
+    throw;
+  }
+}
+
+void transaction::enlist_barrier(resource& target, const MakeBranch& make) {
+  require_coordinator();
+  (void)enlist_as(target, barrier_branch_name(path_, target.name(), barrier_branches_++), make);
+}
+
+branch& transaction::enlist_as(resource& target, std::string name, const MakeBranch& make) {
+  check_may_enlist(target);
+  preparation id{xid_, std::move(name), core_.random_nonce()};
+  core_.before(step::enlist, target.name());
+  auto work = make(id);
+  work->keep_alive(target.branch_dependencies());
+  branches_.push_back({.resource = target.name(), .id = std::move(id), .work = std::move(work)});
+  core_.after(step::enlist, target.name());
+  return *branches_.back().work;
+}
+
+// Takes the shared branch from earlier calls, or creates it.
+branch& transaction::enlist_shared(resource& target, const std::string& name, const MakeBranch& make) {
+  check_may_enlist(target);
+  const Clock& clock = core_.clock();
+  const Instant until = std::min(deadline_, clock.now() + core_.options().call_timeout);
+  auto taken = core_.shared().take(xid_, name, clock.to_steady(until));
+  if (taken.found == SharedBranches::Found::in_use) throw shared_in_use(xid_, target.name());
+  if (taken.found == SharedBranches::Found::none) {
+    try {
+      preparation id{xid_, name, core_.random_nonce()};
+      auto work = make(id);
+      work->keep_alive(target.branch_dependencies());
+      taken.branch = std::make_unique<SharedBranch>(
+          SharedBranch{target.name(), std::move(id), core_.random_nonce(), deadline_, std::move(work)});
+    } catch (...) {
+      core_.shared().drop(xid_, name);
+      throw;
+    }
+  }
+  branches_.push_back({.resource = target.name(), .id = taken.branch->id, .shared = std::move(taken.branch)});
+  return *branches_.back().active_branch();
+}
+
+bool transaction::is_transient(const std::exception& thrown) const {
+  return std::any_of(branches_.begin(), branches_.end(), [&](const Enlisted& b) {
+    return b.active_branch() && b.active_branch()->is_transient(thrown);
+  });
+}
+
+bool transaction::sleep_for(std::chrono::milliseconds time) const {
+  core_.sleep_for(time, options_.stop);
+  return !options_.stop.stop_requested();
+}
+
+// A transaction in more than one place can block others in one and wait in another.
+void transaction::track_if_distributed() {
+  if (!tracker_) return;
+  const bool spans_calls = path_ != root_path || !calls_.empty();
+  if (spans_calls) tracker_->set_spans_calls();
+  const bool is_distributed = spans_calls || !tracker_->held_resources().empty();
+  if (is_distributed && !std::exchange(is_tracked_, true)) core_.watch(tracker_);
+}
+
+void transaction::stop_deadlock_tracking() {
+  const std::string winner = tracker_ && core_.is_owner_process() ? tracker_->finish() : std::string();
+  if (winner.empty()) return;
+  if (const std::string blocked_in = tracker_->self_deadlock(); !blocked_in.empty())
+    throw self_deadlock(xid_, blocked_in);
+  if (retry_state_) retry_state_->deadlock_winner = winner;
+  throw deadlock_victim(xid_, name_, winner);
+}
+
+std::exception_ptr transaction::rollback_after(std::exception_ptr thrown) {
+  try {
+    if (state_ == State::active) stop_deadlock_tracking();
+    std::rethrow_exception(thrown);
+  } catch (const error& caught) {
+    rollback_reason_ = without_retry_advice(caught);
+    thrown = std::current_exception();
+  } catch (const std::exception& caught) {
+    rollback_reason_ = without_retry_advice(caught);
+    if (is_transient(caught)) thrown = std::make_exception_ptr(transient(xid_, name_, rollback_reason_));
+  } catch (...) {
+    // An application-defined exception is passed on unchanged.
+  }
+  span_.set_error(thrown);
+  rollback();
+  span_.finish_after(thrown);  // if the commit or the vote has failed
+  return thrown;
+}
+
+std::pair<std::uint32_t, headers> transaction::next_call() {
+  if (state_ != State::active) throw transaction_finished(xid_, "another service");
+  require_coordinator();
+  const std::lock_guard lock(calls_mutex_);
+  const auto index = static_cast<std::uint32_t>(calls_.size());
+  calls_.push_back({.path = call_path(path_, index), .completed = false, .branches = {}});
+  track_if_distributed();
+  headers request;
+  request.emplace(context_header, encode(Context{xid_, calls_.back().path, start_time_ms_,
+                                                 tracker_ ? tracker_->held_resources() : remote_resources_}));
+  if (!span_.traceparent().empty()) request.emplace(traceparent_header, span_.traceparent());
+  if (is_registered_) {
+    request.emplace(seata_header, xid_);
+    may_have_registered_ = true;
+  }
+  return {index, std::move(request)};
+}
+
+void transaction::complete_call(std::uint32_t call_index, const headers& response_headers) {
+  if (is_registered_) {  // The service has registered its branches with the coordinator.
+    const std::lock_guard lock(calls_mutex_);
+    calls_[call_index].completed = true;
+    return;
+  }
+  for (const auto& [name, value] : response_headers) {
+    if (!is_header(name, branches_header)) continue;
+    auto branches = parse_branches(value, xid_);
+    if (!branches) throw bad_response(xid_, fmt::format("{} is '{}'", branches_header, value));
+    const std::lock_guard lock(calls_mutex_);
+    calls_[call_index].branches = *std::move(branches);
+    calls_[call_index].completed = true;
+    return;
+  }
+  throw bad_response(xid_, fmt::format("the header {} is missing", branches_header));
+}
+
+std::vector<preparation> transaction::remote_branches() const {
+  std::vector<preparation> result;
+  for (const Call& call : calls_) result.insert(result.end(), call.branches.begin(), call.branches.end());
+  return result;
+}
+
+bool transaction::access_row(resource& target, const row_request& request) {
+  if (failure_) std::rethrow_exception(failure_);
+  try {
+    if (request.key.empty()) throw row_without_key(xid_, request.table);
+    return access_row(enlist(target), target.name(), request);
+  } catch (...) {
+    failure_ = std::current_exception();
+    throw;
+  }
+}
+
+bool transaction::access_row(branch& local, const std::string& resource, const row_request& request) {
+  try {
+    const WaitTracker::RowAccess access(*tracker_, request);
+    return local.access_row(request);
+  } catch (const sql::failure& cause) {
+    if (!local.is_transient(cause))
+      throw row_access_failed(xid_, describe_row(request), resource, without_retry_advice(cause));
+    throw row_held(xid_, describe_row(request), resource, without_retry_advice(cause));
+  }
+}
+
+void transaction::throw_conflict(const std::string& resource, const row_request& request) {
+  // A repeated conflict is not retryable: the row was locked in advance, so the stale version came from
+  // outside the transaction.
+  const auto lock = request.operation == row_request::kind::expect ? row_request::kind::lock_shared
+                                                                   : row_request::kind::lock;
+  const bool is_retryable =
+      !retry_state_ || retry_state_->conflicts.insert({resource, request.table, request.key, lock}).second;
+  const conflict cause =
+      row_changed.retryable_if(is_retryable)(xid_, describe_row(request), resource, request.version.text());
+  failure_ = std::make_exception_ptr(cause);
+  throw cause;
+}
+
+void transaction::lock_conflict_rows(branch& local, const std::string& resource) {
+  if (!retry_state_) return;
+  for (const ConflictRow& row : retry_state_->conflicts) {
+    if (row.resource == resource && !retry_state_->action_rows.contains({resource, row.table, row.key}))
+      (void)access_row(local, resource, {.operation = row.lock, .table = row.table, .key = row.key});
+  }
+}
+
+void transaction::before_prepare(std::function<void()> work) {
+  if (state_ != State::active) throw transaction_finished(xid_, name_);
+  before_prepare_.push_back(std::move(work));
+}
+
+// Runs the before_prepare callbacks and checks that the transaction may commit.
+void transaction::begin_commit() {
+  core_.throw_if_forked();
+  if (failure_) std::rethrow_exception(failure_);
+  // NOLINTNEXTLINE(modernize-loop-convert): a callback may add more callbacks
+  for (std::size_t i = 0; i < before_prepare_.size(); ++i) {
+    const auto next = std::move(before_prepare_[i]);
+    next();
+  }
+  before_prepare_.clear();
+  if (failure_) std::rethrow_exception(failure_);
+  stop_deadlock_tracking();
+  if (!std::ranges::all_of(calls_, &Call::completed)) {
+    rollback();
+    throw incomplete_call(xid_, name_);
+  }
+  state_ = State::committing;
+}
+
+std::uint64_t transaction::take_lock(std::string_view name, lock_options options) {
+  if (state_ != State::active) throw transaction_finished(xid_, name_);
+  if (path_ != root_path)
+    throw bad_options("lock() is not allowed in a called service",
+                      "call it in the process that begins the transaction");
+  if (const auto existing = locks_.find(name); existing != locks_.end()) {
+    if (options.shared || !existing->second.is_shared) return existing->second.token;
+    throw bad_options(fmt::format("'{}' cannot upgrade the shared lock '{}' to exclusive", name_, name),
+                      "acquire the lock exclusively from the start");
+  }
+  require_home("tx::lock()");
+  require_coordinator();
+  lock_requested_ = true;
+  if (options.owner.empty()) options.owner = name_.substr(0, 128);
+  if (!options.stop.stop_possible()) options.stop = options_.stop;
+  TraceSpan waiting = span_.child("vow.lock_wait", xid_, name);
+  const auto held =
+      acquire_lock(core_, core_.clusters(), core_.leases(), name, options, true, expose_xid(), deadline_);
+  held->detach();
+  waiting.finish("acquired");
+  locks_.emplace(name, OwnLock{held->token, options.shared, held->request.lease});
+  return held->token;
+}
+
+// The leader requests that rollback itself, so the response looks like any other requested rollback.
+void transaction::throw_if_lease_ended(const wire::TransactionResponse& response) const {
+  if (response.reason != wire::Reason::requested) return;
+  for (const auto& [lock_name, own] : locks_) {
+    if (core_.leases().is_lost(own.lease))
+      throw lock_lease_ended(xid_, name_, lock_name, core_.options().lease_ttl.count());
+  }
+}
+
+}  // namespace vow::sdk

@@ -1,0 +1,270 @@
+// The state of a transaction in one process, either its initiator or a participant.
+//
+//             commit(): prepare, vote, request               decision
+//    active ────────────────────────────────────▶ committing ──────────▶ finished
+//      │ rollback(), or a prepare fails               │ timeout
+//      └──▶ finished                                  └──▶ in doubt
+//
+// In doubt, the branches stay prepared until a command or recovery finishes them. Invariants:
+// - A branch that has voted is rolled back only on the coordinator's decision.
+// - PhaseTwo holds every prepared branch until it is finished.
+//
+// The commit of a registered transaction, which a Seata client began, lists no branches. It covers every branch whose
+// vote was accepted, even if the request then failed.
+#pragma once
+
+#include <atomic>
+#include <compare>
+#include <exception>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <string>
+#include <tuple>
+#include <vector>
+
+#include "common/types/xid.h"
+#include "participant-sdk/cpp/core/client_core.h"
+#include "participant-sdk/cpp/support/trace_span.h"
+#include "participant-sdk/cpp/transaction/completion_callbacks.h"
+
+#include "vow/resource.h"
+
+namespace vow::sdk {
+
+// A row on which an earlier attempt had a version conflict.
+struct ConflictRow {
+  std::string resource;
+  std::string table;
+  row_key key;
+  row_request::kind lock;  // the lock mode that the attempt needed
+  auto operator<=>(const ConflictRow&) const = default;
+};
+
+// The state carried from one attempt to the next.
+struct RetryState {
+  std::uint64_t start_time_ms = 0;      // start of the first attempt, or 0
+  std::optional<txn::Xid> first_xid{};  // of the first attempt that had a coordinator
+  // Rows with conflicts. The next attempt locks them as soon as it enlists their database, so it queues
+  // instead of conflicting again.
+  std::set<ConflictRow> conflicts;
+  // Rows that action callbacks accessed. They are never locked in advance, because the callbacks' own local
+  // transactions would block.
+  std::set<std::tuple<std::string, std::string, row_key>> action_rows;
+  // The winner of the deadlock that aborted the last attempt, or empty.
+  std::string deadlock_winner;
+  bool is_last_attempt = false;
+  bool needs_home = false;                      // an attempt on another cluster needed the home
+  std::optional<std::uint32_t> saga_cluster{};  // set for a saga step, which commits with its saga's record
+  TraceSpan span{};                             // of all attempts
+};
+
+// Thrown before any prepare if a transaction without a coordinator needs one, or if a transaction on another
+// cluster needs the home. The body is then run again.
+struct NeedsCoordinator : std::exception {
+  [[nodiscard]] const char* what() const noexcept override {
+    return "this transaction needs a coordinator, but none is reachable";
+  }
+};
+
+class transaction {
+ public:
+  // Begins a new transaction on `target`. Waits for a session. Throws unavailable, or misuse.
+  transaction(ClientCore& core, std::string name, const run_options& options, const Target& target);
+  // Begins a transaction without a coordinator. It can commit on a single database, and throws
+  // NeedsCoordinator for anything more.
+  struct WithoutCoordinator {};
+  transaction(ClientCore& core, std::string name, const run_options& options, WithoutCoordinator);
+  // Joins another process's transaction as a participant. Waits for a session. Throws unavailable or misuse.
+  transaction(ClientCore& core, std::string name, const run_options& options, const Context& context);
+  // Rolls back if the transaction is still active.
+  ~transaction();
+  transaction(const transaction&) = delete;
+  transaction& operator=(const transaction&) = delete;
+
+  // Returns whether NeedsCoordinator was thrown, even if the application caught it.
+  [[nodiscard]] bool needed_coordinator() const { return needed_coordinator_; }
+  [[nodiscard]] const std::string& xid() const { return xid_; }
+  [[nodiscard]] bool is_registered() const { return is_registered_; }
+  // Returns the xid to the application. It may query the outcome later, so the coordinator must decide the
+  // transaction.
+  [[nodiscard]] const std::string& expose_xid() {
+    xid_exposed_ = true;
+    return xid_;
+  }
+  // Returns the deadline by the system's monotonic clock.
+  [[nodiscard]] Instant deadline() const;
+
+  [[nodiscard]] branch& enlist(resource& target);
+  // A factory for a branch. enlist_barrier() adds a branch that uses a barrier row instead of a prepared
+  // transaction.
+  using MakeBranch = std::function<std::unique_ptr<branch>(const preparation& id)>;
+  void enlist_barrier(resource& target, const MakeBranch& make);
+  // Returns the index and request headers of a new outgoing call. This function and complete_call() are
+  // thread-safe.
+  [[nodiscard]] std::pair<std::uint32_t, headers> next_call();
+  void complete_call(std::uint32_t call_index, const headers& response_headers);
+
+  // Executes a row operation. Returns false if the row is missing or has another version. After an exception,
+  // the transaction cannot commit.
+  [[nodiscard]] bool access_row(resource& target, const row_request& request);
+  // Records a version conflict for the next attempt and throws conflict.
+  [[noreturn]] void throw_conflict(const std::string& resource, const row_request& request);
+  // Records that an action's callback accesses the row.
+  void note_action_row(const std::string& resource, const row_request& request) {
+    if (retry_state_) retry_state_->action_rows.insert({resource, request.table, request.key});
+  }
+  // Marks the transaction as rollback-only.
+  void set_rollback_only(std::exception_ptr cause) { failure_ = std::move(cause); }
+  // Starts the transaction's span, if the client has a tracer. The commit, the vote or the rollback finishes it.
+  void start_span(std::string_view span_name, std::string_view parent);
+  [[nodiscard]] TraceSpan& trace() { return span_; }
+  // Attaches the state shared with earlier and later attempts, and starts the attempt's span.
+  void set_retry_state(std::shared_ptr<RetryState> retry_state);
+
+  // Implements tx::lock().
+  std::uint64_t take_lock(std::string_view name, lock_options options);
+  // Adds a saga to the commit and returns its id.
+  std::string start_saga(wire::NewSaga saga, bool on_home);
+  // Makes the transaction execute or compensate a saga step. It commits only if the saga still needs that.
+  void set_saga_step(wire::SagaStepResult step) { step_ = std::move(step); }
+  // Adds a callback that runs, in registration order, when the commit begins.
+  void before_prepare(std::function<void()> work);
+  void add_callback(bool if_committed, std::function<void()> callback);
+
+  // Prepares a participant's branches and votes for them. Returns them together with the branches of the
+  // services it called.
+  [[nodiscard]] std::vector<preparation> vote();
+  // Commits and waits a limited time for all branches to finish. Throws unless the transaction committed.
+  void commit();
+  // Sleeps. Returns false if a stop was requested.
+  [[nodiscard]] bool sleep_for(std::chrono::milliseconds time) const;
+  // Rolls back after the application threw. Returns the exception for the caller: the original, or a
+  // retryable rolled_back if the cause is transient.
+  [[nodiscard]] std::exception_ptr rollback_after(std::exception_ptr thrown);
+  // Rolls back without throwing for failed branches, which are rolled back when their connection closes or
+  // their deadline passes.
+  void rollback();
+
+ private:
+  enum class State : std::uint8_t { active, committing, finished };
+  struct Enlisted {
+    std::string resource{};  // a copy, because the resource may be destroyed first
+    preparation id;
+    std::unique_ptr<vow::branch> work{};
+    std::shared_ptr<HeldBranch> held{};      // set once prepared
+    std::unique_ptr<SharedBranch> shared{};  // replaces `work` for a shared branch
+    [[nodiscard]] vow::branch* active_branch() const { return shared ? shared->work.get() : work.get(); }
+  };
+
+  // Throws if the coordinator has rolled back because the lease of a named lock ended.
+  void throw_if_lease_ended(const wire::TransactionResponse& response) const;
+
+  struct OwnLock {
+    std::uint64_t token = 0;
+    bool is_shared = false;
+    std::int64_t lease = 0;
+  };
+
+  // A request to another service.
+  struct Call {
+    Path path = root_path;
+    bool completed = false;
+    std::vector<preparation> branches;  // from the response
+  };
+
+  [[nodiscard]] branch& enlist_shared(resource& target, const std::string& name, const MakeBranch& make);
+  [[nodiscard]] bool is_transient(const std::exception& thrown) const;
+  // Enables deadlock detection if the transaction spans resources or processes. Requires `calls_mutex_`.
+  void track_if_distributed();
+  // Disables deadlock interruption. Throws if the transaction was already chosen as a victim.
+  void stop_deadlock_tracking();
+  void check_may_enlist(const resource& target) const;
+  // Enlists the shared branches with the coordinator, which requests their votes at commit time.
+  [[nodiscard]] std::vector<preparation> hand_over_shared();
+  branch& enlist_as(resource& target, std::string name, const MakeBranch& make);
+  [[noreturn]] void throw_unavailable(const Target& target) const;
+  // Sets a participant's session, and returns its connection. Throws if the cluster is unconfigured or unavailable.
+  [[nodiscard]] std::shared_ptr<Connection> connect_to_cluster(std::uint32_t cluster_id);
+  void require_coordinator();
+  // Throws unless the transaction runs on the home: NeedsCoordinator if run() can move it there, otherwise misuse.
+  void require_home(std::string_view feature);
+  [[nodiscard]] std::vector<preparation> remote_branches() const;
+  void begin_commit();
+  void run_commit();
+  // Runs the callbacks for this outcome, at most once.
+  void run_completion_callbacks(bool is_committed);
+  // Defers the callbacks until the branches learn the outcome.
+  void defer_callbacks();
+  [[nodiscard]] bool access_row(branch& local, const std::string& resource, const row_request& request);
+  void lock_conflict_rows(branch& local, const std::string& resource);
+  // Returns whether a saga is involved, which requires a coordinator decision even without branches.
+  [[nodiscard]] bool involves_saga() const { return !sagas_.empty() || step_; }
+  void commit_one_phase();
+  void for_each(const std::function<void(Enlisted&)>& task);
+  [[nodiscard]] std::vector<Enlisted*> prepare();
+  [[nodiscard]] std::optional<wire::TransactionResponse> decide(const std::vector<Enlisted*>& prepared);
+  void wait_for_remote_branches(const wire::CommitRequest& decided);
+  // Returns the application's labels and, for a retry, the label that names the first attempt.
+  [[nodiscard]] std::vector<std::string> labels() const;
+  [[nodiscard]] wire::CommitRequest commit_request(const std::vector<Enlisted*>& prepared) const;
+  [[nodiscard]] wire::RollbackRequest rollback_request() const;
+  [[nodiscard]] wire::Vote vote_request(const Enlisted& enlisted, const Connection& connection) const;
+  // Requests a rollback. Returns whether the coordinator confirmed it.
+  [[nodiscard]] bool request_rollback();
+  // Rolls back a registered transaction with a refused vote, because a failed request may have left branches in it.
+  void refuse();
+  void finish_branch(Enlisted& enlisted, bool committed);
+  void finish(bool committed);
+  void leave_in_doubt(const std::vector<Enlisted*>& prepared);
+
+  ClientCore& core_;
+  const std::string name_;
+  const run_options options_;
+  CoordinatorSession* session_ = nullptr;  // of the xid's cluster; null without a coordinator
+  std::string xid_;
+  txn::Xid issued_xid_{};  // `xid_`, if this process began the transaction with a coordinator
+  Instant deadline_;
+  State state_ = State::active;
+  bool has_coordinator_ = true;
+  bool is_registered_ = false;
+  // Set once this request has voted or called a service in a registered transaction.
+  std::atomic<bool> may_have_registered_{false};
+  std::atomic<bool> xid_exposed_{false};
+  std::atomic<bool> needed_coordinator_{false};
+  Path path_ = root_path;
+  std::vector<Enlisted> branches_;
+  std::uint32_t barrier_branches_ = 0;  // barrier branches begun, including failed ones
+  mutable std::mutex calls_mutex_;
+  // Guarded by calls_mutex_ while the body runs. Afterwards only one thread uses them.
+  std::vector<Call> calls_;
+  std::shared_ptr<WaitTracker> tracker_;  // same guard; null until the first enlistment
+  bool is_tracked_ = false;               // same guard
+  std::vector<std::function<void()>> before_prepare_;
+  std::vector<wire::NewSaga> sagas_;  // started by the commit
+  std::optional<wire::SagaStepResult> step_;
+  std::map<std::string, OwnLock, std::less<>> locks_;
+  // If set, the coordinator must decide the transaction, because only it knows whether the locks are still
+  // held.
+  bool lock_requested_ = false;
+  std::shared_ptr<RetryState> retry_state_;    // null if there are no retries
+  std::uint64_t start_time_ms_ = 0;            // first attempt's start, by the coordinator's clock
+  std::vector<std::string> remote_resources_;  // a participant's view of the callers' resources
+  std::string rollback_reason_;                // for the coordinator's history
+  std::exception_ptr failure_;                 // set if the transaction is rollback-only
+  TraceSpan span_;
+  std::shared_ptr<CompletionCallbacks> callbacks_;  // null if there are none or they were deferred
+};
+
+// client::run(): runs `body` in new transactions until one is committed, or the last attempt has failed.
+void run_until_committed(ClientCore& core, std::string_view name, const run_options& options,
+                         const std::function<void(tx&)>& body,
+                         std::optional<std::uint32_t> saga_cluster = {});
+// Implements ClientCore::RunSagaStep.
+void run_saga_step(ClientCore& core, const wire::Command& command, std::stop_token stop,
+                   const SagaStepBody& body);
+
+}  // namespace vow::sdk
