@@ -33,7 +33,6 @@ add_subdirectory(sdk)
 add_subdirectory(clients/conformance)
 add_subdirectory(package)
 add_subdirectory(guide)
-add_subdirectory(demo)
 add_subdirectory(examples)
 add_subdirectory(docker)
 

@@ -6,7 +6,7 @@ endif()
 find_package(Poco REQUIRED COMPONENTS Foundation JSON Net)
 
 vow_test(saga_examples
-  SOURCES sagas_test.cc ../demo/cluster.cc ../demo/http.cc ../demo/process.cc
+  SOURCES sagas_test.cc ../../examples/order-payment/demo/cluster.cc ../../examples/order-payment/demo/http.cc ../../examples/order-payment/demo/process.cc
   DEPENDS rest_service test_support
   LINKS Poco::Net Poco::JSON fmt::fmt
   LABELS slow
@@ -16,7 +16,7 @@ vow_test_runs(saga_examples_test VOW_SAGA_WORKER saga-worker)
 
 # It needs Java, so `./dev demo --seata` runs it instead of ctest.
 vow_test_program(seata_example
-  SOURCES seata_test.cc ../demo/cluster.cc ../demo/http.cc ../demo/process.cc ../demo/response_gate.cc
+  SOURCES seata_test.cc ../../examples/order-payment/demo/cluster.cc ../../examples/order-payment/demo/http.cc ../../examples/order-payment/demo/process.cc ../../examples/order-payment/demo/response_gate.cc
   DEPENDS postgres_server
   LINKS Poco::Net Poco::JSON fmt::fmt GTest::gtest_main)
 vow_test_runs(seata_example VOW_BINARY vow)

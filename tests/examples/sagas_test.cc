@@ -13,8 +13,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "tests/demo/cluster.h"
-#include "tests/demo/http.h"
+#include "examples/order-payment/demo/cluster.h"
+#include "examples/order-payment/demo/http.h"
 #include "tests/support/eventually.h"
 #include "tests/support/rest_service.h"
 #include "tests/support/temporary_directory.h"

@@ -12,9 +12,9 @@
 #include <gtest/gtest.h>
 #include <pqxx/pqxx>
 
-#include "tests/demo/cluster.h"
-#include "tests/demo/http.h"
-#include "tests/demo/response_gate.h"
+#include "examples/order-payment/demo/cluster.h"
+#include "examples/order-payment/demo/http.h"
+#include "examples/order-payment/demo/response_gate.h"
 #include "tests/support/eventually.h"
 #include "tests/support/free_ports.h"
 #include "tests/support/postgres_server.h"

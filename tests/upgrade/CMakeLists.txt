@@ -10,7 +10,7 @@ vow_test_program(vow_next SOURCES next_release.cc ${PROJECT_SOURCE_DIR}/coordina
 target_compile_definitions(vow_next PRIVATE VOW_SUBMIT="${submit}" VOW_DECODE="${decode}")
 target_link_options(vow_next PRIVATE LINKER:--wrap=${submit} LINKER:--wrap=${decode})
 
-vow_test(upgrade SOURCES upgrade_test.cc ../demo/process.cc DEPENDS server sdk_sqlite LABELS slow)
+vow_test(upgrade SOURCES upgrade_test.cc ../../examples/order-payment/demo/process.cc DEPENDS server sdk_sqlite LABELS slow)
 vow_test_runs(upgrade_test VOW_BINARY vow)
 vow_test_runs(upgrade_test VOW_NEXT_BINARY vow_next)
 

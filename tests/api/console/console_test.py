@@ -461,7 +461,7 @@ class Files(unittest.TestCase):
 class Demo(unittest.TestCase):
     def test_recovers_from_killed_processes(self):
         demo = start(
-            "build/release/tests/demo/demo",
+            "build/release/examples/order-payment/demo/demo",
             "--watch",
             "--dir",
             os.path.abspath("build/console/demo"),

@@ -90,9 +90,9 @@ esac
 if $polyglot; then use_polyglot_services; fi
 build release demo || die "cannot build the demo; see the errors above"
 rm -rf .demo
-demo=build/release/tests/demo/demo
+demo=build/release/examples/order-payment/demo/demo
 if [ -n "$runs" ]; then
-  tests/demo/repeat "$runs" "$demo" "$PWD/.demo" "${arguments[@]}" || die "the demo failed; the failed run is in .demo"
+  examples/order-payment/demo/repeat "$runs" "$demo" "$PWD/.demo" "${arguments[@]}" || die "the demo failed; the failed run is in .demo"
   report_success "the demo passed $runs times" "./dev demo"
   exit 0
 fi

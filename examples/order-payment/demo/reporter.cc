@@ -1,4 +1,4 @@
-#include "tests/demo/reporter.h"
+#include "examples/order-payment/demo/reporter.h"
 
 #include <cstdio>
 

@@ -1,4 +1,4 @@
-#include "tests/demo/databases.h"
+#include "examples/order-payment/demo/databases.h"
 
 #include <optional>
 #include <stdexcept>

@@ -10,7 +10,7 @@
 #include <thread>
 #include <vector>
 
-#include "tests/demo/shop.h"
+#include "examples/order-payment/demo/shop.h"
 
 namespace vow::demo {
 

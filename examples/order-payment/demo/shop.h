@@ -6,10 +6,10 @@
 #include <memory>
 #include <string>
 
-#include "tests/demo/databases.h"
-#include "tests/demo/http.h"
-#include "tests/demo/process.h"
-#include "tests/demo/response_gate.h"
+#include "examples/order-payment/demo/databases.h"
+#include "examples/order-payment/demo/http.h"
+#include "examples/order-payment/demo/process.h"
+#include "examples/order-payment/demo/response_gate.h"
 
 namespace vow::demo {
 

@@ -1,4 +1,4 @@
-#include "tests/demo/process.h"
+#include "examples/order-payment/demo/process.h"
 
 #include <array>
 #include <cerrno>

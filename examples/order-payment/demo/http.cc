@@ -1,4 +1,4 @@
-#include "tests/demo/http.h"
+#include "examples/order-payment/demo/http.h"
 
 #include <istream>
 #include <ostream>

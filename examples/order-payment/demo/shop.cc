@@ -1,4 +1,4 @@
-#include "tests/demo/shop.h"
+#include "examples/order-payment/demo/shop.h"
 
 #include <chrono>
 #include <map>

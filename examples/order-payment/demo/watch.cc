@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "tests/demo/scenario.h"
+#include "examples/order-payment/demo/scenario.h"
 #include "tests/support/http_service.h"
 
 namespace vow::demo {
@@ -32,7 +32,8 @@ class ControlPanel {
   void handle(testing::HTTPServerRequest& request, testing::HTTPServerResponse& response) {
     const std::string& path = request.getURI();
     if (path == "/")
-      return response.sendFile(VOW_SOURCE "/tests/demo/watch.html", "text/html; charset=utf-8");
+      return response.sendFile(VOW_SOURCE "/examples/order-payment/demo/watch.html",
+                               "text/html; charset=utf-8");
     if (path == "/style.css")
       return response.sendFile(VOW_SOURCE "/coordinator/api/console/style.css", "text/css");
     if (path == "/dom.js")

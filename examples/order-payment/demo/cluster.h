@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "tests/demo/process.h"
+#include "examples/order-payment/demo/process.h"
 
 namespace vow::demo {
 

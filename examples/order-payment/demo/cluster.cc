@@ -1,4 +1,4 @@
-#include "tests/demo/cluster.h"
+#include "examples/order-payment/demo/cluster.h"
 
 #include <chrono>
 #include <stdexcept>
@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include "tests/demo/http.h"
+#include "examples/order-payment/demo/http.h"
 #include "tests/support/free_ports.h"
 
 namespace vow::demo {

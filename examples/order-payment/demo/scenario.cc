@@ -1,4 +1,4 @@
-#include "tests/demo/scenario.h"
+#include "examples/order-payment/demo/scenario.h"
 
 #include <algorithm>
 #include <chrono>

@@ -10,11 +10,11 @@
 #include <string>
 #include <thread>
 
-#include "tests/demo/cluster.h"
-#include "tests/demo/databases.h"
-#include "tests/demo/reporter.h"
-#include "tests/demo/shop.h"
-#include "tests/demo/traffic.h"
+#include "examples/order-payment/demo/cluster.h"
+#include "examples/order-payment/demo/databases.h"
+#include "examples/order-payment/demo/reporter.h"
+#include "examples/order-payment/demo/shop.h"
+#include "examples/order-payment/demo/traffic.h"
 
 namespace vow::demo {
 

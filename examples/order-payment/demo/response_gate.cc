@@ -1,4 +1,4 @@
-#include "tests/demo/response_gate.h"
+#include "examples/order-payment/demo/response_gate.h"
 
 #include <array>
 #include <chrono>

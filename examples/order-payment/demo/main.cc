@@ -10,7 +10,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "tests/demo/scenario.h"
+#include "examples/order-payment/demo/scenario.h"
 
 namespace vow::demo {
 namespace {

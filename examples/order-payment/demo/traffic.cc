@@ -1,4 +1,4 @@
-#include "tests/demo/traffic.h"
+#include "examples/order-payment/demo/traffic.h"
 
 #include <chrono>
 
