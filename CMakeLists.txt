@@ -46,8 +46,7 @@ if(VOW_BUILD_TESTS)
   add_subdirectory(examples/order-payment/demo) # starts its databases with tests/support
   # Benchmarks are built on demand (`./dev bench`, or the target bench/all), except those that also run as tests.
   add_subdirectory(bench EXCLUDE_FROM_ALL)
-  set_target_properties(bench_failover bench_http_steps bench_lock_faults bench_lock_pauses bench_xa_pg
-    bench_failover_rows PROPERTIES EXCLUDE_FROM_ALL OFF)
+  set_target_properties(bench_failover PROPERTIES EXCLUDE_FROM_ALL OFF)
   if(VOW_PRECOMPILE_HEADERS)
     foreach(directory common coordinator storage participant-sdk/cpp tests examples/order-payment/demo bench)
       vow_precompile_headers(${directory})

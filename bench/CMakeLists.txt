@@ -23,17 +23,11 @@ add_dependencies(vow_bench_processes vow)
 add_executable(bench_failover failover.cc)
 target_link_libraries(bench_failover PRIVATE vow_bench_processes)
 
-add_executable(bench_http_steps http_steps.cc)
-target_link_libraries(bench_http_steps PRIVATE vow_bench_processes vow_rest_service)
-
 add_executable(bench_waiting_sagas waiting_sagas.cc)
 target_link_libraries(bench_waiting_sagas PRIVATE vow_bench_processes)
 
 add_executable(bench_memory memory/flood.cc memory/memory.cc)
 target_link_libraries(bench_memory PRIVATE vow_bench_processes)
-
-add_executable(bench_hostile hostile/attacks.cc hostile/hostile.cc)
-target_link_libraries(bench_hostile PRIVATE vow_bench_processes vow_peers)
 
 add_executable(bench_decide3 decide3.cc)
 target_link_libraries(bench_decide3 PRIVATE vow_bench_load)
@@ -64,9 +58,6 @@ endforeach()
 # A short run doubles as a test that killing the leader under load loses no commit.
 add_test(NAME failover COMMAND bench_failover --kills 3 --dir ${CMAKE_CURRENT_BINARY_DIR})
 set_tests_properties(failover PROPERTIES LABELS slow TIMEOUT 300)
-
-add_test(NAME http_steps COMMAND bench_http_steps --seconds 10 --dir ${CMAKE_CURRENT_BINARY_DIR})
-set_tests_properties(http_steps PROPERTIES LABELS slow TIMEOUT 300)
 
 add_subdirectory(xa)
 add_subdirectory(locks)

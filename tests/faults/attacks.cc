@@ -1,4 +1,4 @@
-#include "bench/hostile/attacks.h"
+#include "tests/faults/attacks.h"
 
 #include <chrono>
 #include <deque>

@@ -12,9 +12,9 @@
 #include <fmt/format.h>
 
 #include "bench/commit_load.h"
-#include "bench/hostile/attacks.h"
 #include "coordinator/server/fd_limits.h"
 #include "tests/api/http/wire.h"
+#include "tests/faults/attacks.h"
 
 namespace vow::bench {
 namespace {
