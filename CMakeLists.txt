@@ -21,6 +21,7 @@ include(VowTargets)
 find_package(Threads REQUIRED)
 find_package(fmt REQUIRED)
 find_package(PkgConfig REQUIRED)
+include(VowThrift)
 
 if(VOW_INSTALL)
   add_custom_target(installed COMMENT "Built all targets that `cmake --install` needs")

@@ -49,7 +49,7 @@ struct JoinResponse {
 
 service Peer {
   // Delivers a batch of Raft messages, encoded as in coordinator/cluster/peers/codec.h.
-  DeliverResponse deliver(1: binary frame),
+  DeliverResponse deliver(1: binary request),
   DiscoveryResponse discover(),
   JoinResponse join(1: JoinRequest request),
 }

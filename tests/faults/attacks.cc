@@ -261,7 +261,7 @@ void send_foreign_votes(const Target& target) {
     frame.add(raft::Message{.from = non_member, .to = node, .term = Term(term), .body = raft::VoteReply{}});
     const std::string bytes = frame.take();
     wire::peer::Peer_deliver_pargs args;
-    args.frame = &bytes;
+    args.request = &bytes;
     RawSocket socket = RawSocket::connect(target.peer_port);
     socket.send(rpc::CallFrame::encode("deliver", args).bytes());
     socket.receive(20ms);

@@ -9,7 +9,7 @@ namespace {
 
 constexpr std::string_view invalid_response = "the node is not ready yet, or its response is invalid";
 
-// `Results` is the generated struct that points to the `Response`.
+// `Results` is the envelope that points to the `Response`.
 template <class Response, class Results>
 Result<Response, std::string> call_peer(const std::string& address, std::string_view method,
                                         const auto& arguments, std::uint64_t timeout_ms,

@@ -190,7 +190,7 @@ void PeerLink::send(const PeerQueue::Batch& batch) {
   next_seqid_ = next_seqid_ == INT32_MAX ? 1 : next_seqid_ + 1;
   const std::string bytes = frame.take();
   wire::peer::Peer_deliver_pargs arguments;
-  arguments.frame = &bytes;
+  arguments.request = &bytes;
   const std::size_t begin = net::begin_frame(stream_->output());
   writer_.write(stream_->output(), apache::thrift::protocol::T_CALL, "deliver", seqid, arguments);
   net::end_frame(stream_->output(), begin);

@@ -73,7 +73,7 @@ std::string PeerService::call(net::Io& io, CallId id, net::Bytes message) {
   if (head->name == "deliver") {
     wire::peer::Peer_deliver_args arguments;
     if (std::string error = codec.reader.read(arguments); !error.empty()) return error;
-    reply(wire::peer::Peer_deliver_result(), deliver(arguments.frame));
+    reply(wire::peer::Peer_deliver_result(), deliver(arguments.request));
   } else if (head->name == "discover") {
     wire::peer::Peer_discover_args arguments;
     if (std::string error = codec.reader.read(arguments); !error.empty()) return error;

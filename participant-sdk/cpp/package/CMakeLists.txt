@@ -48,18 +48,24 @@ function(vow_isolate target)
   file(MD5 ${CMAKE_CURRENT_SOURCE_DIR}/isolate.cmake checksum)
   add_custom_command(TARGET ${target} POST_BUILD VERBATIM
     COMMAND ${CMAKE_COMMAND} -DLIBRARY=$<TARGET_FILE:${target}> -DAR=${CMAKE_AR} -DNM=${CMAKE_NM}
-            -DOBJCOPY=${CMAKE_OBJCOPY} -DCHECKSUM=${checksum} ${ARGN} -P ${CMAKE_CURRENT_SOURCE_DIR}/isolate.cmake)
+            -DOBJCOPY=${CMAKE_OBJCOPY} -DRENAME_THRIFT=${VOW_THRIFT_IS_STATIC} -DCHECKSUM=${checksum} ${ARGN}
+            -P ${CMAKE_CURRENT_SOURCE_DIR}/isolate.cmake)
   # Static libraries ignore LINK_DEPENDS. A changed command line makes the build tool run the script again.
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS isolate.cmake)
 endfunction()
 
 vow_sdk_library(static STATIC)
-vow_isolate(vow_sdk_static -DBUNDLE=${VOW_LIBTHRIFT})
+if(VOW_THRIFT_IS_STATIC)
+  vow_isolate(vow_sdk_static -DBUNDLE=${VOW_THRIFT_LIBRARY})
+else()
+  vow_isolate(vow_sdk_static)
+  target_link_libraries(vow_sdk_static PRIVATE ${VOW_THRIFT_LIBRARY})
+endif()
 target_link_libraries(vow_sdk_static PRIVATE ${Vow_DEPENDENCIES})
 
 vow_sdk_library(shared SHARED)
 target_sources(vow_sdk_shared PRIVATE libc_variables.cc)
-target_link_libraries(vow_sdk_shared PRIVATE ${VOW_LIBTHRIFT} ${Vow_DEPENDENCIES})
+target_link_libraries(vow_sdk_shared PRIVATE ${VOW_THRIFT_LIBRARY} ${Vow_DEPENDENCIES})
 target_link_options(vow_sdk_shared PRIVATE
   LINKER:--no-undefined
   LINKER:--wrap=stderr,--wrap=__libc_single_threaded

@@ -1,7 +1,7 @@
 # Renames the symbols of fmt and Thrift in a static library, so that they never bind to an application's own copies. The
-# members of the archive BUNDLE, if given, are added first.
+# members of the archive BUNDLE, if given, are added first. A shared Thrift library must keep its names.
 #
-#   cmake -DLIBRARY=libvow-sdk.a [-DBUNDLE=libthrift.a] -DAR=ar -DNM=nm -DOBJCOPY=objcopy -P isolate.cmake
+#   cmake -DLIBRARY=libvow-sdk.a [-DBUNDLE=libthrift.a] -DRENAME_THRIFT=ON -DAR=ar -DNM=nm -DOBJCOPY=objcopy -P isolate.cmake
 set(scratch ${LIBRARY}.isolate)
 file(REMOVE_RECURSE ${scratch})
 file(MAKE_DIRECTORY ${scratch})
@@ -21,8 +21,10 @@ list(TRANSFORM symbols REPLACE " .*" "")
 list(REMOVE_DUPLICATES symbols)
 set(renames "")
 foreach(symbol ${symbols})
-  string(REPLACE "6apache6thrift" "10vow_apache6thrift" renamed ${symbol})
-  string(REGEX REPLACE "3fmt([0-9]v[0-9])" "7vow_fmt\\1" renamed ${renamed})
+  string(REGEX REPLACE "3fmt([0-9]v[0-9])" "7vow_fmt\\1" renamed ${symbol})
+  if(RENAME_THRIFT)
+    string(REPLACE "6apache6thrift" "10vow_apache6thrift" renamed ${renamed})
+  endif()
   string(APPEND renames "${symbol} ${renamed}\n")
 endforeach()
 file(WRITE ${scratch}/renames "${renames}")

@@ -35,9 +35,9 @@ TEST_F(PeerPort, RejectsAnUnknownMethodAndKeepsTheConnection) {
 
 TEST_F(PeerPort, ClosesTheConnectionOnAFrameAboveTheLimit) {
   wire::peer::Peer_deliver_args arguments;
-  arguments.frame.resize(max_peer_frame_bytes);
+  arguments.request.resize(max_peer_frame_bytes);
   EXPECT_EQ(call("deliver", arguments), std::nullopt);
-  arguments.frame.resize(max_peer_frame_bytes + 1);
+  arguments.request.resize(max_peer_frame_bytes + 1);
   EXPECT_EQ(call("deliver", arguments), rpc::CallFailure::Kind::no_response);
   EXPECT_EQ(host_.service->stats().frames, 1u);
 }

@@ -121,6 +121,24 @@ TEST(Messages, RoundTrip) {
   }
 }
 
+TEST(Messages, SkipsUnknownAndMistypedFieldsOfResults) {
+  using namespace std::string_literals;
+  const std::string header = "\x80\1\0\2\0\0\0\4poll\0\0\0\7"s;
+  const std::string integer_as_success = "\x08\0\0\0\0\0\5"s;
+  const std::string unknown_struct = "\x0c\0\7\0"s;
+  const std::string error = "\x0c\0\1\x0b\0\2\0\0\0\2no\0"s;
+  const std::string message = header + integer_as_success + error + unknown_struct + '\0';
+
+  net::MessageReader reader({});
+  wire::Coordinator_poll_result results;
+  ASSERT_TRUE(reader.begin(as_bytes(message)).has_value());
+  EXPECT_EQ(reader.read(results), "");
+
+  EXPECT_FALSE(results.__isset.success);
+  EXPECT_TRUE(results.__isset.error);
+  EXPECT_EQ(results.error.message, "no");
+}
+
 TEST(Messages, RejectsTruncationAndTrailingBytes) {
   wire::Vote vote;
   vote.xid = "an xid";

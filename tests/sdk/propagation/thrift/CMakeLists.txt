@@ -4,7 +4,7 @@ set(sources ${out}/Payments.cpp ${out}/payments_types.cpp ${out}/vow_types.cpp)
 add_custom_command(
   OUTPUT ${sources}
   COMMAND ${CMAKE_COMMAND} -E make_directory ${out}
-  COMMAND thrift -r --gen cpp:no_skeleton,moveable_types -I ${PROJECT_SOURCE_DIR}/thrift -out ${out}
+  COMMAND ${VOW_THRIFT} -r --gen cpp:no_skeleton,moveable_types -I ${PROJECT_SOURCE_DIR}/thrift -out ${out}
           ${CMAKE_CURRENT_SOURCE_DIR}/payments.thrift
   DEPENDS payments.thrift ${PROJECT_SOURCE_DIR}/thrift/vow.thrift
   COMMENT "Generating from payments.thrift")
