@@ -22,6 +22,14 @@ std::unique_ptr<pqxx::connection> connect_to(const std::string& dsn) {
   return connection;
 }
 
+void execute_move(pqxx::transaction_base& db, std::size_t account, int amount) {
+#if PQXX_VERSION_MAJOR * 100 + PQXX_VERSION_MINOR < 710
+  db.exec_prepared("move", amount, account);
+#else
+  db.exec(pqxx::prepped{"move"}, pqxx::params{amount, account});
+#endif
+}
+
 class BareOnPostgres : public BareBranch {
  public:
   BareOnPostgres(const std::string& dsn, std::size_t index)
@@ -29,7 +37,7 @@ class BareOnPostgres : public BareBranch {
 
   void work(std::size_t account, int amount) override {
     direct_.exec("begin");
-    direct_.exec_prepared("move", amount, account);
+    execute_move(direct_, account, amount);
   }
   void send_prepare() override { pending_.emplace(direct_).insert("prepare transaction '" + name_ + "'"); }
   void send_commit() override { pending_.emplace(direct_).insert("commit prepared '" + name_ + "'"); }
@@ -77,7 +85,7 @@ class PostgresAccounts : public Accounts {
   }
   void leave() override { resource_.reset(); }
   void work(tx& txn, std::size_t account, int amount) override {
-    resource_->enlist(txn).exec_prepared("move", amount, account);
+    execute_move(resource_->enlist(txn), account, amount);
   }
 
   DatabaseUsage usage() override {

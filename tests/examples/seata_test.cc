@@ -85,11 +85,11 @@ class SeataShop {
     pqxx::connection connection(postgres_.dsn(orders_db_));
     pqxx::nontransaction statements(connection);
     const std::uint16_t port = cluster_.http_port(cluster_.leader());
-    for (const pqxx::row& row : statements.exec("SELECT DISTINCT xid FROM undo_log")) {
+    for (const auto& row : statements.exec("SELECT DISTINCT xid FROM undo_log")) {
       const auto xid = row[0].as<std::string>();
       const auto outcome = http::get(port, fmt::format("/v1/transactions/{}/outcome", xid)).json();
       if (outcome.optValue<std::string>("verdict", "") == "committed")
-        statements.exec_params("DELETE FROM undo_log WHERE xid = $1", xid);
+        statements.exec("DELETE FROM undo_log WHERE xid = " + statements.quote(xid));
     }
   }
 

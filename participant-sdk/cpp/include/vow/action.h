@@ -5,7 +5,8 @@
 /// @code
 /// vow::action reserve = accounts.tcc("reserve",
 ///     [](pqxx::transaction_base& db, const vow::branch_info&, std::string& amount) {
-///       db.exec_params("update account set free = free - $1, reserved = reserved + $1", amount);
+///       const std::string sum = db.quote(amount);
+///       db.exec("update account set free = free - " + sum + ", reserved = reserved + " + sum);
 ///     },
 ///     confirm, cancel);
 /// client.run("pay", [&](vow::tx& tx) { reserve(tx, "30"); });

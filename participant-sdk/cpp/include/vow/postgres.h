@@ -6,7 +6,7 @@
 ///                                [] { return std::make_unique<pqxx::connection>(dsn); }};
 /// client.run("place-order", [&](vow::tx& tx) {
 ///   pqxx::dbtransaction& db = orders.enlist(tx);
-///   db.exec_params("insert into orders values ($1, $2)", id, amount);
+///   db.exec("insert into orders values (" + db.quote(id) + ", " + db.quote(amount) + ")");
 /// });
 /// @endcode
 ///
@@ -60,10 +60,17 @@ class work final : public pqxx::dbtransaction {
   void do_begin() override {}
   pqxx::result do_exec(const char sql[]) override { return direct_exec(sql); }
 #endif
-  void do_commit() override {
+#if PQXX_VERSION_MAJOR < 8
+  void do_commit() override { reject_commit(); }
+  void do_abort() override {}
+#else
+  void do_commit(pqxx::sl) override { reject_commit(); }
+  void do_abort(pqxx::sl) override {}
+#endif
+
+  [[noreturn]] static void reject_commit() {
     throw pqxx::usage_error("commit() is not allowed on a branch: Vow commits it with the transaction");
   }
-  void do_abort() override {}
 };
 
 /// Implementation of sql::connection for libpqxx 6.4 or later.
@@ -127,6 +134,10 @@ class connection final : public sql::connection {
     return output;
   }
   [[nodiscard]] static std::string sqlstate_of(const std::exception& thrown) {
+#if PQXX_VERSION_MAJOR >= 8
+    const auto* failure = dynamic_cast<const pqxx::failure*>(&thrown);
+    return failure != nullptr ? std::string(failure->sqlstate()) : std::string();
+#else
     const auto* sql_failure = dynamic_cast<const pqxx::sql_error*>(&thrown);
     if (sql_failure != nullptr && !sql_failure->sqlstate().empty()) return sql_failure->sqlstate();
     // libpqxx 6 omits the SQLSTATE for some exception types, and some do not derive from sql_error.
@@ -140,6 +151,7 @@ class connection final : public sql::connection {
     if (dynamic_cast<const pqxx::out_of_memory*>(&thrown) != nullptr) return "53200";
     if (dynamic_cast<const pqxx::insufficient_resources*>(&thrown) != nullptr) return "53000";
     return {};
+#endif
   }
 
   std::shared_ptr<pqxx::connection> conn_;

@@ -354,12 +354,16 @@ TEST_F(PoolOnPostgres, SupportsSubtransactionsAndLargeObjects) {
     part.exec("insert into account values (3, 10)");
     part.commit();
   }
-  const pqxx::largeobject picture(db);
+#if PQXX_VERSION_MAJOR < 7
+  const pqxx::oid picture = pqxx::largeobject(db).id();
   pqxx::largeobjectaccess(db, picture).write("portrait");
+#else
+  const pqxx::oid picture = pqxx::blob::from_buf(db, pqxx::binary_cast(std::string_view("portrait")));
+#endif
   ASSERT_EQ(branch->prepare(), prepare_result::prepared);
   branch->commit();
   EXPECT_EQ(balances(), "1=10 3=10");
-  EXPECT_EQ(query("select convert_from(lo_get(" + std::to_string(picture.id()) + "), 'UTF8')"), "portrait");
+  EXPECT_EQ(query("select convert_from(lo_get(" + std::to_string(picture) + "), 'UTF8')"), "portrait");
   const auto hasty = begin(preparation_of("c"));
   EXPECT_THROW(work_of(*hasty).commit(), pqxx::usage_error);
 }

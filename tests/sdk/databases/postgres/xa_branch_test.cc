@@ -20,7 +20,11 @@ TEST_F(XaOnPostgres, NamesParse) {
 
 TEST_F(XaOnPostgres, WorkIsInvisibleUntilCommit) {
   auto branch = begin(some_preparation);
+#if PQXX_VERSION_MAJOR * 100 + PQXX_VERSION_MINOR < 710
   work_of(*branch).exec_params("insert into account values ($1, $2)", 1, 10);
+#else
+  work_of(*branch).exec("insert into account values ($1, $2)", pqxx::params{1, 10});
+#endif
   EXPECT_EQ(balances(), "");
   EXPECT_EQ(branch->prepare(), prepare_result::prepared);
   EXPECT_EQ(balances(), "");
