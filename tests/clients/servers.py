@@ -84,11 +84,24 @@ class Server:
         self.wait_until_ready()
 
 
+def postgres_binaries():
+    """Returns the directory of the server's programs. tests/support/postgres_server.cc searches in the same order."""
+    candidates = os.get_exec_path()
+    with contextlib.suppress(OSError):
+        candidates.insert(0, output_of("pg_config", "--bindir").strip())
+    # Debian keeps its servers out of PATH, and its pg_config may describe a version that has only the client installed.
+    candidates += sorted(Path("/usr/lib/postgresql").glob("*/bin"), key=lambda path: -float(path.parent.name))
+
+    server = shutil.which("postgres", path=os.pathsep.join(map(str, candidates)))
+    assert server, "no PostgreSQL server found with pg_config or in PATH; on Debian, install `postgresql`"
+    return Path(server).resolve().parent
+
+
 class Postgres(Server):
     name, admin_database = "postgres", "postgres"
 
     def __init__(self, sandbox, durable=False, flags=()):
-        binaries = max(Path("/usr/lib/postgresql").glob("*/bin/postgres"), key=lambda path: int(path.parts[-3])).parent
+        binaries = postgres_binaries()
         user = unprivileged("postgres")
         data = sandbox.directory(user)
         # SIGKILL would leak a shared memory segment.
@@ -145,7 +158,8 @@ class Mariadb(MysqlFamily):
                   "--innodb-log-file-size=8M"]
         sandbox.run("mariadb", ["mariadb-install-db", *common, "--innodb-flush-log-at-trx-commit=2", "--skip-test-db",
                                 "--auth-root-authentication-method=normal"], user=user, directory=data)
-        self.start(sandbox, ["/usr/sbin/mariadbd", *common], data, durable, user)
+        # MariaDB 11.4 and later offer TLS by default, which would hide the statements from a proxy.
+        self.start(sandbox, ["/usr/sbin/mariadbd", *common, "--skip-ssl"], data, durable, user)
 
 
 class Mysql(MysqlFamily):

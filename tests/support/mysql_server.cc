@@ -138,7 +138,8 @@ void MysqlServer::start() {
       "--key-buffer-size=1M",
       "--innodb-flush-log-at-trx-commit=" + std::to_string(options_.innodb_flush_log_at_trx_commit),
   };
-  const std::vector<const char*> mariadb_arguments = {"--innodb-log-file-size=8M",
+  // With TLS, MariaDB 11.4 and later spend over a second of each start on generating a key.
+  const std::vector<const char*> mariadb_arguments = {"--innodb-log-file-size=8M", "--skip-ssl",
                                                       "--performance-schema=OFF"};
   const std::vector<const char*> mysql_arguments = {"--innodb-redo-log-capacity=8M", "--mysqlx=OFF",
                                                     "--secure-file-priv=", "--user=root"};

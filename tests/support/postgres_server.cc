@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <cerrno>
 #include <csignal>
+#include <cstdio>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
+#include <map>
 #include <sstream>
 #include <thread>
 
@@ -35,19 +37,37 @@ bool wait_until(Condition condition) {
   return true;
 }
 
-std::string newest_binaries() {
-  std::string newest;
-  int newest_version = 0;
+// Returns an empty string if pg_config is not installed.
+std::string pg_config_bindir() {
+  std::FILE* const output = ::popen("pg_config --bindir 2>/dev/null", "re");
+  if (output == nullptr) return {};
+  std::string line;
+  for (int c = std::fgetc(output); c != EOF && c != '\n'; c = std::fgetc(output))
+    line += static_cast<char>(c);
+  ::pclose(output);
+  return line;
+}
+
+// Returns the directory of the server's programs. tests/clients/servers.py searches in the same order.
+std::string find_binaries() {
+  std::vector<std::string> candidates{pg_config_bindir()};
+  const char* const path = std::getenv("PATH");
+  std::istringstream directories(path != nullptr ? path : "");
+  for (std::string directory; std::getline(directories, directory, ':');) candidates.push_back(directory);
+
+  // Debian keeps its servers out of PATH, and its pg_config may describe a version that has only the client installed.
+  std::map<int, std::string, std::greater<>> newest_first;
   std::error_code ignored;
-  for (const auto& entry : std::filesystem::directory_iterator("/usr/lib/postgresql", ignored)) {
-    const int version = std::atoi(entry.path().filename().c_str());
-    if (version <= newest_version || !std::filesystem::exists(entry.path() / "bin/postgres")) continue;
-    newest_version = version;
-    newest = (entry.path() / "bin").string();
-  }
-  VOW_CHECK(!newest.empty(), "no PostgreSQL server found in {}: install the Debian package `{}`",
-            "/usr/lib/postgresql", "postgresql");
-  return newest;
+  for (const auto& entry : std::filesystem::directory_iterator("/usr/lib/postgresql", ignored))
+    newest_first[std::atoi(entry.path().filename().c_str())] = entry.path() / "bin";
+  for (const auto& [version, directory] : newest_first) candidates.push_back(directory);
+
+  const auto found = std::ranges::find_if(candidates, [](const std::string& directory) {
+    return ::access((directory + "/postgres").c_str(), X_OK) == 0;
+  });
+  VOW_CHECK(found != candidates.end(),
+            "no PostgreSQL server found with pg_config or in PATH; on Debian, install `{}`", "postgresql");
+  return std::filesystem::canonical(*found + "/postgres").parent_path();
 }
 
 // PostgreSQL refuses to run as root.
@@ -111,7 +131,7 @@ bool accepts_connections(const std::string& dsn) {
 PostgresServer::PostgresServer(const PostgresSettings& settings) : PostgresServer(settings, nullptr) {}
 
 PostgresServer::PostgresServer(const PostgresSettings& settings, const PostgresServer* primary)
-    : directory_(settings.data), settings_(settings), binaries_(newest_binaries()), port_(free_port()) {
+    : directory_(settings.data), settings_(settings), binaries_(find_binaries()), port_(free_port()) {
   // Adopt the children of a killed server, so that they can be reaped.
   ::prctl(PR_SET_CHILD_SUBREAPER, 1);
   init_data_directory(primary);
