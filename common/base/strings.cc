@@ -6,6 +6,7 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 namespace vow {
 namespace {
@@ -49,7 +50,7 @@ bool is_printable(std::string_view text) {
                       [](char c) { return static_cast<unsigned char>(c) < 0x20 || c == 0x7f; });
 }
 
-std::string quoted(std::string_view text) {
+std::string Quoter::operator()(std::string_view text) const {
   constexpr std::size_t max_length = 60;
   const bool is_truncated = text.size() > max_length;
   std::string prefix(text.substr(0, max_length));

@@ -16,7 +16,11 @@ namespace vow {
 [[nodiscard]] bool is_printable(std::string_view text);
 
 // Quotes `text` for an error message, truncating it and replacing control characters and invalid UTF-8.
-[[nodiscard]] std::string quoted(std::string_view text);
+// It is an object because, for a function, argument-dependent lookup would prefer std::quoted.
+struct Quoter {
+  [[nodiscard]] std::string operator()(std::string_view text) const;
+};
+inline constexpr Quoter quoted;
 
 // Removes leading and trailing spaces and tabs.
 [[nodiscard]] std::string_view trim_blanks(std::string_view text);

@@ -5,6 +5,7 @@
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "common/base/strings.h"
 #include "coordinator/cli/commands/config_flags.h"

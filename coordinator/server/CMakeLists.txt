@@ -1,9 +1,9 @@
-pkg_check_modules(GLOG REQUIRED IMPORTED_TARGET libglog)
+find_package(glog REQUIRED CONFIG)
 
 vow_library(server
   SOURCES backup.cc certificate_watcher.cc fd_limits.cc http_step_sender.cc identity.cc named_service.cc node_options.cc node_process.cc node_store.cc
           peer_network.cc process_memory.cc serve.cc logging/audit_writer.cc logging/election_log.cc logging/log.cc logging/log_lines.cc
           supported_version.cc
   DEPENDS discovery service history http peers seata thrift_api storage
-  LINKS PkgConfig::GLOG)
+  LINKS glog::glog)
 set_source_files_properties(supported_version.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

@@ -9,6 +9,7 @@
 #include <Poco/URI.h>
 #include <curl/curl.h>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "common/json/text.h"
 #include "common/rpc/channel.h"

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "coordinator/cli/client/history_query.h"
 #include "coordinator/cli/client/routing.h"

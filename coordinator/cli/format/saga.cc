@@ -4,6 +4,7 @@
 #include <map>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "coordinator/cli/format/table.h"
 #include "coordinator/cli/format/time.h"

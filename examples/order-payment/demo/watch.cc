@@ -4,6 +4,7 @@
 #include <mutex>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "examples/order-payment/demo/scenario.h"
 #include "tests/support/http_service.h"

@@ -7,7 +7,9 @@ namespace fmt {
 
 // The templates that fmt's other headers only declare.
 using namespace detail;
+#if FMT_VERSION < 120000
 template locale_ref::locale_ref(const std::locale&);
+#endif
 template std::locale locale_ref::get<std::locale>() const;
 template thousands_sep_result<char> detail::thousands_sep_impl<char>(locale_ref);
 template char detail::decimal_point_impl<char>(locale_ref);

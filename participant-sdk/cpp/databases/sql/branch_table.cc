@@ -4,6 +4,7 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "common/types/xid.h"
 #include "participant-sdk/cpp/databases/sql/values.h"
