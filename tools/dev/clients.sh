@@ -48,6 +48,12 @@ test_clients() { # release|quick FILTER
   [ "$1" != quick ] || options+=(--quick)
   mkdir -p build/clients
   selected_tests=$(python3 -B tests/clients/run.py --list "${options[@]}")
+
+  # Install first, so that sudo does not prompt after a long build.
+  if selects_sdk Python || selects '^python_sdk\.'; then need_packages_of python; fi
+  if selects_sdk Go || selects '^go_sdk\.'; then need_packages_of go; fi
+  if selects '^seata\.'; then need_packages_of java; fi
+
   required_step "build vow" build release vow || return 0
   if selects '^(conformance|\w+_sdk)\.'; then build_sdk_programs || return 0; fi
   if selects '^seata\.'; then build_seata_programs "$1" || return 0; fi

@@ -1,23 +1,27 @@
 # shellcheck shell=bash
-# The Debian packages that each command needs, and the non-interactive installation of Debian and conda-forge packages.
+# The Debian packages that each command needs, and the installation of Debian and conda-forge packages.
 
 packages_of() { # COMMAND
-  local build=(
-    g++ cmake ninja-build ccache mold pkg-config python3
-    libfmt-dev libsqlite3-dev libxxhash-dev
-    thrift-compiler libthrift-dev libboost-dev libevent-dev libssl-dev zlib1g-dev
+  local libraries=(
+    libfmt-dev libsqlite3-dev libxxhash-dev libthrift-dev libboost-dev libevent-dev libssl-dev zlib1g-dev
     libpoco-dev libcurl4-openssl-dev prometheus-cpp-dev libgoogle-glog-dev libcli11-dev
     libtomlplusplus-dev libpqxx-dev libmariadb-dev
+  )
+  local build=(
+    g++ cmake ninja-build ccache mold pkg-config python3 thrift-compiler "${libraries[@]}"
     libgtest-dev libgmock-dev librapidcheck-dev libbenchmark-dev libnghttp2-dev curl
   )
   # Tests start private database servers.
   local databases=(postgresql mariadb-server sqlite3)
+  local docker=(docker.io)
+  # Debian 13 moved the client to a package of its own.
+  [ "$(os_release ID)" != debian ] || [ "$(os_release VERSION_ID)" = 12 ] || docker+=(docker-cli)
   case $1 in
     build | sim | cluster | trace-test) echo "${build[@]}" ;;
-    image | release-test) echo docker.io ;;
+    image | release-test) echo "${docker[@]}" ;;
     release) ;; # each part installs its own tools
     release_packages) echo "${build[@]}" debhelper ;;
-    compose-test) echo docker.io docker-compose curl sqlite3 ;;
+    compose-test) echo "${docker[@]}" docker-compose curl sqlite3 ;;
     k8s-test) echo jq ;;
     # The README's example creates its databases with sqlite3.
     install) echo "${build[@]}" sqlite3 make ;;
@@ -27,6 +31,10 @@ packages_of() { # COMMAND
     test) echo "${build[@]}" "${databases[@]}" pgbouncer make xz-utils ;;
     console-test) echo "${build[@]}" postgresql sqlite3 chromium chromium-driver python3-selenium fonts-inter libnss3-tools openssl ;;
     package-test) echo "${build[@]}" sqlite3 libgrpc++-dev libprotobuf-dev protobuf-compiler-grpc ;;
+    nightly_newest) echo ca-certificates ccache python3 postgresql-common ;; # the last one creates the user postgres
+    nightly_arm64) echo "${build[@]}" g++-aarch64-linux-gnu qemu-user postgresql ;;
+    sysroot) echo "${libraries[@]}" ;;
+    devcontainer) echo ca-certificates git less procps sudo ;;
     npm) echo npm ;;
     java) echo default-jdk-headless maven ;;
     go) echo ca-certificates gcc libc6-dev ;; # for downloading modules, and for cgo
@@ -49,14 +57,14 @@ packages_of() { # COMMAND
   esac
 }
 
-need_packages_of() { # COMMAND
-  local names required missing
-  names=$(packages_of "$1")
+# Installs the missing packages. With VOW_SKIP_PACKAGES=1, the user is responsible for them.
+need_packages_of() { # COMMAND...
+  local command names='' required missing
+  for command in "$@"; do names+=" $(packages_of "$command")" || exit 1; done
   read -ra required <<<"$names"
-  if ! command -v dpkg-query >/dev/null; then
-    info "not a Debian system; install the equivalents of these packages manually: ${required[*]}"
-    return
-  fi
+  ((${#required[@]} > 0)) && [ "${VOW_SKIP_PACKAGES:-}" != 1 ] || return 0
+
+  need_supported_distribution "${required[@]}"
   mapfile -t missing < <(missing_packages "${required[@]}")
   ((${#missing[@]} == 0)) || install_packages "${missing[@]}"
 }
@@ -74,22 +82,26 @@ missing_packages() { # PACKAGE...
 }
 
 install_packages() { # PACKAGE...
-  local log
-  log=$(mktemp "${TMPDIR:-/tmp}/vow-install.XXXXXX")
+  local log remedy="Run this as root, then retry:
+  apt-get update && apt-get install --no-install-recommends $*
+If you have installed their equivalents manually, set VOW_SKIP_PACKAGES=1."
+  [ "$(distribution_support)" = tested ] || info "Vow is not tested on $(os_release PRETTY_NAME); trying Debian's package names"
   info "installing $# packages: $*"
+  need_root "install packages" "$remedy"
+
+  log=$(mktemp "${TMPDIR:-/tmp}/vow-install.XXXXXX")
   # Retry with updated package lists: a bare container has none, and an old machine has outdated ones.
   if ! apt_get install "$@" >>"$log" 2>&1 && ! { apt_get update && apt_get install "$@"; } >>"$log" 2>&1; then
     tail -n 20 "$log" >&2
-    die "cannot install the packages (apt's output is in $log). Run as root: apt-get install $*"
+    die "cannot install the packages (apt's output is in $log). $remedy"
   fi
   rm -f "$log"
 }
 
 apt_get() { # install|update [PACKAGE...]
-  local as_root=() options=(-y -o DPkg::Lock::Timeout=120)
-  ((EUID == 0)) || as_root=(sudo -n)
+  local options=(-y -o DPkg::Lock::Timeout=120)
   [ "$1" = update ] || options+=(--no-install-recommends)
-  "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get "$1" "${options[@]}" "${@:2}" </dev/null
+  as_root env DEBIAN_FRONTEND=noninteractive apt-get "$1" "${options[@]}" "${@:2}" </dev/null
 }
 
 # Installs conda-forge packages in their own directory, unless that directory already has exactly these.

@@ -99,6 +99,7 @@ done
 check_versions
 # Report missing tools before the long build.
 [[ $parts != *image* ]] || need_docker
+[[ $parts != *wheel* ]] || need_packages_of python # now, so that sudo does not prompt after a long build
 if [[ $parts == *chart* ]] && ! command -v helm >/dev/null; then
   need_conda_environment "$PWD/build/helm" kubernetes-helm=4
   PATH=$PWD/build/helm/bin:$PATH
