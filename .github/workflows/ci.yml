@@ -64,7 +64,7 @@ jobs:
             /root/.m2
           key: ccache-nightly-${{ github.sha }}
           restore-keys: ccache-nightly-
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v2 # for Go, and for the newest compiler and libraries
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none

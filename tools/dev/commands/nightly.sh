@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# ./dev nightly [heavy|clients|tracing|package|asan|tsan|headers|clang|tidy|bench]...
+# ./dev nightly [heavy|clients|tracing|package|asan|tsan|headers|clang|tidy|newest|arm64|bench]...
 # Runs the checks that are too slow for every change: the named ones, or all of them.
 #
 #   heavy    the tests labelled `full`: all ways to link the installed SDK, and the complete crash matrix
@@ -11,12 +11,16 @@
 #   headers  every header compiles standalone with GCC and Clang
 #   clang    everything compiles with Clang, without unity builds
 #   tidy     clang-tidy
+#   newest   the product builds with conda-forge's newest compiler and libraries, and passes a smoke test
+#   arm64    the product builds with Debian's cross-compiler, and passes the same test under qemu-user
 #   bench    all benchmarks; the results are written to build/benchmarks.json
 #
 # A failed check does not stop the others. A table at the end shows each result and duration.
 
 # shellcheck source=tools/dev/steps.sh
 source tools/dev/steps.sh
+# shellcheck source=tools/dev/platforms.sh
+source tools/dev/platforms.sh
 
 nightly_heavy() { ./dev test --heavy; }
 nightly_clients() { ./dev test --clients; }
@@ -27,7 +31,18 @@ nightly_tsan() { ./dev test --tsan; }
 nightly_headers() { ./dev lint headers; }
 nightly_clang() { ./dev build clang && build clang bench/all tests/sim/all tests/explore/all; }
 nightly_tidy() { ./dev lint tidy; }
+nightly_newest() { (check_newest); } # a subshell contains its exports and its exit
+nightly_arm64() { (check_arm64); }
 nightly_bench() { ./dev bench --json build/benchmarks.json; }
 
-select_checks "heavy clients tracing package asan tsan headers clang tidy bench" "$@"
+select_checks "heavy clients tracing package asan tsan headers clang tidy newest arm64 bench" "$@"
+
+# Install first, so that sudo does not prompt hours later.
+declare -A package_lists=([clients]="test java go python" [package]=package-test [tracing]="trace-test go" [headers]=lint_headers
+  [clang]=clang [tidy]=lint_tidy [newest]=nightly_newest [arm64]=nightly_arm64 [bench]="bench bench_compare bench_locks java go python")
+for check in "${checks[@]}"; do
+  read -ra lists <<<"${package_lists[$check]:-test}"
+  need_packages_of "${lists[@]}"
+done
+
 run_checks nightly

@@ -1,0 +1,44 @@
+"""Usage: smoke_test.py DIRECTORY [EMULATOR...]. Tests a build of tools/dev/platforms.sh.
+
+A node commits a transaction on PostgreSQL, is killed, and must know the outcome after its restart.
+"""
+import sys
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "clients"))
+from processes import wait_until
+from servers import Node, Postgres, Sandbox, output_of
+
+DATABASES = ("east", "west")
+build, emulator = Path(sys.argv[1]).resolve(), sys.argv[2:]
+
+with Sandbox(f"platform-{build.name}") as sandbox:
+    postgres = Postgres(sandbox)
+    for database in DATABASES:
+        postgres.create(database)
+        postgres.query(database, "CREATE TABLE account (balance int CHECK (balance >= 0)); INSERT INTO account VALUES (100)")
+
+    node = Node("node")
+    vow = [*emulator, build / "installed/bin/vow"]
+    process = sandbox.spawn(node.name, [*vow, "serve", f"--node.data={sandbox.directory()}",
+                                        *(f"--{key}={node.address(key)}" for key in node.ports)])
+
+    def wait_until_healthy():
+        wait_until(f"the node is healthy; see {process.log}",
+                   lambda: output_of(*vow, "cluster", "status", "--endpoints", node.address("http.listen")))
+
+    wait_until_healthy()
+    xid = output_of("env", f"VOW_ENDPOINTS={node.address('client.listen')}", *emulator, build / "application/transfer",
+                    *map(postgres.url, DATABASES)).strip()
+    balances = [postgres.query(database, "SELECT balance FROM account") for database in DATABASES]
+    assert balances == [["70"], ["130"]], balances
+    assert not postgres.prepared_branches()
+
+    process.kill()
+    process.start()
+    wait_until_healthy()
+    outcome = node.get(f"/v1/transactions/{xid}/outcome")
+    assert outcome["verdict"] == "committed", outcome
+
+    version = postgres.query("postgres", "SHOW server_version")[0]
+    print(f"{build.name}: committed {xid} on PostgreSQL {version}, and knew it after a restart")
