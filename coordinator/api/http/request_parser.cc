@@ -5,6 +5,7 @@
 
 #include <Poco/String.h>
 #include <boost/beast/http/basic_parser.hpp>
+#include <boost/version.hpp>
 #include <fmt/format.h>
 
 #include "common/base/strings.h"
@@ -68,6 +69,12 @@ class RequestParser::Message final : public beast::http::basic_parser<true> {
     if (field == Field::expect) waits_for_continue = is_http_1_1 && beast::iequals(value, "100-continue");
     request.headers.emplace_back(key, std::move(value));
   }
+
+#if BOOST_VERSION >= 109000  // earlier versions pass trailers to on_field_impl
+  void on_trailer_field_impl(beast::http::field, View, View, Status& status) override {
+    fail(status, "trailers are not supported");
+  }
+#endif
 
   std::size_t on_body_impl(View body, Status&) override {
     request.body.append(body.data(), body.size());
