@@ -13,7 +13,7 @@ DATABASES = ("east", "west")
 build, emulator = Path(sys.argv[1]).resolve(), sys.argv[2:]
 
 with Sandbox(f"platform-{build.name}") as sandbox:
-    postgres = Postgres(sandbox)
+    postgres = Postgres(sandbox, durable=True)
     for database in DATABASES:
         postgres.create(database)
         postgres.query(database, "CREATE TABLE account (balance int CHECK (balance >= 0)); INSERT INTO account VALUES (100)")
