@@ -15,5 +15,8 @@ template thousands_sep_result<char> detail::thousands_sep_impl<char>(locale_ref)
 template char detail::decimal_point_impl<char>(locale_ref);
 template dragonbox::decimal_fp<float> detail::dragonbox::to_decimal(float) noexcept;
 template dragonbox::decimal_fp<double> detail::dragonbox::to_decimal(double) noexcept;
+#if FMT_VERSION >= 100000 && FMT_VERSION < 110100
+template void detail::vformat_to(buffer<char>&, string_view, vformat_args<>::type, locale_ref);
+#endif
 
 }  // namespace fmt
