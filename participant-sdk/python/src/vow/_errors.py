@@ -99,7 +99,7 @@ def misuse(message: str, remedy: str) -> Error:
 def verdict_error(name: str, response: Mapping[str, Any], outcome: Outcome) -> Error:
     """Returns the error for a response of the coordinator that did not commit the transaction."""
     verdict, reason = response["verdict"], response.get("reason", "none")
-    code, *flags = CATALOG["reasons"].get(reason, CATALOG["verdicts"].get(verdict, "VOW-2001")).split()
+    code, *flags = CATALOG["reasons"].get(reason, CATALOG["verdicts"].get(verdict, "VOW-2101")).split()
     cause = verdict if reason == "none" else reason
     if response.get("message"):
         cause += f" ({response['message']})"
