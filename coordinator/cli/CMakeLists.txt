@@ -21,8 +21,7 @@ vow_library(cli
     client/api_client.cc client/context.cc client/history_query.cc client/ids.cc client/search.cc commands/lock_run.cc
     inspect/audit_rules.cc inspect/checklist.cc inspect/database_url.cc inspect/outcome_query.cc
     inspect/participant_database.cc inspect/perf_probe.cc inspect/perf_report.cc inspect/seata_branches.cc
-    errors/catalog.cc errors/catalog_branches.cc errors/catalog_clients.cc errors/catalog_coordinator.cc errors/catalog_databases.cc
-    errors/error.cc
+    errors/catalog.cc errors/error.cc errors/explanations.cc
     format/cluster.cc format/json.cc format/saga.cc format/table.cc format/tx.cc client/addresses.cc
     client/listing.cc client/routing.cc commands/cluster_placement.cc inspect/outcome_router.cc
   DEPENDS calls certificates config server service_types history rpc_client txn

@@ -1,18 +1,22 @@
+// Code generated from common/errors by `./dev generate`. DO NOT EDIT.
+
 package vow
 
-// The SDK's errors. Their codes, flags and texts are the same in every SDK; a test compares them with vectors.json.
 var (
 	errInDoubt = define(2008, ErrOutcomeUnknown, permanent, Unknown,
 		"the outcome of '%v' is unknown: timed out waiting for the coordinator (%v)",
 		"do not retry; call Client.WaitOutcome to get the outcome once a coordinator is reachable")
 	errNoCoordinator = define(5001, ErrUnavailable, retryable, RolledBack,
 		"cannot begin '%v': timed out waiting for the cluster's leader (%v)",
-		"check that the cluster is running (`vow cluster status`) and that Config.Endpoints or VOW_ENDPOINTS "+
-			"lists its members")
+		"check that the cluster is running (`vow cluster status`) and that Config.Endpoints or VOW_ENDPOINTS lists its members")
 	errStopped = define(5002, ErrUnavailable, permanent, RolledBack,
-		"'%v' was cancelled by its context before it began", "no work was done")
-	errBadOptions = define(5004, ErrMisuse, permanent, RolledBack, "%v", "%v")
-	errNested     = define(5004, ErrMisuse, permanent, RolledBack, "cannot begin '%v' inside another transaction",
+		"'%v' was cancelled by its context before it began",
+		"no work was done")
+	errBadOptions = define(5004, ErrMisuse, permanent, RolledBack,
+		"%v",
+		"%v")
+	errNested = define(5004, ErrMisuse, permanent, RolledBack,
+		"cannot begin '%v' inside another transaction",
 		"use the context's transaction, or leave it with vow.WithoutTransaction")
 	errTransactionFinished = define(5005, ErrMisuse, permanent, RolledBack,
 		"cannot use %v: the transaction is already committing or finished",
@@ -25,40 +29,49 @@ var (
 		"pass every successful response to Call, and return an error if a call fails")
 	errBadContext = define(5008, ErrMisuse, permanent, RolledBack,
 		"cannot serve '%v': the request has no valid vow-context or TX_XID header",
-		"send the headers from vow.Transport (with http.NewRequestWithContext) or vow.Call unchanged, and use"+
-			" compatible SDK versions on both sides; a Seata client must have begun its transaction on Vow")
+		"send the headers from vow.Transport (with http.NewRequestWithContext) or vow.Call unchanged, and use compatible SDK versions on both sides; a Seata client must have begun its transaction on Vow")
 	errBadResponse = define(5009, ErrRolledBack, permanent, RolledBack,
 		"a service's response does not list its prepared branches: %v",
 		"make the service return the headers from Client.Middleware or Client.Serve unchanged")
-	errActionUnknown = define(5010, nil, retryable, Unknown, "cannot finish %v: this process has no action%v",
+	errActionUnknown = define(5010, nil, retryable, Unknown,
+		"cannot finish %v: this process has no action%v",
 		"register the action at startup under its original name; Vow retries automatically")
 	errAlreadyTried = define(5012, nil, retryable, RolledBack,
-		"duplicate request: branch %v was already tried as %v", "the first request may still succeed")
+		"duplicate request: branch %v was already tried as %v",
+		"the first request may still succeed")
 	errAlreadyCancelled = define(5013, ErrRolledBack, retryable, RolledBack,
-		"branch %v was cancelled before it completed", "its transaction is rolled back")
+		"branch %v was cancelled before it completed",
+		"its transaction is rolled back")
 	errAlreadyCommitted = define(5014, nil, permanent, Committed,
-		"duplicate request: branch %v is already committed", "no action is needed: the first request did the work")
+		"duplicate request: branch %v is already committed",
+		"no action is needed: the first request did the work")
 	errDatabaseDeadlinePassed = define(5015, ErrRolledBack, retryable, RolledBack,
 		"%v cannot %v: the transaction's deadline has passed by the database's clock",
 		"raise RunOptions.Timeout, or check for clock skew between the database and the coordinator")
-	errCannotCommit = define(5016, nil, permanent, Unknown, "%v cannot be committed: %v",
-		"check whether the database was replaced or restored from a backup, then resolve the branch with `vow tx "+
-			"resolve`")
-	errCannotRollBack = define(5017, nil, permanent, Unknown, "%v cannot be rolled back: it is committed",
+	errCannotCommit = define(5016, nil, permanent, Unknown,
+		"%v cannot be committed: %v",
+		"check whether the database was replaced or restored from a backup, then resolve the branch with `vow tx resolve`")
+	errCannotRollBack = define(5017, nil, permanent, Unknown,
+		"%v cannot be rolled back: it is committed",
 		"this should never happen; preserve the database and report a bug")
 	errTryInDoubt = define(5019, ErrRolledBack, retryable, RolledBack,
 		"branch %v was abandoned because the outcome of its local transaction is unknown: %v",
 		"any work of the branch is cancelled, at the latest after its deadline")
-	errServiceFailed      = define(5020, nil, permanent, RolledBack, "%v returned an error: %v%v", "%v")
+	errServiceFailed = define(5020, nil, permanent, RolledBack,
+		"%v returned an error: %v%v",
+		"%v")
 	errServiceUnreachable = define(5021, ErrRolledBack, retryable, RolledBack,
 		"no response from %v after %v attempts: %v",
 		"any work that it did is rolled back; check that the service is running and reachable")
 	errTransient = define(5023, ErrRolledBack, retryable, RolledBack,
-		"'%v' failed with a transient error: %v", "")
+		"'%v' failed with a transient error: %v",
+		"")
 	errRowHeld = define(5027, ErrRolledBack, retryable, RolledBack,
-		"cannot lock %v in %v: %v", "if this is frequent, find the transaction that holds the row")
+		"cannot lock %v in %v: %v",
+		"if this is frequent, find the transaction that holds the row")
 	errStepUnknown = define(5030, nil, retryable, RolledBack,
-		"this process has no saga step '%v'", "register it with RegisterStep at startup; Vow retries automatically")
+		"this process has no saga step '%v'",
+		"register it with RegisterStep at startup; Vow retries automatically")
 	errMissingCompensation = define(5031, nil, retryable, RolledBack,
 		"cannot compensate the completed step '%v': this process has no compensation for it",
 		"pass a compensation to RegisterStep; Vow retries until then")
@@ -67,17 +80,19 @@ var (
 		"store large data in the database and return a key")
 	errStepInDoubt = define(5033, nil, permanent, RolledBack,
 		"the saga step ended its own local transaction, so its result is unknown",
-		"remove COMMIT, ROLLBACK and DDL from the step; inspect the database, complete or revert the step "+
-			"manually, then run `vow saga skip`")
+		"remove COMMIT, ROLLBACK and DDL from the step; inspect the database, complete or revert the step manually, then run `vow saga skip`")
 	errSagaRequestTooLarge = define(5034, ErrMisuse, permanent, RolledBack,
-		"the saga's %v is too large: %v bytes", "store large data in a database and pass a key")
+		"the saga's %v is too large: %v bytes",
+		"store large data in a database and pass a key")
 	errSagaInDoubt = define(5035, ErrOutcomeUnknown, permanent, Unknown,
-		"the saga's state is unknown: %v", "query it with Client.WaitSaga or `vow saga show`")
+		"the saga's state is unknown: %v",
+		"query it with Client.WaitSaga or `vow saga show`")
 	errSagaStartInDoubt = define(5035, ErrOutcomeUnknown, permanent, Unknown,
 		"the saga with the key '%v' may or may not have started: %v",
 		"find it with `vow saga list --key`, and do not start it again with another key")
 	errSagaRequestRejected = define(5036, ErrMisuse, permanent, RolledBack,
-		"the coordinator rejected the saga request: %v", "correct the request in the application")
+		"the coordinator rejected the saga request: %v",
+		"correct the request in the application")
 	errSagaUnavailable = define(5039, ErrUnavailable, retryable, RolledBack,
 		"no coordinator accepted the saga request, so it had no effect: %v",
 		"check the cluster with `vow cluster status`, then repeat the request")
@@ -87,12 +102,15 @@ var (
 	errLockHeld = define(5041, ErrLockTimeout, permanent, RolledBack,
 		"timed out waiting for the lock '%v': it is held by %v",
 		"raise LockOptions.Wait, or inspect the holders and waiters with `vow lock list`")
-	errLockCycle = define(5042, ErrDeadlock, retryable, RolledBack, "deadlock detected: lock cycle %v -> %v",
+	errLockCycle = define(5042, ErrDeadlock, retryable, RolledBack,
+		"deadlock detected: lock cycle %v -> %v",
 		"release the held locks and start over; always acquire locks in the same order")
 	errLockIsLost = define(5043, ErrLockLost, permanent, RolledBack,
-		"the lock '%v' is lost: %v", "acquire the lock again, and reread the data that it protects")
+		"the lock '%v' is lost: %v",
+		"acquire the lock again, and reread the data that it protects")
 	errAccessDenied = define(5046, ErrMisuse, permanent, RolledBack,
-		"the coordinator denied access for '%v': %v", "fix the client's credentials or its grant")
+		"the coordinator denied access for '%v': %v",
+		"fix the client's credentials or its grant")
 	errXAUnsupported = define(5061, ErrMisuse, permanent, RolledBack,
 		"cannot enlist %v: this SDK does not support xa on %v",
 		"use tcc or saga steps on this database, or the C++ SDK")
@@ -100,22 +118,25 @@ var (
 		"cannot serve '%v': this SDK cannot join a transaction that a Seata client began",
 		"begin the transaction with a Vow SDK, or serve the request with the C++ SDK")
 	errPgMisconfigured = define(5110, ErrMisuse, permanent, RolledBack,
-		"the PostgreSQL database is misconfigured: %v", "%v")
+		"the PostgreSQL database is misconfigured: %v",
+		"%v")
 	errPgPrepareDisabled = define(5111, ErrMisuse, permanent, RolledBack,
 		"preparing %v failed: prepared transactions are disabled (max_prepared_transactions = 0)",
 		"set max_prepared_transactions to at least max_connections in postgresql.conf and restart the server")
-	errPgNotPermitted = define(5112, ErrMisuse, permanent, RolledBack, "%v %v is not permitted: %v",
-		"only the role that prepared a transaction, or a superuser, may finish it: connect all processes of this "+
-			"resource as the same role")
-	errPgWrongDatabase = define(5113, ErrMisuse, permanent, RolledBack, "%v %v failed in this database: %v",
-		"connect this resource to the database where the branch was prepared; two databases must not share one "+
-			"resource name")
-	errPgQueryRejected = define(5127, ErrMisuse, permanent, RolledBack, "%v in PostgreSQL was rejected: %v",
-		"check the role's privileges with `vow doctor`; if it may not create Vow's tables, create them with the "+
-			"output of `vow doctor --print-sql postgresql`")
+	errPgNotPermitted = define(5112, ErrMisuse, permanent, RolledBack,
+		"%v %v is not permitted: %v",
+		"only the role that prepared a transaction, or a superuser, may finish it: connect all processes of this resource as the same role")
+	errPgWrongDatabase = define(5113, ErrMisuse, permanent, RolledBack,
+		"%v %v failed in this database: %v",
+		"connect this resource to the database where the branch was prepared; two databases must not share one resource name")
+	errPgQueryRejected = define(5127, ErrMisuse, permanent, RolledBack,
+		"%v in PostgreSQL was rejected: %v",
+		"check the role's privileges with `vow doctor`; if it may not create Vow's tables, create them with the output of `vow doctor --print-sql postgresql`")
 	errMySQLWrongEngine = define(5144, ErrMisuse, permanent, RolledBack,
-		"the table %v uses the engine %v, which does not support transactions", "ALTER TABLE %v ENGINE = InnoDB")
-	errSQLiteCannotUse = define(5151, ErrMisuse, permanent, RolledBack, "SQLite cannot use %v: %v",
+		"the table %v uses the engine %v, which does not support transactions",
+		"ALTER TABLE %v ENGINE = InnoDB")
+	errSQLiteCannotUse = define(5151, ErrMisuse, permanent, RolledBack,
+		"SQLite cannot use %v: %v",
 		"check that the path is a SQLite database and that this process can write to it and to its directory")
 	errSQLiteNoWAL = define(5152, ErrMisuse, permanent, RolledBack,
 		"the journal of %v is in mode %v and cannot be switched to WAL",
@@ -123,44 +144,45 @@ var (
 	errPgPoolExhausted = define(5210, nil, retryable, RolledBack,
 		"timed out waiting for a PostgreSQL connection: all %v are in use",
 		"raise DBOptions.MaxConns, or run fewer concurrent transactions")
-	errPgConnectFailed = define(5211, nil, retryable, RolledBack, "connecting to PostgreSQL failed: %v",
+	errPgConnectFailed = define(5211, nil, retryable, RolledBack,
+		"connecting to PostgreSQL failed: %v",
 		"check that the server is running and the connection string is correct")
 	errPgDuplicateActive = define(5212, nil, retryable, RolledBack,
-		"branch %v is active in another request", "retry after the other request completes")
+		"branch %v is active in another request",
+		"retry after the other request completes")
 	errPgCannotBePrepared = define(5214, ErrMisuse, permanent, RolledBack,
-		"preparing %v failed, and its work is rolled back: %v", "%v")
+		"preparing %v failed, and its work is rolled back: %v",
+		"%v")
 	errPgTooManyPrepared = define(5215, nil, retryable, RolledBack,
 		"preparing %v failed, and its work is rolled back: too many prepared transactions (%v)",
-		"raise max_prepared_transactions to at least max_connections and restart the server; check "+
-			"pg_prepared_xacts for orphaned transactions")
+		"raise max_prepared_transactions to at least max_connections and restart the server; check pg_prepared_xacts for orphaned transactions")
 	errPgPrepareFailed = define(5216, nil, permanent, RolledBack,
 		"preparing %v failed, and its work is rolled back: %v",
 		"see the server's message; a statement of this branch or a deferred constraint failed")
 	errPgEndedByApplication = define(5217, ErrMisuse, permanent, RolledBack,
 		"branch %v has no open transaction: the application ran COMMIT, ROLLBACK or PREPARE TRANSACTION",
-		"remove those statements; review any changes that the application committed, because they are not rolled "+
-			"back")
+		"remove those statements; review any changes that the application committed, because they are not rolled back")
 	errPgPrepareInDoubt = define(5219, nil, retryable, RolledBack,
-		"the connection to PostgreSQL was lost, or the statement cancelled, while %v was being prepared, and the "+
-			"branch is still in doubt: %v",
-		"the branch has not voted, so its transaction rolls back; recovery rolls back the branch if it was "+
-			"prepared, and its locks may be held until then")
+		"the connection to PostgreSQL was lost, or the statement cancelled, while %v was being prepared, and the branch is still in doubt: %v",
+		"the branch has not voted, so its transaction rolls back; recovery rolls back the branch if it was prepared, and its locks may be held until then")
 	errPgBeginFailed = define(5220, nil, permanent, RolledBack,
-		"beginning branch %v in PostgreSQL failed: %v", "no work has run; see the server's message")
+		"beginning branch %v in PostgreSQL failed: %v",
+		"no work has run; see the server's message")
 	errPgPhaseTwoFailed = define(5221, nil, permanent, Unknown,
-		"%v %v failed, or its response was lost: %v", "no action is needed: Vow retries until it succeeds")
+		"%v %v failed, or its response was lost: %v",
+		"no action is needed: Vow retries until it succeeds")
 	errPgOutcomeMismatch = define(5222, nil, permanent, Unknown,
 		"%v %v failed: the branch was already %v outside Vow",
-		"this database is now inconsistent with the other participants; find out who finished the branch "+
-			"manually, and repair the data")
+		"this database is now inconsistent with the other participants; find out who finished the branch manually, and repair the data")
 	errPgBranchMissing = define(5223, nil, permanent, Committed,
 		"the transaction of %v is committed, but the branch is not prepared, and %v",
-		"a failover or restore can lose a prepared branch: check whether its changes are in the database, then "+
-			"resolve the branch with `vow tx resolve`")
+		"a failover or restore can lose a prepared branch: check whether its changes are in the database, then resolve the branch with `vow tx resolve`")
 	errPgQueryFailed = define(5224, nil, retryable, RolledBack,
-		"%v in PostgreSQL failed: %v", "Vow retries automatically; see the server's message")
+		"%v in PostgreSQL failed: %v",
+		"Vow retries automatically; see the server's message")
 	errPgLocalTransactionFailed = define(5225, nil, permanent, RolledBack,
-		"the local transaction of branch %v in PostgreSQL failed: %v", "see the server's message")
+		"the local transaction of branch %v in PostgreSQL failed: %v",
+		"see the server's message")
 	errPgLocalCommitInDoubt = define(5226, nil, retryable, Unknown,
 		"COMMIT of the local transaction of branch %v failed, and its outcome is unknown: %v",
 		"no action is needed: the branch's row records the outcome")
@@ -169,13 +191,10 @@ var (
 		"if this recurs, raise DBOptions.MaxConns; a branch holds its connection until it finishes")
 	errMySQLAttachedToSession = define(5236, nil, retryable, Unknown,
 		"%v of %v is blocked: %v holds the branch, and no other session can finish it until that one closes",
-		"Vow retries automatically. If the preparing process has died, the server eventually closes its session; "+
-			"KILL closes it immediately and loses nothing")
+		"Vow retries automatically. If the preparing process has died, the server eventually closes its session; KILL closes it immediately and loses nothing")
 	errMySQLServerChanged = define(5237, nil, permanent, Unknown,
-		"XA COMMIT of %v found no such branch, and the server has changed since prepare, so the branch may be "+
-			"lost. Prepared on: %v; current server: %v",
-		"check whether a replica without the branch was promoted or the address has changed; apply any missing "+
-			"changes, then record the outcome with `vow tx resolve`")
+		"XA COMMIT of %v found no such branch, and the server has changed since prepare, so the branch may be lost. Prepared on: %v; current server: %v",
+		"check whether a replica without the branch was promoted or the address has changed; apply any missing changes, then record the outcome with `vow tx resolve`")
 	errMySQLSessionLeftBranch = define(5238, ErrRolledBack, permanent, RolledBack,
 		"%v of %v failed: the session left the branch, so its work is lost (%v: %v)",
 		"do not reset or reconnect the connection, change its user, or run XA statements inside a branch")
@@ -183,15 +202,17 @@ var (
 		"the connection was lost during XA PREPARE of %v, and the branch is in doubt (%v)",
 		"recovery rolls back the branch once the server responds")
 	errMySQLDuplicateRequest = define(5248, nil, retryable, RolledBack,
-		"the branch %v is %v: the request is a duplicate", "the first request may still succeed")
-	errSQLiteBusy = define(5250, ErrRolledBack, retryable, RolledBack, "timed out waiting to write to %v: %v",
+		"the branch %v is %v: the request is a duplicate",
+		"the first request may still succeed")
+	errSQLiteBusy = define(5250, ErrRolledBack, retryable, RolledBack,
+		"timed out waiting to write to %v: %v",
 		"if this persists, find the prepared branch with `vow participants` or in the table vow_branch")
 	errSQLiteRolledBackBySQLite = define(5262, ErrRolledBack, permanent, RolledBack,
-		"SQLite rolled back the work in %v: a statement or trigger failed with ROLLBACK as its conflict clause, "+
-			"or the disk is full",
+		"SQLite rolled back the work in %v: a statement or trigger failed with ROLLBACK as its conflict clause, or the disk is full",
 		"use ABORT instead, which rolls back only the statement")
 	errSQLiteActionFailed = define(5266, nil, retryable, RolledBack,
-		"the local transaction of %v in %v failed: %v", "fix the problem that SQLite reports")
+		"the local transaction of %v in %v failed: %v",
+		"fix the problem that SQLite reports")
 	errSQLiteLocalCommitInDoubt = define(5267, nil, retryable, Unknown,
 		"COMMIT of the local transaction of branch %v failed, and its outcome is unknown: %v",
 		"no action is needed: the branch's row records the outcome")
@@ -199,10 +220,8 @@ var (
 		"COMMIT of the local transaction of branch %v failed, and its outcome is unknown: %v",
 		"no action is needed: the branch's row records the outcome")
 	errMySQLEndedByApplication = define(5271, ErrMisuse, permanent, RolledBack,
-		"the local transaction of branch %v ended prematurely: the application ran COMMIT, ROLLBACK or DDL, or "+
-			"continued after a deadlock",
-		"remove such statements and let database errors propagate to Vow; review any changes that the application"+
-			" committed, because they are not rolled back")
+		"the local transaction of branch %v ended prematurely: the application ran COMMIT, ROLLBACK or DDL, or continued after a deadlock",
+		"remove such statements and let database errors propagate to Vow; review any changes that the application committed, because they are not rolled back")
 )
 
 // reasons maps the reason of a verdict to its error.
@@ -210,68 +229,82 @@ var reasons = map[string]struct {
 	code      int
 	retryable bool
 }{
-	"requested": {2101, permanent}, "deadline_exceeded": {2102, retryable},
-	"vote_refused": {2103, retryable}, "vote_missing": {2104, retryable},
-	"vote_not_listed": {2105, permanent}, "vote_mismatch": {2106, retryable},
-	"outcome_queried": {2107, retryable}, "leader_changed": {2108, retryable},
-	"enlistment_mismatch": {2109, retryable}, "preparation_mismatch": {2110, permanent},
-	"voted_after_commit": {2111, permanent}, "all_read_only": {2112, permanent},
-	"decision_compacted": {2113, permanent}, "too_many_tombstones": {2114, retryable},
-	"step_obsolete": {2115, permanent}, "session_retired": {2116, retryable},
-	"history_lost": {2117, permanent}, "forced": {2118, permanent},
-	"duplicate_key": {2119, permanent}, "begin_time_in_future": {2120, retryable},
-	"timeout_too_long": {2121, permanent}, "unknown_session": {2122, retryable},
-	"too_many_branches": {2123, permanent}, "not_enlisted": {2124, permanent},
-	"commit_mismatch": {2125, permanent}, "reserved_branch_name": {2126, permanent},
-	"unknown_destination": {2127, permanent}, "registered_transaction": {2128, permanent},
-	"too_many_open": {2130, retryable}, "too_many_undelivered": {2132, retryable},
-	"too_many_resources": {2133, retryable}, "backlog_full": {2134, retryable},
-	"state_quota_full": {2135, retryable}, "too_many_sagas": {2136, retryable},
-	"members_too_old": {2137, retryable},
+	"requested":              {2101, permanent},
+	"deadline_exceeded":      {2102, retryable},
+	"vote_refused":           {2103, retryable},
+	"vote_missing":           {2104, retryable},
+	"vote_not_listed":        {2105, permanent},
+	"vote_mismatch":          {2106, retryable},
+	"outcome_queried":        {2107, retryable},
+	"leader_changed":         {2108, retryable},
+	"enlistment_mismatch":    {2109, retryable},
+	"preparation_mismatch":   {2110, permanent},
+	"voted_after_commit":     {2111, permanent},
+	"all_read_only":          {2112, permanent},
+	"decision_compacted":     {2113, permanent},
+	"too_many_tombstones":    {2114, retryable},
+	"step_obsolete":          {2115, permanent},
+	"session_retired":        {2116, retryable},
+	"history_lost":           {2117, permanent},
+	"forced":                 {2118, permanent},
+	"duplicate_key":          {2119, permanent},
+	"begin_time_in_future":   {2120, retryable},
+	"timeout_too_long":       {2121, permanent},
+	"unknown_session":        {2122, retryable},
+	"too_many_branches":      {2123, permanent},
+	"not_enlisted":           {2124, permanent},
+	"commit_mismatch":        {2125, permanent},
+	"reserved_branch_name":   {2126, permanent},
+	"unknown_destination":    {2127, permanent},
+	"registered_transaction": {2128, permanent},
+	"too_many_open":          {2130, retryable},
+	"too_many_undelivered":   {2132, retryable},
+	"too_many_resources":     {2133, retryable},
+	"backlog_full":           {2134, retryable},
+	"state_quota_full":       {2135, retryable},
+	"too_many_sagas":         {2136, retryable},
+	"members_too_old":        {2137, retryable},
 }
 
-// mysqlErrors maps the error numbers of MySQL and MariaDB to errors. The last entry also covers all other numbers.
+// mysqlErrors maps the error numbers of MySQL and MariaDB to errors. The last entry covers all others.
 var mysqlErrors = []struct {
 	numbers []int
 	template
 }{
-	{[]int{1053, 1152, 1158, 1159, 1160, 1161, 1184, 1927, 2000, 2001, 2002, 2003, 2004, 2005, 2006, 2012,
-		2013, 2026, 2027, 2055, 4031}, template{5230, nil, retryable, RolledBack,
+	{[]int{1053, 1152, 1158, 1159, 1160, 1161, 1184, 1927, 2000, 2001, 2002, 2003, 2004, 2005, 2006, 2012, 2013, 2026, 2027, 2055, 4031}, define(5230, nil, retryable, RolledBack,
 		"%v failed: the connection to the database was lost (%v)",
-		"if this recurs, check the server's log and the network"}},
-	{[]int{1205, 1613}, template{5231, nil, retryable, RolledBack,
+		"if this recurs, check the server's log and the network")},
+	{[]int{1205, 1613}, define(5231, nil, retryable, RolledBack,
 		"%v failed: timed out waiting for a lock held by another transaction (%v)",
-		"if this recurs, shorten the conflicting transactions"}},
-	{[]int{1020}, template{5232, nil, retryable, RolledBack,
+		"if this recurs, shorten the conflicting transactions")},
+	{[]int{1020}, define(5232, nil, retryable, RolledBack,
 		"%v failed: another transaction changed a row after this one read it (%v)",
-		""}},
-	{[]int{1213, 1614}, template{5232, nil, retryable, RolledBack,
+		"")},
+	{[]int{1213, 1614}, define(5232, nil, retryable, RolledBack,
 		"%v failed: the database rolled back this transaction as a deadlock victim (%v)",
-		"lock rows in a consistent order"}},
-	{[]int{1402}, template{5233, nil, retryable, RolledBack,
+		"lock rows in a consistent order")},
+	{[]int{1402}, define(5233, nil, retryable, RolledBack,
 		"%v failed: the database rolled back the branch (%v)",
-		""}},
-	{[]int{1040, 1203, 1226}, template{5234, nil, retryable, RolledBack,
+		"")},
+	{[]int{1040, 1203, 1226}, define(5234, nil, retryable, RolledBack,
 		"%v failed: the server has too many connections (%v)",
-		"raise the server's max_connections, or lower DBOptions.MaxConns"}},
-	{[]int{1399}, template{5240, nil, permanent, RolledBack,
-		"%v failed: the statement would begin or end a transaction: DDL, BEGIN, COMMIT, ROLLBACK, LOCK TABLES and" +
-			" similar statements cannot be part of a branch (%v)",
-		"run it outside the transaction"}},
-	{[]int{2014}, template{5241, nil, permanent, RolledBack,
+		"raise the server's max_connections, or lower DBOptions.MaxConns")},
+	{[]int{1399}, define(5240, nil, permanent, RolledBack,
+		"%v failed: the statement would begin or end a transaction: DDL, BEGIN, COMMIT, ROLLBACK, LOCK TABLES and similar statements cannot be part of a branch (%v)",
+		"run it outside the transaction")},
+	{[]int{2014}, define(5241, nil, permanent, RolledBack,
 		"%v failed: an earlier statement has unfetched rows (%v)",
-		"fetch or free each result before the next statement, and before the transaction ends"}},
-	{[]int{1290, 1792, 1836}, template{5242, nil, permanent, RolledBack,
+		"fetch or free each result before the next statement, and before the transaction ends")},
+	{[]int{1290, 1792, 1836}, define(5242, nil, permanent, RolledBack,
 		"%v failed: the server is read-only (%v)",
-		"connect to the primary, or turn off read_only"}},
-	{[]int{1021, 1114}, template{5243, nil, permanent, RolledBack,
+		"connect to the primary, or turn off read_only")},
+	{[]int{1021, 1114}, define(5243, nil, permanent, RolledBack,
 		"%v failed: the server's disk or table is full (%v)",
-		"free disk space on the server"}},
-	{[]int{1044, 1045, 1142, 1227, 1698}, template{5244, nil, permanent, RolledBack,
+		"free disk space on the server")},
+	{[]int{1044, 1045, 1142, 1227, 1698}, define(5244, nil, permanent, RolledBack,
 		"%v failed: access denied (%v)",
-		"check the user name, password and privileges with `vow doctor`; if the user may not create Vow's tables," +
-			" create them with the output of `vow doctor --print-sql mysql`"}},
-	{[]int{}, template{5249, nil, permanent, RolledBack,
+		"check the user name, password and privileges with `vow doctor`; if the user may not create Vow's tables, create them with the output of `vow doctor --print-sql mysql`")},
+	{[]int{}, define(5249, nil, permanent, RolledBack,
 		"%v failed: the database rejected the statement (%v)",
-		"see the server's message"}},
+		"see the server's message")},
 }

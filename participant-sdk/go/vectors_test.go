@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -173,78 +172,9 @@ func TestSagaSteps(t *testing.T) {
 var inGo = strings.NewReplacer(
 	"client::wait()", "Client.WaitOutcome",
 	"options::ignored_findings", "DBOptions.IgnoredFindings",
-	"client_options::endpoints", "Config.Endpoints",
-	"stop token", "context",
-	"to run()", "to Client.Run",
-	"keep the tx", "keep its context",
-	"run_options::timeout", "RunOptions.Timeout",
-	"call::complete()", "Call",
-	"and throw", "and return an error",
-	"tx::call()", "vow.Transport (with http.NewRequestWithContext) or vow.Call",
-	"client::serve()", "Client.Middleware or Client.Serve",
-	"saga_step()", "RegisterStep",
-	"client::wait_for_saga()", "Client.WaitSaga",
-	"lock_options::wait", "LockOptions.Wait",
 	"options::max_connections", "DBOptions.MaxConns",
 	"options::allow_non_durable", "DBOptions.AllowNonDurable",
 ).Replace
-
-var catalog = map[string]template{
-	"in_doubt": errInDoubt, "no_coordinator": errNoCoordinator, "stopped": errStopped, "bad_options": errBadOptions,
-	"transaction_finished": errTransactionFinished, "deadline_passed": errDeadlinePassed,
-	"incomplete_call": errIncompleteCall, "bad_context": errBadContext, "bad_response": errBadResponse,
-	"action_unknown": errActionUnknown, "already_tried": errAlreadyTried, "already_cancelled": errAlreadyCancelled,
-	"already_committed": errAlreadyCommitted, "database_deadline_passed": errDatabaseDeadlinePassed,
-	"cannot_commit": errCannotCommit, "cannot_roll_back": errCannotRollBack, "try_in_doubt": errTryInDoubt,
-	"service_failed": errServiceFailed, "service_unreachable": errServiceUnreachable, "transient": errTransient,
-	"row_held": errRowHeld, "step_unknown": errStepUnknown, "missing_compensation": errMissingCompensation,
-	"output_too_long": errOutputTooLong, "step_in_doubt": errStepInDoubt,
-	"saga_request_too_large": errSagaRequestTooLarge, "saga_in_doubt": errSagaInDoubt,
-	"saga_start_in_doubt": errSagaStartInDoubt, "saga_request_rejected": errSagaRequestRejected,
-	"saga_unavailable": errSagaUnavailable, "lock_unavailable": errLockUnavailable, "lock_held": errLockHeld,
-	"lock_cycle": errLockCycle, "lock_is_lost": errLockIsLost, "access_denied": errAccessDenied,
-	"xa_unsupported": errXAUnsupported, "registered_unsupported": errRegisteredUnsupported,
-	"postgres.misconfigured": errPgMisconfigured, "postgres.prepare_disabled": errPgPrepareDisabled,
-	"postgres.not_permitted": errPgNotPermitted, "postgres.wrong_database": errPgWrongDatabase,
-	"postgres.query_rejected": errPgQueryRejected, "mysql.wrong_engine": errMySQLWrongEngine,
-	"sqlite.cannot_use": errSQLiteCannotUse, "sqlite.no_wal": errSQLiteNoWAL,
-	"postgres.pool_exhausted": errPgPoolExhausted, "postgres.connect_failed": errPgConnectFailed,
-	"postgres.duplicate_active": errPgDuplicateActive, "postgres.cannot_be_prepared": errPgCannotBePrepared,
-	"postgres.too_many_prepared": errPgTooManyPrepared, "postgres.prepare_failed": errPgPrepareFailed,
-	"postgres.ended_by_application": errPgEndedByApplication, "postgres.prepare_in_doubt": errPgPrepareInDoubt,
-	"postgres.begin_failed": errPgBeginFailed, "postgres.phase_two_failed": errPgPhaseTwoFailed,
-	"postgres.outcome_mismatch": errPgOutcomeMismatch, "postgres.branch_missing": errPgBranchMissing,
-	"postgres.query_failed": errPgQueryFailed, "postgres.local_transaction_failed": errPgLocalTransactionFailed,
-	"postgres.local_commit_in_doubt": errPgLocalCommitInDoubt, "mysql.pool_exhausted": errMySQLPoolExhausted,
-	"mysql.attached_to_session": errMySQLAttachedToSession, "mysql.server_changed": errMySQLServerChanged,
-	"mysql.session_left_branch": errMySQLSessionLeftBranch, "mysql.prepare_in_doubt": errMySQLPrepareInDoubt,
-	"mysql.duplicate_request": errMySQLDuplicateRequest, "sqlite.busy": errSQLiteBusy,
-	"sqlite.rolled_back_by_sqlite": errSQLiteRolledBackBySQLite, "sqlite.action_failed": errSQLiteActionFailed,
-	"sqlite.local_commit_in_doubt": errSQLiteLocalCommitInDoubt,
-	"mysql.local_commit_in_doubt":  errMySQLLocalCommitInDoubt,
-	"mysql.ended_by_application":   errMySQLEndedByApplication,
-}
-
-func TestErrorCatalog(t *testing.T) {
-	classes := map[string]error{"rolled_back": ErrRolledBack, "outcome_unknown": ErrOutcomeUnknown,
-		"unavailable": ErrUnavailable, "misuse": ErrMisuse, "lock_timeout": ErrLockTimeout, "deadlock": ErrDeadlock,
-		"lock_lost": ErrLockLost}
-	detail := regexp.MustCompile(`\{\w*\}`)
-	var absent []string
-	for _, v := range load[vector](t, "errors") {
-		entry, ok := catalog[v.text("name")]
-		if !ok {
-			absent = append(absent, v.text("name"))
-			continue
-		}
-		equal(t, []any{"VOW-" + strconv.Itoa(entry.code), entry.class, entry.retryable, entry.outcome},
-			[]any{v.text("code"), classes[v.text("class")], v.text("retryable"), v.text("outcome")})
-		equal(t, entry.message, inGo(detail.ReplaceAllString(v.text("message"), "%v")))
-		equal(t, entry.remedy, inGo(detail.ReplaceAllString(v.text("remedy"), "%v")))
-	}
-	// Go has no fork, and this SDK has no locks that a transaction owns.
-	equal(t, absent, []string{"used_after_fork", "lock_without_transaction", "lock_lease_ended"})
-}
 
 func TestVerdicts(t *testing.T) {
 	for _, v := range load[vector](t, "verdicts") {

@@ -2,7 +2,6 @@
 // them.
 #include <cstdlib>
 #include <fstream>
-#include <map>
 #include <sstream>
 
 #include <fmt/format.h>
@@ -10,7 +9,6 @@
 
 #include "coordinator/cli/config/config.h"
 #include "coordinator/cli/config/config_keys.h"
-#include "coordinator/cli/errors/catalog.h"
 
 namespace vow::cli {
 namespace {
@@ -27,26 +25,6 @@ std::string configuration_reference() {
     }
     const std::string default_value = key.default_value.empty() ? "" : fmt::format("`{}`", key.default_value);
     page += fmt::format("| `{}` | {} | {} | {} |\n", key.name, default_value, allowed_values(key), key.help);
-  }
-  return page;
-}
-
-std::string errors_reference() {
-  // Each chapter, by its first code.
-  const std::map<std::string_view, std::string_view> chapters{{"VOW-1001", "Configuration and startup"},
-                                                              {"VOW-2004", "Transaction outcomes"},
-                                                              {"VOW-2101", "Rollback reasons"},
-                                                              {"VOW-2120", "Rejected transaction requests"},
-                                                              {"VOW-3001", "API errors"},
-                                                              {"VOW-4001", "Command line"},
-                                                              {"VOW-5001", "Participant SDK"},
-                                                              {"VOW-5110", "Database configuration"},
-                                                              {"VOW-5210", "Database operations"}};
-  std::string page;
-  for (const Explanation& entry : explanations()) {
-    if (chapters.contains(entry.code)) page += fmt::format("\n## {}\n", chapters.at(entry.code));
-    page += fmt::format("\n### {} {}\n\n{}\n\n**Cause.** {}\n\n**Remedy.** {}\n", entry.code, entry.name,
-                        entry.summary, entry.cause, entry.full_remedy());
   }
   return page;
 }
@@ -95,8 +73,6 @@ TEST(Docs, ExampleConfigurationIsValid) {
   ASSERT_TRUE(effective.ok()) << to_string(effective.error().front());
   EXPECT_EQ(effective->config.delivery.resource_policies.at("payments-db"), "weighted");
 }
-
-TEST(Docs, ErrorReferenceIsCurrent) { expect_generated_section("docs/errors.md", errors_reference()); }
 
 }  // namespace
 }  // namespace vow::cli

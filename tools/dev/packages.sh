@@ -45,7 +45,7 @@ packages_of() { # COMMAND
     mutate) echo "${build[@]}" "${databases[@]}" python3-venv ;;
     # Each check of these commands installs only its own tools, so that CI does not need Clang.
     lint | nightly) ;;
-    lint_layering) echo python3 ;;
+    generate | lint_generated | lint_layering) echo python3 ;;
     format | lint_format) echo clang-format-19 ;;
     lint_shell) echo shellcheck ;;
     clang) echo "${build[@]}" clang-14 ;;

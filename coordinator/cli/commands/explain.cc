@@ -17,7 +17,7 @@ JsonObject to_json_object(const Explanation& entry) {
                       {"name", std::string(entry.name)},
                       {"summary", std::string(entry.summary)},
                       {"cause", std::string(entry.cause)},
-                      {"remedy", entry.full_remedy()}});
+                      {"remedy", std::string(entry.remedy)}});
 }
 
 const Explanation& find_or_fail(const std::string& code) {
@@ -52,7 +52,7 @@ Exit explain(const Context& context, const std::string& code) {
     if (&entry != &first && entry.name != code) continue;  // A verdict and an API error may share a name.
     list.add(to_json_object(entry));
     text += fmt::format("{}{} {}\n{}\n\nCause: {}\n\nRemedy: {}\n", text.empty() ? "" : "\n", entry.code,
-                        entry.name, entry.summary, entry.cause, entry.full_remedy());
+                        entry.name, entry.summary, entry.cause, entry.remedy);
   }
   context.print(list.size() == 1 ? to_json_object(first) : json_object({{"codes", list}}), text);
   return Exit::ok;

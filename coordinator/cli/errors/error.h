@@ -22,7 +22,7 @@ struct Diagnostic {
   std::string location{};  // a file and line, variable, flag or address; may be empty
   std::string cause{};
   std::string remedy{};
-  std::string code{};  // from errors/catalog.h; may be empty
+  std::string code{};  // from common/errors; may be empty
 };
 
 // Formats the diagnostic as one or more lines, starting with `vow: `.

@@ -1,6 +1,6 @@
 // A compile-time error template: a code, a message and a remedy. Calling it creates the exception.
+// The templates are generated from common/errors. For the message "{name} waited {} ms":
 //
-//   constexpr ErrorTemplate<rolled_back, 1> too_slow{"VOW-5999", "{name} waited {} ms", "raise the timeout"};
 //   throw too_slow(preparation, waited_ms);
 //
 // The optional first argument is the xid or preparation that the error concerns. The other arguments replace
@@ -42,12 +42,6 @@ class ErrorTemplate {
       throw "wrong number of {} placeholders";
   }
 
-  // Returns a copy with a database-specific code.
-  [[nodiscard]] constexpr ErrorTemplate with_code(const char* code) const {
-    ErrorTemplate other = *this;
-    other.code_ = code;
-    return other;
-  }
   [[nodiscard]] constexpr ErrorTemplate retryable_if(bool is_retryable) const {
     ErrorTemplate other = *this;
     other.consequence_.retryable = is_retryable;

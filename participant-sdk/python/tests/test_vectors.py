@@ -8,11 +8,11 @@ from processes import ROOT
 import vow
 from vow import _names as names
 from vow import mysql, postgres
-from vow._errors import CATALOG, fail, verdict_error
+from vow._catalog import ERRORS
+from vow._errors import fail, verdict_error
 from vow._http import Reply, parse_endpoints
 
 VECTORS = json.loads((ROOT / "participant-sdk/vectors.json").read_text())
-TRANSACTION_LOCK_ERRORS = {"lock_without_transaction", "lock_lease_ended"}  # of an optional feature
 
 
 def each(key):
@@ -21,7 +21,7 @@ def each(key):
 
 def assert_same_text(actual, expected):
     """Allows the replacement of C++ identifiers and terms."""
-    literals = re.split(r"(?:\w+::)+\w+(?:\(\))?|\w+\(\)|\bthrow\b|its stop token", expected)
+    literals = re.split(r"(?:\w+::)+\w+(?:\(\))?|\w+\(\)", expected)
     assert re.fullmatch(".+".join(map(re.escape, literals)), actual), (actual, expected)
 
 
@@ -131,14 +131,11 @@ def test_saga_step(case):
     assert sent == [case["json"]]
 
 
-@pytest.mark.parametrize("case", [case for case in VECTORS["errors"] if case["name"] not in TRANSACTION_LOCK_ERRORS])
-def test_error(case):
-    error = fail(case["name"], *["{}"] * 8, name="{name}", branch="{branch}")
-    assert (error.code, error.retryable, error.outcome) == (case["code"], case["retryable"], case["outcome"])
-    kind = "service_error" if case["code"] == "VOW-5020" else case["class"]  # a subclass of rolled_back, as specified
-    assert type(error).__name__ == kind.title().replace("_", "")
-    assert_same_text(error.message, case["message"])
-    assert_same_text(error.remedy, case["remedy"])
+@pytest.mark.parametrize("key", ERRORS)
+def test_every_error_can_be_created(key):
+    error = fail(key, *["{}"] * 8, name="{name}", branch="{branch}")
+    fields = (error.code, type(error).__name__, error.outcome, error.retryable, error.message, error.remedy)
+    assert fields == ERRORS[key][:6]
 
 
 @each("verdicts")
@@ -181,4 +178,4 @@ def test_mysql_error(case):
 
 def test_every_error_key_exists():
     source = "".join(path.read_text() for path in (ROOT / "participant-sdk/python/src/vow").glob("*.py"))
-    assert set(re.findall(r'\bfail\(\s*"([\w.]+)"', source)) - set(CATALOG) == set()
+    assert set(re.findall(r'\bfail\(\s*"([\w.]+)"', source)) - set(ERRORS) == set()

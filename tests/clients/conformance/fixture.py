@@ -3,6 +3,7 @@ import functools
 import json
 import os
 import re
+import runpy
 import sys
 import unittest
 from concurrent.futures import ThreadPoolExecutor
@@ -16,6 +17,7 @@ from servers import Cluster, Mariadb, Mysql, Postgres, Sandbox, Sqlite
 QUICK = "VOW_QUICK" in os.environ
 nightly = unittest.skipIf(QUICK, "nightly")
 VECTORS = json.loads((ROOT / "participant-sdk/vectors.json").read_text())
+ERRORS = runpy.run_path(str(ROOT / "common/errors/catalog.py"))["load"]().errors
 RECOVERY_TIMEOUT = 15
 # The timeout of a transaction that may stay open until its deadline.
 SHORT_TIMEOUT_MS = 4000
@@ -149,12 +151,12 @@ class ConformanceTest(unittest.TestCase):
         self.assertEqual(response.get("outcome"), outcome, response)
 
     def assert_error(self, response, code, remedy=None):
-        """Checks an error against the test vectors. An SDK may replace the C++ identifiers in a remedy."""
+        """Checks an error against the catalog. An SDK may replace the C++ identifiers in a remedy."""
         self.assertEqual(response.get("code"), code, response)
         if remedy is None:
-            expected = next(error for error in VECTORS["errors"] if error["code"] == code)
-            self.assert_outcome(response, expected["outcome"])
-            remedy = expected["remedy"]
+            expected = next(error for error in ERRORS if error.code == code)
+            self.assert_outcome(response, expected.outcome)
+            remedy = expected.remedy["cpp"]
         literals = re.split(r"\w+::\w+(?:\(\))?|\w+\(\)|\{}", remedy)
         self.assertRegex(response["remedy"], f"^{'.+'.join(map(re.escape, literals))}$")
 

@@ -1,6 +1,5 @@
 // Checks the SDK against participant-sdk/vectors.json, which the SDKs of other languages also use, and the tables in
 // docs/participant-sql.md against the SDK's own.
-#include <array>
 #include <fstream>
 #include <functional>
 #include <map>
@@ -18,10 +17,8 @@
 #include "participant-sdk/cpp/databases/mysql/names.h"
 #include "participant-sdk/cpp/databases/postgres/begin.h"
 #include "participant-sdk/cpp/databases/postgres/check.h"
-#include "participant-sdk/cpp/databases/postgres/errors.h"
 #include "participant-sdk/cpp/databases/postgres/nonce.h"
 #include "participant-sdk/cpp/databases/sql/schema.h"
-#include "participant-sdk/cpp/databases/sqlite/errors.h"
 #include "participant-sdk/cpp/propagation/context.h"
 #include "participant-sdk/cpp/saga/step_json.h"
 #include "participant-sdk/cpp/support/errors.h"
@@ -208,70 +205,6 @@ TEST(Vectors, SagaSteps) {
   for_each_vector("saga_steps", [](const Text& v) { EXPECT_EQ(encode_step(v), text(v, "json")); });
 }
 
-struct DescribedError {
-  std::string type;
-  error::details fields;
-};
-
-template <class Error>
-std::string class_name() {
-  if constexpr (std::is_same_v<Error, rolled_back>) return "rolled_back";
-  if constexpr (std::is_same_v<Error, outcome_unknown>) return "outcome_unknown";
-  if constexpr (std::is_same_v<Error, unavailable>) return "unavailable";
-  if constexpr (std::is_same_v<Error, misuse>) return "misuse";
-  if constexpr (std::is_same_v<Error, lock_timeout>) return "lock_timeout";
-  if constexpr (std::is_same_v<Error, deadlock>) return "deadlock";
-  if constexpr (std::is_same_v<Error, lock_lost>) return "lock_lost";
-  return std::is_same_v<Error, error> ? "error" : "another class";
-}
-
-preparation placeholder_id() { return {"x", "{branch}", 1}; }
-
-// Creates the error with its placeholders as their own values.
-template <class Error, std::size_t count>
-DescribedError describe(const sdk::ErrorTemplate<Error, count>& create) {
-  std::array<std::string, count> arguments;
-  arguments.fill("{}");
-  const auto fill = [&](const auto&... values) { return create(placeholder_id(), values...).info(); };
-  return {class_name<Error>(), std::apply(fill, arguments)};
-}
-
-const std::map<std::string, DescribedError>& sdk_errors() {
-  // clang-format off
-#define VOW_CORE(name) {#name, describe(sdk::name)}
-#define VOW_IN(database, name) {#database "." #name, describe(database::failures::name)}
-  static const std::map<std::string, DescribedError> errors{
-      VOW_CORE(in_doubt), VOW_CORE(no_coordinator), VOW_CORE(stopped), VOW_CORE(used_after_fork),
-      VOW_CORE(bad_options), VOW_CORE(transaction_finished), VOW_CORE(deadline_passed),
-      VOW_CORE(incomplete_call), VOW_CORE(bad_context), VOW_CORE(bad_response), VOW_CORE(action_unknown),
-      VOW_CORE(already_tried), VOW_CORE(already_cancelled), VOW_CORE(already_committed),
-      VOW_CORE(database_deadline_passed), VOW_CORE(cannot_commit), VOW_CORE(cannot_roll_back),
-      VOW_CORE(try_in_doubt), VOW_CORE(service_failed), VOW_CORE(service_unreachable), VOW_CORE(transient),
-      VOW_CORE(row_held), VOW_CORE(step_unknown), VOW_CORE(missing_compensation), VOW_CORE(output_too_long),
-      VOW_CORE(step_in_doubt), VOW_CORE(saga_request_too_large), VOW_CORE(saga_in_doubt),
-      VOW_CORE(saga_start_in_doubt), VOW_CORE(saga_request_rejected), VOW_CORE(saga_unavailable),
-      VOW_CORE(lock_unavailable), VOW_CORE(lock_held), VOW_CORE(lock_cycle), VOW_CORE(lock_is_lost),
-      VOW_CORE(lock_without_transaction), VOW_CORE(access_denied), VOW_CORE(lock_lease_ended),
-      VOW_IN(postgres, misconfigured), VOW_IN(postgres, prepare_disabled), VOW_IN(postgres, not_permitted),
-      VOW_IN(postgres, wrong_database), VOW_IN(postgres, query_rejected), VOW_IN(postgres, pool_exhausted),
-      VOW_IN(postgres, connect_failed), VOW_IN(postgres, duplicate_active),
-      VOW_IN(postgres, cannot_be_prepared), VOW_IN(postgres, too_many_prepared),
-      VOW_IN(postgres, prepare_failed), VOW_IN(postgres, ended_by_application),
-      VOW_IN(postgres, prepare_in_doubt), VOW_IN(postgres, begin_failed), VOW_IN(postgres, phase_two_failed),
-      VOW_IN(postgres, outcome_mismatch), VOW_IN(postgres, branch_missing), VOW_IN(postgres, query_failed),
-      VOW_IN(postgres, local_transaction_failed), VOW_IN(postgres, local_commit_in_doubt),
-      VOW_IN(mysql, wrong_engine), VOW_IN(mysql, pool_exhausted), VOW_IN(mysql, attached_to_session),
-      VOW_IN(mysql, server_changed), VOW_IN(mysql, session_left_branch), VOW_IN(mysql, prepare_in_doubt),
-      VOW_IN(mysql, duplicate_request), VOW_IN(mysql, local_commit_in_doubt),
-      VOW_IN(mysql, ended_by_application), VOW_IN(sqlite, cannot_use), VOW_IN(sqlite, no_wal),
-      VOW_IN(sqlite, busy), VOW_IN(sqlite, rolled_back_by_sqlite), VOW_IN(sqlite, action_failed),
-      VOW_IN(sqlite, local_commit_in_doubt)};
-#undef VOW_CORE
-#undef VOW_IN
-  // clang-format on
-  return errors;
-}
-
 void expect_error(const Text& v, const error::details& fields) {
   EXPECT_EQ(fields.code, text(v, "code"));
   EXPECT_EQ(fields.remedy, text(v, "remedy"));
@@ -280,18 +213,6 @@ void expect_error(const Text& v, const error::details& fields) {
 
 std::string outcome_name(outcome value) {
   return value == outcome::rolled_back ? "rolled_back" : std::string(name(value));
-}
-
-TEST(Vectors, Errors) {
-  for_each_vector("errors", [](const Text& v) {
-    if (text(v, "code") == "VOW-5061") return;  // This SDK supports every mode.
-    const auto& [type, fields] = sdk_errors().at(text(v, "name"));
-    expect_error(v, fields);
-    EXPECT_EQ(type, text(v, "class"));
-    EXPECT_EQ(outcome_name(fields.outcome), text(v, "outcome"));
-    EXPECT_EQ(fields.message,
-              std::regex_replace(text(v, "message"), std::regex(R"(\{name\})"), placeholder_id().name()));
-  });
 }
 
 // Returns the error that `work` throws, or one without a code.

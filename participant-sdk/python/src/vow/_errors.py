@@ -1,11 +1,11 @@
-"""The exception classes, and the construction of errors from errors.ini."""
+"""The exception classes, and the construction of errors from the catalog."""
 
 from __future__ import annotations
 
-import configparser
 from collections.abc import Mapping
-from importlib import resources
-from typing import Any, Literal, cast
+from typing import Any, Literal
+
+from ._catalog import ERRORS, REASONS
 
 Outcome = Literal["committed", "rolled_back", "unknown"]
 
@@ -78,18 +78,23 @@ class Refused(Exception):
 
 _KINDS: list[type[Error]] = [Error, ServiceError, LockLost, *Error.__subclasses__()]
 _CLASSES = {kind.__name__: kind for kind in _KINDS}
-CATALOG = configparser.ConfigParser(interpolation=None)
-CATALOG.read_string(resources.files("vow").joinpath("errors.ini").read_text("utf-8"))
+
+# The codes of the coordinator's responses that have no reason.
+VERDICT_CODES = {
+    "overloaded": "VOW-3003",
+    "invalid": "VOW-3004",
+    "denied": "VOW-2013",
+    "wrong_cluster": "VOW-2010",
+    "forgotten": "VOW-2004",
+}
 
 
 def fail(key: str, /, *details: object, retryable: bool | None = None, **names: object) -> Error:
-    """Returns the error from errors.ini. The details fill the placeholders of the message, then of the remedy."""
-    entry = CATALOG[key]
-    code, kind, outcome, *flags = entry["error"].split()
-    text = f"{entry['message']}\0{entry['remedy']}".replace("\n", " ")
-    message, _, remedy = text.format(*details, **names).rpartition("\0")
-    retryable = bool(flags) if retryable is None else retryable
-    return _CLASSES[kind](code, message, remedy, retryable=retryable, outcome=cast(Outcome, outcome))
+    """Returns the error from the catalog. The details fill the placeholders of the message, then of the remedy."""
+    entry = ERRORS[key]
+    message, _, remedy = f"{entry.message}\0{entry.remedy}".format(*details, **names).rpartition("\0")
+    retryable = entry.retryable if retryable is None else retryable
+    return _CLASSES[entry.kind](entry.code, message, remedy, retryable=retryable, outcome=entry.outcome)
 
 
 def misuse(message: str, remedy: str) -> Error:
@@ -99,13 +104,13 @@ def misuse(message: str, remedy: str) -> Error:
 def verdict_error(name: str, response: Mapping[str, Any], outcome: Outcome) -> Error:
     """Returns the error for a response of the coordinator that did not commit the transaction."""
     verdict, reason = response["verdict"], response.get("reason", "none")
-    code, *flags = CATALOG["reasons"].get(reason, CATALOG["verdicts"].get(verdict, "VOW-2101")).split()
+    code, retryable = REASONS.get(reason, (VERDICT_CODES.get(verdict, "VOW-2101"), False))
     cause = verdict if reason == "none" else reason
     if response.get("message"):
         cause += f" ({response['message']})"
     if outcome == "rolled_back":
         message = f"'{name}' was not committed: {cause}"
-        return RolledBack(code, message, f"see `vow explain {code}`", retryable=bool(flags) or verdict == "overloaded")
+        return RolledBack(code, message, f"see `vow explain {code}`", retryable=retryable or verdict == "overloaded")
     code = code if verdict == "forgotten" else "VOW-2008"
     message = f"the outcome of '{name}' is unknown: the last response was {cause}"
     remedy = f"do not retry; call Client.wait_for_outcome() to get the outcome; see `vow explain {code}`"

@@ -17,7 +17,7 @@ from collections.abc import Callable, Mapping
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, cast
 
-from ._errors import CATALOG, Error, Outcome, ServiceError, describe, fail, misuse, verdict_error
+from ._errors import VERDICT_CODES, Error, Outcome, ServiceError, describe, fail, misuse, verdict_error
 from ._names import Preparation, Xid, call_path, format_branches, format_context, parse_branches, to_json
 from ._sagas import check_size, new_saga
 from ._threads import log
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
 CURRENT: ContextVar[Transaction | None] = ContextVar("vow.transaction", default=None)
 LOCAL: ContextVar[tuple[Work[Any], ...]] = ContextVar("vow.local_transactions", default=())
-_VERDICTS = {"committed", "rolled_back", "nothing_to_commit", "accepted", "open", *CATALOG["verdicts"]}
+_VERDICTS = {"committed", "rolled_back", "nothing_to_commit", "accepted", "open", *VERDICT_CODES}
 _MAX_WAIT = 3600  # the coordinator rejects a longer wait
 
 

@@ -14,9 +14,10 @@ import pymysql
 from pymysql.constants import CLIENT
 from pymysql.cursors import Cursor
 
+from ._catalog import ERRORS
 from ._client import Client
 from ._database import Database
-from ._errors import CATALOG, Error, fail, misuse
+from ._errors import Error, fail, misuse
 from ._link import Fault, Handle, Link
 from ._names import Preparation, fnv1a
 
@@ -28,8 +29,8 @@ else:
     Connection = pymysql.Connection
 
 _FORMAT_ID = 7761783
-_LOST = "mysql.error.1053"
-_ERRORS = {int(number): key for key, entry in CATALOG.items() for number in entry.get("numbers", "").split()}
+_ERRORS = {number: key for key, entry in ERRORS.items() for number in entry.mysql_numbers}
+_LOST = _ERRORS[2013]
 _IDENTITY = ("datadir", "hostname", "port", "server_id", "server_uid", "server_uuid")
 _SETTINGS = ("version", "wsrep_on", "read_only", "super_read_only", "innodb_flush_log_at_trx_commit")
 _ASCII = "CHARACTER SET ascii COLLATE ascii_bin NOT NULL"
@@ -132,7 +133,7 @@ class _Link(Link[Connection]):
     @staticmethod
     def classify(error: BaseException) -> Fault | None:
         key = _ERRORS.get(_number(error)) if isinstance(error, pymysql.MySQLError) else None
-        if key is None or not CATALOG[key]["error"].endswith("retryable"):
+        if key is None or not ERRORS[key].retryable:
             return None
         return "lost" if key == _LOST else "lock_timeout" if _number(error) == 1205 else "conflict"
 

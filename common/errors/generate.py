@@ -1,0 +1,70 @@
+"""Writes the files that are generated from the error catalog, and compares the catalog's codes with the sources."""
+
+import argparse
+import sys
+from pathlib import Path
+
+from catalog import CODE, CatalogError, load
+from outputs import render
+
+ROOT = Path(__file__).resolve().parents[2]
+SOURCE_DIRECTORIES = ("common", "coordinator", "participant-sdk", "storage", "thrift")
+SOURCE_SUFFIXES = (".h", ".cc", ".go", ".py", ".js", ".thrift")
+# The codes of verdicts, reasons and API errors derive from enums, with which catalog_test.cc compares them.
+ENUM_PREFIXES = ("VOW-2", "VOW-3")
+
+
+def hand_written_sources(generated):
+    """Yields the paths of the product's sources, without tests."""
+    for directory in SOURCE_DIRECTORIES:
+        for path in sorted((ROOT / directory).rglob("*")):
+            name = path.relative_to(ROOT).as_posix()
+            is_test = "/tests/" in name or name.endswith("_test.go")
+            is_catalog = name in generated or name.startswith("common/errors/")
+            if path.suffix in SOURCE_SUFFIXES and not is_test and not is_catalog:
+                yield name
+
+
+def code_mismatches(catalog, generated):
+    """Yields a problem for each code that is only in the sources, or only in the catalog."""
+    known = {entry.code for entry in catalog.entries}
+    used = {error.code for error in catalog.errors + catalog.mysql_errors}
+    for name in hand_written_sources(generated):
+        codes = set(CODE.findall((ROOT / name).read_text("utf-8")))
+        used |= codes
+        for code in sorted(codes - known):
+            yield f"{name}: {code} is not in the catalog; add it to common/errors/catalog"
+
+    for entry in catalog.entries:
+        if entry.code not in used and not entry.computed and not entry.code.startswith(ENUM_PREFIXES):
+            yield f"{entry.code}: no source uses this code; remove its entry, or set 'computed'"
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--check", action="store_true", help="report stale files instead of writing them")
+    arguments = parser.parse_args()
+
+    try:
+        catalog = load()
+    except CatalogError as error:
+        sys.exit(f"invalid error catalog: {error}")
+    generated = render(catalog)
+    problems = list(code_mismatches(catalog, generated))
+
+    # Unchanged files keep their timestamps, so that nothing is rebuilt.
+    for name, text in generated.items():
+        path = ROOT / name
+        if path.exists() and path.read_text("utf-8") == text:
+            continue
+        if arguments.check:
+            problems.append(f"{name} differs from the catalog in common/errors; run ./dev generate")
+        else:
+            path.write_text(text, "utf-8")
+            print(f"wrote {name}")
+
+    sys.exit("\n".join(problems) or 0)
+
+
+if __name__ == "__main__":
+    main()

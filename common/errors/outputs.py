@@ -1,0 +1,207 @@
+"""Renders the catalog as C++, Go, Python and Markdown. Each renderer yields the lines of one file.
+
+Strings are never wrapped, so that a search finds them and the output depends on no formatter.
+"""
+
+import json
+from itertools import groupby
+
+from catalog import DATABASES, PLACEHOLDER
+
+NOTICE = "Code generated from common/errors by `./dev generate`. DO NOT EDIT."
+
+# By outcome and retryable flag; see error_template.h.
+CPP_CONSEQUENCES = {
+    ("rolled_back", False): "{}",
+    ("rolled_back", True): "sdk::may_retry",
+    ("unknown", False): "sdk::unknown_outcome",
+    ("unknown", True): "sdk::retryable_unknown_outcome",
+    ("committed", False): "sdk::committed_outcome",
+}
+SPELLINGS = {"postgres": "Pg", "mysql": "MySQL", "sqlite": "SQLite", "xa": "XA", "wal": "WAL"}
+
+
+def quote(text):
+    """Returns a string literal that is valid in all three languages."""
+    return json.dumps(text, ensure_ascii=False)
+
+
+def pascal_case(name):
+    return "".join(SPELLINGS.get(word, word.title()) for word in name.replace(".", "_").split("_"))
+
+
+def comma_separated(values):
+    return ", ".join(map(str, values))
+
+
+def cpp_file(namespace, includes, body, is_header=True):
+    yield f"// {NOTICE}"
+    yield "// clang-format off"
+    if is_header:
+        yield "#pragma once\n"
+    for include in includes:
+        yield f"#include {include}"
+
+    yield f"\nnamespace {namespace} {{\n"
+    yield from body
+    yield f"\n}}  // namespace {namespace}"
+
+
+def cpp_templates(catalog, database=""):
+    for error in catalog.errors_of("cpp"):
+        prefix, _, name = error.id.rpartition(".")
+        if prefix != database:
+            continue
+
+        message, remedy = error.message["cpp"], error.remedy["cpp"]
+        error_class = "error" if error.error_class == "service_error" else error.error_class
+        yield f"inline constexpr sdk::ErrorTemplate<vow::{error_class}, {(message + remedy).count('{}')}> {name}{{"
+        yield f"    {quote(error.code)}, {quote(message)},"
+        yield f"    {quote(remedy)}, {CPP_CONSEQUENCES[error.outcome, error.retryable]}}};"
+
+
+def cpp_core(catalog):
+    headers = ["participant-sdk/cpp/support/error_template.h", "vow/lock.h", "vow/row.h"]
+    return cpp_file("vow::sdk", map(quote, headers), cpp_templates(catalog))
+
+
+def cpp_database(catalog, database):
+    includes = [quote("participant-sdk/cpp/support/errors.h")]
+    return cpp_file(f"vow::{database}::failures", includes, cpp_templates(catalog, database))
+
+
+def cpp_mysql_errors(catalog):
+    body = ["ServerError describe_server_error(unsigned number) {", "  switch (number) {"]
+    for error in catalog.mysql_errors:
+        labels = " ".join(f"case {number}:" for number in error.numbers) or "default:"
+        body.append(f"    {labels}")
+        body.append(f"      return {{{quote(error.code)}, {quote(error.cause['cpp'])},")
+        body.append(f"              {quote(error.remedy['cpp'])}, {str(error.retryable).lower()}}};")
+    body += ["  }", "}"]
+
+    return cpp_file("vow::mysql", [quote("participant-sdk/cpp/databases/mysql/error_mapping.h")], body, is_header=False)
+
+
+def cpp_explanations(catalog):
+    body = ["std::span<const Explanation> explanations() {", "  static constexpr Explanation entries[] = {"]
+    for entry in catalog.entries:
+        body.append(f"      {{{quote(entry.code)}, {quote(entry.name)}, {quote(entry.summary)},")
+        body.append(f"       {quote(entry.cause)},")
+        body.append(f"       {quote(entry.remedy)}}},")
+    body += ["  };", "  return entries;", "}"]
+
+    return cpp_file("vow::cli", [quote("coordinator/cli/errors/catalog.h")], body, is_header=False)
+
+
+def go_format(text):
+    return quote(PLACEHOLDER.sub("%v", text.replace("%", "%%")))
+
+
+def go_flag(retryable):
+    return "retryable" if retryable else "permanent"
+
+
+def go(catalog):
+    yield f"// {NOTICE}\n\npackage vow\n"
+
+    yield "var ("
+    for error in catalog.errors_of("go"):
+        is_generic = error.error_class in ("error", "service_error")
+        error_class = "nil" if is_generic else "Err" + pascal_case(error.error_class)
+        fields = [error.code[4:], error_class, go_flag(error.retryable), pascal_case(error.outcome)]
+        yield f"\terr{pascal_case(error.id)} = define({comma_separated(fields)},"
+        yield f"\t\t{go_format(error.message['go'])},"
+        yield f"\t\t{go_format(error.remedy['go'])})"
+    yield ")\n"
+
+    yield "// reasons maps the reason of a verdict to its error."
+    yield "var reasons = map[string]struct {\n\tcode      int\n\tretryable bool\n}{"
+    width = max(len(reason.name) for reason in catalog.reasons())
+    for reason in catalog.reasons():
+        padding = " " * (width - len(reason.name))  # as gofmt aligns the values
+        yield f"\t{quote(reason.name)}: {padding}{{{reason.code[4:]}, {go_flag(reason.retryable)}}},"
+    yield "}\n"
+
+    yield "// mysqlErrors maps the error numbers of MySQL and MariaDB to errors. The last entry covers all others."
+    yield "var mysqlErrors = []struct {\n\tnumbers []int\n\ttemplate\n}{"
+    for error in catalog.mysql_errors:
+        fields = [error.code[4:], "nil", go_flag(error.retryable), "RolledBack"]
+        message = "{} failed: " + error.cause["go"] + " ({})"
+        yield f"\t{{[]int{{{comma_separated(error.numbers)}}}, define({comma_separated(fields)},"
+        yield f"\t\t{go_format(message)},"
+        yield f"\t\t{go_format(error.remedy['go'])})}},"
+    yield "}"
+
+
+PYTHON_HEADER = f"""\
+# {NOTICE}
+# ruff: noqa: E501
+# fmt: off
+
+from typing import Literal, NamedTuple
+
+
+class Template(NamedTuple):
+    code: str
+    kind: str
+    outcome: Literal["committed", "rolled_back", "unknown"]
+    retryable: bool
+    message: str
+    remedy: str
+    mysql_numbers: tuple[int, ...] = ()
+
+"""
+
+
+def python(catalog):
+    yield PYTHON_HEADER
+
+    yield "ERRORS = {"
+    for error in catalog.errors_of("python"):
+        fields = [quote(error.code), quote(pascal_case(error.error_class)), quote(error.outcome), error.retryable]
+        yield f"    {quote(error.id)}: Template({comma_separated(fields)},"
+        yield f"        {quote(error.message['python'])},"
+        yield f"        {quote(error.remedy['python'])}),"
+    for error in catalog.mysql_errors:
+        key = f"mysql.error.{min(error.numbers, default='other')}"
+        message = "{} failed: " + error.cause["python"] + " ({}: {})"
+        yield f'    {quote(key)}: Template({quote(error.code)}, "Error", "rolled_back", {error.retryable},'
+        yield f"        {quote(message)},"
+        yield f"        {quote(error.remedy['python'])}, {tuple(error.numbers)}),"
+    yield "}\n"
+
+    yield "# The code of each reason of a verdict, and whether it is retryable."
+    yield "REASONS = {"
+    for reason in catalog.reasons():
+        yield f"    {quote(reason.name)}: ({quote(reason.code)}, {reason.retryable}),"
+    yield "}"
+
+
+def markdown(catalog):
+    yield "# Errors\n"
+    yield ("Error messages contain a code, which never changes and is never reused. "
+           "`vow explain CODE` prints the entries of this page.\n")
+    yield f"<!-- {NOTICE} -->"
+
+    for chapter, entries in groupby(catalog.entries, lambda entry: entry.chapter):
+        yield f"\n## {chapter}"
+        for entry in entries:
+            yield f"\n### {entry.code} {entry.name}"
+            yield f"\n{entry.summary}"
+            yield f"\n**Cause.** {entry.cause}"
+            yield f"\n**Remedy.** {entry.remedy}"
+
+
+def render(catalog):
+    """Returns the contents of every generated file, by its path from the repository root."""
+    files = {
+        "coordinator/cli/errors/explanations.cc": cpp_explanations(catalog),
+        "docs/errors.md": markdown(catalog),
+        "participant-sdk/cpp/support/error_catalog.h": cpp_core(catalog),
+        "participant-sdk/cpp/databases/mysql/server_errors.cc": cpp_mysql_errors(catalog),
+        "participant-sdk/go/catalog.go": go(catalog),
+        "participant-sdk/python/src/vow/_catalog.py": python(catalog),
+    }
+    for database in DATABASES:
+        files[f"participant-sdk/cpp/databases/{database}/errors.h"] = cpp_database(catalog, database)
+    return {path: "\n".join(lines) + "\n" for path, lines in files.items()}

@@ -1,0 +1,168 @@
+// Code generated from common/errors by `./dev generate`. DO NOT EDIT.
+// clang-format off
+#pragma once
+
+#include "participant-sdk/cpp/support/error_template.h"
+#include "vow/lock.h"
+#include "vow/row.h"
+
+namespace vow::sdk {
+
+inline constexpr sdk::ErrorTemplate<vow::outcome_unknown, 2> in_doubt{
+    "VOW-2008", "the outcome of '{}' is unknown: timed out waiting for the coordinator ({})",
+    "do not retry; call client::wait() to get the outcome once a coordinator is reachable", sdk::unknown_outcome};
+inline constexpr sdk::ErrorTemplate<vow::rolled_back, 2> cluster_not_configured{
+    "VOW-2010", "cannot serve '{}': the transaction belongs to cluster {}, which this client does not use",
+    "add that cluster to client_options::endpoints or VOW_ENDPOINTS of this service", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 1> home_not_configured{
+    "VOW-3011", "{}",
+    "add that cluster to client_options::endpoints or VOW_ENDPOINTS", {}};
+inline constexpr sdk::ErrorTemplate<vow::unavailable, 2> no_coordinator{
+    "VOW-5001", "cannot begin '{}': timed out waiting for the cluster's leader ({})",
+    "check that the cluster is running (`vow cluster status`) and that client_options::endpoints or VOW_ENDPOINTS lists its members", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::unavailable, 1> stopped{
+    "VOW-5002", "'{}' was cancelled by its stop token before it began",
+    "no work was done", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 0> used_after_fork{
+    "VOW-5003", "cannot use a client that was created before fork(): its threads run in the parent process",
+    "create a new client in the child process", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 2> bad_options{
+    "VOW-5004", "{}",
+    "{}", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 1> transaction_finished{
+    "VOW-5005", "cannot use {}: the transaction is already committing or finished",
+    "do all work inside the function passed to run(), and do not keep the tx after it returns", {}};
+inline constexpr sdk::ErrorTemplate<vow::rolled_back, 2> deadline_passed{
+    "VOW-5006", "the branch on {} cannot {}: the transaction's deadline has passed",
+    "raise run_options::timeout, or shorten the transaction", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::rolled_back, 1> incomplete_call{
+    "VOW-5007", "cannot commit '{}': a call to another service was not completed",
+    "pass every successful response to call::complete(), and throw if a call fails", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 1> bad_context{
+    "VOW-5008", "cannot serve '{}': the request has no valid vow-context or TX_XID header",
+    "send the headers from tx::call() unchanged, and use compatible SDK versions on both sides; a Seata client must have begun its transaction on Vow", {}};
+inline constexpr sdk::ErrorTemplate<vow::rolled_back, 1> bad_response{
+    "VOW-5009", "a service's response does not list its prepared branches: {}",
+    "make the service return the headers from client::serve() unchanged", {}};
+inline constexpr sdk::ErrorTemplate<vow::error, 1> action_unknown{
+    "VOW-5010", "cannot finish {name}: this process has no action{}",
+    "register the action at startup under its original name; Vow retries automatically", sdk::retryable_unknown_outcome};
+inline constexpr sdk::ErrorTemplate<vow::error, 0> already_tried{
+    "VOW-5012", "duplicate request: branch {branch} was already tried as {name}",
+    "the first request may still succeed", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::rolled_back, 0> already_cancelled{
+    "VOW-5013", "branch {branch} was cancelled before it completed",
+    "its transaction is rolled back", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::error, 0> already_committed{
+    "VOW-5014", "duplicate request: branch {branch} is already committed",
+    "no action is needed: the first request did the work", sdk::committed_outcome};
+inline constexpr sdk::ErrorTemplate<vow::rolled_back, 1> database_deadline_passed{
+    "VOW-5015", "{name} cannot {}: the transaction's deadline has passed by the database's clock",
+    "raise run_options::timeout, or check for clock skew between the database and the coordinator", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::error, 1> cannot_commit{
+    "VOW-5016", "{name} cannot be committed: {}",
+    "check whether the database was replaced or restored from a backup, then resolve the branch with `vow tx resolve`", sdk::unknown_outcome};
+inline constexpr sdk::ErrorTemplate<vow::error, 0> cannot_roll_back{
+    "VOW-5017", "{name} cannot be rolled back: it is committed",
+    "this should never happen; preserve the database and report a bug", sdk::unknown_outcome};
+inline constexpr sdk::ErrorTemplate<vow::error, 1> shared_in_use{
+    "VOW-5018", "the shared branch on {} is in use by another call of the same transaction",
+    "make calls that share a branch sequentially", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::rolled_back, 1> try_in_doubt{
+    "VOW-5019", "branch {branch} was abandoned because the outcome of its local transaction is unknown: {}",
+    "any work of the branch is cancelled, at the latest after its deadline", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::error, 4> service_failed{
+    "VOW-5020", "{} returned an error: {}{}",
+    "{}", {}};
+inline constexpr sdk::ErrorTemplate<vow::rolled_back, 3> service_unreachable{
+    "VOW-5021", "no response from {} after {} attempts: {}",
+    "any work that it did is rolled back; check that the service is running and reachable", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::rolled_back, 1> response_not_cached{
+    "VOW-5022", "cannot replay the response of '{}' for a duplicate request: it was too large to cache",
+    "keep the service's responses within 64 KiB", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::rolled_back, 2> transient{
+    "VOW-5023", "'{}' failed with a transient error: {}",
+    "", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::rolled_back, 2> served_elsewhere{
+    "VOW-5024", "'{}' was already served by another process: {}",
+    "if this is frequent, route all requests of a transaction to the same process", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::rolled_back, 1> being_served{
+    "VOW-5025", "'{}' is still being served for an earlier request of the same call",
+    "find out what is blocking the first request", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::conflict, 3> row_changed{
+    "VOW-5026", "{} in {} does not have version {}: another transaction has changed it",
+    "read the row again", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::rolled_back, 3> row_held{
+    "VOW-5027", "cannot lock {} in {}: {}",
+    "if this is frequent, find the transaction that holds the row", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 1> no_rows{
+    "VOW-5028", "cannot lock a row of {}: row operations are not supported here",
+    "use row operations only in PostgreSQL, MariaDB, MySQL or SQLite", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 1> row_without_key{
+    "VOW-5028", "cannot lock a row of {}: the key is empty",
+    "pass the primary key's columns and values", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 3> row_access_failed{
+    "VOW-5028", "cannot access {} in {}: {}",
+    "check that this user may access the table, and that it has the key columns and, for version checks, options::version_column", {}};
+inline constexpr sdk::ErrorTemplate<vow::rolled_back, 2> deadlock_victim{
+    "VOW-5029", "'{}' was chosen as the victim of a cross-database deadlock with the older transaction {}",
+    "access databases and rows in the same order in all transactions", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::error, 1> step_unknown{
+    "VOW-5030", "this process has no saga step '{}'",
+    "register it with saga_step() at startup; Vow retries automatically", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::error, 1> missing_compensation{
+    "VOW-5031", "cannot compensate the completed step '{}': this process has no compensation for it",
+    "pass a compensation to saga_step(); Vow retries until then", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::error, 2> output_too_long{
+    "VOW-5032", "step '{}' was rolled back: its output of {} bytes exceeds the limit of 65536",
+    "store large data in the database and return a key", {}};
+inline constexpr sdk::ErrorTemplate<vow::error, 0> step_in_doubt{
+    "VOW-5033", "the saga step ended its own local transaction, so its result is unknown",
+    "remove COMMIT, ROLLBACK and DDL from the step; inspect the database, complete or revert the step manually, then run `vow saga skip`", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 2> saga_request_too_large{
+    "VOW-5034", "the saga's {} is too large: {} bytes",
+    "store large data in a database and pass a key", {}};
+inline constexpr sdk::ErrorTemplate<vow::outcome_unknown, 1> saga_in_doubt{
+    "VOW-5035", "the saga's state is unknown: {}",
+    "query it with client::wait_for_saga() or `vow saga show`", sdk::unknown_outcome};
+inline constexpr sdk::ErrorTemplate<vow::outcome_unknown, 2> saga_start_in_doubt{
+    "VOW-5035", "the saga with the key '{}' may or may not have started: {}",
+    "find it with `vow saga list --key`, and do not start it again with another key", sdk::unknown_outcome};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 1> saga_request_rejected{
+    "VOW-5036", "the coordinator rejected the saga request: {}",
+    "correct the request in the application", {}};
+inline constexpr sdk::ErrorTemplate<vow::unavailable, 1> saga_unavailable{
+    "VOW-5039", "no coordinator accepted the saga request, so it had no effect: {}",
+    "check the cluster with `vow cluster status`, then repeat the request", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::unavailable, 2> lock_unavailable{
+    "VOW-5040", "no coordinator accepted the request for the lock '{}': {}",
+    "check the cluster with `vow cluster status`, then request the lock again", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::lock_timeout, 2> lock_held{
+    "VOW-5041", "timed out waiting for the lock '{}': it is held by {}",
+    "raise lock_options::wait, or inspect the holders and waiters with `vow lock list`", {}};
+inline constexpr sdk::ErrorTemplate<vow::deadlock, 2> lock_cycle{
+    "VOW-5042", "deadlock detected: lock cycle {} -> {}",
+    "release the held locks and start over; always acquire locks in the same order", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::lock_lost, 2> lock_is_lost{
+    "VOW-5043", "the lock '{}' is lost: {}",
+    "acquire the lock again, and reread the data that it protects", {}};
+inline constexpr sdk::ErrorTemplate<vow::rolled_back, 1> lock_without_transaction{
+    "VOW-5044", "the transaction ended or lost its lease while waiting for the lock '{}'",
+    "", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 2> access_denied{
+    "VOW-5046", "the coordinator denied access for '{}': {}",
+    "fix the client's credentials or its grant", {}};
+inline constexpr sdk::ErrorTemplate<vow::rolled_back, 3> lock_lease_ended{
+    "VOW-5049", "'{}' was not committed: the lease of its lock '{}' was not renewed within {} ms",
+    "check for process pauses and network faults, or raise client_options::lease_ttl", sdk::may_retry};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 1> self_deadlock{
+    "VOW-5060", "the transaction deadlocks with itself in {}: it waits for a lock that one of its earlier calls holds",
+    "serve both calls in one process with run_options::share, or do the work in one call", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 3> needs_home{
+    "VOW-5062", "'{}' runs on another cluster, but {} needs the home cluster",
+    "set {}", {}};
+inline constexpr sdk::ErrorTemplate<vow::misuse, 0> invalid_branch_name{
+    "VOW-5245", "invalid prepared branch name \"{name}\"",
+    "use the preparation from the transaction unchanged", {}};
+
+}  // namespace vow::sdk
