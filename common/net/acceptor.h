@@ -11,6 +11,7 @@
 #include <string>
 #include <string_view>
 
+#include "common/base/log_line.h"
 #include "common/net/connection_table.h"
 #include "common/net/handshake.h"
 #include "common/net/throttled_log.h"
@@ -40,7 +41,7 @@ struct ListenOptions {
   std::function<bool(const Peer&)> admits = [](const Peer&) { return true; };
 
   // Receives rate-limited warnings, on any thread.
-  std::function<void(const std::string&)> log = [](const std::string&) {};
+  LogSink log = [](const LogLine&) {};
 };
 
 class Acceptor {

@@ -2,13 +2,13 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <mutex>
 #include <string>
 #include <utility>
 
 #include <fmt/format.h>
 
+#include "common/base/log_line.h"
 #include "common/net/clock.h"
 
 namespace vow::net {
@@ -16,11 +16,10 @@ namespace vow::net {
 // Thread-safe. Calls to the underlying log are serialized.
 class ThrottledLog {
  public:
-  explicit ThrottledLog(std::function<void(const std::string&)> log, unsigned max_lines = 1,
-                        std::uint64_t interval_ms = 10'000)
+  explicit ThrottledLog(LogSink log, unsigned max_lines = 1, std::uint64_t interval_ms = 10'000)
       : log_(std::move(log)), max_lines_(max_lines), interval_ms_(interval_ms) {}
 
-  void operator()(const std::string& line) {
+  void operator()(LogLine line) {
     const std::lock_guard lock(mutex_);
     if (const std::uint64_t now_ms = steady_ms(); now_ms >= interval_end_ms_) {
       interval_end_ms_ = now_ms + interval_ms_;
@@ -30,12 +29,14 @@ class ThrottledLog {
       ++suppressed_;
       return;
     }
-    log_(suppressed_ == 0 ? line : fmt::format("{} ({} similar messages suppressed)", line, suppressed_));
+
+    if (suppressed_ > 0) line.text += fmt::format(" ({} similar messages suppressed)", suppressed_);
+    log_(line);
     suppressed_ = 0;
   }
 
  private:
-  const std::function<void(const std::string&)> log_;
+  const LogSink log_;
   const unsigned max_lines_;
   const std::uint64_t interval_ms_;
   std::mutex mutex_;  // guards the members below

@@ -6,10 +6,10 @@
 
 #include <chrono>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <string>
 
+#include "common/base/log_line.h"
 #include "coordinator/service/coordinator.h"
 #include "coordinator/service/types/history_sink.h"
 #include "storage/disk/disk.h"
@@ -23,7 +23,7 @@ struct StoreOptions {
   std::chrono::milliseconds flush_interval{1'000};
   // A search that exceeds this time returns partial results. Concurrent searches share it.
   std::chrono::milliseconds search_timeout{2'000};
-  std::function<void(const std::string&)> warn = [](const std::string&) {};
+  LogSink warn = [](const LogLine&) {};
 };
 
 // Search callbacks run on `loop`, which must outlive the store. Destroying the store flushes the buffered entries.

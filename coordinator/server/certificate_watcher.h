@@ -13,7 +13,6 @@ namespace vow::server {
 
 class CertificateWatcher {
  public:
-  using Log = std::function<void(LogLevel, const std::string&)>;
   struct Watched {
     std::string subject;                                // "the TLS certificates"
     std::string code;                                   // of the error

@@ -85,10 +85,6 @@ struct NodeProcess::Impl {
   [[nodiscard]] MaybeError start_seata_listener();
   void allow_member_hosts(const machine::Members& members) const;
 
-  [[nodiscard]] std::function<void(std::string)> log_at(LogLevel level) const {
-    return [log = log, level](const std::string& message) { log(level, message); };
-  }
-
   const ServeConfig config;
   const Log log;
   const FdThresholds descriptors = fd_thresholds(max_open_files(), max_seata_connections(config));
@@ -163,7 +159,7 @@ void NodeProcess::Impl::configure(net::ListenOptions& options, int max_descripto
   options.max_descriptors = max_descriptors;
   options.max_strangers =
       std::min(options.max_strangers, config.memory.shares.strangers / 3 / item_bytes::stranger);
-  options.log = log_at(LogLevel::warning);
+  options.log = log_at(log, LogLevel::warning);
   options.tls = tls;
   options.on_handshake_failure = [this](const std::string& address, const std::string& reason) {
     audit->audit_log()->record_rejection({.address = address}, {.call = "tls_handshake"},
@@ -199,8 +195,8 @@ void NodeProcess::Impl::create_coordinator() {
   replica = std::make_unique<services::Replica>(decision_options(config), config.memory.shares.state);
   coordinator = std::make_unique<services::NodeCoordinator>(coordinator_options(config, own_addresses),
                                                             *replica, random.fork());
-  coordinator->on_warning(log_at(LogLevel::warning));
-  coordinator->on_membership_change(log_at(LogLevel::info));
+  coordinator->on_warning(log_at(log, LogLevel::warning));
+  coordinator->on_membership_change(log_at(log, LogLevel::info));
   if (tls) enable_authentication();
   if (tls) coordinator->status().set_certificates([this] { return certificate_status(*tls); });
   loop = std::make_unique<services::CoordinatorLoop>(
@@ -224,7 +220,7 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::start_discovery() {
                                   .is_manual = config.cluster.bootstrap == "manual",
                                   .process_id = process_id,
                                   .tls = tls,
-                                  .log = log_at(LogLevel::info)},
+                                  .log = log_at(log, LogLevel::info)},
       network->service());
   return std::nullopt;
 }
@@ -320,7 +316,7 @@ void NodeProcess::Impl::start_history() {
                                       // One batch fills while another is encoded and written.
                                       .max_buffered_bytes = config.memory.shares.history / 3,
                                       .retention_ms = config.history.retention_ms,
-                                      .warn = log_at(LogLevel::warning)};
+                                      .warn = log_at(log, LogLevel::warning)};
   history = history::open_store(options, *std::move(opened), *loop);
   coordinator->set_history(*history);
 }

@@ -18,7 +18,6 @@
 
 #include <atomic>
 #include <chrono>
-#include <functional>
 #include <memory>
 #include <string>
 
@@ -31,8 +30,6 @@ namespace vow::server {
 
 class NodeProcess {
  public:
-  using Log = std::function<void(LogLevel, const std::string&)>;
-
   // Starts a node and returns once it belongs to a cluster and is listening. An empty node serves only
   // its HTTP probes and `vow cluster init` until then. Returns an error if startup fails or `stop` is set.
   [[nodiscard]] static Result<std::unique_ptr<NodeProcess>, std::string> start(const ServeConfig& config,

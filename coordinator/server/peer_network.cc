@@ -12,13 +12,9 @@ namespace vow::server {
 
 PeerNetwork::PeerNetwork(Options options)
     : options_(std::move(options)),
-      service_(std::make_shared<peers::PeerService>(options_.self, log_at(LogLevel::warning),
+      service_(std::make_shared<peers::PeerService>(options_.self, log_at(options_.log, LogLevel::warning),
                                                     options_.process_id)),
       server_(options_.server, service_) {}
-
-std::function<void(const std::string&)> PeerNetwork::log_at(LogLevel level) const {
-  return [log = options_.log, level](const std::string& message) { log(level, message); };
-}
 
 void PeerNetwork::connect(const NodeIdentity& identity, const machine::MemberAddresses& own_addresses,
                           const services::Replica& replica, const raft::RecoveredState& recovered,
@@ -39,8 +35,8 @@ void PeerNetwork::connect(const NodeIdentity& identity, const machine::MemberAdd
       .process_id = options_.process_id,
       .seed = seed,
       .link = link_options,
-      .log = log_at(LogLevel::info),
-      .alarm = log_at(LogLevel::error)});
+      .log = log_at(options_.log, LogLevel::info),
+      .alarm = log_at(options_.log, LogLevel::error)});
   logged_members_ = replica.latest_members(recovered);
   if (!recovered.entries.empty()) logged_until_ = recovered.entries.back().index;
   apply_membership(recovered.configuration, logged_members_);

@@ -24,7 +24,7 @@ class PeerNetwork {
     std::uint64_t process_id = 0;  // distinguishes this process from one that runs on a copy of the disk
     std::string data_directory;    // for messages
     net::ServerOptions server;
-    std::function<void(LogLevel, const std::string&)> log;
+    Log log;
     // Receives the members' addresses at startup, and on the loop after each change.
     std::function<void(const machine::Members&)> on_members;
   };
@@ -57,7 +57,6 @@ class PeerNetwork {
   [[nodiscard]] std::map<NodeId, std::string> peer_addresses(const machine::Members& members) const;
   void announce_cluster();
   [[nodiscard]] services::PeerHealth health() const;
-  [[nodiscard]] std::function<void(const std::string&)> log_at(LogLevel level) const;
 
   const Options options_;
   const std::shared_ptr<peers::PeerService> service_;

@@ -86,8 +86,7 @@ int serve(const ServeConfig& config) {
   if (config.node.insecure)
     log(LogLevel::warning,
         "running without TLS and authentication: anyone who reaches a port has all rights");
-  auto started = NodeProcess::start(
-      config, [](LogLevel level, const std::string& message) { log(level, message); }, stop_requested);
+  auto started = NodeProcess::start(config, log, stop_requested);
   if (!started) {
     log(LogLevel::error, "vow serve cannot start: " + started.error());
     flush_log();

@@ -13,6 +13,7 @@
 #include <map>
 #include <memory>
 
+#include "common/base/log_line.h"
 #include "coordinator/service/coordinator.h"
 #include "coordinator/service/leader/leader.h"
 #include "coordinator/service/status/status_service.h"
@@ -41,11 +42,9 @@ class NodeCoordinator final : public Coordinator {
   void set_http_step_client(HttpStepClient& client) { options_.leader.http_step_client = &client; }
   void set_history(HistorySink& history) { local_.history = &history; }
   // Sets the callback for warnings to log. It runs on the loop.
-  void on_warning(std::function<void(const std::string&)> warn) { warn_ = std::move(warn); }
+  void on_warning(LogSink warn) { warn_ = std::move(warn); }
   // Sets the callback for the log line of each membership change that this node starts. It runs on the loop.
-  void on_membership_change(std::function<void(const std::string&)> log) {
-    local_.log_membership = std::move(log);
-  }
+  void on_membership_change(LogSink log) { local_.log_membership = std::move(log); }
   // Passes the grants and tokens to `publish` now, and after each change before the change is acknowledged.
   using AccessCallback = std::function<void(const std::shared_ptr<const access::AccessTable>&)>;
   void on_access_changed(AccessCallback publish) {
@@ -120,7 +119,7 @@ class NodeCoordinator final : public Coordinator {
   Term time_reset_term_;                // term of the pending ResetTime proposal, if any
   Term epoch_term_;                     // term of the pending proposal of a first epoch, if any
   LimitMonitor limit_monitor_;
-  std::function<void(const std::string&)> warn_ = [](const std::string&) {};
+  LogSink warn_ = [](const LogLine&) {};
   AccessCallback publish_access_ = [](const auto&) {};
 };
 

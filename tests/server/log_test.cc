@@ -7,6 +7,7 @@
 #include <gtest/gtest.h>
 
 #include "common/base/check.h"
+#include "common/net/throttled_log.h"
 #include "common/types/xid.h"
 #include "coordinator/server/logging/log_lines.h"
 
@@ -31,6 +32,23 @@ TEST(Log, WritesMessageAsOneLine) {
   const std::string written = ::testing::internal::GetCapturedStderr();
   EXPECT_EQ(std::count(written.begin(), written.end(), '\n'), 1) << written;
   EXPECT_NE(written.find("(done)\\nE1217"), std::string::npos) << written;
+}
+
+TEST(Log, NamesTheCallerThroughAnySink) {
+  init_log(LogLevel::info, "");
+  const LogSink sink = log_at(log, LogLevel::warning);
+  net::ThrottledLog throttled(sink);
+
+  ::testing::internal::CaptureStderr();
+  const int line = __LINE__;
+  log(LogLevel::info, "direct");
+  sink(std::string("forwarded"));
+  throttled("throttled");
+  const std::string written = ::testing::internal::GetCapturedStderr();
+
+  EXPECT_THAT(written, ::testing::HasSubstr(fmt::format(" log_test.cc:{}] direct", line + 1)));
+  EXPECT_THAT(written, ::testing::HasSubstr(fmt::format(" log_test.cc:{}] forwarded", line + 2)));
+  EXPECT_THAT(written, ::testing::HasSubstr(fmt::format(" log_test.cc:{}] throttled", line + 3)));
 }
 
 TEST(Log, SuppressesRepetitions) {

@@ -172,7 +172,7 @@ Participant& Connection::participant() {
                            .account = account_,
                            .send_frame = [this](const std::string& frame) { context_.io.send(id_, frame); },
                            .wake = [this] { wake(); },
-                           .log = [this](const std::string& line) { context_.log(line); }});
+                           .log = [this](const LogLine& line) { context_.log(line); }});
   wake();
   return *participant_;
 }

@@ -10,6 +10,7 @@
 #include <memory>
 #include <vector>
 
+#include "common/base/log_line.h"
 #include "common/rpc/client.h"
 #include "coordinator/api/seata/charge.h"
 #include "coordinator/api/seata/codec.h"
@@ -28,7 +29,7 @@ class Participant : public std::enable_shared_from_this<Participant> {
     Account account{};
     std::function<void(const std::string&)> send_frame{};
     std::function<void()> wake{};  // requests a call of advance()
-    std::function<void(const std::string&)> log{};
+    LogSink log{};
   };
 
   // Must be owned by a shared_ptr. `leader` must outlive it.

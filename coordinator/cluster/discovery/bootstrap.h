@@ -10,7 +10,6 @@
 #include <atomic>
 #include <condition_variable>
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -19,6 +18,7 @@
 #include <thread>
 #include <vector>
 
+#include "common/base/log_line.h"
 #include "common/base/result.h"
 #include "coordinator/cluster/discovery/discovery.h"
 #include "coordinator/cluster/peers/service.h"
@@ -36,7 +36,7 @@ struct DiscoveryOptions {
   std::uint64_t query_timeout_ms = 1'000;
   std::uint64_t progress_interval_ms = 5'000;
   std::shared_ptr<const tls::Context> tls{};  // null for plain connections
-  std::function<void(const std::string&)> log;
+  LogSink log;
 };
 
 // The cluster to initialize, or nullopt if `stop` was set. The error tells the operator why the node must not

@@ -23,6 +23,7 @@
 #include <optional>
 #include <string>
 
+#include "common/base/log_line.h"
 #include "common/base/random.h"
 #include "common/net/dialer.h"
 #include "common/net/frame_reader.h"
@@ -116,7 +117,7 @@ class PeerLink final : private net::Stream::Handler {
                        std::uint64_t sent_ms)>
         on_response;
     std::function<void(NodeId peer, const std::string& address, ProbeFailure)> on_probe_failure;
-    std::function<void(const std::string&)> log;
+    LogSink log;
   };
 
   PeerLink(NodeId peer, std::shared_ptr<PeerOutbox> outbox, Context link_context, Random random);

@@ -11,7 +11,6 @@
 
 #include <atomic>
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -20,6 +19,7 @@
 #include <string>
 #include <vector>
 
+#include "common/base/log_line.h"
 #include "common/net/event_loop.h"
 #include "common/net/throttled_log.h"
 #include "coordinator/cluster/peers/link.h"
@@ -45,8 +45,8 @@ class PeerLinks final : public node::Transport {
     std::uint64_t seed = 1;
     PeerLinkOptions link;
     // Called on any thread.
-    std::function<void(const std::string&)> log = [](const std::string&) {};
-    std::function<void(const std::string&)> alarm = log;  // for errors that need an operator
+    LogSink log = [](const LogLine&) {};
+    LogSink alarm = log;  // for errors that need an operator
   };
 
   explicit PeerLinks(Options options);

@@ -11,7 +11,7 @@ namespace vow::peers {
 
 using wire::peer::Verdict;
 
-PeerService::PeerService(NodeId self, std::function<void(const std::string&)> log, std::uint64_t process_id)
+PeerService::PeerService(NodeId self, LogSink log, std::uint64_t process_id)
     : self_(self), process_id_(process_id), log_(log), join_log_(std::move(log), limits::max_members) {}
 
 void PeerService::set_discovery_response(wire::peer::DiscoveryResponse response) {
@@ -118,7 +118,7 @@ void PeerService::join(const net::Peer& peer, const wire::peer::JoinRequest& req
 }
 
 // A rejected node repeats its request several times a second.
-void PeerService::log_join_rejection(const std::string& line) {
+void PeerService::log_join_rejection(const LogLine& line) {
   constexpr std::size_t max_remembered = 64;
   {
     const std::lock_guard lock(mutex_);
@@ -196,7 +196,9 @@ Verdict::type PeerService::deliver_messages(FrameReader& reader) {
   return accepted ? Verdict::accepted : Verdict::not_ready;
 }
 
-void PeerService::log_rejection(const std::string& reason) { log_("rejected a peer frame: " + reason); }
+void PeerService::log_rejection(const LogLine& reason) {
+  log_({"rejected a peer frame: " + reason.text, reason.file, reason.line});
+}
 
 net::ServerOptions peer_server_options() {
   net::ServerOptions options;

@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "common/base/log_line.h"
 #include "common/net/message.h"
 #include "common/net/server.h"
 #include "common/net/throttled_log.h"
@@ -48,7 +49,7 @@ class PeerService final : public net::Service {
   };
 
   // `process_id` must match that of the links.
-  PeerService(NodeId self, std::function<void(const std::string&)> log, std::uint64_t process_id);
+  PeerService(NodeId self, LogSink log, std::uint64_t process_id);
 
   // Sets the response of discover(), which is initially empty.
   void set_discovery_response(wire::peer::DiscoveryResponse response);
@@ -76,8 +77,8 @@ class PeerService final : public net::Service {
   [[nodiscard]] wire::peer::Verdict::type deliver_messages(FrameReader& reader);
   void join(const net::Peer& peer, const wire::peer::JoinRequest& request,
             const std::function<void(JoinResult)>& done);
-  void log_join_rejection(const std::string& line);
-  void log_rejection(const std::string& reason);
+  void log_join_rejection(const LogLine& line);
+  void log_rejection(const LogLine& reason);
 
   const NodeId self_;
   const std::uint64_t process_id_;

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <condition_variable>
-#include <functional>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -17,8 +16,6 @@ namespace vow::server {
 
 class AuditWriter {
  public:
-  using Log = std::function<void(LogLevel, const std::string&)>;
-
   // Appends to the file at `path`, which is opened for each batch so that it can be rotated. The server log receives the
   // lines if `path` is empty or a write fails. Returns an error if the file cannot be opened now.
   [[nodiscard]] static Result<std::unique_ptr<AuditWriter>, std::string> start(std::string path, Log log);

@@ -1,7 +1,6 @@
 // Log messages about leader changes.
 #pragma once
 
-#include <functional>
 #include <string>
 #include <utility>
 
@@ -16,8 +15,6 @@ namespace vow::server {
 // specific.
 class ElectionLog {
  public:
-  using Log = std::function<void(LogLevel, const std::string&)>;
-
   ElectionLog(NodeId self, Log log) : self_(self), log_(std::move(log)) {}
 
   // Call it after each iteration of the loop.

@@ -68,9 +68,10 @@ void write_json(LogLevel level, std::string_view message) {
   if (!is_in_file || level == LogLevel::error) write_line(STDERR_FILENO, line);
 }
 
-void write_message(LogLevel level, std::string_view message) {
-  if (log_state().format == LogFormat::json) return write_json(level, message);
-  google::LogMessage("vow", 0, severity(level)).stream() << escape_control_chars(message);
+void write_message(LogLevel level, const LogLine& message) {
+  if (log_state().format == LogFormat::json) return write_json(level, message.text);
+  google::LogMessage(message.file, message.line, severity(level)).stream()
+      << escape_control_chars(message.text);
 }
 
 // A message ends with the first write that ends in a newline, so a multi-line error stays one message.
@@ -119,12 +120,12 @@ void set_log_identity(std::uint32_t cluster_id, std::uint64_t node) {
   log_state().node = node;
 }
 
-void log(LogLevel level, std::string_view message) {
+void log(LogLevel level, const LogLine& message) {
   LogState& state = log_state();
   if (level < state.min_level) return;
   log_suppressed_messages();
   std::unique_lock lock(state.limiter_mutex);
-  if (!state.limiter.admit(level, message)) return;
+  if (!state.limiter.admit(level, message.text)) return;
   lock.unlock();
   write_message(level, message);
 }

@@ -2,13 +2,23 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
-#include <string_view>
+
+#include "common/base/log_line.h"
 
 namespace vow::server {
 
 enum class LogLevel { info, warning, error };
 enum class LogFormat { text, json };
+
+// The log of a node: log() in the server, and a replacement in tests.
+using Log = std::function<void(LogLevel, const LogLine&)>;
+
+// Returns a sink that writes to `target` at a fixed level.
+[[nodiscard]] inline LogSink log_at(const Log& target, LogLevel level) {
+  return [target, level](const LogLine& message) { target(level, message); };
+}
 
 // Initializes logging; call it before the first message. An empty `directory` selects standard error.
 void init_log(LogLevel min_level, const std::string& directory, LogFormat format = LogFormat::text);
@@ -18,7 +28,7 @@ void convert_stderr_to_json();
 // Sets the ids that JSON lines carry. An id of 0 is unknown.
 void set_log_identity(std::uint32_t cluster_id, std::uint64_t node);
 // Writes `message` as one line, escaping control characters from untrusted input. Limits repetitions.
-void log(LogLevel level, std::string_view message);
+void log(LogLevel level, const LogLine& message);
 // Logs the number of suppressed repetitions if it is due. Call it periodically.
 void log_suppressed_messages();
 // Flushes buffered messages to the log file.

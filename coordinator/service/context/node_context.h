@@ -2,13 +2,13 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
 #include <set>
 #include <string>
 
+#include "common/base/log_line.h"
 #include "coordinator/node/node.h"
 #include "coordinator/service/context/expiry_clock.h"
 #include "coordinator/service/context/replica.h"
@@ -54,7 +54,7 @@ struct NodeContext {
   ExpiryClock expiry_clock;
   PeerHealth peers;
   std::vector<wire::ConsoleLink> consoles;  // of other clusters
-  std::function<void(const std::string&)> log_membership = [](const std::string&) {};
+  LogSink log_membership = [](const LogLine&) {};
   RecentTransactions recent_transactions;
   RecentSagas recent_sagas;
   std::uint64_t terms_led = 0;  // number of times this process became the leader
