@@ -81,6 +81,7 @@ struct NodeProcess::Impl {
   [[nodiscard]] MaybeError ensure_cluster(const std::atomic<bool>& stop);
   [[nodiscard]] MaybeError run(const std::atomic<bool>& stop);
   void start_history();
+  void enable_debug_log();
   [[nodiscard]] MaybeError start_client_server();
   [[nodiscard]] MaybeError start_seata_listener();
   void allow_member_hosts(const machine::Members& members) const;
@@ -293,10 +294,22 @@ NodeProcess::Impl::MaybeError NodeProcess::Impl::run(const std::atomic<bool>& st
   coordinator->status().on_disk_changed([log = log](const services::Check& check) {
     log(check.ok ? LogLevel::info : LogLevel::warning, check.detail);
   });
+  if (is_logged(LogLevel::debug)) enable_debug_log();
   loop->start(std::move(node));
   network->start_delivery(*loop, *coordinator);
   is_running = true;
   return std::nullopt;
+}
+
+void NodeProcess::Impl::enable_debug_log() {
+  coordinator->on_debug(log_at(log, LogLevel::debug));
+
+  loop->on_iteration_end([this, logged = Index()]() mutable {
+    const storage::LogPosition snapshot = coordinator->node().snapshot();
+    if (snapshot.index == std::exchange(logged, snapshot.index)) return;
+    log(LogLevel::debug, fmt::format("the latest snapshot covers the log up to index {} of term {}",
+                                     snapshot.index.value(), snapshot.term.value()));
+  });
 }
 
 void NodeProcess::Impl::enable_authentication() {

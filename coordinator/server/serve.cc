@@ -34,6 +34,7 @@ void install_signal_handlers() {
 }
 
 LogLevel parse_log_level(const std::string& name) {
+  if (name == "debug") return LogLevel::debug;
   if (name == "error") return LogLevel::error;
   return name == "warning" ? LogLevel::warning : LogLevel::info;
 }

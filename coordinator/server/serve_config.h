@@ -93,7 +93,7 @@ struct ServeConfig {
     std::uint64_t trailing_entries = 0;
   } raft;
   struct Log {
-    std::string level;   // info, warning or error
+    std::string level;   // debug, info, warning or error
     std::string dir;     // empty for standard error
     std::string format;  // text or json
   } log;

@@ -45,6 +45,8 @@ class NodeCoordinator final : public Coordinator {
   void on_warning(LogSink warn) { warn_ = std::move(warn); }
   // Sets the callback for the log line of each membership change that this node starts. It runs on the loop.
   void on_membership_change(LogSink log) { local_.log_membership = std::move(log); }
+  // Enables debug messages. The callback runs on the loop.
+  void on_debug(LogSink log) { local_.log_debug = std::move(log); }
   // Passes the grants and tokens to `publish` now, and after each change before the change is acknowledged.
   using AccessCallback = std::function<void(const std::shared_ptr<const access::AccessTable>&)>;
   void on_access_changed(AccessCallback publish) {

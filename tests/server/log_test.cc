@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <cstdlib>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -88,6 +89,22 @@ TEST(LogDeathTest, WritesLibraryOutputAndFailedChecksAsJson) {
   GTEST_FLAG_SET(death_test_style, "threadsafe");
   EXPECT_DEATH(fail(), R"(^\{[^}]*"message":"\[warn\] from a library"\}.)"
                        R"(\{[^}]*"message":"file.cc:1: check failed: false: one\\ntwo"\})");
+}
+
+// Each case needs its own process, because the log is initialized only once.
+TEST(LogDeathTest, WritesDebugMessagesOnlyAtDebugLevel) {
+  const auto write_debug = [](LogLevel level, LogFormat format) {
+    init_log(level, "", format);
+    log(LogLevel::debug, "detail");
+    std::_Exit(0);
+  };
+  const ::testing::ExitedWithCode exited(0);
+  GTEST_FLAG_SET(death_test_style, "threadsafe");
+
+  EXPECT_EXIT(write_debug(LogLevel::info, LogFormat::text), exited, "^$");
+  EXPECT_EXIT(write_debug(LogLevel::info, LogFormat::json), exited, "^$");
+  EXPECT_EXIT(write_debug(LogLevel::debug, LogFormat::text), exited, "^I.* log_test.cc:[0-9]+. detail");
+  EXPECT_EXIT(write_debug(LogLevel::debug, LogFormat::json), exited, R"("level":"debug","message":"detail")");
 }
 
 TEST(RepeatLimiter, SummarizesEachSuppressedMessageOncePerInterval) {

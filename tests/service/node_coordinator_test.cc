@@ -34,6 +34,30 @@ TEST_F(NodeCoordinatorTest, WaitingCommitRespondsAfterAllBranchesConfirm) {
   EXPECT_EQ(responses[0], (txn::Response{Verdict::committed, txn::Reason::none, 0}));
 }
 
+TEST_F(NodeCoordinatorTest, DebugLogHasSessionsAndFailedCommandsWithoutApplicationData) {
+  std::vector<std::string> lines;
+  coordinator().on_debug([&](const LogLine& line) { lines.push_back(line.text); });
+
+  const auto session = open_session({{"a", 1}, {"b", 1}});
+  const txn::Xid xid = begin_with_votes(session);
+  commit(xid);
+  node.turn();
+  const PollResponse polled = poll(session);
+  ASSERT_EQ(polled.commands.size(), 2u);
+
+  report_done(session, polled.commands[0]);
+  coordinator().sessions().report(session,
+                                  {xid, polled.commands[1].key, txn::Action::commit, false, "secret"});
+  coordinator().sessions().close_session(session);
+  coordinator().on_debug(nullptr);
+
+  const std::string prefix = "session " + std::to_string(session.value());
+  const std::vector<std::string> expected{prefix + " opened by \"test\", serving 2 resources",
+                                          prefix + " failed the commit command of " + txn::to_string(xid),
+                                          prefix + " closed by its client"};
+  EXPECT_EQ(lines, expected);
+}
+
 TEST_F(NodeCoordinatorTest, WaitingCommitTimesOut) {
   const txn::Xid xid = begin_with_votes();
   commit(xid, 1'000);

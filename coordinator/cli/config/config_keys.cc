@@ -24,7 +24,7 @@ constexpr std::uint64_t million = 1'000'000;
 constexpr std::string_view policies[] = {"round_robin",       "weighted",        "random",
                                          "least_outstanding", "consistent_hash", "least_latency"};
 constexpr std::string_view bootstrap_modes[] = {"auto", "manual"};
-constexpr std::string_view levels[] = {"info", "warning", "error"};
+constexpr std::string_view levels[] = {"debug", "info", "warning", "error"};
 constexpr std::string_view log_formats[] = {"text", "json"};
 
 // The optional trailing fields are the bounds and the choices.

@@ -19,6 +19,9 @@
 namespace vow::server {
 namespace {
 
+// glog has no debug severity: as with VLOG(1), a debug message is an INFO message that needs this verbosity.
+constexpr int debug_verbosity = 1;
+
 struct LogState {
   // Set by init_log().
   LogLevel min_level = LogLevel::info;
@@ -97,6 +100,7 @@ void init_log(LogLevel min_level, const std::string& directory, LogFormat format
   if (is_json && !directory.empty()) log_state().json_file = directory + "/vow.jsonl";
   if (is_json) convert_stderr_to_json();
   FLAGS_minloglevel = severity(min_level);
+  FLAGS_v = min_level == LogLevel::debug ? debug_verbosity : 0;
   FLAGS_logtostderr = is_json || directory.empty();
   FLAGS_log_dir = directory;
   FLAGS_colorlogtostderr = false;
@@ -120,9 +124,18 @@ void set_log_identity(std::uint32_t cluster_id, std::uint64_t node) {
   log_state().node = node;
 }
 
+bool is_logged(LogLevel level) {
+  if (level == LogLevel::debug) return VLOG_IS_ON(debug_verbosity);
+  return level >= log_state().min_level;
+}
+
 void log(LogLevel level, const LogLine& message) {
+  if (!is_logged(level)) return;
+
+  // Debug messages would fill the limiter's table, and so disable it for the other levels.
+  if (level == LogLevel::debug) return write_message(level, message);
+
   LogState& state = log_state();
-  if (level < state.min_level) return;
   log_suppressed_messages();
   std::unique_lock lock(state.limiter_mutex);
   if (!state.limiter.admit(level, message.text)) return;

@@ -9,7 +9,7 @@
 
 namespace vow::server {
 
-enum class LogLevel { info, warning, error };
+enum class LogLevel { debug, info, warning, error };
 enum class LogFormat { text, json };
 
 // The log of a node: log() in the server, and a replacement in tests.
@@ -27,7 +27,10 @@ void init_log(LogLevel min_level, const std::string& directory, LogFormat format
 void convert_stderr_to_json();
 // Sets the ids that JSON lines carry. An id of 0 is unknown.
 void set_log_identity(std::uint32_t cluster_id, std::uint64_t node);
-// Writes `message` as one line, escaping control characters from untrusted input. Limits repetitions.
+// Returns true if messages of this level are written. Check it before formatting a debug message.
+[[nodiscard]] bool is_logged(LogLevel level);
+// Writes `message` as one line, escaping control characters from untrusted input. Limits repetitions,
+// except of debug messages.
 void log(LogLevel level, const LogLine& message);
 // Logs the number of suppressed repetitions if it is due. Call it periodically.
 void log_suppressed_messages();

@@ -36,6 +36,7 @@ bool is_principal_word(std::string_view word) {
 }
 
 const char* level_name(LogLevel level) {
+  if (level == LogLevel::debug) return "debug";
   if (level == LogLevel::error) return "error";
   return level == LogLevel::warning ? "warning" : "info";
 }

@@ -55,6 +55,7 @@ struct NodeContext {
   PeerHealth peers;
   std::vector<wire::ConsoleLink> consoles;  // of other clusters
   LogSink log_membership = [](const LogLine&) {};
+  LogSink log_debug;  // null if debug messages are off, so that they are never formatted
   RecentTransactions recent_transactions;
   RecentSagas recent_sagas;
   std::uint64_t terms_led = 0;  // number of times this process became the leader

@@ -92,8 +92,16 @@ Result<OpenSessionResponse, Error> SessionService::open_session(const OpenSessio
   if (request.caller)
     leader_.owners.open(static_cast<std::uint32_t>(session.value()),
                         {request.caller, request.resources.size()});
+
+  const txn::SessionNumber id =
+      txn::session_number(leader_.term, static_cast<std::uint32_t>(session.value()));
+  if (const LogSink& debug = leader_.local.log_debug) {
+    debug(fmt::format("session {} opened by {}, serving {} resources", id.value(),
+                      vow::quoted(request.process), request.resources.size()));
+  }
+
   return OpenSessionResponse{
-      .session = txn::session_number(leader_.term, static_cast<std::uint32_t>(session.value())),
+      .session = id,
       .cluster_id = decisions.cluster_id(),
       .incarnation = decisions.incarnation(),
       .term = leader_.term,
@@ -107,10 +115,16 @@ Result<OpenSessionResponse, Error> SessionService::open_session(const OpenSessio
 }
 
 void SessionService::on_disconnect(txn::SessionNumber session, std::uint64_t connection_id) {
+  if (const LogSink& debug = leader_.local.log_debug)
+    debug(fmt::format("session {} lost a connection", session.value()));
+
   leader_.delivery.on_disconnect(leader_.local_session(session), connection_id, leader_.monotonic_ms());
 }
 
 void SessionService::close_session(txn::SessionNumber session) {
+  if (const LogSink& debug = leader_.local.log_debug)
+    debug(fmt::format("session {} closed by its client", session.value()));
+
   leader_.delivery.close(leader_.local_session(session), leader_.monotonic_ms());
   leader_.owners.close(txn::session_index(leader_.local_session(session)), leader_.monotonic_ms());
 }
@@ -135,6 +149,13 @@ void SessionService::tick() {
 }
 
 void SessionService::report(txn::SessionNumber session, const Report& report) {
+  // The participant's error is omitted, because it may quote application data.
+  if (const LogSink& debug = leader_.local.log_debug; debug && !report.completed) {
+    debug(fmt::format("session {} {} the {} command of {}", session.value(),
+                      report.refused ? "refused" : "failed", txn::name(report.action),
+                      txn::to_string(report.xid)));
+  }
+
   if (report.xid.is_registered()) phase_two_.on_report(leader_.local_session(session), report);
   leader_.delivery.report(leader_.local_session(session), report, leader_.monotonic_ms());
 }
@@ -164,6 +185,12 @@ Result<wire::FindDeadlocksResponse, Error> SessionService::find_deadlocks(txn::S
     return reject(Code::overloaded,
                   "too many waiting transactions for deadlock detection; deadlocks will be resolved by lock "
                   "timeouts");
+
+  if (const LogSink& debug = leader_.local.log_debug) {
+    for (const wire::DeadlockVictim& victim : *victims)
+      debug(fmt::format("{} is the victim of a deadlock with {}", victim.xid, victim.conflicts_with));
+  }
+
   wire::FindDeadlocksResponse response;
   response.victims = *std::move(victims);
   return response;
