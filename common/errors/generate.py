@@ -20,7 +20,7 @@ def hand_written_sources(generated):
         for path in sorted((ROOT / directory).rglob("*")):
             name = path.relative_to(ROOT).as_posix()
             is_test = "/tests/" in name or name.endswith("_test.go")
-            is_catalog = name in generated or name.startswith("common/errors/")
+            is_catalog = name in generated or path.match("common/errors/*.py")
             if path.suffix in SOURCE_SUFFIXES and not is_test and not is_catalog:
                 yield name
 

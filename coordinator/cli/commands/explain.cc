@@ -3,10 +3,10 @@
 
 #include <fmt/format.h>
 
+#include "common/errors/did_you_mean.h"
 #include "coordinator/cli/commands/commands.h"
 #include "coordinator/cli/commands/flags.h"
 #include "coordinator/cli/errors/catalog.h"
-#include "coordinator/cli/errors/did_you_mean.h"
 #include "coordinator/cli/format/table.h"
 
 namespace vow::cli {

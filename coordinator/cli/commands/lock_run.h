@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "coordinator/cli/config/config.h"
+#include "coordinator/cli/errors/error.h"
 
 #include "vow/lock.h"
 

@@ -6,12 +6,12 @@
 
 #include "common/base/strings.h"
 #include "common/base/units.h"
+#include "common/errors/did_you_mean.h"
 #include "common/net/network.h"
 #include "common/net/socket.h"
 #include "coordinator/cli/config/config_keys.h"
 #include "coordinator/cli/config/memory_limit.h"
 #include "coordinator/cli/config/service_settings.h"
-#include "coordinator/cli/errors/did_you_mean.h"
 #include "coordinator/server/console_links.h"
 #include "coordinator/state/machine/members.h"
 

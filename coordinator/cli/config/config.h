@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "common/base/result.h"
+#include "common/errors/diagnostic.h"
 #include "coordinator/cli/config/config_file.h"
-#include "coordinator/cli/errors/error.h"
 #include "coordinator/server/serve_config.h"
 
 namespace vow::cli {

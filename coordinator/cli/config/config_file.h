@@ -5,7 +5,7 @@
 #include <string_view>
 #include <vector>
 
-#include "coordinator/cli/errors/error.h"
+#include "common/errors/diagnostic.h"
 
 namespace vow::cli {
 

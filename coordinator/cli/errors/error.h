@@ -5,6 +5,8 @@
 #include <string>
 #include <utility>
 
+#include "common/errors/diagnostic.h"
+
 namespace vow::cli {
 
 enum class Exit : int {
@@ -17,16 +19,6 @@ enum class Exit : int {
 // The code of the API's `not_found` error.
 inline constexpr const char* not_found_code = "VOW-3006";
 
-struct Diagnostic {
-  std::string message;
-  std::string location{};  // a file and line, variable, flag or address; may be empty
-  std::string cause{};
-  std::string remedy{};
-  std::string code{};  // from common/errors; may be empty
-};
-
-// Formats the diagnostic as one or more lines, starting with `vow: `.
-[[nodiscard]] std::string to_string(const Diagnostic& diagnostic);
 // Returns one line of JSON with the members `code`, `message` and `remedy`.
 [[nodiscard]] std::string to_json_line(const Diagnostic& diagnostic);
 

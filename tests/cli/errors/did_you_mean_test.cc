@@ -1,8 +1,8 @@
-#include "coordinator/cli/errors/did_you_mean.h"
+#include "common/errors/did_you_mean.h"
 
 #include <gtest/gtest.h>
 
-namespace vow::cli {
+namespace vow {
 namespace {
 
 TEST(Nearest, ReturnsWordWithSmallestEditDistance) {
@@ -11,4 +11,4 @@ TEST(Nearest, ReturnsWordWithSmallestEditDistance) {
 }
 
 }  // namespace
-}  // namespace vow::cli
+}  // namespace vow

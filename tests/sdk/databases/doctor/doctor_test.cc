@@ -24,7 +24,7 @@ TEST(Doctor, SortsBySeverity) {
             "info VOW-1: no table\n    create it\n");
 }
 
-TEST(Doctor, ReportsNoProblems) { EXPECT_EQ(to_string({}), "no problems found\n"); }
+TEST(Doctor, ReportsNoProblems) { EXPECT_EQ(to_string(std::vector<finding>()), "no problems found\n"); }
 
 sdk::table_info valid_table() {
   return {

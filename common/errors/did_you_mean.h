@@ -8,7 +8,7 @@
 
 #include "common/base/strings.h"
 
-namespace vow::cli {
+namespace vow {
 
 // Returns the first candidate with the smallest edit distance to `word`, or an empty string if there are no
 // candidates.
@@ -17,4 +17,4 @@ namespace vow::cli {
   return candidates.empty() ? std::string() : std::ranges::min(candidates, {}, distance);
 }
 
-}  // namespace vow::cli
+}  // namespace vow
