@@ -1,12 +1,6 @@
 find_package(Poco REQUIRED COMPONENTS Foundation Net JSON)
 find_package(CLI11 REQUIRED)
 find_package(CURL REQUIRED)
-find_package(tomlplusplus REQUIRED)
-
-vow_library(config
-  SOURCES config/config.cc config/config_file.cc config/config_keys.cc config/memory_limit.cc config/service_settings.cc
-  DEPENDS net
-  LINKS tomlplusplus::tomlplusplus)
 
 vow_library(cli
   SOURCES

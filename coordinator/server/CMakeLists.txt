@@ -1,4 +1,10 @@
 find_package(glog REQUIRED CONFIG)
+find_package(tomlplusplus REQUIRED)
+
+vow_library(config
+  SOURCES config/config.cc config/config_file.cc config/config_keys.cc config/memory_limit.cc config/service_settings.cc
+  DEPENDS net
+  LINKS tomlplusplus::tomlplusplus)
 
 vow_library(server
   SOURCES backup.cc certificate_watcher.cc fd_limits.cc http_step_sender.cc identity.cc named_service.cc node_options.cc node_process.cc node_store.cc

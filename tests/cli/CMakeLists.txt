@@ -13,8 +13,6 @@ vow_test(cli
     documented_defaults_test.cc
     format/tx_test.cc
     scripted_node.cc
-    config/config_file_test.cc
-    config/config_test.cc
     errors/catalog_test.cc
     errors/did_you_mean_test.cc
     inspect/audit_rules_test.cc

@@ -7,8 +7,8 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
-#include "coordinator/cli/config/config.h"
-#include "coordinator/cli/config/config_keys.h"
+#include "coordinator/server/config/config.h"
+#include "coordinator/server/config/config_keys.h"
 
 namespace vow::cli {
 namespace {

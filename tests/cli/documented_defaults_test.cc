@@ -9,7 +9,7 @@
 
 #include "common/base/strings.h"
 #include "common/base/units.h"
-#include "coordinator/cli/config/config_keys.h"
+#include "coordinator/server/config/config_keys.h"
 
 #include "vow/client.h"
 #include "vow/mysql.h"

@@ -1,4 +1,4 @@
-vow_test(node_store SOURCES log_test.cc node_store_test.cc DEPENDS server test_support LABELS asan)
+vow_test(node_store SOURCES config/config_file_test.cc config/config_test.cc log_test.cc node_store_test.cc DEPENDS config server test_support LABELS asan)
 # Not run under sanitizers: their object checks need file descriptors and report false errors without them.
 vow_test(open_files SOURCES fd_limits_test.cc DEPENDS cli server test_support)
 vow_test(server

@@ -10,7 +10,7 @@
 #include <gtest/gtest.h>
 
 #include "coordinator/api/http/client.h"
-#include "coordinator/cli/config/config.h"
+#include "coordinator/server/config/config.h"
 #include "coordinator/server/node_process.h"
 #include "tests/support/eventually.h"
 #include "tests/support/fd_exhaustion.h"

@@ -13,7 +13,7 @@
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 
-#include "coordinator/cli/config/config.h"
+#include "coordinator/server/config/config.h"
 #include "coordinator/server/node_process.h"
 #include "tests/cli/terminal.h"
 #include "tests/support/certificates.h"

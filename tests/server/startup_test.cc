@@ -4,7 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "coordinator/cli/config/config.h"
+#include "coordinator/server/config/config.h"
 #include "coordinator/server/node_process.h"
 #include "tests/support/temporary_directory.h"
 

@@ -10,7 +10,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "coordinator/cli/config/config.h"
+#include "coordinator/server/config/config.h"
 #include "tests/support/free_ports.h"
 
 namespace vow::testing {

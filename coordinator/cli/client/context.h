@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "coordinator/cli/client/api_client.h"
-#include "coordinator/cli/config/config.h"
 #include "coordinator/cli/errors/error.h"
+#include "coordinator/server/config/config.h"
 
 namespace vow::cli {
 

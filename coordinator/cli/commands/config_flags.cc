@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/cli/config/config_keys.h"
+#include "coordinator/server/config/config_keys.h"
 
 namespace vow::cli {
 namespace {

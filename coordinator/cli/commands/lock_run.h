@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/cli/config/config.h"
 #include "coordinator/cli/errors/error.h"
+#include "coordinator/server/config/config.h"
 
 #include "vow/lock.h"
 

@@ -1,5 +1,5 @@
 // Precedence and validation of settings.
-#include "coordinator/cli/config/config.h"
+#include "coordinator/server/config/config.h"
 
 #include <filesystem>
 #include <fstream>
@@ -7,8 +7,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "coordinator/cli/config/config_keys.h"
-#include "coordinator/cli/config/memory_limit.h"
+#include "coordinator/server/config/config_keys.h"
+#include "coordinator/server/config/memory_limit.h"
 #include "coordinator/server/console_links.h"
 #include "tests/support/temporary_directory.h"
 

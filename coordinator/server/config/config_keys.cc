@@ -1,4 +1,4 @@
-#include "coordinator/cli/config/config_keys.h"
+#include "coordinator/server/config/config_keys.h"
 
 #include <algorithm>
 #include <cctype>

@@ -1,4 +1,4 @@
-#include "coordinator/cli/config/memory_limit.h"
+#include "coordinator/server/config/memory_limit.h"
 
 #include <algorithm>
 #include <fstream>

@@ -1,4 +1,4 @@
-#include "coordinator/cli/config/config_file.h"
+#include "coordinator/server/config/config_file.h"
 
 #include <algorithm>
 #include <map>
@@ -10,8 +10,8 @@
 #include <toml++/toml.h>
 
 #include "common/base/strings.h"
-#include "coordinator/cli/config/config_keys.h"
-#include "coordinator/cli/config/service_settings.h"
+#include "coordinator/server/config/config_keys.h"
+#include "coordinator/server/config/service_settings.h"
 
 namespace vow::cli {
 namespace {

@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "coordinator/cli/config/config_file.h"
+#include "coordinator/server/config/config_file.h"
 #include "coordinator/server/serve_config.h"
 
 namespace vow::cli {

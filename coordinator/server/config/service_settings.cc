@@ -1,4 +1,4 @@
-#include "coordinator/cli/config/service_settings.h"
+#include "coordinator/server/config/service_settings.h"
 
 #include <algorithm>
 #include <cctype>
@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "common/base/strings.h"
-#include "coordinator/cli/config/config_keys.h"
+#include "coordinator/server/config/config_keys.h"
 
 namespace vow::cli {
 namespace {
