@@ -202,7 +202,7 @@ bool serves_with_json_log(const std::vector<std::string>& arguments, const Conte
   try {
     return std::ranges::any_of(
         read_config_file(setting("--config", "VOW_CONFIG")).settings,
-        [](const RawSetting& raw) { return raw.key == "log.format" && raw.value == "json"; });
+        [](const config::RawSetting& raw) { return raw.key == "log.format" && raw.value == "json"; });
   } catch (const CommandFailed&) {
     return false;
   }

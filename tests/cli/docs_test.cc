@@ -16,7 +16,7 @@ namespace {
 std::string configuration_reference() {
   std::string page;
   std::string_view section;
-  for (const Key& key : config_keys()) {
+  for (const config::Key& key : config::config_keys()) {
     const std::string_view key_section = key.name.substr(0, key.name.find('.'));
     if (key_section != section) {
       section = key_section;
@@ -24,7 +24,8 @@ std::string configuration_reference() {
                           key_section);
     }
     const std::string default_value = key.default_value.empty() ? "" : fmt::format("`{}`", key.default_value);
-    page += fmt::format("| `{}` | {} | {} | {} |\n", key.name, default_value, allowed_values(key), key.help);
+    page += fmt::format("| `{}` | {} | {} | {} |\n", key.name, default_value, config::allowed_values(key),
+                        key.help);
   }
   return page;
 }
@@ -66,10 +67,10 @@ TEST(Docs, ExampleConfigurationIsValid) {
   content << std::ifstream("docs/configuration.md").rdbuf();
   const std::string page = content.str();
   const std::size_t begin = page.find('\n', page.find("```toml"));
-  const ParsedSettings example =
-      parse_config_file(page.substr(begin, page.find("```", begin) - begin), "example");
+  const config::ParsedSettings example =
+      config::parse_config_file(page.substr(begin, page.find("```", begin) - begin), "example");
   EXPECT_TRUE(example.errors.empty());
-  const auto effective = resolve(example.settings);
+  const auto effective = config::resolve(example.settings);
   ASSERT_TRUE(effective.ok()) << to_string(effective.error().front());
   EXPECT_EQ(effective->config.delivery.resource_policies.at("payments-db"), "weighted");
 }

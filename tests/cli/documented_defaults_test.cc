@@ -68,7 +68,7 @@ DefaultValues sdk_defaults() {
 TEST(Docs, StatedDefaultsMatchCode) {
   DefaultValues actual = sdk_defaults();
   DefaultValues undocumented = actual;
-  for (const Key& key : config_keys())
+  for (const config::Key& key : config::config_keys())
     actual[std::string(key.name)] = parse_quantity(std::string(key.default_value));
 
   const std::regex statement(R"(`(\w+[.:][\w.:]+)` (?:\(|\| )(\d[\d,]*(?: \w+)?)(?:\)| \|))");

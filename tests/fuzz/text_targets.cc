@@ -61,16 +61,16 @@ void execute_saga(const sagas::Definition& definition, const std::string& body, 
 
 // Returns the effective configuration as TOML, or nullopt if it is invalid.
 std::optional<std::string> effective_toml(std::string_view text) {
-  cli::ParsedSettings parsed = cli::parse_config_file(text, "vow.toml");
+  config::ParsedSettings parsed = config::parse_config_file(text, "vow.toml");
   // Without TLS or this setting, the validation would look up the listen addresses in the DNS.
-  const auto certificate = std::ranges::find(parsed.settings, "tls.cert_file", &cli::RawSetting::key);
+  const auto certificate = std::ranges::find(parsed.settings, "tls.cert_file", &config::RawSetting::key);
   if (certificate == parsed.settings.end() || certificate->value.empty())
     parsed.settings.push_back({"node.insecure", "true", "--insecure"});
-  const auto effective = cli::resolve(parsed.settings);
+  const auto effective = config::resolve(parsed.settings);
   if (!parsed.errors.empty() || !effective) return std::nullopt;
   std::string toml;
-  for (const cli::RawSetting& setting : effective->settings)
-    if (setting.origin != "default") toml += cli::to_toml(setting.key, setting.value) + "\n";
+  for (const config::RawSetting& setting : effective->settings)
+    if (setting.origin != "default") toml += config::to_toml(setting.key, setting.value) + "\n";
   return toml;
 }
 
@@ -151,8 +151,8 @@ Inputs configuration_seeds() {
       "'random'\n",
       "[services.pay]\nurl = 'https://pay/v1'\nheader_env.x-key = 'KEY'\nmax_concurrent_requests = 4\n",
       "cluster = {initial = ['127.0.0.1:7401', '[::1]:7401', 'node:7401']}\n"};
-  for (const cli::Key& key : cli::config_keys())
-    seeds.push_back(cli::to_toml(std::string(key.name), std::string(key.default_value)));
+  for (const config::Key& key : config::config_keys())
+    seeds.push_back(config::to_toml(std::string(key.name), std::string(key.default_value)));
   return seeds;
 }
 

@@ -36,7 +36,7 @@ TEST(OpenFiles, ReservesDescriptorsByPriority) {
 class FdExhaustionTest : public ::testing::Test {
  protected:
   FdExhaustionTest() {
-    ServeConfig config = cli::resolve({{"node.data", directory_.path(), "this test"}})->config;
+    ServeConfig config = config::resolve({{"node.data", directory_.path(), "this test"}})->config;
     for (Endpoint* endpoint : {&config.client.listen, &config.client.advertise, &config.http.listen,
                                &config.http.advertise, &config.peer.listen, &config.peer.advertise})
       *endpoint = {"127.0.0.1", 0};

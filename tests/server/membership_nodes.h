@@ -60,10 +60,10 @@ class MembershipNodes : public ::testing::Test {
                      {"tls.key_file", node_files_.key_file},
                      {"auth.admins", "admin"}});
     }
-    std::vector<cli::RawSetting> settings;
+    std::vector<config::RawSetting> settings;
     for (const auto& [key, value] : values) settings.push_back({key, value, "this test"});
     threads_[node] =
-        std::jthread([this, config = cli::resolve(settings)->config](const std::stop_token& token) {
+        std::jthread([this, config = config::resolve(settings)->config](const std::stop_token& token) {
           std::atomic<bool> stopping = false;
           const std::stop_callback on_stop(token, [&] {
             stopping = true;

@@ -15,7 +15,7 @@ TEST(Startup, ErrorsHaveCodes) {
   const vow::testing::TemporaryDirectory directory;
   const std::atomic<bool> stop{false};
   const auto start = [&](const std::string& name, std::uint16_t peer_port) {
-    ServeConfig config = cli::resolve({{"node.data", directory.path() + name, "this test"}})->config;
+    ServeConfig config = config::resolve({{"node.data", directory.path() + name, "this test"}})->config;
     for (Endpoint* endpoint : {&config.client.listen, &config.client.advertise, &config.http.listen,
                                &config.http.advertise, &config.peer.listen, &config.peer.advertise})
       *endpoint = {"127.0.0.1", 0};

@@ -53,7 +53,7 @@ InProcessCluster::~InProcessCluster() {
 }
 
 server::ServeConfig InProcessCluster::node_config(std::size_t index) const {
-  auto defaults = cli::resolve({{"node.data", fmt::format("{}/{}", directory_, index), "this program"}});
+  auto defaults = config::resolve({{"node.data", fmt::format("{}/{}", directory_, index), "this program"}});
   if (!defaults) throw std::runtime_error("the default configuration is invalid");
   server::ServeConfig config = defaults->config;
   config.client.listen = config.client.advertise = loopback(ports_[2 * index + 1]);

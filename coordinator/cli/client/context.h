@@ -13,6 +13,8 @@
 
 namespace vow::cli {
 
+using config::Environment;
+
 enum class Format : std::uint8_t { table, json };
 
 // Returns user@host.

@@ -13,9 +13,9 @@ namespace {
 Exit print_config(const Context& context, const ConfigFlags& flags, bool with_origin) {
   Poco::JSON::Array list;
   std::string toml;
-  for (const RawSetting& setting : effective_config(context, flags).settings) {
+  for (const config::RawSetting& setting : effective_config(context, flags).settings) {
     list.add(json_object({{"key", setting.key}, {"value", setting.value}, {"origin", setting.origin}}));
-    const std::string line = to_toml(setting.key, setting.value);
+    const std::string line = config::to_toml(setting.key, setting.value);
     toml += with_origin ? fmt::format("{:<48} # {}\n", line, sanitize(setting.origin)) : line + "\n";
   }
   context.print(json_object({{"settings", list}}), toml);
@@ -23,7 +23,7 @@ Exit print_config(const Context& context, const ConfigFlags& flags, bool with_or
 }
 
 Exit validate_config(const Context& context, const std::string& path) {
-  const ParsedSettings file = read_config_file(path);
+  const config::ParsedSettings file = read_config_file(path);
   resolve_or_fail(context, file);
   context.print(json_object({{"valid", true}}),
                 fmt::format("{} is valid (settings: {}).\n", path, file.settings.size()));

@@ -11,10 +11,11 @@
 namespace vow::cli {
 namespace {
 
-std::vector<RawSetting> settings_from_flags(const ConfigFlags& flags) {
-  std::vector<RawSetting> settings;
+std::vector<config::RawSetting> settings_from_flags(const ConfigFlags& flags) {
+  std::vector<config::RawSetting> settings;
   for (const auto& [key, value] : flags.values) {
-    if (flags.subcommand->count(flag_name(key)) > 0) settings.push_back({key, value, flag_name(key)});
+    if (flags.subcommand->count(config::flag_name(key)) > 0)
+      settings.push_back({key, value, config::flag_name(key)});
   }
   if (flags.insecure) settings.push_back({"node.insecure", "true", "--insecure"});
   for (const std::string& policy : flags.policies) {
@@ -47,10 +48,10 @@ void add_config_flags(CLI::App& app, ConfigFlags& flags) {
   app.add_flag("--dev", flags.dev, "Run a single development node with its data in ./.vow-dev");
   app.add_flag("--insecure", flags.insecure,
                "Allow listening beyond loopback without TLS and authentication");
-  for (const Key& key : config_keys()) {
+  for (const config::Key& key : config::config_keys()) {
     const std::string default_note =
         key.default_value.empty() ? "" : fmt::format(" (default: {})", key.default_value);
-    CLI::Option* option = app.add_option(flag_name(key.name), flags.values[std::string(key.name)]);
+    CLI::Option* option = app.add_option(config::flag_name(key.name), flags.values[std::string(key.name)]);
     option->description(std::string(key.help) + default_note)->option_text(" ");
     option->group(std::string(key.name.substr(0, key.name.find('.'))));
   }
@@ -65,36 +66,36 @@ void add_config_flags(CLI::App& app, ConfigFlags& flags) {
       ->group("sagas");
 }
 
-ParsedSettings read_config_file(const std::string& path) {
+config::ParsedSettings read_config_file(const std::string& path) {
   std::ifstream file(path);
   if (std::error_code ignored; !file || std::filesystem::is_directory(path, ignored)) {
     throw CommandFailed({"cannot read the configuration file", path, "it is not a readable file",
                          "Check --config and VOW_CONFIG.", "VOW-1001"});
   }
-  return parse_config_file(std::string(std::istreambuf_iterator<char>(file), {}), path);
+  return config::parse_config_file(std::string(std::istreambuf_iterator<char>(file), {}), path);
 }
 
-EffectiveConfig resolve_or_fail(const Context& context, ParsedSettings parsed) {
+config::EffectiveConfig resolve_or_fail(const Context& context, config::ParsedSettings parsed) {
   std::vector<Diagnostic>& errors = parsed.errors;
-  const auto effective = resolve(parsed.settings);
+  const auto effective = config::resolve(parsed.settings);
   if (!effective) errors.insert(errors.end(), effective.error().begin(), effective.error().end());
   if (errors.empty()) return *effective;
   for (std::size_t i = 0; i + 1 < errors.size(); ++i) context.report(errors[i]);
   throw CommandFailed(errors.back());
 }
 
-EffectiveConfig effective_config(const Context& context, const ConfigFlags& flags) {
+config::EffectiveConfig effective_config(const Context& context, const ConfigFlags& flags) {
   const std::string path = flags.file.empty() ? context.variable("VOW_CONFIG") : flags.file;
-  ParsedSettings merged = path.empty() ? ParsedSettings() : read_config_file(path);
-  const auto override_with = [&merged](const ParsedSettings& overrides) {
+  config::ParsedSettings merged = path.empty() ? config::ParsedSettings() : read_config_file(path);
+  const auto override_with = [&merged](const config::ParsedSettings& overrides) {
     merged.settings.insert(merged.settings.end(), overrides.settings.begin(), overrides.settings.end());
     merged.errors.insert(merged.errors.end(), overrides.errors.begin(), overrides.errors.end());
   };
   if (flags.dev) merged.settings.insert(merged.settings.begin(), {"node.data", ".vow-dev", "--dev"});
-  override_with(settings_from_environment(context.environment));
+  override_with(config::settings_from_environment(context.environment));
   override_with({settings_from_flags(flags), {}});
 
-  EffectiveConfig effective = resolve_or_fail(context, std::move(merged));
+  config::EffectiveConfig effective = resolve_or_fail(context, std::move(merged));
   effective.config.dev = flags.dev;
   return effective;
 }

@@ -21,10 +21,10 @@ struct ConfigFlags {
 
 void add_config_flags(CLI::App& app, ConfigFlags& flags);
 
-[[nodiscard]] ParsedSettings read_config_file(const std::string& path);
+[[nodiscard]] config::ParsedSettings read_config_file(const std::string& path);
 // Validates the settings. Reports every error, and throws the last one as CommandFailed.
-EffectiveConfig resolve_or_fail(const Context& context, ParsedSettings parsed);
+config::EffectiveConfig resolve_or_fail(const Context& context, config::ParsedSettings parsed);
 // Combines the file, the environment and the flags, in ascending order of precedence.
-[[nodiscard]] EffectiveConfig effective_config(const Context& context, const ConfigFlags& flags);
+[[nodiscard]] config::EffectiveConfig effective_config(const Context& context, const ConfigFlags& flags);
 
 }  // namespace vow::cli

@@ -13,6 +13,8 @@
 
 namespace vow::cli {
 
+using config::Environment;
+
 // Returns the command's exit status as a shell would, or nullopt if the lock was lost. The command runs in
 // its own process group, which receives SIGTERM when the lock is lost and SIGKILL after `grace`. The group is
 // also killed when the command exits, and if this process dies or stalls past its lease. SIGINT, SIGTERM and

@@ -15,7 +15,7 @@
 #include "coordinator/server/console_links.h"
 #include "coordinator/state/machine/members.h"
 
-namespace vow::cli {
+namespace vow::config {
 namespace {
 
 // Matches NAME_SERVICE_HOST, NAME_PORT, NAME_PORT_7400_TCP_ADDR and so on, which Kubernetes sets for every
@@ -267,4 +267,4 @@ Result<EffectiveConfig, std::vector<Diagnostic>> resolve(const std::vector<RawSe
   return effective;
 }
 
-}  // namespace vow::cli
+}  // namespace vow::config

@@ -10,7 +10,7 @@
 #include "coordinator/server/config/config_file.h"
 #include "coordinator/server/serve_config.h"
 
-namespace vow::cli {
+namespace vow::config {
 
 using Environment = std::map<std::string, std::string>;
 
@@ -27,4 +27,4 @@ struct EffectiveConfig {
 [[nodiscard]] Result<EffectiveConfig, std::vector<Diagnostic>> resolve(
     const std::vector<RawSetting>& settings);
 
-}  // namespace vow::cli
+}  // namespace vow::config

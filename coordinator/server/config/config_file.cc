@@ -13,7 +13,7 @@
 #include "coordinator/server/config/config_keys.h"
 #include "coordinator/server/config/service_settings.h"
 
-namespace vow::cli {
+namespace vow::config {
 namespace {
 
 using TomlLeaves = std::multimap<toml::source_index, std::pair<std::string, const toml::node*>>;  // by line
@@ -96,4 +96,4 @@ std::string to_toml(const std::string& key, const std::string& value) {
   return fmt::format("{} = [{}]", key, fmt::join(elements, ", "));
 }
 
-}  // namespace vow::cli
+}  // namespace vow::config

@@ -7,7 +7,7 @@
 
 #include "common/errors/diagnostic.h"
 
-namespace vow::cli {
+namespace vow::config {
 
 // A setting before validation, with its source.
 struct RawSetting {
@@ -28,4 +28,4 @@ struct ParsedSettings {
 // Formats a valid setting as `key = value`.
 [[nodiscard]] std::string to_toml(const std::string& key, const std::string& value);
 
-}  // namespace vow::cli
+}  // namespace vow::config

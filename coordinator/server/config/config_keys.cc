@@ -8,7 +8,7 @@
 
 #include "common/base/units.h"
 
-namespace vow::cli {
+namespace vow::config {
 namespace {
 
 using C = server::ServeConfig;
@@ -328,4 +328,4 @@ std::string allowed_values(const Key& key) {
   return {};
 }
 
-}  // namespace vow::cli
+}  // namespace vow::config

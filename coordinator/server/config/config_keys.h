@@ -14,7 +14,7 @@
 
 #include "coordinator/server/serve_config.h"
 
-namespace vow::cli {
+namespace vow::config {
 
 enum class Kind : std::uint8_t { string, boolean, count, size, duration, address, addresses, choice };
 
@@ -49,4 +49,4 @@ struct Key {
 // Describes the valid values, such as "an integer, 1 to 64".
 [[nodiscard]] std::string allowed_values(const Key& key);
 
-}  // namespace vow::cli
+}  // namespace vow::config

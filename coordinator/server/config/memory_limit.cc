@@ -5,7 +5,7 @@
 
 #include <unistd.h>
 
-namespace vow::cli {
+namespace vow::config {
 
 MemoryLimit default_memory_budget(const std::string& root) {
   const std::uint64_t physical = static_cast<std::uint64_t>(::sysconf(_SC_PHYS_PAGES)) *
@@ -30,4 +30,4 @@ MemoryLimit default_memory_budget(const std::string& root) {
   return {physical / 2 >> 20 << 20, "half of the physical memory"};
 }
 
-}  // namespace vow::cli
+}  // namespace vow::config

@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <string>
 
-namespace vow::cli {
+namespace vow::config {
 
 struct MemoryLimit {
   std::uint64_t bytes = 0;
@@ -15,4 +15,4 @@ struct MemoryLimit {
 // the physical memory, returns half of the physical memory. `root` is prepended to the paths in /proc and /sys.
 [[nodiscard]] MemoryLimit default_memory_budget(const std::string& root = "");
 
-}  // namespace vow::cli
+}  // namespace vow::config

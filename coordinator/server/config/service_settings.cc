@@ -8,7 +8,7 @@
 #include "common/base/strings.h"
 #include "coordinator/server/config/config_keys.h"
 
-namespace vow::cli {
+namespace vow::config {
 namespace {
 
 // The description of the valid values, if a value is invalid.
@@ -120,4 +120,4 @@ std::vector<Diagnostic> check_services(const ServiceConfigs& configs) {
   return errors;
 }
 
-}  // namespace vow::cli
+}  // namespace vow::config

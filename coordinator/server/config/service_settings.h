@@ -12,7 +12,7 @@
 #include "coordinator/server/config/config_file.h"
 #include "coordinator/server/serve_config.h"
 
-namespace vow::cli {
+namespace vow::config {
 
 using ServiceConfigs = std::map<std::string, server::ServiceConfig>;
 
@@ -23,4 +23,4 @@ using ServiceConfigs = std::map<std::string, server::ServiceConfig>;
 // Returns errors for services whose settings are incomplete or in conflict.
 [[nodiscard]] std::vector<Diagnostic> check_services(const ServiceConfigs& configs);
 
-}  // namespace vow::cli
+}  // namespace vow::config

@@ -4,7 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-namespace vow::cli {
+namespace vow::config {
 namespace {
 
 using ::testing::ElementsAre;
@@ -67,4 +67,4 @@ TEST(ConfigFile, RejectsDuplicateKey) {
 }
 
 }  // namespace
-}  // namespace vow::cli
+}  // namespace vow::config

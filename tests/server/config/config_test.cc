@@ -12,7 +12,7 @@
 #include "coordinator/server/console_links.h"
 #include "tests/support/temporary_directory.h"
 
-namespace vow::cli {
+namespace vow::config {
 namespace {
 
 using ::testing::AllOf;
@@ -321,4 +321,4 @@ TEST(Variables, IgnoresUnrelatedVariables) {
 }
 
 }  // namespace
-}  // namespace vow::cli
+}  // namespace vow::config
