@@ -35,8 +35,7 @@ inline std::size_t heap_bytes(const services::PollResponse& response) {
     bytes += command.traceparent.size();
     if (command.branch)
       bytes += sizeof(wire::BranchTask) + command.branch->data.size() + command.resource.size();
-    if (command.step)
-      bytes += command.step->input.size() + (command.step->output ? command.step->output->size() : 0);
+    if (command.step) bytes += command.step->input.size() + command.step->output.size();
   }
   return bytes;
 }

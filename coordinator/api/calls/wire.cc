@@ -270,22 +270,8 @@ wire::PollResponse to_wire(const services::PollResponse& from) {
     command.attempt = static_cast<std::int32_t>(item.attempt & 0x7fffffff);
     if (!item.traceparent.empty()) command.__set_traceparent(item.traceparent);
     if (item.branch) command.__set_registered(*item.branch);
-    if (item.run) {
-      command.__isset.run = true;
-      command.run.saga = item.run->saga;
-      command.run.name = item.run->name;
-      command.run.input = item.run->input;
-      command.run.steps = static_cast<std::int32_t>(item.run->steps);
-    }
-    if (!item.step) continue;
-    command.__isset.step = true;
-    command.step.saga = item.step->saga;
-    command.step.name = item.step->name;
-    command.step.input = item.step->input;
-    command.step.may_refuse = item.step->may_refuse;
-    command.step.compensable = item.step->compensable;
-    command.step.manual = item.step->manual;
-    if (item.step->output) command.step.__set_output(*item.step->output);
+    if (item.run) command.__set_run(*item.run);
+    if (item.step) command.__set_step(*item.step);
   }
   return to;
 }

@@ -130,10 +130,14 @@ std::size_t SagaRuns::attach_input(const sagas::SagaTable& table, Command& comma
   const sagas::Saga* const saga = table.find(id);
   if (saga == nullptr) return 0;
   const sagas::Definition& definition = saga->definition();
-  command.run = RunTask{.saga = to_string(id),
-                        .name = definition.name,
-                        .input = definition.input.empty() ? "null" : definition.input,
-                        .steps = definition.steps.size()};
+
+  wire::RunTask task;
+  task.saga = to_string(id);
+  task.name = definition.name;
+  task.input = definition.input.empty() ? "null" : definition.input;
+  task.steps = static_cast<std::int32_t>(definition.steps.size());
+  command.run = std::move(task);
+
   constexpr std::size_t command_bytes = 256;
   return command_bytes + definition.input.size();
 }

@@ -88,15 +88,18 @@ std::size_t SessionStepExecutor::attach_input(Command& command) {
   }
   const std::size_t bytes = saga.bytes() + input->size();
   command.traceparent = saga.definition().traceparent;
-  command.step = StepTask{.saga = std::move(id),
-                          .name = step.name,
-                          .input = *std::move(input),
-                          .may_refuse = !attempt.task.compensation && saga.may_refuse(attempt.task.step),
-                          .compensable = !step.compensation.value_or("").empty()};
+
+  wire::StepTask& task = command.step.emplace();
+  task.saga = std::move(id);
+  task.name = step.name;
+  task.input = *std::move(input);
+  task.may_refuse = !attempt.task.compensation && saga.may_refuse(attempt.task.step);
+  task.compensable = !step.compensation.value_or("").empty();
+
   if (attempt.task.compensation && awaited->attempt.was_completed) {
-    command.step->manual = saga.steps()[attempt.task.step].manual;
+    task.manual = saga.steps()[attempt.task.step].manual;
     const std::string& output = saga.step_output(attempt.task.step);
-    command.step->output = sagas::unusable_reason(output) ? std::string() : output;
+    task.__set_output(sagas::unusable_reason(output) ? std::string() : output);
   }
   return bytes;
 }

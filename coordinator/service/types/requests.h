@@ -123,34 +123,14 @@ struct PollRequest {
   std::optional<bool> drained{};    // the value that the client knows; the poll ends if it is outdated
 };
 
-// The details that a participant needs to execute or compensate a saga step.
-struct StepTask {
-  std::string saga;
-  std::string name;
-  std::string input;        // JSON
-  bool may_refuse = false;  // a refusal guarantees that the step has no effect
-  bool compensable = false;
-  bool manual = false;  // compensation only: an operator executed the step
-  std::optional<std::string>
-      output{};  // compensation only: the step's output, if its completion is replicated
-};
-
-// The details that a process needs to run the function of a saga.
-struct RunTask {
-  std::string saga;
-  std::string name;
-  std::string input;      // JSON
-  std::size_t steps = 0;  // recorded so far
-};
-
 struct Command {
   txn::Action action = txn::Action::commit;
   txn::Xid xid;
   WorkKey key;
   std::string resource;  // for a saga step, its call, e.g. "hotels/book"
   std::uint32_t attempt = 1;
-  std::optional<StepTask> step{};
-  Boxed<RunTask> run{};
+  std::optional<wire::StepTask> step{};
+  Boxed<wire::RunTask> run{};
   Boxed<wire::BranchTask> branch{};  // for an AT, TCC or XA branch
   std::string traceparent{};
 };

@@ -30,7 +30,8 @@ class SagaRunsTest : public SagaServiceTest {
   // Returns the number of recorded steps in each run that the session receives.
   std::vector<std::size_t> runs_of(txn::SessionNumber session) {
     std::vector<std::size_t> recorded;
-    for (const Command& command : poll(session).commands) recorded.push_back(command.run->steps);
+    for (const Command& command : poll(session).commands)
+      recorded.push_back(static_cast<std::size_t>(command.run->steps));
     return recorded;
   }
   void add(const sagas::SagaId& id, std::int32_t index, const std::string& step,

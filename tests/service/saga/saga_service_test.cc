@@ -85,7 +85,7 @@ TEST_F(SagaServiceTest, IgnoresStaleEmptyCompensation) {
   EXPECT_EQ(manage(id, sagas::AdminAction::Kind::abort), "done");
   report(service, book, failed("the line was lost"));
   const Command stale = poll(service).commands.at(0);
-  EXPECT_FALSE(stale.step->output.has_value());
+  EXPECT_FALSE(stale.step->__isset.output);
   EXPECT_EQ(commit_step(service, book, begin()).verdict, Verdict::committed);
   node.restart();
   node.run_until_leader();

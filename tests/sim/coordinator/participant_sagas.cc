@@ -37,7 +37,7 @@ void Participant::execute_step(const services::Command& command) {
 
 void Participant::execute_as_transaction(const services::Command& command) {
   const bool is_compensation = command.action == txn::Action::compensate_step;
-  if (is_compensation && !command.step->output) {
+  if (is_compensation && !command.step->__isset.output) {
     world_.record_event(Rare::step_compensated_before_start);
     return report_result(command, true);
   }

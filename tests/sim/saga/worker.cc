@@ -28,7 +28,7 @@ void Worker::on_command(const services::Command& command) {
   other.receive([&other, task = *command.run] { other.begin_run(task); });
 }
 
-void Worker::begin_run(const services::RunTask& task) {
+void Worker::begin_run(const wire::RunTask& task) {
   Run run{.saga = sagas::parse_saga_id(task.saga).value()};
   if (task.steps > 0) world_.record_event(Rare::replay_resumed);
   if (task.name == listed_saga) {

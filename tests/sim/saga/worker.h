@@ -38,7 +38,7 @@ class Worker final : public Client {
 
   void on_start() override;
   void on_command(const services::Command& command) override;
-  void begin_run(const services::RunTask& task);
+  void begin_run(const wire::RunTask& task);
   // Executes the step at the run's position, or ends the function.
   void advance(const Run& run);
   [[nodiscard]] std::string next_step(const Run& run);
