@@ -73,6 +73,16 @@ class Transactions(ConformanceTest):
                 self.assert_outcome(transfer.run(work), "rolled_back")
                 bank.check()
 
+    def test_branch_does_not_vote_after_a_failed_prepare(self):
+        def scenario(bank, *programs):
+            for victim in programs:
+                trap = victim.trap("after", MESSAGES["prepare"], lambda: False)
+                run = functools.partial(bank.transfer("xa").run, timeout_ms=SHORT_TIMEOUT_MS)
+                self.assert_outcome(with_fault(trap, run), "rolled_back")
+                bank.check()
+
+        self.on_banks(scenario, databases_for(MESSAGES["prepare"], self.sdk.xa_databases))
+
     @on_each_database
     def test_caller_reads_its_writes(self, bank, initiator, service):
         def delay():

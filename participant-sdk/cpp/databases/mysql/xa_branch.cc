@@ -85,8 +85,10 @@ prepare_result xa_branch::prepare() {
   }
   if (server_.detaches_at_prepare) keep_locks();
   if (const auto problem = current_session().try_run_all({"XA END " + name_, "XA PREPARE " + name_})) {
-    if (is_connection_lost(*problem)) return resolve_prepare(*problem);
-    throw abort_with(*problem, "XA PREPARE");
+    if (!is_connection_lost(*problem)) throw abort_with(*problem, "XA PREPARE");
+    lease_.reset();
+    state_ = state::in_doubt;
+    throw failures::prepare_in_doubt(id_, sdk::without_retry_advice(describe(*problem, "XA PREPARE")));
   }
   state_ = state::prepared;
   if (server_.detaches_at_prepare) {
@@ -200,26 +202,6 @@ error xa_branch::describe(sql::error_info info, const std::string& operation) co
 error xa_branch::abort_with(const sql::error_info& info, const std::string& operation) {
   rollback_unprepared();
   return describe(info, operation);
-}
-
-prepare_result xa_branch::resolve_prepare(const sql::error_info& info) {
-  const error cause = describe(info, "XA PREPARE");
-  lease_.reset();
-  state_ = state::in_doubt;
-  try {
-    const auto other = owner_.open_unpooled();
-    const bool session_ended = acquire_lock(*other, lock_name(id_), owner_.config().release_timeout);
-    if (session_ended && other->server().identity == server_.identity) {
-      if (is_listed(*other, id_)) {
-        state_ = state::detached;
-        return prepare_result::prepared;
-      }
-      set_finished(xa_decision::rollback);
-    }
-  } catch (const error&) {  // the branch stays in doubt
-  }
-  if (state_ == state::finished) throw cause;
-  throw failures::prepare_in_doubt(id_, sdk::without_retry_advice(cause));
 }
 
 void xa_branch::set_finished(xa_decision decision) {

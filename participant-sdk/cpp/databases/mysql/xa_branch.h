@@ -2,10 +2,10 @@
 //
 //            prepare(): XA END, XA PREPARE              commit(), rollback(), same session
 //    active ──────────────────────────────▶ prepared ───────────────────────────────────────▶ finished
-//     │  │  connection lost in XA PREPARE,     │ failure, detach(), or the server detaches        ▲
-//     │  │  and XA RECOVER lists the branch    ▼                                                  │
-//     │  ├────────────────────────────────▶ detached ── commit(), rollback(), by name ────────────┤
-//     │  │  connection lost, state unknown                                                        │
+//     │  │                                     │ failure, detach(), or the server detaches        ▲
+//     │  │                                     ▼                                                  │
+//     │  │                                  detached ── commit(), rollback(), by name ────────────┤
+//     │  │  connection lost in XA PREPARE                                                         │
 //     │  └────────────────────────────────▶ in_doubt ── rollback(), by name ──────────────────────┤
 //     └── rollback(), or prepare() failed or found the branch read-only ──────────────────────────┘
 //
@@ -15,9 +15,7 @@
 //    detached   No connection is held. Any session can finish the branch once the old one is gone.
 //    in_doubt   No connection is held. The branch may be prepared, but has not voted and cannot commit.
 //
-// If the connection is lost during XA PREPARE, the session may still be preparing, so XA RECOVER may not list
-// the branch yet. Acquiring the branch's lock proves that the session has ended and that XA RECOVER is final.
-// If the branch is then listed, it votes `prepared`; otherwise the server has rolled it back.
+// A branch in doubt never votes, because the replicas may lack it even if XA RECOVER lists it.
 //
 // A branch that locked rows but wrote none votes `prepared` to keep its locks until the decision. However,
 // locks on unchanged rows do not survive a server crash or, on MariaDB, the end of the session. commit()
@@ -79,7 +77,6 @@ class xa_branch final : public branch {
   [[nodiscard]] error describe(sql::error_info info, const std::string& operation) const;
   // Rolls back the branch and returns the error to throw.
   [[nodiscard]] error abort_with(const sql::error_info& info, const std::string& operation);
-  [[nodiscard]] prepare_result resolve_prepare(const sql::error_info& info);
   void set_finished(xa_decision decision);
   // Ends the transaction with `statements`, and gives up the session: closes it if they fail.
   std::optional<sql::error_info> leave_session(std::vector<std::string> statements);

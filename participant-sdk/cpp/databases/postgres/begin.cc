@@ -18,11 +18,6 @@ std::string prefix_of(const preparation& id) { return "vow." + id.xid + '.' + id
 // A hash collision between two branches only causes a retryable error.
 std::int64_t lock_key(const std::string& name) { return static_cast<std::int64_t>(sql::fnv1a(name)); }
 
-// Returns an SQL condition on pg_locks that matches the named lock.
-std::string is_lock(const std::string& name) {
-  return fmt::format("(objsubid = 1 and classid::bigint << 32 | objid::bigint = {})", lock_key(name));
-}
-
 std::string begin_sql(isolation level, std::chrono::milliseconds lock_timeout) {
   static constexpr const char* levels[] = {"", " isolation level read committed",
                                            " isolation level repeatable read",
@@ -41,10 +36,10 @@ std::string first_query(const session& conn, const preparation& id, const begin_
     return opts.takes_txid || conn.is_behind_pooler() ? fmt::format("select {}{}", txid, location) : "";
   const std::string prefix = prefix_of(id);
   return fmt::format(
-      "with guard as (select pg_try_advisory_xact_lock({}) and pg_try_advisory_xact_lock({}) as got) "
+      "with guard as (select pg_try_advisory_xact_lock({}) as got) "
       "select {}, guard.got, (select gid from pg_catalog.pg_prepared_xacts where guard.got is not null and "
       "database = current_database() and left(gid, {}) = '{}' order by prepared limit 1){} from guard",
-      lock_key(prefix), lock_key(id.name()), txid, prefix.size(), prefix, location);
+      lock_key(prefix), txid, prefix.size(), prefix, location);
 }
 
 }  // namespace
@@ -90,12 +85,8 @@ void rollback_and_release(sql::pool<session>::lease& conn) noexcept {
 }
 
 std::string is_other_lock(const preparation& id) {
-  return fmt::format("not ({} or {})", is_lock(prefix_of(id)), is_lock(id.name()));
-}
-
-std::string request_lock_is_held(const preparation& id) {
-  return fmt::format("exists (select from pg_catalog.pg_locks where locktype = 'advisory' and {})",
-                     is_lock(id.name()));
+  return fmt::format("not (objsubid = 1 and classid::bigint << 32 | objid::bigint = {})",
+                     lock_key(prefix_of(id)));
 }
 
 }  // namespace vow::postgres

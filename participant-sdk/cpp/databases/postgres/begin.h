@@ -6,10 +6,6 @@
 // other request is running. Otherwise the branch is either prepared or still running elsewhere. The lookup is
 // done in both cases, because not every preparation takes the lock: the initiator's own branches cannot be
 // duplicated.
-//
-// A second lock is named after the request. If the server crashes during PREPARE, a retry may get the same
-// transaction ID and thus the same name (nonce.h). This lock shows which request owns the prepared
-// transaction.
 #pragma once
 
 #include <chrono>
@@ -42,9 +38,7 @@ void rollback_and_release(sql::pool<session>::lease& conn) noexcept;
 // Name of a transaction-local setting. It disappears if the application ends the transaction itself.
 inline constexpr const char* marker_setting = "vow.branch";
 
-// Returns an SQL condition on a row of pg_locks that holds for all locks except the two above.
+// Returns an SQL condition on a row of pg_locks that holds for all locks except the branch's advisory lock.
 [[nodiscard]] std::string is_other_lock(const preparation& id);
-// Returns an SQL condition that holds while the request's lock is held.
-[[nodiscard]] std::string request_lock_is_held(const preparation& id);
 
 }  // namespace vow::postgres

@@ -6,7 +6,7 @@
 // A prepared transaction that the server cannot find may have been committed, rolled back manually, or lost
 // in a failover. The nonce lets any process distinguish these cases without extra writes. Transaction IDs are
 // unique among durable preparations, but the ID of one that never reached the disk may be reused after a
-// crash; see begin.h.
+// crash; see xa_branch.h.
 #pragma once
 
 #include <cstdint>

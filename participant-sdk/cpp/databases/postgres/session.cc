@@ -26,7 +26,6 @@ constexpr const char* init_sql = R"(
            (select string_agg(format(case source when 'session' then 'select pg_catalog.set_config(%L, %L, false); '
                                      else 'reset %I; ' end, name, current_setting(name)), '')
               from pg_catalog.pg_settings where name in ('search_path', 'statement_timeout')),
-           (select extract(epoch from backend_start)::text from pg_stat_get_activity(pg_backend_pid())),
            current_setting('statement_timeout') <> '0', {})";
 
 constexpr const char* login_role_sql = "set session authorization default; reset role; ";
@@ -38,8 +37,7 @@ session::session(std::unique_ptr<sql::connection> conn, const options& opts) : c
   const auto row = run(fmt::format(init_sql, resets, location_sql)).rows.at(0);
   set_location(row);
   // A pooler makes up the PID that it sends in the handshake.
-  is_behind_pooler_ = connection_->session_id() != process_.pid;
-  if (!is_behind_pooler_) process_.start_time = sql::text(row[6]);
+  is_behind_pooler_ = connection_->session_id() != backend_pid_;
 
   const auto role_sql = [&](const char* scope) {
     if (!sql::is_true(row[0])) return std::string();
@@ -62,7 +60,7 @@ session::session(std::unique_ptr<sql::connection> conn, const options& opts) : c
   const std::string configured = sql::text(row[4]);
   const std::string durable = configured == "remote_apply" ? configured : "on";
   durable_sql_ = "set local synchronous_commit = " + durable + "; ";
-  may_skip_standbys_ = is_behind_pooler_ || sql::is_true(row[7]);
+  may_skip_standbys_ = is_behind_pooler_ || sql::is_true(row[6]);
   // SET and RESET need no plan, so together they cost less than one query that calls set_config().
   settings_sql_ = login_role_sql + sql::text(row[5]);
   if (is_behind_pooler_) {
@@ -80,7 +78,7 @@ session::session(std::unique_ptr<sql::connection> conn, const options& opts) : c
 
 void session::set_location(const std::vector<std::optional<std::string>>& row) {
   const auto* columns = &row.at(row.size() - 5);
-  process_.pid = sql::number(columns[0]);
+  backend_pid_ = sql::number(columns[0]);
   identity_ = {static_cast<std::uint64_t>(sql::number(columns[1])),
                std::stoull(sql::text(columns[2]), nullptr, 16), std::stoull(sql::text(columns[3]))};
   has_sync_standby_ = sql::is_true(columns[4]);

@@ -29,18 +29,12 @@ struct identity {
   }
 };
 
-// The backend process of a session. PIDs are reused, but PID and start time together are unique.
-struct server_process {
-  std::int64_t pid = 0;
-  std::string start_time;  // empty if unknown; then only the PID is compared
-};
-
 // Not thread-safe.
 class session {
  public:
   session(std::unique_ptr<sql::connection> conn, const options& opts);
 
-  [[nodiscard]] const server_process& process() const { return process_; }
+  [[nodiscard]] std::int64_t backend_pid() const { return backend_pid_; }
   [[nodiscard]] const vow::postgres::identity& identity() const { return identity_; }
   // Returns true if each transaction may run on another backend, and after a failover on another server.
   [[nodiscard]] bool is_behind_pooler() const { return is_behind_pooler_; }
@@ -50,7 +44,7 @@ class session {
   [[nodiscard]] bool may_skip_standbys() const { return may_skip_standbys_; }
   // Returns the identity, which it queries first if the session is behind a pooler.
   [[nodiscard]] const vow::postgres::identity& current_identity();
-  // Updates process(), identity() and has_sync_standby() from a row that ends with location_sql.
+  // Updates backend_pid(), identity() and has_sync_standby() from a row that ends with location_sql.
   void set_location(const std::vector<std::optional<std::string>>& row);
   static constexpr const char* location_sql =
       "pg_backend_pid(), (pg_control_system()).system_identifier, "
@@ -110,7 +104,7 @@ class session {
   bool is_behind_pooler_ = false;
   bool has_sync_standby_ = false;
   bool may_skip_standbys_ = false;
-  server_process process_;
+  std::int64_t backend_pid_ = 0;
   vow::postgres::identity identity_;
 };
 

@@ -1,7 +1,6 @@
 #include "participant-sdk/cpp/databases/postgres/xa_branch.h"
 
 #include <chrono>
-#include <thread>
 #include <utility>
 
 #include <fmt/format.h>
@@ -41,13 +40,11 @@ xa_branch::xa_branch(server& owner, const begin_request& request, server::lease 
       transaction_name_(request.name),
       is_predicted_(txid.has_value()),
       txid_(txid),
-      initial_id_(request.id),
-      may_be_repeated_(request.may_be_repeated),
       id_(request.id),
       lease_(std::move(conn)),
       handle_((*lease_)->begin_work()),
       origin_((*lease_)->identity()),
-      process_((*lease_)->process()),
+      backend_pid_((*lease_)->backend_pid()),
       has_sync_standby_((*lease_)->has_sync_standby()) {}
 
 void* xa_branch::handle() {
@@ -144,7 +141,7 @@ prepare_result xa_branch::prepare() {
         fmt::format("{}prepare transaction '{}'", closing_sql(session::ending::prepare), id_.name()));
   } catch (const std::exception& cause) {
     const sql::error_info info = close_session(cause);
-    if (is_outcome_unknown(info)) return resolve_prepare(info.message);
+    if (is_outcome_unknown(info)) throw failures::prepare_in_doubt(id_, info.message);
     throw_prepare_error(info);
   }
   state_ = state::prepared;
@@ -186,45 +183,6 @@ void xa_branch::resolve_one_phase(const preparation& record_id, const std::strin
   if (result == outcome::rolled_back) throw failures::connection_lost(id_, problem);
 }
 
-// The query checks the name last: if the transaction has ended by then, the name is either listed or never
-// will be.
-std::optional<bool> xa_branch::is_prepared() const {
-  const std::string query = fmt::format(
-      "with seen as (select coalesce({0} = 'aborted', false) or not exists (select from "
-      "pg_catalog.pg_stat_activity where pid = {1} and (extract(epoch from backend_start)::text = '{2}' or "
-      "backend_start is null or '{2}' = '')) as is_over) "
-      "select is_over, case when exists (select from pg_catalog.pg_prepared_xacts where gid = '{3}' and "
-      "is_over is not null) then {4} end from seen",
-      status_sql(id_), process_.pid, process_.start_time, id_.name(),
-      may_be_repeated_ ? request_lock_is_held(initial_id_) : "true");
-  std::optional<bool> prepared;
-  server_.with_session("looking up " + id_.name(), [&](session& conn) {
-    const bool has_failed_over = conn.current_identity() != origin_;
-    const auto row = conn.run(query).rows.at(0);
-    // After a failover, the new primary either has the branch already or never will.
-    if (sql::is_true(row[0]) || sql::is_true(row[1]) || has_failed_over) prepared = sql::is_true(row[1]);
-  });
-  return prepared;
-}
-
-prepare_result xa_branch::resolve_prepare(const std::string& problem) {
-  state_ = state::in_doubt;
-  const auto until = std::chrono::steady_clock::now() + server_.config().in_doubt_timeout;
-  for (std::string last_error = problem;;) {
-    try {
-      if (const auto prepared = is_prepared()) state_ = *prepared ? state::prepared : state::finished;
-    } catch (const error& cause) {
-      if (!cause.retryable()) throw;
-      last_error = sdk::without_retry_advice(cause);
-    }
-    if (state_ != state::in_doubt) break;
-    if (std::chrono::steady_clock::now() >= until) throw failures::prepare_in_doubt(id_, last_error);
-    std::this_thread::sleep_for(server::retry_backoff);
-  }
-  if (state_ == state::finished) throw failures::connection_lost(id_, problem);
-  return prepare_result::prepared;
-}
-
 void xa_branch::throw_prepare_error(const sql::error_info& cause) const {
   if (cause.message.find(session::transaction_ended) != std::string::npos)
     throw failures::ended_by_application(id_);
@@ -253,7 +211,7 @@ void xa_branch::rollback() {
     rollback_and_release(*lease_);
     return lease_.reset();
   }
-  if (state_ == state::prepared || is_prepared() == true) server_.finish(false, id_, &origin_);
+  server_.finish(false, id_, &origin_);
   state_ = state::finished;
 }
 

@@ -2,27 +2,20 @@
 //
 //                prepare()                     commit(), rollback()
 //    active ───────────────▶ prepared ───────────────────────────────▶ finished
-//       │  │ read-only, or rollback()                                     ▲ ▲
-//       │  └──────────────────────────────────────────────────────────────┘ │
-//       │  connection lost in PREPARE, not resolved in time      rollback() │
-//       └────────────────────────────▶ in_doubt ────────────────────────────┘
+//       │    read-only, prepare() failed, or rollback()                   ▲
+//       └─────────────────────────────────────────────────────────────────┘
 //
 //    active     A pooled session is inside the transaction. Losing the session loses the work.
 //    prepared   The transaction is durable and listed in pg_prepared_xacts. No session is held.
-//    in_doubt   prepare() threw. The branch has not voted, so the transaction rolls back; recovery
-//               rolls back the branch if it turns out to be prepared.
-//    finished   Nothing remains to be done.
+//    finished   This object has nothing left to do.
 //
 // The name of a prepared branch contains its transaction ID (nonce.h). A branch that is predicted to write
 // takes the ID with BEGIN and is prepared in one round trip. Any other branch is inspected first, and is
 // finished without PREPARE if it is read-only. If a prediction may have caused an error, the error is
 // retryable, and that transaction name is inspected from then on.
 //
-// If the connection is lost during PREPARE, prepare() looks up the name. If it is found, the branch is
-// prepared. Its absence proves nothing, because the backend may still be preparing. The branch can never
-// become prepared once the server reports its transaction ID as aborted or the backend has exited. (After a
-// crash the ID alone is insufficient, because it may be reused.) prepare() waits for one of these conditions,
-// and leaves the branch in doubt on timeout.
+// A PREPARE that fails may still take effect. The branch never votes then, because the standbys may lack it even if the
+// primary lists it. Only recovery rolls it back: after a crash, a duplicate request can vote under the same name.
 #pragma once
 
 #include <cstdint>
@@ -43,7 +36,7 @@ class xa_branch final : public branch {
             std::optional<std::int64_t> txid);
 
   [[nodiscard]] void* handle() override;
-  [[nodiscard]] std::int64_t session_id() const override { return process_.pid; }
+  [[nodiscard]] std::int64_t session_id() const override { return backend_pid_; }
   [[nodiscard]] bool access_row(const row_request& request) override;
   [[nodiscard]] prepare_result prepare() override;
   [[nodiscard]] preparation prepared_id(const preparation&) const override { return id_; }
@@ -55,7 +48,7 @@ class xa_branch final : public branch {
   [[nodiscard]] bool is_transient(const std::exception& cause) const override;
 
  private:
-  enum class state : std::uint8_t { active, prepared, in_doubt, finished };
+  enum class state : std::uint8_t { active, prepared, finished };
 
   // Ends the application's work. Returns false if the branch was read-only, in which case it is finished.
   [[nodiscard]] bool finish_work(session::ending how);
@@ -65,10 +58,6 @@ class xa_branch final : public branch {
   [[nodiscard]] bool is_mispredicted(const sql::error_info& cause) const;
   [[nodiscard]] std::optional<std::int64_t> txid_if_locked();
   void resolve_one_phase(const preparation& record_id, const std::string& problem);
-  // Queries whether an in-doubt branch is prepared. Returns nullopt while the server may still be preparing
-  // it. Throws if the server does not respond.
-  [[nodiscard]] std::optional<bool> is_prepared() const;
-  [[nodiscard]] prepare_result resolve_prepare(const std::string& problem);
   [[noreturn]] void throw_prepare_error(const sql::error_info& cause) const;
   // Returns the session, which must already be restored, to the pool.
   void release_connection();
@@ -79,14 +68,12 @@ class xa_branch final : public branch {
   const std::string transaction_name_;
   const bool is_predicted_;
   std::optional<std::int64_t> txid_;
-  const preparation initial_id_;
-  const bool may_be_repeated_;
   preparation id_;  // gets the nonce of nonce.h in prepare()
   state state_ = state::active;
   std::optional<server::lease> lease_;  // set while active
   void* handle_ = nullptr;              // set while active
   const identity origin_;
-  const server_process process_;  // backend that runs the transaction
+  const std::int64_t backend_pid_;
   const bool has_sync_standby_;
 };
 

@@ -59,7 +59,7 @@ TEST_F(KilledServer, UnpreparedWorkIsLost) {
   const auto branch = database_.begin_payment(new_preparation());
   server_.restart();
   const error cause = error_of([&] { (void)branch->prepare(); });
-  EXPECT_EQ(cause.code(), "VOW-5230");
+  EXPECT_EQ(cause.code(), prepared_stays_attached() ? "VOW-5239" : "VOW-5230");
   EXPECT_TRUE(cause.retryable());
   EXPECT_EQ(database_.cents(1), "100");
 }
@@ -174,21 +174,22 @@ TEST_F(CutConnection, BeforePrepareLeavesNothing) {
   const auto branch = paid(id);
   proxy_.cut_at("XA PREPARE", Cut::before_request, Notice::immediately);
   const error cause = error_of([&] { (void)branch->prepare(); });
-  EXPECT_EQ(cause.code(), "VOW-5230");
+  EXPECT_EQ(cause.code(), "VOW-5239");
   EXPECT_TRUE(cause.retryable());
   EXPECT_THAT(database_.prepared(), Not(Contains(id)));
   branch->rollback();
   EXPECT_EQ(database_.sql("SELECT cents FROM accounts WHERE id = 1 FOR UPDATE")[0][0], "100");
 }
 
-TEST_F(CutConnection, AfterPrepareVotesPrepared) {
+TEST_F(CutConnection, AfterPrepareDoesNotVote) {
   const preparation id = new_preparation();
   const auto branch = paid(id);
   proxy_.cut_at("XA PREPARE", Cut::before_response, Notice::immediately);
-  ASSERT_EQ(branch->prepare(), prepare_result::prepared);
+  EXPECT_EQ(error_of([&] { (void)branch->prepare(); }).code(), "VOW-5239");
   EXPECT_THAT(database_.prepared(), Contains(id));
-  branch->commit();
-  EXPECT_EQ(database_.cents(1), "99");
+  branch->rollback();
+  EXPECT_THAT(database_.prepared(), Not(Contains(id)));
+  EXPECT_EQ(database_.cents(1), "100");
 }
 
 // XA RECOVER does not list the branch, but it could still become prepared, so it must neither vote nor be

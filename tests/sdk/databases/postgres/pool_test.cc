@@ -22,8 +22,8 @@ TEST_F(PoolOnPostgres, IsBoundedWithTimeout) {
 TEST_F(PoolOnPostgres, WaiterGetsReleasedSession) {
   server one(connecting(), {.max_connections = 1, .pool_timeout = milliseconds(20'000)});
   auto first = one.acquire();
-  const auto backend = first->process().pid;
-  auto second = std::async(std::launch::async, [&] { return one.acquire()->process().pid; });
+  const auto backend = first->backend_pid();
+  auto second = std::async(std::launch::async, [&] { return one.acquire()->backend_pid(); });
   first.release();
   EXPECT_EQ(second.get(), backend);
 }
@@ -41,7 +41,7 @@ TEST_F(PoolOnPostgres, FailedConnectFreesSlot) {
 }
 
 TEST_F(PoolOnPostgres, ClosesUnreleasedSession) {
-  const auto backend = adapter().acquire()->process().pid;
+  const auto backend = adapter().acquire()->backend_pid();
   EXPECT_EQ(adapter().idle(), 0u);
   EXPECT_TRUE(eventually_true([&] {
     return query("select count(*) from pg_stat_activity where pid = " + std::to_string(backend)) == "0";

@@ -87,6 +87,17 @@ class DoubtOnPostgres : public OnPostgres {
     });
   }
 
+  void expect_left_to_recovery(branch& failed) {
+    failed.rollback();
+    const auto left = adapter().list_prepared();
+    ASSERT_EQ(left.size(), 1u);
+    EXPECT_EQ(left[0].id, failed.prepared_id({}));
+
+    adapter().rollback_prepared(left[0].id);
+    EXPECT_EQ(prepared(), "0");
+    EXPECT_EQ(balances(), "");
+  }
+
   void TearDown() override {
     gate_.reset();
     if (!server_.is_running()) server_.start(default_settings());
@@ -95,7 +106,7 @@ class DoubtOnPostgres : public OnPostgres {
     server_.restart(default_settings());
   }
 
-  milliseconds in_doubt_timeout_{20'000};
+  const milliseconds in_doubt_timeout_{20'000};
   std::unique_ptr<pqxx::connection> gate_;
   std::string backend_;
   int socket_ = -1;
@@ -108,11 +119,9 @@ TEST_F(DoubtOnPostgres, ConnectionLostAfterPrepare) {
   auto prepared_as = preparing(*branch);
   ASSERT_TRUE(eventually_true([&] { return waits("SyncRep"); }));
   query("select pg_terminate_backend(" + backend_ + ")");
-  EXPECT_EQ(prepared_as.get(), "prepared");
-  EXPECT_EQ(prepared(), "1");
+  EXPECT_EQ(prepared_as.get(), "VOW-5219");
   open_gate_after();
-  branch->commit();
-  EXPECT_EQ(balances(), "1=10");
+  expect_left_to_recovery(*branch);
 }
 
 TEST_F(DoubtOnPostgres, ServerKilledAfterPrepare) {
@@ -123,10 +132,9 @@ TEST_F(DoubtOnPostgres, ServerKilledAfterPrepare) {
   ASSERT_TRUE(eventually_true([&] { return waits("SyncRep"); }));
   server_.kill();
   server_.start(default_settings());
-  EXPECT_EQ(prepared_as.get(), "prepared");
+  EXPECT_EQ(prepared_as.get(), "VOW-5219");
   open_gate_after();
-  branch->commit();
-  EXPECT_EQ(balances(), "1=10");
+  expect_left_to_recovery(*branch);
 }
 
 TEST_F(DoubtOnPostgres, ServerKilledBeforePrepare) {
@@ -136,14 +144,13 @@ TEST_F(DoubtOnPostgres, ServerKilledBeforePrepare) {
   ASSERT_TRUE(eventually_true([&] { return waits("advisory"); }));
   server_.kill();
   server_.start(default_settings());
-  EXPECT_EQ(prepared_as.get(), "VOW-5218");
+  EXPECT_EQ(prepared_as.get(), "VOW-5219");
   branch->rollback();
   EXPECT_EQ(prepared(), "0");
   EXPECT_EQ(balances(), "");
 }
 
 TEST_F(DoubtOnPostgres, KeepsRetryThatReusesNameAfterCrash) {
-  in_doubt_timeout_ = milliseconds(50);
   use_gate_before();
   const auto first = active_branch(true);
   auto prepared_as = preparing(*first);
@@ -160,27 +167,7 @@ TEST_F(DoubtOnPostgres, KeepsRetryThatReusesNameAfterCrash) {
   EXPECT_EQ(prepared(), "1");
 }
 
-TEST_F(DoubtOnPostgres, WaitsWhileBackendIsStillPreparing) {
-  use_gate_before();
-  auto branch = active_branch();
-  auto prepared_as = preparing(*branch);
-  ASSERT_TRUE(eventually_true([&] { return waits("advisory"); }));
-  ::shutdown(socket_, SHUT_RDWR);  // the blocked backend does not notice
-  // Wait until the adapter has looked up the name on a second session and not found it.
-  ASSERT_TRUE(eventually_true([&] {
-    return query(
-               "select count(*) from pg_stat_activity where query like 'with seen as%' and state = 'idle' "
-               "and datname = current_database()") == "1";
-  }));
-  EXPECT_EQ(prepared(), "0");
-  gate_.reset();
-  EXPECT_EQ(prepared_as.get(), "prepared");
-  branch->commit();
-  EXPECT_EQ(balances(), "1=10");
-}
-
 TEST_F(DoubtOnPostgres, UnresolvedPrepareIsLeftToRecovery) {
-  in_doubt_timeout_ = milliseconds(200);
   use_gate_before();
   auto branch = active_branch();
   auto prepared_as = preparing(*branch);
@@ -190,12 +177,7 @@ TEST_F(DoubtOnPostgres, UnresolvedPrepareIsLeftToRecovery) {
   branch->rollback();  // nothing is prepared yet
   gate_.reset();
   ASSERT_TRUE(eventually_true([&] { return prepared() == "1"; }));
-  const auto left = adapter().list_prepared();
-  ASSERT_EQ(left.size(), 1u);
-  EXPECT_EQ(left[0].id, name_of(branch));
-  adapter().rollback_prepared(left[0].id);
-  EXPECT_EQ(prepared(), "0");
-  EXPECT_EQ(balances(), "");
+  expect_left_to_recovery(*branch);
 }
 
 TEST_F(DoubtOnPostgres, ConnectionLostAfterCommit) {

@@ -23,7 +23,7 @@ struct options {
   /// Maximum wait of a statement for a lock. Deadlocks across databases are resolved by the coordinator's
   /// deadlock detector; this timeout is the fallback for those that it cannot see.
   std::chrono::milliseconds lock_timeout{2'000};
-  /// Maximum time spent determining the outcome of a prepare, commit or rollback whose response was lost.
+  /// Maximum time spent determining the outcome of a commit or rollback whose response was lost.
   std::chrono::milliseconds in_doubt_timeout{5'000};
   /// Time for which rows of vow_branch are kept after the branch has finished and its deadline has passed.
   std::chrono::milliseconds retention{3'600'000};
