@@ -94,7 +94,15 @@ func (p postgres) open(ctx context.Context, r *Resource, conn Conn) error {
 	if err != nil {
 		return p.wrap(opConnect, r.name, err)
 	}
-	return checkPostgres(row, r.options.AllowNonDurable)
+	if err := checkPostgres(row, r.options.AllowNonDurable); err != nil {
+		return err
+	}
+
+	// Reading the identity also checks that the driver suits the server.
+	if _, err = queryWithIdentity(ctx, conn, "", "1"); err != nil && as[*Error](err) == nil {
+		return p.wrap(opConnect, r.name, err)
+	}
+	return err
 }
 
 // checkPostgres checks the result of the query in open.
@@ -154,6 +162,12 @@ func queryWithIdentity(ctx context.Context, conn Conn, prelude, columns string) 
 	if row[1] == "0" {
 		return nil, errors.New("the server is a standby")
 	}
+	if isTrue(row[3]) && !state.ReportsCancelledWaits {
+		return nil, errPgMisconfigured.with(
+			"the server has synchronous standbys, but the driver hides the warning that a commit has not reached them",
+			"open the database with vowpgx.Open or vowpgx.New")
+	}
+
 	state.server = identity{postgresTag(row[0], row[1], row[2]), "on", isTrue(row[3])}
 	if row[4] == "remote_apply" {
 		state.server.durable = row[4]
@@ -174,7 +188,12 @@ func postgresLockKey(id branchID) int64            { return int64(fnv1a("vow." +
 func intact(txid string, server identity) string {
 	return "set constraints all immediate; select case when pg_catalog.txid_current() <> " + txid +
 		" then pg_catalog.current_setting('vow.transaction_ended') end; set local session authorization default;" +
-		" set local role to default; set local synchronous_commit = " + server.durable
+		" set local role to default; " + durable(server)
+}
+
+// durable returns statements that make the transaction wait for synchronous standbys, and report a cancelled wait.
+func durable(server identity) string {
+	return "set local synchronous_commit = " + server.durable + "; set local client_min_messages = warning"
 }
 
 func (postgres) beginLocal(ctx context.Context, conn Conn) (string, error) {
@@ -254,12 +273,13 @@ func (p postgres) finish(ctx context.Context, conn Conn, id branchID, commit boo
 	}
 	for attempt := 0; ; attempt++ {
 		_, err := conn.Exec(ctx, statement+name+"'")
-		if hasState(err, "42704") {
+		missing := hasState(err, "42704")
+		if missing {
 			err = explainMissing(ctx, conn, id, verb, commit)
 		}
 		again := hasState(err, "55000") // another session is finishing it
 		if err == nil && commit {
-			again, err = awaitStandbys(ctx, conn, name)
+			again, err = awaitStandbys(ctx, conn, name, missing)
 		}
 		switch {
 		case again && attempt < 100 && sleep(ctx, 20*time.Millisecond):
@@ -302,16 +322,18 @@ func explainMissing(ctx context.Context, conn Conn, id branchID, verb string, co
 }
 
 // awaitStandbys waits until a commit has reached the synchronous standbys, and reports whether a failover undid it.
-func awaitStandbys(ctx context.Context, conn Conn, name string) (undone bool, err error) {
+// A commit that was only found may have failed in its wait, for a standby that is newer than this connection.
+func awaitStandbys(ctx context.Context, conn Conn, name string, found bool) (undone bool, err error) {
 	state := conn.State()
 	if !state.direct {
 		_, err = queryWithIdentity(ctx, conn, "", "1")
 	}
-	if err != nil || !state.server.standbys {
+	if err != nil || (!state.server.standbys && !found) {
 		return false, err
 	}
-	row, err := queryRow(ctx, conn, "begin; set local synchronous_commit = "+state.server.durable+";\n"+
-		"select pg_logical_emit_message(true, 'vow', '')::text, "+
+	row, err := queryRow(ctx, conn, "begin; "+durable(state.server)+";\n"+
+		"select case when current_setting('synchronous_standby_names') <> '' "+
+		"then pg_logical_emit_message(true, 'vow', '')::text end, "+
 		"exists (select from pg_catalog.pg_prepared_xacts where gid = '"+name+"')")
 	if err != nil {
 		return false, err

@@ -46,6 +46,9 @@ type Conn interface {
 // ConnState is the SDK's data about a [Conn].
 type ConnState struct {
 	PID uint32 // the process ID from PostgreSQL's handshake, or 0 if the driver hides it
+	// ReportsCancelledWaits promises that Exec without arguments fails with the SQLSTATE 57014 if PostgreSQL warns that
+	// its wait for a synchronous standby was cancelled. A server with such standbys requires that.
+	ReportsCancelledWaits bool
 
 	ready, direct bool // the session is configured; it has no pooler
 	server        identity

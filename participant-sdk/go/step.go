@@ -191,14 +191,18 @@ func (h stepHandler) runExecution(ctx context.Context, cmd *command) (output []b
 		return l.set(ctx, "committed", output)
 	})
 	if refused := err; as[*refusal](refused) != nil && cmd.Step.MayRefuse {
-		added := false
-		err = r.transact(ctx, r.pools.Work, cmd.branchID, func(l *local) (err error) {
-			added, err = claim(l, "cancelled", []byte(brief(refused)))
-			return err
+		// The transaction also commits if it finds an earlier refusal, which proves that the standbys have that row.
+		err = r.transact(ctx, r.pools.Work, cmd.branchID, func(l *local) error {
+			added, err := claim(l, "cancelled", []byte(brief(refused)))
+			if err != nil && as[*refusal](err) == nil {
+				return err
+			}
+			if !added {
+				refused = err // nil if an earlier attempt has completed
+			}
+			return nil
 		})
-		if added && err == nil {
-			err = refused
-		}
+		err = cmp.Or(err, refused)
 	}
 	return output, err
 }

@@ -39,8 +39,7 @@ std::string run_step(const ActionDefinition& action, const StepRequest& request,
 }
 
 // Returns the stored output. Throws if the step was refused or compensated, or is in doubt.
-std::string stored_output(record::rows& table, const preparation& id) {
-  const auto found = table.find(id);
+std::string stored_output(const std::optional<record::row>& found, const preparation& id) {
   if (found && found->state == state::attempting) throw step_in_doubt(id);
   if (found && found->state == state::committed) return found->payload;
   throw refused(found && !found->payload.empty() ? found->payload : "the step was already compensated");
@@ -75,7 +74,7 @@ std::string Actions::execute_in_database(const ActionDefinition& action, const S
       // The row stays `attempting` during the callback, which exposes a callback that wrongly commits the
       // local transaction.
       if (!table.add({request.id, record::kind::step, request.name, state::attempting, {}})) {
-        output = stored_output(table, request.id);
+        output = stored_output(table.find(request.id), request.id);
         return;
       }
       callback_started = true;
@@ -90,15 +89,17 @@ std::string Actions::execute_in_database(const ActionDefinition& action, const S
     throw;
   } catch (const refused& cause) {
     if (!request.may_refuse) throw;
-    // A refusal must hold for all attempts, so check for an earlier success and block later ones.
-    bool has_row = false;
+
+    // A refusal must hold for all attempts, so check for an earlier success and block later ones. An earlier
+    // refusal is thrown only after this commit, which proves that the standbys have it.
+    std::optional<record::row> earlier;
     store_->transact(request.id, [&](void*, record::rows& table) {
-      has_row = !table.add({request.id, record::kind::step, request.name, state::cancelled, cause.what()});
-      if (has_row) output = stored_output(table, request.id);
+      if (!table.add({request.id, record::kind::step, request.name, state::cancelled, cause.what()}))
+        earlier = table.find(request.id);
     });
-    if (!has_row) throw;
+    if (!earlier) throw;
+    return stored_output(earlier, request.id);
   }
-  return output;
 }
 
 void Actions::compensate_step(const StepRequest& request) {

@@ -182,7 +182,7 @@ func (p pool) Acquire(ctx context.Context) (vow.Conn, error) {
 	session := c.Conn().PgConn()
 	state, known := session.CustomData()["vow"].(*vow.ConnState)
 	if !known {
-		state = &vow.ConnState{PID: session.PID()}
+		state = &vow.ConnState{PID: session.PID(), ReportsCancelledWaits: true}
 		session.CustomData()["vow"] = state
 	}
 	return &conn{c, c.Conn(), state}, nil
@@ -207,7 +207,7 @@ func (c *conn) Release(reusable bool) {
 
 func (c *conn) Exec(ctx context.Context, query string, args ...any) (sql.Result, error) {
 	if len(args) == 0 {
-		return driver.ResultNoRows, c.native.PgConn().Exec(ctx, query).Close()
+		return driver.ResultNoRows, execReplicated(ctx, c.native.PgConn(), query)
 	}
 	// The SDK's statements rarely repeat, so they bypass the statement cache.
 	tag, err := c.pooled.Exec(ctx, query, append([]any{pgx.QueryExecModeExec}, args...)...)

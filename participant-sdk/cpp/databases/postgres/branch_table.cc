@@ -21,11 +21,13 @@ error local_transaction_error(const preparation& id, const sql::error_info& caus
       id, cause.message);
 }
 
+// The commit also proves that the standbys have a row that was only found, because locking that row is a write.
 void commit(session& conn, const preparation& id) {
   const auto found = conn.run(fmt::format("select current_setting('{}', true)", marker_setting));
   if (sql::text(found.rows.at(0)[0]) != id.name()) throw failures::ended_by_application(id);
   try {
-    conn.run("set constraints all immediate; " + conn.restore_sql(session::ending::other) + "commit");
+    conn.run_replicated("set constraints all immediate; " + conn.restore_sql(session::ending::other) +
+                        "commit");
   } catch (const sql::failure& cause) {
     const sql::error_info info = conn.describe_error(cause);
     if (is_outcome_unknown(info)) throw failures::local_commit_in_doubt(id, info.message);

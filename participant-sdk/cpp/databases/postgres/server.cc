@@ -48,7 +48,7 @@ bool await_standbys(session& conn, const preparation& id) {
       "pg_logical_emit_message(true, 'vow', '') end, "
       "exists (select from pg_catalog.pg_prepared_xacts where gid = '{}')",
       id.name());
-  return !sql::is_true(conn.run(conn.durable_sql() + query).rows.at(0)[1]);
+  return !sql::is_true(conn.run_replicated(conn.durable_sql() + query).rows.at(0)[1]);
 }
 
 // Otherwise recovery would find no branches, and a lost one-phase commit would be looked up in the wrong table.
@@ -141,15 +141,18 @@ void server::finish(bool is_commit, const preparation& id, const identity* origi
 bool server::try_finish(lease& conn, bool is_commit, const preparation& id, const identity* origin,
                         bool may_have_standby, std::string& problem) {
   try {
+    // A pooler's backend may have synchronous_commit off, or hide the warning about a cancelled wait.
+    bool is_replicated = !may_have_standby || !conn->is_behind_pooler();
     std::optional<error> mismatch;
     try {
-      conn->run(phase_two_statement(is_commit) + " '" + id.name() + "'");
+      conn->run_replicated(phase_two_statement(is_commit) + " '" + id.name() + "'");
     } catch (const sql::failure& cause) {
       if (cause.info().sqlstate != "42704") throw;
       mismatch = check_missing_branch(*conn, is_commit, id, origin);
+      is_replicated = false;  // an earlier commit is visible even if its wait failed
     }
-    const bool is_durable =
-        !is_commit || !may_have_standby || !conn->may_skip_standbys() || await_standbys(*conn, id);
+
+    const bool is_durable = !is_commit || is_replicated || mismatch || await_standbys(*conn, id);
     conn.release();
     if (mismatch) throw *mismatch;
     problem = "a failover lost the commit";

@@ -26,7 +26,7 @@ constexpr const char* init_sql = R"(
            (select string_agg(format(case source when 'session' then 'select pg_catalog.set_config(%L, %L, false); '
                                      else 'reset %I; ' end, name, current_setting(name)), '')
               from pg_catalog.pg_settings where name in ('search_path', 'statement_timeout')),
-           current_setting('statement_timeout') <> '0', {})";
+           current_setting('client_min_messages'), {})";
 
 constexpr const char* login_role_sql = "set session authorization default; reset role; ";
 
@@ -59,8 +59,7 @@ session::session(std::unique_ptr<sql::connection> conn, const options& opts) : c
 
   const std::string configured = sql::text(row[4]);
   const std::string durable = configured == "remote_apply" ? configured : "on";
-  durable_sql_ = "set local synchronous_commit = " + durable + "; ";
-  may_skip_standbys_ = is_behind_pooler_ || sql::is_true(row[6]);
+  durable_sql_ = "set local synchronous_commit = " + durable + "; set local client_min_messages = warning; ";
   // SET and RESET need no plan, so together they cost less than one query that calls set_config().
   settings_sql_ = login_role_sql + sql::text(row[5]);
   if (is_behind_pooler_) {
@@ -69,11 +68,25 @@ session::session(std::unique_ptr<sql::connection> conn, const options& opts) : c
     if (resets && !work_role_.empty()) run(settings_sql_);
     return;
   }
-  // COMMIT PREPARED must be alone in its request, so it needs a session setting. That also overrides a later
+
+  // COMMIT PREPARED must be alone in its request, so it needs session settings. They also override a later
   // reload of the server's configuration.
-  settings_sql_ += "set synchronous_commit = " + durable + "; ";
-  if (opts.keep_connections || durable != configured || !work_role_.empty()) run(settings_sql_);
-  if (durable != configured) release_sql_ += "set synchronous_commit = " + configured;
+  const bool hides_warnings = row[6] == "error";
+  settings_sql_ += fmt::format("set synchronous_commit = {}; set client_min_messages = {}; ", durable,
+                               hides_warnings ? "warning" : sql::text(row[6]));
+  if (durable != configured) release_sql_ += "set synchronous_commit = " + configured + "; ";
+  if (hides_warnings) release_sql_ += "set client_min_messages = error; ";
+  if (opts.keep_connections || !release_sql_.empty()) run(settings_sql_);
+}
+
+sql::query_result session::run_replicated(const std::string& sql) {
+  std::string notices;
+  sql::query_result result = connection_->run_with_notices(sql, notices);
+
+  // Unlike the warning's text, the name of its source function is never localized.
+  if (notices.find("SyncRepWaitForLSN") != std::string::npos)
+    throw sql::failure({.sqlstate = "57014", .message = "the wait for a synchronous standby was cancelled"});
+  return result;
 }
 
 void session::set_location(const std::vector<std::optional<std::string>>& row) {

@@ -39,9 +39,6 @@ class session {
   // Returns true if each transaction may run on another backend, and after a failover on another server.
   [[nodiscard]] bool is_behind_pooler() const { return is_behind_pooler_; }
   [[nodiscard]] bool has_sync_standby() const { return has_sync_standby_; }
-  // Returns true if COMMIT PREPARED may succeed before synchronous standbys have it: a pooler's backend may
-  // have synchronous_commit off, and a statement_timeout ends the wait with only a warning.
-  [[nodiscard]] bool may_skip_standbys() const { return may_skip_standbys_; }
   // Returns the identity, which it queries first if the session is behind a pooler.
   [[nodiscard]] const vow::postgres::identity& current_identity();
   // Updates backend_pid(), identity() and has_sync_standby() from a row that ends with location_sql.
@@ -55,6 +52,9 @@ class session {
 
   // Throws sql::failure.
   sql::query_result run(const std::string& sql) { return connection_->run(sql); }
+  // Runs SQL that ends with a prepare or a commit. Also throws, with an unknown outcome, if the wait for synchronous
+  // standbys is cancelled, which the server reports as success with a warning.
+  sql::query_result run_replicated(const std::string& sql);
   // Returns the application's handle, valid until end_work().
   [[nodiscard]] void* begin_work() { return connection_->begin_work(); }
   void end_work() { connection_->end_work(); }
@@ -77,14 +77,15 @@ class session {
   //    role                 The role that prepares a transaction owns it.
   //    search_path          It locates vow_branch.
   //    synchronous_commit   Commits and PREPARE wait for synchronous standbys only if it is on.
-  //    statement_timeout    It can end that wait in COMMIT PREPARED without an error.
+  //    statement_timeout    It can end that wait in COMMIT PREPARED.
+  //    client_min_messages  It can hide the warning that the wait has ended early.
   //
   // With options::reset_session it also clears all other state, except prepared statements, which libpqxx
   // relies on. If the transaction's ID is not `txid`, it fails with a message that names transaction_ended.
   enum class ending : std::uint8_t { prepare, other };
   [[nodiscard]] std::string restore_sql(ending how, std::optional<std::int64_t> txid = {}) const;
   static constexpr const char* transaction_ended = "vow.transaction_ended";
-  // Returns SQL that makes the current transaction wait for synchronous standbys.
+  // Returns SQL that makes the current transaction wait for synchronous standbys, and report a cancelled wait.
   [[nodiscard]] const std::string& durable_sql() const { return durable_sql_; }
   // Returns SQL that switches a transaction to the role set by the connect function, or an empty string if
   // that is the login role.
@@ -103,7 +104,6 @@ class session {
   std::string release_sql_;  // SQL that undoes Vow's own settings before release
   bool is_behind_pooler_ = false;
   bool has_sync_standby_ = false;
-  bool may_skip_standbys_ = false;
   std::int64_t backend_pid_ = 0;
   vow::postgres::identity identity_;
 };

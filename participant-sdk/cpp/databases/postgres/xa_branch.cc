@@ -137,7 +137,7 @@ prepare_result xa_branch::prepare() {
   if (!finish_work(session::ending::prepare)) return prepare_result::read_only;
   id_.nonce = make_nonce(origin_, *txid_);
   try {
-    (*lease_)->run(
+    (*lease_)->run_replicated(
         fmt::format("{}prepare transaction '{}'", closing_sql(session::ending::prepare), id_.name()));
   } catch (const std::exception& cause) {
     const sql::error_info info = close_session(cause);
@@ -162,7 +162,7 @@ void xa_branch::commit_one_phase(const preparation& record_id) {
     if (!rows.add({record_id, record::kind::one_phase, {}, record::state::committed, {}}))
       throw failures::deadline_passed(record_id, "be committed");
     is_committing = true;
-    conn.run("commit");
+    conn.run_replicated("commit");
   } catch (const error&) {
     lease_.reset();
     throw;

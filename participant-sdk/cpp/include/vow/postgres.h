@@ -98,6 +98,10 @@ class connection final : public sql::connection {
       throw sql::failure(describe_error(cause));
     }
   }
+  sql::query_result run_with_notices(const std::string& sql, std::string& notices) override {
+    notice_collector collector(*conn_, notices);
+    return run(sql);
+  }
   void* begin_work() override {
     pqxx::dbtransaction* const handle = &work_.emplace(*conn_);
     return handle;
@@ -114,6 +118,34 @@ class connection final : public sql::connection {
   }
 
  private:
+  // A scoped receiver of notices. Only their verbose form names the source function. errorhandler is deprecated, but
+  // set_notice_handler() would replace the application's handler, which cannot be restored.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
+  class notice_collector final : public pqxx::errorhandler {
+   public:
+    notice_collector(pqxx::connection& conn, std::string& notices)
+        : errorhandler(conn), conn_(conn), notices_(notices) {
+      conn_.set_verbosity(verbosity::verbose);
+    }
+    ~notice_collector() override { conn_.set_verbosity(verbosity::normal); }
+
+    bool operator()(const char notice[]) noexcept override {
+      notices_ += notice;
+      return true;
+    }
+
+   private:
+#if PQXX_VERSION_MAJOR < 7
+    using verbosity = pqxx::connection::error_verbosity;
+#else
+    using verbosity = pqxx::error_verbosity;
+#endif
+    pqxx::connection& conn_;
+    std::string& notices_;
+  };
+#pragma GCC diagnostic pop
+
   // libpqxx 6 reconnects automatically by default.
   void allow_reconnect([[maybe_unused]] bool allow) {
 #if PQXX_VERSION_MAJOR < 7

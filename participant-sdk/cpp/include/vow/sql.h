@@ -61,6 +61,12 @@ class VOW_EXPORT connection {
   /// Runs a statement, or several separated by semicolons if the database allows that, and returns the last
   /// result. Throws `failure`.
   virtual query_result run(const std::string& sql) = 0;
+  /// Same as run(), but also appends the server's notices to `notices`, including the names of their source functions.
+  /// Required for PostgreSQL, where only a notice reveals that a commit has not reached the synchronous standbys.
+  virtual query_result run_with_notices([[maybe_unused]] const std::string& sql,
+                                        [[maybe_unused]] std::string& notices) {
+    throw failure({.sqlstate = "HYC00", .message = "the driver does not implement run_with_notices()"});
+  }
   /// Returns a pointer to the driver object that the application uses. It is valid until end_work().
   virtual void* begin_work() = 0;
   /// Invalidates the pointer that begin_work() returned.

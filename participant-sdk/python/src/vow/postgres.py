@@ -33,11 +33,13 @@ _IDENTITY = """(pg_control_system()).system_identifier,
 _STATUS = """(select case when number between 1 and next - 1 then txid_status(number) end
   from txid_snapshot_xmax(txid_current_snapshot()) as next,
   lateral (select next + (({} - next + 2147483648) & 4294967295) - 2147483648 as number) as whole)"""
+# Makes the transaction wait for synchronous standbys, and report a cancelled wait.
+_DURABLE = "set local synchronous_commit = {}; set local client_min_messages = warning"
 # PREPARE TRANSACTION and COMMIT roll back a failed transaction without an error. These statements fail instead.
 _CHECK = (
     "set constraints all immediate; select case when pg_catalog.txid_current() <> {} "
     "then pg_catalog.current_setting('vow.transaction_ended') end; "
-    "set local session authorization default; set local role to default; set local synchronous_commit = {}"
+    f"set local session authorization default; set local role to default; {_DURABLE}"
 )
 _LOST = ("08", "57P", "40003", "25P03")
 _TABLES = {
@@ -122,9 +124,11 @@ class _Link(Link[Connection]):
         self._lock_timeout = lock_timeout
         self._begin = f"begin isolation level {isolation}" if isolation else "begin"
         self._txid = 0
+        self._notice_sources = sources = set[str | None]()
         try:
             defaults = {} if "connect_timeout" in conninfo_to_dict(conninfo) else {"connect_timeout": 5}
             self.connection = psycopg.connect(conninfo, **{**defaults, **options, "autocommit": True})
+            self.connection.add_notice_handler(lambda notice: sources.add(notice.source_function))
             identity = self.send(f"select {_IDENTITY}")
         except psycopg.Error as error:
             raise fail("postgres.connect_failed", error) from error
@@ -143,9 +147,14 @@ class _Link(Link[Connection]):
     def send(self, sql: str) -> list[str]:
         """Executes statements in one round trip, and returns the first row of the last. It is cheaper than a cursor."""
         with self.connection.lock:
+            self._notice_sources.clear()
             result = self.connection.pgconn.exec_(sql.encode())
+
         status = result.status
         if status == ExecStatus.COMMAND_OK:
+            # The server reports a cancelled wait as success with a warning, although a failover can lose the write.
+            if "SyncRepWaitForLSN" in self._notice_sources:
+                raise psycopg.errors.QueryCanceled("the wait for a synchronous standby was cancelled")
             return []
         if status == ExecStatus.TUPLES_OK:
             return [(result.get_value(0, column) or b"").decode() for column in range(result.nfields)]
@@ -251,9 +260,11 @@ class _Link(Link[Connection]):
         try:
             try:
                 self.send(f"{operation} '{preparation}'")
+                is_replicated = not self._has_standbys
             except psycopg.errors.UndefinedObject:
                 self._verify_finished(preparation, action, operation)
-            if action == "commit" and self._has_standbys:
+                is_replicated = False  # an earlier commit is visible even if its wait failed
+            if action == "commit" and not is_replicated:
                 self._replicate(preparation, operation)
         except psycopg.Error as error:
             key = {"42501": "not_permitted", "0A000": "wrong_database"}.get(_state(error), "phase_two_failed")
@@ -276,7 +287,8 @@ class _Link(Link[Connection]):
     def _replicate(self, preparation: Preparation, operation: str) -> None:
         """Waits until the synchronous standbys have the commit."""
         _, is_prepared = self.send(
-            f"begin; set local synchronous_commit = {self._durable}; select pg_logical_emit_message(true, 'vow', ''), "
+            f"begin; {_DURABLE.format(self._durable)}; select case when "
+            "current_setting('synchronous_standby_names') <> '' then pg_logical_emit_message(true, 'vow', '') end, "
             f"exists (select from pg_catalog.pg_prepared_xacts where gid = '{preparation}')"
         )
         self.send("commit")

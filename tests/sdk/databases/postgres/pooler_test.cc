@@ -95,23 +95,27 @@ TEST_F(ThroughPgBouncer, CheckWarnsUnlessPhaseTwoHasItsOwnPool) {
 }
 
 TEST_F(ThroughPgBouncer, WaitsForStandbyDespiteAsynchronousBackends) {
+  const preparation decided = name_of(prepare(preparation_of("decided"), 1, 10));
   block_commits();
   const sdk::ScopeExit unblock([&] { set_standby(""); });
-  query("set local synchronous_commit = off; alter database " + query("select current_database()") +
-        " set synchronous_commit = off");
-  server owner(pooled(), {});
+  for (const char* setting : {"synchronous_commit = off", "client_min_messages = error"})
+    query("set local synchronous_commit = off; alter database " + query("select current_database()") +
+          " set " + setting);
+  server owner(pooled(), {.in_doubt_timeout = milliseconds(0)});
+
   // Each step blocks until the test cancels its wait for the standby.
-  const auto expect_wait = [&](const std::function<void()>& step) {
-    auto running_step = std::async(std::launch::async, step);
+  const auto code_after_cancel = [&](const std::function<void()>& step) {
+    auto running_step = std::async(std::launch::async, [&] { return code_of(step); });
     const auto is_over = [&] { return running_step.wait_for(milliseconds(0)) == std::future_status::ready; };
     EXPECT_TRUE(eventually_true([&] { return waits("SyncRep") || is_over(); }) && !is_over());
     query("select pg_cancel_backend(pid) from pg_stat_activity where wait_event = 'SyncRep'");
-    running_step.get();
+    return running_step.get();
   };
-  const auto branch = inserting(owner, 1);
-  expect_wait([&] { EXPECT_EQ(branch->prepare(), prepare_result::prepared); });
-  expect_wait([&] { branch->commit(); });
+  const auto branch = inserting(owner, 2);
+  EXPECT_EQ(code_after_cancel([&] { (void)branch->prepare(); }), "VOW-5219");
+  EXPECT_EQ(code_after_cancel([&] { owner.commit_prepared(decided); }), "VOW-5221");
   EXPECT_EQ(balances(), "1=10");
+
   pqxx::connection other(pooler_.dsn(dsn_));
   EXPECT_EQ(run(other, "show synchronous_commit")[0][0].as<std::string>(), "off");
 }

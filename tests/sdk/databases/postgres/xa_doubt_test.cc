@@ -16,11 +16,12 @@ namespace {
 class GatedConnection final : public sql::connection {
  public:
   explicit GatedConnection(std::unique_ptr<sql::connection> inner) : inner_(std::move(inner)) {}
-  sql::query_result run(const std::string& sql) override {
+  sql::query_result run(const std::string& sql) override { return inner_->run(sql); }
+  sql::query_result run_with_notices(const std::string& sql, std::string& notices) override {
     std::string gated = sql;
     if (const auto at = sql.find("prepare transaction"); at != std::string::npos)
       gated.insert(at, "select pg_advisory_xact_lock(1); ");
-    return inner_->run(gated);
+    return inner_->run_with_notices(gated, notices);
   }
   void* begin_work() override { return inner_->begin_work(); }
   void end_work() override { inner_->end_work(); }
@@ -98,6 +99,17 @@ class DoubtOnPostgres : public OnPostgres {
     EXPECT_EQ(balances(), "");
   }
 
+  // The retry finds the branch committed, which does not prove that the standby has the commit.
+  void expect_commit_awaits_standby(std::future<std::string>& commit) {
+    const auto is_over = [&] { return commit.wait_for(milliseconds(0)) == std::future_status::ready; };
+    EXPECT_TRUE(eventually_true([&] { return is_over() || (prepared() == "0" && waits("SyncRep")); }));
+    EXPECT_FALSE(is_over());
+
+    open_gate_after();
+    EXPECT_EQ(commit.get(), "committed");
+    EXPECT_EQ(balances(), "1=10");
+  }
+
   void TearDown() override {
     gate_.reset();
     if (!server_.is_running()) server_.start(default_settings());
@@ -119,6 +131,19 @@ TEST_F(DoubtOnPostgres, ConnectionLostAfterPrepare) {
   auto prepared_as = preparing(*branch);
   ASSERT_TRUE(eventually_true([&] { return waits("SyncRep"); }));
   query("select pg_terminate_backend(" + backend_ + ")");
+  EXPECT_EQ(prepared_as.get(), "VOW-5219");
+  open_gate_after();
+  expect_left_to_recovery(*branch);
+}
+
+TEST_F(DoubtOnPostgres, CancelledWaitFailsPrepareEvenIfWorkHidesWarnings) {
+  use_gate_after();
+  auto branch = active_branch();
+  work_of(*branch).exec("set client_min_messages = error");
+  shut_gate_after();
+  auto prepared_as = preparing(*branch);
+  ASSERT_TRUE(eventually_true([&] { return waits("SyncRep"); }));
+  query("select pg_cancel_backend(" + backend_ + ")");
   EXPECT_EQ(prepared_as.get(), "VOW-5219");
   open_gate_after();
   expect_left_to_recovery(*branch);
@@ -188,8 +213,7 @@ TEST_F(DoubtOnPostgres, ConnectionLostAfterCommit) {
   auto end = committing(*branch);
   ASSERT_TRUE(eventually_true([&] { return waits("SyncRep"); }));
   query("select pg_terminate_backend(pid) from pg_stat_activity where wait_event = 'SyncRep'");
-  EXPECT_EQ(end.get(), "committed");
-  EXPECT_EQ(balances(), "1=10");
+  expect_commit_awaits_standby(end);
 }
 
 TEST_F(DoubtOnPostgres, ServerKilledInCommit) {
@@ -201,8 +225,7 @@ TEST_F(DoubtOnPostgres, ServerKilledInCommit) {
   ASSERT_TRUE(eventually_true([&] { return waits("SyncRep"); }));
   server_.kill();
   server_.start(default_settings());
-  EXPECT_EQ(end.get(), "committed");
-  EXPECT_EQ(balances(), "1=10");
+  expect_commit_awaits_standby(end);
 }
 
 TEST_F(DoubtOnPostgres, CommitCanBeRepeatedAfterOutage) {
