@@ -35,11 +35,9 @@ std::vector<std::string> parse_endpoints_variable(std::string_view value) {
 const std::string& tx::xid() const { return transaction_->expose_xid(); }
 std::chrono::steady_clock::time_point tx::deadline() const { return transaction_->deadline(); }
 
-void tx::before_prepare(std::function<void()> callback) { transaction_->before_prepare(std::move(callback)); }
-void tx::after_commit(std::function<void()> callback) {
-  transaction_->add_callback(true, std::move(callback));
-}
-void tx::after_rollback(std::function<void()> callback) {
+void tx::before_prepare(blocking_function<> callback) { transaction_->before_prepare(std::move(callback)); }
+void tx::after_commit(blocking_function<> callback) { transaction_->add_callback(true, std::move(callback)); }
+void tx::after_rollback(blocking_function<> callback) {
   transaction_->add_callback(false, std::move(callback));
 }
 
@@ -166,15 +164,15 @@ void client::commit(tx& txn) {
 
 void client::rollback(tx& txn) { txn.impl().rollback(); }
 
-void client::commit_async(tx txn, std::function<void(std::exception_ptr failure)> callback) {
+void client::commit_async(tx txn, blocking_function<std::exception_ptr> callback) {
   core_->throw_if_forked();
   core_->tasks().post([this, txn = std::move(txn), callback = std::move(callback)]() mutable {
     callback(sdk::capture_exception([&] { commit(txn); }));
   });
 }
 
-void client::run_async(std::string name, std::function<void(tx&)> body,
-                       std::function<void(std::exception_ptr failure)> callback, run_options options) {
+void client::run_async(std::string name, blocking_function<tx&> body,
+                       blocking_function<std::exception_ptr> callback, run_options options) {
   core_->throw_if_forked();
   // A callback may start another run, so reject new runs during shutdown.
   if (core_->runs().has_finished()) return callback(std::make_exception_ptr(sdk::stopped(name)));

@@ -162,5 +162,40 @@ TEST_F(BeginTest, RunAsyncReportsError) {
   EXPECT_EQ(message.get_future().get(), "no");
 }
 
+struct LazyTask {
+  struct promise_type;
+};
+
+// Checks that every entry point accepts, or that every one rejects, a function that returns `Result`.
+template <class Result>
+void expect_compiles(bool expected) {
+  const auto body = [](auto&&...) { return Result(); };
+  using Database = basic_resource<int*>;
+
+  EXPECT_EQ(expected, (requires(client& owner) { owner.run("", body); }));
+  EXPECT_EQ(expected, (requires(client& owner) { owner.run("", {}, body); }));
+  EXPECT_EQ(expected, (requires(client& owner) { owner.try_run("", {}, body); }));
+  EXPECT_EQ(expected, (requires(client& owner) { owner.serve("", {}, body); }));
+  EXPECT_EQ(expected, (requires(client& owner) { owner.run_async("", body, {}); }));
+  EXPECT_EQ(expected, (requires(client& owner) { owner.run_async("", {}, body); }));
+  EXPECT_EQ(expected, (requires(client& owner, tx& txn) { owner.commit_async(txn, body); }));
+  EXPECT_EQ(expected, (requires(client& owner) { owner.define_saga("", body); }));
+
+  EXPECT_EQ(expected, (requires(tx& txn) { txn.before_prepare(body); }));
+  EXPECT_EQ(expected, (requires(tx& txn) { txn.after_commit(body); }));
+  EXPECT_EQ(expected, (requires(tx& txn) { txn.after_rollback(body); }));
+
+  EXPECT_EQ(expected, (requires(resource& service) { service.hooks("", body, {}, {}); }));
+  EXPECT_EQ(expected, (requires(resource& service) { service.saga_step("", body); }));
+  EXPECT_EQ(expected, (requires(resource& service) { service.saga_transaction("", body); }));
+  EXPECT_EQ(expected, (requires(Database& db) { db.tcc("", body, {}, {}); }));
+  EXPECT_EQ(expected, (requires(Database& db) { db.saga_step("", {}, body); }));
+}
+
+TEST(Coroutines, DoNotCompileAsBodiesOrCallbacks) {
+  expect_compiles<std::string>(true);
+  expect_compiles<LazyTask>(false);
+}
+
 }  // namespace
 }  // namespace vow::sdk

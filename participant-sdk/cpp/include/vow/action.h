@@ -27,12 +27,12 @@
 /// name, so never reuse a name for a different action.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <stdexcept>
 #include <string>
 #include <string_view>
 
+#include "vow/blocking.h"
 #include "vow/export.h"
 
 namespace vow {
@@ -68,7 +68,7 @@ class VOW_EXPORT refused : public std::runtime_error {
 };
 
 /// A callback of an action whose effects are outside the database.
-using hook = std::function<void(const branch_info&, std::string& payload)>;
+using hook = blocking_function<const branch_info&, std::string& /*payload*/>;
 
 /// A handle to a registered action. It is copyable and must not outlive its resource.
 class VOW_EXPORT action {

@@ -28,6 +28,7 @@
 #include <variant>
 #include <vector>
 
+#include "vow/blocking.h"
 #include "vow/call.h"
 #include "vow/error.h"
 #include "vow/export.h"
@@ -159,8 +160,8 @@ class VOW_EXPORT client {
   /// Runs `body(tx&)` in a transaction, commits it, and returns the result of `body`. If `body` throws, rolls
   /// back and rethrows. After a definite rollback with a transient cause, runs `body` again in a new
   /// transaction (see retry). If the last attempt fails in that way, throws a retryable vow::rolled_back
-  /// instead of the driver's exception.
-  template <class Body>
+  /// instead of the driver's exception. `body` cannot be a coroutine (see blocking.h).
+  template <blocking<tx&> Body>
   auto run(std::string_view name, const run_options& options, Body&& body)
       -> std::invoke_result_t<Body&, tx&> {
     using value = std::invoke_result_t<Body&, tx&>;
@@ -173,12 +174,12 @@ class VOW_EXPORT client {
     }
   }
   /// Same as run() with default options.
-  template <class Body>
+  template <blocking<tx&> Body>
   auto run(std::string_view name, Body&& body) {
     return run(name, run_options{}, std::forward<Body>(body));
   }
   /// Same as run(), but returns a vow::error instead of throwing it. Other exceptions from `body` propagate.
-  template <class Body>
+  template <blocking<tx&> Body>
   auto try_run(std::string_view name, const run_options& options, Body&& body)
       -> result<std::invoke_result_t<Body&, tx&>> {
     try {
@@ -193,7 +194,8 @@ class VOW_EXPORT client {
     }
   }
 
-  /// Begins a transaction explicitly, for work that does not fit in one function, such as event-driven code.
+  /// Begins a transaction explicitly, for work that does not fit in one function. The work blocks, so an
+  /// event loop should use run_async() instead.
   /// Finish it with commit(), commit_async() or rollback(). If its last copy is destroyed first, the
   /// transaction is rolled back in the background.
   [[nodiscard]] tx begin(std::string_view name, const run_options& options = run_options{});
@@ -204,14 +206,13 @@ class VOW_EXPORT client {
   void rollback(tx& txn);
   /// Runs commit() on a client thread, then calls `callback` there once, with null on success or the
   /// exception on failure. `callback` must not throw.
-  void commit_async(tx txn, std::function<void(std::exception_ptr failure)> callback);
+  void commit_async(tx txn, blocking_function<std::exception_ptr> callback);
 
   /// Executes run() on a client thread, then calls `callback` there once, with null on success or the
   /// exception on failure. Up to 64 transactions run concurrently. `callback` must not throw, and the
   /// resources that `body` uses must exist until it has been called.
-  void run_async(std::string name, std::function<void(tx&)> body,
-                 std::function<void(std::exception_ptr failure)> callback,
-                 run_options options = run_options{});
+  void run_async(std::string name, blocking_function<tx&> body,
+                 blocking_function<std::exception_ptr> callback, run_options options = run_options{});
 
   /// Defines a saga as code (see saga.h), whose `function` this process then runs on client threads. `name` consists of 1
   /// to 64 letters, digits, '-' and '_'. The function's return completes the saga. Its exception aborts the saga, or
@@ -259,7 +260,7 @@ class VOW_EXPORT client {
   ///
   /// Only `stop`, `share` and `timeout` of `options` apply. `timeout` limits the wait for a coordinator; the
   /// work itself is bound by the transaction's deadline.
-  template <class Body>
+  template <blocking<tx&> Body>
   [[nodiscard]] reply serve(std::string_view name, const headers& request, Body&& body,
                             const run_options& options = run_options{}) {
     if constexpr (std::is_void_v<std::invoke_result_t<Body&, tx&>>) {

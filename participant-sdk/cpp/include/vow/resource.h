@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "vow/action.h"
+#include "vow/blocking.h"
 #include "vow/database.h"
 #include "vow/doctor.h"
 #include "vow/export.h"
@@ -105,7 +106,7 @@ class VOW_EXPORT resource {
   /// suffix in `compensate` before using it as another service's idempotency key. If the saga is aborted
   /// before the step's result is known, `compensate` receives an empty `payload`.
   void saga_step(std::string step_name, hook execute, hook compensate = {});
-  using transaction_step = std::function<void(tx& txn, const branch_info& info, std::string& payload)>;
+  using transaction_step = blocking_function<tx&, const branch_info&, std::string& /*payload*/>;
   /// Registers a saga step whose callbacks each run as a distributed transaction. Each may be attempted
   /// several times but commits only once. The next step starts after all databases have committed. Register
   /// it on whichever of its resources is destroyed first, because that destructor waits for the running step.
@@ -150,7 +151,7 @@ class basic_resource : public resource {
   /// which is valid until the transaction's body returns.
   [[nodiscard]] Handle enlist(tx& txn) { return cast_handle(branch_for(txn).handle()); }
 
-  using step = std::function<void(Handle db, const branch_info& info, std::string& payload)>;
+  using step = blocking_function<Handle, const branch_info&, std::string& /*payload*/>;
   /// Registers a TCC action in this database (see action.h). Call it at startup.
   [[nodiscard]] action tcc(std::string action_name, step on_try, step on_confirm, step on_cancel) {
     return add_action(record::kind::tcc, std::move(action_name), erase_type(std::move(on_try)),

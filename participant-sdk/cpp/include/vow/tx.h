@@ -3,11 +3,11 @@
 #pragma once
 
 #include <chrono>
-#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
 
+#include "vow/blocking.h"
 #include "vow/call.h"
 #include "vow/export.h"
 #include "vow/lock.h"
@@ -36,16 +36,16 @@ class VOW_EXPORT tx {
   /// Registers a callback that runs when the commit begins, before any branch is prepared. It may use
   /// databases, and may throw to roll back. Capture the tx by reference, because a copy would create a
   /// reference cycle.
-  void before_prepare(std::function<void()> callback);
+  void before_prepare(blocking_function<> callback);
   /// Registers a best-effort callback that runs after the commit, for example to invalidate a cache. It does
   /// not run if the process exits first or the outcome is unknown; use an action (action.h) for work that
   /// must happen. Exceptions from it are logged.
   ///
   /// In the initiator, the callback runs on the committing thread. In a called service, it runs on a client
   /// thread after the service's branches have finished, and not at all if they were read-only.
-  void after_commit(std::function<void()> callback);
+  void after_commit(blocking_function<> callback);
   /// Same as after_commit(), but for a rollback.
-  void after_rollback(std::function<void()> callback);
+  void after_rollback(blocking_function<> callback);
 
   /// Starts a saga if and only if this transaction commits, and returns the saga's id for
   /// client::wait_for_saga(). `saga` is a JSON definition (docs/guide/sagas.md), or the name of a saga as code. `input`

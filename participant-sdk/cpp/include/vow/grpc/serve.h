@@ -69,7 +69,7 @@ inline ::grpc::Status fail(::grpc::ServerContextBase& context, ::grpc::StatusCod
 ///
 /// A vow::error or a status_error from `handler` becomes the status. Other exceptions propagate; a synchronous
 /// gRPC server responds to them with UNKNOWN.
-template <class Response, class Handler>
+template <class Response, blocking<tx&> Handler>
 [[nodiscard]] ::grpc::Status serve(client& owner, std::string_view name, ::grpc::ServerContextBase& context,
                                    Response& response, Handler&& handler,
                                    const run_options& options = run_options{}) {

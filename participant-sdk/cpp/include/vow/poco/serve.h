@@ -76,7 +76,7 @@ inline void send_problem(Poco::Net::HTTPServerResponse& response, HTTPResponse::
 ///
 /// If `handler` throws a vow::error or an http_error, responds with an application/problem+json body. For any
 /// other exception, responds with 500 without revealing the message and rethrows to POCO's ErrorHandler.
-template <class Handler>
+template <blocking<tx&> Handler>
 void serve(client& owner, std::string_view name, Poco::Net::HTTPServerRequest& request,
            Poco::Net::HTTPServerResponse& response, Handler&& handler,
            const run_options& options = run_options{}) {

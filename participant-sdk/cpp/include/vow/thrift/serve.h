@@ -47,7 +47,7 @@ void deserialize(const std::string& bytes, Struct& out) {
 /// duplicate request gets the same response without running `handler`.
 ///
 /// A vow::error from `handler` reaches the caller as vow.CallFailed. Other exceptions propagate.
-template <class Request, class Response, class Handler>
+template <class Request, class Response, blocking<tx&> Handler>
 void serve(client& owner, std::string_view name, const Request& request, Response& response,
            Handler&& handler, const run_options& options = run_options{}) {
   const auto run_and_serialize = [&](tx& txn) {
