@@ -292,6 +292,16 @@ TEST_F(Ownership, SagasAndTheirStepsNeedTheGrant) {
   EXPECT_THAT(audit_lines(), ::testing::Each(Not(HasSubstr("hunter2"))));
 }
 
+TEST_F(Ownership, OnEndCallNeedsTheGrant) {
+  const std::string forbidden = R"({"saga":{"name":"checkout","steps":[{"name":"a","wait_for":"go"}],
+                                            "on_end":"POST http://bank/pay"}})";
+  const std::string remedy = "--uses 'http://bank/*'";
+
+  expect_forbidden(post(orders_, "/v1/sagas", forbidden), orders_, "start_saga", remedy);
+  expect_forbidden(commit(orders_, begin(orders_), R"("sagas":[)" + forbidden + "]"), orders_, "commit",
+                   remedy);
+}
+
 TEST_F(Ownership, FunctionsOfSagasHaveOnlyTheirOwnRights) {
   const Credentials worker = add_principal(
       "worker", R"("roles":["participant"],"serves":["saga:checkout"],"uses":["http://mail/*"])");
