@@ -424,6 +424,8 @@ struct CompleteStep {
   4: bool transactional,
   /** The leader's time. In every saga command, it starts the timers of the steps that become ready. */
   5: i64 timestamp_ms,
+  /** `output` holds the reason why the step has no usable output. */
+  6: bool output_unusable,
 }
 
 struct CompensateStep {
@@ -773,6 +775,8 @@ struct StepStatus {
   7: bool timed_out,
   /** The duration of a ready sleep, or its end if the step has `is_until`. */
   8: i64 sleep_ms,
+  /** `output` holds the reason why the step has no usable output. */
+  9: bool output_unusable,
 }
 
 /** A running saga in a snapshot, or a finished saga in the history. */
@@ -793,6 +797,8 @@ struct Saga {
   10: bool restored,
   /** The accepted signals, in the order of their arrival. */
   11: list<Signal> signals,
+  /** The definition's `result` holds the reason why the completed saga has no usable result. */
+  12: bool result_unusable,
 }
 
 /** An idempotency key, with the outcome of its saga. The principal and the key hash identify it. */
@@ -807,6 +813,8 @@ struct SagaKey {
   7: i64 finished_ms,
   /** The result of a completed saga; otherwise the reason for the abort. */
   8: string detail,
+  /** `detail` holds the reason why the completed saga has no usable result. */
+  9: bool result_unusable,
 }
 
 /** Removes the keys whose sagas finished before these times, rounded down to seconds. */

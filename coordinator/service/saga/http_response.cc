@@ -1,6 +1,7 @@
 #include "coordinator/service/saga/http_response.h"
 
 #include <algorithm>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -20,13 +21,23 @@ std::string reason_in_body(const std::string& body) {
   return sanitize_utf8(std::string_view(text).substr(0, sagas::StepScheduler::max_message_bytes));
 }
 
-sagas::AttemptResult classify_success(const sagas::Step& step, std::string_view body) {
+sagas::AttemptResult completed_with(sagas::StepOutput output) {
+  return {.text = std::move(output.text), .is_unusable = output.is_unusable};
+}
+
+sagas::AttemptResult classify_success(const sagas::Step& step, const StepResponse& response) {
   using enum sagas::AttemptResult::Kind;
-  const auto is_rejection = sagas::is_rejected(step, body);
+  if (response.is_too_long) {
+    const std::string reason = "the response exceeds 1MiB";
+    if (step.reject_when) return {error, "cannot evaluate reject_when: " + reason};
+    return completed_with(sagas::unusable_output(reason));
+  }
+
+  const auto is_rejection = sagas::is_rejected(step, response.body);
   if (!is_rejection) return {error, "cannot evaluate reject_when: " + is_rejection.error()};
   if (*is_rejection && !VOW_INJECTED_BUG(http_reject_when_ignored))
     return {refused, sagas::to_string(*step.reject_when)};
-  return {completed, sagas::select_output(step, body)};
+  return completed_with(sagas::select_output(step, response.body));
 }
 
 }  // namespace
@@ -41,8 +52,7 @@ sagas::AttemptResult classify_response(const sagas::Step& step, bool is_compensa
   if (!is_accepted && (status == 202 || status == 425)) return {pending, {}, response.retry_after_ms};
   if (is_accepted || (status >= 200 && status < 300)) {
     if (is_compensation) return {completed, {}};
-    if (!response.is_too_long) return classify_success(step, response.body);
-    return classify_success(step, sagas::unusable_output("the response exceeds 1MiB"));
+    return classify_success(step, response);
   }
   const std::string reason = reason_in_body(response.body);
   // By default 409 is an error: the service may still be executing an earlier request with this key.

@@ -23,11 +23,12 @@ wire::AddStepResponse step_response(wire::StepOutcome::type outcome) {
 
 wire::AddStepResponse output_response(const sagas::Saga& saga, std::size_t position) {
   wire::AddStepResponse response = step_response(wire::StepOutcome::completed);
-  if (const auto reason = sagas::unusable_reason(saga.step_output(position))) {
+  const sagas::StepOutput& output = saga.step_output(position);
+  if (output.is_unusable) {
     response.__set_message(fmt::format("the output of step {} is unusable: {}",
-                                       vow::quoted(saga.definition().steps[position].name), *reason));
+                                       vow::quoted(saga.definition().steps[position].name), output.text));
   } else {
-    response.__set_output(json::value_or_string(saga.step_output(position)));
+    response.__set_output(json::value_or_string(output.text));
   }
   return response;
 }

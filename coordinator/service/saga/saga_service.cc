@@ -91,7 +91,7 @@ void SagaService::await_branches(const sagas::Attempt& attempt) {
 void SagaService::on_step_confirmed(const sagas::Attempt& attempt) {
   const sagas::Saga* const saga = leader_.machine.sagas().find(attempt.saga);
   if (saga != nullptr)
-    on_result(attempt, {sagas::AttemptResult::Kind::completed, saga->step_output(attempt.task.step)});
+    on_result(attempt, {sagas::AttemptResult::Kind::completed, saga->step_output(attempt.task.step).text});
 }
 
 void SagaService::on_applied(const sagas::Record& record) {

@@ -109,11 +109,11 @@ wire::StepInfo to_step_info(const sagas::Saga& saga, std::size_t index) {
   info.due_ms = number(saga.timer_ms(index).value_or(0));
   info.timed_out = status.timed_out;
   if (status.state == sagas::StepState::blocked) {
-    if (info.state == "blocked") info.last_error = status.output;
-  } else if (const auto reason = sagas::unusable_reason(status.output)) {
-    info.output_error = *reason;
+    if (info.state == "blocked") info.last_error = status.output.text;
+  } else if (status.output.is_unusable) {
+    info.output_error = status.output.text;
   } else {
-    info.output = status.output;
+    info.output = status.output.text;
   }
   return info;
 }
@@ -189,11 +189,11 @@ SagaInfo to_info(const sagas::SagaId& id, const sagas::Saga& saga, const SagaSer
   if (saga.definition().key) info.key = saga.definition().key->text;
   info.generated_key = saga.definition().key && saga.definition().key->is_generated;
   if (saga.definition().on_end) info.on_end = to_string(id.follow_up());
-  const std::string result = saga.result();
-  if (const auto reason = sagas::unusable_reason(result)) {
-    info.result_error = *reason;
-  } else if (!result.empty()) {
-    info.__set_result(result);
+  const sagas::StepOutput result = saga.result();
+  if (result.is_unusable) {
+    info.result_error = result.text;
+  } else if (!result.text.empty()) {
+    info.__set_result(result.text);
   }
   for (std::size_t i = 0; i < saga.steps().size(); ++i) info.steps.push_back(to_step_info(saga, i));
   for (const sagas::Signal& signal : saga.signals()) {

@@ -11,17 +11,16 @@
 namespace vow::services {
 namespace {
 
-// `output` is the result in its stored form (state/saga/outputs.h).
 SagaStatus make_status(const sagas::SagaId& id, sagas::State state, std::string reason,
-                       const std::string& output) {
+                       const sagas::StepOutput& result) {
   SagaStatus status;
   status.saga = to_string(id);
   status.state = name(state);
   status.reason = std::move(reason);
-  if (const auto cause = sagas::unusable_reason(output))
-    status.__set_result_error(std::string(*cause));
-  else if (!output.empty())
-    status.__set_result(output);
+  if (result.is_unusable)
+    status.__set_result_error(result.text);
+  else if (!result.text.empty())
+    status.__set_result(result.text);
   return status;
 }
 
@@ -32,8 +31,10 @@ SagaStatus make_status(const sagas::SagaId& id, const sagas::Saga& saga) {
 // Returns the status of a finished saga, if this node has it in memory.
 std::optional<SagaStatus> retained_status(const LeaderContext& leader, const sagas::SagaId& id) {
   if (const sagas::KeyTable::Entry* const keyed = leader.machine.keys().find(id)) {
-    const bool has_result = keyed->outcome == sagas::State::completed;
-    return make_status(id, keyed->outcome, has_result ? "" : keyed->detail, has_result ? keyed->detail : "");
+    if (keyed->outcome != sagas::State::completed) return make_status(id, keyed->outcome, keyed->detail, {});
+    if (keyed->is_result_unusable)
+      return make_status(id, keyed->outcome, "", sagas::unusable_output(keyed->detail));
+    return make_status(id, keyed->outcome, "", keyed->detail);
   }
   for (const RecentSagas::Finished& ended : leader.local.recent_sagas.all()) {
     if (ended.id == id) return make_status(id, ended.saga);

@@ -98,8 +98,8 @@ std::size_t SessionStepExecutor::attach_input(Command& command) {
 
   if (attempt.task.compensation && awaited->attempt.was_completed) {
     task.manual = saga.steps()[attempt.task.step].manual;
-    const std::string& output = saga.step_output(attempt.task.step);
-    task.__set_output(sagas::unusable_reason(output) ? std::string() : output);
+    const sagas::StepOutput& output = saga.step_output(attempt.task.step);
+    task.__set_output(output.is_unusable ? std::string() : output.text);
   }
   return bytes;
 }

@@ -83,7 +83,7 @@ void map_fields(auto& codec, Is<sagas::StartKey> auto& v) {
 }
 void map_fields(auto& codec, Is<sagas::KeyTable::Entry> auto& v) {
   schema::SagaKey(codec, v.principal, v.key_hash, v.content_hash, v.saga, v.is_generated, v.outcome,
-                  v.finished_ms, v.detail);
+                  v.finished_ms, v.detail, v.is_result_unusable);
 }
 void map_fields(auto& codec, Is<sagas::ExpireKeys> auto& v) {
   schema::ExpireKeys(codec, v.generated_before_ms, v.chosen_before_ms);
@@ -96,7 +96,8 @@ void map_fields(auto& codec, Is<sagas::Definition> auto& v) {
   }
 }
 void map_fields(auto& codec, Is<sagas::CompleteStep> auto& v) {
-  schema::CompleteStep(codec, v.saga, v.step, v.output, v.transactional, v.timestamp_ms);
+  schema::CompleteStep(codec, v.saga, v.step, v.output.text, v.transactional, v.timestamp_ms,
+                       v.output.is_unusable);
 }
 void map_fields(auto& codec, Is<sagas::CompensateStep> auto& v) {
   schema::CompensateStep(codec, v.saga, v.step, v.was_completed, v.transactional, v.timestamp_ms);
@@ -132,8 +133,8 @@ void map_fields(auto& codec, Is<sagas::Saga::StepTransaction> auto& v) {
   schema::StepTransaction(codec, v.xid, v.compensation);
 }
 void map_fields(auto& codec, Is<sagas::Saga::StepStatus> auto& v) {
-  schema::StepStatus(codec, v.state, v.output, v.manual, v.transaction, v.ready, v.key_generation,
-                     v.timed_out, v.sleep_ms);
+  schema::StepStatus(codec, v.state, v.output.text, v.manual, v.transaction, v.ready, v.key_generation,
+                     v.timed_out, v.sleep_ms, v.output.is_unusable);
 }
 
 void map_fields(auto& codec, Is<locks::OpenLease> auto& v) {
@@ -209,7 +210,7 @@ void map_fields(auto& codec, Is<access::RevokeToken> auto& v) { schema::RevokeTo
 inline void map_fields(Encoder& codec, const sagas::SagaTable::Entry& v) {
   schema::Saga(codec, v.id, v.saga.definition(), v.saga.start_time_ms(), v.saga.state(), v.saga.steps(),
                v.saga.abort_reason(), v.saga.actions(), v.saga.is_paused(), v.saga.is_suspended(),
-               v.saga.was_restored(), v.saga.signals());
+               v.saga.was_restored(), v.saga.signals(), v.saga.is_result_unusable());
 }
 
 struct DecodedSaga {
@@ -222,7 +223,8 @@ inline void map_fields(Decoder& codec, DecodedSaga& v) {
   std::uint64_t start_time_ms = 0;
   sagas::Saga::Stored stored;
   schema::Saga(codec, id, definition, start_time_ms, stored.state, stored.steps, stored.abort_reason,
-               stored.actions, stored.is_paused, stored.is_suspended, stored.was_restored, stored.signals);
+               stored.actions, stored.is_paused, stored.is_suspended, stored.was_restored, stored.signals,
+               stored.is_result_unusable);
   auto saga = sagas::Saga::restore(std::move(definition), start_time_ms, std::move(stored));
   Decoder::require(saga.has_value());
   v.running = {id, *std::move(saga)};

@@ -29,9 +29,9 @@ std::size_t signal_scans(const Step& wait) {
 }
 
 // Returns the bytes by which a derived value exceeds its text in the definition, where no text stands for null.
-std::size_t derived_growth(std::string_view value, std::string_view source) {
+std::size_t derived_growth(const StepOutput& value, std::string_view source) {
   const std::size_t own_bytes = std::max(source.size(), std::string_view("null").size());
-  return unusable_reason(value) ? 0 : value.size() - std::min(value.size(), own_bytes);
+  return value.is_unusable ? 0 : value.text.size() - std::min(value.text.size(), own_bytes);
 }
 
 }  // namespace
@@ -68,8 +68,8 @@ void Saga::advance(const Stamp& stamp) {
   // An abort must follow the pass, because it assumes that every ready step has been entered.
   const auto blocked = std::ranges::find(steps_, StepState::blocked, &StepStatus::state);
   if (blocked != steps_.end() && can_abort() && !is_suspended_)
-    begin_abort(
-        {.refused_step = static_cast<std::size_t>(blocked - steps_.begin()), .message = blocked->output});
+    begin_abort({.refused_step = static_cast<std::size_t>(blocked - steps_.begin()),
+                 .message = blocked->output.text});
 }
 
 void Saga::enter(std::size_t step, const Stamp& stamp, ValueIndex& values) {
@@ -99,12 +99,12 @@ void Saga::end_wait(std::size_t step, std::string_view body, ValueIndex& values)
   complete_derived(step, select_output(wait, body));
 }
 
-void Saga::complete_derived(std::size_t step, std::string output) {
+void Saga::complete_derived(std::size_t step, StepOutput output) {
   steps_[step].output = limit_derived(std::move(output), definition_.steps[step].input);
   steps_[step].state = StepState::completed;
 }
 
-std::string Saga::limit_derived(std::string value, std::string_view source) const {
+StepOutput Saga::limit_derived(StepOutput value, std::string_view source) const {
   std::size_t total = derived_growth(value, source);
   if (total == 0) return value;
   for (std::size_t i = 0; i < steps_.size(); ++i) {
@@ -119,9 +119,9 @@ std::string Saga::limit_derived(std::string value, std::string_view source) cons
       allowance));
 }
 
-void Saga::block(std::size_t step, std::string error) {
+void Saga::block(std::size_t step, std::string_view error) {
   steps_[step].state = StepState::blocked;
-  steps_[step].output = std::move(error);
+  steps_[step].output = unusable_output(error);
 }
 
 std::optional<std::uint64_t> Saga::timer_ms(std::size_t step) const {
@@ -199,9 +199,9 @@ SignalResult Saga::signal(Signal received, const Stamp& stamp) {
   return verdict;
 }
 
-std::string Saga::result() const {
+StepOutput Saga::result() const {
   if (state_ != State::completed || VOW_INJECTED_BUG(saga_result_dropped)) return {};
-  return definition_.result;
+  return is_result_unusable_ ? unusable_output(definition_.result) : StepOutput(definition_.result);
 }
 
 std::uint64_t Saga::latest_stamp_ms() const {

@@ -73,9 +73,11 @@ class Resolver {
       return Failure{fmt::format("step {} was skipped", vow::quoted(step_name))};
     if (state != StepState::completed && state != StepState::compensated)
       return Failure{fmt::format("step {} has no output", vow::quoted(step_name))};
-    if (const auto reason = unusable_reason(saga_.step_output(*source)))
-      return Failure{fmt::format("the output of step {} is unusable: {}", vow::quoted(step_name), *reason)};
-    return std::string_view(saga_.step_output(*source));
+    const StepOutput& output = saga_.step_output(*source);
+    if (output.is_unusable)
+      return Failure{
+          fmt::format("the output of step {} is unusable: {}", vow::quoted(step_name), output.text)};
+    return std::string_view(output.text);
   }
 
   Result<std::string, std::string> look_up(std::string_view text) {
@@ -103,8 +105,8 @@ class Resolver {
 };
 
 // Returns a stored output as JSON, or null if it is unusable.
-std::string output_or_null(std::string_view output) {
-  return unusable_reason(output) ? "null" : json::value_or_string(output);
+std::string output_or_null(const StepOutput& output) {
+  return output.is_unusable ? "null" : json::value_or_string(output.text);
 }
 
 std::string reason_or_null(const Saga& saga) {
@@ -180,7 +182,7 @@ Result<std::uint64_t, std::string> resolve_sleep_ms(const Saga& saga, std::size_
   return parse_sleep_ms(*value, sleep_step.is_until);
 }
 
-std::string resolve_result(const Saga& saga) {
+StepOutput resolve_result(const Saga& saga) {
   ValueIndex values;
   const auto value = Resolver(saga, std::nullopt, values).resolve(saga.definition().result);
   if (!value) return unusable_output(value.error());
@@ -189,7 +191,7 @@ std::string resolve_result(const Saga& saga) {
   return select_output({}, *value);  // rejects a value that is nested too deeply
 }
 
-Definition end_notification(const Saga& saga, std::string_view saga_id, std::string_view result) {
+Definition end_notification(const Saga& saga, std::string_view saga_id, const StepOutput& result) {
   const Definition& finished = saga.definition();
   std::string body;
   json::add_member(body, "saga", json::quote(saga_id));
@@ -197,7 +199,7 @@ Definition end_notification(const Saga& saga, std::string_view saga_id, std::str
   json::add_member(body, "outcome", json::quote(name(saga.state())));
   json::add_member(body, "result", output_or_null(result));
   json::add_member(body, "reason", reason_or_null(saga));
-  if (const auto error = unusable_reason(result)) json::add_member(body, "result_error", json::quote(*error));
+  if (result.is_unusable) json::add_member(body, "result_error", json::quote(result.text));
   Definition notification{
       .name = finished.name,
       .input = finished.input,

@@ -55,11 +55,11 @@ struct ResolvedRequest {
 
 // Returns the Definition::result of a saga that is about to complete, with its references replaced. A reference to a
 // skipped step yields null. If a reference fails, the result is an unusable output (outputs.h).
-[[nodiscard]] std::string resolve_result(const Saga& saga);
+[[nodiscard]] StepOutput resolve_result(const Saga& saga);
 
 // Returns a saga whose only step is the Definition::on_end of a finished saga. The step's input is
 // {"saga", "name", "outcome", "result", "reason"}.
 [[nodiscard]] Definition end_notification(const Saga& saga, std::string_view saga_id,
-                                          std::string_view result);
+                                          const StepOutput& result);
 
 }  // namespace vow::sagas

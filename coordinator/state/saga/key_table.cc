@@ -48,7 +48,8 @@ void KeyTable::finish(const SagaId& id, const Saga& saga, std::uint64_t now_ms) 
   uncharge(entry);
   entry.outcome = saga.state();
   entry.finished_ms = now_ms;
-  entry.detail = saga.state() == State::completed ? saga.result() : format_abort_reason(saga);
+  entry.detail = saga.state() == State::completed ? saga.result().text : format_abort_reason(saga);
+  entry.is_result_unusable = saga.is_result_unusable();
   track(slot);
 }
 

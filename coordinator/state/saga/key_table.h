@@ -41,7 +41,8 @@ class KeyTable {
     Digest content_hash{};
     SagaId saga{};
     bool is_generated = false;
-    State outcome = State::running;  // `running` until the saga has finished
+    State outcome = State::running;   // `running` until the saga has finished
+    bool is_result_unusable = false;  // `detail` holds the reason
     std::uint64_t finished_ms = 0;
     std::string detail{};  // the result of a completed saga; otherwise the reason for the abort
 

@@ -13,14 +13,11 @@
 namespace vow::sagas {
 namespace {
 
-constexpr std::string_view unusable_marker = "\xff!unusable: ";
-
 bool is_empty_body(std::string_view body) {
   return body.find_first_not_of(" \t\r\n") == std::string_view::npos;
 }
 
 Result<json::Text, std::string> parse_body(std::string_view body) {
-  if (const auto reason = unusable_reason(body)) return Failure{std::string(*reason)};
   if (is_empty_body(body)) return json::Text();
   const auto value = json::Text::parse(body);
   if (!value) return Failure{"the body is not JSON: " + value.error()};
@@ -55,14 +52,13 @@ std::string select_paths(const json::Text& value, const std::vector<std::string_
 
 }  // namespace
 
-std::string unusable_output(std::string_view reason) { return std::string(unusable_marker).append(reason); }
-
-std::optional<std::string_view> unusable_reason(std::string_view output) {
-  if (!output.starts_with(unusable_marker)) return std::nullopt;
-  return output.substr(unusable_marker.size());
+StepOutput unusable_output(std::string_view reason) {
+  StepOutput output(sanitize_utf8(reason.substr(0, max_output_error_bytes)));
+  output.is_unusable = true;
+  return output;
 }
 
-std::string select_output(const Step& step, std::string_view body) {
+StepOutput select_output(const Step& step, std::string_view body) {
   if (is_empty_body(body)) return {};
   const auto value = parse_body(body);
   if (!value) return unusable_output(value.error());

@@ -53,7 +53,7 @@ struct StartSaga {
 struct CompleteStep {
   SagaId saga;
   std::size_t step = 0;
-  std::string output;
+  StepOutput output;
   bool transactional = false;  // all branches of the step's transaction have committed; must match the step
   std::uint64_t timestamp_ms = 0;
   bool operator==(const CompleteStep&) const = default;

@@ -52,7 +52,8 @@ Saga::Saga(Definition definition, std::uint64_t start_time_ms, Stored stored)
       state_(stored.state),
       is_paused_(stored.is_paused || stored.is_suspended),
       is_suspended_(stored.is_suspended),
-      was_restored_(stored.was_restored) {
+      was_restored_(stored.was_restored),
+      is_result_unusable_(stored.is_result_unusable) {
   for (std::size_t i = 0; i < definition_.steps.size(); ++i) {
     for (const std::size_t index : definition_.steps[i].dependencies)
       VOW_CHECK(index < i, "step {} of {} precedes one of its dependencies", i, definition_.name);
@@ -76,7 +77,7 @@ std::optional<Saga> Saga::restore(Definition definition, std::uint64_t start_tim
 
 std::size_t Saga::progress_bytes() const {
   std::size_t bytes = abort_reason_ ? abort_reason_->message.size() : 0;
-  for (const StepStatus& entry : steps_) bytes += entry.output.size();
+  for (const StepStatus& entry : steps_) bytes += entry.output.text.size();
   for (const Signal& entry : signals_) bytes += entry.name.size() + entry.body.size();
   for (const AdminAction& entry : actions_)
     bytes += entry.operator_name.size() + entry.reason.size() + entry.output.size();
@@ -85,7 +86,7 @@ std::size_t Saga::progress_bytes() const {
 
 std::size_t Saga::received_bytes() const {
   std::size_t total = 0;
-  for (std::size_t i = 0; i < steps_.size(); ++i) total += is_derived(i) ? 0 : steps_[i].output.size();
+  for (std::size_t i = 0; i < steps_.size(); ++i) total += is_derived(i) ? 0 : steps_[i].output.text.size();
   for (const Signal& entry : signals_) total += entry.body.size();
   return total;
 }
@@ -93,7 +94,7 @@ std::size_t Saga::received_bytes() const {
 std::size_t Saga::memory_bytes() const {
   std::size_t unused = state_ == State::running ? definition_.reserved_bytes(received_bytes()) : 0;
   for (std::size_t i = 0; i < steps_.size() && unused > 0; ++i) {
-    if (is_derived(i)) unused -= std::min(unused, steps_[i].output.size());
+    if (is_derived(i)) unused -= std::min(unused, steps_[i].output.text.size());
   }
   return definition_.memory_bytes() + progress_bytes() + unused +
          2 * (actions_.size() * sizeof(AdminAction) + signals_.size() * sizeof(Signal));
@@ -150,7 +151,7 @@ std::optional<txn::Xid> Saga::pending_transaction(const Task& task) const {
                                                                        : std::nullopt;
 }
 
-bool Saga::complete_step(std::size_t step, std::string output, const Stamp& stamp) {
+bool Saga::complete_step(std::size_t step, StepOutput output, const Stamp& stamp) {
   StepStatus& status = steps_.at(step);
   if (!may_be_running(step) && status.state != StepState::in_doubt) return false;
   status.state = StepState::completed;
@@ -210,7 +211,7 @@ void Saga::begin_abort(AbortReason reason) {
       status.state = StepState::compensated;
     if (status.state == StepState::blocked) {
       status.state = StepState::waiting;
-      status.output.clear();
+      status.output = {};
     }
   }
   state_ = State::compensating;
@@ -295,8 +296,11 @@ std::optional<State> Saga::final_state() const {
 
 void Saga::maybe_finish() {
   const std::optional<State> end_state = final_state();
-  if (end_state == State::completed && !definition_.result.empty())
-    definition_.result = limit_derived(resolve_result(*this), definition_.result);
+  if (end_state == State::completed && !definition_.result.empty()) {
+    StepOutput resolved = limit_derived(resolve_result(*this), definition_.result);
+    definition_.result = std::move(resolved.text);
+    is_result_unusable_ = resolved.is_unusable;
+  }
   state_ = end_state.value_or(state_);
 }
 

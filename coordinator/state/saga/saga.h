@@ -43,6 +43,7 @@
 #include "common/base/ids.h"
 #include "common/types/xid.h"
 #include "coordinator/state/saga/definition.h"
+#include "coordinator/state/saga/outputs.h"
 
 namespace vow::sagas {
 
@@ -128,7 +129,7 @@ class Saga {
   };
   struct StepStatus {
     StepState state = StepState::waiting;
-    std::string output;   // see outputs.h; the error if the step is blocked
+    StepOutput output;    // unusable, with the error, if the step is blocked
     bool manual = false;  // an operator completed the step, so the participant may have no record of it
     std::optional<StepTransaction> transaction{};
     std::optional<Stamp> ready{};      // of the command that made the step ready
@@ -147,6 +148,7 @@ class Saga {
     bool is_paused = false;
     bool is_suspended = false;
     bool was_restored = false;
+    bool is_result_unusable = false;
   };
 
   static constexpr std::size_t max_actions = 50;
@@ -159,7 +161,7 @@ class Saga {
                                                    Stored stored);
 
   // Each mutator returns false, and changes nothing, if its command is a duplicate or obsolete.
-  bool complete_step(std::size_t step, std::string output, const Stamp& stamp = {});
+  bool complete_step(std::size_t step, StepOutput output, const Stamp& stamp = {});
   bool compensate_step(std::size_t step);
   // Attaches a transaction that is being decided to the task. Returns false if the transaction must not
   // commit, because another one has or the task is obsolete.
@@ -216,8 +218,9 @@ class Saga {
   [[nodiscard]] std::optional<std::uint64_t> timer_ms(std::size_t step) const;
   // Returns the result that signal() would have now.
   [[nodiscard]] SignalResult check_signal(std::string_view signal_name) const;
-  // Returns the result of a completed saga, in the form of an output (outputs.h). Empty in any other state.
-  [[nodiscard]] std::string result() const;
+  // Returns the result of a completed saga. Empty in any other state.
+  [[nodiscard]] StepOutput result() const;
+  [[nodiscard]] bool is_result_unusable() const { return is_result_unusable_; }
 
   [[nodiscard]] const Definition& definition() const { return definition_; }
   // Returns the approximate encoded size.
@@ -232,7 +235,7 @@ class Saga {
   // Returns the task's committed transaction, until all of its branches have confirmed.
   [[nodiscard]] std::optional<txn::Xid> pending_transaction(const Task& task) const;
   // Returns the step's output, which is empty if unknown.
-  [[nodiscard]] const std::string& step_output(std::size_t step) const { return steps_[step].output; }
+  [[nodiscard]] const StepOutput& step_output(std::size_t step) const { return steps_[step].output; }
   [[nodiscard]] const std::optional<AbortReason>& abort_reason() const { return abort_reason_; }
   [[nodiscard]] const std::vector<StepStatus>& steps() const { return steps_; }
   // Returns the last `max_actions` actions that took effect, oldest first.
@@ -274,10 +277,10 @@ class Saga {
   void advance(const Stamp& stamp);
   void enter(std::size_t step, const Stamp& stamp, ValueIndex& values);
   void end_wait(std::size_t step, std::string_view body, ValueIndex& values);
-  void complete_derived(std::size_t step, std::string output);
+  void complete_derived(std::size_t step, StepOutput output);
   // Returns `value`, or an unusable output if it exceeds the allowance. `source` is its text in the definition.
-  [[nodiscard]] std::string limit_derived(std::string value, std::string_view source) const;
-  void block(std::size_t step, std::string error);
+  [[nodiscard]] StepOutput limit_derived(StepOutput value, std::string_view source) const;
+  void block(std::size_t step, std::string_view error);
 
   Definition definition_;
   std::optional<std::size_t> pivot_;
@@ -288,8 +291,9 @@ class Saga {
   std::vector<Signal> signals_;
   State state_;
   bool is_paused_;
-  bool is_suspended_;  // implies is_paused_
-  bool was_restored_;  // any step may have been sent in the lost history
+  bool is_suspended_;        // implies is_paused_
+  bool was_restored_;        // any step may have been sent in the lost history
+  bool is_result_unusable_;  // Definition::result holds the reason
   bool is_refusable_ = true;
 };
 

@@ -53,7 +53,9 @@ std::optional<std::uint64_t> StepScheduler::on_result(const Attempt& attempt, At
     return std::nullopt;
   const std::uint64_t start_time_ms = state->due_ms;
   if (result.kind == AttemptResult::Kind::completed) {
-    propose_completion(attempt, *state, std::move(result.text), now_ms);
+    StepOutput output =
+        result.is_unusable ? unusable_output(result.text) : StepOutput(std::move(result.text));
+    propose_completion(attempt, *state, std::move(output), now_ms);
     return start_time_ms;
   }
   result.text.resize(std::min(result.text.size(), max_message_bytes));
@@ -65,7 +67,7 @@ std::optional<std::uint64_t> StepScheduler::on_result(const Attempt& attempt, At
   return start_time_ms;
 }
 
-void StepScheduler::propose_completion(const Attempt& attempt, TaskState& state, std::string output,
+void StepScheduler::propose_completion(const Attempt& attempt, TaskState& state, StepOutput output,
                                        std::uint64_t now_ms) {
   state.phase = Phase::proposed;
   const bool is_transactional = attempt.awaited_xid.has_value();
@@ -75,7 +77,7 @@ void StepScheduler::propose_completion(const Attempt& attempt, TaskState& state,
     return;
   }
   // The step has taken effect, whatever its output.
-  if (output.size() > max_output_bytes)
+  if (output.text.size() > max_output_bytes)
     output = unusable_output(fmt::format("the output exceeds {} bytes", max_output_bytes));
   output_.records.emplace_back(
       CompleteStep{attempt.saga, attempt.task.step, std::move(output), is_transactional, now_ms});

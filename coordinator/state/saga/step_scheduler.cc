@@ -109,7 +109,7 @@ void StepScheduler::update_tasks(const Saga& saga, SagaState& running, std::uint
       state.schedule(timer_ms.value_or(now_ms));
     }
     const Saga::StepStatus& status = saga.steps()[task.step];
-    if (status.state == StepState::blocked) state.block(status.output.substr(0, max_message_bytes));
+    if (status.state == StepState::blocked) state.block(status.output.text);
     if (state.phase == Phase::held && state.key_generation != status.key_generation) {
       state.rejections = state.backoffs = 0;
       state.schedule(now_ms);

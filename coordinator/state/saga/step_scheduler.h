@@ -50,7 +50,7 @@ struct Attempt {
 
 struct AttemptResult {
   enum class Kind : std::uint8_t {
-    completed,  // `text` is the output, which may be unusable (outputs.h)
+    completed,  // `text` is the output, or the reason if `is_unusable`
     // `text` is the reason. From an SDK step: no attempt has taken or will take effect. From an HTTP service: this
     // attempt had no effect.
     refused,
@@ -61,6 +61,7 @@ struct AttemptResult {
   Kind kind = Kind::completed;
   std::string text;
   std::uint64_t retry_after_ms = 0;  // the minimum delay that the service requested
+  bool is_unusable = false;
 };
 
 [[nodiscard]] std::string_view name(AttemptResult::Kind kind);
@@ -188,7 +189,7 @@ class StepScheduler {
   void on_error(const Saga& saga, const Attempt& attempt, TaskState& state, const AttemptResult& result,
                 std::uint64_t now_ms);
   [[nodiscard]] bool covers_all_attempts(const Saga& saga, const Attempt& attempt) const;
-  void propose_completion(const Attempt& attempt, TaskState& state, std::string output, std::uint64_t now_ms);
+  void propose_completion(const Attempt& attempt, TaskState& state, StepOutput output, std::uint64_t now_ms);
   void back_off(const Step& step, TaskState& state, std::uint64_t retry_after_ms, std::uint64_t now_ms);
 
   const SagaTable& sagas_;

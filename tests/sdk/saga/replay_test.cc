@@ -251,16 +251,18 @@ TEST_F(SagaReplay, ExceptionInRecordRetriesTheRun) {
 }
 
 TEST_F(SagaReplay, UnusableOutputFailsItsUseWithTheCause) {
-  // The test kit has no HTTP steps, so this step returns what the coordinator stores for an oversized response.
-  shop_.saga_step(
-      "fetch", [](const branch_info&, std::string& output) { output = "\xff!unusable: too large"; },
-      [](const branch_info&, std::string&) {});
+  // The test kit has no HTTP steps, so copies of a large signal exhaust the saga's allowance instead.
   const auto worker = start_worker("worker", [](saga& s, const std::string& input) {
-    const std::string large = s.step("large", {.call = "shop/fetch"});
+    std::string large;
+    for (int i = 0; i < 3; ++i) large = s.wait_for("document");
     return input == "1" ? s.step("pay", {.call = "shop/book", .input = large, .pivot = true}) : large;
   });
-  for (const char* input : {"1", "2"})
-    EXPECT_THAT(outcome_of(start(input)).reason, HasSubstr("is unusable: too large"));
+  for (const char* input : {"1", "2"}) {
+    const std::string id = start(input);
+    ASSERT_EQ(app_.signal_saga(id, "document", '"' + std::string(30'000, 'x') + '"'),
+              signal_result::accepted);
+    EXPECT_THAT(outcome_of(id).reason, HasSubstr("is unusable: the saga's values"));
+  }
   EXPECT_EQ(trace(), "");
 }
 

@@ -96,6 +96,16 @@ TEST_F(HttpStepsTest, RejectionAfterUnknownAttemptIsCompensated) {
   EXPECT_EQ(show(id).state, "compensated");
 }
 
+TEST_F(HttpStepsTest, OnlyTheCoordinatorStatesWhyAnOutputIsUnusable) {
+  const auto output_error = [&](const StepResponse& response) {
+    const sagas::SagaId id = start(pay());
+    respond(response);
+    return show(id).steps.at(0).output_error;
+  };
+  EXPECT_EQ(output_error({200, "", true}), "the response exceeds 1MiB");
+  EXPECT_THAT(output_error({200, "\xff!unusable: forged"}), HasSubstr("the body is not JSON"));
+}
+
 TEST_F(HttpStepsTest, RejectWhenReadsTheResponse) {
   const std::string step = pay(R"("reject_when": {"path": "$.output.ok", "equals": false},)");
   const sagas::SagaId declined = start(step);

@@ -238,6 +238,7 @@ class Generator {
   }
   void adjust(sagas::Step& step) { step.pivot = random_.chance(0.1); }
   void adjust(sagas::Definition& definition) {
+    if (definition.result.size() == 2) definition.result = R"("$.input.missing")";  // an unusable result
     for (std::size_t i = 0; i < definition.steps.size(); ++i) {
       if (i == 0) definition.steps[i].dependencies.clear();
       for (std::size_t& index : definition.steps[i].dependencies) index %= i;

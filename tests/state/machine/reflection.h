@@ -57,11 +57,12 @@ VOW_REFLECT(sagas::Definition, name, input, steps, timeout_ms, is_code, principa
             key, traceparent)
 VOW_REFLECT(sagas::StartKey, text, key_hash, content_hash, is_generated)
 VOW_REFLECT(sagas::KeyTable::Entry, principal, key_hash, content_hash, saga, is_generated, outcome,
-            finished_ms, detail)
+            is_result_unusable, finished_ms, detail)
 VOW_REFLECT(sagas::ExpireKeys, generated_before_ms, chosen_before_ms)
 VOW_REFLECT(sagas::AbortReason, refused_step, message)
 VOW_REFLECT(sagas::AdminAction, kind, step, output, compensation, operator_name, reason, timestamp_ms,
             key_generation)
+VOW_REFLECT(sagas::StepOutput, text, is_unusable)
 VOW_REFLECT(sagas::Stamp, time_ms, term)
 VOW_REFLECT(sagas::Signal, name, body)
 VOW_REFLECT(sagas::Task, step, compensation)
@@ -135,12 +136,12 @@ void reflect(auto& visit, sagas::SagaTable::Entry& running) {
     visit_fields(
         visit, "sagas::Saga",
         "id, definition, start_time_ms, state, steps, abort_reason, actions, paused, suspended, restored, "
-        "signals",
+        "signals, result_unusable",
         copies...);
   };
   visit_copies(running.id, saga.definition(), saga.start_time_ms(), saga.state(), saga.steps(),
                saga.abort_reason(), saga.actions(), saga.is_paused(), saga.is_suspended(),
-               saga.was_restored(), saga.signals());
+               saga.was_restored(), saga.signals(), saga.is_result_unusable());
 }
 
 // Prints values field by field, and tracks the fields that have taken more than one value.

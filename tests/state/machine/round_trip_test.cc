@@ -113,8 +113,9 @@ TEST(RoundTrip, PreservesEveryFieldOfTheStateAndItsBehavior) {
       ASSERT_EQ(digest_of(*restored), digest_of(original));
     }
   }
-  // A saga moves the output of an admin action into the step.
-  EXPECT_THAT(printer.constant_fields(), ElementsAre("sagas::AdminAction.output"));
+  // A saga moves the output of an admin action into the step, and leaves the state once it has a result.
+  EXPECT_THAT(printer.constant_fields(),
+              ElementsAre("sagas::AdminAction.output", "sagas::Saga.result_unusable"));
 }
 
 }  // namespace

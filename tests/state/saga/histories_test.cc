@@ -154,11 +154,11 @@ class ScriptRunner {
     constexpr std::array state_names{"waiting", "completed", "in_doubt", "compensated", "skipped", "blocked"};
     for (std::size_t i = 0; i < steps().size(); ++i) {
       const Saga::StepStatus& status = last_->steps()[i];
-      const bool has_output = !status.output.empty() && status.state != StepState::blocked;
+      const bool has_output = !status.output.text.empty() && status.state != StepState::blocked;
       print(fmt::format("{}: {}{}{}", steps()[i].name, state_names.at(static_cast<std::size_t>(status.state)),
-                        has_output ? " " : "", has_output ? status.output : ""));
+                        has_output ? " " : "", has_output ? status.output.text : ""));
     }
-    if (!last_->result().empty()) print("result: " + last_->result());
+    if (!last_->result().text.empty()) print("result: " + last_->result().text);
     const StepScheduler::FailureCounts counts = leader_->failure_counts(now_ms_);
     if (!counts.rejected.empty()) print("finding: rejected");
     if (!counts.blocked.empty()) print("finding: blocked");
@@ -203,7 +203,7 @@ class ScriptRunner {
   [[nodiscard]] std::string describe(const Record& record) const {
     if (const auto* completed = std::get_if<CompleteStep>(&record))
       return fmt::format("{} completed{}{}", steps()[completed->step].name,
-                         completed->output.empty() ? "" : ": ", completed->output);
+                         completed->output.text.empty() ? "" : ": ", completed->output.text);
     if (const auto* compensated = std::get_if<CompensateStep>(&record))
       return fmt::format("{} compensated", steps()[compensated->step].name);
     if (const auto* admin = std::get_if<AdministerSaga>(&record))

@@ -19,7 +19,7 @@ Saga start_with(const std::string& members) {
 }
 
 // Returns a saga whose first step "a" has completed with `output`, and whose step "b" has the given members.
-Saga after_output(const std::string& output, const std::string& members) {
+Saga after_output(const StepOutput& output, const std::string& members) {
   Saga saga = start_with(R"("steps": [{"name": "a", "call": "x/y"}, {"name": "b", )" + members + "}]");
   EXPECT_TRUE(saga.complete_step(0, output));
   return saga;
@@ -78,7 +78,6 @@ TEST(SagaInputs, TellsUnusableOutputFromNull) {
               HasSubstr(R"(the output of step "a" is unusable: the body is not JSON)"));
   EXPECT_THAT(input_after('"' + std::string(max_output_bytes, 'x') + '"'),
               HasSubstr("exceed the limit of 64KiB"));
-  EXPECT_THAT(input_after(unusable_output("truncated")), HasSubstr("is unusable: truncated"));
 }
 
 TEST(SagaInputs, LimitsReferencedBytes) {
@@ -89,7 +88,7 @@ TEST(SagaInputs, LimitsReferencedBytes) {
 }
 
 TEST(SagaInputs, EncodesPlaceholders) {
-  const auto request_for = [](const std::string& output) {
+  const auto request_for = [](const StepOutput& output) {
     return request_text(
         after_output(
             output,
@@ -158,7 +157,7 @@ TEST(SagaInputs, TreatsQueryAndHeaderValuesOfCodeAsLiterals) {
 }
 
 TEST(SagaConditions, ComparesExactly) {
-  const auto holds = [](const std::string& value, const std::string& comparison) {
+  const auto holds = [](const StepOutput& value, const std::string& comparison) {
     const Saga saga =
         after_output(value, R"("call": "x/y", "when": {"path": "$.steps.a.v", )" + comparison + "}");
     if (saga.abort_reason()) return saga.abort_reason()->message;
@@ -203,7 +202,7 @@ TEST(SagaOutputs, SelectsPathsOfLargeResponse) {
   const std::string body =
       R"({"pdf": ")" + std::string(2 * max_output_bytes, 'x') +
       R"(", "id": 1.50, "card": {"last4": "4242", "number": "4"}, "items": [{"n": 1}, {"n": 2}]})";
-  const std::string output = select_output({.output = {"id", "card.last4", "items.1.n", "missing"}}, body);
+  const StepOutput output = select_output({.output = {"id", "card.last4", "items.1.n", "missing"}}, body);
   EXPECT_EQ(output, R"({"card":{"last4":"4242"},"id":1.50,"items":{"1":{"n":2}}})");
   EXPECT_EQ(value_or_error(
                 resolve_input(after_output(output, R"("call": "x/y", "input": "$.steps.a.items.1.n")"), 1)),
@@ -211,7 +210,7 @@ TEST(SagaOutputs, SelectsPathsOfLargeResponse) {
 }
 
 TEST(SagaInputs, ComputesWakeTime) {
-  const auto wake_ms = [](const std::string& output) {
+  const auto wake_ms = [](const StepOutput& output) {
     const Saga saga = after_output(output, R"("sleep": {"until": "$.steps.a"})");
     return saga.abort_reason() ? "aborted" : std::to_string(saga.timer_ms(1).value());
   };

@@ -50,7 +50,7 @@ TEST(SagaLimits, ValueStepsCannotMultiplyTheInput) {
   EXPECT_EQ(charged, definition.memory_bytes() + definition.reserved_bytes(0));
   ASSERT_TRUE(saga.fire_timer(0, {1}));
   EXPECT_EQ(saga.step_output(2), definition.input);
-  EXPECT_THAT(saga.step_output(3), ::testing::HasSubstr("more than its allowance"));
+  EXPECT_THAT(saga.step_output(3).text, ::testing::HasSubstr("more than its allowance"));
   EXPECT_EQ(saga.step_output(21), json_string_of(100));
   EXPECT_EQ(saga.memory_bytes(), charged);
 }
@@ -63,7 +63,7 @@ TEST(SagaLimits, WaitsCannotMultiplyASignal) {
   const std::size_t charged = saga.memory_bytes();
   ASSERT_TRUE(saga.fire_timer(0, {1}));
   EXPECT_EQ(saga.step_output(1), json_string_of(30'000));
-  EXPECT_TRUE(unusable_reason(saga.step_output(20)));
+  EXPECT_TRUE(saga.step_output(20).is_unusable);
   EXPECT_EQ(saga.memory_bytes(), charged);
 }
 
@@ -75,7 +75,7 @@ TEST(SagaLimits, ResultCannotMultiplyTheInput) {
     Saga saga(definition, 0);
     EXPECT_LT(saga.memory_bytes(), 10'000u);
     ASSERT_TRUE(saga.fire_timer(0, {1}));
-    EXPECT_EQ(unusable_reason(saga.result()).has_value(), copies == 60);
+    EXPECT_EQ(saga.result().is_unusable, copies == 60);
   }
 }
 
@@ -125,7 +125,35 @@ TEST(SagaLimits, OversizedOutputCompletesTheStep) {
   scheduler.schedule({}, 0);
   const Attempt attempt = scheduler.take_output().attempts.at(0);
   scheduler.on_result(attempt, {AttemptResult::Kind::completed, std::string(max_output_bytes + 1, '1')}, 0);
-  EXPECT_TRUE(unusable_reason(std::get<CompleteStep>(scheduler.take_output().records.at(0)).output));
+  EXPECT_TRUE(std::get<CompleteStep>(scheduler.take_output().records.at(0)).output.is_unusable);
+}
+
+TEST(SagaLimits, OutputCannotImitateAnError) {
+  const Step wait{.name = "wait",
+                  .dependencies = {0},
+                  .kind = StepKind::wait_for,
+                  .signal = "go",
+                  .when = Condition{"$.steps.pay", Condition::Operator::present, "true"}};
+  Definition definition{.name = "fan-out", .steps = {{.name = "pay", .call = "bank/pay", .pivot = true}}};
+  definition.steps.insert(definition.steps.end(), 20, wait);
+  Saga saga(definition, 0);
+
+  ASSERT_TRUE(saga.complete_step(0, "\xff!unusable: " + std::string(60'000, 'x')));
+  EXPECT_EQ(saga.step_state(1), StepState::waiting);
+  EXPECT_LT(saga.bytes(), definition.bytes() + max_output_bytes);
+}
+
+TEST(SagaLimits, ErrorOfABlockedStepIsTruncated) {
+  const Step wait{
+      .name = "wait",
+      .kind = StepKind::wait_for,
+      .signal = "go",
+      .reject_when = Condition{"$.output", Condition::Operator::not_equals, json_string_of(30'000)}};
+  Saga saga({.name = "order", .steps = {wait}}, 0);
+
+  ASSERT_EQ(saga.signal({"go", "1"}, {}), SignalResult::accepted);
+  ASSERT_TRUE(saga.abort_reason());
+  EXPECT_LT(saga.bytes(), saga.definition().bytes() + 2'000);
 }
 
 TEST(SagaLimits, LargeSagasArePacedAndStarveNoOther) {
